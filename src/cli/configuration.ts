@@ -6,6 +6,7 @@
 import { existsSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { reasonOf, UsageError } from '../common/errors.js'
+import type { LogMessage } from '../common/log-events.js'
 import { areExclusive, isApplicable, servingNames } from '../options/contradictions.js'
 import { reservedEnvPattern } from '../options/definitions/processes.js'
 import { MAX_DURATION_MS } from '../options/durations.js'
@@ -51,7 +52,7 @@ export interface Configuration {
   /** What a repeated start of this server would have in common with it. */
   readonly start?: StartIdentity
   /** A message to log once the server is ready. */
-  readonly note?: string
+  readonly note?: LogMessage
 }
 
 /**

@@ -112,14 +112,17 @@ export function applyPortVariable(
   const port = PORT?.trim()
   if (!port) return configuration
   if (!/^\d{1,5}$/.test(port) || Number(port) > 65_535) {
-    const note = `PORT does not say where to listen, because ${JSON.stringify(port)} is no port`
-    return { note, ...configuration }
+    const message = `PORT does not say where to listen, because ${JSON.stringify(port)} is no port`
+    return { note: { event: 'listener.port_variable_ignored', message }, ...configuration }
   }
   if (inheritedListeners.length > 0)
     return { ...configuration, ...withListenAddresses(configuration, inheritedListeners) }
   const address = `:${port}`
   return {
-    note: `listens at ${address}, because PORT is set and nothing else says where`,
+    note: {
+      event: 'listener.port_variable_used',
+      message: `listens at ${address}, because PORT is set and nothing else says where`,
+    },
     ...configuration,
     ...withListenAddresses(configuration, [address]),
   }

@@ -39,6 +39,7 @@ export async function serve(
     lastConfiguration = await read(trust, lastConfiguration?.file)
     if (areVariablesStale()) {
       service.server.log.warn(
+        { event: 'config.env_stale' },
         `the environment variables that ${lastConfiguration.file} sets keep their old values: the file failed to load in a second process`,
       )
     }
@@ -63,7 +64,10 @@ export async function serve(
   })
   logStrayErrors(service.server.log)
   const { note } = lastConfiguration ?? {}
-  if (note !== undefined) service.server.once('ready', () => service.server.log.info(note))
+  if (note !== undefined) {
+    const { event, message } = note
+    service.server.once('ready', () => service.server.log.info({ event }, message))
+  }
   const stopService = () => void service.stop().catch(() => {})
   const reportToSupervisor = connectToSupervisor(process.env, stopService)
   // Kids must not inherit it. An upgrade passes on `env`, which keeps it.

@@ -118,6 +118,6 @@ test('pinRelease: after a failed in-place deploy, the kids are kept until a relo
   t.match(await site.ctl('reload'), /^reloaded/)
   t.match((await site.status()).release, { rejected: false, frozen: false })
   for (let request = 0; request < 4; request++) t.equal(await run.exchange(), 'two')
-  await run.logged(/leaves: maxConnections$/)
+  await run.logged(/leaves: maxConnections; /)
   await run.stop(t)
 })

@@ -108,7 +108,7 @@ test('a reload warns that another address on the same port requires a restart', 
   const [first, ...others] = (await runForStdout(t, ['reload', ...controlFlags]))
     .trimEnd()
     .split('\n')
-  const warning = `the program asks for 127.0.0.1:${port}, but the server still listens on 0.0.0.0:${port}: changing the address on the same port requires a restart`
+  const warning = `the program asks for 127.0.0.1:${port}, but the server still listens on 0.0.0.0:${port}: moving the app to another address on the same port requires a restart`
   t.match(first, /^reloaded /)
   t.same(others, [warning], 'the command prints the warning')
   await run.logged(/^reloaded: generation 2/)

@@ -24,7 +24,7 @@ test("after 10 s the log and --check name listen: 'off', and keep waiting", asyn
   // Side by side, so that the test waits only once.
   const server = runLateApp(t, [])
   const check = runLateApp(t, ['--check'])
-  await server.run.logged(/^kid 1 is not up yet, because its program has not called listen\(\)$/)
+  await server.run.logged(/^kid 1 is not up yet, because its program has not called listen\(\): /)
   await server.run.logged(/^still waiting for kid 1 to listen: .* set listen: 'off'$/)
   await check.run.waitForOutput("set listen: 'off'\n")
   t.match(check.run.stderr, /^kid 1 is not up yet, because its program has not called listen\(\); /)

@@ -1,6 +1,7 @@
 /** A server without processes, for testing one feature. A `Scenario` supplies its state. */
 
 import { EventEmitter } from 'node:events'
+import type { Logger } from 'pino'
 import type { CoreSettings } from '../../src/core/settings.js'
 import { parseOptions } from '../../src/options/parse.js'
 import type { Options } from '../../src/options/registry.js'
@@ -21,7 +22,7 @@ export function createRecordingLog(lines: string[]) {
     (...args: unknown[]) =>
       void lines.push(`${level}: ${args.at(-1)}`)
   const [debug, info, warn, error] = ['debug', 'info', 'warn', 'error'].map(record)
-  return { level: 'info', debug, info, warn, error } as unknown as ServerView['log']
+  return { level: 'info', debug, info, warn, error } as unknown as Logger
 }
 
 /** It starts with two idle kids. */

@@ -21,7 +21,14 @@ t.test('log line for a blocked kid: includes its request and its activity', asyn
   const kid = { pid: 7, age: 90_000, wasUp: true, held: 1, label: 'GET /report', was: 'asleep' }
   const text =
     'kid 3 is blocked: its event loop has not run for 30 s, at: GET /report; it was asleep'
-  const fields = { kid: 3, kidPid: 7, lasted: 30_004, held: 1, label: 'GET /report' }
+  const fields = {
+    event: 'kid.blocked',
+    kid: 3,
+    kidPid: 7,
+    lasted: 30_004,
+    held: 1,
+    label: 'GET /report',
+  }
   t.strictSame(blockedLogLine(effect, kid), ['warn', fields, text])
   t.match(blockedLogLine(effect, { ...kid, label: '', was: '' })[2], /for 30 s$/)
 })
@@ -77,8 +84,8 @@ t.test('log line for an exit: has the cause, at a level that fits it', async (t)
   const unknown = { code: null, signal: null }
   const spawnError = new Error('no fds')
   const cases: [Partial<KidExit>, string][] = [
-    [{ code: 0 }, 'debug: kid 3 has gone'],
-    [{ signal: 'SIGTERM', wasRequested: true }, 'debug: kid 3 has gone'],
+    [{ code: 0 }, 'debug: kid 3 has gone: its process has exited'],
+    [{ signal: 'SIGTERM', wasRequested: true }, 'debug: kid 3 has gone: its process has exited'],
     [{ code: 1 }, 'warn: kid 3 ended with exit code 1'],
     [{ signal: 'SIGSEGV' }, 'warn: kid 3 ended by SIGSEGV'],
     [

@@ -26,7 +26,7 @@ function createSite(t: Test, given: PreforkerOptions = {}) {
   pointTo('a')
   const options = parseOptions({ handler: `${root}/current/h.js`, ...given })
   const log: string[] = []
-  const releases = new Releases(pinRelease(options), (message) => log.push(shorten(message)))
+  const releases = new Releases(pinRelease(options), (_, message) => log.push(shorten(message)))
   const state = newState(buildCoreSettings(options, []))
   const { generations } = state
   /** Begins a generation, which becomes the current one unless its reload is undone. */

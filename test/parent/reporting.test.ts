@@ -24,11 +24,16 @@ test('Reporter: a listener that throws is logged, and the others still get the e
   })
   emitter.on('idle', (event) => received.push(event))
   for (const kid of [1, 2]) reporter.emit('idle', { kid })
-  reporter.write(['warn', { kid: 2 }, 'a line'])
+  reporter.write(['warn', { event: 'kid.blocked', kid: 2 }, 'a line'])
   t.strictSame(received, [{ kid: 1 }, { kid: 2 }])
   t.has(records, [
-    { level: 50, msg: "a listener of 'idle' failed", err: { message: 'oops' } },
-    { level: 40, msg: 'a line', kid: 2 },
+    {
+      level: 50,
+      event: 'parent.event_listener_failed',
+      msg: "a listener of 'idle' failed",
+      err: { message: 'oops' },
+    },
+    { level: 40, event: 'kid.blocked', msg: 'a line', kid: 2 },
   ])
 })
 

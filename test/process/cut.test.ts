@@ -84,7 +84,7 @@ withServer(
       headers: { connection: 'close' },
     })
     await served.until(() => served.counters.cut === 1, 'the cut to be counted')
-    await served.logged(/^limits have ended 1 connection$/)
+    await served.logged(/^limits have ended 1 connection: /)
     t.match(await sendRequest(served), { status: 200 })
     await served.assertCounters(t, { kills: {}, lost: 0, deaths: 0 })
   },

@@ -128,7 +128,7 @@ withServer(
     }
     t.equal(new Set(pids).size, 3)
     await served.assertCounters(t, { accepted: 3, done: 3, lost: 0, kills: {} })
-    t.ok(served.log.some(({ msg }) => msg === 'kid 1 leaves: recycle'))
+    t.ok(served.log.some(({ msg }) => msg.startsWith('kid 1 leaves: recycle;')))
   },
 )
 

@@ -19,7 +19,7 @@ const reload = [
   'log: reloads: starting generation 2',
   'spawn: running; pid socket control',
   'idle: running; pid socket control',
-  'log: kid 1 leaves: reload',
+  'log: kid 1 leaves: reload; it drains its connections and exits',
   'onReload 1',
   'reload: running; pid socket control',
   'log: reloaded: generation 2 is serving',

@@ -64,7 +64,7 @@ withServer(
     await countByPid(served, 4)
     await served.event('spawn', ({ kid }) => kid === 2)
     await served.event('gone', ({ kid }) => kid === 1)
-    t.match(await served.logged(/^kid 1 leaves: /), { msg: /^kid 1 leaves: maxRss: \d+ MB$/ })
+    t.match(await served.logged(/^kid 1 leaves: /), { msg: /^kid 1 leaves: maxRss: \d+ MB; / })
     t.same([...(await countByPid(served, 1)).keys()], [String(served.pid(2))])
     t.equal(served.counters.lost, 0)
   },

@@ -32,7 +32,7 @@ const maxLosses = 5
 
 /** On a busy machine, a large program takes long enough for this warning. */
 const slowStart =
-  /^kid \d+ is not up yet, because (its program has not called listen\(\)$|the workers)/
+  /^kid \d+ is not up yet, because (its program has not called listen\(\): |the workers)/
 
 /** The result of testing one program. */
 export interface ProgramResult {

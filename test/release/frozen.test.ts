@@ -7,10 +7,11 @@
 
 import { readFileSync, writeFileSync } from 'node:fs'
 import { test } from 'tap'
+import { logEvents } from '../../src/common/log-events.js'
 import { listNamesInBuild, readBundles } from './frozen/build.js'
 import { listKeysInSource } from './frozen/source.js'
 import { currentCheckout } from './releases.js'
-import { listLogLines, listStrings } from './surface/log-lines.js'
+import { listStrings } from './surface/log-lines.js'
 
 const listFile = new URL('frozen/frozen.txt', import.meta.url)
 
@@ -51,7 +52,10 @@ test('frozen names: a lost name or member is reported, an added one is not', asy
 test('frozen names: everything in frozen.txt still exists', async (t) => {
   const text = readFileSync(listFile, 'utf8')
   const frozenLines = text.split('\n').filter((line) => line !== '' && !line.startsWith('#'))
-  const currentNames = [...new Set([...(await listNamesInBuild()), ...listKeysInSource()])]
+  const events = logEvents.map((event) => `log event ${event}`)
+  const currentNames = [
+    ...new Set([...(await listNamesInBuild()), ...listKeysInSource(), ...events]),
+  ]
   const code = readBundles()
   const fragments = frozenLines.filter(
     (line) => line.startsWith('text ') && code.includes(line.slice(6, -1)),
@@ -64,9 +68,9 @@ test('frozen names: everything in frozen.txt still exists', async (t) => {
   ])
   t.same([...missingLines.values()], [], 'no frozen name is missing')
   if (process.env.FREEZE === '1') {
-    const addedLines = [
-      ...findMissing([...currentNames, ...listLogLines(currentCheckout)], frozenLines).keys(),
-    ].sort()
+    // Of a new log line only the event is frozen, so that its message can still be reworded.
+    const namesToFreeze = currentNames.filter((name) => !name.startsWith('log fields of '))
+    const addedLines = [...findMissing(namesToFreeze, frozenLines).keys()].sort()
     writeFileSync(listFile, text + addedLines.map((line) => `${line}\n`).join(''))
   }
 })

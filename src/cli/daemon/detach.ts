@@ -57,7 +57,9 @@ export function detachWhenStarted(service: Service): void {
   const { server } = service
   const { name = '', logFile = '' } = server.options
   const detach = (report?: DaemonReport) =>
-    detachFromCommand(logFile, report, (message) => server.log.warn(message))
+    detachFromCommand(logFile, report, (message) =>
+      server.log.warn({ event: 'log.redirect_failed' }, message),
+    )
   if (!isCommandWaiting()) {
     detach()
     return

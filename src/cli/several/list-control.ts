@@ -84,7 +84,10 @@ function createListRoutes(list: ServerList, log: Log): Routes {
   const toRoute = (handler: ListHandler) => async (request: AdminRequest) => {
     const { path, query, client } = request
     const name = query.get('name') ?? ''
-    log.logger.debug(`${path} ${name.slice(0, 80)}, by process ${client.pid} of user ${client.uid}`)
+    log.logger.debug(
+      { event: 'supervisor.command_received' },
+      `${path} ${name.slice(0, 80)}, by process ${client.pid} of user ${client.uid}`,
+    )
     try {
       return { body: Object.assign({ ok: true }, await handler(name, request)) }
     } catch (error) {

@@ -1,7 +1,7 @@
 /** The servers of one configuration file, and the changes that signals and commands make to them. */
 
-import type { Logger } from 'pino'
 import { exitCodes, UsageError } from '../../common/errors.js'
+import type { EventLogger } from '../../common/log-events.js'
 import type { ListChanges, ListReport } from '../../features/admin/list-report.js'
 import { updatableVariables, type Variables } from '../../features/service/environment-update.js'
 import { readServerNames } from '../configuration-file.js'
@@ -19,7 +19,7 @@ export interface ListSource {
 export class ServerList {
   isStopping = false
   readonly #source: ListSource
-  readonly #log: Logger
+  readonly #log: EventLogger
   readonly #onChange: () => void
   readonly #servers = new Map<string, ServerProcess>()
   /** The names in the file when it was last read. */
@@ -28,7 +28,7 @@ export class ServerList {
   #variables: Variables = {}
 
   /** Starts no server. `onChange` is called after any server has changed state. */
-  constructor(source: ListSource, log: Logger, onChange: () => void) {
+  constructor(source: ListSource, log: EventLogger, onChange: () => void) {
     this.#source = source
     this.#log = log
     this.#onChange = onChange

@@ -1,9 +1,9 @@
 /** Supervises one of several servers: runs it as a child process and restarts it when it fails. */
 
 import type { ChildProcess } from 'node:child_process'
-import type { Logger } from 'pino'
 import { linkedDirectory } from '../../common/directory.js'
 import { exitCodes, reasonOf } from '../../common/errors.js'
+import type { EventLogger } from '../../common/log-events.js'
 import { newRestartBudget, recordEarlyDeath, resetBudget } from '../../core/kids/restart-budget.js'
 import type { ServerState } from '../../features/admin/list-report.js'
 import type { Variables } from '../../features/service/environment-update.js'
@@ -27,7 +27,7 @@ export class ServerProcess {
   /** The result of the latest start: undefined if it succeeded, or else why it did not. */
   startFailure: Promise<string | undefined> = Promise.resolve(undefined)
   readonly #args: readonly string[]
-  readonly #log: Logger
+  readonly #log: EventLogger
   readonly #onChange: () => void
   readonly #budget = newRestartBudget()
   #child: ChildProcess | undefined
@@ -40,7 +40,7 @@ export class ServerProcess {
   #logsStop = true
 
   /** `start` runs preforkd with `args`. `onChange` is called after each state change. */
-  constructor(name: string, args: readonly string[], log: Logger, onChange: () => void) {
+  constructor(name: string, args: readonly string[], log: EventLogger, onChange: () => void) {
     this.name = name
     this.#args = args
     this.#log = log
@@ -136,7 +136,8 @@ export class ServerProcess {
 
   /** This line is how the log shows that a server will not be restarted. */
   #onStopped(): void {
-    if (this.#logsStop && this.state !== 'ended') this.#log.info(`${this.name} was stopped`)
+    if (this.#logsStop && this.state !== 'ended')
+      this.#log.info({ event: 'supervisor.server_stopped' }, `${this.name} was stopped`)
     this.#setState('ended')
   }
 
@@ -150,7 +151,10 @@ export class ServerProcess {
       return
     }
     if (finalExitCodes.includes(code)) {
-      this.#log.error(`${name} has ${outcome}: a reload will start it again`)
+      this.#log.error(
+        { event: 'supervisor.server_failed' },
+        `${name} has ${outcome}: a reload will start it again`,
+      )
       this.#setState('failed')
       return
     }
@@ -159,7 +163,10 @@ export class ServerProcess {
     // The backoff may be over already, or a reload may have started the server during it.
     const delayMs = Math.max(0, this.#budget.backoffUntil - now)
     const delayText = delayMs === 0 ? 'immediately' : `in ${Math.ceil(delayMs / 1_000)} s`
-    this.#log.error(`${name} has ${outcome}: restarting it ${delayText}`)
+    this.#log.error(
+      { event: 'supervisor.server_restarting' },
+      `${name} has ${outcome}: restarting it ${delayText}`,
+    )
     this.#restartTimer = setTimeout(() => this.start(), delayMs)
     this.#setState('resting')
   }

@@ -60,7 +60,7 @@ async function startSupervisor(run: ListRun, names: readonly string[]) {
   const { logger } = log
   logStrayErrors(logger)
   const notifier = ServiceNotifier.fromEnvironment(process.env, process.pid, (text) =>
-    logger.warn(text),
+    logger.warn({ event: 'systemd.notify_unsupported' }, text),
   )
   notifier?.startWatchdog()
   const changes = new EventEmitter()
@@ -76,7 +76,10 @@ async function startSupervisor(run: ListRun, names: readonly string[]) {
       startedServers.filter(({ state }) => (state === 'up') === isUp).map(({ name }) => name)
     const notUp = namesByState(false)
     const suffix = notUp.length === 0 ? '' : `; not up: ${notUp.join(', ')}`
-    logger.info(`up: ${namesByState(true).join(', ') || 'none'}${suffix}`)
+    logger.info(
+      { event: 'supervisor.ready' },
+      `up: ${namesByState(true).join(', ') || 'none'}${suffix}`,
+    )
     notifier?.ready()
     run.onStarted?.(startedServers)
   }
@@ -120,7 +123,8 @@ function handleSignals(list: ServerList, log: Log, notifier: ServiceNotifier | u
     try {
       await list.reloadAll()
     } catch (error) {
-      if (!list.isStopping) log.logger.error(`no reload: ${reasonOf(error)}`)
+      if (!list.isStopping)
+        log.logger.error({ event: 'supervisor.reload_refused' }, `no reload: ${reasonOf(error)}`)
     }
     // Each server logs the result of its own reload.
     if (!list.isStopping) notifier?.ready()

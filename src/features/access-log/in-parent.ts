@@ -22,10 +22,12 @@ export function openAccessLog(server: ServerView): (ParentFeature & ReopenableLo
   if (accessLog === undefined) return undefined
   const onRecovered = (lost: number, code: string) => {
     const text = `the access log can be written again: ${lost} lines were lost (${code})`
-    server.log.warn({ lost }, text)
+    server.log.warn({ event: 'access_log.lines_dropped', lost }, text)
   }
   const { accessLogMaxSize, logMaxFiles } = server.options
-  const rotation = createRotation(accessLogMaxSize, logMaxFiles, (text) => server.log.error(text))
+  const rotation = createRotation(accessLogMaxSize, logMaxFiles, (text) =>
+    server.log.error({ event: 'access_log.rotation_failed' }, text),
+  )
   const file = openLogFile(accessLog, onRecovered, 'accessLog', rotation)
   return {
     forKid: (_, __, open) => openLinePipe('accessFd', (lines) => file.write(lines), open),

@@ -151,7 +151,10 @@ export function createControlRoutes(
     const query = String(request.query).slice(0, 80)
     const url = `${request.path}${query && `?${query}`}`
     const by = pid === undefined ? 'an unidentified process' : `process ${pid} of user ${uid}`
-    server.log.info({ by: { uid, pid } }, `steered: ${url}, by ${by}`)
+    server.log.info(
+      { event: 'admin.command_received', by: { uid, pid } },
+      `steered: ${url}, by ${by} (an admin command on the control socket)`,
+    )
     try {
       return (await handler(request)) ?? { body: { ok: true } }
     } finally {

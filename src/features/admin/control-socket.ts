@@ -1,8 +1,8 @@
 /** Opens control sockets, and opens them again if their file is deleted. */
 
 import { existsSync } from 'node:fs'
-import type { Logger } from 'pino'
 import { ListenError, reasonOf } from '../../common/errors.js'
+import type { EventLogger } from '../../common/log-events.js'
 import type { ListenAddress } from '../../options/listen-address.js'
 import { closeListener, type Listener } from '../../system/sockets/listeners.js'
 import { openListener } from '../../system/sockets/open-listener.js'
@@ -32,7 +32,7 @@ export function controlAddress(path: string): ListenAddress {
 export async function openDefaultSockets(
   kind: SocketKind,
   accept: (listener: Listener) => Acceptor,
-  log: Logger,
+  log: EventLogger,
 ): Promise<void> {
   const directories = ownSocketDirectories()
   const failures = new Map<string, string>()
@@ -53,10 +53,16 @@ export async function openDefaultSockets(
   const persistentFailure = failures.get(directories.at(-1) as string)
   if (failures.size === directories.length) {
     const reasons = [...failures.values()].join('; ')
-    log.info(`no control socket, so preforkd ctl does not find this server: ${reasons}`)
+    log.info(
+      { event: 'admin.socket_unavailable' },
+      `no control socket, so preforkd ctl does not find this server: ${reasons}`,
+    )
   } else if (persistentFailure !== undefined && process.geteuid?.() !== 0) {
     // Root's runtime directory does not depend on a session.
-    log.info(`commands find this server only through XDG_RUNTIME_DIR: ${persistentFailure}`)
+    log.info(
+      { event: 'admin.socket_session_only' },
+      `commands find this server only through XDG_RUNTIME_DIR: ${persistentFailure}`,
+    )
   }
 }
 
@@ -64,7 +70,7 @@ export async function openDefaultSockets(
 export function reopenWhenDeleted(
   acceptor: Acceptor,
   path: string,
-  log: Logger,
+  log: EventLogger,
   open = () => openListener(controlAddress(path), adminBacklog),
 ): void {
   let wasMissing = false
@@ -73,7 +79,12 @@ export function reopenWhenDeleted(
     // Wait for a second check: the directory may be in the middle of being deleted.
     if (wasMissing && !existsSync(path)) {
       // After a logout this fails until the next login has created the runtime directory.
-      await reopen().catch((error) => log.debug(`no control socket yet: ${reasonOf(error)}`))
+      await reopen().catch((error) =>
+        log.debug(
+          { event: 'admin.socket_recreate_failed' },
+          `no control socket yet: ${reasonOf(error)}`,
+        ),
+      )
     }
     wasMissing = !existsSync(path)
     setTimeout(check, checkIntervalMs).unref()
@@ -82,7 +93,10 @@ export function reopenWhenDeleted(
     const listener = await open()
     if (acceptor.isClosed) return closeListener(listener)
     acceptor.switchTo(listener)
-    log.info(`the control socket ${path} was deleted, and has been created again`)
+    log.info(
+      { event: 'admin.socket_recreated' },
+      `the control socket ${path} was deleted, and has been created again`,
+    )
   }
   setTimeout(check, checkIntervalMs).unref()
 }

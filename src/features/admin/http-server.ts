@@ -7,7 +7,7 @@ import { createServer, type IncomingMessage, type Server, type ServerResponse } 
 import { isIP } from 'node:net'
 import { performance } from 'node:perf_hooks'
 import { text as readText } from 'node:stream/consumers'
-import type { Logger } from 'pino'
+import type { EventLogger } from '../../common/log-events.js'
 import type { ListenAddress } from '../../options/listen-address.js'
 import type { Options } from '../../options/registry.js'
 import { logError } from '../../parent/reporting/guard.js'
@@ -23,7 +23,7 @@ const maxEnvironmentBytes = 2_097_152
 
 /** The process that answers: a server, or the supervisor of a list. */
 interface AdminHost {
-  readonly log: Logger
+  readonly log: EventLogger
   readonly options: Pick<Options, 'statusFull' | 'statusHosts'>
 }
 
@@ -80,7 +80,12 @@ export class AdminHttpServer {
         this.#send(response, { status: error.status, body: { error: error.message } })
         return
       }
-      logError(this.#server.log, 'a request to the admin interface failed', error)
+      logError(
+        this.#server.log,
+        'admin.request_failed',
+        'a request to the admin interface failed',
+        error,
+      )
       if (response.headersSent) response.destroy()
       else
         this.#send(response, {

@@ -109,7 +109,11 @@ export function adminInterface(
             },
           })
           if (option === 'control') reopenWhenDeleted(acceptor, control as string, server.log)
-          else server.log.info(`${option} at ${formatListenAddress(listener.address)}`)
+          else
+            server.log.info(
+              { event: 'admin.listening' },
+              `${option} at ${formatListenAddress(listener.address)}`,
+            )
         }
       }
 

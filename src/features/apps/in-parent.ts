@@ -54,7 +54,7 @@ function openProgramListeners(
     if (parent === undefined) return
     const warnings = listeners?.addressChanges.takeWarnings(parent) ?? []
     if (warnings.length === 0) return
-    for (const warning of warnings) log.warn(warning)
+    for (const warning of warnings) log.warn({ event: 'listener.address_not_changed' }, warning)
     unapplied = { generation: parent.state.generations.current, warnings }
   }
   return {

@@ -9,7 +9,8 @@ const preloadNoLongerForksWarning =
 export function warnAboutPreload({ log, options }: ServerView): ParentFeature {
   return {
     ready() {
-      if (options.preload !== 'off') log.warn(preloadNoLongerForksWarning)
+      if (options.preload !== 'off')
+        log.warn({ event: 'config.preload_changed' }, preloadNoLongerForksWarning)
     },
   }
 }

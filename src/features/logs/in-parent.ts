@@ -4,8 +4,9 @@
  */
 
 import { isatty } from 'node:tty'
-import type { DestinationStream, Logger, LoggerOptions } from 'pino'
+import type { DestinationStream, LoggerOptions } from 'pino'
 import { reasonOf } from '../../common/errors.js'
+import type { EventLogger } from '../../common/log-events.js'
 import { parseJsonObject } from '../../parent/reporting/json-object.js'
 import {
   closeLog,
@@ -58,7 +59,9 @@ const namedLevelOptions: LoggerOptions = {
 
 function openFileLog(path: string, options: LogOptions, lines: LoggerOptions): Log {
   const { logMaxSize, logMaxFiles } = options
-  const rotation = createRotation(logMaxSize, logMaxFiles, (text) => logger.error(text))
+  const rotation = createRotation(logMaxSize, logMaxFiles, (text) =>
+    logger.error({ event: 'log.rotation_failed' }, text),
+  )
   const onLoss = (lost: number, cause: string) => logDroppedLines(logger, lost, cause)
   const file = openLogFile(path, onLoss, 'logFile', rotation)
   const logger = createLogger(file, options, lines)
@@ -77,14 +80,16 @@ function openFileLog(path: string, options: LogOptions, lines: LoggerOptions): L
 export function reopenLogFile(
   file: LogFile,
   description: 'log file' | 'access log',
-  logger: Logger,
+  logger: EventLogger,
 ): void {
   if (file.path === '-') return
   try {
     file.reopen()
-    logger.info(`reopened ${description} ${file.path}`)
+    const event = description === 'log file' ? 'log.reopened' : 'access_log.reopened'
+    logger.info({ event }, `reopened ${description} ${file.path}`)
   } catch (error) {
-    logger.error(`goes on with the old ${description}: ${reasonOf(error)}`)
+    const event = description === 'log file' ? 'log.reopen_failed' : 'access_log.reopen_failed'
+    logger.error({ event }, `goes on with the old ${description}: ${reasonOf(error)}`)
   }
 }
 

@@ -3,6 +3,7 @@
  * field may have any type and content.
  */
 
+import { kidEventPrefix } from '../../common/log-events.js'
 import { sanitizeLine } from '../../parent/kids/sanitize.js'
 import type { JsonObject } from '../../parent/reporting/json-object.js'
 
@@ -22,7 +23,7 @@ export interface RecordStyle {
  * pass for another record.
  */
 export function formatRecordLines(record: Readonly<JsonObject>, style: RecordStyle): string[] {
-  const { msg = '', message, kid, stream, err, stack } = record
+  const { msg = '', message, kid, stream, event, err, stack } = record
   const stacks = [...formatError(err), ...formatStack(stack)]
   if (stream === undefined) {
     // The parent's messages repeat their fields.
@@ -30,10 +31,13 @@ export function formatRecordLines(record: Readonly<JsonObject>, style: RecordSty
     return lines.map((line, index) => (index === 0 ? line : `  ${line}`))
   }
   const isMessageRepeated = typeof message === 'string' && message.replaceAll('\n', '\\x0a') === msg
+  // The message says the same as one of preforkd's events. An app's event may be all that it logs.
+  const isOwnEvent = typeof event === 'string' && event.startsWith(kidEventPrefix)
   const isShown = (name: string) =>
     placedFields.has(name) ||
     (name === 'name' && style.hasServerName) ||
     (name === 'message' && isMessageRepeated) ||
+    (name === 'event' && isOwnEvent) ||
     name === 'err' ||
     name === 'stack'
   const appFields = Object.entries(record).filter(([name]) => !isShown(name))

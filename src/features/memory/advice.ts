@@ -25,7 +25,11 @@ const minOldSpaceMib = 32
 /** The warning that memory allows no more kids. */
 export function memoryShortageLine({ kids, memory }: ReportedEffectOf<'memoryShort'>): LogLine {
   const limit = `memory allows no more than ${formatKidCount(kids)}`
-  return ['warn', { kids }, `${limit}: ${describeMemory(memory)}; maxKids overrides this`]
+  return [
+    'warn',
+    { event: 'memory.pool_limited', kids },
+    `${limit}: ${describeMemory(memory)}; maxKids overrides this`,
+  ]
 }
 
 /**

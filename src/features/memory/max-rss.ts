@@ -1,7 +1,7 @@
 /** Replaces kids that exceed `maxRss`. */
 
-import type { Logger } from 'pino'
 import { formatBytes } from '../../common/format.js'
+import type { EventLogger } from '../../common/log-events.js'
 import { formatSize } from '../../options/sizes.js'
 import type { ParentView } from '../../parent/loop/parent-view.js'
 import { ReplacementBackoff } from './backoff.js'
@@ -9,7 +9,10 @@ import { measureKidMemory } from './kid-memory.js'
 import type { LeakGuard } from './leaks/guard.js'
 
 /** Returns the check to run once a second. */
-export function createMaxRssCheck(log: Logger, leaks: LeakGuard): (parent: ParentView) => void {
+export function createMaxRssCheck(
+  log: EventLogger,
+  leaks: LeakGuard,
+): (parent: ParentView) => void {
   let backoff = new ReplacementBackoff()
   let generation = 1
   return (parent) => {
@@ -34,7 +37,7 @@ export function createMaxRssCheck(log: Logger, leaks: LeakGuard): (parent: Paren
       const graceMs = backoff.recordReplacement(upAt, now)
       if (graceMs === 0) continue
       log.warn(
-        { kid, graceMs },
+        { event: 'memory.max_rss_backoff', kid, graceMs },
         `kids keep exceeding maxRss right after their start: kid ${kid} has ${size}, and the limit is ${formatSize(maxRss)}; new kids may exceed it for their first ${graceMs / 1_000} s, but consider raising it`,
       )
     }

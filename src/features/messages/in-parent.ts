@@ -43,14 +43,17 @@ export class ServerMessages implements ParentFeature, ServerMessaging, StatusSou
   readonly #answerers = new Map<string, KidAnswerer>()
   readonly #droppedToKids = new ThrottledCounter((lost) => {
     this.#server.log.warn(
-      { lost },
+      { event: 'messages.to_kids_dropped', lost },
       `${lost} messages to kids were lost: the kids are not reading them`,
     )
   })
   readonly #droppedFromKids = new ThrottledCounter((lost) => {
     const reason =
       'the kids sent faster than the parent could receive, and did not wait for drained()'
-    this.#server.log.warn({ lost }, `${lost} messages from kids were lost: ${reason}`)
+    this.#server.log.warn(
+      { event: 'messages.from_kids_dropped', lost },
+      `${lost} messages from kids were lost: ${reason}`,
+    )
   })
 
   constructor(server: ServerView) {
@@ -67,7 +70,10 @@ export class ServerMessages implements ParentFeature, ServerMessaging, StatusSou
     const socketFd = handover?.takeSocket()
     const lostCount = socketFd === undefined ? 0 : await inheritStore(this.store, socketFd)
     if (lostCount > 0)
-      this.#server.log.warn(`values of kid.store that could not be taken over: ${lostCount}`)
+      this.#server.log.warn(
+        { event: 'store.values_lost' },
+        `values of kid.store that could not be taken over: ${lostCount}`,
+      )
   }
 
   /** Sends the store once the new parent requests it and `ready` has settled. Never rejects. */

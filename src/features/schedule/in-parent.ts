@@ -35,7 +35,7 @@ export class Schedule implements ParentFeature, StatusSource {
     this.#server = server
   }
 
-  check({ schedule }: Options): readonly string[] {
+  check({ schedule }: Options): [] {
     if ((schedule !== undefined) === this.#isScheduled) return []
     throw new UsageError(
       'a reload cannot add or remove schedule: stop the server, and start it again',
@@ -90,9 +90,15 @@ export class Schedule implements ParentFeature, StatusSource {
     this.#lastRun = { startedAt, durationMs, outcome, code, signal }
     const fields = { kid, code, signal, durationMs }
     const duration = `after ${formatDuration(durationMs, 'seconds')}`
-    if (outcome === 'ok') log.info(fields, `run finished ${duration}`)
-    else if (outcome === 'interrupted') log.warn(fields, `run was interrupted ${duration}`)
-    else log.error(fields, `run failed ${duration}: it ended ${describeExit(end)}`)
+    if (outcome === 'ok')
+      log.info({ event: 'schedule.run_finished', ...fields }, `run finished ${duration}`)
+    else if (outcome === 'interrupted')
+      log.warn({ event: 'schedule.run_interrupted', ...fields }, `run was interrupted ${duration}`)
+    else
+      log.error(
+        { event: 'schedule.run_failed', ...fields },
+        `run failed ${duration}: it ended ${describeExit(end)}`,
+      )
   }
 
   close(): void {
@@ -129,8 +135,13 @@ export class Schedule implements ParentFeature, StatusSource {
     this.#nextTime = parseCron(schedule, timeZone)
     this.#timetable = planFrom(this.#timetable, this.#nextTime)
     const { nextAt } = this.#timetable
-    if (nextAt === undefined) log.warn(`schedule ${schedule} has no further time`)
-    else log.info(`next run at ${new Date(nextAt).toISOString()}, by the schedule ${schedule}`)
+    if (nextAt === undefined)
+      log.warn({ event: 'schedule.exhausted' }, `schedule ${schedule} has no further time`)
+    else
+      log.info(
+        { event: 'schedule.next_run' },
+        `next run at ${new Date(nextAt).toISOString()}, by the schedule ${schedule}`,
+      )
     this.#pollIn(0)
   }
 
@@ -150,7 +161,11 @@ export class Schedule implements ParentFeature, StatusSource {
     const untilNextMs = (timetable.nextAt ?? Number.POSITIVE_INFINITY) - now
     if (untilNextMs < maxPollIntervalMs) this.#pollIn(untilNextMs)
     if (!isDue) return
-    if (this.#isBusy) this.#server.log.warn('run skipped: the previous one has not ended yet')
+    if (this.#isBusy)
+      this.#server.log.warn(
+        { event: 'schedule.run_skipped' },
+        'run skipped: the previous one has not ended yet',
+      )
     else this.#startRun('on schedule')
   }
 
@@ -159,14 +174,14 @@ export class Schedule implements ParentFeature, StatusSource {
     if (parent === undefined) return
     const kid = parent.state.numbers.nextKid
     this.#run = { kid, startedAt: Date.now(), since: performance.now() }
-    log.info({ kid }, `run started ${cause}`)
+    log.info({ event: 'schedule.run_started', kid }, `run started ${cause}`)
     parent.dispatch({ type: 'run' })
   }
 
   async #waitForRun(): Promise<void> {
     const server = this.#server
     const message = 'upgrade: waiting for the current run to end'
-    server.log.info(message)
+    server.log.info({ event: 'upgrade.waiting' }, message)
     server.reporter.emit('slowStart', { kid: this.#run?.kid, message })
     while (this.#isBusy) await once(server, 'gone')
   }

@@ -2,7 +2,7 @@
 
 import { AsyncLocalStorage } from 'node:async_hooks'
 import type { EventEmitter } from 'node:events'
-import type { Logger } from 'pino'
+import type { EventLogger } from '../../common/log-events.js'
 import type { Hooks } from '../../options/registry.js'
 import type { ParentFeature } from '../../parent/loop/features.js'
 import { logError } from '../../parent/reporting/guard.js'
@@ -16,14 +16,18 @@ let runningHook: AsyncLocalStorage<string> | undefined
  * process: any rejection, and an exception in a timer or a request that a hook has started. Other
  * uncaught exceptions stay fatal. This affects the whole process, so the library does not call it.
  */
-export function logStrayErrors(log: Logger): void {
+export function logStrayErrors(log: EventLogger): void {
   runningHook = new AsyncLocalStorage()
-  process.on('unhandledRejection', (err) => logError(log, 'unhandled rejection in the parent', err))
+  process.on('unhandledRejection', (err) =>
+    logError(log, 'parent.unhandled_rejection', 'unhandled rejection in the parent', err),
+  )
   // A permanent listener would have to throw other errors again, which changes the exit code to 7.
   process.on('uncaughtExceptionMonitor', () => {
     const name = runningHook?.getStore()
     if (name === undefined) return
-    process.once('uncaughtException', (err) => logError(log, `hook ${name} failed`, err))
+    process.once('uncaughtException', (err) =>
+      logError(log, 'parent.hook_failed', `hook ${name} failed`, err),
+    )
   })
 }
 
@@ -44,14 +48,14 @@ export function configuredHooks(server: ServerView): ParentFeature {
  * the error is only logged. The server does not wait for hooks. Returns a function that removes
  * them, for a reload that changes the hooks.
  */
-export function attachHooks(emitter: EventEmitter, hooks: Hooks, log: Logger): () => void {
+export function attachHooks(emitter: EventEmitter, hooks: Hooks, log: EventLogger): () => void {
   const attachedListeners: [event: string, listener: (payload?: unknown) => void][] = []
   for (const [name, hook] of Object.entries(hooks) as [string, (payload?: unknown) => unknown][]) {
     const listener = async (payload?: unknown) => {
       try {
         await (runningHook === undefined ? hook(payload) : runningHook.run(name, hook, payload))
       } catch (err) {
-        logError(log, `hook ${name} failed`, err)
+        logError(log, 'parent.hook_failed', `hook ${name} failed`, err)
       }
     }
     const event = name.slice('on'.length).toLowerCase()

@@ -31,10 +31,13 @@ export function kidShutdown(server: ServerView): ParentFeature {
       requests.set(kid, [...previousRequests, graceful])
       const message = `kid ${kid} asks the server to stop ${graceful ? 'gracefully' : 'at once'}`
       if (!kidsMayStop(server.options)) {
-        server.log.warn({ kid }, `${message}, which kids may not: see kidShutdown`)
+        server.log.warn(
+          { event: 'kid.shutdown_refused', kid },
+          `${message}, which kids may not: see kidShutdown`,
+        )
         return
       }
-      server.log.info({ kid }, message)
+      server.log.info({ event: 'kid.shutdown_requested', kid }, message)
       // Deferred, to avoid re-entering the state machine from the step that reported the request.
       setImmediate(() => void server.stop({ graceful }).catch(() => {}))
     },

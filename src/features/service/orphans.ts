@@ -3,7 +3,7 @@
  * below.
  */
 
-import type { Logger } from 'pino'
+import type { EventLogger } from '../../common/log-events.js'
 import { findZombies, reapChild } from './system/children.js'
 
 /**
@@ -23,7 +23,7 @@ const minLogIntervalMs = 60_000
  * way.
  */
 /** Starts reaping, triggered by SIGCHLD. Returns a function that stops it. */
-export function reapOrphans(log: Logger): () => void {
+export function reapOrphans(log: EventLogger): () => void {
   /** The zombies found by the previous scan. */
   let previousZombies = new Set<number>()
   let reapedCount = 0
@@ -41,7 +41,10 @@ export function reapOrphans(log: Logger): () => void {
     const now = performance.now()
     if (reapedCount > 0 && now >= loggedAt + minLogIntervalMs) {
       const origin = process.pid === 1 ? 'were left to process 1' : 'are no kids'
-      log.info({ reaped: reapedCount }, `reaped dead processes that ${origin}: ${reapedCount}`)
+      log.info(
+        { event: 'parent.orphans_reaped', reaped: reapedCount },
+        `reaped dead processes that ${origin}: ${reapedCount}`,
+      )
       reapedCount = 0
       loggedAt = now
     }

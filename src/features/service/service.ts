@@ -5,6 +5,7 @@
 
 import { fileURLToPath } from 'node:url'
 import { KidError, reasonOf, UsageError } from '../../common/errors.js'
+import type { LogEvent } from '../../common/log-events.js'
 import {
   findUnreloadableChanges,
   type Options,
@@ -112,7 +113,7 @@ export class Service {
     this.#startEnv = env
     const { NOTIFY_SOCKET, WATCHDOG_USEC } = process.env
     this.#notifier = ServiceNotifier.fromEnvironment(process.env, process.pid, (text) =>
-      server.log.warn(text),
+      server.log.warn({ event: 'systemd.notify_unsupported' }, text),
     )
     this.#upgrade = new Upgrade(server, parts, this.#notifier, {
       NOTIFY_SOCKET,
@@ -238,14 +239,20 @@ export class Service {
   upgrade(): Promise<void> {
     const { changes } = this.#server.reloads
     if (changes.isPending('reload'))
-      this.#server.log.info('upgrade: waiting for the reload to finish')
+      this.#server.log.info(
+        { event: 'upgrade.waiting' },
+        'upgrade: waiting for the reload to finish',
+      )
     return changes.enqueue('upgrade', () => {
       const update = this.#pendingUpgrade
       this.#pendingUpgrade = undefined
-      this.#setWarnings([
-        ...(update === undefined ? describeRemovedNode() : []),
-        ...this.#checkVariables(this.#server.options, update?.variables),
-      ])
+      this.#warnings = [
+        ...this.#warn('upgrade.node_removed', update === undefined ? describeRemovedNode() : []),
+        ...this.#warn(
+          'config.env_overridden',
+          this.#checkVariables(this.#server.options, update?.variables),
+        ),
+      ]
       return this.#upgrade.run(this.files(), this.#pidFile, update)
     })
   }
@@ -297,7 +304,7 @@ export class Service {
     } catch (error) {
       // Write it to the log file too, like other startup failures.
       if (this.#server.reporter.log.isSeparateFromStderr) {
-        this.#server.log.error(reasonOf(error))
+        this.#server.log.error({ event: 'server.start_failed' }, reasonOf(error))
         await this.#server.stop()
       }
       throw error
@@ -316,10 +323,10 @@ export class Service {
       if (signal.aborted) return undoUpdate()
       if (isStopping(server.state)) throw new UsageError('the server is stopping')
       // Log these first, because they may explain a failure.
-      this.#setWarnings([
-        ...(this.#source.warnings?.() ?? []),
-        ...this.#checkVariables(options, updates),
-      ])
+      this.#warnings = [
+        ...this.#warn('config.command_changed', this.#source.warnings?.() ?? []),
+        ...this.#warn('config.env_overridden', this.#checkVariables(options, updates)),
+      ]
       await server.reloads.reloadNow(options, signal, mode)
       this.#applyOptions(before, server.options)
     } catch (error) {
@@ -342,9 +349,10 @@ export class Service {
     ]
   }
 
-  #setWarnings(warnings: readonly string[]): void {
-    this.#warnings = warnings
-    for (const warning of warnings) this.#server.log.warn(warning)
+  /** Logs the warnings, and returns them. */
+  #warn(event: LogEvent, warnings: readonly string[]): readonly string[] {
+    for (const warning of warnings) this.#server.log.warn({ event }, warning)
+    return warnings
   }
 
   /** Applies the new options that affect this process. */
@@ -352,7 +360,10 @@ export class Service {
     const { log } = this.server
     const changedNames = findUnreloadableChanges('restart', before, after).map(({ name }) => name)
     if (changedNames.length > 0) {
-      log.warn(`a reload does not change ${changedNames.join(', ')}: that requires a restart`)
+      log.warn(
+        { event: 'reload.restart_required' },
+        `a reload does not change ${changedNames.join(', ')}: that requires a restart`,
+      )
     }
     if (after.log === undefined) log.level = after.logLevel
   }
@@ -361,7 +372,10 @@ export class Service {
   #notifyReady(): void {
     const server = this.#server
     if (isStopping(server.state) || this.#notifier?.ready(statusSummary(server)) !== false) return
-    server.log.warn(`the service manager was not told: ${this.#notifier.lastFailure}`)
+    server.log.warn(
+      { event: 'systemd.notify_failed' },
+      `the service manager was not told: sending READY=1 failed with ${this.#notifier.lastFailure}`,
+    )
   }
 
   /**
@@ -374,11 +388,12 @@ export class Service {
     const paths = [process.execPath, ourFile, ...program, ...this.files()]
     const { record, missingPaths } = this.#server.fileTrust
     const warning = writablePathsWarning(options, [...paths, ...record.paths], [...missingPaths])
-    if (warning !== undefined) log.warn(warning)
+    if (warning !== undefined) log.warn({ event: 'security.path_writable' }, warning)
     const { SYSTEMD_EXEC_PID: mainPid = process.pid } = process.env
     if (this.#notifier === undefined || Number(mainPid) === process.pid) return
     log.warn(
-      `systemd listens to process ${mainPid} only, which has started this one: set NotifyAccess=all, or have ExecStart= start preforkd itself`,
+      { event: 'systemd.notify_ignored' },
+      `systemd listens to process ${mainPid} only, which has started this one: it ignores notifications from other processes, so set NotifyAccess=all, or have ExecStart= start preforkd itself`,
     )
   }
 }

@@ -107,7 +107,7 @@ export class Upgrade {
       throw new UsageError('the server is stopping')
     const { refusal } = this
     if (refusal !== undefined) {
-      server.log.error(refusal)
+      server.log.error({ event: 'upgrade.refused' }, refusal)
       throw new UsageError(refusal)
     }
     try {
@@ -115,7 +115,7 @@ export class Upgrade {
     } catch (error) {
       pidFile?.takeBack()
       const suffix = isStopping(server.state) ? '' : '; this parent keeps serving'
-      server.log.error(`upgrade failed: ${reasonOf(error)}${suffix}`)
+      server.log.error({ event: 'upgrade.failed' }, `upgrade failed: ${reasonOf(error)}${suffix}`)
       if (this.#hasDrainedKids && !isStopping(server.state))
         void server.reloads.restartKids().catch(() => {})
       throw error
@@ -141,7 +141,7 @@ export class Upgrade {
       const hint = update ? '' : '; if it belonged to a removed Node.js, add --update-env'
       throw new UsageError(`${command.script} was removed after the server started${hint}`)
     }
-    server.log.info('upgrade: starting a new parent')
+    server.log.info({ event: 'upgrade.started' }, 'upgrade: starting a new parent')
     await server.prepareUpgrade()
     if (isStopping(server.state)) throw new Error('this server was stopped in the meantime')
     pidFile?.handOver()
@@ -186,7 +186,10 @@ export class Upgrade {
       await this.end(true)
       throw new Error('this server was stopped in the meantime')
     }
-    server.log.info({ heir: newParent.pid }, `upgrade: the new parent is up, pid ${newParent.pid}`)
+    server.log.info(
+      { event: 'upgrade.completed', heir: newParent.pid },
+      `upgrade: the new parent is up, pid ${newParent.pid}`,
+    )
     this.#notifier?.mainPid(newParent.pid)
     admin?.handOver()
     sendLostLines(server, (line) => newParent.send(line))
@@ -200,7 +203,7 @@ export class Upgrade {
     const awaitsListen = options.serves.kind === 'app' && hasClients(options)
     const hint = awaitsListen ? ', because it waits for the app to listen' : ''
     const message = `upgrade: the new parent is not up yet${hint}`
-    log.warn(message)
+    log.warn({ event: 'upgrade.start_slow' }, message)
     reporter.emit('slowStart', { kid: undefined, message })
   }
 
@@ -220,6 +223,7 @@ export class Upgrade {
     if (!isInPlace || isStopping(server.state)) return
     this.#hasDrainedKids = true
     server.log.info(
+      { event: 'upgrade.draining_old_kids' },
       'upgrade: draining the old kids before the new ones start, because reloadStep is 0',
     )
     await server.parkAndWait()

@@ -51,7 +51,10 @@ export class StackCapturer implements ParentFeature {
     // None of the kid's code runs until a debugger attaches, so the kid cannot log this.
     if (pauses && address !== undefined) {
       const { host, port } = address
-      this.#server.log.info(`kid ${numbers.number} waits for a debugger on ${host}:${port}`)
+      this.#server.log.info(
+        { event: 'debugger.waiting' },
+        `kid ${numbers.number} waits for a debugger on ${host}:${port}`,
+      )
     }
     return {
       flags: address === undefined ? inspectorFlags : debuggerFlags(address, pauses),
@@ -81,7 +84,8 @@ export class StackCapturer implements ParentFeature {
 
   ready(): void {
     const warning = debuggerWarning(this.#server.options)
-    if (warning !== undefined) this.#server.log.warn(warning)
+    if (warning !== undefined)
+      this.#server.log.warn({ event: 'security.debugger_exposed' }, warning)
   }
 
   /**

@@ -8,7 +8,11 @@ import { close, openSocketPair } from '../../system/descriptors.js'
 import { readCertificates, serializeCertificates } from './parent/certificates.js'
 
 export function tlsCertificates(): ParentFeature {
-  return { check: readCertificates, forKid }
+  return {
+    check: (options) =>
+      readCertificates(options).map((message) => ({ event: 'tls.certificate_not_valid', message })),
+    forKid,
+  }
 }
 
 function forKid({ options, listeners }: KidSpec): KidPart | undefined {

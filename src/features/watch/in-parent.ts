@@ -21,10 +21,13 @@ export function watchFiles(server: ServerView): ParentFeature {
   let watcher: FileWatcher | undefined
 
   const onPollingFallback = (reason: string) =>
-    server.log.warn(`--watch looks for changes only once a second: ${reason}`)
+    server.log.warn(
+      { event: 'watch.polling' },
+      `--watch looks for changes only once a second: ${reason}`,
+    )
   const onChange = (path: string) => {
     // The path comes from a kid, so it may contain anything.
-    server.log.info(`${escapeInvisible(path)} has changed`)
+    server.log.info({ event: 'watch.file_changed' }, `${escapeInvisible(path)} has changed`)
     // Force the reload, because a developer wants to see the change at once, errors included. A
     // failure is logged.
     void server.service?.reload({ force: true }).catch(() => {})

@@ -1,5 +1,6 @@
 /** All that the base server knows about features: their hooks, and a few named collaborators. */
 
+import type { LogMessage } from '../../common/log-events.js'
 import type { Event, ReportedEffect } from '../../core/events.js'
 import type { KidNumber, ListenerNumber } from '../../core/numbers.js'
 import type { MemoryReading } from '../../core/pool/memory.js'
@@ -86,7 +87,7 @@ export interface KidActivity {
  */
 export interface ParentFeature extends KidPartFactory {
   /** Validates the options, at startup and on each reload. Returns warnings. @throws UsageError */
-  check?(options: Options): readonly string[]
+  check?(options: Options): readonly LogMessage[]
   /**
    * Opens the feature's resources, or takes them from the handover, before the first kid is
    * spawned. A rejection fails the start.

@@ -6,6 +6,7 @@
 import { existsSync } from 'node:fs'
 import { resolveDirectories } from '../../common/directory.js'
 import { InternalError, UsageError } from '../../common/errors.js'
+import type { LogEvent } from '../../common/log-events.js'
 import { isExiting } from '../../core/kids/kid-states.js'
 import { isFrozen } from '../../core/pool/freeze.js'
 import { keepsIndexZero } from '../../core/pool/pool.js'
@@ -46,9 +47,9 @@ export class Releases {
   readonly #generations = new Map<number, Generation>()
   /** Releases that no rollback may restore. */
   readonly #failedReleases = new WeakSet<Release>()
-  readonly #log: (message: string) => void
+  readonly #log: (event: LogEvent, message: string) => void
 
-  constructor(first: Release, log: (message: string) => void) {
+  constructor(first: Release, log: (event: LogEvent, message: string) => void) {
     this.#log = log
     this.#generations.set(1, {
       release: first,
@@ -95,6 +96,7 @@ export class Releases {
     if (reason !== undefined && release.paths.hasMovedLink()) {
       entry.release = pinRelease(release.options, release)
       this.#log(
+        'release.link_followed',
         `generation ${generation} follows ${release.link} to ${entry.release.directory}: ${reason}`,
       )
     }
@@ -113,6 +115,7 @@ export class Releases {
     if (next === undefined || [logged, rejected, rolledBack, newestDirectory].includes(next)) return
     entry.logged = next
     this.#log(
+      'release.link_changed',
       `${release.link} now points to ${next}: a reload will deploy it, until then kids start from ${release.directory}`,
     )
   }
@@ -128,7 +131,10 @@ export class Releases {
     const followedDirectory = unpinnedReason(release) && nextDirectory(release)
     if ((followedDirectory ?? release.directory) !== directory) return false
     if ([...kids.values()].some(({ stage }) => stage === 'up')) {
-      this.#log(`the code in ${directory} was rejected: ${describeFreeze(thawsOnStart)}`)
+      this.#log(
+        'pool.frozen',
+        `the code in ${directory} was rejected: ${describeFreeze(thawsOnStart)}`,
+      )
     }
     return true
   }

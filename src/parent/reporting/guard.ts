@@ -4,24 +4,24 @@
  */
 
 import { performance } from 'node:perf_hooks'
-import type { Logger } from 'pino'
+import type { EventLogger, LogEvent } from '../../common/log-events.js'
 
 /** A failure that a client or a kid can trigger may repeat thousands of times per second. */
 const repeatIntervalMs = 10_000
 
 /** Logs an error of any shape. Never throws. */
-export function logError(log: Logger, message: string, err: unknown): void {
+export function logError(log: EventLogger, event: LogEvent, message: string, err: unknown): void {
   // pino's serializer throws for some values, and the user's own logger may throw for all.
   for (const fields of [{ err }, {}]) {
     try {
-      log.error(fields, message)
+      log.error({ event, ...fields }, message)
       return
     } catch {}
   }
 }
 
 /** Returns a function that logs "`activity` failed", at most once in 10 s. */
-export function createErrorLog(log: Logger, activity: string): (error: unknown) => void {
+export function createErrorLog(log: EventLogger, activity: string): (error: unknown) => void {
   let nextLogAt = Number.NEGATIVE_INFINITY
   let skippedCount = 0
   return (error) => {
@@ -32,7 +32,7 @@ export function createErrorLog(log: Logger, activity: string): (error: unknown) 
     }
     const suffix =
       skippedCount === 0 ? '' : `, and ${skippedCount} more times since the last report`
-    logError(log, `${activity} failed${suffix}`, error)
+    logError(log, 'parent.internal_error', `${activity} failed${suffix}`, error)
     nextLogAt = now + repeatIntervalMs
     skippedCount = 0
   }
@@ -40,7 +40,7 @@ export function createErrorLog(log: Logger, activity: string): (error: unknown) 
 
 /** Wraps a function, so that it logs an exception and returns undefined instead. */
 export function guard<Args extends unknown[], Result>(
-  log: Logger,
+  log: EventLogger,
   activity: string,
   action: (...args: Args) => Result,
 ): (...args: Args) => Result | undefined {

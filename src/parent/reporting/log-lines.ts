@@ -1,15 +1,19 @@
 /** Pure functions that format the more complex log lines. */
 
-import type { Level } from 'pino'
 import { reasonOf } from '../../common/errors.js'
+import type { LogFields } from '../../common/log-events.js'
 import type { HeldConnection, KillReason, ReportedEffect } from '../../core/events.js'
 import type { KidExit } from '../kids/kid-process.js'
 import type { UnreapedProcess } from '../kids/spawn/spawned-process.js'
 import type { KidActivity } from '../loop/features.js'
 import type { Pause } from '../loop/pauses.js'
 
-/** A log line: the level, then pino's arguments. */
-export type LogLine = readonly [level: Level, fields: object, text: string]
+/** One of the parent's own log lines: the level, then pino's arguments. */
+export type LogLine = readonly [
+  level: 'debug' | 'info' | 'warn' | 'error',
+  fields: LogFields,
+  text: string,
+]
 
 /** The reported effect of one type. */
 export type ReportedEffectOf<Type extends ReportedEffect['type']> = ReportedEffect & {
@@ -42,7 +46,11 @@ export function killLogLine(
   const fields = { kid, kidPid: pid, reason, age, held, label, ...stackField(killedKid) }
   // A kid that is still starting has no connections to lose, so this is not a warning.
   const level = reason === 'stop timeout' && !killedKid.wasUp ? 'info' : 'warn'
-  return [level, fields, `killed kid ${kid}: ${reason}: ${detail}${activity}`]
+  return [
+    level,
+    { event: 'kid.killed', ...fields },
+    `killed kid ${kid}: ${reason}: ${detail}${activity}`,
+  ]
 }
 
 /** The log line for a blocked kid, with what it is doing. */
@@ -64,7 +72,7 @@ export function blockedLogLine(
   const seconds = Math.round(lasted / 1_000)
   return [
     'warn',
-    fields,
+    { event: 'kid.blocked', ...fields },
     `kid ${kid} is blocked: its event loop has not run for ${seconds} s${activity}`,
   ]
 }
@@ -110,7 +118,11 @@ export function lostConnectionsLogLine(
       : `${formatConnections(lost)} lost${idlePart}${unansweredSuffix}`
   const labelSuffix = label === '' ? '' : `, at: ${label}`
   const level = isStopping ? 'info' : 'error'
-  return [level, { kid, lost, idle, unanswered }, `kid ${kid} died: ${losses}${labelSuffix}`]
+  return [
+    level,
+    { event: 'connections.lost', kid, lost, idle, unanswered },
+    `kid ${kid} died: ${losses}${labelSuffix}`,
+  ]
 }
 
 /** Formats a count as "1 connection" or "N connections". */
@@ -135,15 +147,28 @@ export function exitLogLine({ kid, pid, end, label = '' }: ExitedKid): LogLine {
   const { code, signal, spawnError, wasRequested, unreaped } = end
   const kidFields = { kid, kidPid: pid }
   if (spawnError !== undefined) {
-    return ['error', kidFields, `kid ${kid} could not be spawned: ${reasonOf(spawnError)}`]
+    return [
+      'error',
+      { event: 'kid.spawn_failed', ...kidFields },
+      `kid ${kid} could not be spawned: ${reasonOf(spawnError)}`,
+    ]
   }
   if (unreaped !== undefined)
-    return ['error', kidFields, `kid ${kid} ${describeUnreaped(unreaped, pid)}`]
-  if (code === 0 || wasRequested === true) return ['debug', kidFields, `kid ${kid} has gone`]
+    return [
+      'error',
+      { event: 'kid.unreaped', ...kidFields },
+      `kid ${kid} ${describeUnreaped(unreaped, pid)}`,
+    ]
+  if (code === 0 || wasRequested === true)
+    return [
+      'debug',
+      { event: 'kid.exited', ...kidFields },
+      `kid ${kid} has gone: its process has exited`,
+    ]
   const activity = label === '' ? '' : `, at: ${label}`
   return [
     'warn',
-    { ...kidFields, code, signal, label },
+    { event: 'kid.crashed', ...kidFields, code, signal, label },
     `kid ${kid} ended ${describeExit(end)}${activity}`,
   ]
 }
@@ -171,7 +196,11 @@ export function stopProgressLogLine(kids: number, oldest: readonly HeldConnectio
   })
   const suffix =
     descriptions.length === 0 ? '' : `; the oldest connections: ${descriptions.join('; ')}`
-  return ['info', { kids }, `waits for ${kids} ${kids === 1 ? 'kid' : 'kids'} to finish${suffix}`]
+  return [
+    'info',
+    { event: 'server.stop_waiting', kids },
+    `waits for ${kids} ${kids === 1 ? 'kid' : 'kids'} to finish${suffix}`,
+  ]
 }
 
 /** The log line for a parent that resumes after a pause. */
@@ -180,5 +209,9 @@ export function pauseLogLine({ lasted, ran }: Pause): LogLine {
   const reason = ran
     ? 'something in this process blocked its event loop'
     : 'this process was suspended or starved of CPU'
-  return ['warn', { lasted: Math.round(lasted) }, `goes on after ${seconds} s: ${reason}`]
+  return [
+    'warn',
+    { event: 'parent.stalled', lasted: Math.round(lasted) },
+    `goes on after ${seconds} s: ${reason}`,
+  ]
 }

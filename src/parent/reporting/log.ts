@@ -3,6 +3,7 @@
 import { fstatSync } from 'node:fs'
 import pTimeout from 'p-timeout'
 import { type DestinationStream, type Logger, type LoggerOptions, pino } from 'pino'
+import type { EventLogger } from '../../common/log-events.js'
 import type { Options } from '../../options/registry.js'
 import { exitAtOnce } from '../../system/processes/process.js'
 import type { OutputLine } from '../kids/kid-output.js'
@@ -100,9 +101,12 @@ function flushOpenWriters(): void {
 }
 
 /** Logs how many lines were dropped. */
-export function logDroppedLines(logger: Logger, lost: number, cause: string): void {
+export function logDroppedLines(logger: EventLogger, lost: number, cause: string): void {
   const level = logger.isLevelEnabled('warn') ? 'warn' : 'error'
-  logger[level]({ lost }, `log lines can be written again: ${lost} were lost (${cause})`)
+  logger[level](
+    { event: 'log.lines_dropped', lost },
+    `log lines can be written again: ${lost} were lost (${cause})`,
+  )
 }
 
 /**

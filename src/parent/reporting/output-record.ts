@@ -4,7 +4,6 @@ import { type Level, type Logger, pino } from 'pino'
 import type { OutputLine } from '../kids/kid-output.js'
 import { sanitizeLine, stripColors } from '../kids/sanitize.js'
 import { type JsonObject, parseJsonObject } from './json-object.js'
-import type { LogLine } from './log-lines.js'
 
 /** pino's and bunyan's numbers, and the names of winston, syslog and Google Cloud. */
 const spellingsByLevel: Readonly<Record<Level, readonly unknown[]>> = {
@@ -24,14 +23,15 @@ const renamePrefix = 'app_'
 
 /**
  * Converts any line, and never throws. A JSON object keeps its fields, and everything else becomes
- * the message. `server` is the server's name, which a kid cannot override.
+ * the message. `server` is the server's name, which a kid cannot override. An `event` is the kid's
+ * own, and is not added or changed: `stream` shows that the line is not the parent's.
  */
 export function outputLogLine(
   kid: number,
   { stream, text, colored = text, source = text }: OutputLine,
   server?: string,
   hasColors = false,
-): LogLine {
+): readonly [level: Level, fields: object, text: string] {
   const streamLevel = stream === 'stderr' ? 'warn' : 'info'
   const colors = hasColors ? 'keep' : 'strip'
   const json = stripColors(source)

@@ -2,6 +2,7 @@
 
 import type { EventEmitter } from 'node:events'
 import type { Logger } from 'pino'
+import type { EventLogger } from '../../common/log-events.js'
 import type { Options } from '../../options/registry.js'
 import type { OutputLine } from '../kids/kid-output.js'
 import type { PreforkerEvents, PublicEvent } from './events.js'
@@ -25,8 +26,8 @@ export class Reporter {
     this.log = log === undefined ? openLog(options) : borrowLog(log, name)
   }
 
-  /** The server's pino logger. */
-  get logger(): Logger {
+  /** The logger for preforkd's own lines. */
+  get logger(): EventLogger {
     return this.log.logger
   }
 
@@ -42,14 +43,15 @@ export class Reporter {
       return
     }
     const [level, fields, text] = outputLogLine(kid, line, server, this.log.hasColors)
-    this.#outputLogger ??= createOutputLogger(this.logger)
+    this.#outputLogger ??= createOutputLogger(this.log.logger)
     this.#outputLogger[level](fields, text)
   }
 
   /** Emits an event. If a listener throws or rejects, the error is logged and ignored. */
   emit(...[name, ...payload]: PublicEvent): void {
     for (const listener of this.#emitter.rawListeners(name)) {
-      const onError = (err: unknown) => logError(this.logger, `a listener of '${name}' failed`, err)
+      const onError = (err: unknown) =>
+        logError(this.logger, 'parent.event_listener_failed', `a listener of '${name}' failed`, err)
       try {
         const result: unknown = Reflect.apply(listener, this.#emitter, payload)
         if (result instanceof Promise) result.catch(onError)

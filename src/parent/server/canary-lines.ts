@@ -24,7 +24,7 @@ export function canaryUpLogLine({
     durationMs === 0
       ? `checking generation ${generation} on real traffic, with kid ${kid}`
       : `canary: generation ${generation} runs on kid ${kid} for ${stringifyDuration(durationMs)}`
-  return ['info', { kid, generation }, text]
+  return ['info', { event: 'canary.started', kid, generation }, text]
 }
 
 export function canaryAcceptedLogLine(effect: ReportedEffectOf<'canaryAccepted'>): LogLine {
@@ -35,12 +35,25 @@ export function canaryAcceptedLogLine(effect: ReportedEffectOf<'canaryAccepted'>
     errors: countErrors(evidence.fresh),
   }
   const { verdict, detail } = describeCheck(evidence)
-  if (isPromoted) return ['info', fields, `generation ${generation} was promoted: ${detail}`]
+  if (isPromoted)
+    return [
+      'info',
+      { event: 'canary.promoted', ...fields },
+      `generation ${generation} was promoted: ${detail}`,
+    ]
   if (verdict === 'passed') {
     const check = durationMs === 0 ? 'the check' : 'its canary'
-    return ['info', fields, `generation ${generation} has passed ${check}: ${detail}`]
+    return [
+      'info',
+      { event: 'canary.passed', ...fields },
+      `generation ${generation} has passed ${check}: ${detail}`,
+    ]
   }
-  return ['info', fields, `generation ${generation} was not checked: ${detail}`]
+  return [
+    'info',
+    { event: 'canary.inconclusive', ...fields },
+    `generation ${generation} was not checked: ${detail}`,
+  ]
 }
 
 /** What a reload knows about the release that it has deployed. */

@@ -135,9 +135,8 @@ export class ServerLifecycle {
    */
   check(options: Options): void {
     identityOf(options)
-    for (const warning of this.features.hooks.flatMap((each) => each.check?.(options) ?? [])) {
-      this.reporter.logger.warn(warning)
-    }
+    const warnings = this.features.hooks.flatMap((each) => each.check?.(options) ?? [])
+    for (const { event, message } of warnings) this.reporter.logger.warn({ event }, message)
   }
 
   /** Creates the release for a new generation. @throws UsageError */
@@ -186,7 +185,8 @@ export class ServerLifecycle {
       await this.#startParent(on, handover)
     } catch (error) {
       handover?.discard(reasonOf(error))
-      if (this.reporter.log.isSeparateFromStderr) this.reporter.logger.error(reasonOf(error))
+      if (this.reporter.log.isSeparateFromStderr)
+        this.reporter.logger.error({ event: 'server.start_failed' }, reasonOf(error))
       await this.#close(error as Error)
       throw error
     }
@@ -229,7 +229,10 @@ export class ServerLifecycle {
 
   /** Leaves the listeners to a new parent that is up, then drains the kids and stops. */
   handOver(): Promise<void> {
-    this.reporter.logger.info('hands over: draining open connections')
+    this.reporter.logger.info(
+      { event: 'upgrade.old_parent_draining' },
+      'hands over: draining open connections',
+    )
     this.#advance('draining')
     this.parent?.dispatch({ type: 'handOver' })
     this.#logStopProgress()
@@ -243,7 +246,7 @@ export class ServerLifecycle {
   fail(reason: PreforkdError): void {
     if (this.#failure !== undefined) return
     this.#failure = reason
-    this.reporter.logger.error(reason.message)
+    this.reporter.logger.error({ event: 'server.failed' }, reason.message)
     // Defer the stop until the current step has finished.
     setImmediate(() => {
       this.#skipsStopDelay = true
@@ -267,7 +270,7 @@ export class ServerLifecycle {
     const message =
       this.parent && this.#failedStarts.onEarlyDeath(dead, this.options, this.parent.state)
     if (message !== undefined) {
-      this.reporter.logger.error(message)
+      this.reporter.logger.error({ event: 'app.copies_failing' }, message)
       this.startNotice ??= { text: message, isFailure: true }
     }
     if (this.#failedStarts.isPersistent) this.ready.settle()
@@ -301,14 +304,16 @@ export class ServerLifecycle {
       .map(([name]) => name)
     if (survivorNames.length === 0) return undefined
     const error = new SystemError(`killing ${survivorNames.join(', ')}`, 'ETIMEDOUT', 'still alive')
-    this.reporter.logger.error(error.message)
+    this.reporter.logger.error({ event: 'server.stop_incomplete' }, error.message)
     return error
   }
 
   async #startParent(on: ParentEvents, handover: Handover | undefined): Promise<void> {
     checkServerCommand(this.options, this.listeners)
     const release = this.createRelease(this.options)
-    const releases = new Releases(release, (message) => this.reporter.logger.info(message))
+    const releases = new Releases(release, (event, message) =>
+      this.reporter.logger.info({ event }, message),
+    )
     const parent = new Parent(releases, this.listeners, on, this.features, handover?.firstKid)
     this.parent = parent
     for (const feature of this.features.hooks) feature.begin?.()
@@ -340,26 +345,35 @@ export class ServerLifecycle {
     const loopbackNote = isLoopbackOnly ? ', localhost only' : ''
     const addressesSuffix = hasClients(options) ? ` on ${addresses.join(', ')}` : ' without clients'
     log.info(
-      { addresses, kids },
+      { event: 'server.ready', addresses, kids },
       `ready: ${kids} ${kids === 1 ? 'kid' : 'kids'}${addressesSuffix}, pid ${process.pid}${loopbackNote}`,
     )
-    const warnings = [identityWarning(options), descriptorsWarning(options), untestedWarning()]
-    for (const warning of warnings) if (warning !== undefined) log.warn(warning)
+    const warnings = [
+      ['security.running_as_root', identityWarning(options)],
+      ['host.fd_limit_low', descriptorsWarning(options)],
+      ['host.untested', untestedWarning()],
+    ] as const
+    for (const [event, warning] of warnings) if (warning !== undefined) log.warn({ event }, warning)
     for (const { address } of this.listeners) {
       const hint = socketPermissionHint(address)
-      if (hint !== undefined) log.info(hint)
+      if (hint !== undefined) log.info({ event: 'listener.owner_only' }, hint)
     }
     const message = this.parent && describeSeveralCopies(options, this.parent.state)
     if (message === undefined || this.startNotice !== undefined) return
-    log.info(message)
+    log.info({ event: 'app.multiple_copies' }, message)
     this.startNotice = { text: message, isFailure: false }
   }
 
   #stopParent(parent: Parent, graceful: boolean): void {
     this.#advance(graceful ? 'draining' : 'quitting')
     if (parent.state.phase === 'running') {
-      const message = graceful ? 'stops gracefully: draining open connections' : 'stops at once'
-      this.reporter.logger.info(message)
+      const log = this.reporter.logger
+      if (graceful) {
+        log.info(
+          { event: 'server.stopping_gracefully' },
+          'stops gracefully: draining open connections',
+        )
+      } else log.info({ event: 'server.stopping_immediately' }, 'stops at once')
     }
     parent.notify('hurry')
     parent.stop(graceful)
@@ -389,7 +403,7 @@ export class ServerLifecycle {
     if (this.parent === undefined) for (const listener of this.listeners) closeListener(listener)
     this.#advance('stopped')
     if (error === undefined || this.#hasStarted) {
-      this.reporter.logger.info('stopped')
+      this.reporter.logger.info({ event: 'server.stopped' }, 'stopped')
       this.reporter.emit('stop')
     }
     // The log closes last, because features may still write to it.

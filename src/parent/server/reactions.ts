@@ -55,28 +55,46 @@ const reactions: { readonly [Type in ReportedEffect['type']]: Reaction<ReportedE
   done: { event: 'done' },
   skip: { event: 'skip' },
   newestFirst: {
-    log: ({ on }) => ['debug', { on }, `kids serve the ${on ? 'newest' : 'oldest'} request first`],
+    log: ({ on }) => [
+      'debug',
+      { event: 'overload.queue_order_changed', on },
+      `kids serve the ${on ? 'newest' : 'oldest'} request first`,
+    ],
   },
   cut: { event: 'cut', act: ({ count }, { cut }) => cut.add(count) },
   shed: { event: 'shed', act: ({ count }, { shed }) => shed.add(count) },
   up: {
     event: 'idle',
-    log: ({ kid }) => ['debug', { kid }, `kid ${kid} is up`],
+    log: ({ kid }) => ['debug', { event: 'kid.up', kid }, `kid ${kid} is up`],
     act: ({ kid }, { lifecycle, degradations }) => {
       for (const end of lifecycle.deaths.onUp()) lifecycle.reporter.write(exitLogLine(end))
       if (lifecycle.parent !== undefined) degradations.onKidUp(lifecycle.parent, kid)
       lifecycle.onUp(kid)
     },
   },
-  leaving: { log: ({ kid, reason }) => ['info', { kid }, `kid ${kid} leaves: ${reason}`] },
+  leaving: {
+    log: ({ kid, reason }) => [
+      'info',
+      { event: 'kid.draining', kid },
+      `kid ${kid} leaves: ${reason}; it drains its connections and exits`,
+    ],
+  },
   tooSlow: {
-    log: ({ kid, detail }) => ['warn', { kid }, `kid ${kid} ${detail}, so it is asked to end`],
+    log: ({ kid, detail }) => [
+      'warn',
+      { event: 'kid.start_timed_out', kid },
+      `kid ${kid} ${detail}, so it is asked to end`,
+    ],
     act: ({ kid }, { lifecycle }) => lifecycle.deaths.onReadyTimeout(kid),
   },
   unitFailed: {
     log: ({ kid, worker }) => {
       const subject = worker === undefined ? 'all its workers have' : `its worker kid ${worker} has`
-      return ['warn', { kid }, `kid ${kid} is asked to end: ${subject} crashed during the start`]
+      return [
+        'warn',
+        { event: 'cluster.start_failed', kid },
+        `kid ${kid} is asked to end: ${subject} crashed during the start`,
+      ]
     },
     act: ({ worker }, { lifecycle }) => lifecycle.deaths.blame(worker),
   },
@@ -86,10 +104,14 @@ const reactions: { readonly [Type in ReportedEffect['type']]: Reaction<ReportedE
       return lifecycle.listeners[listener]?.inherited
         ? [
             'warn',
-            {},
-            `nobody serves ${address}, which was handed in: the app does not use LISTEN_FDS`,
+            { event: 'listener.activation_unused' },
+            `nobody serves ${address}, which was handed in: it comes from socket activation, but the app does not use LISTEN_FDS`,
           ]
-        : ['debug', {}, `no program listens at ${address} any more`]
+        : [
+            'debug',
+            { event: 'listener.unused' },
+            `no program listens at ${address} any more: the app has closed its server`,
+          ]
     },
   },
   blocked: {
@@ -101,7 +123,7 @@ const reactions: { readonly [Type in ReportedEffect['type']]: Reaction<ReportedE
       const why = 'too many draining kids hold only idle connections'
       return [
         'info',
-        { kid },
+        { event: 'kid.idle_connections_closed', kid },
         `kid ${kid} ends its idle connections before their grace is over: ${why}`,
       ]
     },
@@ -144,13 +166,17 @@ const reactions: { readonly [Type in ReportedEffect['type']]: Reaction<ReportedE
         code === 'EAGAIN'
           ? `connections wait at ${address}, but no kid finds one to accept`
           : `accepting at ${address} fails with ${code}: pausing it for 100 ms at a time`
-      return ['warn', { code }, message]
+      return [
+        'warn',
+        { event: code === 'EAGAIN' ? 'listener.contended' : 'listener.accept_failed', code },
+        message,
+      ]
     },
   },
   distrustDepth: {
     log: ({ listener }, lifecycle) => [
       'warn',
-      {},
+      { event: 'listener.backlog_unreliable' },
       `ignoring the backlog length of ${listenerAddress(lifecycle, listener)}: the kernel reports 0 while connections wait, so they are accepted one at a time`,
     ],
   },
@@ -158,7 +184,11 @@ const reactions: { readonly [Type in ReportedEffect['type']]: Reaction<ReportedE
   spawnsRest: {
     log: ({ early, rest }) => {
       const message = early ? 'die before they are up' : 'misbehave or die as soon as they are up'
-      return ['error', {}, `kids ${message}: pausing spawns for ${rest / 1000} s`]
+      return [
+        'error',
+        { event: early ? 'pool.start_failures' : 'pool.crash_loop' },
+        `kids ${message}: pausing spawns for ${rest / 1000} s`,
+      ]
     },
   },
   startFailed: { act: ({ retryInMs }, { lifecycle }) => void reportRetry(lifecycle, retryInMs) },
@@ -166,14 +196,18 @@ const reactions: { readonly [Type in ReportedEffect['type']]: Reaction<ReportedE
   poolFull: {
     log: ({ kids }) => [
       'warn',
-      { kids },
-      `all ${kids} kids of maxKids are there, and connections wait`,
+      { event: 'pool.full', kids },
+      `all ${kids} kids of maxKids are there, and connections wait: the pool has reached its maximum size`,
     ],
   },
   // No more initial kids will be spawned, so stop waiting for them.
   memoryShort: { act: (_, { lifecycle }) => lifecycle.ready.settle() },
   resized: {
-    log: ({ maxKids }) => ['info', { maxKids }, `resized: at most ${maxKids} kids from now on`],
+    log: ({ maxKids }) => [
+      'info',
+      { event: 'pool.resized', maxKids },
+      `resized: at most ${maxKids} kids from now on`,
+    ],
   },
   reloaded: {
     event: ({ generation }) => ['reload', { generation }],
@@ -182,7 +216,11 @@ const reactions: { readonly [Type in ReportedEffect['type']]: Reaction<ReportedE
   reloadFailed: { act: ({ kid }, { reloads }) => void reloads.onFailed(kid) },
   reloadStuck: { act: ({ kid }, { reloads }) => void reloads.onFailed(kid) },
   thawed: {
-    log: ({ kid }) => ['info', { kid }, `the pool is no longer frozen: kid ${kid} has started`],
+    log: ({ kid }) => [
+      'info',
+      { event: 'pool.unfrozen', kid },
+      `the pool is no longer frozen: kid ${kid} has started`,
+    ],
     act: (_, { lifecycle: { parent } }) => parent?.releases.clearRejection(parent.state),
   },
   canaryBegan: {},
@@ -191,7 +229,11 @@ const reactions: { readonly [Type in ReportedEffect['type']]: Reaction<ReportedE
   canaryFailed: { act: (notification, { reloads }) => void reloads.onCanaryFailed(notification) },
   canaryAborted: { act: (notification, { reloads }) => reloads.onCanaryAborted(notification) },
   parked: {
-    log: () => ['info', {}, 'parked: draining all kids; connections wait until the next reload'],
+    log: () => [
+      'info',
+      { event: 'server.parked' },
+      'parked: draining all kids; connections wait until the next reload',
+    ],
   },
   stopped: {
     act: (_, { lifecycle, reloads, shed, cut }) => {
@@ -214,18 +256,20 @@ export function createParentEvents(
   const shedCounter = new ThrottledCounter((shedCounter) =>
     reporter.write([
       'warn',
-      { shed: shedCounter },
+      { event: 'connections.shed', shed: shedCounter },
       `shed ${formatConnections(shedCounter)}, because every slot was taken`,
     ]),
   )
   const cutCounter = new ThrottledCounter((cutCounter) =>
     reporter.write([
       'info',
-      { cut: cutCounter },
-      `limits have ended ${formatConnections(cutCounter)}`,
+      { event: 'connections.cut', cut: cutCounter },
+      `limits have ended ${formatConnections(cutCounter)}: closed for exceeding a timeout or another limit`,
     ]),
   )
-  const degradations = new DegradationLog((warning) => reporter.logger.warn(warning))
+  const degradations = new DegradationLog((warning) =>
+    reporter.logger.warn({ event: 'host.degraded' }, warning),
+  )
   const components = {
     lifecycle,
     reloads,

@@ -139,7 +139,7 @@ export class Reloads {
       }
     })
     const result = describeRollback(release)
-    this.#lifecycle.reporter.logger.info(result.message)
+    this.#lifecycle.reporter.logger.info({ event: 'release.rolled_back' }, result.message)
     return result
   }
 
@@ -161,7 +161,7 @@ export class Reloads {
 
   /** Reports a reload whose options are unreadable or invalid. */
   reportRejected(reason: string): void {
-    this.#lifecycle.reporter.logger.error(`no reload: ${reason}`)
+    this.#lifecycle.reporter.logger.error({ event: 'reload.refused' }, `no reload: ${reason}`)
     this.#lifecycle.reporter.emit('reloadFailed', { reason })
   }
 
@@ -170,7 +170,7 @@ export class Reloads {
     const { directory } = (this.#lifecycle.parent as Parent).releases.of(generation)
     this.lastReport = { release: directory, check: describeCheck(check, this.#whyNotChecked) }
     this.#lifecycle.reporter.logger.info(
-      { ...this.lastReport },
+      { event: 'reload.completed', ...this.lastReport },
       `reloaded: generation ${generation} is serving`,
     )
     this.#lifecycle.notifyReloadEnded(true)
@@ -262,13 +262,13 @@ export class Reloads {
     const { parent, reporter, state } = this.#lifecycle
     const reason = `the canary of generation ${generation} has ended, because ${why}`
     this.#lifecycle.notifyReloadEnded(parent?.state.generations.current === generation)
-    reporter.logger.info({ generation }, reason)
+    reporter.logger.info({ event: 'canary.aborted', generation }, reason)
     if (isRunning(state)) reporter.emit('reloadFailed', { reason })
     this.#reloadResult.settle(new CanaryAbortedError(reason))
   }
 
   #failReload(result: Deferred, error: KidError): void {
-    this.#lifecycle.reporter.logger.error(error.message)
+    this.#lifecycle.reporter.logger.error({ event: 'reload.failed' }, error.message)
     this.#lifecycle.reporter.emit('reloadFailed', { reason: error.message })
     result.settle(error)
   }
@@ -329,6 +329,7 @@ export class Reloads {
       signal.throwIfAborted()
     }
     this.#lifecycle.reporter.logger.info(
+      { event: 'reload.started' },
       `reloads: starting generation ${parent.state.generations.last + 1}`,
     )
     this.#lifecycle.deaths.beginReload()

@@ -11,12 +11,13 @@ export async function reportRetry(lifecycle: ServerLifecycle, retryInMs: number)
   await parent?.actions.outputFlushed
   const { message: reason, cause } = createError()
   // The cause is the kid's stack trace, which was held back so that it is logged only once.
-  for (const line of String(cause).split('\n')) if (line !== '') reporter.logger.warn(line)
+  for (const line of String(cause).split('\n'))
+    if (line !== '') reporter.logger.warn({ event: 'server.start_output' }, line)
   const nextStep =
     options.watch !== undefined && retryInMs === MAX_DURATION_MS
       ? 'waiting for a file to change'
       : `retrying in ${stringifyDuration(retryInMs)}`
-  reporter.logger.error({ retryInMs }, `${reason}; ${nextStep}`)
+  reporter.logger.error({ event: 'server.start_retrying', retryInMs }, `${reason}; ${nextStep}`)
   reporter.emit('startFailed', { reason, retryInMs })
 }
 
@@ -27,7 +28,10 @@ export function stopAfterLastKid(lifecycle: ServerLifecycle, failures: number): 
     lifecycle.fail(new NoRestartError(`${subject} failed, and autoRestart is off`))
     return
   }
-  lifecycle.reporter.logger.info('the last kid has finished, and autoRestart is off')
+  lifecycle.reporter.logger.info(
+    { event: 'server.finished' },
+    'the last kid has finished, and autoRestart is off',
+  )
   // Deferred, to avoid re-entering the state machine from the step that reported this.
   setImmediate(() => void lifecycle.stop(true).catch(() => {}))
 }

@@ -1,6 +1,7 @@
 /** What a feature gets of its server. */
 
 import type { PreforkdError } from '../../common/errors.js'
+import type { EventLogger } from '../../common/log-events.js'
 import type { Listener } from '../../system/sockets/listeners.js'
 import type { ParentView } from '../loop/parent-view.js'
 import type { Reporter } from '../reporting/reporter.js'
@@ -11,7 +12,8 @@ import type { ReloadReport, RollbackResult } from './reloads.js'
 import type { ServerState } from './states.js'
 
 /** The public API, and a read-only view of the inside. */
-export interface ServerView extends Preforker {
+export interface ServerView extends Omit<Preforker, 'log'> {
+  readonly log: EventLogger
   /** What the server is doing: see states.ts. */
   readonly state: ServerState
   /** The parent, from when it starts spawning kids. It stays set after the stop. */

@@ -97,7 +97,7 @@ export class Server extends EventEmitter<PreforkerEvents> implements ServerView 
   }
 
   get log(): Logger {
-    return this.reporter.logger
+    return this.reporter.log.logger
   }
 
   start(): Promise<void> {
@@ -135,7 +135,8 @@ export class Server extends EventEmitter<PreforkerEvents> implements ServerView 
   resize(by: 1 | -1): void {
     this.reloads.changes.afterReloads(() => {
       const { parent } = this.#lifecycle
-      if (parent !== undefined && isForking(parent.state)) this.log.warn(resizeRefusal)
+      if (parent !== undefined && isForking(parent.state))
+        this.log.warn({ event: 'pool.resize_refused' }, resizeRefusal)
       else parent?.dispatch({ type: 'resize', by })
     })
   }

@@ -111,4 +111,4 @@ export function outcomeOf(request: ServerRequest, state: ServerState): Outcome {
 
 /** Why a resize is refused in any state. */
 export const resizeRefusal =
-  'no resize: the program forks with node:cluster, so it decides the number of its workers'
+  'no resize: the app forks with node:cluster, so it decides the number of its workers'

@@ -1,6 +1,6 @@
 /** Delays a graceful stop, so that load balancers notice it and TCP handshakes can complete. */
 
-import type { Logger } from 'pino'
+import type { EventLogger } from '../../common/log-events.js'
 import { hasPendingHandshakes, refuseNewClients } from '../../system/sockets/listeners.js'
 import type { Parent } from '../loop/parent.js'
 
@@ -23,7 +23,7 @@ const pollIntervalMs = 20
  * Calls `stop` after `stopDelay` and after the pending handshakes, or immediately if there is
  * nothing to wait for. Returns a function that cancels the wait.
  */
-export function delayStop(parent: Parent, log: Logger, stop: () => void): () => void {
+export function delayStop(parent: Parent, log: EventLogger, stop: () => void): () => void {
   let timer: NodeJS.Timeout | undefined
   /** Blocks new clients, and waits until those in mid-handshake have reached the backlog. */
   const waitForHandshakes = () => {
@@ -43,6 +43,7 @@ export function delayStop(parent: Parent, log: Logger, stop: () => void): () => 
   else {
     parent.notify('closing')
     log.info(
+      { event: 'server.stop_delayed' },
       `goes on for ${stopDelay / 1_000} s before it stops, so that balancers learn of it (stopDelay)`,
     )
     timer = setTimeout(waitForHandshakes, stopDelay)

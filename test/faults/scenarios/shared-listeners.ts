@@ -69,7 +69,11 @@ function toRow({ number, actions, logText, where }: Tampering): RunnableRow {
       const startedAt = performance.now()
       const traffic = startLoad(server, 4)
       const end = isUnix ? 'this cannot be repaired' : 'this was repaired'
-      await server.logged(new RegExp(`^some kid has meddled with .*: it ${logText}; ${end}$`))
+      await server.logged(
+        new RegExp(
+          `^some kid has meddled with .*: the socket that all kids share ${logText}; ${end}$`,
+        ),
+      )
       testBed.figures['a changed listener is put right after'] = performance.now() - startedAt
       if (isUnix) {
         await server.logged(/^listening again at unix:.* failed with EINVAL/)

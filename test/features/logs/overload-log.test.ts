@@ -126,7 +126,7 @@ test('overload lines: leave out what is unknown, and requests below a tenth', as
   ]
   t.strictSame(overloadEndLine({ lasted: 5, waits: [...waits.counts], seen }), [
     'warn',
-    { lasted: 5, waited: 1, p99: undefined, doing },
+    { event: 'overload.ended', lasted: 5, waited: 1, p99: undefined, doing },
     'overload is over, after 5 ms: 1 waited; kids spent 81 % on most, 10 % on tenth',
   ])
 })

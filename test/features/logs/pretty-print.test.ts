@@ -12,6 +12,19 @@ test('prettyPrint: the level shows as a colour, or else as a word', async (t) =>
     [{ level: 40, msg: 'a' }, 33, 'a', 'warning: '],
     [{ level: 50, msg: 'a', err: { stack: 'at b' } }, 31, 'a\n  at b', 'error: '],
     [{ level: 40, msg: 'a', kid: 3, stream: 'stderr' }, 33, 'kid 3 | a', ''],
+    [{ level: 30, msg: 'a', event: 'kid.up' }, 0, 'a', ''],
+    [
+      { level: 30, msg: 'a', kid: 3, stream: 'stderr', event: 'preforkd.app.finished' },
+      0,
+      'kid 3 | a',
+      '',
+    ],
+    [
+      { level: 30, msg: 'a', kid: 3, stream: 'stdout', event: 'kid.up' },
+      0,
+      'kid 3 | a {"event":"kid.up"}',
+      '',
+    ],
   ] as const) {
     t.equal(prettyPrint({ time, ...line }, false), `09:08:07 ${prefix}${text}\n`)
     const coloured = `\x1b[2m09:08:07\x1b[0m \x1b[${colour}m${text}\x1b[0m\n`

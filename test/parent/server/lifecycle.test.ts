@@ -17,7 +17,8 @@ test("lifecycle: calls and awaits the features' hooks in order, and leaves no ti
     await settle()
     fake.calls.push(name)
   }
-  const hook = { check: () => ['careful'], open: slowly('opened'), close: slowly('closed') }
+  const warning = { event: 'tls.certificate_not_valid', message: 'careful' } as const
+  const hook = { check: () => [warning], open: slowly('opened'), close: slowly('closed') }
   const fake = createFakeServer(t, { kids: 2 }, { hook })
   const { server, lines, calls } = fake
   t.strictSame([server.state, server.url, server.status().phase], ['new', '', 'new'])

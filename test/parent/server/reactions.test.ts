@@ -55,7 +55,7 @@ test('log: shed and cut connections are logged as totals, at the latest when the
   await fake.server.stop()
   t.strictSame(fake.lines.slice(-3), [
     'warn: shed 3 connections, because every slot was taken',
-    'info: limits have ended 6 connections',
+    'info: limits have ended 6 connections: closed for exceeding a timeout or another limit',
     'info: stopped',
   ])
 })

@@ -7,7 +7,7 @@ import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import ts from 'typescript'
 import { currentCheckout } from '../releases.js'
-import { firstWordsOf } from '../surface/log-lines.js'
+import { firstWordsOf, withAndWithoutColon } from '../surface/log-lines.js'
 
 const src = join(currentCheckout, 'src')
 const boundariesFile = join(currentCheckout, 'test/release/frozen/boundaries.ts')
@@ -86,13 +86,13 @@ class KeyCollector {
     ts.forEachChild(node, (child) => this.addUses(child))
   }
 
-  #addCall({ expression, arguments: [first, second] }: ts.CallExpression): void {
+  #addCall({ expression, arguments: [first, second, third] }: ts.CallExpression): void {
     if (first === undefined) return
     const callee = expression.getText()
     if (callee === 'JSON.stringify') this.#addValue('JSON', first)
     if (second === undefined) return
     if (this.#isLogFunction(expression)) this.#addLogLine(first, second)
-    else if (callee === 'logError') this.#addErrorLine(second)
+    else if (callee === 'logError' && third !== undefined) this.#addErrorLine(third)
     else if (/^'[a-z]\w*'$/.test(first.getText()) && this.#takesAnyObject(second)) {
       this.#addValue(`streamed event ${first.getText()}`, second)
     }
@@ -106,13 +106,12 @@ class KeyCollector {
       // The third element is the help text, unless this is the list of metric types.
       const [type, name] = [first, second].map((each) => each.getText().slice(1, -1))
       if (third.getText().includes(' ')) this.lines.add(`metric ${name}: ${type}`)
-    } else if (elements.length === 3 && this.#takesAnyObject(second))
+    } else if (elements.length === 3 && this.#takesLogFields(second))
       this.#addLogLine(second, third)
   }
 
   #addLogLine(fields: ts.Expression, message: ts.Expression): void {
-    const beginnings = firstWordsOf(message)
-    for (const words of beginnings) this.lines.add(`log line: ${words}`)
+    const beginnings = firstWordsOf(message).flatMap(withAndWithoutColon)
     for (const words of beginnings.length > 0 ? beginnings : ['...']) {
       this.#addValue(`log fields of "${words}"`, fields)
     }
@@ -121,7 +120,7 @@ class KeyCollector {
   /** `logError()` logs its message with the field `err`. */
   #addErrorLine(message: ts.Expression): void {
     for (const words of firstWordsOf(message)) {
-      this.lines.add(`log line: ${words}`).add(`log fields of "${words}" { err }`)
+      this.lines.add(`log fields of "${words}" { err }`)
     }
   }
 
@@ -135,7 +134,14 @@ class KeyCollector {
   #isLogFunction(callee: ts.Expression): boolean {
     if (!ts.isPropertyAccessExpression(callee) && !ts.isElementAccessExpression(callee))
       return false
-    return this.#checker.getTypeAtLocation(callee).getNonNullableType().symbol?.name === 'LogFn'
+    const { symbol, aliasSymbol } = this.#checker.getTypeAtLocation(callee).getNonNullableType()
+    return symbol?.name === 'LogFn' || aliasSymbol?.name === 'LogMethod'
+  }
+
+  /** The record of a kid's output is any object. */
+  #takesLogFields(node: ts.Expression): boolean {
+    const typeName = this.#checker.getContextualType(node)?.symbol?.name
+    return typeName === 'LogFields' || this.#takesAnyObject(node)
   }
 
   #takesAnyObject(node: ts.Expression): boolean {

@@ -1,11 +1,15 @@
 /** Extracts the first words of log lines from the bundles of a built checkout. */
 
-import { readdirSync, readFileSync } from 'node:fs'
+import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import ts from 'typescript'
 
-/** Lists the prefixes of the messages that are logged. */
+/**
+ * Lists the first words that a release has promised. A release whose lines have an `event` promises
+ * no further ones: frozen.txt has its events.
+ */
 export function listLogLines(folder: string): string[] {
+  if (existsSync(join(folder, 'src/common/log-events.ts'))) return []
   const loggedPrefixes = findPrefixes(folder, (node) => {
     const isCall = ts.isCallExpression(node) && isLogger.test(node.expression.getText())
     return isCall ? node.arguments.at(-1) : undefined
@@ -16,8 +20,8 @@ export function listLogLines(folder: string): string[] {
 const isLogger = /\blog(ger)?(\.\w+|\[.*\])$/
 
 /**
- * The log lines that docs/troubleshooting.md quotes. This covers those that are built far from
- * where they are logged.
+ * The log lines that an old release's docs/troubleshooting.md quotes. This covers those that are
+ * built far from where they are logged.
  */
 function documentedLogLines(folder: string): string[] {
   const page = readFileSync(join(folder, 'docs/troubleshooting.md'), 'utf8')
@@ -28,14 +32,23 @@ function documentedLogLines(folder: string): string[] {
     const words = line.replace(/:.*/, ':').replaceAll(/\d+/g, '...')
     return `log line: ${words.replace(/,? ?\.\.\.$/, '')}`
   })
-  return listStrings(folder).filter((text) => lines.some((line) => text.startsWith(line)))
+  return findPrefixes(folder, selectString).filter((text) =>
+    lines.some((line) => text.startsWith(line)),
+  )
 }
 
 /** Lists the prefix of every string in the bundles, logged or not. */
 export function listStrings(folder: string): string[] {
-  return findPrefixes(folder, (node) =>
-    ts.isStringLiteralLike(node) || ts.isTemplateExpression(node) ? node : undefined,
-  )
+  return findPrefixes(folder, selectString).flatMap(withAndWithoutColon)
+}
+
+function selectString(node: ts.Node): ts.Node | undefined {
+  return ts.isStringLiteralLike(node) || ts.isTemplateExpression(node) ? node : undefined
+}
+
+/** A message that was released without a colon keeps its first words if an explanation follows. */
+export function withAndWithoutColon(words: string): string[] {
+  return words.endsWith(':') ? [words, words.slice(0, -1)] : [words]
 }
 
 function findPrefixes(folder: string, select: (node: ts.Node) => ts.Node | undefined): string[] {

@@ -5,7 +5,7 @@
 
 import type { ServerResponse } from 'node:http'
 import { ThrottledCounter } from '../../../parent/kids/tally.js'
-import type { Preforker } from '../../../parent/server/preforker.js'
+import type { ServerView } from '../../../parent/server/server-view.js'
 import type { ClientCounts } from '../acceptor.js'
 import { type AdminRequest, HttpError, type StreamResponse } from '../route.js'
 
@@ -74,7 +74,7 @@ export class EventFeed {
    */
   #lastId = Date.now() * 1_000
 
-  constructor(server: Preforker, counts: ClientCounts) {
+  constructor(server: Pick<ServerView, 'on' | 'off'>, counts: ClientCounts) {
     this.#clientCounts = counts
     for (const kind of lifecycleKinds)
       server.on(kind, (payload: object = {}) => this.add(kind, payload))

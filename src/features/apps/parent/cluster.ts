@@ -185,7 +185,10 @@ export class ClusterRelay implements ParentFeature {
     this.#hasWarned = true
     const text = JSON.stringify(data) ?? ''
     const start = text.length > maxLoggedLength ? `${text.slice(0, maxLoggedLength)}...` : text
-    this.#server.log.warn(`kid ${kid} sends messages by process.send that nobody takes: ${start}`)
+    this.#server.log.warn(
+      { event: 'messages.unhandled' },
+      `kid ${kid} sends messages by process.send that nobody takes: ${start}`,
+    )
   }
 }
 

@@ -67,9 +67,13 @@ function warnAboutKid(
         ? `its program has not called listen()${portsNote}`
         : `its program ${describeAwaitedStep(options, hasListened)}`
   const text = `kid ${kid} is not up yet, because ${reason}`
-  log.warn({ kid }, text)
+  log.warn({ event: 'kid.start_slow', kid }, `${text}: the app is still starting, or is stuck`)
   const needsHint = hasClients(options) && !hasListened && !isKnownToListen(server)
-  if (needsHint) log.warn({ kid }, `still waiting for kid ${kid} to listen: ${listenOffHint}`)
+  if (needsHint)
+    log.warn(
+      { event: 'kid.not_listening', kid },
+      `still waiting for kid ${kid} to listen: ${listenOffHint}`,
+    )
   reporter.emit('slowStart', { kid, message: needsHint ? `${text}; ${listenOffHint}` : text })
 }
 

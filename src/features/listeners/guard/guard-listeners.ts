@@ -46,11 +46,11 @@ function tamperingLogLine({ done, code }: TamperReport, address: string): LogLin
     .map((each) => tamperingDescriptions[each] ?? `had its ${each} changed`)
     .join(', ')
   const outcome = code === undefined ? 'this was repaired' : 'this cannot be repaired'
-  const text = `some kid has meddled with the listener ${address}: it ${changes}; ${outcome}`
-  return ['error', { done, code }, text]
+  const text = `some kid has meddled with the listener ${address}: the socket that all kids share ${changes}; ${outcome}`
+  return ['error', { event: 'listener.tampered', done, code }, text]
 }
 
-/** Descriptions that follow "it". All other kinds of tampering are changed socket options. */
+/** Descriptions that follow "the socket". Any other tampering is a changed socket option. */
 const tamperingDescriptions: { readonly [done in ListenerTampering]?: string } = {
   shut: 'was shut down, and waiting clients were reset',
   blocking: 'was set to blocking mode',

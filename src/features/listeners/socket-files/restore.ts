@@ -50,7 +50,7 @@ export function restoreSocketFiles(server: ServerView): ParentFeature {
       try {
         listener.successor = await openListener(listener.address, backlog)
       } catch (error) {
-        server.log.error(reasonOf(error))
+        server.log.error({ event: 'listener.reopen_failed' }, reasonOf(error))
       }
     }
   }
@@ -76,7 +76,10 @@ export function restoreSocketFiles(server: ServerView): ParentFeature {
         server.parent?.whileUnwatched(number, () => switchToSuccessor(listener))
         // The new file may be deleted too, even before the next check.
         missCounts.delete(listener)
-        server.log.info(`listens at ${formatListenAddress(listener.address)} again`)
+        server.log.info(
+          { event: 'listener.reopened' },
+          `listens at ${formatListenAddress(listener.address)} again`,
+        )
       }
       close()
     },
@@ -98,6 +101,7 @@ export function restoreSocketFiles(server: ServerView): ParentFeature {
           continue
         const address = formatListenAddress(listener.address)
         server.log.error(
+          { event: 'listener.file_missing' },
           `the file of ${address} has gone, so no client can connect: reload to recreate it`,
         )
       }

@@ -16,20 +16,20 @@ export function overloadStartLine(held: readonly HeldConnection[]): LogLine {
   const detail =
     first && `; the oldest connection is in kid ${first.kid}, ${first.age} ms old${labelSuffix}`
   const text = `overload begins: all kids are busy and connections are waiting${detail ?? ''}`
-  return ['warn', { oldest: oldestConnections }, text]
+  return ['warn', { event: 'overload.started', oldest: oldestConnections }, text]
 }
 
 /** Logged once per overload, when kids start to serve the newest requests first. */
 export const givingUpLine: LogLine = [
   'warn',
-  {},
+  { event: 'overload.clients_giving_up' },
   'overload goes on: clients are giving up, so the newest requests are served first',
 ]
 
 /** Logged once per overload, if it consists of requests that may not be reordered. */
 export const writesLine: LogLine = [
   'warn',
-  {},
+  { event: 'overload.writes_abandoned' },
   "overload goes on: clients are giving up on POST or other unsafe requests, which run in arrival order; if yours only read, as in GraphQL or RPC, set queueOrder to 'adaptive-all'",
 ]
 
@@ -76,7 +76,7 @@ export function overloadEndLine({ lasted, waits, seen, gaveUp = 0 }: OverloadSum
   }
   return [
     'warn',
-    fields,
+    { event: 'overload.ended', ...fields },
     `overload is over, after ${fields.lasted} ms${waitText}${abandonedText}${timeSpentText}`,
   ]
 }

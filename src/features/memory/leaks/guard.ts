@@ -9,6 +9,7 @@
 
 import { setTimeout as delay } from 'node:timers/promises'
 import { formatBytes } from '../../../common/format.js'
+import type { LogEvent } from '../../../common/log-events.js'
 import type { ReportedEffect } from '../../../core/events.js'
 import { isExiting } from '../../../core/kids/kid-states.js'
 import type { KidNumber } from '../../../core/numbers.js'
@@ -103,7 +104,7 @@ export class LeakGuard {
   explainRss(number: KidNumber): void {
     this.#kids.get(number)?.requestProfile((profile) => {
       if (profile !== undefined && listGrowth(profile).length > 0)
-        this.#announce('info', number, 'has reached maxRss', profile)
+        this.#announce('info', 'memory.max_rss_reached', number, 'has reached maxRss', profile)
     })
   }
 
@@ -208,22 +209,34 @@ export class LeakGuard {
     if (!isCandidate(parent, kid)) return
     const usage = `${formatBytes(used)} of ${formatBytes(limit)}`
     kid.verdict = { resource, reason: `leakGuard: ${resource} at ${usage}` }
-    this.#announce('warn', kid.number, `is running out of ${resource} (${usage} in use)`, profile)
+    this.#announce(
+      'warn',
+      'memory.running_out',
+      kid.number,
+      `is running out of ${resource} (${usage} in use)`,
+      profile,
+    )
     const graceMs = this.#generation.backoff?.recordReplacement(kid.upAt, performance.now()) ?? 0
     if (graceMs > 0) {
       const limitName = resource === 'heap' ? '--max-old-space-size' : 'the memory limit'
       this.#server.log.warn(
-        { kid: kid.number, graceMs },
+        { event: 'memory.leak_guard_backoff', kid: kid.number, graceMs },
         `kids keep running out of ${resource} right after their start: new kids are left alone for their first ${graceMs / 1_000} s, but consider raising ${limitName}`,
       )
     }
     this.#replaceNext(parent)
   }
 
-  #announce(level: 'info' | 'warn', kid: KidNumber, what: string, profile: HeapProfile): void {
+  #announce(
+    level: 'info' | 'warn',
+    event: LogEvent,
+    kid: KidNumber,
+    what: string,
+    profile: HeapProfile,
+  ): void {
     const growth = describeGrowth(profile)
     this.#generation.report = { at: Date.now(), kid, growth }
-    this.#server.log[level]({ kid }, `kid ${kid} ${what}; ${growth}`)
+    this.#server.log[level]({ event, kid }, `kid ${kid} ${what}; ${growth}`)
   }
 
   /** Replaces one condemned kid, unless another still waits for its successor. */
@@ -252,7 +265,10 @@ export class LeakGuard {
     const why = isPoolFrozen
       ? 'the pool is frozen'
       : 'its replacement does not fit into memory, and no other kid could serve meanwhile'
-    this.#server.log.warn({ kid: next.number }, `kid ${next.number} is not replaced: ${why}`)
+    this.#server.log.warn(
+      { event: 'memory.replacement_blocked', kid: next.number },
+      `kid ${next.number} is not replaced: ${why}`,
+    )
   }
 }
 

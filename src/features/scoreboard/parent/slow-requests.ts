@@ -106,7 +106,7 @@ export function slowRequestLine(
   const fields = { kid, request, lasted: Math.round(lasted), waited: Math.round(waited), others }
   return [
     'warn',
-    { ...fields, ...(kidInfo && stackField(kidInfo)) },
+    { event: 'request.slow', ...fields, ...(kidInfo && stackField(kidInfo)) },
     `kid ${kid} has served ${request} for ${formatDuration(lasted, 'seconds')}${waitText}${outcome}${othersSuffix}`,
   ]
 }

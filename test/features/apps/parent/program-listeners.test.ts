@@ -138,7 +138,7 @@ t.test('listen requests: another address on an open port gets a warning per relo
   await connect(1).ask(anyPort)
   server.bringUp(1)
   const [open, wanted] = ['127.0.0.1', '0.0.0.0'].map((host) => `${host}:${portOf(0)}`)
-  const warning = `the program asks for ${wanted}, but the server still listens on ${open}: changing the address on the same port requires a restart`
+  const warning = `the program asks for ${wanted}, but the server still listens on ${open}: moving the app to another address on the same port requires a restart`
   for (const event of [
     { type: 'up', kid: 1 },
     { type: 'reloaded', generation: 1, check: { skipped: 'noTraffic' } },

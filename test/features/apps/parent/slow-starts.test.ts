@@ -60,7 +60,8 @@ for (const [options, prepare, reason, hasHint] of cases) {
     prepare(server)
     const text = `kid 1 is not up yet, because ${reason}`
     const hint = `still waiting for kid 1 to listen: ${listenOffHint}`
-    t.strictSame(warningsAfter(t, server), hasHint ? [text, hint] : [text])
+    const line = `${text}: the app is still starting, or is stuck`
+    t.strictSame(warningsAfter(t, server), hasHint ? [line, hint] : [line])
     const message = hasHint ? `${text}; ${listenOffHint}` : text
     t.strictSame(server.reported, [['slowStart', { kid: 1, message }]])
   })
@@ -107,7 +108,7 @@ t.test('slow start: lists the ports that only the kid has open', async (t) => {
 
 t.test('slow start: no advice to set listen off if other kids listen', async (t) => {
   const warning = (kid: number) =>
-    `kid ${kid} is not up yet, because its program has not called listen()`
+    `kid ${kid} is not up yet, because its program has not called listen(): the app is still starting, or is stuck`
   t.strictSame(warningsAfter(t, new SimulatedServer().bringUp(1)), [warning(2), warning(3)])
   const newParent = new SimulatedServer()
   newParent.listeners.push({} as never)

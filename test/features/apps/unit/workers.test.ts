@@ -300,7 +300,13 @@ t.test('UnitRegistry: logs once that the program decides the number of workers',
   for (const [options, workerCount, warnings] of [
     [{}, 1, []],
     [{ kids: 2 }, 2, []],
-    [{ kids: 3 }, 2, ['kids is 3, but the program forks 2 workers: kids has no effect']],
+    [
+      { kids: 3 },
+      2,
+      [
+        'kids is 3, but the program forks 2 workers: kids has no effect, because the app decides their number',
+      ],
+    ],
   ] as const) {
     const { server, registry, primary } = startUnit(t, options)
     registry.onEvent({ type: 'up', kid: 1 })

@@ -174,13 +174,16 @@ export class UnitRegistry implements ParentFeature {
     const workers = workersOf(parent.state, primary).length
     const count = `${workers} ${workers === 1 ? 'worker' : 'workers'}`
     log.info(
-      { kid: primary.number, workers },
-      `the program forks ${count} with node:cluster, so it decides their number and is replaced as a whole; for a pool of kids that preforkd sizes and replaces one by one, set clusterPrimary to off`,
+      { event: 'cluster.detected', kid: primary.number, workers },
+      `the program forks ${count} with node:cluster, so the app decides their number and is replaced as a whole; for a pool of kids that preforkd sizes and replaces one by one, set clusterPrimary to off`,
     )
     const { given, maxKids } = parent.optionsOf(generation)
     const option = ['kids', 'maxKids'].find((name) => given.includes(name as never))
     if (option !== undefined && maxKids !== workers) {
-      log.warn(`${option} is ${maxKids}, but the program forks ${count}: ${option} has no effect`)
+      log.warn(
+        { event: 'cluster.pool_size_ignored' },
+        `${option} is ${maxKids}, but the program forks ${count}: ${option} has no effect, because the app decides their number`,
+      )
     }
   }
 }
