@@ -50,7 +50,7 @@ import { parseStatus } from '../src/protocol/statuses.js'
 import { settingsWith } from './core/scenario.js'
 import { apiDoc } from './docs/api.js'
 import { markdownTable } from './docs/markdown.js'
-import { manualPages, pages, root } from './docs/pages.js'
+import { guidePages, indexPage, manualPages, pages, root } from './docs/pages.js'
 
 const readText = (path: string) => readFileSync(join(root, path), 'utf8')
 
@@ -132,16 +132,21 @@ function optionsDoc(): string {
 
 \`maxKids\` in code and in a configuration file is \`--max-kids\` on the command
 line, and \`PREFORKD_MAX_KIDS\` in the environment (not for ${withoutEnvVariable.join(' and ')}).
-Options with the default "in code", and [hooks](configuration.md#hooks), work
+Options with the default "in code", and [hooks](config-files.md#hooks), work
 only in the library and in a configuration file.
 
 Times have a unit: \`500ms\`, \`5s\`, \`2m\`, \`1h\`. Sizes too: \`300MB\`, \`1GiB\`. In
 code, a number means milliseconds or bytes.
 
 If an option is set in several places, [the first
-counts](configuration.md#which-value-counts).
+counts](config-files.md#which-value-counts). A kid is a worker process.
 
-${tables.join('')}## Flags that are no options
+For an app that calls \`listen()\`, the command's \`listen\` defaults to whatever
+the app asks for, and \`firstByteTimeout\` is off. An app sets up its own HTTP
+timeouts and TLS, so [some options](apps.md#what-differs-from-node-serverjs) are
+only for handlers.
+
+${tables.join('')}## Flags that are not options
 
 ${markdownTable(
   ['flag', 'meaning'],
@@ -279,12 +284,12 @@ for (const [path, generate] of [
     },
   ],
   [
-    'docs/operating.md',
+    'docs/dev/signals.md',
     () =>
-      replaceGeneratedSection('docs/operating.md', 'src/parent/server/states.ts', signalTables()),
+      replaceGeneratedSection('docs/dev/signals.md', 'src/parent/server/states.ts', signalTables()),
   ],
-  ['docs/options.md', optionsDoc],
-  ['docs/api.md', () => `${generatedMarker('the doc comments in the source')}${apiDoc(root)}`],
+  ['docs/reference/options.md', optionsDoc],
+  ['docs/reference/api.md', () => `${generatedMarker('the doc comments in the source')}${apiDoc(root)}`],
 ] as const) {
   t.test(`docs: ${path} is up to date with the source (fix: npm run docs)`, async (t) => {
     if (shouldRegenerate) writeFileSync(join(root, path), generate())
@@ -309,7 +314,8 @@ function proseLines(page: string): string[] {
 
 /** The link anchors of a page's headings. */
 function anchorsOf(page: string): string[] {
-  return [...readText(page).matchAll(/^#+ (.*)$/gm)].map(([, text = '']) =>
+  const text = readText(page).replaceAll(/^```.*?^```$/gms, '')
+  return [...text.matchAll(/^#+ (.*)$/gm)].map(([, text = '']) =>
     text
       .toLowerCase()
       .replaceAll(/[^a-z0-9 _-]/g, '')
@@ -333,54 +339,80 @@ t.test('docs: pages are ASCII, fit 80 columns and have no broken links', async (
   }
 })
 
-t.test('docs/commands.md lists every ctl command', async (t) => {
+t.test('docs/reference/commands.md lists every ctl command', async (t) => {
   const help = parseFlags(['ctl', '--help'])
   const commandsHelp = help.action === 'print' ? (help.text.split('\nCommands:\n')[1] ?? '') : ''
   const names = commandsHelp.match(/(?<=^ {2})[a-z][a-z-]*/gm) ?? []
   t.ok(names.length > 20, `${names.length} commands`)
-  const page = readText('docs/commands.md')
+  const page = readText('docs/reference/commands.md')
   for (const name of names) t.match(page, new RegExp(`^\\| \`(preforkd|ctl) ${name}\\b`, 'm'))
 })
 
-t.test('common search terms are in the README index and on the page it links to', async (t) => {
+t.test('docs: common search terms are in the index and in a heading of the page', async (t) => {
   const pageOfTerm = {
-    'graceful shutdown': 'operating',
+    'graceful shutdown': 'reference/apps',
     'zero downtime': 'deploys',
     rollback: 'deploys',
-    'load shedding': 'overload',
-    backpressure: 'overload',
-    'event loop lag': 'steering',
+    'load shedding': 'reference/capacity',
+    backpressure: 'reference/capacity',
+    'event loop lag': 'reference/admin',
     'environment variable': 'configuration',
-    'log rotation': 'troubleshooting',
-    'reverse proxy': 'proxies',
-    'file descriptor': 'pool',
-    'process manager': 'migrating',
+    'log rotation': 'monitoring',
+    'health check': 'monitoring',
+    nginx: 'proxies',
+    HTTPS: 'proxies',
+    stdin: 'development',
+    uninstall: 'tutorial',
+    'file descriptor': 'reference/capacity',
+    pm2: 'migrating',
   }
-  const index = readText('README.md').split('\n## Documentation\n')[1]?.split('\n- ') ?? []
+  const entries = readText(indexPage).split('\n- ')
   for (const [term, name] of Object.entries(pageOfTerm)) {
-    const page = `docs/${name}.md`
     const words = term.replaceAll(' ', '[\\s-]+')
-    t.match(index.find((entry) => entry.includes(page)) ?? '', new RegExp(words, 'i'), term)
-    t.match(readText(page), new RegExp(`^#+ .*${words}`, 'im'), `${page} has a heading: ${term}`)
+    const entry = entries.find((each) => each.includes(`](${name}.md)`))
+    t.match(entry ?? '', new RegExp(words, 'i'), term)
+    t.match(readText(`docs/${name}.md`), new RegExp(`^#+ .*${words}`, 'im'), `${name}: ${term}`)
   }
 })
 
-t.test('docs: operating.md lists every signal and exit code', async (t) => {
-  const page = readText('docs/operating.md')
+t.test('docs: the guide has fewer than 10,000 words', async (t) => {
+  t.equal(guidePages.length, 9, guidePages.join(', '))
+  const wordCount = guidePages.flatMap((page) => readText(page).match(/\S+/g) ?? []).length
+  t.ok(wordCount < 10_000, `${wordCount} words`)
+})
+
+t.test('docs: each page of the guide starts with a command, and is only about apps', async (t) => {
+  for (const page of guidePages) {
+    t.match(readText(page), /^# .*\n\n```sh\npreforkd /, page)
+    t.notMatch(readText(page), /\b(handlers?|scgi|slots?|programs?|nohup)\b/i, page)
+  }
+})
+
+t.test('docs: no page has two headings with the same anchor', async (t) => {
+  for (const page of manualPages) {
+    const anchors = anchorsOf(page)
+    t.strictSame(anchors.filter((each, index) => anchors.indexOf(each) !== index), [], page)
+  }
+})
+
+t.test('docs: lifecycle.md lists every signal and exit code', async (t) => {
+  const page = readText('docs/reference/lifecycle.md')
   for (const code of Object.values(exitCodes)) {
     t.match(page, new RegExp(`^\\| \`?${code}\\b`, 'm'), `exit code ${code}`)
   }
   for (const signal of handledSignals) t.match(page, new RegExp(`\\b${signal.slice(3)}\\b`), signal)
 })
 
-t.test('docs: the README links to every manual page exactly once', async (t) => {
-  const index = readText('README.md').split('\n## Documentation\n')[1] ?? ''
-  const links = [...index.matchAll(/^- \[.*?\]\((docs\/.*?)\)/gm)].map(([, link]) => link)
-  t.strictSame(links.sort(), [...manualPages])
+t.test('docs: the index links to every manual page exactly once', async (t) => {
+  const links = [...readText(indexPage).matchAll(/^- \[.*?\]\((.*?)\)/gm)]
+  t.strictSame(
+    links.map(([, link]) => `docs/${link}`).sort(),
+    manualPages.filter((page) => page !== indexPage),
+  )
 })
 
-t.test('docs: configuration.md lists every hook', async (t) => {
-  const page = readText('docs/configuration.md')
+t.test('docs: config-files.md lists every hook', async (t) => {
+  const page = readText('docs/reference/config-files.md')
   for (const name of Object.keys(hookOptionDefinitions)) t.match(page, `\n| \`${name}\` `)
 })
 
@@ -429,7 +461,7 @@ t.test('docs: table rows match their header, and option defaults match the sourc
 })
 
 t.test('docs: the performance numbers in the README match performance.md', async (t) => {
-  const performancePage = readText('docs/performance.md')
+  const performancePage = readText('docs/reference/performance.md')
   const performanceSection =
     readText('README.md').split('\n## Performance\n')[1]?.split('\n## ')[0] ?? ''
   const figures = [...performanceSection.matchAll(/^\| .*$/gm)].flatMap(
@@ -440,7 +472,7 @@ t.test('docs: the performance numbers in the README match performance.md', async
 })
 
 t.test('docs: protocol.md lists every protocol line, limit and environment variable', async (t) => {
-  const page = readText('docs/protocol.md')
+  const page = readText('docs/reference/protocol.md')
   const first = ['idle', 'accepted', 'failed', 'done', 'label', 'leaving', 'shutdown']
   for (const type of [...first, 'park', 'resume', 'waiting', 'cut', 'skip', 'detach', 'ended']) {
     t.match(page, new RegExp(`^\\| kid +\\| \`${type}[ \`]`, 'm'))
@@ -457,7 +489,7 @@ t.test('docs: protocol.md lists every protocol line, limit and environment varia
 t.test('docs: every kill reason is documented', async (t) => {
   const reasons = unionMemberComments(readText('src/core/events.ts'), 'KillReason')
   t.ok(reasons.size > 8)
-  const text = readText('docs/protocol.md') + readText('docs/troubleshooting.md')
+  const text = readText('docs/reference/protocol.md')
   for (const reason of reasons.keys()) t.match(text, `\`${reason}\``)
 })
 
@@ -501,7 +533,7 @@ function commandsIn(effects: readonly Effect[]): string[] {
 
 t.test('docs: the transcripts in protocol.md match the behavior of the core', async (t) => {
   const transcripts = [
-    ...readText('docs/protocol.md').matchAll(/<!-- transcript -->\n```\n(.*?)\n```/gs),
+    ...readText('docs/reference/protocol.md').matchAll(/<!-- transcript -->\n```\n(.*?)\n```/gs),
   ]
   t.ok(transcripts.length > 0)
   for (const [, transcript = ''] of transcripts) {
@@ -534,7 +566,7 @@ t.test('docs: every test that the security checklist cites exists', async (t) =>
   }
 })
 
-t.test('docs: scgi.md lists every limit with its default', async (t) => {
+t.test('docs: handlers.md lists every SCGI limit with its default', async (t) => {
   const documentedLimits: Record<string, string> = {
     maxHeaderBytes: '65,536 bytes',
     maxHeaders: '256',
@@ -546,10 +578,10 @@ t.test('docs: scgi.md lists every limit with its default', async (t) => {
   for (const [name, value] of Object.entries(defaultScgiLimits)) {
     const text = documentedLimits[name] as keyof typeof numbers
     t.equal(numbers[text], value, name)
-    t.match(readText('docs/scgi.md'), new RegExp(`^\\| \`${name}\` +\\|.*\\b${text}\\b`, 'm'))
+    t.match(readText('docs/reference/handlers.md'), new RegExp(`^\\| \`${name}\` +\\|.*\\b${text}\\b`, 'm'))
   }
   t.match(
-    readText('docs/scgi.md').replaceAll('\n', ' '),
+    readText('docs/reference/limits.md'),
     `${LINGER_MS / 1000} s and ${LINGER_BYTES / 1024 ** 2} MiB`,
   )
 })

@@ -304,13 +304,13 @@ t.test(
   },
 )
 
-t.test('docs/scgi.md: the sample handlers respond', async (t) => {
+t.test('docs/reference/handlers.md: the sample SCGI handlers respond', async (t) => {
   const answers: Record<string, RegExp> = {
     'count.mjs': /^Status: 200 OK\r\n.*\r\n\r\nGET \/: 0 bytes\n$/s,
     'hello.mjs': /^Status: 200 OK\r\nX-Kid: 1\r\n.*\r\n\r\nhello\n$/s,
   }
   for (const [file, answer] of Object.entries(answers)) {
-    const path = join(t.testdir({ [file]: codeSample('docs/scgi.md', file) }), file)
+    const path = join(t.testdir({ [file]: codeSample('docs/reference/handlers.md', file) }), file)
     const scgiServer = await ScgiTestServer.start(t, scgi((await import(path)).default))
     const bytes = scgiRequest('', { REQUEST_METHOD: 'GET', REQUEST_URI: '/' })
     t.match((await scgiServer.ask(bytes)).text, answer, file)
@@ -379,8 +379,8 @@ t.test(
   },
 )
 
-t.test('docs/systemd.md: contains the same units as examples/systemd', async (t) => {
-  const page = readFileSync(join(root, 'docs/systemd.md'), 'utf8')
+t.test('docs/reference/systemd.md: contains the same units as examples/systemd', async (t) => {
+  const page = readFileSync(join(root, 'docs/reference/systemd.md'), 'utf8')
   for (const kind of ['service', 'socket']) {
     const unit = readFileSync(join(root, `examples/systemd/preforkd.${kind}`), 'utf8')
     const settings = unit.split('\n').filter((line) => !line.startsWith('#') && line !== '')
@@ -429,15 +429,15 @@ function codeSample(page: string, file: string): string {
 }
 
 t.test(
-  'docs/configuration.md: the library example serves its handler in at most 25 lines',
+  'docs/reference/config-files.md: the library example serves its handler in at most 25 lines',
   async (t) => {
-    const server = codeSample('docs/configuration.md', 'server.mjs')
+    const server = codeSample('docs/reference/config-files.md', 'server.mjs')
     t.ok(server.split('\n').length <= 25, `${server.split('\n').length} lines`)
     // Copy package.json, so that the example can import `preforkd` by self-reference.
     const cwd = t.testdir({
       'package.json': readFileSync(join(root, 'package.json'), 'utf8'),
       dist: t.fixture('symlink', join(root, 'dist')),
-      'h.mjs': codeSample('README.md', 'h.mjs'),
+      'h.mjs': codeSample('docs/reference/handlers.md', 'h.mjs'),
       'server.mjs': server,
     })
     const program = new CliRun(t, [], { cwd, program: 'server.mjs', env: { PORT: '0' } })
@@ -451,8 +451,8 @@ t.test(
   },
 )
 
-t.test('docs/handlers.md: the sample handler greets a client and logs its farewell', async (t) => {
-  const file = { 'greeter.mjs': codeSample('docs/handlers.md', 'greeter.mjs') }
+t.test('docs/reference/handlers.md: the sample handler greets a client and logs its farewell', async (t) => {
+  const file = { 'greeter.mjs': codeSample('docs/reference/handlers.md', 'greeter.mjs') }
   const server = await startServer(t, ['--handler', 'greeter.mjs'], { cwd: t.testdir(file) })
   t.equal(await server.exchange({ send: 'Ada\n' }), 'hello from kid 1, Ada\n')
   await stopCleanly(t, server)

@@ -111,7 +111,7 @@ export const longTests = [
   // Daily operation: daemons, lists, discovery, retries and child processes.
   'test/cli/daemon.test.ts',
   'test/cli/repeated-start.test.ts',
-  'test/docs/tutorial.test.ts',
+  'test/docs/guide.test.ts',
   'test/cli/discovery.test.ts',
   'test/cli/list-commands.test.ts',
   'test/cli/update-env.test.ts',

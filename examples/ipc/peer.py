@@ -1,4 +1,4 @@
-# The peer of main.js. It answers questions over a preforkd/ipc channel; see docs/messages.md.
+# The peer of main.js. It answers questions over a preforkd/ipc channel; see docs/reference/messages.md.
 
 import json, os, struct
 

@@ -107,9 +107,9 @@ t.test('conform: has its own flags, and reports misuse in one sentence', async (
   }
 })
 
-t.test('conform: every flag in docs/protocol.md exists', async (t) => {
+t.test('conform: every flag in docs/reference/protocol.md exists', async (t) => {
   const help = parseFlags(['conform', '--help'])
-  const page = readFileSync(fixture('../../docs/protocol.md'), 'utf8')
+  const page = readFileSync(fixture('../../docs/reference/protocol.md'), 'utf8')
   const helpText = help.action === 'print' ? help.text : ''
   const flags = [...page.matchAll(/preforkd conform (.*)/g)].flatMap(
     ([, args = '']) => args.match(/--[a-z-]+/g) ?? [],

@@ -6,7 +6,7 @@ import { test } from 'tap'
 import { childPids, isAlive, signal, waitUntil } from '../harness/processes.js'
 import { CliRun, fixture, startServer } from '../harness/run.js'
 
-/** The unshare flags that docs/security.md recommends. */
+/** The unshare flags that docs/reference/security.md recommends. */
 const unshareFlags = ['--pid', '--fork', '--kill-child', '--mount-proc'] as const
 const skip =
   spawnSync('unshare', [...unshareFlags, 'true']).status !== 0 && 'needs unshare, as root'

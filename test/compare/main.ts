@@ -1,5 +1,5 @@
 /**
- * `npm run bench`: measures every figure of docs/performance.md in one run, and writes it there.
+ * `npm run bench`: measures every figure of docs/reference/performance.md in one run, and writes it there.
  * `measure` has a benchmark for each section, which yields plain data (results.ts), and `render`
  * turns that data into Markdown and SVG.
  */
@@ -33,7 +33,7 @@ import { workloadNames } from './workloads.js'
 
 const allServers = Object.keys(serverNames) as Server[]
 const resultsFile = '.results/bench.json'
-const pages = ['docs/performance.md', 'README.md'] as const
+const pages = ['docs/reference/performance.md', 'README.md'] as const
 
 const usage = `npm run bench                measures everything, and rewrites ${pages.join(' and ')}
 npm run bench -- --render    rewrites them from ${resultsFile}, without measuring
@@ -104,7 +104,7 @@ function writePages(results: Results): void {
 
 function writePlots(results: Results, sections: readonly string[]): void {
   for (const [section, svg] of Object.entries(renderPlots(results)))
-    if (sections.includes(section)) writeFile(`docs/${section}.svg`, svg)
+    if (sections.includes(section)) writeFile(`docs/reference/${section}.svg`, svg)
 }
 
 function readPage(page: string): string {

@@ -1,4 +1,4 @@
-/** Generates docs/api.md from the doc comments of the package's exports. Used by docs.test.ts. */
+/** Generates docs/reference/api.md from the doc comments of the package's exports. Used by docs.test.ts. */
 
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -125,7 +125,7 @@ function docSummary({ name, path, node }: Declaration, member: ts.Node = node): 
   return allSentences
     .slice(0, maxSentences)
     .join(' ')
-    .replaceAll(/docs\/(\w+\.md)/g, '[$1]($1)')
+    .replaceAll(/docs\/(?:reference\/)?(\w+\.md)/g, '[$1]($1)')
 }
 
 /**

@@ -1,6 +1,6 @@
 /**
- * Runs every shell command block in the docs as written, in a folder that contains the page's
- * example files.
+ * Runs every indented command block in the docs as written, in a folder that contains the page's
+ * example files. The guide has no such blocks: guide.test.ts types its commands.
  */
 
 import { chmodSync, cpSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
@@ -74,9 +74,11 @@ function blocksOf(page: string): CodeBlock[] {
   }))
 }
 
-/** The example files that are marked in a page, the README or the protocol page, by file name. */
+const pagesWithSharedFiles = ['README.md', 'docs/reference/handlers.md', 'docs/reference/protocol.md']
+
+/** The example files that are marked in a page, or that all pages may use, by file name. */
 function exampleFiles(page: string): Map<string, string> {
-  const text = ['README.md', 'docs/protocol.md', page].map((each) =>
+  const text = [...pagesWithSharedFiles, page].map((each) =>
     readFileSync(join(root, each), 'utf8'),
   )
   const markedFilePattern = /<!-- file: ([\w.]+) -->\n```\w+\n(.*?)^```$/gms

@@ -1,7 +1,7 @@
 /** Lists the documentation pages. */
 
 import { readdirSync } from 'node:fs'
-import { join, relative } from 'node:path'
+import { dirname, join, relative } from 'node:path'
 import { fileURLToPath } from 'node:url'
 
 export const root = fileURLToPath(new URL('../..', import.meta.url))
@@ -13,8 +13,15 @@ function pagesIn(folder: string): string[] {
     .sort()
 }
 
-/** The manual's pages, relative to the project root, such as `docs/http.md`. */
+/** The manual's pages, relative to the project root, such as `docs/reference/handlers.md`. */
 export const manualPages: readonly string[] = pagesIn('docs')
+
+export const indexPage = 'docs/README.md'
+
+/** The task pages for the owner of an app. sessions.md is beside them, but is reference. */
+export const guidePages: readonly string[] = manualPages.filter(
+  (page) => dirname(page) === 'docs' && page !== indexPage && page !== 'docs/sessions.md',
+)
 
 /** All pages for users and developers. */
 export const pages: readonly string[] = [

@@ -1,4 +1,4 @@
-/** Reads the shell commands of docs/tutorial.md, each with the output that the page promises. */
+/** Reads the numbered steps of docs/tutorial.md, each with the output that the page promises. */
 
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -10,12 +10,22 @@ export interface TutorialStep {
   readonly output: RegExp
 }
 
+/** The page's text before the numbered steps, the steps, and the text after them. */
+export function readTutorialParts(): string[] {
+  const page = readFileSync(join(root, 'docs/tutorial.md'), 'utf8')
+  return page.split(/^(?=## (?:1\. |Uninstalling))/m)
+}
+
 /** Omits the download and the build, which need a network. */
 export function readTutorialSteps(): TutorialStep[] {
-  const page = readFileSync(join(root, 'docs/tutorial.md'), 'utf8')
-  return [...page.matchAll(/^```sh\n(.*?)^```\n(?:\n```text\n(.*?)^```)?/gms)]
-    .map(([, commands = '', output = '...']) => ({ commands, output: toPattern(output) }))
-    .filter(({ commands }) => !/^(sudo apt-get|git clone)/.test(commands))
+  return parseSteps(readTutorialParts()[1] ?? '').slice(1)
+}
+
+/** The `sh` blocks of some Markdown. A `text` block directly after one is its output. */
+export function parseSteps(markdown: string): TutorialStep[] {
+  return [...markdown.matchAll(/^```sh\n(.*?)^```\n(?:\n```text\n(.*?)^```)?/gms)].map(
+    ([, commands = '', output = '...']) => ({ commands, output: toPattern(output) }),
+  )
 }
 
 function toPattern(output: string): RegExp {

@@ -8,7 +8,7 @@ import { fileURLToPath } from 'node:url'
 import { isOption } from '../../src/options/registry.js'
 
 const root = fileURLToPath(new URL('../..', import.meta.url))
-const optionsPage = readFileSync(`${root}docs/options.md`, 'utf8')
+const optionsPage = readFileSync(`${root}docs/reference/options.md`, 'utf8')
 
 /** Whether every feature that design.md lists is present. */
 export const hasAllFeatures = [

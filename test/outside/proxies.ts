@@ -21,7 +21,7 @@ const reloadCount = 5
 interface Proxy {
   readonly program: string
   readonly title: string
-  /** How long it keeps an idle connection, according to docs/proxies.md. */
+  /** How long it keeps an idle connection, according to docs/reference/load-balancers.md. */
   readonly idleSeconds: number
   /** Writes the configuration, and returns the program's arguments. */
   readonly configure: () => string[]

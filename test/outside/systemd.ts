@@ -76,7 +76,7 @@ async function signalAndAwaitRestart(
   return { from: startedAt, to: endedAt }
 }
 
-/** The settings from docs/systemd.md: keep the --check step, and let systemd send SIGHUP itself. */
+/** The settings from docs/reference/systemd.md: keep the --check step, and let systemd send SIGHUP itself. */
 function notifyReloadSettings(): string {
   const unit = readFileSync('examples/systemd/preforkd.service', 'utf8')
   const checkLine = /^ExecReload=.* --check .*$/m.exec(unit)?.[0]
@@ -101,11 +101,11 @@ async function reloadWithBrokenHandler(
   return { seen: `the reload fails; all ${oldPids.length} processes go on` }
 }
 
-/** The hardening settings that docs/systemd.md suggests. */
+/** The hardening settings that docs/reference/systemd.md suggests. */
 function hardeningSettings(): string {
-  const page = readFileSync('docs/systemd.md', 'utf8')
+  const page = readFileSync('docs/reference/systemd.md', 'utf8')
   const lines = /further:\n\n```ini\n(.*?)\n```/s.exec(page)?.[1]
-  if (lines === undefined) throw new Error('docs/systemd.md has no lines that limit the service')
+  if (lines === undefined) throw new Error('docs/reference/systemd.md has no lines that limit the service')
   return lines
 }
 

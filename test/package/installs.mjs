@@ -1,6 +1,6 @@
 /**
  * `npm run suite -- installs`: installs the packed package with each package manager under each
- * supported Node.js version, and serves a client with the README's first example. It packs first
+ * supported Node.js version, and serves a client with the manual's first handler. It packs first
  * unless a tarball is given as the argument. With the argument `git`, it installs the last commit
  * from git, which takes minutes per manager. With `readme`, it runs the commands in the README's
  * Install section as written, on the last commit.
@@ -104,9 +104,10 @@ async function serve(command, args, { cwd, env }) {
   }
 }
 
-/** Creates a project without dependencies that contains the README's first example. */
+/** Creates a project without dependencies that contains the manual's first handler. */
 function writeProject(folder) {
-  const [, example = ''] = /<!-- file: h\.mjs -->\n```js\n(.*?)```/s.exec(readme) ?? []
+  const page = readFileSync('docs/reference/handlers.md', 'utf8')
+  const [, example = ''] = /<!-- file: h\.mjs -->\n```js\n(.*?)```/s.exec(page) ?? []
   writeFileSync(join(folder, 'h.mjs'), example)
   writeFileSync(join(folder, 'package.json'), '{ "name": "app", "private": true }\n')
 }

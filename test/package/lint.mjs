@@ -5,7 +5,7 @@ import { checkPackage, createPackageFromTarballData } from '@arethetypeswrong/co
 import { publint } from 'publint'
 
 /**
- * Expected for an ESM-only package under CommonJS and old resolvers. docs/handlers.md covers such
+ * Expected for an ESM-only package under CommonJS and old resolvers. docs/reference/handlers.md covers such
  * programs.
  */
 const expectedProblems = ['CJSResolvesToESM', 'NoResolution']

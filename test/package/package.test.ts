@@ -131,12 +131,12 @@ t.test('package: the code samples in its docs type-check against its declaration
   t.ok(programFiles.length > 10)
 })
 
-t.test("package: the README's first example serves a client", async (t) => {
+t.test("package: the manual's first handler serves a client", async (t) => {
   // Put the binaries where npm run prebuilds would.
   const prebuildDir = `package/prebuilds/${process.platform}-${process.arch}`
   cpSync(join(root, 'src/native/build/Release'), join(tempDir, prebuildDir), { recursive: true })
-  const readme = readFileSync(join(unpackedDir, 'README.md'), 'utf8')
-  const [, example = ''] = /<!-- file: h\.mjs -->\n```js\n(.*?)```/s.exec(readme) ?? []
+  const page = readFileSync(join(unpackedDir, 'docs/reference/handlers.md'), 'utf8')
+  const [, example = ''] = /<!-- file: h\.mjs -->\n```js\n(.*?)```/s.exec(page) ?? []
   writeFileSync(join(tempDir, 'h.mjs'), example)
 
   const args = ['package/dist/cli/main.js', '--handler', './h.mjs', '--listen', `unix:${tempDir}/s`]

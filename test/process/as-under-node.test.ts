@@ -1,6 +1,6 @@
 /**
  * Runs small programs under `node` and under preforkd, and compares what they observe. A difference
- * is a bug, unless the table "What differs" of docs/apps.md names the observation.
+ * is a bug, unless the table "What differs" of docs/reference/apps.md names the observation.
  */
 
 import { existsSync, readFileSync } from 'node:fs'
@@ -53,7 +53,7 @@ const rows: readonly Row[] = [
 
 /** The code spans in the first column of the table. */
 function documentedDifferences(): Set<string> {
-  const page = readFileSync(new URL('../../docs/apps.md', import.meta.url), 'utf8')
+  const page = readFileSync(new URL('../../docs/reference/apps.md', import.meta.url), 'utf8')
   const section = page.split(/^## /m).find((text) => text.startsWith('What differs')) ?? ''
   const cells = section.match(/^\|[^|]+/gm) ?? []
   return new Set(
@@ -106,7 +106,7 @@ for (const row of rows) {
   })
 }
 
-test('docs/apps.md lists no difference from node that is gone', async (t) => {
+test('docs/reference/apps.md lists no difference from node that is gone', async (t) => {
   const staleDifferences = [...knownDifferences].filter((name) => hasDiffered.get(name) === false)
   t.strictSame(staleDifferences, [])
 })

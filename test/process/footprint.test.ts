@@ -1,6 +1,6 @@
 /**
  * What keeps parent and kids small and quick to start. The figures themselves are benchmarks: see
- * docs/performance.md.
+ * docs/reference/performance.md.
  */
 
 import { type Test, test } from 'tap'

@@ -1,5 +1,5 @@
 /**
- * The example kids in other languages, and the one in docs/protocol.md, pass `conform` and serve
+ * The example kids in other languages, and the one in docs/reference/protocol.md, pass `conform` and serve
  * clients.
  */
 
@@ -68,11 +68,11 @@ const kids: Record<string, Kid> = {
     request: 'hello\n',
     response: /^hello\n$/,
   },
-  'the kid on docs/protocol.md': {
+  'the kid on docs/reference/protocol.md': {
     needs: 'python3',
     command(t) {
       const textAfterMarker =
-        readRepoFile('docs/protocol.md').split('<!-- file: kid.py -->\n')[1] ?? ''
+        readRepoFile('docs/reference/protocol.md').split('<!-- file: kid.py -->\n')[1] ?? ''
       const code = /^```python\n(.*?)^```$/ms.exec(textAfterMarker)?.[1] ?? ''
       return `python3 ${join(t.testdir({ 'kid.py': code }), 'kid.py')}`
     },

@@ -3,7 +3,7 @@
 import t from 'tap'
 import * as limits from '../../src/protocol/limits.js'
 
-t.test('protocol constants: version 1 matches docs/protocol.md', async (t) => {
+t.test('protocol constants: version 1 matches docs/reference/protocol.md', async (t) => {
   t.strictSame(
     { ...limits, environmentNames: { ...limits.environmentNames } },
     {

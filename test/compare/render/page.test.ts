@@ -53,6 +53,7 @@ const results: Results = {
       sample('capacity', 'cluster-rr', { perSecond: 46.54 }),
       sample('Without a proxy, 5x', 'preforkd', { goodput: 0.874, p50Ms: 123.4, recoveryMs: 420 }),
       sample('Without a proxy, 5x', 'pm2', { goodput: 0, p50Ms: null, recoveryMs: null }),
+      sample('Behind nginx, 5x', 'pm2', { goodput: 0.84, p50Ms: 812.4, recoveryMs: 0 }),
     ),
     harm: section(
       ...harmCell('cpu, new', [140, 0, 120], [140, 0, 100]),
@@ -125,6 +126,8 @@ const expectations: readonly [block: string, title: string, text: string][] = [
   ['start', 'time, CPU time and memory', '| pm2 | 1.23 (1.23-1.23) | 300 | - | - | 12.3 |'],
   ['light-load', 'CPU time and latency', '| preforkd | 457 | 120 | 1.14 (1.14-1.14) | 0.50 |'],
   ['headlines', 'goodput', 'without a proxy | 87% | - | 0% | - |'],
+  ['headlines', 'goodput behind nginx', 'capacity, behind nginx | - | - | 84% | - |'],
+  ['headlines', 'latency in a spike', 'spike, behind nginx | - | - | 812 | - |'],
   ['headlines', 'tail latency', 'block | 2.0 / 25.0 | - | - | 30.0 / 1,235 |'],
   ['headlines', 'lost requests', 'answers 500 | 12 | - | 1,800 | - |'],
   [
@@ -175,7 +178,7 @@ void test('bench rendering: a plot has a marker for each figure', async (t) => {
   const countMarkers = (each: Results) =>
     Object.values(renderPlots(each)).map((svg) => svg.split('<path ').length - 1)
   t.strictSame(countMarkers(emptyResults), [6, 6], 'only those of the legend')
-  t.strictSame(countMarkers(results), [6 + 2, 6 + 6])
+  t.strictSame(countMarkers(results), [6 + 3, 6 + 6])
 })
 
 void test('bench rendering: only the text between the markers is replaced', async (t) => {
@@ -193,7 +196,7 @@ void test('bench rendering: only the text between the markers is replaced', asyn
 void test('bench rendering: the page and the README have a place for every block', async (t) => {
   const blocksIn = (page: string) =>
     readFileSync(join(root, page), 'utf8').match(/(?<=^<!-- Made by npm run bench: )[\w-]+/gm)
-  t.strictSame(blocksIn('docs/performance.md'), ['method', ...sectionNames])
+  t.strictSame(blocksIn('docs/reference/performance.md'), ['method', ...sectionNames])
   t.strictSame(blocksIn('README.md'), ['headlines'])
 })
 

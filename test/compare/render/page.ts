@@ -93,7 +93,8 @@ export function updateHeadlines(readme: string, results: Results): string {
 
 function headlineRows(results: Results): string[][] {
   const maxLoad = Math.max(...results.plan.overload.loads)
-  const spike = spikeScenario(overloadRoutes.direct, maxLoad)
+  const spikeOf = (route: keyof typeof overloadRoutes, server: Server) =>
+    new Series(results, 'overload', spikeScenario(overloadRoutes[route], maxLoad), server)
   const row = (title: string, cellOf: (server: Server) => string) => [
     title,
     ...deployServers.map(cellOf),
@@ -105,7 +106,13 @@ function headlineRows(results: Results): string[][] {
     })
   return [
     row(`Goodput at ${maxLoad} times the capacity, without a proxy`, (server) =>
-      formatPercent(new Series(results, 'overload', spike, server).median('goodput')),
+      formatPercent(spikeOf('direct', server).median('goodput')),
+    ),
+    row(`Goodput at ${maxLoad} times the capacity, behind nginx`, (server) =>
+      formatPercent(spikeOf('nginx', server).median('goodput')),
+    ),
+    row('Median latency in ms in that spike, behind nginx', (server) =>
+      formatNumber(spikeOf('nginx', server).median('p50Ms')),
     ),
     row('p90 / p99 in ms behind nginx, if some requests block', (server) => {
       const { title } = latencyRoutes.fourWorkers

@@ -1,5 +1,5 @@
 /**
- * The Prometheus, Grafana and HAProxy examples and docs/steering.md refer only to things that
+ * The Prometheus, Grafana and HAProxy examples and docs/reference/admin.md refer only to things that
  * exist.
  */
 
@@ -81,8 +81,8 @@ for (const [program, ...args] of [
   })
 }
 
-void test('docs/steering.md lists every admin route', async (t) => {
-  const page = readFileSync(`${projectRoot}docs/steering.md`, 'utf8')
+void test('docs/reference/admin.md lists every admin route', async (t) => {
+  const page = readFileSync(`${projectRoot}docs/reference/admin.md`, 'utf8')
   const rows = ['read-routes', 'control-routes'].flatMap((name) => {
     const text = readFileSync(`${projectRoot}src/features/admin/${name}.ts`, 'utf8')
     // Skip the inspector route, which is internal to `preforkd ctl profile`, `heap` and `record`.

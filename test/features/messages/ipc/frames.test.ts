@@ -11,7 +11,7 @@ import { decodeChunks, fuzzFrames } from './mutate.js'
 const messageFrame = (type: string, data?: Data) =>
   Buffer.concat(encodeFrame('message', type, 0, data))
 
-t.test('frames: are encoded as docs/messages.md specifies', async (t) => {
+t.test('frames: are encoded as docs/reference/messages.md specifies', async (t) => {
   const [question] = encodeFrame('question', 'sum', 258, [1, 2])
   t.equal(question?.toString('hex'), `${'00000008'}${'00000102'}${'01010300'}73756d5b312c325d`)
   t.equal(messageFrame('x', Buffer.of(1, 2)).toString('hex').slice(16), '00020100780102')
