@@ -289,7 +289,10 @@ for (const [path, generate] of [
       replaceGeneratedSection('docs/dev/signals.md', 'src/parent/server/states.ts', signalTables()),
   ],
   ['docs/reference/options.md', optionsDoc],
-  ['docs/reference/api.md', () => `${generatedMarker('the doc comments in the source')}${apiDoc(root)}`],
+  [
+    'docs/reference/api.md',
+    () => `${generatedMarker('the doc comments in the source')}${apiDoc(root)}`,
+  ],
 ] as const) {
   t.test(`docs: ${path} is up to date with the source (fix: npm run docs)`, async (t) => {
     if (shouldRegenerate) writeFileSync(join(root, path), generate())
@@ -391,7 +394,11 @@ t.test('docs: each page of the guide starts with a command, and is only about ap
 t.test('docs: no page has two headings with the same anchor', async (t) => {
   for (const page of manualPages) {
     const anchors = anchorsOf(page)
-    t.strictSame(anchors.filter((each, index) => anchors.indexOf(each) !== index), [], page)
+    t.strictSame(
+      anchors.filter((each, index) => anchors.indexOf(each) !== index),
+      [],
+      page,
+    )
   }
 })
 
@@ -578,7 +585,10 @@ t.test('docs: handlers.md lists every SCGI limit with its default', async (t) =>
   for (const [name, value] of Object.entries(defaultScgiLimits)) {
     const text = documentedLimits[name] as keyof typeof numbers
     t.equal(numbers[text], value, name)
-    t.match(readText('docs/reference/handlers.md'), new RegExp(`^\\| \`${name}\` +\\|.*\\b${text}\\b`, 'm'))
+    t.match(
+      readText('docs/reference/handlers.md'),
+      new RegExp(`^\\| \`${name}\` +\\|.*\\b${text}\\b`, 'm'),
+    )
   }
   t.match(
     readText('docs/reference/limits.md'),

@@ -451,10 +451,13 @@ t.test(
   },
 )
 
-t.test('docs/reference/handlers.md: the sample handler greets a client and logs its farewell', async (t) => {
-  const file = { 'greeter.mjs': codeSample('docs/reference/handlers.md', 'greeter.mjs') }
-  const server = await startServer(t, ['--handler', 'greeter.mjs'], { cwd: t.testdir(file) })
-  t.equal(await server.exchange({ send: 'Ada\n' }), 'hello from kid 1, Ada\n')
-  await stopCleanly(t, server)
-  t.match(server.stderr, '"kid":1,"stream":"stderr","msg":"shutting down"')
-})
+t.test(
+  'docs/reference/handlers.md: the sample handler greets a client and logs its farewell',
+  async (t) => {
+    const file = { 'greeter.mjs': codeSample('docs/reference/handlers.md', 'greeter.mjs') }
+    const server = await startServer(t, ['--handler', 'greeter.mjs'], { cwd: t.testdir(file) })
+    t.equal(await server.exchange({ send: 'Ada\n' }), 'hello from kid 1, Ada\n')
+    await stopCleanly(t, server)
+    t.match(server.stderr, '"kid":1,"stream":"stderr","msg":"shutting down"')
+  },
+)

@@ -74,13 +74,15 @@ function blocksOf(page: string): CodeBlock[] {
   }))
 }
 
-const pagesWithSharedFiles = ['README.md', 'docs/reference/handlers.md', 'docs/reference/protocol.md']
+const pagesWithSharedFiles = [
+  'README.md',
+  'docs/reference/handlers.md',
+  'docs/reference/protocol.md',
+]
 
 /** The example files that are marked in a page, or that all pages may use, by file name. */
 function exampleFiles(page: string): Map<string, string> {
-  const text = [...pagesWithSharedFiles, page].map((each) =>
-    readFileSync(join(root, each), 'utf8'),
-  )
+  const text = [...pagesWithSharedFiles, page].map((each) => readFileSync(join(root, each), 'utf8'))
   const markedFilePattern = /<!-- file: ([\w.]+) -->\n```\w+\n(.*?)^```$/gms
   return new Map(
     [...text.join('\n').matchAll(markedFilePattern)].map(([, name = '', it = '']) => [name, it]),

@@ -37,6 +37,7 @@ const inlineCommands = [
   'preforkd stop all',
   `echo "export default { name: 'shop', app: 'server.js', kids: 1 }" > preforkd.config.mjs`,
   'preforkd --daemon && preforkd reload',
+  'preforkd restart',
   'ss -ltnp',
   'ulimit -n',
   'preforkd stop shop now',
@@ -98,7 +99,7 @@ const followUps: Readonly<Record<string, (t: Test, reader: Reader) => Promise<vo
         .replaceAll('/etc/ssl/shop', reader.home)
       reader.write('nginx.conf', nginxConfig(reader.home, http))
       startPeer(t, 'nginx', ['-e', 'stderr', '-c', join(reader.home, 'nginx.conf')])
-      await waitUntil(() => isListening(port), 'nginx to listen')
+      await waitUntil(() => isListening({ host: '127.0.0.1', port }), 'nginx to listen')
       t.equal(await reader.type(`curl -sk https://127.0.0.1:${port}/`), 'hello\n')
     })
     // Without Docker, run the commands that the containers would run.
@@ -125,33 +126,40 @@ for (const page of guidePages) {
   })
 }
 
-t.test('guide: the steps of the tutorial print what it shows, and uninstall', options, async (t) => {
-  const reader = await Reader.create(t)
-  const steps = [...readTutorialSteps(), ...parseSteps(uninstalling)]
-  t.ok(steps.length >= 9, `${steps.length} steps`)
-  await reader.type(`mkdir -p ${installedPackage}; echo {} > ${installedPackage}/package.json`)
-  const stdout = await reader.type(toScript(steps))
-  const outputs = stdout.split(stepSeparator)
-  for (const [index, { commands, output }] of steps.entries()) {
-    t.match(outputs[index], output, commands.split('\n', 1).join())
-  }
-  t.match(stdout, / info {2}kid \d \| GET \/\n/, 'the log has the request')
-  for (const path of [installedPackage, '.local/state/preforkd']) {
-    t.notOk(existsSync(join(reader.home, path)), `${path} is gone`)
-  }
-  await reader.type('preforkd list || test $? = 3')
-})
+t.test(
+  'guide: the steps of the tutorial print what it shows, and uninstall',
+  options,
+  async (t) => {
+    const reader = await Reader.create(t)
+    const steps = [...readTutorialSteps(), ...parseSteps(uninstalling)]
+    t.ok(steps.length >= 9, `${steps.length} steps`)
+    await reader.type(`mkdir -p ${installedPackage}; echo {} > ${installedPackage}/package.json`)
+    const stdout = await reader.type(toScript(steps))
+    const outputs = stdout.split(stepSeparator)
+    for (const [index, { commands, output }] of steps.entries()) {
+      t.match(outputs[index], output, commands.split('\n', 1).join())
+    }
+    t.match(stdout, / info {2}kid \d \| GET \/\n/, 'the log has the request')
+    for (const path of [installedPackage, '.local/state/preforkd']) {
+      t.notOk(existsSync(join(reader.home, path)), `${path} is gone`)
+    }
+    await reader.type('preforkd list || test $? = 3')
+  },
+)
 
-t.test('guide: the tutorial installs with commands that need the network, as CI does', async (t) => {
-  // `npm run suite -- installs readme` clones, builds, packs and installs globally.
-  t.strictSame(splitCommands(parseSteps(tutorialSteps)[0]?.commands ?? ''), [
-    'sudo apt-get update && sudo apt-get install -y build-essential python3 git curl',
-    'git clone URL ~/preforkd',
-    'cd ~/preforkd && npm ci && npm pack',
-    'npm install --global --prefix ~/.local ./preforkd-*.tgz',
-  ])
-  t.match(readPage('README.md'), '\n    npm ci && npm pack\n')
-})
+t.test(
+  'guide: the tutorial installs with commands that need the network, as CI does',
+  async (t) => {
+    // `npm run suite -- installs readme` clones, builds, packs and installs globally.
+    t.strictSame(splitCommands(parseSteps(tutorialSteps)[0]?.commands ?? ''), [
+      'sudo apt-get update && sudo apt-get install -y build-essential python3 git curl',
+      'git clone URL ~/preforkd',
+      'cd ~/preforkd && npm ci && npm pack',
+      'npm install --global --prefix ~/.local ./preforkd-*.tgz',
+    ])
+    t.match(readPage('README.md'), '\n    npm ci && npm pack\n')
+  },
+)
 
 t.test('guide: the commands in its prose and tables work', options, async (t) => {
   await typeCommands(await Reader.create(t), inlineCommands)

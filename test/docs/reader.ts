@@ -66,9 +66,7 @@ export class Reader {
     this.#t = t
     this.#firstPort = firstPort
     this.home = shortTempDirectory(t)
-    makeUserDirectory(this.home)
     for (const [name, text] of Object.entries(projectFiles)) this.write(name, text)
-    makeUserDirectory(join(this.home, 'srv/shop'))
     symlinkSync('releases/41', join(this.home, 'srv/shop/current'))
     mkdirSync(join(this.home, 'node_modules'))
     symlinkSync(root, join(this.home, 'node_modules/preforkd'))
@@ -97,8 +95,11 @@ export class Reader {
   }
 
   write(name: string, text: string): void {
-    const path = join(this.home, name)
-    makeUserDirectory(dirname(path))
+    let path = this.home
+    for (const part of name.split('/')) {
+      makeUserDirectory(path)
+      path = join(path, part)
+    }
     writeFileSync(path, this.localize(text))
   }
 
@@ -120,7 +121,7 @@ export class Reader {
 
   /** Types a command on a terminal, and presses Ctrl-C once its output shows that it works. */
   async typeUntilCtrlC(command: string): Promise<void> {
-    this.write('typed.sh', `exec ${command}`)
+    this.write('typed.sh', `stty cols 120 rows 40; exec ${command}`)
     const shell = this.#startShell(`
       rm -f keyboard; mkfifo keyboard
       exec script -qec 'exec sh typed.sh' /dev/null 0<> keyboard`)

@@ -105,7 +105,8 @@ async function reloadWithBrokenHandler(
 function hardeningSettings(): string {
   const page = readFileSync('docs/reference/systemd.md', 'utf8')
   const lines = /further:\n\n```ini\n(.*?)\n```/s.exec(page)?.[1]
-  if (lines === undefined) throw new Error('docs/reference/systemd.md has no lines that limit the service')
+  if (lines === undefined)
+    throw new Error('docs/reference/systemd.md has no lines that limit the service')
   return lines
 }
 
