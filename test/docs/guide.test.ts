@@ -4,6 +4,7 @@ import { existsSync, readFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import t, { type Test } from 'tap'
 import { parse as parseYaml } from 'yaml'
+import { resolveEndpoint } from '../clients/tcp.js'
 import { freePort, isListening } from '../harness/addresses.js'
 import { waitUntil } from '../harness/processes.js'
 import { nginxConfig, skipIfMissing, startPeer } from '../process/peers.js'
@@ -99,7 +100,7 @@ const followUps: Readonly<Record<string, (t: Test, reader: Reader) => Promise<vo
         .replaceAll('/etc/ssl/shop', reader.home)
       reader.write('nginx.conf', nginxConfig(reader.home, http))
       startPeer(t, 'nginx', ['-e', 'stderr', '-c', join(reader.home, 'nginx.conf')])
-      await waitUntil(() => isListening({ host: '127.0.0.1', port }), 'nginx to listen')
+      await waitUntil(() => isListening(resolveEndpoint(`127.0.0.1:${port}`)), 'nginx to listen')
       t.equal(await reader.type(`curl -sk https://127.0.0.1:${port}/`), 'hello\n')
     })
     // Without Docker, run the commands that the containers would run.
