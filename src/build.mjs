@@ -152,7 +152,7 @@ const standalone = {
       `tools/herd/lab/lab-${name}`,
     ]),
   ),
-  'admin/desk': 'features/admin/first-release-stub',
+  'admin/desk': 'compat/admin-stub',
 }
 await build({
   ...common,

@@ -130,9 +130,9 @@ export const longTests = [
   'test/process/sticky-transparent.test.ts',
   // Single modules that need child processes, or wait for polls.
   'test/cli/ctl/ctl.test.ts',
-  'test/cli/ctl/ctl-commands.test.ts',
-  'test/cli/ctl/ctl-record.test.ts',
-  'test/cli/ctl/removed-release.test.ts',
+  'test/cli/ctl/commands.test.ts',
+  'test/cli/ctl/record.test.ts',
+  'test/compat/crash-prone-server.test.ts',
   'test/features/logs/standard-streams.test.ts',
   'test/features/apps/kid/listeners.test.ts',
   'test/features/apps/kid/pending-work.test.ts',

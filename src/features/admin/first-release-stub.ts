@@ -1,3 +1,0 @@
-/** The entry point of dist/admin/desk.js. */
-
-export * from '../../compat/admin-stub.js'
