@@ -97,9 +97,10 @@ const isRaw = process.env.TAP === '1'
 const reportProcess = isRaw || process.stdout.isTTY ? undefined : reportPlainly(t)
 if (!isRaw && process.stdout.isTTY) (await import('@tapjs/reporter')).report('terse', t, new Map())
 
-// The tests mostly wait for processes and clients, so run two per CPU. Many long tests keep a
-// CPU busy, and CI has time to spare for them.
-const jobsPerCpu = runnerArguments.long && process.env.CI !== undefined ? 1 : 2
+// The short tests mostly wait for processes and clients. Many long ones keep a CPU busy, and CI has
+// time to spare for them.
+const longJobsPerCpu = process.env.CI === undefined ? 2 : 1
+const jobsPerCpu = runnerArguments.long || runnerArguments.all ? longJobsPerCpu : 3
 t.jobs = jobsPerCpu * availableParallelism()
 const testCounts = await Promise.all(processes.map((each, at) => run(each, programs[at])))
 if (grep && t.passing() && testCounts.every((count) => count === 0))

@@ -1,10 +1,10 @@
 /**
  * Tests that only `npm test -- --all` runs, so that `npm test` takes less than three minutes on two
- * CPUs. Together they take as long as all the others. Each covers many variants of something that
- * `npm test` covers once.
+ * CPUs. Each covers many variants of something that `npm test` covers once.
  */
 export const longTests = [
   // Bounded exhaustive exploration of states and interleavings.
+  'test/explore/explore.test.ts',
   'test/explore/state-spaces.test.ts',
   'test/core/canary-sequences.test.ts',
   // Traffic spikes, simulated and real.
@@ -106,6 +106,8 @@ export const longTests = [
   'test/process/tls.test.ts',
   // Programs under node and under preforkd, in every way to load them.
   'test/process/as-under-node.test.ts',
+  // Every way to name or export an app. `process/app.test.ts` also serves apps.
+  'test/cli/app.test.ts',
   // Port 0 and hundreds of ports, across reloads and upgrades.
   'test/cli/any-port.test.ts',
   // Daily operation: daemons, lists, discovery, retries and child processes.

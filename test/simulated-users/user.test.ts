@@ -5,8 +5,11 @@
 
 import { test } from 'tap'
 import { runSeed } from '../faults/run-row.js'
+import { useRealTimeScale } from '../harness/time-scale.js'
 import { pools } from './pools.js'
 import { runUserTest } from './run.js'
+
+useRealTimeScale()
 
 /** The total for all pools. */
 const totalSeconds = 20
