@@ -314,19 +314,12 @@ function addonViolations(imports: ReadonlyMap<string, Import[]>): string[] {
 /** They spell a path in /proc only to recognize it. */
 const procPathComparers = ['kid/main.ts', 'options/definitions/log-files.ts']
 
-/** Code that runs in kids, and does not use src/system for this yet. */
-const procReadersToMove = [
-  'features/apps/system/awaited-responses.ts',
-  'features/apps/system/busy-time.ts',
-  'features/apps/unit/system/rendezvous.ts',
-]
-
 /** Finds strings that are paths in /proc. A sentence that mentions one has spaces. */
 function procViolations(files: SourceFiles): string[] {
   const violations: string[] = []
   for (const [path, text] of files) {
     if (!path.endsWith('.ts') || partOf(path) === 'system' || !text.includes('/proc')) continue
-    if ([...procPathComparers, ...procReadersToMove].includes(path)) continue
+    if (procPathComparers.includes(path)) continue
     const visit = (node: ts.Node): void => {
       const isString = ts.isStringLiteral(node) || ts.isTemplateLiteralToken(node)
       if (isString && /^\/proc(\/\S*)?$/.test(node.text)) {

@@ -6,7 +6,7 @@
 import { performance } from 'node:perf_hooks'
 import { binding } from '../../../system/binding.js'
 import { pollPeerState } from '../../../system/descriptors.js'
-import { listOrEmpty } from '../../../system/processes/proc.js'
+import { listFds } from '../../../system/processes/proc.js'
 import { connectionEnds } from '../../../system/sockets/connection-ends.js'
 
 /** Fields of TCP_INFO. Ages are in milliseconds, with a resolution of up to 10. */
@@ -67,8 +67,7 @@ export interface AwaitedConnection {
  */
 export function findAwaitedConnections(since = Number.POSITIVE_INFINITY): AwaitedConnection[] {
   const awaitedConnections: AwaitedConnection[] = []
-  for (const name of listOrEmpty('/proc/self/fd')) {
-    const fd = Number(name)
+  for (const fd of listFds('self')) {
     // Most are the hundreds of unbound sockets that a kid inherits.
     if (typeof binding.getPeerName(fd) === 'number') continue
     // With this order of checks, a response counts as either pending or unread, whenever it

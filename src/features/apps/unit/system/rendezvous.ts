@@ -6,6 +6,7 @@ import { binding } from '../../../../system/binding.js'
 import { close, isReadable } from '../../../../system/descriptors.js'
 import { orThrow } from '../../../../system/errno.js'
 import { hasFacility } from '../../../../system/facilities.js'
+import { fdPath } from '../../../../system/processes/proc.js'
 
 /*
  * A worker needs pipes to the parent, but its primary spawns it. So the primary listens on a Unix
@@ -80,9 +81,7 @@ export function connectToFile(path: string, pid: number): number | undefined {
   try {
     file = openSync(path, pathOnlyFlag | constants.O_NOFOLLOW)
     const stats = fstatSync(file)
-    return stats.isSocket() && stats.nlink === 1
-      ? connectTo(`/proc/self/fd/${file}`, pid)
-      : undefined
+    return stats.isSocket() && stats.nlink === 1 ? connectTo(fdPath(file), pid) : undefined
   } catch {
     return undefined
   } finally {

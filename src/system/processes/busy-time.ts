@@ -1,8 +1,8 @@
 /** Measures whether this process is computing. Used while a kid drains. */
 
 import { closeSync, openSync, readSync } from 'node:fs'
-import { hasFacility } from '../../../system/facilities.js'
-import { listOrEmpty } from '../../../system/processes/proc.js'
+import { hasFacility } from '../facilities.js'
+import { listOrEmpty } from './proc.js'
 
 const taskDirectory = '/proc/self/task'
 
