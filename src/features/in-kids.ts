@@ -23,7 +23,6 @@ export const inKids: readonly FeatureEntry[] = [
   [({ preload }) => preload !== 'off', () => import('./handlers/warm-up.js')],
   [({ loadedFd }) => loadedFd !== undefined, () => import('./watch/in-kids.js')],
   [({ serves }) => serves.kind !== 'program', () => import('./messages/in-kids.js')],
-  [({ serves }) => serves.kind !== 'program', () => import('./http/legacy-slot.js')],
   [({ serves }) => serves.kind === 'app', () => import('./apps/in-kids.js')],
   [(settings) => settings.debugger !== undefined, () => import('./stacks/in-kids.js')],
   [({ leakGuard }) => leakGuard === 'on', () => import('./memory/in-kids.js')],

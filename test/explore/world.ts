@@ -73,7 +73,7 @@ export class FakeConnection implements ServedConnection {
 
   start(events: ConnectionEvents): void {
     this.#events = events
-    this.#slot.onUnpark(this.#kid.unpark)
+    this.#slot.parking.onUnpark(this.#kid.unpark)
     if (this.#isBrief) this.destroy()
   }
 
@@ -84,7 +84,7 @@ export class FakeConnection implements ServedConnection {
 
   /** Ends the oldest work item, whether it is running or waiting. */
   park(): void {
-    if (this.#pendingWork.length > 0) this.#slot.end(this.#pendingWork.shift())
+    if (this.#pendingWork.length > 0) this.#slot.release(this.#pendingWork.shift())
   }
 
   /** Requests a slot again. `isBrief`: release it as soon as it is granted. */
@@ -98,7 +98,7 @@ export class FakeConnection implements ServedConnection {
     )
     Object.assign(work, { isSafe: true })
     this.#pendingWork.push(work)
-    this.#slot.ask(work)
+    this.#slot.acquire(work)
   }
 
   /** Keeps the connection open without a slot. */

@@ -11,7 +11,12 @@ import { maxAtomicWriteBytes } from '../../system/descriptors.js'
  * A completed request. Strings are exactly as the client sent them, one character per byte
  * (latin1).
  */
-export interface CompletedRequest extends Omit<ObservedRequest, 'kid' | 'id' | 'forwardedFor'> {
+export interface CompletedRequest
+  extends Pick<ObservedRequest, 'begun' | 'waited' | 'method' | 'url' | 'protocol'> {
+  /** The client's IP address; empty if it has none. */
+  readonly address: string
+  readonly referer: string | undefined
+  readonly userAgent: string | undefined
   /** 499, as in nginx, if the client disconnected before the response began. */
   readonly status: number
   /** Bytes sent, including headers. */

@@ -4,6 +4,7 @@
  */
 
 import { KidError } from '../../common/errors.js'
+import { mayBePrimary } from '../../compat/kid/older-parent.js'
 import type { KidFeature } from '../../kid/lifecycle/feature.js'
 import type { KidProcess } from '../../kid/lifecycle/kid-process.js'
 import { kidOfProgram } from '../../kid/runtime/handler/shared-symbols.js'
@@ -74,6 +75,5 @@ function takeRole(
   delete env[memberEnvName]
   if (text === undefined) return { id: index + 1, isPrimary: false }
   const { id, isPrimary } = JSON.parse(text) as MemberRole
-  // Under a parent of an earlier release, a program must not take the branch that forks.
-  return { id, isPrimary: isPrimary && settings.unitPipes !== undefined, channel }
+  return { id, isPrimary: isPrimary && mayBePrimary(settings), channel }
 }

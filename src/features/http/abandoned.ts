@@ -5,14 +5,8 @@
 
 import { EventEmitter } from 'node:events'
 import type { ServerResponse } from 'node:http'
+import type { AppTask } from '../../kid/runtime/abandoned-work.js'
 import { isPromise } from '../../kid/runtime/handler/promise.js'
-
-/** How long an app gets to stop after it is notified of the disconnect. */
-const stopGraceMs = 500
-/**
- * How long an app may keep working if it was not notified. After that the request counts as leaked.
- */
-const maxWorkMs = 30_000
 
 /** Stored on the response, because a WeakMap would cost more in garbage collection. */
 const appPromise = Symbol('preforkd.promise')
@@ -81,28 +75,29 @@ let appLeaksResponses = false
  * ordinary apps never end the response after a disconnect: event streams and pipes just stop on
  * `close`. So an app that listens for `close` gets only a short grace period.
  */
-export class AbandonedRequest {
-  isDone = false
+export class AbandonedRequest implements AppTask {
   readonly #response: TrackedResponse
   readonly #isNotified: boolean
-  readonly #onDone: () => void
-  #timer: NodeJS.Timeout
+  #hasFinished = false
 
   /**
    * Create this before the app's `close` listeners run. `isNotified`: the app caused the close, or
-   * learns of it in another way.
+   * learns of it in another way. `onFinish` is called when the app settles or ends the response.
    */
-  constructor(response: ServerResponse, isNotified: boolean, onDone = () => {}) {
+  constructor(response: TrackedResponse, isNotified: boolean, onFinish = () => {}) {
     this.#response = response
-    this.#onDone = onDone
-    const promise = this.#appPromise
+    const promise = response[appPromise]
     this.#isNotified = promise === undefined && (isNotified || listensForClose(response))
-    this.#timer = setTimeout(this.#afterGrace, stopGraceMs).unref()
-    promise?.then(this.#end, this.#end)
+    const finish = () => {
+      if (this.#hasFinished) return
+      this.#hasFinished = true
+      onFinish()
+    }
+    promise?.then(finish, finish)
     const { end } = response
     // In HTTP/2 this call emits no event, so intercept it. Other work must not start inside it.
     const endAndFinish = (...args: unknown[]) => {
-      setImmediate(this.#end)
+      setImmediate(finish)
       return Reflect.apply(end, response, args)
     }
     Object.defineProperty(response, 'end', {
@@ -112,33 +107,19 @@ export class AbandonedRequest {
     })
   }
 
-  /** The request has timed out, so the app gets only the short grace period. */
-  expire(): void {
-    clearTimeout(this.#timer)
-    if (!this.isDone) this.#timer = setTimeout(this.#end, stopGraceMs).unref()
+  isAppWorking(isGraceOver: boolean): boolean {
+    if (this.#hasFinished) return false
+    if (!isGraceOver) return true
+    if (this.#isNotified || isWaitingForClient(this.#response)) return false
+    return this.#hasPromise || !appLeaksResponses
   }
 
-  get #appPromise(): PromiseLike<unknown> | undefined {
-    return this.#response[appPromise]
+  onLeak(): void {
+    appLeaksResponses ||= !this.#hasPromise
   }
 
-  readonly #afterGrace = (): void => {
-    const mayLeak = this.#appPromise === undefined
-    if (this.#isNotified || (mayLeak && appLeaksResponses) || isWaitingForClient(this.#response)) {
-      this.#end()
-      return
-    }
-    this.#timer = setTimeout(() => {
-      appLeaksResponses ||= mayLeak
-      this.#end()
-    }, maxWorkMs - stopGraceMs).unref()
-  }
-
-  readonly #end = (): void => {
-    if (this.isDone) return
-    this.isDone = true
-    clearTimeout(this.#timer)
-    this.#onDone()
+  get #hasPromise(): boolean {
+    return this.#response[appPromise] !== undefined
   }
 }
 

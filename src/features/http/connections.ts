@@ -7,7 +7,8 @@ import type { Server } from 'node:http'
 import type { ServerHttp2Session } from 'node:http2'
 import type { Socket } from 'node:net'
 import type { TLSSocket } from 'node:tls'
-import { slotOf } from '../../kid/runtime/contract.js'
+import { resolveSlot } from '../../compat/kid/older-kid.js'
+import type { Parking } from '../../kid/runtime/contract.js'
 import { ArraySet } from '../../kid/runtime/handler/array-set.js'
 import type { Kid } from '../../kid/runtime/handler/handler.js'
 import { kidOfSocket } from '../../kid/runtime/handler/shared-symbols.js'
@@ -25,12 +26,8 @@ import { type HttpLimits, tickIntervalMs } from './limits/limits.js'
 import { shortKeepAliveWarning } from './limits/proxy-keep-alive.js'
 import { defaultKeepAliveBufferMs } from './limits/server-limits.js'
 import { ProxyConnections } from './proxy-connections.js'
-import { type RequestObservers, requestObserversOf } from './request-observers.js'
 import { type RequestRouter, routerOf } from './request-router.js'
 import { connectionEventName } from './server/server-kinds.js'
-
-/** Stands in for the poll of the drain, in a kid of an earlier release. */
-const legacyPollIntervalMs = 100
 
 interface TaggedSocket {
   [connectionOfSocket]?: HttpConnection | undefined
@@ -46,7 +43,6 @@ type TlsSocketWithParent = TLSSocket & { readonly _parent?: ConnectionSocket }
 
 export class HttpConnections implements SharedServerState {
   readonly limits: HttpLimits
-  readonly notes: RequestObservers
   /** Called whenever the last open connection closes. */
   onEmpty = () => {}
   /** Undefined until the first connection. */
@@ -62,7 +58,6 @@ export class HttpConnections implements SharedServerState {
   constructor(server: Server, limits: HttpLimits) {
     this.#server = server
     this.limits = limits
-    this.notes = requestObserversOf(server)
   }
 
   /** The number of open connections. */
@@ -100,8 +95,9 @@ export class HttpConnections implements SharedServerState {
 
   /** Tracks a connection until its socket closes. */
   #add(socket: Socket, kid: Kid): HttpConnection {
-    this.#subscribeToKid(kid)
-    const connection = new HttpConnection(socket, kid, this)
+    const slot = resolveSlot(kid)
+    this.#subscribeToKid(kid, slot.parking)
+    const connection = new HttpConnection(socket, kid, slot, this)
     const taggedSocket = socket as TaggedSocket
     taggedSocket[connectionOfSocket] = connection
     taggedSocket[kidOfSocket] = kid
@@ -153,11 +149,10 @@ export class HttpConnections implements SharedServerState {
    * Subscribes to the kid's events. All `kid` objects stand for the same process, but warm-up
    * requests have no slot, so this runs for every connection.
    */
-  #subscribeToKid(kid: Kid): void {
-    const slot = slotOf(kid)
-    if (!this.limits.given.includes('drainGrace')) slot?.onUnpark(this.#endGrace)
-    slot?.onCrowd(this.#closeExcess)
-    slot?.onDrainPoll?.(this.#endIdle)
+  #subscribeToKid(kid: Kid, parking: Parking): void {
+    if (!this.limits.given.includes('drainGrace')) parking.onUnpark(this.#endGrace)
+    parking.onExcess(this.#closeExcess)
+    parking.onDrainPoll(this.#endIdle)
     if (this.kid !== undefined) return
     this.kid = kid
     const beginDrain = () => {
@@ -165,7 +160,6 @@ export class HttpConnections implements SharedServerState {
       // During the grace period, each client's next response can carry `Connection: close`, so that
       // no request is lost.
       this.#graceEndsAt = performance.now() + this.limits.drainGrace
-      if (slot?.onDrainPoll === undefined) setInterval(this.#endIdle, legacyPollIntervalMs).unref()
     }
     if (kid.signal.aborted) beginDrain()
     else kid.signal.addEventListener('abort', beginDrain, { once: true })

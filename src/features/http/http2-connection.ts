@@ -5,10 +5,13 @@
 
 import type { IncomingHttpHeaders, ServerHttp2Session, ServerHttp2Stream } from 'node:http2'
 import type { Socket } from 'node:net'
-import { type Slot, slotOf } from '../../kid/runtime/contract.js'
+import { resolveSlot } from '../../compat/kid/older-kid.js'
+import { closeReason, type RequestFacts } from '../../kid/runtime/close-reason.js'
+import type { ConnectionActivity, ResponseKind, Slot } from '../../kid/runtime/contract.js'
 import { afterNextPoll } from '../../kid/runtime/handler/after-poll.js'
 import type { Kid } from '../../kid/runtime/handler/handler.js'
 import { kidOfSocket } from '../../kid/runtime/handler/shared-symbols.js'
+import type { CloseReason } from '../../protocol/close-reasons.js'
 import { LINGER_MS } from '../handlers/sockets/lingering.js'
 import { Http2Request } from './http2-request.js'
 import type { HttpLimits } from './limits/limits.js'
@@ -25,12 +28,20 @@ const noError = 0
 /** How long to wait for the PING ack that confirms the first GOAWAY. */
 const goawayAckTimeoutMs = 1_000
 
+/** A stream's wait is not measured, and `onTick` enforces `keepAliveTimeout`. */
+const streamFacts: RequestFacts = {
+  isKeepAliveDisabled: false,
+  waitedMs: 0,
+  exceedsProxyLimit: false,
+}
+
 /* Each stream needs a slot, like an HTTP/1 request. A connection without streams is parked. */
-export class Http2Connection {
+export class Http2Connection implements ConnectionActivity {
+  readonly isSequential = false
   readonly socket: Socket
   readonly #kid: Kid
   readonly #session: ServerHttp2Session
-  readonly #slot: Slot | undefined
+  readonly #slot: Slot
   readonly #limits: HttpLimits
   readonly #router: RequestRouter | undefined
   readonly #requests = new Set<Http2Request>()
@@ -53,16 +64,20 @@ export class Http2Connection {
     this.#session = session
     this.#limits = limits
     this.#router = router
-    this.#slot = slotOf(kid)
-    if (this.#slot !== undefined) {
-      this.#slot.isAtWork = undefined
-      const worksOn = () => this.#inProgress.size > 0
-      const responseKind = () =>
-        mostDemanding([...this.#inProgress].map((each) => each.responseKind))
-      this.#slot.worksOn = worksOn
-      this.#slot.responseKind = responseKind
-    }
-    if (kid.signal.aborted) this.#sendGoaway()
+    this.#slot = resolveSlot(kid)
+    this.#slot.activity = this
+    if (kid.signal.aborted) this.#closeFor('drain')
+  }
+
+  isAppWorking(): boolean {
+    return this.#inProgress.size > 0
+  }
+
+  /** Each stream reports its own leak. */
+  onLeak(): void {}
+
+  responseKind(): ResponseKind | undefined {
+    return mostDemanding([...this.#inProgress].map((request) => request.responseKind))
   }
 
   /** When the connection became idle; undefined if it is busy or closing. */
@@ -96,7 +111,8 @@ export class Http2Connection {
     const serveHere = () =>
       request.dispatchWithSlot(() => {
         dispatch()
-        if (this.#slot?.shouldEnd || this.#slot?.takeRebalance?.()) this.#sendGoaway()
+        const reason = closeReason(this.#slot, streamFacts)
+        if (reason !== undefined) this.#closeFor(reason)
       })
     const source = { kid: this.#kid, socket: this.socket, markStream: request.markStream }
     const relay = this.#router?.routeStream(stream, headers, source)
@@ -105,7 +121,7 @@ export class Http2Connection {
   }
 
   onDrain(): void {
-    afterNextPoll(() => this.#sendGoaway())
+    afterNextPoll(() => this.#closeFor('drain'))
   }
 
   /**
@@ -121,7 +137,7 @@ export class Http2Connection {
   }
 
   drop(): void {
-    this.#slot?.cut()
+    this.#slot.markCut()
     this.#session.destroy()
     this.socket.destroy()
   }
@@ -140,9 +156,7 @@ export class Http2Connection {
     } else if (idleMs >= keepAliveTimeout) {
       // A proxy should be the one to close the connection.
       const keepOpen =
-        idleMs < proxyKeepAliveMs &&
-        isDefaultKeepAlive &&
-        (this.#slot?.usesProxyProtocol || this.#slot?.isNear)
+        idleMs < proxyKeepAliveMs && isDefaultKeepAlive && this.#slot.peerKind !== 'remote'
       if (!keepOpen) this.#sendGoaway()
     }
   }
@@ -152,6 +166,17 @@ export class Http2Connection {
     for (const request of this.#requests) request.extendTimeouts(delayMs)
   }
 
+  #closeFor(reason: CloseReason): void {
+    const { parking } = this.#slot
+    if (reason === 'rebalance') parking.onRebalanced()
+    if (!this.#isClosing) parking.countClose(reason)
+    this.#sendGoaway()
+  }
+
+  get #isClosing(): boolean {
+    return this.#hasSentGoaway || this.#session.closed || this.#session.destroyed
+  }
+
   /**
    * Graceful shutdown. The first GOAWAY rejects no streams, so requests in flight are still served.
    * The PING ack proves that all of them have arrived. `close()` then sends the final GOAWAY and
@@ -159,7 +184,7 @@ export class Http2Connection {
    */
   #sendGoaway(): void {
     const session = this.#session
-    if (this.#hasSentGoaway || session.closed || session.destroyed) return
+    if (this.#isClosing) return
     this.#hasSentGoaway = true
     this.#timer = setTimeout(this.#close, goawayAckTimeoutMs)
     session.goaway(noError, maxStreamId)

@@ -6,14 +6,16 @@
 import { AsyncResource } from 'node:async_hooks'
 import type { ServerResponse } from 'node:http'
 import type { IncomingHttpHeaders, ServerHttp2Stream } from 'node:http2'
+import { AbandonedWork, stopGraceMs } from '../../kid/runtime/abandoned-work.js'
 import type { ResponseKind, Slot, Work } from '../../kid/runtime/contract.js'
 import { creditReceivedBytes } from '../../kid/runtime/handler/request-time.js'
+import { clientClosedStatus } from '../../kid/runtime/requests.js'
 import { retryAfterSeconds } from '../../protocol/retry-after.js'
 import { AbandonedRequest, onResponseClose } from './abandoned.js'
 import type { HttpLimits } from './limits/limits.js'
 import { SendTimeout } from './limits/send-timeout.js'
+import { observeRequest } from './observed-request.js'
 import { isSafeMethod } from './request-headers.js'
-import { clientClosedStatus, type RequestObservers } from './request-observers.js'
 import { kidOf } from './requests.js'
 import { classifyResponse } from './response-kind.js'
 
@@ -30,16 +32,13 @@ interface TaggedStream {
 }
 
 /** Records an HTTP/2 request that the app receives through the compatibility API. */
-export function recordHttp2Response(response: ServerResponse, observers: RequestObservers): void {
+export function recordHttp2Response(response: ServerResponse): void {
   const { stream } = response as unknown as { readonly stream: TaggedStream }
   // Node.js may emit `request` after `checkContinue` for the same request.
   if (stream[responseOfStream] === response) return
   stream[responseOfStream] = response
-  const record = observers.begin(response, performance.now(), kidOf(response.req))
-  if (record !== undefined)
-    onResponseClose(response, () =>
-      observers.end(record, response, clientClosedStatus, performance.now()),
-    )
+  const observed = observeRequest(response, performance.now(), kidOf(response.req))
+  if (observed !== undefined) onResponseClose(response, () => observed.end(clientClosedStatus))
 }
 
 export class Http2Request implements Work {
@@ -52,7 +51,7 @@ export class Http2Request implements Work {
   declare readonly isSafe?: true
   readonly #stream: ServerHttp2Stream & TaggedStream
   readonly #headers: IncomingHttpHeaders
-  readonly #slot: Slot | undefined
+  readonly #slot: Slot
   readonly #onDone: () => void
   readonly #limits: HttpLimits
   /** Passes the request to the app; undefined once that has happened. */
@@ -69,13 +68,13 @@ export class Http2Request implements Work {
   #isStream = false
   /** Whether the request gives back its slot as soon as it has started. */
   #releasesSlot = false
-  #abandonedRequest: AbandonedRequest | undefined
+  #abandonedWork: AbandonedWork | undefined
 
   /** `onDone` is called when the request has released its slot. */
   constructor(
     stream: ServerHttp2Stream,
     headers: IncomingHttpHeaders,
-    slot: Slot | undefined,
+    slot: Slot,
     limits: HttpLimits,
     onDone: () => void,
   ) {
@@ -106,8 +105,7 @@ export class Http2Request implements Work {
   dispatchWithSlot(dispatch: () => void): void {
     this.#dispatchToApp = dispatch
     this.#hasAskedForSlot = true
-    if (this.#slot === undefined) this.begin()
-    else this.#slot.ask(this)
+    this.#slot.acquire(this)
     // The callback will run when another request ends, and must not inherit that request's
     // AsyncLocalStorage context.
     if (this.state === 'waits') this.#dispatchToApp = AsyncResource.bind(dispatch)
@@ -119,14 +117,14 @@ export class Http2Request implements Work {
     this.#dispatchToApp = undefined
     // The client may have disconnected during the wait.
     if (this.#stream.writable) dispatch?.()
-    if (this.#releasesSlot) this.#slot?.end(this)
+    if (this.#releasesSlot) this.#slot.release(this)
   }
 
   /** See `RequestSource`. */
   readonly markStream = (releasesSlot: boolean): void => {
     this.#isStream = true
     if (!releasesSlot) return
-    if (this.state === 'runs') this.#slot?.end(this)
+    if (this.state === 'runs') this.#slot.release(this)
     else this.#releasesSlot = true
   }
 
@@ -142,7 +140,7 @@ export class Http2Request implements Work {
   }
 
   onClose(): void {
-    if (this.#abandonedRequest === undefined || this.#abandonedRequest.isDone) this.#end()
+    if (this.#abandonedWork === undefined || this.#abandonedWork.hasEnded) this.#end()
   }
 
   /** The stream was aborted before the response ended. Runs before the app's listeners. */
@@ -150,28 +148,26 @@ export class Http2Request implements Work {
     const stream = this.#stream
     const isByClient = stream.rstCode === cancelErrorCode || stream.session?.destroyed !== false
     const awaitsResponse = !stream.headersSent && this.#hasAskedForSlot && !this.#isStream
-    if (isByClient && awaitsResponse) this.#slot?.countAbandoned?.(this)
+    if (isByClient && awaitsResponse) this.#slot.countAbandoned(this)
     const response = this.#stream[responseOfStream]
     // The request was never dispatched, or the app uses the stream API directly.
     if (response === undefined) return
-    this.#abandonedRequest = new AbandonedRequest(
-      response,
-      this.#slot?.tellsOfEnd === true,
-      this.#end,
-    )
-    if (this.#hasExpired) this.#abandonedRequest.expire()
+    const request = new AbandonedRequest(response, this.#slot.isGoneSignalUsed, () => work.check())
+    const work: AbandonedWork = new AbandonedWork(request, { onEnd: this.#end })
+    this.#abandonedWork = work
+    if (this.#hasExpired) work.endWithin(stopGraceMs)
   }
 
   /** Releases the slot once the stream has closed and the app has stopped working on it. */
   readonly #end = (): void => {
-    this.#slot?.end(this)
+    this.#slot.release(this)
     this.#onDone()
   }
 
   /** Sends a 503, because the request waited too long for a slot or held it for too long. */
   refuse(hasSlot: boolean): boolean {
     this.#hasExpired = hasSlot
-    this.#abandonedRequest?.expire()
+    this.#abandonedWork?.endWithin(stopGraceMs)
     this.#respond(503)
     return true
   }

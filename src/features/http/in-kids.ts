@@ -4,8 +4,8 @@ import type { KidFeature } from '../../kid/lifecycle/feature.js'
 import type { KidProcess } from '../../kid/lifecycle/kid-process.js'
 import { explicitLimit } from '../../options/request-limits.js'
 import { httpLimits } from './limits/limits.js'
-import { serverObservers } from './request-observers.js'
 import { prepareHttp } from './server/http-service.js'
+import { serverHooks } from './server/server-hooks.js'
 import { alpnProtocols, httpKindOf } from './server/server-kinds.js'
 
 export function attach({ inheritance }: KidProcess): KidFeature {
@@ -21,7 +21,7 @@ export function attach({ inheritance }: KidProcess): KidFeature {
       const limits = { ...httpLimits(explicitLimits), drainGrace: settings.drainGrace ?? 0 }
       const service = await prepareHttp(module, path, limits)
       await service.ready()
-      for (const observe of serverObservers) observe(service.server, true)
+      for (const hook of serverHooks) hook(service.server, true)
       return {
         ...service,
         protocols: alpnProtocols(service.server),

@@ -30,9 +30,6 @@ const maxClosesPerSecond = 400
 /** How far ahead a kid may spend its share of that rate. */
 const burstMs = 1_000
 
-/** A request that waited this long closes its connection, even if the client is remote. */
-export const longWaitMs = 200
-
 export interface KeepAlivePolicy {
   /** The maximum number of idle connections that the kid keeps. */
   maxIdle: number

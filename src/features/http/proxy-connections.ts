@@ -3,8 +3,7 @@
  * request reaches an idle kid.
  */
 
-import type { Slot } from '../../kid/runtime/contract.js'
-import { createKeepAlivePolicy, longWaitMs, shouldCloseAfterResponse } from './keep-alive-policy.js'
+import { createKeepAlivePolicy, shouldCloseAfterResponse } from './keep-alive-policy.js'
 import type { ClientProgress } from './limits/client-progress.js'
 
 export class ProxyConnections {
@@ -21,18 +20,14 @@ export class ProxyConnections {
   }
 
   /**
-   * Called for each request of any client. Returns whether the client should reconnect for its next
-   * request. The wait of a connection's first request is ignored, because keep-alive did not cause
-   * it.
+   * Records a request of any client. Returns whether it is from a proxy that has enough other idle
+   * connections to this kid. `kids` is the maximum number of kids.
    */
-  shouldReconnect(connection: ClientProgress, slot: Slot, isFirst: boolean, now: number): boolean {
-    const waitedMs = isFirst ? 0 : (slot.waitedAt?.(now) ?? 0)
-    if (waitedMs >= longWaitMs) return true
+  exceedsLimit(connection: ClientProgress, hasWaited: boolean, kids: number, now: number): boolean {
     if (!this.#connections.has(connection)) return false
-    const { mostKids: kids = 1 } = slot
     return shouldCloseAfterResponse(this.#keepAlivePolicy, {
       now,
-      hasWaited: waitedMs > 0,
+      hasWaited,
       idle: this.#countIdle,
       kids,
     })

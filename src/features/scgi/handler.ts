@@ -4,10 +4,15 @@
 
 import type { Socket } from 'node:net'
 import type { Readable, Writable } from 'node:stream'
-import { slotOf } from '../../kid/runtime/contract.js'
+import { resolveSlot } from '../../compat/kid/older-kid.js'
 import { setReadTimeout } from '../../kid/runtime/handler/after-poll.js'
 import type { Handler, Kid } from '../../kid/runtime/handler/handler.js'
-import { requestObservers } from '../../kid/runtime/requests.js'
+import {
+  clientClosedStatus,
+  reportRequest,
+  reportResponseEnd,
+  requestObservers,
+} from '../../kid/runtime/requests.js'
 import { unmapIPv4 } from '../../system/sockets/client-name.js'
 import { ScgiClientError } from './client-error.js'
 import { formatErrorResponse } from './error-response.js'
@@ -38,13 +43,13 @@ export function serveScgi(produce: Produce, limits: ScgiLimits): Handler {
       socket.end()
     } else if (header instanceof ScgiClientError) {
       kid.log.debug({ reason: header.message }, 'an SCGI request was refused')
-      if (header.isTimeout) slotOf(kid)?.cut()
+      if (header.isTimeout) resolveSlot(kid).markCut()
       socket.end(formatErrorResponse(header.status))
     } else {
       const { env, contentLength } = header
       const body = new RequestBody(socket, contentLength, startedAt, limits)
-      const response = new Response(socket, limits.sendTimeout, () => slotOf(kid)?.cut())
-      reportRequest(env, startedAt, kid, socket, response)
+      const response = new Response(socket, limits.sendTimeout, () => resolveSlot(kid).markCut())
+      observeRequest(env, startedAt, kid, socket, response)
       try {
         await produce(env, body, response, kid)
         if (!response.writableEnded) response.end()
@@ -69,7 +74,7 @@ function failRequest(error: unknown, body: RequestBody, out: Response, kid: Kid)
     )
   // If the handler ended the response, it is complete and is still sent.
   if (out.writableEnded || out.destroyed) return
-  if (clientError?.isTimeout) slotOf(kid)?.cut()
+  if (clientError?.isTimeout) resolveSlot(kid).markCut()
   if (out.hasStarted) out.destroy()
   else out.end(formatErrorResponse(clientError === undefined ? 500 : clientError.status))
 }
@@ -126,8 +131,8 @@ export function readHeader(
 
 /* Reports SCGI requests to observers, such as the scoreboard and the access log. */
 
-/** Reports a request to the observers now, and its status and size when the response closes. */
-export function reportRequest(
+/** Reports a request to the observers now, and its status when the response closes. */
+export function observeRequest(
   env: ScgiEnv,
   begun: number,
   kid: Kid,
@@ -136,30 +141,34 @@ export function reportRequest(
 ): void {
   if (requestObservers.length === 0) return
   const request = {
-    // Read `kid.waited` now: later the client may have sent more data or disconnected.
     begun,
     kid,
-    waited: kid.waited,
-    address: unmapIPv4(socket.remoteAddress ?? ''),
-    forwardedFor: env.REMOTE_ADDR && unmapIPv4(env.REMOTE_ADDR),
+    socket,
     method: env.REQUEST_METHOD ?? '',
     url: env.REQUEST_URI ?? '',
     protocol: env.SERVER_PROTOCOL ?? 'SCGI',
-    referer: env.HTTP_REFERER,
-    userAgent: env.HTTP_USER_AGENT,
+    headers: { referer: env.HTTP_REFERER, 'user-agent': env.HTTP_USER_AGENT },
     id: env.HTTP_X_REQUEST_ID,
+    reportedAddress: env.REMOTE_ADDR && unmapIPv4(env.REMOTE_ADDR),
+    waited: kid.waited,
+    sentStatus: undefined as number | undefined,
+    ended: 0,
+    status: 0,
+    wasDestroyedByApp: false,
   }
-  const endCallbacks = requestObservers.map((observe) => observe(request))
+  const observerData = reportRequest(request)
   response.firstBytes = ''
   response.once('close', () => {
-    const status = parseCgiStatus(response.firstBytes ?? '')
-    for (const onEnd of endCallbacks) onEnd(status, socket.bytesWritten)
+    request.ended = performance.now()
+    request.status = parseCgiStatus(response.firstBytes ?? '')
+    if (request.status !== clientClosedStatus) request.sentStatus = request.status
+    reportResponseEnd(request, observerData)
   })
 }
 
 /** The HTTP status that a web server derives from a CGI response (RFC 3875, section 6.3.3). */
 export function parseCgiStatus(responseStart: string): number {
-  if (responseStart === '') return 499
+  if (responseStart === '') return clientClosedStatus
   const [header = ''] = responseStart.split(/\r?\n\r?\n/, 1)
   const explicitStatus = /^(?:Status:[ \t]*|HTTP\/[\d.]+ )(\d{3})\b/im.exec(header)?.[1]
   if (explicitStatus !== undefined) return Number(explicitStatus)

@@ -10,17 +10,12 @@ import { requestObservers } from '../../kid/runtime/requests.js'
 import { mapFile } from '../../system/descriptors.js'
 import { EventLoopRecorder } from '../../system/event-loop.js'
 import { currentConnectionContext } from '../http/async-context.js'
-import {
-  clientClosedStatus,
-  requestObserversOf,
-  serverObservers,
-} from '../http/request-observers.js'
+import { serverHooks } from '../http/server/server-hooks.js'
 import { entryFileSize, entrySize, eventLoopRecordEnd, recordsRequests } from './entry.js'
 import { EntryWriter, resetRequestCounts } from './kid/entry-writer.js'
 import { OutcomeWriter } from './kid/outcome-writer.js'
-import { classifyStatus } from './outcomes.js'
 
-export function attach({ inheritance }: KidProcess): KidFeature | undefined {
+export function attach({ inheritance, connections }: KidProcess): KidFeature | undefined {
   // `cardFd` and `cardOffset` locate the entry. The names pass between releases.
   const { cardFd, cardOffset = 0, slowAfter, serves } = inheritance.settings
   const fd = cardFd as number
@@ -34,36 +29,23 @@ export function attach({ inheritance }: KidProcess): KidFeature | undefined {
   const startEventLoop = () => eventLoop?.start()
   if (!recordsRequests(inheritance.settings)) return { loaded: startEventLoop }
   const outcomes = memory.byteLength < entryFileSize ? undefined : new OutcomeWriter(memory)
+  if (outcomes !== undefined) connections.parking.countClose = outcomes.countClose.bind(outcomes)
+  const isScgi = serves.kind === 'handler' && serves.protocol === 'scgi'
   let entry: EntryWriter | undefined
-  // Created lazily, because writing the version marks this kid as one that records requests.
-  const getEntry = () => {
-    entry ??= new EntryWriter(memory, slowAfter !== undefined, eventLoop)
-    return entry
+  // Not before it is needed, because the entry marks this kid as one that records requests.
+  const startRecording = () => {
+    if (entry !== undefined) return
+    entry = new EntryWriter(memory, isScgi || slowAfter !== undefined, eventLoop)
+    requestObservers.push(entry)
+    if (outcomes !== undefined) requestObservers.push(outcomes)
   }
+  if (isScgi) startRecording()
+  serverHooks.push((_, isHttp) => {
+    if (isHttp) startRecording()
+  })
   process.on('uncaughtExceptionMonitor', () =>
     entry?.blame(currentConnectionContext()?.requestStartedAt ?? 0),
   )
-  serverObservers.push((server, isHttp) => {
-    if (!isHttp) return
-    requestObserversOf(server).add(getEntry())
-    if (outcomes !== undefined) requestObserversOf(server).add(outcomes)
-  })
-  // Create it now, so that the parent knows before the first request.
-  if (serves.kind === 'handler' && serves.protocol === 'scgi') getEntry()
-  requestObservers.push(({ begun, method, url, id, waited }) => {
-    const recordIndex = getEntry().begin(begun, method, url, id, waited)
-    const request = outcomes?.begin(begun, method, url)
-    return (status) => {
-      const ended = performance.now()
-      getEntry().onResponseEnd(recordIndex, { begun, ended, status, method, url })
-      if (request)
-        outcomes?.end(
-          request,
-          status === clientClosedStatus ? undefined : classifyStatus(status),
-          ended,
-        )
-    }
-  })
   // Warm-up requests did not come from clients, so reset the counters.
   const warm = async () => {
     resetRequestCounts(memory)

@@ -1,7 +1,9 @@
 /**
  * The layout of the outcome record, in which a kid counts what became of its requests. It is the
- * part of the scoreboard file that a reload's check reads.
+ * part of the scoreboard file that a reload's check reads. It also counts keep-alive closes.
  */
+
+import { closeReasons } from '../../protocol/close-reasons.js'
 
 /**
  * The record has a page of its own, after the entry and the event loop record. That leaves room
@@ -26,6 +28,8 @@ export const outcomeIndex = {
   answered: 16,
   abandoned: 32,
   waiting: 48,
+  /** One counter for each of `closeReasons`. */
+  keepAliveCloses: 64,
 } as const
 
 /** The number of responses in `history`. */
@@ -80,6 +84,8 @@ export function readOutcomes(bytes: Buffer) {
     answered: readHistogram(outcomeIndex.answered),
     abandoned: readHistogram(outcomeIndex.abandoned),
     waiting: readHistogram(outcomeIndex.waiting),
+    /** By the index of the reason in `closeReasons`. */
+    keepAliveCloses: closeReasons.map((_, at) => readCount(outcomeIndex.keepAliveCloses + at)),
     /** The last request that failed, and the last that began to wait long; empty if none did. */
     lastFailed: readExample(exampleOffset.failed),
     lastWaiting: readExample(exampleOffset.waiting),

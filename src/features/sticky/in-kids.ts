@@ -3,8 +3,8 @@
 import type { KidFeature } from '../../kid/lifecycle/feature.js'
 import type { KidProcess } from '../../kid/lifecycle/kid-process.js'
 import { setCloseOnExec } from '../../system/descriptors.js'
-import { serverObservers } from '../http/request-observers.js'
 import { setRouter } from '../http/request-router.js'
+import { serverHooks } from '../http/server/server-hooks.js'
 import { SessionRouter } from './kid/router.js'
 import { Sessions } from './kid/sessions.js'
 
@@ -13,7 +13,7 @@ export function attach(kid: KidProcess): KidFeature {
   if (sessionsFd !== undefined) setCloseOnExec(sessionsFd)
   const sessions = new Sessions(kid)
   const router = new SessionRouter(kid, sessions)
-  serverObservers.push((server, isHttp) => {
+  serverHooks.push((server, isHttp) => {
     if (isHttp) setRouter(server, router)
   })
   return {

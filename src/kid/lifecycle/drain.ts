@@ -37,7 +37,7 @@ interface DrainedKid extends SignalledKid {
   beforeEndSignal: ((hasHandler: boolean) => Promise<void>) | undefined
   readonly pendingWorkers: (() => Pending[]) | undefined
   stopAccepting(): void
-  sayLastWords(): Promise<void>
+  runExitHooks(): Promise<void>
   runOrLog(failure: string, action: () => unknown): Promise<void>
 }
 
@@ -270,7 +270,7 @@ export class Drain {
     const flushTimeoutMs = isQuickStop ? quickTeardownMs : listenerReserveMs(stopTimeout)
     const flushed = Promise.all(features.map((feature) => feature.finish?.(flushTimeoutMs)))
     if (kid.isSetUp) await kid.runOrLog('teardown failed', () => service?.hooks?.teardown?.(handle))
-    await kid.sayLastWords()
+    await kid.runExitHooks()
     await flushed
     for (const feature of features) await feature.close?.(isQuickStop)
     // For the handler's child processes. This process exits before it could handle the signal.
@@ -285,7 +285,7 @@ export class Drain {
     // The parent restarts the timeout of a replaced kid while its queue shrinks.
     if (loop.overload.hasQueue && !this.isStopping)
       this.#deadline = now + inheritance.settings.leaveTimeout
-    for (const listener of connections.drainListeners) listener()
+    connections.parking.pollDrain()
     const isServed = (each: Connection) => each.runningWork === 0 || connections.isIdle(each)
     if (!connections.every(isServed)) this.#lastResponseAt = now
     if (now >= this.#closeStreamsAt)

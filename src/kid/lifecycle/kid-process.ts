@@ -71,15 +71,13 @@ export class KidProcess {
       },
       report: () => this.detached.report(this.connections.reportClients()),
       room: () => this.connections.delays.onRoom(),
-      unpark: () => {
-        for (const listener of [...this.connections.crowd.unparkListeners]) listener()
-      },
+      unpark: () => this.connections.parking.unpark(),
       interrupt: () => {
         this.isInterrupted = !this.#isWorker
       },
-      closing: () => this.connections.crowd.close(),
-      rebalance: () => this.connections.crowd.rebalance(),
-      trim: () => this.connections.crowd.trim(),
+      closing: () => this.connections.parking.close(),
+      rebalance: () => this.connections.parking.rebalance(),
+      trim: () => this.connections.parking.trim(),
       hurry: () => this.drain.hurry(),
       heap: (command) => this.onHeapCommand?.(command),
     })
@@ -122,7 +120,7 @@ export class KidProcess {
   }
 
   sendStatus(status: Status): void {
-    this.loop.dispatch({ type: 'tell', status })
+    this.loop.dispatch({ type: 'sendStatus', status })
   }
 
   /** Drains like `recycle()`, but the check of a reload counts it as a crash. */
@@ -131,7 +129,7 @@ export class KidProcess {
   }
 
   /** Runs the exit hooks, which flush the features' buffered data. Safe to call more than once. */
-  async sayLastWords(): Promise<void> {
+  async runExitHooks(): Promise<void> {
     for (const hook of this.parts.exitHooks) await this.runOrLog('the last words failed', hook)
   }
 

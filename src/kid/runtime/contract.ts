@@ -4,8 +4,11 @@
  */
 
 import type { Socket } from 'node:net'
+import type { CloseReason } from '../../protocol/close-reasons.js'
+import type { AppTask } from './abandoned-work.js'
+import type { ConnectionFacts, KidFacts } from './close-reason.js'
 import type { Kid } from './handler/handler.js'
-import { acceptedOfSocket, slotOfKid } from './handler/shared-symbols.js'
+import { slotOfKid } from './handler/shared-symbols.js'
 
 /*
  * The runtime accepts a descriptor and passes it to `Serve`, which returns a `ServedConnection`.
@@ -63,6 +66,7 @@ export type ResponseKind = (typeof responseKinds)[number]
 
 /**
  * A unit of work that needs a slot, such as a request. The object may be reused after it has ended.
+ * It passes between releases without an adapter, so its members keep their names.
  */
 export class Work {
   /** Managed by the slot. */
@@ -73,11 +77,9 @@ export class Work {
   declare isAbandoned?: boolean
   /**
    * Whether the request's method is safe, like GET. Other requests are writes, which start in
-   * arrival order. Older kids queue a request in an overload only if this is defined.
+   * arrival order.
    */
   declare readonly isSafe?: boolean
-  /** For an HTTP/1 request: whether its response has started. Only older kids read this. */
-  declare readonly hasResponse?: boolean
   /** Called when the work gets a slot. */
   readonly begin: () => void
   /**
@@ -92,101 +94,88 @@ export class Work {
   }
 }
 
+/** What a protocol knows about the app's work on a connection. */
+export interface ConnectionActivity extends AppTask {
+  /** Whether it has one request at a time, so that the last data sent belongs to that request. */
+  readonly isSequential: boolean
+  /** The most demanding kind of response that is in progress, if any. */
+  responseKind(): ResponseKind | undefined
+}
+
 /**
- * A protocol's access to the slot scheduler, for one connection. Shared between releases, so
- * members keep their names.
+ * - `local`: on the local network, like a reverse proxy.
+ * - `proxyProtocol`: a load balancer that sends the PROXY header. Its client may be far away.
  */
-export interface Slot {
+export type PeerKind = 'local' | 'proxyProtocol' | 'remote'
+
+/**
+ * A protocol's access to the slot scheduler, for one connection. Other releases reach it through
+ * src/compat/kid. After any change to it or its parts, give `slotOfKid` a new number.
+ */
+export interface Slot extends ConnectionFacts {
   /**
    * Requests a slot. The work starts synchronously if one is free; otherwise in its turn, unless
    * the connection ends first.
    */
-  ask(work: Work): void
+  acquire(work: Work): void
   /**
    * Releases the slot of finished work, or cancels waiting work. Without an argument, ends the work
    * that every connection starts with.
    */
-  end(work?: Work): void
-  /** Whether the connection is detached, so that its protocol's timeouts no longer apply. */
-  readonly isDetached: boolean
-  /**
-   * Whether the connection comes from another kid, which has already handled TLS and the PROXY
-   * header. Missing in older kids.
-   */
-  readonly isAdopted?: boolean
+  release(work?: Work): void
+  /** Set by the protocol. After a disconnect, the connection keeps its slots while the app works. */
+  activity: ConnectionActivity | undefined
+  readonly parking: Parking
+
+  /** Whether it comes from another kid, which has already handled TLS and the PROXY header. */
+  readonly isAdopted: boolean
+  /** Costs a system call. */
+  readonly peerKind: PeerKind
+  /** Whether the app has read the signal `kid.gone`, and so learns of a disconnect. */
+  readonly isGoneSignalUsed: boolean
   /** Reports that the client disconnected before its request was answered. */
   clientGone(): void
-  /**
-   * Overload detection for HTTP. Older kids have none of these methods.
-   * - `checkClient`: a request has been read, and its client may have given up during the wait.
-   * - `countAbandoned`: the client hung up before its response started.
-   * - `clientClosed`: the client of a complete, waiting request has closed its side. Returns true
-   *   if the request will run anyway; the app must not see the EOF before that.
-   */
-  checkClient?(work: Work, now: number): void
-  countAbandoned?(work: Work): void
-  clientClosed?(work: Work): boolean
-  /** Set by protocols with sequential requests: whether the app is working for this connection. */
-  isAtWork: (() => boolean) | undefined
-  /**
-   * Set by the protocol: whether the app is still working after the client has disconnected. The
-   * connection keeps its slots until it is not. The protocol must bound that time; the kid enforces
-   * only `connectionTimeout`. Older copies of preforkd do not set this.
-   */
-  worksOn?: (() => boolean) | undefined
-  /** Set by HTTP: the most demanding kind of response that is in progress, if any. */
-  responseKind?: (() => ResponseKind | undefined) | undefined
-  /** Set by older copies of preforkd. Not used. */
-  rests?: unknown
-  /**
-   * Whether the app has read the signal `kid.gone`, and so learns of a disconnect. Missing in older
-   * kids.
-   */
-  readonly tellsOfEnd?: boolean
   /** Counts the connection as cut off by a limit. */
-  cut(): void
-  /** Whether the next response should close the connection, because the kid has too many. */
-  readonly shouldEnd: boolean
+  markCut(): void
+
+  /** A request has been read, and its client may have given up during the wait. */
+  checkClient(work: Work, now: number): void
+  /** The client hung up before its response started. */
+  countAbandoned(work: Work): void
   /**
-   * Whether the next response should close the connection to rebalance clients across kids. Call it
-   * once per response, because it counts each true result. Missing in older kids.
+   * The client of a complete, waiting request has closed its side. Returns true if the request will
+   * run anyway; the app must not see the EOF before that.
    */
-  takeRebalance?(): boolean
+  clientClosed(work: Work): boolean
   /**
-   * How many milliseconds the work that starts now waited behind other work while other kids had
-   * room; 0 for a short wait. This and the next member are missing in older kids.
+   * How long the work that starts now waited behind other work while other kids had room; 0 for a
+   * short wait.
    */
-  waitedAt?(now: number): number
-  /** The maximum number of kids. */
-  readonly mostKids?: number
-  /**
-   * Whether the client is on the local network, like a reverse proxy. Costs a system call. Missing
-   * in older kids.
-   */
-  readonly isNear?: boolean
-  /**
-   * Whether the connection comes from a load balancer that sends the PROXY protocol. `isNear` is
-   * false then, because the client behind it may be far away. Missing in older kids.
-   */
-  readonly usesProxyProtocol?: boolean
-  /**
-   * Kid-wide events. `onUnpark`: all parked connections must close now. `onCrowd`: `excess` of them
-   * must close. A listener that is added through several connections is called once.
-   */
+  measureWaitMs(now: number): number
+}
+
+/**
+ * The state of a kid's parked connections, which all its slots share. A listener that is added
+ * through several connections is called once.
+ */
+export interface Parking extends KidFacts {
+  readonly maxKids: number
+  /** Reports that a response closes its connection because of `isRebalancing`. */
+  onRebalanced(): void
+  /** Counts a connection whose client was asked to close it. Call it once per connection. */
+  countClose(reason: CloseReason): void
+  /** All parked connections must close now. */
   onUnpark(listener: () => void): void
-  onCrowd(listener: (excess: number) => void): void
-  /** Subscribes likewise to each poll of the kid's drain. Missing in older kids. */
-  onDrainPoll?(listener: () => void): void
-  /** A no-op that older copies of preforkd call after each request. */
-  heldUp(): void
+  /** `excess` parked connections must close. */
+  onExcess(listener: (excess: number) => void): void
+  /** Subscribes to each poll of the kid's drain. */
+  onDrainPoll(listener: () => void): void
 }
 
-/** The socket that the kid accepted. Only older copies of preforkd/http wrap it in another one. */
-export function acceptedSocketOf(socket: Socket): Socket {
-  return (socket as { [acceptedOfSocket]?: Socket })[acceptedOfSocket] ?? socket
-}
-
-/** The slot of the connection that `kid` belongs to; undefined if it has none in this version. */
+/**
+ * The slot of the connection that `kid` belongs to, if any. Code that an app imports may run under
+ * a kid of another release, and uses `resolveSlot` of src/compat/kid instead.
+ */
 export function slotOf(kid: object): Slot | undefined {
   return (kid as { [slotOfKid]?: Slot })[slotOfKid]
 }

@@ -1,36 +1,60 @@
-/**
- * Lets protocols report requests to observers, such as the access log and the scoreboard. HTTP has
- * its own faster path.
- */
+/** Lets protocols report requests to observers, such as the access log and the scoreboard. */
 
+import type { IncomingHttpHeaders } from 'node:http'
+import type { Socket } from 'node:net'
 import type { Kid } from './handler/handler.js'
 
-/** A received request. Strings are as sent by the client. */
+/** The status that nginx logs when a client disconnects before its response. */
+export const clientClosedStatus = 499
+
+/**
+ * A request of any protocol. Strings are as sent by the client, and times are on the
+ * `performance.now()` clock. Protocols may compute a member on demand, so read only what you need.
+ */
 export interface ObservedRequest {
-  /** The start time, on the `performance.now()` clock. */
   readonly begun: number
   readonly kid: Kid
-  /** Milliseconds that it waited before it started; undefined if unknown. */
-  readonly waited: number | undefined
-  /** The IP address of the connection's peer; empty if it has none. */
-  readonly address: string
-  /** The client's address according to that peer, which may not be a trusted proxy. */
-  readonly forwardedFor: string | undefined
+  readonly socket: Socket
   readonly method: string
   readonly url: string
   /** Such as `HTTP/1.1`. */
   readonly protocol: string
-  readonly referer: string | undefined
-  readonly userAgent: string | undefined
+  readonly headers: IncomingHttpHeaders
   /** The X-Request-ID header. */
   readonly id: string | undefined
+  /** The client's address, if the protocol has a field for it. Its sender may not be trusted. */
+  readonly reportedAddress: string | undefined
+  /** Milliseconds that it waited before it started, if known. Read it in `onRequest`. */
+  readonly waited: number | undefined
+  /** The status of the response, once the protocol knows that it has been sent. */
+  readonly sentStatus: number | undefined
+
+  /** The rest is valid in `onResponseEnd`. */
+  readonly ended: number
+  /** The status to log, also for a request that got no response. */
+  readonly status: number
+  /** For a request without a response: whether the app is the cause, rather than the client. */
+  readonly wasDestroyedByApp: boolean
 }
 
-/**
- * Called for a new request. Returns a callback for the end of the response, which gets the status
- * and the bytes sent.
- */
-export type ObserveRequest = (request: ObservedRequest) => (status: number, bytes: number) => void
+export interface RequestObserver<Data = unknown> {
+  /** Called for a new request. The return value is passed to `onResponseEnd`. */
+  onRequest(request: ObservedRequest): Data
+  /** Called when the response has been sent or the client has disconnected. */
+  onResponseEnd(data: Data, request: ObservedRequest): void
+}
 
 /** Features register here before the first request. */
-export const requestObservers: ObserveRequest[] = []
+export const requestObservers: RequestObserver[] = []
+
+/** Reports a new request. Returns the observers' data for `reportResponseEnd`. */
+export function reportRequest(request: ObservedRequest): unknown[] {
+  const observerData: unknown[] = []
+  for (const observer of requestObservers) observerData.push(observer.onRequest(request))
+  return observerData
+}
+
+export function reportResponseEnd(request: ObservedRequest, observerData: unknown[]): void {
+  for (let i = 0; i < observerData.length; i++)
+    requestObservers[i]?.onResponseEnd(observerData[i], request)
+}

@@ -128,15 +128,15 @@ export class Kid {
       report: () => this.#detachedConnections.report(this.runtime.reportClients()),
       room: () => this.runtime.delays.onRoom(),
       unpark: () => {
-        for (const listener of [...this.runtime.crowd.unparkListeners]) listener()
+        this.runtime.parking.unpark()
       },
       interrupt: () => {},
-      closing: () => this.runtime.crowd.close(),
-      rebalance: () => this.runtime.crowd.rebalance(),
-      trim: () => this.runtime.crowd.trim(),
+      closing: () => this.runtime.parking.close(),
+      rebalance: () => this.runtime.parking.rebalance(),
+      trim: () => this.runtime.parking.trim(),
       hurry: () => {},
     })
-    const sendStatus = (status: Status) => this.loop.dispatch({ type: 'tell', status })
+    const sendStatus = (status: Status) => this.loop.dispatch({ type: 'sendStatus', status })
     const end = () => this.#endIfDone()
     const fail = (error: unknown) => {
       throw error
@@ -176,7 +176,7 @@ export class Kid {
     this.isUp = true
     const { slots } = this.#coreSettings
     const status = { type: 'idle', slots, next: true, clients: true, pings: true } as const
-    this.loop.dispatch({ type: 'tell', status })
+    this.loop.dispatch({ type: 'sendStatus', status })
   }
 
   /** Stops taking orders, and exits once no connections are left. */

@@ -6,6 +6,7 @@
 import type { Socket } from 'node:net'
 import type { CoreSettings } from '../../core/settings.js'
 import { shouldCloseAfterResponse } from '../../features/http/keep-alive-policy.js'
+import { canPark } from '../../kid/runtime/close-reason.js'
 import {
   type ConnectionEvents,
   type ServedConnection,
@@ -147,13 +148,16 @@ export class SimulatedConnection implements ServedConnection {
       return
     }
     const slot = this.#slot
-    const isAtWork = () => this.#activeRequests > 0
-    slot.isAtWork = isAtWork
-    slot.worksOn = isAtWork
-    slot.onUnpark(this.kid.unpark)
-    slot.onCrowd(this.kid.makeRoom)
+    slot.activity = {
+      isSequential: true,
+      isAppWorking: () => this.#activeRequests > 0,
+      onLeak: () => {},
+      responseKind: () => undefined,
+    }
+    slot.parking.onUnpark(this.kid.unpark)
+    slot.parking.onExcess(this.kid.makeRoom)
     // A keep-alive connection needs no slot until its client sends a request.
-    slot.end()
+    slot.release()
     this.#scheduleNextRequests()
   }
 
@@ -182,8 +186,8 @@ export class SimulatedConnection implements ServedConnection {
   onClientEnd(): void {
     const work = this.#work
     if (this.destroyed) return
-    if (work?.state === 'waits' && this.#slot.clientClosed?.(work)) return
-    if (work?.state === 'runs') this.#slot.countAbandoned?.(work)
+    if (work?.state === 'waits' && this.#slot.clientClosed(work)) return
+    if (work?.state === 'runs') this.#slot.countAbandoned(work)
     this.onTick()
   }
 
@@ -215,8 +219,8 @@ export class SimulatedConnection implements ServedConnection {
       this.bytesRead++
       if (this.destroyed) return tickMs
       this.#work = work
-      this.#slot.checkClient?.(work, host.now)
-      this.#slot.ask(work)
+      this.#slot.checkClient(work, host.now)
+      this.#slot.acquire(work)
       return tickMs
     })
   }
@@ -262,14 +266,14 @@ export class SimulatedConnection implements ServedConnection {
   #shouldCloseAfterResponse(): boolean {
     const { now } = this.#service.host
     const { connections, keepAlivePolicy } = this.kid
-    const hasWaited = this.isAnswered && (this.#slot.waitedAt?.(now) ?? 0) > 0
+    const hasWaited = this.isAnswered && this.#slot.measureWaitMs(now) > 0
     const countIdle = () =>
       [...connections].filter(({ served }) => (served as SimulatedConnection).isIdle).length
     return shouldCloseAfterResponse(keepAlivePolicy, {
       now,
       hasWaited,
       idle: countIdle,
-      kids: this.#slot.mostKids ?? 1,
+      kids: this.#slot.parking.maxKids,
     })
   }
 
@@ -308,8 +312,8 @@ export class SimulatedConnection implements ServedConnection {
     if (request?.detachedFor !== undefined && this.#pendingRequests.size <= 1) this.#detach(request)
     else if (settings.pressure) {
       // Decide before releasing the slot, because the next request has not waited yet.
-      const isLast = this.#slot.shouldEnd || this.#closeAfterResponse
-      this.#slot.end(work)
+      const isLast = !canPark(this.#slot) || this.#closeAfterResponse
+      this.#slot.release(work)
       this.isAnswered = true
       if (request !== undefined) this.#pendingRequests.delete(request)
       if (this.#pendingRequests.size > 0) return

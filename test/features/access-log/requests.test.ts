@@ -8,11 +8,13 @@ import { formatAccessLine } from '../../../src/features/access-log/access-lines.
 import { attach } from '../../../src/features/access-log/in-kids.js'
 import { openAccessLog } from '../../../src/features/access-log/in-parent.js'
 import { ForwardedHeaders } from '../../../src/features/access-log/kid/forwarded.js'
+import { observeRequest } from '../../../src/features/http/observed-request.js'
+import { serverHooks } from '../../../src/features/http/server/server-hooks.js'
 import {
-  requestObserversOf,
-  serverObservers,
-} from '../../../src/features/http/request-observers.js'
-import { requestObservers } from '../../../src/kid/runtime/requests.js'
+  reportRequest,
+  reportResponseEnd,
+  requestObservers,
+} from '../../../src/kid/runtime/requests.js'
 import { read, setNonBlocking } from '../../../src/system/descriptors.js'
 import { shortTempDirectory } from '../../harness/addresses.js'
 import { FakeClock } from '../../harness/fake-clock.js'
@@ -40,21 +42,27 @@ function setUp(t: Test) {
   const log = { warn: (_: object, text: string) => warnings.push(text) }
   const kid = { isUp: true, inheritance: { settings }, handle: { log } }
   const feature = attach(kid as never)
-  const [observeRequest, observeServer] = [requestObservers.pop(), serverObservers.pop()]
+  t.teardown(() => void requestObservers.pop())
+  const observeServer = serverHooks.pop()
   const onExit = process.listeners('exit').at(-1) as () => void
   process.off('exit', onExit)
   const readLines = () => {
     const buffer = Buffer.alloc(65_536)
     return parseLines(buffer.toString('latin1', 0, Math.max(0, read(readFd, buffer))))
   }
-  return { clock, kid, feature, observeRequest, observeServer, onExit, readLines, warnings }
+  return { clock, kid, feature, observeServer, onExit, readLines, warnings }
+}
+
+function reportScgiRequest(fields: object, remoteAddress?: string): void {
+  const socket = { remoteAddress, bytesWritten: 9 }
+  const defaults = { kid: handle, socket, begun: 0, method: 'GET', protocol: 'SCGI', headers: {} }
+  const request = { ...defaults, ...fields } as never
+  reportResponseEnd(request, reportRequest(request))
 }
 
 t.test('access log: omits warm-up requests and excluded paths that succeed', async (t) => {
-  const { kid, observeRequest, onExit, readLines } = setUp(t)
-  const request = { kid: handle, begun: 0, address: '', method: 'GET', protocol: 'SCGI' }
-  const log = (url: string, status: number) =>
-    observeRequest?.({ ...request, url } as never)(status, 9)
+  const { kid, onExit, readLines } = setUp(t)
+  const log = (url: string, status: number) => reportScgiRequest({ url, status })
   log('/health?a', 399)
   log('/health', 400)
   log('/health/more', 200)
@@ -66,10 +74,9 @@ t.test('access log: omits warm-up requests and excluded paths that succeed', asy
 })
 
 t.test("access log: SCGI's REMOTE_ADDR counts only from a trusted proxy", async (t) => {
-  const { observeRequest, onExit, readLines } = setUp(t)
-  const request = { kid: handle, begun: 0, method: 'GET', url: '/', protocol: 'SCGI' }
+  const { onExit, readLines } = setUp(t)
   for (const address of ['10.0.0.1', '10.0.0.2', '']) {
-    observeRequest?.({ ...request, address, forwardedFor: '192.0.2.7' } as never)(200, 9)
+    reportScgiRequest({ url: '/', status: 200, reportedAddress: '192.0.2.7' }, address)
   }
   onExit()
   t.strictSame(
@@ -79,19 +86,16 @@ t.test("access log: SCGI's REMOTE_ADDR counts only from a trusted proxy", async 
 })
 
 t.test('access log: each request of a connection has its own number, size and times', async (t) => {
-  const { clock, feature, observeServer, readLines } = setUp(t)
-  const server = createServer()
-  observeServer?.(server, true)
-  const observers = requestObserversOf(server)
+  const { clock, feature, readLines } = setUp(t)
   const socket = { remoteAddress: '::ffff:10.0.0.1' }
   const serve = (headers: object, bytesWritten: number | undefined, headersSent = true) => {
     const req = { socket, headers, method: 'GET', url: '/mount/a', httpVersion: '1.1' }
-    const record = observers.begin({ req } as never, clock.now, handle as never)
+    const response = { req, headersSent, statusCode: 201 }
+    const record = observeRequest(response as never, clock.now, handle as never)
     Object.assign(socket, { bytesWritten, remoteAddress: undefined })
     req.url = '/a'
     clock.advance(20)
-    const response = { req, headersSent, statusCode: 201 }
-    observers.end(record as never, response as never, 499, clock.now)
+    record?.end(499, clock.now)
     t.equal(record?.ended, clock.now)
   }
   serve({ referer: 'r', 'user-agent': 'u' }, 100)
@@ -147,10 +151,8 @@ t.test('access log: the parent logs the requests of a dead kid, with known waits
 })
 
 t.test('access log: a kid reports lost lines, and a server that speaks no HTTP', async (t) => {
-  const { observeRequest, observeServer, onExit, warnings } = setUp(t)
-  const request = { kid: handle, begun: 0, address: '', method: 'GET', protocol: 'SCGI' }
-  for (let i = 0; i < 100; i++)
-    observeRequest?.({ ...request, url: '/'.repeat(2_048) } as never)(200, 9)
+  const { observeServer, onExit, warnings } = setUp(t)
+  for (let i = 0; i < 100; i++) reportScgiRequest({ url: '/'.repeat(2_048), status: 200 })
   onExit()
   t.match(warnings, [/^\d+ lines of the access log were lost/])
   replaceProperties(t, process.stderr, { write: (text: string) => warnings.push(text) })

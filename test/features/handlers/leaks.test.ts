@@ -7,12 +7,12 @@ import t, { type Test } from 'tap'
 import { isClientAbortError } from '../../../src/features/handlers/client-abort.js'
 import {
   createDebugLogger,
-  EMPTY_LEAK_TIMEOUT_MS,
+  emptyLeakTimeoutMs,
   HALF_CLOSED_IDLE_MS,
   type HalfOpen,
-  LEAK_TIMEOUT_MS,
   SocketConnection,
 } from '../../../src/features/handlers/sockets/socket-connection.js'
+import { leakTimeoutMs } from '../../../src/kid/runtime/abandoned-work.js'
 import type { Handler } from '../../../src/kid/runtime/handler/handler.js'
 import { pollPeerState } from '../../../src/system/descriptors.js'
 import { waitUntil } from '../../harness/processes.js'
@@ -39,9 +39,11 @@ async function serve(t: Test, handler: Handler, halfOpen: HalfOpen = 'auto', isU
   connection.start(events)
   const world = new FakeWorld()
   const tickAfter = (durationMs: number) => {
-    world.block(durationMs)
     lines.length = 0
-    withFakeClock(world, () => connection.onTick())
+    withFakeClock(world, () => {
+      world.advance(durationMs)
+      connection.onTick()
+    })
     return lines.join()
   }
   return { connection, socket, client, lines, events: names, tickAfter }
@@ -81,22 +83,17 @@ const pauseReader: Handler = (socket) => socket.on('data', noop).pause()
 type Scenario = [Handler, (served: Served) => Promise<unknown>, HalfOpen?]
 
 const leaks: Record<string, [timeoutMs: number, message: RegExp, ...Scenario]> = {
-  'returns without reading or ending': [
-    LEAK_TIMEOUT_MS,
-    /did not end its own/,
-    noop,
-    halfClose('x'),
-  ],
+  'returns without reading or ending': [leakTimeoutMs, /did not end its own/, noop, halfClose('x')],
   'waits for a client that sent nothing': [
-    EMPTY_LEAK_TIMEOUT_MS,
+    emptyLeakTimeoutMs,
     /said nothing/,
     waitForData,
     halfClose(''),
   ],
-  'stays paused after a reset': [LEAK_TIMEOUT_MS, /does not read on/, pauseReader, floodAndReset],
-  'never settles after a reset': [LEAK_TIMEOUT_MS, /has not settled/, () => never, reset],
+  'stays paused after a reset': [leakTimeoutMs, /does not read on/, pauseReader, floodAndReset],
+  'never settles after a reset': [leakTimeoutMs, /has not settled/, () => never, reset],
   'never settles after a limit': [
-    LEAK_TIMEOUT_MS,
+    leakTimeoutMs,
     /has not settled/,
     () => never,
     closeBy(({ connection }) => connection.destroy()),
@@ -138,7 +135,7 @@ for (const [title, [handler, act, halfOpen]] of Object.entries(healthyHandlers))
   t.test(`leak: a handler that ${title} keeps its connection`, async (t) => {
     const served = await serve(t, handler, halfOpen)
     await act(served)
-    t.strictSame([served.tickAfter(0), served.tickAfter(2 * LEAK_TIMEOUT_MS)], ['', ''])
+    t.strictSame([served.tickAfter(0), served.tickAfter(2 * leakTimeoutMs)], ['', ''])
   })
 }
 
@@ -148,7 +145,7 @@ t.test('leak: the timeout restarts when the handler shows signs of life', async 
   const { socket, tickAfter } = served
   tickAfter(0)
   socket.on('data', noop).pause()
-  tickAfter(LEAK_TIMEOUT_MS)
+  tickAfter(leakTimeoutMs)
   socket.off('data', noop)
   t.equal(tickAfter(1), '')
 })

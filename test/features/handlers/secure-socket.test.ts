@@ -19,7 +19,7 @@ t.test('adoptTlsSocket: moves the owner and the proxied addresses to the TLS soc
   const { socket, secure } = await wrapInTls(t)
   const log: unknown[] = []
   socket.owner = {
-    hear: (change) => log.push(change),
+    onSocketChange: (change) => log.push(change),
     failed: () => {},
     continuesIn: (next) => log.push(next === (secure as unknown)),
   }

@@ -9,14 +9,15 @@ import {
   countCloseListeners,
   trackPendingResponse,
 } from '../../../src/features/http/abandoned.js'
+import { AbandonedWork } from '../../../src/kid/runtime/abandoned-work.js'
 import { FakeClock, runTurns } from '../../harness/fake-clock.js'
 
-function abandon(promise?: Promise<unknown>): AbandonedRequest {
+function abandon(promise?: Promise<unknown>): AbandonedWork {
   const request = new IncomingMessage(new Socket())
   request.complete = true
   const response = new ServerResponse(request)
   trackPendingResponse(response, 0, promise)
-  return new AbandonedRequest(response, false)
+  return new AbandonedWork(new AbandonedRequest(response, false))
 }
 
 const pendingForever = new Promise(() => {})
@@ -32,9 +33,9 @@ test('Abandoned: an app that learns of the disconnect gets only 0.5 s', async (t
     for (const emitter of [response, response.req]) emitter.on('close', () => {})
     trackPendingResponse(response, countCloseListeners(response), promise)
     prepare(response)
-    const abandoned = new AbandonedRequest(response, false)
+    const abandoned = new AbandonedWork(new AbandonedRequest(response, false))
     clock.advance(500)
-    return abandoned.isDone
+    return abandoned.hasEnded
   }
   const rows: [name: string, Prepare, isDoneDespitePromise: boolean][] = [
     ['close', (response) => response.on('close', listener), false],
@@ -58,23 +59,23 @@ test('Abandoned: a forgotten request holds its slot for 30 s, and later ones for
   mock.timers.enable({ apis: ['setTimeout'] })
   t.teardown(() => mock.timers.reset())
   const [first, promised, expired] = [abandon(), abandon(pendingForever), abandon(pendingForever)]
-  expired.expire()
+  expired.endWithin(500)
   mock.timers.tick(500)
-  t.strictSame([first.isDone, promised.isDone, expired.isDone], [false, false, true])
+  t.strictSame([first.hasEnded, promised.hasEnded, expired.hasEnded], [false, false, true])
   mock.timers.tick(29_400)
-  t.strictSame([first.isDone, promised.isDone], [false, false])
+  t.strictSame([first.hasEnded, promised.hasEnded], [false, false])
   mock.timers.tick(100)
-  t.strictSame([first.isDone, promised.isDone], [true, true])
+  t.strictSame([first.hasEnded, promised.hasEnded], [true, true])
 
   const [second, again] = [abandon(), abandon(pendingForever)]
   mock.timers.tick(500)
   t.strictSame(
-    [second.isDone, again.isDone],
+    [second.hasEnded, again.hasEnded],
     [true, false],
     'a pending promise still gets the full time',
   )
   mock.timers.tick(29_500)
-  t.ok(again.isDone)
+  t.ok(again.hasEnded)
 })
 
 test("an app's own `stream` on an HTTP/1 response is not taken for an HTTP/2 stream", async (t) => {
@@ -98,7 +99,7 @@ test('Abandoned: is done once, as soon as the app settles or ends its response',
     trackPendingResponse(response, 0, promise)
     const abandoned = new AbandonedRequest(response, false, () => doneCount++)
     await runTurns()
-    t.equal(abandoned.isDone, promise !== pendingForever)
+    t.equal(abandoned.isAppWorking(false), promise === pendingForever)
     response.end()
     await runTurns()
     t.strictSame([doneCount, response.writableEnded], [1, true])

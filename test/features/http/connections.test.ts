@@ -6,14 +6,14 @@ import { connectionOf } from '../../../src/features/http/connection.js'
 import { type HttpOptions, httpLimits } from '../../../src/features/http/limits/limits.js'
 import { setRouter } from '../../../src/features/http/request-router.js'
 import { attachServer } from '../../../src/features/http/server/attach.js'
-import type { Work } from '../../../src/kid/runtime/contract.js'
 import { slotOfKid } from '../../../src/kid/runtime/handler/shared-symbols.js'
 import { FakeClock, pollUntil, runTurns } from '../../harness/fake-clock.js'
+import { createFakeSlot, drainsOn, type SlotMembers } from '../../kid/runtime/fake-slot.js'
 import { connectPair } from '../socket-pair.js'
 import { rawGet } from './test-server.js'
 
 /** The app responds at once to `/`. The router marks `/poll` as a stream, and relays `/relay`. */
-function setUp(t: Test, options: HttpOptions = {}, slotState: object = {}) {
+function setUp(t: Test, options: HttpOptions = {}, slotMembers: SlotMembers = {}) {
   const clock = new FakeClock(t)
   const held: ServerResponse[] = []
   const server = createServer(({ url }, response) => {
@@ -31,20 +31,19 @@ function setUp(t: Test, options: HttpOptions = {}, slotState: object = {}) {
   const connections = attachServer(server, httpLimits(options), false)
   const drain = new AbortController()
   const counts = { cut: 0, abandoned: 0 }
-  const kidEvents = { crowd(_: number) {}, unpark() {} }
-  const slot = {
-    ask(work: Work) {
-      work.state = 'runs'
-      work.begin()
-    },
-    end: (work?: Work) => Object.assign(work ?? {}, { state: 'over' }),
-    clientGone() {},
-    cut: () => counts.cut++,
+  const kidEvents = { closeExcess(_: number) {}, unpark() {} }
+  const closeReasons: string[] = []
+  const slot = createFakeSlot({
+    markCut: () => counts.cut++,
     countAbandoned: () => counts.abandoned++,
-    onCrowd: (crowd: unknown) => Object.assign(kidEvents, { crowd }),
-    onUnpark: (unpark: unknown) => Object.assign(kidEvents, { unpark }),
-    ...slotState,
-  }
+    ...slotMembers,
+    parking: drainsOn(drain.signal)({
+      onExcess: (closeExcess) => Object.assign(kidEvents, { closeExcess }),
+      onUnpark: (unpark) => Object.assign(kidEvents, { unpark }),
+      countClose: (reason) => closeReasons.push(reason),
+      ...slotMembers.parking,
+    }),
+  })
   const pairs: ReturnType<typeof connectPair>[] = []
   const connect = async (request = '') => {
     const pair = connectPair(t)
@@ -60,7 +59,7 @@ function setUp(t: Test, options: HttpOptions = {}, slotState: object = {}) {
     await runTurns()
     return pairs.map(({ socket }) => Number(socket.writable)).join('')
   }
-  return { clock, held, connections, drain, counts, kidEvents, connect, areOpen }
+  return { clock, held, connections, drain, counts, closeReasons, kidEvents, connect, areOpen }
 }
 
 t.test('too many connections: silent ones close first, then the longest idle', async (t) => {
@@ -79,7 +78,7 @@ t.test('too many connections: silent ones close first, then the longest idle', a
     [9, '1000011'],
   ] as const
   for (const [excess, expected] of steps) {
-    kidEvents.crowd(excess)
+    kidEvents.closeExcess(excess)
     t.equal(await areOpen(), expected)
   }
   t.equal(counts.cut, 2, 'only the silent ones count as cut off')
@@ -140,7 +139,7 @@ for (const [request, afterMs, hasGivenUp] of disconnects) {
     const { clock, connections, counts, connect } = setUp(t)
     const { socket, peer } = await connect(request)
     const connection = connectionOf(socket)
-    t.equal(connection?.state, /hold|beacon/.test(request) ? 'runs' : 'over')
+    t.equal(connection?.queue.state, /hold|beacon/.test(request) ? 'runs' : 'over')
     t.equal(connection?.isRelaying, request.includes('/relay'))
     clock.advance(afterMs)
     peer.destroy()
@@ -156,7 +155,7 @@ t.test("server.timeout: closes an app's request and an idle client, but no relay
 })
 
 t.test('a connection behind a PROXY header stays open for 950 s', async (t) => {
-  const { clock, connect, areOpen } = setUp(t, {}, { usesProxyProtocol: true })
+  const { clock, connect, areOpen } = setUp(t, {}, { peerKind: 'proxyProtocol' })
   const { socket, peer } = await connect(rawGet())
   t.match(peer.text, /Keep-Alive: timeout=950/)
   socket.emit('timeout')
@@ -164,4 +163,22 @@ t.test('a connection behind a PROXY header stays open for 950 s', async (t) => {
   t.equal(await areOpen(), '1')
   clock.advance(1_000)
   t.equal(await areOpen(), '0')
+})
+
+t.test('keep-alive: a long wait closes a connection, but not at its first request', async (t) => {
+  const { closeReasons, connect } = setUp(t, {}, { measureWaitMs: () => 200 })
+  const { peer } = await connect(rawGet())
+  t.strictSame(closeReasons, [])
+  peer.write(rawGet())
+  await pollUntil(() => peer.closed)
+  t.match(peer.text, /Connection: keep-alive.*Connection: close/s)
+  t.strictSame(closeReasons, ['longWait'])
+})
+
+t.test('keep-alive: a pipeline counts as one close, and no wait is measured for it', async (t) => {
+  const measureWaitMs = () => Number(t.fail('the result is already known'))
+  const { closeReasons, connect } = setUp(t, {}, { measureWaitMs, parking: { isOverfull: true } })
+  await connect(rawGet('/hold').repeat(3))
+  await connect(rawGet('/', 'Connection: close\r\n'))
+  t.strictSame(closeReasons, ['overfull'], "a client's own close is not counted")
 })

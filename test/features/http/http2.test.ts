@@ -15,10 +15,11 @@ import { LINGER_MS } from '../../../src/features/handlers/sockets/lingering.js'
 import { Http2Connection } from '../../../src/features/http/http2-connection.js'
 import { type HttpOptions, httpLimits } from '../../../src/features/http/limits/limits.js'
 import type { RequestRouter } from '../../../src/features/http/request-router.js'
-import type { Slot, Work } from '../../../src/kid/runtime/contract.js'
+import type { Work } from '../../../src/kid/runtime/contract.js'
 import { slotOfKid } from '../../../src/kid/runtime/handler/shared-symbols.js'
 import { openSocketPair } from '../../../src/system/descriptors.js'
 import { FakeClock, pollUntil, runTurns } from '../../harness/fake-clock.js'
+import { createFakeSlot, type SlotMembers } from '../../kid/runtime/fake-slot.js'
 import { openSocket } from '../socket-pair.js'
 
 const { NGHTTP2_CANCEL, NGHTTP2_INTERNAL_ERROR } = constants
@@ -27,7 +28,7 @@ const maxStreamId = 2 ** 31 - 1
 
 interface Settings {
   readonly options?: HttpOptions
-  readonly slot?: Partial<Slot>
+  readonly slot?: SlotMembers
   readonly isDraining?: boolean
 }
 
@@ -39,18 +40,18 @@ async function setUp(t: Test, { options, slot: more, isDraining = false }: Setti
   const counts = { dispatched: 0, abandoned: 0, cut: 0 }
   const works: Work[] = []
   let path: string | undefined
-  const slot: Partial<Slot> = {
-    isAtWork: () => true,
-    ask(work) {
+  const closeReasons: string[] = []
+  const slot = createFakeSlot({
+    acquire(work) {
       works.push(work)
       work.state = path === '/wait' ? 'waits' : 'runs'
       if (work.state === 'runs') work.begin()
     },
-    end: (work) => void Object.assign(work ?? {}, { state: 'over' }),
-    cut: () => void counts.cut++,
+    markCut: () => void counts.cut++,
     countAbandoned: () => void counts.abandoned++,
     ...more,
-  }
+    parking: { countClose: (reason) => closeReasons.push(reason), ...more?.parking },
+  })
   const marks: ((releasesSlot: boolean) => void)[] = []
   const routeStream: RequestRouter['routeStream'] = (_, __, { markStream }) => {
     marks.push(markStream)
@@ -80,6 +81,7 @@ async function setUp(t: Test, { options, slot: more, isDraining = false }: Setti
     socket,
     session,
     slot,
+    closeReasons,
     counts,
     connection,
     goaways,
@@ -106,9 +108,9 @@ async function cancel({ sent, stream }: { sent: ClientHttp2Stream; stream: Serve
 
 const idleRows: [name: string, Settings, timeoutMs: number][] = [
   ['a distant client', {}, 5_000],
-  ['a local proxy', { slot: { isNear: true } }, 950_000],
-  ['a PROXY header', { slot: { usesProxyProtocol: true } }, 950_000],
-  ['an explicit timeout', { slot: { isNear: true }, options: { keepAliveTimeout: 70 } }, 70],
+  ['a local proxy', { slot: { peerKind: 'local' } }, 950_000],
+  ['a PROXY header', { slot: { peerKind: 'proxyProtocol' } }, 950_000],
+  ['an explicit timeout', { slot: { peerKind: 'local' }, options: { keepAliveTimeout: 70 } }, 70],
 ]
 for (const [name, settings, timeoutMs] of idleRows) {
   t.test(`HTTP/2: with ${name}, an idle connection ends after ${timeoutMs} ms`, async (t) => {
@@ -128,14 +130,18 @@ for (const [name, settings, timeoutMs] of idleRows) {
   })
 }
 
-const goawayRows: [name: string, Settings][] = [
-  ['the kid has too many connections', { slot: { shouldEnd: true } }],
-  ['clients are rebalanced', { slot: { takeRebalance: () => true } }],
-  ['the kid begins to drain', {}],
+const goawayRows: [name: string, Settings, reason: string][] = [
+  [
+    'the kid has too many connections',
+    { slot: { parking: { isNearParkedLimit: true } } },
+    'parkedLimit',
+  ],
+  ['clients are rebalanced', { slot: { parking: { isRebalancing: true } } }, 'rebalance'],
+  ['the kid begins to drain', {}, 'drain'],
 ]
-for (const [name, settings] of goawayRows) {
+for (const [name, settings, reason] of goawayRows) {
   t.test(`HTTP/2: if ${name}, the session closes after its requests`, async (t) => {
-    const { session, connection, request } = await setUp(t, settings)
+    const { session, connection, request, closeReasons } = await setUp(t, settings)
     const { stream, head } = await request()
     if (settings.slot === undefined) {
       connection.endIfIdle()
@@ -146,6 +152,7 @@ for (const [name, settings] of goawayRows) {
     await pollUntil(() => session.closed)
     stream.respond({ ':status': 204 })
     t.has(await head, { ':status': 204 })
+    t.strictSame(closeReasons, [reason])
   })
 }
 
@@ -230,7 +237,7 @@ t.test('HTTP/2: a refused request gets a 503, or a reset if its response has beg
 
 t.test('HTTP/2: a client gives up only if it cancels before an ordinary response', async (t) => {
   const { slot, counts, request } = await setUp(t)
-  t.equal(slot.isAtWork, undefined)
+  t.equal(slot.activity?.isSequential, false)
   const [poll, kept, released] = [await request('/poll'), await request(), await request()]
   kept.markStream?.(false)
   released.markStream?.(true)
@@ -240,17 +247,17 @@ t.test('HTTP/2: a client gives up only if it cancels before an ordinary response
   started.stream.respond()
   failed.sent.close(NGHTTP2_INTERNAL_ERROR)
   for (const each of [poll, kept, released, started, await request('/relay')]) await cancel(each)
-  t.strictSame([counts.abandoned, slot.worksOn?.()], [0, false])
+  t.strictSame([counts.abandoned, slot.activity?.isAppWorking(false)], [0, false])
   const ordinary = await request()
-  t.equal(slot.worksOn?.(), true)
+  t.equal(slot.activity?.isAppWorking(false), true)
   await cancel(ordinary)
   t.strictSame([counts.abandoned, ordinary.work.state], [1, 'over'])
 })
 
 t.test('HTTP/2: a connection counts as its most demanding response', async (t) => {
   const { slot, request } = await setUp(t)
-  const kinds = [slot.responseKind?.()]
-  const note = () => kinds.push(slot.responseKind?.())
+  const kinds = [slot.activity?.responseKind()]
+  const note = () => kinds.push(slot.activity?.responseKind())
   const health = await request('/grpc.health.v1.Health/Watch')
   note()
   health.stream.respond()

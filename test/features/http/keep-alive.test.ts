@@ -9,7 +9,8 @@ import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import t from 'tap'
 import { createAccessLog } from '../../../src/features/access-log/kid/access-log.js'
-import { logRequests } from '../../../src/features/access-log/kid/http.js'
+import { RequestLogger } from '../../../src/features/access-log/kid/request-logger.js'
+import { requestObservers } from '../../../src/kid/runtime/requests.js'
 import { letTimePass, waitUntil } from '../../harness/processes.js'
 import { countMatches, rawGet, rawPost, serve } from './test-server.js'
 
@@ -89,14 +90,13 @@ t.test('keep-alive: an idle connection retains nothing of its last request', asy
     requests.push(new WeakRef(request))
     response.end('done')
   })
-  logRequests(
-    server,
-    createAccessLog(() => {}, {
-      accessLogFormat: 'combined',
-      accessLogExclude: [],
-      trustedProxies: [],
-    }),
-  )
+  const log = createAccessLog(() => {}, {
+    accessLogFormat: 'combined',
+    accessLogExclude: [],
+    trustedProxies: [],
+  })
+  requestObservers.push(new RequestLogger(log))
+  t.teardown(() => void requestObservers.pop())
   const testServer = await serve(t, server, { ...longKeepAlive, sendTimeout: 40 })
   const client = testServer.client(rawGet())
   await client.waitFor(/done$/)
@@ -210,7 +210,7 @@ t.test('keep-alive: the last response has Connection: close', async (t) => {
   const testServer = await serve(t, createApp().app, longKeepAlive)
   const client = testServer.client(rawGet())
   await client.waitFor(/done/)
-  testServer.shouldEnd = true
+  testServer.isNearParkedLimit = true
   client.send(rawGet())
   const { result, text } = await client.outcome
   t.equal(result, 'ok')
@@ -226,7 +226,7 @@ t.test(
     const testServer = await serve(t, app, longKeepAlive)
     const client = testServer.client(rawGet('/begun'))
     await client.waitFor(/begun/)
-    testServer.shouldEnd = true
+    testServer.isNearParkedLimit = true
     late[0]?.end('and ended')
     await client.waitFor(/and ended/)
     await waitTurns()
@@ -245,7 +245,7 @@ t.test(
     const client = testServer.client(rawGet('/late') + rawGet() + rawGet())
     while (late.length === 0) await new Promise(setImmediate)
     await waitTurns()
-    testServer.shouldEnd = true
+    testServer.isNearParkedLimit = true
     late[0]?.end('late')
     await client.waitFor(/late.*done.*done$/s)
     client.send(rawGet())
@@ -258,7 +258,7 @@ t.test(
 t.test('keep-alive: a request that follows the last response is never started', async (t) => {
   const { app, late, paths } = createApp()
   const testServer = await serve(t, app, longKeepAlive)
-  testServer.shouldEnd = true
+  testServer.isNearParkedLimit = true
   const client = testServer.client(rawGet('/begun'))
   await client.waitFor(closeHeader)
   client.send(rawGet('/never'))
@@ -299,7 +299,7 @@ t.test('keep-alive: the last response reaches a client that keeps sending', asyn
     (_: unknown, res: ServerResponse) => res.end(largeBody),
     longKeepAlive,
   )
-  testServer.shouldEnd = true
+  testServer.isNearParkedLimit = true
   const client = testServer.client(rawGet())
   // These requests follow the last response, and are still unread when it has been sent.
   client.socket.once('data', () => client.send(rawGet('/never').repeat(10_000)))
@@ -415,10 +415,10 @@ t.test(
     await letTimePass(1_050)
     const youngerClient = testServer.client()
     await waitUntil(() => testServer.parked === 3, 'the younger connection to be parked')
-    testServer.crowd()
+    testServer.exceedParkedLimit()
     t.equal((await silentClient.outcome).result, 'closed')
     t.equal(testServer.cut, 1)
-    testServer.crowd()
+    testServer.exceedParkedLimit()
     t.equal((await idleClient.outcome).result, 'ok')
     youngerClient.send(rawGet())
     await youngerClient.waitFor(/done$/)
@@ -439,7 +439,7 @@ t.test(
   'keep-alive: an early last response is not cut off by the rest of the request body',
   async (t) => {
     const testServer = await serve(t, createApp().app, longKeepAlive)
-    testServer.shouldEnd = true
+    testServer.isNearParkedLimit = true
     const client = testServer.client(rawPost(10, 'four'))
     await client.waitFor(/done/)
     t.match(await client.answered, closeHeader)

@@ -3,34 +3,20 @@
 import t from 'tap'
 import {
   createKeepAlivePolicy,
-  longWaitMs,
   shouldCloseAfterResponse,
 } from '../../../src/features/http/keep-alive-policy.js'
 import type { ClientProgress } from '../../../src/features/http/limits/client-progress.js'
 import { ProxyConnections } from '../../../src/features/http/proxy-connections.js'
-import type { Slot } from '../../../src/kid/runtime/contract.js'
 
 const connection = (idleSince?: number, socket = {}) => ({ idleSince, socket }) as ClientProgress
 
 function setUp() {
   const proxies = new ProxyConnections()
   const now = performance.now() + 6_000
-  const ask = (client: ClientProgress, waitedMs: number, isFirst = false) =>
-    proxies.shouldReconnect(
-      client,
-      { waitedAt: (_) => waitedMs, mostKids: 2 } as Slot,
-      isFirst,
-      now,
-    )
+  const ask = (client: ClientProgress, waitedMs: number) =>
+    proxies.exceedsLimit(client, waitedMs > 0, 2, now)
   return { proxies, ask }
 }
-
-t.test('proxy connections: any client reconnects after a long wait, but its first', async (t) => {
-  const { ask } = setUp()
-  const client = connection()
-  const answers = [ask(client, longWaitMs - 1), ask(client, longWaitMs), ask(client, 999, true)]
-  t.strictSame(answers, [false, true, false])
-})
 
 t.test('proxy connections: after short waits, a plain one closes if another is idle', async (t) => {
   const { proxies, ask } = setUp()

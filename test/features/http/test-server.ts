@@ -6,6 +6,7 @@ import { pino } from 'pino'
 import type { Test } from 'tap'
 import { http } from '../../../src/features/http/index.js'
 import type { HttpOptions } from '../../../src/features/http/limits/limits.js'
+import { AbandonedWork } from '../../../src/kid/runtime/abandoned-work.js'
 import type { Slot, Work } from '../../../src/kid/runtime/contract.js'
 import type { Handler, Kid } from '../../../src/kid/runtime/handler/handler.js'
 import { slotOfKid } from '../../../src/kid/runtime/handler/shared-symbols.js'
@@ -14,6 +15,7 @@ import type { Event, Scheduler } from '../../../src/kid/runtime/scheduler/types.
 import { Client, type ConnectionOutcome } from '../../clients/tcp.js'
 import { waitUntil } from '../../harness/processes.js'
 import { startAccepting, type TestAcceptor } from '../../kid/handler/accepting.js'
+import { createFakeSlot, drainsOn } from '../../kid/runtime/fake-slot.js'
 import { newConnection } from '../../kid/runtime/scheduler/scheduler-harness.js'
 
 /** The fake kid's settings. */
@@ -25,8 +27,11 @@ export interface HttpTestServerOptions {
 
 export class HttpTestServer {
   /** Whether each response should close its connection. */
-  shouldEnd = false
+  isNearParkedLimit = false
+  readonly closeReasons: string[] = []
   readonly drain = new AbortController()
+  readonly #withDrain = drainsOn(this.drain.signal)
+  readonly #abandonedWork = new Map<Slot, AbandonedWork>()
   readonly log: { level: number; msg: string; err?: Error }[] = []
   /** The number of open connections, and of those that a limit has closed. */
   open = 0
@@ -40,7 +45,7 @@ export class HttpTestServer {
   readonly #slotTimeoutMs: number | undefined
   #acceptor: TestAcceptor | undefined
   readonly #unparkListeners = new Set<() => void>()
-  readonly #crowdListeners = new Set<(excess: number) => void>()
+  readonly #excessListeners = new Set<(excess: number) => void>()
   readonly #clients: Client[] = []
   readonly #slots: Slot[] = []
 
@@ -123,7 +128,8 @@ export class HttpTestServer {
   /** There is no backlog and no parent here, so the only action to perform is starting work. */
   #dispatch(event: Event): void {
     for (const action of step(this.book, event)) {
-      if (action.type === 'look') this.#dispatch({ type: 'looked', hasBacklog: false, now: 0 })
+      if (action.type === 'pollBacklog')
+        this.#dispatch({ type: 'backlogPolled', hasBacklog: false, now: 0 })
       if (action.type !== 'begin') continue
       const work = action.work as Work
       clearTimeout(work.timer as NodeJS.Timeout)
@@ -150,8 +156,8 @@ export class HttpTestServer {
       else if (state === 'waits')
         this.#dispatch({ type: 'withdraw', connection, work: work as Work })
     }
-    const slot: Slot & { over(): void } = {
-      ask: (work) => {
+    const slot: Slot = createFakeSlot({
+      acquire: (work) => {
         work.state = 'waits'
         this.#dispatch({ type: 'ask', connection, work, now: 0 })
         if (work.state !== 'waits' || this.#slotTimeoutMs === undefined) return
@@ -160,31 +166,38 @@ export class HttpTestServer {
           work.refuse(false)
         }, this.#slotTimeoutMs)
       },
-      end,
+      release: end,
       clientGone: () => void this.gone++,
-      isAtWork: undefined,
-      isDetached: false,
-      cut: () => void this.cut++,
-      heldUp: () => {},
-      get shouldEnd() {
-        return testServer.shouldEnd
-      },
-      onUnpark: (listener) => void this.#unparkListeners.add(listener),
-      onCrowd: (listener) => void this.#crowdListeners.add(listener),
-      over: () => {
-        isOpen = false
-        this.#dispatch({ type: 'over', connection, outcome: 'done' })
-      },
-    }
+      markCut: () => void this.cut++,
+      parking: this.#withDrain({
+        get isNearParkedLimit() {
+          return testServer.isNearParkedLimit
+        },
+        countClose: (reason) => this.closeReasons.push(reason),
+        onUnpark: (listener) => void this.#unparkListeners.add(listener),
+        onExcess: (listener) => void this.#excessListeners.add(listener),
+      }),
+    })
     this.#slots.push(slot)
-    return slot
+    const over = () => {
+      isOpen = false
+      this.#dispatch({ type: 'over', connection, outcome: 'done' })
+      const { activity } = slot
+      if (!activity?.isAppWorking(false)) return
+      this.#abandonedWork.set(slot, new AbandonedWork(activity))
+    }
+    return Object.assign(slot, { over })
   }
 
   /**
    * The number of connections that the app is still working for, even if their clients are gone.
    */
   get workingCount(): number {
-    return this.#slots.filter(({ worksOn }) => worksOn?.() === true).length
+    return this.#slots.filter((slot) => {
+      const work = this.#abandonedWork.get(slot)
+      work?.check()
+      return work === undefined ? slot.activity?.isAppWorking(false) : !work.hasEnded
+    }).length
   }
 
   get port(): number {
@@ -197,8 +210,8 @@ export class HttpTestServer {
   }
 
   /** Simulates one parked connection too many. */
-  crowd(): void {
-    for (const listener of this.#crowdListeners) listener(1)
+  exceedParkedLimit(): void {
+    for (const listener of this.#excessListeners) listener(1)
   }
 
   /** Opens a client connection with a timeout. */

@@ -10,7 +10,7 @@ import { type CgiResponse, produceCgiLike } from '../../../src/features/scgi/pro
 import { RequestBody } from '../../../src/features/scgi/request-body.js'
 import { Response } from '../../../src/features/scgi/response.js'
 import { slotOfKid } from '../../../src/kid/runtime/handler/shared-symbols.js'
-import { type ObservedRequest, requestObservers } from '../../../src/kid/runtime/requests.js'
+import { requestObservers } from '../../../src/kid/runtime/requests.js'
 import { MAX_DURATION_MS } from '../../../src/options/durations.js'
 import { FakeClock, pollUntil, runTurns } from '../../harness/fake-clock.js'
 import { connectPair } from '../socket-pair.js'
@@ -25,7 +25,7 @@ function serve(t: Test, produce: Produce, options?: ScgiOptions) {
   const { socket, peer } = connectPair(t)
   const counts = { cut: 0, errors: 0 }
   const log = { debug() {}, error: () => counts.errors++ }
-  const kid = { log, waited: 4, [slotOfKid]: { cut: () => counts.cut++ } }
+  const kid = { log, waited: 4, [slotOfKid]: { markCut: () => counts.cut++ } }
   return { socket, peer, counts, served: scgi(produce, options)(socket, kid as never) }
 }
 
@@ -178,8 +178,10 @@ t.test('SCGI: a late body counts as a cut, and a handler that fails does not', a
 
 t.test("SCGI: observers get the web server's view of a request, and its status", async (t) => {
   const observed: unknown[] = []
-  requestObservers.push((request: ObservedRequest) => (status, bytes) => {
-    observed.push({ ...request, status, bytes })
+  requestObservers.push({
+    onRequest: () => {},
+    onResponseEnd: (_, { socket, kid: __, ...request }) =>
+      observed.push({ ...request, bytes: socket.bytesWritten }),
   })
   t.teardown(() => void requestObservers.pop())
   const respond = produceCgiLike(() => ({ status: 404, body: 'none' }))
@@ -188,14 +190,13 @@ t.test("SCGI: observers get the web server's view of a request, and its status",
   peer.write(header(0, ...Object.entries(env).flat()))
   await pollUntil(() => peer.closed && observed.length > 0)
   const request = {
-    address: '',
-    forwardedFor: '192.0.2.7',
+    reportedAddress: '192.0.2.7',
     method: 'PUT',
     url: '/a',
     protocol: 'SCGI',
     waited: 4,
   }
-  t.has(observed, [{ ...request, status: 404, bytes: peer.text.length }])
+  t.has(observed, [{ ...request, status: 404, sentStatus: 404, bytes: peer.text.length }])
 })
 
 t.test('SCGI response: keeps its first 4 KiB, and only if it is observed', async (t) => {

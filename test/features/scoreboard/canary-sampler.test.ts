@@ -117,7 +117,7 @@ test("CanarySampler: a wait counts only if it is far longer than the old kids' r
       begin()
       server.setKid(3, { slots: 1 })
       kids[2].respond(499, { durationMs: 100 }).respond(499, { durationMs: 900 })
-      kids[2].outcomes.begin(performance.now(), 'GET', '/cart?id=1')
+      kids[2].startRequest('/cart?id=1')
       clock.advance(1_000)
       t.has(takeResponses().at(-1), { fresh: { requests: 3, good: 0, failed: 0, ...expected } })
       clock.advance(16_000)

@@ -1,7 +1,8 @@
 /** What a kid records about finished requests, and what the parent keeps of them. */
 
-import type { IncomingMessage } from 'node:http'
+import type { ServerResponse } from 'node:http'
 import { test } from 'tap'
+import { ObservedHttpRequest } from '../../../src/features/http/observed-request.js'
 import { entrySize, readEntry } from '../../../src/features/scoreboard/entry.js'
 import {
   EntryWriter,
@@ -52,11 +53,11 @@ test('EntryWriter: the slowest request yields to a slower one, or after two seco
 
 test('EntryWriter: records the request id, and the wait only if it is asked to', async (t) => {
   const rawHeaders = ['X-Request-ID', 'abc', 'Content-Type', 'x-request-id']
-  const request = { method: 'PUT', url: '/a', rawHeaders } as IncomingMessage
+  const response = { req: { method: 'PUT', url: '/a', rawHeaders } } as ServerResponse
   for (const measuresWaits of [true, undefined]) {
     const memory = new ArrayBuffer(entrySize)
     const writer = new EntryWriter(memory, measuresWaits)
-    const record = writer.onRequest(request, 10, { waited: 7 } as Kid)
+    const record = writer.onRequest(new ObservedHttpRequest(response, 10, { waited: 7 } as Kid))
     writer.onResponseEnd(record, { begun: 10, ended: 11, status: 500, method: 'PUT', url: '/a' })
     const expected = { text: 'PUT /a (abc)', waited: measuresWaits ? 7 : 0 }
     t.has(readEntry(Buffer.from(memory))?.failed, [expected])

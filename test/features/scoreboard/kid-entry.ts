@@ -1,6 +1,5 @@
 /** A scoreboard entry in plain memory, with the kid's side and the parent's. */
 
-import { clientClosedStatus } from '../../../src/features/http/request-observers.js'
 import { type Entry, entryFileSize, readEntry } from '../../../src/features/scoreboard/entry.js'
 import { EntryWriter } from '../../../src/features/scoreboard/kid/entry-writer.js'
 import { OutcomeWriter } from '../../../src/features/scoreboard/kid/outcome-writer.js'
@@ -9,6 +8,7 @@ import {
   outcomesOffset,
   readOutcomes,
 } from '../../../src/features/scoreboard/outcomes.js'
+import { clientClosedStatus } from '../../../src/kid/runtime/requests.js'
 
 export class KidEntry {
   readonly memory = new ArrayBuffer(entryFileSize)
@@ -21,8 +21,13 @@ export class KidEntry {
     const record = this.writer.begin(begun, 'GET', url, undefined)
     this.writer.onResponseEnd(record, { begun, ended, status, method: 'GET', url })
     const outcome = status === clientClosedStatus ? undefined : classifyStatus(status)
-    this.outcomes.end(this.outcomes.begin(begun, 'GET', url), outcome, ended)
+    this.outcomes.end(this.startRequest(url, begun), outcome, ended)
     return this
+  }
+
+  /** Opens a request in the outcome record. */
+  startRequest(url: string, begun = performance.now()) {
+    return this.outcomes.onRequest({ begun, method: 'GET', url, sentStatus: undefined })
   }
 
   readWithOutcomes() {

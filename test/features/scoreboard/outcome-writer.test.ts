@@ -1,25 +1,21 @@
 /** How a kid classifies the requests of real Node.js servers and clients. */
 
 import { once } from 'node:events'
-import {
-  createServer,
-  type IncomingMessage,
-  type RequestListener,
-  type ServerResponse,
-} from 'node:http'
+import { createServer, type RequestListener, type ServerResponse } from 'node:http'
 import * as http2 from 'node:http2'
 import { type AddressInfo, connect, type Socket } from 'node:net'
 import { test } from 'tap'
+import { ObservedHttpRequest } from '../../../src/features/http/observed-request.js'
 import { FakeClock } from '../../harness/fake-clock.js'
 import { KidEntry } from './kid-entry.js'
 
 /** Records one request as a kid does. Resolves with its outcome when the response has closed. */
-async function classify(request: IncomingMessage, response: ServerResponse): Promise<string> {
+async function classify(response: ServerResponse): Promise<string> {
   const kid = new KidEntry()
-  const open = kid.outcomes.onRequest(request, 0, undefined, response)
+  const observed = new ObservedHttpRequest(response, 0, {} as never)
+  const open = kid.outcomes.onRequest(observed)
   await once(response, 'close')
-  const record = { begun: 0, ended: 1, status: response.statusCode, method: '', url: '', kept: [] }
-  kid.outcomes.onResponseEnd(open, record, response)
+  kid.outcomes.onResponseEnd(open, observed)
   const { outcomes } = kid.readWithOutcomes()
   return (
     (['good', 'failed', 'neutral'] as const).filter((name) => outcomes[name] > 0).join() || 'none'
@@ -62,7 +58,7 @@ test('OutcomeWriter: only the app can make an HTTP/1 request fail', async (t) =>
     const client = connect((server.address() as AddressInfo).port, '127.0.0.1').on('error', wait)
     client.write('POST / HTTP/1.1\r\nHost: a\r\nTransfer-Encoding: chunked\r\n\r\n')
     const [request, response] = await once(server, 'request')
-    const outcome = classify(request, response)
+    const outcome = classify(response)
     app(request, response)
     actAsClient(client)
     t.equal(await outcome, expected, title)
@@ -82,8 +78,8 @@ test('OutcomeWriter: an HTTP/2 request fails if the app destroys it, not if the 
     const socket = connect((server.address() as AddressInfo).port, '127.0.0.1')
     const session = http2.connect('http://localhost', { createConnection: () => socket })
     const stream = session.on('error', wait).request().on('error', wait)
-    const [request, response] = await once(server, 'request')
-    const outcome = classify(request, response)
+    const [, response] = await once(server, 'request')
+    const outcome = classify(response)
     if (action === 'destroy') response.destroy()
     else if (action === 'cancel') stream.close(http2.constants.NGHTTP2_CANCEL)
     else socket.destroy()
@@ -97,17 +93,17 @@ test('OutcomeWriter: an HTTP/2 request fails if the app destroys it, not if the 
 test('OutcomeWriter: a request is counted in one place at a time, and a stream as answered', async (t) => {
   const clock = new FakeClock(t)
   const kid = new KidEntry()
-  const response = { headersSent: false, statusCode: 200 }
-  const begin = (url: string, response?: object) =>
-    kid.outcomes.begin(clock.now, 'GET', url, undefined, response as ServerResponse)
-  const [slow, stream, abandoned] = [begin('/a'), begin('/b', response), begin('/c')]
+  const events = { begun: clock.now, method: 'GET', url: '/b', sentStatus: undefined }
+  const slow = kid.startRequest('/a')
+  const stream = kid.outcomes.onRequest(events)
+  const abandoned = kid.startRequest('/c')
   const read = () => {
     const { good, waiting, answered, abandoned } = kid.readWithOutcomes().outcomes
     return [good, ...[waiting, answered, abandoned].map((each) => each.slice(0, 3).join(''))]
   }
   clock.advance(500)
   t.strictSame(read(), [0, '300', '000', '000'])
-  response.headersSent = true
+  Object.assign(events, { sentStatus: 200 })
   clock.advance(500)
   t.strictSame(read(), [1, '020', '100', '000'])
   kid.outcomes.end(slow, 'good', clock.now)

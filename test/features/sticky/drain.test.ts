@@ -13,9 +13,10 @@ const stream = { ...request, isStream: true, hasSlot: false }
 function setUp(t: Test) {
   const clock = new FakeClock(t)
   clock.advance(60_000)
+  const drainListeners = new Set<() => void>()
   const connections = {
     sockets: new Set<object>(),
-    drainListeners: new Set<() => void>(),
+    parking: { onDrainPoll: (listener: () => void) => drainListeners.add(listener) },
     sessionStreamOf: (_: object): string | undefined => undefined,
   }
   const isFinished = ({ isIdle }: { isIdle?: boolean }) => isIdle === true
@@ -36,7 +37,7 @@ function setUp(t: Test) {
   }
   /** Polls once, and returns what each connection is. */
   const poll = (...all: { isOpen: boolean }[]) => {
-    for (const listener of connections.drainListeners) listener()
+    for (const listener of drainListeners) listener()
     return all.map((each) => (each.isOpen ? connections.sessionStreamOf(each) : 'closed'))
   }
   return { clock, kid, tunnels, connect, poll }

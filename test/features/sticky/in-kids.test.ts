@@ -3,8 +3,8 @@
 import { readdirSync } from 'node:fs'
 import { createServer } from 'node:http'
 import t from 'tap'
-import { serverObservers } from '../../../src/features/http/request-observers.js'
 import { routerOf } from '../../../src/features/http/request-router.js'
+import { serverHooks } from '../../../src/features/http/server/server-hooks.js'
 import { attach } from '../../../src/features/sticky/in-kids.js'
 import { createKids } from './test-kids.js'
 
@@ -15,7 +15,7 @@ t.test(
     const { sessions, directory } = start(1)
     sessions.claim({ protocol: 'MCP', id: 'a' })
     const feature = attach(start(2).kid as never)
-    const observe = serverObservers.pop()
+    const observe = serverHooks.pop()
     for (const isHttp of [true, false]) {
       const server = createServer()
       observe?.(server, isHttp)

@@ -85,7 +85,12 @@ export function createKids(t: Test) {
       sendStatus: (status: unknown) => seen.statuses.push(status),
       connections: {
         sockets: new Set<object>(),
-        drainListeners: new Set<() => void>(),
+        parking: {
+          listeners: new Set<() => void>(),
+          onDrainPoll(listener: () => void) {
+            this.listeners.add(listener)
+          },
+        },
         sessionStreamOf: (_: object): string | undefined => undefined,
         adopt(fd: number, _: object, prepare: (socket: Socket) => void) {
           const socket = accept(fd, true)
@@ -141,7 +146,7 @@ export function createKids(t: Test) {
       /** Starts the drain if need be, and polls once. */
       pollDrain() {
         kid.drain.hasStarted = true
-        for (const listener of kid.connections.drainListeners) listener()
+        for (const listener of kid.connections.parking.listeners) listener()
       },
     }
   }

@@ -24,6 +24,7 @@ import { shortTempDirectory } from '../../harness/addresses.js'
 import { FakeClock, pollUntil, runTurns } from '../../harness/fake-clock.js'
 import { replaceProperties } from '../../harness/replace.js'
 import { startAccepting } from '../../kid/handler/accepting.js'
+import { createFakeSlot } from '../../kid/runtime/fake-slot.js'
 import { type CertificatePair, makeCertificate } from '../../process/certificates.js'
 import { skipIfMissing } from '../../process/peers.js'
 import { anyPath } from '../../system/sockets.js'
@@ -44,13 +45,15 @@ async function serve(t: Test, pair: CertificatePair, { parks = true, ca = '' } =
   const clock = new FakeClock(t, { timersOnly: true })
   const servers = ca ? createServers([pair], 'require', ca) : createServers([pair])
   const seen = { sockets: [] as TLSSocket[], log: [] as string[], parked: 0, cut: 0 }
-  const kidEvents = { crowd(_: number) {}, unpark() {} }
-  const slot = {
-    end: () => seen.parked++,
-    cut: () => seen.cut++,
-    onCrowd: (crowd: unknown) => Object.assign(kidEvents, { crowd }),
-    onUnpark: (unpark: unknown) => Object.assign(kidEvents, { unpark }),
-  }
+  const kidEvents = { closeExcess(_: number) {}, unpark() {} }
+  const slot = createFakeSlot({
+    release: () => seen.parked++,
+    markCut: () => seen.cut++,
+    parking: {
+      onExcess: (closeExcess) => Object.assign(kidEvents, { closeExcess }),
+      onUnpark: (unpark) => Object.assign(kidEvents, { unpark }),
+    },
+  })
   const log = { debug: (line: string) => seen.log.push(line.replace('no TLS with a client: ', '')) }
   const { address, connections } = await startAccepting(t, anyPath(t), {
     kid: () => ({ log, [slotOfKid]: slot }) as never,
@@ -95,7 +98,7 @@ t.test(
       t.equal(areOpen(), expected)
     }
     t.equal(seen.parked, 4, 'a handshake holds no slot')
-    kidEvents.crowd(1)
+    kidEvents.closeExcess(1)
     kidEvents.unpark()
     clock.advance(999)
     await expectOpen('1011')

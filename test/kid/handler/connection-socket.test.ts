@@ -112,9 +112,9 @@ async function openOwnedSocket(t: Test) {
   const socket = new ConnectionSocket(fd)
   const log: string[] = []
   socket.owner = {
-    hear: (change) => log.push(change),
+    onSocketChange: (change) => log.push(change),
     failed: ({ message }) => log.push(message),
-    speaks: (bytes) => log.push(`speaks ${bytes}`) > 0,
+    onDataAfterIdle: (bytes) => log.push(`data ${bytes}`) > 0,
   }
   client.on('error', () => {}).allowHalfOpen = true
   t.teardown(() => void socket.destroy())
@@ -173,8 +173,8 @@ t.test('ConnectionSocket: the bytes that end a silence go to the owner alone', a
   const { socket, client, log, waitFor } = await openOwnedSocket(t)
   socket.on('data', () => log.push('data')).isSilent = true
   client.write('hello')
-  await waitFor('speaks hello')
-  t.strictSame(log, ['speaks hello'])
+  await waitFor('data hello')
+  t.strictSame(log, ['data hello'])
 })
 
 t.test('ConnectionSocket: dropRest removes all readers, and stops after its limit', async (t) => {

@@ -16,9 +16,9 @@ t.test('kid commands: each one reaches the handler or its connections', async (t
       handling.handler = (socket, handle) => {
         const slot = slotOf(handle)
         socket.resume()
-        slot?.onUnpark(() => print('unpark'))
+        slot?.parking.onUnpark(() => print('unpark'))
         handle.onPressure(() => {
-          print(`${handle.waiting()} ${slot?.takeRebalance?.()} ${slot?.shouldEnd}`)
+          print(`${handle.waiting()} ${slot?.parking.isRebalancing} ${slot?.parking.isStopping}`)
         })
       }
       kid.handle.onPressure(() => kid.connections.sockets.size === 0 && print(kid.handle.waiting()))
@@ -61,7 +61,7 @@ t.test(
         handle.detach(socket, { status: () => '', terminate })
       }
       kid.handle.onPressure(() => kid.handle.recycle())
-      kid.connections.crowd.unparkListeners.add(() => kid.drainAfterServerClose())
+      kid.connections.parking.onUnpark(() => kid.drainAfterServerClose())
     }
     for (const [trigger, ...expected] of [
       ['leave', 'terminate drain'],

@@ -4,13 +4,13 @@
  */
 
 import type { EventReport, StackReport } from '../../../src/cli/ctl/reports.js'
+import type { createSlotV1 } from '../../../src/compat/kid/slot-v1.js'
+import type { SlotV2 } from '../../../src/compat/kid/slot-v2.js'
 import type { KidDetails, ServerReport } from '../../../src/features/admin/report/report.js'
 import type { ListenerReply, ListenerRequest } from '../../../src/features/apps/listen-requests.js'
-import type { createVersion1Slot } from '../../../src/features/http/legacy-slot.js'
 import type { HttpService } from '../../../src/features/http/server/http-service.js'
 import type { StoreQuestion } from '../../../src/features/messages/protocol.js'
 import type { ReportedMetric } from '../../../src/features/metrics/protocol.js'
-import type { Slot } from '../../../src/kid/runtime/contract.js'
 import type { Command } from '../../../src/protocol/commands.js'
 import type { KidSettings } from '../../../src/protocol/kid-settings.js'
 import type { Status } from '../../../src/protocol/statuses.js'
@@ -18,8 +18,8 @@ import type { Status } from '../../../src/protocol/statuses.js'
 export interface Boundaries {
   'admin JSON': ServerReport | KidDetails | EventReport | StackReport
   'kid settings': KidSettings
-  'slot, version 1': ReturnType<typeof createVersion1Slot>
-  'slot, version 2': Slot
+  'slot, version 1': ReturnType<typeof createSlotV1>
+  'slot, version 2': SlotV2
   'http service': HttpService
   'store request': StoreQuestion
   'metric of a kid': ReportedMetric

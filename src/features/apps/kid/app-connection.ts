@@ -2,6 +2,7 @@
  * A connection of a program that calls `listen()` itself. It releases its slot while it is idle.
  */
 
+import { canPark } from '../../../kid/runtime/close-reason.js'
 import { type ConnectionEvents, type Slot, Work } from '../../../kid/runtime/contract.js'
 import { isIdleConnection } from '../../../kid/runtime/loop/idle-connections.js'
 import { tcpAges } from '../../../system/tcp-info.js'
@@ -50,13 +51,13 @@ export class AppConnection extends SocketConnection {
     // If the program reads through a wrapper, such as a TLS socket, the next bytes would bypass
     // `push` and never resume the connection.
     if (this.#slot === undefined || socket.isSilent || socket.destroyed || !socket.isRead) return
-    if (this.#slot.shouldEnd || socket.writableLength > 0) return
+    if (!canPark(this.#slot) || socket.writableLength > 0) return
     if (!isIdleConnection(tcpAges(socket.fd), false)) return
     socket.isSilent = true
-    this.#slot.end(this.#work)
+    this.#slot.release(this.#work)
   }
 
-  speaks(bytes: unknown): boolean {
+  onDataAfterIdle(bytes: unknown): boolean {
     let wantsMore = false
     const begin = () => {
       wantsMore = this.socket.push(bytes)
@@ -67,7 +68,7 @@ export class AppConnection extends SocketConnection {
     }
     this.socket.isSilent = false
     this.#work = new Work(begin, refuseWithoutSlot)
-    this.#slot?.ask(this.#work)
+    this.#slot?.acquire(this.#work)
     return wantsMore
   }
 }

@@ -6,6 +6,7 @@
 import { type ListenOptions, type Server, Socket } from 'node:net'
 import { resolve } from 'node:path'
 import { canonicalHost } from '../../../common/ip-address.js'
+import { defaultMaxSharedAddresses } from '../../../compat/kid/older-parent.js'
 import type { Inheritance } from '../../../kid/runtime/loop/inheritance.js'
 import type { KidSettings } from '../../../protocol/kid-settings.js'
 import { setCloseOnExec } from '../../../system/descriptors.js'
@@ -25,10 +26,7 @@ const noReply: ListenerReply = { type: 'alone' }
 /** The port for an exported app if `PORT` is not set. */
 const defaultPort = 8_000
 
-/** Parents of earlier releases have this limit, and do not send it. */
-const earlierMaxListeners = 12
-
-function formatUnsharedWarning(address: string, max = earlierMaxListeners): string {
+function formatUnsharedWarning(address: string, max = defaultMaxSharedAddresses): string {
   return `only this kid serves ${address}, because its program and others have opened too many places: kids can share ${max} addresses of this family, including those that were closed since the server started; use fewer, or --kids 1`
 }
 

@@ -19,8 +19,8 @@ import { detectProtocol } from '../../handlers/load.js'
 import type { ConnectionSocket } from '../../handlers/sockets/connection-socket.js'
 import { createDebugLogger, type HandlerConfig } from '../../handlers/sockets/socket-connection.js'
 import { type HttpLimits, httpLimits } from '../../http/limits/limits.js'
-import { serverObservers } from '../../http/request-observers.js'
 import { attachServer } from '../../http/server/attach.js'
+import { serverHooks } from '../../http/server/server-hooks.js'
 import { httpKindOf, isHttpServer, isTlsServer } from '../../http/server/server-kinds.js'
 import type { InheritedListener } from '../unit/kid/member.js'
 import { UnitPrimary } from '../unit/kid/primary.js'
@@ -95,7 +95,6 @@ export class App {
     this.#kid = ownKid
     this.#claims = claims
     this.#role = role
-    // Older parents do not send this option.
     if (this.#settings.waitForWork !== 'off')
       this.#pendingWork = new PendingWork(ownKid, this.#ports)
     this.#isConnectPending = this.#hasClients || this.#isScheduled ? undefined : watchConnects()
@@ -422,7 +421,7 @@ export class App {
         attachServer(server, this.#limits, true, detachUpgradedSocket),
       )
     }
-    for (const observe of serverObservers) observe(server as HttpServer, isHttp)
+    for (const hook of serverHooks) hook(server as HttpServer, isHttp)
   }
 }
 

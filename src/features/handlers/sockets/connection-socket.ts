@@ -16,16 +16,16 @@ export type SocketChange = 'ended' | 'clientEnded' | 'finished' | 'closed'
 
 /**
  * The owner of a socket. It is called directly, because apps may remove event listeners
- * (smtp-server does at STARTTLS). Older copies of preforkd/http call these methods too.
+ * (smtp-server does at STARTTLS).
  */
 export interface SocketOwner {
-  hear(change: SocketChange): void
+  onSocketChange(change: SocketChange): void
   /** Called for an `error` event that has no listener. */
   failed(error: Error): void
   /** The TLS handshake is done, and the owner now owns `socket`, which decrypts. */
   continuesIn?(socket: ConnectionSocket): void
   /** Called with the first bytes after an idle period. Returns whether to keep reading. */
-  speaks?(bytes: unknown): boolean
+  onDataAfterIdle?(bytes: unknown): boolean
 }
 
 /** Socket options taken from the app's server. `pauseOnCreate` is undocumented in Node.js. */
@@ -139,7 +139,7 @@ export class ConnectionSocket extends Socket {
     if (hasEnded && typeof args[0] !== 'function' && args[0] != null) {
       this.owner?.failed(new Error('a response was lost: the connection was already closed'))
     }
-    this.owner?.hear('ended')
+    this.owner?.onSocketChange('ended')
     return this
   }
 
@@ -180,7 +180,7 @@ export class ConnectionSocket extends Socket {
     if (chunk === null) {
       this.clientHasEnded = true
       if (this.holdsEnd?.(() => this.push(null))) return false
-    } else if (this.isSilent) return this.owner?.speaks?.(chunk) === true
+    } else if (this.isSilent) return this.owner?.onDataAfterIdle?.(chunk) === true
     else if (this.mayDrop !== undefined) {
       this.mayDrop -= (chunk as Uint8Array).length
       if (this.mayDrop < 0) this.pause()
@@ -194,10 +194,10 @@ export class ConnectionSocket extends Socket {
       this.owner.failed(args[0])
       return false
     }
-    if (event === 'end') this.owner?.hear('clientEnded')
+    if (event === 'end') this.owner?.onSocketChange('clientEnded')
     const hadListeners = super.emit(event as 'close', ...(args as [boolean]))
-    if (event === 'close') this.owner?.hear('closed')
-    else if (event === 'finish') this.owner?.hear('finished')
+    if (event === 'close') this.owner?.onSocketChange('closed')
+    else if (event === 'finish') this.owner?.onSocketChange('finished')
     return hadListeners
   }
 }

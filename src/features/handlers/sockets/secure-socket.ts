@@ -1,6 +1,7 @@
 /** Gives a `TLSSocket` the behavior of `ConnectionSocket` once its handshake is done. */
 
 import type { TLSSocket } from 'node:tls'
+import { adaptSocketOwner } from '../../../compat/kid/socket-owner.js'
 import { ConnectionSocket } from './connection-socket.js'
 
 /** A `TLSSocket` that closes and reports to its owner like a `ConnectionSocket`. */
@@ -36,7 +37,8 @@ export function adoptTlsSocket(
 ): SecureSocket {
   secureSocketPrototype ??= Object.create(Object.getPrototypeOf(secure), methods) as object
   Object.setPrototypeOf(secure, secureSocketPrototype)
-  const { fd, halfOpen, owner } = socket
+  const { fd, halfOpen } = socket
+  const owner = socket.owner && adaptSocketOwner(socket.owner)
   const fields = { fd, halfOpen, owner, clientHasEnded: false, expectsNothing: false }
   const adoptedSocket = Object.assign(secure, fields, {
     allowHalfOpen,

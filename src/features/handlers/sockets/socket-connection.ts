@@ -6,6 +6,8 @@
 import type { Server } from 'node:net'
 import { setInterval } from 'node:timers'
 import { reasonOf } from '../../../common/errors.js'
+import { olderSocketChangeKey } from '../../../compat/kid/socket-owner.js'
+import { AbandonedWork, leakTimeoutMs } from '../../../kid/runtime/abandoned-work.js'
 import type { ConnectionEvents, ServedConnection } from '../../../kid/runtime/contract.js'
 import type { Handler, Kid } from '../../../kid/runtime/handler/handler.js'
 import { isPromise } from '../../../kid/runtime/handler/promise.js'
@@ -29,15 +31,8 @@ export type HalfOpen = 'auto' | 'on' | 'off'
 
 /** Idle timeout of a socket that still has a reader after our side has ended. */
 export const HALF_CLOSED_IDLE_MS = 30_000
-/**
- * How long a handler may keep a connection after its client has disconnected. After that it counts
- * as leaked.
- */
-export const LEAK_TIMEOUT_MS = 30_000
-/**
- * The same timeout if the client never sent anything, as with health checks that connect and close.
- */
-export const EMPTY_LEAK_TIMEOUT_MS = 1_000
+/** The leak timeout if the client never sent anything, like a health check that only connects. */
+export const emptyLeakTimeoutMs = 1_000
 
 /** Log messages for connections that preforkd closes because nothing else would. */
 const leakMessages = {
@@ -45,9 +40,10 @@ const leakMessages = {
   paused: 'the client has gone, and the handler does not read on',
   returned: 'the client had ended its side, and the handler did not end its own',
   silent: 'the client has said nothing and has ended its side',
-  pending:
-    'the connection has closed, and what the handler returned has not settled: its slot was released',
 } as const
+
+const unsettledMessage =
+  'the connection has closed, and what the handler returned has not settled: its slot was released'
 
 /** Logs a message about a connection at debug level. */
 export type LogDebug = (kid: Kid, message: string) => void
@@ -94,6 +90,7 @@ export class SocketConnection implements ServedConnection, SocketOwner {
   #idleTimer: NodeJS.Timeout | undefined
   /** When the connection first looked leaked. */
   #leakedSince: number | undefined
+  #abandonedWork: AbandonedWork | undefined
 
   /** `server` is the app's server, if any, whose options apply to the socket. */
   constructor(fd: number, kid: Kid, config: HandlerConfig, server?: Server) {
@@ -141,6 +138,7 @@ export class SocketConnection implements ServedConnection, SocketOwner {
   }
 
   onTick(): void {
+    if (this.#isHandlerAbandoned) this.#abandonedWork ??= this.#awaitHandler()
     const reason = this.#leakReason()
     if (reason === undefined) {
       this.#leakedSince = undefined
@@ -148,18 +146,16 @@ export class SocketConnection implements ServedConnection, SocketOwner {
     }
     const now = performance.now()
     this.#leakedSince ??= now
-    const timeoutMs = this.#hasReceivedNothing ? EMPTY_LEAK_TIMEOUT_MS : LEAK_TIMEOUT_MS
-    if (reason !== 'gone' && now - this.#leakedSince < timeoutMs) return
+    if (reason !== 'gone' && now - this.#leakedSince < this.#leakTimeoutMs) return
     this.#logDebug(this.#kid, leakMessages[reason])
     if (reason === 'gone') this.socket.destroy()
-    else if (reason === 'pending') this.#events?.closed()
     else {
       this.socket.allowHalfOpen = false
       this.socket.end()
     }
   }
 
-  hear(change: SocketChange): void {
+  onSocketChange(change: SocketChange): void {
     const { socket } = this
     switch (change) {
       case 'ended':
@@ -184,6 +180,10 @@ export class SocketConnection implements ServedConnection, SocketOwner {
     if (this.#handlerSettled) this.#finishIfDone()
   }
 
+  [olderSocketChangeKey](change: SocketChange): void {
+    this.onSocketChange(change)
+  }
+
   failed(error: Error): void {
     this.#logDebug(this.#kid, `the connection failed: ${reasonOf(error)}`)
   }
@@ -195,6 +195,7 @@ export class SocketConnection implements ServedConnection, SocketOwner {
 
   #onHandlerSettled(): void {
     this.#handlerSettled = true
+    this.#abandonedWork?.check()
     const { socket } = this
     if (socket.halfOpen === 'auto' && !this.#closed) {
       socket.allowHalfOpen = false
@@ -251,24 +252,18 @@ export class SocketConnection implements ServedConnection, SocketOwner {
   }
 
   /**
-   * Why the connection may never close, or undefined:
+   * Why the socket may never close, or undefined:
    * - `gone`: the client disconnected, and the socket has no reader or is fully read.
    * - `paused`: the client disconnected, and the reader is paused.
    * - `returned`: the client half-closed, and the handler returned without reading or calling
    *   `end()`. It may still do so from a timer or callback.
    * - `silent`: the client half-closed without sending anything, and the handler is waiting for
    *   data.
-   * - `pending`: the client or a limit closed the socket, but the handler's promise is still
-   *   pending.
    */
   #leakReason(): keyof typeof leakMessages | undefined {
     const { socket } = this
     // Do not poll a destroyed socket: its descriptor may have been reused.
-    if (socket.destroyed) {
-      // A handler that has responded, or destroyed the socket itself, is still running on purpose.
-      const closedByHandler = !socket.clientHasEnded && !this.#dropped
-      return this.#closed && !closedByHandler && !this.#hasResponded ? 'pending' : undefined
-    }
+    if (socket.destroyed) return undefined
     const end = pollPeerState(socket.fd)
     if (end === 'gone' && !socket.writableEnded) {
       this.#events?.clientGone()
@@ -282,6 +277,26 @@ export class SocketConnection implements ServedConnection, SocketOwner {
     return this.#hasReceivedNothing && socket.isRead && socket.bytesWritten === 0
       ? 'silent'
       : undefined
+  }
+
+  /** Whether the client or a limit has closed the socket, and the handler's promise is pending. */
+  get #isHandlerAbandoned(): boolean {
+    // A handler that has responded, or destroyed the socket itself, is still running on purpose.
+    if (!this.#closed || this.#handlerSettled || this.#hasResponded) return false
+    return this.socket.clientHasEnded || this.#dropped
+  }
+
+  #awaitHandler(): AbandonedWork {
+    const onLeak = () => {
+      this.#logDebug(this.#kid, unsettledMessage)
+      this.#events?.closed()
+    }
+    const task = { isAppWorking: () => this.#isHandlerAbandoned, onLeak }
+    return new AbandonedWork(task, { timeoutMs: this.#leakTimeoutMs })
+  }
+
+  get #leakTimeoutMs(): number {
+    return this.#hasReceivedNothing ? emptyLeakTimeoutMs : leakTimeoutMs
   }
 
   get #hasReceivedNothing(): boolean {

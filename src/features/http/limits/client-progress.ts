@@ -1,10 +1,11 @@
-/** Tracks the phase of an HTTP/1 client and the timeout that applies to it. */
+/** Tracks the phase of an HTTP/1 client and the timeouts that apply to it. */
 
 import type { IncomingMessage } from 'node:http'
 import type { Socket } from 'node:net'
 import { creditReceivedBytes } from '../../../kid/runtime/handler/request-time.js'
 import type { HttpLimits } from './limits.js'
 import { proxyKeepAliveMs } from './proxy-keep-alive.js'
+import { SendTimeout } from './send-timeout.js'
 
 /*
  * Node.js enforces headersTimeout and requestTimeout for servers that listen, and a program that
@@ -18,9 +19,9 @@ import { proxyKeepAliveMs } from './proxy-keep-alive.js'
  * - head: part of the request headers has arrived.
  * - busy: one or more requests are being answered, waiting for a slot, or still arriving.
  * - over: `Connection: close` was sent, and further requests are ignored.
- * - else: the connection was upgraded to another protocol, or is a tunnel.
+ * - upgraded: the connection has switched to another protocol, or is a tunnel.
  */
-export type HttpPhase = 'idle' | 'head' | 'busy' | 'over' | 'else'
+export type HttpPhase = 'idle' | 'head' | 'busy' | 'over' | 'upgraded'
 
 /** A new connection counts as silent if it has sent nothing for this long. */
 export const silentAfterMs = 1_000
@@ -40,6 +41,7 @@ export class ClientProgress {
   #phaseStartedAt = performance.now()
   /** `bytesRead` when the connection was last idle, or at the last check of the body. */
   #bytesAtMark: number
+  #sendTimeout: SendTimeout | undefined
 
   constructor(socket: Socket, limits: HttpLimits) {
     this.socket = socket
@@ -96,12 +98,38 @@ export class ClientProgress {
     this.#bytesAtMark = this.socket.bytesRead
   }
 
+  /** Switches to another protocol, which ends the HTTP timeouts. */
+  markUpgraded(): void {
+    this.phase = 'upgraded'
+    this.stopSendTimeout()
+  }
+
+  /** Leaves time that the request has spent waiting for a slot out of its timeout. */
+  excludeWait(waitedMs: number): void {
+    this.#phaseStartedAt += waitedMs
+  }
+
   /**
-   * Extends the timeout after the event loop was blocked, because the client's data may be waiting
+   * Extends the timeouts after the event loop was blocked, because the client's data may be waiting
    * unread.
    */
   extendTimeouts(delayMs: number): void {
     this.#phaseStartedAt += delayMs
+    this.#sendTimeout?.restart()
+  }
+
+  /** Drops `connection` if its client stops reading. Call this at each tick. */
+  enforceSendTimeout(connection: { drop(): void }): void {
+    if (this.phase === 'upgraded') return
+    if (this.socket.writableLength > 0) {
+      const { sendTimeout } = this.#limits
+      this.#sendTimeout ??= new SendTimeout(this.socket, sendTimeout, () => connection.drop())
+    }
+    this.#sendTimeout?.onTick()
+  }
+
+  stopSendTimeout(): void {
+    this.#sendTimeout?.stop()
   }
 
   /** Whether the client has timed out. `request` is its latest request. Called every `tickMs`. */

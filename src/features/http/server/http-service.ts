@@ -7,6 +7,7 @@ import type { Server } from 'node:http'
 import { createRequire } from 'node:module'
 import { join } from 'node:path'
 import { KidError } from '../../../common/errors.js'
+import { assertCompatibleService, httpServiceVersion } from '../../../compat/kid/http-service.js'
 import type { Handler } from '../../../kid/runtime/handler/handler.js'
 import { serviceOfHandler } from '../../../kid/runtime/handler/shared-symbols.js'
 import { admitConnection } from '../../handlers/sockets/server-settings.js'
@@ -16,13 +17,9 @@ import { type App, assertNotListening, resolveApp } from './apps.js'
 import { attachServer } from './attach.js'
 import { emulateClose } from './server-close.js'
 
-/** The version of `HttpService`. */
-const httpServiceVersion = 1
-
 /** An app that is prepared for serving. Shared between copies of preforkd. */
 export interface HttpService {
-  /** Missing in the first release, which otherwise has the same shape. */
-  readonly version?: number
+  readonly version: number
   readonly handler: Handler
   /** The app's server, which does not listen. */
   readonly server: Server
@@ -64,8 +61,11 @@ export async function prepareHttp(
     )
   }
   if (typeof resolvedExport === 'function' && serviceOfHandler in resolvedExport) {
-    if (upgrade === undefined)
-      return requireCompatible(resolvedExport[serviceOfHandler] as HttpService, path)
+    if (upgrade === undefined) {
+      const service = resolvedExport[serviceOfHandler] as HttpService
+      assertCompatibleService(service, path)
+      return service
+    }
     throw new KidError(
       `handler ${path} exports upgrade, which works only with a plain app, not with http()`,
     )
@@ -80,16 +80,6 @@ export async function prepareHttp(
     throw new KidError(`handler ${path} exports upgrade, but its app also has an upgrade listener`)
   }
   return serveApp(app, appDescription, limits, upgrade as Upgrade)
-}
-
-/** Throws KidError if the service comes from an incompatible release of preforkd/http. */
-function requireCompatible(service: HttpService, path: string): HttpService {
-  const isNewer = (service.version ?? 1) > httpServiceVersion
-  // Pre-release versions had no `server`.
-  if (!isNewer && service.server !== undefined) return service
-  throw new KidError(
-    `handler ${path} imports preforkd/http from ${isNewer ? 'a later' : 'an earlier'} release, which this server cannot use: install the same version as the server`,
-  )
 }
 
 function serveApp(

@@ -55,7 +55,7 @@ export function interceptServerEvents(
     if (connection !== undefined) connection.handleRequest(request, response, dispatch)
     // An HTTP/2 request already has its slot.
     else if (isPreforkdRequest(request)) {
-      recordHttp2Response(response, connections.notes)
+      recordHttp2Response(response)
       dispatchRequest(response, dispatch)
     } else return dispatch()
     return true
@@ -91,11 +91,11 @@ export function interceptServerEvents(
 function onTimeout(dispatch: Dispatch, socket: Socket): boolean {
   const connection = connectionOf(socket)
   // Waiting for a slot is not the app's fault. The timeout restarts when the request does.
-  if (connection?.state === 'waits') return true
+  if (connection?.queue.state === 'waits') return true
   // The kid that serves the request has its own timer, which its app may have changed.
   if (connection?.isRelaying) return true
   if (connection?.idleSince === undefined) return dispatch()
-  if (!connection.hasProxyKeepAlive) connection.endIfIdle()
+  if (!connection.progress.hasProxyKeepAlive) connection.endIfIdle()
   return true
 }
 
@@ -105,7 +105,10 @@ function onTimeout(dispatch: Dispatch, socket: Socket): boolean {
  */
 function onClientError(dispatch: Dispatch, error: NodeJS.ErrnoException, socket: Socket): boolean {
   const isTimeout = error.code === 'ERR_HTTP_REQUEST_TIMEOUT'
-  return (isTimeout && connectionOf(socket)?.wait?.postponeTimeout(dispatch) === true) || dispatch()
+  return (
+    (isTimeout && connectionOf(socket)?.queue.wait?.postponeTimeout(dispatch) === true) ||
+    dispatch()
+  )
 }
 
 /**

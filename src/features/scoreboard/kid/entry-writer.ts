@@ -3,10 +3,9 @@
  * than a microsecond.
  */
 
-import type { IncomingMessage } from 'node:http'
-import type { Kid } from '../../../kid/runtime/handler/handler.js'
+import { countStatusForOlderParent } from '../../../compat/kid/older-parent.js'
+import type { ObservedRequest, RequestObserver } from '../../../kid/runtime/requests.js'
 import type { EventLoopRecorder } from '../../../system/event-loop.js'
-import type { RequestObserver, RequestRecord } from '../../http/request-observers.js'
 import {
   entrySize,
   entryVersion,
@@ -27,8 +26,7 @@ const minSlowMs = 100
 /** How long the slowest request is protected from faster ones. The parent reads once per second. */
 const keepSlowestMs = 2_000
 
-/** A finished request of any protocol. */
-type FinishedRequest = Omit<RequestRecord, 'kept'>
+type FinishedRequest = Pick<ObservedRequest, 'begun' | 'ended' | 'status' | 'method' | 'url'>
 
 export class EntryWriter implements RequestObserver<number> {
   /** Whether to measure how long requests waited before they started. It costs a system call. */
@@ -50,8 +48,8 @@ export class EntryWriter implements RequestObserver<number> {
   }
 
   /**
-   * Records the start of a request, and returns its record index for `ends`. Strings are as the
-   * client sent them, one character per byte.
+   * Records the start of a request, and returns its record index for `onResponseEnd`. Strings are
+   * as the client sent them, one character per byte.
    */
   begin(now: number, method: string, url: string, id: string | undefined, waited = 0): number {
     this.#eventLoop?.noteBusy(now)
@@ -133,19 +131,9 @@ export class EntryWriter implements RequestObserver<number> {
     fields[fieldIndex.failures] = failures + 1
   }
 
-  /** Records the start of an HTTP request. */
-  onRequest(
-    { method = '', url = '', rawHeaders }: IncomingMessage,
-    begun: number,
-    kid: Kid,
-  ): number {
-    let id: string | undefined
-    // Use `rawHeaders`, because Node.js builds `headers` lazily on first access.
-    for (let i = 0; i < rawHeaders.length; i += 2) {
-      const name = rawHeaders[i] as string
-      if (name.length === 12 && name.toLowerCase() === 'x-request-id') id = rawHeaders[i + 1]
-    }
-    return this.begin(begun, method, url, id, this.#measuresWaits ? kid.waited : undefined)
+  onRequest(request: ObservedRequest): number {
+    const { begun, method, url, id } = request
+    return this.begin(begun, method, url, id, this.#measuresWaits ? request.waited : undefined)
   }
 
   /**
@@ -175,11 +163,7 @@ export class EntryWriter implements RequestObserver<number> {
     fields[durationsIndex] = (fields[durationsIndex] as number) + 1
     fields[fieldIndex.sum] = (fields[fieldIndex.sum] as number) + duration
     fields[fieldIndex.lastEnded] = ended
-    fields[fieldIndex.history] =
-      (((fields[fieldIndex.history] as number) << 1) | Number(status === 500)) >>> 0
-    if (status === 500) fields[fieldIndex.status500] = (fields[fieldIndex.status500] as number) + 1
-    else if (status === 503)
-      fields[fieldIndex.status503] = (fields[fieldIndex.status503] as number) + 1
+    countStatusForOlderParent(fields, fieldIndex, status)
   }
 }
 

@@ -1,9 +1,7 @@
-/** Classifies each request of a kid once, and counts it in the kid's outcome record. */
+/** Writes a kid's outcome record: classifies each request once, and counts keep-alive closes. */
 
-import type { IncomingMessage, ServerResponse } from 'node:http'
-import type { Socket } from 'node:net'
-import { wasDestroyedByApp } from '../../http/destroyed-by-app.js'
-import type { RequestObserver, RequestRecord } from '../../http/request-observers.js'
+import type { ObservedRequest, RequestObserver } from '../../../kid/runtime/requests.js'
+import { type CloseReason, closeReasons } from '../../../protocol/close-reasons.js'
 import {
   classifyStatus,
   exampleOffset,
@@ -18,13 +16,10 @@ import {
 /** How often the waits of open requests are updated. The timer runs only while there are any. */
 const scanIntervalMs = 250
 
+type StartedRequest = Pick<ObservedRequest, 'begun' | 'method' | 'url' | 'sentStatus'>
+
 export interface OpenRequest {
-  readonly begun: number
-  readonly method: string
-  readonly url: string
-  /** Undefined for other protocols than HTTP. */
-  readonly response: ServerResponse | undefined
-  readonly socket: Socket | undefined
+  readonly observed: StartedRequest
   /** Its index among the open requests; -1 once it has been classified. */
   position: number
   /** Where it is counted in the `waiting` histogram; -1 if it is not. */
@@ -43,45 +38,22 @@ export class OutcomeWriter implements RequestObserver<OpenRequest> {
     this.#bytes = Buffer.from(memory, outcomesOffset, outcomesSize)
   }
 
-  onRequest(
-    { method = '', url = '', socket }: IncomingMessage,
-    begun: number,
-    _kid: unknown,
-    response: ServerResponse,
-  ): OpenRequest {
-    return this.begin(begun, method, url, socket, response)
-  }
-
-  onResponseEnd(
-    request: OpenRequest,
-    { ended, status }: RequestRecord,
-    response: ServerResponse,
-  ): void {
-    if (response.headersSent) this.end(request, classifyStatus(status), ended)
-    else
-      this.end(request, wasDestroyedByApp(response, request.socket) ? 'failed' : undefined, ended)
-  }
-
-  begin(
-    begun: number,
-    method: string,
-    url: string,
-    socket?: Socket,
-    response?: ServerResponse,
-  ): OpenRequest {
-    const request = {
-      begun,
-      method,
-      url,
-      response,
-      socket,
-      position: this.#open.length,
-      bucket: -1,
-    }
+  onRequest(observed: StartedRequest): OpenRequest {
+    const request = { observed, position: this.#open.length, bucket: -1 }
     this.#open.push(request)
     this.#add(outcomeIndex.received, 1)
     this.#timer ??= setTimeout(this.#scan, scanIntervalMs).unref()
     return request
+  }
+
+  onResponseEnd(request: OpenRequest, observed: ObservedRequest): void {
+    const { sentStatus, ended } = observed
+    if (sentStatus !== undefined) this.end(request, classifyStatus(sentStatus), ended)
+    else this.end(request, observed.wasDestroyedByApp ? 'failed' : undefined, ended)
+  }
+
+  countClose(reason: CloseReason): void {
+    this.#add(outcomeIndex.keepAliveCloses + closeReasons.indexOf(reason), 1)
   }
 
   /** Classifies a request. Without an outcome, it has ended unanswered: its client gave up. */
@@ -94,7 +66,7 @@ export class OutcomeWriter implements RequestObserver<OpenRequest> {
     }
     request.position = -1
     if (request.bucket >= 0) this.#add(outcomeIndex.waiting + request.bucket, -1)
-    const bucket = waitBucket(now - request.begun)
+    const bucket = waitBucket(now - request.observed.begun)
     const histogram = outcome === undefined ? outcomeIndex.abandoned : outcomeIndex.answered
     if (bucket >= 0) this.#add(histogram + bucket, 1)
     if (outcome === undefined) return
@@ -116,10 +88,10 @@ export class OutcomeWriter implements RequestObserver<OpenRequest> {
     // Backwards, because `end` fills the gap with the last request.
     for (let position = this.#open.length - 1; position >= 0; position--) {
       const request = this.#open[position] as OpenRequest
-      const { response } = request
+      const { sentStatus } = request.observed
       // A stream or a download has been answered, however long it goes on.
-      if (response?.headersSent) this.end(request, classifyStatus(response.statusCode), now)
-      else this.#updateWait(request, waitBucket(now - request.begun))
+      if (sentStatus !== undefined) this.end(request, classifyStatus(sentStatus), now)
+      else this.#updateWait(request, waitBucket(now - request.observed.begun))
     }
     if (this.#open.length === 0) this.#timer = undefined
     else this.#timer?.refresh()
@@ -138,7 +110,7 @@ export class OutcomeWriter implements RequestObserver<OpenRequest> {
   }
 
   /** Leaves out the query string, which may hold secrets. */
-  #writeExample(offset: number, { method, url }: OpenRequest): void {
+  #writeExample(offset: number, { observed: { method, url } }: OpenRequest): void {
     const text = `${method} ${url.split('?', 1)[0]}`
     this.#bytes[offset] = this.#bytes.write(text, offset + 1, maxExampleLength, 'latin1')
   }

@@ -35,7 +35,7 @@ export class SessionDrain {
   constructor(kid: KidProcess, closeTunnelServer: () => void) {
     this.#kid = kid
     this.#closeTunnelServer = closeTunnelServer
-    kid.connections.drainListeners.add(() => this.#onPoll())
+    kid.connections.parking.onDrainPoll(() => this.#onPoll())
     kid.connections.sessionStreamOf = (connection) => {
       if (!this.#isClosed || !this.#hasOnlyStreams(connection)) return undefined
       return this.#hasOnly(connection, (each) => !each.isLongPoll) ? 'stream' : 'long poll'

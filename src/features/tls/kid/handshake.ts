@@ -66,9 +66,9 @@ export function withTlsHandshake(
     if (socket.destroyed) return logFailure(disconnectedMessage)
     const slot = slotOf(kid)
     if (parks) {
-      slot?.end()
-      slot?.onCrowd(dropOldest)
-      slot?.onUnpark(dropSilentLater)
+      slot?.release()
+      slot?.parking.onExcess(dropOldest)
+      slot?.parking.onUnpark(dropSilentLater)
     }
     handshakes.add(socket)
     // A client that half-closes now can never complete the handshake.
@@ -78,7 +78,7 @@ export function withTlsHandshake(
       // Node's `handshakeTimeout` is not used, because it restarts with every byte.
       cancelTimeout = setReadTimeout(() => {
         settle(new Error('the handshake did not finish within handshakeTimeout'))
-        slot?.cut()
+        slot?.markCut()
         socket.destroy()
       }, timeoutMs)
       // Not every Node.js version emits `tlsClientError` for a client that disconnects at once.

@@ -11,11 +11,8 @@
 
 /** On a socket: the `Kid` that serves it. */
 export const kidOfSocket = Symbol.for('preforkd.kid')
-/** On a TLS socket: the accepted socket under it. */
-export const acceptedOfSocket = Symbol.for('preforkd.accepted')
-/** On a kid: the `Slot` of its connection, and its version 1 adapter. */
-export const slotOfKid = Symbol.for('preforkd.slot.2')
-export const slot1OfKid = Symbol.for('preforkd.slot')
+/** On a kid: the `Slot` of its connection. Any other version falls back to src/compat/kid. */
+export const slotOfKid = Symbol.for('preforkd.slot.3')
 /** On a kid: its `ExitHooks`. */
 export const exitHooksOfKid = Symbol.for('preforkd.lastWords')
 /**

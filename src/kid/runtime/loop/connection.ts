@@ -5,16 +5,33 @@
 
 import type { Socket } from 'node:net'
 import { ADOPTED_SEQ } from '../../../protocol/limits.js'
-import type { ConnectionEvents, ServedConnection, Slot, Work } from '../contract.js'
+import { AbandonedWork, stopGraceMs } from '../abandoned-work.js'
+import type {
+  ConnectionActivity,
+  ConnectionEvents,
+  Parking,
+  PeerKind,
+  ServedConnection,
+  Slot,
+  Work,
+} from '../contract.js'
 import type { ArraySet } from '../handler/array-set.js'
 import type { KidListener } from '../handler/handler.js'
 import { returnSlot } from '../scheduler/scheduler.js'
 import type * as scheduler from '../scheduler/types.js'
 import type { Inheritance } from './inheritance.js'
 import type { Overload } from './overload.js'
-import type { ParkedLimit } from './parked-limit.js'
+import type { ParkedConnections } from './parked-connections.js'
 import type { QueueDelay } from './queue-delay.js'
 import type { World } from './world.js'
+
+/** How often to check whether the app has finished its work for a client that has disconnected. */
+const workPollIntervalMs = 10
+/**
+ * With one slot, the parent kills the kid right at the timeout. So abandoned work releases its slot
+ * after this share of it.
+ */
+const killDeadlineShare = 0.9
 
 /** State shared by all connections of a kid. */
 export interface ConnectionOwner {
@@ -27,17 +44,13 @@ export interface ConnectionOwner {
   readonly world: World
   readonly settings: Inheritance['settings']
   readonly delays: QueueDelay
-  readonly crowd: ParkedLimit
+  readonly parking: ParkedConnections
   /** Whether the parent supports parking. If not, each connection holds its slot until it ends. */
   readonly supportsParking: boolean
   /** Whether the parent supports the statuses `cut` and `skip`. */
   readonly supportsEndReasons: boolean
   /** All connections that are not detached, plus completed ones whose sockets are still open. */
   readonly sockets: ArraySet<Connection>
-  /** Whether the kid runs more work than it has slots while other kids have room. */
-  readonly isOverfull: boolean
-  /** Called at each poll of the kid's drain. */
-  readonly drainListeners: Set<() => void>
   /** Called whenever `sockets` becomes empty. */
   readonly onEmpty: () => void
 }
@@ -61,9 +74,7 @@ export class Connection implements scheduler.ConnectionRecord, Slot, ConnectionE
   isOpen = true
   /** Set by the first periodic check, so that the next one knows that the connection is not new. */
   wasChecked = false
-  isAtWork: (() => boolean) | undefined
-  worksOn: (() => boolean) | undefined
-  responseKind: Slot['responseKind']
+  activity: ConnectionActivity | undefined
   /** The unit of work that started last. */
   lastWork: Work | undefined
   readonly #owner: ConnectionOwner
@@ -79,8 +90,8 @@ export class Connection implements scheduler.ConnectionRecord, Slot, ConnectionE
   /** The status with which the end is reported. */
   #endStatus: scheduler.EndStatus['type'] = 'done'
   #isComplete = false
-  /** Completion is waiting for the app to stop working. */
-  #isAwaitingApp = false
+  /** Set if the app was still working when the client disconnected. Completion waits for it. */
+  #abandonedWork: AbandonedWork | undefined
   /** When the app must stop working if the client has disconnected. */
   #appDeadline = Number.POSITIVE_INFINITY
   /** The socket closed while completion was waiting for the app. */
@@ -125,7 +136,7 @@ export class Connection implements scheduler.ConnectionRecord, Slot, ConnectionE
 
   // Called by the protocol.
 
-  ask(work: Work): void {
+  acquire(work: Work): void {
     const { supportsParking, loop, settings, world } = this.#owner
     if (!this.isOpen || !supportsParking) {
       work.begin()
@@ -139,7 +150,7 @@ export class Connection implements scheduler.ConnectionRecord, Slot, ConnectionE
     // The parent sheds connections in the backlog after the same time.
     work.timer = world
       .setTimeout(() => {
-        this.end(work)
+        this.release(work)
         work.refuse(false)
       }, shedAfter)
       .unref()
@@ -178,8 +189,8 @@ export class Connection implements scheduler.ConnectionRecord, Slot, ConnectionE
     this.#owner.loop.dispatch({ type: 'stays', connection: this })
   }
 
-  end(work?: Work): void {
-    const { supportsParking, loop, crowd, world } = this.#owner
+  release(work?: Work): void {
+    const { supportsParking, loop, parking, world } = this.#owner
     const state = work === undefined ? 'runs' : work.state
     if (work === undefined) {
       if (!this.#isInitialWork || !supportsParking) return
@@ -200,7 +211,7 @@ export class Connection implements scheduler.ConnectionRecord, Slot, ConnectionE
     this.#isUnreported = false
     if (!returnSlot(loop.scheduler, this)) {
       loop.dispatch({ type: 'end', connection: this, isBrief: this.#isStarting })
-      if (!wasSynchronous) crowd.checkLimit()
+      if (!wasSynchronous) parking.checkLimit()
     }
   }
 
@@ -218,7 +229,7 @@ export class Connection implements scheduler.ConnectionRecord, Slot, ConnectionE
     this.#owner.loop.dispatch({ type: 'detach', connection: this })
   }
 
-  cut(): void {
+  markCut(): void {
     this.#endStatus = 'cut'
   }
 
@@ -247,18 +258,17 @@ export class Connection implements scheduler.ConnectionRecord, Slot, ConnectionE
     return this.isOpen && this.fd !== undefined && this.#owner.world.isClientGone(this.fd, true)
   }
 
-  waitedAt(now: number): number {
+  measureWaitMs(now: number): number {
     const { delays, loop } = this.#owner
     const waitedMs = this.fd === undefined || !this.isOpen ? 0 : delays.measureMs(this.fd, now)
     if (waitedMs > 0 && delays.mayAsk(now)) loop.dispatch({ type: 'waited', connection: this })
     return waitedMs > 0 && delays.othersHaveRoom ? waitedMs : 0
   }
 
-  get mostKids(): number {
-    return this.#owner.settings.maxKids
+  get parking(): Parking {
+    return this.#owner.parking
   }
 
-  /** A detached connection cannot be parked, so it must not start another request. */
   get isDetached(): boolean {
     return this.#onEnd !== undefined
   }
@@ -267,39 +277,11 @@ export class Connection implements scheduler.ConnectionRecord, Slot, ConnectionE
     return this.seq === ADOPTED_SEQ
   }
 
-  get shouldEnd(): boolean {
-    const { crowd, loop } = this.#owner
-    if (this.#onEnd !== undefined || loop.scheduler.parked >= crowd.softLimit) return true
-    return loop.scheduler.rules.isUnbounded && this.#owner.isOverfull
+  get peerKind(): PeerKind {
+    const { settings, world } = this.#owner
+    if (settings.proxyProtocol !== 'off') return 'proxyProtocol'
+    return this.fd !== undefined && this.isOpen && world.isNear(this.fd) ? 'local' : 'remote'
   }
-
-  takeRebalance(): boolean {
-    return this.#owner.crowd.takeRebalance()
-  }
-
-  get isNear(): boolean {
-    // A load balancer that uses the PROXY protocol opens one connection per client.
-    if (this.usesProxyProtocol || this.fd === undefined || !this.isOpen) return false
-    return this.#owner.world.isNear(this.fd)
-  }
-
-  get usesProxyProtocol(): boolean {
-    return this.#owner.settings.proxyProtocol !== 'off'
-  }
-
-  onUnpark(listener: () => void): void {
-    this.#owner.crowd.unparkListeners.add(listener)
-  }
-
-  onCrowd(listener: (excess: number) => void): void {
-    this.#owner.crowd.excessListeners.add(listener)
-  }
-
-  onDrainPoll(listener: () => void): void {
-    this.#owner.drainListeners.add(listener)
-  }
-
-  heldUp(): void {}
 
   /** Implements `kid.gone`. */
   get gone(): AbortSignal {
@@ -308,7 +290,7 @@ export class Connection implements scheduler.ConnectionRecord, Slot, ConnectionE
     return this.#clientGoneController.signal
   }
 
-  get tellsOfEnd(): boolean {
+  get isGoneSignalUsed(): boolean {
     return this.#clientGoneController !== undefined
   }
 
@@ -320,13 +302,9 @@ export class Connection implements scheduler.ConnectionRecord, Slot, ConnectionE
   }
 
   complete(): void {
-    if (this.#isComplete || this.#isAwaitingApp) return
-    if (this.#isWorking) {
-      this.#isAwaitingApp = true
-      // An older copy of preforkd cannot distinguish an app that is still working from one that has
-      // leaked the request.
-      this.#shortenAppDeadline(this.worksOn === undefined ? stopGraceMs : maxWorkAfterDisconnectMs)
-      this.#awaitApp()
+    if (this.#isComplete || this.#abandonedWork?.hasEnded === false) return
+    if (this.#abandonedWork === undefined && this.activity?.isAppWorking(false)) {
+      this.#awaitApp(this.activity)
       return
     }
     this.#isComplete = true
@@ -349,30 +327,27 @@ export class Connection implements scheduler.ConnectionRecord, Slot, ConnectionE
     if (!this.#owner.sockets.delete(this)) return
     // In Node.js 24, streams create a closure that V8 retains until the next major GC, along with
     // the socket and everything it references. So drop these references.
-    this.isAtWork = undefined
-    this.worksOn = undefined
-    this.responseKind = undefined
+    this.activity = undefined
+    this.#abandonedWork = undefined
     this.served = undefined
     this.lastWork = undefined
     if (this.#owner.sockets.size === 0) this.#owner.onEmpty()
   }
 
   /**
-   * Polls after a disconnect, and completes the connection when the app is done or its deadline has
-   * passed.
+   * Completes the connection when the app has finished, or its time is up. Polls, because the end
+   * of a response has no event once its socket is closed.
    */
-  #awaitApp(): void {
+  #awaitApp(activity: ConnectionActivity): void {
     const { world } = this.#owner
+    const onEnd = () => (this.#hasClosed ? this.closed() : this.complete())
+    const work = new AbandonedWork(activity, { onEnd, timers: world })
+    this.#abandonedWork = work
+    if (Number.isFinite(this.#appDeadline))
+      work.endWithin(Math.max(0, this.#appDeadline - world.now()))
     const poll = () => {
-      if (this.#isWorking && world.now() < this.#appDeadline) {
-        world.setTimeout(poll, workPollIntervalMs)
-        return
-      }
-      this.isAtWork = undefined
-      this.worksOn = undefined
-      this.#isAwaitingApp = false
-      this.complete()
-      if (this.#hasClosed) this.closed()
+      work.check()
+      if (!work.hasEnded) world.setTimeout(poll, workPollIntervalMs)
     }
     world.setTimeout(poll, workPollIntervalMs)
   }
@@ -385,14 +360,6 @@ export class Connection implements scheduler.ConnectionRecord, Slot, ConnectionE
     const { settings, world } = this.#owner
     const { killedAfter } = settings
     if (killedAfter !== undefined) this.#appDeadline = world.now() + killedAfter * killDeadlineShare
-  }
-
-  #shortenAppDeadline(timeoutMs: number): void {
-    this.#appDeadline = Math.min(this.#appDeadline, this.#owner.world.now() + timeoutMs)
-  }
-
-  get #isWorking(): boolean {
-    return (this.worksOn ?? this.isAtWork)?.() === true
   }
 
   /** Clears the connection's timers. Its socket may still be open. */
@@ -411,10 +378,13 @@ export class Connection implements scheduler.ConnectionRecord, Slot, ConnectionE
    */
   #cutOffOnTimeout(work?: Work): void {
     if (!this.isOpen) return
-    this.#shortenAppDeadline(stopGraceMs)
     // The client has already disconnected.
-    if (this.#isAwaitingApp) return
-    this.cut()
+    if (this.#abandonedWork !== undefined) {
+      this.#abandonedWork.endWithin(stopGraceMs)
+      return
+    }
+    this.#appDeadline = Math.min(this.#appDeadline, this.#owner.world.now() + stopGraceMs)
+    this.markCut()
     if (work?.refuse(true) !== true) this.served?.destroy()
   }
 
@@ -428,19 +398,3 @@ export class Connection implements scheduler.ConnectionRecord, Slot, ConnectionE
     if (this.fd === undefined || !this.#owner.world.isReadable(this.fd)) this.#cutOffOnTimeout()
   }
 }
-
-/* How long an app may keep a slot after its client has disconnected. */
-
-/** How long the app may keep working, and how often to check whether it is done. */
-export const maxWorkAfterDisconnectMs = 30_000
-export const workPollIntervalMs = 10
-/**
- * How long an app gets to stop after `connectionTimeout`. Must be under a second, after which the
- * parent kills a kid that has not reported the end.
- */
-export const stopGraceMs = 500
-/**
- * With one slot, the parent kills the kid right at the timeout. So the slot is released after this
- * share of it.
- */
-export const killDeadlineShare = 0.9

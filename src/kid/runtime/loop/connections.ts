@@ -1,10 +1,11 @@
 /** The set of a kid's connections: starts, finds, polls, detaches and destroys them. */
 
 import type { Socket } from 'node:net'
+import { acceptedSocketOf } from '../../../compat/kid/older-app.js'
 import type { OrderCommand } from '../../../protocol/commands.js'
 import { ADOPTED_SEQ, MAX_REPORTED } from '../../../protocol/limits.js'
 import { connectionsThatFit, parkedThatFit } from '../../../system/processes/descriptor-limits.js'
-import { acceptedSocketOf, type Serve, type ServedConnection } from '../contract.js'
+import type { Serve, ServedConnection } from '../contract.js'
 import { ArraySet } from '../handler/array-set.js'
 import type { Detached, KidListener } from '../handler/handler.js'
 import { Connection, type ConnectionOwner } from './connection.js'
@@ -12,7 +13,7 @@ import type { DetachedConnections } from './detached.js'
 import { isIdleConnection, isQuiet } from './idle-connections.js'
 import { type HandleParts, KidHandle } from './kid-handle.js'
 import type { Loop } from './loop.js'
-import { ParkedLimit } from './parked-limit.js'
+import { ParkedConnections } from './parked-connections.js'
 import { QueueDelay } from './queue-delay.js'
 import type { World } from './world.js'
 
@@ -24,14 +25,13 @@ export class Connections implements ConnectionOwner {
   readonly world: World
   readonly settings: HandleParts['inheritance']['settings']
   readonly delays: QueueDelay
-  readonly crowd: ParkedLimit
+  readonly parking: ParkedConnections
   readonly supportsParking: boolean
   readonly supportsEndReasons: boolean
   readonly sockets = new ArraySet<Connection>()
   readonly onEmpty: () => void
   /** Set once the handler has loaded. */
   serve: Serve | undefined
-  readonly drainListeners = new Set<() => void>()
   /** Set by sticky sessions: whether a connection only waits for the events of a session. */
   sessionStreamOf: (connection: Connection) => 'long poll' | 'stream' | undefined = () => undefined
   readonly #handleParts: HandleParts
@@ -65,20 +65,18 @@ export class Connections implements ConnectionOwner {
     // Active connections take precedence over parked ones.
     const spareDescriptors = () =>
       this.#maxConnections - slots - loop.scheduler.working - detachedConnections.count
-    this.crowd = new ParkedLimit(
+    this.parking = new ParkedConnections({
       world,
-      loop.scheduler,
-      isUnbounded ? spareDescriptors : () => parkedLimit,
-    )
+      scheduler: loop.scheduler,
+      delays: this.delays,
+      signal: parts.signal,
+      maxKids: settings.maxKids,
+      getLimit: isUnbounded ? spareDescriptors : () => parkedLimit,
+    })
   }
 
   get freeDescriptors(): number {
     return this.#maxConnections - this.sockets.size - this.#detachedConnections.count
-  }
-
-  get isOverfull(): boolean {
-    const { rules, working } = this.loop.scheduler
-    return rules.isUnbounded && working > rules.slots && this.delays.othersHaveRoom
   }
 
   /** Whether all connections are open and pass a test. A complete one is about to close. */
@@ -90,7 +88,7 @@ export class Connections implements ConnectionOwner {
   /** Whether a connection is known to only wait for events. */
   isStream(connection: Connection): boolean {
     if (this.sessionStreamOf(connection) !== undefined) return true
-    return connection.responseKind?.() === 'subscription'
+    return connection.activity?.responseKind() === 'subscription'
   }
 
   /** Whether a connection is long-lived and its client is not waiting for a response. */
@@ -110,14 +108,15 @@ export class Connections implements ConnectionOwner {
   longLived(): ServedConnection[] {
     return this.#select((each) => {
       if (this.isStream(each)) return true
-      const kind = each.responseKind?.()
+      const kind = each.activity?.responseKind()
       return kind === undefined ? isIdle(each, this.world) : kind === 'events'
     })
   }
 
   /** How many clients are waiting for a response. Those of server-sent events reconnect. */
   countUnanswered(): number {
-    const isWaiting = (each: Connection) => !this.isIdle(each) && each.responseKind?.() !== 'events'
+    const isWaiting = (each: Connection) =>
+      !this.isIdle(each) && each.activity?.responseKind() !== 'events'
     return this.#select((each) => each.runningWork > 0 && isWaiting(each)).length
   }
 
@@ -160,7 +159,7 @@ export class Connections implements ConnectionOwner {
     this.sockets.add(connection)
     // The new connection may leave too few descriptors for the parked ones.
     if (this.loop.scheduler.rules.isUnbounded || this.loop.scheduler.parked > 0)
-      this.crowd.checkLimit()
+      this.parking.checkLimit()
     this.#pollTimer ??= this.world.setTimeout(this.#pollConnections, pollIntervalMs).unref()
     return (this.serve as Serve)(fd, new KidHandle(this.#handleParts, connection))
   }
@@ -206,7 +205,7 @@ export class Connections implements ConnectionOwner {
       if (text === undefined || text === '') continue
       if (reported === MAX_REPORTED) break
       reported++
-      this.loop.dispatch({ type: 'tell', status: { type: 'client', seq, text } })
+      this.loop.dispatch({ type: 'sendStatus', status: { type: 'client', seq, text } })
     }
     return reported
   }
@@ -238,14 +237,15 @@ export class Connections implements ConnectionOwner {
 
 /** Whether the connection is idle, with no client waiting for a response. False if unknown. */
 function isIdle(connection: Connection, world: World): boolean {
-  const { fd, served, runningWork, lastWork, isAtWork } = connection
+  const { fd, served, runningWork, lastWork, activity } = connection
   if (served?.isSilent) return true
   if (fd === undefined || runningWork === 0) return false
   // The client is not reading its output.
   if (served?.socket === undefined || served.socket.writableLength > 0) return false
-  const kind = connection.responseKind?.()
+  const kind = activity?.responseKind()
   if (kind !== undefined) return kind !== 'result' && isQuiet(world.tcpAgesOf(fd))
-  // The app uses an older copy of preforkd, which does not report this.
-  if (lastWork !== undefined && isAtWork === undefined) return false
-  return isIdleConnection(world.tcpAgesOf(fd), isAtWork !== undefined)
+  const isSequential = activity?.isSequential === true
+  // Where units of work may overlap, the last data sent says nothing about the others.
+  if (lastWork !== undefined && !isSequential) return false
+  return isIdleConnection(world.tcpAgesOf(fd), isSequential)
 }

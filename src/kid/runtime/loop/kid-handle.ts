@@ -2,13 +2,16 @@
 
 import type { Socket } from 'node:net'
 import type { Logger } from 'pino'
+import { SlotV2Adapter } from '../../../compat/kid/older-app.js'
+import { createSlotV1, slotV1OfKid } from '../../../compat/kid/slot-v1.js'
+import { slotV2OfKid } from '../../../compat/kid/slot-v2.js'
 import type { Answerer, Data, MessageListener, SharedStore } from '../../../protocol/messaging.js'
 import { tcpAges } from '../../../system/tcp-info.js'
 import type { Slot } from '../contract.js'
 import type { ExitHooks } from '../handler/exit-hooks.js'
 import type { Detached, Kid, KidListener } from '../handler/handler.js'
 import { openLog } from '../handler/log.js'
-import { exitHooksOfKid, slot1OfKid, slotOfKid } from '../handler/shared-symbols.js'
+import { exitHooksOfKid, slotOfKid } from '../handler/shared-symbols.js'
 import type { Connection } from './connection.js'
 import type { Inheritance } from './inheritance.js'
 
@@ -36,8 +39,6 @@ export interface HandleParts {
   readonly refuseIfWarmed?: (action: string) => void
   /** Set by the feature `messages`. */
   messaging?: KidMessaging
-  /** Adapts a slot for apps that import an older preforkd/http. Set by the feature `http`. */
-  createVersion1Slot?: (slot: Slot) => object
 }
 
 const messagesDisabled = 'messages are disabled: start the server with messages on'
@@ -91,11 +92,17 @@ export class KidHandle implements Kid {
     return this.#connection
   }
 
-  /** For the first release's preforkd/http. See features/http/legacy-slot.ts. */
-  get [slot1OfKid](): object | undefined {
-    const value = this.#connection && this.#handleParts.createVersion1Slot?.(this.#connection)
-    // Cached as an own property, because a field would cost every other connection.
-    Object.defineProperty(this, slot1OfKid, { value })
+  /** The same for other releases. Cached as own properties, so that no other connection pays. */
+  get [slotV2OfKid](): SlotV2Adapter | undefined {
+    const value = this.#connection && new SlotV2Adapter(this.#connection)
+    Object.defineProperty(this, slotV2OfKid, { value })
+    return value
+  }
+
+  get [slotV1OfKid](): object | undefined {
+    const slot = this[slotV2OfKid]
+    const value = slot && createSlotV1(slot, this.#handleParts.inheritance.settings.shedAfter)
+    Object.defineProperty(this, slotV1OfKid, { value })
     return value
   }
 

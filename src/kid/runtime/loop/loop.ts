@@ -135,7 +135,7 @@ export class Loop {
   dispatch(event: Event): void {
     for (const action of step(this.scheduler, event)) {
       switch (action.type) {
-        case 'say':
+        case 'writeStatuses':
           this.reports.write(action.statuses.map(formatStatus))
           this.#titleTimer ??= this.world.setTimeout(this.#updateTitle, titleIntervalMs).unref()
           break
@@ -150,9 +150,9 @@ export class Loop {
           // does not nest.
           this.#readyWork.push(action as unknown as ReadyWork)
           break
-        case 'look': {
+        case 'pollBacklog': {
           const hasBacklog = this.#needsSlotForBacklog(action.isUrgent)
-          this.dispatch({ type: 'looked', hasBacklog, now: this.world.now() })
+          this.dispatch({ type: 'backlogPolled', hasBacklog, now: this.world.now() })
           break
         }
         case 'wake':

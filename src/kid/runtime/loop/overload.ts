@@ -1,5 +1,6 @@
 /** Overload protection in a kid: feeds the load meter, and carries out the admission decision. */
 
+import { acceptsAbandonedStatus, reportableLevel } from '../../../compat/kid/older-parent.js'
 import { canReorderQueue } from '../../../core/listeners/queue-order.js'
 import { MAX_COUNT } from '../../../protocol/limits.js'
 import type { OverloadLevel, Status } from '../../../protocol/statuses.js'
@@ -287,8 +288,7 @@ export class Overload {
     this.#reportLength()
     const count = Math.min(MAX_COUNT, this.#unreportedHangUps)
     this.#unreportedHangUps -= count
-    // An older parent would kill the kid for this status.
-    if (count > 0 && this.#settings.queueOrder !== undefined)
+    if (count > 0 && acceptsAbandonedStatus(this.#settings))
       this.#sendStatus({ type: 'abandoned', count })
   }
 
@@ -308,7 +308,7 @@ export class Overload {
     if (!this.#mayReorder) return
     this.#admission = decideAdmission(this.#meter.read(), this.#admission, this.#isLifoRequested)
     const { level, isNewestFirst } = this.#admission
-    this.#reportLevel(level === 'writes' && !this.#settings.reportsWrites ? 'off' : level)
+    this.#reportLevel(reportableLevel(level, this.#settings))
     if (isNewestFirst === this.#scheduler.isNewestFirst) return
     this.#loop.dispatch({ type: 'reorder', isNewestFirst })
     this.#schedule()
@@ -374,7 +374,7 @@ export class Overload {
   }
 
   #sendStatus(status: Status): void {
-    this.#loop.dispatch({ type: 'tell', status })
+    this.#loop.dispatch({ type: 'sendStatus', status })
   }
 }
 

@@ -145,7 +145,7 @@ export function step(scheduler: Scheduler, event: Event): Action[] {
       connection.isLabelled = true
       return statusActions
     }
-    case 'looked':
+    case 'backlogPolled':
       scheduler.isOwedToBacklog = false
       if (!event.hasBacklog) return assignFreeSlots(scheduler, true)
       scheduler.isBacklogsTurn = false
@@ -172,7 +172,7 @@ export function step(scheduler: Scheduler, event: Event): Action[] {
         ...assignFreeSlots(scheduler),
       ]
     }
-    case 'tell':
+    case 'sendStatus':
       return sendStatuses(scheduler, event.status)
     case 'report':
       // If a slot is free for the standing order, the report goes out with its answer.
@@ -241,7 +241,7 @@ function assignFreeSlots(scheduler: Scheduler, isBacklogEmpty = false): Action[]
       scheduler.reservedUntil === undefined &&
       (scheduler.isOwedToBacklog || scheduler.isBacklogsTurn)
     if (isForBacklog && scheduler.takesOrders && !isBacklogEmpty) {
-      actions.push({ type: 'look', isUrgent: scheduler.isOwedToBacklog })
+      actions.push({ type: 'pollBacklog', isUrgent: scheduler.isOwedToBacklog })
       break
     }
     const { connection, work } = request
@@ -380,7 +380,7 @@ function dequeue(scheduler: Scheduler, request: QueuedWork): void {
 /** Sends statuses to the parent, preceded by all unreported changes. */
 function sendStatuses(scheduler: Scheduler, ...statuses: Status[]): Action[] {
   const statusAction: Action = {
-    type: 'say',
+    type: 'writeStatuses',
     statuses: [...takeUnreportedChanges(scheduler), ...statuses],
   }
   if (scheduler.standingOrder === undefined) return [statusAction]

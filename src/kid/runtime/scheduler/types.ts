@@ -111,8 +111,8 @@ export type Event =
   /** A connection stays open without a slot. */
   | { type: 'detach'; connection: ConnectionRecord }
   | { type: 'label'; connection: ConnectionRecord; text: string }
-  /** The result of a `look` action: whether any backlog has connections. */
-  | { type: 'looked'; hasBacklog: boolean; now: number }
+  /** The result of a `pollBacklog` action: whether any backlog has connections. */
+  | { type: 'backlogPolled'; hasBacklog: boolean; now: number }
   /**
    * The work that has just started was delayed because this kid was busy, and the parent may not
    * know that.
@@ -123,7 +123,7 @@ export type Event =
   /** The kid is draining and takes no more orders. */
   | { type: 'leave' }
   /** Send any other status to the parent. */
-  | { type: 'tell'; status: Status }
+  | { type: 'sendStatus'; status: Status }
   /** Send the unreported changes now. */
   | { type: 'report' }
   /** The timer of a `wake` action has fired. It may be early, late or spurious. */
@@ -134,9 +134,9 @@ export type Action =
   | { type: 'accept'; order: OrderCommand; count: number }
   /** Start work that now has a slot. */
   | { type: 'begin'; connection: ConnectionRecord; work: Work }
-  /** Poll the listeners for waiting connections, then dispatch `lastCheckAt`. */
-  | { type: 'look'; isUrgent: boolean }
-  | { type: 'say'; statuses: Status[] }
+  /** Poll the listeners for waiting connections, then dispatch `backlogPolled`. */
+  | { type: 'pollBacklog'; isUrgent: boolean }
+  | { type: 'writeStatuses'; statuses: Status[] }
   | { type: 'reportSoon'; when: ReportWhen }
   | { type: 'wake'; at: number }
 

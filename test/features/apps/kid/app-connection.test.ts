@@ -6,8 +6,12 @@ import { AppConnection } from '../../../../src/features/apps/kid/app-connection.
 import type { Work } from '../../../../src/kid/runtime/contract.js'
 import { binding } from '../../../../src/system/binding.js'
 import { close, openSocketPair, shutdownWrite } from '../../../../src/system/descriptors.js'
+import { createFakeSlot } from '../../../kid/runtime/fake-slot.js'
 
-function openConnection(t: Test, { isRead = true, allowsParking = true, shouldEnd = false } = {}) {
+function openConnection(
+  t: Test,
+  { isRead = true, allowsParking = true, isNearParkedLimit = false } = {},
+) {
   const [fd, clientFd] = openSocketPair()
   const config = { handler() {}, halfOpen: 'on', logDebug() {} } as const
   const connection = new AppConnection(fd, {} as never, config)
@@ -21,12 +25,12 @@ function openConnection(t: Test, { isRead = true, allowsParking = true, shouldEn
   connection.onClosed = () => calls.push('onClosed')
   connection.start({ complete() {}, clientGone() {}, closed: () => calls.push('closed') })
   if (isRead) socket.on('data', (data) => calls.push(`data ${data}`))
-  const slot = {
-    shouldEnd,
-    ask: (work: Work) => asked.push(work),
-    end: (work?: Work) => ended.push(work),
-  }
-  if (allowsParking) connection.allowParking(slot as never)
+  const slot = createFakeSlot({
+    parking: { isNearParkedLimit },
+    acquire: (work) => asked.push(work),
+    release: (work) => ended.push(work),
+  })
+  if (allowsParking) connection.allowParking(slot)
   /** Runs the kid's tick, with these ages of the last data in TCP_INFO. */
   const tick = (sentMs = 5_000, receivedMs = 5_000) => {
     const tcpInfo = t.capture(
@@ -51,7 +55,11 @@ t.test('AppConnection: is parked once, after 5 s without data since its response
 })
 
 t.test('AppConnection: is not parked if it could not resume, or is not finished', async (t) => {
-  for (const options of [{ isRead: false }, { allowsParking: false }, { shouldEnd: true }]) {
+  for (const options of [
+    { isRead: false },
+    { allowsParking: false },
+    { isNearParkedLimit: true },
+  ]) {
     t.equal(openConnection(t, options).tick(), false, JSON.stringify(options))
   }
   const [writing, destroyed] = [openConnection(t), openConnection(t)]
@@ -66,7 +74,10 @@ t.test(
   async (t) => {
     const { connection, socket, calls, asked, ended, tick } = openConnection(t)
     tick()
-    t.strictSame([connection.speaks(Buffer.from('a')), connection.isSilent], [false, false])
+    t.strictSame(
+      [connection.onDataAfterIdle(Buffer.from('a')), connection.isSilent],
+      [false, false],
+    )
     t.equal(socket.readableLength + calls.length, 0)
     const [work] = asked as [Work]
     const received = once(socket, 'data')
@@ -77,7 +88,7 @@ t.test(
     t.strictSame([work.refuse(true), socket.destroyed], [false, false])
     t.strictSame([work.refuse(false), socket.destroyed], [true, true])
     await once(socket, 'close')
-    connection.hear('closed')
+    connection.onSocketChange('closed')
     t.strictSame(calls.slice(0, 3), ['data a', 'onClosed', 'closed'])
     t.equal(calls.lastIndexOf('onClosed'), 1, 'a server counts each close once')
   },

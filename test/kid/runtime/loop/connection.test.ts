@@ -16,7 +16,7 @@ t.test(
     for (const [options, isCut, line] of table) {
       const kid = new TestKid(options)
       const { slot, events } = kid.accept()
-      if (isCut) slot.cut()
+      if (isCut) slot.markCut()
       repeat(2, () => events.complete())
       t.strictSame([kid.takeAfter(0), kid.emptyCount], [line, 0], 'the socket is still open')
       repeat(2, () => events.closed())
@@ -28,10 +28,10 @@ t.test(
 t.test('connection: a closed one no longer references its protocol', async (t) => {
   const kid = new TestKid()
   const [connection] = [kid.park(), kid.park()]
-  Object.assign(connection.slot, { isAtWork: () => false, worksOn: () => false })
+  connection.setActivity()
   connection.request('request')
   connection.destroy()
-  for (const name of ['isAtWork', 'worksOn', 'served', 'lastWork'])
+  for (const name of ['activity', 'served', 'lastWork'])
     t.equal(Reflect.get(connection.slot, name), undefined, name)
   t.equal(kid.emptyCount, 0, 'the other connection is still open')
 })
@@ -41,15 +41,15 @@ t.test('slot: only a request that outlasts its call is reported', async (t) => {
   const connection = kid.park()
   connection.request('synchronous', {
     begin() {
-      connection.slot.end(this as never)
+      connection.slot.release(this as never)
     },
   })
   t.equal(kid.takeAfter(), '')
   const work = connection.request('asynchronous')
   t.equal(kid.takeAfter(), 'resume 1 1')
-  connection.slot.end()
+  connection.slot.release()
   t.equal(kid.takeAfter(), '', 'the initial work ends only once')
-  repeat(2, () => connection.slot.end(work))
+  repeat(2, () => connection.slot.release(work))
   t.equal(kid.takeAfter(), 'park 1 1')
   t.hasStrict(kid.loop.scheduler, { working: 0, parked: 1, extraSlots: 0 })
 })
@@ -60,10 +60,10 @@ t.test('slot: a park is urgent if clients wait, unless the first request may fol
     [false, ['accepted 1 1, park 1 1', '']],
   ] as const) {
     const kid = new TestKid()
-    if (isInStart) kid.onStart = ({ slot }) => slot.end()
+    if (isInStart) kid.onStart = ({ slot }) => slot.release()
     kid.connect(2)
     kid.order('accept')
-    kid.served[0]?.slot.end()
+    kid.served[0]?.slot.release()
     t.strictSame([kid.takeAfter(0), kid.takeAfter()], lines)
   }
 })
@@ -71,16 +71,16 @@ t.test('slot: a park is urgent if clients wait, unless the first request may fol
 t.test('slot: work needs none without parking, or once the connection is detached', async (t) => {
   const oldKid = new TestKid({ features: [] })
   const connection = oldKid.accept()
-  connection.slot.end()
-  connection.slot.end(connection.request('first'))
+  connection.slot.release()
+  connection.slot.release(connection.request('first'))
   t.strictSame([oldKid.log, oldKid.takeAfter()], [['first'], ''])
 
   const kid = new TestKid()
   const stream = kid.accept()
   stream.handle.detach(stream.socket, detached)
   kid.accept()
-  stream.slot.end()
-  stream.slot.end(stream.request('late'))
+  stream.slot.release()
+  stream.slot.release(stream.request('late'))
   t.strictSame([kid.log, kid.takeAfter(), kid.loop.scheduler.working], [['late'], '', 1])
 })
 
@@ -88,11 +88,11 @@ t.test('slot: work that is cancelled, or whose connection ends, never starts', a
   const kid = new TestKid()
   const [running, cancelled, closed, last] = [kid.park(), kid.park(), kid.park(), kid.park()]
   const work = running.request('running')
-  cancelled.slot.end(cancelled.request('cancelled'))
+  cancelled.slot.release(cancelled.request('cancelled'))
   closed.request('closed')
   last.request('last')
   closed.destroy()
-  running.slot.end(work)
+  running.slot.release(work)
   t.strictSame(kid.log, ['running', 'last'])
 })
 
@@ -120,9 +120,9 @@ t.test('shedAfter: limits only the wait for a slot', async (t) => {
   const work = first.request('first')
   second.request('second')
   third.request('third')
-  third.slot.end(third.request('cancelled'))
+  third.slot.release(third.request('cancelled'))
   kid.world.advance(99)
-  first.slot.end(work)
+  first.slot.release(work)
   kid.world.advance(1)
   t.strictSame(kid.log, ['first', 'second', 'third is shed'])
 })
@@ -138,7 +138,7 @@ t.test('connectionTimeout: applies to each request, which gets an error if it ca
   for (const canRespond of [true, false]) {
     const kid = new TestKid({ connectionTimeout: 100 })
     const [connection, queued] = [kid.park(), kid.queue()]
-    connection.slot.end(connection.request('fast'))
+    connection.slot.release(connection.request('fast'))
     kid.world.advance(500)
     connection.request('slow', canRespond ? {} : { refuse: () => false })
     kid.world.advance(99)
@@ -184,13 +184,12 @@ t.test('timeouts: none is left once a connection is complete or detached', async
 
 t.test('disconnect: the slot is held while the app works on, up to a deadline', async (t) => {
   const table = [
-    ['the app finishes', {}, 'worksOn', 95, 100],
-    ['the app never finishes', {}, 'worksOn', Number.POSITIVE_INFINITY, 30_000],
-    ['an older copy of preforkd', {}, 'isAtWork', Number.POSITIVE_INFINITY, 500],
-    ['connectionTimeout', { connectionTimeout: 200 }, 'worksOn', Number.POSITIVE_INFINITY, 700],
-    ['the parent would kill', { killedAfter: 1_000 }, 'worksOn', Number.POSITIVE_INFINITY, 900],
+    ['the app finishes', {}, 95, 100],
+    ['the app never finishes', {}, Number.POSITIVE_INFINITY, 30_000],
+    ['connectionTimeout', { connectionTimeout: 200 }, Number.POSITIVE_INFINITY, 700],
+    ['the parent would kill', { killedAfter: 1_000 }, Number.POSITIVE_INFINITY, 900],
   ] as const
-  for (const [title, options, member, workMs, heldMs] of table) {
+  for (const [title, options, workMs, heldMs] of table) {
     for (const isRequest of [false, true]) {
       const kid = new TestKid(options)
       const connection = isRequest ? kid.park() : kid.accept()
@@ -199,7 +198,7 @@ t.test('disconnect: the slot is held while the app works on, up to a deadline', 
         connection.request('request')
       }
       const doneAt = kid.world.now() + workMs
-      connection.slot[member] = () => kid.world.now() < doneAt
+      connection.setActivity({ isAppWorking: () => kid.world.now() < doneAt })
       repeat(2, () => connection.events.closed())
       t.strictSame(
         [kid.takeAfter(heldMs - 1, 'done'), kid.emptyCount, kid.takeAfter(1), kid.emptyCount],
@@ -212,9 +211,9 @@ t.test('disconnect: the slot is held while the app works on, up to a deadline', 
 
 t.test('disconnect: an open socket still counts after the app has finished', async (t) => {
   const kid = new TestKid()
-  const { slot, events } = kid.accept()
-  slot.isAtWork = () => true
-  events.complete()
+  const connection = kid.accept()
+  connection.setActivity({ isAppWorking: (isGraceOver) => !isGraceOver })
+  connection.events.complete()
   t.strictSame([kid.takeAfter(500), kid.emptyCount], ['done 1 1', 0])
 })
 
@@ -222,7 +221,10 @@ t.test('kid.gone: is aborted whether it is read before or after the disconnect',
   const kid = new TestKid({ slots: 2 })
   const [early, late] = [kid.accept(), kid.accept()]
   const { gone } = early.handle
-  t.strictSame([gone.aborted, early.slot.tellsOfEnd, late.slot.tellsOfEnd], [false, true, false])
+  t.strictSame(
+    [gone.aborted, early.slot.isGoneSignalUsed, late.slot.isGoneSignalUsed],
+    [false, true, false],
+  )
   for (const { events } of [early, late]) events.clientGone()
   t.strictSame([gone.aborted, late.handle.gone.aborted], [true, true])
 })
@@ -238,42 +240,48 @@ t.test('kid.label: is sent only while the connection holds a slot', async (t) =>
   t.equal(kid.takeAfter(), 'done 1 1')
 })
 
-t.test('slot.isNear: true only for an open, local client without the PROXY protocol', async (t) => {
-  const kid = new TestKid({ slots: 2 })
-  const [near, far] = [kid.accept({ isNear: true }), kid.accept()]
-  const proxied = new TestKid({ proxyProtocol: 'required' }).accept({ isNear: true })
-  t.hasStrict(near.slot, { isNear: true, usesProxyProtocol: false, mostKids: 4, isAdopted: false })
-  t.strictSame([far.slot.isNear, proxied.slot.isNear], [false, false])
-  t.ok(proxied.slot.usesProxyProtocol)
-  near.destroy()
-  t.notOk(near.slot.isNear, 'its descriptor may have been reused')
-})
+t.test(
+  'slot.peerKind: local only for an open, local client without the PROXY protocol',
+  async (t) => {
+    const kid = new TestKid({ slots: 2 })
+    const [near, far] = [kid.accept({ isNear: true }), kid.accept()]
+    const proxied = new TestKid({ proxyProtocol: 'required' }).accept({ isNear: true })
+    t.hasStrict(near.slot, { peerKind: 'local', isAdopted: false })
+    t.equal(near.slot.parking.maxKids, 4)
+    t.strictSame([far.slot.peerKind, proxied.slot.peerKind], ['remote', 'proxyProtocol'])
+    near.destroy()
+    t.equal(near.slot.peerKind, 'remote', 'its descriptor may have been reused')
+  },
+)
 
-t.test('slot.waitedAt: a wait prompts the parent, and counts once others have room', async (t) => {
-  const kid = new TestKid()
-  const connection = kid.park()
-  connection.request('request')
-  const measure = (received: number) => {
-    kid.takeAfter(100)
-    connection.peer.ages = { sent: 0, received }
-    return [connection.slot.waitedAt(kid.world.now()), kid.takeAfter()]
-  }
-  t.strictSame(measure(0), [0, ''])
-  t.strictSame(measure(40), [0, 'park 1 1, waiting 1, resume 1 1, waiting 0'])
-  kid.send('room')
-  t.strictSame(measure(40), [40, ''])
-  connection.destroy()
-  t.strictSame(measure(40), [0, ''], 'a closed connection is not measured')
-})
+t.test(
+  'slot.measureWaitMs: a wait prompts the parent, and counts once others have room',
+  async (t) => {
+    const kid = new TestKid()
+    const connection = kid.park()
+    connection.request('request')
+    const measure = (received: number) => {
+      kid.takeAfter(100)
+      connection.peer.ages = { sent: 0, received }
+      return [connection.slot.measureWaitMs(kid.world.now()), kid.takeAfter()]
+    }
+    t.strictSame(measure(0), [0, ''])
+    t.strictSame(measure(40), [0, 'park 1 1, waiting 1, resume 1 1, waiting 0'])
+    kid.send('room')
+    t.strictSame(measure(40), [40, ''])
+    connection.destroy()
+    t.strictSame(measure(40), [0, ''], 'a closed connection is not measured')
+  },
+)
 
-t.test('slot.shouldEnd: an app above its slots sheds clients if others have room', async (t) => {
+t.test('isOverfull: an app above its slots sheds clients if others have room', async (t) => {
   const kid = new TestKid(appSettings)
   const { slot } = kid.accept()
   kid.send('room')
-  t.notOk(slot.shouldEnd, 'within its slots')
+  t.notOk(slot.parking.isOverfull, 'within its slots')
   kid.accept()
   kid.world.advance(999)
-  t.ok(slot.shouldEnd)
+  t.ok(slot.parking.isOverfull)
   kid.world.advance(1)
-  t.notOk(slot.shouldEnd, 'the command has expired')
+  t.notOk(slot.parking.isOverfull, 'the command has expired')
 })

@@ -2,7 +2,8 @@
 
 import type { Socket } from 'node:net'
 import t from 'tap'
-import { acceptedOfSocket } from '../../../../src/kid/runtime/handler/shared-symbols.js'
+import { canPark } from '../../../../src/kid/runtime/close-reason.js'
+import type { ResponseKind } from '../../../../src/kid/runtime/contract.js'
 import { MAX_REPORTED } from '../../../../src/protocol/limits.js'
 import { firstListenerFd, repeat, type TestConnection, TestKid } from './test-kid.js'
 
@@ -66,11 +67,11 @@ t.test('detach: frees the slot, and the connection counts until its socket close
   const { handle, slot, socket, events } = connection
   t.notOk(slot.isDetached)
   // An older preforkd/http passes a wrapper of the accepted socket.
-  const wrapper = { [acceptedOfSocket]: socket } as unknown as Socket
+  const wrapper = { [Symbol.for('preforkd.accepted')]: socket } as unknown as Socket
   connection.request('upgrade', { begin: () => handle.detach(wrapper, detached) })
   t.strictSame([kid.take(), kid.emptyCount], ['resume 1 1, detach 1 1', 0])
   t.strictSame([kid.takeAfter(), kid.emptyCount], ['', 1], 'a draining kid notices afterwards')
-  t.hasStrict(slot, { isDetached: true, shouldEnd: true })
+  t.strictSame([slot.isDetached, canPark(slot)], [true, false])
   t.equal(kid.connections.freeDescriptors, freeDescriptors - 1)
   events.complete()
   t.strictSame([kid.takeAfter(), kid.connections.freeDescriptors], ['ended 1', freeDescriptors - 1])
@@ -81,7 +82,7 @@ t.test('detach: frees the slot, and the connection counts until its socket close
 t.test('detach: throws for a socket that holds no slot of this kid', async (t) => {
   const table: Record<string, (connection: TestConnection) => unknown> = {
     foreign: (connection) => Object.assign(connection, { socket: {} }),
-    parked: ({ slot }) => slot.end(),
+    parked: ({ slot }) => slot.release(),
     complete: ({ events }) => events.complete(),
     destroyed: ({ socket }) => Object.assign(socket, { destroyed: true }),
     detached: ({ handle, socket }) => handle.detach(socket, detached),
@@ -101,11 +102,9 @@ t.test('isIdle: true only if no client can be waiting for a response', async (t)
   const streaming = { sent: 6_000, received: 7_000 }
   const simultaneous = { sent: 6_000, received: 6_000 }
   const fresh = { sent: 0, received: 0 }
-  const speakHttp = ({ slot }: TestConnection) => Object.assign(slot, { isAtWork: () => true })
-  const respond =
-    (kind: string) =>
-    ({ slot }: TestConnection) =>
-      Object.assign(slot, { responseKind: () => kind })
+  const serveHttp = (each: TestConnection) => each.setActivity()
+  const respond = (kind: ResponseKind) => (each: TestConnection) =>
+    each.setActivity({ responseKind: () => kind })
   type Row = [string, typeof fresh, (connection: TestConnection, kid: TestKid) => unknown, boolean]
   const table: Row[] = [
     ['a quiet stream', streaming, () => {}, true],
@@ -117,7 +116,7 @@ t.test('isIdle: true only if no client can be waiting for a response', async (t)
       true,
     ],
     ['a silent connection', fresh, (each) => Object.assign(each, { isSilent: true }), true],
-    ['a parked connection', streaming, ({ slot }) => slot.end(), false],
+    ['a parked connection', streaming, ({ slot }) => slot.release(), false],
     [
       'a lingering one',
       fresh,
@@ -132,9 +131,9 @@ t.test('isIdle: true only if no client can be waiting for a response', async (t)
     ],
     ['no socket', streaming, (each) => Object.assign(each, { socket: undefined }), false],
     ['an immediate reply in TCP', simultaneous, () => {}, true],
-    ['perhaps a new request in HTTP', simultaneous, speakHttp, false],
-    ['an HTTP stream', streaming, (each) => speakHttp(each) && each.request('request'), true],
-    ['an older preforkd/http', streaming, (each) => each.request('request'), false],
+    ['perhaps a new request in HTTP', simultaneous, serveHttp, false],
+    ['an HTTP stream', streaming, (each) => [serveHttp(each), each.request('request')], true],
+    ['work that may overlap', streaming, (each) => each.request('request'), false],
     ['a quiet download', { sent: 7_000, received: 6_000 }, respond('download'), true],
     ['quiet events', streaming, respond('events'), true],
     ['busy events', fresh, respond('events'), false],

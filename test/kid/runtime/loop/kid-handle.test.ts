@@ -1,10 +1,11 @@
 /** The `kid` object that handlers get. */
 
 import t from 'tap'
-import { type Slot, slotOf } from '../../../../src/kid/runtime/contract.js'
+import { slotV1OfKid } from '../../../../src/compat/kid/slot-v1.js'
+import { slotV2OfKid } from '../../../../src/compat/kid/slot-v2.js'
+import { slotOf } from '../../../../src/kid/runtime/contract.js'
 import { addExitHook } from '../../../../src/kid/runtime/handler/exit-hooks.js'
 import type { Kid } from '../../../../src/kid/runtime/handler/handler.js'
-import { slot1OfKid } from '../../../../src/kid/runtime/handler/shared-symbols.js'
 import type { Connection } from '../../../../src/kid/runtime/loop/connection.js'
 import { KidHandle, type KidMessaging } from '../../../../src/kid/runtime/loop/kid-handle.js'
 import { close } from '../../../../src/system/descriptors.js'
@@ -70,14 +71,19 @@ t.test('kid.waited: is known only for an open TCP connection', async (t) => {
   t.equal(waitedOf(unix.fd, true), undefined)
 })
 
-t.test('kid: the version 1 slot is created once, and only for a connection', async (t) => {
-  const kid = new TestKid()
-  kid.parts.createVersion1Slot = (slot: Slot) => ({ slot })
-  const { handle, slot } = kid.accept()
-  t.equal(Reflect.get(handle, slot1OfKid).slot, slot)
-  t.equal(Reflect.get(handle, slot1OfKid), Reflect.get(handle, slot1OfKid))
-  t.equal(Reflect.get(new KidHandle(kid.parts), slot1OfKid), undefined)
-})
+t.test(
+  'kid: the slots for other releases are created once, and only for a connection',
+  async (t) => {
+    const kid = new TestKid({ shedAfter: 900 })
+    const { handle } = kid.accept()
+    t.equal(Reflect.get(handle, slotV1OfKid).patience, 900)
+    t.equal(Reflect.get(handle, slotV2OfKid).mostKids, 4)
+    for (const key of [slotV1OfKid, slotV2OfKid]) {
+      t.equal(Reflect.get(handle, key), Reflect.get(handle, key))
+      t.equal(Reflect.get(new KidHandle(kid.parts), key), undefined)
+    }
+  },
+)
 
 t.test('kid: messages need their option, and are refused during warm-up', async (t) => {
   const { parts } = new TestKid()

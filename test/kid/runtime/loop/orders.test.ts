@@ -203,7 +203,7 @@ function createSaturatedKid(options: TestKidOptions = {}): TestKid {
   const kid = new TestKid({ ...appSettings, slots: 8, ...options })
   const connection = kid.park()
   kid.world.block(100)
-  connection.slot.end(connection.request('starts the meter'))
+  connection.slot.release(connection.request('starts the meter'))
   kid.world.block(5_000)
   kid.take()
   return kid

@@ -22,7 +22,7 @@ function createQueue(names: string, options: TestKidOptions = {}, fields: Partia
   kid.take()
   const requests = connections.map((connection, index) => {
     const work = connection.request(names.charAt(index), fields)
-    return { connection, work, end: () => connection.slot.end(work) }
+    return { connection, work, end: () => connection.slot.release(work) }
   })
   const requestOf = (name: string) => requests[names.indexOf(name)] as (typeof requests)[number]
   const started = (durationMs = 0) => {
@@ -75,7 +75,7 @@ t.test('lifo: writes start first and in order, also those that were waiting', as
   const request = (name: string) => {
     const connection = connections.pop() as TestConnection
     const work = connection.request(name, /[xy]/.test(name) ? { isSafe: false } : {})
-    works.set(name, () => connection.slot.end(work))
+    works.set(name, () => connection.slot.release(work))
   }
   for (const name of 'abxc') request(name)
   kid.send('lifo')
@@ -187,7 +187,7 @@ t.test('an app starts every write in arrival order, whatever else happens', asyn
       const writes: string[] = []
       const endOne = () => {
         const running = requests.find(({ work }) => work.state === 'runs')
-        running?.connection.slot.end(running.work)
+        running?.connection.slot.release(running.work)
       }
       for (const [index, move] of moves.entries()) {
         if (move === 'read') requests.push({ connection: reader, work: reader.request('read') })
@@ -229,7 +229,7 @@ function createBusyApp() {
     kid.world.advance(0)
   }
   repeat(150, () => {
-    connection.slot.end(connection.request('earlier'))
+    connection.slot.release(connection.request('earlier'))
     compute(20)
   })
   compute(50)

@@ -2,6 +2,7 @@
 
 import type { Socket } from 'node:net'
 import {
+  type ConnectionActivity,
   type ConnectionEvents,
   type ServedConnection,
   type Slot,
@@ -48,7 +49,7 @@ const defaultSettings = {
 export class TestConnection implements ServedConnection {
   readonly fd: number
   readonly handle: Kid
-  readonly slot: Required<Slot>
+  readonly slot: Slot
   readonly socket = { bytesRead: 0, writableLength: 0, destroyed: false } as Socket
   readonly peer: FakeClient
   events!: ConnectionEvents
@@ -61,7 +62,7 @@ export class TestConnection implements ServedConnection {
     this.#kid = kid
     this.fd = fd
     this.handle = handle
-    this.slot = slotOf(handle) as Required<Slot>
+    this.slot = slotOf(handle) as Slot
     this.peer = kid.world.clientOf(fd)
   }
 
@@ -79,13 +80,24 @@ export class TestConnection implements ServedConnection {
     this.events.closed()
   }
 
+  /** Reports the app's work as HTTP/1 does. */
+  setActivity(members: Partial<ConnectionActivity> = {}): void {
+    this.slot.activity = {
+      isSequential: true,
+      isAppWorking: () => false,
+      onLeak: () => {},
+      responseKind: () => undefined,
+      ...members,
+    }
+  }
+
   /** Requests a slot for a GET request, or with `fields` for other work. Logs what it is told. */
   request(name: string, fields: Partial<Work> = {}): Work {
     const { log } = this.#kid
     const refuse = (hasSlot: boolean) =>
       log.push(`${name} ${hasSlot ? 'times out' : 'is shed'}`) > 0
     const work = new Work(() => log.push(name), refuse)
-    this.slot.ask(Object.assign(work, { isSafe: true }, fields))
+    this.slot.acquire(Object.assign(work, { isSafe: true }, fields))
     return work
   }
 }
@@ -134,9 +146,9 @@ export class TestKid {
       interrupt: record('interrupt'),
       hurry: record('hurry'),
       room: () => this.connections.delays.onRoom(),
-      closing: () => this.connections.crowd.close(),
-      rebalance: () => this.connections.crowd.rebalance(),
-      trim: () => this.connections.crowd.trim(),
+      closing: () => this.connections.parking.close(),
+      rebalance: () => this.connections.parking.rebalance(),
+      trim: () => this.connections.parking.trim(),
     })
     this.loop.overload.httpKindAt = ({ number }) => (['plain', 'tls'] as const)[number]
     this.parts = {
@@ -152,7 +164,7 @@ export class TestKid {
     const onEmpty = () => void this.emptyCount++
     const detached = new DetachedConnections(
       world,
-      (status) => this.loop.dispatch({ type: 'tell', status }),
+      (status) => this.loop.dispatch({ type: 'sendStatus', status }),
       100,
       onEmpty,
       (_, message) => this.log.push(message),
@@ -190,7 +202,7 @@ export class TestKid {
   /** Opens a connection that is between two requests. Discards the status lines so far. */
   park(client: Partial<FakeClient> = {}): TestConnection {
     const connection = this.accept(client)
-    connection.slot.end()
+    connection.slot.release()
     this.loop.dispatch({ type: 'report' })
     this.take()
     return connection

@@ -40,7 +40,7 @@ function createKid(shedAfter?: number) {
     sockets: [],
     settings,
     supportsParking: true,
-    crowd: { checkLimit: noop },
+    parking: { checkLimit: noop },
   }
   const events: string[] = []
   /** Starts a request on a parked connection. Returns a function that ends it. */
@@ -57,8 +57,8 @@ function createKid(shedAfter?: number) {
       () => events.push(`${name} begins`),
       () => events.push(`${name} is refused`) > 0,
     )
-    connection.ask(work)
-    return () => connection.end(work)
+    connection.acquire(work)
+    return () => connection.release(work)
   }
   /** Advances the clock, and fires the timers that are due or within `early` of it. */
   const advanceTime = (time: number, early = 0) => {

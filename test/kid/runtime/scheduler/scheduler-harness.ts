@@ -69,15 +69,15 @@ export class SchedulerHarness {
       case 'begin':
         this.started.push((action.work as { name: string }).name)
         return
-      case 'say':
+      case 'writeStatuses':
         this.sentLines += action.statuses.map(formatStatus).join('')
         return
       case 'reportSoon':
         if (action.when === 'now' || (action.when === 'ifAwaited' && this.backlog > 0))
           this.urgent++
         return
-      case 'look':
-        this.dispatch({ type: 'looked', hasBacklog: this.backlog > 0, now: this.now })
+      case 'pollBacklog':
+        this.dispatch({ type: 'backlogPolled', hasBacklog: this.backlog > 0, now: this.now })
         return
       case 'wake':
         this.wakeAt = action.at

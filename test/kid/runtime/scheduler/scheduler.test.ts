@@ -261,7 +261,7 @@ t.test('leave: no slot stays owed to the backlog or reserved for it', async (t) 
     kid.order()
     kid.order()
     kid.complete('1.0')
-    if (isReserved) kid.dispatch({ type: 'looked', hasBacklog: true, now: 0 })
+    if (isReserved) kid.dispatch({ type: 'backlogPolled', hasBacklog: true, now: 0 })
     kid.dispatch({ type: 'leave' })
     t.ok(canTakeSlot(kid.scheduler), isReserved ? 'reserved' : 'owed')
   }

@@ -229,7 +229,7 @@ t.test('standing order: becomes urgent when another status reports the free slot
   singleSlotHarness.order(1, true)
   singleSlotHarness.complete('1.0')
   singleSlotHarness.urgent = 0
-  singleSlotHarness.dispatch({ type: 'tell', status: { type: 'shutdown', graceful: true } })
+  singleSlotHarness.dispatch({ type: 'sendStatus', status: { type: 'shutdown', graceful: true } })
   t.ok(singleSlotHarness.urgent > 0)
   singleSlotHarness.backlog = 1
   singleSlotHarness.take()

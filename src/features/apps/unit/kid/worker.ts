@@ -127,7 +127,7 @@ export class UnitWorker extends UnitMember {
   /** Settles when the primary has asked the worker to exit, or has exited itself. */
   async #waitForExitRequest(hasHandler: boolean): Promise<void> {
     // From now on, the primary may kill this worker at any time.
-    await this.kid.sayLastWords()
+    await this.kid.runExitHooks()
     this.#sendToPrimary({ act: 'drained' })
     const { primaryPid } = this.kid.inheritance.settings
     await this.kid.drain.until(

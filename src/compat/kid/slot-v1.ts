@@ -1,16 +1,10 @@
-/**
- * Gives `kid` objects a version 1 `Slot`, for apps that import an older preforkd/http than their
- * kid runs.
- */
+/** Offers a slot as version 1, to an app that imports the first release's preforkd/http. */
 
-import type { KidFeature } from '../../kid/lifecycle/feature.js'
-import type { KidProcess } from '../../kid/lifecycle/kid-process.js'
-import { type Slot, Work } from '../../kid/runtime/contract.js'
+import { Work } from '../../kid/runtime/contract.js'
+import type { SlotV2 } from './slot-v2.js'
 
-export function attach({ inheritance, parts }: KidProcess): KidFeature {
-  parts.createVersion1Slot = (slot) => createVersion1Slot(slot, inheritance.settings.shedAfter)
-  return {}
-}
+/** On a kid: the version 1 slot of its connection. */
+export const slotV1OfKid = Symbol.for('preforkd.slot')
 
 /** An HTTP/2 request, as the older copy represents it. */
 interface LegacyHttp2Request {
@@ -22,7 +16,7 @@ interface LegacyHttp2Request {
  * The older copy calls `resume` and `park` for HTTP/1, and `beginRequest` and `endRequest` for
  * HTTP/2. `patience` is its name for how long a request may wait, in milliseconds.
  */
-export function createVersion1Slot(slot: Slot, patience: number | undefined) {
+export function createSlotV1(slot: SlotV2, patience: number | undefined) {
   const workByRequest = new Map<LegacyHttp2Request | undefined, Work>()
   /** The older copy starts work itself if it need not wait, and times out waiting work itself. */
   const requestSlot = (

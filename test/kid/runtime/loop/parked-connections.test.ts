@@ -7,7 +7,7 @@ import { appSettings, repeat, TestKid } from './test-kid.js'
 function parkConnections(kid: TestKid, count: number) {
   const { slot } = kid.park()
   const excesses: number[] = []
-  slot.onCrowd((excess) => excesses.push(excess))
+  slot.parking.onExcess((excess) => excesses.push(excess))
   repeat(count - 1, () => kid.park())
   return { slot, excesses }
 }
@@ -15,10 +15,14 @@ function parkConnections(kid: TestKid, count: number) {
 t.test('parked limit: responses close their connections from 90 % of it on', async (t) => {
   const kid = new TestKid({ maxParked: 10 })
   const { slot } = parkConnections(kid, 8)
-  t.notOk(slot.shouldEnd)
+  t.notOk(slot.parking.isNearParkedLimit)
   kid.park()
-  t.ok(slot.shouldEnd)
-  t.equal(new TestKid({ maxParked: 10 }).accept().slot.shouldEnd, false, 'not in a new kid')
+  t.ok(slot.parking.isNearParkedLimit)
+  t.equal(
+    new TestKid({ maxParked: 10 }).accept().slot.parking.isNearParkedLimit,
+    false,
+    'not in a new kid',
+  )
 })
 
 t.test('parked limit: the excess is closed 10 ms after each time it appears', async (t) => {
@@ -52,9 +56,9 @@ t.test('parked limit: shrinks with the descriptors that are left', async (t) => 
 
   const appKid = new TestKid({ ...appSettings, maxDescriptors: 60, maxParked: 1 })
   const app = parkConnections(appKid, 7)
-  t.notOk(app.slot.shouldEnd, 'an app has no other limit')
+  t.notOk(app.slot.parking.isNearParkedLimit, 'an app has no other limit')
   repeat(3, () => appKid.accept())
-  t.ok(app.slot.shouldEnd)
+  t.ok(app.slot.parking.isNearParkedLimit)
   appKid.world.advance(10)
   t.strictSame(app.excesses, [1], 'its active connections take precedence')
 })
@@ -62,16 +66,21 @@ t.test('parked limit: shrinks with the descriptors that are left', async (t) => 
 t.test('closing: every response from then on closes its connection', async (t) => {
   const kid = new TestKid()
   const { slot } = kid.park()
+  t.notOk(slot.parking.isStopping)
   kid.send('closing')
-  t.ok(slot.shouldEnd)
+  t.ok(slot.parking.isStopping)
   kid.park()
-  t.ok(slot.shouldEnd)
+  t.ok(slot.parking.isStopping)
 })
 
 t.test('rebalance: closes eight connections, however often it was sent', async (t) => {
   const kid = new TestKid()
   const { slot } = kid.park()
-  const countCloses = () => repeat(20, () => slot.takeRebalance()).filter(Boolean).length
+  const countCloses = () => {
+    let count = 0
+    for (; slot.parking.isRebalancing && count < 20; count++) slot.parking.onRebalanced()
+    return count
+  }
   t.equal(countCloses(), 0)
   kid.send('rebalance\nrebalance')
   t.equal(countCloses(), 8)
@@ -81,7 +90,7 @@ t.test('trim: asks for all idle connections but two to be closed', async (t) => 
   const kid = new TestKid()
   const excesses: number[] = []
   for (const { slot } of repeat(5, () => kid.park()).slice(0, 1))
-    slot.onCrowd((excess) => excesses.push(excess))
+    slot.parking.onExcess((excess) => excesses.push(excess))
   kid.send('trim')
   t.strictSame(excesses, [3])
 })

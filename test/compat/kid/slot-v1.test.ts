@@ -1,7 +1,7 @@
 /** The slot that a kid offers to an app with an older copy of preforkd/http. */
 
 import t from 'tap'
-import { attach, type createVersion1Slot } from '../../../src/features/http/legacy-slot.js'
+import { createSlotV1 } from '../../../src/compat/kid/slot-v1.js'
 import type { Work } from '../../../src/kid/runtime/contract.js'
 
 /** A kid with a single slot, and a first-come queue. */
@@ -36,16 +36,14 @@ function setUp() {
     onUnpark: (listener: () => void) => listener(),
     onCrowd: (listener: (excess: number) => void) => listener(3),
   }
-  const parts = {} as { createVersion1Slot(slot: object): ReturnType<typeof createVersion1Slot> }
-  attach({ inheritance: { settings: { shedAfter: 900 } }, parts } as never)
   const request = (name: string) => ({
     begin: () => calls.push(`${name} begins`),
     expire: () => calls.push(`${name} expires`),
   })
-  return { queue, calls, slot, request, legacy: parts.createVersion1Slot(slot) }
+  return { queue, calls, slot, request, legacy: createSlotV1(slot as never, 900) }
 }
 
-t.test('legacy slot: calls back only for a request that had to wait', async (t) => {
+t.test('slot version 1: calls back only for a request that had to wait', async (t) => {
   const { queue, calls, request, legacy } = setUp()
   const [first, second, http1] = [request('first'), request('second'), request('HTTP/1')]
   legacy.park()
@@ -58,7 +56,7 @@ t.test('legacy slot: calls back only for a request that had to wait', async (t) 
   t.equal(queue.length, 0)
 })
 
-t.test('legacy slot: only a request that holds its slot for too long is refused', async (t) => {
+t.test('slot version 1: only a request that holds its slot for too long is refused', async (t) => {
   const { queue, calls, request, legacy } = setUp()
   legacy.beginRequest(request('HTTP/2'))
   legacy.resume(() => {})
@@ -70,7 +68,7 @@ t.test('legacy slot: only a request that holds its slot for too long is refused'
   t.strictSame(refuseAll(true), [true, true])
 })
 
-t.test('legacy slot: the members that have not changed reach the current slot', async (t) => {
+t.test('slot version 1: the members that have not changed reach the current slot', async (t) => {
   const { calls, slot, legacy } = setUp()
   const isAtWork = () => true
   legacy.isAtWork = isAtWork

@@ -1,0 +1,36 @@
+/** Adapts this kid to a parent of an earlier release. ../kid-settings.ts adapts its settings. */
+
+import type { KidSettings } from '../../protocol/kid-settings.js'
+import type { OverloadLevel } from '../../protocol/statuses.js'
+
+/** How many addresses of one family the kids can share, if the parent does not send the number. */
+export const defaultMaxSharedAddresses = 12
+
+/** A parent that does not know the status `abandoned` would kill the kid for it. */
+export function acceptsAbandonedStatus({ queueOrder }: KidSettings): boolean {
+  return queueOrder !== undefined
+}
+
+/** The overload level to report, among those that the parent knows. */
+export function reportableLevel(level: OverloadLevel, settings: KidSettings): OverloadLevel {
+  return level === 'writes' && !settings.reportsWrites ? 'off' : level
+}
+
+/** A parent without units cannot run workers, so its app must not take the branch that forks. */
+export function mayBePrimary({ unitPipes }: KidSettings): boolean {
+  return unitPipes !== undefined
+}
+
+/**
+ * Records a response in the fields of the scoreboard entry from which a parent without outcome
+ * records judges a reload.
+ */
+export function countStatusForOlderParent(
+  fields: Float64Array,
+  index: Readonly<Record<'history' | 'status500' | 'status503', number>>,
+  status: number,
+): void {
+  fields[index.history] = (((fields[index.history] as number) << 1) | Number(status === 500)) >>> 0
+  if (status === 500) fields[index.status500] = (fields[index.status500] as number) + 1
+  else if (status === 503) fields[index.status503] = (fields[index.status503] as number) + 1
+}

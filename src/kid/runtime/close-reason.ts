@@ -1,0 +1,56 @@
+/** Decides whether a response closes its keep-alive connection, and why. Pure. */
+
+import type { CloseReason } from '../../protocol/close-reasons.js'
+
+/** A request that waited this long closes its connection, even if the client is remote. */
+export const longWaitMs = 200
+
+/** The facts about a kid that apply to all its connections. */
+export interface KidFacts {
+  readonly isDraining: boolean
+  /** The parent wants some clients to move to other kids. */
+  readonly isRebalancing: boolean
+  /** The server is about to stop. */
+  readonly isStopping: boolean
+  /** The kid has almost as many parked connections as it may keep. */
+  readonly isNearParkedLimit: boolean
+  /** The kid runs more work than it has slots, while other kids have room. */
+  readonly isOverfull: boolean
+}
+
+export interface ConnectionFacts {
+  /** A detached connection cannot be parked, and its protocol's timeouts no longer apply. */
+  readonly isDetached: boolean
+  readonly parking: KidFacts
+}
+
+export interface RequestFacts {
+  /** `keepAliveTimeout` is off. */
+  readonly isKeepAliveDisabled: boolean
+  /** How long the request waited behind others while another kid had room. */
+  readonly waitedMs: number
+  /** The client is a local proxy, and the kid keeps enough of its idle connections already. */
+  readonly exceedsProxyLimit: boolean
+}
+
+/** The first reason that applies, or undefined if the connection stays open. */
+export function closeReason(
+  { isDetached, parking: kid }: ConnectionFacts,
+  request: RequestFacts,
+): CloseReason | undefined {
+  if (kid.isDraining) return 'drain'
+  if (request.isKeepAliveDisabled) return 'disabled'
+  if (kid.isRebalancing) return 'rebalance'
+  if (isDetached) return 'detached'
+  if (kid.isStopping) return 'stopping'
+  if (kid.isNearParkedLimit) return 'parkedLimit'
+  if (kid.isOverfull) return 'overfull'
+  if (request.waitedMs >= longWaitMs) return 'longWait'
+  if (request.exceedsProxyLimit) return 'proxyLimit'
+  return undefined
+}
+
+/** Whether the kid has room to park a connection. For protocols without responses. */
+export function canPark({ isDetached, parking: kid }: ConnectionFacts): boolean {
+  return !(isDetached || kid.isStopping || kid.isNearParkedLimit || kid.isOverfull)
+}

@@ -1,0 +1,55 @@
+/** Why a response closes its keep-alive connection. */
+
+import t from 'tap'
+import { canPark, closeReason } from '../../../src/kid/runtime/close-reason.js'
+import { type CloseReason, closeReasons } from '../../../src/protocol/close-reasons.js'
+
+const calm = {
+  isDraining: false,
+  isKeepAliveDisabled: false,
+  isRebalancing: false,
+  isDetached: false,
+  isStopping: false,
+  isNearParkedLimit: false,
+  isOverfull: false,
+  waitedMs: 199,
+  exceedsProxyLimit: false,
+}
+
+function decide(changes: Partial<typeof calm>) {
+  const facts = { ...calm, ...changes }
+  const connection = { isDetached: facts.isDetached, parking: facts }
+  return { reason: closeReason(connection, facts), canPark: canPark(connection) }
+}
+
+/** In order of precedence. */
+const table: [CloseReason, Partial<typeof calm>, canPark: boolean][] = [
+  ['drain', { isDraining: true }, true],
+  ['disabled', { isKeepAliveDisabled: true }, true],
+  ['rebalance', { isRebalancing: true }, true],
+  ['detached', { isDetached: true }, false],
+  ['stopping', { isStopping: true }, false],
+  ['parkedLimit', { isNearParkedLimit: true }, false],
+  ['overfull', { isOverfull: true }, false],
+  ['longWait', { waitedMs: 200 }, true],
+  ['proxyLimit', { exceedsProxyLimit: true }, true],
+]
+
+t.test('closeReason: a connection stays open if no reason applies', async (t) => {
+  t.strictSame(decide({}), { reason: undefined, canPark: true })
+})
+
+for (const [index, [reason, facts, canPark]] of table.entries()) {
+  t.test(`closeReason: ${reason} applies alone, and precedes the reasons after it`, async (t) => {
+    t.strictSame(decide(facts), { reason, canPark })
+    const withLaterReasons = Object.assign({}, ...table.slice(index).map(([, each]) => each))
+    t.equal(decide(withLaterReasons).reason, reason)
+  })
+}
+
+t.test('closeReasons: each keeps the position at which other releases count it', async (t) => {
+  t.strictSame(
+    closeReasons,
+    table.map(([reason]) => reason),
+  )
+})
