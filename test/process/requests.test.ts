@@ -56,6 +56,26 @@ withServer(
 )
 
 withServer(
+  'keep-alive closes are counted by reason, and survive the exit of their kid',
+  (t) => {
+    controlPath = socketPath(t)
+    return { ...app, control: controlPath, keepAliveTimeout: 'off' }
+  },
+  async (t, served) => {
+    const requestWithKeepAlive = () => new Connection(served).request({ path: '/status/200' })
+    await requestWithKeepAlive()
+    await served.server.reload()
+    await served.event('gone')
+    await requestWithKeepAlive()
+    const status = await pollUntil(controlPath, '/status', ({ requests }) => requests?.total === 2)
+    t.has(status.keepAliveCloses, { disabled: 2, drain: 0, proxyLimit: 0 })
+    const { text } = await askAdmin(controlPath, '/metrics')
+    t.match(text, 'preforkd_http_keep_alive_closes_total{reason="disabled"} 2\n')
+    t.match(text, 'preforkd_http_keep_alive_closes_total{reason="drain"} 0\n')
+  },
+)
+
+withServer(
   'the log names the requests that a kid was serving when it died',
   () => ({
     ...app,

@@ -7,6 +7,7 @@
  * All figures are optional, because `preforkd ctl` also reads the status of older releases.
  */
 
+import type { CloseReason } from '../../protocol/close-reasons.js'
 import type { ChannelTraffic } from '../../protocol/messaging.js'
 import type { Metric } from './metric-rows.js'
 
@@ -31,6 +32,11 @@ export interface ServerFigures {
   readonly messages?: ChannelTraffic | undefined
   /** Undefined if the kids do not record requests. */
   readonly requests?: DetailedRequestsReport | undefined
+  /**
+   * How many keep-alive connections the kids have asked their clients to close since startup, by
+   * reason. Undefined like `requests`.
+   */
+  readonly keepAliveCloses?: Readonly<Record<CloseReason, number>> | undefined
   /** Only with the `schedule` option. */
   readonly schedule?: ScheduleReport | undefined
   /** The last memory leak of the current generation, within a day. */

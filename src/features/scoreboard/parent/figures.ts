@@ -10,6 +10,7 @@ import type {
 } from '../../../parent/reporting/figures.js'
 import { type Metric, seriesByKid, seriesByLabel } from '../../../parent/reporting/metric-rows.js'
 import type { ServerView } from '../../../parent/server/server-view.js'
+import { type CloseReason, closeReasons } from '../../../protocol/close-reasons.js'
 import { durationBucketsMs } from '../../../protocol/duration-buckets.js'
 import {
   eventLoopRecordBytes,
@@ -73,7 +74,12 @@ export class ScoreboardFigures implements StatusSource {
   }
 
   serverFigures(): ServerFigures {
-    return { requests: this.#requests.detailedReport() }
+    const { sums } = this.#requests
+    return {
+      requests: this.#requests.detailedReport(),
+      keepAliveCloses:
+        sums && (Object.fromEntries(closesByReason(sums)) as Record<CloseReason, number>),
+    }
   }
 
   kidFigures({ number }: KidIdentity): KidFigures {
@@ -101,7 +107,12 @@ function eventLoopMetrics(kids: readonly (KidIdentity & KidFigures)[]): Metric[]
   ]
 }
 
-function requestMetrics({ answers, durations, sum }: RequestSums): Metric[] {
+function closesByReason({ keepAliveCloses }: RequestSums): [CloseReason, number][] {
+  return closeReasons.map((reason, at) => [reason, keepAliveCloses[at] ?? 0])
+}
+
+function requestMetrics(sums: RequestSums): Metric[] {
+  const { answers, durations, sum } = sums
   const codes = answers.map((count, at) => [`${at + 1}xx`, count] as const)
   const counts = [...durationBucketsMs, Number.POSITIVE_INFINITY].map((_, at) =>
     durations
@@ -112,5 +123,6 @@ function requestMetrics({ answers, durations, sum }: RequestSums): Metric[] {
   return [
     ['counter', 'http_requests_total', 'Completed requests, by status class.', seriesByLabel('code', codes)],
     ['histogram', 'http_request_duration_seconds', 'Time from receiving the request headers to the end of the response.', { counts, sum }],
+    ['counter', 'http_keep_alive_closes_total', 'Keep-alive connections that a kid asked its client to close, by reason.', seriesByLabel('reason', closesByReason(sums))],
   ]
 }

@@ -1,5 +1,6 @@
 /** Request totals over all kids, including exited ones. */
 
+import { closeReasons } from '../../../protocol/close-reasons.js'
 import { durationBucketsMs } from '../../../protocol/duration-buckets.js'
 import { type Entry, subBucketCount } from '../entry.js'
 
@@ -10,11 +11,20 @@ export class RequestSums {
   durations: number[] = Array(durationBucketsMs.length * subBucketCount + 1).fill(0)
   /** The total duration in milliseconds. */
   sum = 0
+  /** By the index of the reason in `closeReasons`. */
+  keepAliveCloses: number[] = closeReasons.map(() => 0)
 
   add({ answers, durations, sum }: Pick<Entry, 'answers' | 'durations' | 'sum'>): this {
     this.answers = this.answers.map((count, index) => count + (answers[index] ?? 0))
     this.durations = this.durations.map((count, index) => count + (durations[index] ?? 0))
     this.sum += sum
+    return this
+  }
+
+  addCloses({ keepAliveCloses }: Pick<RequestSums, 'keepAliveCloses'>): this {
+    this.keepAliveCloses = this.keepAliveCloses.map(
+      (count, at) => count + (keepAliveCloses[at] ?? 0),
+    )
     return this
   }
 }

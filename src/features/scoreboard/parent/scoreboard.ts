@@ -84,7 +84,7 @@ export class Scoreboard implements ParentFeature {
    * records requests.
    */
   sums() {
-    const sums = new RequestSums().add(this.#exitedTotals)
+    const sums = new RequestSums().add(this.#exitedTotals).addCloses(this.#exitedTotals)
     const countByKid = new Map<KidNumber, number>()
     for (const kid of this.#files.keys()) {
       const entry = this.#addEntryTo(kid, sums)
@@ -107,6 +107,8 @@ export class Scoreboard implements ParentFeature {
     const entry = this.read(kid)
     if (entry === undefined) return undefined
     sums.add(entry)
+    const outcomes = this.#readOutcomes(kid)
+    if (outcomes !== undefined) sums.addCloses(outcomes)
     this.notableRequests.read(kid, entry, Date.now())
     return entry
   }
@@ -123,7 +125,12 @@ export class Scoreboard implements ParentFeature {
   /** Reads a kid's entry together with its outcome record. */
   readWithOutcomes(kid: KidNumber): (Entry & { readonly outcomes: Outcomes }) | undefined {
     const entry = this.read(kid)
-    const bytes = entry && this.readBytes(kid, outcomesOffset, outcomesSize)
-    return bytes && { ...entry, outcomes: readOutcomes(bytes) }
+    const outcomes = entry && this.#readOutcomes(kid)
+    return outcomes && { ...entry, outcomes }
+  }
+
+  #readOutcomes(kid: KidNumber): Outcomes | undefined {
+    const bytes = this.readBytes(kid, outcomesOffset, outcomesSize)
+    return bytes && readOutcomes(bytes)
   }
 }
