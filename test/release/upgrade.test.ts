@@ -3,13 +3,17 @@
  * release's modules.
  */
 
+import { once } from 'node:events'
 import { renameSync, symlinkSync } from 'node:fs'
+import { connect } from 'node:http2'
+import { text as readText } from 'node:stream/consumers'
 import { type Test, test } from 'tap'
 import { Connection } from '../clients/http.js'
 import { request } from '../features/scgi/requests.js'
 import { isAlive, waitUntil } from '../harness/processes.js'
 import { type CliRun, runForStdout, startServer } from '../harness/run.js'
 import { unexpectedWarnings } from '../harness/unexpected-warnings.js'
+import { makeCertificate } from '../process/certificates.js'
 import { DeployDirectory, ServerUnderLoad } from '../process/deploy.js'
 import {
   buildRelease,
@@ -149,3 +153,38 @@ for (const commit of releases) {
     })
   }
 }
+
+test('mixed releases (HTTP/2 over TLS): a cancelled request and a closed socket free the only slot', {
+  skip: skipWithoutHistory,
+}, async (t) => {
+  const { cert, key } = makeCertificate(t.testdir())
+  const source = `import { readFileSync } from 'node:fs'
+    import { createSecureServer } from 'node:http2'
+    import { http } from 'preforkd/http'
+    const pair = { cert: readFileSync('${cert}'), key: readFileSync('${key}') }
+    export default http(createSecureServer(pair, (request, response) => {
+      if (request.url === '/') response.end('hello')
+      else response.on('close', () => {}).write('never ends')
+    }))`
+  for (const [server, app] of [
+    [currentCheckout, buildRelease('d96444e4')],
+    [buildRelease('d96444e4'), currentCheckout],
+  ] as const) {
+    const deploy = new DeployDirectory(t, source)
+    install(app, deploy.path('node_modules/preforkd'))
+    const args = ['--handler', deploy.handler, '--protocol', 'http', '--kids', '1', '--slots', '1']
+    const run = await startServer(t, args, { program: cliPathOf(server) })
+    const { host, port } = run.address() as { host: string; port: number }
+    for (let i = 0; i < 2; i++) {
+      const session = connect(`https://${host}:${port}`, { rejectUnauthorized: false })
+      const endless = session.request({ ':path': '/endless' })
+      await once(endless, 'data')
+      endless.destroy()
+      t.equal(await readText(session.request({ ':path': '/' })), 'hello')
+      await new Promise<void>((resolve) => session.close(resolve))
+    }
+    // The kid exits only if the TLS socket has reported its close to the connection that owns it.
+    await run.stop(t)
+    t.strictSame(unexpectedWarnings(run.log), [])
+  }
+})
