@@ -9,6 +9,7 @@ import t from 'tap'
 import { commandFlags, parseFlags } from '../src/cli/flags.js'
 import { variableName } from '../src/cli/variable-names.js'
 import { exitCodes } from '../src/common/errors.js'
+import { logEvents } from '../src/common/log-events.js'
 import type { Effect, Event } from '../src/core/events.js'
 import { nextStages } from '../src/core/kids/stages.js'
 import { step } from '../src/core/round.js'
@@ -491,6 +492,18 @@ t.test('docs: protocol.md lists every protocol line, limit and environment varia
   t.match(page, `at most ${MAX_LINE_BYTES} bytes`)
   t.match(page, `\`${FEATURES.join(' ')}\``)
   for (const feature of FEATURES) t.match(page, new RegExp(`^\\| \\[?\`${feature}\`[ \\]]`, 'm'))
+})
+
+t.test('docs: log.md lists exactly the events of the catalog', async (t) => {
+  const documentedEvents = readText('docs/reference/log.md').match(/(?<=^\| `)\w+(\.\w+)+(?=` )/gm)
+  t.strictSame(documentedEvents, [...logEvents])
+})
+
+t.test('docs: every path in src or test that a page names exists', async (t) => {
+  for (const page of manualPages) {
+    const paths = readText(page).match(/(?<=`)(src|test)\/[\w./-]+(?=`)/g) ?? []
+    t.strictSame(paths.filter((path) => !existsSync(join(root, path))), [], page)
+  }
 })
 
 t.test('docs: every kill reason is documented', async (t) => {

@@ -39,6 +39,8 @@ const inlineCommands = [
   `echo "export default { name: 'shop', app: 'server.js', kids: 1 }" > preforkd.config.mjs`,
   'preforkd --daemon && preforkd reload',
   'preforkd restart',
+  'preforkd status --all',
+  'preforkd ctl listeners',
   'ss -ltnp',
   'ulimit -n',
   'preforkd stop shop now',
