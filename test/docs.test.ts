@@ -502,7 +502,11 @@ t.test('docs: log.md lists exactly the events of the catalog', async (t) => {
 t.test('docs: every path in src or test that a page names exists', async (t) => {
   for (const page of manualPages) {
     const paths = readText(page).match(/(?<=`)(src|test)\/[\w./-]+(?=`)/g) ?? []
-    t.strictSame(paths.filter((path) => !existsSync(join(root, path))), [], page)
+    t.strictSame(
+      paths.filter((path) => !existsSync(join(root, path))),
+      [],
+      page,
+    )
   }
 })
 
