@@ -81,12 +81,18 @@ test('PORT: sets the listen address if it is a valid port and no option sets one
     applyPortVariable(configuration, { PORT }, inherited)
   const { options, note, origins } = withPort('8080')
   t.match(options.listen, [{ kind: 'tcp', host: '::', port: 8080 }])
-  t.match(note, /^listens at :8080, because PORT/)
+  t.match(note, {
+    event: 'listener.port_variable_used',
+    message: /^listens at :8080, because PORT/,
+  })
   t.equal(origins.get('listen'), 'environment')
   t.match(withPort('8080', ['web=127.0.0.1:9000']).options.listen, [{ name: 'web', port: 9000 }])
   for (const invalidPort of ['/dev/ttyUSB0', '$PORT', '65536', '-1']) {
     t.equal(withPort(invalidPort).options, configuration.options)
-    t.match(withPort(invalidPort).note, `because "${invalidPort}" is no port`)
+    t.match(withPort(invalidPort).note, {
+      event: 'listener.port_variable_ignored',
+      message: `because "${invalidPort}" is no port`,
+    })
   }
   t.equal(withPort(' '), configuration)
 })

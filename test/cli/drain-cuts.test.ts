@@ -13,7 +13,7 @@ test('reload and stop: print the step, the pending work and the option', async (
   const run = await startServer(t, [...timeouts, app, 'exits'], options)
   const target = ['--pid', `${run.pid}`]
   const cut = (kid: number) =>
-    `kid ${kid}: the program must end although it still works after its responses: step "wait for work" is over (waitForWork gives more time); pending: a timer`
+    `kid ${kid}: the program must end although it still works after its responses: the app has unfinished background work, and step "wait for work" is over (waitForWork gives more time); pending: a timer`
   for (const [command, kid] of [
     ['reload', 1],
     ['stop', 2],

@@ -33,7 +33,7 @@ test('--env-file: later files override earlier ones, and the environment overrid
   const { given, envFiles, note } = await readConfig(files, { A: '' })
   t.strictSame(given.env, { B: 'b', C: 'a # b', PORT: '3001', D: 'b' }, 'kids inherit A')
   t.strictSame(given.listen, [':3001'])
-  t.match(note, /because PORT is set/)
+  t.match(note, { event: 'listener.port_variable_used', message: /because PORT is set/ })
   t.equal(given.slots, 7)
   t.strictSame(envFiles, [join(cwd, 'a'), join(cwd, 'b')])
   t.strictSame((await readConfig([...files, '--env-file=a'])).given.env, {

@@ -14,6 +14,7 @@ import {
   type PreforkerOptions,
 } from 'preforkd'
 import { type Test, test } from 'tap'
+import { kidEventPrefix, logEvents } from '../../src/common/log-events.js'
 import { Client, type ClientOptions, type ConnectionOutcome } from '../clients/tcp.js'
 import { reservePortBlock, shortTempDirectory } from './addresses.js'
 import { checkFinalStatus, findUnreaped, isQuiescent } from './final-checks.js'
@@ -261,7 +262,15 @@ export class TestServer {
     // Newlines in the output of kids appear escaped, so check for both forms.
     const multilineMessages = this.log.map(({ msg }) => msg).filter((msg) => /\n|\\x0a/.test(msg))
     t.strictSame(multilineMessages, [], 'each message is one line')
+    t.strictSame(this.log.filter(lacksKnownEvent), [], "each of preforkd's lines has a known event")
   }
+}
+
+/** The events of an app are its own business. */
+function lacksKnownEvent({ event, stream }: LogLine): boolean {
+  const hasKidPrefix = String(event).startsWith(kidEventPrefix)
+  const isKnown = logEvents.some((name) => name === event)
+  return stream === undefined ? hasKidPrefix || !isKnown : hasKidPrefix && !isKnown
 }
 
 /** Defines a test with a started server, which is always stopped and checked afterwards. */

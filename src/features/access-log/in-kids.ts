@@ -2,6 +2,7 @@
 
 import type { KidFeature } from '../../kid/lifecycle/feature.js'
 import type { KidProcess } from '../../kid/lifecycle/kid-process.js'
+import { writeLogLine } from '../../kid/runtime/handler/log.js'
 import { requestObservers } from '../../kid/runtime/requests.js'
 import { setCloseOnExec } from '../../system/descriptors.js'
 import { serverHooks } from '../http/server/server-hooks.js'
@@ -15,7 +16,7 @@ export function attach(kid: KidProcess): KidFeature {
   setCloseOnExec(fd)
   const pipe = new AccessPipe(fd, (lost) =>
     kid.handle.log.warn(
-      { lost },
+      { event: 'preforkd.access_log.lines_dropped', lost },
       `${lost} lines of the access log were lost: the parent did not read them in time`,
     ),
   )
@@ -26,7 +27,11 @@ export function attach(kid: KidProcess): KidFeature {
   requestObservers.push(new RequestLogger(log))
   serverHooks.push((_, isHttp) => {
     if (isHttp) return
-    process.stderr.write('accessLog has no lines for a server of the program that speaks no HTTP\n')
+    writeLogLine(
+      'warn',
+      'preforkd.access_log.not_http',
+      "accessLog has no lines for a server of the program that speaks no HTTP: it records only the app's HTTP servers",
+    )
   })
   process.once('exit', () => pipe.end())
   return { finish: (timeoutMs) => pipe.waitUntilFlushed(timeoutMs) }

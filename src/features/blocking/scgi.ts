@@ -187,7 +187,8 @@ function failRequest(
   kid: Kid,
 ): void {
   const isClientError = error instanceof ConnectionError
-  if (!isClientError) kid.log.error({ err: error }, 'the SCGI handler failed')
+  if (!isClientError)
+    kid.log.error({ event: 'preforkd.handler.failed', err: error }, 'the SCGI handler failed')
   if (output.begun) connection.reset()
   else connection.write(formatErrorResponse(statusForError(error)))
   if (isClientError) throw error

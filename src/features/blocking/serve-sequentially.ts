@@ -59,8 +59,15 @@ export function serveSequentially(handler: BlockingHandler): Serve {
       if (hasEnded) return
       // Any client can cause this, so log it at debug level only.
       if (error instanceof ConnectionError) {
-        log.debug(`the connection has ended: ${reasonOf(error)}`)
-      } else log.error({ err: error }, 'the handler failed; its connection is closed')
+        log.debug(
+          { event: 'preforkd.connection.failed' },
+          `the connection has ended: ${reasonOf(error)}`,
+        )
+      } else
+        log.error(
+          { event: 'preforkd.handler.failed', err: error },
+          'the handler failed; its connection is closed',
+        )
       end()
     }
     const runHandler = () => {

@@ -32,6 +32,7 @@ async function serveModule(kid: KidProcess, { path, protocol }: ServesModule): P
   // Only a hint, because the names of its parameters prove nothing.
   if (protocolFeature === undefined && isHttpHandler(protocolHandler.handler)) {
     kid.handle.log.warn(
+      { event: 'preforkd.handler.protocol_mismatch' },
       `handler ${path} takes (req, res), but will get TCP sockets: for HTTP, add --protocol http`,
     )
   }

@@ -45,7 +45,10 @@ async function warmUp({ serve, hooks }: KidService, parts: HandleParts): Promise
       message: 'warming up the handler took longer than half of readyTimeout',
     })
   } catch (err) {
-    kid.log.warn({ err }, `its first requests may be slow: ${reasonOf(err)}`)
+    kid.log.warn(
+      { event: 'preforkd.handler.warm_up_failed', err },
+      `its first requests may be slow: ${reasonOf(err)}`,
+    )
   } finally {
     finishController.abort()
   }

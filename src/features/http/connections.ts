@@ -90,7 +90,7 @@ export class HttpConnections implements SharedServerState {
     const warning = this.#hasWarnedAboutKeepAlive ? undefined : shortKeepAliveWarning(this.limits)
     if (warning === undefined) return
     this.#hasWarnedAboutKeepAlive = true
-    kid.log.warn(warning)
+    kid.log.warn({ event: 'preforkd.http.keep_alive_too_short' }, warning)
   }
 
   /** Tracks a connection until its socket closes. */

@@ -97,11 +97,17 @@ function failRequest(error: unknown, response: ServerResponse): void {
     return
   }
   if (response.headersSent) {
-    kid.log.error({ err: error }, 'the app failed in the middle of a response; it is cut off')
+    kid.log.error(
+      { event: 'preforkd.http.response_aborted', err: error },
+      'the app failed in the middle of a response; it is cut off',
+    )
     response.destroy()
     return
   }
-  kid.log.error({ err: error }, 'the app failed; its request is answered with 500')
+  kid.log.error(
+    { event: 'preforkd.http.request_failed', err: error },
+    'the app failed; its request is answered with 500',
+  )
   for (const name of response.getHeaderNames()) response.removeHeader(name)
   const reason = 'Internal Server Error'
   const text = `${reason}\n`

@@ -66,7 +66,10 @@ export function addUpgradeListener(server: Server, upgrade: Upgrade): void {
       if (upgradeResult === false && socket.bytesWritten === writtenBytes)
         reparseWithoutUpgrade(server, request, socket, head)
     } catch (error) {
-      kid.log.error({ err: error }, 'the upgrade failed; its connection is closed')
+      kid.log.error(
+        { event: 'preforkd.http.upgrade_failed', err: error },
+        'the upgrade failed; its connection is closed',
+      )
       socket.destroy()
     }
   })

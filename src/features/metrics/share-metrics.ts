@@ -73,7 +73,12 @@ async function startReporting(kid: Kid, registry: MetricsRegistry): Promise<void
     // A report that is still queued will contain the newest values anyway.
     if (isQueued) return
     isQueued = true
-    report().catch((err: unknown) => kid.log.warn({ err }, 'the parent does not know the metrics'))
+    report().catch((err: unknown) =>
+      kid.log.warn(
+        { event: 'preforkd.metrics.report_failed', err },
+        'the parent does not know the metrics: this kid could not send them',
+      ),
+    )
   })
   addExitHook(kid, report)
   await report()

@@ -15,7 +15,7 @@ export function attach({ inheritance }: KidProcess): KidFeature {
       const outcome = await receiveProxyHeader(socket, trustedProxies)
       if (outcome === 'ok') await handler(socket, kid)
       // Any client can cause this, so log it at debug level only.
-      else kid.log.debug(outcome)
+      else kid.log.debug({ event: 'preforkd.proxy_protocol.refused' }, outcome)
     },
   }
 }

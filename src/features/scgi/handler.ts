@@ -42,7 +42,10 @@ export function serveScgi(produce: Produce, limits: ScgiLimits): Handler {
     if (header === undefined) {
       socket.end()
     } else if (header instanceof ScgiClientError) {
-      kid.log.debug({ reason: header.message }, 'an SCGI request was refused')
+      kid.log.debug(
+        { event: 'preforkd.scgi.request_refused', reason: header.message },
+        'an SCGI request was refused',
+      )
       if (header.isTimeout) resolveSlot(kid).markCut()
       socket.end(formatErrorResponse(header.status))
     } else {
@@ -66,10 +69,11 @@ export function serveScgi(produce: Produce, limits: ScgiLimits): Handler {
 function failRequest(error: unknown, body: RequestBody, out: Response, kid: Kid): void {
   const clientError = [body.errored, out.errored].find((cause) => cause instanceof ScgiClientError)
   // Clients can cause these errors, so log them at debug level only.
-  if (clientError === undefined) kid.log.error({ err: error }, 'the SCGI handler failed')
+  if (clientError === undefined)
+    kid.log.error({ event: 'preforkd.handler.failed', err: error }, 'the SCGI handler failed')
   else
     kid.log.debug(
-      { reason: clientError.message, err: error },
+      { event: 'preforkd.scgi.client_failed', reason: clientError.message, err: error },
       'an SCGI request failed at its client',
     )
   // If the handler ended the response, it is complete and is still sent.

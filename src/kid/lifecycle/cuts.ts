@@ -1,6 +1,6 @@
 /** Logs what a step of a drain has left unfinished. */
 
-import type { Logger } from 'pino'
+import type { EventLogger } from '../../common/log-events.js'
 
 export type DrainStep = 'finish requests' | 'wait for work' | 'signal the app'
 
@@ -19,9 +19,9 @@ export function countOf(count: number, one: string, many: string): Pending[] {
   return count === 0 ? [] : [{ description: count === 1 ? one : `${count} ${many}`, count }]
 }
 
-/** The parent finds these lines by the field `drainStep`, for `preforkd stop` and `reload`. */
+/** The parent finds these lines by their fields, for `preforkd stop` and `reload`. */
 export function logCut(
-  log: Logger,
+  log: EventLogger,
   drainStep: DrainStep,
   pending: readonly Pending[],
   option: string,
@@ -31,8 +31,12 @@ export function logCut(
   const details = `step "${drainStep}" is over (${option} gives more time); pending: ${names}`
   if (drainStep === 'wait for work') {
     log.warn(
-      { cut, drainStep },
-      `the program must end although it still works after its responses: ${details}`,
+      { event: 'preforkd.shutdown.work_unfinished', cut, drainStep },
+      `the program must end although it still works after its responses: the app has unfinished background work, and ${details}`,
     )
-  } else log.warn({ cut, drainStep }, `the shutdown is out of time: ${details}`)
+  } else
+    log.warn(
+      { event: 'preforkd.shutdown.timed_out', cut, drainStep },
+      `the shutdown is out of time: ${details}`,
+    )
 }

@@ -1,6 +1,7 @@
 /** The graceful shutdown of a kid: one sequence of steps, with one deadline and one poll. */
 
 import { exitCodes } from '../../common/errors.js'
+import type { LogEvent } from '../../common/log-events.js'
 import type { Connection } from '../runtime/loop/connection.js'
 import type { Connections } from '../runtime/loop/connections.js'
 import type { DetachedConnections } from '../runtime/loop/detached.js'
@@ -38,7 +39,7 @@ interface DrainedKid extends SignalledKid {
   readonly pendingWorkers: (() => Pending[]) | undefined
   stopAccepting(): void
   runExitHooks(): Promise<void>
-  runOrLog(failure: string, action: () => unknown): Promise<void>
+  runOrLog(event: LogEvent, failure: string, action: () => unknown): Promise<void>
 }
 
 export class Drain {
@@ -156,7 +157,11 @@ export class Drain {
     if (!this.#isAppInCharge) await this.#closeStreamsAndFinishWork()
     // A quick stop has destroyed the connections, which must not look like the end of a step.
     if (this.#isTearingDown) return
-    await kid.runOrLog('the end of the app failed', () => kid.service?.end?.())
+    await kid.runOrLog(
+      'preforkd.shutdown.close_failed',
+      'the end of the app failed: closing the app threw an error',
+      () => kid.service?.end?.(),
+    )
     if (this.signal.hasListeners && !this.#isTearingDown) await this.#signalApp()
     await this.#tearDown(false)
   }
@@ -202,7 +207,11 @@ export class Drain {
   async #waitForUnit(): Promise<void> {
     const kid = this.#kid
     const { hasListeners } = this.signal
-    await kid.runOrLog('the end of the unit failed', () => kid.beforeEndSignal?.(hasListeners))
+    await kid.runOrLog(
+      'preforkd.shutdown.cluster_failed',
+      'the end of the unit failed: could not shut down the node:cluster primary and its workers in order',
+      () => kid.beforeEndSignal?.(hasListeners),
+    )
     kid.beforeEndSignal = undefined
   }
 
@@ -269,7 +278,10 @@ export class Drain {
     const { stopTimeout } = kid.inheritance.settings
     const flushTimeoutMs = isQuickStop ? quickTeardownMs : listenerReserveMs(stopTimeout)
     const flushed = Promise.all(features.map((feature) => feature.finish?.(flushTimeoutMs)))
-    if (kid.isSetUp) await kid.runOrLog('teardown failed', () => service?.hooks?.teardown?.(handle))
+    if (kid.isSetUp)
+      await kid.runOrLog('preforkd.shutdown.teardown_failed', 'teardown failed', () =>
+        service?.hooks?.teardown?.(handle),
+      )
     await kid.runExitHooks()
     await flushed
     for (const feature of features) await feature.close?.(isQuickStop)
@@ -308,9 +320,13 @@ export class Drain {
       startedSince: 2 * this.#startedAt - this.times.signalBy,
       includesBackground: this.#phase === 'signalled',
     }
-    await this.#kid.runOrLog('the work of the program is not known', async () => {
-      work = (await this.#work?.poll(() => this.#pause(), scope)) ?? []
-    })
+    await this.#kid.runOrLog(
+      'preforkd.shutdown.work_check_failed',
+      'the work of the program is not known: could not determine whether the app has pending work',
+      async () => {
+        work = (await this.#work?.poll(() => this.#pause(), scope)) ?? []
+      },
+    )
     this.#poll()
     return work
   }

@@ -1,5 +1,6 @@
 /** The state of a Node.js kid process, and its reactions to commands and signals. */
 
+import type { LogEvent } from '../../common/log-events.js'
 import type { HeapCommand } from '../../protocol/commands.js'
 import { STOPPED_LISTENING, type Status } from '../../protocol/statuses.js'
 import { slotOf } from '../runtime/contract.js'
@@ -102,7 +103,7 @@ export class KidProcess {
       (status) => this.sendStatus(status),
       maxDetached,
       onEmpty,
-      (err, message) => this.handle.log.error({ err }, message),
+      (event, message, err) => this.handle.log.error({ event, err }, message),
     )
     this.connections = new Connections(this.parts, this.loop, this.detached, onEmpty)
   }
@@ -130,7 +131,12 @@ export class KidProcess {
 
   /** Runs the exit hooks, which flush the features' buffered data. Safe to call more than once. */
   async runExitHooks(): Promise<void> {
-    for (const hook of this.parts.exitHooks) await this.runOrLog('the last words failed', hook)
+    for (const hook of this.parts.exitHooks)
+      await this.runOrLog(
+        'preforkd.shutdown.exit_hook_failed',
+        'the last words failed: an exit hook, such as the final report of metrics, threw an error',
+        hook,
+      )
   }
 
   /**
@@ -160,11 +166,11 @@ export class KidProcess {
     this.drain.start(reason)
   }
 
-  async runOrLog(failure: string, action: () => unknown): Promise<void> {
+  async runOrLog(event: LogEvent, failure: string, action: () => unknown): Promise<void> {
     try {
       await action()
     } catch (error) {
-      this.handle.log.error({ err: error }, failure)
+      this.handle.log.error({ event, err: error }, failure)
     }
   }
 

@@ -71,7 +71,10 @@ export class ShutdownSignal {
       for (const listener of process.rawListeners(signal))
         this.#follow(Reflect.apply(listener, process, [signal, constants.signals[signal]]))
     } catch (err) {
-      this.#kid.handle.log.error({ err }, `a listener for ${signal} failed`)
+      this.#kid.handle.log.error(
+        { event: 'preforkd.shutdown.signal_listener_failed', err },
+        `a listener for ${signal} failed`,
+      )
       this.#finish()
     }
     process.on(signal, this.#finish)

@@ -82,7 +82,8 @@ async function createKid(
   kid.start()
   // All kids run the same Node.js, so one of them warns.
   if (inheritance.index === 0 && settings.primaryPid === undefined)
-    for (const text of warningsAboutInternals()) kid.handle.log.warn(text)
+    for (const text of warningsAboutInternals())
+      kid.handle.log.warn({ event: 'preforkd.node.untested' }, text)
   for (const [isNeeded, load] of available) {
     const feature = isNeeded(settings) ? (await load()).attach(kid) : undefined
     if (feature !== undefined) kid.features.push(feature)

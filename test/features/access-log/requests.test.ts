@@ -157,5 +157,9 @@ t.test('access log: a kid reports lost lines, and a server that speaks no HTTP',
   t.match(warnings, [/^\d+ lines of the access log were lost/])
   replaceProperties(t, process.stderr, { write: (text: string) => warnings.push(text) })
   observeServer?.(createServer(), false)
-  t.match(warnings[1], /^accessLog has no lines for a server/)
+  t.match(JSON.parse(warnings[1] ?? ''), {
+    level: 40,
+    event: 'preforkd.access_log.not_http',
+    msg: /^accessLog has no lines for a server/,
+  })
 })

@@ -218,6 +218,7 @@ t.test('isClientAbortError: needs both an AbortError and a client that has gone'
 
 t.test('createDebugLogger: logs only at the levels debug and trace', async (t) => {
   const { kid, lines } = createLoggingKid()
-  for (const level of ['trace', 'debug', 'info']) createDebugLogger(level)(kid, level)
+  for (const level of ['trace', 'debug', 'info'])
+    createDebugLogger(level)(kid, 'preforkd.connection.failed', level)
   t.strictSame(lines, ['debug: trace', 'debug: debug'])
 })

@@ -86,6 +86,7 @@ t.test(
     t.strictSame(overloadEndLine({ lasted: 41_200.4, waits, seen }), [
       'warn',
       {
+        event: 'overload.ended',
         lasted: 41_200,
         waited: 100,
         p99: 500,

@@ -17,7 +17,7 @@ t.test(
       await runTurns()
       events.push(remoteAddress)
     })
-    const kid = { log: { debug: (line: string) => events.push(line) } }
+    const kid = { log: { debug: (_: object, line: string) => events.push(line) } }
     for (const header of ['PROXY TCP4 192.0.2.7 192.0.2.8 1 2\r\n', 'GET / HTTP/1.1\r\n\r\n']) {
       const { socket, peer } = connectPair(t)
       Object.defineProperty(socket, 'remoteAddress', { value: '127.0.0.1', configurable: true })

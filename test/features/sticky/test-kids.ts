@@ -80,7 +80,9 @@ export function createKids(t: Test) {
         times: { signalBy: Infinity },
         isFinished: () => false,
       },
-      handle: { log: { info() {}, warn: (message: string) => seen.warnings.push(message) } },
+      handle: {
+        log: { info() {}, warn: (_: object, message: string) => seen.warnings.push(message) },
+      },
       service: { httpKindAt: (at: object) => (at === listener ? 'plain' : undefined) },
       sendStatus: (status: unknown) => seen.statuses.push(status),
       connections: {

@@ -54,7 +54,9 @@ async function serve(t: Test, pair: CertificatePair, { parks = true, ca = '' } =
       onUnpark: (unpark) => Object.assign(kidEvents, { unpark }),
     },
   })
-  const log = { debug: (line: string) => seen.log.push(line.replace('no TLS with a client: ', '')) }
+  const log = {
+    debug: (_: object, line: string) => seen.log.push(line.replace('no TLS with a client: ', '')),
+  }
   const { address, connections } = await startAccepting(t, anyPath(t), {
     kid: () => ({ log, [slotOfKid]: slot }) as never,
     handler: withTlsHandshake(servers, (s) => void seen.sockets.push(s as never), parks, 5_000),
@@ -267,7 +269,7 @@ t.test(
     const pem = pemOf(makeCertificate(directory))
     const events: string[] = []
     const handler = await attachWith(pem).wrapHandler?.(() => void events.push('plain'))
-    const log = { debug: (line: string) => events.push(line) }
+    const log = { debug: (_: object, line: string) => events.push(line) }
     for (const number of [0, 1])
       await handler?.(new Socket().destroy(), { listener: { number }, log } as never)
     t.strictSame(events, ['plain', 'no TLS with a client: it disconnected'])

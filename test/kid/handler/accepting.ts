@@ -64,7 +64,7 @@ export async function startAccepting(
     const connection = new SocketConnection(fd, kid(fd), {
       handler,
       halfOpen,
-      logDebug: (_, message) => void debugLog.push(message),
+      logDebug: (_kid, _event, message) => void debugLog.push(message),
     })
     connections.push(connection)
     connection.start(deduplicateEvents(createEvents()))

@@ -9,7 +9,8 @@ const maxCuts = 100
 const maxLineLength = 2_000
 
 /** The lines of kid/lifecycle/cuts.ts. */
-const cutLinePattern = /^\{"level":40,"cut":\d+,"drainStep":"[a-z ]+","msg":"((?:[^"\\]|\\")*)"\}$/
+const cutLinePattern =
+  /^\{"level":40,"event":"[\w.]+","cut":\d+,"drainStep":"[a-z ]+","msg":"((?:[^"\\]|\\")*)"\}$/
 
 export interface DrainCut {
   /** Unix time in milliseconds. */

@@ -8,6 +8,7 @@ import { Socket as DatagramSocket } from 'node:dgram'
 import type { EventEmitter } from 'node:events'
 import { Server, Socket } from 'node:net'
 import { summarizeError } from '../../../common/errors.js'
+import { writeLogLine } from '../../../kid/runtime/handler/log.js'
 import type { Channel } from '../../messages/ipc/channel.js'
 import { ChannelError } from '../../messages/ipc/errors.js'
 import {
@@ -119,7 +120,7 @@ export class ProgramCluster {
       return true
     }
     if (callback !== undefined) process.nextTick(callback, new Error(failure))
-    if (!this.#hasWarned) process.stderr.write(`${failure}\n`)
+    if (!this.#hasWarned) writeLogLine('warn', 'preforkd.messages.send_failed', failure)
     this.#hasWarned = true
     return false
   }

@@ -7,6 +7,7 @@ import { type ListenOptions, type Server, Socket } from 'node:net'
 import { resolve } from 'node:path'
 import { canonicalHost } from '../../../common/ip-address.js'
 import { defaultMaxSharedAddresses } from '../../../compat/kid/older-parent.js'
+import { writeLogLine } from '../../../kid/runtime/handler/log.js'
 import type { Inheritance } from '../../../kid/runtime/loop/inheritance.js'
 import type { KidSettings } from '../../../protocol/kid-settings.js'
 import { setCloseOnExec } from '../../../system/descriptors.js'
@@ -27,7 +28,7 @@ const noReply: ListenerReply = { type: 'alone' }
 const defaultPort = 8_000
 
 function formatUnsharedWarning(address: string, max = defaultMaxSharedAddresses): string {
-  return `only this kid serves ${address}, because its program and others have opened too many places: kids can share ${max} addresses of this family, including those that were closed since the server started; use fewer, or --kids 1`
+  return `only this kid serves ${address}, because its program and others have opened too many places: the app listens on too many addresses; kids can share ${max} addresses of this family, including those that were closed since the server started; use fewer, or --kids 1`
 }
 
 type DynamicListenerSettings = NonNullable<KidSettings['places']>
@@ -88,7 +89,12 @@ export class DynamicListeners implements ListenerClaims {
         : formatAddress(wantedRequest)
     const reply = this.#sendRequest({ type, address })
     if (reply.type === 'alone') {
-      if (reply.isFull) process.stderr.write(`${formatUnsharedWarning(address, reply.max)}\n`)
+      if (reply.isFull)
+        writeLogLine(
+          'warn',
+          'preforkd.listener.limit_reached',
+          formatUnsharedWarning(address, reply.max),
+        )
       return 'alone'
     }
     if (reply.type === 'failed') return { code: reply.code }

@@ -60,7 +60,10 @@ export function exitWhenIdle(
     if (!isScript && !isNeeded()) return
     keepAlive()
     if (isNeeded()) return
-    kid.handle.log.info('the program has run to its end, and runs again at the next reload')
+    kid.handle.log.info(
+      { event: 'preforkd.app.finished' },
+      'the program has run to its end, and runs again at the next reload: the app has nothing left to do, so its kid stays idle',
+    )
   }
   const keepAlive = () => {
     process.off('beforeExit', onEmptyLoop)

@@ -13,6 +13,7 @@ import type {
   KidListener,
   LoadedModule,
 } from '../../../kid/runtime/handler/handler.js'
+import { writeLogLine } from '../../../kid/runtime/handler/log.js'
 import { requestLimits } from '../../../options/request-limits.js'
 import { exportDescriptions } from '../../../options/serves.js'
 import { detectProtocol } from '../../handlers/load.js'
@@ -115,8 +116,10 @@ export class App {
         const primaryHint = this.#hasForked
           ? '; a primary that forks gets a listener only if the port or path matches exactly, and is not up until it or a worker has one'
           : ''
-        process.stderr.write(
-          `the program also listens on ${address}, which only one kid can open: add it to listen${primaryHint}\n`,
+        writeLogLine(
+          'warn',
+          'preforkd.listener.not_shared',
+          `the program also listens on ${address}, which only one kid can open: add this address of the app to listen${primaryHint}`,
         )
       },
     }
@@ -208,7 +211,8 @@ export class App {
     if (this.#hasWarnedAboutListen) return
     this.#hasWarnedAboutListen = true
     this.#kid.handle.log.warn(
-      `the program listens on ${address}, although listen is 'off': only this kid serves it, and each reload refuses its clients; if it is a server, remove listen: 'off'`,
+      { event: 'preforkd.app.unexpected_listen' },
+      `the program listens on ${address}, although listen is 'off': only this kid serves it, and each reload refuses its clients; if the app is a server, remove listen: 'off'`,
     )
   }
 
@@ -345,6 +349,7 @@ export class App {
         const waitText = `${Math.round(portWaitMs / 1_000)} s`
         const missingList = claims.missing.join(', ')
         this.#kid.handle.log.warn(
+          { event: 'preforkd.listener.dropped' },
           `the new release does not listen on ${missingList} after ${waitText}: the reload continues without it`,
         )
         claims.dropMissing()

@@ -69,13 +69,19 @@ function createProgramServer(command: ProgramCommand, runningPrograms: Set<Runni
     let killTimer: NodeJS.Timeout | undefined
     const killGroup = () => signalGroup(child?.pid, 'SIGKILL')
     const logStartFailure = (reason: string) => {
-      kid.log.error(`the program ${commandText} cannot be started for ${client}: ${reason}`)
+      kid.log.error(
+        { event: 'preforkd.program.spawn_failed' },
+        `the program ${commandText} cannot be started for ${client}: ${reason}`,
+      )
     }
     const logExit = (code: number | null, signal: NodeJS.Signals | null) => {
       const outcome = signal === null ? `exit status ${code}` : signal
       if (killTimer !== undefined) {
         const level = kid.signal.aborted ? 'info' : 'warn'
-        kid.log[level](`the program for ${client} was ended with its connection: ${outcome}`)
+        kid.log[level](
+          { event: 'preforkd.program.killed' },
+          `the program for ${client} was ended with its connection: ${outcome}`,
+        )
         return
       }
       const reason = execFailureReasons[code ?? 0]
@@ -86,7 +92,10 @@ function createProgramServer(command: ProgramCommand, runningPrograms: Set<Runni
       // A client that disconnects early kills its program with SIGPIPE. That is normal, and clients
       // must not be able to flood the log.
       const level = code === 0 || signal === 'SIGPIPE' ? 'debug' : 'warn'
-      kid.log[level](`the program for ${client} ended: ${outcome}`)
+      kid.log[level](
+        { event: 'preforkd.program.exited' },
+        `the program for ${client} ended: ${outcome}`,
+      )
     }
     /** Spawns the program synchronously. Settles when it has exited. */
     const runProgram = async () => {

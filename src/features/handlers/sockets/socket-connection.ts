@@ -6,6 +6,7 @@
 import type { Server } from 'node:net'
 import { setInterval } from 'node:timers'
 import { reasonOf } from '../../../common/errors.js'
+import type { LogEvent } from '../../../common/log-events.js'
 import { olderSocketChangeKey } from '../../../compat/kid/socket-owner.js'
 import { AbandonedWork, leakTimeoutMs } from '../../../kid/runtime/abandoned-work.js'
 import type { ConnectionEvents, ServedConnection } from '../../../kid/runtime/contract.js'
@@ -37,21 +38,21 @@ export const emptyLeakTimeoutMs = 1_000
 /** Log messages for connections that preforkd closes because nothing else would. */
 const leakMessages = {
   gone: 'the client has gone',
-  paused: 'the client has gone, and the handler does not read on',
+  paused: 'the client has gone, and the handler does not read on: its socket stays paused',
   returned: 'the client had ended its side, and the handler did not end its own',
-  silent: 'the client has said nothing and has ended its side',
+  silent: 'the client has said nothing and has ended its side: it sent FIN without any data',
 } as const
 
 const unsettledMessage =
   'the connection has closed, and what the handler returned has not settled: its slot was released'
 
 /** Logs a message about a connection at debug level. */
-export type LogDebug = (kid: Kid, message: string) => void
+export type LogDebug = (kid: Kid, event: LogEvent, message: string) => void
 
 /** Any client can cause these messages, so they are logged only at debug and trace level. */
 export function createDebugLogger(logLevel: string): LogDebug {
   if (logLevel !== 'debug' && logLevel !== 'trace') return () => {}
-  return (kid, message) => kid.log.debug(message)
+  return (kid, event, message) => kid.log.debug({ event }, message)
 }
 
 /** The handler and socket options that all connections of a kid share. */
@@ -147,7 +148,7 @@ export class SocketConnection implements ServedConnection, SocketOwner {
     const now = performance.now()
     this.#leakedSince ??= now
     if (reason !== 'gone' && now - this.#leakedSince < this.#leakTimeoutMs) return
-    this.#logDebug(this.#kid, leakMessages[reason])
+    this.#logDebug(this.#kid, 'preforkd.connection.abandoned', leakMessages[reason])
     if (reason === 'gone') this.socket.destroy()
     else {
       this.socket.allowHalfOpen = false
@@ -185,7 +186,11 @@ export class SocketConnection implements ServedConnection, SocketOwner {
   }
 
   failed(error: Error): void {
-    this.#logDebug(this.#kid, `the connection failed: ${reasonOf(error)}`)
+    this.#logDebug(
+      this.#kid,
+      'preforkd.connection.failed',
+      `the connection failed: ${reasonOf(error)}`,
+    )
   }
 
   continuesIn(socket: ConnectionSocket): void {
@@ -288,7 +293,7 @@ export class SocketConnection implements ServedConnection, SocketOwner {
 
   #awaitHandler(): AbandonedWork {
     const onLeak = () => {
-      this.#logDebug(this.#kid, unsettledMessage)
+      this.#logDebug(this.#kid, 'preforkd.connection.abandoned', unsettledMessage)
       this.#events?.closed()
     }
     const task = { isAppWorking: () => this.#isHandlerAbandoned, onLeak }
@@ -305,12 +310,16 @@ export class SocketConnection implements ServedConnection, SocketOwner {
 
   #onHandlerError(error: unknown): void {
     if (isClientAbortError(error, this.#kid))
-      this.#logDebug(this.#kid, 'the handler has stopped: its client has gone')
+      this.#logDebug(
+        this.#kid,
+        'preforkd.handler.aborted',
+        'the handler has stopped: its client has gone',
+      )
     else {
       const reason = isHttpHandler(this.#handler)
         ? 'the handler failed: it expects HTTP requests, which needs --protocol http'
         : 'the handler failed; its connection is closed'
-      this.#kid.log.error({ err: error }, reason)
+      this.#kid.log.error({ event: 'preforkd.handler.failed', err: error }, reason)
     }
     this.socket.destroy()
   }

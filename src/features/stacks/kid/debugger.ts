@@ -5,6 +5,7 @@
 
 import inspector from 'node:inspector'
 import { connect } from 'node:net'
+import { writeLogLine } from '../../../kid/runtime/handler/log.js'
 import type { DebuggerAddress } from '../../../options/definitions/debugger.js'
 
 /** How often to retry a port that is in use. */
@@ -18,10 +19,14 @@ const retryIntervalMs = 250
 export function startDebugger(address: DebuggerAddress, drain: AbortSignal): void {
   const hostAndPort = `${address.host}:${address.port}`
   if (inspector.url() !== undefined) {
-    logInfo(`debugger listens on ${hostAndPort}`)
+    writeLogLine('info', 'preforkd.debugger.listening', `debugger listens on ${hostAndPort}`)
     return
   }
-  logInfo(`debugger waits for ${hostAndPort}, which is taken`)
+  writeLogLine(
+    'info',
+    'preforkd.debugger.port_in_use',
+    `debugger waits for ${hostAndPort}, which is taken`,
+  )
   const host = address.host.replace(/^\[(.*)\]$/, '$1')
   const timer = setInterval(() => {
     const probe = connect({ host, port: address.port })
@@ -31,7 +36,7 @@ export function startDebugger(address: DebuggerAddress, drain: AbortSignal): voi
       inspector.open(address.port, host)
       if (inspector.url() === undefined) return
       clearInterval(timer)
-      logInfo(`debugger listens on ${hostAndPort}`)
+      writeLogLine('info', 'preforkd.debugger.listening', `debugger listens on ${hostAndPort}`)
     })
   }, retryIntervalMs).unref()
   drain.addEventListener('abort', () => clearInterval(timer))
@@ -43,11 +48,10 @@ export function startDebugger(address: DebuggerAddress, drain: AbortSignal): voi
  */
 export function closeDebugger(): void {
   if (inspector.url() === undefined) return
-  logInfo('Waiting for the debugger to disconnect, if one is attached')
+  writeLogLine(
+    'info',
+    'preforkd.debugger.closing',
+    'Waiting for the debugger to disconnect, if one is attached',
+  )
   inspector.close()
-}
-
-/** Logs through stderr, because the kid's logger is loaded only when a handler logs. */
-function logInfo(msg: string): void {
-  process.stderr.write(`${JSON.stringify({ level: 30, msg })}\n`)
 }

@@ -261,7 +261,10 @@ export class SessionRouter implements RequestRouter {
     const now = performance.now()
     if (now < this.#nextLogAt[level]) return
     this.#nextLogAt[level] = now + failureLogIntervalMs
-    this.#kid.handle.log[level](`relaying a request of a session failed: ${reason}`)
+    this.#kid.handle.log[level](
+      { event: 'preforkd.sticky.relay_failed' },
+      `relaying a request of a session failed: ${reason}`,
+    )
   }
 
   #track({ source, head }: Route, closer: EventEmitter, isRelayed: boolean) {

@@ -122,8 +122,12 @@ export class Sessions {
     this.#hasWarned = true
     const { log } = this.#kid.handle
     if (protocol.startsWith('MCP'))
-      log.warn(`sessions of MCP live in one kid, and others do not know them: ${problem}`)
-    else log.warn(`sticky sessions do not work: ${problem}`)
+      log.warn(
+        { event: 'preforkd.sticky.unavailable' },
+        `sessions of MCP live in one kid, and others do not know them: ${problem}`,
+      )
+    else
+      log.warn({ event: 'preforkd.sticky.unavailable' }, `sticky sessions do not work: ${problem}`)
   }
 }
 

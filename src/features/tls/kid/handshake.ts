@@ -62,7 +62,8 @@ export function withTlsHandshake(
   return async (plain, kid) => {
     const socket = plain as ConnectionSocket
     // Any client can cause this, so log it at debug level only.
-    const logFailure = (reason: string) => kid.log.debug(`no TLS with a client: ${reason}`)
+    const logFailure = (reason: string) =>
+      kid.log.debug({ event: 'preforkd.tls.handshake_failed' }, `no TLS with a client: ${reason}`)
     if (socket.destroyed) return logFailure(disconnectedMessage)
     const slot = slotOf(kid)
     if (parks) {

@@ -1,7 +1,8 @@
-/** The logger behind `kid.log`. */
+/** A kid's log: the logger behind `kid.log`, and a lighter way to write one line. */
 
 import { createRequire } from 'node:module'
 import type { Logger, pino } from 'pino'
+import type { LogEvent } from '../../../common/log-events.js'
 
 let log: Logger | undefined
 
@@ -18,4 +19,11 @@ export function openLog(level: string): Logger {
     )
   }
   return log
+}
+
+const levelNumbers = { info: 30, warn: 40 } as const
+
+/** Writes a line of preforkd's own in pino's format, without a kid and without loading pino. */
+export function writeLogLine(level: keyof typeof levelNumbers, event: LogEvent, msg: string): void {
+  process.stderr.write(`${JSON.stringify({ level: levelNumbers[level], event, msg })}\n`)
 }

@@ -3,6 +3,7 @@
  * drains.
  */
 
+import type { LogEvent } from '../../../common/log-events.js'
 import { MAX_COUNT, MAX_REPORTED } from '../../../protocol/limits.js'
 import type { Status } from '../../../protocol/statuses.js'
 import type { ServedConnection } from '../contract.js'
@@ -24,7 +25,7 @@ export class DetachedConnections {
   readonly #sendStatus: (status: Status) => void
   readonly #maxCount: number
   readonly #onEmpty: () => void
-  readonly #onError: (error: unknown, message: string) => void
+  readonly #onError: (event: LogEvent, message: string, error: unknown) => void
   readonly #world: World
   readonly #entries = new Map<number, DetachedEntry>()
   #lastId = 0
@@ -43,7 +44,7 @@ export class DetachedConnections {
     sendStatus: (status: Status) => void,
     maxCount: number,
     onEmpty: () => void,
-    onError: (error: unknown, message: string) => void,
+    onError: (event: LogEvent, message: string, error: unknown) => void,
   ) {
     this.#world = world
     this.#sendStatus = sendStatus
@@ -94,7 +95,11 @@ export class DetachedConnections {
       try {
         text = detached.status()
       } catch (error) {
-        this.#onError(error, 'status of a detached connection failed')
+        this.#onError(
+          'preforkd.detached.status_failed',
+          'status of a detached connection failed',
+          error,
+        )
       }
       this.#sendStatus({ type: 'detached', id, text })
     }
@@ -143,7 +148,11 @@ export class DetachedConnections {
     try {
       entry.detached.terminate(reason)
     } catch (error) {
-      this.#onError(error, 'terminate of a detached connection failed; it is closed')
+      this.#onError(
+        'preforkd.detached.terminate_failed',
+        'terminate of a detached connection failed; it is closed',
+        error,
+      )
       entry.served.destroy()
     }
   }

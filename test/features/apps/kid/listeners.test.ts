@@ -177,7 +177,9 @@ t.test('DynamicListeners: the first kid of an older parent with socket activatio
   t.strictSame(results, ['alone', 'alone'])
   t.match(stderr.args(), {
     length: 1,
-    0: [/^only this kid serves \[::\]:1, .* share 12 addresses/],
+    0: [
+      /"preforkd.listener.limit_reached","msg":"only this kid serves \[::\]:1, .* share 12 addresses/,
+    ],
   })
 })
 

@@ -20,7 +20,7 @@ function createConnections(count: number, maxCount = 10_000) {
     (status) => log.push(formatStatus(status).trim()),
     maxCount,
     () => log.push('empty'),
-    (error, message) => log.push(`${message}: ${error}`),
+    (_, message, error) => log.push(`${message}: ${error}`),
   )
   const add = (name: number | string, callbacks: Partial<Detached> = {}) =>
     all.add({ destroy: () => record(`drop ${name}`) } as Partial<ServedConnection> as never, {
