@@ -19,8 +19,10 @@ const { outputFiles } = await build({
   format: 'esm',
   write: false,
 })
-const code = Buffer.from(outputFiles[0].contents).toString('base64')
-const { defaultText, getOptionRow } = await import(`data:text/javascript;base64,${code}`)
+const registryBase64 = Buffer.from(outputFiles[0].contents).toString('base64')
+const { formatDefaultValue, getOptionDefinition } = await import(
+  `data:text/javascript;base64,${registryBase64}`
+)
 
 const dist = `${root}dist/`
 const listDeclarations = () =>
@@ -31,16 +33,18 @@ for (const name of listDeclarations()) {
   if (!existsSync(`${src}/${name.replace(/\.d\.ts$/, '.ts')}`)) rmSync(dist + name)
 }
 
-const files = listDeclarations()
-for (const name of files.filter((name) => /[\\/]definitions[\\/][\w-]+\.d\.ts$/.test(name))) {
-  const types = readFileSync(dist + name, 'utf8')
+const definitionFiles = listDeclarations()
+for (const name of definitionFiles.filter((name) =>
+  /[\\/]definitions[\\/][\w-]+\.d\.ts$/.test(name),
+)) {
+  const declarationText = readFileSync(dist + name, 'utf8')
   // tsc rewrites only declarations that changed, so a comment from an earlier build may still be
   // there.
-  const rows = /^(?: {4}\/\*\* .* \*\/\n)?( {4}(\w+): \{)(?=\n +kind: )/gm
-  const commented = types.replaceAll(rows, (_, row, option) => {
-    const defaultValue = defaultText(option)
+  const optionPattern = /^(?: {4}\/\*\* .* \*\/\n)?( {4}(\w+): \{)(?=\n +kind: )/gm
+  const commentedText = declarationText.replaceAll(optionPattern, (_, row, option) => {
+    const defaultValue = formatDefaultValue(option)
     const defaultTag = defaultValue === '' ? '' : ` @default ${defaultValue}`
-    return `    /** ${getOptionRow(option).meaning}${defaultTag} */\n${row}`
+    return `    /** ${getOptionDefinition(option).meaning}${defaultTag} */\n${row}`
   })
-  writeFileSync(dist + name, commented)
+  writeFileSync(dist + name, commentedText)
 }

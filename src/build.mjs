@@ -20,7 +20,7 @@ const kidSourceUrl = isCoverageBuild
   : 'preforkd/dist/kid.cjs'
 
 /** @type {import('esbuild').BuildOptions} */
-const common = {
+const commonBuildOptions = {
   absWorkingDir: root,
   bundle: true,
   platform: 'node',
@@ -31,7 +31,7 @@ const common = {
   sourcemap: isCoverageBuild,
 }
 
-function write(name, text) {
+function writeDistFile(name, text) {
   mkdirSync(dirname(join(dist, name)), { recursive: true })
   writeFileSync(join(dist, name), text)
 }
@@ -47,7 +47,7 @@ function joinStrings(code) {
  */
 async function buildBundle(name, contents, buildOptions) {
   const { metafile, outputFiles } = await build({
-    ...common,
+    ...commonBuildOptions,
     stdin: { contents, resolveDir: join(root, 'src') },
     outfile: `dist/${name}`,
     format: 'cjs',
@@ -61,7 +61,7 @@ async function buildBundle(name, contents, buildOptions) {
     ...buildOptions,
   })
   for (const { path, text } of outputFiles)
-    write(relative(dist, path), isCoverageBuild ? text : joinStrings(text))
+    writeDistFile(relative(dist, path), isCoverageBuild ? text : joinStrings(text))
   const paths = Object.keys(metafile.inputs)
   return paths.flatMap((path) => /^.*node_modules\/(@[^/]+\/)?[^/]+/.exec(path)?.[0] ?? [])
 }
@@ -99,16 +99,18 @@ const externalToolsPlugin = {
 const sourceExists = ([, source]) => existsSync(join(root, 'src', `${source}.ts`))
 
 /** The exports of the parent bundle. Each one is evaluated on first use. */
-const parts = [
+const parentExports = [
   ['index', 'index'],
   ['service', 'service'],
   ['command', 'cli/main'],
 ].filter(sourceExists)
 
-const packages = [
+const bundledPackages = [
   ...(await buildBundle(
     'parent.cjs',
-    parts.map(([name, source]) => `exports.${name} = () => require('./${source}.js')`).join('\n'),
+    parentExports
+      .map(([name, source]) => `exports.${name} = () => require('./${source}.js')`)
+      .join('\n'),
     // p-timeout cannot be external like these, because CommonJS cannot load it.
     { external: ['commander', 'pino'], plugins: [externalToolsPlugin] },
   )),
@@ -135,15 +137,15 @@ const packages = [
  */
 const { exports: entries } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'))
 const { '.': _, './service': __, './package.json': ___, ...imported } = entries
-const moduleOf = (path) => path.replace(/^\.\/dist\/|(\.d\.ts|\.js)$/g, '')
+const toModulePath = (path) => path.replace(/^\.\/dist\/|(\.d\.ts|\.js)$/g, '')
 
 /**
  * Standalone modules: the handler entry points, the herd lab's programs, and the path that servers
  * of the first release load.
  */
-const standalone = {
+const standaloneModules = {
   ...Object.fromEntries(
-    Object.values(imported).map((each) => [moduleOf(each.default), moduleOf(each.types)]),
+    Object.values(imported).map((each) => [toModulePath(each.default), toModulePath(each.types)]),
   ),
   unbundled: 'common/unbundled',
   ...Object.fromEntries(
@@ -155,8 +157,8 @@ const standalone = {
   'admin/desk': 'compat/admin-stub',
 }
 await build({
-  ...common,
-  entryPoints: Object.entries(standalone)
+  ...commonBuildOptions,
+  entryPoints: Object.entries(standaloneModules)
     .filter(sourceExists)
     .map(([out, from]) => ({ in: `src/${from}.ts`, out })),
   outdir: 'dist',
@@ -164,17 +166,17 @@ await build({
   packages: 'external',
 })
 
-const parent = createRequire(import.meta.url)('../dist/parent.cjs')
-for (const [name] of parts.filter(([name]) => name !== 'command')) {
-  write(
+const parentBundle = createRequire(import.meta.url)('../dist/parent.cjs')
+for (const [name] of parentExports.filter(([name]) => name !== 'command')) {
+  writeDistFile(
     `${name}.js`,
     `import './unbundled.js'
 import parent from './parent.cjs'
-export const { ${Object.keys(parent[name]()).join(', ')} } = parent.${name}()
+export const { ${Object.keys(parentBundle[name]()).join(', ')} } = parent.${name}()
 `,
   )
 }
-write(
+writeDistFile(
   'cli/main.js',
   `#!/usr/bin/env node
 import { createRequire } from 'node:module'
@@ -189,17 +191,19 @@ else require('../parent.cjs').command().command()
  * Parents of the first release load kids and the admin interface from these paths. So does a parent
  * without /proc.
  */
-write('kid/main.js', "import kid from '../kid.cjs'\nkid.main()\n")
-write('kid/app.js', "import kid from '../kid.cjs'\nawait kid.app()\n")
-for (const name of sourceExists(['', standalone['admin/desk']]) ? ['resources', 'steering'] : []) {
-  write(`admin/${name}.js`, "export * from './desk.js'\n")
+writeDistFile('kid/main.js', "import kid from '../kid.cjs'\nkid.main()\n")
+writeDistFile('kid/app.js', "import kid from '../kid.cjs'\nawait kid.app()\n")
+for (const name of sourceExists(['', standaloneModules['admin/desk']])
+  ? ['resources', 'steering']
+  : []) {
+  writeDistFile(`admin/${name}.js`, "export * from './desk.js'\n")
 }
 
 /** The licences of the bundled packages require that their text is included. */
-const licences = [...new Set(packages)].map((folder) => {
+const licences = [...new Set(bundledPackages)].map((folder) => {
   const names = ['LICENSE', 'LICENSE.md', 'license', 'license.md']
   const file = names.map((name) => join(root, folder, name)).find(existsSync)
   if (file === undefined) throw new Error(`${folder} has no licence`)
   return `${folder.replace(/.*node_modules\//, '')}\n\n${readFileSync(file, 'utf8')}`
 })
-write('LICENSES.txt', licences.join('\n\n'))
+writeDistFile('LICENSES.txt', licences.join('\n\n'))

@@ -24,10 +24,10 @@ export type {
   Kid,
   KidListener,
 } from './kid/runtime/handler/handler.js'
-export type { Duration, Size } from './options/kinds.js'
 export type { ListenAddress, SocketAddress } from './options/listen-address.js'
+export type { Duration, Size } from './options/option-kinds.js'
 export type { Hooks, LogLevel, Options, PreforkerOptions } from './options/registry.js'
-export type { Protocol } from './options/serves.js'
+export type { Protocol } from './options/serve-target.js'
 export type { ReleaseStatus } from './parent/loop/releases.js'
 export type { PreforkerEvents } from './parent/reporting/events.js'
 export type { CanaryStatus, ComparedRelease } from './parent/server/canary-status.js'

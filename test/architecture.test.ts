@@ -343,7 +343,7 @@ function textViolations(files: SourceFiles): string[] {
     }
     if (wholeMessage.test(text)) {
       violations.push(
-        `${path} puts a whole message into a sentence: reasonOf() takes its first line`,
+        `${path} puts a whole message into a sentence: firstLineOfError() takes its first line`,
       )
     }
     if (/\b_handle\b/.test(text)) violations.push(`${path} reaches for Node's private _handle`)
@@ -405,7 +405,7 @@ t.test('architecture: there are at most 14 hooks, and each has at least two user
   const declaration = parse(hooksPath, files.get(hooksPath) ?? '').statements.find(
     (node) => ts.isInterfaceDeclaration(node) && node.name.text === 'ParentFeature',
   ) as ts.InterfaceDeclaration
-  const hooks = ['forKid', ...declaration.members.map(({ name }) => name?.getText())]
+  const hooks = ['createKidResource', ...declaration.members.map(({ name }) => name?.getText())]
   t.ok(hooks.length <= 14, `${hooks.length} hooks`)
   const features = [...files].filter(([, text]) => /\bParentFeature\b/.test(text))
   for (const hook of hooks) {
@@ -499,7 +499,7 @@ const fakeSourceTree: Readonly<Record<string, string>> = {
   // Error messages that could span several log lines.
   'parent/c.ts': `log.error(\`no reload: \${error.message}\`)`,
   'parent/d.ts': 'log.error((error as Error).message)',
-  'parent/e.ts': `log.error(\`no reload: \${reasonOf(error)}\`)`,
+  'parent/e.ts': `log.error(\`no reload: \${firstLineOfError(error)}\`)`,
   // Hidden wiring.
   'features/a/merges.ts': "declare module '../../options/parse.js' {}",
   'features/a/loads.ts': "import './merges.js'",
@@ -519,7 +519,8 @@ t.test(
       ([path, text]) =>
         [path, hasFirstLine.test(text) ? text : `/** What it is. */\n${text}\n`] as const,
     )
-    const wholeMessage = 'puts a whole message into a sentence: reasonOf() takes its first line'
+    const wholeMessage =
+      'puts a whole message into a sentence: firstLineOfError() takes its first line'
     t.strictSame(findViolations(new Map(files)).sort(), [
       'a circle: core/a.ts -> core/b.ts -> core/c.ts -> core/a.ts',
       'a kid loads commander: kid/main.ts -> commander',

@@ -6,15 +6,18 @@
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import t from 'tap'
-import { commandFlags, parseFlags } from '../src/cli/flags.js'
+import { cliOnlyFlags, parseFlags } from '../src/cli/flags.js'
 import { variableName } from '../src/cli/variable-names.js'
 import { exitCodes } from '../src/common/errors.js'
 import { logEvents } from '../src/common/log-events.js'
 import type { Effect, Event } from '../src/core/events.js'
-import { nextStages } from '../src/core/kids/stages.js'
-import { step } from '../src/core/round.js'
+import { allowedNextStages } from '../src/core/kids/stages.js'
 import { newState } from '../src/core/state.js'
-import { LINGER_BYTES, LINGER_MS } from '../src/features/handlers/sockets/lingering.js'
+import { step } from '../src/core/state-machine.js'
+import {
+  LINGER_TIMEOUT_MS,
+  MAX_LINGER_BYTES,
+} from '../src/features/handlers/sockets/lingering-close.js'
 import { defaultScgiLimits } from '../src/features/scgi/limits.js'
 import {
   actionForSignal,
@@ -25,8 +28,8 @@ import {
 } from '../src/features/service/signal-actions.js'
 import { hookOptionDefinitions } from '../src/options/definitions/hooks.js'
 import {
-  defaultText,
-  getOptionRow,
+  formatDefaultValue,
+  getOptionDefinition,
   hookNames,
   isOption,
   type OptionName,
@@ -34,18 +37,18 @@ import {
   textOptionNames,
 } from '../src/options/registry.js'
 import {
-  type Outcome,
   outcomeOf,
+  type RequestOutcome,
   serverRequests,
   serverStates,
 } from '../src/parent/server/states.js'
 import { formatCommand } from '../src/protocol/commands.js'
 import {
   environmentNames,
-  FEATURES,
-  MAX_COUNT,
+  MAX_CONNECTION_COUNT,
   MAX_LINE_BYTES,
   MAX_SEQ,
+  PROTOCOL_FEATURES,
 } from '../src/protocol/limits.js'
 import { parseStatus } from '../src/protocol/statuses.js'
 import { settingsWith } from './core/scenario.js'
@@ -72,7 +75,7 @@ function unionMemberComments(source: string, type: string): Map<string, string> 
 
 function statesSection(): string {
   const arrows = ['  [*] --> pending']
-  for (const [from, stages] of Object.entries(nextStages)) {
+  for (const [from, stages] of Object.entries(allowedNextStages)) {
     for (const nextStage of [...stages, 'gone']) arrows.push(`  ${from} --> ${nextStage}`)
   }
   arrows.push('  gone --> [*]')
@@ -112,13 +115,13 @@ function optionsDoc(): string {
   const tables = optionSections.map(([heading], at) => {
     const [from, to] = firstOptions.slice(at, at + 2).map((name) => optionNames.indexOf(name))
     const names = optionNames.slice(from, to).map((name) => {
-      const { kind, meaning } = getOptionRow(name)
-      if (kind.placeholder === undefined) return [code(name), 'in code', meaning]
-      const defaultValue = defaultText(name)
+      const { kind, description } = getOptionDefinition(name)
+      if (kind.placeholder === undefined) return [code(name), 'in code', description]
+      const defaultValue = formatDefaultValue(name)
       return [
         code(`${name}: ${kind.placeholder}`),
         / /.test(defaultValue) ? defaultValue : code(defaultValue),
-        meaning,
+        description,
       ]
     })
     return `## ${heading}\n\n${markdownTable(['option', 'default', 'meaning'], names)}\n`
@@ -127,7 +130,7 @@ function optionsDoc(): string {
     .filter((name) => variableName(name) === undefined)
     .map(code)
   const optionsRequiring = (change: string) =>
-    optionNames.filter((name) => getOptionRow(name).change === change).map(code)
+    optionNames.filter((name) => getOptionDefinition(name).changeRequires === change).map(code)
   return `${generatedMarker('src/options/definitions')}
 # Options
 
@@ -151,7 +154,7 @@ ${tables.join('')}## Flags that are not options
 
 ${markdownTable(
   ['flag', 'meaning'],
-  commandFlags.map(([flag, meaning]) => [`\`${flag}\``, meaning]),
+  cliOnlyFlags.map(([flag, meaning]) => [`\`${flag}\``, meaning]),
 )}
 The variable \`PREFORKD_CONFIG\` has the same effect as \`--config\`.
 
@@ -187,7 +190,7 @@ const actionLabels: Readonly<Record<SignalAction, string>> = {
 }
 /** Users never meet `new` and `stopped`: the process has not begun to listen, or is exiting. */
 const shownStates = serverStates.filter((state) => state !== 'new' && state !== 'stopped')
-const outcomeLabels: Readonly<Record<Outcome, string>> = {
+const outcomeLabels: Readonly<Record<RequestOutcome, string>> = {
   run: 'yes',
   queue: 'queued',
   defer: 'later',
@@ -195,20 +198,20 @@ const outcomeLabels: Readonly<Record<Outcome, string>> = {
   ignore: '-',
 }
 const defaultSignalContext = {
-  upgrading: false,
-  isAwaited: false,
-  onTerminal: false,
-  sinceTerm: undefined,
-  sinceTerminal: undefined,
+  isUpgrading: false,
+  hasWaitingSupervisor: false,
+  isOnTerminal: false,
+  msSinceSigterm: undefined,
+  msSinceTerminalClosed: undefined,
 }
 /** Conditions that change what a signal does, in addition to the server's state. */
 const signalExceptions: readonly [words: string, situation: Partial<SignalContext>][] = [
-  ['an upgrade is pending', { upgrading: true }],
-  ['a supervisor waits for its end', { isAwaited: true }],
+  ['an upgrade is pending', { isUpgrading: true }],
+  ['a supervisor waits for its end', { hasWaitingSupervisor: true }],
   ['`retryStart` is retrying', { isRetryingStart: true }],
-  ['it runs on a terminal', { onTerminal: true }],
-  ['the first TERM came 1 s ago or earlier', { sinceTerm: 1_000 }],
-  ['its terminal has just gone', { sinceTerminal: 0 }],
+  ['it runs on a terminal', { isOnTerminal: true }],
+  ['the first TERM came 1 s ago or earlier', { msSinceSigterm: 1_000 }],
+  ['its terminal has just gone', { msSinceTerminalClosed: 0 }],
 ]
 
 function signalTables(): string {
@@ -304,7 +307,8 @@ for (const [path, generate] of [
 t.test('docs: the table of kid states describes every state', async (t) => {
   const states = [...unionMemberComments(readText(statesSource), 'KidState').keys()]
   t.equal(states.length, 9)
-  for (const stage of Object.keys(nextStages)) t.ok(stage === 'up' || states.includes(stage), stage)
+  for (const stage of Object.keys(allowedNextStages))
+    t.ok(stage === 'up' || states.includes(stage), stage)
 })
 
 /** The lines of a page, without code, tables, comments and link targets. */
@@ -457,7 +461,10 @@ t.test('docs: table rows match their header, and option defaults match the sourc
       for (const row of rows) {
         const [name = ''] = (row[1] ?? '').split(':')
         if (column < 0 || !isOption(name) || !textOptionNames.includes(name)) continue
-        const [written, defaultValue] = [toOptionSyntax(row[column] ?? ''), defaultText(name)]
+        const [written, defaultValue] = [
+          toOptionSyntax(row[column] ?? ''),
+          formatDefaultValue(name),
+        ]
         // Skip defaults that are described in words.
         if (!/^(\d\w*|on|off)$/.test(written) || !/\d|\bo(n|ff)\b/.test(defaultValue)) continue
         t.match(defaultValue, written, `${page}: ${name}`)
@@ -488,10 +495,11 @@ t.test('docs: protocol.md lists every protocol line, limit and environment varia
   for (const type of ['accept', 'leave', 'pressure', 'report', 'room', 'unpark'])
     t.match(page, new RegExp(`^\\| parent +\\| \`${type}[ \`]`, 'm'))
   for (const name of Object.values(environmentNames)) t.match(page, `| \`${name}\` `)
-  for (const limit of [MAX_COUNT, MAX_SEQ]) t.match(page, ` to ${limit}`)
+  for (const limit of [MAX_CONNECTION_COUNT, MAX_SEQ]) t.match(page, ` to ${limit}`)
   t.match(page, `at most ${MAX_LINE_BYTES} bytes`)
-  t.match(page, `\`${FEATURES.join(' ')}\``)
-  for (const feature of FEATURES) t.match(page, new RegExp(`^\\| \\[?\`${feature}\`[ \\]]`, 'm'))
+  t.match(page, `\`${PROTOCOL_FEATURES.join(' ')}\``)
+  for (const feature of PROTOCOL_FEATURES)
+    t.match(page, new RegExp(`^\\| \\[?\`${feature}\`[ \\]]`, 'm'))
 })
 
 t.test('docs: log.md lists exactly the events of the catalog', async (t) => {
@@ -525,7 +533,7 @@ function applyTranscriptLine(line: string, server: ReturnType<typeof newServer>)
     server.depth++
     feedEvent({ type: 'readable', listener: 0 })
   } else if (line === '(a stop begins)') {
-    feedEvent({ type: 'stop', graceful: true, depths: [server.depth] })
+    feedEvent({ type: 'stop', graceful: true, backlogLengths: [server.depth] })
   } else if (line === '(the kid exits)') {
     feedEvent({ type: 'reaped', kid })
   } else if (line.startsWith('kid ')) {
@@ -534,7 +542,7 @@ function applyTranscriptLine(line: string, server: ReturnType<typeof newServer>)
     if (status.type === 'accepted') server.depth -= status.count
     feedEvent({ type: 'status', kid, status })
   }
-  feedEvent({ type: 'turn', depths: [server.depth] })
+  feedEvent({ type: 'turn', backlogLengths: [server.depth] })
   server.now++
 }
 
@@ -548,7 +556,7 @@ function commandsIn(effects: readonly Effect[]): string[] {
   const commands: string[] = []
   for (const effect of effects) {
     if (effect.type === 'order') {
-      const type = effect.standing ? 'next' : 'accept'
+      const type = effect.isStanding ? 'next' : 'accept'
       commands.push(formatCommand({ ...effect, type }).trimEnd())
     } else if (effect.type === 'leave') commands.push(formatCommand({ type: 'leave' }).trimEnd())
   }
@@ -609,6 +617,6 @@ t.test('docs: handlers.md lists every SCGI limit with its default', async (t) =>
   }
   t.match(
     readText('docs/reference/limits.md'),
-    `${LINGER_MS / 1000} s and ${LINGER_BYTES / 1024 ** 2} MiB`,
+    `${LINGER_TIMEOUT_MS / 1000} s and ${MAX_LINGER_BYTES / 1024 ** 2} MiB`,
   )
 })

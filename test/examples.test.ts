@@ -8,7 +8,7 @@ import { io } from 'socket.io-client'
 import t, { type Test } from 'tap'
 import { parseFlags } from '../src/cli/flags.js'
 import { checkOption, parseOptions } from '../src/options/parse.js'
-import { defaultText, type OptionName } from '../src/options/registry.js'
+import { formatDefaultValue, type OptionName } from '../src/options/registry.js'
 import { fetchBody, sendRequest } from './clients/http.js'
 import { Client, portOf } from './clients/tcp.js'
 import { rawGet } from './features/http/test-server.js'
@@ -339,16 +339,16 @@ t.test('examples/systemd: the service unit has valid flags and consistent values
   t.match(parseFlags(unitFlags(check)), { action: 'check' })
   const flags = parseFlags(unitFlags(start))
   if (flags.action !== 'serve') throw new Error(`${start} does not serve`)
-  for (const [name, value] of flags.texts) checkOption(name as OptionName, value, name)
-  const options = parseOptions(Object.fromEntries(flags.texts))
+  for (const [name, value] of flags.optionTexts) checkOption(name as OptionName, value, name)
+  const options = parseOptions(Object.fromEntries(flags.optionTexts))
   t.ok(
     Number(unitSettingValues('preforkd.service', 'TimeoutStopSec')[0]) * 1000 > options.stopTimeout,
   )
-  t.strictSame(unitSettingValues('preforkd.socket', 'Backlog'), [defaultText('backlog')])
+  t.strictSame(unitSettingValues('preforkd.socket', 'Backlog'), [formatDefaultValue('backlog')])
   t.strictSame(unitSettingValues('preforkd.socket', 'FileDescriptorName'), ['web'])
   t.strictSame(unitSettingValues('preforkd.service', 'KillMode'), ['mixed'])
   const [directory] = unitSettingValues('preforkd.service', 'RuntimeDirectory')
-  t.equal(flags.texts.get('control'), `/run/${directory}/control`)
+  t.equal(flags.optionTexts.get('control'), `/run/${directory}/control`)
 })
 
 t.test('examples/systemd: ExecStop stops the server and waits for its exit', async (t) => {

@@ -9,24 +9,24 @@ import { join } from 'node:path'
 import { pino } from 'pino'
 import { tryStat } from '../common/directory.js'
 import { KidError, NoRestartError, UsageError } from '../common/errors.js'
-import { checkProgramFile } from '../features/apps/program-file.js'
+import { checkAppEntryFile } from '../features/apps/entry-file.js'
 import { createTrialServer } from '../features/in-parent.js'
-import { memoryAdvice } from '../features/memory/advice.js'
-import { listenByProgram } from '../options/definitions/serving.js'
+import { memoryAdvice } from '../features/memory/memory-warnings.js'
+import { listenChosenByApp } from '../options/definitions/serving.js'
 import { isListenerName } from '../options/listen-address.js'
 import {
   filesCreatedByParent,
-  getOptionRow,
+  getOptionDefinition,
   hookNames,
   type Options,
   optionNames,
   type PreforkerOptions,
 } from '../options/registry.js'
-import { nodeFlags } from '../parent/kids/spawn/node-arguments.js'
+import { collectNodeFlags } from '../parent/kids/spawn/node-arguments.js'
 import { pinRelease } from '../parent/kids/spawn/release.js'
 import { describeDegradations, probeHost } from '../parent/server/degradations.js'
 import { assertNotKidWritable } from '../parent/server/writable-paths.js'
-import { checkSafely } from '../system/files/safe-files.js'
+import { assertCanOpenSafely } from '../system/files/safe-files.js'
 import { identityOf } from '../system/processes/identity.js'
 
 /** An app has no `readyTimeout` by default, but a script that runs the check must not hang. */
@@ -45,7 +45,10 @@ export async function checkConfiguration(
   checkCreatedFiles(options)
   const directory = createTempDirectory()
   try {
-    const server = createTrialServer({ ...explicitOptions, ...checkOverrides(options, directory) })
+    const server = createTrialServer({
+      ...explicitOptions,
+      ...buildCheckOverrides(options, directory),
+    })
     let pid = 0
     server.on('spawn', (kid) => {
       pid = kid.pid
@@ -76,15 +79,15 @@ export function checkWithoutStarting(options: Options): void {
   if (chdir !== undefined && !tryStat(chdir)?.isDirectory()) {
     throw new KidError(`chdir ${options.chdir} is not a directory`)
   }
-  const flags = nodeFlags(options).map(({ name }) => name)
-  const problem = serves.kind === 'app' ? checkProgramFile(serves.path, flags) : undefined
+  const flags = collectNodeFlags(options).map(({ name }) => name)
+  const problem = serves.kind === 'app' ? checkAppEntryFile(serves.path, flags) : undefined
   if (problem !== undefined) throw new KidError(problem)
 }
 
 function checkCreatedFiles(options: Options): void {
   assertNotKidWritable(options)
   for (const { name, path, type } of filesCreatedByParent(options)) {
-    if (type === 'file') checkSafely(path, `${name} ${path}`)
+    if (type === 'file') assertCanOpenSafely(path, `${name} ${path}`)
   }
 }
 
@@ -103,17 +106,17 @@ function createTempDirectory(): string {
 /**
  * The option overrides that keep the check away from the real server. Sockets go into `directory`.
  */
-function checkOverrides(options: Options, directory: string): PreforkerOptions {
+function buildCheckOverrides(options: Options, directory: string): PreforkerOptions {
   const { listen, serves, given, readyTimeout } = options
   const clearedOptions = [
     ...hookNames,
-    ...optionNames.filter((name) => getOptionRow(name).isIgnoredByCheck),
+    ...optionNames.filter((name) => getOptionDefinition(name).isIgnoredByCheck),
   ]
   return {
     // Keep the listener names, because the server's command may refer to them.
     listen:
       listen.length === 0
-        ? listenByProgram
+        ? listenChosenByApp
         : listen.map(({ name, tls }, i) => {
             const address = `unix:${join(directory, `${i}`)}${tls ? '?tls' : ''}`
             return isListenerName(name) ? `${name}=${address}` : address

@@ -2,22 +2,24 @@
 
 import { UsageError } from '../common/errors.js'
 import { flagName } from '../options/option-text.js'
-import { getOptionRow, textOptionNames } from '../options/registry.js'
-import { commandFlags } from './flags.js'
+import { getOptionDefinition, textOptionNames } from '../options/registry.js'
+import { cliOnlyFlags } from './flags.js'
 import { subcommands } from './subcommands.js'
 
 const shells = ['bash', 'zsh', 'fish']
 
 /** All flags with their descriptions. */
 const flagDescriptions: readonly (readonly [flag: string, meaning: string])[] = [
-  ...textOptionNames.map((name) => [flagName(name), getOptionRow(name).meaning] as const),
-  ...commandFlags.map(([flag, meaning]) => [/--\S+/.exec(flag)?.[0] as string, meaning] as const),
+  ...textOptionNames.map(
+    (name) => [flagName(name), getOptionDefinition(name).description] as const,
+  ),
+  ...cliOnlyFlags.map(([flag, meaning]) => [/--\S+/.exec(flag)?.[0] as string, meaning] as const),
 ]
 
 /** `commands` lists the subcommand names to complete. */
 export function completionScript(shell: string, commands: readonly string[]): string {
   const words = [...commands, ...flagDescriptions.map(([flag]) => flag)].join(' ')
-  const ctlCommands = subcommands.flatMap((each) => each.words ?? []).join(' ')
+  const ctlCommands = subcommands.flatMap((each) => each.argumentWords ?? []).join(' ')
   switch (shell) {
     case 'bash':
     case 'zsh':

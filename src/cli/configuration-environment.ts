@@ -15,8 +15,8 @@ import { parentNodeOptions } from './node-options.js'
 /** The original value of each variable that the configuration file has changed. */
 const originalValues = new Map<string, string | undefined>()
 /** The configuration file that changed the variables. */
-let ownerFile: string | undefined
-let areStale = false
+let changingConfigFile: string | undefined
+let hasStaleVariables = false
 
 /**
  * A script that loads the file in argv[1] and prints the resulting environment between two NUL
@@ -39,11 +39,11 @@ export async function withFreshVariables<T>(
   { file, url, timeoutMs }: { file: string; url: string; timeoutMs: number },
   load: () => Promise<T>,
 ): Promise<T> {
-  areStale = false
-  if (ownerFile === file && (originalValues.size > 0 || (await hasImports(file)))) {
+  hasStaleVariables = false
+  if (changingConfigFile === file && (originalValues.size > 0 || (await hasImports(file)))) {
     await refreshVariables(url, timeoutMs)
   }
-  ownerFile = file
+  changingConfigFile = file
   const envBefore = { ...process.env }
   try {
     return await load()
@@ -54,7 +54,7 @@ export async function withFreshVariables<T>(
 
 /** Whether the last load failed to refresh the variables. */
 export function areVariablesStale(): boolean {
-  return areStale
+  return hasStaleVariables
 }
 
 /** A copy of `process.env` without the changes made by the configuration file. */
@@ -76,7 +76,7 @@ async function refreshVariables(url: string, timeoutMs: number): Promise<void> {
   // Tracers in NODE_OPTIONS are meant for the kids only.
   const NODE_OPTIONS = parentNodeOptions(cleanEnv.NODE_OPTIONS ?? '') ?? cleanEnv.NODE_OPTIONS
   const freshEnv = await environmentAfterLoading(url, { ...cleanEnv, NODE_OPTIONS }, timeoutMs)
-  areStale = freshEnv === undefined && originalValues.size > 0
+  hasStaleVariables = freshEnv === undefined && originalValues.size > 0
   if (freshEnv === undefined) return
   if (freshEnv.NODE_OPTIONS === NODE_OPTIONS) freshEnv.NODE_OPTIONS = cleanEnv.NODE_OPTIONS
   recordChanges(cleanEnv, freshEnv)
@@ -94,7 +94,7 @@ async function environmentAfterLoading(
     .filter(
       (flag) => unsupportedFlagReason(flag) === undefined && !flag.name.startsWith('--env-file'),
     )
-    .flatMap(({ words }) => words)
+    .flatMap(({ originalArgs }) => originalArgs)
   try {
     const { stdout } = await promisify(execFile)(
       nodeExecutable(),

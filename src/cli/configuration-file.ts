@@ -10,12 +10,12 @@ import { promisify } from 'node:util'
 import { type ParseError, parse, printParseErrorCode } from 'jsonc-parser'
 import pTimeout from 'p-timeout'
 import { decodeText, isMisdecoded } from '../common/decode-text.js'
-import { followLinkedDirectory } from '../common/directory.js'
+import { followWorkingDirectorySymlink } from '../common/directory.js'
 import { summarizeError, UsageError } from '../common/errors.js'
-import { describeValue } from '../options/kinds.js'
+import { describeValue } from '../options/option-kinds.js'
 import { checkOption, unknownOptionError } from '../options/parse.js'
-import { getOptionRow, isOption, type OptionName } from '../options/registry.js'
-import { isDirectoryMessage, whyUnreadable } from '../system/files/unreadable.js'
+import { getOptionDefinition, isOption, type OptionName } from '../options/registry.js'
+import { explainUnreadableFile, isDirectoryMessage } from '../system/files/unreadable.js'
 import { withFreshVariables } from './configuration-environment.js'
 
 /** The default file names, searched in the working directory. */
@@ -51,19 +51,19 @@ export function findConfigurationFile(
 /** Thrown if the file defines several servers and --only did not select one. */
 export class MultipleServersError extends UsageError {
   readonly file: string
-  readonly servers: readonly string[]
+  readonly serverNames: readonly string[]
 
-  constructor(file: string, servers: readonly string[]) {
-    super(`${file} defines several servers: choose one with --only, ${servers.join(' or ')}`)
+  constructor(file: string, serverNames: readonly string[]) {
+    super(`${file} defines several servers: choose one with --only, ${serverNames.join(' or ')}`)
     this.file = file
-    this.servers = servers
+    this.serverNames = serverNames
   }
 }
 
 /** Loads a file that exports a list of servers and returns their names. @throws UsageError */
 export async function readServerNames(file: string): Promise<readonly string[]> {
-  const exportedConfig = await loadExport(file)
-  if (Array.isArray(exportedConfig)) return serverNames(exportedConfig, file)
+  const exportedConfig = await loadExportedConfig(file)
+  if (Array.isArray(exportedConfig)) return listServerNames(exportedConfig, file)
   throw new UsageError(`configuration file ${file} no longer exports a list of servers`)
 }
 
@@ -71,13 +71,13 @@ export async function readServerNames(file: string): Promise<readonly string[]> 
 export async function readDefinedNames(
   file: string,
 ): Promise<{ names: readonly unknown[]; isList: boolean } | undefined> {
-  const exportedConfig = await loadExport(file).catch(() => undefined)
+  const exportedConfig = await loadExportedConfig(file).catch(() => undefined)
   if (exportedConfig === undefined) return undefined
   const servers = [exportedConfig].flat() as ({ name?: unknown } | null)[]
   return { names: servers.map((server) => server?.name), isList: Array.isArray(exportedConfig) }
 }
 
-function serverNames(servers: readonly unknown[], file: string): string[] {
+function listServerNames(servers: readonly unknown[], file: string): string[] {
   const names = servers.map((server, i) => {
     const name = (server as { name?: unknown } | null)?.name
     if (typeof name !== 'string') {
@@ -101,7 +101,7 @@ function serverNames(servers: readonly unknown[], file: string): string[] {
 function selectServer(exportedConfig: object, only: string | undefined, file: string): object {
   const servers = [exportedConfig].flat() as { name?: string }[]
   if (Array.isArray(exportedConfig)) {
-    const names = serverNames(exportedConfig, file)
+    const names = listServerNames(exportedConfig, file)
     if (only === undefined) throw new MultipleServersError(file, names)
   }
   if (only === undefined) return exportedConfig
@@ -121,13 +121,13 @@ export async function loadConfigurationFile(
   file: string,
   only?: string,
 ): Promise<Map<OptionName, unknown>> {
-  const exportedConfig = selectServer(await loadExport(file), only, file)
+  const exportedConfig = selectServer(await loadExportedConfig(file), only, file)
   const options = new Map<OptionName, unknown>()
   for (const [name, rawValue] of Object.entries(exportedConfig)) {
     if (!isOption(name)) throw unknownOptionError(name, ` in ${file}`)
     // JSON uses null for an unset option.
     if (rawValue === undefined || rawValue === null) continue
-    const value = getOptionRow(name).kind.isVerbatim ? rawValue : trimStrings(rawValue)
+    const value = getOptionDefinition(name).kind.isVerbatim ? rawValue : trimStrings(rawValue)
     checkOption(name, value, `${name} in ${file}`)
     options.set(name, resolvePaths(name, value, dirname(file)))
   }
@@ -145,20 +145,20 @@ function trimStrings(value: unknown): unknown {
  */
 export function resolvePaths(name: OptionName, value: unknown, directory: string): unknown {
   if (Array.isArray(value)) return value.map((each) => resolvePaths(name, each, directory))
-  const { isPath, words = [] } = getOptionRow(name).kind
+  const { isPath, pathKeywords = [] } = getOptionDefinition(name).kind
   if (!isPath || typeof value !== 'string' || value.startsWith('file:')) return value
-  if (words.includes(value)) return value
+  if (pathKeywords.includes(value)) return value
   return resolve(directory, value)
 }
 
-async function loadExport(file: string): Promise<object> {
-  const reason = whyUnreadable(file)
+async function loadExportedConfig(file: string): Promise<object> {
+  const reason = explainUnreadableFile(file)
   if (reason === isDirectoryMessage)
     throw new UsageError(`configuration file ${file} is not a file`)
   if (reason !== undefined) throw new UsageError(`configuration file ${file} ${reason}`)
   let exportedConfig: unknown
   try {
-    exportedConfig = isJson(file) ? await readJson(file) : await runModule(file)
+    exportedConfig = isJson(file) ? await readJson(file) : await evaluateConfigModule(file)
   } catch (error) {
     if (error instanceof UsageError) throw error
     if ((error as NodeJS.ErrnoException).code === 'ERR_UNKNOWN_FILE_EXTENSION') {
@@ -167,7 +167,7 @@ async function loadExport(file: string): Promise<object> {
       )
     }
     throw new UsageError(`configuration file ${file} failed to load: ${summarizeError(error)}`, {
-      cause: await errorLocation(error, file),
+      cause: await findErrorLocation(error, file),
     })
   }
   if (typeof exportedConfig !== 'object' || exportedConfig === null) {
@@ -205,9 +205,9 @@ async function readJson(file: string): Promise<unknown> {
 }
 
 /** Imports the file, and calls its default export if that is a function. */
-async function runModule(file: string): Promise<unknown> {
+async function evaluateConfigModule(file: string): Promise<unknown> {
   // The file may read other files by relative path, such as `.env`.
-  followLinkedDirectory()
+  followWorkingDirectorySymlink()
   // The module loader caches symlink targets, so it would keep loading the first release.
   const realPath = await realpath(file)
   const url = pathToFileURL(realPath).href
@@ -250,7 +250,7 @@ function withLoadTimeout<T>(file: string, promise: Promise<T>): Promise<T> {
 }
 
 /** The location of the error in the file, as Node.js prints it; empty if unknown. */
-async function errorLocation(error: unknown, file: string): Promise<string> {
+async function findErrorLocation(error: unknown, file: string): Promise<string> {
   if (!(error instanceof SyntaxError)) {
     const frames = error instanceof Error ? (error.stack?.split('\n') ?? []) : []
     return frames.find((frame) => frame.includes(basename(file))) ?? ''

@@ -5,23 +5,27 @@
 
 import { existsSync } from 'node:fs'
 import { resolve } from 'node:path'
-import { reasonOf, UsageError } from '../common/errors.js'
+import { firstLineOfError, UsageError } from '../common/errors.js'
 import type { LogMessage } from '../common/log-events.js'
-import { areExclusive, isApplicable, servingNames } from '../options/contradictions.js'
+import {
+  areMutuallyExclusive,
+  isOptionApplicable,
+  servingOptionNames,
+} from '../options/contradictions.js'
 import { reservedEnvPattern } from '../options/definitions/processes.js'
 import { MAX_DURATION_MS } from '../options/durations.js'
+import type { OptionValues } from '../options/option-definition.js'
 import type { OptionTexts } from '../options/option-text.js'
 import { flagName, parseOptionText } from '../options/option-text.js'
 import { parseOptions } from '../options/parse.js'
 import {
-  getOptionRow,
+  getOptionDefinition,
   type OptionName,
   type Options,
   optionNames,
   type PreforkerOptions,
   textOptionNames,
 } from '../options/registry.js'
-import type { OptionValues } from '../options/row.js'
 import { readEnvFiles } from '../parent/kids/spawn/env-files.js'
 import type { StartIdentity } from '../parent/server/server-view.js'
 import { describeReadError } from '../system/files/unreadable.js'
@@ -38,7 +42,7 @@ type OptionText = Parameters<typeof parseOptionText>[1]
 /** The configured options and the source of each. */
 export interface Configuration {
   /** The options that the user set explicitly, before parsing. */
-  readonly given: PreforkerOptions
+  readonly explicitOptions: PreforkerOptions
   /** All options, parsed and with defaults applied. */
   readonly options: Options
   /** The source of every option, including those left at their default. */
@@ -52,7 +56,7 @@ export interface Configuration {
   /** What a repeated start of this server would have in common with it. */
   readonly start?: StartIdentity
   /** A message to log once the server is ready. */
-  readonly note?: LogMessage
+  readonly startupMessage?: LogMessage
 }
 
 /**
@@ -64,7 +68,7 @@ export interface Configuration {
  * selected
  */
 export async function readConfiguration(
-  { texts, config, only, envFiles }: ServerFlags,
+  { optionTexts, config, only, envFiles }: ServerFlags,
   processEnv: NodeJS.ProcessEnv,
   cwd: string,
   previousFile?: string,
@@ -73,7 +77,7 @@ export async function readConfiguration(
   const { paths, variables: added } = readEnvFiles(envFiles, cwd, '--env-file', trust)
   const env = { ...added, ...processEnv }
   const fromFlags = parseOptionTexts(
-    texts,
+    optionTexts,
     (name, text) => parseOptionText(name, text, flagName(name)),
     cwd,
   )
@@ -118,7 +122,7 @@ export async function readConfiguration(
     // later.
     const readValues: Record<string, unknown> = { ...acceptedOptions }
     for (const [name, value] of values) {
-      const parsedValue = getOptionRow(name).kind.read(value, name)
+      const parsedValue = getOptionDefinition(name).kind.parse(value, name)
       if (name in acceptedOptions || isOverridden(acceptedOptions, name, parsedValue)) continue
       givenOptions[name] = value
       readValues[name] = parsedValue
@@ -131,7 +135,7 @@ export async function readConfiguration(
   givenOptions.control ??= 'on'
   // Like `node --watch`, wait for the fix if the first start fails. A change ends the pause.
   const { watch, retryStart } = acceptedOptions
-  if (watch !== undefined && !retryStart && isApplicable('retryStart', acceptedOptions)) {
+  if (watch !== undefined && !retryStart && isOptionApplicable('retryStart', acceptedOptions)) {
     givenOptions.retryStart = 'on'
     givenOptions.retryDelay ??= MAX_DURATION_MS
   }
@@ -150,12 +154,15 @@ export async function readConfiguration(
 
 /** Returns the configuration with addresses for the unset `listen` option. */
 export function withListenAddresses(
-  { given, origins, ...rest }: Configuration,
+  { explicitOptions, origins, ...rest }: Configuration,
   listenAddresses: readonly string[],
   origin: OptionOrigin = 'environment',
 ): Configuration {
   const newOrigins = new Map(origins).set('listen', origin)
-  return buildConfiguration({ ...given, listen: listenAddresses }, { ...rest, origins: newOrigins })
+  return buildConfiguration(
+    { ...explicitOptions, listen: listenAddresses },
+    { ...rest, origins: newOrigins },
+  )
 }
 
 /**
@@ -163,11 +170,11 @@ export function withListenAddresses(
  * selects what to serve (`handler`, `app` ...) can be overridden only by another such option.
  */
 function isOverridden(acceptedOptions: OptionValues, name: OptionName, value: unknown): boolean {
-  const isServingOption = (each: string) => servingNames.some((serving) => serving === each)
+  const isServingOption = (each: string) => servingOptionNames.some((serving) => serving === each)
   const mergedOptions = { ...acceptedOptions, [name]: value }
   return Object.keys(acceptedOptions).some(
     (other) =>
-      areExclusive(name, other as OptionName, mergedOptions) &&
+      areMutuallyExclusive(name, other as OptionName, mergedOptions) &&
       (isServingOption(other) || !isServingOption(name)),
   )
 }
@@ -184,11 +191,12 @@ export function resolveConfigFile(
 ): string | undefined {
   if (flag === false) return undefined
   const givenPath = flag ?? env.PREFORKD_CONFIG?.trim()
-  const admit = (path: string) => trust.admit(path, 'configuration file')
+  const checkFileTrust = (path: string) => trust.checkBeforeLoading(path, 'configuration file')
   // Many service files use an empty variable to mean "not set".
-  if (!givenPath) return findConfigurationFile(cwd, (path) => admit(path) && existsSync(path))
+  if (!givenPath)
+    return findConfigurationFile(cwd, (path) => checkFileTrust(path) && existsSync(path))
   const file = resolve(cwd, givenPath)
-  if (!admit(file))
+  if (!checkFileTrust(file))
     throw new UsageError(`configuration file ${file} ${describeReadError('ENOENT')}`)
   return file
 }
@@ -201,7 +209,7 @@ function optionTextsFromEnv(env: NodeJS.ProcessEnv): OptionTexts {
     if (!text?.trim()) continue
     texts.set(
       name,
-      getOptionRow(name).kind.isList ? text.split(',').map((each) => each.trim()) : text,
+      getOptionDefinition(name).kind.isList ? text.split(',').map((each) => each.trim()) : text,
     )
   }
   return texts
@@ -241,19 +249,23 @@ function parseEnvFileOption(name: OptionName, text: OptionText, variable: string
  */
 function buildConfiguration(
   givenOptions: PreforkerOptions,
-  rest: Omit<Configuration, 'given' | 'options'>,
+  rest: Omit<Configuration, 'explicitOptions' | 'options'>,
 ): Configuration {
   const { file } = rest
-  if (servingNames.every((name) => givenOptions[name] === undefined)) {
+  if (servingOptionNames.every((name) => givenOptions[name] === undefined)) {
     const fileHint = file === undefined ? '' : `; ${file} does not specify one`
     throw new UsageError(
       `nothing to serve: run \`preforkd server.js\` for an app that calls listen(), or \`preforkd --handler FILE\` for a handler module${fileHint}`,
     )
   }
   try {
-    return { ...rest, given: givenOptions, options: parseOptions(givenOptions, usableCpus()) }
+    return {
+      ...rest,
+      explicitOptions: givenOptions,
+      options: parseOptions(givenOptions, usableCpus()),
+    }
   } catch (error) {
     if (!(error instanceof UsageError) || file === undefined) throw error
-    throw new UsageError(`${reasonOf(error)} (configuration file: ${file})`)
+    throw new UsageError(`${firstLineOfError(error)} (configuration file: ${file})`)
   }
 }

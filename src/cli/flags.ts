@@ -4,11 +4,16 @@
 
 import { Command, CommanderError, Option } from 'commander'
 import { UsageError } from '../common/errors.js'
-import { version } from '../common/package.js'
-import { servingNames } from '../options/contradictions.js'
+import { packageVersion } from '../common/package.js'
+import { servingOptionNames } from '../options/contradictions.js'
 import type { OptionTexts } from '../options/option-text.js'
 import { flagName } from '../options/option-text.js'
-import { defaultText, getOptionRow, type OptionName, textOptionNames } from '../options/registry.js'
+import {
+  formatDefaultValue,
+  getOptionDefinition,
+  type OptionName,
+  textOptionNames,
+} from '../options/registry.js'
 import type { EnvFile } from '../parent/kids/spawn/env-files.js'
 import { pm2FlagHints } from './pm2-commands.js'
 import type { ServerFlags } from './server-flags.js'
@@ -23,7 +28,7 @@ export type ParsedCommandLine =
 
 /** Flags of the CLI itself, which are not server options. */
 // biome-ignore format: one per line
-export const commandFlags: readonly (readonly [flag: string, meaning: string])[] = [
+export const cliOnlyFlags: readonly (readonly [flag: string, meaning: string])[] = [
   ['--config <FILE>', 'Configuration file (default: preforkd.config.mjs, .js or .json in the working directory).'],
   ['--no-config', 'Do not read a configuration file.'],
   ['--only <NAME>', 'Run only the server with this name, if the configuration file defines several.'],
@@ -38,7 +43,7 @@ export const commandFlags: readonly (readonly [flag: string, meaning: string])[]
 export function parseFlags(argv: readonly string[]): ParsedCommandLine {
   let printedText = ''
   let subcommand: ParsedCommandLine | undefined
-  const program = createProgram().configureOutput({
+  const rootCommand = createRootCommand().configureOutput({
     writeOut: (text) => {
       printedText += text
     },
@@ -48,7 +53,7 @@ export function parseFlags(argv: readonly string[]): ParsedCommandLine {
   const envFiles: EnvFile[] = []
   for (const flag of ['env-file', 'env-file-if-exists']) {
     // The order across both flags matters, and the parsed options do not preserve it.
-    program.on(`option:${flag}`, (name: string) => {
+    rootCommand.on(`option:${flag}`, (name: string) => {
       envFiles.push({ name, isRequired: flag === 'env-file' })
     })
   }
@@ -56,26 +61,26 @@ export function parseFlags(argv: readonly string[]): ParsedCommandLine {
     for (const command of create((run) => {
       subcommand = { action: 'run', run }
     })) {
-      program.addCommand(command.copyInheritedSettings(program))
-      for (const subcommand of command.commands) subcommand.copyInheritedSettings(program)
+      rootCommand.addCommand(command.copyInheritedSettings(rootCommand))
+      for (const subcommand of command.commands) subcommand.copyInheritedSettings(rootCommand)
     }
   }
   try {
-    program.parse(argv, { from: 'user' })
+    rootCommand.parse(argv, { from: 'user' })
   } catch (error) {
     if (!(error instanceof CommanderError)) throw error
     if (error.exitCode === 0) return { action: 'print', text: printedText }
     const errorMessage = formatCommanderError(error)
-    // A flag before the program may be meant for another version of Node.js.
+    // A flag before the app may be meant for another version of Node.js.
     const mayBeNodeFlag = argv[0]?.startsWith('--') && /^unknown option '[^']+'$/.test(errorMessage)
     const nodeHint = mayBeNodeFlag
       ? `: it is not an option of Node.js ${process.versions.node} either`
       : ''
     throw new UsageError(`${errorMessage}${nodeHint}`)
   }
-  if (subcommand === undefined) return toServerFlags(program, envFiles)
-  if (program.opts().daemon) {
-    throw new UsageError(`--daemon applies to a server, not to ${program.args[0]}`)
+  if (subcommand === undefined) return toServerFlags(rootCommand, envFiles)
+  if (rootCommand.opts().daemon) {
+    throw new UsageError(`--daemon applies to a server, not to ${rootCommand.args[0]}`)
   }
   return subcommand
 }
@@ -107,7 +112,7 @@ export function parseCommand(command: Command, argv: readonly string[]): string 
 export function removeDaemonFlag(argv: readonly string[]): string[] {
   // A switch such as `--single` may be typed without its `on`.
   const takesValue = (flag: string | undefined) =>
-    createProgram().options.some(
+    createRootCommand().options.some(
       ({ long, required, flags }) => required && long === flag && !flags.endsWith('<on|off>'),
     )
   const words = argv[0] === 'start' ? argv.slice(1) : [...argv]
@@ -125,7 +130,7 @@ function appOptionTexts(
   texts: OptionTexts,
 ): [string, string | string[]][] {
   if (app === undefined) return []
-  const servingOption = servingNames.find((name) => texts.has(name))
+  const servingOption = servingOptionNames.find((name) => texts.has(name))
   if (servingOption !== undefined) {
     throw new UsageError(
       `unexpected argument ${JSON.stringify(app)}: an app cannot be combined with ${flagName(servingOption)}`,
@@ -135,7 +140,7 @@ function appOptionTexts(
   return args.length === 0 ? appTexts : [...appTexts, ['appArgs', args]]
 }
 
-function toServerFlags(program: Command, envFiles: readonly EnvFile[]): ServerFlags {
+function toServerFlags(rootCommand: Command, envFiles: readonly EnvFile[]): ServerFlags {
   const {
     config,
     only,
@@ -145,7 +150,7 @@ function toServerFlags(program: Command, envFiles: readonly EnvFile[]): ServerFl
     envFileIfExists: __,
     daemon,
     ...texts
-  } = program.opts<Record<string, string | string[] | boolean | undefined>>()
+  } = rootCommand.opts<Record<string, string | string[] | boolean | undefined>>()
   if (check === true && printConfig === true) {
     throw new UsageError('--check and --print-config cannot be combined')
   }
@@ -156,20 +161,20 @@ function toServerFlags(program: Command, envFiles: readonly EnvFile[]): ServerFl
     config: config as string | false | undefined,
     only: only as string | undefined,
     envFiles,
-    texts: new Map([...flagTexts, ...appOptionTexts(program.args, flagTexts)]),
+    optionTexts: new Map([...flagTexts, ...appOptionTexts(rootCommand.args, flagTexts)]),
     ...(daemon === true && { isDaemon: true }),
   }
 }
 
 /** Creates the root command. Subcommands such as `preforkd conform` are added later. */
-function createProgram(): Command {
-  const program = new Command('preforkd')
+function createRootCommand(): Command {
+  const rootCommand = new Command('preforkd')
     .description('A preforking server and process manager for Node.js. A kid is a worker process.')
     .usage('[options] --handler FILE | [options] SERVER.js [arguments]')
-    .version(version(), '-v, --version', 'Print the version.')
+    .version(packageVersion(), '-v, --version', 'Print the version.')
     .helpOption('-h, --help', 'Print this help.')
     .argument(
-      '[program]',
+      '[app]',
       'Node.js app that calls listen(), followed by its arguments; the same as --app.',
     )
     .allowExcessArguments()
@@ -177,14 +182,14 @@ function createProgram(): Command {
     // A flag after a subcommand belongs to the subcommand, even if the root command has the same
     // flag.
     .enablePositionalOptions()
-    // Arguments after the program's path are passed to the program.
+    // Arguments after the app's path are passed to it.
     .passThroughOptions()
     .helpCommand(false)
     // Without a subcommand preforkd runs a server, so commander must not report an error.
     .action(() => {})
-  for (const name of textOptionNames) program.addOption(createOption(name))
-  for (const [flag, meaning] of commandFlags) program.option(flag, meaning)
-  return program.addHelpText(
+  for (const name of textOptionNames) rootCommand.addOption(createOption(name))
+  for (const [flag, meaning] of cliOnlyFlags) rootCommand.option(flag, meaning)
+  return rootCommand.addHelpText(
     'after',
     `
 TIME needs a unit (500ms, 5s, 2m, 1h), and so does SIZE (300MB, 1GiB). The overload reply may contain
@@ -196,16 +201,16 @@ list items with commas. Flags override the environment, which overrides the conf
 
 /** Whether the flag without a value means `on`. Such options have their placeholder in brackets. */
 export function hasOptionalValue(name: OptionName): boolean {
-  return getOptionRow(name).kind.placeholder?.startsWith('[') === true
+  return getOptionDefinition(name).kind.placeholder?.startsWith('[') === true
 }
 
 function createOption(name: OptionName): Option {
-  const { kind, meaning } = getOptionRow(name)
-  const defaultValue = defaultText(name)
+  const { kind, description } = getOptionDefinition(name)
+  const defaultValue = formatDefaultValue(name)
   const placeholder = kind.placeholder ?? ''
   const option = new Option(
     `${flagName(name)} ${hasOptionalValue(name) ? placeholder : `<${placeholder}>`}`,
-    defaultValue === '' ? meaning : `${meaning} (default: ${defaultValue})`,
+    defaultValue === '' ? description : `${description} (default: ${defaultValue})`,
   )
   if (hasOptionalValue(name)) option.preset('on')
   return kind.isList

@@ -2,7 +2,7 @@
  * The CLI entry point: runs the command and exits with a code that identifies the kind of failure.
  */
 
-import { exitCodes, PreforkdError, reasonOf, SystemError } from '../common/errors.js'
+import { exitCodes, firstLineOfError, PreforkdError, SystemError } from '../common/errors.js'
 import { assertNotWindows } from '../common/platform.js'
 import { startBufferingSignals } from '../features/service/signals.js'
 import { reexecWithoutPreloads } from './reexec.js'
@@ -23,7 +23,7 @@ async function main(): Promise<number> {
 async function reportFailureToOldParent(reason: string): Promise<void> {
   if (process.env.PREFORKD_BEQUEST === undefined) return
   const { Handover } = await import('../features/service/system/handover.js')
-  Handover.take(process.env)?.discard(reason)
+  Handover.takeFromEnvironment(process.env)?.discard(reason)
 }
 
 /** Wraps a failed system call in a SystemError, because its stack trace would not help the user. */
@@ -42,7 +42,9 @@ export function command(): void {
       // EPIPE is not a failure: a reader such as `head` may close the pipe early.
       const isOutputLost = errored !== null && (errored as NodeJS.ErrnoException).code !== 'EPIPE'
       if (isOutputLost)
-        process.stderr.write(`preforkd: cannot write to standard output: ${reasonOf(errored)}\n`)
+        process.stderr.write(
+          `preforkd: cannot write to standard output: ${firstLineOfError(errored)}\n`,
+        )
       process.exit(isOutputLost ? exitCodes.failed : code)
     },
     async (thrown: unknown) => {
@@ -52,7 +54,7 @@ export function command(): void {
       // Print the details first and the summary last, where people read first.
       if (typeof error.cause === 'string' && error.cause !== '')
         process.stderr.write(`${error.cause}\n`)
-      process.stderr.write(`preforkd: ${reasonOf(error)}\n`)
+      process.stderr.write(`preforkd: ${firstLineOfError(error)}\n`)
       process.exit(error.exitCode)
     },
   )

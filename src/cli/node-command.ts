@@ -1,88 +1,92 @@
-/** Turns what people type in place of a file, such as `npm start`, into the program that it runs. */
+/** Turns what people type in place of a file, such as `npm start`, into the app that it runs. */
 
 import { readFileSync } from 'node:fs'
 import { basename, delimiter, join, resolve } from 'node:path'
 import { UsageError } from '../common/errors.js'
 import {
   isInstalledCommand,
-  type NodeProgram,
+  type NodeApp,
   readPackageJson,
-  resolveProgram,
+  resolveNodeApp,
   shellMetacharacters,
   splitArgs,
-} from '../common/resolve-program.js'
+} from '../common/resolve-app.js'
 import { findConfigurationFile } from './configuration-file.js'
-import { type ExpandedCommand, isProgram } from './normalize-args.js'
+import { type ExpandedCommand, isAppEntry } from './normalize-args.js'
 
 /** Commands that run another program. Any other word counts only if a package provides it. */
-const runnerPattern =
+const runnerCommandPattern =
   /^(node|nodejs|npm|npx|pnpm|yarn|tsx|ts-node|babel-node|cross-env|env|\w+=.*)$/s
 const packageManagerPattern = /^(npm|pnpm|yarn)$/
 
 /** Packages that start the app as a child process, where preforkd cannot give it connections. */
-const launcherPattern =
+const launcherPackagePattern =
   /\/node_modules\/(nodemon|pm2|forever|concurrently|npm-run-all2?|ts-node-dev|dotenv-cli|env-cmd|@nestjs\/cli|preforkd)\/(?!.*node_modules)/
 
-const fileHint = 'give preforkd the file that starts your server, as in preforkd server.js'
+const entryFileHint = 'give preforkd the file that starts your server, as in preforkd server.js'
 
-/** A program with the variables that it runs with. */
-export interface CommandProgram extends ExpandedCommand {
+/** An app with the variables that it runs with. */
+export interface CommandApp extends ExpandedCommand {
   /** The variables that the command or its script assigns. */
-  readonly assignments: Readonly<Record<string, string>>
+  readonly assignedVariables: Readonly<Record<string, string>>
   /** The same, and those of the package manager. */
   readonly env: NodeJS.ProcessEnv
 }
 
 /**
- * Returns undefined if the first word is a program, or stands for none.
+ * Returns undefined if the first word is an app, or stands for none.
  * @throws UsageError if it is a command that preforkd cannot run, or a configuration file of pm2
  */
-export function expandCommand(
-  typedWords: readonly string[],
-  cwd: string,
-): CommandProgram | undefined {
+export function expandCommand(typedWords: readonly string[], cwd: string): CommandApp | undefined {
   const [typedFirst = '', ...rest] = typedWords
   rejectEcosystemFile(typedFirst, cwd)
-  if (isProgram(typedFirst, cwd)) return undefined
+  if (isAppEntry(typedFirst, cwd)) return undefined
   // pm2 takes a command in quotes, and its arguments after `--`: `start npm -- start`.
   const words = [...splitArgs(typedFirst), ...(rest[0] === '--' ? rest.slice(1) : rest)]
   const [first = ''] = words
-  if (!runnerPattern.test(first) && !isInstalledCommand(first, cwd)) return undefined
-  const refusal = (reason: string, hint = fileHint) =>
+  if (!runnerCommandPattern.test(first) && !isInstalledCommand(first, cwd)) return undefined
+  const createRefusalError = (reason: string, hint = entryFileHint) =>
     new UsageError(`cannot run ${words.join(' ')}: ${reason}; ${hint}`)
-  if (shellMetacharacters.test(typedFirst)) throw refusal('it needs a shell')
-  const program = resolveProgram(words, cwd)
-  if (typeof program === 'string') {
-    throw refusal(
-      program,
-      /shell command/.test(program) ? `run its other steps yourself, and ${fileHint}` : fileHint,
+  if (shellMetacharacters.test(typedFirst)) throw createRefusalError('it needs a shell')
+  const app = resolveNodeApp(words, cwd)
+  if (typeof app === 'string') {
+    throw createRefusalError(
+      app,
+      /shell command/.test(app)
+        ? `run its other steps yourself, and ${entryFileHint}`
+        : entryFileHint,
     )
   }
-  const [, launcher] = launcherPattern.exec(program.path) ?? []
+  const [, launcher] = launcherPackagePattern.exec(app.path) ?? []
   if (launcher !== undefined) {
-    throw refusal(`${launcher} would start your server in a process of its own`)
+    throw createRefusalError(`${launcher} would start your server in a process of its own`)
   }
-  if (program.nodePath !== undefined) {
-    throw refusal(
+  if (app.nodePath !== undefined) {
+    throw createRefusalError(
       'kids use the same Node.js as preforkd',
-      `start preforkd with ${program.nodePath}`,
+      `start preforkd with ${app.nodePath}`,
     )
   }
-  const { lifecycleScripts, nodeArgs, path, args, env: assignments } = program
+  const { lifecycleScripts, nodeArgs, path, args, env: assignedVariables } = app
   if (lifecycleScripts.length > 0) {
     const names = lifecycleScripts.map(({ name }) => name)
     const steps = names.filter((name) => name.startsWith('pre')).map((name) => `npm run ${name}`)
-    throw refusal(
+    throw createRefusalError(
       `package.json also has a ${names.join(' and a ')} script, which preforkd does not run`,
-      `type: ${[...steps, directCommand(program, cwd)].join(' && ')}`,
+      `type: ${[...steps, formatDirectCommand(app, cwd)].join(' && ')}`,
     )
   }
   const env = packageManagerPattern.test(first) ? scriptEnvironment(words, cwd) : {}
-  return { flags: nodeArgs, words: [path, ...args], assignments, env: { ...env, ...assignments } }
+  return {
+    nodeFlags: nodeArgs,
+    appAndArgs: [path, ...args],
+    assignedVariables,
+    env: { ...env, ...assignedVariables },
+  }
 }
 
-/** The command line that runs the program without its package manager. */
-function directCommand({ env, nodeArgs, path, args }: NodeProgram, cwd: string): string {
+/** The command line that runs the app without its package manager. */
+function formatDirectCommand({ env, nodeArgs, path, args }: NodeApp, cwd: string): string {
   const quote = (word: string) =>
     /^[\w./:=@,+-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`
   const assignments = Object.entries(env).map(([name, value]) => `${name}=${quote(value)}`)

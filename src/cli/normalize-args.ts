@@ -7,12 +7,12 @@ import { spawnSync } from 'node:child_process'
 import { createRequire } from 'node:module'
 import { join } from 'node:path'
 import { UsageError } from '../common/errors.js'
-import { isInstalledCommand } from '../common/resolve-program.js'
+import { isInstalledCommand } from '../common/resolve-app.js'
 import { findClosestWord } from '../options/did-you-mean.js'
 import { flagName } from '../options/option-text.js'
-import { getOptionRow, textOptionNames } from '../options/registry.js'
+import { getOptionDefinition, textOptionNames } from '../options/registry.js'
 import { nodeExecutable } from '../system/processes/start-process.js'
-import { commandFlags, hasOptionalValue } from './flags.js'
+import { cliOnlyFlags, hasOptionalValue } from './flags.js'
 import { explainControlArgs, translatePm2Command } from './pm2-commands.js'
 import { subcommands } from './subcommands.js'
 
@@ -28,17 +28,17 @@ const commandAliases: Readonly<Record<string, readonly string[]>> = {
   version: ['--version'],
 }
 /**
- * ctl shortcuts that yield to a program with the same name, because older versions would run that
- * program.
+ * ctl shortcuts that yield to an app with the same name, because older versions would run that
+ * app.
  */
-const yieldingShortcuts = ['rollback', 'promote']
+const shortcutsShadowedByFiles = ['rollback', 'promote']
 /** The common ctl commands, which also work without the `ctl` prefix. */
-export const ctlShortcuts = ['status', 'reload', 'stop', ...yieldingShortcuts]
+export const ctlShortcuts = ['status', 'reload', 'stop', ...shortcutsShadowedByFiles]
 /** All subcommand names. */
 export const subcommandNames = [...subcommands.flatMap(({ names }) => names), 'completion']
 
-/** Whether Node.js can resolve `name` as a program. It may omit `.js` or be a directory. */
-export function isProgram(name: string, cwd: string): boolean {
+/** Whether Node.js can resolve `name` as an app. It may omit `.js` or be a directory. */
+export function isAppEntry(name: string, cwd: string): boolean {
   try {
     createRequire(join(cwd, '/')).resolve(name.startsWith('/') ? name : `./${name}`)
     return true
@@ -50,12 +50,12 @@ export function isProgram(name: string, cwd: string): boolean {
 /** What a command such as `npm start` stands for. */
 export interface ExpandedCommand {
   /** Flags for Node.js. */
-  readonly flags: readonly string[]
+  readonly nodeFlags: readonly string[]
   /** The program and its arguments. */
-  readonly words: readonly string[]
+  readonly appAndArgs: readonly string[]
 }
 
-/** Gets the words from the program on. Returns undefined to leave them as they are. */
+/** Gets the words from the app on. Returns undefined to leave them as they are. */
 type ExpandCommand = (words: readonly string[]) => ExpandedCommand | undefined
 
 /**
@@ -73,12 +73,12 @@ export function normalizeArgs(
   if (first === '' || first.startsWith('-')) return asFlags(argv)
   if (first === 'help') {
     const [topic = ''] = rest
-    const subcommand = subcommands.find(({ words }) => words?.includes(topic))
+    const subcommand = subcommands.find(({ argumentWords }) => argumentWords?.includes(topic))
     if (subcommand !== undefined) return [subcommand.names[0] as string, topic, '--help']
     if (topic === 'completion') return [topic]
     return subcommandNames.includes(topic) ? [topic, '--help'] : ['--help', ...rest]
   }
-  if (first === 'start' && (rest.length > 0 || !isProgram(first, cwd))) return asFlags(rest)
+  if (first === 'start' && (rest.length > 0 || !isAppEntry(first, cwd))) return asFlags(rest)
   const alias = Object.hasOwn(commandAliases, first) ? commandAliases[first] : undefined
   if (alias !== undefined) {
     const explanation = alias[0] === 'ctl' ? explainControlArgs(rest) : undefined
@@ -86,8 +86,8 @@ export function normalizeArgs(
     return [...alias, ...rest]
   }
   if (subcommandNames.includes(first)) return [...argv]
-  if (isProgram(first, cwd)) return asFlags(argv)
-  if (yieldingShortcuts.includes(first)) return ['ctl', ...argv]
+  if (isAppEntry(first, cwd)) return asFlags(argv)
+  if (shortcutsShadowedByFiles.includes(first)) return ['ctl', ...argv]
   const args = isPm2Env(argv, cwd) ? [...argv] : asFlags(argv)
   if (args[0] !== first) return args
   const translation = translatePm2Command(argv)
@@ -99,7 +99,7 @@ export function normalizeArgs(
     : findClosestWord(first, [
         ...subcommandNames,
         ...Object.keys(commandAliases),
-        ...yieldingShortcuts,
+        ...shortcutsShadowedByFiles,
         'logs',
         'startup',
       ])
@@ -112,25 +112,25 @@ export function normalizeArgs(
 /** pm2's `env ID`, as opposed to env(1), which runs a program. */
 function isPm2Env([command, word = '', ...rest]: readonly string[], cwd: string): boolean {
   if (command !== 'env' || rest.length > 0) return false
-  return /^[\w-]*$/.test(word) && !isProgram(word, cwd) && !isInstalledCommand(word, cwd)
+  return /^[\w-]*$/.test(word) && !isAppEntry(word, cwd) && !isInstalledCommand(word, cwd)
 }
 
 /**
  * Whether an option's value is required, optional, or `on`/`off`. A switch may take another value
  * after `=`.
  */
-type ValueKind = 'needed' | 'optional' | 'switch'
+type FlagValueKind = 'needed' | 'optional' | 'switch'
 
-const valueKinds = new Map<string, ValueKind>([
+const valueKinds = new Map<string, FlagValueKind>([
   ...textOptionNames.map((name) => [flagName(name), valueKindOf(name)] as const),
-  ...commandFlags
+  ...cliOnlyFlags
     .filter(([flag]) => flag.includes('<'))
     .map(([flag]) => [flag.split(' ')[0] as string, 'needed'] as const),
 ])
 
-function valueKindOf(name: (typeof textOptionNames)[number]): ValueKind {
-  const { placeholder, isList } = getOptionRow(name).kind
-  // The argument after --watch may be the program.
+function valueKindOf(name: (typeof textOptionNames)[number]): FlagValueKind {
+  const { placeholder, isList } = getOptionDefinition(name).kind
+  // The argument after --watch may be the app.
   if (placeholder === 'on|off' || (isList && hasOptionalValue(name))) return 'switch'
   return hasOptionalValue(name) ? 'optional' : 'needed'
 }
@@ -146,7 +146,7 @@ const flagAliases: Readonly<Record<string, string>> = {
 
 /** preforkd's flags that take no value. */
 const valuelessFlags: ReadonlySet<string> = new Set([
-  ...commandFlags.filter(([flag]) => !flag.includes('<')).map(([flag]) => flag),
+  ...cliOnlyFlags.filter(([flag]) => !flag.includes('<')).map(([flag]) => flag),
   '--daemon',
   '-d',
   '--help',
@@ -173,7 +173,7 @@ function resolveFlagAlias(arg: string): string {
 }
 
 /**
- * Normalizes the flags before the program. A bare switch becomes `=on`. A missing value is an
+ * Normalizes the flags before the app. A bare switch becomes `=on`. A missing value is an
  * error, so that the next option is not taken as the value. Node.js flags are forwarded to the
  * kids.
  */
@@ -181,14 +181,14 @@ function normalizeFlags(argv: readonly string[], cwd: string, expand: ExpandComm
   const words: string[] = []
   for (let index = 0; index < argv.length; index++) {
     const arg = argv[index] as string
-    // The rest is the program and its own arguments.
+    // The rest is the app and its own arguments.
     if (!arg.startsWith('-')) {
       const rest = argv.slice(index)
       const command = expand(rest)
       if (command === undefined) return [...words, ...rest]
       return [
         ...words,
-        ...normalizeFlags([...command.flags, ...command.words], cwd, () => undefined),
+        ...normalizeFlags([...command.nodeFlags, ...command.appAndArgs], cwd, () => undefined),
       ]
     }
     const word = resolveFlagAlias(arg)
@@ -204,7 +204,7 @@ function normalizeFlags(argv: readonly string[], cwd: string, expand: ExpandComm
     else if (value === 'optional' && (next === undefined || next.startsWith('-'))) words.push(word)
     else if (next === undefined || valueKinds.has(next)) {
       throw new UsageError(`${arg} requires a value`)
-    } else if (value === 'optional' && (isProgram(next, cwd) || expand(argv.slice(index + 1))))
+    } else if (value === 'optional' && (isAppEntry(next, cwd) || expand(argv.slice(index + 1))))
       words.push(`${word}=on`)
     else {
       words.push(word, next)

@@ -1,35 +1,37 @@
 /** What preforkd does with the commands and flags that users of pm2 type from habit. Pure. */
 
-/** The arguments that do the same, or what to type instead. `name` is the word after the command. */
-type Equivalent = readonly string[] | ((name: string, value: string | undefined) => string)
+/**
+ * The arguments that do the same, or what to type instead. `name` is the word after the command.
+ */
+type Pm2Equivalent = readonly string[] | ((name: string, value: string | undefined) => string)
 
-const describe = ['ctl', 'status', '--all']
-const stop = ['ctl', 'stop']
-const save = () =>
+const describeEquivalent = ['ctl', 'status', '--all']
+const stopEquivalent = ['ctl', 'stop']
+const saveHint = () =>
   "there is nothing to save: to start this directory's servers at boot, type preforkd startup --install"
-const startOrReload = () =>
+const startOrReloadHint = () =>
   "type preforkd --daemon && preforkd reload, in the directory of preforkd.config.mjs, which preforkd migrate writes from pm2's file"
 
-const modules = () =>
+const modulesHint = () =>
   'there are no modules: a daemon rotates its log, and preforkd --status PORT serves metrics'
 
-const equivalents = new Map<string, Equivalent>(
+const equivalentsByCommand = new Map<string, Pm2Equivalent>(
   Object.entries({
-    describe,
-    desc: describe,
-    show: describe,
-    info: describe,
-    delete: stop,
-    del: stop,
-    kill: [...stop, '--name', 'all'],
+    describe: describeEquivalent,
+    desc: describeEquivalent,
+    show: describeEquivalent,
+    info: describeEquivalent,
+    delete: stopEquivalent,
+    del: stopEquivalent,
+    kill: [...stopEquivalent, '--name', 'all'],
     l: ['list'],
     jlist: ['list', '--json'],
     prettylist: ['list', '--json'],
-    save,
-    dump: save,
-    startOrReload,
-    startOrRestart: startOrReload,
-    startOrGracefulReload: startOrReload,
+    save: saveHint,
+    dump: saveHint,
+    startOrReload: startOrReloadHint,
+    startOrRestart: startOrReloadHint,
+    startOrGracefulReload: startOrReloadHint,
     resurrect: () =>
       'type preforkd start NAME for a stopped server, or preforkd --daemon in the directory of a configuration file; preforkd startup --install does that at boot',
     scale: (name, count) =>
@@ -41,8 +43,8 @@ const equivalents = new Map<string, Equivalent>(
       `type preforkd list for the pids of parents, or preforkd ctl kids --name ${name} for those of kids`,
     env: (name) =>
       `no values are shown, because they may be secret: see env in the configuration, or read /proc/PID/environ for a pid from preforkd ctl kids --name ${name}`,
-    install: modules,
-    uninstall: modules,
+    install: modulesHint,
+    uninstall: modulesHint,
     reset: () =>
       'counters cannot be reset: they begin at zero when a single server, or a whole list, is started again',
     update: (name) =>
@@ -52,7 +54,7 @@ const equivalents = new Map<string, Equivalent>(
     ping: () => 'there is no central daemon: type preforkd list',
     unstartup: () =>
       'type systemctl disable --now preforkd-NAME, with --user unless root has installed the unit',
-  } satisfies Record<string, Equivalent>),
+  } satisfies Record<string, Pm2Equivalent>),
 )
 
 /**
@@ -63,7 +65,7 @@ export function translatePm2Command([command = '', ...args]: readonly string[]):
   | string[]
   | string
   | undefined {
-  const equivalent = equivalents.get(command)
+  const equivalent = equivalentsByCommand.get(command)
   if (typeof equivalent !== 'function') return equivalent && [...equivalent, ...args]
   const [word = 'NAME', value] = args
   // pm2 also takes an id.
@@ -73,7 +75,7 @@ export function translatePm2Command([command = '', ...args]: readonly string[]):
 
 /** How the equivalent differs from what a user of pm2 expects. */
 export function describeDifference(command: string | undefined): string | undefined {
-  return equivalents.get(command ?? '') === stop
+  return equivalentsByCommand.get(command ?? '') === stopEquivalent
     ? `${command} runs stop: a server of a configuration file stays there until you remove it`
     : undefined
 }

@@ -15,20 +15,20 @@ export function isOtherProject(ownProject: Project, serverProjects: readonly Pro
 }
 
 function isSameProject(ownProject: Project, otherProject: Project): boolean {
-  const somePaths = (test: (own: string, other: string) => boolean): boolean =>
+  const anyPathPairMatches = (test: (own: string, other: string) => boolean): boolean =>
     [ownProject.path, ownProject.realPath].some(
       (path) => test(path, otherProject.path) || test(path, otherProject.realPath),
     )
-  if (somePaths((one, two) => one === two)) return true
+  if (anyPathPairMatches((one, two) => one === two)) return true
   // The same name alone proves nothing: many packages are called "backend" or "app".
   const areNamed = ownProject.packageName !== '' && otherProject.packageName !== ''
   const hasSameName = areNamed && ownProject.packageName === otherProject.packageName
   const hasOtherName = areNamed && !hasSameName
   // A monorepo contains its apps, and an app contains its build output.
   const mayContain = hasSameName || !(ownProject.hasConfiguration && otherProject.hasConfiguration)
-  if (mayContain && somePaths((outer, inner) => inner.startsWith(`${outer}/`))) return true
+  if (mayContain && anyPathPairMatches((outer, inner) => inner.startsWith(`${outer}/`))) return true
   const pattern = hasSameName ? sameNameReleaseRegExp : releaseRegExp
-  const areReleases = somePaths((one, two) => {
+  const areReleases = anyPathPairMatches((one, two) => {
     const [ownPath, otherPath] = [one.replace(pattern, '/*'), two.replace(pattern, '/*')]
     if (ownPath === otherPath || (mayContain && otherPath.startsWith(`${ownPath}/`))) return true
     // The command may be run in the build output, which has a copy of package.json.
@@ -39,8 +39,8 @@ function isSameProject(ownProject: Project, otherProject: Project): boolean {
   if (areReleases && (!hasOtherName || ownProject.realPath.includes('/releases/'))) return true
   return (
     !hasOtherName &&
-    (isSiblingOfLinkTarget(ownProject, otherProject) ||
-      isSiblingOfLinkTarget(otherProject, ownProject))
+    (isSiblingOfSymlinkTarget(ownProject, otherProject) ||
+      isSiblingOfSymlinkTarget(otherProject, ownProject))
   )
 }
 
@@ -76,7 +76,7 @@ function matchAtSegmentEnd(patterns: readonly string[]): RegExp {
  * If /srv/shop/live links to /srv/shop/blue, then /srv/shop/green is another release of the same
  * project.
  */
-function isSiblingOfLinkTarget({ realPath }: Project, linkedProject: Project): boolean {
+function isSiblingOfSymlinkTarget({ realPath }: Project, linkedProject: Project): boolean {
   const releasesDirectory = dirname(linkedProject.realPath)
   const isLink = linkedProject.path !== linkedProject.realPath
   const isNearby = [releasesDirectory, dirname(releasesDirectory)].includes(

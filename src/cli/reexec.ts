@@ -26,15 +26,15 @@ export async function reexecWithoutPreloads(): Promise<void> {
   const { NODE_OPTIONS = '' } = env
   const parentOptions = parentNodeOptions(NODE_OPTIONS)
   if (parentOptions === undefined || process.platform !== 'linux') return
-  const [, program = '', ...args] = argv
+  const [, script = '', ...args] = argv
   try {
-    const { execute } = await import('../system/processes/exec.js')
+    const { replaceProcessImage } = await import('../system/processes/exec.js')
     // Let the event loop register the sockets that the preloaded code opened. Otherwise they would
     // look inherited.
     await setImmediate()
     // Without `--`, Node.js would read an --env-file among the arguments: see new-parent.ts.
-    const commandLine = [argv0, ...execArgv, '--', toLogicalPath(program), ...args]
-    execute(execPath, commandLine, {
+    const commandLine = [argv0, ...execArgv, '--', toLogicalPath(script), ...args]
+    replaceProcessImage(execPath, commandLine, {
       ...env,
       NODE_OPTIONS: parentOptions,
       [savedOptionsVariable]: NODE_OPTIONS,

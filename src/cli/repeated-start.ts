@@ -17,13 +17,24 @@ const statusTimeoutMs = 3_000
  * content only the name, the app and the addresses count: after any other edit, the running server
  * needs a reload, not a twin.
  */
-export function identifyStart(configuration: Configuration, directory: string): StartIdentity {
-  const { given, options, origins, file, env, envFiles } = configuration
-  const typedOptions = Object.entries(given)
+export function computeStartIdentity(
+  configuration: Configuration,
+  directory: string,
+): StartIdentity {
+  const { explicitOptions, options, origins, file, env, envFiles } = configuration
+  const typedOptions = Object.entries(explicitOptions)
     .filter(([name]) => ['flag', 'environment'].includes(origins.get(name as OptionName) ?? ''))
     .sort(([one], [other]) => one.localeCompare(other))
-  const port = given.env?.PORT ?? env.PORT
-  const parts = [file, envFiles, typedOptions, port, options.name, options.serves, given.listen]
+  const port = explicitOptions.env?.PORT ?? env.PORT
+  const parts = [
+    file,
+    envFiles,
+    typedOptions,
+    port,
+    options.name,
+    options.serves,
+    explicitOptions.listen,
+  ]
   // The same directory may be reached through a symlink or not.
   const text = JSON.stringify(parts, (_, value) =>
     typeof value === 'string' && value.startsWith('/') ? relative(directory, value) : value,
@@ -32,25 +43,28 @@ export function identifyStart(configuration: Configuration, directory: string): 
 }
 
 /** Returns a sentence about this user's server that was started in the same way, if one runs. */
-export async function describeRunningCopy(
+export async function describeRunningInstance(
   name: string,
   start: StartIdentity,
 ): Promise<string | undefined> {
-  const { findServers, isOwn } = await import('./ctl/discovery.js')
-  const { found } = await findServers({ name }, statusTimeoutMs)
-  for (const server of found.filter(isOwn)) {
+  const { findServers, belongsToCurrentUser } = await import('./ctl/discovery.js')
+  const { responsiveServers } = await findServers({ name }, statusTimeoutMs)
+  for (const server of responsiveServers.filter(belongsToCurrentUser)) {
     const { pid, phase, failing } = server.report
     const isStopping = phase !== 'running' && phase !== 'parked' && phase !== 'new'
-    if (isStopping || !(await hasStart(server, start))) continue
+    if (isStopping || !(await hasStartIdentity(server, start))) continue
     const [label, selector] = name === '' ? ['this server', `--pid ${pid}`] : [name, name]
     return `${label} (pid ${pid}${failing ? ', failing' : ''}); nothing was started: preforkd reload ${selector} applies changes, and another --name starts a second copy`
   }
   return undefined
 }
 
-async function hasStart({ control }: FoundServer, { directory, hash }: StartIdentity) {
+async function hasStartIdentity(
+  { controlClient }: FoundServer,
+  { directory, hash }: StartIdentity,
+) {
   try {
-    const { start } = await control.get<{ start?: StartIdentity }>('/configuration')
+    const { start } = await controlClient.get<{ start?: StartIdentity }>('/configuration')
     return (
       start?.hash === hash &&
       (start.directory === directory || isSameFile(start.directory, directory))

@@ -3,7 +3,7 @@
 import { UsageError } from '../common/errors.js'
 import { findConfigurationFile } from './configuration-file.js'
 import { expandCommand } from './node-command.js'
-import { isProgram, normalizeArgs } from './normalize-args.js'
+import { isAppEntry, normalizeArgs } from './normalize-args.js'
 import { describeDifference, findMisplacedFlags } from './pm2-commands.js'
 import type { CommandRecord } from './state/command-record.js'
 import { TypedCommand } from './typed-command.js'
@@ -12,8 +12,8 @@ const daemonFlagNames = ['-d', '--daemon']
 
 export interface ResolvedArgs {
   readonly args: string[]
-  /** Set if the program in `args` comes from a command such as `npm start`. */
-  readonly command?: TypedCommand | undefined
+  /** Set if the app in `args` comes from a command such as `npm start`. */
+  readonly typedCommand?: TypedCommand | undefined
   /** Replaces the typed arguments for a daemon or an upgrade, which run them again. */
   readonly argv?: readonly string[]
   /** Set if `start NAME` means the last command of a stopped server. */
@@ -28,19 +28,19 @@ export async function resolveArgs(argv: readonly string[], cwd: string): Promise
   // The new parent of an upgrade repeats the command line of a server.
   const isUpgrade = process.env.PREFORKD_BEQUEST !== undefined
   const start =
-    argv[0] === 'start' && !isUpgrade ? await resolveStart(argv.slice(1), cwd) : undefined
+    argv[0] === 'start' && !isUpgrade ? await resolveStartCommand(argv.slice(1), cwd) : undefined
   if (start !== undefined) return start
   const callerEnv = { ...process.env }
-  let command: TypedCommand | undefined
+  let typedCommand: TypedCommand | undefined
   const args = normalizeArgs(argv, cwd, (words) => {
-    const program = expandTypedCommand(words, cwd)
-    Object.assign(process.env, program?.env)
-    command = program && new TypedCommand(words, cwd, program, callerEnv)
-    return program
+    const app = expandTypedCommand(words, cwd)
+    Object.assign(process.env, app?.env)
+    typedCommand = app && new TypedCommand(words, cwd, app, callerEnv)
+    return app
   })
   const note = args[0] === 'ctl' ? describeDifference(argv[0]) : undefined
   if (note !== undefined) process.stderr.write(`preforkd: ${note}\n`)
-  return { args, command }
+  return { args, typedCommand }
 }
 
 /** Like `expandCommand`, but explains pm2's `start npm --name api -- start`. */
@@ -59,27 +59,25 @@ function expandTypedCommand(words: readonly string[], cwd: string) {
 
 /**
  * Turns `start NAME` into `ctl start`, if a running list is meant, or into the start of a stopped
- * server. A program of that name wins, unless this project's list has such a server and it is not
+ * server. An app of that name wins, unless this project's list has such a server and it is not
  * running, or a daemon of that name was started here.
  */
-async function resolveStart(
+async function resolveStartCommand(
   args: readonly string[],
   cwd: string,
 ): Promise<ResolvedArgs | undefined> {
   const request = parseStartRequest(args)
   if (request === undefined) return undefined
   const { name, isFlag, ctlFlags } = request
-  const [{ findLists, isOwn }, { isForeignList, isInWorkingDirectory }] = await Promise.all([
-    import('./ctl/discovery.js'),
-    import('./ctl/targets.js'),
-  ])
-  const isFile = !isFlag && isProgram(name, cwd)
-  const isMeant = (await findLists()).some((list) => {
+  const [{ findSupervisors, belongsToCurrentUser }, { isOtherUsersList, isInWorkingDirectory }] =
+    await Promise.all([import('./ctl/discovery.js'), import('./ctl/targets.js')])
+  const isFile = !isFlag && isAppEntry(name, cwd)
+  const isMeant = (await findSupervisors()).some((list) => {
     // Another user's list must not keep root from starting a server of its own.
-    if (list.report.isStopping || ((isFile || isFlag) && !isOwn(list))) return false
+    if (list.report.isStopping || ((isFile || isFlag) && !belongsToCurrentUser(list))) return false
     const member = list.report.servers.find((each) => each.name === name)
     const isStopped = member !== undefined && member.pid === undefined
-    if (isFile) return isStopped && !isForeignList(list)
+    if (isFile) return isStopped && !isOtherUsersList(list)
     // `start --name NAME` also names a new server, which the configuration file here may define.
     if (isFlag) return isInWorkingDirectory(list) || (isStopped && !findConfigurationFile(cwd))
     // The name may be new in the list's file.
@@ -105,19 +103,20 @@ async function resolveStart(
 
 async function isRunning(name: string): Promise<boolean> {
   const { findServers } = await import('./ctl/discovery.js')
-  return (await findServers({ name })).found.length > 0
+  return (await findServers({ name })).responsiveServers.length > 0
 }
 
 /** Whether this user has a scheduled job of that name, and not in another project. */
 async function isScheduledJob(name: string, cwd: string): Promise<boolean> {
-  const [{ findServers, isOwn }, { findProject }, { isOtherProject }] = await Promise.all([
-    import('./ctl/discovery.js'),
-    import('../features/admin/project.js'),
-    import('./project-match.js'),
-  ])
+  const [{ findServers, belongsToCurrentUser }, { findProject }, { isOtherProject }] =
+    await Promise.all([
+      import('./ctl/discovery.js'),
+      import('../features/admin/project.js'),
+      import('./project-match.js'),
+    ])
   const project = findProject(cwd)
-  return (await findServers({ name })).found
-    .filter(isOwn)
+  return (await findServers({ name })).responsiveServers
+    .filter(belongsToCurrentUser)
     .some(
       ({ report: { schedule, projects = [] } }) =>
         schedule && !(project && isOtherProject(project, projects)),

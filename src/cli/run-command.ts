@@ -13,7 +13,7 @@ import { describeMisplacedFlags } from './pm2-commands.js'
 import { resolveArgs } from './resolve-args.js'
 import { runServer } from './run-server.js'
 import type { ServerFlags } from './server-flags.js'
-import { findStandaloneCommand, standaloneNames } from './standalone-commands.js'
+import { findStandaloneCommand, standaloneCommandNames } from './standalone-commands.js'
 
 /** Runs the command, and resolves to the exit code. Throws PreforkdError. */
 export async function runCommand(typedArgv: readonly string[]): Promise<number> {
@@ -30,10 +30,10 @@ export async function runCommand(typedArgv: readonly string[]): Promise<number> 
     return standalone()
   }
   // This may set variables, as the script of `npm start` does.
-  const { args, command, argv = typedArgv, lastCommand } = await resolveArgs(typedArgv, cwd)
+  const { args, typedCommand, argv = typedArgv, lastCommand } = await resolveArgs(typedArgv, cwd)
   if (lastCommand !== undefined) {
     takeBufferedSignals()
-    return (await import('./stopped-server.js')).repeatCommand(lastCommand, callerEnv)
+    return (await import('./stopped-server.js')).rerunCommandAsDaemon(lastCommand, callerEnv)
   }
   // The new parent of an upgrade gets these.
   if (argv !== typedArgv) process.argv.splice(2, Infinity, ...argv)
@@ -47,7 +47,11 @@ export async function runCommand(typedArgv: readonly string[]): Promise<number> 
   if (args[0] === 'completion') {
     const { completionScript } = await import('./completion.js')
     process.stdout.write(
-      completionScript(args[1] ?? '', [...ctlShortcuts, ...subcommandNames, ...standaloneNames]),
+      completionScript(args[1] ?? '', [
+        ...ctlShortcuts,
+        ...subcommandNames,
+        ...standaloneCommandNames,
+      ]),
     )
     return exitCodes.stopped
   }
@@ -67,20 +71,20 @@ export async function runCommand(typedArgv: readonly string[]): Promise<number> 
     const { launchDaemon } = await import('./daemon/launch.js')
     return launchDaemon({ argv: removeDaemonFlag(argv), env: callerEnv, cwd })
   }
-  const start = { argv: args, env, cwd, command }
+  const start = { argv: args, env, cwd, typedCommand }
   try {
     return await runServer(flags, start)
   } catch (error) {
     if (!(error instanceof MultipleServersError)) throw error
-    const { runMultipleServers } = await import('./run-several.js')
+    const { runMultipleServers } = await import('./run-multi-server.js')
     return runMultipleServers(error, flags, start)
   }
 }
 
-function warnAboutMisplacedFlags({ texts }: ServerFlags, argv: readonly string[]): void {
+function warnAboutMisplacedFlags({ optionTexts }: ServerFlags, argv: readonly string[]): void {
   // Those of a package's script, or of --app-args, are meant for the app.
-  const appArgs = [texts.get('appArgs') ?? []].flat()
+  const appArgs = [optionTexts.get('appArgs') ?? []].flat()
   const typedArgs = argv.includes('--app-args') ? [] : appArgs.filter((arg) => argv.includes(arg))
-  const warning = describeMisplacedFlags(String(texts.get('app')), typedArgs)
+  const warning = describeMisplacedFlags(String(optionTexts.get('app')), typedArgs)
   if (warning !== undefined) process.stderr.write(`preforkd: ${warning}\n`)
 }

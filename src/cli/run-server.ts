@@ -2,7 +2,7 @@
 
 import { exitCodes } from '../common/errors.js'
 import { inheritedAddresses } from '../features/service/system/handover-format.js'
-import { listenByProgram } from '../options/definitions/serving.js'
+import { listenChosenByApp } from '../options/definitions/serving.js'
 import { hasClients } from '../options/listen-address.js'
 import { assertEnoughDescriptors } from '../system/processes/descriptor-limits.js'
 import type { FileTrust } from '../system/processes/file-trust.js'
@@ -12,7 +12,7 @@ import {
   resolveConfigFile,
   withListenAddresses,
 } from './configuration.js'
-import { identifyStart } from './repeated-start.js'
+import { computeStartIdentity } from './repeated-start.js'
 import type { ServerFlags } from './server-flags.js'
 import type { TypedCommand } from './typed-command.js'
 
@@ -24,8 +24,8 @@ export interface Invocation {
   readonly argv: readonly string[]
   readonly env: NodeJS.ProcessEnv
   readonly cwd: string
-  /** Set if the program comes from a command such as `npm start`. */
-  readonly command?: TypedCommand | undefined
+  /** Set if the app comes from a command such as `npm start`. */
+  readonly typedCommand?: TypedCommand | undefined
 }
 
 /**
@@ -34,7 +34,7 @@ export interface Invocation {
  */
 export async function runServer(
   flags: ServerFlags,
-  { env, cwd, command }: Invocation,
+  { env, cwd, typedCommand }: Invocation,
 ): Promise<number> {
   assertEnoughDescriptors('server')
   // Read these now: the service removes them from the environment, and a reload must keep the same
@@ -44,27 +44,27 @@ export async function runServer(
     trust?: FileTrust,
     previousFile?: string,
   ): Promise<Configuration> => {
-    const currentFlags = command?.refresh(flags, trust) ?? flags
+    const currentFlags = typedCommand?.refreshFlags(flags, trust) ?? flags
     const read = await readConfiguration(currentFlags, env, cwd, previousFile, trust)
-    const configuration = { ...read, start: identifyStart(read, cwd) }
-    const { given, env: known } = configuration
-    if (given.listen !== undefined) return configuration
-    if (given.app === undefined) {
+    const configuration = { ...read, start: computeStartIdentity(read, cwd) }
+    const { explicitOptions, env: known } = configuration
+    if (explicitOptions.listen !== undefined) return configuration
+    if (explicitOptions.app === undefined) {
       // Ignore PORT with --only, because several servers cannot share one port.
       return flags.only === undefined
         ? applyPortVariable(configuration, known, inheritedListeners)
         : configuration
     }
-    return withListenAddresses(configuration, [listenByProgram], 'default')
+    return withListenAddresses(configuration, [listenChosenByApp], 'default')
   }
   if (flags.action === 'serve') {
     if (flags.only !== undefined) {
-      const { isSecondStart } = await import('./several/second-start.js')
+      const { isRepeatedStart } = await import('./multi-server/already-running.js')
       const file = resolveConfigFile(flags.config, env, cwd)
-      if (await isSecondStart(flags, file, env)) return exitCodes.stopped
+      if (await isRepeatedStart(flags, file, env)) return exitCodes.stopped
     }
-    const { serve } = await import('./run-service.js')
-    return serve(loadConfiguration, env, command)
+    const { runService } = await import('./run-service.js')
+    return runService(loadConfiguration, env, typedCommand)
   }
   const configuration = await loadConfiguration()
   if (flags.action === 'printConfig') {
@@ -79,7 +79,10 @@ export async function runServer(
     process.stderr.write('the app was not started, because it would begin processing jobs\n')
     return exitCodes.stopped
   }
-  const memoryAdvice = await checkConfiguration(configuration.given, configuration.options)
+  const memoryAdvice = await checkConfiguration(
+    configuration.explicitOptions,
+    configuration.options,
+  )
   // Scripts compare this line on stdout. Advice for people goes to stderr.
   process.stdout.write('configuration and handler are valid\n')
   if (configuration.options.listen.length === 0) {
@@ -113,13 +116,16 @@ export function applyPortVariable(
   if (!port) return configuration
   if (!/^\d{1,5}$/.test(port) || Number(port) > 65_535) {
     const message = `PORT does not say where to listen, because ${JSON.stringify(port)} is no port`
-    return { note: { event: 'listener.port_variable_ignored', message }, ...configuration }
+    return {
+      startupMessage: { event: 'listener.port_variable_ignored', message },
+      ...configuration,
+    }
   }
   if (inheritedListeners.length > 0)
     return { ...configuration, ...withListenAddresses(configuration, inheritedListeners) }
   const address = `:${port}`
   return {
-    note: {
+    startupMessage: {
       event: 'listener.port_variable_used',
       message: `listens at ${address}, because PORT is set and nothing else says where`,
     },

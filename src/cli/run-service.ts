@@ -2,7 +2,7 @@
 
 import { exitCodes, PreforkdError } from '../common/errors.js'
 import { createServiceFromOptions } from '../features/in-parent.js'
-import { logStrayErrors } from '../features/service/hooks.js'
+import { logUncaughtHookErrors } from '../features/service/hooks.js'
 import type { Service } from '../features/service/service.js'
 import { connectToSupervisor, isStartedByPreforkd } from '../features/service/supervised.js'
 import type { OptionName } from '../options/registry.js'
@@ -12,7 +12,7 @@ import type { Configuration } from './configuration.js'
 import { areVariablesStale } from './configuration-environment.js'
 import { detachWhenStarted, withDaemonLogs } from './daemon/detach.js'
 import { daemonVariable } from './daemon/reports.js'
-import { describeRunningCopy } from './repeated-start.js'
+import { describeRunningInstance } from './repeated-start.js'
 import { createServerStateName, recordServer } from './state/server-record.js'
 import type { TypedCommand } from './typed-command.js'
 
@@ -22,10 +22,10 @@ class AlreadyRunningError extends PreforkdError {
 }
 
 /**
- * Runs a service (see docs/operating.md). `read` returns the configuration, at startup and on each
- * reload. `previousFile` is the configuration file that was read last.
+ * Runs a service (see docs/reference/lifecycle.md). `read` returns the configuration, at startup
+ * and on each reload. `previousFile` is the configuration file that was read last.
  */
-export async function serve(
+export async function runService(
   read: (trust: FileTrust, previousFile?: string) => Promise<Configuration>,
   env: NodeJS.ProcessEnv,
   command: TypedCommand | undefined,
@@ -46,7 +46,7 @@ export async function serve(
     const { options, start } = lastConfiguration
     const isTypedStart = stateName === '' && !isStartedByPreforkd(env)
     if (isTypedStart && start !== undefined && (isDaemon || options.name !== undefined)) {
-      const runningCopy = await describeRunningCopy(options.name ?? '', start)
+      const runningCopy = await describeRunningInstance(options.name ?? '', start)
       if (runningCopy !== undefined)
         throw new AlreadyRunningError(`already running: ${runningCopy}`)
     }
@@ -62,10 +62,10 @@ export async function serve(
     originOf: (name) => lastConfiguration?.origins.get(name as OptionName) ?? '',
     env,
   })
-  logStrayErrors(service.server.log)
-  const { note } = lastConfiguration ?? {}
-  if (note !== undefined) {
-    const { event, message } = note
+  logUncaughtHookErrors(service.server.log)
+  const { startupMessage } = lastConfiguration ?? {}
+  if (startupMessage !== undefined) {
+    const { event, message } = startupMessage
     service.server.once('ready', () => service.server.log.info({ event }, message))
   }
   const stopService = () => void service.stop().catch(() => {})

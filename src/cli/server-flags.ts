@@ -13,7 +13,7 @@ export interface ServerFlags {
   /** Env files for the server and its kids, in command-line order. */
   readonly envFiles: readonly EnvFile[]
   /** The raw option values, not validated yet. */
-  readonly texts: OptionTexts
+  readonly optionTexts: OptionTexts
   /** Present with `--daemon`. */
   readonly isDaemon?: true
 }

@@ -4,16 +4,16 @@
  * word wherever it stands. `preforkd ctl logs` always means the command.
  */
 
-import { isProgram } from './normalize-args.js'
+import { isAppEntry } from './normalize-args.js'
 
-type Run = (args: readonly string[], cwd: string) => Promise<number>
+type RunCommand = (args: readonly string[], cwd: string) => Promise<number>
 
-const loaders = new Map<string, () => Promise<Run>>([
+const commandLoaders = new Map<string, () => Promise<RunCommand>>([
   ['logs', async () => (await import('./logs/command.js')).runLogs],
   ['startup', async () => (await import('./startup/command.js')).runStartup],
 ])
 
-export const standaloneNames = [...loaders.keys()]
+export const standaloneCommandNames = [...commandLoaders.keys()]
 
 /** If `argv` is one of these commands, returns a function that resolves to its exit code. */
 export function findStandaloneCommand(
@@ -22,7 +22,7 @@ export function findStandaloneCommand(
 ): (() => Promise<number>) | undefined {
   const hasPrefix = argv[0] === 'ctl' || argv[0] === 'help'
   const [name = '', ...args] = hasPrefix ? argv.slice(1) : argv
-  const load = loaders.get(name)
-  if (load === undefined || (!hasPrefix && isProgram(name, cwd))) return undefined
+  const load = commandLoaders.get(name)
+  if (load === undefined || (!hasPrefix && isAppEntry(name, cwd))) return undefined
   return async () => (await load())(argv[0] === 'help' ? ['--help'] : args, cwd)
 }

@@ -2,7 +2,7 @@
 
 import { isSameFile, tryStat } from '../common/directory.js'
 import { UsageError } from '../common/errors.js'
-import { escapeInvisible } from '../parent/kids/sanitize.js'
+import { escapeInvisibleCharacters } from '../parent/kids/sanitize.js'
 import { findConfigurationFile, readDefinedNames } from './configuration-file.js'
 import { launchDaemon } from './daemon/launch.js'
 import { daemonVariable } from './daemon/reports.js'
@@ -38,16 +38,16 @@ export async function findStoppedServer(
   if (defined?.names.includes(name)) return defined.isList ? 'listed' : 'single'
   const allRecords = readRecords()
   const record = allRecords.find((each) => each.name === name)
-  if (record !== undefined) return commandOf(record)
+  if (record !== undefined) return startCommandOf(record)
   if (name !== 'all') return undefined
   const names = new Set(allRecords.flatMap((each) => each.name || []))
   const known = names.size === 0 ? '' : ` (recent: ${[...names].slice(0, 10).join(', ')})`
   throw new UsageError(
-    `there is no saved set of servers to start: type preforkd --daemon in the directory of a configuration file, or preforkd start NAME${escapeInvisible(known)}`,
+    `there is no saved set of servers to start: type preforkd --daemon in the directory of a configuration file, or preforkd start NAME${escapeInvisibleCharacters(known)}`,
   )
 }
 
-function commandOf({ name, log, projects, command }: ServerRecord): CommandRecord {
+function startCommandOf({ name, log, projects, command }: ServerRecord): CommandRecord {
   if (log.kind !== 'journal' && command && tryStat(command.cwd)?.isDirectory()) return command
   const advice =
     log.kind === 'journal'
@@ -59,7 +59,7 @@ function commandOf({ name, log, projects, command }: ServerRecord): CommandRecor
 }
 
 /** Runs the command again in the background. Resolves to the exit code. @throws PreforkdError */
-export function repeatCommand(
+export function rerunCommandAsDaemon(
   { cwd, args, variables }: CommandRecord,
   callerEnv: NodeJS.ProcessEnv,
 ): Promise<number> {
@@ -69,6 +69,6 @@ export function repeatCommand(
   const assignments = Object.entries(shownVariables).map(([name, value]) => `${name}=${value}`)
   const line = [...assignments, 'preforkd --daemon', ...args].join(' ')
   const note = `repeating "${line}" in ${cwd}; other variables are not saved, and come from this shell`
-  process.stderr.write(`preforkd: ${escapeInvisible(note)}\n`)
+  process.stderr.write(`preforkd: ${escapeInvisibleCharacters(note)}\n`)
   return launchDaemon({ argv: args, env: { ...env, ...variables, PWD: cwd }, cwd })
 }

@@ -23,11 +23,11 @@ export function alignColumns(
   return rows.map((row) => row.map(padCell).join('  ').trimEnd())
 }
 
-/** A table column. Set `right` to right-align it, e.g. for numbers. */
+/** A table column. Set `isRightAligned` to right-align it, e.g. for numbers. */
 export interface Column<Row> {
   readonly title: string
   readonly text: (row: Row) => string
-  readonly right?: boolean
+  readonly isRightAligned?: boolean
 }
 
 /** Formats a table with a line of titles. Each line ends with a newline. */
@@ -36,12 +36,12 @@ export function formatTable<Row>(columns: readonly Column<Row>[], rows: readonly
     columns.map(({ title }) => title),
     ...rows.map((row) => columns.map(({ text }) => text(row))),
   ]
-  return `${alignColumns(cells, (at) => columns[at]?.right === true).join('\n')}\n`
+  return `${alignColumns(cells, (at) => columns[at]?.isRightAligned === true).join('\n')}\n`
 }
 
 const sparklineBars = ['▁', '▂', '▃', '▄', '▅', '▆', '▇', '█'] as const
 
 /** The sparkline character for a fraction from 0 to 1. */
-export function sparklineBar(fraction: number): string {
+export function sparklineBarFor(fraction: number): string {
   return sparklineBars[Math.max(0, Math.ceil(fraction * sparklineBars.length) - 1)] as string
 }

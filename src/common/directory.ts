@@ -11,7 +11,7 @@ const initialRealCwd = currentDirectory()
 /** The same directory under the user's path, which may contain symlinks. */
 const logicalCwd = initialRealCwd === undefined ? undefined : findLogicalPath(initialRealCwd)
 /** The real directory that `logicalCwd` pointed to when this process last entered it. */
-let enteredRealCwd = initialRealCwd
+let currentRealCwd = initialRealCwd
 
 /**
  * Returns undefined if the directory was removed before the first call. After that, Node.js caches
@@ -31,7 +31,7 @@ function currentDirectory(): string | undefined {
  */
 function findLogicalPath(directory: string): string {
   const args = process.argv.slice(1).map((arg) => arg.replace(/^--[\w-]+=/, ''))
-  const names = [process.env.PWD ?? '', ...args.flatMap(withAncestors)]
+  const names = [process.env.PWD ?? '', ...args.flatMap(listPathAndAncestors)]
   const stats = tryStat(directory)
   const isAlias = (name: string) => {
     const otherStats = name.startsWith('/') && name !== directory ? tryStat(name) : undefined
@@ -40,9 +40,9 @@ function findLogicalPath(directory: string): string {
   return names.find(isAlias) ?? directory
 }
 
-function withAncestors(path: string): string[] {
+function listPathAndAncestors(path: string): string[] {
   return path.startsWith('/') && dirname(path) !== path
-    ? [resolve(path), ...withAncestors(dirname(path))]
+    ? [resolve(path), ...listPathAndAncestors(dirname(path))]
     : []
 }
 
@@ -72,25 +72,25 @@ export function isSameFile(path: string, otherPath: string): boolean {
  */
 export function workingDirectory(): string | undefined {
   const currentPath = currentDirectory()
-  return currentPath === enteredRealCwd ? logicalCwd : currentPath
+  return currentPath === currentRealCwd ? logicalCwd : currentPath
 }
 
 /**
  * The working directory if its path goes through a symlink that a deploy may repoint, or else
  * undefined.
  */
-export function linkedDirectory(): string | undefined {
-  const isLinked = currentDirectory() === enteredRealCwd && logicalCwd !== initialRealCwd
+export function symlinkedWorkingDirectory(): string | undefined {
+  const isLinked = currentDirectory() === currentRealCwd && logicalCwd !== initialRealCwd
   return isLinked && logicalCwd !== undefined && existsSync(logicalCwd) ? logicalCwd : undefined
 }
 
 /** Calls chdir to enter the release that the working directory's symlink points to now. */
-export function followLinkedDirectory(): void {
-  const link = linkedDirectory()
+export function followWorkingDirectorySymlink(): void {
+  const link = symlinkedWorkingDirectory()
   if (link === undefined) return
   try {
     process.chdir(link)
-    enteredRealCwd = currentDirectory()
+    currentRealCwd = currentDirectory()
   } catch {
     // The release is not accessible to this user, or was just deleted. Reading its files will
     // report that.
@@ -121,7 +121,7 @@ export function toLogicalPath(path: string): string {
  * This calls realpath(3). Node's module loader caches symlink targets forever, so the parent must
  * never give it a path through a symlink that a deploy switches.
  */
-export function resolveDirectories(path: string): string {
+export function resolveDirectorySymlinks(path: string): string {
   try {
     if (tryStat(path)?.isDirectory()) return realpathSync.native(path)
     return join(realpathSync.native(dirname(path)), basename(path))
@@ -131,7 +131,7 @@ export function resolveDirectories(path: string): string {
 }
 
 /** An absolute directory and all those above it, nearest first. */
-export function directoriesUpFrom(directory: string): string[] {
+export function listDirectoriesUpFrom(directory: string): string[] {
   const parent = dirname(directory)
-  return parent === directory ? [directory] : [directory, ...directoriesUpFrom(parent)]
+  return parent === directory ? [directory] : [directory, ...listDirectoriesUpFrom(parent)]
 }

@@ -1,6 +1,6 @@
 /** The error classes, one for each cause of failure, and the exit codes that go with them. */
 
-import { enableCrossCopyInstanceof } from './every-copy.js'
+import { enableCrossCopyInstanceof } from './cross-copy-instanceof.js'
 
 /** The CLI's exit codes, by cause. */
 export const exitCodes = {
@@ -62,7 +62,7 @@ export class NoRestartError extends PreforkdError {
 }
 
 /** Advice for the user when the system runs out of a resource, by errno. */
-const remediesByErrno: Readonly<Record<string, string>> = {
+const hintsByErrno: Readonly<Record<string, string>> = {
   EMFILE: 'too many open files; raise the limit with ulimit -n, or LimitNOFILE= in systemd',
   ENFILE: 'too many open files on this machine; raise fs.file-max',
   ENOSPC: 'the disk is full',
@@ -75,7 +75,7 @@ export class SystemError extends PreforkdError {
   readonly exitCode = exitCodes.failed
   readonly code: string
 
-  constructor(call: string, code: string, detail: string | undefined = remediesByErrno[code]) {
+  constructor(call: string, code: string, detail: string | undefined = hintsByErrno[code]) {
     super(`${call} failed with ${code}${detail === undefined ? '' : ` (${detail})`}`)
     this.code = code
   }
@@ -105,12 +105,14 @@ enableCrossCopyInstanceof({
  * The first line of an error's message. Later lines hold source code or a require stack, and would
  * break the rule of one sentence per log line.
  */
-export function reasonOf(error: unknown): string {
+export function firstLineOfError(error: unknown): string {
   const text = error instanceof Error ? error.message : String(error)
   return text.split('\n', 1)[0] as string
 }
 
 /** Formats an error that the user's code has thrown as `Name: first line`. */
 export function summarizeError(error: unknown): string {
-  return error instanceof Error ? `${error.name}: ${reasonOf(error)}` : reasonOf(error)
+  return error instanceof Error
+    ? `${error.name}: ${firstLineOfError(error)}`
+    : firstLineOfError(error)
 }

@@ -8,18 +8,18 @@ const timeUnits = [
   { name: 'min', short: 'm', ms: 60_000, limit: 100 },
   { name: 'h', short: 'h', ms: 3_600_000, limit: 48 },
 ] as const
-const days = { name: 'd', short: 'd', ms: 86_400_000 } as const
+const dayUnit = { name: 'd', short: 'd', ms: 86_400_000 } as const
 
 /**
  * Formats a duration in the unit that fits: `3.2 ms`, `48 ms`, `2.3 s`, `12 min`.
  *
  * - `short` is one word of whole units, for an age or a table cell: `12s`, `5m`, `3h`, `2d`.
- * - `seconds` never changes its unit, for log lines that programs match: `0.3 s`, `125.0 s`.
+ * - `seconds` never changes its unit, for log lines that apps match: `0.3 s`, `125.0 s`.
  */
 export function formatDuration(ms: number, style?: 'short' | 'seconds'): string {
   if (style === 'seconds') return `${(ms / 1_000).toFixed(1)} s`
   const wholeSecondsMs = Math.max(0, Math.round(ms / 1_000)) * 1_000
-  const unit = timeUnits.find((each) => wholeSecondsMs < each.limit * each.ms) ?? days
+  const unit = timeUnits.find((each) => wholeSecondsMs < each.limit * each.ms) ?? dayUnit
   if (style === 'short') return `${Math.floor(wholeSecondsMs / unit.ms)}${unit.short}`
   return ms < 999.5 ? `${formatRounded(ms)} ms` : `${formatRounded(ms / unit.ms)} ${unit.name}`
 }
@@ -36,8 +36,8 @@ export function formatPercent(fraction: number, significantDigits?: number): str
 }
 
 /**
- * Formats a size in megabytes: `1.5 MB`, `2100 MB`. `short` is one word in the unit that fits, for a
- * table cell: `1.5M`, `2.1G`, and `-` for 0, which means that nothing was measured.
+ * Formats a size in megabytes: `1.5 MB`, `2100 MB`. `short` is one word in the unit that fits, for
+ * a table cell: `1.5M`, `2.1G`, and `-` for 0, which means that nothing was measured.
  */
 export function formatBytes(bytes: number, style?: 'short'): string {
   const toDigits = (value: number) => value.toFixed(value > 0 && value < 10 ? 1 : 0)

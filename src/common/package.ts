@@ -14,20 +14,20 @@ let cachedPackage: ReturnType<typeof findPackage> | undefined
  * then not next to it
  */
 export function packageFolder(): string {
-  return ownPackage().folder
+  return getPackageInfo().folder
 }
 
 /** The version in package.json. */
-export function version(): string {
-  return ownPackage().version
+export function packageVersion(): string {
+  return getPackageInfo().version
 }
 
 /** The path of a file in `dist`, such as `cli/main.js`. */
-export function builtFile(name: string): string {
+export function distFilePath(name: string): string {
   return join(packageFolder(), 'dist', name)
 }
 
-function ownPackage() {
+function getPackageInfo() {
   cachedPackage ??= findPackage(import.meta.url)
   return cachedPackage
 }

@@ -1,10 +1,10 @@
 /** pnpm installs a package in a directory that has its version in the name, and links to it. */
 
 import { join } from 'node:path'
-import { directoriesUpFrom, isSameFile } from './directory.js'
+import { isSameFile, listDirectoriesUpFrom } from './directory.js'
 
 /** Captures the project, and the package with its file. The global store is not in node_modules. */
-const storePattern = /^(.*?)(?:\/node_modules)?\/\.pnpm\/[^/]+\/node_modules\/(.+)$/s
+const pnpmStorePattern = /^(.*?)(?:\/node_modules)?\/\.pnpm\/[^/]+\/node_modules\/(.+)$/s
 
 /**
  * Rewrites `node_modules/.pnpm/next@15.1.0/node_modules/next/FILE` to `node_modules/next/FILE`,
@@ -12,9 +12,9 @@ const storePattern = /^(.*?)(?:\/node_modules)?\/\.pnpm\/[^/]+\/node_modules\/(.
  * path unchanged if no link leads to the same file.
  */
 export function withoutPnpmVersion(path: string, cwd: string): string {
-  const [, project, file] = storePattern.exec(path) ?? []
+  const [, project, file] = pnpmStorePattern.exec(path) ?? []
   if (project === undefined || file === undefined) return path
-  const links = [...directoriesUpFrom(cwd), project].map((each) =>
+  const links = [...listDirectoriesUpFrom(cwd), project].map((each) =>
     join(each, '/node_modules', file),
   )
   return links.find((link) => isSameFile(link, path)) ?? path

@@ -1,7 +1,7 @@
 /** Formats metrics in the Prometheus text format. Pure. */
 
 /** What the HELP and TYPE lines of a metric need. */
-export interface MetricHead {
+export interface MetricMetadata {
   readonly name: string
   readonly help: string
   readonly type: 'counter' | 'gauge' | 'histogram' | 'summary'
@@ -14,7 +14,7 @@ export interface MetricHead {
  * value of a counter or gauge, or else the count, the sum and the cumulative buckets.
  */
 export function formatMetric(
-  { name, help, type, bounds = [] }: MetricHead,
+  { name, help, type, bounds = [] }: MetricMetadata,
   series: Iterable<readonly [labels: string, numbers: readonly number[]]>,
 ): string {
   let text = `# HELP ${name} ${escapeText(help)}\n# TYPE ${name} ${type}\n`

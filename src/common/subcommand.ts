@@ -9,7 +9,7 @@ export interface Subcommand {
   /** The command names that users type. */
   readonly names: readonly string[]
   /** The arguments that may follow the name, for help and completion. */
-  readonly words?: readonly string[]
+  readonly argumentWords?: readonly string[]
   /**
    * Creates the commander commands. When one is selected, it passes `run` a function that executes
    * it and resolves to the exit code.

@@ -5,7 +5,7 @@
 
 import { readFileSync, realpathSync } from 'node:fs'
 import { basename, join, relative, resolve } from 'node:path'
-import { directoriesUpFrom, isFile } from './directory.js'
+import { isFile, listDirectoriesUpFrom } from './directory.js'
 
 /** The part of Yarn's PnP specification that is used here. */
 interface PnpPackage {
@@ -16,7 +16,7 @@ interface PnpPackage {
 type PnpRegistry = readonly [name: string | null, [reference: string | null, PnpPackage][]][]
 
 function findPnpRoot(cwd: string): string | undefined {
-  return directoriesUpFrom(cwd).find((directory) => isFile(join(directory, '.pnp.cjs')))
+  return listDirectoriesUpFrom(cwd).find((directory) => isFile(join(directory, '.pnp.cjs')))
 }
 
 /** The flags that `yarn node` adds in `cwd`; none if the project does not use Plug'n'Play. */
@@ -46,7 +46,7 @@ export function findPnpBin(command: string, cwd: string): string | undefined {
 function findBin(command: string, cwd: string, root: string): string | undefined {
   const registry = new Map(readRegistry(root).map(([name, versions]) => [name, new Map(versions)]))
   const packages = [...registry.values()].flatMap((versions) => [...versions.values()])
-  const [workspace] = directoriesUpFrom(cwd).flatMap((directory) =>
+  const [workspace] = listDirectoriesUpFrom(cwd).flatMap((directory) =>
     packages.filter(({ packageLocation }) => resolve(root, packageLocation) === directory),
   )
   const filesByLocator = readLockedBins(command, root)
@@ -63,7 +63,9 @@ function findBin(command: string, cwd: string, root: string): string | undefined
   return undefined
 }
 
-/** The data is a string literal in `.pnp.cjs`, or a file of its own with `pnpEnableInlining` off. */
+/**
+ * The data is a string literal in `.pnp.cjs`, or a file of its own with `pnpEnableInlining` off.
+ */
 function readRegistry(root: string): PnpRegistry {
   const code = readFileSync(join(root, '.pnp.cjs'), 'utf8').replaceAll('\r\n', '\n')
   const start = code.indexOf("'{\\\n")

@@ -26,7 +26,7 @@ const addonMappingPattern =
   /^.* (\/.*)\/(?:src\/native\/build\/Release|prebuilds\/[^/]+)\/preforkd\.node( \(deleted\))?$/m
 
 /** Whether the process is a server that would crash on a connection to its control socket. */
-export function crashesOnConnect(pid: number): boolean {
+export function wouldCrashOnConnect(pid: number): boolean {
   const [, folder, deleted] = addonMappingPattern.exec(readMemoryMaps(pid)) ?? []
   if (folder === undefined || isKid(pid)) return false
   if (deleted === undefined && existsSync(join(folder, 'dist/admin/desk.js'))) return false
@@ -39,8 +39,8 @@ function isKid(pid: number): boolean {
 }
 
 /** The pid of such a server if it listens on the Unix socket `path`, or else undefined. */
-export function findCrashProneOwner(path: string): number | undefined {
-  const crashPronePids = listPids().filter(crashesOnConnect)
+export function findServerThatWouldCrash(path: string): number | undefined {
+  const crashPronePids = listPids().filter(wouldCrashOnConnect)
   if (crashPronePids.length === 0) return undefined
   const sameNameSockets = readUnixSockets().filter((each) => basename(each.path) === basename(path))
   return crashPronePids.find((pid) =>

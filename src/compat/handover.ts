@@ -7,7 +7,7 @@ import type { Listener } from '../system/sockets/listeners.js'
 import { describeDescriptor } from '../system/sockets/socket-name.js'
 
 /** The fields that some releases omit. */
-interface AddedFields {
+interface OptionalHandoverFields {
   readonly version: number
   readonly inodes: readonly string[]
   readonly left: readonly Listener[]
@@ -19,11 +19,13 @@ interface AddedFields {
  * Fills in what the old parent did not write. `firstFd` is the first inherited descriptor.
  * Before the first release, the handover was only the list of listeners, and had no store socket.
  */
-export function upgradeHandover(
-  written: Partial<AddedFields> | Listener[],
+export function normalizeHandover(
+  written: Partial<OptionalHandoverFields> | Listener[],
   firstFd: number,
-): AddedFields & { readonly hasStoreSocket: boolean } {
-  const fields: Partial<AddedFields> = Array.isArray(written) ? { left: written } : written
+): OptionalHandoverFields & { readonly hasStoreSocket: boolean } {
+  const fields: Partial<OptionalHandoverFields> = Array.isArray(written)
+    ? { left: written }
+    : written
   return {
     version: 1,
     left: [],
@@ -49,6 +51,6 @@ function inferInodes(listeners: readonly Listener[], firstFd: number): string[] 
 }
 
 /** Whether the old parent reports its lost log lines. Earlier releases only wait, on a pipe. */
-export function sendsLossReports(answerFd: number): boolean {
+export function sendsLostLineReports(answerFd: number): boolean {
   return fstatSync(answerFd).isSocket()
 }

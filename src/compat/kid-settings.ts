@@ -19,10 +19,10 @@ export function decodeKidSettings(text: string, env: NodeJS.ProcessEnv): KidSett
       'the files of preforkd were replaced by an earlier release: restart the server, or upgrade it (USR2)',
     )
   }
-  const settings = 'serves' in written ? written : upgradeFirstSettings(written)
+  const settings = 'serves' in written ? written : convertFirstReleaseSettings(written)
   return {
     ...legacyDefaults,
-    given: inferLegacyGiven(settings),
+    given: inferLegacyExplicitOptions(settings),
     leaveTimeout: settings.stopTimeout,
     ...inferLegacyFds(settings, env),
     ...settings,
@@ -53,7 +53,7 @@ function inferLegacyFds(
  * Infers `given` for earlier parents, which send only `keepAliveGiven`. The other limits count as
  * set.
  */
-function inferLegacyGiven({ keepAliveGiven }: { keepAliveGiven?: unknown }): string[] {
+function inferLegacyExplicitOptions({ keepAliveGiven }: { keepAliveGiven?: unknown }): string[] {
   return [...requestTimeoutNames, ...(keepAliveGiven ? ['keepAliveTimeout'] : [])]
 }
 
@@ -78,7 +78,7 @@ const legacyDefaults = {
 } as const
 
 /** The settings that the first release (November 2026) encoded differently. */
-interface FirstKidSettings {
+interface FirstReleaseKidSettings {
   readonly handler?: string
   readonly program?: string | readonly string[]
   readonly protocol: 'tcp' | 'http' | 'scgi'
@@ -88,7 +88,7 @@ interface FirstKidSettings {
 }
 
 /** Converts the first release's settings. Newer options get the values that match its behavior. */
-function upgradeFirstSettings(settings: FirstKidSettings): Record<string, unknown> {
+function convertFirstReleaseSettings(settings: FirstReleaseKidSettings): Record<string, unknown> {
   const { handler, program = '', protocol, trustedProxies, yields, ...kept } = settings
   return {
     ...kept,

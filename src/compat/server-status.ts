@@ -4,7 +4,7 @@
  */
 
 import { dirname } from 'node:path'
-import { isSameFile, resolveDirectories } from '../common/directory.js'
+import { isSameFile, resolveDirectorySymlinks } from '../common/directory.js'
 import { workingDirectoryLink } from '../system/processes/process-info.js'
 
 /**
@@ -25,7 +25,7 @@ export function supportsCanary(status: { readonly canary?: unknown } | undefined
 
 /** The directory of a server that reports no project. */
 export function inferProjectDirectory(pid: number): string {
-  return resolveDirectories(workingDirectoryLink(pid))
+  return resolveDirectorySymlinks(workingDirectoryLink(pid))
 }
 
 /**

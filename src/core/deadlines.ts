@@ -1,18 +1,18 @@
 /** Enforces the deadlines of kids, connections and orders. Runs at the start of a turn. */
 
 import { formatDuration } from '../common/format.js'
-import { nextDeadline } from './census.js'
-import { ping } from './kids/blocked-kids.js'
+import type { KidNumber } from './id-types.js'
+import { pingKid } from './kids/blocked-kids.js'
 import type { Kid } from './kids/kid-record.js'
 import { markForReplacement } from './kids/recycling.js'
-import { askToExit, killKid } from './kids/termination.js'
-import type { KidNumber } from './numbers.js'
+import { askSlowStarterToExit, killKid } from './kids/termination.js'
 import { markOrderLate } from './orders/orders.js'
+import { nextKidDeadline } from './pool-snapshot.js'
 import { settingsForKid } from './rollout/canary-kids.js'
 import type { State } from './state.js'
 import { markKidUp } from './statuses.js'
 import type { Step } from './step.js'
-import { isWorker } from './units/members.js'
+import { isClusterWorker } from './units/members.js'
 
 /**
  * The start timeout of a kid that has none, once another reload waits for it. Equals the default
@@ -25,9 +25,9 @@ const fallbackReadyTimeoutMs = 10_000
  * the turn acts: if the parent itself was blocked, the answers may already be there, and the kids
  * must not be killed.
  */
-export function overdueKids({ kids, due }: State, now: number): KidNumber[] {
-  if (now < due) return []
-  const isOverdue = (kid: Kid) => kid.stage !== 'killed' && nextDeadline(kid) <= now
+export function findOverdueKids({ kids, nextTurnAt }: State, now: number): KidNumber[] {
+  if (now < nextTurnAt) return []
+  const isOverdue = (kid: Kid) => kid.stage !== 'killed' && nextKidDeadline(kid) <= now
   return [...kids.values()].filter(isOverdue).map(({ number }) => number)
 }
 
@@ -49,41 +49,47 @@ function enforceKidDeadlines(step: Step, kid: Kid): void {
     }
     const detail = describeMissedDeadline(state, kid, now)
     const { drainsOnReadyTimeout } = settingsForKid(state, kid)
-    if (drainsOnReadyTimeout && kid.stage === 'pending' && !kid.wasAskedToExit && !kid.hungUp) {
-      askToExit(step, kid)
+    if (
+      drainsOnReadyTimeout &&
+      kid.stage === 'pending' &&
+      !kid.wasAskedToExit &&
+      !kid.hasClosedPipe
+    ) {
+      askSlowStarterToExit(step, kid)
       step.effects.push({ type: 'tooSlow', kid: kid.number, detail })
     } else killKid(step, kid, kid.deadlineReason, detail)
     return
   }
   if (kid.inspectedAt !== undefined) return
   const { timeouts, order } = kid
-  const oldestHold = kid.holds[0]
-  if (oldestHold !== undefined && oldestHold.due <= now) {
-    const ageMs = Math.round(now - oldestHold.since)
+  const oldestHold = kid.activeBatches[0]
+  if (oldestHold !== undefined && oldestHold.dueAt <= now) {
+    const ageMs = Math.round(now - oldestHold.startedAt)
     const label = oldestHold.label === '' ? '' : `: ${oldestHold.label}`
     killKid(step, kid, 'connection timeout', `held a connection for ${ageMs} ms${label}`)
     return
   }
   if (order === undefined) return
-  if (order.due <= now) {
-    const { answerMs } = timeouts
+  if (order.dueAt <= now) {
+    const { orderTimeoutMs } = timeouts
     // A queue order goes to a busy kid, which may be serving a blocking request.
-    const mayBlock = timeouts.mayBlock || (order.isForQueue && kid.supportsPing)
-    if (!mayBlock || kid.answeredPing > order.at) {
+    const mayBlock = timeouts.mayMissOrderTimeout || (order.isForRequestQueue && kid.supportsPing)
+    if (!mayBlock || kid.answeredPingSentAt > order.timeoutStartedAt) {
       killKid(
         step,
         kid,
         'accept timeout',
-        `did not answer order ${order.seq} within ${answerMs} ms`,
+        `did not answer order ${order.seq} within ${orderTimeoutMs} ms`,
       )
       return
     }
     // The kid's event loop may not have turned since the order. Ping it, and check again after
     // another accept timeout.
-    ping(step, kid)
-    order.due = now + answerMs
+    pingKid(step, kid)
+    order.dueAt = now + orderTimeoutMs
   }
-  if (order.late || order.isStanding || order.at + timeouts.lateAfterMs > now) return
+  if (order.isLate || order.isStanding || order.timeoutStartedAt + timeouts.lateAfterMs > now)
+    return
   markOrderLate(state, kid, order, now)
 }
 
@@ -91,20 +97,20 @@ function enforceKidDeadlines(step: Step, kid: Kid): void {
  * Another reload is waiting. Gives the default start timeout to starting kids that have none,
  * except those that are ready and only wait for the rest of their generation.
  */
-export function expediteReload({ state, now }: Step): void {
+export function limitStartTimeForQueuedReload({ state, now }: Step): void {
   const canary = state.rollout?.canary
-  if (canary !== undefined) canary.isAwaited = true
+  if (canary !== undefined) canary.isBlockingNextChange = true
   for (const kid of state.kids.values()) {
     const isReady = kid.readySlots > 0 && kid.unit?.hasStarted !== false
-    const isStarting = kid.stage === 'pending' && !isReady && !isWorker(kid)
+    const isStarting = kid.stage === 'pending' && !isReady && !isClusterWorker(kid)
     if (!isStarting || kid.deadline !== Number.POSITIVE_INFINITY) continue
     kid.deadline = Math.max(now, kid.since + fallbackReadyTimeoutMs)
-    state.due = Math.min(state.due, kid.deadline)
+    state.nextTurnAt = Math.min(state.nextTurnAt, kid.deadline)
   }
 }
 
 function describeMissedDeadline(state: State, kid: Kid, now: number): string {
-  const { ending } = state
+  const { shutdown } = state
   const { deadlineReason, since } = kid
   if (deadlineReason === 'closed its pipe')
     return 'it is still running, but the parent cannot reach it'
@@ -114,13 +120,13 @@ function describeMissedDeadline(state: State, kid: Kid, now: number): string {
     return `did not start within ${limit} ms`
   }
   // During a stop, a kid may get `leave` only after the backlog is drained, so count from the stop.
-  const missed = `did not exit within ${formatDuration(now - Math.min(since, ending.since), 'seconds')}`
+  const missed = `did not exit within ${formatDuration(now - Math.min(since, shutdown.since), 'seconds')}`
   if (deadlineReason !== 'stop timeout' || kid.slots === 0) return missed
   const open = kid.held + kid.parked + kid.detached
   const pending =
     open === 0
       ? 'with its own shutdown code pending'
       : `in step "finish requests" with ${open} ${open === 1 ? 'connection' : 'connections'}`
-  const isStop = ending.stopBy <= now && !ending.handedOver
+  const isStop = shutdown.stopBy <= now && !shutdown.handedOver
   return `${missed}, ${pending} (${isStop ? 'stopTimeout' : 'leaveTimeout'} gives more time)`
 }

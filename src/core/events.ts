@@ -1,13 +1,18 @@
 /** The inputs (events) and outputs (actions and notifications) of the step function. */
 
 import type { Status } from '../protocol/statuses.js'
-import type { KidNumber, ListenerNumber } from './numbers.js'
+import type { KidNumber, ListenerNumber } from './id-types.js'
 import type { MemoryReading } from './pool/memory.js'
 import type { CheckResult } from './rollout/rollout-record.js'
-import type { Strategy } from './rollout/strategies.js'
-import type { CanaryFailure, Evidence, ReleaseStats, ResponseCounts } from './rollout/verdict.js'
+import type { RolloutStrategy } from './rollout/strategies.js'
+import type {
+  CanaryEvidence,
+  CanaryFailure,
+  ReleaseStats,
+  ResponseCounts,
+} from './rollout/verdict.js'
 import type { CoreSettings } from './settings.js'
-import type { StartRules } from './units/unit-record.js'
+import type { UnitStartRules } from './units/unit-record.js'
 
 /** An input of the state machine. Kids and listeners are identified by number. */
 export type Event =
@@ -27,15 +32,16 @@ export type Event =
    * A command could not be written: `full` if the kid does not read its pipe, `gone` if the pipe is
    * closed. `seq` is set if the command was an order.
    */
-  | { type: 'unsent'; kid: KidNumber; why: 'full' | 'gone'; seq?: number }
+  | { type: 'unsent'; kid: KidNumber; reason: 'full' | 'gone'; seq?: number }
   /**
-   * The kid waited `time` ms for a CPU since the last such event. Measured before a kid is killed.
+   * The kid waited `cpuWaitMs` ms for a CPU since the last such event. Measured before a kid is
+   * killed.
    */
-  | { type: 'starved'; kid: KidNumber; time: number }
+  | { type: 'starved'; kid: KidNumber; cpuWaitMs: number }
   /** A kid that owes an answer is stopped by a signal, or has a debugger that may pause it. */
   | { type: 'stopped'; kid: KidNumber; bySignal?: boolean }
   /** Pings the kids now instead of at the next tick, to find out which ones are blocked. */
-  | { type: 'rollCall' }
+  | { type: 'pingAll' }
   /**
    * An operator started or finished inspecting a kid, which pauses it. The kid may already be gone.
    */
@@ -53,15 +59,15 @@ export type Event =
   | { type: 'shed'; listener: ListenerNumber; count: number; code?: string }
   /** A kid tampered with a listener. `code` is set if the repair failed. */
   | ({ type: 'meddled' } & TamperReport)
-  /** A program opened a listener. It gets the next number, or the one that it had before. */
+  /** An app opened a listener. It gets the next number, or the one that it had before. */
   | { type: 'opened'; listener: ListenerNumber; depthKnown: boolean }
   /**
-   * A kid's program started or stopped serving a listener. `atOnce`: shut the listener immediately,
-   * because the program that closed its server needs the address.
+   * A kid's app started or stopped serving a listener. `atOnce`: shut the listener immediately,
+   * because the app that closed its server needs the address.
    */
   | { type: 'listens'; kid: KidNumber; listener: ListenerNumber; on: boolean; atOnce?: boolean }
   /**
-   * A kid's program forks a worker with this index. `listeners` are the ones that the kid serves
+   * A kid's app forks a worker with this index. `listeners` are the ones that the kid serves
    * itself. `listeners` and `rules` are used only at the first fork.
    */
   | {
@@ -69,10 +75,10 @@ export type Event =
       kid: KidNumber
       index: number
       listeners: readonly ListenerNumber[]
-      rules: StartRules
+      rules: UnitStartRules
     }
   /** A process of a unit has called `process.send('ready')`. */
-  | { type: 'programReady'; kid: KidNumber }
+  | { type: 'appReady'; kid: KidNumber }
   /**
    * A primary has reaped a worker. `isReplaced`: it has forked a new worker since that one
    * disconnected.
@@ -90,34 +96,34 @@ export type Event =
   /** An operator wants this kid killed now. The kid may already be gone. */
   | { type: 'kill'; kid: KidNumber }
   /** An operator wants `count` waiting connections closed. */
-  | { type: 'turnAway'; listener: ListenerNumber; count: number }
+  | { type: 'shedConnections'; listener: ListenerNumber; count: number }
   /** Replace all kids, possibly with new settings. With `check`, a canary runs first. */
   | { type: 'reload'; settings: CoreSettings; check?: CanaryCheck | undefined }
   /** The response count from the kids' scoreboard. Status lines do not show every request. */
   | { type: 'traffic'; lastAt: number; responses: number }
   /**
-   * Response counts since the canary began. `busiestOld` sent the most since the previous event.
+   * Response counts since the canary began. `busiestOldKid` sent the most since the previous event.
    */
   | {
       type: 'responses'
       generation: number
-      fresh: ResponseCounts
+      candidate: ResponseCounts
       old: ResponseCounts
-      earlierFailureRate: number
+      baselineFailureRate: number
       failingPath: string
-      busiestOld: KidNumber | undefined
+      busiestOldKid: KidNumber | undefined
     }
   /** Makes the canary pass as soon as it is up. */
   | { type: 'promote' }
   /** Ends the canary without a verdict. */
-  | { type: 'abortCanary'; why: string }
+  | { type: 'abortCanary'; reason: string }
   /**
    * Requests a report on a kid's connections, if it has any and no report is pending. The answer is
    * a series of `client` and `detached` notifications, terminated by `reported`.
    */
   | { type: 'ask'; kid: KidNumber }
   /**
-   * Another reload is waiting for this one, so programs may no longer take unlimited time to start.
+   * Another reload is waiting for this one, so apps may no longer take unlimited time to start.
    */
   | { type: 'hurry' }
   /** A reload failed, and new kids of the old generation would load the rejected code too. */
@@ -133,16 +139,16 @@ export type Event =
    */
   | { type: 'handOver' }
   /**
-   * Begins a stop, or turns a graceful stop into a quick one. `depths` is as in `turn`, and
+   * Begins a stop, or turns a graceful stop into a quick one. `backlogLengths` is as in `turn`, and
    * determines how many connections are still served.
    */
-  | { type: 'stop'; graceful: boolean; depths: readonly number[] }
+  | { type: 'stop'; graceful: boolean; backlogLengths: readonly number[] }
   /**
-   * The check phase of an event loop turn, after all received statuses were handled. `depths` has
-   * the backlog length of each listener (1 means "some" if the length is unknown), or a negated
-   * errno. Only the entries for which `needsBacklogDepth` is true are read.
+   * The check phase of an event loop turn, after all received statuses were handled.
+   * `backlogLengths` has the backlog length of each listener (1 means "some" if the length is
+   * unknown), or a negated errno. Only the entries for which `needsBacklogLength` is true are read.
    */
-  | { type: 'turn'; depths: readonly number[] }
+  | { type: 'turn'; backlogLengths: readonly number[] }
 
 /** How a reload tests its release: with a canary of this duration, or the default check if 0. */
 export interface CanaryCheck {
@@ -188,7 +194,7 @@ export type Effect = Action | Notification
 /** An operation for the parent to perform. */
 export type Action =
   /**
-   * `standing`: the kid is busy, and the order is for its next free slot. `forQueue`: the order
+   * `isStanding`: the kid is busy, and the order is for its next free slot. `forQueue`: the order
    * needs no slot, because the kid queues the requests.
    */
   | {
@@ -197,7 +203,7 @@ export type Action =
       seq: number
       listener: ListenerNumber
       count: number
-      standing: boolean
+      isStanding: boolean
       forQueue?: true
     }
   | { type: 'watch'; listener: ListenerNumber }
@@ -237,8 +243,8 @@ export type Action =
   | { type: 'unpark'; kid: KidNumber; reason: 'stop' | 'too many' }
   | { type: 'kill'; kid: KidNumber; reason: KillReason; detail: string }
   /** Accept and close up to `count` connections. The `shed` event reports the actual number. */
-  | { type: 'turnAway'; listener: ListenerNumber; count: number }
-  /** No program serves the listener, so clients must be refused. A program may reopen it. */
+  | { type: 'shedConnections'; listener: ListenerNumber; count: number }
+  /** No app serves the listener, so clients must be refused. An app may reopen it. */
   | { type: 'shutListener'; listener: ListenerNumber }
   /** `handedOver`: a new parent serves the listener, so it must not be shut down or unlinked. */
   | { type: 'closeListener'; listener: ListenerNumber; handedOver: boolean }
@@ -257,7 +263,7 @@ export type Notification =
   | { type: 'reported'; kid: KidNumber; count: number }
   /** `idle` is the part of `lost` that was parked. */
   | { type: 'lost'; kid: KidNumber; lost: number; idle: number; unanswered: number; label: string }
-  | { type: 'gone'; kid: KidNumber; early: boolean }
+  | { type: 'gone'; kid: KidNumber; diedBeforeUp: boolean }
   | { type: 'leaving'; kid: KidNumber; reason: string }
   /** The kid missed `readyTimeout` and was asked to exit. */
   | { type: 'tooSlow'; kid: KidNumber; detail: string }
@@ -269,23 +275,26 @@ export type Notification =
   /** The kid's event loop has been blocked for `lasted` ms, but it is not killed for that. */
   | { type: 'blocked'; kid: KidNumber; lasted: number }
   | { type: 'shutdownAsked'; kid: KidNumber; graceful: boolean }
-  | { type: 'overloadBegan'; held: HeldConnection[] }
+  | { type: 'overloadBegan'; held: OldConnection[] }
   | { type: 'overloadEnded'; lasted: number }
   /** Kids started or stopped serving the newest request first. */
   | { type: 'newestFirst'; on: boolean }
-  | { type: 'listenerRests'; listener: ListenerNumber; code: string; kid?: KidNumber }
+  | { type: 'listenerBackoff'; listener: ListenerNumber; code: string; kid?: KidNumber }
   /**
    * A kid tampered with a listener. If `code` is set, the repair failed and the server should stop.
    */
   | ({ type: 'meddled' } & TamperReport)
   /**
-   * Kids keep failing, so spawns back off for `rest` ms. `early`: they died before they were up.
+   * Kids keep failing, so spawns back off for `backoffMs` ms. `diedBeforeUp`: they died before they
+   * were up.
    */
-  | { type: 'spawnsRest'; rest: number; early: boolean }
+  | { type: 'spawnBackoff'; backoffMs: number; diedBeforeUp: boolean }
   /** No kid came up in an attempt of the first start, and another attempt follows. */
   | { type: 'startFailed'; retryInMs: number }
-  /** `autoRestart` is off and the last kid has exited. `failures` kids did not exit with code 0. */
-  | { type: 'finished'; failures: number }
+  /**
+   * `autoRestart` is off and the last kid has exited. `failureCount` kids did not exit with code 0.
+   */
+  | { type: 'finished'; failureCount: number }
   | { type: 'poolFull'; kids: number }
   /** The pool needs more than `kids` kids, but there is not enough memory. Reported once. */
   | { type: 'memoryShort'; kids: number; memory: MemoryReading }
@@ -305,21 +314,21 @@ export type Notification =
       generation: number
       durationMs: number
       isPromoted: boolean
-      evidence: Evidence
+      evidence: CanaryEvidence
     }
   /** The output of `kid` may explain the failure. Only `drainCanary` has already been done. */
   | {
       type: 'canaryFailed'
       generation: number
       failure: CanaryFailure
-      fresh: ReleaseStats
+      candidate: ReleaseStats
       old: ReleaseStats
       failingPath: string
       kid: KidNumber | undefined
-      onRejection: Strategy['onRejection']
+      onRejection: RolloutStrategy['onRejection']
     }
-  | { type: 'canaryAborted'; generation: number; why: string }
-  /** No program listens on this listener any more. */
+  | { type: 'canaryAborted'; generation: number; reason: string }
+  /** No app listens on this listener any more. */
   | { type: 'unserved'; listener: ListenerNumber }
   | { type: 'resized'; maxKids: number }
   | { type: 'parked' }
@@ -334,7 +343,7 @@ export type ReportedEffect =
   | Extract<Action, { type: 'order' | 'kill' | 'unpark' | 'distrustDepth' }>
 
 /** One of the oldest open connections, for the overload log line. `age` is in milliseconds. */
-export interface HeldConnection {
+export interface OldConnection {
   kid: KidNumber
   age: number
   label: string

@@ -2,31 +2,31 @@
  * The subset of the options that the core uses. The parent builds it at startup and on each reload.
  */
 
-import type { NamesReadBy, Options } from '../options/registry.js'
+import type { OptionNamesReadBy, Options } from '../options/registry.js'
 
 /** An option that is off, 'never' or unlimited has the value `Infinity` here. */
 type OffAsInfinity<Value> = Exclude<Value, undefined | 'never'>
 
 /** The options that the core reads, plus derived values. Durations are in milliseconds. */
-export type CoreSettings = { [Name in NamesReadBy<'core'>]: OffAsInfinity<Options[Name]> } & {
+export type CoreSettings = { [Name in OptionNamesReadBy<'core'>]: OffAsInfinity<Options[Name]> } & {
   /**
-   * Whether a kid that misses `readyTimeout` is sent `leave` before SIGKILL, so that its program
+   * Whether a kid that misses `readyTimeout` is sent `leave` before SIGKILL, so that its app
    * can clean up.
    */
   drainsOnReadyTimeout: boolean
   /** Per initial listener: whether the length of its backlog can be read. */
-  depthKnown: readonly boolean[]
+  isBacklogLengthKnown: readonly boolean[]
   /**
-   * Whether programs call listen() themselves. Each kid then serves only the listeners that it
+   * Whether apps call listen() themselves. Each kid then serves only the listeners that it
    * requested.
    */
-  programsListen: boolean
+  appsCallListen: boolean
   /** The minimum number of kids: the size of a fixed pool. */
   minKids: number
   /**
    * Whether the kid runtime enforces `connectionTimeout`, instead of the parent killing the kid.
    */
-  kidEndsConnections: boolean
+  kidEnforcesConnectionTimeout: boolean
   /**
    * Whether a kid serves its connections sequentially. Its slots are then a batch size: it takes
    * the next order after the whole batch, and each connection's timeout starts when the previous
@@ -34,14 +34,14 @@ export type CoreSettings = { [Name in NamesReadBy<'core'>]: OffAsInfinity<Option
    */
   isSequential: boolean
   /** Whether kids may have idle connections, and so need `pressure` notices during an overload. */
-  pressure: boolean
+  sendsPressureNotices: boolean
   /**
    * False for servers that call accept() themselves: they get no orders, their listeners are not
    * watched, and they count as up after a fixed delay.
    */
   takesOrders: boolean
   /** Whether the first kid of a generation starts alone, and the others only once it is up. */
-  startsAlone: boolean
+  startsFirstKidAlone: boolean
   /** Whether a failed first start is retried without limit. */
   retriesStart: boolean
   /** False with `listen: 'off'`. */
@@ -57,7 +57,7 @@ export type CoreSettings = { [Name in NamesReadBy<'core'>]: OffAsInfinity<Option
   /** Whether the user set drainGrace. If not, idle connections get less time during a stop. */
   hasExplicitDrainGrace: boolean
   /** Whether the user set pick. If not, kids take turns at new sticky sessions. */
-  hasExplicitPick: boolean
+  hasExplicitPickOption: boolean
   /** The minimum time between two spawns. */
   minSpawnIntervalMs: number
   /** The factor on the thresholds for a slow machine: see system/time-scale.ts. */

@@ -2,12 +2,12 @@
 
 import { InternalError } from '../common/errors.js'
 import { newCounters } from './counters.js'
+import type { KidNumber, ListenerNumber } from './id-types.js'
 import type { Kid } from './kids/kid-record.js'
-import { newFaultBudget, newRestartBudget } from './kids/restart-budget.js'
+import { newMisbehaviorBudget, newRestartBudget } from './kids/restart-budget.js'
 import { newListenerState } from './listeners/listener-record.js'
-import type { KidNumber, ListenerNumber } from './numbers.js'
 import type { MemoryReading } from './pool/memory.js'
-import { newIdleLowWater, newSpawnRate } from './pool/pool.js'
+import { newIdleLowWaterMark, newSpawnRate } from './pool/pool.js'
 import type { Rollout } from './rollout/rollout-record.js'
 import type { CoreSettings } from './settings.js'
 
@@ -30,19 +30,21 @@ export function newState(settings: CoreSettings, firstKid: KidNumber = 1) {
     settings,
     phase: 'running' as Phase,
     kids: new Map<KidNumber, Kid>(),
-    listeners: settings.depthKnown.map((known, number) => newListenerState(number, known)),
+    listeners: settings.isBacklogLengthKnown.map((known, number) =>
+      newListenerState(number, known),
+    ),
     /** The listener that comes first in the next round. */
     nextListener: 0 as ListenerNumber,
     counters: newCounters(),
     /** The next numbers for kids and orders, and the highest `lastIdle` of a kid. */
     numbers: { nextKid: firstKid, nextSeq: 1, lastIdle: 0 },
     /** When the next turn must run even without an event. Computed at the end of each turn. */
-    due: never,
+    nextTurnAt: never,
     /**
      * When the last step ran, and when the parent last resumed from a suspension. See
      * deadline-clock.ts.
      */
-    lastStep: 0,
+    lastStepAt: 0,
     wokeAt: Number.NEGATIVE_INFINITY,
     /** When to check for blocked kids next. Owned by blocked-kids.ts. */
     nextBlockedCheckAt: never,
@@ -51,19 +53,19 @@ export function newState(settings: CoreSettings, firstKid: KidNumber = 1) {
       /** How many initial kids of a start or reload have yet to be spawned. */
       initialKidsLeft: settings.startKids,
       /** Whether any kid has ever been up. True from the start for a pool that starts empty. */
-      everUp: settings.startKids === 0,
+      hasEverBeenUp: settings.startKids === 0,
       /** The failed attempts of the first start, and their spawns. Owned by first-start.ts. */
       failedAttempts: 0,
       spawnsBeforeAttempt: 0,
       finished: newFinishedKids(),
       /** When a kid was last spawned. */
-      lastSpawn: Number.NEGATIVE_INFINITY,
+      lastSpawnAt: Number.NEGATIVE_INFINITY,
       budget: newRestartBudget(),
-      faults: newFaultBudget(),
+      misbehaviorBudget: newMisbehaviorBudget(),
       spawnRate: newSpawnRate(),
       /** Connections that kids have accepted beyond their slots since the last turn. */
       excess: 0,
-      idleLowWater: newIdleLowWater(),
+      idleLowWater: newIdleLowWaterMark(),
       /** Whether `poolFull` has been reported. */
       poolFullReported: false,
       /** The latest memory reading; undefined if memory does not limit the pool. */
@@ -71,25 +73,25 @@ export function newState(settings: CoreSettings, firstKid: KidNumber = 1) {
       /** Whether `memoryShort` has been reported. */
       memoryShortReported: false,
       /** The pool is frozen while a kid with a lower number is up. Owned by freeze.ts. */
-      frozenBefore: 0 as KidNumber,
+      frozenBeforeKid: 0 as KidNumber,
       /** Whether the freeze ends when a later kid starts, and not only with a reload. */
       thawsOnStart: false,
     },
     /** Overload: connections are waiting, and no kid can accept them. Owned by overload.ts. */
     overload: {
       /** When the current overload began; undefined if there is none. */
-      began: undefined as number | undefined,
+      beganAt: undefined as number | undefined,
       /**
        * Since when clients have been waiting with no kid idle or starting. Late kids may still have
        * room.
        */
       unattendedSince: undefined as number | undefined,
       /** When an overload was last observed. */
-      lastSeen: 0,
+      lastSeenAt: 0,
       /** Whether a slot has been free since then. */
-      hadRoom: true,
+      hadFreeSlot: true,
       /** When the reported overload began; undefined if none is reported. */
-      announced: undefined as number | undefined,
+      reportedSince: undefined as number | undefined,
       /** Total milliseconds of overload, excluding the current period. */
       total: 0,
       /** When `pressure` was last sent, and whether that was in the current period. */
@@ -100,7 +102,7 @@ export function newState(settings: CoreSettings, firstKid: KidNumber = 1) {
      * LIFO mode: clients are giving up, so requests are queued in kids. Owned by newest-first.ts.
      */
     isNewestFirst: false,
-    /** Whether a program has ever forked. Otherwise a turn need not search for units. */
+    /** Whether an app has ever forked. Otherwise a turn need not search for units. */
     hasUnits: false,
     /** The generations of kids. Owned by rollout.ts. */
     generations: {
@@ -109,7 +111,7 @@ export function newState(settings: CoreSettings, firstKid: KidNumber = 1) {
       last: 1,
       /** The latest generation that has had a kid up; 0 if there is none. */
       proven: 0,
-      /** The generations whose program forks. Only the current and the previous one are kept. */
+      /** The generations whose app forks. Only the current and the previous one are kept. */
       forking: [] as readonly number[],
     },
     /** The reload in progress. Owned by rollout.ts. */
@@ -120,7 +122,7 @@ export function newState(settings: CoreSettings, firstKid: KidNumber = 1) {
      */
     traffic: { lastAt: Number.NEGATIVE_INFINITY, responses: 0 },
     /** The state of a stop or handover. Owned by stopping.ts. */
-    ending: {
+    shutdown: {
       /** When the stop began. */
       since: never,
       /** While stopping: the deadline by which every kid must have exited. */
@@ -165,11 +167,11 @@ export function hasClosedListeners({ phase }: Pick<State, 'phase'>): boolean {
 /** Whether a kid has clients or detached connections to report, and can still be reached. */
 export function canRequestReport(kid: Kid): boolean {
   const hasReportable = kid.detached > 0 || (kid.reportsClients && kid.held > 0)
-  return hasReportable && kid.stage !== 'killed' && !kid.hungUp
+  return hasReportable && kid.stage !== 'killed' && !kid.hasClosedPipe
 }
 
 /** Whether a turn needs the length of this listener's backlog. */
-export function needsBacklogDepth(state: State, number: ListenerNumber, now: number): boolean {
+export function needsBacklogLength(state: State, number: ListenerNumber, now: number): boolean {
   const listener = getListener(state, number)
   if (!listener.open || listener.watched || !state.settings.takesOrders) return false
   // During a stop, the connections in the backlog must be served even if the listener is backing

@@ -3,26 +3,31 @@
  * nothing.
  */
 
-import { MAX_REPORTED, PARKED_SEQ } from '../protocol/limits.js'
+import { MAX_REPORTED_CONNECTIONS, PARKED_SEQ } from '../protocol/limits.js'
 import { STOPPED_LISTENING, type Status } from '../protocol/statuses.js'
-import { canHold, isFull, type Kid, type Order } from './kids/kid-record.js'
+import { hasSlotsFor, isFull, type Kid, type Order } from './kids/kid-record.js'
 import { markForConnectionLimit } from './kids/recycling.js'
 import { resetBudget } from './kids/restart-budget.js'
-import { freeSlots, occupySlots, removeParked, resumeConnections } from './kids/slot-accounting.js'
+import {
+  freeSlots,
+  occupySlots,
+  removeParkedConnections,
+  resumeParkedConnections,
+} from './kids/slot-accounting.js'
 import { enterStage } from './kids/stages.js'
 import { drainKid, killKid, startDrainTimeout } from './kids/termination.js'
 import { kidTimeouts } from './kids/timeouts.js'
 import { classifyAcceptError, meansEmptyBacklog } from './listeners/accept-errors.js'
-import { backOff, beginAttempt } from './listeners/backoff.js'
+import { backOffListener, beginAcceptAttempt } from './listeners/backoff.js'
 import { onOverloadStatus } from './listeners/newest-first.js'
 import { consumeStandingOrder, endOrder } from './orders/orders.js'
-import { thawIfStarted } from './pool/freeze.js'
+import { unfreezeIfKidStarted } from './pool/freeze.js'
 import { updateCanaryOnKidUp } from './rollout/canary.js'
 import { settingsForKid } from './rollout/canary-kids.js'
-import { onSuccessorUp, waitsForGeneration } from './rollout/rollout.js'
+import { onSuccessorUp, waitsForWholeGeneration } from './rollout/rollout.js'
 import { getListener } from './state.js'
 import type { Step } from './step.js'
-import { isWorker, leaderOf, workersOf } from './units/members.js'
+import { isClusterWorker, primaryOrSelf, workersOf } from './units/members.js'
 
 /**
  * Handles one status line. Returns the protocol violation, if any. Lines from a killed kid are
@@ -34,7 +39,7 @@ export function onStatus(step: Step, kid: Kid, status: Status): string | undefin
   const isFirst = kid.slots === 0
   if (status.type === 'idle') {
     if (!isFirst || kid.readySlots > 0) return 'sent idle twice'
-    kid.supportsStanding = status.next === true
+    kid.supportsStandingOrders = status.next === true
     kid.reportsClients = status.clients === true
     kid.supportsPing = status.pings === true
     kid.canOvercommit = status.more === true
@@ -53,7 +58,7 @@ export function onStatus(step: Step, kid: Kid, status: Status): string | undefin
       if (status.count > order.count) {
         return `reported ${status.count} accepted, but the order was for ${order.count}`
       }
-      if (!order.isForQueue && !canHold(kid, status.count)) {
+      if (!order.isForRequestQueue && !hasSlotsFor(kid, status.count)) {
         return `reported ${status.count} accepted with ${kid.held} of ${kid.slots} slots in use`
       }
       onOrderAnswered(
@@ -63,9 +68,9 @@ export function onStatus(step: Step, kid: Kid, status: Status): string | undefin
         status.count,
         status.type === 'failed' ? status.code : undefined,
       )
-      if (status.count > 0 && kid.taken >= kid.recycleThreshold) {
+      if (status.count > 0 && kid.acceptedCount >= kid.recycleThreshold) {
         markForConnectionLimit(kid)
-        if (kid.taken >= kid.connectionLimit && kid.stage !== 'leaving') {
+        if (kid.acceptedCount >= kid.connectionLimit && kid.stage !== 'leaving') {
           drainKid(step, kid, kid.replaceReason)
         }
       }
@@ -76,7 +81,9 @@ export function onStatus(step: Step, kid: Kid, status: Status): string | undefin
     case 'cut':
     case 'skip': {
       const isParked = status.seq === PARKED_SEQ
-      const violation = isParked ? removeParked(kid, status) : freeSlots(step, kid, status)
+      const violation = isParked
+        ? removeParkedConnections(kid, status)
+        : freeSlots(step, kid, status)
       if (violation !== undefined) return violation
       if (status.type === 'done') {
         kid.served += status.count
@@ -92,7 +99,7 @@ export function onStatus(step: Step, kid: Kid, status: Status): string | undefin
       return violation
     }
     case 'resume':
-      return resumeConnections(step, kid, status)
+      return resumeParkedConnections(step, kid, status)
     case 'waiting':
       if (status.count > kid.parked) {
         return `reported ${status.count} waiting requests, but has only ${kid.parked} parked connections`
@@ -113,7 +120,7 @@ export function onStatus(step: Step, kid: Kid, status: Status): string | undefin
       kid.lastSessionAt = status.isInUse ? step.now : Number.NEGATIVE_INFINITY
       return undefined
     case 'label': {
-      const hold = kid.holds.find(({ seq }) => seq === status.seq)
+      const hold = kid.activeBatches.find(({ seq }) => seq === status.seq)
       if (hold === undefined)
         return `sent a label for order ${status.seq}, but holds no connection from it`
       hold.label = status.text
@@ -137,18 +144,18 @@ export function onStatus(step: Step, kid: Kid, status: Status): string | undefin
       return undefined
     case 'detached':
     case 'client':
-      if (kid.reporting === undefined) return `sent ${status.type} without a report request`
-      if (kid.reporting.named === MAX_REPORTED)
-        return `listed more than ${MAX_REPORTED} entries in a report`
-      kid.reporting.named++
+      if (kid.reportInProgress === undefined) return `sent ${status.type} without a report request`
+      if (kid.reportInProgress.listedCount === MAX_REPORTED_CONNECTIONS)
+        return `listed more than ${MAX_REPORTED_CONNECTIONS} entries in a report`
+      kid.reportInProgress.listedCount++
       effects.push({ ...status, kid: kid.number })
       return undefined
     case 'heap':
       effects.push({ ...status, kid: kid.number })
       return undefined
     case 'reported':
-      if (kid.reporting === undefined) return 'sent reported without a report request'
-      kid.reporting = undefined
+      if (kid.reportInProgress === undefined) return 'sent reported without a report request'
+      kid.reportInProgress = undefined
       effects.push({ type: 'reported', kid: kid.number, count: status.count })
       return undefined
     case 'pong':
@@ -156,7 +163,7 @@ export function onStatus(step: Step, kid: Kid, status: Status): string | undefin
     case 'leaving':
       if (kid.announcedLeaving) return 'sent leaving twice'
       kid.announcedLeaving = true
-      // Not an expected exit: programs send themselves SIGTERM, or close their server, after a
+      // Not an expected exit: apps send themselves SIGTERM, or close their server, after a
       // fatal error.
       if (status.reason !== 'SIGTERM' && status.reason !== STOPPED_LISTENING)
         kid.isExitExpected = true
@@ -174,16 +181,16 @@ export function onStatus(step: Step, kid: Kid, status: Status): string | undefin
 /** Marks a kid as up. Also called for servers without the protocol, after a fixed delay. */
 export function markKidUp(step: Step, kid: Kid, slots: number): void {
   const { state, now, effects } = step
-  const leader = leaderOf(state, kid)
+  const leader = primaryOrSelf(state, kid)
   if (leader?.unit !== undefined && leader.stage === 'pending') {
     // A unit comes up as a whole.
-    if (isWorker(kid)) leader.unit.loadedAt = now
-    if (isWorker(kid) || !leader.unit.hasStarted) {
+    if (isClusterWorker(kid)) leader.unit.loadedAt = now
+    if (isClusterWorker(kid) || !leader.unit.hasStarted) {
       kid.readySlots = slots
       return
     }
   }
-  if (kid.stage === 'pending' && waitsForGeneration(state, kid)) {
+  if (kid.stage === 'pending' && waitsForWholeGeneration(state, kid)) {
     kid.readySlots = slots
     kid.deadline = Number.POSITIVE_INFINITY
     state.generations.proven = kid.generation
@@ -191,24 +198,24 @@ export function markKidUp(step: Step, kid: Kid, slots: number): void {
   }
   kid.slots = slots
   const settings = settingsForKid(state, kid)
-  kid.fullAt = settings.isSequential ? 1 : slots
+  kid.fullThreshold = settings.isSequential ? 1 : slots
   kid.timeouts = kidTimeouts(settings, slots, kid.supportsPing)
   // A kid that was sent `leave` before it was up keeps draining.
   if (kid.stage === 'pending') {
     kid.deadline = Number.POSITIVE_INFINITY
     enterStage(step, kid, 'up')
     kid.upAt = now
-    kid.lastIdle = ++state.numbers.lastIdle
+    kid.idleSequence = ++state.numbers.lastIdle
   }
   for (const worker of workersOf(state, kid)) {
     if (worker.stage === 'pending' && worker.readySlots > 0)
       markKidUp(step, worker, worker.readySlots)
   }
   effects.push({ type: 'up', kid: kid.number })
-  if (isWorker(kid)) return
-  state.pool.everUp = true
+  if (isClusterWorker(kid)) return
+  state.pool.hasEverBeenUp = true
   resetBudget(state.pool.budget)
-  thawIfStarted(step, kid)
+  unfreezeIfKidStarted(step, kid)
   updateCanaryOnKidUp(step, kid)
   onSuccessorUp(step, kid)
 }
@@ -217,7 +224,7 @@ export function markKidUp(step: Step, kid: Kid, slots: number): void {
  * Handles an exit with code 0 if `autoRestart` is off. A job is up once its module has loaded, so
  * one that calls `process.exit()` while loading has not failed to start.
  */
-export function onSucceeded(step: Step, kid: Kid): void {
+export function onCleanExit(step: Step, kid: Kid): void {
   kid.hasSucceeded = true
   const isStarting = kid.stage === 'pending' && !kid.wasAskedToExit
   if (isStarting && !step.state.settings.hasClients) markKidUp(step, kid, 1)
@@ -233,7 +240,7 @@ function onOrderAnswered(
 ): void {
   const { state, now } = step
   const { counters } = state
-  const { faults } = state.pool
+  const { misbehaviorBudget } = state.pool
   const listener = getListener(state, order.listener)
   // A standing order stays open while the kid has more to accept.
   const staysOpen = order.isStanding && code === undefined && count > 0 && count < order.count
@@ -241,44 +248,45 @@ function onOrderAnswered(
   else endOrder(state, kid, order)
   listener.ordersAtOnce = 0
   listener.findings.hasLateOrder = false
-  if (order.late) counters.late++
+  if (order.isLate) counters.late++
   if (count > 0) {
     counters.accepted += count
     listener.accepted += count
-    listener.taken += count
-    listener.toServe -= count
+    listener.dequeuedCount += count
+    listener.remainingToAccept -= count
     // If accept() ran out of a resource after some connections, the shortage is not over.
-    beginAttempt(listener, code === undefined || classifyAcceptError(code) === 'nothing')
+    beginAcceptAttempt(listener, code === undefined || classifyAcceptError(code) === 'nothing')
     kid.emptyAnswers[order.listener] = 0
-    kid.atFault = false
-    const leader = leaderOf(state, kid)
-    if (leader !== undefined) leader.atFault = false
-    if (faults.backoffMs > 0 && kid.number >= faults.firstNewKid) resetBudget(faults)
+    kid.isAtFault = false
+    const leader = primaryOrSelf(state, kid)
+    if (leader !== undefined) leader.isAtFault = false
+    if (misbehaviorBudget.backoffMs > 0 && kid.number >= misbehaviorBudget.firstNewKid)
+      resetBudget(misbehaviorBudget)
     // Queued connections do not count toward maxConnections, so that no kid is recycled in an
     // overload.
-    if (order.isForQueue) kid.parked += count
+    if (order.isForRequestQueue) kid.parked += count
     else {
-      kid.taken += count
+      kid.acceptedCount += count
       occupySlots(step, kid, order.seq, count)
     }
   } else {
     counters.empty++
-    kid.isQuick = false
+    kid.hasShortConnections = false
     // An empty answer is normal if the order was late (another kid was ordered meanwhile), if a
     // late kid took the connection, or if a resumed connection took the kid's last slot.
-    if (!order.late && !order.excused && order.seq >= listener.trustedBefore) {
+    if (!order.isLate && !order.isEmptyAnswerExcused && order.seq >= listener.trustedBeforeSeq) {
       kid.emptyAttempt[order.listener] = listener.attempt
       // The answer says nothing about the backlog if the kid is leaving (it has closed its
       // listeners), a resource was short, or the client aborted.
       const isEmpty = code === undefined || meansEmptyBacklog(code)
       // Queue orders ask for more than is waiting, so one kid often leaves nothing for the next.
-      const isSuspect = isEmpty && kid.stage !== 'leaving' && !order.isForQueue
+      const isSuspect = isEmpty && kid.stage !== 'leaving' && !order.isForRequestQueue
       if (isSuspect) listener.findings.answeredEmpty.push(kid.number)
     }
   }
   if (kid.stage === 'leaving') return
-  kid.hasDeclined = count === 0 && isFull(kid)
-  if (count > 0 && !staysOpen && !isFull(kid)) kid.lastIdle = ++state.numbers.lastIdle
+  kid.hasDeclinedStandingOrder = count === 0 && isFull(kid)
+  if (count > 0 && !staysOpen && !isFull(kid)) kid.idleSequence = ++state.numbers.lastIdle
 }
 
 function onAcceptFailed(step: Step, kid: Kid, order: Order, code: string): void {
@@ -287,11 +295,11 @@ function onAcceptFailed(step: Step, kid: Kid, order: Order, code: string): void 
   const errorClass = classifyAcceptError(code)
   // If the parent itself has closed the listener, the kid is not at fault.
   if (!listener.open || errorClass === 'nothing') return
-  if (errorClass === 'system') backOff(step, listener, code)
+  if (errorClass === 'system') backOffListener(step, listener, code)
   else if (errorClass === 'kid') {
     // An overcommitted or queueing kid has many clients that would have to reconnect, so keep it
     // running.
-    if (kid.canOvercommit || order.isForQueue) backOff(step, listener, code)
+    if (kid.canOvercommit || order.isForRequestQueue) backOffListener(step, listener, code)
     else drainKid(step, kid, `accept failed with ${code}`)
   } else if (code === 'EINVAL') {
     // accept() also returns EINVAL if another kid has shut the listener down. The next turn reads

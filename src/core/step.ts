@@ -1,7 +1,9 @@
-/** The context of one step. `step` in round.ts creates it and passes it to every handler. */
+/**
+ * The context of one step. `step` in state-machine.ts creates it and passes it to every handler.
+ */
 
-import { type Census, takeCensus } from './census.js'
 import type { Effect } from './events.js'
+import { type PoolSnapshot, takePoolSnapshot } from './pool-snapshot.js'
 import type { State } from './state.js'
 
 /** The context for handling one event. */
@@ -12,23 +14,29 @@ export interface Step {
   /** The effects for the parent to perform, in order. */
   readonly effects: Effect[]
   /** When the next turn is needed for anything other than a kid's deadline. */
-  wakeAt: number
+  nextTurnAt: number
   /** The cached census. Cleared when a kid is added, changes stage or gets an order. */
-  census: Census | undefined
+  cachedSnapshot: PoolSnapshot | undefined
 }
 
 /** Creates an empty step. */
 export function newStep(state: State, now: number): Step {
-  return { state, now, effects: [], wakeAt: Number.POSITIVE_INFINITY, census: undefined }
+  return {
+    state,
+    now,
+    effects: [],
+    nextTurnAt: Number.POSITIVE_INFINITY,
+    cachedSnapshot: undefined,
+  }
 }
 
 /** Schedules a turn no later than `at`. The request must be repeated in every turn. */
 export function scheduleTurn(step: Step, at: number): void {
-  if (at < step.wakeAt) step.wakeAt = at
+  if (at < step.nextTurnAt) step.nextTurnAt = at
 }
 
 /** The current counts of kids, orders and connections, cached within the step. */
-export function census(step: Step): Census {
-  step.census ??= takeCensus(step.state)
-  return step.census
+export function poolSnapshot(step: Step): PoolSnapshot {
+  step.cachedSnapshot ??= takePoolSnapshot(step.state)
+  return step.cachedSnapshot
 }

@@ -1,6 +1,6 @@
 /**
- * The composition root of a kid: its features in order, each with the condition for loading it. Each
- * `attach` function receives the kid. in-parent.ts does the same for the parent.
+ * The composition root of a kid: its features in order, each with the condition for loading it.
+ * Each `attach` function receives the kid. in-parent.ts does the same for the parent.
  */
 
 import type { FeatureEntry } from '../kid/lifecycle/startup.js'
@@ -11,7 +11,7 @@ const usesProtocol =
   ({ serves }: KidSettings) =>
     serves.kind === 'handler' && protocols.includes(serves.protocol)
 
-/** A worker of a program that forks has none: that program distributes its clients itself. */
+/** A worker of an app that forks has none: that app distributes its clients itself. */
 const mayHaveSessions = (settings: KidSettings) =>
   settings.sticky !== 'off' &&
   settings.primaryPid === undefined &&

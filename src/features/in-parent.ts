@@ -9,10 +9,10 @@ import type { Preforker } from '../parent/server/preforker.js'
 import { Server } from '../parent/server/server.js'
 import { usableCpus } from '../system/processes/cgroups.js'
 import { FileTrust } from '../system/processes/file-trust.js'
-import { tightestMemoryLimit } from '../system/processes/memory-limit.js'
+import { lowestMemoryLimit } from '../system/processes/memory-limit.js'
 import { openAccessLog } from './access-log/in-parent.js'
-import { adminInterface } from './admin/in-parent.js'
-import { runPrograms } from './apps/in-parent.js'
+import { createAdminInterface } from './admin/in-parent.js'
+import { createAppFeature } from './apps/in-parent.js'
 import { warnAboutPreload } from './handlers/preload-warning.js'
 import { guardListeners, restoreSocketFiles, socketActivation } from './listeners/in-parent.js'
 import { openLog } from './logs/in-parent.js'
@@ -21,51 +21,51 @@ import { OverloadLog } from './logs/overload/overload-log.js'
 import { limitMemory } from './memory/in-parent.js'
 import { ServerMessages } from './messages/in-parent.js'
 import { KidMetrics } from './metrics/in-parent.js'
-import { Timings } from './metrics/timings.js'
+import { LatencyHistograms } from './metrics/timings.js'
 import { Schedule } from './schedule/in-parent.js'
 import { trackRequests } from './scoreboard/in-parent.js'
-import { configuredHooks } from './service/hooks.js'
-import { kidShutdown } from './service/kid-shutdown.js'
-import { receiveLostLines } from './service/lost-log-lines.js'
+import { createHooksFeature } from './service/hooks.js'
+import { createKidShutdownFeature } from './service/kid-shutdown.js'
+import { receiveLostLineCounts } from './service/lost-log-lines.js'
 import {
+  type OptionSourceInfo,
   type ReadOptions,
   Service,
   type ServiceSource,
-  type SourceInfo,
 } from './service/service.js'
 import { Handover } from './service/system/handover.js'
 import { inheritedFileTrust } from './service/system/handover-format.js'
-import type { HandoverParts } from './service/upgrade.js'
+import type { HandoverFeatures } from './service/upgrade.js'
 import { StackCapturer } from './stacks/in-parent.js'
-import { processActivity } from './stacks/process-activity.js'
+import { createProcessActivitySampler } from './stacks/process-activity.js'
 import { stickySessions } from './sticky/in-parent.js'
-import { tlsCertificates } from './tls/in-parent.js'
+import { createCertificatesFeature } from './tls/in-parent.js'
 import { watchFiles } from './watch/in-parent.js'
 
 /** In a trial run (`--check`), a running server may be using the same addresses and files. */
-function addFeatures(server: Server, isTrial: boolean): HandoverParts {
+function addFeatures(server: Server, isTrial: boolean): HandoverFeatures {
   const accessLog = openAccessLog(server)
   const scoreboard = trackRequests(server)
   const stacks = new StackCapturer(server)
-  const activity = processActivity(server)
+  const activity = createProcessActivitySampler(server)
   const messages = new ServerMessages(server)
   const appMetrics = new KidMetrics(messages)
-  const programs = runPrograms(server, messages, isTrial)
-  const timings = new Timings()
-  const overloadLog = new OverloadLog(server, () => timings.allWaits())
+  const apps = createAppFeature(server, messages, isTrial)
+  const timings = new LatencyHistograms()
+  const overloadLog = new OverloadLog(server, () => timings.combinedWaitHistogram())
   const listenerGuard = guardListeners(server)
   const memory = limitMemory(server)
   const schedule = new Schedule(server)
-  const admin = adminInterface(server, {
-    sources: [messages, scoreboard.figures, timings, memory, schedule],
-    runNow: () => schedule.runNow(),
-    requests: scoreboard.figures,
+  const admin = createAdminInterface(server, {
+    statusSources: [messages, scoreboard.stats, timings, memory, schedule],
+    runScheduledJobNow: () => schedule.runNow(),
+    requestStatistics: scoreboard.stats,
     inspections: stacks.inspections,
-    loggedOverload: () => overloadLog.loggedEpisode,
-    sampleLeaks: memory.sample,
-    readMemoryLimit: tightestMemoryLimit,
-    appMetrics: () => appMetrics.text(),
-    reloadWarnings: () => programs.reloadWarnings,
+    currentOverload: () => overloadLog.loggedEpisode,
+    sampleLeaks: memory.sampleLeaks,
+    readMemoryLimit: lowestMemoryLimit,
+    appMetrics: () => appMetrics.toPrometheusText(),
+    reloadWarnings: () => apps.reloadWarnings,
   })
   // Each hook is called in this order. It matters in one place: the admin interface must have
   // claimed its listeners from the old parent before `messages` asks that parent for its store,
@@ -78,8 +78,8 @@ function addFeatures(server: Server, isTrial: boolean): HandoverParts {
     ...scoreboard.hooks,
     stacks,
     messages,
-    ...programs.hooks,
-    tlsCertificates(),
+    ...apps.hooks,
+    createCertificatesFeature(),
     stickySessions(),
     overloadLog,
     listenerGuard,
@@ -88,17 +88,17 @@ function addFeatures(server: Server, isTrial: boolean): HandoverParts {
     activity,
     schedule,
     warnAboutPreload(server),
-    kidShutdown(server),
-    configuredHooks(server),
-    receiveLostLines(server),
+    createKidShutdownFeature(server),
+    createHooksFeature(server),
+    receiveLostLineCounts(server),
   ]
   server.setFeatures({
     hooks: hooks.filter((feature) => feature !== undefined),
-    takeHandover: () => Handover.take(process.env),
+    takeHandover: () => Handover.takeFromEnvironment(process.env),
     socketActivation: socketActivation(),
     memory,
     listenerGuard,
-    programs,
+    apps,
     processActivity: activity,
     timings,
     accessLog,
@@ -111,7 +111,7 @@ function createServer(
   options: Options,
   isTrial = false,
   trust?: FileTrust,
-): HandoverParts & { server: Server } {
+): HandoverFeatures & { server: Server } {
   const server = new Server(options, openLog, trust)
   try {
     return { server, ...addFeatures(server, isTrial) }
@@ -151,7 +151,7 @@ export function createService(source: ServiceSource): Promise<Service> {
 /** Like `createService`, for options that `read` has already parsed and validated. */
 export async function createServiceFromOptions(
   read: ReadOptions,
-  source: SourceInfo,
+  source: OptionSourceInfo,
 ): Promise<Service> {
   const env = source.env ?? { ...process.env }
   const trust = new FileTrust(inheritedFileTrust(process.env))

@@ -1,4 +1,4 @@
-/** The two entry points of a kid: one for handlers, and one that is preloaded before a program. */
+/** The two entry points of a kid: one for handlers, and one that is preloaded before an app. */
 
 import { isMainThread } from 'node:worker_threads'
 import { environmentNames } from '../protocol/limits.js'
@@ -29,12 +29,12 @@ export function main(available: readonly FeatureEntry[]): void {
 }
 
 /**
- * Preloaded with `--import`; Node.js runs the program when this settles. The program's child
+ * Preloaded with `--import`; Node.js runs the app when this settles. The app's child
  * processes and worker threads may inherit the flag and get here too, but they are not kids.
  */
 export async function app(available: readonly FeatureEntry[], load?: ImportModule): Promise<void> {
   if (!isMainThread || process.env[environmentNames.protocol] === undefined) return
-  // The last flag loads this file, and the program's child processes do not need it.
+  // The last flag loads this file, and the app's child processes do not need it.
   process.execArgv.splice(-2)
   await runKid(available, load)
 }

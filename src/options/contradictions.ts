@@ -5,32 +5,32 @@
 
 import { isDeepStrictEqual } from 'node:util'
 import { throwUsageErrorIf, UsageError } from '../common/errors.js'
-import { singleOptions } from './definitions/pool.js'
-import { describeValue } from './kinds.js'
+import { singleModeOptions } from './definitions/pool.js'
 import { formatListenAddress } from './listen-address.js'
+import type { CrossOptionRule, OptionValues } from './option-definition.js'
+import { describeValue } from './option-kinds.js'
 import {
-  getOptionRow,
-  groupRules,
+  crossOptionRules,
+  getOptionDefinition,
   type OptionName,
   type Options,
   optionNames,
-  type Pool,
+  type PoolSizeLimits,
 } from './registry.js'
-import type { CrossOptionRule, OptionValues } from './row.js'
 
-export const servingNames = ['handler', 'app', 'program', 'kid', 'server'] as const
+export const servingOptionNames = ['handler', 'app', 'program', 'kid', 'server'] as const
 
 /**
- * An option's default value, which may differ for plain TCP, for programs that call listen(), and
+ * An option's default value, which may differ for plain TCP, for apps that call listen(), and
  * with `single`.
  */
 export function defaultValueOf(name: OptionName, givenOptions: OptionValues): unknown {
   const { protocol = 'tcp', app, single } = givenOptions
-  if (single === 'on' && name in singleOptions) return (singleOptions as OptionValues)[name]
-  const { kind, default: defaultValue, plainDefault, appDefault } = getOptionRow(name)
-  const protocolDefault = protocol === 'tcp' ? (plainDefault ?? defaultValue) : defaultValue
+  if (single === 'on' && name in singleModeOptions) return (singleModeOptions as OptionValues)[name]
+  const { kind, default: defaultValue, plainTcpDefault, appDefault } = getOptionDefinition(name)
+  const protocolDefault = protocol === 'tcp' ? (plainTcpDefault ?? defaultValue) : defaultValue
   const rawDefault = app === undefined ? protocolDefault : (appDefault ?? protocolDefault)
-  return rawDefault === undefined ? undefined : kind.read(rawDefault, name)
+  return rawDefault === undefined ? undefined : kind.parse(rawDefault, name)
 }
 
 /** Whether an option is set to a non-default value. At its default it conflicts with nothing. */
@@ -47,9 +47,9 @@ function isNonDefault(name: string, givenOptions: OptionValues): boolean {
  * value.
  */
 function describeOption(name: string, givenOptions: OptionValues): string {
-  const { default: defaultValue, plainDefault } = getOptionRow(name as OptionName)
+  const { default: defaultValue, plainTcpDefault } = getOptionDefinition(name as OptionName)
   const hasWord = typeof givenOptions[name] === 'string' && typeof defaultValue === 'string'
-  return hasWord && plainDefault === undefined
+  return hasWord && plainTcpDefault === undefined
     ? `${name} ${describeValue(givenOptions[name])}`
     : name
 }
@@ -57,40 +57,42 @@ function describeOption(name: string, givenOptions: OptionValues): string {
 /**
  * The pairs of mutually exclusive options that involve `name`, in message order, with the reason.
  */
-export function exclusionsOf(name: OptionName): { pair: [string, string]; why: string }[] {
-  const { excludes = [], excludedBy = [] } = getOptionRow(name)
+export function findExclusivePairs(name: OptionName): { pair: [string, string]; reason: string }[] {
+  const { excludes = [], excludedBy = [] } = getOptionDefinition(name)
   return [
-    ...excludes.flatMap(({ options, why }) =>
-      options.map((other) => ({ pair: [name, other] as [string, string], why })),
+    ...excludes.flatMap(({ options, reason }) =>
+      options.map((other) => ({ pair: [name, other] as [string, string], reason })),
     ),
-    ...excludedBy.flatMap(({ options, why }) =>
-      options.map((other) => ({ pair: [other, name] as [string, string], why })),
+    ...excludedBy.flatMap(({ options, reason }) =>
+      options.map((other) => ({ pair: [other, name] as [string, string], reason })),
     ),
   ]
 }
 
 /** Whether two options are both set and mutually exclusive. */
-export function areExclusive(
+export function areMutuallyExclusive(
   one: OptionName,
   other: OptionName,
   givenOptions: OptionValues,
 ): boolean {
-  const exclusions = [...exclusionsOf(one), ...exclusionsOf(other)]
+  const exclusions = [...findExclusivePairs(one), ...findExclusivePairs(other)]
   const isPair = exclusions.some(({ pair }) => pair.includes(one) && pair.includes(other))
   return isPair && isNonDefault(one, givenOptions) && isNonDefault(other, givenOptions)
 }
 
 function hasRequiredOptions(name: OptionName, givenOptions: OptionValues): boolean {
-  return Object.entries(getOptionRow(name).needs?.options ?? {}).every(([other, values]) => {
-    const value = givenOptions[other] ?? defaultValueOf(other as OptionName, givenOptions)
-    return values === 'any' ? value !== undefined : values.some((each) => each === value)
-  })
+  return Object.entries(getOptionDefinition(name).requiredOptions?.options ?? {}).every(
+    ([other, values]) => {
+      const value = givenOptions[other] ?? defaultValueOf(other as OptionName, givenOptions)
+      return values === 'any' ? value !== undefined : values.some((each) => each === value)
+    },
+  )
 }
 
 /** Whether an option could be set beside the given ones. */
-export function isApplicable(name: OptionName, givenOptions: OptionValues): boolean {
+export function isOptionApplicable(name: OptionName, givenOptions: OptionValues): boolean {
   const isExcluded = optionNames
-    .flatMap(exclusionsOf)
+    .flatMap(findExclusivePairs)
     .some(
       ({ pair }) =>
         pair.includes(name) &&
@@ -100,24 +102,24 @@ export function isApplicable(name: OptionName, givenOptions: OptionValues): bool
 }
 
 /** Throws UsageError for the first conflict between options. */
-export function assertNoContradictions(givenOptions: OptionValues, pool: Pool): void {
+export function assertNoContradictions(givenOptions: OptionValues, pool: PoolSizeLimits): void {
   throwUsageErrorIf(
-    servingNames.every((name) => givenOptions[name] === undefined),
+    servingOptionNames.every((name) => givenOptions[name] === undefined),
     'one of these options is required: handler (a module that serves connections), app (a Node.js app that calls listen()), program (a command to run per connection), kid (a command that implements the kid protocol) or server (a command that accepts connections itself)',
   )
   for (const name of optionNames) {
-    const { needs, shorterThan } = getOptionRow(name)
-    for (const { pair, why } of exclusionsOf(name)) {
+    const { requiredOptions, shorterThan } = getOptionDefinition(name)
+    for (const { pair, reason } of findExclusivePairs(name)) {
       const [one, other] = pair
       if (!isNonDefault(one, givenOptions) || !isNonDefault(other, givenOptions)) continue
       throw new UsageError(
-        `${describeOption(one, givenOptions)} and ${describeOption(other, givenOptions)} cannot be combined: ${why}`,
+        `${describeOption(one, givenOptions)} and ${describeOption(other, givenOptions)} cannot be combined: ${reason}`,
       )
     }
-    if (needs !== undefined && isNonDefault(name, givenOptions)) {
+    if (requiredOptions !== undefined && isNonDefault(name, givenOptions)) {
       throwUsageErrorIf(
         !hasRequiredOptions(name, givenOptions),
-        `${name} requires ${describeRequiredOptions(needs.options)}: ${needs.why}`,
+        `${name} requires ${describeRequiredOptions(requiredOptions.options)}: ${requiredOptions.reason}`,
       )
     }
     if (shorterThan !== undefined) {
@@ -126,11 +128,11 @@ export function assertNoContradictions(givenOptions: OptionValues, pool: Pool): 
       )
       throwUsageErrorIf(
         typeof own === 'number' && own >= Number(longer),
-        `${name} (${own} ms) must be shorter than ${shorterThan.option} (${longer} ms): ${shorterThan.why}`,
+        `${name} (${own} ms) must be shorter than ${shorterThan.option} (${longer} ms): ${shorterThan.reason}`,
       )
     }
   }
-  for (const { findViolation } of [...multiOptionRules, ...groupRules]) {
+  for (const { findViolation } of [...multiOptionRules, ...crossOptionRules]) {
     const violation = findViolation(givenOptions, pool)
     if (violation !== undefined) throw new UsageError(violation)
   }
@@ -153,7 +155,7 @@ export function describeRequiredOptions(
 const multiOptionRules: readonly CrossOptionRule[] = [
   {
     options: ['startKids', 'minSpare'],
-    rule: 'at most `maxKids`: the pool never grows beyond that',
+    description: 'at most `maxKids`: the pool never grows beyond that',
     findViolation({ maxKids: given }, { maxKids, startKids, minSpare }) {
       const [name, count] = startKids > maxKids ? ['startKids', startKids] : ['minSpare', minSpare]
       if (Number(count) <= maxKids) return undefined
@@ -163,7 +165,7 @@ const multiOptionRules: readonly CrossOptionRule[] = [
   },
   {
     options: ['minSpare'],
-    rule: 'at most `maxSpare`: kids would be started and retired endlessly',
+    description: 'at most `maxSpare`: kids would be started and retired endlessly',
     findViolation: (_, { minSpare, maxSpare }) =>
       minSpare > maxSpare
         ? `minSpare (${minSpare}) must be at most maxSpare (${maxSpare}): kids would be started and retired endlessly`
@@ -171,7 +173,7 @@ const multiOptionRules: readonly CrossOptionRule[] = [
   },
   {
     options: ['startKids'],
-    rule: 'at least 1 unless `minSpare` is 0: minSpare requires idle kids at startup',
+    description: 'at least 1 unless `minSpare` is 0: minSpare requires idle kids at startup',
     findViolation: (_, { startKids, minSpare }) =>
       startKids === 0 && minSpare > 0
         ? `startKids (0) must be at least 1 unless minSpare is 0: minSpare (${minSpare}) requires idle kids at startup`
@@ -179,7 +181,7 @@ const multiOptionRules: readonly CrossOptionRule[] = [
   },
   {
     options: ['overloadReply'],
-    rule: 'only with `shedAfter` or `overload` "abrupt": otherwise nothing is shed',
+    description: 'only with `shedAfter` or `overload` "abrupt": otherwise nothing is shed',
     findViolation: ({ overloadReply, overload, shedAfter }) =>
       overloadReply === undefined || overload === 'abrupt' || shedAfter !== undefined
         ? undefined
@@ -187,7 +189,7 @@ const multiOptionRules: readonly CrossOptionRule[] = [
   },
   {
     options: ['shedAfter'],
-    rule: 'not with a Unix socket in `listen`: the system does not report its queue length',
+    description: 'not with a Unix socket in `listen`: the system does not report its queue length',
     findViolation({ shedAfter, listen = [] }) {
       const unixAddress = (listen as Options['listen']).find(({ kind }) => kind === 'unix')
       return shedAfter === undefined || unixAddress === undefined

@@ -9,26 +9,26 @@ const msPerUnit = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000 } as
 type DurationUnit = keyof typeof msPerUnit
 
 /** A number and its unit, in the spellings of systemd, nginx, gunicorn and plain English. */
-const DURATION_PART =
+const DURATION_PART_PATTERN =
   /(\d+(?:\.\d+)?)\s*(ms|s|m|h|d|msec|sec|min|(?:milli)?seconds?|minutes?|hours?|days?)/
-const DURATION = new RegExp(`^(${DURATION_PART.source}\\s*)+$`, 'i')
-const ALL_DURATION_PARTS = new RegExp(DURATION_PART.source, 'gi')
+const DURATION_PATTERN = new RegExp(`^(${DURATION_PART_PATTERN.source}\\s*)+$`, 'i')
+const ALL_PARTS_PATTERN = new RegExp(DURATION_PART_PATTERN.source, 'gi')
 
 /** Describes a duration in error messages. */
-export const durationExpected = 'a duration with a unit, such as 500ms, 5s, 2m or 1h'
+export const expectedDurationText = 'a duration with a unit, such as 500ms, 5s, 2m or 1h'
 
 /** Parses a duration with units into milliseconds. `label` names the value in error messages. */
 export function parseDuration(text: string, label = 'a duration'): number {
   // Limit the length first: a hostile string could make the regular expression slow.
-  if (text.length > 64 || !DURATION.test(text)) {
+  if (text.length > 64 || !DURATION_PATTERN.test(text)) {
     const shownText = text.length > 64 ? `${text.slice(0, 61)}...` : text
     const hint = /^\d{1,9}$/.test(text) ? `: add a unit, ${text}s or ${text}ms` : ''
     throw new UsageError(
-      `${label} must be ${durationExpected}, not ${JSON.stringify(shownText)}${hint}`,
+      `${label} must be ${expectedDurationText}, not ${JSON.stringify(shownText)}${hint}`,
     )
   }
   let sum = 0
-  for (const [, number, unit = ''] of text.matchAll(ALL_DURATION_PARTS)) {
+  for (const [, number, unit = ''] of text.matchAll(ALL_PARTS_PATTERN)) {
     sum += Number(number) * msPerUnit[normalizeUnit(unit.toLowerCase())]
   }
   const ms = Math.round(sum)

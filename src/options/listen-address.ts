@@ -5,7 +5,7 @@ import { UsageError } from '../common/errors.js'
 import { canonicalHost } from '../common/ip-address.js'
 
 /** Whether an address uses TLS. */
-interface Encryption {
+interface TlsFlag {
   /** Clients connect with TLS. */
   tls?: true
 }
@@ -14,7 +14,7 @@ interface Encryption {
  * A TCP or Unix socket address. `name` is the user's name for it, or else the shortest complete
  * address.
  */
-export type SocketAddress = Encryption &
+export type SocketAddress = TlsFlag &
   // Host `::` means all local addresses, including IPv4 unless `ipv6Only` is set.
   (
     | { kind: 'tcp'; name: string; host: string; port: number; ipv6Only?: boolean }
@@ -25,7 +25,7 @@ export type SocketAddress = Encryption &
 /** A socket address, or sockets inherited from another program (socket activation). */
 export type ListenAddress =
   | SocketAddress
-  | (Encryption &
+  | (TlsFlag &
       // A bare port: one listener each for 127.0.0.1 and ::1, because `localhost` may resolve to
       // either. `ipv4Only` omits ::1.
       (
@@ -40,12 +40,12 @@ export type ListenAddress =
 /** The highest file descriptor under Linux's default limit (fs.nr_open). */
 export const MAX_FD = 1_048_575
 
-const NAMED_ADDRESS = /^([A-Za-z][A-Za-z0-9_.-]{0,62})=(.*)$/s
-const HOST_AND_PORT = /^(?:(.*):)?(\d+)$/s
+const NAMED_ADDRESS_PATTERN = /^([A-Za-z][A-Za-z0-9_.-]{0,62})=(.*)$/s
+const HOST_AND_PORT_PATTERN = /^(?:(.*):)?(\d+)$/s
 /** The `tls` query parameter, alone or among others. */
 const TLS_PARAMETER = /(\?|(?<=\?.*)&)tls(?:=1)?(&|$)/s
-const IPV6_ONLY = /^(\[::\]:\d+)\?ipv6only=1$/
-const HOSTNAME = /^(?!-)[A-Za-z0-9_-]+(\.[A-Za-z0-9_-]+)*$/
+const IPV6_ONLY_PATTERN = /^(\[::\]:\d+)\?ipv6only=1$/
+const HOSTNAME_PATTERN = /^(?!-)[A-Za-z0-9_-]+(\.[A-Za-z0-9_-]+)*$/
 /** Prefixes that select other kinds of listeners, and so cannot be host names. */
 const RESERVED_PREFIX = /^(fd|systemd|unix)$/i
 const MODE_PARAMETER = /^mode=(0?[0-7]{3})$/
@@ -62,19 +62,19 @@ const SYSTEMD_NAME = /^[ -~]{1,255}$/
  * `NAME=` prefix and a `?tls` suffix. Throws UsageError, in which `label` names the option.
  */
 export function parseListenAddress(text: string, label = 'a listen address'): ListenAddress {
-  const refuse = (requirement: string): never => {
+  const rejectAddress = (requirement: string): never => {
     const hint = /\$\{?\w/.test(text) ? ': the variable was not expanded' : ''
     throw new UsageError(`${label} must ${requirement}, not ${JSON.stringify(text)}${hint}`)
   }
   const textWithoutTls = text.replace(TLS_PARAMETER, (_, before: string, after: string) =>
     after === '' ? '' : before,
   )
-  const address = parsePlain(textWithoutTls, refuse)
+  const address = parseAddressWithoutTls(textWithoutTls, rejectAddress)
   return textWithoutTls === text ? address : { ...address, tls: true }
 }
 
-function parsePlain(text: string, refuse: RejectAddress): ListenAddress {
-  const namedMatch = NAMED_ADDRESS.exec(text)
+function parseAddressWithoutTls(text: string, refuse: RejectAddress): ListenAddress {
+  const namedMatch = NAMED_ADDRESS_PATTERN.exec(text)
   const name = namedMatch?.[1]
   const address = namedMatch?.[2] ?? text
   if (address.startsWith('unix:')) return parseUnix(address.slice('unix:'.length), name, refuse)
@@ -96,19 +96,20 @@ export function hasClients({ listen }: { readonly listen: readonly ListenAddress
 
 /** Whether a string is valid as the `NAME` in `NAME=ADDRESS`. */
 export function isListenerName(text: string): boolean {
-  return NAMED_ADDRESS.exec(`${text}=`)?.[2] === ''
+  return NAMED_ADDRESS_PATTERN.exec(`${text}=`)?.[2] === ''
 }
 
-const expectedForms = 'be 8000, HOST:8000, [::1]:8000, :8000 for all addresses, or unix:/PATH'
+const expectedAddressForms =
+  'be 8000, HOST:8000, [::1]:8000, :8000 for all addresses, or unix:/PATH'
 
 type RejectAddress = (requirement: string) => never
 export type TcpAddress = Extract<ListenAddress, { kind: 'tcp' }>
 export type UnixAddress = Extract<ListenAddress, { kind: 'unix' }>
 
 function parseTcp(address: string, name: string | undefined, refuse: RejectAddress): ListenAddress {
-  const ipv6OnlyAddress = IPV6_ONLY.exec(address)?.[1]
-  const match = HOST_AND_PORT.exec(ipv6OnlyAddress ?? address)
-  if (match === null) return refuse(expectedForms)
+  const ipv6OnlyAddress = IPV6_ONLY_PATTERN.exec(address)?.[1]
+  const match = HOST_AND_PORT_PATTERN.exec(ipv6OnlyAddress ?? address)
+  if (match === null) return refuse(expectedAddressForms)
   const port = Number(match[2])
   if (port > 65_535) refuse('have a port from 0 to 65535')
   // Without a host, only clients on this machine can connect.
@@ -129,8 +130,8 @@ function checkHost(host: string, refuse: RejectAddress): string {
   // Digits and dots must form an IPv4 address, so that a typo is not resolved as a host name.
   const isValid = /^[\d.]+$/.test(host)
     ? isIPv4(host)
-    : HOSTNAME.test(host) && !RESERVED_PREFIX.test(host)
-  return isValid ? host : refuse(expectedForms)
+    : HOSTNAME_PATTERN.test(host) && !RESERVED_PREFIX.test(host)
+  return isValid ? host : refuse(expectedAddressForms)
 }
 
 function parseUnix(rest: string, name: string | undefined, refuse: RejectAddress): ListenAddress {

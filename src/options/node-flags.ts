@@ -8,7 +8,7 @@ export interface NodeFlag {
   readonly name: string
   readonly value: string | undefined
   /** The original command-line arguments of the flag: one or two. */
-  readonly words: readonly string[]
+  readonly originalArgs: readonly string[]
 }
 
 /** Flags whose value is a path. */
@@ -29,18 +29,18 @@ export const pathFlags: ReadonlySet<string> = new Set([
   '--localstorage-file',
 ])
 
-const runsOtherProgram = 'with this flag, Node.js would not run the kid'
+const runsOtherScriptReason = 'with this flag, Node.js would not run the kid'
 
 /** Flags that kids cannot use, each with the reason. */
 // biome-ignore format: one row a line
-const unsupportedFlags: readonly { readonly name: RegExp; readonly because: string }[] = [
-  { name: /^--inspect-brk$/, because: 'use the inspectBrk option of preforkd instead' },
-  { name: /^--(inspect|debug)(-|$)/, because: 'all kids would use the same port; use inspectKids to give each its own' },
-  { name: /^--watch(-|$)/, because: 'use the watch option of preforkd instead' },
-  { name: /^--(experimental-)?test(-|$)/, because: runsOtherProgram },
-  { name: /^(-e|--eval|-p|-pe|--print|-c|--check|-i|--interactive|--input-type|--run)$/, because: runsOtherProgram },
-  { name: /^--(build-snapshot|snapshot-blob|build-sea|experimental-sea-config|prof-process)(-|$)/, because: runsOtherProgram },
-  { name: /^(-h|--help|-v|--version|--v8-options|--completion-bash|-|--)$/, because: runsOtherProgram },
+const unsupportedFlags: readonly { readonly name: RegExp; readonly reason: string }[] = [
+  { name: /^--inspect-brk$/, reason: 'use the inspectBrk option of preforkd instead' },
+  { name: /^--(inspect|debug)(-|$)/, reason: 'all kids would use the same port; use inspectKids to give each its own' },
+  { name: /^--watch(-|$)/, reason: 'use the watch option of preforkd instead' },
+  { name: /^--(experimental-)?test(-|$)/, reason: runsOtherScriptReason },
+  { name: /^(-e|--eval|-p|-pe|--print|-c|--check|-i|--interactive|--input-type|--run)$/, reason: runsOtherScriptReason },
+  { name: /^--(build-snapshot|snapshot-blob|build-sea|experimental-sea-config|prof-process)(-|$)/, reason: runsOtherScriptReason },
+  { name: /^(-h|--help|-v|--version|--v8-options|--completion-bash|-|--)$/, reason: runsOtherScriptReason },
 ]
 
 /**
@@ -58,7 +58,7 @@ export function parseNodeFlags(words: readonly string[]): NodeFlag[] {
     flags.push({
       name,
       value: isValue ? next : inlineValue,
-      words: isValue ? [word, next] : [word],
+      originalArgs: isValue ? [word, next] : [word],
     })
   }
   return flags
@@ -68,7 +68,7 @@ export function parseNodeFlags(words: readonly string[]): NodeFlag[] {
  * One word of NODE_OPTIONS, with its quotes. Node.js splits only on spaces, and recognizes
  * backslashes only inside quotes.
  */
-const nodeOptionsWord = /(?:"(?:\\.|[^"\\])*"|[^ "])+/gs
+const nodeOptionsWordPattern = /(?:"(?:\\.|[^"\\])*"|[^ "])+/gs
 
 function unquote(word: string): string {
   return word.replace(/"((?:\\.|[^"\\])*)"/gs, (_, inner: string) => inner.replace(/\\(.)/gs, '$1'))
@@ -76,16 +76,16 @@ function unquote(word: string): string {
 
 /** Parses NODE_OPTIONS. `text` is each flag's original text, including quotes. */
 export function parseNodeOptions(nodeOptions: string): (NodeFlag & { readonly text: string })[] {
-  const rawWords = nodeOptions.match(nodeOptionsWord) ?? []
+  const rawWords = nodeOptions.match(nodeOptionsWordPattern) ?? []
   return parseNodeFlags(rawWords.map(unquote)).map((flag) => ({
     ...flag,
-    text: rawWords.splice(0, flag.words.length).join(' '),
+    text: rawWords.splice(0, flag.originalArgs.length).join(' '),
   }))
 }
 
 /** Why kids cannot use a flag; undefined if they can. */
 export function unsupportedFlagReason({ name }: NodeFlag): string | undefined {
-  return unsupportedFlags.find((row) => row.name.test(name))?.because
+  return unsupportedFlags.find((row) => row.name.test(name))?.reason
 }
 
 /**
@@ -101,7 +101,7 @@ export function validateNodeFlags(words: readonly string[], label: string): void
         : unsupportedFlagReason(flag)
     if (reason === undefined) continue
     throw new UsageError(
-      `${label} must contain Node.js flags for kids, not "${flag.words[0]}": ${reason}`,
+      `${label} must contain Node.js flags for kids, not "${flag.originalArgs[0]}": ${reason}`,
     )
   }
 }

@@ -1,6 +1,6 @@
 /** Options as users type them: the flag of each, and the conversion of its text. */
 
-import { getOptionRow, type OptionName } from './registry.js'
+import { getOptionDefinition, type OptionName } from './registry.js'
 
 /**
  * The raw option values from one source, by option name. List options such as `listen` are arrays.
@@ -21,8 +21,8 @@ export function parseOptionText(
   text: string | string[],
   displayName: string,
 ): unknown {
-  const { kind } = getOptionRow(name)
+  const { kind } = getOptionDefinition(name)
   const value = typeof text === 'string' ? (kind.fromText?.(text) ?? text.trim()) : text
-  kind.read(value, displayName)
+  kind.parse(value, displayName)
   return value
 }

@@ -6,24 +6,24 @@
 import { availableParallelism } from 'node:os'
 import { InternalError, UsageError } from '../common/errors.js'
 import { assertNoContradictions, defaultValueOf } from './contradictions.js'
-import { poolDefaults, singleOptions } from './definitions/pool.js'
-import { listenByProgram } from './definitions/serving.js'
+import { poolDefaults, singleModeOptions } from './definitions/pool.js'
+import { listenChosenByApp } from './definitions/serving.js'
 import { findClosestWord } from './did-you-mean.js'
-import { describeValue, rejectValue } from './kinds.js'
 import { hasClients } from './listen-address.js'
+import type { OptionValues } from './option-definition.js'
+import { describeValue, throwInvalidValue } from './option-kinds.js'
 import {
-  getOptionRow,
+  getOptionDefinition,
   hookNames,
   isOption,
   mergedOptionNames,
   type OptionName,
   type Options,
   optionNames,
-  type Pool,
+  type PoolSizeLimits,
   type PreforkerOptions,
 } from './registry.js'
-import type { OptionValues } from './row.js'
-import type { Serves } from './serves.js'
+import type { ServeTarget } from './serve-target.js'
 
 /**
  * Returns the complete, validated and frozen options. Throws UsageError for the first invalid
@@ -31,9 +31,12 @@ import type { Serves } from './serves.js'
  * size.
  */
 export function parseOptions(input: PreforkerOptions, cpus = availableParallelism()): Options {
-  if (typeof input !== 'object' || input === null) rejectValue('options', 'an object', input)
+  if (typeof input !== 'object' || input === null) throwInvalidValue('options', 'an object', input)
   const explicitOptions = readExplicitOptions(input)
-  const pool = poolSize(explicitOptions as Partial<Options & { kids: number | 'max' }>, cpus)
+  const pool = computePoolLimits(
+    explicitOptions as Partial<Options & { kids: number | 'max' }>,
+    cpus,
+  )
   assertNoContradictions(explicitOptions, pool)
   const values: Record<string, unknown> = {}
   for (const name of optionNames) {
@@ -51,7 +54,7 @@ export function parseOptions(input: PreforkerOptions, cpus = availableParallelis
   )
   if (resolvedOptions.listen.length === 0 && explicitOptions.app === undefined) {
     throw new UsageError(
-      `listen: ${listenByProgram} requires app, because nothing else opens its own listeners`,
+      `listen: ${listenChosenByApp} requires app, because nothing else opens its own listeners`,
     )
   }
   if (!hasClients(resolvedOptions) && explicitOptions.app === undefined) {
@@ -65,9 +68,9 @@ export function parseOptions(input: PreforkerOptions, cpus = availableParallelis
     ...featuresOff,
     ...resolvedOptions,
     ...pool,
-    // Only a kid can find out where its program listens, so even an on-demand pool starts one.
+    // Only a kid can find out where its app listens, so even an on-demand pool starts one.
     startKids: resolvedOptions.listen.length === 0 ? Math.max(1, pool.startKids) : pool.startKids,
-    serves: resolveServes(explicitOptions as ServingOptions),
+    serves: resolveServeTarget(explicitOptions as ServingOptions),
     given: optionNames.filter((name) => Object.hasOwn(explicitOptions, name)),
     keepAliveGiven: Object.hasOwn(explicitOptions, 'keepAliveTimeout'),
     // Without clients, default to one slot, because a one-slot kid may block indefinitely.
@@ -84,24 +87,30 @@ export function parseOptions(input: PreforkerOptions, cpus = availableParallelis
       ? resolvedOptions.drainGrace
       : defaultDrainGrace(resolvedOptions),
     hooks,
-    ...(resolvedOptions.schedule !== undefined && scheduledPool),
+    ...(resolvedOptions.schedule !== undefined && scheduledJobPoolLimits),
   }
   // Do not freeze the logger, which belongs to the caller.
   return Object.freeze({ ...deepFreeze({ ...options, log: undefined }), log: options.log })
 }
 
 /** A scheduled job has no kid between its runs, and the kid of a run is not replaced. */
-const scheduledPool = { fixed: false, startKids: 0, minSpare: 0, autoRestart: 'off' } as const
+const scheduledJobPoolLimits = {
+  fixed: false,
+  startKids: 0,
+  minSpare: 0,
+  autoRestart: 'off',
+} as const
 
 /** Validates each explicitly set option on its own, and adds those that `single` stands for. */
 export function readExplicitOptions(input: object): OptionValues {
   const explicitOptions: Record<string, unknown> = {}
   for (const [name, value] of Object.entries(input)) {
     if (!isOption(name)) throw unknownOptionError(name)
-    if (value !== undefined) explicitOptions[name] = getOptionRow(name).kind.read(value, name)
+    if (value !== undefined)
+      explicitOptions[name] = getOptionDefinition(name).kind.parse(value, name)
   }
   return explicitOptions.single === 'on'
-    ? { ...singleOptions, ...explicitOptions }
+    ? { ...singleModeOptions, ...explicitOptions }
     : explicitOptions
 }
 
@@ -110,7 +119,7 @@ export function readExplicitOptions(input: object): OptionValues {
  * `slots in FILE`.
  */
 export function checkOption(name: OptionName, value: unknown, label: string): void {
-  getOptionRow(name).kind.read(value, label)
+  getOptionDefinition(name).kind.parse(value, label)
 }
 
 type ServingOptions = Partial<
@@ -120,7 +129,7 @@ type ServingOptions = Partial<
 }
 
 /** Builds the `serves` union. Exactly one of the five serving options is set. */
-function resolveServes(explicit: ServingOptions): Serves {
+function resolveServeTarget(explicit: ServingOptions): ServeTarget {
   const { handler, app, appArgs = [], program, kid, server, protocol = 'tcp' } = explicit
   if (handler !== undefined) {
     return { kind: 'handler', path: handler, protocol: protocol as 'tcp' | 'http' | 'scgi' }
@@ -133,10 +142,10 @@ function resolveServes(explicit: ServingOptions): Serves {
 }
 
 /** Computes the pool limits, deriving those that were not set from the number of CPUs. */
-export function poolSize(
+export function computePoolLimits(
   explicit: Partial<Options & { kids: number | 'max'; server: string }>,
   cpus: number,
-): Pool {
+): PoolSizeLimits {
   const defaultsToOneKid =
     explicit.server !== undefined ||
     explicit.inspectBrk !== undefined ||

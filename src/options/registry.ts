@@ -5,7 +5,7 @@
 import { acceptOptionDefinitions } from './definitions/accepting.js'
 import { accessLogOptionDefinitions, accessLogOptionRules } from './definitions/access-log.js'
 import { adminOptionDefinitions } from './definitions/admin.js'
-import { programOptionDefinitions } from './definitions/apps.js'
+import { appOptionDefinitions } from './definitions/apps.js'
 import { blockingOptionDefinitions } from './definitions/blocking.js'
 import { clientOptionDefinitions } from './definitions/clients.js'
 import { debuggerOptionDefinitions, debuggerOptionRules } from './definitions/debugger.js'
@@ -27,12 +27,18 @@ import { slowRequestOptionDefinitions } from './definitions/slow-requests.js'
 import { stickyOptionDefinitions } from './definitions/sticky.js'
 import { tlsOptionDefinitions, tlsOptionRules } from './definitions/tls.js'
 import { watchOptionDefinitions } from './definitions/watch.js'
-import type { Kind } from './kinds.js'
-import type { CrossOptionRule, OptionConsumer, Pool, Row, Rows } from './row.js'
-import type { Serves } from './serves.js'
+import type {
+  CrossOptionRule,
+  OptionConsumer,
+  OptionDefinition,
+  OptionDefinitions,
+  PoolSizeLimits,
+} from './option-definition.js'
+import type { OptionKind } from './option-kinds.js'
+import type { ServeTarget } from './serve-target.js'
 
 /** An intersection, not one object type, so that editors show the doc comments of each part. */
-type RowsOfGroups = typeof servingOptionDefinitions &
+type DefinitionsOfGroups = typeof servingOptionDefinitions &
   typeof poolOptionDefinitions &
   typeof acceptOptionDefinitions &
   typeof clientOptionDefinitions &
@@ -50,7 +56,7 @@ type RowsOfGroups = typeof servingOptionDefinitions &
   typeof slowRequestOptionDefinitions &
   typeof debuggerOptionDefinitions &
   typeof messageOptionDefinitions &
-  typeof programOptionDefinitions &
+  typeof appOptionDefinitions &
   typeof proxyOptionDefinitions &
   typeof stickyOptionDefinitions &
   typeof tlsOptionDefinitions &
@@ -59,71 +65,80 @@ type RowsOfGroups = typeof servingOptionDefinitions &
   typeof blockingOptionDefinitions
 
 /** All option rows. */
-export interface AllRows extends RowsOfGroups {}
+export interface AllOptionDefinitions extends DefinitionsOfGroups {}
 
 interface OptionGroup {
-  readonly rows: Rows
+  readonly definitions: OptionDefinitions
   /** The option that this group follows in the help and the manual. Default: the last so far. */
-  readonly after?: string
+  readonly displayAfter?: string
   readonly rules?: readonly CrossOptionRule[]
 }
 
 const optionGroups: readonly OptionGroup[] = [
-  { rows: servingOptionDefinitions },
-  { rows: poolOptionDefinitions },
-  { rows: acceptOptionDefinitions },
-  { rows: clientOptionDefinitions },
-  { rows: processOptionDefinitions },
-  { rows: logOptionDefinitions },
-  { rows: deployOptionDefinitions, after: 'reloadStep', rules: [canaryRule] },
-  { rows: restartOptionDefinitions, after: 'warmupDelay', rules: [autoRestartRule] },
-  { rows: scheduleOptionDefinitions, after: 'autoRestart', rules: [scheduleRule] },
-  { rows: hookOptionDefinitions },
-  { rows: serviceOptionDefinitions, after: 'chdir' },
-  { rows: logFileOptionDefinitions, after: 'logLevel' },
-  { rows: accessLogOptionDefinitions, after: 'logMaxFiles', rules: accessLogOptionRules },
-  { rows: adminOptionDefinitions, after: 'log' },
-  { rows: watchOptionDefinitions, after: 'log' },
-  { rows: slowRequestOptionDefinitions, after: 'logMaxFiles' },
-  { rows: debuggerOptionDefinitions, after: 'nodeArgs', rules: debuggerOptionRules },
-  { rows: messageOptionDefinitions, after: 'chdir' },
-  { rows: programOptionDefinitions, after: 'app' },
-  { rows: proxyOptionDefinitions, after: 'tcpKeepAlive' },
-  { rows: stickyOptionDefinitions, after: 'maxDetached' },
-  { rows: tlsOptionDefinitions, after: 'trustedProxies', rules: tlsOptionRules },
-  { rows: memoryOptionDefinitions, after: 'maxAge' },
-  { rows: kidShutdownOptionDefinitions, after: 'scheduling' },
-  { rows: blockingOptionDefinitions, after: 'protocol' },
+  { definitions: servingOptionDefinitions },
+  { definitions: poolOptionDefinitions },
+  { definitions: acceptOptionDefinitions },
+  { definitions: clientOptionDefinitions },
+  { definitions: processOptionDefinitions },
+  { definitions: logOptionDefinitions },
+  { definitions: deployOptionDefinitions, displayAfter: 'reloadStep', rules: [canaryRule] },
+  { definitions: restartOptionDefinitions, displayAfter: 'warmupDelay', rules: [autoRestartRule] },
+  { definitions: scheduleOptionDefinitions, displayAfter: 'autoRestart', rules: [scheduleRule] },
+  { definitions: hookOptionDefinitions },
+  { definitions: serviceOptionDefinitions, displayAfter: 'chdir' },
+  { definitions: logFileOptionDefinitions, displayAfter: 'logLevel' },
+  {
+    definitions: accessLogOptionDefinitions,
+    displayAfter: 'logMaxFiles',
+    rules: accessLogOptionRules,
+  },
+  { definitions: adminOptionDefinitions, displayAfter: 'log' },
+  { definitions: watchOptionDefinitions, displayAfter: 'log' },
+  { definitions: slowRequestOptionDefinitions, displayAfter: 'logMaxFiles' },
+  { definitions: debuggerOptionDefinitions, displayAfter: 'nodeArgs', rules: debuggerOptionRules },
+  { definitions: messageOptionDefinitions, displayAfter: 'chdir' },
+  { definitions: appOptionDefinitions, displayAfter: 'app' },
+  { definitions: proxyOptionDefinitions, displayAfter: 'tcpKeepAlive' },
+  { definitions: stickyOptionDefinitions, displayAfter: 'maxDetached' },
+  { definitions: tlsOptionDefinitions, displayAfter: 'trustedProxies', rules: tlsOptionRules },
+  { definitions: memoryOptionDefinitions, displayAfter: 'maxAge' },
+  { definitions: kidShutdownOptionDefinitions, displayAfter: 'scheduling' },
+  { definitions: blockingOptionDefinitions, displayAfter: 'protocol' },
 ]
 
 function listInDisplayOrder(groups: readonly OptionGroup[]): string[] {
   const names: string[] = []
-  for (const { rows, after } of groups) {
-    const index = after === undefined ? names.length : names.indexOf(after) + 1
-    names.splice(index, 0, ...Object.keys(rows))
+  for (const { definitions, displayAfter } of groups) {
+    const index = displayAfter === undefined ? names.length : names.indexOf(displayAfter) + 1
+    names.splice(index, 0, ...Object.keys(definitions))
   }
   return names
 }
 
-const optionDefinitions: Rows = Object.assign({}, ...optionGroups.map(({ rows }) => rows))
+const optionDefinitions: OptionDefinitions = Object.assign(
+  {},
+  ...optionGroups.map(({ definitions }) => definitions),
+)
 /** All option names, in display order. */
 export const optionNames = listInDisplayOrder(optionGroups) as readonly OptionName[]
 /** The options that can be set from a string (a flag or an environment variable). */
 export const textOptionNames: readonly OptionName[] = optionNames.filter(
-  (name) => getOptionRow(name).kind.placeholder !== undefined,
+  (name) => getOptionDefinition(name).kind.placeholder !== undefined,
 )
 /** The multi-option rules that stand next to their rows. */
-export const groupRules: readonly CrossOptionRule[] = optionGroups.flatMap(
+export const crossOptionRules: readonly CrossOptionRule[] = optionGroups.flatMap(
   ({ rules = [] }) => rules,
 )
 
-export type { Pool } from './row.js'
-export type OptionName = keyof AllRows
+export type { PoolSizeLimits } from './option-definition.js'
+export type OptionName = keyof AllOptionDefinitions
 export type LogLevel = Options['logLevel']
 
-type InputOf<OptionRow> = OptionRow extends { kind: Kind<infer Given, unknown> } ? Given : never
-type ValueOf<OptionRow extends Row> =
-  | ReturnType<OptionRow['kind']['read']>
+type OptionInput<OptionRow> = OptionRow extends { kind: OptionKind<infer Given, unknown> }
+  ? Given
+  : never
+type OptionValue<OptionRow extends OptionDefinition> =
+  | ReturnType<OptionRow['kind']['parse']>
   | (OptionRow extends { default: unknown } ? never : undefined)
 
 /**
@@ -132,7 +147,7 @@ type ValueOf<OptionRow extends Row> =
  */
 export type Hooks = {
   [Name in keyof typeof hookOptionDefinitions]?:
-    | InputOf<(typeof hookOptionDefinitions)[Name]>
+    | OptionInput<(typeof hookOptionDefinitions)[Name]>
     | undefined
 }
 
@@ -141,7 +156,7 @@ export type Hooks = {
  * required.
  */
 export type PreforkerOptions = {
-  [Name in keyof AllRows]?: InputOf<AllRows[Name]> | undefined
+  [Name in keyof AllOptionDefinitions]?: OptionInput<AllOptionDefinitions[Name]> | undefined
 }
 
 export const hookNames = Object.keys(hookOptionDefinitions) as (keyof Hooks)[]
@@ -158,22 +173,24 @@ const mergedInputs = [
 ] as const
 /** Options that are merged into `serves`, the pool limits or `hooks`. */
 export const mergedOptionNames: ReadonlySet<string> = new Set([...mergedInputs, ...hookNames])
-type MergedOptionName = (typeof mergedInputs)[number] | keyof Hooks | keyof Pool
+type MergedOptionName = (typeof mergedInputs)[number] | keyof Hooks | keyof PoolSizeLimits
 
-type Values = {
-  readonly [Name in keyof AllRows as Exclude<Name, MergedOptionName>]: ValueOf<AllRows[Name]>
+type ParsedOptionValues = {
+  readonly [Name in keyof AllOptionDefinitions as Exclude<Name, MergedOptionName>]: OptionValue<
+    AllOptionDefinitions[Name]
+  >
 }
 
 /**
  * The complete, validated options. Durations are in milliseconds, sizes in bytes, and paths
  * absolute. An option that is off is undefined.
  */
-export interface Options extends Values, Pool {
+export interface Options extends ParsedOptionValues, PoolSizeLimits {
   /**
    * Built from `handler` and `protocol`, from `app` and `appArgs`, or from `program`, `kid` or
    * `server`.
    */
-  readonly serves: Serves
+  readonly serves: ServeTarget
   /**
    * The names of the options that were set explicitly. Some defaults are only decided at run time.
    */
@@ -185,12 +202,14 @@ export interface Options extends Values, Pool {
 }
 
 /** The names of the options that a reader uses. */
-export type NamesReadBy<By extends OptionConsumer> = {
-  [Name in OptionName & keyof Options]: By extends AllRows[Name]['readers'][number] ? Name : never
+export type OptionNamesReadBy<By extends OptionConsumer> = {
+  [Name in OptionName & keyof Options]: By extends AllOptionDefinitions[Name]['consumers'][number]
+    ? Name
+    : never
 }[OptionName & keyof Options]
 
-export function getOptionRow(name: OptionName): Row {
-  return optionDefinitions[name] as Row
+export function getOptionDefinition(name: OptionName): OptionDefinition {
+  return optionDefinitions[name] as OptionDefinition
 }
 
 /** Whether `name` is a registered option. */
@@ -199,34 +218,34 @@ export function isOption(name: string): name is OptionName {
 }
 
 /** Picks the options that a reader uses. */
-export function pickOptionsFor<By extends OptionConsumer>(
+export function pickOptionsForConsumer<By extends OptionConsumer>(
   reader: By,
   options: Options,
-): Pick<Options, NamesReadBy<By>> {
+): Pick<Options, OptionNamesReadBy<By>> {
   const readerEntries = Object.entries(options).filter(
-    ([name]) => isOption(name) && getOptionRow(name).readers.includes(reader),
+    ([name]) => isOption(name) && getOptionDefinition(name).consumers.includes(reader),
   )
-  return Object.fromEntries(readerEntries) as Pick<Options, NamesReadBy<By>>
+  return Object.fromEntries(readerEntries) as Pick<Options, OptionNamesReadBy<By>>
 }
 
 /** An option's default as a user would write it; empty if there is none. */
-export function defaultText(name: OptionName): string {
+export function formatDefaultValue(name: OptionName): string {
   const {
     kind,
     defaultDescription,
     default: standard,
-    plainDefault,
+    plainTcpDefault,
     appDefault,
-    needs,
-  } = getOptionRow(name)
+    requiredOptions,
+  } = getOptionDefinition(name)
   if (defaultDescription !== undefined) return defaultDescription
   const write = (given: unknown) =>
-    typeof given === 'string' ? given : kind.write(kind.read(given, name) as NonNullable<unknown>)
+    typeof given === 'string' ? given : kind.format(kind.parse(given, name) as NonNullable<unknown>)
   if (standard === undefined) return ''
   if (appDefault !== undefined) return `${write(standard)}, but ${write(appDefault)} for app`
   // Omit the TCP default if the option does not apply to plain TCP.
-  if (plainDefault === undefined || needs !== undefined) return write(standard)
-  return `${write(standard)} for http and scgi, ${write(plainDefault)} for tcp`
+  if (plainTcpDefault === undefined || requiredOptions !== undefined) return write(standard)
+  return `${write(standard)} for http and scgi, ${write(plainTcpDefault)} for tcp`
 }
 
 /**
@@ -234,14 +253,14 @@ export function defaultText(name: OptionName): string {
  * (`requires`).
  */
 export function findUnreloadableChanges(
-  requires: NonNullable<Row['change']>,
+  requires: NonNullable<OptionDefinition['changeRequires']>,
   before: Options,
   after: Options,
 ): { name: OptionName; from: string; to: string }[] {
   const format = (name: OptionName, { [name as keyof Options]: value }: Options) =>
-    getOptionRow(name).kind.write(value ?? 'none')
+    getOptionDefinition(name).kind.format(value ?? 'none')
   return optionNames
-    .filter((name) => getOptionRow(name).change === requires)
+    .filter((name) => getOptionDefinition(name).changeRequires === requires)
     .map((name) => ({ name, from: format(name, before), to: format(name, after) }))
     .filter(({ from, to }) => from !== to)
 }
@@ -249,10 +268,11 @@ export function findUnreloadableChanges(
 /** The files and sockets that the parent creates, each with the name of its option. */
 export function filesCreatedByParent(
   options: Options,
-): { name: string; path: string; type: NonNullable<Row['creates']> }[] {
+): { name: string; path: string; type: NonNullable<OptionDefinition['createsAtPath']> }[] {
   return Object.entries(options).flatMap(([name, path]) => {
-    const { creates: type, kind } = isOption(name) ? getOptionRow(name) : {}
-    const isPath = type !== undefined && typeof path === 'string' && !kind?.words?.includes(path)
+    const { createsAtPath: type, kind } = isOption(name) ? getOptionDefinition(name) : {}
+    const isPath =
+      type !== undefined && typeof path === 'string' && !kind?.pathKeywords?.includes(path)
     return isPath ? [{ name, path, type }] : []
   })
 }

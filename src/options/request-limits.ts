@@ -26,7 +26,7 @@ type RequestTimeoutSettings = {
  * An explicitly set timeout, or Infinity if it is off. Undefined if it was not set, because the
  * default depends on the app.
  */
-export function explicitLimit(
+export function explicitTimeoutMs(
   limits: RequestTimeoutSettings,
   name: keyof typeof requestLimits,
 ): number | undefined {

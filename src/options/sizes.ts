@@ -22,17 +22,17 @@ const bytesPerUnit: Readonly<Record<string, number>> = {
   T: 2 ** 40,
 }
 
-const SIZE = /^(\d{1,16}(?:\.\d{1,6})?)\s*(B|[KMGT](?:i?B)?)$/i
+const SIZE_PATTERN = /^(\d{1,16}(?:\.\d{1,6})?)\s*(B|[KMGT](?:i?B)?)$/i
 
 /** Describes a size in error messages. */
-export const sizeExpected = 'a size with a unit, such as 300MB or 1GiB'
+export const expectedSizeText = 'a size with a unit, such as 300MB or 1GiB'
 
 /** Parses a size with its unit into bytes. `label` names the value in error messages. */
 export function parseSize(text: string, label = 'a size'): number {
-  const match = SIZE.exec(text)
+  const match = SIZE_PATTERN.exec(text)
   if (match === null) {
     const hint = /^\d{1,9}$/.test(text) ? `: add a unit, ${text}MB or ${text}MiB` : ''
-    throw new UsageError(`${label} must be ${sizeExpected}, not ${JSON.stringify(text)}${hint}`)
+    throw new UsageError(`${label} must be ${expectedSizeText}, not ${JSON.stringify(text)}${hint}`)
   }
   const [, number, unit = ''] = match
   const size = Math.round(Number(number) * (bytesPerUnit[unit.toUpperCase()] as number))

@@ -7,7 +7,7 @@ import { UsageError } from '../common/errors.js'
 export interface TrustedProxies {
   readonly addresses: BlockList
   /** Whether peers of Unix sockets are trusted. */
-  readonly unix: boolean
+  readonly trustsUnixPeers: boolean
 }
 
 /** The valid entries, for error messages. */
@@ -33,7 +33,7 @@ export function parseTrustedProxies(
     if (entry === 'loopback' || entry === 'unix') trustsUnix = true
     else addNetwork(addresses, entry, optionName)
   }
-  return { addresses, unix: trustsUnix }
+  return { addresses, trustsUnixPeers: trustsUnix }
 }
 
 function addNetwork(addresses: BlockList, entry: string, optionName: string): void {
@@ -61,7 +61,7 @@ interface ConnectionAddresses {
 }
 
 /** Whether the connection's real peer is trusted. */
-export function isTrusted(
+export function isTrustedPeer(
   trustedProxies: TrustedProxies,
   { remoteAddress, localAddress }: ConnectionAddresses,
 ): boolean {
@@ -69,5 +69,5 @@ export function isTrusted(
     return trustedProxies.addresses.check(remoteAddress, isIPv4(remoteAddress) ? 'ipv4' : 'ipv6')
   }
   // After a TCP reset only the remote address is missing. A Unix socket has neither address.
-  return localAddress === undefined && trustedProxies.unix
+  return localAddress === undefined && trustedProxies.trustsUnixPeers
 }

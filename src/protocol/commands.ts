@@ -1,7 +1,7 @@
 /** Formats and parses commands: the lines from the parent to a kid. */
 
-import { checkRange, fieldEnd, readNumber } from './fields.js'
-import { MAX_COUNT, MAX_SEQ } from './limits.js'
+import { checkRange, lastFieldEndOffset, readNumber } from './fields.js'
+import { MAX_CONNECTION_COUNT, MAX_SEQ } from './limits.js'
 
 /**
  * An order to accept up to `count` connections. `next` is a standing order, for a kid that listed
@@ -38,7 +38,7 @@ export interface OrderCommand {
  * - `sample`, `profile`, `unsample`: start the sampling heap profiler, report what it has found in
  *   `heap` statuses, and stop it.
  */
-const simpleCommands = [
+const oneWordCommands = [
   ...(['leave', 'pressure', 'ping', 'report', 'room', 'unpark', 'interrupt'] as const),
   ...(['closing', 'hurry', 'rebalance', 'trim', 'lifo', 'fifo'] as const),
   ...(['sample', 'profile', 'unsample'] as const),
@@ -47,7 +47,7 @@ const simpleCommands = [
 export type HeapCommand = 'sample' | 'profile' | 'unsample'
 
 /** A command from the parent to a kid. */
-export type Command = OrderCommand | { type: (typeof simpleCommands)[number] }
+export type Command = OrderCommand | { type: (typeof oneWordCommands)[number] }
 
 /**
  * Parses a command line, without its newline. A kid ignores an `unknown` one, which may be from a
@@ -57,11 +57,12 @@ export function parseCommand(line: string): Command | { type: 'unknown' } {
   const type = orderTypeOf(line)
   if (type !== undefined) {
     const seq = readNumber(line, type.length + 1, MAX_SEQ)
-    const listener = seq >= 0 ? readNumber(line, fieldEnd + 1, MAX_COUNT) : -1
-    const count = listener >= 0 ? readNumber(line, fieldEnd + 1, MAX_COUNT) : -1
-    if (count >= 1 && fieldEnd === line.length) return { type, seq, listener, count }
+    const listener = seq >= 0 ? readNumber(line, lastFieldEndOffset + 1, MAX_CONNECTION_COUNT) : -1
+    const count =
+      listener >= 0 ? readNumber(line, lastFieldEndOffset + 1, MAX_CONNECTION_COUNT) : -1
+    if (count >= 1 && lastFieldEndOffset === line.length) return { type, seq, listener, count }
   }
-  return { type: simpleCommands.find((word) => word === line) ?? 'unknown' }
+  return { type: oneWordCommands.find((word) => word === line) ?? 'unknown' }
 }
 
 function orderTypeOf(line: string): OrderCommand['type'] | undefined {
@@ -74,5 +75,5 @@ function orderTypeOf(line: string): OrderCommand['type'] | undefined {
 export function formatCommand(command: Command): string {
   if (!('seq' in command)) return `${command.type}\n`
   const { type, seq, listener, count } = command
-  return `${type} ${checkRange(seq, 0, MAX_SEQ)} ${checkRange(listener, 0, MAX_COUNT)} ${checkRange(count, 1, MAX_COUNT)}\n`
+  return `${type} ${checkRange(seq, 0, MAX_SEQ)} ${checkRange(listener, 0, MAX_CONNECTION_COUNT)} ${checkRange(count, 1, MAX_CONNECTION_COUNT)}\n`
 }

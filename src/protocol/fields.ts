@@ -3,18 +3,18 @@
 import { InternalError } from '../common/errors.js'
 import { MAX_LINE_BYTES } from './limits.js'
 
-const SPACE = 32
-const ZERO = 48
+const SPACE_CODE = 32
+const ZERO_CODE = 48
 /** The number of digits in MAX_SEQ. A longer number would lose precision before the range check. */
 const MAX_DIGITS = 16
-const PRINTABLE = /^[\x21-\x7e][\x20-\x7e]*$/
-const UNPRINTABLE = /[^\x20-\x7e]/gu
+const PRINTABLE_PATTERN = /^[\x21-\x7e][\x20-\x7e]*$/
+const UNPRINTABLE_PATTERN = /[^\x20-\x7e]/gu
 
 /**
  * The offset at which the last number ended. This is a second result of `readNumber`, which avoids
  * allocating an object.
  */
-export let fieldEnd = 0
+export let lastFieldEndOffset = 0
 
 /**
  * Reads a decimal number from offset `at` to the next space or the end of the line. Returns -1
@@ -26,14 +26,14 @@ export function readNumber(line: string, at: number, max: number): number {
   let i = at
   for (; i < line.length; i++) {
     const code = line.charCodeAt(i)
-    if (code === SPACE) break
-    const digit = code - ZERO
+    if (code === SPACE_CODE) break
+    const digit = code - ZERO_CODE
     if (digit < 0 || digit > 9) return -1
     value = value * 10 + digit
   }
-  fieldEnd = i
+  lastFieldEndOffset = i
   const digits = i - at
-  const leadingZero = digits > 1 && line.charCodeAt(at) === ZERO
+  const leadingZero = digits > 1 && line.charCodeAt(at) === ZERO_CODE
   return digits === 0 || digits > MAX_DIGITS || leadingZero || value > max ? -1 : value
 }
 
@@ -42,7 +42,7 @@ export function readNumber(line: string, at: number, max: number): number {
  */
 export function readText(line: string, at: number): string | undefined {
   const rest = line.slice(at)
-  return PRINTABLE.test(rest) ? rest : undefined
+  return PRINTABLE_PATTERN.test(rest) ? rest : undefined
 }
 
 /** Makes any line safe for the log: truncated, quoted, and with unprintable characters escaped. */
@@ -66,7 +66,7 @@ export function checkRange(value: number, min: number, max: number): number {
 }
 
 /** Makes free text valid for a line: printable, not empty, and at most `maxBytes` long. */
-export function fitText(freeText: string, maxBytes: number): string {
-  const printable = freeText.trimStart().slice(0, maxBytes).replace(UNPRINTABLE, '?')
+export function truncateToFit(freeText: string, maxBytes: number): string {
+  const printable = freeText.trimStart().slice(0, maxBytes).replace(UNPRINTABLE_PATTERN, '?')
   return printable === '' ? '-' : printable
 }

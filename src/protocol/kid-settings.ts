@@ -4,8 +4,8 @@
  */
 
 import type { DebuggerAddress } from '../options/definitions/debugger.js'
-import type { NamesReadBy, Options } from '../options/registry.js'
-import type { OwnServes } from '../options/serves.js'
+import type { OptionNamesReadBy, Options } from '../options/registry.js'
+import type { BuiltinKidTarget } from '../options/serve-target.js'
 
 /**
  * The environment variable that holds the settings as JSON. Kids in other languages do not need it.
@@ -27,11 +27,11 @@ export const commonJsEntryMark = 'preforkd.commonJsEntry'
  * The options that our own kid reads, plus derived values and the descriptors that features pass.
  * Durations are in milliseconds, and undefined means off.
  */
-export interface KidSettings extends Pick<Options, NamesReadBy<'kid'>> {
+export interface KidSettings extends Pick<Options, OptionNamesReadBy<'kid'>> {
   readonly blocking: 'on' | 'off'
   readonly proxyProtocol: 'off' | 'required'
   /** A handler module, an app, or a command that is run for each connection. */
-  readonly serves: OwnServes
+  readonly serves: BuiltinKidTarget
   /** The options that were set explicitly. The default of some limits depends on the app. */
   readonly given: readonly string[]
   /** False for a queue worker or timer process. Parents of earlier releases omit it. */
@@ -70,7 +70,7 @@ export interface KidSettings extends Pick<Options, NamesReadBy<'kid'>> {
   readonly sharedWithWorkers?: readonly string[]
   /** For a node:cluster worker: the pid of its primary. */
   readonly primaryPid?: number | undefined
-  /** For a worker: the Node.js flags that the program has set for it. */
+  /** For a worker: the Node.js flags that the app has set for it. */
   readonly workerExecArgv?: readonly string[]
   /**
    * For a worker: the descriptor of its first listener; undefined if its unit had closed them all.
@@ -92,19 +92,19 @@ export interface KidSettings extends Pick<Options, NamesReadBy<'kid'>> {
   readonly messagesInFd?: number
   readonly messagesOutFd?: number
   /**
-   * Set in a reload: how long the kid waits for its program to listen on the old kids' ports
+   * Set in a reload: how long the kid waits for its app to listen on the old kids' ports
    * before it reports ready.
    */
   readonly portWaitMs?: number | undefined
   /** Set for a primary under `--check`, whose listeners get no clients. */
   readonly isTrial?: boolean
-  /** Set if the program chooses its own addresses. See listen-requests.ts. */
+  /** Set if the app chooses its own addresses. See listen-requests.ts. */
   readonly places?: {
     /** The descriptors for the kid's requests and the parent's replies. */
     readonly pipes: readonly [number, number]
     /** Descriptors of unbound sockets that may become listeners later, by socket id. */
     readonly spares: Readonly<Record<number, number>>
-    /** The listeners that the program is expected to claim, by number. */
+    /** The listeners that the app is expected to claim, by number. */
     readonly usual: readonly number[]
     /** How many of the first listeners come from socket activation. */
     readonly handed: number

@@ -11,10 +11,10 @@ export const PROTOCOL_VERSION = '1'
 export const MAX_LINE_BYTES = 64
 
 /** The maximum count of connections or slots in a line, and the maximum listener number. */
-export const MAX_COUNT = 65_535
+export const MAX_CONNECTION_COUNT = 65_535
 
 /** The maximum number of connections in one report, so that its lines fit into a pipe. */
-export const MAX_REPORTED = 512
+export const MAX_REPORTED_CONNECTIONS = 512
 
 /** The maximum order number, which is still exact as a double. */
 export const MAX_SEQ = Number.MAX_SAFE_INTEGER
@@ -31,7 +31,7 @@ export const ADOPTED_SEQ = MAX_SEQ
  * `next`, `clients`, `pings` and `more` are words after `idle SLOTS`; `clients` also adds `client`,
  * and `pings` adds `pong`.
  */
-export const FEATURES = ['parking', 'ends', 'next', 'clients', 'pings', 'more'] as const
+export const PROTOCOL_FEATURES = ['parking', 'ends', 'next', 'clients', 'pings', 'more'] as const
 
 /** The environment variables that describe what a kid has inherited. */
 export const environmentNames = {

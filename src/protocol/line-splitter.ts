@@ -19,7 +19,7 @@ export class LineSplitter {
    * newline.
    */
   #partialLine = ''
-  #stopped = false
+  #isStopped = false
 
   constructor(onLine: OnLine, onTooLong: () => void) {
     this.#onLine = onLine
@@ -30,7 +30,7 @@ export class LineSplitter {
    * Stops delivering lines, even from the current feed. Called when the kid is about to be killed.
    */
   stop(): void {
-    this.#stopped = true
+    this.#isStopped = true
     this.#partialLine = ''
   }
 
@@ -39,7 +39,7 @@ export class LineSplitter {
    * `onLine`.
    */
   feed(bytes: Buffer, length: number = bytes.length): void {
-    if (this.#stopped || length === 0) return
+    if (this.#isStopped || length === 0) return
     // Decode the whole read once, then slice it. For two lines, including parsing, that takes 105
     // ns per line, against 129 ns with one string per line and 211 ns character by character (Node
     // 20).
@@ -51,20 +51,20 @@ export class LineSplitter {
       const end = text.indexOf(NEWLINE, start)
       if (end === -1) break
       if (end - start >= MAX_LINE_BYTES) {
-        this.#tooLong()
+        this.#reportTooLong()
         return
       }
       this.#onLine(text.slice(start, end))
-      if (this.#stopped) return
+      if (this.#isStopped) return
       start = end + 1
     }
     if (start === text.length) return
     // Reject the line as soon as its newline cannot fit, which bounds the buffered text.
-    if (text.length - start >= MAX_LINE_BYTES) this.#tooLong()
+    if (text.length - start >= MAX_LINE_BYTES) this.#reportTooLong()
     else this.#partialLine = text.slice(start)
   }
 
-  #tooLong(): void {
+  #reportTooLong(): void {
     this.stop()
     this.#onTooLong()
   }

@@ -1,7 +1,14 @@
 /** Formats and parses statuses: the lines from a kid to the parent. */
 
-import { checkRange, fieldEnd, fitText, quoteLine, readNumber, readText } from './fields.js'
-import { MAX_COUNT, MAX_LINE_BYTES, MAX_SEQ } from './limits.js'
+import {
+  checkRange,
+  lastFieldEndOffset,
+  quoteLine,
+  readNumber,
+  readText,
+  truncateToFit,
+} from './fields.js'
+import { MAX_CONNECTION_COUNT, MAX_LINE_BYTES, MAX_SEQ } from './limits.js'
 
 /**
  * A kid's optional capabilities: standing orders (`next`), listing its clients in a report
@@ -44,12 +51,12 @@ export type Status =
   | { type: 'heap'; text: string }
 
 /**
- * The `leaving` reason of a program that has closed its last server or disconnected from the
+ * The `leaving` reason of an app that has closed its last server or disconnected from the
  * cluster.
  */
 export const STOPPED_LISTENING = 'recycle: the program has stopped listening'
 
-const ERRNO = /^E[A-Z0-9]{1,15}$/
+const ERRNO_PATTERN = /^E[A-Z0-9]{1,15}$/
 /** The words that may follow the slots in `idle`, in this order. */
 const capabilityWords = ['next', 'clients', 'pings', 'more'] as const
 const overloadLevels = ['off', 'on', 'grow', 'writes'] as const
@@ -66,17 +73,17 @@ export function parseStatus(line: string): Status | string {
   if (line.length >= MAX_LINE_BYTES)
     return syntaxError(line, `a line of at most ${MAX_LINE_BYTES} bytes`)
   // The most frequent lines come first.
-  if (line.startsWith('done ')) return parseChange(line, 'done', 0, 1)
-  if (line.startsWith('accepted ')) return parseChange(line, 'accepted', 0, 0)
-  if (line.startsWith('park ')) return parseChange(line, 'park', 1, 1)
-  if (line.startsWith('resume ')) return parseChange(line, 'resume', 1, 1)
-  if (line.startsWith('waiting ')) return parseCount(line, 'waiting', 0)
-  if (line.startsWith('cut ')) return parseChange(line, 'cut', 0, 1)
-  if (line.startsWith('skip ')) return parseChange(line, 'skip', 0, 1)
-  if (line.startsWith('label ')) return parseText(line, 'label')
+  if (line.startsWith('done ')) return parseConnectionChange(line, 'done', 0, 1)
+  if (line.startsWith('accepted ')) return parseConnectionChange(line, 'accepted', 0, 0)
+  if (line.startsWith('park ')) return parseConnectionChange(line, 'park', 1, 1)
+  if (line.startsWith('resume ')) return parseConnectionChange(line, 'resume', 1, 1)
+  if (line.startsWith('waiting ')) return parseCountStatus(line, 'waiting', 0)
+  if (line.startsWith('cut ')) return parseConnectionChange(line, 'cut', 0, 1)
+  if (line.startsWith('skip ')) return parseConnectionChange(line, 'skip', 0, 1)
+  if (line.startsWith('label ')) return parseTextStatus(line, 'label')
   if (line.startsWith('idle ')) {
-    const slots = readNumber(line, 5, MAX_COUNT)
-    const words = line.slice(fieldEnd).split(' ')
+    const slots = readNumber(line, 5, MAX_CONNECTION_COUNT)
+    const words = line.slice(lastFieldEndOffset).split(' ')
     const capabilities = capabilityWords.filter((word) => words.includes(word))
     if (slots < 1 || line !== ['idle', slots, ...capabilities].join(' ')) {
       return syntaxError(line, '"idle SLOTS" with SLOTS at least 1')
@@ -85,9 +92,9 @@ export function parseStatus(line: string): Status | string {
   }
   if (line.startsWith('failed ')) {
     const seq = readNumber(line, 7, MAX_SEQ)
-    const count = seq >= 0 ? readNumber(line, fieldEnd + 1, MAX_COUNT) : -1
-    const code = count >= 0 ? line.slice(fieldEnd + 1) : ''
-    if (!ERRNO.test(code)) return syntaxError(line, '"failed SEQ N ERRNO"')
+    const count = seq >= 0 ? readNumber(line, lastFieldEndOffset + 1, MAX_CONNECTION_COUNT) : -1
+    const code = count >= 0 ? line.slice(lastFieldEndOffset + 1) : ''
+    if (!ERRNO_PATTERN.test(code)) return syntaxError(line, '"failed SEQ N ERRNO"')
     return { type: 'failed', seq, count, code }
   }
   if (line.startsWith('leaving ')) {
@@ -95,18 +102,18 @@ export function parseStatus(line: string): Status | string {
     if (reason === undefined) return syntaxError(line, '"leaving REASON" in printable ASCII')
     return { type: 'leaving', reason }
   }
-  if (line.startsWith('detach ')) return parseChange(line, 'detach', 0, 1)
-  if (line.startsWith('ended ')) return parseCount(line, 'ended', 1)
+  if (line.startsWith('detach ')) return parseConnectionChange(line, 'detach', 0, 1)
+  if (line.startsWith('ended ')) return parseCountStatus(line, 'ended', 1)
   if (line.startsWith('detached ')) {
     const id = readNumber(line, 9, MAX_SEQ)
-    const status = id >= 0 ? readText(line, fieldEnd + 1) : undefined
+    const status = id >= 0 ? readText(line, lastFieldEndOffset + 1) : undefined
     if (status === undefined) return syntaxError(line, '"detached ID TEXT" in printable ASCII')
     return { type: 'detached', id, text: status }
   }
-  if (line.startsWith('client ')) return parseText(line, 'client')
-  if (line.startsWith('reported ')) return parseCount(line, 'reported', 0)
-  if (line.startsWith('queued ')) return parseCount(line, 'queued', 0)
-  if (line.startsWith('abandoned ')) return parseCount(line, 'abandoned', 1)
+  if (line.startsWith('client ')) return parseTextStatus(line, 'client')
+  if (line.startsWith('reported ')) return parseCountStatus(line, 'reported', 0)
+  if (line.startsWith('queued ')) return parseCountStatus(line, 'queued', 0)
+  if (line.startsWith('abandoned ')) return parseCountStatus(line, 'abandoned', 1)
   if (line.startsWith('overload ')) {
     const level = overloadLevels.find((word) => word === line.slice(9))
     return level
@@ -114,11 +121,11 @@ export function parseStatus(line: string): Status | string {
       : syntaxError(line, '"overload" with off, on, grow or writes')
   }
   if (line.startsWith('queues ')) {
-    const listener = readNumber(line, 7, MAX_COUNT)
-    if (listener >= 0 && fieldEnd === line.length) return { type: 'queues', listener }
+    const listener = readNumber(line, 7, MAX_CONNECTION_COUNT)
+    if (listener >= 0 && lastFieldEndOffset === line.length) return { type: 'queues', listener }
     return syntaxError(line, '"queues LISTENER"')
   }
-  if (line.startsWith('adopted ')) return parseCount(line, 'adopted', 1)
+  if (line.startsWith('adopted ')) return parseCountStatus(line, 'adopted', 1)
   if (line === 'sessions on') return { type: 'sessions', isInUse: true }
   if (line === 'sessions off') return { type: 'sessions', isInUse: false }
   if (line.startsWith('heap ')) {
@@ -139,15 +146,15 @@ type ConnectionChange = 'accepted' | 'done' | 'cut' | 'skip' | 'park' | 'resume'
  * Parses `WORD SEQ N`. Order 0 stands for parked connections, and is valid only in some of these
  * lines.
  */
-function parseChange(
+function parseConnectionChange(
   line: string,
   type: ConnectionChange,
   minSeq: 0 | 1,
   minCount: 0 | 1,
 ): Status | string {
   const seq = readNumber(line, type.length + 1, MAX_SEQ)
-  const count = seq >= minSeq ? readNumber(line, fieldEnd + 1, MAX_COUNT) : -1
-  if (count >= minCount && fieldEnd === line.length) return { type, seq, count }
+  const count = seq >= minSeq ? readNumber(line, lastFieldEndOffset + 1, MAX_CONNECTION_COUNT) : -1
+  if (count >= minCount && lastFieldEndOffset === line.length) return { type, seq, count }
   const boundedFields = minSeq === 1 ? 'SEQ and N' : 'N'
   return syntaxError(
     line,
@@ -156,20 +163,20 @@ function parseChange(
 }
 
 /** Parses `WORD N`. */
-function parseCount(
+function parseCountStatus(
   line: string,
   type: 'waiting' | 'ended' | 'reported' | 'queued' | 'abandoned' | 'adopted',
   minCount: 0 | 1,
 ): Status | string {
-  const count = readNumber(line, type.length + 1, MAX_COUNT)
-  if (count >= minCount && fieldEnd === line.length) return { type, count }
+  const count = readNumber(line, type.length + 1, MAX_CONNECTION_COUNT)
+  if (count >= minCount && lastFieldEndOffset === line.length) return { type, count }
   return syntaxError(line, `"${type} N"${minCount === 1 ? ' with N at least 1' : ''}`)
 }
 
 /** Parses `WORD SEQ TEXT`. */
-function parseText(line: string, type: 'label' | 'client'): Status | string {
+function parseTextStatus(line: string, type: 'label' | 'client'): Status | string {
   const seq = readNumber(line, type.length + 1, MAX_SEQ)
-  const freeText = seq >= 0 ? readText(line, fieldEnd + 1) : undefined
+  const freeText = seq >= 0 ? readText(line, lastFieldEndOffset + 1) : undefined
   if (freeText === undefined) return syntaxError(line, `"${type} SEQ TEXT" in printable ASCII`)
   return { type, seq, text: freeText }
 }
@@ -200,29 +207,29 @@ export function formatStatus(status: Status): string {
     case 'resume':
     case 'detach': {
       const minCount = status.type === 'accepted' ? 0 : 1
-      return `${status.type} ${checkRange(status.seq, 0, MAX_SEQ)} ${checkRange(status.count, minCount, MAX_COUNT)}\n`
+      return `${status.type} ${checkRange(status.seq, 0, MAX_SEQ)} ${checkRange(status.count, minCount, MAX_CONNECTION_COUNT)}\n`
     }
     case 'failed': {
-      const code = ERRNO.test(status.code) ? status.code : 'EUNKNOWN'
-      return `failed ${checkRange(status.seq, 0, MAX_SEQ)} ${checkRange(status.count, 0, MAX_COUNT)} ${code}\n`
+      const code = ERRNO_PATTERN.test(status.code) ? status.code : 'EUNKNOWN'
+      return `failed ${checkRange(status.seq, 0, MAX_SEQ)} ${checkRange(status.count, 0, MAX_CONNECTION_COUNT)} ${code}\n`
     }
     case 'waiting':
     case 'reported':
     case 'queued':
-      return `${status.type} ${checkRange(status.count, 0, MAX_COUNT)}\n`
+      return `${status.type} ${checkRange(status.count, 0, MAX_CONNECTION_COUNT)}\n`
     case 'ended':
     case 'abandoned':
     case 'adopted':
-      return `${status.type} ${checkRange(status.count, 1, MAX_COUNT)}\n`
+      return `${status.type} ${checkRange(status.count, 1, MAX_CONNECTION_COUNT)}\n`
     case 'overload':
       return `overload ${status.level}\n`
     case 'sessions':
       return `sessions ${status.isInUse ? 'on' : 'off'}\n`
     case 'queues':
-      return `queues ${checkRange(status.listener, 0, MAX_COUNT)}\n`
+      return `queues ${checkRange(status.listener, 0, MAX_CONNECTION_COUNT)}\n`
     case 'idle': {
       const capabilities = capabilityWords.filter((word) => status[word] === true)
-      return `${['idle', checkRange(status.slots, 1, MAX_COUNT), ...capabilities].join(' ')}\n`
+      return `${['idle', checkRange(status.slots, 1, MAX_CONNECTION_COUNT), ...capabilities].join(' ')}\n`
     }
     case 'leaving':
       return formatText('leaving', status.reason)
@@ -244,5 +251,5 @@ export function formatStatus(status: Status): string {
 
 /** Appends free text, truncated to the space that is left in the line. */
 function formatText(head: string, freeText: string): string {
-  return `${head} ${fitText(freeText, MAX_LINE_BYTES - head.length - 2)}\n`
+  return `${head} ${truncateToFit(freeText, MAX_LINE_BYTES - head.length - 2)}\n`
 }

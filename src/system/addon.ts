@@ -1,7 +1,7 @@
 /** Loads a native addon: preforkd's own (binding.ts) or the lab's. */
 
 import { PreforkdError, UsageError } from '../common/errors.js'
-import { nativeFailure, nativeFile } from './native-files.js'
+import { createNativeLoadError, nativeFilePath } from './native-files.js'
 
 /**
  * Loads an addon now. On failure, returns a proxy whose functions throw an error with a remedy. So
@@ -11,10 +11,10 @@ export function loadAddon<Addon extends object>(name: string, folder?: string): 
   try {
     const module = { exports: {} }
     // Not `require`, which resolves the real path, and the file may have been unlinked.
-    process.dlopen(module, nativeFile(`${name}.node`, folder))
+    process.dlopen(module, nativeFilePath(`${name}.node`, folder))
     return module.exports as Addon
   } catch (cause) {
-    const error = explainFailure(cause, folder)
+    const error = explainLoadFailure(cause, folder)
     const throwError = () => {
       throw error
     }
@@ -22,10 +22,10 @@ export function loadAddon<Addon extends object>(name: string, folder?: string): 
   }
 }
 
-function explainFailure(cause: unknown, folder: string | undefined): PreforkdError {
+function explainLoadFailure(cause: unknown, folder: string | undefined): PreforkdError {
   if (cause instanceof PreforkdError) return cause
   const { code = 'an error' } = cause as NodeJS.ErrnoException
-  if (code !== 'ERR_DLOPEN_DISABLED') return nativeFailure(code, cause, folder)
+  if (code !== 'ERR_DLOPEN_DISABLED') return createNativeLoadError(code, cause, folder)
   return new UsageError(
     process.permission === undefined
       ? 'preforkd needs its native addon: remove --no-addons'

@@ -2,9 +2,9 @@
 
 import { binding } from './binding.js'
 import { close, read } from './descriptors.js'
-import { orThrow } from './errno.js'
+import { throwIfErrno } from './errno.js'
 import { hasFacility } from './facilities.js'
-import { Watch } from './watch.js'
+import { FdWatcher } from './watch.js'
 
 /**
  * For timeouts that are nearly always cancelled. Clearing the last timeout does not stop Node's
@@ -16,11 +16,11 @@ import { Watch } from './watch.js'
 export class Alarm {
   readonly #callback: () => void
   /** Watches the timerfd, if the system has one. */
-  readonly #watch: Watch | undefined
+  readonly #watch: FdWatcher | undefined
   #timeout: NodeJS.Timeout | undefined
   /** The deadline; Infinity while stopped. */
   #deadline = Number.POSITIVE_INFINITY
-  #closed = false
+  #isClosed = false
 
   /**
    * Calls `callback` once for each deadline that is reached.
@@ -29,8 +29,8 @@ export class Alarm {
   constructor(callback: () => void) {
     this.#callback = callback
     if (!hasFacility('timerfd')) return
-    const fd = orThrow(binding.timerOpen(), 'opening a timer')
-    this.#watch = new Watch(fd, () => this.#onReadable(fd))
+    const fd = throwIfErrno(binding.timerOpen(), 'opening a timer')
+    this.#watch = new FdWatcher(fd, () => this.#onReadable(fd))
   }
 
   /**
@@ -52,7 +52,7 @@ export class Alarm {
     const microseconds = isSet ? Math.max(1, Math.ceil(milliseconds * 1_000)) : 0
     const seconds = Math.floor(microseconds / 1e6)
     const nanoseconds = (microseconds % 1e6) * 1_000
-    orThrow(binding.timerSet(this.#watch.fd, seconds, nanoseconds), 'setting a timer')
+    throwIfErrno(binding.timerSet(this.#watch.fd, seconds, nanoseconds), 'setting a timer')
     this.#watch.start()
   }
 
@@ -60,8 +60,8 @@ export class Alarm {
   close(): void {
     clearTimeout(this.#timeout)
     this.#watch?.close()
-    if (this.#watch !== undefined && !this.#closed) close(this.#watch.fd)
-    this.#closed = true
+    if (this.#watch !== undefined && !this.#isClosed) close(this.#watch.fd)
+    this.#isClosed = true
     this.#deadline = Number.POSITIVE_INFINITY
   }
 

@@ -190,7 +190,7 @@ export const binding: Binding = loadAddon('preforkd')
  * Throws the load error if the addon is missing. Call it before code that would misattribute that
  * error.
  */
-export function ensureLoaded(): void {
+export function assertAddonLoaded(): void {
   binding.pageSize()
 }
 

@@ -6,9 +6,9 @@
 import { fstatSync } from 'node:fs'
 import { isIPv6 } from 'node:net'
 import { binding } from './binding.js'
-import { errnoName, negatedErrno, orThrow } from './errno.js'
+import { errnoName, negatedErrno, throwIfErrno } from './errno.js'
 import { hasFacility } from './facilities.js'
-import { hasGivenUp } from './tcp-info.js'
+import { hasClientGivenUp } from './tcp-info.js'
 
 const EAGAIN = negatedErrno('EAGAIN')
 const EINTR = negatedErrno('EINTR')
@@ -20,7 +20,7 @@ export type Pipe = ReturnType<typeof openPipe>
 
 /** Opens a pipe. @throws SystemError (EMFILE, ENFILE) */
 export function openPipe() {
-  const [readFd, writeFd] = orThrow(binding.pipe(), 'pipe')
+  const [readFd, writeFd] = throwIfErrno(binding.pipe(), 'pipe')
   return { readFd, writeFd }
 }
 
@@ -50,7 +50,7 @@ export function openGuardedPipe(ours: keyof Pipe): Pipe {
 
 /** Opens two connected sockets. @throws SystemError (EMFILE, ENFILE) */
 export function openSocketPair(): [number, number] {
-  return orThrow(binding.socketPair(), 'socketpair')
+  return throwIfErrno(binding.socketPair(), 'socketpair')
 }
 
 /** Creates an empty memfd, close-on-exec. Returns undefined if that is unsupported or denied. */
@@ -113,7 +113,7 @@ export function resetOnClose(fd: number): number {
  * Closes a connection from a shared listener without blocking. A kid could have set SO_LINGER on
  * the listener, which accepted sockets inherit.
  */
-export function closeAccepted(fd: number): void {
+export function closeAcceptedSocket(fd: number): void {
   // This fails only if the client has disconnected, and then close does not block.
   binding.setLinger(fd, -1)
   close(fd)
@@ -132,7 +132,9 @@ export function waitForDescriptor(
   const events = direction === 'readable' ? binding.POLLIN : binding.POLLOUT
   const result = binding.pollFor(fd, events, timeoutMs)
   if (result < 0 && errnoName(result) === 'EINTR') return 'interrupted'
-  return orThrow(result, 'waiting for a descriptor', `descriptor ${fd}`) === 0 ? 'late' : 'ready'
+  return throwIfErrno(result, 'waiting for a descriptor', `descriptor ${fd}`) === 0
+    ? 'late'
+    : 'ready'
 }
 
 /** Whether a read or accept would return immediately. Never blocks or throws. */
@@ -161,8 +163,8 @@ export function pollPeerState(fd: number): PeerState {
 /**
  * Whether the client of an accepted connection disconnected while it waited. A reset always counts.
  * With `countsClose`, so does closing a Unix socket, or a FIN long after the request (see
- * `hasGivenUp`). False if the system cannot tell. Call it before sending anything. Never blocks or
- * throws.
+ * `hasClientGivenUp`). False if the system cannot tell. Call it before sending anything. Never
+ * blocks or throws.
  */
 export function isClientGone(fd: number, countsClose: boolean): boolean {
   const events = binding.pollIn(fd)
@@ -170,7 +172,7 @@ export function isClientGone(fd: number, countsClose: boolean): boolean {
   if ((events & binding.POLLERR) !== 0) return true
   if (!countsClose) return false
   if ((events & binding.POLLHUP) !== 0) return true
-  return (events & binding.POLLRDHUP) !== 0 && hasGivenUp(fd)
+  return (events & binding.POLLRDHUP) !== 0 && hasClientGivenUp(fd)
 }
 
 /**
@@ -180,7 +182,7 @@ export function isClientGone(fd: number, countsClose: boolean): boolean {
  */
 export function close(fd: number): void {
   const result = binding.close(fd)
-  if (result < 0 && errnoName(result) === 'EBADF') orThrow(result, 'close', `descriptor ${fd}`)
+  if (result < 0 && errnoName(result) === 'EBADF') throwIfErrno(result, 'close', `descriptor ${fd}`)
 }
 
 /**
@@ -189,15 +191,23 @@ export function close(fd: number): void {
  * @throws SystemError
  */
 export function setNonBlocking(fd: number, on: boolean): void {
-  const flags = orThrow(binding.getStatusFlags(fd), 'reading descriptor flags', `descriptor ${fd}`)
+  const flags = throwIfErrno(
+    binding.getStatusFlags(fd),
+    'reading descriptor flags',
+    `descriptor ${fd}`,
+  )
   const newFlags = on ? flags | binding.O_NONBLOCK : flags & ~binding.O_NONBLOCK
   if (newFlags === flags) return
-  orThrow(binding.setStatusFlags(fd, newFlags), 'setting descriptor flags', `descriptor ${fd}`)
+  throwIfErrno(binding.setStatusFlags(fd, newFlags), 'setting descriptor flags', `descriptor ${fd}`)
 }
 
 /** Whether O_NONBLOCK is set. @throws SystemError */
 export function isNonBlocking(fd: number): boolean {
-  const flags = orThrow(binding.getStatusFlags(fd), 'reading descriptor flags', `descriptor ${fd}`)
+  const flags = throwIfErrno(
+    binding.getStatusFlags(fd),
+    'reading descriptor flags',
+    `descriptor ${fd}`,
+  )
   return (flags & binding.O_NONBLOCK) !== 0
 }
 
@@ -206,7 +216,7 @@ export function isNonBlocking(fd: number): boolean {
  * @throws SystemError
  */
 export function setCloseOnExec(fd: number): void {
-  orThrow(binding.setCloseOnExec(fd), 'setting close-on-exec', `descriptor ${fd}`)
+  throwIfErrno(binding.setCloseOnExec(fd), 'setting close-on-exec', `descriptor ${fd}`)
 }
 
 /** The inode of an open file, in decimal. Throws if there is no such descriptor. */

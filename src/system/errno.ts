@@ -29,9 +29,9 @@ export function negatedErrno(name: keyof typeof constants.errno): number {
  * @param detail appended in parentheses
  * @throws SystemError with the errno's name as its code
  */
-export function orThrow(result: number, call: string, detail?: string): number
-export function orThrow<T extends object>(result: T | number, call: string, detail?: string): T
-export function orThrow(result: unknown, call: string, detail?: string): unknown {
+export function throwIfErrno(result: number, call: string, detail?: string): number
+export function throwIfErrno<T extends object>(result: T | number, call: string, detail?: string): T
+export function throwIfErrno(result: unknown, call: string, detail?: string): unknown {
   if (typeof result === 'number' && result < 0) {
     throw new SystemError(call, errnoName(result), detail)
   }

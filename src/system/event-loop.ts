@@ -14,17 +14,17 @@ export const eventLoopRecordBytes = 8 * (statisticOffsets.longest + 2 * recorded
  */
 export interface EventLoopRecord {
   /** The total duration of all finished turns. */
-  readonly busy: number
+  readonly busyMs: number
   /**
    * When the current turn started. 0 in the poll phase, while the loop waits or runs I/O callbacks.
    */
   readonly busySince: number
   /** The longest turn that ended in each of the last few seconds. */
-  readonly longest: readonly { readonly second: number; readonly turn: number }[]
+  readonly longestTurns: readonly { readonly second: number; readonly turnMs: number }[]
 }
 
 /** Add this to `performance.now()` to get the monotonic clock. */
-export const monotonicOffset = Number(process.hrtime.bigint()) / 1e6 - performance.now()
+export const monotonicOffsetMs = Number(process.hrtime.bigint()) / 1e6 - performance.now()
 
 /** Writes this process's record. There can be only one instance. */
 export class EventLoopRecorder {
@@ -41,9 +41,9 @@ export class EventLoopRecorder {
   }
 
   /** Call this at the start of a callback that may block, with `performance.now()`. */
-  noteBusy(now: number): void {
+  markBusy(now: number): void {
     if (this.#hasStarted && this.#sharedStatistics[statisticOffsets.busySince] === 0) {
-      this.#sharedStatistics[statisticOffsets.busySince] = monotonicOffset + now
+      this.#sharedStatistics[statisticOffsets.busySince] = monotonicOffsetMs + now
     }
   }
 }
@@ -57,12 +57,12 @@ export function readEventLoopRecord(bytes: Buffer): EventLoopRecord | undefined 
     const value = bytes.readDoubleLE(8 * at)
     return value >= 0 && value <= Number.MAX_SAFE_INTEGER ? value : 0
   }
-  const busy = readNumber(statisticOffsets.busy)
+  const busyMs = readNumber(statisticOffsets.busy)
   const busySince = readNumber(statisticOffsets.busySince)
-  if (busy === 0 && busySince === 0) return undefined
-  const longest = Array.from({ length: recordedSeconds }, (_, at) => ({
+  if (busyMs === 0 && busySince === 0) return undefined
+  const longestTurns = Array.from({ length: recordedSeconds }, (_, at) => ({
     second: readNumber(statisticOffsets.longest + 2 * at),
-    turn: readNumber(statisticOffsets.longest + 2 * at + 1),
+    turnMs: readNumber(statisticOffsets.longest + 2 * at + 1),
   }))
-  return { busy, busySince, longest }
+  return { busyMs, busySince, longestTurns }
 }

@@ -18,12 +18,12 @@ import { hasTcpInfo } from './tcp-info.js'
 type ProbeResult = boolean | undefined
 
 /** Errors that mean a temporary shortage, not a missing facility. */
-const shortages = ['EMFILE', 'ENFILE', 'ENOMEM', 'ENOBUFS']
+const shortageErrnos = ['EMFILE', 'ENFILE', 'ENOMEM', 'ENOBUFS']
 
 /** A real-time signal that neither Node.js nor preforkd handles. */
 const unusedSignal = 59
 
-const probes = {
+const facilityProbes = {
   /** Includes a listener's backlog length. gVisor returns zeros, and qemu only 4 bytes. */
   tcpInfo: () => probeTcpSocket(hasTcpInfo),
   /** See `refuse_new` in sockets.c. gVisor ignores every filter, so it accepts an invalid one. */
@@ -45,7 +45,7 @@ const probes = {
   seccomp: () => binding.probeSeccomp() === negatedErrno('EFAULT'),
   /** gVisor does not list signal handlers, and qemu lists its own, which catch every signal. */
   signalMasks: () =>
-    probeFile('/proc/self/status', (text) => catchesSignal(text, unusedSignal) === false),
+    probeFile('/proc/self/status', (text) => hasSignalHandler(text, unusedSignal) === false),
   /** A kernel that keeps no such statistics lacks the file, or writes only zeros. */
   schedstat: () => probeFile('/proc/self/schedstat', (text) => /[1-9]/.test(text)),
   /** systemd's ProcSubset=pid hides this file. */
@@ -53,17 +53,17 @@ const probes = {
 } satisfies Record<string, () => ProbeResult>
 
 /** A facility that a Linux host may lack. */
-export type Facility = keyof typeof probes
+export type KernelFacility = keyof typeof facilityProbes
 
-const results = new Map<Facility, boolean>()
+const probeResults = new Map<KernelFacility, boolean>()
 
 /**
  * Whether a facility works here. If the probe cannot run, the answer is true and is not cached, so
  * that the caller's own system call reports the real error.
  */
-export function hasFacility(facility: Facility): boolean {
-  const result = results.get(facility) ?? probes[facility]()
-  if (result !== undefined) results.set(facility, result)
+export function hasFacility(facility: KernelFacility): boolean {
+  const result = probeResults.get(facility) ?? facilityProbes[facility]()
+  if (result !== undefined) probeResults.set(facility, result)
   return result ?? true
 }
 
@@ -76,14 +76,14 @@ export function isHiddenInProc(pid: number): boolean {
 }
 
 /** Whether a /proc/PID/status text lists a handler for the signal; undefined without a list. */
-export function catchesSignal(status: string, signal: number): boolean | undefined {
+export function hasSignalHandler(status: string, signal: number): boolean | undefined {
   const mask = /^SigCgt:\s*([\da-f]+)$/m.exec(status)?.[1]
   return mask === undefined ? undefined : ((BigInt(`0x${mask}`) >> BigInt(signal - 1)) & 1n) === 1n
 }
 
 /** Tests the result of a call that opens a descriptor, and closes the descriptor. */
 function probeDescriptor(fd: number, works: (fd: number) => boolean = () => true): ProbeResult {
-  if (fd < 0) return shortages.includes(errnoName(fd)) ? undefined : false
+  if (fd < 0) return shortageErrnos.includes(errnoName(fd)) ? undefined : false
   const result = works(fd)
   binding.close(fd)
   return result
@@ -93,7 +93,7 @@ function probeFile(path: string, works: (text: string) => boolean = () => true):
   try {
     return works(readFileSync(path, 'latin1'))
   } catch (error) {
-    return shortages.includes((error as NodeJS.ErrnoException).code ?? '') ? undefined : false
+    return shortageErrnos.includes((error as NodeJS.ErrnoException).code ?? '') ? undefined : false
   }
 }
 

@@ -12,16 +12,16 @@ const platformAndArch = `${process.platform}-${process.arch}`
  * A kid's script is loaded from a descriptor, and its native files have the next descriptors, in
  * the order below. See kid-files.ts.
  */
-const [, program] = /^file:\/\/\/proc\/self\/fd\/(\d+)$/.exec(import.meta.url) ?? []
+const [, fdText] = /^file:\/\/\/proc\/self\/fd\/(\d+)$/.exec(import.meta.url) ?? []
 /** The descriptor from which this bundle was loaded; undefined if it was loaded by path. */
-export const programFd = program === undefined ? undefined : Number(program)
-const filesAfterProgram = ['preforkd.node', 'launch']
+export const bundleFd = fdText === undefined ? undefined : Number(fdText)
+const filesAfterBundle = ['preforkd.node', 'launch']
 
 /**
  * The warning for systems other than Linux. It is logged at startup, because there is no install
  * script to print it.
  */
-export function untestedWarning(system: string = process.platform): string | undefined {
+export function untestedPlatformWarning(system: string = process.platform): string | undefined {
   return system === 'linux' ? undefined : `preforkd has not been tested on ${system}`
 }
 
@@ -29,17 +29,17 @@ export function untestedWarning(system: string = process.platform): string | und
  * The path of a native binary.
  * @throws SystemError, UsageError with a remedy
  */
-export function nativeFile(name: string, folder?: string): string {
+export function nativeFilePath(name: string, folder?: string): string {
   assertNotWindows()
-  if (programFd !== undefined) {
-    return `/proc/self/fd/${programFd + 1 + filesAfterProgram.indexOf(name)}`
+  if (bundleFd !== undefined) {
+    return `/proc/self/fd/${bundleFd + 1 + filesAfterBundle.indexOf(name)}`
   }
   const home = folder ?? packageFolder()
   const builtPath = join(home, 'src/native/build/Release', name)
   if (existsSync(builtPath)) return builtPath
   const prebuiltPath = join(home, 'prebuilds', platformAndArch, name)
   if (existsSync(prebuiltPath)) return prebuiltPath
-  throw nativeFailure('no build found', undefined, home)
+  throw createNativeLoadError('no build found', undefined, home)
 }
 
 /** dlopen's errors for a file system that is mounted with noexec. */
@@ -49,7 +49,11 @@ const noExecPattern = /failed to map segment|Operation not permitted/
  * Creates the error for native code that is missing or does not load. Its rebuild command works
  * with every package manager.
  */
-export function nativeFailure(code: string, cause: unknown, folder = packageFolder()): SystemError {
+export function createNativeLoadError(
+  code: string,
+  cause: unknown,
+  folder = packageFolder(),
+): SystemError {
   const sources = join(folder, 'src/native')
   const remedy = noExecPattern.test(String((cause as Error | undefined)?.message))
     ? 'its file system is mounted with noexec: install preforkd elsewhere'

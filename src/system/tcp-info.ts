@@ -17,8 +17,8 @@ function tcpInfo(fd: number) {
     /**
      * Milliseconds since data was last sent, data was last received, and an ACK was last received.
      */
-    sent: tcpInfoWords[11] as number,
-    received: tcpInfoWords[13] as number,
+    msSinceSent: tcpInfoWords[11] as number,
+    msSinceReceived: tcpInfoWords[13] as number,
     acknowledged: tcpInfoWords[14] as number,
     /** tcpi_min_rtt, in microseconds. The smoothed RTT would include delayed ACKs. */
     minRttUs: tcpInfoWords[37] as number,
@@ -31,9 +31,9 @@ export function hasTcpInfo(fd: number): boolean {
 }
 
 /** Milliseconds since data was last sent and last received. Negative if unknown. */
-export function tcpAges(fd: number): { sent: number; received: number } {
+export function readTcpIdleTimes(fd: number): { msSinceSent: number; msSinceReceived: number } {
   const info = tcpInfo(fd)
-  return typeof info === 'number' ? { sent: info, received: info } : info
+  return typeof info === 'number' ? { msSinceSent: info, msSinceReceived: info } : info
 }
 
 /** A shorter round trip means the same data center; a browser is further away. */
@@ -55,16 +55,16 @@ export function isLocalPeer(fd: number): boolean {
  * its request is still waiting; if that FIN is lost once, it arrives 200 ms and a few round trips
  * later.
  */
-const giveUpAfterMs = 220
+const clientGaveUpAfterMs = 220
 
 /**
  * Whether a client that has half-closed has given up. Call it before sending anything. False if
  * unknown.
  */
-export function hasGivenUp(fd: number): boolean {
+export function hasClientGivenUp(fd: number): boolean {
   const info = tcpInfo(fd)
   if (typeof info === 'number') return false
   // The FIN carries an ACK, and no other ACK follows until we send data.
-  const finDelayMs = info.received - info.acknowledged
-  return finDelayMs - (3 * info.minRttUs) / 1_000 > giveUpAfterMs
+  const finDelayMs = info.msSinceReceived - info.acknowledged
+  return finDelayMs - (3 * info.minRttUs) / 1_000 > clientGaveUpAfterMs
 }

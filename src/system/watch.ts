@@ -4,7 +4,7 @@
  */
 
 import { binding, type WatchHandle } from './binding.js'
-import { orThrow } from './errno.js'
+import { throwIfErrno } from './errno.js'
 
 /**
  * Called in every event loop turn in which the descriptor is readable (a pending connection, data
@@ -21,11 +21,11 @@ export type OnReadable = (status: number) => void
  * its entry; and a watch that is closed late removes the entry of whichever file has that number by
  * then. Use one watch per descriptor, because closing a second one removes the first one's entry.
  */
-export class Watch {
+export class FdWatcher {
   readonly fd: number
   /** undefined once the watch is closed. */
   #handle: WatchHandle | undefined
-  #started = false
+  #isStarted = false
 
   /**
    * Makes the descriptor non-blocking. An exception in `onReadable` is uncaught.
@@ -34,9 +34,9 @@ export class Watch {
    */
   constructor(fd: number, onReadable: OnReadable) {
     this.fd = fd
-    this.#handle = orThrow(
+    this.#handle = throwIfErrno(
       binding.watchOpen(fd, (status) => {
-        if (status < 0) this.#started = false
+        if (status < 0) this.#isStarted = false
         onReadable(status)
       }),
       'watching a descriptor',
@@ -45,7 +45,7 @@ export class Watch {
   }
 
   get started(): boolean {
-    return this.#started
+    return this.#isStarted
   }
 
   /**
@@ -53,15 +53,15 @@ export class Watch {
    * @throws SystemError: EEXIST if the descriptor has another watch
    */
   start(): void {
-    if (this.#started || this.#handle === undefined) return
-    orThrow(binding.watchStart(this.#handle), 'starting a watch', `descriptor ${this.fd}`)
-    this.#started = true
+    if (this.#isStarted || this.#handle === undefined) return
+    throwIfErrno(binding.watchStart(this.#handle), 'starting a watch', `descriptor ${this.fd}`)
+    this.#isStarted = true
   }
 
   /** No callback runs after this. Does nothing if the watch is already stopped or closed. */
   stop(): void {
-    if (!this.#started || this.#handle === undefined) return
-    this.#started = false
+    if (!this.#isStarted || this.#handle === undefined) return
+    this.#isStarted = false
     binding.watchStop(this.#handle)
   }
 
@@ -70,7 +70,7 @@ export class Watch {
     if (this.#handle === undefined) return
     binding.watchClose(this.#handle)
     this.#handle = undefined
-    this.#started = false
+    this.#isStarted = false
   }
 
   /** Lets the process exit while the watch is started. */

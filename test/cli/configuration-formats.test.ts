@@ -9,7 +9,7 @@ import { readConfiguration } from '../../src/cli/configuration.js'
 import { parseFlags } from '../../src/cli/flags.js'
 import { applyPortVariable } from '../../src/cli/run-server.js'
 import type { ServerFlags } from '../../src/cli/server-flags.js'
-import { checkProgramFile } from '../../src/features/apps/program-file.js'
+import { checkAppEntryFile } from '../../src/features/apps/entry-file.js'
 import { CliRun, fixture } from '../harness/run.js'
 
 const serverFlags = (argv: readonly string[]) => parseFlags(argv) as ServerFlags
@@ -79,9 +79,9 @@ test('PORT: sets the listen address if it is a valid port and no option sets one
   )
   const withPort = (PORT: string, inherited: readonly string[] = []) =>
     applyPortVariable(configuration, { PORT }, inherited)
-  const { options, note, origins } = withPort('8080')
+  const { options, startupMessage, origins } = withPort('8080')
   t.match(options.listen, [{ kind: 'tcp', host: '::', port: 8080 }])
-  t.match(note, {
+  t.match(startupMessage, {
     event: 'listener.port_variable_used',
     message: /^listens at :8080, because PORT/,
   })
@@ -89,7 +89,7 @@ test('PORT: sets the listen address if it is a valid port and no option sets one
   t.match(withPort('8080', ['web=127.0.0.1:9000']).options.listen, [{ name: 'web', port: 9000 }])
   for (const invalidPort of ['/dev/ttyUSB0', '$PORT', '65536', '-1']) {
     t.equal(withPort(invalidPort).options, configuration.options)
-    t.match(withPort(invalidPort).note, {
+    t.match(withPort(invalidPort).startupMessage, {
       event: 'listener.port_variable_ignored',
       message: `because "${invalidPort}" is no port`,
     })
@@ -126,7 +126,8 @@ test('app: a script for another interpreter is rejected', async (t) => {
     node: '#!/usr/bin/env node\n',
     'plain.js': 'listen()',
   })
-  t.match(checkProgramFile(join(cwd, 'shell'), []), /is a sh script, not a Node\.js script/)
-  t.match(checkProgramFile(join(cwd, 'python'), []), /is a python3/)
-  for (const name of ['node', 'plain.js']) t.equal(checkProgramFile(join(cwd, name), []), undefined)
+  t.match(checkAppEntryFile(join(cwd, 'shell'), []), /is a sh script, not a Node\.js script/)
+  t.match(checkAppEntryFile(join(cwd, 'python'), []), /is a python3/)
+  for (const name of ['node', 'plain.js'])
+    t.equal(checkAppEntryFile(join(cwd, name), []), undefined)
 })

@@ -28,7 +28,11 @@ async function configure(t: Test, { argv = [], env = {}, files = {} }: ConfigSou
   const cwd = t.testdir(files)
   const maskCwd = (message: string) => message.replaceAll(cwd, 'CWD')
   try {
-    const { given: options, origins, file } = await readConfiguration(serverFlags(argv), env, cwd)
+    const {
+      explicitOptions: options,
+      origins,
+      file,
+    } = await readConfiguration(serverFlags(argv), env, cwd)
     // `control` is the only option whose default differs for the CLI.
     if (origins.get('control') === 'default') {
       t.equal(options.control, 'on')
@@ -307,7 +311,7 @@ test('configuration file: relative paths are resolved against its directory', as
     },
   })
   const first = await readConfiguration(serverFlags(['--config', 'etc/p.json']), {}, cwd)
-  t.strictSame(first.given, {
+  t.strictSame(first.explicitOptions, {
     control: 'on',
     handler: join(cwd, 'h.js'),
     chdir: join(cwd, 'etc'),
@@ -315,7 +319,7 @@ test('configuration file: relative paths are resolved against its directory', as
     pidFile: '/run/p',
   })
   const second = await readConfiguration(serverFlags(['--config', 'etc/url.mjs']), {}, cwd)
-  t.match(String(second.given.handler), /^file:\/\/.*\/h\.js$/)
+  t.match(String(second.explicitOptions.handler), /^file:\/\/.*\/h\.js$/)
 })
 
 test('configuration file: a module may set hooks, a logger and an environment', async (t) => {

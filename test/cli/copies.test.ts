@@ -51,7 +51,7 @@ t.test('a program that forks: status and upgrade say so, and resize is refused',
     else { ${appSource} }`
   const account = new Account(t, { 'server.js': source })
   t.match(await account.run(['-d', 'server.js']), { exit: 0, stderr: /^$/ })
-  t.match(await account.output(['status']), /^kids +2 \(the program forks, and decides their/m)
+  t.match(await account.output(['status']), /^kids +2 \(the app forks, and decides their/m)
   t.match(await account.run(['ctl', 'resize', '+1']), { exit: 1, stderr: /no resize: the app/ })
   t.match(await account.run(['ctl', 'upgrade']), { exit: 0, stderr: /decides the number of its/ })
   await account.output(['stop'])

@@ -45,7 +45,7 @@ test('ctl: stack, profile and heap inspect a kid', async (t) => {
     'ctl heap: another user cannot attach to the open inspector',
     { skip: noOtherUser },
     async (t) => {
-      await control.withEndpoint('/kids/1/inspector?for=heap', async (address) => {
+      await control.withTemporaryEndpoint('/kids/1/inspector?for=heap', async (address) => {
         const { host, pathname } = new URL(address)
         t.match(await ctlOutput(control, 'kids'), / late /)
         await t.rejects(ctlOutput(control, 'stack 1'), {
@@ -157,7 +157,7 @@ test("ctl: disconnects from the kid's inspector afterwards, even after a failure
   t.teardown(() => inspector.close())
   await once(inspector, 'listening')
   const address = `ws://127.0.0.1:${(inspector.address() as AddressInfo).port}/`
-  const control = { withEndpoint: (_, act) => act(address) } as ControlClient
+  const control = { withTemporaryEndpoint: (_, act) => act(address) } as ControlClient
   await withKidInspector(control, '1', 'heap', async () => void t.equal(inspector.clients.size, 1))
   await t.rejects(withKidInspector(control, '1', 'heap', () => Promise.reject(new Error('gone'))))
   await waitUntil(() => inspector.clients.size === 0, 'the client to disconnect')

@@ -5,14 +5,14 @@ import { runCtlCommand } from '../../src/cli/ctl/commands.js'
 
 /** Runs a command and returns its output. `line` is the command's name and arguments. */
 export async function ctlOutput(
-  control: ControlClient,
+  controlClient: ControlClient,
   line: string,
   { json = false, seconds = '0.5' } = {},
 ): Promise<string> {
   const [name = '', ...args] = line.split(' ')
   const parts: string[] = []
   await runCtlCommand(name, {
-    control,
+    controlClient,
     args,
     json,
     seconds,

@@ -141,7 +141,7 @@ test("list: finds this user's server in the default socket directory", async (t)
   const status = await runForStdout(t, ['ctl', 'status', '--pid', `${run.pid}`], { env })
   t.match(status, /^server +found, /)
   await run.stop(t)
-  t.notOk((await findServers()).found.some(({ report }) => report.pid === run.pid))
+  t.notOk((await findServers()).responsiveServers.some(({ report }) => report.pid === run.pid))
 })
 
 test('ctl: a slow server is reported as slow, and its namesake is not selected instead', async (t) => {

@@ -30,20 +30,20 @@ test('--env-file: later files override earlier ones, and the environment overrid
     return applyPortVariable(configuration, configuration.env, [])
   }
   const files = ['--env-file', 'a', '--env-file-if-exists=none', '--env-file-if-exists=b']
-  const { given, envFiles, note } = await readConfig(files, { A: '' })
-  t.strictSame(given.env, { B: 'b', C: 'a # b', PORT: '3001', D: 'b' }, 'kids inherit A')
-  t.strictSame(given.listen, [':3001'])
-  t.match(note, { event: 'listener.port_variable_used', message: /because PORT is set/ })
-  t.equal(given.slots, 7)
+  const { explicitOptions, envFiles, startupMessage } = await readConfig(files, { A: '' })
+  t.strictSame(explicitOptions.env, { B: 'b', C: 'a # b', PORT: '3001', D: 'b' }, 'kids inherit A')
+  t.strictSame(explicitOptions.listen, [':3001'])
+  t.match(startupMessage, { event: 'listener.port_variable_used', message: /because PORT is set/ })
+  t.equal(explicitOptions.slots, 7)
   t.strictSame(envFiles, [join(cwd, 'a'), join(cwd, 'b')])
-  t.strictSame((await readConfig([...files, '--env-file=a'])).given.env, {
+  t.strictSame((await readConfig([...files, '--env-file=a'])).explicitOptions.env, {
     A: 'a',
     B: 'a',
     C: 'a # b',
     D: 'b',
     PORT: '3001',
   })
-  t.strictSame((await readConfig(files, { PORT: '3002' })).given.listen, [':3002'])
+  t.strictSame((await readConfig(files, { PORT: '3002' })).explicitOptions.listen, [':3002'])
   await t.rejects(readConfig(['--env-file=none']), { message: '--env-file none does not exist' })
   await t.rejects(readConfig(['--env-file-if-exists=.']), {
     message: '--env-file . is a directory',

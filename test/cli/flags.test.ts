@@ -2,46 +2,58 @@
 
 import { readFileSync } from 'node:fs'
 import t from 'tap'
-import { commandFlags, parseFlags } from '../../src/cli/flags.js'
+import { cliOnlyFlags, parseFlags } from '../../src/cli/flags.js'
 import { variableName } from '../../src/cli/variable-names.js'
 import { UsageError } from '../../src/common/errors.js'
 import { flagName } from '../../src/options/option-text.js'
-import { defaultText, getOptionRow, textOptionNames } from '../../src/options/registry.js'
+import {
+  formatDefaultValue,
+  getOptionDefinition,
+  textOptionNames,
+} from '../../src/options/registry.js'
 
 /** Returns the parsed flags, or the usage error's message. */
 function parseOrError(...argv: string[]): unknown {
   try {
     const flags = parseFlags(argv)
-    return 'texts' in flags ? { ...flags, texts: Object.fromEntries(flags.texts) } : flags
+    return 'optionTexts' in flags
+      ? { ...flags, optionTexts: Object.fromEntries(flags.optionTexts) }
+      : flags
   } catch (error) {
     if (error instanceof UsageError) return error.message
     throw error
   }
 }
 
-const defaults = { action: 'serve', config: undefined, only: undefined, envFiles: [], texts: {} }
+const defaults = {
+  action: 'serve',
+  config: undefined,
+  only: undefined,
+  envFiles: [],
+  optionTexts: {},
+}
 
 t.test('parseFlags: options are parsed as text, and --listen as a list', async (t) => {
   t.strictSame(parseOrError(), defaults)
   t.strictSame(parseOrError('--start-kids', '2', '--slots=8', '--listen', '1', '--listen', 'b=2'), {
     ...defaults,
-    texts: { startKids: '2', slots: '8', listen: ['1', 'b=2'] },
+    optionTexts: { startKids: '2', slots: '8', listen: ['1', 'b=2'] },
   })
 })
 
 t.test('parseFlags: --inspect-kids without a value means on', async (t) => {
-  t.strictSame(parseOrError('--inspect-kids'), { ...defaults, texts: { inspectKids: 'on' } })
+  t.strictSame(parseOrError('--inspect-kids'), { ...defaults, optionTexts: { inspectKids: 'on' } })
   t.strictSame(parseOrError('--inspect-kids', '--kids', '2'), {
     ...defaults,
-    texts: { inspectKids: 'on', kids: '2' },
+    optionTexts: { inspectKids: 'on', kids: '2' },
   })
   t.strictSame(parseOrError('--inspect-kids=[::1]:9300'), {
     ...defaults,
-    texts: { inspectKids: '[::1]:9300' },
+    optionTexts: { inspectKids: '[::1]:9300' },
   })
   t.strictSame(parseOrError('--inspect-kids', '9300'), {
     ...defaults,
-    texts: { inspectKids: '9300' },
+    optionTexts: { inspectKids: '9300' },
   })
 })
 
@@ -52,7 +64,7 @@ t.test("parseFlags: the CLI's own flags are separated from server options", asyn
   t.strictSame(parseOrError('--print-config'), { ...defaults, action: 'printConfig' })
   t.strictSame(parseOrError('--watch', '--slots', '2'), {
     ...defaults,
-    texts: { watch: ['on'], slots: '2' },
+    optionTexts: { watch: ['on'], slots: '2' },
   })
   t.equal(
     parseOrError('--check', '--print-config'),
@@ -103,14 +115,18 @@ t.test(
     t.equal(help.action, 'print')
     const plainHelp = help.text.replace(/\s+/g, ' ')
     for (const name of textOptionNames) {
-      const { kind, meaning } = getOptionRow(name)
-      const defaultSuffix = defaultText(name) === '' ? '' : ` (default: ${defaultText(name)})`
+      const { kind, description } = getOptionDefinition(name)
+      const defaultSuffix =
+        formatDefaultValue(name) === '' ? '' : ` (default: ${formatDefaultValue(name)})`
       const placeholder = kind.placeholder?.startsWith('[')
         ? kind.placeholder
         : `<${kind.placeholder}>`
-      t.ok(plainHelp.includes(`${flagName(name)} ${placeholder} ${meaning}${defaultSuffix}`), name)
+      t.ok(
+        plainHelp.includes(`${flagName(name)} ${placeholder} ${description}${defaultSuffix}`),
+        name,
+      )
     }
-    for (const [flag, meaning] of commandFlags) t.ok(plainHelp.includes(`${flag} ${meaning}`), flag)
+    for (const [flag, meaning] of cliOnlyFlags) t.ok(plainHelp.includes(`${flag} ${meaning}`), flag)
   },
 )
 

@@ -5,7 +5,7 @@ import { hostname } from 'node:os'
 import { join } from 'node:path'
 import { gzipSync } from 'node:zlib'
 import t from 'tap'
-import { formatForPeople, parseEntry } from '../../src/cli/logs/entries.js'
+import { formatHumanReadable, parseEntry } from '../../src/cli/logs/entries.js'
 import { parseLogsFlags } from '../../src/cli/logs/flags.js'
 import { maxLineBytes } from '../../src/cli/logs/line-reader.js'
 import { LogReader } from '../../src/cli/logs/log-reader.js'
@@ -44,10 +44,10 @@ t.test('logs: lines are formatted for people', async (t) => {
   const style = { label: '', hasColors: false, hasServerName: false }
   for (const [fields, expected] of rows) {
     const entry = parseEntry(JSON.stringify({ time: noon, ...fields }), 0)
-    t.equal(formatForPeople(entry, style), `2026-01-31 12:00:00 ${expected}\n`)
+    t.equal(formatHumanReadable(entry, style), `2026-01-31 12:00:00 ${expected}\n`)
   }
   t.equal(
-    formatForPeople(parseEntry('{"level":30,"ti', 0), { ...style, label: 'api' }),
+    formatHumanReadable(parseEntry('{"level":30,"ti', 0), { ...style, label: 'api' }),
     'api {"level":30,"ti\n',
   )
 })
@@ -56,7 +56,7 @@ t.test('logs: --since takes durations and local times, and bad flags are named',
   const hour = 3_600_000
   const rows = { '2h': 2, '1 day ago': 24, '9:00': 3, '13:00': 23, '2026-01-31': 12 }
   for (const [text, hours] of Object.entries({ ...rows, '2026-01-31 11:00': 1 })) {
-    const expected = { since: noon - hours * hour, maxLines: Infinity }
+    const expected = { sinceEpochMs: noon - hours * hour, maxLines: Infinity }
     t.has(parseLogsFlags(['--since', text], noon), expected, text)
   }
   t.has(parseLogsFlags(['api', '--level', 'WARNING'], noon), { minLevel: 40, maxLines: 40 })
@@ -68,10 +68,14 @@ t.test('logs: --since takes durations and local times, and bad flags are named',
 })
 
 /** The last lines of a log, as the command selects them, and its notes about skipped files. */
-async function readOldLines(path: string, { since = 0, minCount = Infinity } = {}) {
+async function readOldLines(path: string, { sinceEpochMs = 0, minCount = Infinity } = {}) {
   const notes: string[] = []
   const reader = new LogReader(path, (note) => notes.push(note))
-  const { count, batches } = await reader.findOldEntries({ since, minCount, isWanted: () => true })
+  const { count, batches } = await reader.findExistingEntries({
+    sinceEpochMs,
+    minCount,
+    matchesFilters: () => true,
+  })
   const lines: string[] = []
   for await (const entries of batches) for (const { line } of entries) lines.push(line)
   return { lines: lines.slice(Math.max(0, count - minCount)), notes }
@@ -105,7 +109,10 @@ t.test('LogReader: finds the last lines in plain and compressed files of any lay
         else writeFileSync(number === 0 ? path : `${path}.${number}`, text)
       }
       const expected = all.slice(Math.max(since, all.length - minCount))
-      return (await readOldLines(path, { since, minCount })).lines.join() === expected.join()
+      return (
+        (await readOldLines(path, { sinceEpochMs: since, minCount })).lines.join() ===
+        expected.join()
+      )
     },
   )
   await t.resolves(fc.assert(property, { numRuns: 40 }))
@@ -134,9 +141,9 @@ t.test(
     const record = (time: number) => `{"level":30,"time":${time}}`
     const crash = Array.from({ length: 30_000 }, (_, i) => `at frame ${i}`)
     writeFileSync(path, `${['old', record(1), ...crash, record(5), 'last'].join('\n')}\n`)
-    const { lines } = await readOldLines(path, { since: 5 })
+    const { lines } = await readOldLines(path, { sinceEpochMs: 5 })
     t.ok(lines.join() === [...crash, record(5), 'last'].join())
-    t.strictSame((await readOldLines(path, { since: 6 })).lines, ['last'])
+    t.strictSame((await readOldLines(path, { sinceEpochMs: 6 })).lines, ['last'])
   },
 )
 

@@ -129,8 +129,8 @@ test("expandCommand: reads Yarn's Plug'n'Play files, and runs none of them", asy
   const flags = ['--require=../.pnp.cjs', '--experimental-loader=../.pnp.loader.mjs']
   for (const project of [`${root}/inline`, `${root}/split`]) {
     const expand = (typed: string) => {
-      const { flags, words } = expandCommand(typed.split(' '), `${project}/api`) ?? {}
-      return [flags, words?.join(' ').replace(project, '~')]
+      const { nodeFlags, appAndArgs } = expandCommand(typed.split(' '), `${project}/api`) ?? {}
+      return [nodeFlags, appAndArgs?.join(' ').replace(project, '~')]
     }
     t.same(expand('yarn start'), [flags, "~/it's/2.zip/v2.0.0.js -p 80"])
     t.same(expand('serve'), [flags, "~/it's/2.zip/v2.0.0.js"])

@@ -6,7 +6,7 @@
 import { test } from 'tap'
 import { normalizeArgs } from '../../src/cli/normalize-args.js'
 import { flagName } from '../../src/options/option-text.js'
-import { getOptionRow, textOptionNames } from '../../src/options/registry.js'
+import { getOptionDefinition, textOptionNames } from '../../src/options/registry.js'
 import { runForStdout } from '../harness/run.js'
 
 const cwd = '/nonexistent'
@@ -14,7 +14,7 @@ const cwd = '/nonexistent'
 test('normalizeArgs: each option without a value behaves as its placeholder specifies', async (t) => {
   for (const name of textOptionNames) {
     const flag = flagName(name)
-    const { placeholder = '' } = getOptionRow(name).kind
+    const { placeholder = '' } = getOptionDefinition(name).kind
     for (const trailingArgs of [[], ['--listen', '8000']]) {
       const normalize = () => normalizeArgs([flag, ...trailingArgs], cwd)
       if (placeholder === 'on|off' || flag === '--watch')

@@ -6,7 +6,7 @@
 import { existsSync, readdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { type Test, test } from 'tap'
-import { defaultText, textOptionNames } from '../../src/options/registry.js'
+import { formatDefaultValue, textOptionNames } from '../../src/options/registry.js'
 import { Client } from '../clients/tcp.js'
 import { shortTempDirectory } from '../harness/addresses.js'
 import { childPids, signal, waitUntil } from '../harness/processes.js'
@@ -271,7 +271,7 @@ test('--print-config shows the effective values and their sources', async (t) =>
     textOptionNames
       .filter((name) => name in explicitValues || shownNames.includes(name))
       .map((name) => {
-        const defaultValue = specificDefaults[name] ?? (defaultText(name) || 'none')
+        const defaultValue = specificDefaults[name] ?? (formatDefaultValue(name) || 'none')
         return `${name} ${explicitValues[name] ?? `${defaultValue} default`}`
       }),
   )

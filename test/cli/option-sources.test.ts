@@ -8,9 +8,13 @@ import { parseFlags } from '../../src/cli/flags.js'
 import { normalizeArgs } from '../../src/cli/normalize-args.js'
 import type { ServerFlags } from '../../src/cli/server-flags.js'
 import { variableName } from '../../src/cli/variable-names.js'
-import { servingNames } from '../../src/options/contradictions.js'
+import { servingOptionNames } from '../../src/options/contradictions.js'
 import { flagName, parseOptionText } from '../../src/options/option-text.js'
-import { getOptionRow, type OptionName, textOptionNames } from '../../src/options/registry.js'
+import {
+  getOptionDefinition,
+  type OptionName,
+  textOptionNames,
+} from '../../src/options/registry.js'
 import { environmentNames } from '../../src/protocol/limits.js'
 import { usableCpus } from '../../src/system/processes/cgroups.js'
 
@@ -44,7 +48,7 @@ function acceptedByFlag(name: OptionName, text: string, cwd: string) {
     const [flag, word] = normalizeArgs([flagName(name), text], cwd)
     // A switch takes any other word only after =.
     const value = flag === flagName(name) ? (word as string) : text
-    const typed = getOptionRow(name).kind.isList ? [value] : value
+    const typed = getOptionDefinition(name).kind.isList ? [value] : value
     parseOptionText(name, typed, name)
     return typed
   } catch {
@@ -62,9 +66,9 @@ test('every option: the file and the environment accept what the flag accepts', 
       ({ message }) => message.replace(/ \(configuration file.*/, ''),
     )
   for (const name of textOptionNames) {
-    const keywords = getOptionRow(name).kind.placeholder?.match(/[a-z][a-z-]+/g) ?? []
+    const keywords = getOptionDefinition(name).kind.placeholder?.match(/[a-z][a-z-]+/g) ?? []
     const variable = variableName(name)
-    const base = servingNames.some((each) => each === name) ? {} : { handler: 'h.js' }
+    const base = servingOptionNames.some((each) => each === name) ? {} : { handler: 'h.js' }
     const differences = []
     let acceptedCount = 0
     for (const text of new Set([...commonTexts, ...keywords])) {
@@ -73,7 +77,7 @@ test('every option: the file and the environment accept what the flag accepts', 
       acceptedCount++
       writeFileSync(join(cwd, 'options.json'), JSON.stringify({ ...base, [name]: text }))
       const fromFlag = await outcomeOf({
-        texts: new Map(Object.entries({ ...base, [name]: typed })),
+        optionTexts: new Map(Object.entries({ ...base, [name]: typed })),
       })
       const others = [await outcomeOf({ config: 'options.json' })]
       if (variable !== undefined) {

@@ -48,7 +48,7 @@ test('pm2 commands and flags: the others say in one line what to type', async (t
 test('pm2 commands: a program or an installed command of that name still runs', async (t) => {
   const directory = t.testdir({ 'save.js': '', kill: { 'index.js': '' } })
   for (const word of ['save', 'kill']) t.strictSame(normalizeArgs([word], directory), [word])
-  const expand = () => ({ flags: [], words: ['/bin/show.js'] })
+  const expand = () => ({ nodeFlags: [], appAndArgs: ['/bin/show.js'] })
   t.strictSame(normalizeArgs(['show'], cwd, expand), ['/bin/show.js'])
 })
 

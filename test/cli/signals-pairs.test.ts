@@ -41,12 +41,12 @@ function documentedOutcome(pair: readonly Signal[]): {
   let isUpgrading = false
   for (const signal of pair) {
     const facts = {
-      isAwaited: false,
-      onTerminal: false,
-      sinceTerm: undefined,
-      sinceTerminal: undefined,
+      hasWaitingSupervisor: false,
+      isOnTerminal: false,
+      msSinceSigterm: undefined,
+      msSinceTerminalClosed: undefined,
     }
-    const situation = { state, upgrading: isUpgrading, ...facts }
+    const situation = { state, isUpgrading, ...facts }
     const action = actionForSignal(signal, situation)
     state = stateAfterAction(action, state)
     if (action === 'more') kids++

@@ -5,20 +5,20 @@
 import { dirname } from 'node:path'
 import t from 'tap'
 import { removeDaemonFlag } from '../../src/cli/flags.js'
-import { renderUnit, type UnitPlan } from '../../src/cli/startup/unit.js'
+import { renderUnit, type SystemdUnitPlan } from '../../src/cli/startup/unit.js'
 import { parseOptions } from '../../src/options/parse.js'
 import type { Options } from '../../src/options/registry.js'
 import { Account } from './account.js'
 
-const plan: UnitPlan = {
+const plan: SystemdUnitPlan = {
   name: 'preforkd-shop',
   user: undefined,
   directory: '/srv/shop',
   command: ['/node', '/main.js'],
   args: [],
   variables: {},
-  servers: [parseOptions({ handler: '/h.js', control: 'on' })],
-  isList: false,
+  serverOptions: [parseOptions({ handler: '/h.js', control: 'on' })],
+  hasServerList: false,
 }
 
 function settingOf(unit: string, name: string): string | undefined {
@@ -27,29 +27,36 @@ function settingOf(unit: string, name: string): string | undefined {
 
 t.test('renderUnit: the settings follow the user, the command and the options', async (t) => {
   const servers = (...list: object[]) => ({
-    servers: list.map((options) => parseOptions({ handler: '/h.js', control: 'on', ...options })),
+    serverOptions: list.map((options) =>
+      parseOptions({ handler: '/h.js', control: 'on', ...options }),
+    ),
   })
-  const rows: [changes: Partial<UnitPlan>, setting: string, expected: string | undefined][] = [
-    [{}, 'User', undefined],
-    [{}, 'WantedBy', 'default.target'],
-    [{ user: 'www' }, 'User', 'www'],
-    [{ user: 'www' }, 'WantedBy', 'multi-user.target'],
-    [{ user: 'a%h' }, 'User', 'a%%h'],
-    [{ command: ['/a b/5%'] }, 'ExecStart', '"/a b/5%%"'],
-    [{ command: ["/o'b$"] }, 'ExecStart', `/bin/sh -c "exec \\"$$@\\"" sh "/o'b$$"`],
-    [{ args: [';'] }, 'ExecStart', '/node /main.js ";"'],
-    [{ directory: '/a b/5%' }, 'WorkingDirectory', '/a b/5%%'],
-    [{ args: ['a b', '$X%', '"\\', ''] }, 'ExecStart', '/node /main.js "a b" "$$X%%" "\\"\\\\" ""'],
-    [{ variables: { A: '$b\nc' } }, 'Environment', '"A=$b\\u000ac"'],
-    [{}, 'ExecReload', '/node /main.js ctl reload --pid $MAINPID'],
-    [servers({ control: '/c' }), 'ExecReload', '/node /main.js ctl reload --control /c'],
-    [servers({}, { stopDelay: '5s', stopTimeout: '1m' }), 'TimeoutStopSec', '75'],
+  const rows: [changes: Partial<SystemdUnitPlan>, setting: string, expected: string | undefined][] =
     [
-      servers({ canary: '10m', readyTimeout: '10s', stopTimeout: '20s' }),
-      'TimeoutStartSec',
-      'infinity',
-    ],
-  ]
+      [{}, 'User', undefined],
+      [{}, 'WantedBy', 'default.target'],
+      [{ user: 'www' }, 'User', 'www'],
+      [{ user: 'www' }, 'WantedBy', 'multi-user.target'],
+      [{ user: 'a%h' }, 'User', 'a%%h'],
+      [{ command: ['/a b/5%'] }, 'ExecStart', '"/a b/5%%"'],
+      [{ command: ["/o'b$"] }, 'ExecStart', `/bin/sh -c "exec \\"$$@\\"" sh "/o'b$$"`],
+      [{ args: [';'] }, 'ExecStart', '/node /main.js ";"'],
+      [{ directory: '/a b/5%' }, 'WorkingDirectory', '/a b/5%%'],
+      [
+        { args: ['a b', '$X%', '"\\', ''] },
+        'ExecStart',
+        '/node /main.js "a b" "$$X%%" "\\"\\\\" ""',
+      ],
+      [{ variables: { A: '$b\nc' } }, 'Environment', '"A=$b\\u000ac"'],
+      [{}, 'ExecReload', '/node /main.js ctl reload --pid $MAINPID'],
+      [servers({ control: '/c' }), 'ExecReload', '/node /main.js ctl reload --control /c'],
+      [servers({}, { stopDelay: '5s', stopTimeout: '1m' }), 'TimeoutStopSec', '75'],
+      [
+        servers({ canary: '10m', readyTimeout: '10s', stopTimeout: '20s' }),
+        'TimeoutStartSec',
+        'infinity',
+      ],
+    ]
   for (const [changes, setting, expected] of rows) {
     t.equal(settingOf(renderUnit({ ...plan, ...changes }), setting), expected, setting)
   }
@@ -60,13 +67,13 @@ t.test('renderUnit: the settings follow the user, the command and the options', 
 t.test('renderUnit: text in any field is refused, or adds no line and no specifier', async (t) => {
   const lineCount = renderUnit({ ...plan, user: 'www' }).split('\n').length + 1
   for (const text of ['\nUser=root', '\r', '\\', '%h', '"', "'", ' ', '\x1b', '\x85', '\uffff']) {
-    const fields: Partial<UnitPlan>[] = [
+    const fields: Partial<SystemdUnitPlan>[] = [
       { user: `a${text}` },
       { directory: `/a${text}` },
       { command: [`/a${text}`, `/b${text}`] },
       { args: [text] },
       { variables: { [`A${text}`]: text } },
-      { servers: [{ ...(plan.servers[0] as Options), control: `/a${text}` }] },
+      { serverOptions: [{ ...(plan.serverOptions[0] as Options), control: `/a${text}` }] },
     ]
     for (const field of fields) {
       let unit: string

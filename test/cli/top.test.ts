@@ -1,8 +1,8 @@
 /** The screen of `preforkd top`: what each key does, and that it fits every terminal size. */
 
 import t from 'tap'
-import { kidText } from '../../src/cli/ctl/reports.js'
-import { sparkline } from '../../src/cli/ctl/top-header.js'
+import { formatKidDetails } from '../../src/cli/ctl/format-reports.js'
+import { drawSparkline } from '../../src/cli/ctl/top-header.js'
 import { renderScreen, type ScreenData } from '../../src/cli/ctl/top-screen.js'
 import {
   handleKey,
@@ -34,8 +34,12 @@ t.test('top: the screen fits every terminal size, with and without colour', asyn
       [300, 90],
     ] as const) {
       for (const hasColour of [true, false]) {
-        for (const view of [initialView, { ...initialView, showsHelp: true, chosen: 1 }]) {
-          const lines = renderScreen(screenData(kids), view, { columns, rows, colour: hasColour })
+        for (const view of [initialView, { ...initialView, showsHelp: true, selectedKid: 1 }]) {
+          const lines = renderScreen(screenData(kids), view, {
+            columns,
+            rows,
+            hasColors: hasColour,
+          })
           // biome-ignore lint/suspicious/noControlCharactersInRegex: matches ANSI colour codes
           const plainLines = lines.map((line) => line.replaceAll(/\x1b\[[\d;]+m/g, ''))
           t.ok(lines.length <= rows, `${lines.length} of ${rows} lines`)
@@ -47,8 +51,8 @@ t.test('top: the screen fits every terminal size, with and without colour', asyn
   }
   const text = renderScreen(
     screenData([kidReport(1)]),
-    { ...initialView, chosen: 1 },
-    { columns: 90, rows: 30, colour: false },
+    { ...initialView, selectedKid: 1 },
+    { columns: 90, rows: 30, hasColors: false },
   )
   t.match(text.join('\n'), /\noverloaded for 3s: /)
   t.match(text.join('\n'), /\n> +1 +101 /, 'the selected kid is marked without colour')
@@ -59,8 +63,8 @@ t.test('top: with 400 kids in trouble, the key figures fit on a small screen', a
   const fakeServer = new FakeServer({ scene: 'trouble', kids: 400, requests: true })
   const scene = { report: fakeServer.status(now), samples: fakeServer.samples(now), events: [] }
   for (const columns of [40, 80]) {
-    const text = (view: ViewState, colour: boolean) =>
-      renderScreen(scene, view, { columns, rows: 24, colour }).join('\n')
+    const text = (view: ViewState, hasColors: boolean) =>
+      renderScreen(scene, view, { columns, rows: 24, hasColors }).join('\n')
     const plainText = text(initialView, false)
     t.match(plainText, /^preforkd shop\s+Requests are failing/)
     for (const fact of ['p99 2.3 s', '8.3% errors', /12\d waiting/, '21 blocked', '7 lost']) {
@@ -68,7 +72,7 @@ t.test('top: with 400 kids in trouble, the key figures fit on a small screen', a
     }
     t.match(plainText, /\n##!\+#+x#+/, 'one symbol per kid')
     t.match(
-      text({ ...initialView, chosen: 440 }, false),
+      text({ ...initialView, selectedKid: 440 }, false),
       /\n> ?440 /,
       'the selected kid is scrolled into view',
     )
@@ -80,12 +84,12 @@ t.test('top: with 400 kids in trouble, the key figures fit on a small screen', a
     }
   }
   t.match(
-    renderScreen(scene, initialView, { columns: 90, rows: 24, colour: false }).join('\n'),
+    renderScreen(scene, initialView, { columns: 90, rows: 24, hasColors: false }).join('\n'),
     / req\/s /,
   )
   const calmServer = new FakeServer({ scene: 'busy', kids: 4 })
   const report = { ...scene, report: calmServer.status(now), samples: calmServer.samples(now) }
-  const lines = renderScreen(report, initialView, { columns: 80, rows: 24, colour: true })
+  const lines = renderScreen(report, initialView, { columns: 80, rows: 24, hasColors: true })
   t.match(lines.join('\n'), /\n\d+ connections\/s {2}0 waiting/, 'without requests')
   t.match(lines.join('\n'), / {2}0 shed|^0 lost/m, 'a counter that has not grown has no colour')
 })
@@ -93,16 +97,26 @@ t.test('top: with 400 kids in trouble, the key figures fit on a small screen', a
 t.test('top: keys select and sort, and actions need a confirmation', async (t) => {
   const kids = [kidReport(1), kidReport(2, { rss: 9e7 }), kidReport(3)]
   const afterKeys = (view: ViewState, ...keys: string[]) => {
-    const type = ({ view: { question, ...rest } }: KeyResult, key: string) =>
-      handleKey({ ...rest, question: question && { ...question, mayBeAnswered: true } }, key, kids)
+    const type = ({ view: { pendingConfirmation, ...rest } }: KeyResult, key: string) =>
+      handleKey(
+        {
+          ...rest,
+          pendingConfirmation: pendingConfirmation && {
+            ...pendingConfirmation,
+            acceptsAnswer: true,
+          },
+        },
+        key,
+        kids,
+      )
     return keys.reduce<KeyResult>(type, { view })
   }
-  t.equal(afterKeys(initialView, 'down', 'down').view.chosen, 2)
-  t.equal(afterKeys(initialView, 'up', 'down', 'down').view.chosen, 3)
+  t.equal(afterKeys(initialView, 'down', 'down').view.selectedKid, 2)
+  t.equal(afterKeys(initialView, 'up', 'down', 'down').view.selectedKid, 3)
   t.match(afterKeys(initialView, 'k').view.message, /select a kid first/)
   t.equal(afterKeys(initialView, 'k', 'down').view.message, '')
   const confirmView = afterKeys(initialView, 'down', 'k')
-  t.match(confirmView.view.question?.text, /^kill kid 1 /)
+  t.match(confirmView.view.pendingConfirmation?.text, /^kill kid 1 /)
   t.equal(confirmView.action, undefined)
   t.match(afterKeys(confirmView.view, 'y').action, { path: '/kids/1/kill' })
   t.strictSame(afterKeys(confirmView.view, 'n').action, undefined)
@@ -112,7 +126,7 @@ t.test('top: keys select and sort, and actions need a confirmation', async (t) =
   for (const key of ['r', '+', '-']) t.equal(afterKeys(initialView, key).action, undefined, key)
   const { view: typed } = handleKey(initialView, 'r', kids)
   t.equal(handleKey(typed, 'y', kids).action, undefined, 'an immediate y is ignored')
-  t.equal(afterKeys(initialView, 'q').quits, true)
+  t.equal(afterKeys(initialView, 'q').shouldQuit, true)
   t.equal(afterKeys(initialView, 'h').view.showsHelp, true)
   t.equal(afterKeys(initialView, 'h', 'escape').view.showsHelp, false)
   const inOrder = sortKids([kidReport(1), kidReport(2, { state: 'late' })], {
@@ -129,12 +143,12 @@ t.test('top: keys select and sort, and actions need a confirmation', async (t) =
 })
 
 t.test('ctl formatting: sparklines and tables are compact', async (t) => {
-  t.equal(sparkline([0, 1, 4, 8], 3), '▁▄█')
+  t.equal(drawSparkline([0, 1, 4, 8], 3), '▁▄█')
   t.equal(
     formatTable(
       [
         { title: 'a', text: String },
-        { title: 'bb', text: String, right: true },
+        { title: 'bb', text: String, isRightAligned: true },
       ],
       [1],
     ),
@@ -150,7 +164,7 @@ t.test('ctl kid: shows how long a kid has been blocked', async (t) => {
     messages: undefined,
   }
   const text = (changes: Partial<KidReport>) =>
-    kidText({ ...kidReport(1, changes), ...extraFields }, now)
+    formatKidDetails({ ...kidReport(1, changes), ...extraFields }, now)
   t.match(text({ state: 'late', blockedSince: now - 12_000 }), /has been blocked for 12s\n$/)
   t.notMatch(text({}), 'event loop')
 })
@@ -168,7 +182,7 @@ t.test('top: the main problem is in the first line', async (t) => {
       samples: fakeServer.samples(now),
       events: [],
     }
-    const lines = renderScreen(shownData, initialView, { columns: 80, rows: 24, colour: false })
+    const lines = renderScreen(shownData, initialView, { columns: 80, rows: 24, hasColors: false })
     t.match(lines[0], headline)
     t.match(lines.join(' '), detail)
     t.ok(lines.filter((line) => /^ +4\d /.test(line)).length >= 4, 'there is still room for kids')

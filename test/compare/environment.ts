@@ -4,7 +4,7 @@ import { spawnSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { availableParallelism, cpus, release } from 'node:os'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { busySeconds } from '../../src/system/processes/scheduling-counters.js'
+import { readSystemBusySeconds } from '../../src/system/processes/scheduling-counters.js'
 import { installedVersion } from '../programs/folder.js'
 import type { Environment } from './results.js'
 import { searchPath } from './servers.js'
@@ -27,13 +27,13 @@ export async function inspectEnvironment(packagesFolder: string): Promise<Enviro
     nginx: programVersion('nginx'),
     wrk: programVersion('wrk'),
   }
-  const busyBefore = busySeconds()
+  const busyBefore = readSystemBusySeconds()
   await sleep(2_000)
   return {
     startedAt: new Date().toISOString(),
     cpuModel: cpus()[0]?.model.trim() ?? 'unknown',
     cpuCount: availableParallelism(),
-    isBusy: (busySeconds() - busyBefore) / 2 > maxOtherLoad,
+    isBusy: (readSystemBusySeconds() - busyBefore) / 2 > maxOtherLoad,
     versions,
   }
 }

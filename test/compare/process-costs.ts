@@ -1,7 +1,7 @@
 /** Reads the memory and the CPU time of a server's processes. */
 
 import { readOrEmpty } from '../../src/system/processes/proc.js'
-import { totalCost } from '../../src/system/processes/scheduling-counters.js'
+import { readTotalCost } from '../../src/system/processes/scheduling-counters.js'
 
 type Measure = (pids: readonly number[]) => number
 
@@ -21,7 +21,7 @@ export const pssMb = sumMb('Pss')
 export const privateMb = sumMb('Anonymous')
 
 /** The CPU time that all their threads have used so far. */
-export const cpuMs: Measure = (pids) => (totalCost(pids, 'all').cpuNs ?? Number.NaN) / 1e6
+export const cpuMs: Measure = (pids) => (readTotalCost(pids, 'all').cpuNs ?? Number.NaN) / 1e6
 
 /** The figures of the supervisor and of the average worker. null if the workers are threads. */
 export function measureEach(pids: readonly number[], workers: number, measure: Measure) {

@@ -24,7 +24,13 @@ export function startProgram(
   env: NodeJS.ProcessEnv = {},
   cwd?: string,
 ): TestProcess {
-  const launch = { descriptors: 3, umask: undefined, chdir: cwd, reads: [], identity: undefined }
+  const launch = {
+    keptDescriptorCount: 3,
+    umask: undefined,
+    chdir: cwd,
+    filesToRead: [],
+    identity: undefined,
+  }
   return new TestProcess([findLauncher(), ...launchArguments(launch, program, args)], {
     env: launchEnvironment({ PATH: searchPath, ...env }),
     timeoutMs: startTimeoutMs,

@@ -7,7 +7,10 @@ import { dirname, join } from 'node:path'
 import type { Readable } from 'node:stream'
 import { type Test, test } from 'tap'
 import { chooseServer } from '../../src/cli/ctl/discovery.js'
-import { crashesOnConnect, findCrashProneOwner } from '../../src/compat/crash-prone-server.js'
+import {
+  findServerThatWouldCrash,
+  wouldCrashOnConnect,
+} from '../../src/compat/crash-prone-server.js'
 import { controlAddress } from '../../src/features/admin/control-socket.js'
 import { closeListener } from '../../src/system/sockets/listeners.js'
 import { openListener } from '../../src/system/sockets/open-listener.js'
@@ -40,7 +43,7 @@ test('crashesOnConnect: only an old parent whose release is incomplete does', as
   const addonFd = openSync(addon, 'r')
   const pids = [await start(), await start([addonFd]), await start([], { PREFORKD_KID: '1' })]
   closeSync(addonFd)
-  const verdicts = () => pids.map(crashesOnConnect)
+  const verdicts = () => pids.map(wouldCrashOnConnect)
   t.strictSame(verdicts(), [false, false, false])
   rmSync(adminModule)
   t.strictSame(verdicts(), [true, false, false], 'an old parent, a newer parent, and a kid')
@@ -60,7 +63,7 @@ test('findCrashProneOwner: recognizes the socket file of such a parent', async (
   const pid = await start([await listenAt(path)])
   await listenAt(namesake)
   rmSync(adminModule)
-  t.equal(findCrashProneOwner(namesake), undefined)
+  t.equal(findServerThatWouldCrash(namesake), undefined)
   await t.rejects(chooseServer({ control: path }), { message: `pid ${pid} runs preforkd 0.1.0` })
-  t.equal(findCrashProneOwner(join(folder, 'gone/old.sock')), pid, 'in case of doubt')
+  t.equal(findServerThatWouldCrash(join(folder, 'gone/old.sock')), pid, 'in case of doubt')
 })

@@ -6,8 +6,8 @@
 import { test } from 'tap'
 import { decodeKidSettings as decodeWith } from '../../src/compat/kid-settings.js'
 import { parseOptions } from '../../src/options/parse.js'
-import type { OwnServes } from '../../src/options/serves.js'
-import { buildKidSettings } from '../../src/parent/kids/spawn/own-settings.js'
+import type { BuiltinKidTarget } from '../../src/options/serve-target.js'
+import { buildKidSettings } from '../../src/parent/kids/spawn/kid-settings.js'
 import {
   encodeKidSettings,
   type KidSettings,
@@ -57,9 +57,9 @@ const firstReleaseSettings = {
 test('kid settings: those of the first release get a value for every current key', async (t) => {
   const options = parseOptions({ handler: '/h.js', protocol: 'http' })
   const numbers = { number: 1, index: 0, generation: 1 }
-  const kid = { options, listeners: [], numbers, files: [] }
+  const kid = { options, listeners: [], identifiers: numbers, files: [] }
   const currentSettings = JSON.parse(
-    encodeKidSettings(buildKidSettings(kid, options.serves as OwnServes)),
+    encodeKidSettings(buildKidSettings(kid, options.serves as BuiltinKidTarget)),
   )
   const decodedSettings = decodeKidSettings(JSON.stringify(firstReleaseSettings))
   t.match(decodedSettings, firstReleaseSettings)

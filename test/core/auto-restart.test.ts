@@ -7,7 +7,7 @@ import { testScripts } from './scripts.js'
 
 const pool = (kids: number) =>
   ({ startKids: kids, minKids: kids, maxKids: kids, autoRestart: 'off' }) as const
-const job = (kids: number) => ({ ...pool(kids), startsAlone: true, hasClients: false })
+const job = (kids: number) => ({ ...pool(kids), startsFirstKidAlone: true, hasClients: false })
 
 testScripts({
   'autoRestart off: the pool shrinks with each exit, and the last one is reported once': [
@@ -39,7 +39,7 @@ testScripts({
     'begin; turn: watch, spawn 1; 1 succeeded: up 1; 1 dies: gone 1; turn: finished 0',
   ],
   'autoRestart off: a server that exits with 0 before it listens has failed, and is tried once': [
-    { ...pool(1), startsAlone: true },
+    { ...pool(1), startsFirstKidAlone: true },
     `
       begin; turn: watch, spawn 1; 1 succeeded; 1 dies: gone 1;
       turn: unwatch, closeListener, stopped`,

@@ -37,7 +37,7 @@ t.test(
     scenario.advanceSeconds(1)
     t.strictSame(pingedKids(scenario.advanceSeconds(4)), [1, 2, 1, 2])
     for (let second = 0; second < 9; second++) {
-      const seq = scenario.kid(2).holds[0]?.seq
+      const seq = scenario.kid(2).activeBatches[0]?.seq
       scenario.receiveLine(2, `label ${seq} at ${second}`)
       t.notOk(pingedKids(scenario.advanceSeconds(1)).includes(2))
     }
@@ -64,7 +64,12 @@ t.test(
     const scenario = busyPool()
     scenario.advanceSeconds(4, 1)
     t.equal(scenario.kidState(1), 'late')
-    t.match(scenario.census, { staying: 2, idle: 1, late: 0, lateFreeSlots: 0 })
+    t.match(scenario.poolSnapshot, {
+      stayingCount: 2,
+      idleCount: 1,
+      lateCount: 0,
+      lateFreeSlots: 0,
+    })
     t.strictSame(
       describeOrders(scenario.arriveAndTurn(6)),
       ['2 x 3'],
@@ -82,10 +87,10 @@ t.test('blocked kid: its free slots do not prevent an overload', async (t) => {
   const scenario = busyPool({ startKids: 1, minKids: 1, maxKids: 1 })
   scenario.arriveAndTurn()
   scenario.advance(10)
-  t.match(scenario.census, { late: 1, lateFreeSlots: 3 })
+  t.match(scenario.poolSnapshot, { lateCount: 1, lateFreeSlots: 3 })
   scenario.advanceSeconds(4, 1)
-  t.match(scenario.census, { late: 0, lateFreeSlots: 0 })
-  t.ok(scenario.state.overload.announced !== undefined, 'the overload is reported')
+  t.match(scenario.poolSnapshot, { lateCount: 0, lateFreeSlots: 0 })
+  t.ok(scenario.state.overload.reportedSince !== undefined, 'the overload is reported')
 })
 
 t.test(
@@ -93,7 +98,7 @@ t.test(
   async (t) => {
     const elasticSettings = { minKids: 0, minSpare: 1, maxSpare: 1, startKids: 1, maxKids: 2 }
     const scenario = Scenario.ready(elasticSettings, ' pings')
-    t.match(scenario.census, { idle: 1, staying: 1 })
+    t.match(scenario.poolSnapshot, { idleCount: 1, stayingCount: 1 })
     t.match(ofType(scenario.advanceSeconds(14, 1), 'spawn'), [{ kid: 2, index: 1 }])
     scenario.receiveLine(2, 'idle 1 pings')
     t.strictSame(ofType(scenario.advanceSeconds(20, 1), 'spawn'), [], 'never more than maxKids')
@@ -127,7 +132,7 @@ t.test('hangTimeout: any status line restarts it', async (t) => {
   const scenario = busyPool({ hangTimeout: 5_000 })
   for (let second = 0; second < 60; second++) {
     if (second % 4 === 0)
-      scenario.receiveLine(1, `label ${scenario.kid(1).holds[0]?.seq} at ${second}`)
+      scenario.receiveLine(1, `label ${scenario.kid(1).activeBatches[0]?.seq} at ${second}`)
     t.strictSame(describeKills(scenario.advanceSeconds(1, 1)), [])
   }
   t.strictSame(describeKills(scenario.advanceSeconds(5, 1)), ['1: hangs'])
@@ -149,7 +154,8 @@ for (const why of ['starved', 'stopped'] as const) {
   t.test(`hangTimeout: a ${why} kid is not killed`, async (t) => {
     const scenario = busyPool({ hangTimeout: 10_000 })
     for (let second = 0; second < 50; second++) {
-      if (scenario.kid(1).ping !== undefined) scenario.dispatch({ type: why, kid: 1, time: 900 })
+      if (scenario.kid(1).ping !== undefined)
+        scenario.dispatch({ type: why, kid: 1, cpuWaitMs: 900 })
       t.strictSame(describeKills(scenario.advanceSeconds(1, 1)), [])
     }
   })
@@ -201,7 +207,7 @@ t.test(
     const scenario = busyPool({ hangTimeout: 5_000 })
     scenario.advanceSeconds(4, 1)
     scenario.now += 3_600_000
-    scenario.dispatch({ type: 'starved', kid: 1, time: 3_600_000 })
+    scenario.dispatch({ type: 'starved', kid: 1, cpuWaitMs: 3_600_000 })
     t.strictSame(describeKills(scenario.advanceSeconds(7, 1)), ['1: hangs'])
   },
 )

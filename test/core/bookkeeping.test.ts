@@ -2,31 +2,31 @@
 
 import t from 'tap'
 import { InternalError } from '../../src/common/errors.js'
-import { creditCpuStarvation, postponeDeadlines } from '../../src/core/kids/deadline-clock.js'
+import { extendDeadlinesForCpuWait, postponeDeadlines } from '../../src/core/kids/deadline-clock.js'
 import { newKid, type Order } from '../../src/core/kids/kid-record.js'
 import {
-  newFaultBudget,
+  newMisbehaviorBudget,
   newRestartBudget,
-  recordFault,
+  recordMisbehavior,
   resetBudget,
 } from '../../src/core/kids/restart-budget.js'
 import { freeSlots, occupySlots } from '../../src/core/kids/slot-accounting.js'
 import { addKid, enterStage } from '../../src/core/kids/stages.js'
-import { beginAttempt, retryLater } from '../../src/core/listeners/backoff.js'
+import { beginAcceptAttempt, scheduleAcceptRetry } from '../../src/core/listeners/backoff.js'
 import {
+  allowEmptyAnswer,
   consumeStandingOrder,
-  excuseEmptyAnswer,
-  giveOrder,
+  countUnansweredByKid,
   markOrderLate,
-  unansweredByKid,
+  sendAcceptOrder,
 } from '../../src/core/orders/orders.js'
 import { freezePool } from '../../src/core/pool/freeze.js'
 import { settingsForKid } from '../../src/core/rollout/canary-kids.js'
 import { updateTrafficShare } from '../../src/core/rollout/traffic-share.js'
 import { getKid, getListener } from '../../src/core/state.js'
 import { newStep } from '../../src/core/step.js'
-import { unitUpTime } from '../../src/core/units/readiness.js'
-import { newUnit } from '../../src/core/units/unit-record.js'
+import { unitReadyTime } from '../../src/core/units/readiness.js'
+import { newClusterUnit } from '../../src/core/units/unit-record.js'
 import { kidWith, settings, stateWith } from './records.js'
 import { setCanary } from './rollouts.js'
 
@@ -34,10 +34,10 @@ const never = Number.POSITIVE_INFINITY
 
 t.test('stages: a kid only moves forward, and the time of each move is recorded', async (t) => {
   const state = stateWith()
-  state.settings = { ...settings, startsAlone: false }
+  state.settings = { ...settings, startsFirstKidAlone: false }
   const kid = addKid(newStep(state, 10))
   enterStage(newStep(state, 20), kid, 'leaving')
-  t.strictSame([state.pool.lastSpawn, kid.since, kid.isPrimary], [10, 20, false])
+  t.strictSame([state.pool.lastSpawnAt, kid.since, kid.isPrimary], [10, 20, false])
   t.throws(() => enterStage(newStep(state, 30), kid, 'up'), InternalError)
 })
 
@@ -46,17 +46,17 @@ t.test(
   async (t) => {
     const kid = newKid(1, 0, 1, { ...settings, maxConnections: 1 }, 0)
     const flags = Object.entries(kid).filter(([, value]) => value === true)
-    t.strictSame(flags, [['atFault', true]])
+    t.strictSame(flags, [['isAtFault', true]])
     t.equal(kid.recycleThreshold, 1)
   },
 )
 
 t.test('newState: a new server reports no stop, overload or failure', async (t) => {
-  const { ending, overload, pool, hasUnits, isNewestFirst } = stateWith()
-  const flags = { ...ending, ...overload, ...pool, ...pool.finished, hasUnits, isNewestFirst }
+  const { shutdown, overload, pool, hasUnits, isNewestFirst } = stateWith()
+  const flags = { ...shutdown, ...overload, ...pool, ...pool.finished, hasUnits, isNewestFirst }
   t.strictSame(
     Object.entries(flags).filter(([, value]) => value === true),
-    [['hadRoom', true]],
+    [['hadFreeSlot', true]],
   )
 })
 
@@ -68,7 +68,7 @@ t.test(
       ['leaving', [0, 0]],
     ] as const) {
       const [state, kid] = [stateWith(), kidWith({ stage })]
-      giveOrder(newStep(state, 10), kid, 0, 1)
+      sendAcceptOrder(newStep(state, 10), kid, 0, 1)
       const orderedAt = kid.since
       markOrderLate(state, kid, kid.order as Order, 20)
       t.strictSame([orderedAt, kid.since], expected, stage)
@@ -84,10 +84,14 @@ t.test('orders: the answer timeout of a full kid runs unless it waits for a slot
     ['queue', false, 10, 4],
   ] as const) {
     const kid = kidWith({ held: 1, canOvercommit })
-    giveOrder(newStep(stateWith(), 10), kid, 0, 4, kind)
-    t.strictSame([kid.order?.at, unansweredByKid(kid)], [startsAt, unanswered], kind)
-    excuseEmptyAnswer(kid)
-    t.equal(kid.order?.at, startsAt)
+    sendAcceptOrder(newStep(stateWith(), 10), kid, 0, 4, kind)
+    t.strictSame(
+      [kid.order?.timeoutStartedAt, countUnansweredByKid(kid)],
+      [startsAt, unanswered],
+      kind,
+    )
+    allowEmptyAnswer(kid)
+    t.equal(kid.order?.timeoutStartedAt, startsAt)
   }
 })
 
@@ -98,9 +102,9 @@ t.test(
     const [kid, listener] = [getKid(state, 1), getListener(state, 0)]
     t.strictSame([listener.hasSuspects, listener.findings.hasLateOrder], [false, false])
     listener.hasSuspects = true
-    giveOrder(newStep(state, 10), kid, 0, 4, 'standing')
+    sendAcceptOrder(newStep(state, 10), kid, 0, 4, 'standing')
     consumeStandingOrder(state, kid, kid.order as Order, 1, 20)
-    t.strictSame([kid.order?.count, kid.order?.at], [3, 20])
+    t.strictSame([kid.order?.count, kid.order?.timeoutStartedAt], [3, 20])
     t.strictSame([getKid(state, 2).emptyAnswers, listener.hasSuspects], [[0], false])
   },
 )
@@ -108,7 +112,7 @@ t.test(
 t.test(
   'slots: only connections beyond them are demand, and each order frees its own',
   async (t) => {
-    const [state, kid] = [stateWith(), kidWith({ slots: 2, fullAt: 2, canOvercommit: true })]
+    const [state, kid] = [stateWith(), kidWith({ slots: 2, fullThreshold: 2, canOvercommit: true })]
     const step = newStep(state, 10)
     const excesses = [1, 2, 1].map((count, seq) => {
       occupySlots(step, kid, seq, count)
@@ -116,19 +120,23 @@ t.test(
     })
     t.strictSame([excesses, state.traffic.lastAt], [[0, 1, 2], 10])
     freeSlots(step, kid, { type: 'done', seq: 1, count: 2 })
-    t.strictSame([kid.holds.map(({ seq }) => seq), kid.lastIdle], [[0, 2], 0], 'still full')
-    giveOrder(step, kid, 0, 1)
+    t.strictSame(
+      [kid.activeBatches.map(({ seq }) => seq), kid.idleSequence],
+      [[0, 2], 0],
+      'still full',
+    )
+    sendAcceptOrder(step, kid, 0, 1)
     freeSlots(step, kid, { type: 'done', seq: 2, count: 1 })
-    t.equal(kid.lastIdle, 0, 'an ordered kid is not idle')
+    t.equal(kid.idleSequence, 0, 'an ordered kid is not idle')
   },
 )
 
 t.test(
   'fault budget: remembers the first kid after a backoff, and resets completely',
   async (t) => {
-    const faults = newFaultBudget()
+    const faults = newMisbehaviorBudget()
     const firstNewKids = [1, 2, 3, 4, 5, 6].map((kid) => {
-      recordFault(faults, kid, 0)
+      recordMisbehavior(faults, kid, 0)
       return faults.firstNewKid
     })
     t.strictSame(firstNewKids, [0, 0, 0, 0, 5, 5])
@@ -141,8 +149,8 @@ t.test('listener backoff: doubles from attempt to attempt, until a kid accepts',
   const state = stateWith()
   const listener = getListener(state, 0)
   const delays = [false, false, false, true].map((hasRecovered) => {
-    beginAttempt(listener, hasRecovered)
-    retryLater(newStep(state, 0), listener)
+    beginAcceptAttempt(listener, hasRecovered)
+    scheduleAcceptRetry(newStep(state, 0), listener)
     return listener.retryAt
   })
   t.strictSame(delays, [1, 2, 4, 1])
@@ -151,7 +159,7 @@ t.test('listener backoff: doubles from attempt to attempt, until a kid accepts',
 t.test('starvation: a pause that was already credited is subtracted', async (t) => {
   const [state, kid] = [stateWith(), kidWith({ deadline: 1_000 })]
   postponeDeadlines(state, kid, 30, 100)
-  creditCpuStarvation(state, kid, 50, 100)
+  extendDeadlinesForCpuWait(state, kid, 50, 100)
   t.equal(kid.deadline, 1_050)
 })
 
@@ -171,7 +179,7 @@ t.test(
   'canary: has its own settings, and wants traffic until it is ahead of an old kid',
   async (t) => {
     const ownSettings = { ...settings, slots: 9 }
-    const idlePrimary = { workerOf: 9, listensAt: new Set<number>() }
+    const idlePrimary = { workerOf: 9, servedListeners: new Set<number>() }
     for (const oldKids of [[], [{}], [{}, { stage: 'leaving' }, idlePrimary]] as const) {
       const state = stateWith({ generation: 2 }, ...oldKids)
       const canary = setCanary(state, 1, { settings: ownSettings })
@@ -179,9 +187,9 @@ t.test(
       t.equal(settingsForKid(state, kidWith()), settings)
       canary.old.requests = 4
       const results = [2, 6].map((requests) => {
-        canary.fresh.requests = requests
+        canary.candidate.requests = requests
         updateTrafficShare(newStep(state, 0), canary)
-        return canary.wantsTraffic
+        return canary.needsMoreTraffic
       })
       t.strictSame(results, [true, false])
     }
@@ -191,11 +199,19 @@ t.test(
 t.test(
   'unitUpTime: counts from the last listen or load, and allows for a slow predecessor',
   async (t) => {
-    const rules = { hasClients: true, awaitsReady: false, isTrial: false, oldWorkers: 0 }
+    const rules = {
+      hasClients: true,
+      awaitsReadyMessage: false,
+      isTrialRun: false,
+      oldParentWorkerCount: 0,
+    }
     const starting = { stage: 'pending', readySlots: 1, deadline: never } as const
-    const serving = { ...starting, workerOf: 1, listensAt: new Set([0]) }
-    const elsewhere = { ...serving, listensAt: new Set([1]) }
-    const oldUnit = { unit: { ...newUnit(rules, 0), startupMs: 7 }, listensAt: new Set([0]) }
+    const serving = { ...starting, workerOf: 1, servedListeners: new Set([0]) }
+    const elsewhere = { ...serving, servedListeners: new Set([1]) }
+    const oldUnit = {
+      unit: { ...newClusterUnit(rules, 0), startupMs: 7 },
+      servedListeners: new Set([0]),
+    }
     const cases: [string, Parameters<typeof stateWith>, number, deadline?: number][] = [
       ['all listen', [serving], 130],
       ['a close deadline', [serving], 50, 100],
@@ -204,9 +220,12 @@ t.test(
       ['a port of a draining kid is missing', [elsewhere, { ...oldUnit, stage: 'leaving' }], 130],
     ]
     for (const [title, others, expected, deadline = never] of cases) {
-      const unit = { ...newUnit(rules, 0), loadedAt: 30 }
-      const state = stateWith({ ...starting, unit, deadline, listensAt: new Set() }, ...others)
-      t.equal(unitUpTime(state, getKid(state, 1), unit), expected, title)
+      const unit = { ...newClusterUnit(rules, 0), loadedAt: 30 }
+      const state = stateWith(
+        { ...starting, unit, deadline, servedListeners: new Set() },
+        ...others,
+      )
+      t.equal(unitReadyTime(state, getKid(state, 1), unit), expected, title)
     }
   },
 )

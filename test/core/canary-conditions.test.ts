@@ -15,7 +15,7 @@ const longCanary = 'check 60000: canaryBegan; turn: spawn 2; 2 says idle 1: up 2
 testScripts({
   'reload check: runs only if there was traffic in the last 2 s': [
     single,
-    'traffic; pass 1999; check: canaryBegan; abort: canaryAborted; pass 1; check',
+    'traffic; pass 1999; check: canaryBegan; abort: canaryAborted asked; pass 1; check',
   ],
   'reload check: does not run before the first kid is up': [single, 'begin; check 60000'],
   'reload check: does not run in a parked server': [
@@ -91,12 +91,12 @@ t.test('reload check: does not run if either release calls accept() itself', asy
 })
 
 t.test('canary: only the kid of a default check may be a primary', async (t) => {
-  for (const [startsAlone, durationMs, isPrimary] of [
+  for (const [startsFirstKidAlone, durationMs, isPrimary] of [
     [true, 0, true],
     [true, 60_000, false],
     [false, 0, false],
   ] as const) {
-    const scenario = Scenario.ready({ ...single, startsAlone })
+    const scenario = Scenario.ready({ ...single, startsFirstKidAlone })
     scenario.dispatch({ type: 'traffic', lastAt: scenario.now, responses: 100 })
     scenario.dispatch({ type: 'traffic', lastAt: -10_000, responses: 100 })
     beginCheck(scenario, durationMs)
@@ -130,11 +130,11 @@ t.test(
     const rebalanced = (fresh: number, old: number, generation = 2) => {
       const event = {
         generation,
-        fresh: responseCounts(fresh),
+        candidate: responseCounts(fresh),
         old: responseCounts(old),
-        earlierFailureRate: 0,
+        baselineFailureRate: 0,
         failingPath: '',
-        busiestOld: 1,
+        busiestOldKid: 1,
       }
       return ofType(scenario.dispatch({ type: 'responses', ...event }), 'rebalance').map(
         ({ kid }) => kid,

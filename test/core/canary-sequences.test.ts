@@ -5,7 +5,7 @@
 
 import { strict as assert } from 'node:assert'
 import { test } from 'tap'
-import { isSideBySide } from '../../src/core/rollout/rollout-record.js'
+import { isSideBySideCheck } from '../../src/core/rollout/rollout-record.js'
 import type { CoreSettings } from '../../src/core/settings.js'
 import fc from '../fast-check.js'
 import { busySimulation, type CanarySimulation, type ReleaseBehavior } from './canary-simulation.js'
@@ -34,7 +34,7 @@ class ReloadSequence {
 
   end(type: 'park' | 'handOver' | 'stop', graceful = true): void {
     this.#abandonedReloads += this.unfinished
-    this.server.dispatch(type === 'stop' ? { type, graceful, depths: [0] } : { type })
+    this.server.dispatch(type === 'stop' ? { type, graceful, backlogLengths: [0] } : { type })
   }
 }
 
@@ -52,7 +52,8 @@ const actions = {
   broken: (run: ReloadSequence) => run.reload('broken'),
   badCanary: (run: ReloadSequence) => run.reload('500', 5_000),
   second: ({ server }: ReloadSequence) => server.request(1, 1_000),
-  abort: ({ server }: ReloadSequence) => server.dispatch({ type: 'abortCanary', why: 'of a test' }),
+  abort: ({ server }: ReloadSequence) =>
+    server.dispatch({ type: 'abortCanary', reason: 'of a test' }),
   recycle: ({ server }: ReloadSequence) =>
     server.dispatch({ type: 'recycle', kid: server.kid('new')?.number ?? 0 }),
   grow: ({ server }: ReloadSequence) => server.dispatch({ type: 'resize', by: 1 }),
@@ -69,7 +70,7 @@ type ActionName = keyof typeof actions
 
 const pools: Record<string, Partial<CoreSettings>> = {
   rolling: {},
-  'one kid': { startKids: 1, startsAlone: true },
+  'one kid': { startKids: 1, startsFirstKidAlone: true },
   elastic: { minKids: 0, minSpare: 1, maxSpare: 3, maxKids: 4 },
   all: { reloadStep: 'all' },
   'in place': { reloadStep: 0 },
@@ -90,7 +91,7 @@ function runSequence(pool: Partial<CoreSettings>, sequence: readonly ActionName[
     const canaries = [...state.kids.values()].filter((kid) => kid.isCanary && kid.stage === 'up')
     assert.ok(canaries.length <= 1, 'at most one canary kid is up')
     if (state.phase !== 'running') assert.equal(rollout, undefined)
-    else if (!isSideBySide(state)) assert.deepEqual(canaries, [], 'no kid outlives its canary')
+    else if (!isSideBySideCheck(state)) assert.deepEqual(canaries, [], 'no kid outlives its canary')
     else {
       const markedKids = [...state.kids.values()].filter((kid) => kid.replaceReason === 'reload')
       assert.ok(rollout?.canary, 'the old generation stays current only during the check')

@@ -25,7 +25,7 @@ export class CanarySimulation {
   startsSlowly = false
   /** If false, the protocol has no status codes. */
   speaksHttp = true
-  #responseCounts = { fresh: noResponses(), old: noResponses() }
+  #responseCounts = { candidate: noResponses(), old: noResponses() }
 
   /** Creates a fixed pool whose kids are up. */
   constructor(changes: Partial<CoreSettings> = {}) {
@@ -70,7 +70,7 @@ export class CanarySimulation {
 
   reload(behavior: ReleaseBehavior, durationMs = 0, changes: Partial<CoreSettings> = {}): void {
     this.behaviors.set(this.state.generations.last + 1, behavior)
-    this.#responseCounts = { fresh: noResponses(), old: noResponses() }
+    this.#responseCounts = { candidate: noResponses(), old: noResponses() }
     const settings = { ...this.state.settings, ...changes }
     // If old kids are drained first, the parent uses their earlier responses as the baseline, so
     // simulate 32 earlier responses.
@@ -148,15 +148,15 @@ export class CanarySimulation {
     else this.#recordEffects(scenario.finishConnection(number))
     const { rollout } = this.state
     if (rollout?.canary === undefined || !this.speaksHttp) return
-    const sideCounts = this.#responseCounts[generation === rollout.generation ? 'fresh' : 'old']
+    const sideCounts = this.#responseCounts[generation === rollout.generation ? 'candidate' : 'old']
     if (behavior === 'good' || behavior === '500') sideCounts.requests++
     if (behavior === '500') sideCounts.failed++
-    if (behavior === 'good') sideCounts.good++
+    if (behavior === 'good') sideCounts.succeeded++
     const counts = {
       ...structuredClone(this.#responseCounts),
-      earlierFailureRate: 0,
+      baselineFailureRate: 0,
       failingPath: '',
-      busiestOld: undefined,
+      busiestOldKid: undefined,
     }
     this.#recordEffects(
       scenario.dispatch({ type: 'responses', generation: rollout.generation, ...counts }),

@@ -30,7 +30,7 @@ test('reload check: passes after 3 s with little traffic', async (t) => {
   t.same(server.results, [])
   server.advance(1)
   t.same(server.results, ['reloaded'])
-  t.match(ofType(server.effects, 'reloaded'), [{ check: { fresh: { failed: 0 } } }])
+  t.match(ofType(server.effects, 'reloaded'), [{ check: { candidate: { failed: 0 } } }])
 })
 
 test('reload check: with little traffic, goes on until a failing release is rejected', async (t) => {
@@ -51,7 +51,10 @@ test('reload check: the result says why there was no check', async (t) => {
   const [idle, forced] = [new CanarySimulation(), busySimulation()]
   idle.reload('good')
   forced.dispatch({ type: 'reload', settings: forced.state.settings })
-  t.same([idle, forced].map(skipReason), [{ skipped: 'noTraffic' }, { skipped: 'notRequested' }])
+  t.same([idle, forced].map(skipReason), [
+    { skipReason: 'noTraffic' },
+    { skipReason: 'notRequested' },
+  ])
 })
 
 test('reload check: two clients that take turns both reach both releases', async (t) => {
@@ -71,16 +74,16 @@ test('reload check: a release that does not answer gets 10 requests, then one pe
   const server = busySimulation()
   server.reload('good')
   const wantsTraffic = (requests: number) => {
-    const fresh = responseCounts(requests, 0, { good: 0 })
+    const candidate = responseCounts(requests, 0, { succeeded: 0 })
     const counts = {
-      fresh,
+      candidate,
       old: responseCounts(500),
-      earlierFailureRate: 0,
+      baselineFailureRate: 0,
       failingPath: '',
-      busiestOld: undefined,
+      busiestOldKid: undefined,
     }
     server.dispatch({ type: 'responses', generation: 2, ...counts })
-    return server.state.rollout?.canary?.wantsTraffic
+    return server.state.rollout?.canary?.needsMoreTraffic
   }
   t.same([9, 10].map(wantsTraffic), [true, false])
   server.advance(1_000)
@@ -88,7 +91,7 @@ test('reload check: a release that does not answer gets 10 requests, then one pe
 })
 
 test('reload check: old kids close idle connections once, if the new kid gets no request', async (t) => {
-  const server = busySimulation({ pressure: true })
+  const server = busySimulation({ sendsPressureNotices: true })
   const { scenario } = server
   const [order] = ofType(scenario.arriveAndTurn(), 'order')
   scenario.answerOrder(order?.kid ?? 0, 1)
@@ -99,12 +102,12 @@ test('reload check: old kids close idle connections once, if the new kid gets no
     server.advance(1_000)
     if (second <= 2) server.dispatch({ type: 'traffic', lastAt: scenario.now, responses: 100 })
     const counts = {
-      fresh: responseCounts(0),
+      candidate: responseCounts(0),
       old: responseCounts(second),
-      earlierFailureRate: 0,
+      baselineFailureRate: 0,
       failingPath: '',
     }
-    server.dispatch({ type: 'responses', generation: 2, ...counts, busiestOld: undefined })
+    server.dispatch({ type: 'responses', generation: 2, ...counts, busiestOldKid: undefined })
     return ofType(server.effects, 'trim').length
   })
   t.same([trimmedBySecond, server.results], [[0, 0, 0, 0, 1, 1], []])
@@ -127,7 +130,7 @@ test('reload check: a release that answers 500 is drained, and the old one keeps
   server.reload('500', 0, { maxKids: 5, minKids: 5 })
   server.request(100)
   t.match(ofType(server.effects, 'canaryFailed'), [
-    { failure: 'failures', fresh: { requests: 10 } },
+    { failure: 'failures', candidate: { requests: 10 } },
   ])
   t.same([server.results, server.serving], [['canaryFailed'], oldKids])
   t.same(ofType(server.effects, 'kill'), [])
@@ -149,7 +152,7 @@ for (const speaksHttp of [true, false]) {
       server.reload(behavior)
       server.request(60, 200)
       t.match(ofType(server.effects, 'canaryFailed'), [
-        { failure: 'crashes', fresh: { crashes: 2 } },
+        { failure: 'crashes', candidate: { crashes: 2 } },
       ])
       t.same([server.results, server.serving], [['canaryFailed'], oldKids])
     })
@@ -266,7 +269,7 @@ test('canary: the old generation still replaces and adds kids while it runs', as
 })
 
 test('canary: is not the primary of a program that does not fork', async (t) => {
-  const server = new CanarySimulation({ startsAlone: true })
+  const server = new CanarySimulation({ startsFirstKidAlone: true })
   server.reload('good', minuteMs)
   t.equal(server.kid('new')?.isPrimary, false)
   server.dispatch({ type: 'promote' })
@@ -287,7 +290,7 @@ test('canary: a queued reload aborts it immediately, even while its kid is start
 })
 
 test('canary: keep-alive connections are moved away from the release that is ahead', async (t) => {
-  const server = new CanarySimulation({ pressure: true })
+  const server = new CanarySimulation({ sendsPressureNotices: true })
   server.reload('good', minuteMs)
   const { scenario } = server
   for (let connection = 0; connection < 3; connection++) {
@@ -299,11 +302,11 @@ test('canary: keep-alive connections are moved away from the release that is ahe
     const effects = scenario.dispatch({
       type: 'responses',
       generation: 2,
-      fresh: responseCounts(fresh),
+      candidate: responseCounts(fresh),
       old: responseCounts(old),
-      earlierFailureRate: 0,
+      baselineFailureRate: 0,
       failingPath: '',
-      busiestOld: 2,
+      busiestOldKid: 2,
     })
     return ofType(effects, 'rebalance').map(({ kid }) => kid)
   }

@@ -84,7 +84,7 @@ testScripts({
     'begin; turn: watch, spawn 1; come 2: unwatch; 1 says idle 1: up 1; turn: order 1 x 1',
   ],
   'classic round: each listener has its own open order': [
-    { startKids: 3, ...classicRoundSettings, depthKnown: [true, true] },
+    { startKids: 3, ...classicRoundSettings, isBacklogLengthKnown: [true, true] },
     `
       arrive 2: unwatch; arrive 2 at 1: unwatch 1; turn: order 3 x 1, order 2 x 1 of 1;
       kids: idle, ordered, ordered`,

@@ -13,11 +13,11 @@ export function cloneState(state: State): State {
   for (const [number, kid] of state.kids) {
     kids.set(number, {
       ...kid,
-      holds: kid.holds.map((hold) => ({ ...hold })),
+      activeBatches: kid.activeBatches.map((hold) => ({ ...hold })),
       order: kid.order && { ...kid.order },
       ping: kid.ping && { ...kid.ping },
-      reporting: kid.reporting && { ...kid.reporting },
-      queuesAt: [...kid.queuesAt],
+      reportInProgress: kid.reportInProgress && { ...kid.reportInProgress },
+      queueingListeners: [...kid.queueingListeners],
       emptyAnswers: [...kid.emptyAnswers],
       acceptedAtLastEmpty: [...kid.acceptedAtLastEmpty],
       emptyAttempt: [...kid.emptyAttempt],
@@ -41,15 +41,18 @@ export function cloneState(state: State): State {
       spawnRate: { ...state.pool.spawnRate },
       idleLowWater: { ...state.pool.idleLowWater },
       budget: { ...state.pool.budget, deaths: [...state.pool.budget.deaths] },
-      faults: { ...state.pool.faults, deaths: [...state.pool.faults.deaths] },
+      misbehaviorBudget: {
+        ...state.pool.misbehaviorBudget,
+        deaths: [...state.pool.misbehaviorBudget.deaths],
+      },
     },
     generations: { ...state.generations },
     rollout: rollout && {
       ...rollout,
-      canary: canary && { ...canary, fresh: { ...canary.fresh }, old: { ...canary.old } },
+      canary: canary && { ...canary, candidate: { ...canary.candidate }, old: { ...canary.old } },
     },
     traffic: { ...state.traffic },
-    ending: { ...state.ending },
+    shutdown: { ...state.shutdown },
     overload: { ...state.overload },
     counters: { ...state.counters, kills: { ...state.counters.kills } },
   }

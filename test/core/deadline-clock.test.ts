@@ -76,7 +76,7 @@ t.test(
       // Before it kills a kid, the parent checks for CPU starvation.
       const before = scenario.now
       scenario.now = Math.max(scenario.nextDeadline(), before + 1)
-      scenario.dispatch({ type: 'starved', kid: 1, time: scenario.now - before })
+      scenario.dispatch({ type: 'starved', kid: 1, cpuWaitMs: scenario.now - before })
       killed = ofType(scenario.turn(), 'kill')
     }
     t.match(killed, [{ detail: 'did not answer order 1 within 1000 ms' }])
@@ -97,26 +97,26 @@ t.test(
     scenario.arriveAndTurn(1)
     scenario.answerOrder(1, 1)
     scenario.turn()
-    const { due = 0 } = scenario.kid(1).holds[0] ?? {}
+    const { dueAt = 0 } = scenario.kid(1).activeBatches[0] ?? {}
     scenario.now += 3_000
-    scenario.dispatch({ type: 'starved', kid: 1, time: 1_000 })
-    scenario.dispatch({ type: 'starved', kid: 1, time: 1_000 })
-    t.equal(scenario.kid(1).holds[0]?.due, due + 1_000)
+    scenario.dispatch({ type: 'starved', kid: 1, cpuWaitMs: 1_000 })
+    scenario.dispatch({ type: 'starved', kid: 1, cpuWaitMs: 1_000 })
+    t.equal(scenario.kid(1).activeBatches[0]?.dueAt, dueAt + 1_000)
     scenario.now += 50
     scenario.arriveAndTurn(1)
-    const { due: answer = 0 } = scenario.kid(1).order ?? {}
-    scenario.dispatch({ type: 'starved', kid: 1, time: 50 })
-    t.equal(scenario.kid(1).order?.due, answer)
+    const { dueAt: answer = 0 } = scenario.kid(1).order ?? {}
+    scenario.dispatch({ type: 'starved', kid: 1, cpuWaitMs: 50 })
+    t.equal(scenario.kid(1).order?.dueAt, answer)
   },
 )
 
 t.test('CPU starvation: a starting kid is credited exactly the time that it waited', async (t) => {
   const scenario = new Scenario({ startKids: 1, maxKids: 1, readyTimeout: 10_000 })
   scenario.turn()
-  const killedAfter = (ms: number, time: number) => {
+  const killedAfter = (ms: number, cpuWaitMs: number) => {
     scenario.advance(ms - 1)
     scenario.now += 1
-    scenario.dispatch({ type: 'starved', kid: 1, time })
+    scenario.dispatch({ type: 'starved', kid: 1, cpuWaitMs })
     return ofType(scenario.turn(), 'kill').map(({ reason }) => reason)
   }
   t.strictSame(killedAfter(10_000, 7_000), [])
@@ -131,7 +131,7 @@ t.test('CPU starvation: does not extend stopTimeout', async (t) => {
   scenario.stop()
   scenario.turn()
   scenario.now += 10_000
-  scenario.dispatch({ type: 'starved', kid: 1, time: 9_000 })
+  scenario.dispatch({ type: 'starved', kid: 1, cpuWaitMs: 9_000 })
   t.match(ofType(scenario.turn(), 'kill'), [{ reason: 'stop timeout' }])
 })
 
@@ -144,10 +144,10 @@ t.test(
       [100, 99, 90],
     ] as const) {
       const { state } = new Scenario()
-      Object.assign(state, { due: 1_000, lastStep: 1_000, wokeAt: 1_000 - awakeMs })
-      state.ending.stopBy = 5_000
+      Object.assign(state, { nextTurnAt: 1_000, lastStepAt: 1_000, wokeAt: 1_000 - awakeMs })
+      state.shutdown.stopBy = 5_000
       compensateForSuspend(state, 1_000 + delayMs)
-      t.equal(state.ending.stopBy, 5_000 + creditMs)
+      t.equal(state.shutdown.stopBy, 5_000 + creditMs)
     }
   },
 )
@@ -168,14 +168,14 @@ t.test(
     const kid = Object.assign(scenario.kid(1), { deadline: now + 500 })
     const postpone = (pausedMs: number, elapsedMs: number) => {
       postponeDeadlines(state, kid, pausedMs, now + elapsedMs)
-      return [kid.deadline, kid.order?.due, kid.holds[0]?.due].map((at = 0) => at - now)
+      return [kid.deadline, kid.order?.dueAt, kid.activeBatches[0]?.dueAt].map((at = 0) => at - now)
     }
     t.strictSame(postpone(10, 50), [510, 1_010, 2_010])
     t.strictSame(postpone(90, 50), [560, 1_060, 2_060])
     t.strictSame(postpone(90, -50), [560, 1_060, 2_060])
-    state.ending.stopBy = now + 570
+    state.shutdown.stopBy = now + 570
     t.equal(postpone(50, 50)[0], 570)
-    state.ending.stopBy = now
+    state.shutdown.stopBy = now
     t.equal(postpone(50, 50)[0], 570, 'a deadline never moves back')
   },
 )

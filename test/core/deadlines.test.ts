@@ -16,17 +16,24 @@ function withOpenOrder(changes = {}): Scenario {
 t.test('deadlines: an idle server has none', async (t) => {
   const scenario = Scenario.ready()
   scenario.advance(20_000)
-  t.equal(scenario.state.due, never)
+  t.equal(scenario.state.nextTurnAt, never)
 })
 
 t.test('deadlines: an order that is answered in time leaves no wakeup behind', async (t) => {
   const scenario = Scenario.ready({ startKids: 1, maxKids: 1, connectionTimeout: 60_000 })
   scenario.advance(2_000)
   scenario.arriveAndTurn()
-  t.ok(scenario.state.due <= scenario.now + 5, 'a wakeup is scheduled while the order is open')
+  t.ok(
+    scenario.state.nextTurnAt <= scenario.now + 5,
+    'a wakeup is scheduled while the order is open',
+  )
   scenario.answerOrder(1, 1)
   scenario.turn()
-  t.equal(scenario.state.due, scenario.now + 60_000, 'the next deadline is the connection timeout')
+  t.equal(
+    scenario.state.nextTurnAt,
+    scenario.now + 60_000,
+    'the next deadline is the connection timeout',
+  )
 })
 
 t.test(
@@ -135,7 +142,7 @@ testScripts({
       pass 99; pass 1: kill 1 for connection timeout, spawn 2`,
   ],
   'connectionTimeout: a kid that ends connections itself gets 1 s more': [
-    { startKids: 1, maxKids: 1, kidEndsConnections: true, connectionTimeout: 100 },
+    { startKids: 1, maxKids: 1, kidEnforcesConnectionTimeout: true, connectionTimeout: 100 },
     '1 serves; pass 1099; pass 1: kill 1 for connection timeout, spawn 2',
   ],
 })
@@ -145,7 +152,7 @@ t.test('hurry: a start that has already taken too long ends in the next turn', a
   scenario.turn()
   scenario.advance(20_000)
   scenario.dispatch({ type: 'hurry' })
-  t.equal(scenario.state.due, scenario.now)
+  t.equal(scenario.state.nextTurnAt, scenario.now)
   t.match(ofType(scenario.turn(), 'tooSlow'), [{ detail: 'did not start within 20000 ms' }])
 })
 

@@ -24,7 +24,7 @@ const faults: Record<string, [(scenario: Scenario, kid: number) => unknown, numb
     [1_000, 2_000, 4_000, 8_000],
   ],
   'do not read their commands': [
-    (scenario, kid) => scenario.dispatch({ type: 'unsent', kid, why: 'full' }),
+    (scenario, kid) => scenario.dispatch({ type: 'unsent', kid, reason: 'full' }),
     [1_000, 2_000, 4_000, 8_000],
   ],
   // The seventh kid is spawned after the backoff, so its accept resets the budget.
@@ -44,7 +44,9 @@ for (const [name, [misbehave, expected]] of Object.entries(faults)) {
     const backoffsMs: number[] = []
     for (let kid = 1; kid <= 8; kid++) {
       misbehave(scenario, kid)
-      backoffsMs.push(...ofType(scenario.reap(kid), 'spawnsRest').map(({ rest }) => rest))
+      backoffsMs.push(
+        ...ofType(scenario.reap(kid), 'spawnBackoff').map(({ backoffMs }) => backoffMs),
+      )
       // The successor of a killed kid is spawned before that kid is reaped.
       if (!scenario.state.kids.has(kid + 1)) scenario.advance(backoffsMs.at(-1) ?? 0)
       scenario.receiveLine(kid + 1, 'idle 1')
@@ -83,9 +85,9 @@ for (const [rule, [isUp, after, expected]] of Object.entries(backoffCases)) {
       const kid = at + 2
       if (isUp && at > 0) scenario.receiveLine(kid, 'idle 1')
       scenario.advance(milliseconds)
-      const [{ rest } = { rest: 0 }] = ofType(scenario.reap(kid), 'spawnsRest')
-      scenario.advance(rest)
-      return rest
+      const [{ backoffMs } = { backoffMs: 0 }] = ofType(scenario.reap(kid), 'spawnBackoff')
+      scenario.advance(backoffMs)
+      return backoffMs
     })
     t.equal(found.join(' '), expected)
   })
@@ -95,7 +97,7 @@ t.test('restart backoff: is not reset by an older kid that keeps serving', async
   const scenario = Scenario.ready({ startKids: 2, maxKids: 2 })
   const backoffsMs: number[] = []
   for (let kid = 2; kid <= 8; kid++) {
-    backoffsMs.push(...ofType(scenario.reap(kid), 'spawnsRest').map(({ rest }) => rest))
+    backoffsMs.push(...ofType(scenario.reap(kid), 'spawnBackoff').map(({ backoffMs }) => backoffMs))
     scenario.arriveAndTurn()
     scenario.answerOrder(1, 1)
     scenario.finishConnection(1)
@@ -111,7 +113,7 @@ t.test('restart backoff: is not triggered by kids that are killed for being slow
     scenario.arriveAndTurn()
     scenario.answerOrder(kid, 1)
     t.match(ofType(scenario.advance(100), 'kill'), [{ reason: 'connection timeout' }])
-    t.strictSame(ofType(scenario.reap(kid), 'spawnsRest'), [])
+    t.strictSame(ofType(scenario.reap(kid), 'spawnBackoff'), [])
     scenario.receiveLine(kid + 1, 'idle 1')
     scenario.turn()
   }
@@ -182,8 +184,8 @@ testScripts({
     `
       1 dies: gone 1; turn: spawn 3; 3 dies: gone 3; turn: spawn 4; 4 dies: gone 4;
       turn: spawn 5; 5 dies: gone 5; turn: spawn 6; 6 dies: gone 6; turn: spawn 7;
-      7 dies: gone 7, spawnsRest 1000; pass 999; pass 1: spawn 8;
-      8 dies: gone 8, spawnsRest 2000; pass 1999; pass 1: spawn 9; 9 says idle 1: up 9;
+      7 dies: gone 7, spawnBackoff 1000; pass 999; pass 1: spawn 8;
+      8 dies: gone 8, spawnBackoff 2000; pass 1999; pass 1: spawn 9; 9 says idle 1: up 9;
       9 dies: gone 9; turn: spawn 10 (one that came up ends it)`,
   ],
   'restart backoff: an empty pool still tries one kid per second': [
@@ -191,8 +193,8 @@ testScripts({
     `
       2 dies: gone 2; turn: spawn 3; 3 says idle 1: up 3; 3 dies: gone 3; turn: spawn 4;
       4 says idle 1: up 4; 4 dies: gone 4; turn: spawn 5; 5 says idle 1: up 5; 5 dies: gone 5;
-      turn: spawn 6; 6 says idle 1: up 6; 6 dies: gone 6, spawnsRest 1000; turn; pass 999;
-      pass 1: spawn 7; 7 says idle 1: up 7; 7 dies: gone 7, spawnsRest 2000;
+      turn: spawn 6; 6 says idle 1: up 6; 6 dies: gone 6, spawnBackoff 1000; turn; pass 999;
+      pass 1: spawn 7; 7 says idle 1: up 7; 7 dies: gone 7, spawnBackoff 2000;
       pass 1500 (the rest is two seconds long); 1 dies: gone 1;
       turn: spawn 8 (but not with nobody there); 8 says idle 1: up 8; 8 dies: gone 8; pass 499`,
   ],
@@ -205,7 +207,7 @@ testScripts({
       3 dies: gone 3; turn: spawn 4; 4 hangup; turn (so that it cannot cheat the budget);
       4 dies: gone 4; turn: spawn 5; 5 hangup; turn (so that it cannot cheat the budget);
       5 dies: gone 5; turn: spawn 6; 6 hangup; turn (so that it cannot cheat the budget);
-      6 dies: gone 6, spawnsRest 1000; turn`,
+      6 dies: gone 6, spawnBackoff 1000; turn`,
     ],
   'hangup: a pending kid that keeps running is killed after acceptTimeout': [
     { startKids: 1, maxKids: 1 },

@@ -4,7 +4,7 @@
  */
 
 import t from 'tap'
-import { MAX_REPORTED } from '../../src/protocol/limits.js'
+import { MAX_REPORTED_CONNECTIONS } from '../../src/protocol/limits.js'
 import { effectTypes, Scenario } from './scenario.js'
 import { testScripts } from './scripts.js'
 
@@ -58,7 +58,7 @@ t.test('report: a kid that supports `clients` is asked only while it has clients
 t.test('report: a kid that lists more than MAX_REPORTED connections is killed', async (t) => {
   const scenario = withDetachedConnection()
   scenario.dispatch({ type: 'ask', kid: 1 })
-  for (let i = 0; i < MAX_REPORTED; i++)
+  for (let i = 0; i < MAX_REPORTED_CONNECTIONS; i++)
     t.same(scenario.receiveLine(1, `detached ${i} x`).length, 1)
   t.match(scenario.receiveLine(1, 'detached 0 x'), [{ type: 'kill', reason: 'protocol' }])
 })

@@ -45,20 +45,20 @@ t.test(
       growthSteps.push(scenario.counters.spawns - before)
     }
     t.same(growthSteps, [1, 2, 4, 8, 4, 0])
-    t.equal(scenario.census.idle, 20, 'the pool stops growing at minSpare')
+    t.equal(scenario.poolSnapshot.idleCount, 20, 'the pool stops growing at minSpare')
   },
 )
 
 t.test('minSpare: a spare that is used within an interval is replaced at its end', async (t) => {
   const scenario = Scenario.ready(elasticSettings({ startKids: 1 }))
   scenario.advance(2_000)
-  t.equal(scenario.census.idle, 1)
+  t.equal(scenario.poolSnapshot.idleCount, 1)
   // This turn begins an interval in which no spare is missing.
   scenario.turn()
   scenario.arriveAndTurn()
   t.same(ofType(scenario.answerOrder(1, 1), 'spawn'), [])
   t.same(ofType(scenario.turn(), 'spawn'), [])
-  t.ok(scenario.state.due <= scenario.now + 1_000, 'the core schedules a wakeup')
+  t.ok(scenario.state.nextTurnAt <= scenario.now + 1_000, 'the core schedules a wakeup')
   t.equal(
     ofType(scenario.advance(1_001), 'spawn').length,
     1,
@@ -75,8 +75,8 @@ t.test('maxSpare: surplus kids retire one per second, the longest idle first', a
     reapExitingKids(scenario)
   }
   t.same(retiredKids, [2, 3, 4, 5], 'the kid with index 0 stays')
-  t.equal(scenario.census.idle, 4)
-  t.equal(scenario.state.due, never, 'no further wakeup is scheduled')
+  t.equal(scenario.poolSnapshot.idleCount, 4)
+  t.equal(scenario.state.nextTurnAt, never, 'no further wakeup is scheduled')
 })
 
 t.test('maxSpare: kids that become idle are retired without any further event', async (t) => {
@@ -90,7 +90,7 @@ t.test('maxSpare: kids that become idle are retired without any further event', 
   scenario.advance(1_500)
   for (let kid = 1; kid <= 6; kid++) scenario.finishConnection(kid)
   scenario.turn()
-  t.ok(scenario.state.due <= scenario.now + 1_000, 'the core schedules a wakeup')
+  t.ok(scenario.state.nextTurnAt <= scenario.now + 1_000, 'the core schedules a wakeup')
   const effects = scenario.advance(20_000)
   t.ok(ofType(effects, 'leave').length > 0, 'a kid retires without any other event')
 })
@@ -109,7 +109,7 @@ t.test('resize: a fixed pool that is shrunk retires a kid within a second', asyn
   scenario.advance(300)
   scenario.dispatch({ type: 'resize', by: -1 })
   scenario.turn()
-  t.ok(scenario.state.due <= scenario.now + 1_000, 'the core schedules a wakeup')
+  t.ok(scenario.state.nextTurnAt <= scenario.now + 1_000, 'the core schedules a wakeup')
   t.same(
     ofType(scenario.advance(1_001), 'leaving').map(({ reason }) => reason),
     ['retire'],
@@ -149,7 +149,7 @@ testScripts({
     `
       begin; turn: watch; come 1: unwatch, spawn 1; 1 dies: gone 1; turn: spawn 2;
       2 dies: gone 2; turn: spawn 3; 3 dies: gone 3; turn: spawn 4; 4 dies: gone 4;
-      turn: spawn 5; 5 dies: gone 5, spawnsRest 1000; turn;
+      turn: spawn 5; 5 dies: gone 5, spawnBackoff 1000; turn;
       pass 999: overloadBegan (after five there is rest); pass 2: spawn 6`,
   ],
   'poolFull: is reported once, and only together with an overload': [

@@ -48,7 +48,7 @@ t.test(
     let reportCount = 0
     for (let step = 1; step <= 9; step++) {
       for (const kid of [1, 2]) scenario.answerOrder(kid, 0)
-      reportCount += ofType(scenario.turn(), 'listenerRests').length
+      reportCount += ofType(scenario.turn(), 'listenerBackoff').length
       delays.push(scenario.listener().retryAt - scenario.now)
       t.strictSame(describeOrders(scenario.turn()), [], 'no busy loop')
       t.equal(describeOrders(scenario.advance(delays.at(-1) ?? 0)).length, 2)
@@ -86,7 +86,7 @@ for (const [code, state] of shortages) {
     async (t) => {
       const scenario = Scenario.ready({ startKids: 2, maxKids: 2 })
       scenario.arriveAndTurn()
-      t.strictSame(scenario.failOrder(2, code), [{ type: 'listenerRests', listener: 0, code }])
+      t.strictSame(scenario.failOrder(2, code), [{ type: 'listenerBackoff', listener: 0, code }])
       t.equal(scenario.kidState(2), state)
       t.strictSame(effectTypes(scenario.advance(99)), [])
       t.strictSame(describeOrders(scenario.advance(1)), ['1 x 1'])
@@ -113,8 +113,8 @@ t.test(
   async (t) => {
     const scenario = Scenario.ready()
     scenario.arrive()
-    t.strictSame(scenario.dispatch({ type: 'turn', depths: [-22] }), [])
-    t.strictSame(scenario.dispatch({ type: 'turn', depths: [1] }), [])
+    t.strictSame(scenario.dispatch({ type: 'turn', backlogLengths: [-22] }), [])
+    t.strictSame(scenario.dispatch({ type: 'turn', backlogLengths: [1] }), [])
     t.strictSame(describeOrders(scenario.advance(100)), ['2 x 1'])
   },
 )
@@ -146,9 +146,9 @@ testScripts({
   'accept error ENFILE: is reported once, even after partly successful accepts': [
     { startKids: 1, maxKids: 1, slots: 8 },
     `
-      come 8: unwatch, order 1 x 8; 1 fails ENFILE 1: listenerRests ENFILE;
+      come 8: unwatch, order 1 x 8; 1 fails ENFILE 1: listenerBackoff ENFILE;
       pass 100: order 1 x 7; 1 fails ENFILE 1; pass 100: order 1 x 6; 1 accepts 1;
-      turn: order 1 x 5; 1 fails ENFILE: listenerRests ENFILE (and again after that)`,
+      turn: order 1 x 5; 1 fails ENFILE: listenerBackoff ENFILE (and again after that)`,
   ],
   'accept error EMFILE: the kid is drained, finishes its connections and is replaced': [
     { startKids: 1, maxKids: 1, slots: 2 },
@@ -166,7 +166,7 @@ testScripts({
   'empty answers: a resource shortage does not count against a kid': [
     { startKids: 2, maxKids: 2 },
     `
-      come 1: unwatch, order 2 x 1; 2 fails ENFILE: listenerRests ENFILE; pass 100: order 1 x 1;
+      come 1: unwatch, order 2 x 1; 2 fails ENFILE: listenerBackoff ENFILE; pass 100: order 1 x 1;
       1 accepts 1; 1 finishes: done 1 1; pass 100: watch; 1 takes; pass 100: watch;
       1 finishes: done 1 1; pass 100; 1 takes; pass 100: watch; 1 finishes: done 1 1; pass 100;
       1 takes; pass 100: watch; 1 finishes: done 1 1; pass 100`,

@@ -4,7 +4,7 @@ import t from 'tap'
 import { ofType, Scenario } from './scenario.js'
 import { testScripts } from './scripts.js'
 
-const oneApp = { startKids: 1, maxKids: 1, minKids: 1, startsAlone: true }
+const oneApp = { startKids: 1, maxKids: 1, minKids: 1, startsFirstKidAlone: true }
 
 testScripts({
   'first start: an app with one kid is tried three times': [
@@ -14,7 +14,7 @@ testScripts({
       3 dies: gone 3; turn: unwatch, closeListener, stopped`,
   ],
   'first start: a failed attempt does not use up a kid of an autoscaling pool': [
-    { startKids: 2, minKids: 0, startsAlone: true },
+    { startKids: 2, minKids: 0, startsFirstKidAlone: true },
     `
       begin; turn: watch, spawn 1; 1 dies: gone 1; turn: spawn 2; 2 says idle 1: up 2;
       turn: spawn 3; turn; kids: idle, pending`,

@@ -67,7 +67,7 @@ t.test('freeze: a kid near maxConnections keeps serving beyond the limit', async
   scenario.reap(2)
   scenario.dispatch({ type: 'freeze' })
   t.same(poolChanges(serve(scenario, 5)), [])
-  t.equal(scenario.kid(1).taken, 14)
+  t.equal(scenario.kid(1).acceptedCount, 14)
 })
 
 t.test('freeze: with maxConnections 1, no kid serves a second connection', async (t) => {

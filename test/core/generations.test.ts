@@ -18,7 +18,7 @@ function reload(scenario: Scenario, changes: Partial<CoreSettings> = {}): void {
 
 /** The number of kids that can take orders, now or when they have a free slot. */
 function countServingKids(scenario: Scenario): number {
-  return scenario.census.staying - scenario.census.pending
+  return scenario.poolSnapshot.stayingCount - scenario.poolSnapshot.startingCount
 }
 
 function runTurns(scenario: Scenario): void {
@@ -138,7 +138,7 @@ t.test('reload: a busy elastic pool is replaced at its current size', async (t) 
   for (let kid = 1; kid <= 5; kid++) scenario.answerOrder(kid, 1)
   reload(scenario, { startKids: 1 })
   runTurns(scenario)
-  t.equal(scenario.census.pending, 5)
+  t.equal(scenario.poolSnapshot.startingCount, 5)
   settle(scenario)
   t.equal(scenario.state.rollout, undefined)
   t.ok(
@@ -188,7 +188,7 @@ t.test('reload: works normally after the server was parked during the previous o
   reload(scenario)
   settle(scenario)
   t.equal(scenario.state.generations.current, 3)
-  t.equal(scenario.census.idle, 2)
+  t.equal(scenario.poolSnapshot.idleCount, 2)
 })
 
 for (const graceful of [true, false]) {

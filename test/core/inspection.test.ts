@@ -20,13 +20,13 @@ testScripts({
       up pings; pass 10001; tick: ping 1; 1 inspected on; pass 1000; tick; 1 inspected off;
       tick: ping 1`,
   ],
-  'rollCall: pings an idle kid at once, unless it has just sent a status': [
+  'pingAll: pings an idle kid at once, unless it has just sent a status': [
     single,
-    'up pings; tick; pass 1000; rollCall; tick; pass 1; rollCall: ping 1',
+    'up pings; tick; pass 1000; pingAll; tick; pass 1; pingAll: ping 1',
   ],
-  'rollCall: a kid counts as blocked 500 ms after the ping': [
+  'pingAll: a kid counts as blocked 500 ms after the ping': [
     single,
-    'up pings; pass 1001; rollCall: ping 1; pass 499; rollCall; kids: idle; pass 1; rollCall; kids: late',
+    'up pings; pass 1001; pingAll: ping 1; pass 499; pingAll; kids: idle; pass 1; pingAll; kids: late',
   ],
   'stopped kid: is killed when its order is overdue and clients wait': [
     single,
@@ -37,7 +37,7 @@ testScripts({
   'stopped kid: is killed only after clients have waited for half the timeout': [
     single,
     `
-      up pings; pass 1001; rollCall: ping 1; pass 500; rollCall; pass 500; come: unwatch;
+      up pings; pass 1001; pingAll: ping 1; pass 500; pingAll; pass 500; come: unwatch;
       pass 499: overloadBegan; 1 stopped; pass 1; 1 stopped: kill 1 for accept timeout`,
   ],
   'stopped kid: is not killed while it drains': [
@@ -61,10 +61,10 @@ t.test('inspection: pauses the timeouts of orders and connections', async (t) =>
     if (isAccepted) scenario.answerOrder(1, 1)
     scenario.advance(400)
     t.strictSame(scenario.dispatch({ type: 'inspected', kid: 1, on: true }), [{ type: 'again' }])
-    t.equal(scenario.census.due, Number.POSITIVE_INFINITY)
+    t.equal(scenario.poolSnapshot.nextDeadline, Number.POSITIVE_INFINITY)
     scenario.advance(5_000)
     // Another deadline makes the turn check all kids.
-    scenario.state.due = scenario.now
+    scenario.state.nextTurnAt = scenario.now
     scenario.turn()
     scenario.dispatch({ type: 'stopped', kid: 1, bySignal: true })
     scenario.dispatch({ type: 'inspected', kid: 1, on: false })

@@ -3,14 +3,14 @@
  */
 
 import { isDeepStrictEqual } from 'node:util'
-import { takeCensus } from '../../src/core/census.js'
 import type { Effect, Event } from '../../src/core/events.js'
 import { compensateForSuspend } from '../../src/core/kids/deadline-clock.js'
-import { isPoolMember } from '../../src/core/kids/indexes.js'
 import { isFull, type Kid } from '../../src/core/kids/kid-record.js'
 import { getKidState, isExiting, isIdle, type KidState } from '../../src/core/kids/kid-states.js'
-import { poolRollout } from '../../src/core/rollout/rollout-record.js'
-import { needsBacklogDepth, type State } from '../../src/core/state.js'
+import { isPoolMember } from '../../src/core/kids/pool-indexes.js'
+import { takePoolSnapshot } from '../../src/core/pool-snapshot.js'
+import { rolloutChangingPool } from '../../src/core/rollout/rollout-record.js'
+import { needsBacklogLength, type State } from '../../src/core/state.js'
 import { cloneState } from './clone.js'
 import { keepAliveViolations } from './keep-alive-invariants.js'
 import { isAllowedStatus } from './protocol-oracle.js'
@@ -26,7 +26,7 @@ export function stateViolations(state: State): string[] {
     if (!holds) violations.push(message())
   }
   const { counters, listeners, settings } = state
-  const { orders } = takeCensus(state)
+  const { orders } = takePoolSnapshot(state)
   const indexes = new Set<number>()
   let heldCount = 0
   for (const [number, kid] of state.kids) {
@@ -48,7 +48,7 @@ export function stateViolations(state: State): string[] {
   )
   const isClosed = state.phase === 'leaving' || state.phase === 'stopped'
   listeners.forEach((listener, number) => {
-    const inFlight = orders[number]?.inFlight ?? never
+    const inFlight = orders[number]?.openOrderCount ?? never
     expect(
       inFlight <= settings.maxOrders,
       () => `listener ${number} has at most maxOrders open orders`,
@@ -63,7 +63,7 @@ export function stateViolations(state: State): string[] {
     )
     expect(
       // A program may close its listener earlier.
-      listener.open === !isClosed || (!listener.open && settings.programsListen),
+      listener.open === !isClosed || (!listener.open && settings.appsCallListen),
       () => `listener ${number} is open until the kids are drained`,
     )
   })
@@ -77,29 +77,34 @@ export function kidViolations(kid: Kid): string[] {
   const expect = (holds: boolean, message: LazyMessage) => {
     if (!holds) violations.push(message())
   }
-  const { holds, order, slots, stage, canOvercommit } = kid
-  const sum = holds.reduce((total, hold) => total + hold.count, 0)
+  const { activeBatches, order, slots, stage, canOvercommit } = kid
+  const sum = activeBatches.reduce((total, hold) => total + hold.count, 0)
   expect(kid.held === sum, () => 'holds the sum of its holds')
   expect(
-    holds.every(({ count }) => count > 0),
+    activeBatches.every(({ count }) => count > 0),
     () => 'has no empty hold',
   )
   // The open order is not included, because parked connections may resume while it is in transit.
   expect(canOvercommit || kid.held <= slots, () => 'has slots for what it holds')
   expect(kid.waiting <= kid.parked, () => 'has requests waiting of parked connections only')
   expect(
-    order === undefined || order.excused || order.isForQueue || canOvercommit || kid.held < slots,
+    order === undefined ||
+      order.isEmptyAnswerExcused ||
+      order.isForRequestQueue ||
+      canOvercommit ||
+      kid.held < slots,
     () => 'is excused for an order that finds it full',
   )
   expect(
-    kid.taken + (order?.isForQueue === false ? order.count : 0) <= kid.connectionLimit,
+    kid.acceptedCount + (order?.isForRequestQueue === false ? order.count : 0) <=
+      kid.connectionLimit,
     () => 'is never ordered more than it may take',
   )
   expect((stage === 'pending') <= (slots === 0), () => 'is pending until it says its slots')
   if (order?.isStanding) {
-    expect(order.excused && !order.late, () => 'is excused for its standing order')
+    expect(order.isEmptyAnswerExcused && !order.isLate, () => 'is excused for its standing order')
     expect(
-      (order.at === never) === (isFull(kid) && !canOvercommit),
+      (order.timeoutStartedAt === never) === (isFull(kid) && !canOvercommit),
       () => 'has time to answer a standing order from when a slot is free',
     )
   }
@@ -120,11 +125,11 @@ function earliestDeadline(state: State, now: number): number {
     deadlines.push(kid.deadline)
     if (kid.inspectedAt !== undefined) continue
     if (kid.order !== undefined) {
-      deadlines.push(kid.order.due)
-      const { late, isStanding } = kid.order
-      if (!late && !isStanding) deadlines.push(kid.order.at + settings.lateAfter)
+      deadlines.push(kid.order.dueAt)
+      const { isLate, isStanding } = kid.order
+      if (!isLate && !isStanding) deadlines.push(kid.order.timeoutStartedAt + settings.lateAfter)
     }
-    for (const hold of kid.holds) deadlines.push(hold.due)
+    for (const hold of kid.activeBatches) deadlines.push(hold.dueAt)
   }
   const addIfFuture = (at: number) => deadlines.push(at > now ? at : never)
   for (const listener of state.listeners) {
@@ -134,11 +139,12 @@ function earliestDeadline(state: State, now: number): number {
     addIfFuture(listener.retryAt)
   }
   if (state.phase === 'running') {
-    const { announced, began, hadRoom, lastSeen } = state.overload
-    if (began !== undefined && announced === undefined) addIfFuture(began + 100)
-    if (began === undefined && announced !== undefined && hadRoom) addIfFuture(lastSeen + 1_000)
+    const { reportedSince, beganAt, hadFreeSlot, lastSeenAt } = state.overload
+    if (beganAt !== undefined && reportedSince === undefined) addIfFuture(beganAt + 100)
+    if (beganAt === undefined && reportedSince !== undefined && hadFreeSlot)
+      addIfFuture(lastSeenAt + 1_000)
   }
-  if (state.phase === 'draining') deadlines.push(state.ending.stopBy)
+  if (state.phase === 'draining') deadlines.push(state.shutdown.stopBy)
   return Math.min(never, ...deadlines)
 }
 
@@ -168,11 +174,12 @@ export function stepViolations(
     spawnCount === 0 || isCanarySpawned || countPoolMembers(after) <= after.settings.maxKids,
     () => 'no spawn beyond maxKids',
   )
-  const reload = poolRollout(after)
+  const reload = rolloutChangingPool(after)
   if (spawnCount > 0 && reload !== undefined) {
-    const { kept, staying } = takeCensus(after)
+    const { memberCounts, stayingCount } = takePoolSnapshot(after)
     expect(
-      kept.pending <= reload.maxStarting || staying <= after.settings.maxKids,
+      memberCounts.startingCount <= reload.maxStartingKids ||
+        stayingCount <= after.settings.maxKids,
       () => 'a reload starts no more kids at once than it may',
     )
   }
@@ -196,7 +203,7 @@ export function stepViolations(
   for (const effect of effects) {
     if (effect.type === 'order' && effect.forQueue) {
       const queuedCounts = [...after.kids.values()].map(
-        ({ queued, order }) => queued + (order?.isForQueue ? order.count : 0),
+        ({ queued, order }) => queued + (order?.isForRequestQueue ? order.count : 0),
       )
       expect(after.isNewestFirst, () => 'orders for queues go out only while clients give up')
       expect(before.kids.get(effect.kid)?.order === undefined, () => 'a kid has one order')
@@ -205,7 +212,7 @@ export function stepViolations(
         () => 'all queues together stay within the backlog',
       )
     } else if (effect.type === 'order') {
-      const { standing } = effect
+      const { isStanding } = effect
       expect(event.type === 'turn', () => 'orders go out in a turn')
       const previousState = stateOfKid(before, effect.kid)
       const kid = after.kids.get(effect.kid)
@@ -217,7 +224,7 @@ export function stepViolations(
         previousState === 'idle' ||
           isSwitched ||
           isOvercommitting ||
-          (standing && previousState === 'busy'),
+          (isStanding && previousState === 'busy'),
         () => `kid ${effect.kid} was ${previousState}`,
       )
       expect(
@@ -226,9 +233,9 @@ export function stepViolations(
       )
       // A standing order is for the next free slots, so it may be for more connections than slots.
       const freeSlots = isOvercommitting ? 1 : (kid?.slots ?? 0) - (kid?.held ?? 0)
-      const maxCount = standing ? Math.max(8, kid?.slots ?? 0) : freeSlots
+      const maxCount = isStanding ? Math.max(8, kid?.slots ?? 0) : freeSlots
       expect(effect.count <= maxCount, () => `kid ${effect.kid} has slots for what it is ordered`)
-      if (standing) violations.push(...standingOrderViolations(after, effect.kid, previousState))
+      if (isStanding) violations.push(...standingOrderViolations(after, effect.kid, previousState))
       expect(!ordered.has(effect.kid), () => `kid ${effect.kid} got one order`)
       ordered.add(effect.kid)
       expect(
@@ -242,7 +249,7 @@ export function stepViolations(
     }
   }
   if (event.type === 'turn')
-    violations.push(...turnViolations(before, event.depths, now, effects, after))
+    violations.push(...turnViolations(before, event.backlogLengths, now, effects, after))
   violations.push(...keepAliveViolations(before, event, now, effects, after))
   if (event.type === 'status') violations.push(...statusViolations(before, event, effects, after))
   return violations
@@ -255,7 +262,7 @@ function switchoverViolations(effects: readonly Effect[], after: State): string[
   const generations = orderedKids.map((kid) => after.kids.get(kid)?.generation ?? current)
   const isMixed = new Set(generations).size > 1
   // With no old kid alive, the old release cannot be served anyway.
-  const isEarly = poolRollout(after)?.phase === 'starting' && generations.includes(current)
+  const isEarly = rolloutChangingPool(after)?.phase === 'starting' && generations.includes(current)
   return isMixed || isEarly ? ['clients go to one release'] : []
 }
 
@@ -304,7 +311,7 @@ function standingOrderViolations(
     before === 'idle' || ![...kids.values()].some(isIdle),
     () => 'a busy kid gets a standing order while no kid is idle',
   )
-  expect(kid?.supportsStanding === true, () => `kid ${number} takes standing orders`)
+  expect(kid?.supportsStandingOrders === true, () => `kid ${number} takes standing orders`)
   expect(kid?.waiting === 0, () => `no request waits in kid ${number}`)
   const isClassic = settings.maxOrders === 1
   const canShed = settings.overload === 'abrupt' || settings.shedAfter !== never
@@ -321,32 +328,32 @@ function turnViolations(
   after: State,
 ): string[] {
   const violations: string[] = []
-  const { idle, orders } = takeCensus(after)
-  if (after.due > earliestDeadline(after, now))
+  const { idleCount, orders } = takePoolSnapshot(after)
+  if (after.nextTurnAt > earliestDeadline(after, now))
     violations.push('the next turn is too late for what is due')
   after.listeners.forEach((listener, number) => {
-    const { inFlight, promised, standing } = orders[number] ?? {
-      inFlight: 0,
-      promised: 0,
-      standing: 0,
+    const { openOrderCount, reservedConnections, standingConnections } = orders[number] ?? {
+      openOrderCount: 0,
+      reservedConnections: 0,
+      standingConnections: 0,
     }
     const previousListener = before.listeners[number]
     const depth = depths[number] ?? 0
     const sentOrders = effects.filter(
-      (effect) => effect.type === 'order' && effect.listener === number && !effect.standing,
+      (effect) => effect.type === 'order' && effect.listener === number && !effect.isStanding,
     )
     const hasLateOrder = [...after.kids.values()].some(
       ({ number: kid, order }) =>
-        order?.listener === number && order.late && before.kids.get(kid)?.order?.late === false,
+        order?.listener === number && order.isLate && before.kids.get(kid)?.order?.isLate === false,
     )
     const isDue = previousListener?.findings.hasLateOrder === true || hasLateOrder
-    if (sentOrders.length > 0 && !isDue && promised > depth && !after.isNewestFirst) {
-      violations.push(`listener ${number} has promised ${promised} of ${depth}`)
+    if (sentOrders.length > 0 && !isDue && reservedConnections > depth && !after.isNewestFirst) {
+      violations.push(`listener ${number} has promised ${reservedConnections} of ${depth}`)
     }
     const hasStandingOrder = effects.some(
-      (effect) => effect.type === 'order' && effect.listener === number && effect.standing,
+      (effect) => effect.type === 'order' && effect.listener === number && effect.isStanding,
     )
-    if (hasStandingOrder && promised + standing > depth) {
+    if (hasStandingOrder && reservedConnections + standingConnections > depth) {
       violations.push(`listener ${number} has more standing orders than connections`)
     }
     const isWatched = effects.some(
@@ -355,18 +362,18 @@ function turnViolations(
     if (isWatched && depth !== 0) violations.push(`listener ${number} is watched and not dry`)
     // No starvation: waiting connections are ordered if a kid is idle and the listener is not
     // backing off.
-    const hasWaiting = Math.min(depth, listener.toServe) > 0
+    const hasWaiting = Math.min(depth, listener.remainingToAccept) > 0
     const wasPolled =
       previousListener !== undefined &&
-      needsBacklogDepth(before, number, now) &&
+      needsBacklogLength(before, number, now) &&
       now >= previousListener.backoffUntil
     const isBackingOff = listener.retryAt > now && listener.retryAt !== never
     if (
       hasWaiting &&
       wasPolled &&
       listener.open &&
-      idle > 0 &&
-      inFlight === 0 &&
+      idleCount > 0 &&
+      openOrderCount === 0 &&
       !isBackingOff &&
       !after.isNewestFirst
     ) {
@@ -389,8 +396,8 @@ function statusViolations(
   if (kid === undefined) return [`kid ${number} is not in the table`]
   const expected = cloneState(before)
   // Every step advances the clock and may detect a suspension, whatever the status is.
-  compensateForSuspend(expected, after.lastStep)
-  expected.lastStep = after.lastStep
+  compensateForSuspend(expected, after.lastStepAt)
+  expected.lastStepAt = after.lastStepAt
   if (kid.stage === 'killed') {
     const isUnchanged = effects.length === 0 && isDeepStrictEqual(expected, after)
     return isUnchanged ? [] : [`killed kid ${number} was listened to`]
@@ -400,7 +407,7 @@ function statusViolations(
   if (deadKid !== undefined) {
     deadKid.stage = 'killed'
     deadKid.deadline = never
-    deadKid.atFault = true
+    deadKid.isAtFault = true
     deadKid.since = after.kids.get(number)?.since ?? deadKid.since
     expected.counters.kills.protocol = (expected.counters.kills.protocol ?? 0) + 1
   }

@@ -43,7 +43,7 @@ export function keepAliveViolations(
     const lastRoomSentAt = before.kids.get(kid.number)?.roomSentAt ?? Number.NEGATIVE_INFINITY
     const isOrdered = kid.order !== undefined && !kid.order.isStanding
     const isResponsive = kid.stage === 'up' && !isOrdered && !isBlocked(kid)
-    const isRoomWanted = isResponsive && (kid.held >= kid.fullAt || kid.waiting > 0)
+    const isRoomWanted = isResponsive && (kid.held >= kid.fullThreshold || kid.waiting > 0)
     const isAtNoticeLimit = before.kids.get(kid.number)?.unreadNotices === maxUnreadNotices
     const canBeNotified =
       after.phase === 'running' && isRoomWanted && kid.parked > 0 && !isAtNoticeLimit
@@ -77,8 +77,8 @@ export function keepAliveViolations(
  * Whether idle connections are closed early, because the server stops or a successor waits for the
  * exit.
  */
-function isGraceShort({ phase, ending, settings }: State): boolean {
-  const isStopping = phase === 'leaving' && !ending.handedOver
+function isGraceShort({ phase, shutdown, settings }: State): boolean {
+  const isStopping = phase === 'leaving' && !shutdown.handedOver
   return (isStopping || settings.reloadStep === 0) && !settings.hasExplicitDrainGrace
 }
 

@@ -94,7 +94,7 @@ t.test('room: is not sent while no kid is idle', async (t) => {
   scenario.arriveAndTurn()
   scenario.answerOrder(1, 1)
   t.strictSame(roomNotices(scenario.advance(10_000)), [])
-  t.equal(scenario.state.due, Number.POSITIVE_INFINITY, 'no wakeup is scheduled for it')
+  t.equal(scenario.state.nextTurnAt, Number.POSITIVE_INFINITY, 'no wakeup is scheduled for it')
   scenario.finishConnection(1)
   scenario.turn()
   t.strictSame(roomNotices(scenario.advance(5)), [2])
@@ -201,8 +201,8 @@ t.test(
   async (t) => {
     const scenario = withWaitingRequests(5, { overload: 'abrupt' })
     t.strictSame(effectTypes(scenario.turn()), ['overloadBegan'])
-    t.strictSame(ofType(scenario.arriveAndTurn(1), 'turnAway'), [
-      { type: 'turnAway', listener: 0, count: 1 },
+    t.strictSame(ofType(scenario.arriveAndTurn(1), 'shedConnections'), [
+      { type: 'shedConnections', listener: 0, count: 1 },
     ])
   },
 )
@@ -212,7 +212,7 @@ t.test(
   async (t) => {
     const scenario = Scenario.ready({ startKids: 2, maxKids: 2 }, ' next')
     park(scenario, 2)
-    t.match(ofType(scenario.arriveAndTurn(8), 'order'), [{ kid: 1 }, { kid: 2, standing: true }])
+    t.match(ofType(scenario.arriveAndTurn(8), 'order'), [{ kid: 1 }, { kid: 2, isStanding: true }])
     scenario.answerOrder(1, 1)
     scenario.finishConnection(1)
     // The remaining clients disconnect.
@@ -285,7 +285,7 @@ testScripts({
       pass 1000 (but every slot is taken); 1 says done 2 1: done 1 1; turn: overloadEnded 100`,
   ],
   'pressure: is also sent to kids that have only parked connections': [
-    { startKids: 2, maxKids: 2, pressure: true },
+    { startKids: 2, maxKids: 2, sendsPressureNotices: true },
     `
       2 parks 1; come 2: unwatch, order 1 x 1, order 2 x 1; 1 accepts 1; 2 says resume 1 1;
       2 accepts 0; 2 says leaving tired: leaving 2 tired; resize -1: resized 1; 2 says park 1 1;

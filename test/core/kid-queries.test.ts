@@ -2,12 +2,12 @@
 
 import t from 'tap'
 import { InternalError } from '../../src/common/errors.js'
-import { lowestFreeIndex } from '../../src/core/kids/indexes.js'
 import type { Kid } from '../../src/core/kids/kid-record.js'
-import { compareLoad } from '../../src/core/kids/load.js'
-import { needsPrimary, primaryOf } from '../../src/core/kids/primary.js'
+import { compareLoad } from '../../src/core/kids/load-comparison.js'
+import { lowestFreeIndex } from '../../src/core/kids/pool-indexes.js'
+import { findPrimaryKid, needsPrimaryKid } from '../../src/core/kids/primary.js'
 import { markForReplacement, remainingCapacity } from '../../src/core/kids/recycling.js'
-import { assignToQueues } from '../../src/core/listeners/newest-first.js'
+import { assignToKidQueues } from '../../src/core/listeners/newest-first.js'
 import { recordTraffic } from '../../src/core/rollout/canary-kids.js'
 import {
   canRequestReport,
@@ -31,15 +31,15 @@ t.test('primaryOf: is the newest primary that has been up', async (t) => {
     [{ isCanary: true }, 1],
   ] as const) {
     const state = stateWith({ isPrimary: true }, { isPrimary: true, ...second })
-    t.equal(primaryOf(state)?.number, expected, JSON.stringify(second))
-    t.equal(primaryOf(state, true)?.number, 'isCanary' in second ? 2 : undefined)
+    t.equal(findPrimaryKid(state)?.number, expected, JSON.stringify(second))
+    t.equal(findPrimaryKid(state, true)?.number, 'isCanary' in second ? 2 : undefined)
   }
 })
 
 t.test('needsPrimary: is true unless a primary stays in the pool', async (t) => {
   const kids = [{ isPrimary: true }, {}, { isPrimary: true, replaceReason: 'reload' }]
   t.strictSame(
-    kids.map((kid) => needsPrimary(stateWith(kid))),
+    kids.map((kid) => needsPrimaryKid(stateWith(kid))),
     [false, true, true],
   )
 })
@@ -78,7 +78,7 @@ t.test('recycling: the first reason stays, except for maxConnections', async (t)
     return kid.replaceReason
   })
   t.strictSame(reasons, ['maxConnections', 'maxAge', 'maxAge'])
-  t.strictSame([kid, { ...kid, taken: 8 }].map(remainingCapacity), [3, 2])
+  t.strictSame([kid, { ...kid, acceptedCount: 8 }].map(remainingCapacity), [3, 2])
 })
 
 t.test('canRequestReport: needs something to report, and a reachable kid', async (t) => {
@@ -86,7 +86,7 @@ t.test('canRequestReport: needs something to report, and a reachable kid', async
   const others = [
     { held: 1 },
     { reportsClients: true },
-    { detached: 1, hungUp: true },
+    { detached: 1, hasClosedPipe: true },
     { detached: 1, stage: 'killed' },
   ] as const
   t.strictSame(
@@ -105,12 +105,12 @@ t.test('state: unknown numbers are bugs, and listeners stay closed after a stop'
   )
 })
 
-const queueing = { lifoSentFor: 1, queuesAt: [0] }
-const stuck = { held: 1, holds: [{ seq: 1, count: 1, since: 0, due: 0, label: '' }] }
+const queueing = { lifoSentFor: 1, queueingListeners: [0] }
+const stuck = { held: 1, activeBatches: [{ seq: 1, count: 1, startedAt: 0, dueAt: 0, label: '' }] }
 
 /** The shares for `waiting` connections at 500 ms, each as `KID x COUNT`. */
 function queueShares(state: State, waiting: number, minKids = 0, maxKids = 9): string[] {
-  const shares = assignToQueues(
+  const shares = assignToKidQueues(
     newStep(state, 500),
     getListener(state, 0),
     waiting,
@@ -134,9 +134,9 @@ t.test('assignToQueues: orders as many kids as needed, within minKids and maxKid
 t.test('assignToQueues: a kid gets a batch only if its queue can take it now', async (t) => {
   const cases: [string, Partial<Kid>, string | undefined][] = [
     ['not sent lifo', { lifoSentFor: undefined }, '2 x 1'],
-    ['no queue', { queuesAt: [] }, '2 x 1'],
-    ['no queue, and full', { queuesAt: [], held: 1 }, undefined],
-    ['another listener', { listensAt: new Set([1]) }, undefined],
+    ['no queue', { queueingListeners: [] }, '2 x 1'],
+    ['no queue, and full', { queueingListeners: [], held: 1 }, undefined],
+    ['another listener', { servedListeners: new Set([1]) }, undefined],
     ['draining', { stage: 'leaving' }, undefined],
     ['inspected', { inspectedAt: 0 }, undefined],
     ['stuck', stuck, undefined],
@@ -153,7 +153,7 @@ t.test(
     const state = stateWith(queueing, { ...queueing, queued: 5, generation: 2 })
     const canary = setCanary(state)
     t.strictSame(queueShares(state, 1), ['2 x 64'])
-    canary.wantsTraffic = false
+    canary.needsMoreTraffic = false
     t.strictSame(queueShares(state, 1), ['1 x 64'])
   },
 )
@@ -165,8 +165,8 @@ t.test(
     const canary = setCanary(state)
     recordTraffic(state, kidWith(), 1, 10)
     recordTraffic(state, kidWith({ generation: 2 }), 2, 20)
-    canary.countsResponses = true
+    canary.hasResponseCounts = true
     recordTraffic(state, kidWith(), 4, 30)
-    t.strictSame([canary.old.requests, canary.fresh.requests, state.traffic.lastAt], [1, 2, 30])
+    t.strictSame([canary.old.requests, canary.candidate.requests, state.traffic.lastAt], [1, 2, 30])
   },
 )

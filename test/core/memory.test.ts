@@ -7,7 +7,7 @@ import {
   kidsThatFit,
   type MemoryReading,
   maxKidsForMemory,
-  oldSpaceThatFits,
+  maxOldSpaceBytesPerKid,
 } from '../../src/core/pool/memory.js'
 import fc from '../fast-check.js'
 import { ofType, Scenario } from './scenario.js'
@@ -18,7 +18,12 @@ import { testScripts } from './scripts.js'
  */
 function memoryReading(limit: number, perKid: number, kids = 1): MemoryReading {
   const ofKids = kids * perKid * 1e6
-  return { limit: limit * 1e6, used: 100e6 + ofKids, kidsTotal: ofKids, kidAverage: perKid * 1e6 }
+  return {
+    limit: limit * 1e6,
+    used: 100e6 + ofKids,
+    kidsTotalBytes: ofKids,
+    kidAverageBytes: perKid * 1e6,
+  }
 }
 
 const fitCases: [string, MemoryReading, fits: number, more: number][] = [
@@ -51,7 +56,7 @@ t.test(
         const freeBytes = reading.limit - 100e6
         const hasRoom =
           fittingKids * expectedKidBytes(reading) <= freeBytes &&
-          (fittingKids + 1) * reading.kidAverage <= freeBytes
+          (fittingKids + 1) * reading.kidAverageBytes <= freeBytes
         return fittingKids === 0 || (hasRoom && extraKidsThatFit(reading, fittingKids) >= 1)
       }),
     )
@@ -70,10 +75,10 @@ t.test(
 
 t.test('memory: heaps that could outgrow the limit get a smaller old space', async (t) => {
   // A container of 1 GB, and one of 8 GB.
-  t.equal(oldSpaceThatFits(memoryReading(1_074, 50), 4, 587e6), 136)
-  t.equal(oldSpaceThatFits(memoryReading(8_590, 50), 4, 4_345e6), 1_928)
-  t.equal(oldSpaceThatFits(memoryReading(8_590, 50), 4, 2_000e6), undefined)
-  t.equal(oldSpaceThatFits(memoryReading(300, 50), 4, 587e6), 0, 'fewer kids would fit')
+  t.equal(maxOldSpaceBytesPerKid(memoryReading(1_074, 50), 4, 587e6), 136)
+  t.equal(maxOldSpaceBytesPerKid(memoryReading(8_590, 50), 4, 4_345e6), 1_928)
+  t.equal(maxOldSpaceBytesPerKid(memoryReading(8_590, 50), 4, 2_000e6), undefined)
+  t.equal(maxOldSpaceBytesPerKid(memoryReading(300, 50), 4, 587e6), 0, 'fewer kids would fit')
 })
 
 const elasticSettings = { startKids: 2, maxKids: 16, minKids: 0, minSpare: 1, maxSpare: 4 }
@@ -164,7 +169,7 @@ t.test('memory: a reload without any free memory replaces one kid at a time', as
 })
 
 t.test('oldSpaceThatFits: sets no limit if the heaps fit exactly', async (t) => {
-  t.equal(oldSpaceThatFits(memoryReading(2_100, 50), 2, 1_000e6), undefined)
+  t.equal(maxOldSpaceBytesPerKid(memoryReading(2_100, 50), 2, 1_000e6), undefined)
 })
 
 testScripts({

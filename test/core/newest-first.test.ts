@@ -69,7 +69,7 @@ t.test('newest first: busy kids get orders, and their connections begin parked',
   scenario.receiveLine(1, 'queued 3')
   const effects = scenario.arriveAndTurn(5)
   t.strictSame(describeOrders(effects), ['2 x 64'], 'the kid with the shortest queue')
-  t.match(ofType(effects, 'order'), [{ forQueue: true, standing: false }])
+  t.match(ofType(effects, 'order'), [{ forQueue: true, isStanding: false }])
   acceptIntoQueue(scenario, 2, 5)
   t.match(scenario.kid(2), { held: 1, parked: 5, queued: 5, stage: 'up' })
   scenario.receiveLine(2, 'skip 0 2')
@@ -78,7 +78,7 @@ t.test('newest first: busy kids get orders, and their connections begin parked',
 })
 
 t.test('newest first: a listener without HTTP clients waits for a free slot', async (t) => {
-  const scenario = overloadedPool({ depthKnown: [true, true] })
+  const scenario = overloadedPool({ isBacklogLengthKnown: [true, true] })
   t.strictSame(describeOrders(scenario.arriveAndTurn(5, 1)), [])
   scenario.finishConnection(1)
   t.match(ofType(scenario.turn(), 'order'), [
@@ -121,7 +121,7 @@ t.test('newest first: all queues together stay within backlog', async (t) => {
   for (const kid of [1, 2]) acceptIntoQueue(scenario, kid, 5)
   const atTheBound = scenario.advance(500)
   t.strictSame(describeOrders(atTheBound), [])
-  t.strictSame(ofType(atTheBound, 'listenerRests'), [], 'the listener does not back off')
+  t.strictSame(ofType(atTheBound, 'listenerBackoff'), [], 'the listener does not back off')
   scenario.receiveLine(2, 'queued 4')
   t.strictSame(
     describeOrders(scenario.turn()),
@@ -229,10 +229,10 @@ testScripts({
     { ...pair, shedAfter: 100, backlog: 1 },
     `
       ${overloaded}; 1 says queues 0; 2 says queues 0; 1 says adopted 1; 1 says queued 1;
-      come: unwatch; pass 100: overloadBegan, turnAway 1`,
+      come: unwatch; pass 100: overloadBegan, shedConnections 1`,
   ],
   'newest first: a queueing kid that runs out of descriptors keeps running': [
     pair,
-    `${overloaded}; 1 says queues 0; come: unwatch, order 1 x 64; 1 fails EMFILE: listenerRests EMFILE`,
+    `${overloaded}; 1 says queues 0; come: unwatch, order 1 x 64; 1 fails EMFILE: listenerBackoff EMFILE`,
   ],
 })

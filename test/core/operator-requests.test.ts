@@ -16,8 +16,8 @@ testScripts({
       2 takes; 2 kill: kill 2 for asked; 2 kill; 2 dies: lost 1 and 0 of 2, gone 2;
       turn: watch, spawn 3; 2 kill (it has gone meanwhile)`,
   ],
-  'turnAway: waiting connections are shed, unless the listener is closed': [
+  'shedConnections: waiting connections are shed, unless the listener is closed': [
     {},
-    'turnAway 5: turnAway 5; stop: unwatch; turn: leave 1, leave 2, closeListener; turnAway 5',
+    'shedConnections 5: shedConnections 5; stop: unwatch; turn: leave 1, leave 2, closeListener; shedConnections 5',
   ],
 })

@@ -28,7 +28,7 @@ t.test('overcommit: is not an overload, but causes a spawn', async (t) => {
   scenario.arriveAndTurn(1)
   scenario.answerOrder(3, 1)
   t.same(effectTypes(scenario.advance(500)), ['watch'], 'the pool is full, and no client waits')
-  t.equal(scenario.state.overload.began, undefined)
+  t.equal(scenario.state.overload.beganAt, undefined)
 })
 
 testScripts({
@@ -68,6 +68,6 @@ testScripts({
     `
       up next clients pings more; come 4: unwatch, order 2 x 2, order 1 x 2; 1 accepts 2;
       2 accepts 2; turn: watch; come 1: unwatch, order 2 x 1;
-      2 fails EMFILE: listenerRests EMFILE; kids: busy, busy; pass 50; pass 51: order 1 x 1`,
+      2 fails EMFILE: listenerBackoff EMFILE; kids: busy, busy; pass 50; pass 51: order 1 x 1`,
   ],
 })

@@ -1,7 +1,7 @@
 /** Tests when an overload is reported, when it ends, and which connections are shed. */
 
 import t from 'tap'
-import { timeOverloaded } from '../../src/core/listeners/overload.js'
+import { totalOverloadMs } from '../../src/core/listeners/overload.js'
 import { effectTypes, ofType, Scenario } from './scenario.js'
 import { testScripts } from './scripts.js'
 
@@ -20,13 +20,17 @@ t.test('graceful overload: the listener is not watched, and no kid is ordered', 
   t.notOk(scenario.listener().watched)
   t.strictSame(effectTypes(scenario.turn()), [])
   scenario.advance(50)
-  t.equal(scenario.state.due, scenario.now + 50, 'the only wakeup is for reporting the overload')
+  t.equal(
+    scenario.state.nextTurnAt,
+    scenario.now + 50,
+    'the only wakeup is for reporting the overload',
+  )
 })
 
 t.test(
   'pressure: a silent kid gets at most 100 notices, and more after its next status',
   async (t) => {
-    const scenario = Scenario.ready({ startKids: 2, maxKids: 2, pressure: true })
+    const scenario = Scenario.ready({ startKids: 2, maxKids: 2, sendsPressureNotices: true })
     scenario.arriveAndTurn(2)
     scenario.answerOrder(1, 1)
     scenario.answerOrder(2, 1)
@@ -51,7 +55,7 @@ t.test(
         [2, 150],
       ],
     )
-    scenario.receiveLine(1, `label ${scenario.kid(1).holds[0]?.seq} at work`)
+    scenario.receiveLine(1, `label ${scenario.kid(1).activeBatches[0]?.seq} at work`)
     overloads(1)
     t.equal(pressed.get(1), 101)
   },
@@ -67,7 +71,7 @@ t.test('overload: one that recurs within a second is reported as the same', asyn
   t.strictSame(effectTypes(scenario.arriveAndTurn()), ['unwatch'])
   t.strictSame(effectTypes(scenario.advance(900)), [])
   t.equal(
-    timeOverloaded(scenario.state, scenario.now),
+    totalOverloadMs(scenario.state, scenario.now),
     1_000,
     'the gaps do not count as overload time',
   )
@@ -81,7 +85,7 @@ testScripts({
       pass 10000 (once)`,
   ],
   'pressure: is sent immediately, once per overload period': [
-    { startKids: 2, maxKids: 2, slots: 2, pressure: true },
+    { startKids: 2, maxKids: 2, slots: 2, sendsPressureNotices: true },
     `
       come 4: unwatch, order 2 x 2, order 1 x 2; 1 accepts 2; 2 accepts 2; turn: watch;
       come 1: unwatch, pressure 1, pressure 2; pass 1000: overloadBegan (once);
@@ -109,7 +113,7 @@ testScripts({
   'overload: does not end while all slots are taken, even if the backlog was shed': [
     { startKids: 1, maxKids: 1, overload: 'abrupt' },
     `
-      1 takes; come 1: overloadBegan, turnAway 1; shed 1: shed 1; turn: watch; pass 10000;
+      1 takes; come 1: overloadBegan, shedConnections 1; shed 1: shed 1; turn: watch; pass 10000;
       1 finishes: done 1 1; turn: overloadEnded 0 (but once one is free)`,
   ],
   'overload: is reported with the oldest of many connections': [
@@ -124,18 +128,18 @@ testScripts({
   ],
   'abrupt overload: is reported immediately, and sheds exactly the waiting connections': [
     { startKids: 1, maxKids: 1, overload: 'abrupt' },
-    '1 serves; come 5: unwatch, overloadBegan, turnAway 5; shed 5: shed 5; turn: watch',
+    '1 serves; come 5: unwatch, overloadBegan, shedConnections 5; shed 5: shed 5; turn: watch',
   ],
   'abrupt overload: backs off if the backlog looks non-empty but nothing can be shed': [
     { startKids: 1, maxKids: 1, overload: 'abrupt' },
     `
-      1 serves; come 5: unwatch, overloadBegan, turnAway 5; shed 0; turn; pass 1: turnAway 5;
-      turn: turnAway 5 (it tries a millisecond later)`,
+      1 serves; come 5: unwatch, overloadBegan, shedConnections 5; shed 0; turn; pass 1: shedConnections 5;
+      turn: shedConnections 5 (it tries a millisecond later)`,
   ],
   'abrupt overload: sheds a bounded batch per turn, and schedules another turn': [
     { startKids: 1, maxKids: 1, overload: 'abrupt' },
     `
-      1 serves; come 74: unwatch, overloadBegan, turnAway 64; shed 64: shed 64; turn: turnAway 10;
+      1 serves; come 74: unwatch, overloadBegan, shedConnections 64; shed 64: shed 64; turn: shedConnections 10;
       shed 10: shed 10`,
   ],
   'abrupt overload: sheds nothing while a kid is idle, ordered, starting or can be spawned': [
@@ -143,25 +147,25 @@ testScripts({
     `
       begin; turn: watch, spawn 1; come 9: unwatch; kids: pending; 1 says idle 1: up 1;
       come 9: order 1 x 1; 1 accepts 1; turn: spawn 2; turn (pending); 2 says idle 1: up 2;
-      turn: order 2 x 1; 2 accepts 1; turn: overloadBegan, turnAway 16`,
+      turn: order 2 x 1; 2 accepts 1; turn: overloadBegan, shedConnections 16`,
   ],
   'abrupt overload: keeps as many connections as late kids have free slots': [
     { startKids: 1, maxKids: 1, slots: 4, overload: 'abrupt' },
     `
       come 1: unwatch, order 1 x 1; pass 5; come 3 (four wait and four slots are there);
-      come 2: overloadBegan, turnAway 2`,
+      come 2: overloadBegan, shedConnections 2`,
   ],
   'abrupt overload: EMFILE while shedding makes the listener back off': [
     { startKids: 1, maxKids: 1, overload: 'abrupt' },
     `
-      1 serves; come 5: unwatch, overloadBegan, turnAway 5;
-      shed 2 EMFILE: shed 2, listenerRests EMFILE; pass 99; pass 1: turnAway 3`,
+      1 serves; come 5: unwatch, overloadBegan, shedConnections 5;
+      shed 2 EMFILE: shed 2, listenerBackoff EMFILE; pass 99; pass 1: shedConnections 3`,
   ],
 })
 
 testScripts({
   'pressure: goes only to living kids with connections': [
-    { startKids: 3, maxKids: 3, pressure: true, lateAfter: Number.POSITIVE_INFINITY },
+    { startKids: 3, maxKids: 3, sendsPressureNotices: true, lateAfter: Number.POSITIVE_INFINITY },
     `
       1 says leaving tired: leaving 1 tired; 2 says adopted 1; 2 kill: kill 2 for asked;
       resize -1: resized 2; resize -1: resized 1; come 2: unwatch, order 3 x 1; 3 accepts 1;

@@ -12,7 +12,7 @@ export function isAllowedStatus(kid: Kid, status: Status): boolean {
   const isReady = isUp || kid.readySlots > 0
   const freeSlots = kid.canOvercommit ? Number.POSITIVE_INFINITY : kid.slots - kid.held
   const countHolds = (seq: number) =>
-    kid.holds.filter((hold) => hold.seq === seq).reduce((sum, { count }) => sum + count, 0)
+    kid.activeBatches.filter((hold) => hold.seq === seq).reduce((sum, { count }) => sum + count, 0)
   switch (status.type) {
     case 'idle':
       return !isReady
@@ -20,7 +20,8 @@ export function isAllowedStatus(kid: Kid, status: Status): boolean {
     case 'failed':
       if (!isUp || kid.order?.seq !== status.seq) return false
       return (
-        status.count <= Math.min(kid.order.count, kid.order.isForQueue ? status.count : freeSlots)
+        status.count <=
+        Math.min(kid.order.count, kid.order.isForRequestQueue ? status.count : freeSlots)
       )
     case 'done':
     case 'skip':
@@ -37,9 +38,9 @@ export function isAllowedStatus(kid: Kid, status: Status): boolean {
       return isUp && status.count <= kid.detached
     case 'detached':
     case 'client':
-      return isUp && (kid.reporting?.named ?? 512) < 512
+      return isUp && (kid.reportInProgress?.listedCount ?? 512) < 512
     case 'reported':
-      return isUp && kid.reporting !== undefined
+      return isUp && kid.reportInProgress !== undefined
     case 'pong':
       return isUp && kid.supportsPing && kid.ping !== undefined
     case 'abandoned':

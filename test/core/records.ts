@@ -4,11 +4,17 @@ import { type Kid, newKid } from '../../src/core/kids/kid-record.js'
 import { newState, type State } from '../../src/core/state.js'
 import { settingsWith } from './scenario.js'
 
-export const settings = settingsWith({ startsAlone: true, backlog: 1_000 })
+export const settings = settingsWith({ startsFirstKidAlone: true, backlog: 1_000 })
 
 /** A kid that is up and idle, unless `changes` say otherwise. */
 export function kidWith(changes: Partial<Kid> = {}, number = 1): Kid {
-  return { ...newKid(number, 0, 1, settings, 0), stage: 'up', slots: 1, fullAt: 1, ...changes }
+  return {
+    ...newKid(number, 0, 1, settings, 0),
+    stage: 'up',
+    slots: 1,
+    fullThreshold: 1,
+    ...changes,
+  }
 }
 
 /** The kids are numbered from 1. */

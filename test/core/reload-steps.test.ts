@@ -35,9 +35,9 @@ for (const [kids, reloadStep, atOnce] of [
       drainedKids.push(...ofType(effects, 'leave').map(({ kid }) => kid))
       t.equal(ofType(effects, 'reloaded').length, nextKid === 2 * kids ? 1 : 0)
       runTurns(scenario)
-      t.ok(scenario.census.staying <= kids + atOnce)
+      t.ok(scenario.poolSnapshot.stayingCount <= kids + atOnce)
       t.equal(
-        scenario.census.staying - scenario.census.pending,
+        scenario.poolSnapshot.stayingCount - scenario.poolSnapshot.startingCount,
         kids,
         'as many kids serve as before',
       )
@@ -67,7 +67,7 @@ t.test('reloadStep: old kids that die during the reload are replaced immediately
   t.equal(scenario.kidsInState('pending').length, 2)
   for (const kid of scenario.kidsInState('idle').slice(0, 5)) scenario.reap(kid)
   runTurns(scenario)
-  t.equal(scenario.census.staying, 8)
+  t.equal(scenario.poolSnapshot.stayingCount, 8)
 })
 
 t.test(
@@ -79,14 +79,19 @@ t.test(
     scenario.arriveAndTurn(20)
     for (let kid = 1; kid <= 4; kid++) scenario.answerOrder(kid, 1)
     runTurns(scenario)
-    t.equal(scenario.census.staying, 12)
+    t.equal(scenario.poolSnapshot.stayingCount, 12)
   },
 )
 
 t.test('reloadStep: if memory is short, the reload waits only for old kids to exit', async (t) => {
   const scenario = reloadingPool(8)
   // There is room for ten kids, and ten are running.
-  scenario.state.pool.memory = { limit: 500e6, used: 500e6, kidsTotal: 500e6, kidAverage: 50e6 }
+  scenario.state.pool.memory = {
+    limit: 500e6,
+    used: 500e6,
+    kidsTotalBytes: 500e6,
+    kidAverageBytes: 50e6,
+  }
   for (const kid of [9, 10]) scenario.receiveLine(kid, 'idle 1')
   runTurns(scenario)
   t.same(scenario.kidsInState('pending'), [])

@@ -119,7 +119,7 @@ testScripts({
       turn (it grows if connections wait)`,
   ],
   "reloadStep 0: the old kid's idle connections are closed after a second": [
-    { startKids: 1, maxKids: 1, minKids: 1, reloadStep: 0, pressure: true },
+    { startKids: 1, maxKids: 1, minKids: 1, reloadStep: 0, sendsPressureNotices: true },
     `
       1 takes; 1 says park 1 1; reload; turn: watch, leaving 1 reload, leave 1; pass 990;
       pass 20: unpark 1 stop`,

@@ -2,19 +2,19 @@
 
 import { type Canary, newCanary } from '../../src/core/rollout/canary-record.js'
 import { newRollout, type Rollout } from '../../src/core/rollout/rollout-record.js'
-import { noStats, type ResponseCounts } from '../../src/core/rollout/verdict.js'
+import { emptyReleaseStats, type ResponseCounts } from '../../src/core/rollout/verdict.js'
 import type { State } from '../../src/core/state.js'
 
 /** By default, the rollout is that of the current generation, and has no check. */
 export function setRollout(state: State, changes: Partial<Rollout> = {}): void {
   const { settings, generations } = state
-  const previous = { generation: 1, settings }
+  const previousGeneration = { generation: 1, settings }
   const plan = {
     generation: generations.current,
     settings,
-    previous,
+    previousGeneration,
     canary: undefined,
-    check: { skipped: 'notRequested' } as const,
+    checkResult: { skipReason: 'notRequested' } as const,
   }
   state.rollout = { ...newRollout(plan), ...changes }
 }
@@ -32,6 +32,6 @@ export function responseCounts(
   failed = 0,
   changes: Partial<ResponseCounts> = {},
 ): ResponseCounts {
-  const { crashes: _, ...none } = noStats
-  return { ...none, requests, good: requests - failed, failed, ...changes }
+  const { crashes: _, ...none } = emptyReleaseStats
+  return { ...none, requests, succeeded: requests - failed, failed, ...changes }
 }

@@ -1,21 +1,21 @@
 /** A test driver for the core: one state, a fake clock, and backlogs as plain numbers. */
 
 import { strict as assert } from 'node:assert'
-import { type Census, takeCensus } from '../../src/core/census.js'
-import { overdueKids } from '../../src/core/deadlines.js'
+import { findOverdueKids } from '../../src/core/deadlines.js'
 import type { Effect, Event } from '../../src/core/events.js'
 import type { Kid } from '../../src/core/kids/kid-record.js'
 import { getKidState, type KidState } from '../../src/core/kids/kid-states.js'
 import type { ListenerState } from '../../src/core/listeners/listener-record.js'
-import { step } from '../../src/core/round.js'
+import { type PoolSnapshot, takePoolSnapshot } from '../../src/core/pool-snapshot.js'
 import type { CoreSettings } from '../../src/core/settings.js'
 import {
   getKid,
   getListener,
-  needsBacklogDepth,
+  needsBacklogLength,
   newState,
   type State,
 } from '../../src/core/state.js'
+import { step } from '../../src/core/state-machine.js'
 import { parseOptions } from '../../src/options/parse.js'
 import { buildCoreSettings } from '../../src/parent/loop/settings.js'
 import { parseStatus } from '../../src/protocol/statuses.js'
@@ -30,13 +30,13 @@ const defaults = buildCoreSettings(parseOptions({ handler: 'h.js' }), [])
 export function settingsWith(changes: Partial<CoreSettings> = {}): CoreSettings {
   return {
     ...defaults,
-    depthKnown: [true],
+    isBacklogLengthKnown: [true],
     startKids: 1,
     maxKids: Math.max(4, changes.startKids ?? 1),
     ...staticPool(changes.startKids ?? 1),
-    pressure: false,
+    sendsPressureNotices: false,
     hasExplicitAcceptTimeout: changes.acceptTimeout !== undefined,
-    hasExplicitPick: changes.pick !== undefined,
+    hasExplicitPickOption: changes.pick !== undefined,
     hasExplicitHangTimeout: changes.hangTimeout !== undefined,
     leaveTimeout: changes.stopTimeout ?? defaults.leaveTimeout,
     ...changes,
@@ -142,8 +142,8 @@ export class Scenario {
     return [...this.state.kids.keys()].filter((number) => this.kidState(number) === state)
   }
 
-  get census(): Census {
-    return takeCensus(this.state)
+  get poolSnapshot(): PoolSnapshot {
+    return takePoolSnapshot(this.state)
   }
 
   dispatch(event: Event): Effect[] {
@@ -174,7 +174,7 @@ export class Scenario {
 
   /** Has a kid finish its oldest connection. */
   finishConnection(kid: number): Effect[] {
-    return this.receiveLine(kid, `done ${this.kid(kid).holds[0]?.seq} 1`)
+    return this.receiveLine(kid, `done ${this.kid(kid).activeBatches[0]?.seq} 1`)
   }
 
   reap(kid: number): Effect[] {
@@ -191,20 +191,20 @@ export class Scenario {
   /** The backlog lengths as the parent would measure them in a turn. */
   depths(): number[] {
     return this.backlogs.map((length, number) => {
-      if (!needsBacklogDepth(this.state, number, this.now)) return 0
+      if (!needsBacklogLength(this.state, number, this.now)) return 0
       return this.state.listeners[number]?.depthKnown ? length : Math.min(1, length)
     })
   }
 
   turn(): Effect[] {
-    return this.dispatch({ type: 'turn', depths: this.depths() })
+    return this.dispatch({ type: 'turn', backlogLengths: this.depths() })
   }
 
   stop(graceful = true): Effect[] {
-    const depths = this.backlogs.map((length, number) =>
+    const backlogLengths = this.backlogs.map((length, number) =>
       this.state.listeners[number]?.depthKnown ? length : Math.min(1, length),
     )
-    return this.dispatch({ type: 'stop', graceful, depths })
+    return this.dispatch({ type: 'stop', graceful, backlogLengths })
   }
 
   /** Adds connections to a backlog, and runs a turn. */
@@ -214,7 +214,7 @@ export class Scenario {
 
   /** The next deadline, including any that an event has added since the last turn. */
   nextDeadline(): number {
-    return Math.min(this.state.due, this.census.due)
+    return Math.min(this.state.nextTurnAt, this.poolSnapshot.nextDeadline)
   }
 
   /** Advances time, with a turn at each deadline and one at the end. */
@@ -248,6 +248,6 @@ export class Scenario {
   }
 
   overdue(): number[] {
-    return overdueKids(this.state, this.now)
+    return findOverdueKids(this.state, this.now)
   }
 }

@@ -7,7 +7,7 @@ const job = {
   hasClients: false,
   autoRestart: 'off',
   reloadStep: 0,
-  depthKnown: [],
+  isBacklogLengthKnown: [],
   startKids: 0,
   minKids: 0,
   minSpare: 0,

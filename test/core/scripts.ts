@@ -33,8 +33,8 @@ const actions: Readonly<
   run: (scenario) => scenario.dispatch({ type: 'run' }),
   park: (scenario) => scenario.dispatch({ type: 'park' }),
   readable: (scenario) => scenario.dispatch({ type: 'readable', listener: 0 }),
-  turnAway: (scenario, [count]) =>
-    scenario.dispatch({ type: 'turnAway', listener: 0, count: Number(count) }),
+  shedConnections: (scenario, [count]) =>
+    scenario.dispatch({ type: 'shedConnections', listener: 0, count: Number(count) }),
   shed: (scenario, [count, code]) => {
     const shedEvent = { type: 'shed', listener: 0, count: Number(count) } as const
     scenario.backlogs[0] = (scenario.backlogs[0] ?? 0) - shedEvent.count
@@ -46,7 +46,7 @@ const actions: Readonly<
   finishes: (scenario, _, kid) => scenario.finishConnection(kid),
   says: (scenario, words, kid) => scenario.receiveLine(kid, words.join(' ')),
   unsent: (scenario, [why, seq], kid) => {
-    const event = { type: 'unsent', kid, why: why === 'full' ? why : 'gone' } as const
+    const event = { type: 'unsent', kid, reason: why === 'full' ? why : 'gone' } as const
     return scenario.dispatch(seq === undefined ? event : { ...event, seq: Number(seq) })
   },
   fat: (scenario, _, kid) => scenario.dispatch({ type: 'recycle', kid, reason: 'maxRss: 300 MB' }),
@@ -60,7 +60,7 @@ const actions: Readonly<
   broke: (scenario, _, kid) => scenario.dispatch({ type: 'broke', kid, detail: 'no line' }),
   kill: (scenario, _, kid) => scenario.dispatch({ type: 'kill', kid }),
   tick: (scenario) => scenario.dispatch({ type: 'awake' }),
-  rollCall: (scenario) => scenario.dispatch({ type: 'rollCall' }),
+  pingAll: (scenario) => scenario.dispatch({ type: 'pingAll' }),
   hurry: (scenario) => scenario.dispatch({ type: 'hurry' }),
   freeze: (scenario) => scenario.dispatch({ type: 'freeze' }),
   inspected: (scenario, [state], kid) =>
@@ -77,10 +77,15 @@ const actions: Readonly<
     })
   },
   memory: (scenario, [kidsThatFit]) => {
-    const memory = { limit: Number(kidsThatFit) * 1e8, used: 1e8, kidsTotal: 1e8, kidAverage: 1e8 }
+    const memory = {
+      limit: Number(kidsThatFit) * 1e8,
+      used: 1e8,
+      kidsTotalBytes: 1e8,
+      kidAverageBytes: 1e8,
+    }
     return scenario.dispatch({ type: 'memory', memory })
   },
-  abort: (scenario) => scenario.dispatch({ type: 'abortCanary', why: 'asked' }),
+  abort: (scenario) => scenario.dispatch({ type: 'abortCanary', reason: 'asked' }),
   listens: (scenario, [listener = '0'], kid) =>
     scenario.dispatch({ type: 'listens', kid, listener: Number(listener), on: true }),
   closes: (scenario, [listener = '0'], kid) =>
@@ -94,11 +99,11 @@ const actions: Readonly<
       atOnce: true,
     }),
   forks: (scenario, words, kid) => {
-    const [awaitsReady, isTrial] = [words.includes('waitReady'), words.includes('trial')]
-    const rules = { hasClients: true, awaitsReady, isTrial, oldWorkers: 0 }
+    const [awaitsReadyMessage, isTrialRun] = [words.includes('waitReady'), words.includes('trial')]
+    const rules = { hasClients: true, awaitsReadyMessage, isTrialRun, oldParentWorkerCount: 0 }
     return scenario.dispatch({ type: 'fork', kid, index: 0, listeners: [], rules })
   },
-  ready: (scenario, _, kid) => scenario.dispatch({ type: 'programReady', kid }),
+  ready: (scenario, _, kid) => scenario.dispatch({ type: 'appReady', kid }),
   exits: (scenario, words, kid) => {
     const [isCrash, isReplaced] = [words.includes('crashed'), words.includes('replaced')]
     const effects = scenario.dispatch({ type: 'workerExit', kid, isCrash, isReplaced })
@@ -118,9 +123,9 @@ const shorthands = [
 export function formatEffect(effect: Effect): string {
   switch (effect.type) {
     case 'order': {
-      const { kid, count, listener, standing } = effect
+      const { kid, count, listener, isStanding } = effect
       const listenerSuffix = listener === 0 ? '' : ` of ${listener}`
-      return `${standing ? 'next' : 'order'} ${kid} x ${count}${listenerSuffix}`
+      return `${isStanding ? 'next' : 'order'} ${kid} x ${count}${listenerSuffix}`
     }
     case 'kill':
       return `kill ${effect.kid} for ${effect.reason}`
@@ -133,9 +138,9 @@ export function formatEffect(effect: Effect): string {
         'listener',
         'count',
         'reason',
-        'rest',
+        'backoffMs',
         'retryInMs',
-        'failures',
+        'failureCount',
         'code',
         'kids',
         'lasted',
@@ -156,7 +161,7 @@ export function formatEffect(effect: Effect): string {
  */
 function inspect(scenario: Scenario, words: readonly string[]): string | undefined {
   if (words[0] === 'kids') return scenario.states().join(', ')
-  if (words[0] === 'due') return `${scenario.state.due - scenario.now}`
+  if (words[0] === 'due') return `${scenario.state.nextTurnAt - scenario.now}`
   if (words[0] !== 'count') return undefined
   const counters = scenario.counters as unknown as Record<string, number>
   return words

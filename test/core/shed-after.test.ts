@@ -45,8 +45,8 @@ class TimedBacklog {
 
   advance(milliseconds: number): void {
     const endTime = this.scenario.now + milliseconds
-    while (this.scenario.state.due <= endTime) {
-      this.scenario.now = this.scenario.state.due
+    while (this.scenario.state.nextTurnAt <= endTime) {
+      this.scenario.now = this.scenario.state.nextTurnAt
       this.turn()
     }
     this.scenario.now = endTime
@@ -54,12 +54,12 @@ class TimedBacklog {
 
   /** The kid finishes its connection and accepts the next. */
   serve(): void {
-    if (this.scenario.kid(1).holds.length > 0) this.scenario.finishConnection(1)
+    if (this.scenario.kid(1).activeBatches.length > 0) this.scenario.finishConnection(1)
     this.turn()
   }
 
   perform(effects: ReturnType<Scenario['turn']>): void {
-    for (const { count } of ofType(effects, 'turnAway')) {
+    for (const { count } of ofType(effects, 'shedConnections')) {
       for (const arrivedAt of this.arrivals.splice(0, count))
         this.ages.push(this.scenario.now - arrivedAt)
       this.scenario.backlogs[0] = this.arrivals.length
@@ -151,7 +151,11 @@ t.test(
     const scenario = new Scenario({ startKids: 1, maxKids: 1, shedAfter })
     scenario.turn()
     scenario.arriveAndTurn(3)
-    t.strictSame(ofType(scenario.advance(5_000), 'turnAway'), [], 'the kid is still starting')
+    t.strictSame(
+      ofType(scenario.advance(5_000), 'shedConnections'),
+      [],
+      'the kid is still starting',
+    )
   },
 )
 

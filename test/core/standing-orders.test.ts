@@ -27,7 +27,7 @@ function busyKids(changes: Partial<CoreSettings> = {}, taken = 1): Scenario {
 
 /** The standing orders among the effects, formatted as `KID x COUNT`. */
 function standingOrders(effects: ReturnType<Scenario['turn']>): string[] {
-  return describeOrders(effects.filter((effect) => effect.type === 'order' && effect.standing))
+  return describeOrders(effects.filter((effect) => effect.type === 'order' && effect.isStanding))
 }
 
 t.test(
@@ -104,11 +104,13 @@ t.test('standing orders: a quick kid gets one for several sequential connections
   scenario.answerOrder(2, 1)
   scenario.answerOrder(2, 0)
   t.equal(scenario.kidState(2), 'busy', 'an empty answer ends the order')
-  t.match(scenario.census.orders, [{ standing: 0, promised: 0, inFlight: 0 }])
+  t.match(scenario.poolSnapshot.orders, [
+    { standingConnections: 0, reservedConnections: 0, openOrderCount: 0 },
+  ])
 })
 
 t.test('standing orders: alternate between listeners', async (t) => {
-  const scenario = busyKids({ depthKnown: [true, true] })
+  const scenario = busyKids({ isBacklogLengthKnown: [true, true] })
   const listeners: number[] = []
   scenario.arrive(9, 0)
   scenario.arrive(9, 1)
@@ -118,7 +120,7 @@ t.test('standing orders: alternate between listeners', async (t) => {
     scenario.answerOrder(1, 1)
   }
   t.strictSame(listeners.sort(), [0, 0, 0, 1, 1, 1])
-  const twoListenerPool = busyKids({ startKids: 2, depthKnown: [true, true] })
+  const twoListenerPool = busyKids({ startKids: 2, isBacklogLengthKnown: [true, true] })
   twoListenerPool.arrive(9, 0)
   twoListenerPool.arrive(9, 1)
   const orderedListeners = ofType(twoListenerPool.turn(), 'order').map(({ listener }) => listener)
@@ -149,7 +151,7 @@ t.test('standing orders: neither hide an overload nor keep the pool from growing
 t.test('standing orders: all orders together cover no more connections than wait', async (t) => {
   const scenario = busyKids({ startKids: 3, slots: 4 }, 3)
   for (let i = 0; i < 3; i++) scenario.finishConnection(1)
-  for (const number of [2, 3]) scenario.kid(number).isQuick = true
+  for (const number of [2, 3]) scenario.kid(number).hasShortConnections = true
   const orders = ofType(scenario.arriveAndTurn(6), 'order')
   const sum = orders.reduce((total, { count }) => total + count, 0)
   t.equal(orders.length, 3)
@@ -251,7 +253,7 @@ testScripts({
       1 takes; come 99: next 1 x 8; 1 dies: lost 1 and 1 of 1, gone 1`,
   ],
   'standing orders: a listener with a short backlog does not starve next to a long one': [
-    { startKids: 2, maxKids: 2, depthKnown: [true, true] },
+    { startKids: 2, maxKids: 2, isBacklogLengthKnown: [true, true] },
     `
       begin; turn: watch, watch 1, spawn 1; turn: spawn 2; 1 says idle 1 next: up 1;
       2 says idle 1 next: up 2; turn; come 2: unwatch, order 2 x 1, order 1 x 1; 1 accepts 1;

@@ -7,7 +7,7 @@ import { testScripts } from './scripts.js'
 
 function startPool(kids: number, changes: Partial<CoreSettings> = {}): Scenario {
   const poolSizes = { startKids: kids, maxKids: kids, minKids: kids }
-  const scenario = new Scenario({ ...poolSizes, startsAlone: true, ...changes })
+  const scenario = new Scenario({ ...poolSizes, startsFirstKidAlone: true, ...changes })
   runTurns(scenario)
   return scenario
 }
@@ -50,7 +50,7 @@ t.test('startsAlone: the first kid of a reload starts alone, whatever reloadStep
 
 testScripts({
   'startsAlone: at startup, the other kids wait for the first': [
-    { startKids: 4, maxKids: 4, minKids: 4, startsAlone: true },
+    { startKids: 4, maxKids: 4, minKids: 4, startsFirstKidAlone: true },
     `
       begin; turn: watch, spawn 1; kids: pending; pass 5000;
       kids: pending (however long it takes); 1 says idle 1: up 1; turn: spawn 2;
@@ -58,21 +58,21 @@ testScripts({
       kids: idle, pending, pending, pending (and then start together)`,
   ],
   'startsAlone: each retry starts alone too, and the server gives up after three': [
-    { startKids: 64, maxKids: 64, minKids: 64, startsAlone: true },
+    { startKids: 64, maxKids: 64, minKids: 64, startsFirstKidAlone: true },
     `
       begin; turn: watch, spawn 1; 1 dies: gone 1; turn: spawn 2; kids: pending;
       2 dies: gone 2; turn: spawn 3; kids: pending; 3 dies: gone 3;
       turn: unwatch, closeListener, stopped`,
   ],
   'startsAlone: the whole pool starts once a retry comes up': [
-    { startKids: 4, maxKids: 4, minKids: 4, startsAlone: true },
+    { startKids: 4, maxKids: 4, minKids: 4, startsFirstKidAlone: true },
     `
       begin; turn: watch, spawn 1; 1 dies: gone 1; turn: spawn 2; 2 says idle 1: up 2;
       turn: spawn 3; turn: spawn 4; turn: spawn 5; 3 says idle 1: up 3; 4 says idle 1: up 4;
       5 says idle 1: up 5; turn; kids: idle, idle, idle, idle`,
   ],
   'startsAlone: after a failed reload, dead kids are replaced concurrently': [
-    { startKids: 4, maxKids: 4, minKids: 4, startsAlone: true },
+    { startKids: 4, maxKids: 4, minKids: 4, startsFirstKidAlone: true },
     `
       begin; turn: watch, spawn 1; 1 says idle 1: up 1; turn: spawn 2; turn: spawn 3;
       turn: spawn 4; 2 says idle 1: up 2; 3 says idle 1: up 3; 4 says idle 1: up 4; turn;
@@ -80,7 +80,7 @@ testScripts({
       turn: spawn 6; turn: spawn 7; kids: idle, idle, pending, pending`,
   ],
   'startsAlone: an on-demand pool starts only one kid until that is up': [
-    { startKids: 0, maxKids: 4, minKids: 0, startsAlone: true },
+    { startKids: 0, maxKids: 4, minKids: 0, startsFirstKidAlone: true },
     `
       begin; turn: watch; come 3: unwatch, spawn 1; turn; kids: pending; 1 says idle 1: up 1;
       turn: order 1 x 1; 1 accepts 1; turn: spawn 2; turn: spawn 3;

@@ -29,7 +29,7 @@ const scenarioByKidState: Record<string, () => Scenario> = {
   leaving: () => {
     const scenario = withOpenOrder()
     scenario.stop()
-    scenario.state.ending.stopBy = scenario.now
+    scenario.state.shutdown.stopBy = scenario.now
     scenario.turn()
     return scenario
   },

@@ -10,12 +10,12 @@ t.test('graceful stop: a second one changes nothing', async (t) => {
   const scenario = Scenario.ready({ startKids: 1, maxKids: 1 })
   scenario.arriveAndTurn(2)
   scenario.stop()
-  const { stopBy } = scenario.state.ending
+  const { stopBy } = scenario.state.shutdown
   scenario.now += 10
   scenario.arrive(5)
   t.strictSame(scenario.stop(), [])
-  t.equal(scenario.state.ending.stopBy, stopBy)
-  t.equal(scenario.listener().toServe, 3)
+  t.equal(scenario.state.shutdown.stopBy, stopBy)
+  t.equal(scenario.listener().remainingToAccept, 3)
 })
 
 t.test('graceful stop: a pending kid without clients has 1 s to exit', async (t) => {
@@ -99,7 +99,7 @@ testScripts({
       turn: order 1 x 1 (it may have been answered before the queue was read)`,
   ],
   'graceful stop: serves a backlog of unknown length until it is seen empty': [
-    { startKids: 1, maxKids: 1, depthKnown: [false] },
+    { startKids: 1, maxKids: 1, isBacklogLengthKnown: [false] },
     `
       arrive 3: unwatch; stop; turn: order 1 x 1; 1 accepts 1; 1 finishes: done 1 1;
       turn: order 1 x 1; 1 accepts 1; 1 finishes: done 1 1; turn: order 1 x 1; 1 accepts 1;
@@ -108,7 +108,7 @@ testScripts({
   'graceful stop: does not mistake a listener in backoff for an empty one': [
     { startKids: 1, maxKids: 1 },
     `
-      come 1: unwatch, order 1 x 1; 1 fails ENFILE: listenerRests ENFILE; stop; pass 100;
+      come 1: unwatch, order 1 x 1; 1 fails ENFILE: listenerBackoff ENFILE; stop; pass 100;
       pass 1: order 1 x 1; 1 accepts 1; turn: leave 1, closeListener`,
   ],
   'graceful stop: after stopTimeout, kids are killed and their connections count as lost': [

@@ -13,7 +13,7 @@ function runTurns(scenario: Scenario): void {
 /** A pool of `kids` kids whose reload has just begun. */
 function reloadingPool(kids: number): Scenario {
   const poolSizes = { startKids: kids, maxKids: kids, minKids: kids, readyTimeout: 60_000 }
-  const scenario = Scenario.ready({ ...poolSizes, reloadStep: 'all', pressure: true })
+  const scenario = Scenario.ready({ ...poolSizes, reloadStep: 'all', sendsPressureNotices: true })
   scenario.dispatch({ type: 'reload', settings: scenario.state.settings })
   runTurns(scenario)
   return scenario
@@ -52,7 +52,7 @@ t.test('reloadStep all: a queued reload sets no timeout for kids that are ready'
 
 testScripts({
   'reloadStep all: old kids serve until a second after the last new kid is up': [
-    { startKids: 3, maxKids: 3, minKids: 3, reloadStep: 'all', pressure: true },
+    { startKids: 3, maxKids: 3, minKids: 3, reloadStep: 'all', sendsPressureNotices: true },
     `
       reload; turn: spawn 4; turn: spawn 5; turn: spawn 6;
       kids: idle, idle, idle, pending, pending, pending; 4 says idle 1; 5 says idle 1; pass 9500;
@@ -64,14 +64,14 @@ testScripts({
       come 3: unwatch, order 6 x 1, order 5 x 1, order 4 x 1`,
   ],
   'reloadStep all: the whole reload is rolled back if the last kid fails': [
-    { startKids: 3, maxKids: 3, minKids: 3, reloadStep: 'all', pressure: true },
+    { startKids: 3, maxKids: 3, minKids: 3, reloadStep: 'all', sendsPressureNotices: true },
     `
       reload; turn: spawn 4; turn: spawn 5; turn: spawn 6; 4 says idle 1; 5 says idle 1;
       6 dies: gone 6, kill 4 for failed reload, kill 5 for failed reload, reloadFailed 6;
       turn; kids: idle, idle, idle, killed, killed`,
   ],
   'reloadStep all: a second `idle` from a ready kid is a protocol violation': [
-    { startKids: 2, maxKids: 2, minKids: 2, reloadStep: 'all', pressure: true },
+    { startKids: 2, maxKids: 2, minKids: 2, reloadStep: 'all', sendsPressureNotices: true },
     'reload; turn: spawn 3; turn: spawn 4; 3 says idle 1; 3 says idle 1: kill 3 for protocol',
   ],
 })

@@ -52,7 +52,7 @@ t.test(
     for (const code of [undefined, 'EADDRINUSE']) {
       const scenario = Scenario.ready()
       scenario.arrive()
-      scenario.dispatch({ type: 'turn', depths: [-22] })
+      scenario.dispatch({ type: 'turn', backlogLengths: [-22] })
       t.strictSame(scenario.turn(), [], 'the listener is backing off')
       const effects = scenario.dispatch({ type: 'meddled', listener: 0, done: ['shut'], code })
       t.match(effects, [{ type: 'meddled', done: ['shut'], code }])
@@ -78,7 +78,7 @@ t.test('accept error EINVAL: the kid is not killed if the listener was shut down
   const scenario = Scenario.ready()
   scenario.arriveAndTurn()
   t.strictSame(scenario.failOrder(2, 'EINVAL'), [])
-  t.strictSame(ofType(scenario.dispatch({ type: 'turn', depths: [-22] }), 'kill'), [])
+  t.strictSame(ofType(scenario.dispatch({ type: 'turn', backlogLengths: [-22] }), 'kill'), [])
   scenario.advance(100)
   t.equal(scenario.kidState(2), 'idle')
 })

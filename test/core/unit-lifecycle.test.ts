@@ -6,7 +6,7 @@ const never = Number.POSITIVE_INFINITY
 const program = {
   startKids: 1,
   maxKids: 1,
-  startsAlone: true,
+  startsFirstKidAlone: true,
   drainsOnReadyTimeout: true,
   readyTimeout: never,
 }
@@ -71,11 +71,11 @@ testScripts({
       4 says idle 1; 5 opens; pass 1000: up 5, up 4, leaving 1 maxConnections of its unit, leave 2, leave 3, leave 1`,
   ],
   'unit: a late first fork drains the rest of the pool': [
-    { ...program, startKids: 2, maxKids: 2, startsAlone: false },
-    '1 forks: leaving 2 the program forks its own workers, leave 2, spawn 3; 2 dies: gone 2; turn',
+    { ...program, startKids: 2, maxKids: 2, startsFirstKidAlone: false },
+    '1 forks: leaving 2 the app forks its own workers, leave 2, spawn 3; 2 dies: gone 2; turn',
   ],
   'unit: a late first fork in a reload drains all old kids': [
-    { ...program, startKids: 2, maxKids: 2, startsAlone: false },
+    { ...program, startKids: 2, maxKids: 2, startsFirstKidAlone: false },
     `
       reload; turn: spawn 3; 3 says idle 1: up 3, leaving 1 reload, leave 1;
       3 forks: leaving 2 reload, leave 2, reloaded, spawn 4`,
@@ -120,13 +120,13 @@ testScripts({
       pass 100: up 2, up 1; seconds 41 but 1: ping 1, blocked 1 30000`,
   ],
   'unit: a worker that closes its port leaves other workers 10 s to take it over': [
-    { ...program, programsListen: true },
+    { ...program, appsCallListen: true },
     `
       ${running}; pass 60000; 2 closes; 3 closes; pass 9999;
       pass 1: unwatch, shutListener, unserved`,
   ],
   'unit: a primary that closes its only port does not hold it open': [
-    { ...program, programsListen: true },
+    { ...program, appsCallListen: true },
     `
       begin; turn: watch, spawn 1; 1 opens: up 1; 1 forks: spawn 2; 1 closes; pass 999;
       pass 1: unwatch, shutListener, unserved`,
@@ -150,7 +150,7 @@ testScripts({
       ${running}; 3 closes; 1 forks: spawn 4; pass 6000; 2 takes; kids: idle, busy, idle, pending`,
   ],
   'unit: a worker that exits leaves other workers 10 s to take over its port': [
-    { ...program, programsListen: true },
+    { ...program, appsCallListen: true },
     `
       ${running}; pass 60000; 2 exits: gone 2; 3 exits: gone 3; pass 9999;
       pass 1: unwatch, shutListener, unserved`,

@@ -2,9 +2,9 @@
 
 import t from 'tap'
 import type { Effect } from '../../src/core/events.js'
-import { primaryOf } from '../../src/core/kids/primary.js'
+import { findPrimaryKid } from '../../src/core/kids/primary.js'
 import type { CoreSettings } from '../../src/core/settings.js'
-import type { StartRules } from '../../src/core/units/unit-record.js'
+import type { UnitStartRules } from '../../src/core/units/unit-record.js'
 import { ofType, Scenario } from './scenario.js'
 
 const never = Number.POSITIVE_INFINITY
@@ -13,13 +13,18 @@ const kidsOf = (effects: Effect[], type: 'up' | 'leave' | 'spawn' | 'kill' | 'or
 
 /** A server with two listeners, and a pool of three for a program that does not fork. */
 class UnitScene extends Scenario {
-  rules: StartRules = { hasClients: true, awaitsReady: false, isTrial: false, oldWorkers: 0 }
+  rules: UnitStartRules = {
+    hasClients: true,
+    awaitsReadyMessage: false,
+    isTrialRun: false,
+    oldParentWorkerCount: 0,
+  }
 
   constructor(changes: Partial<CoreSettings> = {}) {
-    const pool = { startKids: 3, maxKids: 3, minKids: 3, depthKnown: [true, true] }
+    const pool = { startKids: 3, maxKids: 3, minKids: 3, isBacklogLengthKnown: [true, true] }
     super({
       ...pool,
-      startsAlone: true,
+      startsFirstKidAlone: true,
       drainsOnReadyTimeout: true,
       readyTimeout: never,
       ...changes,
@@ -83,7 +88,7 @@ t.test('a unit comes up as a whole, and the pool starts no other kid', async (t)
   t.equal(scene.kidsInState('ordered').length, 1)
   t.equal(scene.kidState(1), 'idle', 'the primary listens nowhere, and gets no order')
   t.equal(scene.counters.spawns, 3)
-  t.equal(primaryOf(scene.state), undefined, 'the parent relays no messages to it')
+  t.equal(findPrimaryKid(scene.state), undefined, 'the parent relays no messages to it')
 })
 
 t.test('a unit that listens nowhere is never up, unless it has no clients', async (t) => {
@@ -145,15 +150,15 @@ t.test('a worker that ends as intended during the start fails nothing', async (t
 })
 
 t.test('the first start survives three crashes of a worker, and a trial none', async (t) => {
-  for (const isTrial of [false, true]) {
+  for (const isTrialRun of [false, true]) {
     const scene = new UnitScene()
-    scene.rules = { ...scene.rules, isTrial }
+    scene.rules = { ...scene.rules, isTrialRun }
     let crashes = 0
     while (!scene.kid(1).wasAskedToExit && crashes < 10) {
       scene.exit(scene.fork(1, 1)[0] as number)
       crashes++
     }
-    t.equal(crashes, isTrial ? 1 : 4)
+    t.equal(crashes, isTrialRun ? 1 : 4)
   }
 })
 
@@ -216,7 +221,7 @@ t.test('a worker that is forked while its unit drains is told to leave at once',
 /** A trial with static listeners, whose primary serves listener 1. Its worker 2 has loaded. */
 function trialWithIdleWorker(): UnitScene {
   const scene = new UnitScene()
-  scene.rules = { ...scene.rules, isTrial: true }
+  scene.rules = { ...scene.rules, isTrialRun: true }
   scene.fork(1, 1)
   scene.listen(1, 1)
   scene.load(2)
@@ -260,14 +265,14 @@ t.test('a blocked primary is killed after the drain, unless it has recovered', a
   }
 })
 
-for (const [title, isTrial, listens, waitMs] of [
+for (const [title, isTrialRun, listens, waitMs] of [
   ['nobody else serves', false, true, 1_000],
   ['nobody else serves, but no worker listens', false, false, 30_000],
   ['the old parent serves', true, true, 10_000],
 ] as const) {
   t.test(`if ${title}, a unit waits ${waitMs} ms for a dynamic listener`, async (t) => {
-    const scene = new UnitScene({ programsListen: true })
-    scene.rules = { ...scene.rules, isTrial }
+    const scene = new UnitScene({ appsCallListen: true })
+    scene.rules = { ...scene.rules, isTrialRun }
     scene.fork(1, 1)
     scene.listen(listens ? 2 : 1)
     if (!listens) scene.load(2)
@@ -276,19 +281,22 @@ for (const [title, isTrial, listens, waitMs] of [
   })
 }
 
-for (const [oldWorkers, waitMs] of [
+for (const [oldParentWorkerCount, waitMs] of [
   [1, 1_000],
   [2, 10_000],
 ] as const) {
-  t.test(`in an upgrade from ${oldWorkers} workers, one is up after ${waitMs} ms`, async (t) => {
-    const scene = new UnitScene()
-    scene.rules = { ...scene.rules, isTrial: true, oldWorkers }
-    scene.fork(1, 2)
-    scene.load(2)
-    scene.load(3)
-    scene.listen(2, 0)
-    scene.listen(2, 1)
-    t.same(kidsOf(scene.advance(waitMs - 1), 'up'), [])
-    t.same(kidsOf(scene.advance(1), 'up'), [2, 3, 1])
-  })
+  t.test(
+    `in an upgrade from ${oldParentWorkerCount} workers, one is up after ${waitMs} ms`,
+    async (t) => {
+      const scene = new UnitScene()
+      scene.rules = { ...scene.rules, isTrialRun: true, oldParentWorkerCount }
+      scene.fork(1, 2)
+      scene.load(2)
+      scene.load(3)
+      scene.listen(2, 0)
+      scene.listen(2, 1)
+      t.same(kidsOf(scene.advance(waitMs - 1), 'up'), [])
+      t.same(kidsOf(scene.advance(1), 'up'), [2, 3, 1])
+    },
+  )
 }

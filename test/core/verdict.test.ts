@@ -1,11 +1,11 @@
 /** Tests the verdict on a new release, and the statistical test behind it. */
 
 import { test } from 'tap'
-import { fisherExact } from '../../src/core/rollout/fisher.js'
+import { fisherExactPValue } from '../../src/core/rollout/fisher-exact-test.js'
 import {
   assessRelease,
+  emptyReleaseStats,
   judgeRelease,
-  noStats,
   type ReleaseStats,
   type VerdictInput,
 } from '../../src/core/rollout/verdict.js'
@@ -23,7 +23,7 @@ test('fisherExact: agrees with the tail sum in exact integers', async (t) => {
     .integer({ min: 1, max: 120 })
     .chain((total) => fc.record({ total: fc.constant(total), failed: fc.nat(total) }))
   const property = fc.property(trials, trials, (a, b) => {
-    const pValue = fisherExact(a, b)
+    const pValue = fisherExactPValue(a, b)
     if (a.failed / a.total <= b.failed / b.total) return pValue === 1
     const totalFailed = a.failed + b.failed
     let tail = 0n
@@ -37,9 +37,9 @@ test('fisherExact: agrees with the tail sum in exact integers', async (t) => {
 })
 
 test('fisherExact: gives a probability for empty and for huge samples', async (t) => {
-  t.equal(fisherExact({ failed: 10, total: 10 }, { failed: 0, total: 0 }), 1)
-  t.equal(fisherExact({ failed: 2e6, total: 1e9 }, { failed: 1e6, total: 1e9 }), 0)
-  const pValue = fisherExact({ failed: 1e6 + 1, total: 1e9 }, { failed: 1e6, total: 1e9 })
+  t.equal(fisherExactPValue({ failed: 10, total: 10 }, { failed: 0, total: 0 }), 1)
+  t.equal(fisherExactPValue({ failed: 2e6, total: 1e9 }, { failed: 1e6, total: 1e9 }), 0)
+  const pValue = fisherExactPValue({ failed: 1e6 + 1, total: 1e9 }, { failed: 1e6, total: 1e9 })
   t.ok(pValue > 0.49 && pValue < 0.51, `${pValue}`)
 })
 
@@ -48,34 +48,34 @@ const stats = (
   requests: number,
   overrides: Partial<ReleaseStats> = {},
 ): ReleaseStats => ({
-  ...noStats,
+  ...emptyReleaseStats,
   requests,
-  good: requests - failed,
+  succeeded: requests - failed,
   failed,
   ...overrides,
 })
 
 /** A release with `good` responses, and these other requests. */
-const waits = (good: number, others: Partial<ReleaseStats>) => {
-  const { overdue = 0, timedOut = 0, neutral = 0 } = others
-  return stats(0, good + overdue + timedOut + neutral, { good, ...others })
+const waits = (succeeded: number, others: Partial<ReleaseStats>) => {
+  const { overdue = 0, timedOut = 0, intentional5xx = 0 } = others
+  return stats(0, succeeded + overdue + timedOut + intentional5xx, { succeeded, ...others })
 }
 
 function verdictInput(
-  fresh: ReleaseStats,
+  candidate: ReleaseStats,
   old: ReleaseStats,
   overrides: Partial<VerdictInput> = {},
 ): VerdictInput {
   const { ageMs = 100 } = overrides
-  const attempt = { ageMs, goodResponses: fresh.good }
+  const currentAttempt = { ageMs, goodResponses: candidate.succeeded }
   return {
-    fresh,
+    candidate,
     old,
     countsResponses: true,
     durationMs: 0,
     ageMs,
-    attempt,
-    isQuiet: false,
+    currentAttempt,
+    hasNoTraffic: false,
     earlierFailureRate: 0,
     ...overrides,
   }
@@ -83,7 +83,7 @@ function verdictInput(
 
 test('judgeRelease: thresholds', async (t) => {
   const longTrial = { durationMs: 600_000, ageMs: 60_000 }
-  const crashed = { attempt: undefined }
+  const crashed = { currentAttempt: undefined }
   const at = (seconds: number) => ({ ageMs: seconds * 1_000 })
   const healthy = stats(0, 100)
   const hung = (count: number) => ({ overdue: count, stalled: count })
@@ -95,8 +95,8 @@ test('judgeRelease: thresholds', async (t) => {
     ['only the old kids have had traffic for 30 s', stats(0, 0), stats(0, 9), at(30), 'deploy'],
     ['neither release has requests', stats(0, 0), stats(0, 0), at(3), 'deploy'],
     ['no status codes', stats(0, 0), stats(0, 9), { ...at(3), countsResponses: false }, 'deploy'],
-    ['no more traffic', stats(0, 0), stats(0, 9), { isQuiet: true }, 'deploy'],
-    ['no more traffic after a failure', stats(1, 1), stats(0, 9), { isQuiet: true }, 'wait'],
+    ['no more traffic', stats(0, 0), stats(0, 9), { hasNoTraffic: true }, 'deploy'],
+    ['no more traffic after a failure', stats(1, 1), stats(0, 9), { hasNoTraffic: true }, 'wait'],
     ['10 of 10 against 0 of 7', stats(10, 10), stats(0, 7), {}, 'failures'],
     ['10 of 10 against 0 of 6', stats(10, 10), stats(0, 6), {}, 'wait'],
     ['9 of 9 after 29 s', stats(9, 9), healthy, at(29), 'wait'],
@@ -115,20 +115,26 @@ test('judgeRelease: thresholds', async (t) => {
     ['the new kid fails far more often', stats(13, 25), stats(3, 44), {}, 'failures'],
     ['a bot has moved to it', stats(13, 25), stats(3, 44), { earlierFailureRate: 0.6 }, 'wait'],
     ['everything fails, besides that route', stats(50, 50), stats(20, 60), {}, 'failures'],
-    ['only 503', waits(0, { neutral: 50 }), healthy, at(3), 'deploy'],
+    ['only 503', waits(0, { intentional5xx: 50 }), healthy, at(3), 'deploy'],
     ['requests may still be answered', waits(0, { overdue: 25 }), healthy, at(15), 'wait'],
-    ['they were answered', waits(25, { late: 25, overdue: 9 }), healthy, at(15), 'deploy'],
+    ['they were answered', waits(25, { answeredLate: 25, overdue: 9 }), healthy, at(15), 'deploy'],
     ['they were not', waits(0, hung(10)), healthy, at(16), 'failures'],
     ['only a health check is answered', waits(5, hung(20)), healthy, at(16), 'failures'],
     ['5 are unanswered after 30 s', waits(0, hung(5)), stats(0, 5), at(30), 'failures'],
     ['clients give up on a cold cache', waits(0, { timedOut: 15 }), healthy, at(9), 'wait'],
     ['clients keep giving up', waits(0, { timedOut: 15 }), healthy, at(10), 'failures'],
     ['long polls are open in both', waits(2, hung(20)), waits(9, hung(90)), at(16), 'deploy'],
-    ['the old polls have returned', waits(0, hung(20)), waits(90, { late: 90 }), at(30), 'deploy'],
+    [
+      'the old polls have returned',
+      waits(0, hung(20)),
+      waits(90, { answeredLate: 90 }),
+      at(30),
+      'deploy',
+    ],
     ['long polls do not excuse failures', stats(10, 10), waits(20, hung(90)), {}, 'failures'],
     [
       'a canary that is slower',
-      waits(900, { ...hung(50), late: 900 }),
+      waits(900, { ...hung(50), answeredLate: 900 }),
       stats(0, 9_000),
       longTrial,
       'wait',
@@ -240,15 +246,19 @@ test('assessRelease: passes only a release with good responses and nothing again
     [stats(8, 10), stats(80, 100), 'passed'],
     [stats(0, 0), stats(0, 9), 'noRequests'],
     [stats(6, 6), stats(6, 6), 'noGoodResponse'],
-    [waits(0, { neutral: 9 }), stats(0, 9), 'noGoodResponse'],
+    [waits(0, { intentional5xx: 9 }), stats(0, 9), 'noGoodResponse'],
     [stats(5, 6), stats(0, 9), 'inconclusive'],
     [waits(1, { overdue: 5 }), stats(0, 9), 'inconclusive'],
     [stats(0, 9, { crashes: 2 }), stats(0, 9, { crashes: 1 }), 'inconclusive'],
   ]
-  for (const [fresh, old, assessment] of table)
-    t.equal(assessRelease({ fresh, old, countsResponses: true }), assessment, JSON.stringify(fresh))
+  for (const [candidate, old, assessment] of table)
+    t.equal(
+      assessRelease({ candidate, old, countsResponses: true }),
+      assessment,
+      JSON.stringify(candidate),
+    )
   t.equal(
-    assessRelease({ fresh: stats(0, 9), old: noStats, countsResponses: false }),
+    assessRelease({ candidate: stats(0, 9), old: emptyReleaseStats, countsResponses: false }),
     'noStatusCodes',
   )
 })

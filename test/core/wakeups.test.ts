@@ -15,7 +15,7 @@ testScripts({
     '1 says adopted 1; stop: unwatch; turn: leave 1, closeListener; due: 1000',
   ],
   'wakeup: for shutting a listener that its program has closed': [
-    { ...single, programsListen: true, depthKnown: [true, true] },
+    { ...single, appsCallListen: true, isBacklogLengthKnown: [true, true] },
     `
       begin; turn: watch, watch 1, spawn 1; 1 listens 1; 1 opens: up 1; pass 5000; 1 closes; turn;
       due: 1000; 1 listens; turn; due: Infinity`,

@@ -2,17 +2,17 @@
 
 import type { Counters } from '../../src/core/counters.js'
 import type { Effect, Event } from '../../src/core/events.js'
-import { step } from '../../src/core/round.js'
 import type { CoreSettings } from '../../src/core/settings.js'
 import type { State } from '../../src/core/state.js'
+import { step } from '../../src/core/state-machine.js'
 import { canAccept } from '../../src/kid/runtime/scheduler/scheduler.js'
 import { MAX_LINE_BYTES } from '../../src/protocol/limits.js'
 import { formatStatus } from '../../src/protocol/statuses.js'
-import type { Client, ConnectionOutcome } from '../../src/tools/simulate/client.js'
-import type { Kid } from '../../src/tools/simulate/kid.js'
-import type { Step } from '../../src/tools/simulate/parent.js'
+import type { ConnectionOutcome, SimulatedClient } from '../../src/tools/simulate/client.js'
+import type { SimulatedKid } from '../../src/tools/simulate/kid.js'
+import type { StepFunction } from '../../src/tools/simulate/parent.js'
 import type { KidProcess } from '../../src/tools/simulate/processes.js'
-import type { Server } from '../../src/tools/simulate/server.js'
+import type { SimulatedServer } from '../../src/tools/simulate/server.js'
 import type { SimulatedConnection } from '../../src/tools/simulate/service.js'
 import { cloneState } from '../core/clone.js'
 import { kidViolations, stateViolations, stepViolations } from '../core/invariants.js'
@@ -63,8 +63,11 @@ export const zeroFateCounts: Record<ConnectionOutcome, number> = {
  * Without faults, an order is empty only if it was late, at the end of a burst, or if a resumed
  * connection took the slot.
  */
-function maxEmptyAnswers({ accepted, late }: Counters, { pressure }: CoreSettings): number {
-  return late + accepted / (pressure ? 4 : 25) + 5
+function maxEmptyAnswers(
+  { accepted, late }: Counters,
+  { sendsPressureNotices }: CoreSettings,
+): number {
+  return late + accepted / (sendsPressureNotices ? 4 : 25) + 5
 }
 
 /**
@@ -97,14 +100,14 @@ export interface CheckOptions {
   readonly isTraced?: boolean
   readonly isThorough?: boolean
   /** A replacement for the core's step function. */
-  readonly core?: Step
+  readonly core?: StepFunction
 }
 
 export class Checks {
   readonly faults: string[] = []
   readonly trace: string[] = []
-  server: Server | undefined
-  readonly #coreStep: Step
+  server: SimulatedServer | undefined
+  readonly #coreStep: StepFunction
   /** How many orders have reached a kid, and how many turns the parent has run. */
   #orderCount = 0
   #turnCount = 0
@@ -151,22 +154,23 @@ export class Checks {
 
   /** Runs the periodic checks. Call this after each simulated event. */
   afterEvent(): void {
-    const { executedCount } = (this.server as Server).clock
+    const { executedCount } = (this.server as SimulatedServer).clock
     if (executedCount % requestCheckInterval === 0) this.#checkRequests()
     if (executedCount % fullCheckInterval === 0) this.checkAll()
   }
 
   /** Checks that no sleeping kid holds back a status, or a request for which it has a free slot. */
   #checkRequests(): void {
-    const { processes, now } = this.server as Server
+    const { processes, now } = this.server as SimulatedServer
     for (const [kid, { state, isStopped, sleptAt }] of processes) {
-      const { number, book, world } = kid
-      const { working, extraSlots, rules, waiting, reportedWorking } = book
-      const idleMs = state === 'sleeps' && !isStopped && !world.isBlockedOnWrite ? now - sleptAt : 0
+      const { number, scheduler, io } = kid
+      const { activeConnectionCount, extraSlots, rules, waitingCount, reportedActiveCount } =
+        scheduler
+      const idleMs = state === 'sleeps' && !isStopped && !io.isBlockedOnWrite ? now - sleptAt : 0
       if (idleMs < maxSlotReservationMs) continue
-      if (reportedWorking !== working)
+      if (reportedActiveCount !== activeConnectionCount)
         this.faults.push(`kid ${number} has kept its news for itself`)
-      if (waiting === 0 || working + extraSlots >= rules.slots) continue
+      if (waitingCount === 0 || activeConnectionCount + extraSlots >= rules.slots) continue
       this.faults.push(
         `a request has waited for ${Math.round(idleMs)} ms while kid ${number} was idle`,
       )
@@ -174,13 +178,14 @@ export class Checks {
   }
 
   /** Checks that a kid has enforced connectionTimeout. */
-  #checkConnectionTimeout(kid: Kid): void {
-    const { now, parent, processes } = this.server as Server
-    const { kidEndsConnections, connectionTimeout } = parent.state.settings
-    if (!kidEndsConnections || processes.get(kid)?.state !== 'sleeps') return
+  #checkConnectionTimeout(kid: SimulatedKid): void {
+    const { now, parent, processes } = this.server as SimulatedServer
+    const { kidEnforcesConnectionTimeout, connectionTimeout } = parent.state.settings
+    if (!kidEnforcesConnectionTimeout || processes.get(kid)?.state !== 'sleeps') return
     if (this.#plan.faults.some((fault) => faultsDelayingKids.has(fault))) return
-    for (const { runningWork, served } of kid.connections) {
-      const workDurationMs = runningWork > 0 ? now - (served as SimulatedConnection).since : 0
+    for (const { runningWork, servedConnection } of kid.connections) {
+      const workDurationMs =
+        runningWork > 0 ? now - (servedConnection as SimulatedConnection).stateChangedAt : 0
       if (workDurationMs < connectionTimeout + timeoutSlackMs) continue
       this.faults.push(
         `kid ${kid.number} has let a client stay for ${Math.round(workDurationMs)} ms`,
@@ -189,7 +194,7 @@ export class Checks {
   }
 
   checkAll(): void {
-    const { parent, kids, backlogs } = this.server as Server
+    const { parent, kids, backlogs } = this.server as SimulatedServer
     for (const listener of backlogs.keys()) this.checkBacklog(listener)
     this.#checkOrders()
     this.faults.push(...stateViolations(parent.state))
@@ -202,11 +207,15 @@ export class Checks {
 
   /** Checks that no client waits at a listener while a kid has been idle for long enough. */
   checkBacklog(listener: number): void {
-    const { backlogs, processes, now, parent } = this.server as Server
+    const { backlogs, processes, now, parent } = this.server as SimulatedServer
     const { phase, settings } = parent.state
     const cameAt = backlogs[listener]?.[0]?.arrivedAt ?? now
     // With a backlog of unknown length, only one order is open at a time.
-    if (now - cameAt < maxOrderDelayMs || phase !== 'running' || !settings.depthKnown[listener])
+    if (
+      now - cameAt < maxOrderDelayMs ||
+      phase !== 'running' ||
+      !settings.isBacklogLengthKnown[listener]
+    )
       return
     // With maxOrders, and in the classic round, kids legitimately stay idle until others have
     // answered.
@@ -214,7 +223,7 @@ export class Checks {
     if (this.#plan.faults.some((fault) => faultsDelayingOrders.has(fault))) return
     for (const [kid, { state, isStopped, sleptAt }] of processes) {
       const isIdle = state === 'sleeps' && !isStopped && now - sleptAt >= maxOrderDelayMs
-      if (!isIdle || !kid.isUp || !canAccept(kid.book) || kid.isLeaving) continue
+      if (!isIdle || !kid.isUp || !canAccept(kid.scheduler) || kid.isLeaving) continue
       if (this.#misbehavingKids.has(kid.number)) continue
       const waitedMs = Math.round(now - cameAt)
       this.faults.push(`a client has waited for ${waitedMs} ms while kid ${kid.number} was idle`)
@@ -222,8 +231,8 @@ export class Checks {
   }
 
   /** Checks that shedAfter sheds only clients that have waited that long. */
-  checkShed({ arrivedAt }: Client): void {
-    const { now, parent } = this.server as Server
+  checkShed({ arrivedAt }: SimulatedClient): void {
+    const { now, parent } = this.server as SimulatedServer
     const { shedAfter } = parent.state.settings
     if (shedAfter === never || this.#plan.faults.includes('an operator meddles')) return
     const waitedMs = now - arrivedAt
@@ -231,9 +240,14 @@ export class Checks {
   }
 
   /** Checks that only connections that exceeded connectionTimeout are cut. */
-  readonly cut = ({ since, endedAt, closedWhileBusy, peer }: SimulatedConnection): void => {
-    const { connectionTimeout } = (this.server as Server).parent.state.settings
-    const busyDurationMs = closedWhileBusy ? endedAt - since : 0
+  readonly cut = ({
+    stateChangedAt,
+    endedAt,
+    closedWhileBusy,
+    peer,
+  }: SimulatedConnection): void => {
+    const { connectionTimeout } = (this.server as SimulatedServer).parent.state.settings
+    const busyDurationMs = closedWhileBusy ? endedAt - stateChangedAt : 0
     if (busyDurationMs >= connectionTimeout - timerSlackMs) return
     this.faults.push(`client ${peer.number} was cut after ${Math.round(busyDurationMs)} ms`)
   }
@@ -243,33 +257,34 @@ export class Checks {
    * blocked.
    */
   #checkOrders(): void {
-    const { now, parent, processes, kids: alive } = this.server as Server
+    const { now, parent, processes, kids: alive } = this.server as SimulatedServer
     const { settings, kids } = parent.state
     if (this.#plan.faults.some((fault) => faultsDelayingOrders.has(fault))) return
     for (const { number, order, stage, timeouts: own } of kids.values()) {
       // A CPU-starved kid gets up to ten times as long.
       const limitMs = answerTimeoutMs(settings) + 10 * settings.acceptTimeout
-      if (order === undefined || stage === 'killed' || now - order.at <= limitMs) continue
+      if (order === undefined || stage === 'killed' || now - order.timeoutStartedAt <= limitMs)
+        continue
       if (this.#misbehavingKids.has(number)) continue
-      const previousTurnAt = processes.get(alive.get(number) as Kid)?.previousTurnAt ?? now
-      if (own.mayBlock && previousTurnAt <= order.at) continue
+      const previousTurnAt = processes.get(alive.get(number) as SimulatedKid)?.previousTurnAt ?? now
+      if (own.mayMissOrderTimeout && previousTurnAt <= order.timeoutStartedAt) continue
       this.faults.push(`kid ${number} lives and has not answered order ${order.seq}`)
     }
   }
 
   /** Whether all clients were served and nothing is in progress. */
   isCalm(): boolean {
-    const { parent, backlogs, kids } = this.server as Server
+    const { parent, backlogs, kids } = this.server as SimulatedServer
     if (backlogs.some(({ length }) => length > 0) || parent.state.phase === 'parked') return false
-    for (const { isAlive, connections, world } of kids.values()) {
-      if (!isAlive || connections.size + world.statuses.text.length > 0) return false
+    for (const { isAlive, connections, io } of kids.values()) {
+      if (!isAlive || connections.size + io.statusPipe.bufferedText.length > 0) return false
     }
     return true
   }
 
   /** Checks that the core's counters match what the clients saw. */
   checkCounters(fates: Record<ConnectionOutcome, number>): void {
-    const { clients, parent, service, now } = this.server as Server
+    const { connectedClientCount, parent, service, now } = this.server as SimulatedServer
     const { counters, settings } = parent.state
     const servedCount = fates.done + fates.cut + fates.skip
     const reportedCount = counters.done + counters.cut + counters.skipped
@@ -286,14 +301,14 @@ export class Checks {
     const { orders, spawns, shed } = counters
     // With shedAfter, the parent wakes up ten times per period to check the backlog.
     const wakeups = now / Math.min(100, settings.shedAfter / 10)
-    const causes = service.answered + orders + spawns + shed + wakeups
+    const causes = service.answeredCount + orders + spawns + shed + wakeups
     const rules: Record<string, boolean> = {
       'what was refused is not served': service.servedAfterRefusal === 0,
       'orders are counted': counters.orders === this.#orderCount,
-      'orders are few': counters.orders <= 3 * (clients + tries) + 100,
+      'orders are few': counters.orders <= 3 * (connectedClientCount + tries) + 100,
       'the parent sleeps when there is nothing to do': this.#turnCount <= 3 * (causes + 50),
       'few orders find nothing': !isFair || counters.empty <= maxEmptyAnswers(counters, settings),
-      'every client has one fate': sum(fates) === clients,
+      'every client has one fate': sum(fates) === connectedClientCount,
       'who was accepted is counted, or unanswered':
         !isFullyReported || (unreportedCount >= 0 && unreportedCount <= counters.unanswered),
       'who was served is counted, or lost':
@@ -304,7 +319,7 @@ export class Checks {
         !isFullyReported || fates.lost <= counters.lost + counters.unanswered,
       'who was shed is counted': fates.shed === counters.shed,
       'who was left is counted':
-        settings.depthKnown.includes(false) || fates.abandoned === counters.abandoned,
+        settings.isBacklogLengthKnown.includes(false) || fates.abandoned === counters.abandoned,
     }
     this.faults.push(
       ...Object.keys(rules)
@@ -314,14 +329,16 @@ export class Checks {
   }
 
   #checkKill(effect: Extract<Effect, { type: 'kill' }>, state: State): void {
-    const { kids, processes, now } = this.server as Server
+    const { kids, processes, now } = this.server as SimulatedServer
     const kid = kids.get(effect.kid)
     if (kid === undefined || !kid.isAlive || this.#misbehavingKids.has(kid.number)) return
     const process = processes.get(kid) as KidProcess
     const { settings } = state
-    const orderedAt = state.kids.get(effect.kid)?.order?.at ?? now
+    const orderedAt = state.kids.get(effect.kid)?.order?.timeoutStartedAt ?? now
     const oldestSince = Math.min(
-      ...[...kid.connections].map(({ served }) => (served as SimulatedConnection).since),
+      ...[...kid.connections].map(
+        ({ servedConnection }) => (servedConnection as SimulatedConnection).stateChangedAt,
+      ),
     )
     const isHeldUp = process.state !== 'sleeps' || process.isStopped
     // It would answer if it had a CPU. A kid that was blocked until just now, or until its timeout,
@@ -336,7 +353,7 @@ export class Checks {
       // order and then blocked.
       'accept timeout':
         !isStarved &&
-        (process.previousTurnAt <= orderedAt + oneTurnMs || kid.world.orders.isMidLine) &&
+        (process.previousTurnAt <= orderedAt + oneTurnMs || kid.io.commandPipe.isMidLine) &&
         now - orderedAt >= answerTimeoutMs(settings),
       'ready timeout': !kid.isUp,
       // The connection may have ended without the kid being able to report it.
@@ -348,7 +365,8 @@ export class Checks {
         now - process.previousTurnAt >= settings.hangTimeout / 2,
       'stop timeout': kid.connections.size > 0 || isHeldUp,
       'quick stop': true,
-      'reads nothing': kid.world.orders.text.length >= kid.world.orders.size - MAX_LINE_BYTES,
+      'reads nothing':
+        kid.io.commandPipe.bufferedText.length >= kid.io.commandPipe.capacityBytes - MAX_LINE_BYTES,
       'failed reload': true,
       asked: true,
       protocol: false,

@@ -6,17 +6,17 @@
 import type { State } from '../../src/core/state.js'
 import { PARKED_SEQ } from '../../src/protocol/limits.js'
 import { parseStatus } from '../../src/protocol/statuses.js'
-import type { Kid } from '../../src/tools/simulate/kid.js'
+import type { SimulatedKid } from '../../src/tools/simulate/kid.js'
 
 interface KidsAndParent {
-  readonly kids: ReadonlyMap<number, Kid>
+  readonly kids: ReadonlyMap<number, SimulatedKid>
   readonly parent: { readonly state: State }
   /** The numbers of the kids that have violated the protocol on purpose. */
   readonly misbehaving: ReadonlySet<number>
 }
 
 /** The mismatches between a kid's slot scheduler and its actual connections. */
-export function schedulerViolations({ number, book, connections }: Kid): string[] {
+export function schedulerViolations({ number, scheduler, connections }: SimulatedKid): string[] {
   let [working, further, parked, waiting, queued] = [0, 0, 0, 0, 0]
   for (const { runningWork, waitingWork } of connections) {
     if (runningWork > 0) {
@@ -29,16 +29,17 @@ export function schedulerViolations({ number, book, connections }: Kid): string[
     queued += waitingWork.length
   }
   const rules: Record<string, boolean> = {
-    'connections at work': book.working === working,
-    'further work': book.extraSlots === further,
-    'parked connections': book.parked === parked,
-    'requests that wait': book.waiting === waiting,
-    'the queue': book.queue.length === queued,
-    'its slots': book.working <= book.rules.slots,
+    'connections at work': scheduler.activeConnectionCount === working,
+    'further work': scheduler.extraSlots === further,
+    'parked connections': scheduler.parkedCount === parked,
+    'requests that wait': scheduler.waitingCount === waiting,
+    'the queue': scheduler.queue.length === queued,
+    'its slots': scheduler.activeConnectionCount <= scheduler.rules.slots,
     'who must wait':
       queued === 0 ||
-      book.isNewestFirst ||
-      book.maxRunning - book.working - book.extraSlots <= Number(book.reservedUntil !== undefined),
+      scheduler.isNewestFirst ||
+      scheduler.maxRunning - scheduler.activeConnectionCount - scheduler.extraSlots <=
+        Number(scheduler.reservedUntil !== undefined),
   }
   const mismatches = Object.keys(rules).filter((what) => !rules[what])
   return mismatches.map((what) => `the book of kid ${number} is wrong about ${what}`)
@@ -48,12 +49,15 @@ export function schedulerViolations({ number, book, connections }: Kid): string[
  * Checks that the parent's count, plus the statuses still in the pipe, equals what the kid has
  * reported.
  */
-export function parentViewViolations({ number, world, book }: Kid, { kids }: State): string[] {
+export function parentViewViolations(
+  { number, io, scheduler }: SimulatedKid,
+  { kids }: State,
+): string[] {
   const record = kids.get(number)
   // Skip this if the parent holds a partial line, which is no longer in the pipe.
-  if (record === undefined || record.stage === 'killed' || world.statuses.isMidLine) return []
+  if (record === undefined || record.stage === 'killed' || io.statusPipe.isMidLine) return []
   let heldCount = record.held
-  for (const text of world.statuses.text.split('\n')) {
+  for (const text of io.statusPipe.bufferedText.split('\n')) {
     const line = parseStatus(text)
     if (typeof line === 'string') continue
     if (line.type === 'accepted' || line.type === 'failed' || line.type === 'resume')
@@ -63,9 +67,9 @@ export function parentViewViolations({ number, world, book }: Kid, { kids }: Sta
       if (line.seq !== PARKED_SEQ) heldCount -= line.count
     }
   }
-  if (heldCount === book.reportedWorking) return []
+  if (heldCount === scheduler.reportedActiveCount) return []
   return [
-    `kid ${number} has told of ${book.reportedWorking} in slots, and the parent hears of ${heldCount}`,
+    `kid ${number} has told of ${scheduler.reportedActiveCount} in slots, and the parent hears of ${heldCount}`,
   ]
 }
 

@@ -4,10 +4,10 @@ import type { Kid as KidRecord } from '../../src/core/kids/kid-record.js'
 import { PARKED_SEQ } from '../../src/protocol/limits.js'
 import { formatStatus, type Status } from '../../src/protocol/statuses.js'
 import { tickMs } from '../../src/tools/simulate/clock.js'
-import type { Kid } from '../../src/tools/simulate/kid.js'
-import { fds } from '../../src/tools/simulate/kid-world.js'
-import { asleep, Process } from '../../src/tools/simulate/machine.js'
-import type { Server } from '../../src/tools/simulate/server.js'
+import type { SimulatedKid } from '../../src/tools/simulate/kid.js'
+import { fakeFds } from '../../src/tools/simulate/kid-io.js'
+import { nothingToRun, SimulatedProcess } from '../../src/tools/simulate/machine.js'
+import type { SimulatedServer } from '../../src/tools/simulate/server.js'
 import type { Random } from './random.js'
 
 /** The conditions that faults change temporarily. */
@@ -27,7 +27,7 @@ export interface FaultConditions {
   heldUntil: number
   starvedUntil: number
   /** Kids whose accept() always fails, with the errno. */
-  readonly failing: Map<Kid, string>
+  readonly failing: Map<SimulatedKid, string>
   /** The numbers of the kids that have violated the protocol on purpose. */
   readonly misbehaving: Set<number>
 }
@@ -43,32 +43,32 @@ export const normalConditions: Omit<FaultConditions, 'failing' | 'misbehaving'> 
 }
 
 /** Another program that occupies a CPU, possibly without being preempted. */
-class CpuHog extends Process {
+class CpuHog extends SimulatedProcess {
   override hasPriority = false
   left = 0
   runStep(): number {
-    return --this.left < 0 ? asleep : 4
+    return --this.left < 0 ? nothingToRun : 4
   }
 }
 
 export interface Simulation {
   /** No more faults are injected. */
   isOver: boolean
-  readonly server: Server
+  readonly server: SimulatedServer
   readonly conditions: FaultConditions
 }
 
-type FaultAction = (simulation: Simulation, random: Random, kid: Kid | undefined) => void
+type FaultAction = (simulation: Simulation, random: Random, kid: SimulatedKid | undefined) => void
 
 /** Stops a process for `milliseconds`. */
 function pauseProcess(
-  { clock, machine }: Server,
-  process: Process | undefined,
+  { clock, machine }: SimulatedServer,
+  process: SimulatedProcess | undefined,
   milliseconds: number,
 ): void {
   if (process === undefined || process.isStopped) return
   process.isStopped = true
-  clock.after(milliseconds, () => machine.continue(process))
+  clock.schedule(milliseconds, () => machine.continueProcess(process))
 }
 
 /** Changes conditions for `milliseconds`. */
@@ -80,11 +80,11 @@ function changeConditions(
   Object.assign(conditions, changes)
   const names = Object.keys(changes) as (keyof typeof normalConditions)[]
   const before = Object.fromEntries(names.map((name) => [name, normalConditions[name]]))
-  server.clock.after(milliseconds, () => void Object.assign(conditions, before))
+  server.clock.schedule(milliseconds, () => void Object.assign(conditions, before))
 }
 
 const withKid = (
-  action: (simulation: Simulation, random: Random, kid: Kid) => void,
+  action: (simulation: Simulation, random: Random, kid: SimulatedKid) => void,
 ): FaultAction => {
   return (simulation, random, kid) => kid && action(simulation, random, kid)
 }
@@ -93,7 +93,7 @@ const withKid = (
  * Invalid statuses: for orders that the kid never had, or with counts that exceed what it holds.
  */
 export function invalidStatuses(record: KidRecord | undefined): Status[] {
-  const seqs = [1e9, record?.order?.seq ?? 1e9, record?.holds[0]?.seq ?? 1e9, PARKED_SEQ]
+  const seqs = [1e9, record?.order?.seq ?? 1e9, record?.activeBatches[0]?.seq ?? 1e9, PARKED_SEQ]
   // Add a margin, because the kid may have a few more by the time the parent reads this.
   const count = (record?.held ?? 0) + (record?.parked ?? 0) + (record?.detached ?? 0) + 300
   const changes = ['accepted', 'done', 'cut', 'skip', 'park', 'resume', 'detach'] as const
@@ -109,25 +109,25 @@ export function invalidStatuses(record: KidRecord | undefined): Status[] {
 
 /** Each fault's mean interval in milliseconds, and its action. */
 export const faults = {
-  'kids die': [400, withKid((_simulation, _random, kid) => kid.die())],
+  'kids die': [400, withKid((_simulation, _random, kid) => kid.killAbruptly())],
   'kids talk nonsense': [
     200,
     withKid(({ server, conditions }, random, kid) => {
-      if (!kid.isUp || kid.world.statuses.isClosed) return
+      if (!kid.isUp || kid.io.statusPipe.isClosed) return
       conditions.misbehaving.add(kid.number)
       const status = random.pick(invalidStatuses(server.parent.state.kids.get(kid.number)))
-      kid.world.writeText(fds.statuses, formatStatus(status))
+      kid.io.writeText(fakeFds.statuses, formatStatus(status))
     }),
   ],
   'kids close their pipes': [
     400,
     withKid(({ server, conditions }, _random, kid) => {
-      const { orders, statuses } = kid.world
-      if (statuses.isClosed) return
+      const { commandPipe, statusPipe } = kid.io
+      if (statusPipe.isClosed) return
       conditions.misbehaving.add(kid.number)
-      orders.isClosed = true
-      statuses.isClosed = true
-      kid.world.onCommandsReadable = undefined
+      commandPipe.isClosed = true
+      statusPipe.isClosed = true
+      kid.io.onCommandsReadable = undefined
       server.onKidWrote(kid.number)
     }),
   ],
@@ -153,7 +153,7 @@ export const faults = {
   'kids block': [
     100,
     withKid(({ server }, random, kid) => {
-      server.processes.get(kid)?.events.push(() => {
+      server.processes.get(kid)?.pendingIoEvents.push(() => {
         const process = server.processes.get(kid)
         if (process !== undefined) process.blockForMs = random.pick([3, 20, 300, 1_200])
         return tickMs
@@ -172,13 +172,14 @@ export const faults = {
   ],
   'the parent is held up': [
     300,
-    ({ server }, random) => pauseProcess(server, server.process, random.pick([2, 20, 200, 1_500])),
+    ({ server }, random) =>
+      pauseProcess(server, server.parentProcess, random.pick([2, 20, 200, 1_500])),
   ],
   'the machine sleeps': [
     5_000,
     ({ server }, random) => {
       const sleepMs = random.pick([150, 3_000, 60_000])
-      for (const process of [server.process, ...server.processes.values()])
+      for (const process of [server.parentProcess, ...server.processes.values()])
         pauseProcess(server, process, sleepMs)
     },
   ],
@@ -209,8 +210,8 @@ export const faults = {
     100,
     withKid(({ server }, random, kid) => {
       // Room for at least one line, so that an order fits into an empty pipe.
-      kid.world.orders.size = random.pick([20, 30, 60, 4_000])
-      kid.world.statuses.size = random.pick([10, 100, 800])
+      kid.io.commandPipe.capacityBytes = random.pick([20, 30, 60, 4_000])
+      kid.io.statusPipe.capacityBytes = random.pick([10, 100, 800])
       // The pipe may have room again now.
       server.wakeKid(kid.number)
     }),
@@ -258,16 +259,17 @@ export const faults = {
     ({ server: { parent, clock } }, random) => {
       parent.dispatch({ type: 'park' })
       const { settings } = parent.state
-      clock.after(random.upTo(300), () => parent.dispatch({ type: 'reload', settings }))
+      clock.schedule(random.upTo(300), () => parent.dispatch({ type: 'reload', settings }))
     },
   ],
   'an operator meddles': [
     300,
     ({ server }, random, kid) => {
-      const type = random.pick(['recycle', 'kill', 'ask', 'fat', 'turnAway'] as const)
-      if (type === 'turnAway') server.parent.dispatch({ type, listener: 0, count: random.upTo(5) })
+      const type = random.pick(['recycle', 'kill', 'ask', 'fat', 'shedConnections'] as const)
+      if (type === 'shedConnections')
+        server.parent.dispatch({ type, listener: 0, count: random.upTo(5) })
       else if (kid === undefined || !server.parent.state.kids.has(kid.number)) return
-      else if (type === 'kill') server.parent.kill(kid.number)
+      else if (type === 'kill') server.parent.killKid(kid.number)
       else if (type !== 'fat') server.parent.dispatch({ type, kid: kid.number })
       else if (kid.isUp) {
         server.parent.dispatch({ type: 'recycle', kid: kid.number, reason: 'maxRss: 300 MB' })
@@ -283,7 +285,7 @@ export function scheduleFault(fault: Fault, simulation: Simulation, random: Rand
   const [meanIntervalMs, inject]: readonly [number, FaultAction] = faults[fault]
   const { clock, kids, parent } = simulation.server
   const scheduleNext = () => {
-    clock.after(random.between(1, 2 * meanIntervalMs), () => {
+    clock.schedule(random.between(1, 2 * meanIntervalMs), () => {
       if (simulation.isOver || parent.state.phase === 'stopped') return
       inject(
         simulation,

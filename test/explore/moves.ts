@@ -4,8 +4,8 @@
 
 import type { Connection } from '../../src/kid/runtime/loop/connection.js'
 import { formatStatus } from '../../src/protocol/statuses.js'
-import type { Kid } from '../../src/tools/simulate/kid.js'
-import { fds } from '../../src/tools/simulate/kid-world.js'
+import type { SimulatedKid } from '../../src/tools/simulate/kid.js'
+import { fakeFds } from '../../src/tools/simulate/kid-io.js'
 import { invalidStatuses } from './faults.js'
 import type { ClientBehavior, FakeConnection, World } from './world.js'
 
@@ -29,7 +29,7 @@ export interface Move {
   apply(world: World): boolean
 }
 
-type KidAction = (kid: Kid, world: World) => boolean
+type KidAction = (kid: SimulatedKid, world: World) => boolean
 
 const isWorking = ({ runningWork }: Connection): boolean => runningWork > 0
 const isWaiting = ({ runningWork, waitingWork }: Connection): boolean =>
@@ -44,7 +44,7 @@ function onFirstConnection(
 ): KidAction {
   return ({ connections }) => {
     const connection = [...connections].find((each) => each.isOpen && matches(each))
-      ?.served as FakeConnection
+      ?.servedConnection as FakeConnection
     if (connection !== undefined) act(connection)
     return connection !== undefined
   }
@@ -54,18 +54,18 @@ function onFirstConnection(
 const normalMoves: Readonly<Record<string, KidAction>> = {
   'comes up': (kid) => {
     if (kid.isUp || kid.isLeaving) return false
-    kid.comeUp()
+    kid.reportUp()
     return true
   },
-  'reads commands': ({ world: { hasPendingCommands, orders, onCommandsReadable } }, world) => {
+  'reads commands': ({ io: { hasPendingCommands, commandPipe, onCommandsReadable } }, world) => {
     if (!hasPendingCommands) return false
-    orders.maxReadBytes = world.nextRead(orders.text)
+    commandPipe.maxReadBytes = world.nextRead(commandPipe.bufferedText)
     onCommandsReadable?.()
     return true
   },
-  'ends its turn': ({ world }) => {
-    const immediates = world.immediates
-    world.immediates = []
+  'ends its turn': ({ io }) => {
+    const immediates = io.immediates
+    io.immediates = []
     for (const runImmediate of immediates) runImmediate()
     return immediates.length > 0
   },
@@ -80,8 +80,8 @@ const normalMoves: Readonly<Record<string, KidAction>> = {
   'completes a connection': onFirstConnection(isWorking, (guest) => guest.destroy()),
   'parks a connection': onFirstConnection(isWorking, (guest) => guest.park()),
   'loses a parked client': onFirstConnection(isIdle, (guest) => guest.destroy()),
-  'ends a detached connection': ({ detached }) => {
-    const [first] = detached
+  'ends a detached connection': ({ detachedConnections }) => {
+    const [first] = detachedConnections
     first?.destroy()
     return first !== undefined
   },
@@ -105,8 +105,8 @@ function misbehave(act: KidAction): KidAction {
 
 /** Makes the kid's next accept() fail with `code`. */
 function failNextAccept(code: string): KidAction {
-  return ({ number, isUp, world: { orders } }, { failing }) => {
-    if (!isUp || orders.text === '' || failing.has(number)) return false
+  return ({ number, isUp, io: { commandPipe } }, { failing }) => {
+    if (!isUp || commandPipe.bufferedText === '' || failing.has(number)) return false
     failing.set(number, code)
     return true
   }
@@ -115,7 +115,7 @@ function failNextAccept(code: string): KidAction {
 const faultMoves: Readonly<Record<string, KidAction>> = {
   // Only after a kid has been up, because a server whose initial kids all die stops itself.
   dies: (kid, { parent }) => {
-    if (kid.isUp || parent.state.pool.everUp) kid.die()
+    if (kid.isUp || parent.state.pool.hasEverBeenUp) kid.killAbruptly()
     return !kid.isAlive
   },
   'is stopped': ({ number }, world) => {
@@ -123,14 +123,14 @@ const faultMoves: Readonly<Record<string, KidAction>> = {
     world.stopped.add(number)
     return true
   },
-  'closes its pipes': misbehave(({ world }) => {
-    if (world.statuses.isClosed) return false
-    world.orders.isClosed = true
-    world.statuses.isClosed = true
-    world.onCommandsReadable = undefined
+  'closes its pipes': misbehave(({ io }) => {
+    if (io.statusPipe.isClosed) return false
+    io.commandPipe.isClosed = true
+    io.statusPipe.isClosed = true
+    io.onCommandsReadable = undefined
     return true
   }),
-  'writes what is no line': misbehave(({ world }) => world.writeText(fds.statuses, 'x\n') > 0),
+  'writes what is no line': misbehave(({ io }) => io.writeText(fakeFds.statuses, 'x\n') > 0),
   'finds nobody, whoever waits': misbehave(failNextAccept('EAGAIN')),
   'has lost its listener': misbehave(failNextAccept('EBADF')),
   'is out of descriptors': failNextAccept('EMFILE'),
@@ -194,48 +194,48 @@ export function listMoves(world: World, budget: MoveBudget): Move[] {
 }
 
 /** Writes one of many invalid statuses on behalf of a kid. */
-export function sendInvalidStatus(world: World, kid: Kid, choice: number): boolean {
-  if (!kid.isUp || !kid.isAlive || kid.world.statuses.isClosed) return false
+export function sendInvalidStatus(world: World, kid: SimulatedKid, choice: number): boolean {
+  if (!kid.isUp || !kid.isAlive || kid.io.statusPipe.isClosed) return false
   world.misbehaving.add(kid.number)
   const lines = invalidStatuses(world.parent.state.kids.get(kid.number))
   const line = lines[choice % lines.length] as (typeof lines)[number]
-  return kid.world.writeText(fds.statuses, formatStatus(line)) > 0
+  return kid.io.writeText(fakeFds.statuses, formatStatus(line)) > 0
 }
 
-function exitKid(kid: Kid | undefined, stoppedKids: ReadonlySet<number>): boolean {
+function exitKid(kid: SimulatedKid | undefined, stoppedKids: ReadonlySet<number>): boolean {
   if (!kid?.isAlive || !kid.isDone || stoppedKids.has(kid.number)) return false
   kid.exit()
   return true
 }
 
 /** The parent reads a kid's next status, or its EOF. */
-function readStatus(world: World, kid: Kid | undefined): boolean {
+function readStatus(world: World, kid: SimulatedKid | undefined): boolean {
   if (kid === undefined) return false
   const { parent } = world
-  const { text } = kid.world.statuses
+  const { bufferedText } = kid.io.statusPipe
   const record = parent.state.kids.get(kid.number)
-  const hadEnded = record?.hungUp
-  parent.simulatedWorld.readFromKid(kid.number, world.nextRead(text))
-  return text !== kid.world.statuses.text || hadEnded !== record?.hungUp
+  const hadEnded = record?.hasClosedPipe
+  parent.simulatedIo.readFromKid(kid.number, world.nextRead(bufferedText))
+  return bufferedText !== kid.io.statusPipe.bufferedText || hadEnded !== record?.hasClosedPipe
 }
 
-function reap({ parent }: World, kid: Kid | undefined): boolean {
+function reap({ parent }: World, kid: SimulatedKid | undefined): boolean {
   if (kid === undefined || kid.isAlive) return false
-  parent.simulatedWorld.reap(kid.number)
+  parent.simulatedIo.reap(kid.number)
   return true
 }
 
 /** Whether a kid has data in either pipe, or work left in this event loop turn. */
-function hasPendingWork(kid: Kid, { stopped }: World): boolean {
-  const { isUp, isAlive, isDone, isLeaving, world } = kid
-  if (world.statuses.text !== '' || !isAlive) return true
+function hasPendingWork(kid: SimulatedKid, { stopped }: World): boolean {
+  const { isUp, isAlive, isDone, isLeaving, io } = kid
+  if (io.statusPipe.bufferedText !== '' || !isAlive) return true
   if (stopped.has(kid.number)) return false
-  return (!isUp && !isLeaving) || isDone || world.hasPendingCommands || world.immediates.length > 0
+  return (!isUp && !isLeaving) || isDone || io.hasPendingCommands || io.immediates.length > 0
 }
 
 /** Whether nothing can happen without time passing. */
 export function isQuiet(world: World): boolean {
-  if (world.parent.simulatedWorld.immediates.length > 0) return false
+  if (world.parent.simulatedIo.immediates.length > 0) return false
   for (const kid of world.kids.values()) if (hasPendingWork(kid, world)) return false
   return true
 }
@@ -245,7 +245,7 @@ function advanceToNextTimer(world: World): boolean {
   if (!isQuiet(world)) return false
   const runningKids = [...world.kids.keys()].filter((kid) => !world.stopped.has(kid))
   const dueTimes = runningKids.flatMap((kid) => world.timersOf(kid).map(({ at }) => at))
-  const nextDueAt = Math.min(world.parent.simulatedWorld.alarmAt, ...dueTimes)
+  const nextDueAt = Math.min(world.parent.simulatedIo.alarmAt, ...dueTimes)
   if (!Number.isFinite(nextDueAt) || nextDueAt <= world.now) return false
   world.now = nextDueAt
   return true
@@ -266,7 +266,7 @@ function runTick(world: World): boolean {
 /** Advances time by `lateAfter` while an order is unread. */
 function makeOrdersLate(world: World): boolean {
   const { lateAfter } = world.settings
-  const isOrdered = [...world.kids.values()].some(({ world }) => world.orders.text !== '')
+  const isOrdered = [...world.kids.values()].some(({ io }) => io.commandPipe.bufferedText !== '')
   if (!isOrdered || !Number.isFinite(lateAfter)) return false
   world.now += lateAfter
   return true
@@ -277,9 +277,13 @@ export function isSettled(world: World): boolean {
   const { kids, stopped, parent } = world
   if (parent.state.phase === 'stopped') return true
   if (!isQuiet(world) || parent.state.rollout !== undefined) return false
-  for (const { number, book } of kids.values()) {
+  for (const { number, scheduler } of kids.values()) {
     if (stopped.has(number)) continue
-    if (book.working + book.waiting + world.timersOf(number).length > 0) return false
+    if (
+      scheduler.activeConnectionCount + scheduler.waitingCount + world.timersOf(number).length >
+      0
+    )
+      return false
   }
   return world.waiting === 0 || [...kids.keys()].every((kid) => stopped.has(kid))
 }

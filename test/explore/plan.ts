@@ -54,23 +54,23 @@ export function randomSettings(seed: number): CoreSettings {
     { overload: 'abrupt' as const },
     isKnown ? { shedAfter: random.pick([20, 1_000]) } : {},
   ])
-  const pressure = random.chance(50)
-  const inTurn = !pressure && random.chance(30)
+  const sendsPressureNotices = random.chance(50)
+  const inTurn = !sendsPressureNotices && random.chance(30)
   return settingsWith({
     ...pool,
     ...overload,
     slots,
-    depthKnown: Array.from({ length: random.pick([1, 1, 2, 3]) }, () => isKnown),
+    isBacklogLengthKnown: Array.from({ length: random.pick([1, 1, 2, 3]) }, () => isKnown),
     pick: random.pick(['warm', 'fair']),
     standingOrders: random.pick(['on', 'on', 'off']),
     ...random.pick([{}, {}, {}, classicRoundSettings, { maxOrders: 2 }]),
-    pressure,
+    sendsPressureNotices,
     isSequential: inTurn,
     maxConnections: random.pick([never, never, 1, 3, 50]),
     maxConnectionsJitter: random.pick([0, 0.1]),
     maxAge: random.pick([never, never, 2_500]),
     connectionTimeout: random.pick([never, never, 2_000]),
-    kidEndsConnections: slots > 1 && !inTurn,
+    kidEnforcesConnectionTimeout: slots > 1 && !inTurn,
     stopTimeout: random.pick([30_000, 5_000]),
     ...(random.chance(30) && { acceptTimeout: 1_000 }),
     ...(random.chance(30) && { hangTimeout: 4_000 }),

@@ -1,10 +1,14 @@
 /** Runs a plan: clients arrive, faults are injected, the server settles, and finally it stops. */
 
 import type { CoreSettings } from '../../src/core/settings.js'
-import type { Client, HandlerPhase, Request } from '../../src/tools/simulate/client.js'
+import type {
+  HandlerPhase,
+  SimulatedClient,
+  SimulatedRequest,
+} from '../../src/tools/simulate/client.js'
 import { tickMs } from '../../src/tools/simulate/clock.js'
-import type { Parent } from '../../src/tools/simulate/parent.js'
-import { Server } from '../../src/tools/simulate/server.js'
+import type { SimulatedParent } from '../../src/tools/simulate/parent.js'
+import { SimulatedServer } from '../../src/tools/simulate/server.js'
 import { type CheckOptions, Checks, zeroFateCounts } from './checks.js'
 import { normalConditions, type Simulation, scheduleFault } from './faults.js'
 import { Jitter } from './jitter.js'
@@ -22,25 +26,25 @@ export interface SimulationResult {
   readonly connections: number
   readonly events: number
   readonly trace: string[]
-  readonly server: Server
+  readonly server: SimulatedServer
 }
 
 const never = Number.POSITIVE_INFINITY
 
 /** A server whose kids have skewed clocks and get partial reads. */
-class JitteryServer extends Server {
+class JitteryServer extends SimulatedServer {
   jitter: Jitter | undefined
 
   override spawn(number: number): void {
     super.spawn(number)
     const { jitter } = this
-    const world = this.kids.get(number)?.world
+    const world = this.kids.get(number)?.io
     if (world === undefined || jitter === undefined) return
-    const { orders } = world
+    const { commandPipe } = world
     const originalRead = world.read.bind(world)
     world.now = () => jitter.clockOf(number, this.now + world.blockedMs)
     world.read = (fd, buffer) => {
-      orders.maxReadBytes = jitter.read(orders.text)
+      commandPipe.maxReadBytes = jitter.read(commandPipe.bufferedText)
       return originalRead(fd, buffer)
     }
   }
@@ -50,7 +54,7 @@ export function runSimulation(plan: Plan, options: CheckOptions = {}): Simulatio
   const settings = randomSettings(plan.seed)
   const conditions = { ...normalConditions, failing: new Map(), misbehaving: new Set<number>() }
   const random = new Random(plan.seed, 'kernel')
-  const kidSettings = settings.pressure ? randomKidSettings(plan.seed) : {}
+  const kidSettings = settings.sendsPressureNotices ? randomKidSettings(plan.seed) : {}
   const timerRandom = new Random(plan.seed, 'timers')
   const fates = { ...zeroFateCounts }
   const checks = new Checks(plan, conditions.misbehaving, options)
@@ -65,12 +69,12 @@ export function runSimulation(plan: Plan, options: CheckOptions = {}): Simulatio
       const { code = '', percent = 0 } = conditions.acceptFails ?? {}
       return random.chance(percent) ? code : undefined
     },
-    ended: (client, fate) => {
+    onConnectionEnded: (client, fate) => {
       fates[fate]++
       if (fate === 'shed') checks.checkShed(client)
     },
     backendDelayMs: () => Math.max(0, conditions.heldUntil - server.now),
-    cut: checks.cut,
+    onConnectionCut: checks.cut,
     kidSettings,
     timerDriftMs: () => jitter.slip(),
     stall: () => (timerRandom.upTo(settings.isSequential ? 9 : 299) === 0 ? 60 : 0),
@@ -78,7 +82,8 @@ export function runSimulation(plan: Plan, options: CheckOptions = {}): Simulatio
   })
   checks.server = server
   server.jitter = jitter
-  server.process.maxReadBytes = () => timerRandom.pick([never, never, timerRandom.between(1, 30)])
+  server.parentProcess.maxReadBytes = () =>
+    timerRandom.pick([never, never, timerRandom.between(1, 30)])
   const simulation: Simulation = { server, conditions, isOver: false }
   for (const fault of plan.faults) scheduleFault(fault, simulation, new Random(plan.seed, fault))
   const load = new LoadGenerator(plan, settings, simulation)
@@ -98,12 +103,12 @@ export function runSimulation(plan: Plan, options: CheckOptions = {}): Simulatio
   simulation.isOver = true
   // If all kids wrongly report an empty backlog, the parent cannot detect it, so end that fault.
   conditions.failing.clear()
-  server.machine.continue(server.process)
+  server.machine.continueProcess(server.parentProcess)
   for (
     let answeredBefore = -1;
-    !isSudden && answeredBefore < server.service.answered && !checks.isCalm();
+    !isSudden && answeredBefore < server.service.answeredCount && !checks.isCalm();
   ) {
-    answeredBefore = server.service.answered
+    answeredBefore = server.service.answeredCount
     const areSlow = plan.faults.includes('kids start slowly')
     const maxMs = maxStallMs[areSlow ? 'ifStartsAreSlow' : 'usually']
     runUntil(() => isOver() || checks.isCalm(), maxMs)
@@ -118,12 +123,12 @@ export function runSimulation(plan: Plan, options: CheckOptions = {}): Simulatio
   }
   checks.checkAll()
   if (checks.faults.length === 0) checks.checkCounters(fates)
-  const { clients, clock } = server
+  const { connectedClientCount, clock } = server
   const { faults, trace } = checks
-  return { faults, connections: clients, events: clock.executedCount, trace, server }
+  return { faults, connections: connectedClientCount, events: clock.executedCount, trace, server }
 }
 
-function stopServer(parent: Parent, mode: 'stop' | 'quit' | 'hand over'): void {
+function stopServer(parent: SimulatedParent, mode: 'stop' | 'quit' | 'hand over'): void {
   if (mode === 'hand over') parent.dispatch({ type: 'handOver' })
   else parent.stop(mode === 'stop')
 }
@@ -157,10 +162,10 @@ class LoadGenerator {
     }
     // Occasionally pause the arrivals, so that there is time for more faults.
     const pauseMs = this.#random.chance(5) ? this.#random.upTo(2_000) : 0
-    server.clock.after(pauseMs + this.#random.upTo(2 * this.#arrivalGap) * tickMs, () => {
+    server.clock.schedule(pauseMs + this.#random.upTo(2 * this.#arrivalGap) * tickMs, () => {
       for (let i = 0; i < conditions.burst && this.#remainingClients > 0; i++) {
         this.#remainingClients--
-        const listener = this.#random.upTo(this.settings.depthKnown.length - 1)
+        const listener = this.#random.upTo(this.settings.isBacklogLengthKnown.length - 1)
         const isImpatient = this.#random.chance(conditions.impatient)
         const client = server.connect(listener, this.#randomRequests(isImpatient))
         if (client !== undefined && isImpatient) this.#scheduleDisconnect(client)
@@ -169,9 +174,9 @@ class LoadGenerator {
     })
   }
 
-  #scheduleDisconnect(client: Client): void {
-    this.simulation.server.clock.after(this.#random.upTo(20), () => {
-      client.isGone = true
+  #scheduleDisconnect(client: SimulatedClient): void {
+    this.simulation.server.clock.schedule(this.#random.upTo(20), () => {
+      client.hasDisconnected = true
     })
   }
 
@@ -187,17 +192,17 @@ class LoadGenerator {
   }
 
   /** Impatient clients get long requests far more often. */
-  #randomRequests(isImpatient: boolean): Request[] {
+  #randomRequests(isImpatient: boolean): SimulatedRequest[] {
     const random = this.#random
-    const count = this.settings.pressure ? random.pick([1, 1, 2, 5]) : 1
+    const count = this.settings.sendsPressureNotices ? random.pick([1, 1, 2, 5]) : 1
     return Array.from({ length: count }, () => ({
-      after: random.chance(this.simulation.conditions.slow)
+      delayMs: random.chance(this.simulation.conditions.slow)
         ? random.upTo(3_000)
         : random.pick([0, 0, 1, 30]),
-      parts: this.#randomHandlerPhases(random.upTo(999) < (isImpatient ? 500 : 3)),
+      handlerPhases: this.#randomHandlerPhases(random.upTo(999) < (isImpatient ? 500 : 3)),
       ...(!this.settings.isSequential &&
-        random.chance(2) && { detachedFor: random.pick([random.upTo(500), 600_000]) }),
-      isSideBySide: this.settings.pressure && random.chance(10),
+        random.chance(2) && { detachedForMs: random.pick([random.upTo(500), 600_000]) }),
+      isConcurrent: this.settings.sendsPressureNotices && random.chance(10),
     }))
   }
 }

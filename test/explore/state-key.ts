@@ -18,29 +18,31 @@ const ignoredFields = new Set([
   'client',
   'counters',
   'numbers',
-  'lastStep',
+  'lastStepAt',
   'wokeAt',
   'starvationCheckedAt',
   'creditedPauseMs',
   'spawnRate',
   'budget',
-  'faults',
+  'misbehaviorBudget',
   'traffic',
   'served',
-  'taken',
+  'acceptedCount',
+  'dequeuedCount',
   'accepted',
   'acceptedAtLastEmpty',
-  'lastSpawn',
+  'lastSpawnAt',
   'total',
   'expiresAt',
-  'atFault',
+  'isAtFault',
   'since',
+  'startedAt',
   // A record's position already identifies it.
   'number',
 ])
 
 /** Fields that only determine when a kid is pinged. */
-const pingFields = new Set(['lastStatusAt', 'nextBlockedCheckAt', 'answeredPing'])
+const pingFields = new Set(['lastStatusAt', 'nextBlockedCheckAt', 'answeredPingSentAt'])
 
 /** Times that are further in the past are equivalent. Pings need a longer horizon. */
 const horizonMs = { usually: -150, ifPinged: -2_500 }
@@ -50,25 +52,25 @@ export function stateKey(world: World): string {
   const maxAgeMs = arePinged ? horizonMs.ifPinged : horizonMs.usually
   const { parent, kids, backlogs, now } = world
   const kidStates = [...kids.values()].map((kid) => {
-    const { isUp, isAlive, isDone, isLeaving, book, connections, loop, number } = kid
-    const { orders, statuses, immediates } = kid.world
+    const { isUp, isAlive, isDone, isLeaving, scheduler, connections, loop, number } = kid
+    const { commandPipe, statusPipe, immediates } = kid.io
     return {
       isUp,
       isAlive,
       isDone,
       isLeaving,
       connections: [...connections],
-      book,
-      detached: kid.detached.size,
+      scheduler,
+      detached: kid.detachedConnections.size,
       isStopped: world.stopped.has(number),
-      isGuilty: world.misbehaving.has(number),
+      isMisbehaving: world.misbehaving.has(number),
       fails: world.failing.get(number),
-      isUrgent: loop.reports.isUrgent,
+      isUrgent: loop.statusWriter.isReportUrgent,
       knows: loop.backlogPolledAt === now && loop.hadBacklog,
       toDo: immediates.length,
       times: world.timersOf(number).map(({ at }) => at),
-      orders: orders.text.split('\n').map(parseCommand),
-      statuses: statuses.text.split('\n').map(parseStatus),
+      orders: commandPipe.bufferedText.split('\n').map(parseCommand),
+      statuses: statusPipe.bufferedText.split('\n').map(parseStatus),
     }
   })
   const sequenceNumbers = new Set<number>()
@@ -89,7 +91,7 @@ export function stateKey(world: World): string {
   )
   const parts: (string | number)[] = [
     ...backlogs.map(({ length }) => length),
-    parent.simulatedWorld.immediates.length,
+    parent.simulatedIo.immediates.length,
   ]
   const writeValue = (value: unknown): void => {
     if (typeof value === 'number') {
@@ -107,7 +109,7 @@ export function stateKey(world: World): string {
     } else parts.push(String(value))
   }
   writeValue(parent.state)
-  writeValue(parent.simulatedWorld.alarmAt)
+  writeValue(parent.simulatedIo.alarmAt)
   writeValue(kidStates)
   return parts.join(' ')
 }
@@ -120,15 +122,15 @@ function schedulerView({
   reportedState,
   ...flags
 }: Connection): object {
-  const { isLabelled, isRenewed, isChanged } = flags
+  const { hasReportedLabel, hasStartedNewWork, isInChangedList } = flags
   return {
     seq,
     works: runningWork,
     waits: waitingWork.length,
-    told: reportedState,
-    isLabelled,
-    isRenewed,
-    isChanged,
+    reportedState,
+    hasReportedLabel,
+    hasStartedNewWork,
+    isInChangedList,
   }
 }
 

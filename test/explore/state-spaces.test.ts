@@ -3,8 +3,8 @@
  */
 
 import t from 'tap'
-import { step } from '../../src/core/round.js'
-import type { Step } from '../../src/tools/simulate/parent.js'
+import { step } from '../../src/core/state-machine.js'
+import type { StepFunction } from '../../src/tools/simulate/parent.js'
 import { type Plan, randomPlan } from './plan.js'
 import { explore } from './search.js'
 import { shrink } from './shrink.js'
@@ -27,7 +27,7 @@ for (const { name, settings, scope } of stateSpaces) {
 }
 
 /** Deliberately broken cores, and the violation that each must cause. */
-const brokenCores: Record<string, [Step, RegExp]> = {
+const brokenCores: Record<string, [StepFunction, RegExp]> = {
   'drops one order in ten': [
     (state, event, now) => {
       const effects = step(state, event, now)

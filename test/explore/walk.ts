@@ -3,8 +3,8 @@
  * and partial reads.
  */
 
-import { isPoolMember } from '../../src/core/kids/indexes.js'
 import { isIdle } from '../../src/core/kids/kid-states.js'
+import { isPoolMember } from '../../src/core/kids/pool-indexes.js'
 import type { CoreSettings } from '../../src/core/settings.js'
 import type { State } from '../../src/core/state.js'
 import { countPoolMembers } from '../core/invariants.js'
@@ -165,7 +165,7 @@ function settle(
   if (parent.state.phase === 'parked') parent.dispatch({ type: 'reload', settings })
   if (!runUntil(() => isSettled(world))) return 'not everyone is served'
   // None of the initial kids came up.
-  if (parent.state.ending.gaveUp) return undefined
+  if (parent.state.shutdown.gaveUp) return undefined
   if (!runUntil(() => isSettled(world) && hasRightSize(parent.state)))
     return 'the pool has a wrong size'
   for (const listener of world.backlogs.keys()) world.connect(listener)

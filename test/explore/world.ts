@@ -4,9 +4,9 @@
 
 import type { Socket } from 'node:net'
 import type { Effect, Event, KillReason } from '../../src/core/events.js'
-import { step } from '../../src/core/round.js'
 import type { CoreSettings } from '../../src/core/settings.js'
 import type { State } from '../../src/core/state.js'
+import { step } from '../../src/core/state-machine.js'
 import {
   type ConnectionEvents,
   type ServedConnection,
@@ -15,11 +15,11 @@ import {
   Work,
 } from '../../src/kid/runtime/contract.js'
 import type { Kid as Handle } from '../../src/kid/runtime/handler/handler.js'
-import type { Client } from '../../src/tools/simulate/client.js'
-import { Kid, type Protocol } from '../../src/tools/simulate/kid.js'
-import type { Kernel as KidKernel, KidWorld, Timer } from '../../src/tools/simulate/kid-world.js'
-import { Parent } from '../../src/tools/simulate/parent.js'
-import type { Kernel as ParentKernel } from '../../src/tools/simulate/parent-world.js'
+import type { SimulatedClient } from '../../src/tools/simulate/client.js'
+import { type Protocol, SimulatedKid } from '../../src/tools/simulate/kid.js'
+import type { KidKernel, SimulatedKidIo, Timer } from '../../src/tools/simulate/kid-io.js'
+import { SimulatedParent } from '../../src/tools/simulate/parent.js'
+import type { ParentKernel } from '../../src/tools/simulate/parent-io.js'
 import { cloneState } from '../core/clone.js'
 import { stateViolations, stepViolations } from '../core/invariants.js'
 
@@ -50,7 +50,7 @@ export class FakeConnection implements ServedConnection {
   /** How many requests have been given a slot. */
   begun = 0
   readonly #handle: Handle
-  readonly #kid: Kid
+  readonly #kid: SimulatedKid
   readonly #slot: Slot
   readonly #isBrief: boolean
   #events: ConnectionEvents | undefined
@@ -59,7 +59,7 @@ export class FakeConnection implements ServedConnection {
    */
   readonly #pendingWork: (Work | undefined)[] = [undefined]
 
-  constructor(kid: Kid, handle: Handle, isBrief: boolean) {
+  constructor(kid: SimulatedKid, handle: Handle, isBrief: boolean) {
     this.#kid = kid
     this.#handle = handle
     this.#isBrief = isBrief
@@ -103,23 +103,23 @@ export class FakeConnection implements ServedConnection {
 
   /** Keeps the connection open without a slot. */
   detach(): void {
-    this.#kid.detached.add(this)
+    this.#kid.detachedConnections.add(this)
     this.#handle.detach(this.socket, { status: () => '', terminate: () => this.destroy() })
   }
 
   destroy(): void {
     if (this.destroyed) return
     this.destroyed = true
-    this.#kid.detached.delete(this)
+    this.#kid.detachedConnections.delete(this)
     this.#events?.closed()
   }
 }
 
 export class World implements KidKernel, ParentKernel, Protocol {
   now = rangeStarts.time
-  readonly backlogs: Client[][]
-  readonly kids = new Map<number, Kid>()
-  readonly parent: Parent
+  readonly backlogs: SimulatedClient[][]
+  readonly kids = new Map<number, SimulatedKid>()
+  readonly parent: SimulatedParent
   /** The timers that are set and not cleared. */
   timers: { readonly kid: number; readonly timer: Timer; readonly at: number }[] = []
   /** The violations so far. */
@@ -137,12 +137,12 @@ export class World implements KidKernel, ParentKernel, Protocol {
     readonly settings: CoreSettings,
     readonly arePinged: boolean,
   ) {
-    this.backlogs = settings.depthKnown.map(() => [])
-    this.parent = new Parent(settings, this, this.#step)
+    this.backlogs = settings.isBacklogLengthKnown.map(() => [])
+    this.parent = new SimulatedParent(settings, this, this.#step)
     const { state } = this.parent
     state.numbers.nextSeq = rangeStarts.seq
     state.numbers.lastIdle = rangeStarts.fresh
-    state.lastStep = rangeStarts.time
+    state.lastStepAt = rangeStarts.time
     for (const listener of state.listeners) listener.attempt = rangeStarts.step
     this.parent.requestTurn()
   }
@@ -177,16 +177,23 @@ export class World implements KidKernel, ParentKernel, Protocol {
   /** Connects a client. Returns false if the listener is closed. */
   connect(listener: number, behavior: ClientBehavior = 'stays'): boolean {
     if (this.parent.state.listeners[listener]?.open !== true) return false
-    const isGone = behavior === 'has gone'
+    const hasDisconnected = behavior === 'has gone'
     const number = behavior === 'is served at once' ? 1 : 0
-    const client = { number, listener, arrivedAt: this.now, requests: [], isGone, lastSentAt: 0 }
+    const client = {
+      number,
+      listener,
+      arrivedAt: this.now,
+      requests: [],
+      hasDisconnected,
+      lastSentAt: 0,
+    }
     this.backlogs[listener]?.push(client)
     return true
   }
 
   /** One turn of the parent's event loop. */
   turn(): boolean {
-    this.parent.simulatedWorld.poll()
+    this.parent.simulatedIo.poll()
     return this.parent.runImmediates()
   }
 
@@ -208,23 +215,23 @@ export class World implements KidKernel, ParentKernel, Protocol {
     return -2
   }
 
-  stall(): number {
+  stallMs(): number {
     return 0
   }
 
-  depth(listener: number): number {
+  backlogLength(listener: number): number {
     return this.backlogs[listener]?.length ?? 0
   }
 
-  accept(kid: number, listener: number): Client | string | undefined {
+  accept(kid: number, listener: number): SimulatedClient | string | undefined {
     const code = this.failing.get(kid)
     this.failing.delete(kid)
     return code ?? this.backlogs[listener]?.shift()
   }
 
   spawn(number: number): void {
-    const kid = new Kid(number, this.settings, this, this)
-    kid.world.now = () => this.clockOf(number)
+    const kid = new SimulatedKid(number, this.settings, this, this)
+    kid.io.now = () => this.clockOf(number)
     this.kids.set(number, kid)
   }
 
@@ -238,28 +245,28 @@ export class World implements KidKernel, ParentKernel, Protocol {
     return text.indexOf('\n') + 1
   }
 
-  pipesOf(kid: number): KidWorld | undefined {
-    return this.kids.get(kid)?.world
+  pipesOfKid(kid: number): SimulatedKidIo | undefined {
+    return this.kids.get(kid)?.io
   }
 
   signal(number: number, signal: NodeJS.Signals): void {
     const kid = this.kids.get(number)
-    if (signal === 'SIGKILL') kid?.die()
+    if (signal === 'SIGKILL') kid?.killAbruptly()
     else if (!this.stopped.has(number)) kid?.quit()
   }
 
-  reaped(kid: number): void {
+  onKidReaped(kid: number): void {
     this.kids.delete(kid)
     this.stopped.delete(kid)
   }
 
-  serve(kid: Kid, fd: number, handle: Handle): FakeConnection {
-    return new FakeConnection(kid, handle, kid.world.clients.get(fd)?.number === 1)
+  serve(kid: SimulatedKid, fd: number, handle: Handle): FakeConnection {
+    return new FakeConnection(kid, handle, kid.io.clients.get(fd)?.number === 1)
   }
 
-  unpark({ connections }: Kid): void {
-    for (const { served, runningWork, waitingWork } of [...connections]) {
-      if (runningWork === 0 && waitingWork.length === 0) served?.destroy()
+  unpark({ connections }: SimulatedKid): void {
+    for (const { servedConnection, runningWork, waitingWork } of [...connections]) {
+      if (runningWork === 0 && waitingWork.length === 0) servedConnection?.destroy()
     }
   }
 
@@ -274,7 +281,7 @@ export class World implements KidKernel, ParentKernel, Protocol {
     return false
   }
 
-  idleTime(): number {
+  idleTimeMs(): number {
     return 0
   }
 
@@ -287,7 +294,7 @@ export class World implements KidKernel, ParentKernel, Protocol {
   onKidWrote(): void {}
   wakeParent(): void {}
   wakeParentAt(): void {}
-  ended(): void {}
+  onConnectionEnded(): void {}
   onSkipped(): void {}
   onKidExit(): void {}
 }

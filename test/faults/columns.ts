@@ -19,7 +19,7 @@ export const columnRequirements: Partial<Record<Column, readonly Requirement[]>>
   TLS: ['openssl'],
 }
 
-const program = fileURLToPath(new URL('./program.js', import.meta.url))
+const program = fileURLToPath(new URL('./app.js', import.meta.url))
 
 /** Adapts a server launch to a column. */
 export function adaptToColumn(

@@ -52,9 +52,9 @@ export class ScriptedServer extends EventEmitter {
       pidOf: (kid: number) => this.pids.get(kid),
       processOf: () => undefined,
       getKidActivity: (kid: number) => this.activities.get(kid) ?? {},
-      depths: () => this.scenario.backlogs,
+      backlogLengths: () => this.scenario.backlogs,
       dispatch: (event: FeatureEvent) => void this.dispatched.push(event),
-      probeKids: async () => {},
+      pingSilentKids: async () => {},
     } as unknown as ParentView
   }
 

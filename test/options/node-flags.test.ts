@@ -16,18 +16,18 @@ t.test('Node.js flags: a value follows an = or is the next argument', async (t) 
       '1=1',
     ]),
     [
-      { name: '--import', value: './a.mjs', words: ['--import', './a.mjs'] },
-      { name: '-r', value: 'b', words: ['-r', 'b'] },
-      { name: '--max-old-space-size', value: '9', words: ['--max_old_space_size=9'] },
-      { name: '--no-warnings', value: undefined, words: ['--no-warnings'] },
-      { name: '-pe', value: '1=1', words: ['-pe', '1=1'] },
+      { name: '--import', value: './a.mjs', originalArgs: ['--import', './a.mjs'] },
+      { name: '-r', value: 'b', originalArgs: ['-r', 'b'] },
+      { name: '--max-old-space-size', value: '9', originalArgs: ['--max_old_space_size=9'] },
+      { name: '--no-warnings', value: undefined, originalArgs: ['--no-warnings'] },
+      { name: '-pe', value: '1=1', originalArgs: ['-pe', '1=1'] },
     ],
   )
   t.strictSame(parseNodeFlags(['--import=data:text/javascript,a=1\n2']), [
     {
       name: '--import',
       value: 'data:text/javascript,a=1\n2',
-      words: ['--import=data:text/javascript,a=1\n2'],
+      originalArgs: ['--import=data:text/javascript,a=1\n2'],
     },
   ])
   t.strictSame(parseNodeFlags([]), [])

@@ -8,8 +8,8 @@ import t, { type Test } from 'tap'
 import { MAX_DURATION_MS } from '../../src/options/durations.js'
 import { checkOption, parseOptions } from '../../src/options/parse.js'
 import {
-  defaultText,
-  getOptionRow,
+  formatDefaultValue,
+  getOptionDefinition,
   hookNames,
   type OptionName,
   type Options,
@@ -64,8 +64,8 @@ t.test('parseOptions: the defaults match the manual', async (t) => {
     (name) => name in options && !(name in computedDefaults),
   )
   const expected = documentedNames.map((name) => {
-    const text = optionsWithoutDefault.includes(name) ? '' : defaultText(name)
-    return [name, text === '' ? undefined : getOptionRow(name).kind.read(text, name)]
+    const text = optionsWithoutDefault.includes(name) ? '' : formatDefaultValue(name)
+    return [name, text === '' ? undefined : getOptionDefinition(name).kind.parse(text, name)]
   })
   // The server has these options even without their features.
   const fixedOptions = { blocking: 'off', waitReady: 'off', proxyProtocol: 'off' }

@@ -4,15 +4,15 @@ import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import t from 'tap'
+import type { OptionConsumer } from '../../src/options/option-definition.js'
 import { parseOptions } from '../../src/options/parse.js'
 import {
   findUnreloadableChanges,
-  getOptionRow,
+  getOptionDefinition,
   isOption,
   type OptionName,
   optionNames,
 } from '../../src/options/registry.js'
-import type { OptionConsumer } from '../../src/options/row.js'
 import { hasAllFeatures } from './missing-features.js'
 
 const root = fileURLToPath(new URL('../..', import.meta.url))
@@ -58,11 +58,12 @@ t.test(
     for (const [reader, folders] of Object.entries(readerFolders)) {
       const code = readSource(folders)
       for (const name of optionNames) {
-        if (!getOptionRow(name).readers.some((each) => each === reader)) continue
+        if (!getOptionDefinition(name).consumers.some((each) => each === reader)) continue
         t.match(code, new RegExp(`\\b${readAs[name] ?? name}\\b`), `${reader} reads ${name}`)
       }
     }
-    for (const name of optionNames) t.ok(getOptionRow(name).readers.length > 0, `${name} is read`)
+    for (const name of optionNames)
+      t.ok(getOptionDefinition(name).consumers.length > 0, `${name} is read`)
   },
 )
 
@@ -71,10 +72,15 @@ t.test(
   { skip: !hasAllFeatures },
   async (t) => {
     for (const name of optionNames) {
-      const { excludes = [], excludedBy = [], needs, shorterThan } = getOptionRow(name)
+      const {
+        excludes = [],
+        excludedBy = [],
+        requiredOptions,
+        shorterThan,
+      } = getOptionDefinition(name)
       const relatedOptions = [
         ...[...excludes, ...excludedBy].flatMap(({ options }) => options),
-        ...Object.keys(needs?.options ?? {}),
+        ...Object.keys(requiredOptions?.options ?? {}),
         ...(shorterThan === undefined ? [] : [shorterThan.option]),
       ]
       for (const relatedOption of relatedOptions)
@@ -85,10 +91,10 @@ t.test(
 
 t.test('option registry: each default is valid, and each help text is a sentence', async (t) => {
   for (const name of optionNames) {
-    const { kind, default: defaultValue, plainDefault, meaning } = getOptionRow(name)
-    t.match(meaning, /^[A-Z][^\n]*\.$/, name)
-    for (const value of [defaultValue, plainDefault]) {
-      if (value !== undefined) t.doesNotThrow(() => kind.read(value, name), name)
+    const { kind, default: defaultValue, plainTcpDefault, description } = getOptionDefinition(name)
+    t.match(description, /^[A-Z][^\n]*\.$/, name)
+    for (const value of [defaultValue, plainTcpDefault]) {
+      if (value !== undefined) t.doesNotThrow(() => kind.parse(value, name), name)
     }
   }
 })
@@ -109,10 +115,10 @@ t.test(
 
 t.test('option registry: a path is formatted in quotes, and a keyword is not', async (t) => {
   for (const name of optionNames) {
-    const { kind, creates } = getOptionRow(name)
-    if (creates !== 'file') continue
-    const format = (value: string) => kind.write(kind.read(value, name) as NonNullable<unknown>)
+    const { kind, createsAtPath } = getOptionDefinition(name)
+    if (createsAtPath !== 'file') continue
+    const format = (value: string) => kind.format(kind.parse(value, name) as NonNullable<unknown>)
     t.equal(format('/a b'), '"/a b"', name)
-    if (kind.words?.includes('-')) t.equal(format('-'), '-', name)
+    if (kind.pathKeywords?.includes('-')) t.equal(format('-'), '-', name)
   }
 })

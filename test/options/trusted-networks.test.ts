@@ -3,10 +3,10 @@
 import type { Socket } from 'node:net'
 import t from 'tap'
 import { UsageError } from '../../src/common/errors.js'
-import { isTrusted, parseTrustedProxies } from '../../src/options/trusted-networks.js'
+import { isTrustedPeer, parseTrustedProxies } from '../../src/options/trusted-networks.js'
 
 function trusts(entries: string[], remoteAddress: string | undefined, localAddress = '127.0.0.1') {
-  return isTrusted(parseTrustedProxies(entries), { remoteAddress, localAddress } as Socket)
+  return isTrustedPeer(parseTrustedProxies(entries), { remoteAddress, localAddress } as Socket)
 }
 
 t.test('trustedProxies: addresses and networks match exactly what they name', async (t) => {
@@ -40,7 +40,7 @@ t.test(
   'trustedProxies: a peer counts as a Unix socket if neither end has an address',
   async (t) => {
     const isPeerTrusted = (trusted: string, localAddress?: string) =>
-      isTrusted(parseTrustedProxies([trusted]), {
+      isTrustedPeer(parseTrustedProxies([trusted]), {
         remoteAddress: undefined,
         localAddress,
       } as Socket)

@@ -18,7 +18,7 @@ const heapFlag = /--max-old-space-size=(\d+)/
 function optionsOf(args: readonly string[]) {
   const flags = parseFlags(args.filter((arg) => !heapFlag.test(arg)))
   if (flags.action !== 'serve') throw new Error('the deployment does not serve')
-  return parseOptions(Object.fromEntries(flags.texts))
+  return parseOptions(Object.fromEntries(flags.optionTexts))
 }
 
 void test('examples/kubernetes: the manifests have consistent values', async (t) => {

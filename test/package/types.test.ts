@@ -5,8 +5,8 @@ import { fileURLToPath } from 'node:url'
 import t from 'tap'
 import ts from 'typescript'
 import {
-  defaultText,
-  getOptionRow,
+  formatDefaultValue,
+  getOptionDefinition,
   optionNames,
   textOptionNames,
 } from '../../src/options/registry.js'
@@ -33,10 +33,14 @@ t.test(
     for (const name of optionNames) {
       const symbol = propertiesByName.get(name)
       const text = ts.displayPartsToString(symbol?.getDocumentationComment(checker))
-      t.equal(text, getOptionRow(name).meaning, name)
+      t.equal(text, getOptionDefinition(name).description, name)
       if (!textOptionNames.includes(name)) continue
       const defaultTag = symbol?.getJsDocTags(checker).find((each) => each.name === 'default')
-      t.equal(ts.displayPartsToString(defaultTag?.text), defaultText(name), `${name} by default`)
+      t.equal(
+        ts.displayPartsToString(defaultTag?.text),
+        formatDefaultValue(name),
+        `${name} by default`,
+      )
     }
   },
 )

@@ -3,11 +3,11 @@
 import { test } from 'tap'
 import type { Effect, Event } from '../../src/core/events.js'
 import { parseOptions } from '../../src/options/parse.js'
-import type { KidNumbers } from '../../src/parent/kids/spawn/kid-spec.js'
+import type { KidIdentifiers } from '../../src/parent/kids/spawn/kid-spec.js'
 import { pinRelease } from '../../src/parent/kids/spawn/release.js'
-import { Actions, type ActionsHost } from '../../src/parent/loop/actions.js'
+import { ActionExecutor, type ActionsHost } from '../../src/parent/loop/actions.js'
 import type { ParentEvents } from '../../src/parent/loop/parent-events.js'
-import { realWorld, type World } from '../../src/parent/loop/world.js'
+import { createSystemIo, type ParentIo } from '../../src/parent/loop/parent-io.js'
 import { readProcStat, waitUntil } from '../harness/processes.js'
 
 test('Actions: a deferred kill is reported before the exit, even if the kid dies first', async (t) => {
@@ -16,11 +16,17 @@ test('Actions: a deferred kill is reported before the exit, even if the kid dies
   const pids = new Map<number, number>()
   const dispatchedEvents: unknown[] = []
   const host = {
-    state: { pool: { everUp: true }, kids: new Map() },
+    state: { pool: { hasEverBeenUp: true }, kids: new Map() },
     listeners: [],
-    prepareSpawn: (numbers: KidNumbers) => ({
-      kid: { options, release: pinRelease(options), numbers, listeners: [], files: [] },
-      factories: [],
+    prepareSpawn: (numbers: KidIdentifiers) => ({
+      kid: {
+        options,
+        release: pinRelease(options),
+        identifiers: numbers,
+        listeners: [],
+        files: [],
+      },
+      resourceFactories: [],
     }),
     dispatch: (event: unknown) => void dispatchedEvents.push(event),
     requestTurn: () => {},
@@ -29,23 +35,25 @@ test('Actions: a deferred kill is reported before the exit, even if the kid dies
   const callbacks = {
     onEffect: (effect) =>
       void ('kid' in effect && reportedEffects.push(`${effect.type} ${effect.kid}`)),
-    spawned: (kid, pid) => void pids.set(kid, pid),
-    ended: (kid) => void reportedEffects.push(`end ${kid}`),
+    onKidSpawned: (kid, pid) => void pids.set(kid, pid),
+    onKidExit: (kid) => void reportedEffects.push(`end ${kid}`),
   } as Partial<ParentEvents> as ParentEvents
-  const actions = new Actions(host, callbacks, realWorld())
+  const actions = new ActionExecutor(host, callbacks, createSystemIo())
   const kids = [1, 2, 3, 4, 5, 6, 7, 8]
-  for (const kid of kids) actions.perform({ type: 'spawn', kid, index: 0, generation: 1 })
+  for (const kid of kids) actions.performEffect({ type: 'spawn', kid, index: 0, generation: 1 })
   // CPU starvation is passed on to the core.
-  Object.defineProperty(actions.processOf(1), 'starvation', { value: { takeStarvedMs: () => 7 } })
-  actions.reportStarvation(1)
-  t.strictSame(dispatchedEvents, [{ type: 'starved', kid: 1, time: 7 }])
+  Object.defineProperty(actions.processOf(1), 'cpuStarvation', {
+    value: { takeCpuWaitMs: () => 7 },
+  })
+  actions.reportCpuStarvation(1)
+  t.strictSame(dispatchedEvents, [{ type: 'starved', kid: 1, cpuWaitMs: 7 }])
   // Continue after this turn's poll phase, so that the next poll comes before the deferred kills.
   await new Promise<void>((resolve) => setImmediate(resolve))
   const lastPid = pids.get(8) as number
   process.kill(lastPid, 'SIGKILL')
   while (readProcStat(lastPid)?.state !== 'Z');
   for (const kid of kids) {
-    actions.perform({ type: 'kill', kid, reason: 'hangs', detail: '' })
+    actions.performEffect({ type: 'kill', kid, reason: 'hangs', detail: '' })
   }
   await waitUntil(() => reportedEffects.length === 16, 'all ends')
   for (const kid of kids) {
@@ -59,14 +67,14 @@ test('Actions: a command that cannot be written is dispatched as unsent, with it
   const dispatchedEvents: unknown[] = []
   const host = { listeners: [], dispatch: (event: unknown) => void dispatchedEvents.push(event) }
   const callbacks = { onEffect: ({ type }: { type: string }) => void dispatchedEvents.push(type) }
-  const actions = new Actions(
+  const actions = new ActionExecutor(
     host as Partial<ActionsHost> as ActionsHost,
     callbacks as Partial<ParentEvents> as ParentEvents,
-    realWorld(),
+    createSystemIo(),
   )
-  actions.perform({ type: 'order', kid: 1, listener: 0, seq: 5, count: 1, standing: false })
-  actions.perform({ type: 'leave', kid: 1 })
-  const unsentEvent = { type: 'unsent', kid: 1, why: 'gone' }
+  actions.performEffect({ type: 'order', kid: 1, listener: 0, seq: 5, count: 1, isStanding: false })
+  actions.performEffect({ type: 'leave', kid: 1 })
+  const unsentEvent = { type: 'unsent', kid: 1, reason: 'gone' }
   t.strictSame(dispatchedEvents, [{ ...unsentEvent, seq: 5 }, unsentEvent])
 })
 
@@ -74,15 +82,15 @@ test('Actions: a command that cannot be written is dispatched as unsent, with it
 test('Actions: twelve simultaneous kills are spread over turns, five at a time', async (t) => {
   const turns: (() => void)[] = []
   let killCount = 0
-  const actions = new Actions(
+  const actions = new ActionExecutor(
     { listeners: [], beforeKill: () => {} } as Partial<ActionsHost> as ActionsHost,
     {
       onEffect: ({ type }) => void (type === 'kill' && killCount++),
     } as Partial<ParentEvents> as ParentEvents,
-    { setImmediate: (next: () => void) => void turns.push(next) } as Partial<World> as World,
+    { setImmediate: (next: () => void) => void turns.push(next) } as Partial<ParentIo> as ParentIo,
   )
   for (let kid = 1; kid <= 12; kid++) {
-    actions.perform({ type: 'kill', kid, reason: 'hangs', detail: '' })
+    actions.performEffect({ type: 'kill', kid, reason: 'hangs', detail: '' })
   }
   const killCounts = [killCount]
   for (let nextTurn = turns.shift(); nextTurn !== undefined; nextTurn = turns.shift()) {
@@ -107,13 +115,13 @@ function recordActions() {
     ...Object.fromEntries(worldCalls.map((name) => [name, record(name)])),
     watch: () => watch,
     setImmediate: (callback: () => void) => callback(),
-    spawn: ({ number }: KidNumbers) => {
+    spawn: ({ number }: KidIdentifiers) => {
       if (number === 0) throw new Error('EMFILE')
       return {
         pipes: { send: (line: string) => calls.push(line.trim()) && 'sent' },
-        starvation: { takeStarvedMs: () => number - 1 },
-        output: { release: record(`release ${number}`) },
-        ignore: record('ignore'),
+        cpuStarvation: { takeCpuWaitMs: () => number - 1 },
+        output: { releaseWithheldLines: record(`release ${number}`) },
+        stopReading: record('ignore'),
         signal: (name: string) => calls.push(name),
       }
     },
@@ -128,21 +136,21 @@ function recordActions() {
   const host = {
     state,
     listeners: [listener],
-    prepareSpawn: (numbers: KidNumbers) => numbers,
+    prepareSpawn: (numbers: KidIdentifiers) => numbers,
     dispatch: ({ type }: Event) => calls.push(`dispatch ${type}`),
     beforeKill: record('beforeKill'),
   }
   const callbacks = {
     onEffect: ({ type }: Effect) => calls.push(`report ${type}`),
-    ended: record('ended'),
+    onKidExit: record('ended'),
   }
-  const actions = new Actions(
+  const actions = new ActionExecutor(
     host as unknown as ActionsHost,
     callbacks as unknown as ParentEvents,
-    world as unknown as World,
+    world as unknown as ParentIo,
   )
   const perform = (...effects: object[]) => {
-    for (const effect of effects) actions.perform(effect as Effect)
+    for (const effect of effects) actions.performEffect(effect as Effect)
     return calls.splice(0).join(', ')
   }
   return { actions, perform, state, listener, watch, calls }
@@ -155,7 +163,7 @@ test('Actions: each command reaches its kid, and starvation is measured before a
   perform(spawnOf(1), spawnOf(2))
   const order = { type: 'order', kid: 1, seq: 5, listener: 0, count: 2 }
   t.equal(perform(order), 'accept 5 0 2, report order')
-  t.equal(perform({ ...order, standing: true }), 'next 5 0 2, report order')
+  t.equal(perform({ ...order, isStanding: true }), 'next 5 0 2, report order')
   t.equal(perform({ ...order, forQueue: true }), 'queue 5 0 2, report order')
   t.equal(perform({ type: 'ping', kid: 1 }), 'ping')
   t.equal(perform({ type: 'report', kid: 2 }), 'dispatch starved, report')
@@ -179,7 +187,7 @@ test('Actions: a listener is shut down only if no other parent or server still a
 test('Actions: whileUnwatched restores the watch as it was, and skips a closed listener', async (t) => {
   const { actions, state, watch, calls } = recordActions()
   const run = () => {
-    actions.whileUnwatched(0, () => calls.push('callback'))
+    actions.withListenerUnwatched(0, () => calls.push('callback'))
     return calls.splice(0).join(', ')
   }
   t.equal(run(), 'stop, callback')

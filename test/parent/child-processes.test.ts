@@ -21,7 +21,7 @@ test('ChildProcesses: a recorded detached child ends after its kid was killed', 
   await once(kid, 'exit')
   t.ok(isAlive(child))
   const closed = once(kid, 'close')
-  children.reaped()
+  children.onReaped()
   await Promise.all([children.end(), closed])
   await waitUntil(() => !isAlive(child), 'the child to exit')
 })
@@ -34,7 +34,7 @@ test('ChildProcesses: scans every second, and kills what ignores SIGTERM for 2 s
   const stubborn = Object.assign(proc.spawn(kid, { detached: true }), { ignoresSigterm: true })
   await clock.advanceAsync(1_000)
   proc.exit(kid)
-  children.reaped()
+  children.onReaped()
   await clock.advanceAsync(1_999)
   t.strictSame([stubborn.signals, await hasSettled(children.end())], [['SIGTERM'], false])
   await clock.advanceAsync(1)
@@ -52,12 +52,12 @@ test('ChildProcesses: waits no longer than its processes take to exit', async (t
   pid = kid.pid
   children.recordDescendants()
   proc.exit(kid)
-  children.reaped()
+  children.onReaped()
   await clock.advanceAsync(50)
   t.strictSame([child.signals, await hasSettled(children.end())], [['SIGTERM'], true])
   const neverSpawned = new ChildProcesses(() => undefined)
   neverSpawned.start()
-  neverSpawned.reaped()
+  neverSpawned.onReaped()
   t.ok(await hasSettled(neverSpawned.end()), 'a kid without a pid has nothing to wait for')
 })
 
@@ -71,7 +71,7 @@ test('ProcessTree: signals each descendant once, and no other process', async (t
   const all = [root, inGroup, detached, grandchild, zombie, reused, proc.spawn()]
   for (const each of all) each.ignoresSigterm = true
   const tree = new ProcessTree(root.pid)
-  tree.scan()
+  tree.scanDescendants()
   zombie.state = 'Z'
   reused.startedAt++
   t.ok(tree.signal('SIGTERM'))
@@ -87,7 +87,7 @@ test('ProcessTree: is alive while its group or a detached process is, and then f
   const tree = new ProcessTree(root.pid)
   t.ok(tree.signal(0), 'the group alone')
   const detached = proc.spawn(root, { detached: true })
-  tree.scan()
+  tree.scanDescendants()
   proc.exit(root)
   t.ok(tree.signal(0), 'a detached process alone')
   proc.exit(detached)

@@ -6,7 +6,7 @@ import { type Logger, pino } from 'pino'
 import { type Test, test } from 'tap'
 import { prettyPrint } from '../../src/features/logs/pretty-print.js'
 import { KidOutput, maxLineBytes, type OutputLine } from '../../src/parent/kids/kid-output.js'
-import type { KidPart } from '../../src/parent/kids/spawn/kid-part.js'
+import type { KidResource } from '../../src/parent/kids/spawn/kid-resource.js'
 import { outputLogLine } from '../../src/parent/reporting/output-record.js'
 import { openPipe } from '../../src/system/descriptors.js'
 import { FakeClock } from '../harness/fake-clock.js'
@@ -24,7 +24,7 @@ function openOutput(t: Test, pending = false) {
     createWriteStream('', { fd: openSync(`/dev/fd/${fd}`, 'w') }),
   ) as [WriteStream, WriteStream]
   output.start()
-  if (!pending) output.release()
+  if (!pending) output.releaseWithheldLines()
   t.teardown(() => output.end())
   return { lines, texts: () => lines.map(({ text }) => text), output, stdout, stderr }
 }
@@ -112,15 +112,15 @@ test("KidOutput: before a kid is up, forwards its lines but holds preforkd's fai
   await once(stderr, 'close')
   await output.end()
   t.strictSame(texts(), ownLines)
-  t.strictSame(output.heldLines, report)
+  t.strictSame(output.withheldLines, report)
   t.strictSame(output.recentLines, [...ownLines, ...report].slice(-50))
   t.equal(output.lastError?.message, 'it failed')
-  output.release()
+  output.releaseWithheldLines()
   t.strictSame(texts(), [...ownLines, ...report])
 })
 
 /** Feeds a kid's complete output through the pipes. It must fit into them. */
-async function readOutput(stdout: string, stderr: string, filters: KidPart[] = []) {
+async function readOutput(stdout: string, stderr: string, filters: KidResource[] = []) {
   const lines: OutputLine[] = []
   const output = new KidOutput((line) => lines.push(line), openPipe, filters)
   for (const [index, text] of [stdout, stderr].entries()) {
@@ -141,11 +141,11 @@ test('KidOutput: holds only a report on stderr, and only up to 50 lines of it', 
 
 test('KidOutput: filters see and strip only stderr, and an emptied line is dropped', async (t) => {
   let scanned = ''
-  const filter: KidPart = {
-    scan: (chunk) => {
+  const filter: KidResource = {
+    scanStderr: (chunk) => {
       scanned += chunk
     },
-    strip: (line) => line.replace('mark', ''),
+    stripMarkers: (line) => line.replace('mark', ''),
   }
   const { texts } = await readOutput('a mark\n', 'mark\nb mark!\n', [{}, filter])
   t.strictSame([texts, scanned], [['a mark', 'b !'], 'mark\nb mark!\n'])
@@ -155,7 +155,7 @@ test('KidOutput: shared pipes stay open until the last kid that was started has 
   const clock = new FakeClock(t)
   const { open, countOpenEnds } = trackPipes()
   const output = new KidOutput(() => {}, open)
-  const [worker, neverStarted] = [output.share(), output.share()]
+  const [worker, neverStarted] = [output.shareWithWorker(), output.shareWithWorker()]
   worker.start?.()
   t.ok(await hasSettled(Promise.resolve(neverStarted.end?.())))
   const workerEnded = Promise.resolve(worker.end?.())

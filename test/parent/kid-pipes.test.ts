@@ -13,9 +13,9 @@ function createPipes() {
   const events: string[] = []
   const pipes = new KidPipes(
     {
-      status: ({ type }) => void events.push(type),
-      broke: () => void events.push('broke'),
-      hangup: () => void events.push('hangup'),
+      onStatus: ({ type }) => void events.push(type),
+      onProtocolViolation: () => void events.push('broke'),
+      onHangup: () => void events.push('hangup'),
     },
     open,
   )
@@ -33,7 +33,7 @@ function startPipes(t: Test) {
     for (const fd of kidFds.splice(0)) close(fd)
   }
   t.teardown(() => {
-    created.pipes.reaped()
+    created.pipes.onReaped()
     exit()
   })
   return { ...created, exit, commandFd, sendStatus: (text: string) => writeText(statusFd, text) }
@@ -43,13 +43,13 @@ test("KidPipes: delivers pending statuses even if the kid's death is noticed fir
   const { pipes, events, sendStatus, exit, countOpenEnds } = startPipes(t)
   sendStatus('accepted 1 1\ndone 1 1\n')
   exit()
-  pipes.reaped()
+  pipes.onReaped()
   t.strictSame([events, countOpenEnds()], [['accepted', 'done'], 0])
 })
 
 test('KidPipes: reports invalid lines, and a closed pipe once, but not an empty pipe', async (t) => {
   const { pipes, events, sendStatus, exit } = startPipes(t)
-  pipes.readPending()
+  pipes.readPendingStatuses()
   sendStatus(`pong\nnonsense\n${'x'.repeat(100)}`)
   exit()
   await pollUntil(() => events.includes('hangup'))
@@ -60,13 +60,13 @@ test('KidPipes: reports invalid lines, and a closed pipe once, but not an empty 
 test('KidPipes: ignore stops all reports, even in the middle of a chunk', async (t) => {
   const { pipes, events, sendStatus, exit } = startPipes(t)
   events.push = (event: string) => {
-    pipes.ignore()
+    pipes.stopReading()
     return Array.prototype.push.call(events, event)
   }
   sendStatus('pong\npong\n')
-  pipes.readPending()
+  pipes.readPendingStatuses()
   exit()
-  pipes.readPending()
+  pipes.readPendingStatuses()
   t.strictSame([...events], ['pong'])
 })
 
@@ -81,20 +81,20 @@ test('KidPipes: send never blocks, and tells a full pipe from a closed one', asy
 
 test('KidPipes: after endCommands, the kid reads EOF and can still send statuses', async (t) => {
   const { pipes, events, commandFd, sendStatus } = startPipes(t)
-  pipes.endCommands()
+  pipes.closeCommandPipe()
   t.equal(read(commandFd, Buffer.alloc(1)), 0)
   // New pipes take over the number of the closed fd.
   const others = [createPipes(), createPipes()]
   t.equal(pipes.send('ping\n'), 'gone')
-  for (const other of others) other.pipes.abandon()
+  for (const other of others) other.pipes.onSpawnFailed()
   sendStatus('pong\n')
-  pipes.readPending()
+  pipes.readPendingStatuses()
   t.strictSame(events, ['pong'])
 })
 
 test('KidPipes: abandon closes all four ends, and a later reaped does nothing', async (t) => {
   const { pipes, countOpenEnds } = createPipes()
-  pipes.abandon()
+  pipes.onSpawnFailed()
   t.equal(countOpenEnds(), 0)
-  t.doesNotThrow(() => pipes.reaped())
+  t.doesNotThrow(() => pipes.onReaped())
 })

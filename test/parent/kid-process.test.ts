@@ -6,7 +6,7 @@ import { parseOptions } from '../../src/options/parse.js'
 import type { PreforkerOptions } from '../../src/options/registry.js'
 import type { KidOutput } from '../../src/parent/kids/kid-output.js'
 import { type KidExit, KidProcess, type LaunchEvents } from '../../src/parent/kids/kid-process.js'
-import type { KidPart } from '../../src/parent/kids/spawn/kid-part.js'
+import type { KidResource } from '../../src/parent/kids/spawn/kid-resource.js'
 import { pinRelease } from '../../src/parent/kids/spawn/release.js'
 import { waitUntil } from '../harness/processes.js'
 import { FakeProc, firstFakePid } from './fake-proc.js'
@@ -24,15 +24,15 @@ function spawnKid(t: Test, env: Record<string, string> = {}) {
       options,
       release: pinRelease(options),
       listeners: [],
-      numbers: { number: 7, index: 0, generation: 1 },
+      identifiers: { number: 7, index: 0, generation: 1 },
       files: [],
     },
     {
-      status: ({ type }) => void received.push(type),
-      broke: (detail) => t.fail(detail),
-      hangup: () => {},
-      end: (each) => void exits.push(each),
-      output: () => {},
+      onStatus: ({ type }) => void received.push(type),
+      onProtocolViolation: (detail) => t.fail(detail),
+      onHangup: () => {},
+      onExit: (each) => void exits.push(each),
+      onOutputLine: () => {},
     },
   )
   t.teardown(() => process.flushOutput())
@@ -65,16 +65,16 @@ function prepareFakeKid(
   { lacksFds = false, fails = false, canSignal = true } = {},
 ) {
   const options = parseOptions(given)
-  const numbers = { number: 7, index: 0, generation: 1 }
-  const spec = { options, release: pinRelease(options), listeners: [], numbers, files: [] }
+  const identifiers = { number: 7, index: 0, generation: 1 }
+  const spec = { options, release: pinRelease(options), listeners: [], identifiers, files: [] }
   const { open, countOpenEnds } = trackPipes(2)
   const calls: string[] = []
   const exits: KidExit[] = []
-  const hooks = ['start', 'abandon', 'ignore', 'reaped', 'end']
-  const part: KidPart = Object.fromEntries(hooks.map((name) => [name, () => calls.push(name)]))
+  const hooks = ['start', 'onSpawnFailed', 'stopReading', 'onReaped', 'end']
+  const part: KidResource = Object.fromEntries(hooks.map((name) => [name, () => calls.push(name)]))
   let launchEvents: LaunchEvents | undefined
   const launcher = {
-    output: { share: () => ({}) } as KidOutput,
+    output: { shareWithWorker: () => ({}) } as KidOutput,
     open,
     launch(_spec: unknown, _parts: unknown, on: LaunchEvents) {
       if (fails) throw new Error('no launcher')
@@ -84,13 +84,22 @@ function prepareFakeKid(
     },
   }
   const ignore = () => {}
-  const end = (exit: KidExit) => void exits.push(exit)
-  const events = { status: ignore, broke: ignore, hangup: ignore, output: ignore, end }
-  const factories = [{ forKid: () => part }, { forKid: () => (lacksFds ? void open() : undefined) }]
+  const onExit = (exit: KidExit) => void exits.push(exit)
+  const events = {
+    onStatus: ignore,
+    onProtocolViolation: ignore,
+    onHangup: ignore,
+    onOutputLine: ignore,
+    onExit,
+  }
+  const factories = [
+    { createKidResource: () => part },
+    { createKidResource: () => (lacksFds ? void open() : undefined) },
+  ]
   return {
     create: () => new KidProcess(spec, events, factories, launcher),
     exit: (exit: Partial<KidExit> = {}) =>
-      launchEvents?.ended({ code: null, signal: null, ...exit }),
+      launchEvents?.onExit({ code: null, signal: null, ...exit }),
     calls,
     exits,
     countOpenEnds,
@@ -101,20 +110,20 @@ test("KidProcess: calls a feature's hooks in the order of the kid's life", async
   const { create, exit, calls, countOpenEnds } = prepareFakeKid({ kid: 'kid' })
   const kid = create()
   t.ok(kid.openInspector())
-  kid.ignore()
+  kid.stopReading()
   exit()
   await kid.flushOutput()
-  t.strictSame([calls, countOpenEnds()], [['start', 'ignore', 'reaped', 'end'], 0])
+  t.strictSame([calls, countOpenEnds()], [['start', 'stopReading', 'onReaped', 'end'], 0])
 })
 
 test('KidProcess: abandons every part if a pipe cannot be opened or the launch fails', async (t) => {
   const withoutFds = prepareFakeKid({ kid: 'kid' }, { lacksFds: true })
   t.throws(withoutFds.create, /EMFILE/)
-  t.strictSame([withoutFds.calls, withoutFds.countOpenEnds()], [['abandon'], 0])
+  t.strictSame([withoutFds.calls, withoutFds.countOpenEnds()], [['onSpawnFailed'], 0])
   const { create, calls, countOpenEnds } = prepareFakeKid({ kid: 'kid' }, { fails: true })
   t.notOk(create().openInspector())
   await nextTurn()
-  t.strictSame([calls, countOpenEnds()], [['abandon', 'reaped'], 0])
+  t.strictSame([calls, countOpenEnds()], [['onSpawnFailed', 'onReaped'], 0])
 })
 
 test('KidProcess: a termination signal, or its exit code, is requested only after leave', async (t) => {
@@ -128,7 +137,7 @@ test('KidProcess: a termination signal, or its exit code, is requested only afte
     const results = [false, true].map((leaves) => {
       const { create, exit, exits } = prepareFakeKid({ kid: 'kid' })
       const kid = create()
-      if (leaves) kid.leave()
+      if (leaves) kid.drain()
       exit(end)
       return exits[0]?.wasRequested
     })
@@ -138,7 +147,7 @@ test('KidProcess: a termination signal, or its exit code, is requested only afte
 
 test('KidProcess: a server is drained with SIGTERM, because it has no pipes', async (t) => {
   const { create, calls } = prepareFakeKid({ server: 'server' })
-  t.strictSame([create().leave(), calls], ['sent', ['SIGTERM']])
+  t.strictSame([create().drain(), calls], ['sent', ['SIGTERM']])
 })
 
 test('KidProcess: closes the command pipe of a kid that it may not signal', async (t) => {
@@ -154,8 +163,8 @@ test('KidProcess: killChildren finds processes that started just before a leave 
   const proc = new FakeProc(t)
   const root = proc.spawn()
   for (const [killChildren, endKid, expected] of [
-    ['off', (kid: KidProcess) => kid.leave(), []],
-    ['on', (kid: KidProcess) => kid.leave(), ['SIGTERM']],
+    ['off', (kid: KidProcess) => kid.drain(), []],
+    ['on', (kid: KidProcess) => kid.drain(), ['SIGTERM']],
     ['on', (kid: KidProcess) => kid.signal('SIGKILL'), ['SIGTERM']],
   ] as const) {
     proc.processes.set(root.pid, root)

@@ -4,9 +4,9 @@ import fs from 'node:fs'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { pino } from 'pino'
 import { type Test, test } from 'tap'
-import { LineWriter, maxWaitingBytes } from '../../src/parent/reporting/line-writer.js'
-import { borrowLog, openOnStderr } from '../../src/parent/reporting/log.js'
-import { exitAtOnce } from '../../src/system/processes/process.js'
+import { LineWriter, maxBufferedBytes } from '../../src/parent/reporting/line-writer.js'
+import { openOnStderr, wrapExternalLogger } from '../../src/parent/reporting/log.js'
+import { exitImmediately } from '../../src/system/processes/process.js'
 import { FakeClock } from '../harness/fake-clock.js'
 import { replaceProperties } from '../harness/replace.js'
 import { hasSettled } from './fakes.js'
@@ -63,7 +63,7 @@ for (const [title, results, file, lost] of writeResults) {
     for (const line of ['one\n', 'two\n', 'three\n']) writer.write(line)
     for (const result of results) disk.complete(result)
     disk.completeAll()
-    t.strictSame([disk.files[10], writer.dropped], [file, lost])
+    t.strictSame([disk.files[10], writer.droppedLines], [file, lost])
   })
 }
 
@@ -81,7 +81,7 @@ test('LineWriter: a report that is lost is repeated, and one that was written is
   writeLine('five\n')
   disk.completeAll()
   t.strictSame(
-    [disk.files[10], writer.dropped],
+    [disk.files[10], writer.droppedLines],
     ['two\nthree\nlost 1: ENOSPC\nfive\nlost 1: EIO\n', 2],
   )
 })
@@ -94,8 +94,8 @@ test('LineWriter: forwards losses to the next writer, and reports those that it 
     disk.complete('ENOSPC')
   }
   loseLine()
-  writer.forwardLosses((lines, cause) => {
-    if (next.dropped < 2) next.addLosses(lines, cause)
+  writer.forwardLostLines((lines, cause) => {
+    if (next.droppedLines < 2) next.addLostLines(lines, cause)
     else return false
     return true
   })
@@ -119,34 +119,34 @@ test('LineWriter: retries a full pipe with a backoff of up to 100 ms', async (t)
     await clock.advanceAsync(1)
   }
   disk.completeAll()
-  t.strictSame([disk.files[10], writer.dropped], ['one\n', 0])
+  t.strictSame([disk.files[10], writer.droppedLines], ['one\n', 0])
 })
 
 test('LineWriter: drops lines beyond its buffer, but never the report of the loss', async (t) => {
   const { writer, disk } = openWriter(t)
-  const fullBuffer = `${'x'.repeat(maxWaitingBytes - 1)}\n`
+  const fullBuffer = `${'x'.repeat(maxBufferedBytes - 1)}\n`
   for (const text of ['one\n', fullBuffer, 'two\nthree\n']) writer.write(text)
-  t.equal(writer.dropped, 2)
+  t.equal(writer.droppedLines, 2)
   disk.completeAll()
   t.equal(disk.files[10]?.replace(fullBuffer, 'x\n'), 'one\nx\nlost 2: too many lines at once\n')
   for (const text of ['four\n', `x${fullBuffer}`, 'five\n']) writer.write(text)
-  t.equal(writer.dropped, 3, 'the limit applies again, to an empty buffer')
+  t.equal(writer.droppedLines, 3, 'the limit applies again, to an empty buffer')
 })
 
 test('LineWriter: the number of buffered lines is limited too', async (t) => {
   const { writer } = openWriter(t)
   const emptyLine = Buffer.from('\n')
   for (let i = 0; i < 140_000; i++) writer.write(emptyLine)
-  t.equal(writer.dropped, 140_000 - 1 - maxWaitingBytes / 64)
+  t.equal(writer.droppedLines, 140_000 - 1 - maxBufferedBytes / 64)
 })
 
 test('LineWriter: switches files between writes, and closes every file that it leaves', async (t) => {
   const { writer, disk } = openWriter(t)
-  writer.switchTo(11)
+  writer.switchToFile(11)
   t.strictSame(disk.closed, [10], 'an idle writer switches at once')
   writer.write('one\n')
-  writer.switchTo(12)
-  writer.switchTo(13)
+  writer.switchToFile(12)
+  writer.switchToFile(13)
   t.strictSame(disk.closed, [10, 12], 'a file with a write in flight stays open')
   disk.complete(2)
   disk.complete('EIO')
@@ -160,7 +160,7 @@ test('LineWriter: a subclass can delay a batch, and redirect it', async (t) => {
   const disk = fakeDisk(t)
   class RotatingWriter extends LineWriter {
     protected override prepareWrite(byteCount: number): Promise<void> {
-      return Promise.resolve().then(() => this.switchTo(20 + byteCount))
+      return Promise.resolve().then(() => this.switchToFile(20 + byteCount))
     }
   }
   new RotatingWriter(10).write('one\n')
@@ -179,7 +179,7 @@ test('LineWriter: close reports the losses, flushes, and then closes the file on
   t.notOk(await hasSettled(closed))
   disk.completeAll()
   await closed
-  t.strictSame([disk.files[10], disk.closed, writer.dropped], ['lost 1: EIO\n', [10], 2])
+  t.strictSame([disk.files[10], disk.closed, writer.droppedLines], ['lost 1: EIO\n', [10], 2])
   await new LineWriter(2).close()
   t.strictSame(disk.closed, [10], 'stderr stays open')
 })
@@ -209,7 +209,7 @@ test('log on stderr: open logs are flushed at exit, by one listener that close r
   t.equal(addedListeners().length, 1)
   await first.close()
   first.logger.error('after the close')
-  t.equal(first.dropped(), 0, 'a closed log is silent')
+  t.equal(first.droppedLines(), 0, 'a closed log is silent')
   second.logger.info('in flight')
   second.logger.info('buffered')
   for (const listener of addedListeners()) listener(0)
@@ -228,7 +228,7 @@ test('log on stderr: lost lines are reported at a level that the log shows', asy
     log.logger.error('two')
     disk.completeAll()
     await log.close()
-    t.equal(log.dropped(), 1)
+    t.equal(log.droppedLines(), 1)
     t.has(JSON.parse(disk.files[2]?.trim().split('\n').at(-1) ?? ''), {
       level: pino.levels.values[logLevel],
       msg: 'log lines can be written again: 1 were lost (EPIPE)',
@@ -239,7 +239,7 @@ test('log on stderr: lost lines are reported at a level that the log shows', asy
 test('log on stderr: a hanging write delays close by a second, and not the exit', async (t) => {
   const clock = new FakeClock(t)
   fakeDisk(t)
-  t.teardown(() => void process.off('exit', exitAtOnce))
+  t.teardown(() => void process.off('exit', exitImmediately))
   const log = openOnStderr({ logLevel: 'info' })
   log.logger.info('hangs')
   const closed = log.close()
@@ -247,11 +247,11 @@ test('log on stderr: a hanging write delays close by a second, and not the exit'
   t.notOk(await hasSettled(closed))
   await clock.advanceAsync(1)
   t.ok(await hasSettled(closed))
-  t.equal(process.listeners('exit')[0], exitAtOnce)
+  t.equal(process.listeners('exit')[0], exitImmediately)
 })
 
 test("borrowed log: is the program's own logger, with the server's name if it has one", async (t) => {
   const logger = pino({ base: null }, { write: () => {} })
-  t.equal(borrowLog(logger).logger, logger)
-  t.strictSame(borrowLog(logger, 'shop').logger.bindings(), { name: 'shop' })
+  t.equal(wrapExternalLogger(logger).logger, logger)
+  t.strictSame(wrapExternalLogger(logger, 'shop').logger.bindings(), { name: 'shop' })
 })

@@ -51,24 +51,24 @@ const parserByChannel: Readonly<Record<string, (text: string) => unknown>> = {
   },
   // Start with a control character, because clean input skips the sanitizer.
   'the pipe of the access log': (text) =>
-    readLines(() => {}).bytes(Buffer.from(`\x01${text}\n`, 'latin1')),
+    readLines(() => {}).onBytes(Buffer.from(`\x01${text}\n`, 'latin1')),
   'the pipe of loaded files': (text) =>
-    readLines((lines) => lines.split('\n').forEach(parseLoadedFile)).bytes(
+    readLines((lines) => lines.split('\n').forEach(parseLoadedFile)).onBytes(
       Buffer.from(text, 'latin1'),
     ),
   output: async (text) => {
     const output = new KidOutput((line) => outputLogLine(1, line, undefined), openPipe)
-    output.release()
+    output.releaseWithheldLines()
     write(output.kidFds[1] as number, Buffer.from(text, 'latin1'))
     output.start()
     await output.end()
   },
   'notices of the inspector': (text) => {
     const notices = new InspectorNotices()
-    notices.expect(() => {})
+    notices.expectAddress(() => {})
     notices.expectClient(() => {})
-    notices.scan(Buffer.from(text, 'latin1'))
-    notices.strip(text)
+    notices.scanStderr(Buffer.from(text, 'latin1'))
+    notices.stripMarkers(text)
   },
   messages: (text) => {
     const reader = new FrameReader(1_048_576)
@@ -79,8 +79,8 @@ const parserByChannel: Readonly<Record<string, (text: string) => unknown>> = {
     for (const data of [question, metrics]) {
       for (const part of encodeFrame('question', 'a', 1, data)) reader.feed(part)
     }
-    store.answer(reader.next()?.data)
-    new AggregatedMetrics().merge(1, reader.next()?.data)
+    store.executeRequest(reader.next()?.data)
+    new AggregatedMetrics().mergeReport(1, reader.next()?.data)
   },
 }
 

@@ -1,8 +1,12 @@
 /** Tests what the parent checks before it enforces the timeout of a silent kid. */
 
 import t from 'tap'
-import type { Actions, ActionsHost } from '../../src/parent/loop/actions.js'
-import { probeKids, refreshBeforeKill, refreshPingedKids } from '../../src/parent/loop/liveness.js'
+import type { ActionExecutor, ActionsHost } from '../../src/parent/loop/actions.js'
+import {
+  pingSilentKids,
+  refreshKidStateBeforeKill,
+  refreshPingedKids,
+} from '../../src/parent/loop/liveness.js'
 import { FakeClock } from '../harness/fake-clock.js'
 import { hasSettled } from './fakes.js'
 
@@ -21,15 +25,22 @@ for (const [title, isStopped, isDebugged, hasPing, expected] of [
   t.test(title, async (t) => {
     const performedActions: string[] = []
     const recordAction = (what: string) => () => void performedActions.push(what)
-    const process = { pipes: { readPending: recordAction('read') }, starvation: { isStopped } }
-    const actions = { processOf: () => process, reportStarvation: recordAction('core') }
+    const process = {
+      pipes: { readPendingStatuses: recordAction('read') },
+      cpuStarvation: { isStopped },
+    }
+    const actions = { processOf: () => process, reportCpuStarvation: recordAction('core') }
     const kids = new Map([[1, { generation: 1, ping: hasPing ? {} : undefined }]])
     const parent = {
       state: { kids },
-      isDebugged: () => isDebugged,
+      mayBeInDebugger: () => isDebugged,
       dispatch: ({ type }: { type: string }) => void performedActions.push(type),
     }
-    refreshBeforeKill(parent as unknown as ActionsHost, actions as unknown as Actions, 1)
+    refreshKidStateBeforeKill(
+      parent as unknown as ActionsHost,
+      actions as unknown as ActionExecutor,
+      1,
+    )
     t.strictSame(performedActions, ['read', 'core', ...expected])
   })
 }
@@ -37,27 +48,30 @@ for (const [title, isStopped, isDebugged, hasPing, expected] of [
 type KidRecord = { ping?: { isLate: boolean } | undefined; order?: object }
 
 /** A parent with these kids, numbered from 1, whose processes are all stopped. */
-function createParent(records: KidRecord[], { isTraced = false, isDebugged = false } = {}) {
+function createParent(
+  records: KidRecord[],
+  { isTraced = false, mayBeInDebugger: isDebugged = false } = {},
+) {
   const events: object[] = []
   const kids = new Map(records.map((kid, at) => [at + 1, Object.assign(kid, { number: at + 1 })]))
-  const process = { starvation: { isStopped: true, isTraced } }
+  const process = { cpuStarvation: { isStopped: true, isTraced } }
   const parent = {
     state: { kids },
-    isDebugged: () => isDebugged,
+    mayBeInDebugger: () => isDebugged,
     dispatch: (event: object) => void events.push(event),
   }
-  const actions = { processOf: () => process, reportStarvation: () => {} }
-  return { events, parts: [parent, actions] as unknown as [ActionsHost, Actions] }
+  const actions = { processOf: () => process, reportCpuStarvation: () => {} }
+  return { events, parts: [parent, actions] as unknown as [ActionsHost, ActionExecutor] }
 }
 
 t.test('refreshBeforeKill: tells a signal from a debugger, also for an open order', async (t) => {
   for (const [cause, bySignal] of [
     [{}, true],
     [{ isTraced: true }, false],
-    [{ isDebugged: true }, false],
+    [{ mayBeInDebugger: true }, false],
   ] as const) {
     const { events, parts } = createParent([{ order: {} }], cause)
-    for (const kid of [1, 2]) refreshBeforeKill(...parts, kid)
+    for (const kid of [1, 2]) refreshKidStateBeforeKill(...parts, kid)
     t.strictSame(events, [{ type: 'stopped', kid: 1, bySignal }], JSON.stringify(cause))
   }
 })
@@ -74,13 +88,13 @@ t.test(
     const clock = new FakeClock(t)
     const silentKid: KidRecord = { ping: { isLate: false } }
     const { events, parts } = createParent([silentKid, {}])
-    const unanswered = probeKids(...parts)
-    t.match(events, [{ type: 'stopped' }, { type: 'rollCall' }])
+    const unanswered = pingSilentKids(...parts)
+    t.match(events, [{ type: 'stopped' }, { type: 'pingAll' }])
     await clock.advanceAsync(989)
     t.notOk(await hasSettled(unanswered))
     await clock.advanceAsync(1)
     t.ok(await hasSettled(unanswered))
-    const late = probeKids(...parts)
+    const late = pingSilentKids(...parts)
     silentKid.ping = { isLate: true }
     await clock.advanceAsync(30)
     t.ok(await hasSettled(late))

@@ -18,7 +18,14 @@ import {
 
 t.test('log line for a blocked kid: includes its request and its activity', async (t) => {
   const effect = { type: 'blocked', kid: 3, lasted: 30_004 } as const
-  const kid = { pid: 7, age: 90_000, wasUp: true, held: 1, label: 'GET /report', was: 'asleep' }
+  const kid = {
+    pid: 7,
+    ageMs: 90_000,
+    wasUp: true,
+    usedSlots: 1,
+    label: 'GET /report',
+    processSummary: 'asleep',
+  }
   const text =
     'kid 3 is blocked: its event loop has not run for 30 s, at: GET /report; it was asleep'
   const fields = {
@@ -30,17 +37,18 @@ t.test('log line for a blocked kid: includes its request and its activity', asyn
     label: 'GET /report',
   }
   t.strictSame(blockedLogLine(effect, kid), ['warn', fields, text])
-  t.match(blockedLogLine(effect, { ...kid, label: '', was: '' })[2], /for 30 s$/)
+  t.match(blockedLogLine(effect, { ...kid, label: '', processSummary: '' })[2], /for 30 s$/)
 })
 
 t.test(
   'log line for a slow request: includes its queue time only if that is noticeable',
   async (t) => {
-    const request = { kid: 3, text: 'GET /a', lasted: 2_000, hasEnded: false }
-    const messageFor = (waited: number) => slowRequestLine({ ...request, waited }, 0, undefined)[2]
+    const request = { kid: 3, text: 'GET /a', durationMs: 2_000, hasEnded: false }
+    const messageFor = (queuedMs: number) =>
+      slowRequestLine({ ...request, queuedMs }, 0, undefined)[2]
     t.equal(messageFor(8), 'kid 3 has served GET /a for 2.0 s; it waits, the event loop is free')
     t.match(messageFor(60), 'for 2.0 s, after it had waited for 0.1 s; it waits')
-    const [, , ended] = slowRequestLine({ ...request, waited: 0, hasEnded: true }, 0, undefined)
+    const [, , ended] = slowRequestLine({ ...request, queuedMs: 0, hasEnded: true }, 0, undefined)
     t.equal(ended, 'kid 3 has served GET /a for 2.0 s, and has answered it')
   },
 )
@@ -48,8 +56,13 @@ t.test(
 const format = ([level, , text]: LogLine): string => `${level}: ${text}`
 
 t.test('log line for a kill: adds what the kid was doing, if that explains the kill', async (t) => {
-  const kid = { pid: 7, age: 9, wasUp: true, held: 1, label: '', was: '' }
-  const stuck = { label: 'GET /', was: 'asleep', where: 'in f', missed: ' (no stack)' }
+  const kid = { pid: 7, ageMs: 9, wasUp: true, usedSlots: 1, label: '', processSummary: '' }
+  const stuck = {
+    label: 'GET /',
+    processSummary: 'asleep',
+    stackSummary: 'in f',
+    missingStackReason: ' (no stack)',
+  }
   const lineFor = (reason: KillReason, changes: Partial<KidLogInfo>, detail = 'why') =>
     killLogLine({ type: 'kill', kid: 3, reason, detail }, { ...kid, ...changes })
   const cases: [LogLine, string][] = [
@@ -94,20 +107,20 @@ t.test('log line for an exit: has the cause, at a level that fits it', async (t)
     ],
     [{ spawnError }, 'error: kid 3 could not be spawned: no fds'],
     [
-      { unreaped: { tracer: 9 } },
+      { unreaped: { tracerPid: 9 } },
       'error: kid 3 is dead, but 7 stays a zombie: process 9 is tracing it',
     ],
     [
-      { unreaped: { tracer: undefined, isAlive: () => true } },
+      { unreaped: { tracerPid: undefined, isAlive: () => true } },
       'error: kid 3 was killed, but process 7 does not end; goes on without it',
     ],
   ]
   for (const [end, text] of cases) {
-    t.equal(format(exitLogLine({ kid: 3, pid: 7, end: { ...unknown, ...end } })), text)
+    t.equal(format(exitLogLine({ kid: 3, pid: 7, exit: { ...unknown, ...end } })), text)
   }
-  t.match(exitLogLine({ kid: 3, pid: 7, end: unknown, label: 'GET /' })[2], /, at: GET \/$/)
+  t.match(exitLogLine({ kid: 3, pid: 7, exit: unknown, label: 'GET /' })[2], /, at: GET \/$/)
   t.equal(describeExit({ ...unknown, spawnError }), 'before it started: no fds')
-  t.equal(describeExit({ ...unknown, unreaped: { tracer: 9 } }), 'with an unknown exit status')
+  t.equal(describeExit({ ...unknown, unreaped: { tracerPid: 9 } }), 'with an unknown exit status')
 })
 
 t.test('log lines of the parent: say what a stop waits for, and why it was paused', async (t) => {
@@ -120,6 +133,12 @@ t.test('log lines of the parent: say what a stop waits for, and why it was pause
     stopProgressLogLine(2, oldest)[2],
     'waits for 2 kids to finish; the oldest connections: kid 1, 5 s: GET /; kid 2, 1 s',
   )
-  t.match(pauseLogLine({ lasted: 1_500, ran: true })[2], /1\.5 s: .* blocked its event loop$/)
-  t.match(pauseLogLine({ lasted: 1_500, ran: false })[2], /1\.5 s: .* suspended or starved/)
+  t.match(
+    pauseLogLine({ durationMs: 1_500, wasUsingCpu: true })[2],
+    /1\.5 s: .* blocked its event loop$/,
+  )
+  t.match(
+    pauseLogLine({ durationMs: 1_500, wasUsingCpu: false })[2],
+    /1\.5 s: .* suspended or starved/,
+  )
 })

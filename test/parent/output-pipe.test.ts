@@ -13,11 +13,11 @@ import { hasSettled, trackPipes } from './fakes.js'
 function openOutput(t: Test, clock: FakeClock, costMs = 0, events: Partial<OutputEvents> = {}) {
   const { open, countOpenEnds } = trackPipes()
   const chunks: number[] = []
-  const bytes = (chunk: Buffer) => {
+  const onBytes = (chunk: Buffer) => {
     chunks.push(chunk.length)
     clock.now += costMs
   }
-  const pipe = new OutputPipe({ bytes, ...events }, open)
+  const pipe = new OutputPipe({ onBytes, ...events }, open)
   const kidFd = binding.duplicate(pipe.kidFd, 3)
   pipe.start()
   let isKidOpen = true
@@ -87,7 +87,7 @@ test('OutputPipe: does not pause once the kid is dead', async (t) => {
 
 test('OutputPipe: in bulk mode, reads everything and then pauses as requested', async (t) => {
   const clock = new FakeClock(t)
-  const bulk = { isBulk: () => true, pauseMsAfter: (bytes: number) => bytes / 100 }
+  const bulk = { isBulkMode: () => true, pauseMsAfter: (bytes: number) => bytes / 100 }
   const { chunks, write } = openOutput(t, clock, 0, bulk)
   write(4_000)
   await pollUntil(() => chunks.length > 0)
@@ -102,7 +102,7 @@ test('OutputPipe: in bulk mode, reads everything and then pauses as requested', 
 
 test('OutputPipe: if another process keeps the pipe open, end reads the rest and gives up', async (t) => {
   const clock = new FakeClock(t)
-  const paused = { isBulk: () => true, pauseMsAfter: () => 10 * eofTimeoutMs }
+  const paused = { isBulkMode: () => true, pauseMsAfter: () => 10 * eofTimeoutMs }
   const { pipe, chunks, write, countOpenEnds } = openOutput(t, clock, 0, paused)
   write(1)
   await pollUntil(() => chunks.length > 0)
@@ -117,7 +117,7 @@ test('OutputPipe: if another process keeps the pipe open, end reads the rest and
 
 test('line pipe: an abandoned pipe is closed at both ends', async (t) => {
   const { open, countOpenEnds } = trackPipes()
-  openLinePipe('fd', () => {}, open).abandon?.()
+  openLinePipe('fd', () => {}, open).onSpawnFailed?.()
   t.equal(countOpenEnds(), 0)
 })
 
@@ -141,7 +141,7 @@ test('line pipe: a line is sanitized and truncated, however it is split into chu
   for (const [title, chunks, expected] of cases) {
     const calls: [string, number][] = []
     const reader = readLines((text, lines) => calls.push([text, lines]))
-    for (const chunk of chunks) reader.bytes(Buffer.from(chunk, 'latin1'))
+    for (const chunk of chunks) reader.onBytes(Buffer.from(chunk, 'latin1'))
     t.strictSame(calls, expected, title)
   }
 })
@@ -152,7 +152,7 @@ test('line pipe: pauses until about 16 KiB have gathered, but at most 100 ms', a
     reader.pauseMsAfter?.(bytes),
   )
   t.strictSame(pauses, [100, 25, 13, 13, 26, 100])
-  t.ok(reader.isBulk?.())
+  t.ok(reader.isBulkMode?.())
 })
 
 test('openPipePair: leaves nothing open if the second pipe cannot be opened', async (t) => {

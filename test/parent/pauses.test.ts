@@ -8,8 +8,8 @@ t.test(
   async (t) => {
     const detectPause = createPauseDetector(1_000, 1, { now: 0, cpu: 0 })
     t.equal(detectPause({ now: 1_900, cpu: 900 }), undefined, 'a slightly late tick is not a pause')
-    t.strictSame(detectPause({ now: 5_900, cpu: 950 }), { lasted: 3_000, ran: false })
-    t.strictSame(detectPause({ now: 9_900, cpu: 4_000 }), { lasted: 3_000, ran: true })
+    t.strictSame(detectPause({ now: 5_900, cpu: 950 }), { durationMs: 3_000, wasUsingCpu: false })
+    t.strictSame(detectPause({ now: 9_900, cpu: 4_000 }), { durationMs: 3_000, wasUsingCpu: true })
     t.equal(detectPause({ now: 10_900, cpu: 4_000 }), undefined, 'a pause is reported once')
   },
 )
@@ -24,7 +24,7 @@ t.test(
     const pauseAt = (now: number, cpu: number) =>
       createPauseDetector(1_000, 1, { now: 0, cpu: 0 })({ now, cpu })
     t.equal(pauseAt(1_999, 0), undefined)
-    t.strictSame(pauseAt(2_000, 500), { lasted: 1_000, ran: false })
-    t.strictSame(pauseAt(2_000, 501), { lasted: 1_000, ran: true })
+    t.strictSame(pauseAt(2_000, 500), { durationMs: 1_000, wasUsingCpu: false })
+    t.strictSame(pauseAt(2_000, 501), { durationMs: 1_000, wasUsingCpu: true })
   },
 )

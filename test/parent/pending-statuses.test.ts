@@ -6,7 +6,7 @@ import type { Kid } from '../../src/core/kids/kid-record.js'
 import type { KidProcess } from '../../src/parent/kids/kid-process.js'
 import { AcceptLoop } from '../../src/parent/loop/accept-loop.js'
 import type { ParentEvents } from '../../src/parent/loop/parent-events.js'
-import type { World } from '../../src/parent/loop/world.js'
+import type { ParentIo } from '../../src/parent/loop/parent-io.js'
 import type { Listener } from '../../src/system/sockets/listeners.js'
 import { settingsWith } from '../core/scenario.js'
 
@@ -16,17 +16,18 @@ class Parent extends AcceptLoop {
 
   constructor() {
     const world = { alarm: () => ({}), setImmediate: () => {}, now: () => 0 }
-    super(world as unknown as World, settingsWith({}), [], {} as ParentEvents)
+    super(world as unknown as ParentIo, settingsWith({}), [], {} as ParentEvents)
     this.state.kids.set(7, {} as Kid)
     const readPending = () => void this.order.push('reads what kid 7 has said')
-    this.actions.processOf = () => ({ pipes: { readPending } }) as unknown as KidProcess
+    this.actions.processOf = () =>
+      ({ pipes: { readPendingStatuses: readPending } }) as unknown as KidProcess
   }
 
   prepareSpawn(): never {
     throw new Error('no kid is started')
   }
 
-  isDebugged(): boolean {
+  mayBeInDebugger(): boolean {
     return false
   }
 
@@ -36,7 +37,7 @@ class Parent extends AcceptLoop {
 }
 
 for (const [operation, act] of [
-  ['kill', (parent: Parent) => parent.kill(7)],
+  ['kill', (parent: Parent) => parent.killKid(7)],
   ['stop', (parent: Parent) => parent.stop(true)],
 ] as const) {
   t.test(`AcceptLoop: reads pending statuses before a ${operation}`, async (t) => {
@@ -58,7 +59,7 @@ t.test(
       constructor() {
         super()
         // Performing an effect dispatches another event.
-        this.actions.perform = () => this.dispatch({ type: 'kill', kid: 7 })
+        this.actions.performEffect = () => this.dispatch({ type: 'kill', kid: 7 })
       }
 
       override dispatch(event: Event): void {
@@ -66,7 +67,7 @@ t.test(
       }
     }
     const parent = new ReentrantParent()
-    parent.dispatch({ type: 'stop', graceful: true, depths: [] })
+    parent.dispatch({ type: 'stop', graceful: true, backlogLengths: [] })
     t.strictSame(parent.order, ['stop', 'kill'])
   },
 )
@@ -82,12 +83,12 @@ t.test(
       setImmediate: (turn: () => void) => turns.push(turn),
       alarm: () => ({ set: record('set alarm'), close: record('close alarm') }),
       watch: () => ({}),
-      waiting: () => -22,
+      backlogLength: () => -22,
     }
     class ObservedLoop extends AcceptLoop {
       readonly overloadReply = undefined
       readonly prepareSpawn = Parent.prototype.prepareSpawn
-      readonly isDebugged = () => false
+      readonly mayBeInDebugger = () => false
       /** The server stops in the step for this event. */
       stopsAt = ''
       protected override step = (_: unknown, { type }: Event) => {
@@ -97,9 +98,9 @@ t.test(
       }
     }
     const createLoop = (stopsAt: string) => {
-      const callbacks = { round: record('round') } as ParentEvents
+      const callbacks = { onTurnEnd: record('round') } as ParentEvents
       const loop = new ObservedLoop(
-        world as unknown as World,
+        world as unknown as ParentIo,
         settingsWith({}),
         [{} as Listener],
         callbacks,
@@ -111,7 +112,7 @@ t.test(
       return calls.splice(0).join(', ')
     }
     const loop = createLoop('park')
-    t.strictSame(loop.depths(), [0], 'an error is no backlog')
+    t.strictSame(loop.backlogLengths(), [0], 'an error is no backlog')
     for (const type of ['hurry', 'freeze'] as const) loop.dispatch({ type })
     t.equal(runIteration(), 'hurry, freeze, turn, set alarm, round')
     loop.tick()

@@ -47,7 +47,7 @@ function createSite(t: Test, given: PreforkerOptions = {}) {
     },
     rollBack: () => reload(releases.rollbackTarget(generations.current)),
     remove: (name: string) => rmSync(`${root}/${name}`, { recursive: true }),
-    reject: (name: string) => releases.reject(state, `${root}/${name}`),
+    reject: (name: string) => releases.recordRejection(state, `${root}/${name}`),
     addKid(number: number, stage: KidStage, generation = 1) {
       state.kids.set(number, { ...newKid(number, 0, generation, state.settings, 0), stage })
     },
@@ -55,7 +55,8 @@ function createSite(t: Test, given: PreforkerOptions = {}) {
     /** The directory that kid 9 would start from. */
     directoryForKid: () =>
       shorten(
-        releases.forKid(state, { number: 9, index: 0, generation: generations.current }).directory,
+        releases.releaseForKid(state, { number: 9, index: 0, generation: generations.current })
+          .directory,
       ),
     /** The directory that a rollback would restore, or why there is none. */
     rollbackTarget() {
@@ -100,7 +101,7 @@ test('Releases: logs a moved symlink once, unless a reload has tried its target'
   const logsFor = (name: string) => {
     site.pointTo(name)
     site.directoryForKid()
-    site.releases.logMovedLink(site.state)
+    site.releases.logMovedSymlink(site.state)
     return site.log.splice(0)
   }
   t.strictSame(logsFor('a'), [])
@@ -115,7 +116,7 @@ test('Releases: logs a moved symlink once, unless a reload has tried its target'
   t.strictSame(logsFor('c'), [])
   const unpinned = createSite(t, { pinRelease: 'off' })
   unpinned.pointTo('b')
-  unpinned.releases.logMovedLink(unpinned.state)
+  unpinned.releases.logMovedSymlink(unpinned.state)
   t.strictSame(unpinned.log, [], 'not if kids follow the symlink')
 })
 
@@ -192,7 +193,7 @@ test('Releases: a rollback restores the last good release, or says why it cannot
 
 test('Releases: with pinRelease off, a release is restorable only while the symlink points to it', async (t) => {
   const site = createSite(t, { pinRelease: 'off' })
-  t.ok(isRestorable(site.releases.of(1)))
+  t.ok(isRestorable(site.releases.releaseOf(1)))
   site.deploy('b')
   t.equal(site.rollbackTarget(), 'with pinRelease off, kids always follow current')
 })
@@ -202,10 +203,10 @@ test('Releases: forgets old generations without kids, but none during a reload',
   for (const name of ['b', 'c']) site.deploy(name)
   site.addKid(1, 'leaving', 2)
   setRollout(site.state)
-  site.releases.prune(site.state)
-  t.ok(site.releases.of(1))
+  site.releases.pruneGenerations(site.state)
+  t.ok(site.releases.releaseOf(1))
   site.state.rollout = undefined
-  site.releases.prune(site.state)
-  t.throws(() => site.releases.of(1), /no release for generation 1/)
-  t.ok(site.releases.of(2) && site.releases.of(3))
+  site.releases.pruneGenerations(site.state)
+  t.throws(() => site.releases.releaseOf(1), /no release for generation 1/)
+  t.ok(site.releases.releaseOf(2) && site.releases.releaseOf(3))
 })

@@ -2,7 +2,7 @@
 
 import { type Test, test } from 'tap'
 import { LingeringClose } from '../../src/parent/loop/lingering-close.js'
-import { shed } from '../../src/parent/loop/shedding.js'
+import { shedConnections } from '../../src/parent/loop/shedding.js'
 import {
   close,
   isNonBlocking,
@@ -12,7 +12,7 @@ import {
   write,
 } from '../../src/system/descriptors.js'
 import { descriptorLimit } from '../../src/system/processes/descriptor-limits.js'
-import { backlogLength, shutListener } from '../../src/system/sockets/listeners.js'
+import { backlogLength, shutDownListener } from '../../src/system/sockets/listeners.js'
 import { FakeClock, pollUntil } from '../harness/fake-clock.js'
 import { connectQueued, openTestListener } from '../system/sockets.js'
 import { trackFile } from './fakes.js'
@@ -124,16 +124,18 @@ test('shed: takes at most the requested number, and never blocks on an empty bac
   const clients = []
   for (let count = 0; count < 3; count++) clients.push(await connectQueued(t, listener))
   setNonBlocking(listener.fd, false)
-  t.strictSame(shed(listener, 2, undefined), { count: 2 })
+  t.strictSame(shedConnections(listener, 2, undefined), { count: 2 })
   t.equal(backlogLength(listener), 1)
   t.ok(isNonBlocking(listener.fd), 'even if a kid has made the listener blocking')
-  const lingering = new LingeringClose()
-  t.strictSame(shed(listener, 5, { overloadReply: 'busy\n', lingering }), { count: 1 })
-  lingering.closeAll()
+  const lingeringClose = new LingeringClose()
+  t.strictSame(shedConnections(listener, 5, { overloadReply: 'busy\n', lingeringClose }), {
+    count: 1,
+  })
+  lingeringClose.closeAll()
   const replies = await Promise.all(
     clients.map(async (client) => (await client.toArray()).join('')),
   )
   t.strictSame(replies.sort(), ['', '', 'busy\n'])
-  shutListener(listener)
-  t.strictSame(shed(listener, 5, undefined), { count: 0, code: 'EINVAL' })
+  shutDownListener(listener)
+  t.strictSame(shedConnections(listener, 5, undefined), { count: 0, code: 'EINVAL' })
 })

@@ -19,7 +19,10 @@ withServer(
       'the request to take a slot',
     )
     // The public types omit methods that only the admin interface calls.
-    const report = await (served.server as unknown as Server).connectionsOf(1, defaultTimeoutMs)
+    const report = await (served.server as unknown as Server).requestConnectionReport(
+      1,
+      defaultTimeoutMs,
+    )
     const addresses = report?.clients.map(({ text }) => text)
     t.strictSame(addresses, [`127.0.0.1:${busyClient.socket.localPort}`])
     busyClient.send('.')

@@ -2,8 +2,8 @@
 
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { serverText } from '../../src/cli/ctl/reports.js'
-import type { EventLoopReport } from '../../src/parent/reporting/figures.js'
+import { formatServerStatus } from '../../src/cli/ctl/format-reports.js'
+import type { EventLoopReport } from '../../src/parent/reporting/feature-stats.js'
 import { sendRequest } from '../clients/http.js'
 import { ask as askAdmin, pollUntil } from '../features/admin/admin-client.js'
 import { shortTempDirectory } from '../harness/addresses.js'
@@ -34,7 +34,10 @@ withServer(
     const { utilization, busy } = report.kids[0].eventLoop
     t.ok(utilization > 0 && utilization <= 1, `utilization ${utilization}`)
     t.ok(busy < Date.now() - report.kids[0].bornAt, `busy for ${busy} ms`)
-    t.match(serverText(report), /^event loop {2}kid 1: utilization \d+%, delay [\d.]+ m?s$/m)
+    t.match(
+      formatServerStatus(report),
+      /^event loop {2}kid 1: utilization \d+%, delay [\d.]+ m?s$/m,
+    )
     const { text } = await askAdmin(controlPath, '/metrics')
     for (const name of ['utilization', 'delay_seconds', 'busy_seconds_total']) {
       t.match(text, new RegExp(`^preforkd_kid_event_loop_${name}\\{index="0"\\} [\\d.]*[1-9]`, 'm'))

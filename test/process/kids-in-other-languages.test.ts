@@ -1,6 +1,6 @@
 /**
- * The example kids in other languages, and the one in docs/reference/protocol.md, pass `conform` and serve
- * clients.
+ * The example kids in other languages, and the one in docs/reference/protocol.md, pass `conform`
+ * and serve clients.
  */
 
 import { execFileSync } from 'node:child_process'
@@ -18,7 +18,12 @@ const root = fileURLToPath(new URL('../..', import.meta.url))
 const readRepoFile = (path: string) => readFileSync(join(root, path), 'utf8')
 
 /** Generous timeouts, so that a loaded machine does not fail a kid. */
-const conformOptions = { ready: 30_000, accept: 10_000, done: 20_000, send: 'conform\n' }
+const conformOptions = {
+  readyTimeoutMs: 30_000,
+  acceptTimeoutMs: 10_000,
+  doneTimeoutMs: 20_000,
+  requestText: 'conform\n',
+}
 
 /** Parses the command in an example's first line: an optional build step, and the kid. */
 function commandOf(path: string): { before: string; kid: string } {

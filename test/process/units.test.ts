@@ -123,7 +123,7 @@ test('a crash that the primary does not make up for replaces the unit', async (t
   const primary = parentOf((await server.ask()).pid)
   await sendRequest(port, '/exit')
   t.not(parentOf((await server.ask()).pid), primary, 'the client has waited for the next unit')
-  await server.run.logged(/^kid 1 leaves: a worker has crashed, and the program has not forked/)
+  await server.run.logged(/^kid 1 leaves: a worker has crashed, and the app has not forked/)
   await untilGone(primary)
   await server.run.stop(t)
 })
@@ -206,7 +206,7 @@ test('a late first fork drains the other kids, and the primary keeps its port', 
   const [primary, other] = (await server.meet(2)) as [ResponderIdentity, ResponderIdentity]
   await server.startTraffic()
   process.kill(primary.pid, 'SIGUSR2')
-  await server.run.logged(/^kid 2 leaves: the program forks/)
+  await server.run.logged(/^kid 2 leaves: the app forks/)
   await untilGone(other.pid)
   t.equal((await server.ask()).pid, primary.pid)
   await server.stopTraffic()

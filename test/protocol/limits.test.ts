@@ -9,13 +9,13 @@ t.test('protocol constants: version 1 matches docs/reference/protocol.md', async
     {
       PROTOCOL_VERSION: '1',
       MAX_LINE_BYTES: 64,
-      MAX_COUNT: 65_535,
-      MAX_REPORTED: 512,
+      MAX_CONNECTION_COUNT: 65_535,
+      MAX_REPORTED_CONNECTIONS: 512,
       MAX_SEQ: 2 ** 53 - 1,
       PARKED_SEQ: 0,
       // Only preforkd's own kids use it: see docs/dev/design.md.
       ADOPTED_SEQ: Number.MAX_SAFE_INTEGER,
-      FEATURES: ['parking', 'ends', 'next', 'clients', 'pings', 'more'],
+      PROTOCOL_FEATURES: ['parking', 'ends', 'next', 'clients', 'pings', 'more'],
       environmentNames: {
         protocol: 'PREFORKD_PROTOCOL',
         features: 'PREFORKD_FEATURES',

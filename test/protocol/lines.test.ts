@@ -4,7 +4,12 @@ import assert from 'node:assert/strict'
 import t from 'tap'
 import { InternalError } from '../../src/common/errors.js'
 import { type Command, formatCommand, parseCommand } from '../../src/protocol/commands.js'
-import { MAX_COUNT, MAX_LINE_BYTES, MAX_SEQ, PARKED_SEQ } from '../../src/protocol/limits.js'
+import {
+  MAX_CONNECTION_COUNT,
+  MAX_LINE_BYTES,
+  MAX_SEQ,
+  PARKED_SEQ,
+} from '../../src/protocol/limits.js'
 import { formatStatus, parseStatus, type Status } from '../../src/protocol/statuses.js'
 import fc from '../fast-check.js'
 import { damaged, fuzzRuns, isPlainLine } from '../hostile-input.js'
@@ -18,10 +23,10 @@ const arbitrarySeq = fc.oneof(
 )
 /** For lines in which order 0 is not allowed. */
 const orderSeq = arbitrarySeq.map((number) => Math.max(1, number))
-const countFromZero = fc.oneof(fc.nat({ max: 10 }), fc.nat({ max: MAX_COUNT }))
+const countFromZero = fc.oneof(fc.nat({ max: 10 }), fc.nat({ max: MAX_CONNECTION_COUNT }))
 const countFromOne = fc.oneof(
   fc.integer({ min: 1, max: 10 }),
-  fc.integer({ min: 1, max: MAX_COUNT }),
+  fc.integer({ min: 1, max: MAX_CONNECTION_COUNT }),
 )
 const arbitraryTrue = fc.constant(true)
 const arbitraryErrno = fc.stringMatching(/^E[A-Z0-9]{1,15}$/)
@@ -384,14 +389,14 @@ t.test('protocol lines: formatting an out-of-range number throws InternalError',
   const order = { type: 'accept', seq: 1, listener: 0, count: 1 }
   for (const [good, field, min, max] of [
     [order, 'seq', 0, MAX_SEQ],
-    [order, 'listener', 0, MAX_COUNT],
-    [order, 'count', 1, MAX_COUNT],
-    [{ type: 'idle' }, 'slots', 1, MAX_COUNT],
-    [{ type: 'accepted', seq: 1 }, 'count', 0, MAX_COUNT],
-    [{ type: 'failed', seq: 1, code: 'EIO' }, 'count', 0, MAX_COUNT],
-    [{ type: 'done', seq: 1 }, 'count', 1, MAX_COUNT],
+    [order, 'listener', 0, MAX_CONNECTION_COUNT],
+    [order, 'count', 1, MAX_CONNECTION_COUNT],
+    [{ type: 'idle' }, 'slots', 1, MAX_CONNECTION_COUNT],
+    [{ type: 'accepted', seq: 1 }, 'count', 0, MAX_CONNECTION_COUNT],
+    [{ type: 'failed', seq: 1, code: 'EIO' }, 'count', 0, MAX_CONNECTION_COUNT],
+    [{ type: 'done', seq: 1 }, 'count', 1, MAX_CONNECTION_COUNT],
     [{ type: 'park', count: 1 }, 'seq', 0, MAX_SEQ],
-    [{ type: 'waiting' }, 'count', 0, MAX_COUNT],
+    [{ type: 'waiting' }, 'count', 0, MAX_CONNECTION_COUNT],
     [{ type: 'label', text: '' }, 'seq', 0, MAX_SEQ],
   ] as const) {
     const format = good === order ? formatCommand : formatStatus
@@ -412,10 +417,13 @@ t.test('protocol lines: every field may have its lowest and its highest value', 
     'idle 1',
   ]
   statuses.push('detached 0 x', 'label 0 x', 'queues 0', 'queued 0', 'ended 1', 'adopted 1')
-  for (const line of [...statuses, `done ${MAX_SEQ} ${MAX_COUNT}`]) {
+  for (const line of [...statuses, `done ${MAX_SEQ} ${MAX_CONNECTION_COUNT}`]) {
     t.equal(formatStatus(parseStatus(line) as Status), `${line}\n`)
   }
-  for (const line of ['queue 0 0 1', `accept ${MAX_SEQ} ${MAX_COUNT} ${MAX_COUNT}`]) {
+  for (const line of [
+    'queue 0 0 1',
+    `accept ${MAX_SEQ} ${MAX_CONNECTION_COUNT} ${MAX_CONNECTION_COUNT}`,
+  ]) {
     t.equal(formatCommand(parseCommand(line) as Command), `${line}\n`)
   }
 })

@@ -3,7 +3,7 @@
 import { copyFileSync, mkdtempSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { ControlClient, RefusedError } from '../../src/cli/ctl/client.js'
+import { ControlClient, RequestRefusedError } from '../../src/cli/ctl/client.js'
 import type { ReloadReport } from '../../src/parent/server/reloads.js'
 import { portOf } from '../clients/tcp.js'
 import { freePort } from '../harness/addresses.js'
@@ -78,7 +78,7 @@ async function reload(control: ControlClient): Promise<ReloadResult> {
   const result = await control.postAndWait('/reload').then(
     (answer) => (answer as ReloadReport).check,
     (error: unknown) => {
-      if (!(error instanceof RefusedError)) throw error
+      if (!(error instanceof RequestRefusedError)) throw error
       return { verdict: 'failed' as const, detail: error.message }
     },
   )

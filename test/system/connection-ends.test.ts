@@ -5,8 +5,13 @@ import { SystemError } from '../../src/common/errors.js'
 import { binding } from '../../src/system/binding.js'
 import { close } from '../../src/system/descriptors.js'
 import { negatedErrno } from '../../src/system/errno.js'
-import { connectionEnds } from '../../src/system/sockets/connection-ends.js'
-import { hasGivenUp, hasTcpInfo, isLocalPeer, tcpAges } from '../../src/system/tcp-info.js'
+import { readConnectionEndpoints } from '../../src/system/sockets/connection-ends.js'
+import {
+  hasClientGivenUp,
+  hasTcpInfo,
+  isLocalPeer,
+  readTcpIdleTimes,
+} from '../../src/system/tcp-info.js'
 import { failsWith, fakeCalls, returnsTcpInfo } from './fakes.js'
 import { until } from './observe.js'
 import {
@@ -24,14 +29,14 @@ for (const [host, family] of [
 ] as const) {
   t.test(`connectionEnds: returns both ${family} addresses until the client resets`, async (t) => {
     const { listener, theirs, fd } = await acceptConnection(t, { ...anyPort, host })
-    t.strictSame(connectionEnds(fd), {
+    t.strictSame(readConnectionEndpoints(fd), {
       local: { family, host, port: portOf(listener), path: '' },
       remote: { family, host, port: theirs.localPort, path: '' },
       credentials: undefined,
     })
     t.equal(isLocalPeer(fd), true)
     theirs.resetAndDestroy()
-    await until(() => connectionEnds(fd) === 'gone')
+    await until(() => readConnectionEndpoints(fd) === 'gone')
     close(fd)
   })
 }
@@ -40,7 +45,7 @@ t.test('connectionEnds: returns the path and peer credentials of a Unix socket',
   const address = anyPath(t)
   const { fd } = await acceptConnection(t, address)
   const family = 'unix'
-  t.strictSame(connectionEnds(fd), {
+  t.strictSame(readConnectionEndpoints(fd), {
     local: { family, host: '', port: 0, path: address.path },
     remote: { family, host: '', port: 0, path: '' },
     credentials: { pid: process.pid, uid: process.geteuid?.(), gid: process.getegid?.() },
@@ -50,7 +55,7 @@ t.test('connectionEnds: returns the path and peer credentials of a Unix socket',
 })
 
 t.test('connectionEnds: throws for an invalid descriptor', async (t) => {
-  t.throws(() => connectionEnds(-1), SystemError)
+  t.throws(() => readConnectionEndpoints(-1), SystemError)
   t.equal(binding.getPeerCredentials(-1), negatedErrno('EBADF'))
   t.equal(isLocalPeer(openTestPipe(t).readFd), false)
 })
@@ -58,39 +63,44 @@ t.test('connectionEnds: throws for an invalid descriptor', async (t) => {
 t.test('connectionEnds: ENOBUFS is an error, not a disconnected client', async (t) => {
   const { fd } = await acceptConnection(t, anyPort)
   t.capture(binding, 'getPeerName', () => negatedErrno('ENOBUFS'))
-  t.throws(() => connectionEnds(fd), /getpeername.*ENOBUFS/)
+  t.throws(() => readConnectionEndpoints(fd), /getpeername.*ENOBUFS/)
   close(fd)
 })
 
 t.test("connectionEnds: macOS's EINVAL means that the client is gone", async (t) => {
   const { fd } = await acceptConnection(t, anyPort)
   fakeCalls(t, { getPeerName: failsWith('EINVAL') })
-  t.equal(connectionEnds(fd), 'gone')
+  t.equal(readConnectionEndpoints(fd), 'gone')
   close(fd)
 })
 
 t.test('connectionEnds: credentials may be unsupported, but other errors are thrown', async (t) => {
   const { fd } = await acceptConnection(t, anyPath(t))
   fakeCalls(t, { getPeerCredentials: failsWith('ENOTSUP') })
-  t.hasStrict(connectionEnds(fd), { credentials: undefined })
+  t.hasStrict(readConnectionEndpoints(fd), { credentials: undefined })
   fakeCalls(t, { getPeerCredentials: failsWith('ENOBUFS') })
-  t.throws(() => connectionEnds(fd), /credentials of a client failed with ENOBUFS/)
+  t.throws(() => readConnectionEndpoints(fd), /credentials of a client failed with ENOBUFS/)
   close(fd)
 })
 
 t.test('TCP_INFO: an error, a short answer or zeros mean that nothing is known', async (t) => {
   const { fd } = await openTestListener(t)
   const info = { sentMs: 5, receivedMs: 900, acknowledgedMs: 7 }
-  const readAll = () => [hasTcpInfo(fd), isLocalPeer(fd), hasGivenUp(fd), tcpAges(fd)]
+  const readAll = () => [
+    hasTcpInfo(fd),
+    isLocalPeer(fd),
+    hasClientGivenUp(fd),
+    readTcpIdleTimes(fd),
+  ]
   fakeCalls(t, { readOption: returnsTcpInfo(info) })
-  t.match(readAll(), [true, true, true, { sent: 5, received: 900 }])
+  t.match(readAll(), [true, true, true, { msSinceSent: 5, msSinceReceived: 900 }])
   for (const [readOption, age] of [
     [returnsTcpInfo({ ...info, size: 151 }), -1],
     [returnsTcpInfo({ ...info, minRttUs: 0 }), -1],
     [failsWith('EBADF'), negatedErrno('EBADF')],
   ] as const) {
     fakeCalls(t, { readOption })
-    t.strictSame(readAll(), [false, false, false, { sent: age, received: age }])
+    t.strictSame(readAll(), [false, false, false, { msSinceSent: age, msSinceReceived: age }])
   }
 })
 
@@ -111,6 +121,6 @@ t.test('hasGivenUp: the FIN must be later than 220 ms and three round trips', as
   ] as const) {
     const info = { receivedMs: 50 + finDelayMs, acknowledgedMs: 50, minRttUs }
     fakeCalls(t, { readOption: returnsTcpInfo(info) })
-    t.equal(hasGivenUp(-1), expected, `${finDelayMs} ms, with a round trip of ${minRttUs} us`)
+    t.equal(hasClientGivenUp(-1), expected, `${finDelayMs} ms, with a round trip of ${minRttUs} us`)
   }
 })

@@ -4,10 +4,10 @@ import { readFileSync } from 'node:fs'
 import { test } from 'tap'
 import {
   assertEnoughDescriptors,
-  connectionsThatFit,
   descriptorLimit,
   descriptorsWarning,
-  parkedThatFit,
+  maxConnectionsPerKid,
+  maxParkedPerKid,
 } from '../../src/system/processes/descriptor-limits.js'
 import { replaceProperties } from '../harness/replace.js'
 
@@ -48,15 +48,15 @@ test('descriptorsWarning: counts the pipe of each feature, and allows an exact f
 })
 
 test("connectionsThatFit: leaves a quarter of a kid's descriptors to its app", async (t) => {
-  t.equal(connectionsThatFit(2, 1024), 768 - 32 - 2)
-  t.equal(connectionsThatFit(2, 40), 1, 'a kid can always take one')
+  t.equal(maxConnectionsPerKid(2, 1024), 768 - 32 - 2)
+  t.equal(maxConnectionsPerKid(2, 40), 1, 'a kid can always take one')
 })
 
 test('parkedThatFit: is maxParked, or what the slots leave over, but at least 1', async (t) => {
   const kid = { slots: 100, listeners: 2 }
-  t.equal(parkedThatFit(500, kid, 1024), 500)
-  t.equal(parkedThatFit(10_000, kid, 1024), 634)
-  t.equal(parkedThatFit(10_000, kid, 128), 1)
+  t.equal(maxParkedPerKid(500, kid, 1024), 500)
+  t.equal(maxParkedPerKid(10_000, kid, 1024), 634)
+  t.equal(maxParkedPerKid(10_000, kid, 128), 1)
 })
 
 test('assertEnoughDescriptors: a server needs 36 descriptors, and ctl 21', async (t) => {

@@ -7,10 +7,15 @@ import { join } from 'node:path'
 import t from 'tap'
 import { SystemError } from '../../src/common/errors.js'
 import { loadAddon } from '../../src/system/addon.js'
-import { type Binding, binding, ensureLoaded, withAddonFallback } from '../../src/system/binding.js'
+import {
+  assertAddonLoaded,
+  type Binding,
+  binding,
+  withAddonFallback,
+} from '../../src/system/binding.js'
 import {
   close,
-  closeAccepted,
+  closeAcceptedSocket,
   connect,
   isClientGone,
   isNonBlocking,
@@ -31,8 +36,12 @@ import {
   write,
   writeText,
 } from '../../src/system/descriptors.js'
-import { errnoName, negatedErrno, orThrow } from '../../src/system/errno.js'
-import { nativeFailure, nativeFile, untestedWarning } from '../../src/system/native-files.js'
+import { errnoName, negatedErrno, throwIfErrno } from '../../src/system/errno.js'
+import {
+  createNativeLoadError,
+  nativeFilePath,
+  untestedPlatformWarning,
+} from '../../src/system/native-files.js'
 import { setParentDeathSignal } from '../../src/system/processes/process.js'
 import { backlogLength } from '../../src/system/sockets/listeners.js'
 import { shortTempDirectory } from '../harness/addresses.js'
@@ -129,12 +138,15 @@ t.test('errnoName names errnos, and orThrow throws only for negative results', a
   t.equal(errnoName(negatedErrno('EAGAIN')), 'EAGAIN')
   t.equal(errnoName(negatedErrno('EMFILE')), 'EMFILE')
   t.equal(errnoName(-9999), 'errno 9999')
-  t.equal(orThrow(0, 'accept'), 0)
-  t.equal(orThrow(7, 'accept'), 7)
+  t.equal(throwIfErrno(0, 'accept'), 0)
+  t.equal(throwIfErrno(7, 'accept'), 7)
   const value = { host: '::1' }
-  t.equal(orThrow(value, 'getsockname'), value)
-  t.throws(() => orThrow(negatedErrno('EMFILE'), 'accept'), new SystemError('accept', 'EMFILE'))
-  t.throws(() => orThrow(negatedErrno('EBADF'), 'accept', 'listener 3'), {
+  t.equal(throwIfErrno(value, 'getsockname'), value)
+  t.throws(
+    () => throwIfErrno(negatedErrno('EMFILE'), 'accept'),
+    new SystemError('accept', 'EMFILE'),
+  )
+  t.throws(() => throwIfErrno(negatedErrno('EBADF'), 'accept', 'listener 3'), {
     code: 'EBADF',
     message: 'accept failed with EBADF (listener 3)',
   })
@@ -151,17 +163,17 @@ t.test('nativeFile: prefers a local build to a prebuilt binary', async (t) => {
   const folder = shortTempDirectory(t)
   const buildFolder = join(folder, 'src/native/build/Release')
   const prebuildFolder = join(folder, 'prebuilds', `${process.platform}-${process.arch}`)
-  t.match(nativeFile('launch'), /\/src\/native\/build\/Release\/launch$/)
+  t.match(nativeFilePath('launch'), /\/src\/native\/build\/Release\/launch$/)
   for (const directory of [prebuildFolder, buildFolder]) {
     mkdirSync(directory, { recursive: true })
     writeFileSync(join(directory, 'launch'), '')
-    t.equal(nativeFile('launch', folder), join(directory, 'launch'))
+    t.equal(nativeFilePath('launch', folder), join(directory, 'launch'))
   }
 })
 
 t.test('untestedWarning: names any system other than Linux', async (t) => {
-  t.equal(untestedWarning('linux'), undefined)
-  t.equal(untestedWarning('freebsd'), 'preforkd has not been tested on freebsd')
+  t.equal(untestedPlatformWarning('linux'), undefined)
+  t.equal(untestedPlatformWarning('freebsd'), 'preforkd has not been tested on freebsd')
 })
 
 t.test(
@@ -197,12 +209,12 @@ t.test(
 
 t.test('nativeFailure: recognizes a noexec mount', async (t) => {
   const cause = new Error('preforkd.node: failed to map segment from shared object')
-  t.match(nativeFailure('ERR_DLOPEN_FAILED', cause).message, /mounted with noexec/)
+  t.match(createNativeLoadError('ERR_DLOPEN_FAILED', cause).message, /mounted with noexec/)
 })
 
 t.test('nativeFile: rejects Windows with a one-line error', async (t) => {
   t.intercept(process, 'platform', { value: 'win32' })
-  t.throws(() => nativeFile('launch'), {
+  t.throws(() => nativeFilePath('launch'), {
     message: 'preforkd does not run on Windows; use WSL',
     exitCode: 2,
   })
@@ -269,7 +281,7 @@ t.test('connect: reaches both address families, or returns an errno', async (t) 
 t.test('closeAccepted: ends the connection normally, whatever its SO_LINGER was', async (t) => {
   const { fd, theirs } = await acceptConnection(t)
   binding.setLinger(fd, 0)
-  closeAccepted(fd)
+  closeAcceptedSocket(fd)
   await t.resolves(once(theirs.resume(), 'end'), 'the client gets no reset')
 })
 
@@ -324,10 +336,10 @@ t.test('loadAddon: names the Node.js flag that forbids addons', async (t) => {
 })
 
 t.test('ensureLoaded: throws the error of an addon that did not load', async (t) => {
-  t.doesNotThrow(ensureLoaded)
+  t.doesNotThrow(assertAddonLoaded)
   t.equal(withAddonFallback(binding.pageSize, -1), binding.pageSize())
   fakeCalls(t, { pageSize: loadAddon<Binding>('preforkd', shortTempDirectory(t)).pageSize })
-  t.throws(ensureLoaded, /no build found/)
+  t.throws(assertAddonLoaded, /no build found/)
 })
 
 /** Whether this kernel has SO_PASSRIGHTS (Linux 6.16). */

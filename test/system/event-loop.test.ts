@@ -4,7 +4,7 @@ import t from 'tap'
 import {
   EventLoopRecorder,
   eventLoopRecordBytes,
-  monotonicOffset,
+  monotonicOffsetMs,
   readEventLoopRecord,
 } from '../../src/system/event-loop.js'
 import { failsWith, fakeCalls } from './fakes.js'
@@ -17,12 +17,12 @@ function readRecord(...numbers: number[]) {
 
 t.test('readEventLoopRecord: returns a record once either of its times is set', async (t) => {
   t.equal(readRecord(0, 0, 5, 6), undefined)
-  t.match(readRecord(0, 2), { busy: 0, busySince: 2 })
-  t.match(readRecord(1, 0), { busy: 1, busySince: 0 })
+  t.match(readRecord(0, 2), { busyMs: 0, busySince: 2 })
+  t.match(readRecord(1, 0), { busyMs: 1, busySince: 0 })
   t.strictSame(readRecord(...Array.from({ length: 18 }, (_, i) => i + 1)), {
-    busy: 1,
+    busyMs: 1,
     busySince: 2,
-    longest: [3, 5, 7, 9, 11, 13, 15, 17].map((second) => ({ second, turn: second + 1 })),
+    longestTurns: [3, 5, 7, 9, 11, 13, 15, 17].map((second) => ({ second, turnMs: second + 1 })),
   })
 })
 
@@ -35,17 +35,17 @@ t.test('readEventLoopRecord: an impossible number counts as 0', async (t) => {
 
 t.test('EventLoopRecorder: marks the start of a turn, if the addon will end it', async (t) => {
   for (const [what, recordEventLoop, expected] of [
-    ['recording', () => 0, monotonicOffset + 10],
+    ['recording', () => 0, monotonicOffsetMs + 10],
     ['a failure', failsWith('ENOTSUP'), undefined],
     ['an older addon', undefined, undefined],
   ] as const) {
     fakeCalls(t, { recordEventLoop } as never)
     const memory = new ArrayBuffer(16 + eventLoopRecordBytes)
     const recorder = new EventLoopRecorder(memory, 16)
-    recorder.noteBusy(5)
+    recorder.markBusy(5)
     recorder.start()
-    recorder.noteBusy(10)
-    recorder.noteBusy(20)
+    recorder.markBusy(10)
+    recorder.markBusy(20)
     t.equal(readEventLoopRecord(Buffer.from(memory, 16))?.busySince, expected, what)
   }
 })

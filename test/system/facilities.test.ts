@@ -5,15 +5,15 @@ import { Alarm } from '../../src/system/alarm.js'
 import type { Binding } from '../../src/system/binding.js'
 import { close, openMemoryFile } from '../../src/system/descriptors.js'
 import {
-  catchesSignal,
-  type Facility,
   hasFacility,
+  hasSignalHandler,
   isHiddenInProc,
+  type KernelFacility,
 } from '../../src/system/facilities.js'
 import { expectsInspectorSignal } from '../../src/system/processes/inspector-signal.js'
 import { closeKidFiles, openKidFiles } from '../../src/system/processes/kid-files.js'
 import { ProcessHandle } from '../../src/system/processes/process-handle.js'
-import { connectionEnds } from '../../src/system/sockets/connection-ends.js'
+import { readConnectionEndpoints } from '../../src/system/sockets/connection-ends.js'
 import { hasPendingHandshakes, refuseNewClients } from '../../src/system/sockets/listeners.js'
 import { openListener } from '../../src/system/sockets/open-listener.js'
 import { listOpenFds } from '../harness/processes.js'
@@ -62,7 +62,7 @@ interface Host {
 }
 
 /** Returns a function that probes in one new copy of the module, on a working host with changes. */
-async function loadProbe(t: Test, facility: Facility) {
+async function loadProbe(t: Test, facility: KernelFacility) {
   const { binding } = await import(`${modules}binding.js`)
   const copy = await import(`${modules}facilities.js?${copies++}`)
   return ({ calls, files }: Host): boolean => {
@@ -118,7 +118,7 @@ t.test('hasFacility: a shortage of descriptors counts as yes, but only for now',
 t.test('hasFacility: a call that succeeds without working does not count', async (t) => {
   const zeros = returnsTcpInfo({ minRttUs: 0 })
   const only = (family: number) => (asked: number) => (asked === family ? 0 : -1)
-  const cases: [Facility, string, Host, boolean][] = [
+  const cases: [KernelFacility, string, Host, boolean][] = [
     ['tcpInfo', 'zeros', { calls: { readOption: zeros } }, false],
     ['tcpInfo', '4 bytes', { calls: { readOption: returnsTcpInfo({ size: 4 }) } }, false],
     ['tcpInfo', 'zeros, IPv4 only', { calls: { readOption: zeros, socket: only(4) } }, false],
@@ -148,10 +148,10 @@ t.test('catchesSignal: signal N is bit N - 1 of SigCgt', async (t) => {
   const status = 'SigIgn:\tffffffffffffffff\nSigCgt:\t0800000000000002\n'
   const signals = Array.from({ length: 64 }, (_, i) => i + 1)
   t.strictSame(
-    signals.filter((signal) => catchesSignal(status, signal)),
+    signals.filter((signal) => hasSignalHandler(status, signal)),
     [2, 60],
   )
-  t.equal(catchesSignal('', 2), undefined)
+  t.equal(hasSignalHandler('', 2), undefined)
 })
 
 t.test('isHiddenInProc: only for a process that exists and has no readable entry', async (t) => {
@@ -197,7 +197,7 @@ t.test('a host without facilities', async (t) => {
 
   t.test('without peerCredentials, a Unix client has none', async (t) => {
     const { fd } = await acceptConnection(t, anyPath(t))
-    t.hasStrict(connectionEnds(fd), { credentials: undefined })
+    t.hasStrict(readConnectionEndpoints(fd), { credentials: undefined })
     close(fd)
   })
 

@@ -6,14 +6,14 @@ import {
   findUser,
   parseId,
   supplementaryGroupsOf,
-  systemAccounts,
+  systemUserDatabase,
   type UserDatabase,
 } from '../../src/system/processes/accounts.js'
 import {
   type IdentityOptions,
   identityOf,
-  identityWarning,
   lookUpIdentity,
+  rootKidsWarning,
 } from '../../src/system/processes/identity.js'
 import { replaceProperties } from '../harness/replace.js'
 import { usageErrorOf } from '../options/usage-error.js'
@@ -52,8 +52,8 @@ function fakeAccounts(uid = 0, gid = uid): UserDatabase {
   return {
     uid,
     gid,
-    file: (name) => (name === 'passwd' ? passwd : group),
-    ask: (program, ...args) => toolOutput[[program, ...args].join(' ')] ?? '',
+    readEtcFile: (name) => (name === 'passwd' ? passwd : group),
+    runLookupCommand: (program, ...args) => toolOutput[[program, ...args].join(' ')] ?? '',
   }
 }
 
@@ -65,9 +65,9 @@ const wwwIdentity = {
   gid: 33,
   groups: [33, 4, 103],
   name: 'www',
-  home: '/var/www',
+  homeDirectory: '/var/www',
   shell: '/usr/sbin/nologin',
-  changes: true,
+  differsFromParent: true,
 }
 
 const farIdentity = {
@@ -75,9 +75,9 @@ const farIdentity = {
   gid: 5001,
   groups: [5001, 5002, 33],
   name: 'far',
-  home: '/home/far',
+  homeDirectory: '/home/far',
   shell: '/bin/zsh',
-  changes: true,
+  differsFromParent: true,
 }
 
 test('identity: a user is found by name or uid, with its primary group first', async (t) => {
@@ -100,7 +100,12 @@ test('identity: group replaces the primary group and keeps the supplementary one
 })
 
 test('identity: an account without home or shell gets / and no shell', async (t) => {
-  t.match(lookUp({ user: 'bare' }), { gid: 35, groups: [35, 103], home: '/', shell: undefined })
+  t.match(lookUp({ user: 'bare' }), {
+    gid: 35,
+    groups: [35, 103],
+    homeDirectory: '/',
+    shell: undefined,
+  })
 })
 
 test('identity: accounts outside /etc are found with getent and id', async (t) => {
@@ -117,9 +122,9 @@ test('identity: an unknown uid is accepted together with a group', async (t) => 
     gid: 888,
     groups: [888],
     name: undefined,
-    home: '/',
+    homeDirectory: '/',
     shell: undefined,
-    changes: true,
+    differsFromParent: true,
   })
 })
 
@@ -129,10 +134,10 @@ test("identity: without user, kids keep the parent's", async (t) => {
 })
 
 test('identity: naming the current user changes nothing', async (t) => {
-  t.match(lookUp({ user: 'www' }, 33), { uid: 33, gid: 33, changes: false, groups: [] })
-  t.match(lookUp({ user: 'www', group: 33 }, 33), { changes: false })
-  t.match(lookUp({ user: 'www' }, 33, 4), { gid: 4, changes: false })
-  t.match(lookUp({ user: 777 }, 777), { changes: false })
+  t.match(lookUp({ user: 'www' }, 33), { uid: 33, gid: 33, differsFromParent: false, groups: [] })
+  t.match(lookUp({ user: 'www', group: 33 }, 33), { differsFromParent: false })
+  t.match(lookUp({ user: 'www' }, 33, 4), { gid: 4, differsFromParent: false })
+  t.match(lookUp({ user: 777 }, 777), { differsFromParent: false })
 })
 
 for (const [options, uid, expectedError] of [
@@ -185,19 +190,19 @@ test('identityOf: caches the result per options object', async (t) => {
 })
 
 test('identityWarning: warns only for root without user', async (t) => {
-  t.match(identityWarning({}, 0), /^kids run as root, like their parent: set user to /)
-  t.equal(identityWarning({ user: 'www' }, 0), undefined)
-  t.equal(identityWarning({}, 33), undefined)
+  t.match(rootKidsWarning({}, 0), /^kids run as root, like their parent: set user to /)
+  t.equal(rootKidsWarning({ user: 'www' }, 0), undefined)
+  t.equal(rootKidsWarning({}, 33), undefined)
 })
 
 /** A database whose lookup tools print `output`, and that records how they were run. */
 function recordLookups(output: string) {
   const commands: string[] = []
-  const ask = (...command: string[]) => {
+  const runLookupCommand = (...command: string[]) => {
     commands.push(command.join(' '))
     return output
   }
-  return { commands, accounts: { ...fakeAccounts(), ask } }
+  return { commands, accounts: { ...fakeAccounts(), runLookupCommand } }
 }
 
 test('accounts: no tool is run for a local name, or for one that it would misread', async (t) => {
@@ -216,7 +221,13 @@ test('accounts: macOS, which has no getent, is queried with id', async (t) => {
   const account = findUser('far', accounts)
   restore()
   t.strictSame(commands, ['id -P far'])
-  t.match(account, { uid: 5000, gid: 5001, home: '/home/far', shell: '/bin/zsh', isLocal: false })
+  t.match(account, {
+    uid: 5000,
+    gid: 5001,
+    homeDirectory: '/home/far',
+    shell: '/bin/zsh',
+    isLocal: false,
+  })
 })
 
 test('accounts: an entry needs seven fields, and a valid uid and gid', async (t) => {
@@ -238,9 +249,9 @@ test('parseId: accepts decimal numbers below 2^32 - 1', async (t) => {
 })
 
 test('systemAccounts: a missing file or tool is empty, and tools get a fixed PATH', async (t) => {
-  const accounts = systemAccounts()
+  const accounts = systemUserDatabase()
   fakeFiles(t, { '/etc/passwd': passwd, '/etc/group': errnoError('ENOENT') })
-  t.strictSame([accounts.file('passwd'), accounts.file('group')], [passwd, ''])
-  t.match(accounts.ask('env'), /^PATH=\/usr\/bin:[^\n]+\n$/)
-  t.equal(accounts.ask('preforkd-has-no-such-tool'), '')
+  t.strictSame([accounts.readEtcFile('passwd'), accounts.readEtcFile('group')], [passwd, ''])
+  t.match(accounts.runLookupCommand('env'), /^PATH=\/usr\/bin:[^\n]+\n$/)
+  t.equal(accounts.runLookupCommand('preforkd-has-no-such-tool'), '')
 })

@@ -36,7 +36,7 @@ const strayFds = Array.from({ length: 1001 }, (_, fd): 'ignore' | 'pipe' | numbe
 })
 
 test('launcher: closes all descriptors beyond the requested ones', async (t) => {
-  const { out } = launch({ descriptors: 5 }, listDescriptors, { stdio: strayFds })
+  const { out } = launch({ keptDescriptorCount: 5 }, listDescriptors, { stdio: strayFds })
   t.equal(out, '0\n1\n2\n3\n4\n')
 })
 
@@ -46,7 +46,10 @@ oldKernel.push('-e', 'inject=close_range:error=ENOSYS', '--')
 test('launcher: closes descriptors on a kernel without close_range', {
   skip: !isLinux ? 'needs Linux' : canRun(...oldKernel, 'true') ? false : 'needs strace',
 }, async (t) => {
-  const { out } = launch({ descriptors: 5 }, listDescriptors, { stdio: strayFds, by: oldKernel })
+  const { out } = launch({ keptDescriptorCount: 5 }, listDescriptors, {
+    stdio: strayFds,
+    by: oldKernel,
+  })
   t.equal(out, '0\n1\n2\n3\n4\n')
 })
 
@@ -76,11 +79,16 @@ test('launcher: runs a program from a descriptor, even after it is unlinked', {
   const fd = openSync(file, 'r')
   rmSync(file)
   const stdio = ['ignore', 'pipe', 'pipe', 0, fd] as const
-  t.match(launch({ descriptors: 4, isOpen: true }, ['gone', 'a', 'b'], { stdio: [...stdio] }), {
-    code: 0,
-    out: 'a b\n',
-    said: '',
-  })
+  t.match(
+    launch({ keptDescriptorCount: 4, isExecutableOpen: true }, ['gone', 'a', 'b'], {
+      stdio: [...stdio],
+    }),
+    {
+      code: 0,
+      out: 'a b\n',
+      said: '',
+    },
+  )
   closeSync(fd)
 })
 
@@ -106,7 +114,7 @@ test('launcher: names a file that the user cannot read', { skip: skipUnlessRoot 
   const directory = shortTempDirectory(t)
   const file = join(directory, 'file')
   writeFileSync(file, '')
-  const missingPathResult = launch({ reads: ['/', '/no-such-file'], identity: unknownUser }, [
+  const missingPathResult = launch({ filesToRead: ['/', '/no-such-file'], identity: unknownUser }, [
     'true',
   ])
   t.match(
@@ -114,7 +122,7 @@ test('launcher: names a file that the user cannot read', { skip: skipUnlessRoot 
     { code: 0, said: '' },
     'a missing file is left for the program to report',
   )
-  const { code, said } = launch({ reads: ['/', file], identity: unknownUser }, ['true'])
+  const { code, said } = launch({ filesToRead: ['/', file], identity: unknownUser }, ['true'])
   t.equal(code, 126)
   t.match(
     said,
@@ -126,7 +134,7 @@ test('launcher: sets no_new_privs even if the user does not change', {
   skip: !isLinux,
 }, async (t) => {
   const command = ['grep', 'NoNewPrivs', '/proc/self/status']
-  t.match(launch({ identity: { ...unknownUser, changes: false } }, command).out, /\t1\n/)
+  t.match(launch({ identity: { ...unknownUser, differsFromParent: false } }, command).out, /\t1\n/)
   t.match(launch({}, command).out, /\t0\n/)
 })
 
@@ -240,8 +248,13 @@ test('splitCommand: a line runs as in a shell, and a single program replaces the
 })
 
 test('launchArguments: seccomp needs an identity, and only a new user needs reads', async (t) => {
-  const base = { descriptors: 3, umask: undefined, chdir: undefined, reads: ['/a', '/b'] }
-  const sameUser = { ...unknownUser, changes: false }
+  const base = {
+    keptDescriptorCount: 3,
+    umask: undefined,
+    chdir: undefined,
+    filesToRead: ['/a', '/b'],
+  }
+  const sameUser = { ...unknownUser, differsFromParent: false }
   const cases: [Pick<LaunchSpec, 'identity' | 'seccomp'>, string][] = [
     [{ identity: undefined, seccomp: true }, ''],
     [{ identity: sameUser }, ' -n'],

@@ -1,7 +1,7 @@
 /** Runs the launcher without a server, for tests of what it gives a program. */
 
 import { type SpawnSyncOptions, spawnSync } from 'node:child_process'
-import type { Identity } from '../../src/system/processes/identity.js'
+import type { UserIdentity } from '../../src/system/processes/identity.js'
 import {
   findLauncher,
   type LaunchSpec,
@@ -10,22 +10,22 @@ import {
 } from '../../src/system/processes/launcher.js'
 
 const defaultLaunch: LaunchSpec = {
-  descriptors: 3,
+  keptDescriptorCount: 3,
   umask: undefined,
   chdir: undefined,
-  reads: [],
+  filesToRead: [],
   identity: undefined,
 }
 
 /** A user that exists on no system. */
-export const unknownUser: Identity = {
+export const unknownUser: UserIdentity = {
   uid: 12_345,
   gid: 23_456,
   groups: [23_456, 34_567],
   name: undefined,
-  home: '/',
+  homeDirectory: '/',
   shell: undefined,
-  changes: true,
+  differsFromParent: true,
 }
 
 export const launcher = findLauncher()

@@ -16,14 +16,14 @@ import { negatedErrno } from '../../src/system/errno.js'
 import {
   backlogLength,
   closeListener,
+  closeListenerForAllProcesses,
   hasPendingHandshakes,
   type Listener,
   readBacklogStats,
   refuseNewClients,
   reopenListener,
   reopenOnNewPort,
-  retireListener,
-  shutListener,
+  shutDownListener,
 } from '../../src/system/sockets/listeners.js'
 import { openListener } from '../../src/system/sockets/open-listener.js'
 import {
@@ -94,7 +94,7 @@ t.test('retireListener: also stops the copies that kids hold', async (t) => {
   const listener = await openListener(anyPort, 8)
   const kidCopy = binding.duplicate(listener.fd, 3)
   const socket = await connectQueued(t, listener)
-  retireListener(listener)
+  closeListenerForAllProcesses(listener)
   await until(() => socket.closed)
   await t.rejects(connectClient(listener.address), { code: 'ECONNREFUSED' })
   await openTestListener(t, listener.address)
@@ -267,13 +267,13 @@ t.test('reopenListener: a shut listener gets its port back, unless it was taken'
   t.strictSame(addressOfDescriptor(listener.fd), { host: '127.0.0.66', port: portOf(listener) })
   // The first shutdown releases the port that the kernel chose, and the second one keeps it.
   for (const backlog of [5, 6]) {
-    shutListener(listener)
+    shutDownListener(listener)
     t.equal(backlogLength(listener), negatedErrno('EINVAL'))
     reopenListener(listener, backlog)
     t.equal(describeDescriptor(listener.fd), formatListenAddress(listener.address))
     t.equal(readBacklogStats(listener).limit, backlog)
   }
-  shutListener(listener)
+  shutDownListener(listener)
   await openTestListener(t, listener.address)
   t.throws(() => reopenListener(listener, 8), /another socket already listens there/)
   fakeCalls(t, { bindTcp: failsWith('EADDRNOTAVAIL') })
@@ -282,7 +282,7 @@ t.test('reopenListener: a shut listener gets its port back, unless it was taken'
 
 t.test('reopenOnNewPort: listens on a new port, or returns undefined', async (t) => {
   const listener = await openTestListener(t, privateAddress)
-  shutListener(listener)
+  shutDownListener(listener)
   t.equal(reopenOnNewPort({ ...listener, inherited: true }, 8), undefined)
   for (const call of ['bindTcp', 'listen', 'getSocketName']) {
     const fd = binding.socket(4)
@@ -298,7 +298,7 @@ t.test('reopenOnNewPort: listens on a new port, or returns undefined', async (t)
 
 t.test('shutListener: an inherited listener keeps listening for its owner', async (t) => {
   const listener = await openTestListener(t)
-  shutListener({ ...listener, inherited: true })
+  shutDownListener({ ...listener, inherited: true })
   t.equal(backlogLength(listener), 0)
 })
 

@@ -31,7 +31,7 @@ import {
   closeListener,
   refuseNewClients,
   reopenOnNewPort,
-  shutListener,
+  shutDownListener,
 } from '../../src/system/sockets/listeners.js'
 import { openListener } from '../../src/system/sockets/open-listener.js'
 import {
@@ -40,7 +40,7 @@ import {
   isSameFileAtPath,
   probePath,
   restoreFromBackupLink,
-  unlinkIfSame,
+  unlinkIfSameFile,
   withPathLock,
 } from '../../src/system/sockets/socket-file.js'
 import { addressOfDescriptor, describeDescriptor } from '../../src/system/sockets/socket-name.js'
@@ -285,7 +285,7 @@ t.test('Unix listener: shutting it removes its file, unless it is inherited', as
   t.strictSame([refuseNewClients(listener), reopenOnNewPort(listener, 8)], [false, undefined])
   closeListener({ ...listener, fd: binding.duplicate(listener.fd, 3), inherited: true })
   t.ok(existsSync(address.path))
-  shutListener(listener)
+  shutDownListener(listener)
   t.strictSame([existsSync(address.path), listener.file], [false, undefined])
   t.equal(backlogLength(listener), failsWith('EINVAL')())
 })
@@ -352,7 +352,7 @@ t.test('socket file: a backup link restores it, unless another file has its path
   unlinkSync(path)
   writeFileSync(path, 'precious')
   t.equal(restoreFromBackupLink(file), false)
-  unlinkIfSame(file)
+  unlinkIfSameFile(file)
   t.strictSame(readdirSync(dirname(path)), ['s'], 'only the link is removed')
 })
 
@@ -371,9 +371,9 @@ t.test('socket file: is identified by device and inode, and may vanish at any ti
     t.equal(isSameFileAtPath({ ...file, ...change }), false, Object.keys(change).join())
   }
   replaceProperties(t, fs, { unlinkSync: throwsErrno('ENOENT') })
-  t.doesNotThrow(() => unlinkIfSame(file))
+  t.doesNotThrow(() => unlinkIfSameFile(file))
   replaceProperties(t, fs, { unlinkSync: throwsErrno('EROFS') })
-  t.throws(() => unlinkIfSame(file), { code: 'EROFS' })
+  t.throws(() => unlinkIfSameFile(file), { code: 'EROFS' })
 })
 
 t.test('withPathLock: holds the directory until the action has finished', async (t) => {

@@ -10,8 +10,8 @@ import {
   sessionOf,
   setParentDeathSignal,
   tracerOf,
+  uidOfProcess,
   useBatchScheduling,
-  userOf,
 } from '../../src/system/processes/process.js'
 import { ProcessHandle } from '../../src/system/processes/process-handle.js'
 import { missingRequirements } from '../faults/requirements.js'
@@ -45,8 +45,8 @@ const skip = skipUnlessLinux || (missingRequirements(['strace']).length > 0 && '
 
 t.test('prctl: a denied call throws, but an unsupported one does not', { skip }, async (t) => {
   const code = `
-    import { forbidDump, setParentDeathSignal } from ${JSON.stringify(moduleUrl.href)}
-    for (const call of [forbidDump, () => setParentDeathSignal('SIGKILL')]) {
+    import { disableCoreDumps, setParentDeathSignal } from ${JSON.stringify(moduleUrl.href)}
+    for (const call of [disableCoreDumps, () => setParentDeathSignal('SIGKILL')]) {
       try { call(); console.log('passes') } catch (error) { console.log(error.code) }
     }`
   for (const [error, outcome] of [
@@ -75,7 +75,7 @@ t.test('ProcessHandle: derives its condition and exit status from waitid', async
   ]
   for (const [what, result, condition, status] of cases) {
     fakeCalls(t, { waitFor: () => result })
-    t.strictSame([handle.condition, handle.reap()], [condition, status], what)
+    t.strictSame([handle.childState, handle.reap()], [condition, status], what)
   }
 })
 
@@ -116,6 +116,6 @@ t.test('tracerOf, userOf and sessionOf: are undefined if there is no answer', as
   })
   fakeCalls(t, { sessionOf: (pid) => [55, 0][pid - 1] ?? failsWith('ESRCH')() })
   t.strictSame([1, 2, 3].map(tracerOf), [77, undefined, undefined])
-  t.strictSame([1, 2, 3].map(userOf), [4, 0, undefined])
+  t.strictSame([1, 2, 3].map(uidOfProcess), [4, 0, undefined])
   t.strictSame([1, 2, 3].map(sessionOf), [55, 0, undefined])
 })

@@ -12,7 +12,7 @@ import { type Test, test } from 'tap'
 import { canRun, isLinux, launch, unknownUser } from './launching.js'
 
 const source = fileURLToPath(new URL('../fixtures/programs/tries-calls.c', import.meta.url))
-const identity = { ...unknownUser, changes: false }
+const identity = { ...unknownUser, differsFromParent: false }
 
 const skip =
   (!(isLinux && ['x64', 'arm64'].includes(process.arch)) && 'needs Linux on x64 or arm64') ||

@@ -4,7 +4,7 @@ import { createServer } from 'node:net'
 import t, { type Test } from 'tap'
 import { close, openPipe, read, writeText } from '../../src/system/descriptors.js'
 import { negatedErrno } from '../../src/system/errno.js'
-import { Watch } from '../../src/system/watch.js'
+import { FdWatcher } from '../../src/system/watch.js'
 import { listOpenFds } from '../harness/processes.js'
 import {
   collectGarbage,
@@ -26,7 +26,7 @@ const buffer = Buffer.alloc(64)
 function watchedPipe(t: Test, onCall = () => {}) {
   const pipeEnds = openTestPipe(t)
   const counter = { calls: 0 }
-  const watch = new Watch(pipeEnds.readFd, () => {
+  const watch = new FdWatcher(pipeEnds.readFd, () => {
     counter.calls++
     onCall()
   })
@@ -60,7 +60,7 @@ t.test('Watch: calls back while it is started and readable, until it is closed',
 t.test('Watch: can be closed, with its descriptor, inside its own callback', async (t) => {
   const { readFd, writeFd } = openPipe()
   let calls = 0
-  const watch = new Watch(readFd, () => {
+  const watch = new FdWatcher(readFd, () => {
     calls++
     watch.close()
     close(readFd)
@@ -89,7 +89,7 @@ t.test('Watch: reports an error once and stops', async (t) => {
   const { readFd, writeFd } = openPipe()
   const statuses: number[] = []
   // A write end without a reader is the only error state that a pipe has.
-  const watch = new Watch(writeFd, (status) => statuses.push(status))
+  const watch = new FdWatcher(writeFd, (status) => statuses.push(status))
   watch.start()
   close(readFd)
   await until(() => statuses.length > 0)
@@ -102,14 +102,14 @@ t.test('Watch: reports an error once and stops', async (t) => {
 
 t.test('Watch: throws for a descriptor that cannot be watched, and leaks no handle', async (t) => {
   await until(() => countPollHandles() === handlesBefore)
-  t.throws(() => new Watch(9999, () => {}), { code: 'EBADF' })
+  t.throws(() => new FdWatcher(9999, () => {}), { code: 'EBADF' })
   const server = createServer()
   await withDefaultTimeout(new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve)))
   const newSocketFds = listOpenFds().filter(
     (line) => !initialFds.includes(line) && /socket/.test(line),
   )
   t.equal(newSocketFds.length, 1)
-  t.throws(() => new Watch(Number.parseInt(newSocketFds[0] ?? '', 10), () => {}), {
+  t.throws(() => new FdWatcher(Number.parseInt(newSocketFds[0] ?? '', 10), () => {}), {
     code: 'EEXIST',
   })
   await withDefaultTimeout(new Promise((resolve) => server.close(resolve)))
@@ -118,7 +118,7 @@ t.test('Watch: throws for a descriptor that cannot be watched, and leaks no hand
 
 t.test('Watch: only one of two watches on a descriptor can be started', async (t) => {
   const { readFd, watch } = watchedPipe(t)
-  const second = new Watch(readFd, () => {})
+  const second = new FdWatcher(readFd, () => {})
   watch.start()
   t.throws(() => second.start(), { code: 'EEXIST' })
   t.equal(second.started, false)
@@ -134,7 +134,7 @@ t.test('Watch: closing releases its handle and its callback', async (t) => {
   const openAndClose = () => {
     const closure = () => {}
     refs.push(new WeakRef(closure))
-    const watch = new Watch(readFd, closure)
+    const watch = new FdWatcher(readFd, closure)
     watch.start()
     watch.close()
   }

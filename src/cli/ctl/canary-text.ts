@@ -7,7 +7,7 @@ import type { CanaryReport, ReleaseReport } from '../../features/admin/report/ca
 import { formatLatency } from './format.js'
 
 /** One line with the generation under test and its remaining time. */
-export function canaryHeadline(canary: CanaryReport, now: number): string {
+export function formatCanaryHeadline(canary: CanaryReport, now: number): string {
   const { since, durationMs } = canary
   const subject = `generation ${canary.new.generation}`
   if (since === undefined) return `${subject} is starting`
@@ -19,26 +19,26 @@ export function canaryHeadline(canary: CanaryReport, now: number): string {
 }
 
 /** Compares the failures of both releases in one line. */
-export function comparisonText({ new: fresh, old }: CanaryReport): string {
+export function formatFailureComparison({ new: candidate, old }: CanaryReport): string {
   const formatFailures = ({ errors, requests }: ReleaseReport) => `${errors} of ${requests}`
   const formatWaiting = ({ unanswered }: ReleaseReport) =>
     unanswered > 0 ? `, ${unanswered} still unanswered` : ''
-  return `${formatFailures(fresh)} requests failed${formatWaiting(fresh)} (old release: ${formatFailures(old)}${formatWaiting(old)})`
+  return `${formatFailures(candidate)} requests failed${formatWaiting(candidate)} (old release: ${formatFailures(old)}${formatWaiting(old)})`
 }
 
 /** Compares both releases as a table: a header line and one line per release. */
-export function comparisonLines(canary: CanaryReport): string[] {
-  const right = true
+export function formatComparisonTable(canary: CanaryReport): string[] {
+  const isRightAligned = true
   const columns: Column<ReleaseReport>[] = [
     { title: '', text: (release) => (release === canary.new ? 'new' : 'old') },
-    { title: 'gen', right, text: ({ generation }) => `${generation}` },
-    { title: 'kids', right, text: ({ kids }) => `${kids}` },
-    { title: 'requests', right, text: ({ requests }) => `${requests}` },
-    { title: 'errors', right, text: errorRateText },
-    { title: 'crashes', right, text: ({ crashes }) => `${crashes}` },
-    { title: 'p50', right, text: ({ p50 }) => formatLatency(p50) },
-    { title: 'p99', right, text: ({ p99 }) => formatLatency(p99) },
-    { title: 'mem/kid', right, text: ({ rssPerKid }) => formatBytes(rssPerKid, 'short') },
+    { title: 'gen', isRightAligned, text: ({ generation }) => `${generation}` },
+    { title: 'kids', isRightAligned, text: ({ kids }) => `${kids}` },
+    { title: 'requests', isRightAligned, text: ({ requests }) => `${requests}` },
+    { title: 'errors', isRightAligned, text: errorRateText },
+    { title: 'crashes', isRightAligned, text: ({ crashes }) => `${crashes}` },
+    { title: 'p50', isRightAligned, text: ({ p50 }) => formatLatency(p50) },
+    { title: 'p99', isRightAligned, text: ({ p99 }) => formatLatency(p99) },
+    { title: 'mem/kid', isRightAligned, text: ({ rssPerKid }) => formatBytes(rssPerKid, 'short') },
   ]
   return formatTable(columns, [canary.new, canary.old]).trimEnd().split('\n')
 }

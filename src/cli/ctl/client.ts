@@ -5,12 +5,12 @@
 import { once } from 'node:events'
 import { type IncomingMessage, request } from 'node:http'
 import { connect, type Socket } from 'node:net'
-import { PreforkdError, reasonOf, UsageError } from '../../common/errors.js'
+import { firstLineOfError, PreforkdError, UsageError } from '../../common/errors.js'
 import type { SocketKind } from '../../features/admin/socket-path.js'
-import { escapeInvisible } from '../../parent/kids/sanitize.js'
+import { escapeInvisibleCharacters } from '../../parent/kids/sanitize.js'
 import { connectToUnixSocket } from '../../system/sockets/connect-unix.js'
-import { isValidAnswer, parseAnswer } from './answers.js'
-import type { EventReport } from './reports.js'
+import type { EventReport } from './format-reports.js'
+import { isValidResponse, parseResponseBody } from './response-validation.js'
 
 /** Exit codes of `preforkd ctl`. LSB init scripts also use 3 for a service that is not running. */
 export const ctlExitCodes = { done: 0, refused: 1, usage: 2, noServer: 3 } as const
@@ -24,7 +24,7 @@ export class NoServerError extends PreforkdError {
 export class SlowServerError extends NoServerError {}
 
 /** The server rejected the request. The message comes from the server. */
-export class RefusedError extends PreforkdError {
+export class RequestRefusedError extends PreforkdError {
   readonly exitCode = ctlExitCodes.refused
 }
 
@@ -35,15 +35,15 @@ export class RefusedError extends PreforkdError {
 const defaultTimeoutMs = 10_000
 
 /** The status of a server with 1,000 kids has about 0.5 MB. */
-const maxAnswerLength = 16_000_000
+const maxResponseLength = 16_000_000
 const maxErrorLength = 100_000
 
 /** How many characters of answers may still be read. Several requests may share one. */
 export interface ReadBudget {
-  remaining: number
+  remainingChars: number
 }
 
-export const newReadBudget = (): ReadBudget => ({ remaining: maxAnswerLength })
+export const newReadBudget = (): ReadBudget => ({ remainingChars: maxResponseLength })
 
 /** What discovery expects at a socket. */
 interface ExpectedPeer {
@@ -58,26 +58,33 @@ export class ControlClient {
   /** If set, the client is read-only: every POST throws this error instead. */
   readOnlyError: PreforkdError | undefined
   readonly #timeoutMs: number
-  readonly #peer: ExpectedPeer
+  readonly #expectedPeer: ExpectedPeer
 
   /** `timeoutMs` is how long the server may take to respond. */
-  constructor(path: string, timeoutMs = defaultTimeoutMs, peer: ExpectedPeer = { kind: 'server' }) {
-    this.#peer = peer
+  constructor(
+    path: string,
+    timeoutMs = defaultTimeoutMs,
+    expectedPeer: ExpectedPeer = { kind: 'server' },
+  ) {
+    this.#expectedPeer = expectedPeer
     this.path = path
     this.#timeoutMs = timeoutMs
   }
 
-  /** Sends a GET and parses the JSON response. @throws NoServerError, RefusedError */
+  /** Sends a GET and parses the JSON response. @throws NoServerError, RequestRefusedError */
   async get<Body>(resource: string, budget?: ReadBudget): Promise<Body> {
     const signal = AbortSignal.timeout(this.#timeoutMs)
     return (await this.#readJson(
-      await this.#request('GET', resource, signal),
+      await this.#sendRequest('GET', resource, signal),
       resource,
       budget,
     )) as Body
   }
 
-  /** Sends a POST. With `isLongRunning` there is no timeout. @throws NoServerError, RefusedError */
+  /**
+   * Sends a POST. With `isLongRunning` there is no timeout. @throws NoServerError,
+   * RequestRefusedError
+   */
   async post<Body extends object>(resource: string, isLongRunning = false): Promise<Body> {
     // Detect an unresponsive server before waiting without a timeout.
     if (isLongRunning) await this.get('/status')
@@ -87,19 +94,22 @@ export class ControlClient {
 
   /** Sends a POST without a timeout. `signal` aborts the wait, not the operation. */
   async postAndWait(resource: string, signal?: AbortSignal, body?: object): Promise<object> {
-    return this.#readJson(await this.#request('POST', resource, signal, body), resource)
+    return this.#readJson(await this.#sendRequest('POST', resource, signal, body), resource)
   }
 
   /**
    * Has the server open an endpoint, and calls `use` with its address. The server closes the
-   * endpoint when this client disconnects. @throws NoServerError, RefusedError
+   * endpoint when this client disconnects. @throws NoServerError, RequestRefusedError
    */
-  async withEndpoint(resource: string, use: (address: string) => Promise<void>): Promise<void> {
-    const response = await this.#request('POST', resource)
+  async withTemporaryEndpoint(
+    resource: string,
+    use: (address: string) => Promise<void>,
+  ): Promise<void> {
+    const response = await this.#sendRequest('POST', resource)
     response.on('error', () => {})
     try {
       const [line] = (await once(response.setEncoding('utf8'), 'data')) as [string]
-      await use((this.#parse(line, resource) as { address: string }).address)
+      await use((this.#parseResponse(line, resource) as { address: string }).address)
     } finally {
       response.destroy()
     }
@@ -108,17 +118,17 @@ export class ControlClient {
   /**
    * Calls `onEvent` for each server-sent event. Resolves when the server exits or `signal` aborts.
    */
-  async events(query: string, onEvent: (event: EventReport) => void, signal?: AbortSignal) {
-    const response = await this.#request('GET', `/events${query}`, signal)
+  async streamEvents(query: string, onEvent: (event: EventReport) => void, signal?: AbortSignal) {
+    const response = await this.#sendRequest('GET', `/events${query}`, signal)
     let bufferedText = ''
     try {
       for await (const chunk of response.setEncoding('utf8')) {
         const messages = (bufferedText + chunk).split('\n\n')
         bufferedText = messages.pop() ?? ''
-        if (bufferedText.length > maxAnswerLength) throw this.#invalidAnswerError()
+        if (bufferedText.length > maxResponseLength) throw this.#invalidResponseError()
         for (const message of messages) {
           const data = /^data: (.*)$/m.exec(message)?.[1]
-          if (data !== undefined) onEvent(this.#parse(data, '/events') as EventReport)
+          if (data !== undefined) onEvent(this.#parseResponse(data, '/events') as EventReport)
         }
       }
     } catch (error) {
@@ -129,39 +139,40 @@ export class ControlClient {
   }
 
   async #readJson(response: IncomingMessage, resource: string, budget?: ReadBudget) {
-    return this.#parse(await this.#readText(response, budget), resource)
+    return this.#parseResponse(await this.#readText(response, budget), resource)
   }
 
   async #readText(response: IncomingMessage, budget = newReadBudget()): Promise<string> {
     let text = ''
     try {
       for await (const chunk of response.setEncoding('utf8')) {
-        budget.remaining -= chunk.length
-        if (budget.remaining < 0) break
+        budget.remainingChars -= chunk.length
+        if (budget.remainingChars < 0) break
         text += chunk
       }
     } catch (error) {
       throw this.#toClientError(error as Error)
     }
-    if (budget.remaining < 0) throw this.#invalidAnswerError()
+    if (budget.remainingChars < 0) throw this.#invalidResponseError()
     return text
   }
 
-  #parse(json: string, resource: string): object {
-    const answer = parseAnswer(json)
+  #parseResponse(json: string, resource: string): object {
+    const answer = parseResponseBody(json)
     if (answer === undefined)
       throw new NoServerError(`${this.path} is not a preforkd control socket`)
-    if (!isValidAnswer(answer, resource, this.#peer.kind)) throw this.#invalidAnswerError()
+    if (!isValidResponse(answer, resource, this.#expectedPeer.kind))
+      throw this.#invalidResponseError()
     return answer as object
   }
 
-  #invalidAnswerError(): RefusedError {
-    return new RefusedError(`the server at ${this.path} sent an invalid answer`)
+  #invalidResponseError(): RequestRefusedError {
+    return new RequestRefusedError(`the server at ${this.path} sent an invalid answer`)
   }
 
   /**
    * Only root can reach the sockets of other users, so only root checks who listens. A request body
-   * is always the caller's environment. @throws NoServerError, RefusedError, UsageError
+   * is always the caller's environment. @throws NoServerError, RequestRefusedError, UsageError
    */
   #connect(hasBody: boolean): Socket {
     if (process.geteuid?.() !== 0) return connect(this.path)
@@ -172,17 +183,17 @@ export class ControlClient {
       throw this.#toClientError(error as Error)
     }
     const { socket, uid } = connection
-    const isExpected = uid === (this.#peer.uid ?? uid)
+    const isExpected = uid === (this.#expectedPeer.uid ?? uid)
     if (isExpected && (uid === 0 || !hasBody)) return socket
     socket.destroy()
     if (!isExpected) throw otherUserError(this.path)
-    throw new RefusedError(
+    throw new RequestRefusedError(
       `the server at ${this.path} belongs to user ${uid}, and root does not send its environment to another user: run the command as that user`,
     )
   }
 
   /** Sends a request and resolves when the response headers arrive. */
-  async #request(
+  async #sendRequest(
     method: string,
     path: string,
     signal?: AbortSignal,
@@ -201,17 +212,17 @@ export class ControlClient {
         .once('response', resolve)
         .on('error', (error) => reject(this.#toClientError(error)))
         // After a 101 response, there would be neither a response nor an error.
-        .once('close', () => reject(this.#invalidAnswerError()))
+        .once('close', () => reject(this.#invalidResponseError()))
         .end(payload && JSON.stringify(payload))
     })
     if (response.statusCode === 200) return response
     const refusal = parseErrorResponse(
-      await this.#readText(response, { remaining: maxErrorLength }),
+      await this.#readText(response, { remainingChars: maxErrorLength }),
     )
     // Routes are only ever added, so an unknown route means an older server and no version number
     // is needed.
     if (refusal.message !== `there is no ${path.split('?', 1)}`) throw refusal
-    throw new RefusedError(
+    throw new RequestRefusedError(
       `the server at ${this.path} runs a different preforkd version, which does not support this command`,
     )
   }
@@ -224,7 +235,8 @@ export class ControlClient {
     }
     const knownError = errorsByErrno[error.code ?? '']?.(path)
     return (
-      knownError ?? new NoServerError(`the server at ${path} did not respond: ${reasonOf(error)}`)
+      knownError ??
+      new NoServerError(`the server at ${path} did not respond: ${firstLineOfError(error)}`)
     )
   }
 }
@@ -241,8 +253,10 @@ const errorsByErrno: Readonly<Record<string, (path: string) => PreforkdError>> =
   EAGAIN: (path) => new SlowServerError(`too many clients are waiting at ${path}`),
 }
 
-function parseErrorResponse(body: string): RefusedError {
-  const { error } = (parseAnswer(body) ?? {}) as { error?: unknown }
-  if (typeof error === 'string') return new RefusedError(error)
-  return new RefusedError(`the server rejected the request: ${escapeInvisible(body.slice(0, 200))}`)
+function parseErrorResponse(body: string): RequestRefusedError {
+  const { error } = (parseResponseBody(body) ?? {}) as { error?: unknown }
+  if (typeof error === 'string') return new RequestRefusedError(error)
+  return new RequestRefusedError(
+    `the server rejected the request: ${escapeInvisibleCharacters(body.slice(0, 200))}`,
+  )
 }

@@ -9,29 +9,29 @@ import type { OptionReport, ServerReport } from '../../features/admin/report/rep
 import { parseListenAddress } from '../../options/listen-address.js'
 import type { RollbackResult } from '../../parent/server/reloads.js'
 import { startProcess } from '../../system/processes/start-process.js'
-import { type ControlClient, RefusedError } from './client.js'
-import { cutsText } from './cuts.js'
-import { saveHeap, saveProfile } from './inspect.js'
-import { leaksText } from './leaks.js'
-import { saveLoad } from './record.js'
-import { runReload } from './reload.js'
+import { type ControlClient, RequestRefusedError } from './client.js'
+import { formatDrainCuts } from './drain-cuts.js'
 import {
   type EventReport,
-  eventText,
+  formatEventLine,
+  formatKidDetails,
+  formatNotableRequests,
+  formatServerStatus,
+  formatStackReport,
   kidColumns,
-  kidText,
   listenersText,
   optionsText,
-  requestsText,
-  serverText,
-  stackText,
-} from './reports.js'
+} from './format-reports.js'
+import { saveCpuProfile, saveHeapSnapshot } from './inspect.js'
+import { formatLeakReport } from './leaks.js'
+import { saveLoadRecording } from './record-load.js'
+import { runReload } from './reload.js'
 import { runUpgrade } from './upgrade.js'
 import { type CommandName, commandUsages } from './usage.js'
 
 /** The inputs of one ctl command. */
 export interface CommandContext {
-  readonly control: ControlClient
+  readonly controlClient: ControlClient
   /** The arguments after the command name. */
   readonly args: readonly string[]
   /** Whether to print the server's response as JSON. */
@@ -51,17 +51,17 @@ export interface CommandContext {
 }
 
 /** A route. In a string, `N` is replaced by the first argument, a kid's number. */
-type Route = string | ((context: CommandContext) => string)
+type RouteTemplate = string | ((context: CommandContext) => string)
 
-function resolveRoute(context: CommandContext, path: Route): string {
+function resolveRoute(context: CommandContext, path: RouteTemplate): string {
   if (typeof path !== 'string') return path(context)
   return path.includes('N') ? path.replace('N', parseKidNumber(context)) : path
 }
 
 /** Creates a command that GETs a route and prints it as JSON or formatted by `format`. */
-function getCommand<Body>(path: Route, format: (body: Body) => string) {
+function createGetCommand<Body>(path: RouteTemplate, format: (body: Body) => string) {
   return async (context: CommandContext) => {
-    const body = await context.control.get<Body>(resolveRoute(context, path))
+    const body = await context.controlClient.get<Body>(resolveRoute(context, path))
     context.write(context.json ? `${JSON.stringify(body)}\n` : format(body))
   }
 }
@@ -69,13 +69,13 @@ function getCommand<Body>(path: Route, format: (body: Body) => string) {
 /**
  * Creates a command that POSTs to a route and prints a fixed message or one made from the response.
  */
-function postCommand<Body extends object>(
-  path: Route,
+function createPostCommand<Body extends object>(
+  path: RouteTemplate,
   message: string | ((body: Body) => string),
   isLongRunning = false,
 ) {
   return async (context: CommandContext) => {
-    const body = await context.control.post<Body>(resolveRoute(context, path), isLongRunning)
+    const body = await context.controlClient.post<Body>(resolveRoute(context, path), isLongRunning)
     const text = typeof message === 'string' ? `${message}\n` : message(body)
     context.write(context.json ? `${JSON.stringify(body)}\n` : text)
   }
@@ -96,79 +96,87 @@ function parseSeconds(
   throw new UsageError(`--seconds must be a number from 1 to 600, not ${JSON.stringify(seconds)}`)
 }
 
-const encodedArg = ({ args }: CommandContext, index = 0) => encodeURIComponent(args[index] ?? '')
+const encodeFirstArg = ({ args }: CommandContext, index = 0) =>
+  encodeURIComponent(args[index] ?? '')
 
 const commandHandlers: Readonly<Record<CommandName, (context: CommandContext) => Promise<void>>> = {
   status: (context) =>
-    getCommand<ServerReport>('/status', (report) => serverText(report, context.isBrief))(context),
-  kids: getCommand<ServerReport['kids']>('/kids', (kids) =>
+    createGetCommand<ServerReport>('/status', (report) =>
+      formatServerStatus(report, context.isBrief),
+    )(context),
+  kids: createGetCommand<ServerReport['kids']>('/kids', (kids) =>
     formatTable(kidColumns(Date.now(), kids), kids),
   ),
-  kid: getCommand('/kids/N', kidText),
-  requests: getCommand('/requests', requestsText),
-  stack: postCommand('/kids/N/stack', stackText),
+  kid: createGetCommand('/kids/N', formatKidDetails),
+  requests: createGetCommand('/requests', formatNotableRequests),
+  stack: createPostCommand('/kids/N/stack', formatStackReport),
   profile: (context) =>
-    saveProfile(
-      context.control,
+    saveCpuProfile(
+      context.controlClient,
       parseKidNumber(context),
       parseSeconds('5', context),
       context.write,
     ),
-  record: (context) => saveLoad(context.control, parseSeconds('60', context), context.write),
-  heap: (context) => saveHeap(context.control, parseKidNumber(context), context.write),
-  leaks: postCommand(
+  record: (context) =>
+    saveLoadRecording(context.controlClient, parseSeconds('60', context), context.write),
+  heap: (context) =>
+    saveHeapSnapshot(context.controlClient, parseKidNumber(context), context.write),
+  leaks: createPostCommand(
     (context) => {
       const kid = context.args.length === 0 ? '' : `/kids/${parseKidNumber(context)}`
       return `${kid}/leaks?seconds=${parseSeconds('10', context)}`
     },
-    leaksText,
+    formatLeakReport,
     true,
   ),
-  listeners: getCommand('/listeners', listenersText),
-  options: getCommand('/options', optionsText),
-  open: async ({ control, json, write }) => {
-    const options = await control.get<OptionReport[]>('/options')
+  listeners: createGetCommand('/listeners', listenersText),
+  options: createGetCommand('/options', optionsText),
+  open: async ({ controlClient, json, write }) => {
+    const options = await controlClient.get<OptionReport[]>('/options')
     const url = pageUrl(options.find(({ name }) => name === 'status')?.value ?? 'off')
     write(json ? `${JSON.stringify({ url })}\n` : `${url}\n`)
     await openInBrowser(url)
   },
-  events: ({ control, args, json, signal, write }) => {
+  events: ({ controlClient, args, json, signal, write }) => {
     // after=0 replays the retained events first.
     const kindsQuery = args.length === 0 ? '' : `&kind=${args.map(encodeURIComponent).join(',')}`
     const onEvent = (event: EventReport) =>
-      write(`${json ? JSON.stringify(event) : eventText(event)}\n`)
-    return control.events(`?after=0${kindsQuery}`, onEvent, signal)
+      write(`${json ? JSON.stringify(event) : formatEventLine(event)}\n`)
+    return controlClient.streamEvents(`?after=0${kindsQuery}`, onEvent, signal)
   },
   start: runStart,
   reload: runReload,
   restart: runReload,
-  promote: postCommand('/promote', 'promoted', true),
-  rollback: postCommand<RollbackResult>('/rollback', ({ message }) => `${message}\n`, true),
-  stop: postCommand<Partial<DrainReport>>(
+  promote: createPostCommand('/promote', 'promoted', true),
+  rollback: createPostCommand<RollbackResult>('/rollback', ({ message }) => `${message}\n`, true),
+  stop: createPostCommand<Partial<DrainReport>>(
     (context) => `/stop${hasKeywordArg(context, 'now') ? '?graceful=no' : ''}`,
-    ({ cuts }) => `stopped\n${cutsText(cuts)}`,
+    ({ cuts }) => `stopped\n${formatDrainCuts(cuts)}`,
     true,
   ),
   upgrade: runUpgrade,
-  resize: postCommand((context) => `/resize?by=${encodedArg(context)}`, 'resized'),
-  recycle: postCommand('/kids/N/recycle', 'it will exit once its replacement is up'),
-  kill: postCommand('/kids/N/kill', 'killed'),
-  signal: postCommand(
-    (context) => `/kids/${parseKidNumber(context)}/signal?name=${encodedArg(context, 1)}`,
+  resize: createPostCommand((context) => `/resize?by=${encodeFirstArg(context)}`, 'resized'),
+  recycle: createPostCommand('/kids/N/recycle', 'it will exit once its replacement is up'),
+  kill: createPostCommand('/kids/N/kill', 'killed'),
+  signal: createPostCommand(
+    (context) => `/kids/${parseKidNumber(context)}/signal?name=${encodeFirstArg(context, 1)}`,
     'sent',
   ),
-  shed: postCommand((context) => `/shed?listener=${encodedArg(context) || '0'}`, 'shed'),
-  park: postCommand('/park', 'parked'),
-  resume: postCommand('/resume', 'resumed', true),
-  reopen: postCommand('/reopen', 'reopened'),
-  'log-level': postCommand((context) => `/log-level?level=${encodedArg(context)}`, 'changed'),
+  shed: createPostCommand((context) => `/shed?listener=${encodeFirstArg(context) || '0'}`, 'shed'),
+  park: createPostCommand('/park', 'parked'),
+  resume: createPostCommand('/resume', 'resumed', true),
+  reopen: createPostCommand('/reopen', 'reopened'),
+  'log-level': createPostCommand(
+    (context) => `/log-level?level=${encodeFirstArg(context)}`,
+    'changed',
+  ),
 }
 
 /** A server with a control socket is running. For the others, see ctl-lists.ts. */
 async function runStart(context: CommandContext): Promise<void> {
-  const { schedule } = await context.control.get<ServerReport>('/status')
+  const { schedule } = await context.controlClient.get<ServerReport>('/status')
   if (schedule !== undefined && schedule.runningSince === undefined) {
-    return postCommand('/run', 'run started; preforkd list shows its result')(context)
+    return createPostCommand('/run', 'run started; preforkd list shows its result')(context)
   }
   context.write(context.json ? '{"ok":true}\n' : 'already running\n')
 }
@@ -179,20 +187,20 @@ function hasKeywordArg({ args }: CommandContext, allowedKeyword: string): boolea
   throw new UsageError(`the only allowed argument is ${allowedKeyword}, not ${JSON.stringify(arg)}`)
 }
 
-/** Runs a command. @throws UsageError, NoServerError, RefusedError */
+/** Runs a command. @throws UsageError, NoServerError, RequestRefusedError */
 export async function runCtlCommand(name: string, context: CommandContext): Promise<void> {
-  checkCommand(name, context.args)
+  assertValidCommand(name, context.args)
   const subscription = new AbortController()
-  if (startingCommands.has(name)) printSlowStarts(context.control, subscription.signal)
+  if (kidStartingCommands.has(name)) printSlowStarts(context.controlClient, subscription.signal)
   try {
-    await runNamingServer(name, context)
+    await runWithServerName(name, context)
   } finally {
     subscription.abort()
   }
 }
 
 /** These wait until new kids are up. */
-const startingCommands: ReadonlySet<CommandName> = new Set([
+const kidStartingCommands: ReadonlySet<CommandName> = new Set([
   'reload',
   'restart',
   'rollback',
@@ -204,14 +212,14 @@ const startingCommands: ReadonlySet<CommandName> = new Set([
 export function printSlowStarts(control: ControlClient, signal: AbortSignal): void {
   const print = ({ message }: EventReport) => process.stderr.write(`preforkd: ${message}\n`)
   // Older servers do not have this event, and the command itself reports a server that is gone.
-  control.events('?kind=slowStart', print, signal).catch(() => {})
+  control.streamEvents('?kind=slowStart', print, signal).catch(() => {})
 }
 
-async function runNamingServer(name: CommandName, context: CommandContext): Promise<void> {
+async function runWithServerName(name: CommandName, context: CommandContext): Promise<void> {
   if (context.json || readOnlyCommands.has(name)) return commandHandlers[name](context)
   // Describe the server first, because the command may stop it.
-  let suffix = ` (${await describeServer(context.control, name)})`
-  if (name === 'restart' && context.env === undefined) suffix += keptEnvironmentNote
+  let suffix = ` (${await describeServer(context.controlClient, name)})`
+  if (name === 'restart' && context.env === undefined) suffix += unchangedEnvironmentHint
   const writeWithSuffix = (text: string): void => {
     // The evidence of a reload comes after the server's name.
     context.write(text.replace(/(?<=^reloaded)|$/m, () => suffix))
@@ -221,7 +229,7 @@ async function runNamingServer(name: CommandName, context: CommandContext): Prom
 }
 
 /** Users of pm2 and systemd expect `restart` to pick up new variables. */
-const keptEnvironmentNote = ', and kept the old environment: add --update-env to change it'
+const unchangedEnvironmentHint = ', and kept the old environment: add --update-env to change it'
 
 /** All other commands append the server that they changed to their first output line. */
 const readOnlyCommands: ReadonlySet<CommandName> = new Set([
@@ -247,13 +255,16 @@ async function describeServer(control: ControlClient, command: CommandName): Pro
     return name || url ? `server ${name || url}, ${process}` : `server with ${process}`
   } catch (error) {
     // A server that cannot report its status may still accept the command.
-    if (error instanceof RefusedError) return `server at ${control.path}`
+    if (error instanceof RequestRefusedError) return `server at ${control.path}`
     throw error
   }
 }
 
 /** Throws UsageError for an unknown command or too many arguments. */
-export function checkCommand(name: string, args: readonly string[]): asserts name is CommandName {
+export function assertValidCommand(
+  name: string,
+  args: readonly string[],
+): asserts name is CommandName {
   if (!Object.hasOwn(commandUsages, name)) {
     throw new UsageError(`ctl has no command ${JSON.stringify(name)}: see preforkd ctl --help`)
   }
@@ -271,19 +282,19 @@ export function checkCommand(name: string, args: readonly string[]): asserts nam
  */
 
 /**
- * Derives the page's URL from the `status` option. @throws RefusedError if a browser cannot reach
- * that address
+ * Derives the page's URL from the `status` option. @throws RequestRefusedError if a browser cannot
+ * reach that address
  */
 export function pageUrl(status: string): string {
   if (status === 'off') {
-    throw new RefusedError(
+    throw new RequestRefusedError(
       'this server has no status page: start it with --status 9000, for example',
     )
   }
   type HostAndPort = { readonly host?: string; readonly port?: number }
   const { host = '0.0.0.0', port = 0 } = parseListenAddress(status, 'status') as HostAndPort
   if (port === 0) {
-    throw new RefusedError(
+    throw new RequestRefusedError(
       `a browser cannot open ${status}: start the server with a TCP port, such as --status 9000`,
     )
   }

@@ -4,22 +4,27 @@
  */
 
 import { createInterface } from 'node:readline/promises'
-import { PreforkdError, reasonOf, throwUsageErrorIf } from '../../common/errors.js'
+import { firstLineOfError, PreforkdError, throwUsageErrorIf } from '../../common/errors.js'
 import { validateReloadMode } from '../../parent/server/reload-mode.js'
 import { type ControlClient, ctlExitCodes, NoServerError } from './client.js'
-import { checkCommand, runCtlCommand } from './commands.js'
-import { chooseServer, findLists, findServers } from './discovery.js'
-import { runOnGroups, runOnTargets } from './lists.js'
+import { assertValidCommand, runCtlCommand } from './commands.js'
+import { chooseServer, findServers, findSupervisors } from './discovery.js'
+import { countRestarts, formatServerList } from './format-reports.js'
+import { runOnServerGroups, runOnTargets } from './list-commands.js'
 import { phaseByState } from './member-states.js'
-import { countRestarts, serversText } from './reports.js'
 import { chooseAllTargets, chooseTargets } from './targets.js'
-import { type AdminInvocation, commandList, commandUsages, listCommands } from './usage.js'
+import {
+  type AdminInvocation,
+  commandUsages,
+  formatCommandList,
+  serverListCommands,
+} from './usage.js'
 
-const write = (text: string) => void process.stdout.write(text)
+const writeToStdout = (text: string) => void process.stdout.write(text)
 
 /**
  * Runs one command, or the prompt. Resolves to the exit code. @throws UsageError, NoServerError,
- * RefusedError
+ * RequestRefusedError
  */
 export async function runCtl(invocation: AdminInvocation): Promise<number> {
   const { args, json = false, seconds, force, canary, updateEnv, all, ...selector } = invocation
@@ -27,7 +32,7 @@ export async function runCtl(invocation: AdminInvocation): Promise<number> {
   process.stdout.once('error', () => process.exit(ctlExitCodes.done))
   const [name, ...rest] = args
   // Report an invalid command first, whether or not a server is running.
-  if (name !== undefined) checkCommand(name, rest)
+  if (name !== undefined) assertValidCommand(name, rest)
   const hasMode = force !== undefined || canary !== undefined
   throwUsageErrorIf(
     hasMode && name !== 'reload' && name !== 'restart',
@@ -53,16 +58,16 @@ export async function runCtl(invocation: AdminInvocation): Promise<number> {
     force,
     canary,
     env,
-    write,
+    write: writeToStdout,
     ...(seconds && { seconds }),
   }
-  if (listCommands.includes(name) && selector.control === undefined) {
+  if (serverListCommands.includes(name) && selector.control === undefined) {
     const meansAll = selector.name === 'all' && selector.pid === undefined && name !== 'start'
     const groups = meansAll ? await chooseAllTargets() : undefined
-    if (groups !== undefined) return runOnGroups(groups, name, context)
+    if (groups !== undefined) return runOnServerGroups(groups, name, context)
     return runOnTargets(await chooseTargets(selector, name), name, context)
   }
-  await runCtlCommand(name, { ...context, control: await chooseServer(selector) })
+  await runCtlCommand(name, { ...context, controlClient: await chooseServer(selector) })
   return ctlExitCodes.done
 }
 
@@ -70,12 +75,16 @@ export async function runCtl(invocation: AdminInvocation): Promise<number> {
  * Lists the running servers and reports those that do not respond. Resolves to 3 if none responds.
  */
 export async function runList({ json = false, all = false }: AdminInvocation): Promise<number> {
-  const [{ found, silent }, lists] = await Promise.all([findServers(), findLists()])
-  const reports = found.map(({ report }) => report)
+  const [{ responsiveServers, unresponsiveServers }, lists] = await Promise.all([
+    findServers(),
+    findSupervisors(),
+  ])
+  const reports = responsiveServers.map(({ report }) => report)
   const allMembers = lists.flatMap(({ report }) => report.servers)
   const members = allMembers.filter(({ pid }) => all || pid !== undefined)
   const stopped = members.filter(({ pid }) => pid === undefined)
-  for (const { error } of silent) process.stderr.write(`preforkd: ${reasonOf(error)}\n`)
+  for (const { error } of unresponsiveServers)
+    process.stderr.write(`preforkd: ${firstLineOfError(error)}\n`)
   if (json) {
     const entries = [
       ...reports.map((report) => ({ ...report, restarts: countRestarts(report, members) })),
@@ -87,19 +96,20 @@ export async function runList({ json = false, all = false }: AdminInvocation): P
         restarts,
       })),
     ]
-    write(`${JSON.stringify(entries)}\n`)
-  } else if (reports.length + stopped.length > 0) write(serversText(reports, members))
-  else if (silent.length === 0) throw new NoServerError('no servers are running for this user')
+    writeToStdout(`${JSON.stringify(entries)}\n`)
+  } else if (reports.length + stopped.length > 0) writeToStdout(formatServerList(reports, members))
+  else if (unresponsiveServers.length === 0)
+    throw new NoServerError('no servers are running for this user')
   const hidden = allMembers.filter((member) => !json && !members.includes(member))
   if (hidden.length > 0) {
     const names = hidden.map(({ name, state }) => `${name} (${phaseByState[state]})`).join(', ')
     process.stderr.write(`preforkd: not running: ${names}; preforkd start NAME starts one\n`)
   }
-  return found.length === 0 ? ctlExitCodes.noServer : ctlExitCodes.done
+  return responsiveServers.length === 0 ? ctlExitCodes.noServer : ctlExitCodes.done
 }
 
 /** Reads commands until EOF or `quit`. Ctrl-C aborts only the running command. */
-async function runPrompt(control: ControlClient, json: boolean): Promise<number> {
+async function runPrompt(controlClient: ControlClient, json: boolean): Promise<number> {
   const names = [...Object.keys(commandUsages), 'help', 'quit']
   const lines = createInterface({
     input: process.stdin,
@@ -122,13 +132,13 @@ async function runPrompt(control: ControlClient, json: boolean): Promise<number>
     const [name = '', ...args] = line.trim().split(/\s+/)
     if (name === 'quit' || name === 'exit') break
     runningCommand = new AbortController()
-    if (name === 'help') write(commandList())
+    if (name === 'help') writeToStdout(formatCommandList())
     else if (name !== '') {
       await runCtlCommand(name, {
-        control,
+        controlClient,
         args,
         json,
-        write,
+        write: writeToStdout,
         signal: runningCommand.signal,
       }).catch(printError)
     }
@@ -141,5 +151,5 @@ async function runPrompt(control: ControlClient, json: boolean): Promise<number>
 
 function printError(error: unknown): void {
   if (!(error instanceof PreforkdError)) throw error
-  write(`${reasonOf(error)}\n`)
+  writeToStdout(`${firstLineOfError(error)}\n`)
 }

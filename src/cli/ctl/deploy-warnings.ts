@@ -1,10 +1,10 @@
 /** Warnings after a reload or an upgrade that has succeeded, but may surprise the user. */
 
-import { resolveDirectories, workingDirectory } from '../../common/directory.js'
+import { resolveDirectorySymlinks, workingDirectory } from '../../common/directory.js'
 import { PreforkdError } from '../../common/errors.js'
 import { findProjectOrDirectory, type Project } from '../../features/admin/project.js'
 import type { ServerReport } from '../../features/admin/report/report.js'
-import { escapeInvisible } from '../../parent/kids/sanitize.js'
+import { escapeInvisibleCharacters } from '../../parent/kids/sanitize.js'
 import { isOtherProject } from '../project-match.js'
 import type { ControlClient } from './client.js'
 
@@ -17,11 +17,11 @@ export async function warnAboutOtherRelease(control: ControlClient): Promise<voi
   if (warning) printWarning(warning)
 }
 
-/** Call this after a successful upgrade: earlier releases sized the pool of such a program. */
-export async function warnIfProgramForks(control: ControlClient): Promise<void> {
+/** Call this after a successful upgrade: earlier releases sized the pool of such an app. */
+export async function warnIfAppForks(control: ControlClient): Promise<void> {
   if (!(await fetchStatusIfPossible(control))?.programForks) return
   printWarning(
-    'the program forks with node:cluster, so it decides the number of its workers: kids, maxKids and resize have no effect, unless you set clusterPrimary to off',
+    'the app forks with node:cluster, so it decides the number of its workers: kids, maxKids and resize have no effect, unless you set clusterPrimary to off',
   )
 }
 
@@ -45,7 +45,7 @@ export function describeOtherRelease(
   const isServed =
     contains(own.realPath, current) ||
     contains(current, own.realPath) ||
-    projects.some(({ path }) => contains(own.realPath, resolveDirectories(path)))
+    projects.some(({ path }) => contains(own.realPath, resolveDirectorySymlinks(path)))
   if (isServed) return
   const link = projects.find(({ path, realPath }) => path !== realPath)?.path
   const remedy =
@@ -57,5 +57,5 @@ export function describeOtherRelease(
 
 /** On stderr, so that it also shows with `--json`. */
 export function printWarning(warning: string): void {
-  process.stderr.write(`preforkd: ${escapeInvisible(warning)}\n`)
+  process.stderr.write(`preforkd: ${escapeInvisibleCharacters(warning)}\n`)
 }

@@ -2,7 +2,7 @@
 
 import { workingDirectory } from '../../common/directory.js'
 import { type PreforkdError, UsageError } from '../../common/errors.js'
-import { crashesOnConnect, findCrashProneOwner } from '../../compat/crash-prone-server.js'
+import { findServerThatWouldCrash, wouldCrashOnConnect } from '../../compat/crash-prone-server.js'
 import type { ListReport } from '../../features/admin/list-report.js'
 import { findProject } from '../../features/admin/project.js'
 import type { ServerReport } from '../../features/admin/report/report.js'
@@ -24,14 +24,14 @@ import {
   NoServerError,
   newReadBudget,
   type ReadBudget,
-  RefusedError,
+  RequestRefusedError,
   SlowServerError,
 } from './client.js'
 import type { AdminInvocation } from './usage.js'
 
 /** A running process that responded with its status. */
 interface FoundProcess<Report> {
-  readonly control: ControlClient
+  readonly controlClient: ControlClient
   /** Where its socket was found. */
   readonly directory: SocketDirectory
   readonly report: Report
@@ -39,7 +39,7 @@ interface FoundProcess<Report> {
 
 export type FoundServer = FoundProcess<ServerReport>
 /** The supervisor of a list. Those of older releases have no socket, and are not found. */
-export type FoundList = FoundProcess<ListReport>
+export type FoundSupervisor = FoundProcess<ListReport>
 
 /** A running server whose status could not be read. */
 export interface UnresponsiveServer {
@@ -49,8 +49,8 @@ export interface UnresponsiveServer {
 }
 
 export interface SearchResult {
-  readonly found: readonly FoundServer[]
-  readonly silent: readonly UnresponsiveServer[]
+  readonly responsiveServers: readonly FoundServer[]
+  readonly unresponsiveServers: readonly UnresponsiveServer[]
 }
 
 /** The flags that select a server. */
@@ -67,20 +67,20 @@ export async function findServers(
   const answers = await Promise.all(
     findSockets('server')
       .filter((sockets) => pid === undefined || `${sockets.pid}` === pid)
-      .filter((sockets) => name === undefined || mayHaveName(sockets.pid, name))
+      .filter((sockets) => name === undefined || mayMatchServerName(sockets.pid, name))
       .map((sockets) => fetchStatus(sockets, timeoutMs)),
   )
   const foundServers = answers.flatMap((answer) => (answer && 'report' in answer ? [answer] : []))
   return {
-    found: foundServers
+    responsiveServers: foundServers
       .filter(({ report }) => name === undefined || report.name === name)
       .sort((a, b) => a.report.startedAt - b.report.startedAt),
-    silent: answers.flatMap((answer) => (answer && 'error' in answer ? [answer] : [])),
+    unresponsiveServers: answers.flatMap((answer) => (answer && 'error' in answer ? [answer] : [])),
   }
 }
 
 /** Finds the supervisors that respond, or only the one with this pid. */
-export async function findLists(pid?: number): Promise<FoundList[]> {
+export async function findSupervisors(pid?: number): Promise<FoundSupervisor[]> {
   const answers = await Promise.all(
     findSockets('list')
       .filter((sockets) => pid === undefined || sockets.pid === pid)
@@ -101,7 +101,7 @@ interface ProcessSockets {
 function findSockets(kind: SocketKind): ProcessSockets[] {
   const processes = new Map<string, ProcessSockets>()
   for (const directory of searchedSocketDirectories()) {
-    const budget = isOwn({ directory }) ? undefined : newReadBudget()
+    const budget = belongsToCurrentUser({ directory }) ? undefined : newReadBudget()
     for (const pid of listSocketPids(directory.path, kind)) {
       // The uid is part of the key, so that one user's file cannot hide another user's server.
       const key = `${directory.uid} ${pid}`
@@ -120,13 +120,17 @@ async function fetchStatus<Report = ServerReport>(
 ): Promise<FoundProcess<Report> | UnresponsiveServer | undefined> {
   for (const { path, directory } of sockets) {
     // Release 0.1.0 has no socket for a list.
-    if (kind === 'server' && crashesOnConnect(pid))
+    if (kind === 'server' && wouldCrashOnConnect(pid))
       return { pid, directory, error: removedReleaseError(pid) }
-    const control = new ControlClient(path, timeoutMs, { kind, uid: directory.uid })
+    const controlClient = new ControlClient(path, timeoutMs, { kind, uid: directory.uid })
     try {
-      return { control, directory, report: await control.get<Report>('/status', budget) }
+      return {
+        controlClient,
+        directory,
+        report: await controlClient.get<Report>('/status', budget),
+      }
     } catch (error) {
-      if (error instanceof RefusedError) return { pid, directory, error }
+      if (error instanceof RequestRefusedError) return { pid, directory, error }
       if (error instanceof SlowServerError) {
         const message = `the server with pid ${pid} is running but not responding: it is blocked, or the machine is overloaded`
         return { pid, directory, error: new SlowServerError(message) }
@@ -136,8 +140,8 @@ async function fetchStatus<Report = ServerReport>(
   return undefined
 }
 
-function removedReleaseError(pid: number): RefusedError {
-  return new RefusedError(
+function removedReleaseError(pid: number): RequestRefusedError {
+  return new RequestRefusedError(
     `the server with pid ${pid} runs preforkd 0.1.0 from deleted files, and a request would crash it: restart it, or send it USR2`,
   )
 }
@@ -146,20 +150,24 @@ function removedReleaseError(pid: number): RefusedError {
  * Prefilters by process title. The title may be truncated, and programs that embed preforkd do not
  * set one.
  */
-function mayHaveName(pid: number, name: string): boolean {
+function mayMatchServerName(pid: number, name: string): boolean {
   const processTitle = readProcessTitle(pid)
   const title = Buffer.from(`${processTitlePrefix(name)}: parent`).toString('latin1')
   return !processTitle.startsWith('preforkd') || title.startsWith(processTitle.trimEnd())
 }
 
 /** Whether the process belongs to this user. Only root finds any others. */
-export function isOwn({ directory }: { readonly directory: SocketDirectory }): boolean {
+export function belongsToCurrentUser({
+  directory,
+}: {
+  readonly directory: SocketDirectory
+}): boolean {
   return directory.uid === ownUid()
 }
 
 /** Tells root whose process it is. */
-export function ownerSuffix(found: { readonly directory: SocketDirectory }): string {
-  return isOwn(found) ? '' : `, of user ${found.directory.uid}`
+export function formatOwnerSuffix(found: { readonly directory: SocketDirectory }): string {
+  return belongsToCurrentUser(found) ? '' : `, of user ${found.directory.uid}`
 }
 
 /** Pids and names in answers can be made up, so they connect only the processes of one user. */
@@ -174,25 +182,34 @@ export function haveSameOwner(
  * Keeps only the servers in the session's own directory, or else only this user's, if there are
  * any. Servers that other sessions started then do not make a command ambiguous.
  */
-export function preferSession(servers: SearchResult): SearchResult {
-  const keep = (test: typeof isOwn): SearchResult | undefined => {
-    const [found, silent] = [servers.found.filter(test), servers.silent.filter(test)]
-    return found.length + silent.length > 0 ? { found, silent } : undefined
+export function preferSessionDirectory(servers: SearchResult): SearchResult {
+  const keepMatching = (test: typeof belongsToCurrentUser): SearchResult | undefined => {
+    const [responsiveServers, unresponsiveServers] = [
+      servers.responsiveServers.filter(test),
+      servers.unresponsiveServers.filter(test),
+    ]
+    return responsiveServers.length + unresponsiveServers.length > 0
+      ? { responsiveServers, unresponsiveServers }
+      : undefined
   }
-  return keep(({ directory }) => directory.isPreferred) ?? keep(isOwn) ?? servers
+  return (
+    keepMatching(({ directory }) => directory.isPreferred) ??
+    keepMatching(belongsToCurrentUser) ??
+    servers
+  )
 }
 
 /**
  * Guards a server that the user did not select explicitly. If it belongs to a different project
  * than the working directory, its client becomes read-only.
  */
-export function protectIfForeign(found: FoundServer): FoundServer {
+export function makeReadOnlyIfForeign(found: FoundServer): FoundServer {
   const directory = workingDirectory()
   const ownProject = directory === undefined ? undefined : findProject(directory)
   const { pid, name, projects = [] } = found.report
   if (ownProject !== undefined && isOtherProject(ownProject, projects)) {
     const server = name === '' ? `the server with pid ${pid}` : `the server ${name}`
-    found.control.readOnlyError = new NoServerError(
+    found.controlClient.readOnlyError = new NoServerError(
       `no server for ${ownProject.path} was found: ${server} belongs to ${projects.at(-1)?.path}; to use that one, add --pid ${pid}`,
     )
   }
@@ -211,7 +228,7 @@ export function supervisorPid(pid: number): number | undefined {
  * Selects the target server by socket, pid or name, or else this user's only server. A parent that
  * has handed over to a new one is ignored unless its pid is given. An unresponsive server counts,
  * because it may be the intended one.
- * @throws NoServerError, RefusedError, UsageError
+ * @throws NoServerError, RequestRefusedError, UsageError
  */
 export async function chooseServer(
   selector: ServerSelector,
@@ -219,11 +236,11 @@ export async function chooseServer(
 ): Promise<ControlClient> {
   const { control } = selector
   if (control !== undefined) {
-    const owner = findCrashProneOwner(control)
+    const owner = findServerThatWouldCrash(control)
     if (owner !== undefined) throw removedReleaseError(owner)
     return new ControlClient(control)
   }
-  return selectServer(await findServers(selector, timeoutMs), selector).control
+  return selectServer(await findServers(selector, timeoutMs), selector).controlClient
 }
 
 /**
@@ -235,17 +252,21 @@ export function selectServer(
   { pid, name }: ServerSelector,
   hint = '',
 ): FoundServer {
-  const { found, silent } = preferSession(servers)
-  const activeServers = found.filter(({ report }) => report.phase !== 'leaving')
-  const candidates = pid === undefined && activeServers.length > 0 ? activeServers : found
+  const { responsiveServers, unresponsiveServers } = preferSessionDirectory(servers)
+  const activeServers = responsiveServers.filter(({ report }) => report.phase !== 'leaving')
+  const candidates =
+    pid === undefined && activeServers.length > 0 ? activeServers : responsiveServers
   const [target] = candidates
-  const [unresponsive] = silent
-  if (candidates.length + silent.length > 1) {
+  const [unresponsive] = unresponsiveServers
+  if (candidates.length + unresponsiveServers.length > 1) {
     const names = [
       ...candidates.map(
-        (each) => `${each.report.pid} (${each.report.name || each.report.url}${ownerSuffix(each)})`,
+        (each) =>
+          `${each.report.pid} (${each.report.name || each.report.url}${formatOwnerSuffix(each)})`,
       ),
-      ...silent.map((each) => `${each.pid} (not responding${ownerSuffix(each)})`),
+      ...unresponsiveServers.map(
+        (each) => `${each.pid} (not responding${formatOwnerSuffix(each)})`,
+      ),
     ]
     throw new UsageError(
       `several servers are running; choose one with ${name === undefined ? '--pid or --name' : '--pid'}: ${names.join(', ')}${hint}`,
@@ -253,7 +274,7 @@ export function selectServer(
   }
   if (unresponsive !== undefined) throw unresponsive.error
   const isNamed = pid !== undefined || name !== undefined
-  if (target !== undefined) return isNamed ? target : protectIfForeign(target)
+  if (target !== undefined) return isNamed ? target : makeReadOnlyIfForeign(target)
   const criteria = [pid && ` with pid ${pid}`, name && ` with the name ${name}`].filter(Boolean)
   throw new NoServerError(
     `no server${criteria.join(' and')} was found: ${name === undefined ? '' : `${explainUnknownName(name)}; `}if it uses a custom control socket, pass that with --control`,

@@ -7,15 +7,15 @@ import { assertEnoughDescriptors } from '../../system/processes/descriptor-limit
 import {
   type AdminInvocation,
   type CommandName,
-  commandList,
   commandUsages,
   extractServerName,
-  listCommands,
+  formatCommandList,
+  serverListCommands,
 } from './usage.js'
 
 export const adminSubcommand: Subcommand = {
   names: ['ctl', 'top', 'list'],
-  words: Object.keys(commandUsages),
+  argumentWords: Object.keys(commandUsages),
   create: createAdminCommands,
 }
 
@@ -43,15 +43,15 @@ class CtlCommand extends Command {
   override helpInformation(context?: HelpContext): string {
     const [arg = ''] = this.args
     if (!Object.hasOwn(commandUsages, arg)) {
-      const prompt = `These take a server's name: ${listCommands.join(', ')}.\nWithout a command, ctl opens an interactive prompt.`
-      return `${super.helpInformation(context)}\nCommands:\n${commandList()}\n${prompt}\n${exitCodeHelp}\n`
+      const prompt = `These take a server's name: ${serverListCommands.join(', ')}.\nWithout a command, ctl opens an interactive prompt.`
+      return `${super.helpInformation(context)}\nCommands:\n${formatCommandList()}\n${prompt}\n${exitCodeHelp}\n`
     }
     const name = arg as CommandName
     const [parameters, description] = commandUsages[name]
     const command = new Command(`preforkd ctl ${name}`)
       .copyInheritedSettings(this)
       .usage(
-        [listCommands.includes(name) && '[NAME]', parameters, '[options]']
+        [serverListCommands.includes(name) && '[NAME]', parameters, '[options]']
           .filter(Boolean)
           .join(' '),
       )

@@ -16,10 +16,11 @@ export function formatTimestamp(at: number, now = Date.now()): string {
 }
 
 /** The note that `status` and `top` show while kids serve the newest request first. */
-export const newestFirstNote = 'clients are giving up, so the newest requests are served first'
+export const newestFirstExplanation =
+  'clients are giving up, so the newest requests are served first'
 
 /** Counts the clients that wait in the backlogs and inside kids. */
-export function countWaiting({ listeners, kids }: ServerReport): number {
+export function countWaitingClients({ listeners, kids }: ServerReport): number {
   return [...listeners, ...kids].reduce((sum, { waiting }) => sum + waiting, 0)
 }
 

@@ -6,7 +6,7 @@
 import { setTimeout } from 'node:timers/promises'
 import { UsageError } from '../../common/errors.js'
 import { InspectorClient, parseMessage } from '../../system/processes/inspector-client.js'
-import { type ControlClient, RefusedError } from './client.js'
+import { type ControlClient, RequestRefusedError } from './client.js'
 
 /** A whole CPU profile arrives as one inspector message. */
 const maxMessageBytes = 500_000_000
@@ -32,8 +32,10 @@ export function requireRedirectedOutput(kind: keyof typeof exampleFileNames): vo
   )
 }
 
-/** Profiles a kid's CPU for `seconds` and writes the result. @throws UsageError, RefusedError */
-export async function saveProfile(
+/**
+ * Profiles a kid's CPU for `seconds` and writes the result. @throws UsageError, RequestRefusedError
+ */
+export async function saveCpuProfile(
   control: ControlClient,
   kid: string,
   seconds: number,
@@ -50,7 +52,7 @@ export async function saveProfile(
 }
 
 /** Streams a kid's heap snapshot in chunks, because it may not fit into this process's memory. */
-export async function saveHeap(control: ControlClient, kid: string, write: WriteOutput) {
+export async function saveHeapSnapshot(control: ControlClient, kid: string, write: WriteOutput) {
   requireRedirectedOutput('heap')
   await withKidInspector(control, kid, 'heap', async (client) => {
     client.on('HeapProfiler.addHeapSnapshotChunk', (message) => {
@@ -61,14 +63,14 @@ export async function saveHeap(control: ControlClient, kid: string, write: Write
   })
 }
 
-/** Calls `use` with a client for the kid's inspector. @throws UsageError, RefusedError */
+/** Calls `use` with a client for the kid's inspector. @throws UsageError, RequestRefusedError */
 export async function withKidInspector(
   control: ControlClient,
   kid: string,
   kind: keyof typeof exampleFileNames,
   use: (client: InspectorClient) => Promise<void>,
 ): Promise<void> {
-  await control.withEndpoint(`/kids/${kid}/inspector?for=${kind}`, async (address) => {
+  await control.withTemporaryEndpoint(`/kids/${kid}/inspector?for=${kind}`, async (address) => {
     const client = await InspectorClient.open(
       address,
       maxMessageBytes,
@@ -77,7 +79,7 @@ export async function withKidInspector(
     try {
       await use(client)
     } catch {
-      throw new RefusedError(`kid ${kid} has exited, or its ${kind} is too large`)
+      throw new RequestRefusedError(`kid ${kid} has exited, or its ${kind} is too large`)
     } finally {
       client.close()
     }

@@ -1,13 +1,13 @@
 /** Formats the result of `preforkd ctl leaks`. Pure. */
 
 import { formatBytes } from '../../common/format.js'
-import type { KidLeaks } from '../../parent/reporting/figures.js'
+import type { KidLeaks } from '../../parent/reporting/feature-stats.js'
 
-export function leaksText({ kids }: { readonly kids: readonly KidLeaks[] }): string {
-  return kids.map(kidLeaksText).join('')
+export function formatLeakReport({ kids }: { readonly kids: readonly KidLeaks[] }): string {
+  return kids.map(formatKidLeaks).join('')
 }
 
-function kidLeaksText({ kid, sample }: KidLeaks): string {
+function formatKidLeaks({ kid, sample }: KidLeaks): string {
   if (sample === undefined) return `kid ${kid}: not checked, because it has exited or is blocked\n`
   const { seconds, heapUsed, heapLimit, growth } = sample
   const heap = `heap at ${formatBytes(heapUsed)} of ${formatBytes(heapLimit)}`

@@ -1,9 +1,9 @@
 /** What commands make of the state of a server in a list. Pure. */
 
-import type { MemberReport, ServerState } from '../../features/admin/list-report.js'
+import type { ListMemberReport, ServerState } from '../../features/admin/list-report.js'
 
 /** Whether the server is starting, or waits for its next start. */
-export function isAboutToRun(member: MemberReport | undefined): boolean {
+export function isAboutToStart(member: ListMemberReport | undefined): boolean {
   return member?.state === 'starting' || member?.state === 'resting'
 }
 

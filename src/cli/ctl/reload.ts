@@ -1,19 +1,22 @@
-/** `preforkd reload` and `restart`: requests a reload, and shows the check's progress while it waits. */
+/**
+ * `preforkd reload` and `restart`: requests a reload, and shows the check's progress while it
+ * waits.
+ */
 
 import { setTimeout as sleep } from 'node:timers/promises'
 import { supportsCanary } from '../../compat/server-status.js'
-import { checkDurationMs } from '../../core/rollout/verdict.js'
+import { defaultCheckDurationMs } from '../../core/rollout/verdict.js'
 import type { ServerReport } from '../../features/admin/report/report.js'
 import { validateReloadMode } from '../../parent/server/reload-mode.js'
 import type { ReloadReport } from '../../parent/server/reloads.js'
-import { canaryHeadline, comparisonText } from './canary-text.js'
-import { type ControlClient, RefusedError } from './client.js'
-import { printReloadCuts } from './cuts.js'
+import { formatCanaryHeadline, formatFailureComparison } from './canary-text.js'
+import { type ControlClient, RequestRefusedError } from './client.js'
 import { warnAboutOtherRelease } from './deploy-warnings.js'
+import { printDrainCutsAfterReload } from './drain-cuts.js'
 
 /** The inputs of the reload command. */
 export interface ReloadContext {
-  readonly control: ControlClient
+  readonly controlClient: ControlClient
   readonly json: boolean
   readonly force?: boolean | undefined
   readonly canary?: string | undefined
@@ -25,7 +28,7 @@ export interface ReloadContext {
 }
 
 /** Older servers send none of these. */
-interface ReloadAnswer extends Partial<ReloadReport> {
+interface ReloadResponse extends Partial<ReloadReport> {
   readonly warnings?: readonly string[]
 }
 
@@ -34,26 +37,26 @@ const canaryCommandsHint =
 
 const pollIntervalMs = 500
 /** The target number of progress lines, subject to the minimum and maximum interval below. */
-const progressLines = 30
+const targetProgressLineCount = 30
 const minLineIntervalMs = 2_000
 const maxLineIntervalMs = 60_000
 
-/** @throws UsageError, NoServerError, RefusedError */
+/** @throws UsageError, NoServerError, RequestRefusedError */
 export async function runReload(context: ReloadContext): Promise<void> {
-  const { control, json, force = false, canary, env, signal, write } = context
+  const { controlClient, json, force = false, canary, env, signal, write } = context
   validateReloadMode({ force, canary })
-  const reportBefore = await control.get<ServerReport>('/status').catch((error: unknown) => {
+  const reportBefore = await controlClient.get<ServerReport>('/status').catch((error: unknown) => {
     // A server that cannot report its status may still reload.
-    if (!(error instanceof RefusedError)) throw error
+    if (!(error instanceof RequestRefusedError)) throw error
     return undefined
   })
   if (canary !== undefined && !supportsCanary(reportBefore)) {
-    throw new RefusedError(
-      `the server at ${control.path} runs a preforkd version without canary support`,
+    throw new RequestRefusedError(
+      `the server at ${controlClient.path} runs a preforkd version without canary support`,
     )
   }
   // An older server lacks this route too. It would reject the body with a misleading message.
-  if (env !== undefined) await control.get('/configuration')
+  if (env !== undefined) await controlClient.get('/configuration')
   const query = new URLSearchParams()
   if (force) query.set('force', 'yes')
   if (canary !== undefined) query.set('canary', canary)
@@ -62,16 +65,16 @@ export async function runReload(context: ReloadContext): Promise<void> {
   const progress = json ? undefined : showProgress(context, reportBefore, doneController.signal)
   try {
     const route = env === undefined ? '/reload' : '/environment'
-    const answer = await control.postAndWait(
+    const answer = await controlClient.postAndWait(
       query.size === 0 ? route : `${route}?${query}`,
       signal,
       env,
     )
-    const { warnings = [], ...report } = answer as ReloadAnswer
-    const lines = [describeResult(report), ...warnings]
+    const { warnings = [], ...report } = answer as ReloadResponse
+    const lines = [describeReloadResult(report), ...warnings]
     write(json ? `${JSON.stringify(answer)}\n` : `${lines.join('\n')}\n`)
-    await warnAboutOtherRelease(control)
-    if (!json) await printReloadCuts(control, startedAt, write)
+    await warnAboutOtherRelease(controlClient)
+    if (!json) await printDrainCutsAfterReload(controlClient, startedAt, write)
   } catch (error) {
     if (!signal?.aborted) throw error
   } finally {
@@ -80,36 +83,36 @@ export async function runReload(context: ReloadContext): Promise<void> {
   }
 }
 
-function describeResult({ release, check }: ReloadAnswer): string {
+function describeReloadResult({ release, check }: ReloadResponse): string {
   if (check === undefined) return 'reloaded'
   const verdict = check.verdict === 'passed' ? 'passed the check' : 'was not checked'
   return `reloaded; ${release} ${verdict}: ${check.detail}`
 }
 
 async function showProgress(
-  { control, write }: ReloadContext,
+  { controlClient, write }: ReloadContext,
   before: ServerReport | undefined,
   done: AbortSignal,
 ): Promise<void> {
   let nextLineAt: number | undefined
   while (await sleep(pollIntervalMs, true, { signal: done }).catch(() => false)) {
     // If the server is gone, the reload request reports that.
-    const report = await control.get<ServerReport>('/status').catch(() => undefined)
+    const report = await controlClient.get<ServerReport>('/status').catch(() => undefined)
     const canary = report?.canary
     if (done.aborted || !report || !canary?.since) continue
     // This canary belongs to the previous reload, which the new one is about to abort.
     if (canary.new.generation === before?.canary?.new.generation) continue
     if (nextLineAt !== undefined && report.now < nextLineAt) continue
-    const progress = `${canaryHeadline(canary, report.now)}; ${comparisonText(canary)}\n`
+    const progress = `${formatCanaryHeadline(canary, report.now)}; ${formatFailureComparison(canary)}\n`
     if (canary.durationMs > 0) {
       write(`canary: ${progress}`)
       if (nextLineAt === undefined) write(canaryCommandsHint)
     } else {
       // Only a check that takes longer than usual. Scripts expect stdout to begin with the result.
-      if (report.now < canary.since + checkDurationMs + pollIntervalMs) continue
+      if (report.now < canary.since + defaultCheckDurationMs + pollIntervalMs) continue
       process.stderr.write(`preforkd: ${progress}`)
     }
-    const intervalMs = Math.max(minLineIntervalMs, canary.durationMs / progressLines)
+    const intervalMs = Math.max(minLineIntervalMs, canary.durationMs / targetProgressLineCount)
     nextLineAt = report.now + Math.min(maxLineIntervalMs, intervalMs)
   }
 }

@@ -1,7 +1,7 @@
 /** Formats a scheduled job's runs for `status` and `list`. Pure. */
 
 import { formatDuration } from '../../common/format.js'
-import type { RunResult, ScheduleReport } from '../../parent/reporting/figures.js'
+import type { RunResult, ScheduleReport } from '../../parent/reporting/feature-stats.js'
 import { formatTimestamp } from './format.js'
 
 /** `ok at 03:00:00`, `failed with exit code 2 at 03:00:00`, or `-`. */

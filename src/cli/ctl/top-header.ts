@@ -1,65 +1,67 @@
 /** The header of the `preforkd top` screen: server-wide figures, most important first. Pure. */
 
-import { sparklineBar } from '../../common/columns.js'
+import { sparklineBarFor } from '../../common/columns.js'
 import { formatBytes, formatDuration, formatPercent, formatRounded } from '../../common/format.js'
 import { loggedOverloadSince } from '../../compat/server-status.js'
 import { assessHealth } from '../../features/admin/report/health.js'
 import type { KidReport, ServerReport } from '../../features/admin/report/report.js'
-import type { Sample } from '../../features/admin/report/samples.js'
-import { canaryHeadline, comparisonLines } from './canary-text.js'
+import type { StatusSample } from '../../features/admin/report/samples.js'
+import { formatCanaryHeadline, formatComparisonTable } from './canary-text.js'
 import {
   countKidsByState,
-  countWaiting,
+  countWaitingClients,
   formatLatency,
-  newestFirstNote,
+  newestFirstExplanation,
   pluralize,
 } from './format.js'
-import { type Span, type Style, wrapParagraph, wrapSpans } from './top-style.js'
+import { type TextSpan, type TextStyle, wrapParagraph, wrapSpans } from './top-style.js'
 import type { ViewState } from './top-view.js'
 
 /** The time span of the sparklines. */
 const sparklineSeconds = 120
 
 /** The colour of each kid state, and its symbol for when there is no room for a table row. */
-export const stateStyles: Readonly<Record<KidReport['state'], { style?: Style; sign: string }>> = {
-  late: { style: 'late', sign: '!' },
-  killed: { style: 'lost', sign: 'x' },
-  busy: { style: 'busy', sign: '#' },
-  ordered: { style: 'busy', sign: '#' },
-  idle: { sign: '.' },
-  pending: { sign: '+' },
-  leaving: { style: 'dim', sign: '-' },
+export const stateStyles: Readonly<
+  Record<KidReport['state'], { style?: TextStyle; symbol: string }>
+> = {
+  late: { style: 'late', symbol: '!' },
+  killed: { style: 'lost', symbol: 'x' },
+  busy: { style: 'busy', symbol: '#' },
+  ordered: { style: 'busy', symbol: '#' },
+  idle: { symbol: '.' },
+  pending: { symbol: '+' },
+  leaving: { style: 'dim', symbol: '-' },
 }
 
 const healthStyles = { good: 'good', warn: 'late', bad: 'lost' } as const
 
 /** Draws a sparkline of the last `width` values, scaled to their maximum. */
-export function sparkline(values: readonly number[], width: number): string {
+export function drawSparkline(values: readonly number[], width: number): string {
   const shownValues = values.slice(-width)
   const max = Math.max(1, ...shownValues)
-  return shownValues.map((value) => sparklineBar(value / max)).join('')
+  return shownValues.map((value) => sparklineBarFor(value / max)).join('')
 }
 
 /** Builds the header lines. */
 export function headerLines(
   report: ServerReport,
-  samples: readonly Sample[],
+  samples: readonly StatusSample[],
   columns: number,
-  { isPaused, hasGone }: Pick<ViewState, 'isPaused' | 'hasGone'>,
+  { isPaused, isServerGone }: Pick<ViewState, 'isPaused' | 'isServerGone'>,
 ) {
   const { counters, now } = report
-  const waitingCount = countWaiting(report)
+  const waitingCount = countWaitingClients(report)
   const overloadSince = loggedOverloadSince(report)
   const isOverloaded = overloadSince > 0
   const reason = report.newestFirst
-    ? newestFirstNote
+    ? newestFirstExplanation
     : 'all kids are busy and connections are waiting'
   const overloadText = `overloaded for ${formatDuration(now - overloadSince, 'short')}: ${reason}`
   const { findings = [] } = report
   const health = assessHealth(report)
-  const title: Span[] = [
+  const title: TextSpan[] = [
     { text: `preforkd${report.name === '' ? '' : ` ${report.name}`}`, style: 'bold' },
-    ...(hasGone ? [{ text: 'DISCONNECTED', style: 'lost' as const }] : []),
+    ...(isServerGone ? [{ text: 'DISCONNECTED', style: 'lost' as const }] : []),
     ...(isPaused ? [{ text: 'PAUSED', style: 'late' as const }] : []),
     { text: health.title, style: healthStyles[health.kind] },
     `up ${formatDuration(now - report.startedAt, 'short')}`,
@@ -78,7 +80,7 @@ export function headerLines(
     ...findings.flatMap(({ kind, text }) =>
       wrapParagraph(text, kind === 'bad' ? 'lost' : 'late', columns),
     ),
-    ...[requestParts(report), traffic, kidParts(report), failureParts(report, samples)].flatMap(
+    ...[requestSpans(report), traffic, kidSpans(report), failureSpans(report, samples)].flatMap(
       (parts) => wrapSpans(parts, columns),
     ),
     ...canaryLines(report, columns),
@@ -86,15 +88,15 @@ export function headerLines(
   ]
 }
 
-function canaryLines({ canary, now }: ServerReport, columns: number): Span[][] {
+function canaryLines({ canary, now }: ServerReport, columns: number): TextSpan[][] {
   if (!canary) return []
   return [
-    ...wrapParagraph(`canary: ${canaryHeadline(canary, now)}`, 'bold', columns),
-    ...comparisonLines(canary).map((line) => [line]),
+    ...wrapParagraph(`canary: ${formatCanaryHeadline(canary, now)}`, 'bold', columns),
+    ...formatComparisonTable(canary).map((line) => [line]),
   ]
 }
 
-function requestParts(report: ServerReport): Span[] {
+function requestSpans(report: ServerReport): TextSpan[] {
   const { requests } = report
   if (requests === undefined) return []
   const { perSecond, p50, p99, shareOf5xx } = requests
@@ -107,7 +109,7 @@ function requestParts(report: ServerReport): Span[] {
   ]
 }
 
-function kidParts(report: ServerReport): Span[] {
+function kidSpans(report: ServerReport): TextSpan[] {
   const { kids, maxKids } = report
   const states = countKidsByState(report)
   const names = Object.keys(stateStyles) as KidReport['state'][]
@@ -125,10 +127,10 @@ function kidParts(report: ServerReport): Span[] {
 }
 
 /** Failure counters. Each is coloured if it has grown in the last 10 minutes. */
-function failureParts(
+function failureSpans(
   { counters, crashes, rss, load }: ServerReport,
-  samples: readonly Sample[],
-): Span[] {
+  samples: readonly StatusSample[],
+): TextSpan[] {
   const hasGrown = (name: 'lost' | 'shed' | 'gaveUp') =>
     (samples.at(-1)?.[name] ?? 0) > (samples[0]?.[name] ?? 0)
   const killCount = Object.values(counters.kills).reduce((a, b) => a + b, 0)
@@ -143,16 +145,16 @@ function failureParts(
   ]
 }
 
-function sparklineRows(samples: readonly Sample[], columns: number): Span[][] {
+function sparklineRows(samples: readonly StatusSample[], columns: number): TextSpan[][] {
   const width = Math.max(10, Math.min(sparklineSeconds, columns - 22))
   const recentSamples = samples.slice(-width - 1)
   const acceptedSeries = recentSamples
     .slice(1)
     .map((sample, at) => sample.accepted - (recentSamples[at]?.accepted ?? 0))
   const queue = recentSamples.slice(1).map((sample) => sample.waiting)
-  const sparklineRow = (name: string, values: readonly number[]): Span[] => [
+  const sparklineRow = (name: string, values: readonly number[]): TextSpan[] => [
     name.padEnd(11),
-    { text: sparkline(values, width), style: 'busy' },
+    { text: drawSparkline(values, width), style: 'busy' },
     ` max ${Math.max(0, ...values)}`,
   ]
   return [sparklineRow('accepted/s', acceptedSeries), sparklineRow('waiting', queue)]

@@ -3,23 +3,23 @@
 import { formatTable } from '../../common/columns.js'
 import { formatDuration } from '../../common/format.js'
 import type { KidReport, ServerReport } from '../../features/admin/report/report.js'
-import type { Sample } from '../../features/admin/report/samples.js'
-import type { RequestRecord, RequestRecords } from '../../parent/reporting/figures.js'
-import { type EventReport, eventText, kidColumns } from './reports.js'
+import type { StatusSample } from '../../features/admin/report/samples.js'
+import type { RequestRecord, RequestRecords } from '../../parent/reporting/feature-stats.js'
+import { type EventReport, formatEventLine, kidColumns } from './format-reports.js'
 import { headerLines, stateStyles } from './top-header.js'
-import { renderLine, type Span, type TerminalScreen, wrapSpans } from './top-style.js'
+import { renderLine, type TerminalScreen, type TextSpan, wrapSpans } from './top-style.js'
 import { keyBindings, sortKids, type ViewState } from './top-view.js'
 
 /** The server data that the screen shows. */
 export interface ScreenData {
   readonly report: ServerReport
-  readonly samples: readonly Sample[]
+  readonly samples: readonly StatusSample[]
   readonly events: readonly EventReport[]
 }
 
-const maxEvents = 6
+const maxShownEvents = 6
 /** How many failed or slow requests are shown, and for how long. */
-const maxRequests = 4
+const maxShownRequests = 4
 const recentWindowMs = 600_000
 /** The columns to drop on a narrow terminal, in order. */
 const droppableColumns = [
@@ -39,24 +39,24 @@ const droppableColumns = [
 /** Renders at most `rows` lines, none wider than `columns`. */
 export function renderScreen(data: ScreenData, view: ViewState, screen: TerminalScreen): string[] {
   const { columns, rows } = screen
-  const line = (...parts: Span[]) => renderLine(parts, screen)
+  const line = (...parts: TextSpan[]) => renderLine(parts, screen)
   const header = headerLines(data.report, data.samples, columns, view).map((parts) =>
     line(...parts),
   )
   const footer = line(footerText(view))
   if (view.showsHelp) {
     const help = keyBindings.map(([key, meaning]) => line(`  ${key.padEnd(10)}${meaning}`))
-    const signs = Object.entries(stateStyles).map(([state, { sign }]) => `${sign} ${state}`)
+    const signs = Object.entries(stateStyles).map(([state, { symbol }]) => `${symbol} ${state}`)
     help.push('', ...wrapSpans(['  kids:', ...signs], columns).map((parts) => line(...parts)))
     // The help has priority, so the header is truncated to make room for it.
     const linesAbove = header.slice(0, Math.max(1, rows - help.length - 2))
     return [...linesAbove, '', ...help, footer].slice(0, rows)
   }
   const freeRows = Math.max(0, rows - header.length - 2)
-  const requests = requestParts(data.report)
+  const requests = requestSpans(data.report)
   const linesBelow = [
-    ...requests.slice(0, Math.min(maxRequests, Math.floor(freeRows / 4))),
-    ...eventParts(data.events, Math.min(maxEvents, Math.floor(freeRows / 3))),
+    ...requests.slice(0, Math.min(maxShownRequests, Math.floor(freeRows / 4))),
+    ...eventSpans(data.events, Math.min(maxShownEvents, Math.floor(freeRows / 3))),
   ].map((part) => line(part))
   const kids = kidLines(data.report, view, screen, freeRows - linesBelow.length)
   const blankLines = new Array<string>(
@@ -66,7 +66,7 @@ export function renderScreen(data: ScreenData, view: ViewState, screen: Terminal
 }
 
 /** Recently failed requests, followed by the slowest. */
-function requestParts({ requests, now }: ServerReport): Span[] {
+function requestSpans({ requests, now }: ServerReport): TextSpan[] {
   const { failed = [], slow = [] }: Partial<RequestRecords> = requests ?? {}
   const isRecent = ({ until }: RequestRecord) => now - until < recentWindowMs
   return [
@@ -84,15 +84,15 @@ function requestParts({ requests, now }: ServerReport): Span[] {
 }
 
 /** The newest `maxCount` events. */
-function eventParts(events: readonly EventReport[], maxCount: number): Span[] {
+function eventSpans(events: readonly EventReport[], maxCount: number): TextSpan[] {
   return events.slice(Math.max(0, events.length - maxCount)).map((event) => ({
-    text: eventText(event),
-    style: problemKinds.includes(event.kind) ? 'late' : 'dim',
+    text: formatEventLine(event),
+    style: problemEventKinds.includes(event.kind) ? 'late' : 'dim',
   }))
 }
 
 /** Event kinds that indicate a problem. */
-const problemKinds: readonly string[] = ['lost', 'kill', 'reloadFailed', 'shed']
+const problemEventKinds: readonly string[] = ['lost', 'kill', 'reloadFailed', 'shed']
 
 /**
  * The table of kids. If not all rows fit, one symbol per kid is drawn above it, and the table
@@ -106,17 +106,18 @@ function kidLines(
 ): string[] {
   const kids = sortKids(report.kids, view)
   const signs =
-    kids.length < freeRows ? [] : symbolLines(kids, screen).slice(0, Math.floor(freeRows / 2))
+    kids.length < freeRows ? [] : kidSymbolLines(kids, screen).slice(0, Math.floor(freeRows / 2))
   const [header, ...rows] = kidTableLines(kids, report.now, screen.columns)
   const kidRowCount = Math.max(0, freeRows - signs.length - 1)
-  const selectedIndex = kids.findIndex(({ number }) => number === view.chosen)
+  const selectedIndex = kids.findIndex(({ number }) => number === view.selectedKid)
   const firstIndex = Math.max(0, selectedIndex - kidRowCount + 1)
   const lines = rows.slice(firstIndex, firstIndex + kidRowCount).map((text, at) => {
     const kid = kids[firstIndex + at]
     if (kid === undefined) return ''
-    if (kid.number !== view.chosen) return renderLine(colourState(text, kid, header ?? ''), screen)
+    if (kid.number !== view.selectedKid)
+      return renderLine(colourState(text, kid, header ?? ''), screen)
     // Without colour, `>` marks the selected kid.
-    const markedText = screen.colour ? text.padEnd(screen.columns) : `>${text.slice(1)}`
+    const markedText = screen.hasColors ? text.padEnd(screen.columns) : `>${text.slice(1)}`
     return renderLine([{ text: markedText, style: 'chosen' }], screen)
   })
   return [...signs, renderLine([{ text: header ?? '', style: 'bold' }], screen), ...lines].slice(
@@ -125,9 +126,9 @@ function kidLines(
   )
 }
 
-function symbolLines(kids: readonly KidReport[], screen: TerminalScreen): string[] {
+function kidSymbolLines(kids: readonly KidReport[], screen: TerminalScreen): string[] {
   const signs = kids.map(({ state }) => ({
-    text: stateStyles[state]?.sign ?? '?',
+    text: stateStyles[state]?.symbol ?? '?',
     style: stateStyles[state]?.style,
   }))
   return wrapSpans(signs, screen.columns, '').map((parts) => renderLine(parts, screen))
@@ -138,7 +139,7 @@ function kidTableLines(kids: readonly KidReport[], now: number, columns: number)
   let shownColumns = kidColumns(now, kids)
   if (kids.some((kid) => kid.requests !== undefined)) {
     const text = (kid: KidReport) => `${Math.round(kid.requests?.perSecond ?? 0)}`
-    shownColumns.splice(6, 0, { title: 'req/s', right: true, text })
+    shownColumns.splice(6, 0, { title: 'req/s', isRightAligned: true, text })
   }
   if (kids.every((kid) => kid.eventLoop === undefined)) {
     shownColumns = shownColumns.filter(({ title }) => title !== 'elu' && title !== 'delay')
@@ -154,7 +155,7 @@ function kidTableLines(kids: readonly KidReport[], now: number, columns: number)
 }
 
 /** Colours the state in a table row, locating it by the column's header. */
-function colourState(text: string, { state }: KidReport, header: string): Span[] {
+function colourState(text: string, { state }: KidReport, header: string): TextSpan[] {
   const stateOffset = header.indexOf(' state') + 1
   // The text may be "hangs" instead of the state's name, so search for its end.
   const end = stateOffset + text.slice(stateOffset).search(/ |$/)
@@ -165,9 +166,15 @@ function colourState(text: string, { state }: KidReport, header: string): Span[]
   ]
 }
 
-function footerText({ question, message, isPaused, showsHelp, sort }: ViewState): string {
-  if (question !== undefined) {
-    return `${question.text}?${question.mayBeAnswered ? ' y or n' : ''}`
+function footerText({
+  pendingConfirmation,
+  message,
+  isPaused,
+  showsHelp,
+  sort,
+}: ViewState): string {
+  if (pendingConfirmation !== undefined) {
+    return `${pendingConfirmation.text}?${pendingConfirmation.acceptsAnswer ? ' y or n' : ''}`
   }
   if (message !== '') return message
   if (showsHelp) return 'Escape closes this help'

@@ -16,35 +16,43 @@ const sgrCodes = {
   late: '1;38;5;166',
   lost: '1;38;5;196',
 } as const
-export type Style = keyof typeof sgrCodes
+export type TextStyle = keyof typeof sgrCodes
 
 /** A piece of a line: plain or styled text. */
-export type Span = string | { readonly text: string; readonly style: Style | undefined }
+export type TextSpan = string | { readonly text: string; readonly style: TextStyle | undefined }
 
 export interface TerminalScreen {
   readonly columns: number
   readonly rows: number
   /** Whether to use ANSI colours. */
-  readonly colour: boolean
+  readonly hasColors: boolean
 }
 
 /** Renders one screen line, truncated to the terminal's width. */
-export function renderLine(parts: readonly Span[], { columns, colour }: TerminalScreen): string {
+export function renderLine(
+  parts: readonly TextSpan[],
+  { columns, hasColors }: TerminalScreen,
+): string {
   let remainingColumns = columns
   return parts
     .map((part) => {
       const { text, style } = typeof part === 'string' ? { text: part, style: undefined } : part
       const visibleChars = [...text].slice(0, remainingColumns)
       remainingColumns -= visibleChars.length
-      if (!colour || style === undefined || visibleChars.length === 0) return visibleChars.join('')
+      if (!hasColors || style === undefined || visibleChars.length === 0)
+        return visibleChars.join('')
       return `\x1b[${sgrCodes[style]}m${visibleChars.join('')}\x1b[0m`
     })
     .join('')
 }
 
 /** Joins items with `separator` and wraps them onto as many lines as needed. */
-export function wrapSpans(items: readonly Span[], columns: number, separator = '  '): Span[][] {
-  const lines: Span[][] = []
+export function wrapSpans(
+  items: readonly TextSpan[],
+  columns: number,
+  separator = '  ',
+): TextSpan[][] {
+  const lines: TextSpan[][] = []
   let usedColumns = Number.POSITIVE_INFINITY
   for (const item of items) {
     const { length } = [...(typeof item === 'string' ? item : item.text)]
@@ -60,7 +68,7 @@ export function wrapSpans(items: readonly Span[], columns: number, separator = '
 }
 
 /** Word-wraps styled text. */
-export function wrapParagraph(text: string, style: Style, columns: number): Span[][] {
+export function wrapParagraph(text: string, style: TextStyle, columns: number): TextSpan[][] {
   const lines = wrapSpans(text.split(' '), columns, ' ')
   return lines.map((words) => [{ text: words.join(''), style }])
 }

@@ -26,21 +26,21 @@ export interface ConfirmationPrompt {
   /** The action to run if the user answers `y`. */
   readonly action: AdminAction
   /** False at first, because an immediate keypress was probably meant for another window. */
-  readonly mayBeAnswered: boolean
+  readonly acceptsAnswer: boolean
 }
 
 export interface ViewState {
   readonly sort: SortKey
   /** The selected kid, which recycle and kill apply to. */
-  readonly chosen: number | undefined
+  readonly selectedKid: number | undefined
   readonly isPaused: boolean
   /**
    * The server has closed the event stream. This is detected even while the display is paused and
    * not polling.
    */
-  readonly hasGone: boolean
+  readonly isServerGone: boolean
   readonly showsHelp: boolean
-  readonly question: ConfirmationPrompt | undefined
+  readonly pendingConfirmation: ConfirmationPrompt | undefined
   /** The result of the last action. */
   readonly message: string
 }
@@ -55,11 +55,11 @@ export interface AdminAction {
 
 export const initialView: ViewState = {
   sort: 'kid',
-  chosen: undefined,
+  selectedKid: undefined,
   isPaused: false,
-  hasGone: false,
+  isServerGone: false,
   showsHelp: false,
-  question: undefined,
+  pendingConfirmation: undefined,
   message: '',
 }
 
@@ -91,7 +91,7 @@ export function sortKids(kids: readonly KidReport[], { sort }: ViewState): KidRe
 export interface KeyResult {
   readonly view: ViewState
   readonly action?: AdminAction
-  readonly quits?: true
+  readonly shouldQuit?: true
 }
 
 /**
@@ -99,11 +99,11 @@ export interface KeyResult {
  * in display order.
  */
 export function handleKey(view: ViewState, key: string, kids: readonly KidReport[]): KeyResult {
-  if (view.question !== undefined) {
-    const { action, mayBeAnswered } = view.question
-    const answeredView = { ...view, question: undefined, message: '' }
+  if (view.pendingConfirmation !== undefined) {
+    const { action, acceptsAnswer } = view.pendingConfirmation
+    const answeredView = { ...view, pendingConfirmation: undefined, message: '' }
     if (key !== 'y') return { view: answeredView }
-    if (mayBeAnswered) return { view: answeredView, action }
+    if (acceptsAnswer) return { view: answeredView, action }
     return {
       view: {
         ...answeredView,
@@ -113,20 +113,20 @@ export function handleKey(view: ViewState, key: string, kids: readonly KidReport
   }
   const changeView = (changes: Partial<ViewState>): KeyResult => ({ view: { ...view, ...changes } })
   const askConfirmation = (text: string, action: AdminAction) =>
-    changeView({ question: { text, action, mayBeAnswered: false } })
-  const kid = kids.find(({ number }) => number === view.chosen)?.number
+    changeView({ pendingConfirmation: { text, action, acceptsAnswer: false } })
+  const kid = kids.find(({ number }) => number === view.selectedKid)?.number
   if (kid === undefined && (key === 'c' || key === 'k')) {
     return changeView({ message: 'select a kid first with the up and down keys' })
   }
   switch (key) {
     case 'q':
     case '\x03': // Ctrl-C
-      return { view, quits: true }
+      return { view, shouldQuit: true }
     case 'up':
     case 'down':
       return changeView({
         message: '',
-        chosen: moveSelection(kids, view.chosen, key === 'up' ? -1 : 1),
+        selectedKid: moveSelection(kids, view.selectedKid, key === 'up' ? -1 : 1),
       })
     case 's':
       return changeView({

@@ -3,10 +3,10 @@
 import { emitKeypressEvents } from 'node:readline'
 import { PreforkdError, UsageError } from '../../common/errors.js'
 import type { ServerReport } from '../../features/admin/report/report.js'
-import type { Sample } from '../../features/admin/report/samples.js'
+import type { StatusSample } from '../../features/admin/report/samples.js'
 import { ctlExitCodes } from './client.js'
 import { chooseServer } from './discovery.js'
-import type { EventReport } from './reports.js'
+import type { EventReport } from './format-reports.js'
 import { renderScreen } from './top-screen.js'
 import {
   type AdminAction,
@@ -40,7 +40,7 @@ export async function runTop(invocation: AdminInvocation): Promise<number> {
   const hasColour = !isDumb && !process.env.NO_COLOR
   let view: ViewState = initialView
   let report: ServerReport | undefined
-  let samples: readonly Sample[] = []
+  let samples: readonly StatusSample[] = []
   let events: readonly EventReport[] = []
   /** Whether top has taken over the terminal. */
   let ownsTerminal = false
@@ -52,7 +52,7 @@ export async function runTop(invocation: AdminInvocation): Promise<number> {
     const lines = renderScreen({ report, samples, events }, view, {
       columns,
       rows,
-      colour: hasColour,
+      hasColors: hasColour,
     })
     // Overwrite each line and erase its remainder, because clearing the screen would flicker.
     if (isDumb) stdout.write(`${lines.join('\n')}\n\n`)
@@ -62,11 +62,11 @@ export async function runTop(invocation: AdminInvocation): Promise<number> {
     const lastSampleAt = samples.at(-1)?.at ?? 0
     const [latest, newSamples] = await Promise.all([
       control.get<ServerReport>('/status'),
-      control.get<Sample[]>(`/samples?after=${lastSampleAt}`),
+      control.get<StatusSample[]>(`/samples?after=${lastSampleAt}`),
     ])
     report = latest
     samples = [...samples, ...newSamples].slice(-maxSamples)
-    render({ hasGone: false })
+    render({ isServerGone: false })
   }
   const onEvent = (event: EventReport) => {
     // Kids start and exit all the time. Those events would push out the important ones.
@@ -85,8 +85,9 @@ export async function runTop(invocation: AdminInvocation): Promise<number> {
     render({ message })
   }
   /** Called once a confirmation has been on screen for `minConfirmDelayMs`. */
-  const enableAnswer = (question: ConfirmationPrompt) => {
-    if (view.question === question) render({ question: { ...question, mayBeAnswered: true } })
+  const enableConfirmation = (question: ConfirmationPrompt) => {
+    if (view.pendingConfirmation === question)
+      render({ pendingConfirmation: { ...question, acceptsAnswer: true } })
   }
   /** Restores the terminal. Idempotent. */
   const restoreTerminal = () => {
@@ -109,8 +110,8 @@ export async function runTop(invocation: AdminInvocation): Promise<number> {
   try {
     await new Promise<void>((end, fail) => {
       control
-        .events('?after=0', onEvent, subscription.signal)
-        .then(() => render({ hasGone: true }), fail)
+        .streamEvents('?after=0', onEvent, subscription.signal)
+        .then(() => render({ isServerGone: true }), fail)
       const timer = setInterval(() => {
         if (!view.isPaused) pollServer().catch(fail)
       }, refreshIntervalMs)
@@ -118,9 +119,10 @@ export async function runTop(invocation: AdminInvocation): Promise<number> {
       stdin.on('keypress', (text: string | undefined, key: { name?: string }) => {
         // Special keys have a name but no text.
         const result = handleKey(view, text ?? key.name ?? '', sortKids(report?.kids ?? [], view))
-        const { question } = result.view
-        if (result.quits) end()
-        if (question !== undefined) setTimeout(enableAnswer, minConfirmDelayMs, question).unref()
+        const { pendingConfirmation } = result.view
+        if (result.shouldQuit) end()
+        if (pendingConfirmation !== undefined)
+          setTimeout(enableConfirmation, minConfirmDelayMs, pendingConfirmation).unref()
         // Not awaited, because a reload takes a while.
         if (result.action !== undefined) void runAction(result.action)
         render({ ...result.view, ...(result.action && { message: 'waiting for the server' }) })

@@ -70,7 +70,7 @@ export const commandUsages = {
 export type CommandName = keyof typeof commandUsages
 
 /** These take a server's name. Without one, they apply to all servers of a configuration file. */
-export const listCommands: readonly string[] = [
+export const serverListCommands: readonly string[] = [
   'status',
   'start',
   'reload',
@@ -89,7 +89,7 @@ export function extractServerName(invocation: AdminInvocation): AdminInvocation 
   throwUsageErrorIf(only !== undefined && only !== name, '--only and --name must not differ')
   const [command = ''] = args
   const index = tool === 'top' ? 0 : command === 'stop' && args[1] === 'now' ? 2 : 1
-  const word = tool === 'top' || listCommands.includes(command) ? args[index] : undefined
+  const word = tool === 'top' || serverListCommands.includes(command) ? args[index] : undefined
   if (word !== undefined && control === undefined && (name ?? word) === word) {
     return { ...invocation, name: word, args: args.filter((_, i) => i !== index) }
   }
@@ -97,7 +97,7 @@ export function extractServerName(invocation: AdminInvocation): AdminInvocation 
 }
 
 /** The help text: one line per command with its description. */
-export function commandList(): string {
+export function formatCommandList(): string {
   const rows = Object.entries(commandUsages).map(([name, [argSpec, meaning]]) => [
     `${name} ${argSpec}`.trimEnd(),
     meaning,

@@ -5,19 +5,24 @@
 
 import { closeSync } from 'node:fs'
 import { join } from 'node:path'
-import { exitCodes, reasonOf } from '../../common/errors.js'
+import { exitCodes, firstLineOfError } from '../../common/errors.js'
 import { openForAppending } from '../../features/logs/log-file.js'
 import { redirectOutput } from '../../features/logs/system/standard-streams.js'
 import type { Service } from '../../features/service/service.js'
 import { formatListenAddress } from '../../options/listen-address.js'
 import type { Options } from '../../options/registry.js'
-import type { StartedServer } from '../several/servers.js'
+import type { StartedServer } from '../multi-server/servers.js'
 import { createSupervisorStateName } from '../state/server-record.js'
 import { makeLogDirectory } from '../state/state-directory.js'
-import { type DaemonReport, isCommandWaiting, type ServerFailure, sendReport } from './reports.js'
+import {
+  type DaemonReport,
+  isLaunchingCommandWaiting,
+  type ServerFailure,
+  sendReport,
+} from './reports.js'
 
 /** The size at which the files in the state directory are rotated. */
-const defaultMaxBytes = 10_000_000
+const defaultMaxLogBytes = 10_000_000
 
 /** The options of a log in the state directory. */
 interface DefaultLog {
@@ -27,7 +32,10 @@ interface DefaultLog {
 
 /** @throws UsageError if the state directory cannot be created */
 function createDefaultLog(env: NodeJS.ProcessEnv, stateName: string): DefaultLog {
-  return { logFile: join(makeLogDirectory(env), `${stateName}.log`), logMaxSize: defaultMaxBytes }
+  return {
+    logFile: join(makeLogDirectory(env), `${stateName}.log`),
+    logMaxSize: defaultMaxLogBytes,
+  }
 }
 
 /**
@@ -43,11 +51,11 @@ export function withDaemonLogs(
   const result = { ...options }
   if (logFile === '-') {
     result.logFile = createDefaultLog(env, stateName).logFile
-    if (!given.includes('logMaxSize')) result.logMaxSize = defaultMaxBytes
+    if (!given.includes('logMaxSize')) result.logMaxSize = defaultMaxLogBytes
   }
   if (accessLog === '-') {
     result.accessLog = createDefaultLog(env, `${stateName}.access`).logFile
-    if (!given.includes('accessLogMaxSize')) result.accessLogMaxSize = defaultMaxBytes
+    if (!given.includes('accessLogMaxSize')) result.accessLogMaxSize = defaultMaxLogBytes
   }
   return Object.freeze(result)
 }
@@ -57,10 +65,10 @@ export function detachWhenStarted(service: Service): void {
   const { server } = service
   const { name = '', logFile = '' } = server.options
   const detach = (report?: DaemonReport) =>
-    detachFromCommand(logFile, report, (message) =>
+    detachFromLaunchingCommand(logFile, report, (message) =>
       server.log.warn({ event: 'log.redirect_failed' }, message),
     )
-  if (!isCommandWaiting()) {
+  if (!isLaunchingCommandWaiting()) {
     detach()
     return
   }
@@ -76,26 +84,28 @@ export function detachWhenStarted(service: Service): void {
   })
 }
 
-/** The parts of a `ListRun` that make its supervisor a daemon. @throws UsageError */
+/** The parts of a `ListRunOptions` that make its supervisor a daemon. @throws UsageError */
 export function prepareDaemonList(file: string, env: NodeJS.ProcessEnv) {
   const logOptions = createDefaultLog(env, createSupervisorStateName(file))
   sendReport({ type: 'listStarting' })
   const onStarted = (servers: readonly StartedServer[]) => {
     const report = { type: 'listStarted', failures: servers.flatMap(toFailure) } as const
-    detachFromCommand(logOptions.logFile, report, (message) => console.error(message))
+    detachFromLaunchingCommand(logOptions.logFile, report, (message) => console.error(message))
   }
   return { logOptions, onStarted }
 }
 
-function toFailure({ name, state, code }: StartedServer): ServerFailure[] {
+function toFailure({ name, state, lastExitCode }: StartedServer): ServerFailure[] {
   // A job may have finished already.
   if (state === 'up' || state === 'ended') return []
   // A server that retries by itself has no exit code yet.
-  return [{ name, exitCode: code || exitCodes.kidsCannotStart, isRetried: state !== 'failed' }]
+  return [
+    { name, exitCode: lastExitCode || exitCodes.kidsCannotStart, isRetried: state !== 'failed' },
+  ]
 }
 
 /** Sends the last report, and redirects all further output to `logFile`. */
-function detachFromCommand(
+function detachFromLaunchingCommand(
   logFile: string,
   report: DaemonReport | undefined,
   warn: (message: string) => void,
@@ -106,6 +116,6 @@ function detachFromCommand(
     redirectOutput(fd)
     closeSync(fd)
   } catch (error) {
-    warn(`this process's own stdout and stderr do not go to the log: ${reasonOf(error)}`)
+    warn(`this process's own stdout and stderr do not go to the log: ${firstLineOfError(error)}`)
   }
 }

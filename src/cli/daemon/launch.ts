@@ -5,11 +5,11 @@ import { once } from 'node:events'
 import { Socket } from 'node:net'
 import { createInterface } from 'node:readline'
 import pTimeout from 'p-timeout'
-import { linkedDirectory, workingDirectory } from '../../common/directory.js'
-import { exitCodes, reasonOf, UsageError } from '../../common/errors.js'
+import { symlinkedWorkingDirectory, workingDirectory } from '../../common/directory.js'
+import { exitCodes, firstLineOfError, UsageError } from '../../common/errors.js'
 import { eofTimeoutMs } from '../../parent/kids/output-pipe.js'
 import { close, openPipe } from '../../system/descriptors.js'
-import { resolveOwnCommand } from '../../system/processes/own-command.js'
+import { resolvePreforkdCommand } from '../../system/processes/preforkd-command.js'
 import { onSpawnError, signalProcess, startProcess } from '../../system/processes/start-process.js'
 import type { Invocation } from '../run-server.js'
 import { writeCommandRecord } from '../state/command-record.js'
@@ -28,10 +28,10 @@ export async function launchDaemon({ argv, env, cwd }: Invocation): Promise<numb
   }
   closeUnnamedFdsOnExec(argv, env)
   const { readFd, writeFd } = openPipe()
-  const { node, script } = resolveOwnCommand()
-  const daemon = startProcess(node, [...process.execArgv, script, ...argv], {
+  const { nodePath, scriptPath } = resolvePreforkdCommand()
+  const daemon = startProcess(nodePath, [...process.execArgv, scriptPath, ...argv], {
     // This user may be unable to enter the directory that it is in, so inherit that if possible.
-    cwd: cwd === workingDirectory() ? linkedDirectory() : cwd,
+    cwd: cwd === workingDirectory() ? symlinkedWorkingDirectory() : cwd,
     env: { ...env, [daemonVariable]: '1' },
     detached: true,
     stdio: ['ignore', writeFd, writeFd],
@@ -66,7 +66,7 @@ export async function launchDaemon({ argv, env, cwd }: Invocation): Promise<numb
 function waitForExit(daemon: ChildProcess, outputClosed: Promise<unknown>): Promise<number> {
   return new Promise((resolve) => {
     onSpawnError(daemon, (error) => {
-      printError(`cannot start the daemon: ${reasonOf(error)}`)
+      printError(`cannot start the daemon: ${firstLineOfError(error)}`)
       resolve(exitCodes.failed)
     })
     daemon.once('exit', async (code, signal) => {

@@ -5,7 +5,7 @@
  */
 
 import { fstatSync, writeSync } from 'node:fs'
-import type { StartNotice } from '../../parent/server/copies.js'
+import type { StartNotice } from '../../parent/server/multiple-instances.js'
 
 /** Marks a daemon. The new parent of an upgrade and the servers of a list inherit it. */
 export const daemonVariable = 'PREFORKD_DAEMON'
@@ -36,12 +36,12 @@ const reportPrefix = '\0preforkd '
 const stdoutFd = 1
 
 /** False once the output goes to a log, as it does from the start after an upgrade. */
-export function isCommandWaiting(): boolean {
+export function isLaunchingCommandWaiting(): boolean {
   return fstatSync(stdoutFd).isFIFO()
 }
 
 export function sendReport(report: DaemonReport): void {
-  if (!isCommandWaiting()) return
+  if (!isLaunchingCommandWaiting()) return
   try {
     writeSync(stdoutFd, `${reportPrefix}${JSON.stringify(report)}\n`)
   } catch {

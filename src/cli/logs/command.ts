@@ -1,14 +1,16 @@
-/** `preforkd logs`: prints the last lines of one or more logs in order of time, and follows them. */
+/**
+ * `preforkd logs`: prints the last lines of one or more logs in order of time, and follows them.
+ */
 
 import { setTimeout as sleep } from 'node:timers/promises'
 import { isatty } from 'node:tty'
 import { findProjectOrDirectory } from '../../features/admin/project.js'
-import { escapeInvisible } from '../../parent/kids/sanitize.js'
+import { escapeInvisibleCharacters } from '../../parent/kids/sanitize.js'
 import { ctlExitCodes, NoServerError } from '../ctl/client.js'
 import { createJournalCommand } from '../state/log-destination.js'
 import { readServerRecords } from '../state/server-record.js'
-import { nameDirectory } from '../state/state-directory.js'
-import { formatAsJson, formatForPeople, hasLevel, type LogEntry } from './entries.js'
+import { appNameForDirectory } from '../state/state-directory.js'
+import { formatAsJson, formatHumanReadable, type LogEntry, meetsMinLevel } from './entries.js'
 import { type LogsRequest, parseLogsFlags } from './flags.js'
 import { LogReader } from './log-reader.js'
 import { mergeByTime } from './merge.js'
@@ -16,14 +18,14 @@ import {
   findRunningSources,
   isInProject,
   type LogSource,
-  type Selector,
+  type ServerSelector,
   selectSources,
 } from './sources.js'
 
 /** Polling also works on network file systems, and needs no inotify watch. */
 const pollIntervalMs = 200
 /** How many polls pass between searches for servers that were added to a list. */
-const pollsPerSearch = 5
+const pollsPerServerSearch = 5
 
 /** One file, and a server that writes to it. Several may. */
 interface OpenLog {
@@ -31,11 +33,12 @@ interface OpenLog {
   readonly reader: LogReader
 }
 
-interface SourcedEntry extends LogEntry {
+interface EntryWithSource extends LogEntry {
   readonly source: LogSource
 }
 
-const printNote = (text: string) => process.stderr.write(`preforkd: ${escapeInvisible(text)}\n`)
+const printNotice = (text: string) =>
+  process.stderr.write(`preforkd: ${escapeInvisibleCharacters(text)}\n`)
 
 /** Resolves to the exit code. With `--follow` it never does. @throws PreforkdError */
 export async function runLogs(argv: readonly string[], cwd: string): Promise<number> {
@@ -46,7 +49,7 @@ export async function runLogs(argv: readonly string[], cwd: string): Promise<num
     process.stdout.write(parsed)
     return ctlExitCodes.done
   }
-  const isAll = await meansAllServers(parsed.selector)
+  const isAll = await selectsAllServers(parsed.selector)
   const request = isAll ? { ...parsed, selector: {} } : parsed
   const { selector } = request
   const ownProject = findProjectOrDirectory(cwd)
@@ -67,23 +70,23 @@ export async function runLogs(argv: readonly string[], cwd: string): Promise<num
     Object.keys(selector).length === 0 &&
     !sources.some((each) => isInProject(each, ownProject))
   ) {
-    printNote(`no server belongs to ${ownProject.path}, so these are the logs of all servers`)
+    printNotice(`no server belongs to ${ownProject.path}, so these are the logs of all servers`)
   }
   const logs = new Map<string, OpenLog>()
   openNewLogs(logs, sources)
   const notes = sources.flatMap((source) => explainMissingLog(source, logs) ?? [])
-  for (const note of new Set(notes)) printNote(note)
+  for (const note of new Set(notes)) printNotice(note)
   if (![...logs.values()].some(({ reader }) => reader.exists || request.follow)) {
     return ctlExitCodes.refused
   }
-  await printOldEntries([...logs.values()], sources, request)
+  await printExistingEntries([...logs.values()], sources, request)
   if (request.follow) await followLogs(logs, findSources, request)
-  else if (isatty(1)) printNote('add -f to follow the log')
+  else if (isatty(1)) printNotice('add -f to follow the log')
   return ctlExitCodes.done
 }
 
 /** As in the other commands, a server with that name wins. */
-async function meansAllServers(selector: Selector): Promise<boolean> {
+async function selectsAllServers(selector: ServerSelector): Promise<boolean> {
   if (selector.name !== 'all' || Object.keys(selector).length > 1) return false
   const sources = [...(await findRunningSources(selector)), ...readServerRecords(process.env)]
   return !sources.some(({ name }) => name === 'all')
@@ -94,15 +97,15 @@ async function followLogs(
   findSources: () => LogSource[],
   request: LogsRequest,
 ): Promise<never> {
-  const laterRequest = { ...request, since: Date.now(), maxLines: Infinity }
+  const laterRequest = { ...request, sinceEpochMs: Date.now(), maxLines: Infinity }
   let sources = findSources()
   for (let poll = 1; ; poll++) {
     await sleep(pollIntervalMs)
-    if (poll % pollsPerSearch === 0) sources = findSources()
-    await printOldEntries(openNewLogs(logs, sources), sources, laterRequest)
+    if (poll % pollsPerServerSearch === 0) sources = findSources()
+    await printExistingEntries(openNewLogs(logs, sources), sources, laterRequest)
     const newEntries = [...logs.values()].map(async function* ({ reader, source }) {
       for await (const entries of withSource(reader.readNewEntries(), source)) {
-        yield entries.filter((entry) => isWanted(entry, request))
+        yield entries.filter((entry) => matchesLogFilters(entry, request))
       }
     })
     await printEntries(mergeByTime(newEntries), sources, request, 0)
@@ -113,27 +116,27 @@ async function followLogs(
 function openNewLogs(logs: Map<string, OpenLog>, sources: readonly LogSource[]): OpenLog[] {
   return sources.flatMap((source) => {
     if (source.log.kind !== 'file' || logs.has(source.log.path)) return []
-    const log = { source, reader: new LogReader(source.log.path, printNote) }
+    const log = { source, reader: new LogReader(source.log.path, printNotice) }
     logs.set(source.log.path, log)
     return [log]
   })
 }
 
-async function printOldEntries(
+async function printExistingEntries(
   logs: readonly OpenLog[],
   sources: readonly LogSource[],
   request: LogsRequest,
 ): Promise<void> {
-  const { since, maxLines } = request
+  const { sinceEpochMs, maxLines } = request
   const query = {
-    since,
+    sinceEpochMs,
     minCount: maxLines,
-    isWanted: (entry: LogEntry) => isWanted(entry, request),
+    matchesFilters: (entry: LogEntry) => matchesLogFilters(entry, request),
   }
-  const streams: AsyncGenerator<SourcedEntry[]>[] = []
+  const streams: AsyncGenerator<EntryWithSource[]>[] = []
   let totalCount = 0
   for (const { reader, source } of logs) {
-    const { count, batches } = await reader.findOldEntries(query)
+    const { count, batches } = await reader.findExistingEntries(query)
     totalCount += count
     streams.push(withSource(batches, source))
   }
@@ -143,15 +146,15 @@ async function printOldEntries(
 async function* withSource(
   batches: AsyncIterable<LogEntry[]> | Iterable<LogEntry[]>,
   source: LogSource,
-): AsyncGenerator<SourcedEntry[]> {
+): AsyncGenerator<EntryWithSource[]> {
   for await (const entries of batches) {
     yield entries.map(({ line, time, fields }) => ({ line, time, fields, source }))
   }
 }
 
-function isWanted(entry: LogEntry, request: LogsRequest): boolean {
+function matchesLogFilters(entry: LogEntry, request: LogsRequest): boolean {
   const { name } = request.selector
-  if (!hasLevel(entry, request.minLevel)) return false
+  if (!meetsMinLevel(entry, request.minLevel)) return false
   if (name === undefined || entry.fields === undefined) return true
   if (entry.fields.name !== undefined) return entry.fields.name === name
   // A supervisor's lines about a server begin with its name.
@@ -161,22 +164,24 @@ function isWanted(entry: LogEntry, request: LogsRequest): boolean {
 
 /** Prints all but the first `skipCount` entries, at the pace of the reader of stdout. */
 async function printEntries(
-  batches: AsyncIterable<SourcedEntry[]>,
+  batches: AsyncIterable<EntryWithSource[]>,
   sources: readonly LogSource[],
   { json, selector }: LogsRequest,
   skipCount: number,
 ): Promise<void> {
   const hasColors = isatty(1) && !process.env.NO_COLOR
-  const labels = new Set(sources.map(labelOf))
+  const labels = new Set(sources.map(formatSourceLabel))
   const hasLabels = labels.size > 1 && selector.name === undefined
   const width = Math.max(...[...labels].map(({ length }) => length))
-  const format = (entry: SourcedEntry) => {
+  const format = (entry: EntryWithSource) => {
     const { name, stream } = entry.fields ?? {}
     // In the output of a server without a name, `name` is the app's own field.
     const hasServerName =
       typeof name === 'string' && (entry.source.name !== '' || stream === undefined)
-    const label = hasLabels ? (hasServerName ? name : labelOf(entry.source)).padEnd(width) : ''
-    return formatForPeople(entry, { label, hasColors, hasServerName })
+    const label = hasLabels
+      ? (hasServerName ? name : formatSourceLabel(entry.source)).padEnd(width)
+      : ''
+    return formatHumanReadable(entry, { label, hasColors, hasServerName })
   }
   let leftToSkip = skipCount
   for await (const entries of batches) {
@@ -189,8 +194,8 @@ async function printEntries(
   }
 }
 
-function labelOf({ name, isSupervisor, projects }: LogSource): string {
-  return isSupervisor ? 'preforkd' : name || nameDirectory(projects[0]?.path ?? 'server')
+function formatSourceLabel({ name, isSupervisor, projects }: LogSource): string {
+  return isSupervisor ? 'preforkd' : name || appNameForDirectory(projects[0]?.path ?? 'server')
 }
 
 /** Says where to look for a log that this command cannot read. */
@@ -215,7 +220,7 @@ function explainMissingLog(
     : `${stream}: ask the program that started it (docker logs, kubectl logs), ${remedy}`
 }
 
-function createNotFoundError({ name, pid }: Selector): NoServerError {
+function createNotFoundError({ name, pid }: ServerSelector): NoServerError {
   if (pid !== undefined) return new NoServerError(`no server with pid ${pid} was found`)
   const server = name === undefined ? 'no server' : `no server with the name ${name}`
   return new NoServerError(

@@ -1,7 +1,11 @@
 /** Pure functions that parse, filter and format the lines of a log. */
 
 import { formatRecordLines } from '../../features/logs/record-text.js'
-import { escapeInvisible, escapeInvisibleInJson, sanitizeLine } from '../../parent/kids/sanitize.js'
+import {
+  escapeInvisibleCharacters,
+  escapeInvisibleInJson,
+  sanitizeLine,
+} from '../../parent/kids/sanitize.js'
 import { type JsonObject, parseJsonObject } from '../../parent/reporting/json-object.js'
 
 /** pino's levels. */
@@ -24,25 +28,25 @@ export interface LogEntry {
 }
 
 /** The range of `Date`. */
-const maxTime = 8.64e15
+const maxDateMs = 8.64e15
 
 /** `estimatedTime` is used if the line is not a log record. */
 export function parseEntry(line: string, estimatedTime: number): LogEntry {
   // Undefined for plain text, and for a line that a full disk has cut short.
   const fields = parseJsonObject(line)
   const time = fields !== undefined && 'level' in fields ? fields.time : undefined
-  return typeof time === 'number' && Math.abs(time) <= maxTime
+  return typeof time === 'number' && Math.abs(time) <= maxDateMs
     ? { line, time, fields }
     : { line, time: estimatedTime, fields: undefined }
 }
 
 /** Output that has bypassed the logger passes every filter, because it may explain a crash. */
-export function hasLevel({ fields }: LogEntry, minLevel: number): boolean {
-  return fields === undefined || levelOf(fields) >= minLevel
+export function meetsMinLevel({ fields }: LogEntry, minLevel: number): boolean {
+  return fields === undefined || numericLevelOf(fields) >= minLevel
 }
 
 /** With `logSeverity`, the level is a word. */
-function levelOf({ level }: Readonly<JsonObject>): number {
+function numericLevelOf({ level }: Readonly<JsonObject>): number {
   if (typeof level === 'number') return level
   const isName = typeof level === 'string' && Object.hasOwn(levelsByName, level)
   return isName ? (levelsByName[level] as number) : 30
@@ -61,19 +65,20 @@ export interface EntryStyle {
   readonly hasServerName: boolean
 }
 
-export function formatForPeople(entry: LogEntry, style: EntryStyle): string {
+export function formatHumanReadable(entry: LogEntry, style: EntryStyle): string {
   const { line, time, fields } = entry
   const { label, hasColors, hasServerName } = style
-  const labelPrefix = label === '' ? '' : `${escapeInvisible(label)} `
+  const labelPrefix = label === '' ? '' : `${escapeInvisibleCharacters(label)} `
   if (fields === undefined) return `${labelPrefix}${sanitizeLine(line, 'strip')}\n`
-  const level = levelOf(fields)
+  const level = numericLevelOf(fields)
   const levelName = Object.keys(levelsByName).find((name) => levelsByName[name] === level)
-  const paint = (code: number, part: string) => (hasColors ? `\x1b[${code}m${part}\x1b[0m` : part)
-  const levelText = paint(
+  const colorize = (code: number, part: string) =>
+    hasColors ? `\x1b[${code}m${part}\x1b[0m` : part
+  const levelText = colorize(
     level >= 50 ? 31 : level >= 40 ? 33 : 2,
     `${levelName ?? level}`.padEnd(5),
   )
-  const prefix = `${paint(2, formatLocalTime(time))} ${levelText} ${labelPrefix}`
+  const prefix = `${colorize(2, formatLocalTime(time))} ${levelText} ${labelPrefix}`
   const lines = formatRecordLines(fields, { colors: 'strip', hasServerName })
   // Each line of a kid's record stands alone, like the lines of its plain output.
   return `${prefix}${lines.join(fields.stream === undefined ? '\n' : `\n${prefix}`)}\n`

@@ -3,20 +3,20 @@
 import { Command } from 'commander'
 import { throwUsageErrorIf } from '../../common/errors.js'
 import { parseDuration } from '../../options/durations.js'
-import { rejectValue } from '../../options/kinds.js'
+import { throwInvalidValue } from '../../options/option-kinds.js'
 import { parseCommand } from '../flags.js'
 import { levelsByName } from './entries.js'
-import type { Selector } from './sources.js'
+import type { ServerSelector } from './sources.js'
 
 const defaultLineCount = 40
 
 export interface LogsRequest {
-  readonly selector: Selector
+  readonly selector: ServerSelector
   readonly follow: boolean
   readonly json: boolean
   readonly maxLines: number
   /** Epoch milliseconds. */
-  readonly since: number
+  readonly sinceEpochMs: number
   readonly minLevel: number
 }
 
@@ -42,13 +42,14 @@ export function parseLogsFlags(argv: readonly string[], now: number): LogsReques
     name !== (selector.name ?? name),
     `logs takes one name, not ${name} and ${selector.name}`,
   )
-  if (lines !== undefined && !/^\d+$/.test(lines)) rejectValue('--lines', 'a whole number', lines)
+  if (lines !== undefined && !/^\d+$/.test(lines))
+    throwInvalidValue('--lines', 'a whole number', lines)
   return {
     selector: name === undefined ? selector : { ...selector, name },
     follow,
     json,
     maxLines: Number(lines ?? (since === undefined ? defaultLineCount : Infinity)),
-    since: since === undefined ? 0 : parseSince(since.trim(), now),
+    sinceEpochMs: since === undefined ? 0 : parseSince(since.trim(), now),
     minLevel: level === undefined ? 0 : parseLevel(level),
   }
 }
@@ -56,7 +57,7 @@ export function parseLogsFlags(argv: readonly string[], now: number): LogsReques
 function parseLevel(text: string): number {
   const name = text.toLowerCase().replace(/^warning$/, 'warn')
   if (Object.hasOwn(levelsByName, name)) return levelsByName[name] as number
-  return rejectValue('--level', `one of ${Object.keys(levelsByName).join(', ')}`, text)
+  return throwInvalidValue('--level', `one of ${Object.keys(levelsByName).join(', ')}`, text)
 }
 
 /** Dates and times are local, like those in the output, unless they have a zone. */
@@ -71,5 +72,9 @@ function parseSince(text: string, now: number): number {
     time = date.getTime() > now ? date.setDate(date.getDate() - 1) : date.getTime()
   }
   if (!Number.isNaN(time)) return time
-  return rejectValue('--since', 'a duration or a time, such as 10m, 14:30 or 2026-01-31', text)
+  return throwInvalidValue(
+    '--since',
+    'a duration or a time, such as 10m, 14:30 or 2026-01-31',
+    text,
+  )
 }

@@ -10,27 +10,27 @@ export const maxLineBytes = 12 * 1_048_576
 /** Splits chunks into lines, and omits empty ones. */
 export class LineDecoder {
   /** Copies of the pieces of an incomplete line. */
-  #pieces: Buffer[] = []
+  #partialLinePieces: Buffer[] = []
   /** The length of that line, which may exceed what was stored. */
-  #byteCount = 0
-  #isSkipping: boolean
+  #partialLineBytes = 0
+  #isSkippingFirstLine: boolean
 
   /** With `skipsFirstLine`, the input begins within a line, which is ignored. */
   constructor(skipsFirstLine = false) {
-    this.#isSkipping = skipsFirstLine
+    this.#isSkippingFirstLine = skipsFirstLine
   }
 
   /** Whether the ignored first line has not ended yet. */
-  get isSkipping(): boolean {
-    return this.#isSkipping
+  get isSkippingFirstLine(): boolean {
+    return this.#isSkippingFirstLine
   }
 
   /** Returns the lines that the chunk completes. The chunk may be reused afterwards. */
   push(chunk: Buffer): string[] {
     const first = chunk.indexOf(newline)
-    if (!this.#isSkipping) this.#append(first === -1 ? chunk : chunk.subarray(0, first))
+    if (!this.#isSkippingFirstLine) this.#append(first === -1 ? chunk : chunk.subarray(0, first))
     if (first === -1) return []
-    this.#isSkipping = false
+    this.#isSkippingFirstLine = false
     const last = chunk.lastIndexOf(newline)
     const lines = [...this.end(), ...chunk.toString('utf8', first, last).split('\n')]
     this.#append(chunk.subarray(last + 1))
@@ -39,10 +39,10 @@ export class LineDecoder {
 
   /** Returns the incomplete line, if there is one. */
   end(): string[] {
-    const excessBytes = this.#byteCount - maxLineBytes
-    const text = Buffer.concat(this.#pieces).toString()
-    this.#pieces = []
-    this.#byteCount = 0
+    const excessBytes = this.#partialLineBytes - maxLineBytes
+    const text = Buffer.concat(this.#partialLinePieces).toString()
+    this.#partialLinePieces = []
+    this.#partialLineBytes = 0
     if (text === '') return []
     return [excessBytes > 0 ? `${text} (truncated: ${excessBytes} more bytes)` : text]
   }
@@ -50,10 +50,10 @@ export class LineDecoder {
   #append(piece: Buffer): void {
     // After logrotate's copytruncate, a writer without O_APPEND leaves a hole before its next line.
     let start = 0
-    if (this.#byteCount === 0) while (piece[start] === 0) start++
-    const stored = piece.subarray(start, start + Math.max(0, maxLineBytes - this.#byteCount))
-    if (stored.length > 0) this.#pieces.push(Buffer.from(stored))
-    this.#byteCount += piece.length - start
+    if (this.#partialLineBytes === 0) while (piece[start] === 0) start++
+    const stored = piece.subarray(start, start + Math.max(0, maxLineBytes - this.#partialLineBytes))
+    if (stored.length > 0) this.#partialLinePieces.push(Buffer.from(stored))
+    this.#partialLineBytes += piece.length - start
   }
 }
 
@@ -83,7 +83,7 @@ export function* readLines(fd: number, start: number, end: number): Generator<st
     isLineOpen = chunk.at(-1) !== newline
     yield decoder.push(chunk)
   }
-  if (!isLineOpen || decoder.isSkipping) return
+  if (!isLineOpen || decoder.isSkippingFirstLine) return
   for (const chunk of readChunks(fd, end)) {
     const lineEnd = chunk.indexOf(newline)
     decoder.push(lineEnd === -1 ? chunk : chunk.subarray(0, lineEnd))

@@ -6,7 +6,7 @@
 import { closeSync, constants, fstatSync, openSync } from 'node:fs'
 import { pipeline } from 'node:stream'
 import { createGunzip } from 'node:zlib'
-import { reasonOf, SystemError } from '../../common/errors.js'
+import { firstLineOfError, SystemError } from '../../common/errors.js'
 import { rotatedPath } from '../../features/logs/rotation.js'
 import { type LogEntry, parseEntry } from './entries.js'
 import { createDecoderAt, LineDecoder, readChunks, readLines } from './line-reader.js'
@@ -14,40 +14,42 @@ import { createDecoderAt, LineDecoder, readChunks, readLines } from './line-read
 /** The step in which a file is searched backwards for the first line to show. */
 const segmentBytes = 262_144
 /** How much text without a timestamp may wait for the next line that has one. */
-const maxUntimedLength = 2 * segmentBytes
+const maxLengthWithoutTimestamp = 2 * segmentBytes
 
 interface OpenFile {
   readonly path: string
   readonly fd: number
   readonly inode: bigint
-  /** When the file was opened. Lines that begin before `size` are old, and the others are new. */
-  readonly size: number
+  /**
+   * When the file was opened. Lines that begin before `sizeAtOpen` are old, and the others are new.
+   */
+  readonly sizeAtOpen: number
   readonly changedAt: number
 }
 
 interface FollowedFile extends OpenFile {
-  offset: number
+  readOffset: number
   decoder: LineDecoder
 }
 
 /** The lines that begin in a range of a file. A compressed file is one segment. */
-interface Segment {
+interface FileSegment {
   readonly file: OpenFile
-  readonly start: number
-  readonly end: number
+  readonly startOffset: number
+  readonly endOffset: number
   /** No line in it was written later. */
   readonly endTime: number
 }
 
 /** Which old entries to read. */
-export interface OldEntriesQuery {
+export interface ExistingEntriesQuery {
   /** Epoch milliseconds. */
-  readonly since: number
+  readonly sinceEpochMs: number
   readonly minCount: number
-  isWanted(entry: LogEntry): boolean
+  matchesFilters(entry: LogEntry): boolean
 }
 
-export interface OldEntries {
+export interface ExistingEntries {
   /** May exceed `minCount`. 0 if that is infinite, because they were not counted. */
   readonly count: number
   /** Oldest first. */
@@ -87,7 +89,11 @@ export class LogReader {
     this.#followedFiles = this.#oldFiles
       .filter((file) => !this.#isCompressed(file))
       .slice(0, 2)
-      .map((file) => ({ ...file, offset: file.size, decoder: createDecoderAt(file.fd, file.size) }))
+      .map((file) => ({
+        ...file,
+        readOffset: file.sizeAtOpen,
+        decoder: createDecoderAt(file.fd, file.sizeAtOpen),
+      }))
   }
 
   get exists(): boolean {
@@ -95,32 +101,36 @@ export class LogReader {
   }
 
   /** The last wanted entries that existed when this reader was created. Call this only once. */
-  async findOldEntries(query: OldEntriesQuery): Promise<OldEntries> {
-    const { since, minCount } = query
-    const isWanted = (entry: LogEntry) => entry.time >= since && query.isWanted(entry)
-    const segments: Segment[] = []
+  async findExistingEntries(query: ExistingEntriesQuery): Promise<ExistingEntries> {
+    const { sinceEpochMs, minCount } = query
+    const matchesFilters = (entry: LogEntry) =>
+      entry.time >= sinceEpochMs && query.matchesFilters(entry)
+    const segments: FileSegment[] = []
     let count = 0
-    const finish = () => ({ count, batches: this.#readSegments(segments.reverse(), isWanted) })
+    const finish = () => ({
+      count,
+      batches: this.#readSegments(segments.reverse(), matchesFilters),
+    })
     for (const file of this.#oldFiles) {
-      if (this.#isCompressed(file) && file.changedAt < since) return finish()
-      const step = this.#isCompressed(file) ? file.size : segmentBytes
+      if (this.#isCompressed(file) && file.changedAt < sinceEpochMs) return finish()
+      const step = this.#isCompressed(file) ? file.sizeAtOpen : segmentBytes
       let endTime = file.changedAt
-      for (let end = file.size; end > 0; end -= step) {
-        const segment = { file, start: Math.max(0, end - step), end, endTime }
+      for (let endOffset = file.sizeAtOpen; endOffset > 0; endOffset -= step) {
+        const segment = { file, startOffset: Math.max(0, endOffset - step), endOffset, endTime }
         segments.push(segment)
         let startTime: number | undefined
         // A read error is reported when the segment is read again.
         for await (const entries of this.#readSegment(segment, () => {})) {
           startTime ??= entries[0]?.time
-          if (minCount !== Infinity) count += entries.filter(isWanted).length
+          if (minCount !== Infinity) count += entries.filter(matchesFilters).length
           else if (startTime !== undefined) break
         }
         endTime = startTime ?? endTime
-        if (count >= minCount || endTime < since) return finish()
+        if (count >= minCount || endTime < sinceEpochMs) return finish()
       }
     }
     if (this.#openError !== undefined) {
-      this.#onSkipped(`older lines are not shown: ${reasonOf(this.#openError)}`)
+      this.#onSkipped(`older lines are not shown: ${firstLineOfError(this.#openError)}`)
     }
     return finish()
   }
@@ -132,16 +142,16 @@ export class LogReader {
     for (const file of openNewestFirst(this.#path, [''])) {
       const isSameFile = ({ inode }: OpenFile) => inode === file.inode
       if ([...newFiles, ...files].some(isSameFile)) closeSync(file.fd)
-      else newFiles.push({ ...file, offset: 0, decoder: new LineDecoder() })
+      else newFiles.push({ ...file, readOffset: 0, decoder: new LineDecoder() })
       if (files.some(isSameFile)) break
     }
     files.unshift(...newFiles)
     for (const file of [...files].reverse()) {
       const { size } = fstatSync(file.fd)
       // The file was truncated, as logrotate's copytruncate does.
-      if (size < file.offset) Object.assign(file, { offset: 0, decoder: new LineDecoder() })
-      for (const chunk of readChunks(file.fd, file.offset, size)) {
-        file.offset += chunk.length
+      if (size < file.readOffset) Object.assign(file, { readOffset: 0, decoder: new LineDecoder() })
+      for (const chunk of readChunks(file.fd, file.readOffset, size)) {
+        file.readOffset += chunk.length
         yield file.decoder.push(chunk).map((line) => parseEntry(line, Date.now()))
       }
     }
@@ -149,7 +159,7 @@ export class LogReader {
   }
 
   async *#readSegments(
-    segments: readonly Segment[],
+    segments: readonly FileSegment[],
     isWanted: (entry: LogEntry) => boolean,
   ): AsyncGenerator<LogEntry[]> {
     for (const segment of segments) {
@@ -166,12 +176,12 @@ export class LogReader {
    * file's last change. So it sorts before that line, and `--since` never hides a recent crash.
    */
   async *#readSegment(
-    { file, start, end, endTime }: Segment,
+    { file, startOffset, endOffset, endTime }: FileSegment,
     onSkipped: (message: string) => void,
   ): AsyncGenerator<LogEntry[]> {
     let untimed: LogEntry[] = []
     let untimedLength = 0
-    const takeUntimed = (time: number) => {
+    const takeLinesWithoutTimestamp = (time: number) => {
       const entries = untimed.map((entry) => ({ ...entry, time }))
       untimed = []
       untimedLength = 0
@@ -180,7 +190,7 @@ export class LogReader {
     try {
       const batches = this.#isCompressed(file)
         ? gunzipLines(file.fd)
-        : readLines(file.fd, start, end)
+        : readLines(file.fd, startOffset, endOffset)
       for await (const lines of batches) {
         const entries: LogEntry[] = []
         for (const line of lines) {
@@ -189,15 +199,15 @@ export class LogReader {
             untimed.push(entry)
             untimedLength += line.length + 1
           } else {
-            for (const earlier of takeUntimed(entry.time)) entries.push(earlier)
+            for (const earlier of takeLinesWithoutTimestamp(entry.time)) entries.push(earlier)
             entries.push(entry)
           }
         }
-        const isFull = untimedLength > maxUntimedLength
-        yield isFull ? entries.concat(takeUntimed(endTime)) : entries
+        const isFull = untimedLength > maxLengthWithoutTimestamp
+        yield isFull ? entries.concat(takeLinesWithoutTimestamp(endTime)) : entries
       }
     } catch (error) {
-      onSkipped(`the rest of ${file.path} is not shown: ${reasonOf(error)}`)
+      onSkipped(`the rest of ${file.path} is not shown: ${firstLineOfError(error)}`)
     }
     yield untimed
   }
@@ -247,7 +257,8 @@ function openIfExists(path: string): OpenFile | undefined {
   const stats = fstatSync(fd, { bigint: true })
   // The kernel's clock for files is a few milliseconds behind that of the records.
   const changedAt = Number(stats.mtimeMs) + 10
-  if (stats.isFile()) return { path, fd, inode: stats.ino, size: Number(stats.size), changedAt }
+  if (stats.isFile())
+    return { path, fd, inode: stats.ino, sizeAtOpen: Number(stats.size), changedAt }
   closeSync(fd)
   return undefined
 }

@@ -1,6 +1,6 @@
 /** Merges the entries of several logs by time, while they are being read. */
 
-interface Cursor<Entry> {
+interface LogCursor<Entry> {
   readonly iterator: AsyncIterator<Entry[]> | Iterator<Entry[]>
   entries: readonly Entry[]
   index: number
@@ -8,16 +8,16 @@ interface Cursor<Entry> {
 
 /** Each log keeps the order in which it was written, even if its clock went back. */
 export async function* mergeByTime<Entry extends { readonly time: number }>(
-  logs: readonly Cursor<Entry>['iterator'][],
+  logs: readonly LogCursor<Entry>['iterator'][],
 ): AsyncGenerator<Entry[]> {
-  let cursors: Cursor<Entry>[] = logs.map((iterator) => ({ iterator, entries: [], index: 0 }))
-  const nextTime = ({ entries, index }: Cursor<Entry>) => (entries[index] as Entry).time
+  let cursors: LogCursor<Entry>[] = logs.map((iterator) => ({ iterator, entries: [], index: 0 }))
+  const nextTime = ({ entries, index }: LogCursor<Entry>) => (entries[index] as Entry).time
   for (;;) {
-    for (const cursor of cursors) await refill(cursor)
+    for (const cursor of cursors) await refillCursor(cursor)
     cursors = cursors.filter(({ entries, index }) => index < entries.length)
     if (cursors.length === 0) return
     const merged: Entry[] = []
-    let earliest: Cursor<Entry>
+    let earliest: LogCursor<Entry>
     do {
       earliest = cursors.reduce((a, b) => (nextTime(b) < nextTime(a) ? b : a))
       merged.push(earliest.entries[earliest.index++] as Entry)
@@ -27,7 +27,7 @@ export async function* mergeByTime<Entry extends { readonly time: number }>(
 }
 
 /** Leaves the cursor at an entry, unless its log has ended. */
-async function refill<Entry>(cursor: Cursor<Entry>): Promise<void> {
+async function refillCursor<Entry>(cursor: LogCursor<Entry>): Promise<void> {
   while (cursor.index === cursor.entries.length) {
     const next = await cursor.iterator.next()
     if (next.done) return

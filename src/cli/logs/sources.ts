@@ -2,8 +2,8 @@
 
 import { inferProjectDirectory } from '../../compat/server-status.js'
 import { findProjectOrDirectory, type Project } from '../../features/admin/project.js'
-import { parseAnswer } from '../ctl/answers.js'
 import { chooseServer, findServers } from '../ctl/discovery.js'
+import { parseResponseBody } from '../ctl/response-validation.js'
 import { isOtherProject } from '../project-match.js'
 import { findLogDestination } from '../state/log-destination.js'
 import type { ServerRecord } from '../state/server-record.js'
@@ -14,14 +14,14 @@ export interface LogSource extends ServerRecord {
 }
 
 /** The flags that select a server. */
-export interface Selector {
+export interface ServerSelector {
   readonly name?: string
   readonly pid?: string
   readonly control?: string
 }
 
 /** The fields of a server's `/status` that matter here. */
-interface Status {
+interface StatusResponse {
   readonly name: string
   readonly pid: number
   readonly projects?: readonly Project[]
@@ -32,16 +32,16 @@ interface Status {
 const statusTimeoutMs = 3_000
 
 /** Covers the servers without a record: those of other users and of earlier releases. */
-export async function findRunningSources(selector: Selector): Promise<LogSource[]> {
-  const statuses: readonly Status[] =
+export async function findRunningSources(selector: ServerSelector): Promise<LogSource[]> {
+  const statuses: readonly StatusResponse[] =
     selector.control === undefined
-      ? (await findServers(selector, statusTimeoutMs)).found.map(({ report }) => report)
-      : [await (await chooseServer(selector)).get<Status>('/status')]
+      ? (await findServers(selector, statusTimeoutMs)).responsiveServers.map(({ report }) => report)
+      : [await (await chooseServer(selector)).get<StatusResponse>('/status')]
   return statuses.map(({ name, pid, projects = [], options = [] }) => {
     // A path is quoted. Other values are `-`, or describe the default.
     const { value = '' } = options.find((option) => option.name === 'logFile') ?? {}
     const logFile = value.startsWith('"')
-      ? (parseAnswer(value) as string | undefined)
+      ? (parseResponseBody(value) as string | undefined)
       : value === '-'
         ? value
         : undefined
@@ -67,17 +67,20 @@ export function selectSources(
   ownProject: Project | undefined,
 ): LogSource[] {
   const currentSources = sources.filter((source, index) => {
-    const isEarlierRun = (newer: LogSource) =>
+    const isEarlierRunOfServer = (newer: LogSource) =>
       newer.name === source.name &&
       newer.isSupervisor === source.isSupervisor &&
       isInProject(newer, source.projects[0]) &&
       isInProject(source, newer.projects[0])
-    return source.pid !== undefined || !sources.slice(0, index).some(isEarlierRun)
+    return source.pid !== undefined || !sources.slice(0, index).some(isEarlierRunOfServer)
   })
   const isLocal = (source: LogSource) => isInProject(source, ownProject)
-  if (name === undefined) return prefer(currentSources, isLocal)
+  if (name === undefined) return filterUnlessEmpty(currentSources, isLocal)
   const namedSources = currentSources.filter((source) => source.name === name)
-  const servers = prefer(prefer(namedSources, isLocal), ({ pid }) => pid !== undefined)
+  const servers = filterUnlessEmpty(
+    filterUnlessEmpty(namedSources, isLocal),
+    ({ pid }) => pid !== undefined,
+  )
   const supervisors = currentSources.filter(
     ({ isSupervisor, projects }) =>
       isSupervisor && servers.some((server) => isInProject(server, projects[0])),
@@ -89,6 +92,6 @@ export function isInProject({ projects }: LogSource, project: Project | undefine
   return project !== undefined && projects.length > 0 && !isOtherProject(project, projects)
 }
 
-function prefer<T>(items: readonly T[], test: (item: T) => boolean): T[] {
+function filterUnlessEmpty<T>(items: readonly T[], test: (item: T) => boolean): T[] {
   return items.some(test) ? items.filter(test) : [...items]
 }

@@ -4,12 +4,12 @@ import { realpathSync } from 'node:fs'
 import { userInfo } from 'node:os'
 import { dirname, isAbsolute, resolve } from 'node:path'
 import { Command } from 'commander'
-import { isSameFile, resolveDirectories } from '../../common/directory.js'
+import { isSameFile, resolveDirectorySymlinks } from '../../common/directory.js'
 import { exitCodes, throwUsageErrorIf, UsageError } from '../../common/errors.js'
-import { rejectValue } from '../../options/kinds.js'
+import { throwInvalidValue } from '../../options/option-kinds.js'
 import type { Options } from '../../options/registry.js'
-import { escapeInvisible } from '../../parent/kids/sanitize.js'
-import { resolveOwnCommand } from '../../system/processes/own-command.js'
+import { escapeInvisibleCharacters } from '../../parent/kids/sanitize.js'
+import { resolvePreforkdCommand } from '../../system/processes/preforkd-command.js'
 import { readConfiguration } from '../configuration.js'
 import { findConfigurationFile, MultipleServersError } from '../configuration-file.js'
 import { findServers } from '../ctl/discovery.js'
@@ -22,9 +22,9 @@ import {
   readCommandRecord,
 } from '../state/command-record.js'
 import { createJournalCommand } from '../state/log-destination.js'
-import { nameDirectory } from '../state/state-directory.js'
-import { installUnit, isLingering } from './install.js'
-import { renderUnit, type UnitPlan } from './unit.js'
+import { appNameForDirectory } from '../state/state-directory.js'
+import { hasSystemdLinger, installUnit } from './install.js'
+import { renderUnit, type SystemdUnitPlan } from './unit.js'
 
 interface StartupFlags {
   readonly install?: boolean
@@ -32,8 +32,8 @@ interface StartupFlags {
   readonly unit?: string
 }
 
-const printNote = (text: string) =>
-  void process.stderr.write(`preforkd: ${escapeInvisible(text)}\n`)
+const printNotice = (text: string) =>
+  void process.stderr.write(`preforkd: ${escapeInvisibleCharacters(text)}\n`)
 
 /** Resolves to the exit code. @throws PreforkdError */
 export async function runStartup(argv: readonly string[], cwd: string): Promise<number> {
@@ -64,26 +64,30 @@ directory, or else runs its configuration file.`,
     'only root can install a system unit: save the output of preforkd startup --system in /etc/systemd/system',
   )
   const user = isRoot || flags.system ? findUserName() : undefined
-  const plan = await planUnit(await chooseCommand(command.args, cwd), user, flags.unit)
+  const plan = await planSystemdUnit(await chooseCommand(command.args, cwd), user, flags.unit)
   if (flags.install) process.stdout.write(describeNextSteps(plan, installUnit(plan)))
   else {
     process.stdout.write(renderUnit(plan))
-    if (flags.system) printNote(`save this as /etc/systemd/system/${plan.name}.service`)
-    else printNote('to install this unit, put --install directly after startup')
+    if (flags.system) printNotice(`save this as /etc/systemd/system/${plan.name}.service`)
+    else printNotice('to install this unit, put --install directly after startup')
   }
-  if (isRoot && process.env.SUDO_USER !== undefined && plan.servers.some((each) => !each.user)) {
-    printNote('this unit runs the app as root: to run it as yourself, omit sudo')
+  if (
+    isRoot &&
+    process.env.SUDO_USER !== undefined &&
+    plan.serverOptions.some((each) => !each.user)
+  ) {
+    printNotice('this unit runs the app as root: to run it as yourself, omit sudo')
   }
-  noteUnusedLink(cwd)
+  warnAboutUnusedSymlink(cwd)
   return exitCodes.stopped
 }
 
 /** sudo removes PWD, and with it the symlink that the user has entered. */
-function noteUnusedLink(cwd: string): void {
+function warnAboutUnusedSymlink(cwd: string): void {
   const links = ['../current', '../../current'].map((path) => resolve(cwd, path))
   const link = links.find((path) => isSameFile(path, cwd))
-  if (link === undefined || resolveDirectories(cwd) !== cwd || link === cwd) return
-  printNote(
+  if (link === undefined || resolveDirectorySymlinks(cwd) !== cwd || link === cwd) return
+  printNotice(
     `this unit stays in ${cwd}: to follow ${link}, run the command there, or put PWD=${link} after sudo`,
   )
 }
@@ -95,10 +99,10 @@ async function chooseCommand(args: readonly string[], cwd: string): Promise<Comm
   if (record !== undefined) {
     const words = ['preforkd', ...record.args].join(' ')
     if (!(await isStoppedSideServer(record))) {
-      printNote(`the unit runs "${words}", as you last did in this directory`)
+      printNotice(`the unit runs "${words}", as you last did in this directory`)
       return { ...record, variables: { ...record.variables, ...variables } }
     }
-    printNote(`the unit runs the configuration file, because "${words}" has stopped`)
+    printNotice(`the unit runs the configuration file, because "${words}" has stopped`)
   }
   if (variables.PREFORKD_CONFIG || findConfigurationFile(cwd)) return { cwd, args, variables }
   throw new UsageError(
@@ -109,31 +113,36 @@ async function chooseCommand(args: readonly string[], cwd: string): Promise<Comm
 /** Whether the command ran a server beside those of the configuration file, which is gone again. */
 async function isStoppedSideServer({ cwd, args }: CommandRecord): Promise<boolean> {
   if (!args.includes('--no-config') || !findConfigurationFile(cwd)) return false
-  const name = (await parseServerFlags(args, cwd)).texts.get('name')
-  return typeof name === 'string' && (await findServers({ name })).found.length === 0
+  const name = (await parseServerFlags(args, cwd)).optionTexts.get('name')
+  return typeof name === 'string' && (await findServers({ name })).responsiveServers.length === 0
 }
 
 /** Reads the configuration as the server will, so that a mistake shows now and not at boot. */
-async function planUnit(
+async function planSystemdUnit(
   { cwd, args, variables }: CommandRecord,
   user: string | undefined,
   unitName: string | undefined,
-): Promise<UnitPlan> {
+): Promise<SystemdUnitPlan> {
   const searchPath = createSearchPath(process.env.PATH ?? '')
   const flags = await parseServerFlags(args, cwd)
-  const { servers, isList } = await readServers(flags, { ...process.env, ...variables }, cwd)
-  const isLinked = resolveDirectories(cwd) !== cwd
-  const serverName = (isList ? undefined : servers[0]?.name) ?? nameDirectory(cwd)
+  const { servers: serverOptions, isList: hasServerList } = await readServers(
+    flags,
+    { ...process.env, ...variables },
+    cwd,
+  )
+  const isLinked = resolveDirectorySymlinks(cwd) !== cwd
+  const serverName =
+    (hasServerList ? undefined : serverOptions[0]?.name) ?? appNameForDirectory(cwd)
   return {
     name: chooseUnitName(unitName, serverName),
     user,
     directory: cwd,
-    command: [process.execPath, ...process.execArgv, findOwnPath(cwd)],
+    command: [process.execPath, ...process.execArgv, findPreforkdPath(cwd)],
     args: flags.isDaemon ? removeDaemonFlag(args) : args,
     // systemd resolves the symlinks in WorkingDirectory=. Like a shell, tell the server about them.
     variables: { PATH: searchPath, ...(isLinked && { PWD: cwd }), ...variables },
-    servers,
-    isList,
+    serverOptions,
+    hasServerList,
   }
 }
 
@@ -156,7 +165,7 @@ async function readServers(flags: ServerFlags, env: NodeJS.ProcessEnv, cwd: stri
   } catch (error) {
     if (!(error instanceof MultipleServersError)) throw error
     const servers: Options[] = []
-    for (const name of error.servers) servers.push(await readOptions(name))
+    for (const name of error.serverNames) servers.push(await readOptions(name))
     return { servers, isList: true }
   }
 }
@@ -170,15 +179,15 @@ function chooseUnitName(givenName: string | undefined, serverName: string): stri
     return safeName === '' ? 'preforkd-app' : `preforkd-${safeName}`
   }
   if (/^\w[\w.-]{0,200}$/.test(givenName)) return givenName.replace(/\.service$/, '')
-  return rejectValue('--unit', 'a name of ASCII letters, digits, dots and hyphens', givenName)
+  return throwInvalidValue('--unit', 'a name of ASCII letters, digits, dots and hyphens', givenName)
 }
 
 /**
  * A copy in a project keeps its path, which follows deploys. Elsewhere, symlinks are resolved,
  * because those of version managers such as fnm last only as long as the shell.
  */
-function findOwnPath(cwd: string): string {
-  const path = resolveOwnCommand().script
+function findPreforkdPath(cwd: string): string {
+  const path = resolvePreforkdCommand().scriptPath
   if (path.includes('/_npx/')) {
     throw new UsageError("this preforkd is in npx's cache, which npm may delete: install it first")
   }
@@ -202,7 +211,7 @@ function findUserName(): string {
   }
 }
 
-function describeNextSteps({ name, user }: UnitPlan, path: string): string {
+function describeNextSteps({ name, user }: SystemdUnitPlan, path: string): string {
   const scope = user === undefined ? ' --user' : ''
   const lines = [
     `installed and enabled ${path}`,
@@ -211,7 +220,7 @@ function describeNextSteps({ name, user }: UnitPlan, path: string): string {
     'To read its log, run:',
     `  ${createJournalCommand(`${name}.service`, user === undefined)}`,
   ]
-  if (user === undefined && !isLingering(findUserName())) {
+  if (user === undefined && !hasSystemdLinger(findUserName())) {
     lines.push(
       'A user unit runs only while you are logged in, unless you enable lingering:',
       `  sudo loginctl enable-linger ${findUserName()}`,

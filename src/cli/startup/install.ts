@@ -5,7 +5,7 @@ import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { homedir } from 'node:os'
 import { dirname, isAbsolute, join } from 'node:path'
 import { exitCodes, PreforkdError, UsageError } from '../../common/errors.js'
-import { renderDirectory, renderUnit, type UnitPlan, unitHeader } from './unit.js'
+import { renderDirectoryLine, renderUnit, type SystemdUnitPlan, unitHeader } from './unit.js'
 
 /** systemctl is missing or has failed. */
 class SystemctlError extends PreforkdError {
@@ -13,7 +13,7 @@ class SystemctlError extends PreforkdError {
 }
 
 /** Does not start the unit, because the server may be running. Returns the unit's path. */
-export function installUnit(plan: UnitPlan): string {
+export function installUnit(plan: SystemdUnitPlan): string {
   const text = renderUnit(plan)
   const isUserUnit = plan.user === undefined
   const path = join(findUnitDirectory(isUserUnit), `${plan.name}.service`)
@@ -28,7 +28,7 @@ export function installUnit(plan: UnitPlan): string {
 }
 
 /** Whether systemd runs this user's units from boot on, and not only during a login. */
-export function isLingering(user: string): boolean {
+export function hasSystemdLinger(user: string): boolean {
   return existsSync(join('/var/lib/systemd/linger', user))
 }
 
@@ -42,7 +42,7 @@ function findUnitDirectory(isUserUnit: boolean): string {
 function assertReplaceable(path: string, directory: string): void {
   if (!existsSync(path)) return
   const lines = readFileSync(path, 'utf8').split(/\r?\n/)
-  if (lines[0] === unitHeader && lines.includes(renderDirectory(directory))) return
+  if (lines[0] === unitHeader && lines.includes(renderDirectoryLine(directory))) return
   throw new UsageError(
     `${path} exists, and is not preforkd's unit for this directory: remove it, or choose another name with --unit`,
   )

@@ -3,7 +3,7 @@
 import { UsageError } from '../../common/errors.js'
 import type { Options } from '../../options/registry.js'
 
-export interface UnitPlan {
+export interface SystemdUnitPlan {
   /** The unit's name, without `.service`. */
   readonly name: string
   /** The account of a system unit; undefined for a user unit. */
@@ -14,8 +14,8 @@ export interface UnitPlan {
   readonly args: readonly string[]
   readonly variables: Readonly<Record<string, string>>
   /** The options of each server. */
-  readonly servers: readonly Options[]
-  readonly isList: boolean
+  readonly serverOptions: readonly Options[]
+  readonly hasServerList: boolean
 }
 
 /** The first line of a unit. `--install` replaces only a file that has it. */
@@ -25,9 +25,9 @@ export const unitHeader = '# Written by preforkd startup.'
 const stopMarginSeconds = 10
 
 /** @throws UsageError if a value cannot be written in a unit file */
-export function renderUnit(plan: UnitPlan): string {
-  const { name, user, directory, command, args, variables, servers } = plan
-  const stopTimesMs = servers.map(({ stopDelay = 0, stopTimeout }) => stopDelay + stopTimeout)
+export function renderUnit(plan: SystemdUnitPlan): string {
+  const { name, user, directory, command, args, variables, serverOptions } = plan
+  const stopTimesMs = serverOptions.map(({ stopDelay = 0, stopTimeout }) => stopDelay + stopTimeout)
   const stopSeconds = Math.ceil(Math.max(...stopTimesMs) / 1_000)
   const lines = [
     unitHeader,
@@ -41,10 +41,12 @@ export function renderUnit(plan: UnitPlan): string {
     '[Service]',
     'Type=notify',
     ...(user === undefined ? [] : [`User=${renderUnquoted('user', user)}`]),
-    renderDirectory(directory),
-    ...Object.entries(variables).map(([key, value]) => `Environment=${quote(`${key}=${value}`)}`),
+    renderDirectoryLine(directory),
+    ...Object.entries(variables).map(
+      ([key, value]) => `Environment=${quoteSystemdWord(`${key}=${value}`)}`,
+    ),
     `ExecStart=${renderCommand([...command, ...args])}`,
-    ...renderReload(plan),
+    ...renderExecReload(plan),
     '# After an upgrade, systemd would not wait for the new parent to exit.',
     'ExecStop=/bin/sh -c "exec 2>/dev/null; kill $MAINPID; while kill -0 $MAINPID; do sleep 0.1; done"',
     `SyslogIdentifier=${name}`,
@@ -72,7 +74,7 @@ export function renderUnit(plan: UnitPlan): string {
 }
 
 /** The line by which `--install` recognizes the unit of a directory. */
-export function renderDirectory(directory: string): string {
+export function renderDirectoryLine(directory: string): string {
   return `WorkingDirectory=${renderUnquoted('directory', directory)}`
 }
 
@@ -85,15 +87,15 @@ function renderUnquoted(what: string, value: string): string {
 }
 
 /** `ctl reload` waits for the result and fails with the reload, which a signal cannot do. */
-function renderReload({ command, servers, isList }: UnitPlan): string[] {
-  if (servers.some(({ control }) => control === undefined)) {
+function renderExecReload({ command, serverOptions, hasServerList }: SystemdUnitPlan): string[] {
+  if (serverOptions.some(({ control }) => control === undefined)) {
     throw new UsageError(
       'startup requires the control socket, through which systemctl reload gets its result: remove control off',
     )
   }
-  const { control = 'on' } = servers[0] ?? {}
+  const { control = 'on' } = serverOptions[0] ?? {}
   const server =
-    isList || control === 'on' ? '--pid $MAINPID' : renderArguments(['--control', control])
+    hasServerList || control === 'on' ? '--pid $MAINPID' : renderArguments(['--control', control])
   return [`ExecReload=${renderCommand([...command, 'ctl', 'reload'])} ${server}`]
 }
 
@@ -108,11 +110,11 @@ function renderCommand(words: readonly string[]): string {
 
 /** In a command line, systemd also expands `$`. */
 function renderArguments(words: readonly string[]): string {
-  return words.map((word) => quote(word).replaceAll('$', () => '$$')).join(' ')
+  return words.map((word) => quoteSystemdWord(word).replaceAll('$', () => '$$')).join(' ')
 }
 
 /** Quotes one word as systemd.syntax(7) describes, and escapes the `%` of specifiers. */
-function quote(word: string): string {
+function quoteSystemdWord(word: string): string {
   if (/^[\w@+=:,./-]+$/.test(word)) return word
   const escaped = word
     .replace(/["\\]/g, '\\$&')

@@ -2,7 +2,12 @@
 
 import { textOptionNames } from '../../options/registry.js'
 import { variableName } from '../variable-names.js'
-import { createStateName, nameDirectory, readRecords, writeRecord } from './state-directory.js'
+import {
+  appNameForDirectory,
+  createStateFileName,
+  readRecords,
+  writeRecord,
+} from './state-directory.js'
 
 /** Later releases read these fields, so they may only be extended. */
 export interface CommandRecord {
@@ -33,7 +38,7 @@ export function writeCommandRecord(
   args: readonly string[],
 ): void {
   const record: CommandRecord = { cwd, args, variables: pickServerVariables(env) }
-  writeRecord(env, 'commands', createStateName(nameDirectory(cwd), [cwd]), record)
+  writeRecord(env, 'commands', createStateFileName(appNameForDirectory(cwd), [cwd]), record)
 }
 
 /** Returns undefined if no daemon was started in `cwd`. */

@@ -16,7 +16,12 @@ import type { Configuration } from '../configuration.js'
 import { daemonVariable } from '../daemon/reports.js'
 import { type CommandRecord, parseCommandRecord, pickServerVariables } from './command-record.js'
 import { findLogDestination, type LogDestination } from './log-destination.js'
-import { createStateName, nameDirectory, readRecords, writeRecord } from './state-directory.js'
+import {
+  appNameForDirectory,
+  createStateFileName,
+  readRecords,
+  writeRecord,
+} from './state-directory.js'
 
 /** Later releases read these fields, so they may only be extended. */
 export interface ServerRecord {
@@ -36,19 +41,19 @@ export function createServerStateName({ file, options }: Configuration): string 
   const { name = '', serves } = options
   const directory = workingDirectory() ?? '/'
   const source = file ?? ('path' in serves ? serves.path : directory)
-  return createStateName(name || nameDirectory(directory), [name, source])
+  return createStateFileName(name || appNameForDirectory(directory), [name, source])
 }
 
 /** Like `createServerStateName`, for the supervisor of the list in `file`. */
 export function createSupervisorStateName(file: string): string {
-  return createStateName('supervisor', ['', file])
+  return createStateFileName('supervisor', ['', file])
 }
 
 /** Call this before the server starts, because the log of a failed start is of interest too. */
 export function recordServer(service: Service, env: NodeJS.ProcessEnv, stateName: string): void {
   const { options } = service.server
   const { name = '', logFile } = options
-  const projects = findServerProjects(options, service.files())
+  const projects = findServerProjects(options, service.configFiles())
   if (projects.length === 0) projects.push(findProjectOrDirectory(workingDirectory() ?? '/'))
   const command = name === '' ? undefined : currentCommand(name, env)
   const isDaemon = env[daemonVariable] !== undefined

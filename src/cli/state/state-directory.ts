@@ -44,14 +44,14 @@ function findAccountHome(): string | undefined {
  * A file name that begins with `label`, for people, and is unique to `key` on this host. A home
  * directory may be shared between hosts.
  */
-export function createStateName(label: string, key: readonly string[]): string {
+export function createStateFileName(label: string, key: readonly string[]): string {
   const hash = createHash('sha256').update(JSON.stringify([hostname(), ...key]))
   const safeLabel = label.replace(/[^\p{L}\p{N}_-]+/gu, '_').slice(0, 32)
   return `${safeLabel || 'server'}-${hash.digest('hex').slice(0, 8)}`
 }
 
 /** The name that people use for the app in a directory: `shop` for /srv/shop/current. */
-export function nameDirectory(directory: string): string {
+export function appNameForDirectory(directory: string): string {
   return basename(basename(directory) === 'current' ? dirname(directory) : directory)
 }
 

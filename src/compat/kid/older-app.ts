@@ -6,11 +6,11 @@ import type { ConnectionActivity, ResponseKind, Slot, Work } from '../../kid/run
 import type { SlotV2 } from './slot-v2.js'
 
 /** On a TLS socket: the accepted socket under it. */
-const acceptedOfSocket = Symbol.for('preforkd.accepted')
+const acceptedSocketKey = Symbol.for('preforkd.accepted')
 
 /** The socket that the kid accepted. The first release's preforkd/http wraps it in another one. */
 export function acceptedSocketOf(socket: Socket): Socket {
-  return (socket as { [acceptedOfSocket]?: Socket })[acceptedOfSocket] ?? socket
+  return (socket as { [acceptedSocketKey]?: Socket })[acceptedSocketKey] ?? socket
 }
 
 /** Offers a slot as version 2. */
@@ -22,7 +22,7 @@ export class SlotV2Adapter implements SlotV2 {
 
   constructor(slot: Slot) {
     this.#slot = slot
-    slot.activity ??= new ActivityOfSlotV2(this)
+    slot.activity ??= new SlotV2Activity(this)
   }
 
   ask(work: Work): void {
@@ -108,7 +108,7 @@ export class SlotV2Adapter implements SlotV2 {
 }
 
 /** Reads the callbacks that the app's copy sets on its slot. */
-class ActivityOfSlotV2 implements ConnectionActivity {
+class SlotV2Activity implements ConnectionActivity {
   readonly #slot: SlotV2
 
   constructor(slot: SlotV2) {

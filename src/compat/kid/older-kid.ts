@@ -10,13 +10,13 @@ import {
   type Work,
 } from '../../kid/runtime/contract.js'
 import type { Kid } from '../../kid/runtime/handler/handler.js'
-import { type SlotV2, slotV2OfKid } from './slot-v2.js'
+import { type SlotV2, slotV2Key } from './slot-v2.js'
 
 /** Stands in for the poll of the drain, in a kid that has none. */
 const drainPollIntervalMs = 100
 
 /** The listeners that have such a stand-in. */
-const polledListeners = new WeakSet<() => void>()
+const polledDrainListeners = new WeakSet<() => void>()
 
 /**
  * The slot of the connection that `kid` belongs to, whatever the kid's release. If there is none
@@ -25,11 +25,11 @@ const polledListeners = new WeakSet<() => void>()
 export function resolveSlot(kid: Kid): Slot {
   return (
     slotOf(kid) ??
-    new SlotOfOlderKid((kid as { [slotV2OfKid]?: SlotV2 })[slotV2OfKid] ?? unlimitedSlot(), kid)
+    new OlderKidSlot((kid as { [slotV2Key]?: SlotV2 })[slotV2Key] ?? createUnlimitedSlot(), kid)
   )
 }
 
-function unlimitedSlot(): SlotV2 {
+function createUnlimitedSlot(): SlotV2 {
   const ignore = () => {}
   return {
     ask: (work) => work.begin(),
@@ -45,14 +45,14 @@ function unlimitedSlot(): SlotV2 {
   }
 }
 
-class SlotOfOlderKid implements Slot {
+class OlderKidSlot implements Slot {
   readonly parking: Parking
   readonly #slot: SlotV2
   #activity: ConnectionActivity | undefined
 
   constructor(slot: SlotV2, kid: Kid) {
     this.#slot = slot
-    this.parking = new ParkingOfOlderKid(slot, kid)
+    this.parking = new OlderKidParking(slot, kid)
   }
 
   acquire(work: Work): void {
@@ -123,19 +123,19 @@ function createWorkPoll(task: AppTask): () => boolean {
   return () => {
     if (work === undefined && !task.isAppWorking(false)) return false
     work ??= new AbandonedWork(task)
-    work.check()
+    work.checkIfFinished()
     return !work.hasEnded
   }
 }
 
 /** Such a kid has one flag for several reasons to close a connection, and counts none of them. */
-class ParkingOfOlderKid implements Parking {
+class OlderKidParking implements Parking {
   readonly isStopping = false
   readonly isOverfull = false
   readonly #slot: SlotV2
   readonly #kid: Kid
   /** The kid counts a rebalance as soon as we read it, so remember it until it is carried out. */
-  #owesRebalance = false
+  #isRebalancePending = false
 
   constructor(slot: SlotV2, kid: Kid) {
     this.#slot = slot
@@ -151,8 +151,8 @@ class ParkingOfOlderKid implements Parking {
   }
 
   get isRebalancing(): boolean {
-    this.#owesRebalance ||= this.#slot.takeRebalance?.() === true
-    return this.#owesRebalance
+    this.#isRebalancePending ||= this.#slot.takeRebalance?.() === true
+    return this.#isRebalancePending
   }
 
   get maxKids(): number {
@@ -160,7 +160,7 @@ class ParkingOfOlderKid implements Parking {
   }
 
   onRebalanced(): void {
-    this.#owesRebalance = false
+    this.#isRebalancePending = false
   }
 
   countClose(): void {}
@@ -175,8 +175,8 @@ class ParkingOfOlderKid implements Parking {
 
   onDrainPoll(listener: () => void): void {
     if (this.#slot.onDrainPoll !== undefined) this.#slot.onDrainPoll(listener)
-    else if (!polledListeners.has(listener)) {
-      polledListeners.add(listener)
+    else if (!polledDrainListeners.has(listener)) {
+      polledDrainListeners.add(listener)
       const { signal } = this.#kid
       const startPolling = () => setInterval(listener, drainPollIntervalMs).unref()
       if (signal.aborted) startPolling()

@@ -12,7 +12,10 @@ export function acceptsAbandonedStatus({ queueOrder }: KidSettings): boolean {
 }
 
 /** The overload level to report, among those that the parent knows. */
-export function reportableLevel(level: OverloadLevel, settings: KidSettings): OverloadLevel {
+export function reportableOverloadLevel(
+  level: OverloadLevel,
+  settings: KidSettings,
+): OverloadLevel {
   return level === 'writes' && !settings.reportsWrites ? 'off' : level
 }
 

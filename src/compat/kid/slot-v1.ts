@@ -4,7 +4,7 @@ import { Work } from '../../kid/runtime/contract.js'
 import type { SlotV2 } from './slot-v2.js'
 
 /** On a kid: the version 1 slot of its connection. */
-export const slotV1OfKid = Symbol.for('preforkd.slot')
+export const slotV1Key = Symbol.for('preforkd.slot')
 
 /** An HTTP/2 request, as the older copy represents it. */
 interface LegacyHttp2Request {

@@ -6,7 +6,7 @@
 import type { ResponseKind, Work } from '../../kid/runtime/contract.js'
 
 /** On a kid: the `SlotV2` of its connection. */
-export const slotV2OfKid = Symbol.for('preforkd.slot.2')
+export const slotV2Key = Symbol.for('preforkd.slot.2')
 
 /** Some kids queue a request in an overload only if its `isSafe` is defined. */
 export interface WorkV2 extends Work {

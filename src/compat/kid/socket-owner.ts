@@ -7,7 +7,7 @@
 export const olderSocketChangeKey = 'hear'
 
 /** `failed` and `continuesIn` have the same names in all releases. */
-interface Owner<Change, Socket> {
+interface SocketOwnerMethods<Change, Socket> {
   onSocketChange(change: Change): void
   failed(error: Error): void
   continuesIn?(socket: Socket): void
@@ -15,8 +15,8 @@ interface Owner<Change, Socket> {
 
 /** Returns an owner with this release's methods, whatever the release of `owner`. */
 export function adaptSocketOwner<Change, Socket>(
-  owner: Owner<Change, Socket>,
-): Owner<Change, Socket> {
+  owner: SocketOwnerMethods<Change, Socket>,
+): SocketOwnerMethods<Change, Socket> {
   if (owner.onSocketChange !== undefined) return owner
   const olderOwner = owner as unknown as Record<typeof olderSocketChangeKey, (_: Change) => void>
   return {

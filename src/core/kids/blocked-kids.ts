@@ -5,7 +5,7 @@
 import type { Status } from '../../protocol/statuses.js'
 import type { State } from '../state.js'
 import type { Step } from '../step.js'
-import { canServe, leaderOf } from '../units/members.js'
+import { canServe, primaryOrSelf } from '../units/members.js'
 import { postponeDeadlines } from './deadline-clock.js'
 import type { Kid, PendingPing } from './kid-record.js'
 import { markForReplacement } from './recycling.js'
@@ -49,17 +49,17 @@ export function checkForBlockedKids(step: Step, isOnDemand = false): void {
     else if (
       kid.lastStatusAt < (hasClients || isOnDemand ? previousCheckAt : now - idlePingIntervalMs)
     )
-      ping(step, kid)
+      pingKid(step, kid)
   }
   if (!isOnDemand) state.nextBlockedCheckAt = now + checkIntervalMs
 }
 
 /** Pings a kid, unless a ping is already outstanding. */
-export function ping({ now, effects }: Step, kid: Kid): void {
+export function pingKid({ now, effects }: Step, kid: Kid): void {
   if (kid.ping !== undefined) return
-  kid.ping = { sentAt: now, since: now, isLate: false, isLogged: false }
+  kid.ping = { sentAt: now, timeoutStartedAt: now, isLate: false, isLogged: false }
   if (kid.supportsPing) effects.push({ type: 'ping', kid: kid.number })
-  else requestReport(effects, kid)
+  else requestConnectionReport(effects, kid)
 }
 
 /**
@@ -72,28 +72,28 @@ export function updatePingOnStatus(
   now: number,
 ): void {
   if (type === (kid.supportsPing ? 'pong' : 'reported')) {
-    kid.answeredPing = ping.sentAt
+    kid.answeredPingSentAt = ping.sentAt
     kid.ping = undefined
-  } else kid.ping = { ...ping, since: now, isLate: false, isLogged: false }
+  } else kid.ping = { ...ping, timeoutStartedAt: now, isLate: false, isLogged: false }
 }
 
 /**
  * Marks the start or end of an inspection, which can block the kid's event loop for seconds.
  * Meanwhile the kid gets no orders, and its timeouts are paused.
  */
-export function setInspected(step: Step, kid: Kid, isInspected: boolean): void {
+export function setKidInspected(step: Step, kid: Kid, isInspected: boolean): void {
   const { now } = step
   if (kid.inspectedAt !== undefined) postponeDeadlines(step.state, kid, now - kid.inspectedAt, now)
   kid.inspectedAt = isInspected ? now : undefined
   kid.ping = undefined
-  step.census = undefined
+  step.cachedSnapshot = undefined
   step.effects.push({ type: 'again' })
 }
 
 /** Sends `report` to a kid, unless a report is already pending. */
-export function requestReport(effects: Step['effects'], kid: Kid): void {
-  if (kid.reporting !== undefined) return
-  kid.reporting = { named: 0 }
+export function requestConnectionReport(effects: Step['effects'], kid: Kid): void {
+  if (kid.reportInProgress !== undefined) return
+  kid.reportInProgress = { listedCount: 0 }
   effects.push({ type: 'report', kid: kid.number })
 }
 
@@ -102,25 +102,30 @@ function canPing(
   { supportsPing, reportsClients, held, timeouts }: Kid,
 ): boolean {
   if (supportsPing) return true
-  return reportsClients && held > 0 && !timeouts.mayHang && overload.announced !== undefined
+  return (
+    reportsClients &&
+    held > 0 &&
+    !timeouts.mayExceedHangTimeout &&
+    overload.reportedSince !== undefined
+  )
 }
 
-function replaceUnit(step: Step, primary: Kid, reason: string): void {
+function replaceClusterUnit(step: Step, primary: Kid, reason: string): void {
   markForReplacement(primary, reason)
-  step.census = undefined
+  step.cachedSnapshot = undefined
   step.effects.push({ type: 'again' })
 }
 
 function checkUnansweredPing(step: Step, kid: Kid): void {
   const { ping, timeouts } = kid
   if (ping === undefined) return
-  const blockedMs = step.now - ping.since
+  const blockedMs = step.now - ping.timeoutStartedAt
   // A process without listeners keeps no client waiting, and may be meant for CPU-bound work.
   const mayHang =
-    timeouts.mayHang || (!canServe(kid) && !step.state.settings.hasExplicitHangTimeout)
-  if (blockedMs >= timeouts.hangMs && !mayHang) {
-    const leader = leaderOf(step.state, kid)
-    if (leader?.unit !== undefined) replaceUnit(step, leader, `kid ${kid.number} is blocked`)
+    timeouts.mayExceedHangTimeout || (!canServe(kid) && !step.state.settings.hasExplicitHangTimeout)
+  if (blockedMs >= timeouts.hangTimeoutMs && !mayHang) {
+    const leader = primaryOrSelf(step.state, kid)
+    if (leader?.unit !== undefined) replaceClusterUnit(step, leader, `kid ${kid.number} is blocked`)
     if (kid.unit === undefined) {
       killKid(step, kid, 'hangs', `its event loop was blocked for ${Math.round(blockedMs)} ms`)
       return
@@ -131,11 +136,11 @@ function checkUnansweredPing(step: Step, kid: Kid): void {
   if (blockedMs >= blockedAfterMs * step.state.settings.timeScale && !ping.isLate) {
     ping.isLate = true
     kid.since = step.now
-    step.census = undefined
+    step.cachedSnapshot = undefined
     // The pool may need another kid.
     step.effects.push({ type: 'again' })
   }
-  if (blockedMs >= timeouts.hangMs && !ping.isLogged) {
+  if (blockedMs >= timeouts.hangTimeoutMs && !ping.isLogged) {
     ping.isLogged = true
     step.effects.push({ type: 'blocked', kid: kid.number, lasted: blockedMs })
   }

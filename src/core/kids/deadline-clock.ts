@@ -17,13 +17,13 @@ const minClockRate = 0.1
 const never = Number.POSITIVE_INFINITY
 
 /** Starts the timeout for the answer to an order. */
-export function startAnswerTimeout(
+export function startOrderTimeout(
   order: Order,
   { timeouts }: Pick<Kid, 'timeouts'>,
   now: number,
 ): void {
-  order.at = now
-  order.due = now + timeouts.answerMs
+  order.timeoutStartedAt = now
+  order.dueAt = now + timeouts.orderTimeoutMs
 }
 
 /**
@@ -31,28 +31,34 @@ export function startAnswerTimeout(
  * started within that period is extended only by the part that it has lost.
  */
 export function postponeDeadlines(
-  { ending }: State,
+  { shutdown }: State,
   kid: Kid,
   pausedMs: number,
   now: number,
 ): void {
   kid.creditedPauseMs += pausedMs
-  const lostSince = (startedAt: number) => Math.max(0, Math.min(pausedMs, now - startedAt))
+  const pausedMsSince = (startedAt: number) => Math.max(0, Math.min(pausedMs, now - startedAt))
   // Never extend past the deadline of a stop.
   kid.deadline = Math.max(
     kid.deadline,
-    Math.min(kid.deadline + lostSince(kid.since), ending.stopBy),
+    Math.min(kid.deadline + pausedMsSince(kid.since), shutdown.stopBy),
   )
-  if (kid.order !== undefined && kid.order.due !== never) kid.order.due += lostSince(kid.order.at)
-  for (const hold of kid.holds) hold.due += lostSince(hold.since)
-  if (kid.ping !== undefined) kid.ping.since += lostSince(kid.ping.since)
+  if (kid.order !== undefined && kid.order.dueAt !== never)
+    kid.order.dueAt += pausedMsSince(kid.order.timeoutStartedAt)
+  for (const hold of kid.activeBatches) hold.dueAt += pausedMsSince(hold.startedAt)
+  if (kid.ping !== undefined) kid.ping.timeoutStartedAt += pausedMsSince(kid.ping.timeoutStartedAt)
 }
 
 /**
  * Credits a kid with the time that it waited for a CPU since the last call, minus any pause that
  * was already credited.
  */
-export function creditCpuStarvation(state: State, kid: Kid, starvedMs: number, now: number): void {
+export function extendDeadlinesForCpuWait(
+  state: State,
+  kid: Kid,
+  starvedMs: number,
+  now: number,
+): void {
   const maxCreditMs = (now - kid.starvationCheckedAt) * (1 - minClockRate)
   const creditMs = Math.min(starvedMs, maxCreditMs) - kid.creditedPauseMs
   if (creditMs > 0) postponeDeadlines(state, kid, creditMs, now)
@@ -65,11 +71,11 @@ export function creditCpuStarvation(state: State, kid: Kid, starvedMs: number, n
  * the group, a frozen container), and postpones all deadlines. Call this at the start of a step.
  */
 export function compensateForSuspend(state: State, now: number): void {
-  if (now - Math.min(state.due, state.nextBlockedCheckAt) < suspendThresholdMs) return
-  const { lastStep, wokeAt } = state
+  if (now - Math.min(state.nextTurnAt, state.nextBlockedCheckAt) < suspendThresholdMs) return
+  const { lastStepAt, wokeAt } = state
   state.wokeAt = now
   const suspendedMs =
-    (now - lastStep) * (lastStep - wokeAt < suspendThresholdMs ? 1 - minClockRate : 1)
-  state.ending.stopBy += suspendedMs
+    (now - lastStepAt) * (lastStepAt - wokeAt < suspendThresholdMs ? 1 - minClockRate : 1)
+  state.shutdown.stopBy += suspendedMs
   for (const kid of state.kids.values()) postponeDeadlines(state, kid, suspendedMs, now)
 }

@@ -1,9 +1,9 @@
 /** The parent's keep-alive policy for parked connections. Runs at the end of every turn. */
 
-import { tryReserveNotice } from '../notices.js'
 import { replacesInPlace } from '../rollout/strategies.js'
 import type { State } from '../state.js'
-import { census, type Step, scheduleTurn } from '../step.js'
+import { poolSnapshot, type Step, scheduleTurn } from '../step.js'
+import { tryCountUnreadNotice } from '../unread-notices.js'
 import { isFull, type Kid } from './kid-record.js'
 import { getKidState, isIdle } from './kid-states.js'
 
@@ -12,9 +12,9 @@ import { getKidState, isIdle } from './kid-states.js'
  * above the time for which kids batch their statuses, so a kid that only appears idle does not
  * count.
  */
-const roomNoticeDelayMs = 5
+const freeSlotNoticeDelayMs = 5
 /** The minimum time between two `room` notices to the same kid. */
-const roomNoticeIntervalMs = 100
+const freeSlotNoticeIntervalMs = 100
 /**
  * How long a draining kid keeps idle connections when something is waiting for its exit. A load
  * balancer may be sending a request right then, and the response can announce the close. Closing
@@ -27,9 +27,9 @@ const stopGraceMs = 1_000
  * too many kids are draining. Call this while any connection is parked.
  */
 export function manageParkedConnections(step: Step): void {
-  if (step.state.phase === 'running') sendRoomNotices(step)
-  if (isGraceShort(step.state)) unparkAfterGrace(step)
-  limitKidsInGrace(step)
+  if (step.state.phase === 'running') sendFreeSlotNotices(step)
+  if (isDrainGraceShortened(step.state)) closeParkedAfterGrace(step)
+  limitKidsInDrainGrace(step)
 }
 
 /*
@@ -38,10 +38,10 @@ export function manageParkedConnections(step: Step): void {
  * So a kid that is full, or reports waiting requests, is sent `room` once another kid has had a
  * free slot for a while. A blocked kid gets the notice after it has recovered.
  */
-function sendRoomNotices(step: Step): void {
+function sendFreeSlotNotices(step: Step): void {
   const { state, now, effects } = step
-  if (census(step).idle === 0) return
-  const delayMs = roomNoticeDelayMs * state.settings.timeScale
+  if (poolSnapshot(step).idleCount === 0) return
+  const delayMs = freeSlotNoticeDelayMs * state.settings.timeScale
   let idleSince = Number.POSITIVE_INFINITY
   for (const kid of state.kids.values()) {
     const isFree = isIdle(kid) && kid.waiting === 0 && kid.replaceReason === ''
@@ -55,11 +55,11 @@ function sendRoomNotices(step: Step): void {
     if (kidState === 'ordered' || kidState === 'late' || (!isFull(kid) && kid.waiting === 0))
       continue
     const fullFor = kid.waiting > 0 ? Number.NEGATIVE_INFINITY : kid.since + delayMs
-    const dueAt = Math.max(fullFor, idleSince + delayMs, kid.roomSentAt + roomNoticeIntervalMs)
+    const dueAt = Math.max(fullFor, idleSince + delayMs, kid.roomSentAt + freeSlotNoticeIntervalMs)
     if (dueAt > now) scheduleTurn(step, dueAt)
-    else if (tryReserveNotice(kid)) {
+    else if (tryCountUnreadNotice(kid)) {
       kid.roomSentAt = now
-      scheduleTurn(step, now + roomNoticeIntervalMs)
+      scheduleTurn(step, now + freeSlotNoticeIntervalMs)
       effects.push({ type: 'room', kid: kid.number })
     }
   }
@@ -70,12 +70,12 @@ function sendRoomNotices(step: Step): void {
  * for that long. Repeated reloads would pile up such kids. So at most `maxKids` of them are
  * allowed; beyond that, the oldest must close their connections.
  */
-function limitKidsInGrace(step: Step): void {
+function limitKidsInDrainGrace(step: Step): void {
   const { kids, settings } = step.state
-  if (census(step).leaving <= settings.maxKids) return
-  const inGrace = [...kids.values()].filter(hasOnlyParked)
+  if (poolSnapshot(step).leavingCount <= settings.maxKids) return
+  const inGrace = [...kids.values()].filter(hasOnlyParkedConnections)
   const excessCount = Math.max(0, inGrace.length - settings.maxKids)
-  for (const kid of inGrace.slice(0, excessCount)) sendUnpark(step, kid, 'too many')
+  for (const kid of inGrace.slice(0, excessCount)) sendUnparkCommand(step, kid, 'too many')
 }
 
 /**
@@ -83,27 +83,27 @@ function limitKidsInGrace(step: Step): void {
  * delays its successor. In both cases idle connections are closed early, unless the user has set
  * drainGrace. After an ordinary reload or an upgrade, other kids are serving.
  */
-function isGraceShort({ phase, ending, settings }: State): boolean {
-  const isAwaited = (phase === 'leaving' && !ending.handedOver) || replacesInPlace(settings)
+function isDrainGraceShortened({ phase, shutdown, settings }: State): boolean {
+  const isAwaited = (phase === 'leaving' && !shutdown.handedOver) || replacesInPlace(settings)
   return isAwaited && !settings.hasExplicitDrainGrace
 }
 
-function unparkAfterGrace(step: Step): void {
+function closeParkedAfterGrace(step: Step): void {
   for (const kid of step.state.kids.values()) {
     if (kid.stage !== 'leaving' || kid.parked === 0 || kid.unparkSent) continue
     const graceEndsAt = kid.since + stopGraceMs
     if (graceEndsAt > step.now) scheduleTurn(step, graceEndsAt)
-    else sendUnpark(step, kid, 'stop')
+    else sendUnparkCommand(step, kid, 'stop')
   }
 }
 
 /** Sends `unpark`, which makes a kid close its parked connections. The flag prevents repeats. */
-export function sendUnpark({ effects }: Step, kid: Kid, reason: 'stop' | 'too many'): void {
+export function sendUnparkCommand({ effects }: Step, kid: Kid, reason: 'stop' | 'too many'): void {
   kid.unparkSent = true
   effects.push({ type: 'unpark', kid: kid.number, reason })
 }
 
-function hasOnlyParked(kid: Kid): boolean {
+function hasOnlyParkedConnections(kid: Kid): boolean {
   const hasWork = kid.held + kid.detached + kid.waiting + kid.queued > 0 || kid.order !== undefined
   return kid.stage === 'leaving' && kid.parked > 0 && !hasWork && !kid.unparkSent
 }

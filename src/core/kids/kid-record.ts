@@ -2,9 +2,9 @@
 
 import type { OverloadLevel } from '../../protocol/statuses.js'
 import type { KillReason } from '../events.js'
-import type { KidNumber, ListenerNumber } from '../numbers.js'
+import type { KidNumber, ListenerNumber } from '../id-types.js'
 import type { CoreSettings } from '../settings.js'
-import type { Unit } from '../units/unit-record.js'
+import type { ClusterUnit } from '../units/unit-record.js'
 import { kidTimeouts } from './timeouts.js'
 
 /** A kid's lifecycle stage. Stages only move forward: see stages.ts. */
@@ -19,30 +19,30 @@ export interface Order {
    * When the answer timeout started, and when it expires. Both are `Infinity` for a standing order
    * until a slot is free.
    */
-  at: number
-  due: number
+  timeoutStartedAt: number
+  dueAt: number
   /**
    * The order is for the kid's next free slots and reserves no connections: see standing-orders.ts.
    */
   readonly isStanding: boolean
   /** The order needs no slots, and its connections begin parked: see newest-first.ts. */
-  readonly isForQueue: boolean
+  readonly isForRequestQueue: boolean
   /**
    * The order was not answered within lateAfter, so its listener no longer waits for the answer.
    */
-  late: boolean
+  isLate: boolean
   /**
    * Resumed connections took the kid's last slot after the order, so an empty answer is not its
    * fault.
    */
-  excused: boolean
+  isEmptyAnswerExcused: boolean
 }
 
 /** An outstanding ping. A kid answers it in its next event loop turn: see blocked-kids.ts. */
 export interface PendingPing {
   readonly sentAt: number
   /** The start of the timeout. It is moved forward while the kid is stopped or waits for a CPU. */
-  since: number
+  timeoutStartedAt: number
   /** The answer is overdue, so the kid counts as blocked. */
   isLate: boolean
   /** The blocked kid has been logged. */
@@ -53,9 +53,9 @@ export interface PendingPing {
 export interface ActiveConnectionBatch {
   seq: number
   count: number
-  since: number
+  startedAt: number
   /** The `connectionTimeout` deadline of the oldest of these connections. */
-  due: number
+  dueAt: number
   /** The kid's description of the work; empty if it has sent no `label`. */
   label: string
 }
@@ -81,18 +81,18 @@ export function newKid(
   isPrimary = false,
 ) {
   const { maxConnections, maxConnectionsJitter, maxAge, takesOrders, readyTimeout } = settings
-  const listeners = settings.depthKnown.length
+  const listeners = settings.isBacklogLengthKnown.length
   const connectionLimit = applyJitter(maxConnections, maxConnectionsJitter, number)
   return {
     number,
-    /** The kid's position in the pool: see indexes.ts. */
+    /** The kid's position in the pool: see pool-indexes.ts. */
     index,
     /** The generation of the kid, counted from 1. */
     generation,
-    /** Whether the kid's program sees itself as the node:cluster primary. */
+    /** Whether the kid's app sees itself as the node:cluster primary. */
     isPrimary,
-    /** Set once the kid's program has called `cluster.fork()`: see units.ts. */
-    unit: undefined as Unit | undefined,
+    /** Set once the kid's app has called `cluster.fork()`: see units.ts. */
+    unit: undefined as ClusterUnit | undefined,
     /** For a cluster worker: its primary. Workers do not count in the pool size. */
     workerOf: undefined as KidNumber | undefined,
     /** The kid tests a new release next to the pool, and does not count in it: see canary.ts. */
@@ -114,7 +114,7 @@ export function newKid(
      * The number of occupied slots at which the kid is full: 1 if it serves sequentially, else
      * `slots`.
      */
-    fullAt: 0,
+    fullThreshold: 0,
     /**
      * Whether the kid may be ordered beyond its slots when no other kid has room. Its requests
      * mostly wait (for a database, for clients, or for the kid itself), so they must not also wait
@@ -123,9 +123,9 @@ export function newKid(
     canOvercommit: false,
     /** The kid's timeouts. They are final once it is up. */
     timeouts: kidTimeouts(settings, 0, false),
-    /** The number of connections in slots: the sum over `holds`. */
+    /** The number of connections in slots: the sum over `activeBatches`. */
     held: 0,
-    holds: [] as ActiveConnectionBatch[],
+    activeBatches: [] as ActiveConnectionBatch[],
     /**
      * Idle keep-alive connections, which have no slot, and requests on them that wait for a slot.
      */
@@ -141,7 +141,7 @@ export function newKid(
      * `queues`.
      */
     lifoSentFor: undefined as number | undefined,
-    queuesAt: [] as ListenerNumber[],
+    queueingListeners: [] as ListenerNumber[],
     /** How many `pressure` or `room` notices were sent since the kid's last status line. */
     unreadNotices: 0,
     /** When the kid was last sent `room`, and whether it was sent `unpark`. */
@@ -156,30 +156,30 @@ export function newKid(
     /** Whether the kid can list its clients in a report. */
     reportsClients: false,
     /** Set while a report is in progress: the number of connections listed so far. */
-    reporting: undefined as { named: number } | undefined,
+    reportInProgress: undefined as { listedCount: number } | undefined,
     order: undefined as Order | undefined,
-    /** The listeners that the kid's program serves; undefined if it serves all. */
-    listensAt: settings.programsListen ? new Set<ListenerNumber>() : undefined,
+    /** The listeners that the kid's app serves; undefined if it serves all. */
+    servedListeners: settings.appsCallListen ? new Set<ListenerNumber>() : undefined,
     /**
      * Whether the kid supports `ping`, its outstanding ping, and when the last answered ping was
      * sent.
      */
     supportsPing: false,
     ping: undefined as PendingPing | undefined,
-    answeredPing: -never,
+    answeredPingSentAt: -never,
     /** When the current inspection of the kid began; undefined if there is none. */
     inspectedAt: undefined as number | undefined,
     /**
      * Whether the kid supports standing orders, and whether it has declined one since it became
      * busy.
      */
-    supportsStanding: false,
-    hasDeclined: false,
+    supportsStandingOrders: false,
+    hasDeclinedStandingOrder: false,
     /**
      * Whether the kid qualifies for multi-connection orders: its last connection was short, and it
      * has not answered 0 since.
      */
-    isQuick: false,
+    hasShortConnections: false,
     /** When the kid's last status line arrived. */
     lastStatusAt: now,
     /**
@@ -198,13 +198,13 @@ export function newKid(
     starvationCheckedAt: now,
     creditedPauseMs: 0,
     /** Higher if the kid became idle more recently. Used to choose kids. */
-    lastIdle: 0,
+    idleSequence: 0,
     /**
      * Connections completed, connections accepted, and the kid's lifetime limit. At
      * `recycleThreshold` accepted connections, it is marked for replacement.
      */
     served: 0,
-    taken: 0,
+    acceptedCount: 0,
     connectionLimit,
     recycleThreshold: Math.max(1, Math.floor(connectionLimit * recycleFraction)),
     /** When the kid reaches `maxAge`; Infinity for never. */
@@ -221,9 +221,9 @@ export function newKid(
      * connection nor been drained, or it was killed for misbehaving. Starts as false for servers
      * that call accept() themselves, because the parent cannot observe them.
      */
-    atFault: takesOrders,
+    isAtFault: takesOrders,
     announcedLeaving: false,
-    hungUp: false,
+    hasClosedPipe: false,
     /**
      * Per listener: the kid's consecutive empty answers while other kids were accepting, and the
      * listener's `accepted` count at the last of those answers.
@@ -236,12 +236,15 @@ export function newKid(
 }
 
 /** Whether a kid may be ordered for connections of this listener. */
-export function listensAt({ listensAt: listeners }: Kid, listener: ListenerNumber): boolean {
+export function servesListener(
+  { servedListeners: listeners }: Kid,
+  listener: ListenerNumber,
+): boolean {
   return listeners === undefined || listeners.has(listener)
 }
 
 /** Whether a kid has slots for `more` additional connections. Always true if it can overcommit. */
-export function canHold({ held, slots, canOvercommit }: Kid, more: number): boolean {
+export function hasSlotsFor({ held, slots, canOvercommit }: Kid, more: number): boolean {
   return canOvercommit || held + more <= slots
 }
 
@@ -249,8 +252,11 @@ export function canHold({ held, slots, canOvercommit }: Kid, more: number): bool
  * Whether all slots are taken. A full kid is ordered only if it can overcommit and no other has
  * room.
  */
-export function isFull({ held, fullAt }: Readonly<Pick<Kid, 'held' | 'fullAt'>>): boolean {
-  return held >= fullAt
+export function isFull({
+  held,
+  fullThreshold,
+}: Readonly<Pick<Kid, 'held' | 'fullThreshold'>>): boolean {
+  return held >= fullThreshold
 }
 
 /*

@@ -2,7 +2,7 @@
  * The kid states that users see. They are derived from the kid's record: see docs/dev/design.md.
  */
 
-import type { KidView } from '../view.js'
+import type { KidView } from '../state-view.js'
 import { isFull } from './kid-record.js'
 
 /** A kid's state as shown to users. A kid with several slots is idle while one of them is free. */
@@ -24,7 +24,7 @@ export function getKidState(kid: KidView): Exclude<KidState, 'gone'> {
   if (isBlocked(kid)) return 'late'
   if (order === undefined) return isFull(kid) ? 'busy' : 'idle'
   if (order.isStanding) return 'booked'
-  return order.late ? 'late' : 'ordered'
+  return order.isLate ? 'late' : 'ordered'
 }
 
 /** Whether a kid may be ordered. */

@@ -1,19 +1,20 @@
-/** Decides which kid a program sees as the node:cluster primary. */
+/** Decides which kid an app sees as the node:cluster primary. */
 
 import type { State } from '../state.js'
-import type { KidView, StateView } from '../view.js'
-import { isPoolMember } from './indexes.js'
+import type { KidView, StateView } from '../state-view.js'
+import { isPoolMember } from './pool-indexes.js'
 
 /*
- * To a program, the kids look like a node:cluster whose primary is the first kid. Most programs
- * serve clients in that kid as in any other. A program that forks becomes a unit with its own
+ * To an app, the kids look like a node:cluster whose primary is the first kid. Most apps
+ * serve clients in that kid as in any other. An app that forks becomes a unit with its own
  * workers: see units.ts.
  */
 
 /** Whether the next kid of the pool will be the primary. */
-export function needsPrimary({ kids, settings }: State): boolean {
+export function needsPrimaryKid({ kids, settings }: State): boolean {
   return (
-    settings.startsAlone && ![...kids.values()].some((kid) => kid.isPrimary && isPoolMember(kid))
+    settings.startsFirstKidAlone &&
+    ![...kids.values()].some((kid) => kid.isPrimary && isPoolMember(kid))
   )
 }
 
@@ -22,7 +23,7 @@ export function needsPrimary({ kids, settings }: State): boolean {
  * reload, that is the old one until the new one is up. With `ofCanary`, returns the canary's
  * primary instead.
  */
-export function primaryOf({ kids }: StateView, ofCanary = false): KidView | undefined {
+export function findPrimaryKid({ kids }: StateView, ofCanary = false): KidView | undefined {
   const isUp = ({ stage, slots }: KidView) => stage === 'up' || (stage === 'leaving' && slots > 0)
   const primaries = [...kids.values()].filter((kid) => kid.isPrimary && isUp(kid))
   return primaries.filter((kid) => kid.isCanary === ofCanary && kid.unit === undefined).at(-1)

@@ -4,7 +4,7 @@ import type { Kid } from './kid-record.js'
 
 /** How many more connections a kid can take: its free slots, capped by its connection limit. */
 export function remainingCapacity(kid: Kid): number {
-  return Math.min(kid.slots - kid.held, kid.connectionLimit - kid.taken)
+  return Math.min(kid.slots - kid.held, kid.connectionLimit - kid.acceptedCount)
 }
 
 /**

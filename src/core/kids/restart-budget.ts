@@ -2,11 +2,11 @@
  * Restart backoff for kids that keep failing, either before they are up or by misbehaving later.
  */
 
-import type { KidNumber } from '../numbers.js'
+import type { KidNumber } from '../id-types.js'
 
 /** How many deaths within the window use up the budget (systemd allows 5 starts in 10 s). */
 const maxDeathsPerWindow = 5
-const windowMs = 10_000
+const deathWindowMs = 10_000
 /** The backoff starts at the minimum, and doubles up to the maximum. */
 export const minSpawnBackoffMs = 1_000
 const maxSpawnBackoffMs = 30_000
@@ -30,10 +30,10 @@ export function newRestartBudget() {
  * The budget for kids that come up and then misbehave. Coming up does not reset it: only an
  * accepted connection does, by a kid spawned after the last backoff began.
  */
-export interface FaultBudget extends ReturnType<typeof newFaultBudget> {}
+export interface MisbehaviorBudget extends ReturnType<typeof newMisbehaviorBudget> {}
 
 /** Creates an unused fault budget. `firstNewKid` is the first kid spawned after the backoff. */
-export function newFaultBudget() {
+export function newMisbehaviorBudget() {
   return { ...newRestartBudget(), firstNewKid: 0 as KidNumber }
 }
 
@@ -41,7 +41,11 @@ export function newFaultBudget() {
  * Records the death of a kid that misbehaved after it was up. `nextKid` is the number of the next
  * kid. Returns the same as `recordEarlyDeath`.
  */
-export function recordFault(faults: FaultBudget, nextKid: KidNumber, now: number): number {
+export function recordMisbehavior(
+  faults: MisbehaviorBudget,
+  nextKid: KidNumber,
+  now: number,
+): number {
   // Without traffic no accept can reset the budget, so it expires.
   if (faults.backoffMs > 0 && now > faults.backoffUntil + maxSpawnBackoffMs) resetBudget(faults)
   const backoffMs = recordEarlyDeath(faults, now)
@@ -59,7 +63,7 @@ export function recordEarlyDeath(
   now: number,
   maxBackoffMs = maxSpawnBackoffMs,
 ): number {
-  budget.deaths = budget.deaths.filter((at) => at > now - windowMs)
+  budget.deaths = budget.deaths.filter((at) => at > now - deathWindowMs)
   budget.deaths.push(now)
   if (now < budget.backoffUntil) return 0
   if (budget.backoffMs === 0 && budget.deaths.length < maxDeathsPerWindow) return 0

@@ -1,11 +1,11 @@
 /** Tracks a kid's connections as they take slots, are parked, resume and end. */
 
-import { excuseEmptyAnswer } from '../orders/orders.js'
-import { QUICK_CONNECTION_MS } from '../orders/standing-orders.js'
+import { allowEmptyAnswer } from '../orders/orders.js'
+import { SHORT_CONNECTION_MS } from '../orders/standing-orders.js'
 import { recordTraffic } from '../rollout/canary-kids.js'
 import type { Step } from '../step.js'
-import { startAnswerTimeout } from './deadline-clock.js'
-import { type ActiveConnectionBatch, canHold, isFull, type Kid } from './kid-record.js'
+import { startOrderTimeout } from './deadline-clock.js'
+import { type ActiveConnectionBatch, hasSlotsFor, isFull, type Kid } from './kid-record.js'
 
 /*
  * A connection is either in a slot (recorded under the order that accepted it), parked (only
@@ -19,15 +19,15 @@ import { type ActiveConnectionBatch, canHold, isFull, type Kid } from './kid-rec
  * Moves parked connections back into slots, which restarts connectionTimeout. On a protocol
  * violation, returns its description and changes nothing.
  */
-export function resumeConnections(
+export function resumeParkedConnections(
   step: Step,
   kid: Kid,
   { seq, count }: { seq: number; count: number },
 ): string | undefined {
-  if (count <= kid.parked && !canHold(kid, count)) {
+  if (count <= kid.parked && !hasSlotsFor(kid, count)) {
     return `reported ${count} resumed with ${kid.held} of ${kid.slots} slots in use`
   }
-  const violation = removeParked(kid, { type: 'resumed', count })
+  const violation = removeParkedConnections(kid, { type: 'resumed', count })
   if (violation === undefined) occupySlots(step, kid, seq, count)
   return violation
 }
@@ -39,13 +39,19 @@ export function resumeConnections(
 export function occupySlots({ state, now }: Step, kid: Kid, seq: number, count: number): void {
   recordTraffic(state, kid, count, now)
   kid.held += count
-  kid.holds.push({ seq, count, since: now, due: now + kid.timeouts.connectionMs, label: '' })
+  kid.activeBatches.push({
+    seq,
+    count,
+    startedAt: now,
+    dueAt: now + kid.timeouts.connectionTimeoutMs,
+    label: '',
+  })
   if (kid.held > kid.slots) state.pool.excess += Math.min(count, kid.held - kid.slots)
-  if (isFull(kid)) excuseEmptyAnswer(kid)
+  if (isFull(kid)) allowEmptyAnswer(kid)
 }
 
 /** Past participles of status words, for error messages. */
-const statusParticiples: Readonly<Record<string, string>> = { park: 'parked', detach: 'detached' }
+const pastTenseByStatus: Readonly<Record<string, string>> = { park: 'parked', detach: 'detached' }
 
 /**
  * Frees the slots of connections that have ended, parked or detached, oldest first. If the kid
@@ -56,38 +62,38 @@ export function freeSlots(
   kid: Kid,
   { type, seq, count }: { type: string; seq: number; count: number },
 ): string | undefined {
-  const { holds } = kid
+  const { activeBatches } = kid
   let heldCount = 0
-  for (const hold of holds) if (hold.seq === seq) heldCount += hold.count
+  for (const hold of activeBatches) if (hold.seq === seq) heldCount += hold.count
   if (count > heldCount) {
-    const verb = statusParticiples[type] ?? type
+    const verb = pastTenseByStatus[type] ?? type
     return heldCount === 0
       ? `reported ${verb} for order ${seq}, but holds no connection from it`
       : `reported ${count} ${verb} for order ${seq}, but holds only ${heldCount}`
   }
   let remainingCount = count
   for (let holdIndex = 0; remainingCount > 0; ) {
-    const hold = holds[holdIndex] as ActiveConnectionBatch
+    const hold = activeBatches[holdIndex] as ActiveConnectionBatch
     if (hold.seq !== seq) {
       holdIndex++
       continue
     }
     const countFromHold = Math.min(remainingCount, hold.count)
-    kid.isQuick = now - hold.since < QUICK_CONNECTION_MS
+    kid.hasShortConnections = now - hold.startedAt < SHORT_CONNECTION_MS
     hold.count -= countFromHold
     remainingCount -= countFromHold
-    if (hold.count === 0) holds.splice(holdIndex, 1)
+    if (hold.count === 0) activeBatches.splice(holdIndex, 1)
     else if (state.settings.isSequential) {
-      hold.since = now
-      hold.due = now + kid.timeouts.connectionMs
+      hold.startedAt = now
+      hold.dueAt = now + kid.timeouts.connectionTimeoutMs
     }
   }
   kid.held -= count
   if (isFull(kid)) return undefined
   const { order } = kid
   // A slot is free now, so the answer timeout of a standing order starts.
-  if (order?.at === Number.POSITIVE_INFINITY) startAnswerTimeout(order, kid, now)
-  if (order === undefined && kid.stage === 'up') kid.lastIdle = ++state.numbers.lastIdle
+  if (order?.timeoutStartedAt === Number.POSITIVE_INFINITY) startOrderTimeout(order, kid, now)
+  if (order === undefined && kid.stage === 'up') kid.idleSequence = ++state.numbers.lastIdle
   return undefined
 }
 
@@ -95,7 +101,7 @@ export function freeSlots(
  * Subtracts from the parked connections. If there are fewer than `count`, returns the protocol
  * violation and changes nothing.
  */
-export function removeParked(
+export function removeParkedConnections(
   kid: Kid,
   { type, count }: { type: string; count: number },
 ): string | undefined {

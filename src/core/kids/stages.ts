@@ -6,12 +6,12 @@ import { InternalError } from '../../common/errors.js'
 import type { CoreSettings } from '../settings.js'
 import type { State } from '../state.js'
 import type { Step } from '../step.js'
-import { lowestFreeIndex } from './indexes.js'
 import { type Kid, type KidStage, newKid } from './kid-record.js'
-import { needsPrimary } from './primary.js'
+import { lowestFreeIndex } from './pool-indexes.js'
+import { needsPrimaryKid } from './primary.js'
 
 /** The allowed transitions. A kid can also die in any stage. */
-export const nextStages: Record<KidStage, readonly KidStage[]> = {
+export const allowedNextStages: Record<KidStage, readonly KidStage[]> = {
   pending: ['up', 'leaving', 'killed'],
   up: ['leaving', 'killed'],
   leaving: ['killed'],
@@ -19,32 +19,32 @@ export const nextStages: Record<KidStage, readonly KidStage[]> = {
 }
 
 /** The parameters for spawning a kid. */
-interface KidPlan {
+interface KidSpawnPlan {
   readonly index: number
   readonly generation: number
   readonly settings: CoreSettings
   readonly isPrimary: boolean
 }
 
-function planNextPoolKid(state: State): KidPlan {
+function planNextPoolKid(state: State): KidSpawnPlan {
   return {
     index: lowestFreeIndex(state.kids.values(), 0, state.pool.finished.indexes),
     generation: state.generations.current,
     settings: state.settings,
-    isPrimary: needsPrimary(state),
+    isPrimary: needsPrimaryKid(state),
   }
 }
 
 /** Adds the record of a kid that is about to be spawned, by default as the next pool member. */
-export function addKid(step: Step, plan: KidPlan = planNextPoolKid(step.state)): Kid {
+export function addKid(step: Step, plan: KidSpawnPlan = planNextPoolKid(step.state)): Kid {
   const { state, now } = step
   const { index, generation, settings, isPrimary } = plan
   const number = state.numbers.nextKid++
   const kid = newKid(number, index, generation, settings, now, isPrimary)
   state.kids.set(kid.number, kid)
   state.counters.spawns++
-  state.pool.lastSpawn = now
-  step.census = undefined
+  state.pool.lastSpawnAt = now
+  step.cachedSnapshot = undefined
   return kid
 }
 
@@ -53,10 +53,10 @@ export function addKid(step: Step, plan: KidPlan = planNextPoolKid(step.state)):
  * are validated first.
  */
 export function enterStage(step: Step, kid: Kid, stage: KidStage): void {
-  if (!nextStages[kid.stage].includes(stage)) {
+  if (!allowedNextStages[kid.stage].includes(stage)) {
     throw new InternalError(`a kid that is ${kid.stage} cannot become ${stage}`)
   }
   kid.stage = stage
   kid.since = step.now
-  step.census = undefined
+  step.cachedSnapshot = undefined
 }

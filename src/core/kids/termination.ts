@@ -1,23 +1,23 @@
 /** Terminates kids (drain, quit or kill), and does the accounting when one has died. */
 
 import type { KillReason } from '../events.js'
-import { endOrder, unansweredByKid } from '../orders/orders.js'
-import { recordFinalExit } from '../pool/auto-restart.js'
+import { countUnansweredByKid, endOrder } from '../orders/orders.js'
+import { recordExitWithoutRestart } from '../pool/auto-restart.js'
 import { replacesInPlace } from '../rollout/strategies.js'
 import { getListener, type State } from '../state.js'
+import type { HasKids, KidView, StateView } from '../state-view.js'
 import type { Step } from '../step.js'
-import { isWorker, workersOf } from '../units/members.js'
-import type { KidsOf, KidView, StateView } from '../view.js'
+import { isClusterWorker, workersOf } from '../units/members.js'
 import type { Kid } from './kid-record.js'
 import { isExiting } from './kid-states.js'
-import { minSpawnBackoffMs, recordEarlyDeath, recordFault } from './restart-budget.js'
+import { minSpawnBackoffMs, recordEarlyDeath, recordMisbehavior } from './restart-budget.js'
 import { enterStage } from './stages.js'
 
 /**
  * Kill reasons that count against the restart budget, because a replacement would fail the same
  * way. Being slow is not one of them.
  */
-const faultReasons: ReadonlySet<KillReason> = new Set([
+const misbehaviorKillReasons: ReadonlySet<KillReason> = new Set([
   'protocol',
   'bad message',
   'reads nothing',
@@ -29,9 +29,9 @@ const faultReasons: ReadonlySet<KillReason> = new Set([
  * The exit timeout of a pending kid when something is waiting for its exit. A kid reads no commands
  * while its handler is loading.
  */
-const pendingExitTimeoutMs = 1_000
+const startingKidExitTimeoutMs = 1_000
 
-/** How long a program may clean up after it has failed to start. */
+/** How long an app may clean up after it has failed to start. */
 const cleanupTimeoutMs = 5_000
 
 /** How long a kid has to exit after `quit` before it is killed. */
@@ -46,7 +46,7 @@ export function killKid(step: Step, kid: Kid, reason: KillReason, detail: string
   const { kills } = step.state.counters
   enterStage(step, kid, 'killed')
   kid.deadline = Number.POSITIVE_INFINITY
-  kid.atFault = faultReasons.has(reason)
+  kid.isAtFault = misbehaviorKillReasons.has(reason)
   if (reason === 'asked') kid.isExitExpected = true
   kills[reason] = (kills[reason] ?? 0) + 1
   step.effects.push({ type: 'kill', kid: kid.number, reason, detail })
@@ -56,16 +56,21 @@ export function killKid(step: Step, kid: Kid, reason: KillReason, detail: string
  * Marks a kid and its workers as leaving. They get no more orders, and are killed after
  * `timeoutMs`.
  */
-export function markLeaving(step: Step, kid: Kid, timeoutMs: number, killReason: KillReason): void {
+export function markDraining(
+  step: Step,
+  kid: Kid,
+  timeoutMs: number,
+  killReason: KillReason,
+): void {
   if (kid.stage !== 'leaving') {
     enterStage(step, kid, 'leaving')
     kid.deadline = Number.POSITIVE_INFINITY
   }
   for (const worker of workersOf(step.state, kid)) {
     drainKid(step, worker)
-    if (worker.stage === 'leaving') markLeaving(step, worker, timeoutMs, killReason)
+    if (worker.stage === 'leaving') markDraining(step, worker, timeoutMs, killReason)
   }
-  const deadline = Math.min(step.now + timeoutMs, step.state.ending.stopBy)
+  const deadline = Math.min(step.now + timeoutMs, step.state.shutdown.stopBy)
   if (deadline >= kid.deadline) return
   kid.deadline = deadline
   kid.deadlineReason = killReason
@@ -75,23 +80,23 @@ export function markLeaving(step: Step, kid: Kid, timeoutMs: number, killReason:
 export function drainKid(step: Step, kid: Kid, reason?: string): void {
   if (reason !== undefined) step.effects.push({ type: 'leaving', kid: kid.number, reason })
   if (isExiting(kid)) return
-  kid.atFault = false
+  kid.isAtFault = false
   kid.isExitExpected = true
   startDrainTimeout(step, kid)
   step.effects.push({ type: 'leave', kid: kid.number })
 }
 
 /**
- * Asks a program that failed to start to exit. The kid stays pending, so that its exit counts as a
+ * Asks an app that failed to start to exit. The kid stays pending, so that its exit counts as a
  * failed start.
  */
-export function askToExit(step: Step, kid: Kid): void {
+export function askSlowStarterToExit(step: Step, kid: Kid): void {
   kid.wasAskedToExit = true
   kid.deadline = step.now + cleanupTimeoutMs
   step.effects.push({ type: 'leave', kid: kid.number })
   for (const worker of workersOf(step.state, kid)) {
     drainKid(step, worker)
-    if (worker.stage === 'leaving') markLeaving(step, worker, cleanupTimeoutMs, 'stop timeout')
+    if (worker.stage === 'leaving') markDraining(step, worker, cleanupTimeoutMs, 'stop timeout')
   }
 }
 
@@ -102,24 +107,24 @@ export function askToExit(step: Step, kid: Kid): void {
 export function startDrainTimeout(step: Step, kid: Kid): void {
   const { phase, settings } = step.state
   const timeoutMs = phase === 'draining' ? Number.POSITIVE_INFINITY : settings.leaveTimeout
-  markLeaving(step, kid, timeoutMs, 'stop timeout')
+  markDraining(step, kid, timeoutMs, 'stop timeout')
 }
 
 /** Sends `quit`, which makes a kid drop its connections and exit. Skips a killed kid. */
 export function quitKid(step: Step, kid: Kid): void {
   if (kid.stage === 'killed') return
-  markLeaving(step, kid, quitTimeoutMs, 'quick stop')
-  // A worker's signals belong to the program. Its primary sends it SIGINT, as Ctrl-C would.
-  if (!isWorker(kid)) step.effects.push({ type: 'quit', kid: kid.number })
+  markDraining(step, kid, quitTimeoutMs, 'quick stop')
+  // A worker's signals belong to the app. Its primary sends it SIGINT, as Ctrl-C would.
+  if (!isClusterWorker(kid)) step.effects.push({ type: 'quit', kid: kid.number })
 }
 
 /** The kid that has been draining longest, if that is at least `stopTimeout`. */
 export function oldestDrainingKid<Record extends KidView>(
-  { kids, settings }: KidsOf<Record> & Pick<StateView, 'settings'>,
+  { kids, settings }: HasKids<Record> & Pick<StateView, 'settings'>,
   now: number,
 ): Record | undefined {
   return [...kids.values()]
-    .filter((kid) => !isWorker(kid))
+    .filter((kid) => !isClusterWorker(kid))
     .filter(({ stage, since }) => stage === 'leaving' && since + settings.stopTimeout <= now)
     .sort((a, b) => a.since - b.since)[0]
 }
@@ -140,7 +145,7 @@ export function drainKidPromptly(step: Step, kid: Kid): void {
   // Kids that call accept() themselves may have clients before they count as up.
   const hasNoClients = kid.stage === 'pending' && step.state.settings.takesOrders
   drainKid(step, kid)
-  if (hasNoClients) markLeaving(step, kid, pendingExitTimeoutMs, 'stop timeout')
+  if (hasNoClients) markDraining(step, kid, startingKidExitTimeoutMs, 'stop timeout')
 }
 
 /** Drains all kids, when the server stops, parks or hands over. */
@@ -153,9 +158,9 @@ export function removeDeadKid(step: Step, kid: Kid): void {
   const { state, now, effects } = step
   const { counters, pool } = state
   const isEarly = kid.slots === 0
-  const unansweredCount = unansweredByKid(kid)
+  const unansweredCount = countUnansweredByKid(kid)
   if (kid.order !== undefined) {
-    getListener(state, kid.order.listener).taken += unansweredCount
+    getListener(state, kid.order.listener).dequeuedCount += unansweredCount
     endOrder(state, kid, kid.order)
   }
   counters.deaths++
@@ -166,7 +171,7 @@ export function removeDeadKid(step: Step, kid: Kid): void {
   const idleCount = Math.max(0, kid.parked - kid.queued)
   counters.lostIdle += idleCount
   if (lostCount + unansweredCount > 0) {
-    const label = kid.holds.map((hold) => hold.label).find((text) => text !== '') ?? ''
+    const label = kid.activeBatches.map((hold) => hold.label).find((text) => text !== '') ?? ''
     effects.push({
       type: 'lost',
       kid: kid.number,
@@ -178,11 +183,12 @@ export function removeDeadKid(step: Step, kid: Kid): void {
   }
   state.kids.delete(kid.number)
   for (const worker of workersOf(state, kid)) drainKid(step, worker)
-  effects.push({ type: 'gone', kid: kid.number, early: isEarly })
+  effects.push({ type: 'gone', kid: kid.number, diedBeforeUp: isEarly })
   // A death in an old or abandoned generation does not count against the current one.
   if (state.phase !== 'running' || kid.generation !== state.generations.current) return
-  recordFinalExit(state, kid)
-  if (isWorker(kid) || (!isEarly && !kid.atFault) || state.settings.autoRestart === 'off') return
+  recordExitWithoutRestart(state, kid)
+  if (isClusterWorker(kid) || (!isEarly && !kid.isAtFault) || state.settings.autoRestart === 'off')
+    return
   if (isEarly) retryInitialKid(state)
   // An in-place reload has left no kid serving, so retry every second instead of backing off
   // further.
@@ -190,9 +196,9 @@ export function removeDeadKid(step: Step, kid: Kid): void {
     replacesInPlace(state.settings) && state.kids.size === 0 ? minSpawnBackoffMs : undefined
   const backoffMs = isEarly
     ? recordEarlyDeath(pool.budget, now, maxBackoffMs)
-    : recordFault(pool.faults, state.numbers.nextKid, now)
-  if (backoffMs > 0 && pool.everUp)
-    effects.push({ type: 'spawnsRest', rest: backoffMs, early: isEarly })
+    : recordMisbehavior(pool.misbehaviorBudget, state.numbers.nextKid, now)
+  if (backoffMs > 0 && pool.hasEverBeenUp)
+    effects.push({ type: 'spawnBackoff', backoffMs, diedBeforeUp: isEarly })
 }
 
 /**
@@ -200,6 +206,12 @@ export function removeDeadKid(step: Step, kid: Kid): void {
  * kid would not replace one of them that has died.
  */
 function retryInitialKid({ pool, settings, generations, kids }: State): void {
-  if (!settings.startsAlone || !pool.everUp || generations.last > 1 || kids.size === 0) return
+  if (
+    !settings.startsFirstKidAlone ||
+    !pool.hasEverBeenUp ||
+    generations.last > 1 ||
+    kids.size === 0
+  )
+    return
   pool.initialKidsLeft = Math.max(pool.initialKidsLeft, settings.startKids - kids.size)
 }

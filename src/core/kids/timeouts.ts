@@ -9,15 +9,15 @@ export interface KidTimeouts {
   /** Time to answer an order before other kids are ordered for the same connections. */
   readonly lateAfterMs: number
   /** Time to answer an order before the kid is killed. */
-  readonly answerMs: number
-  /** If true, a blocked kid is not killed for missing `answerMs`. */
-  readonly mayBlock: boolean
+  readonly orderTimeoutMs: number
+  /** If true, a blocked kid is not killed for missing `orderTimeoutMs`. */
+  readonly mayMissOrderTimeout: boolean
   /** Time to finish a connection. */
-  readonly connectionMs: number
+  readonly connectionTimeoutMs: number
   /** How long the event loop may be blocked before the kid is killed. */
-  readonly hangMs: number
-  /** If true, a kid that exceeds `hangMs` is logged instead of killed. */
-  readonly mayHang: boolean
+  readonly hangTimeoutMs: number
+  /** If true, a kid that exceeds `hangTimeoutMs` is logged instead of killed. */
+  readonly mayExceedHangTimeout: boolean
 }
 
 /*
@@ -48,13 +48,13 @@ export function kidTimeouts(
   // Without pings, a blocked kid cannot be distinguished from a broken one.
   const isUnknown = mayBlock && servesSeveral && !supportsPing
   // With one slot, the parent ends the connection by killing the kid.
-  const kidEnds = settings.kidEndsConnections || servesSeveral
+  const kidEnds = settings.kidEnforcesConnectionTimeout || servesSeveral
   return {
     lateAfterMs: lateAfter,
-    answerMs: isUnknown ? Math.max(acceptTimeout, hangTimeout) : acceptTimeout,
-    mayBlock: mayBlock && supportsPing,
-    connectionMs: settings.connectionTimeout + (kidEnds ? connectionGraceMs : 0),
-    hangMs: hangTimeout,
-    mayHang: !hasExplicitHangTimeout && !servesSeveral,
+    orderTimeoutMs: isUnknown ? Math.max(acceptTimeout, hangTimeout) : acceptTimeout,
+    mayMissOrderTimeout: mayBlock && supportsPing,
+    connectionTimeoutMs: settings.connectionTimeout + (kidEnds ? connectionGraceMs : 0),
+    hangTimeoutMs: hangTimeout,
+    mayExceedHangTimeout: !hasExplicitHangTimeout && !servesSeveral,
   }
 }

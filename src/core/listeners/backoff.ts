@@ -19,14 +19,14 @@ export function unwatchListener({ effects }: Step, listener: ListenerState): voi
  * Pauses the listener for 100 ms. `code` is reported once, until a kid accepts again. Without a
  * `code`, the cause is reported elsewhere.
  */
-export function backOff(step: Step, listener: ListenerState, code?: string): void {
+export function backOffListener(step: Step, listener: ListenerState, code?: string): void {
   if (code !== undefined) reportBackoff(step, listener, code)
   listener.backoffUntil = step.now + maxBackoffMs
 }
 
 function reportBackoff({ effects }: Step, listener: ListenerState, code: string): void {
   if (!listener.backoffReported)
-    effects.push({ type: 'listenerRests', listener: listener.number, code })
+    effects.push({ type: 'listenerBackoff', listener: listener.number, code })
   listener.backoffReported = true
 }
 
@@ -35,7 +35,7 @@ function reportBackoff({ effects }: Step, listener: ListenerState, code: string)
  * doubles from 1 ms to 100 ms until a kid accepts, and reaching 100 ms is reported. A kid that
  * becomes idle in the meantime is ordered immediately.
  */
-export function retryLater(step: Step, listener: ListenerState): void {
+export function scheduleAcceptRetry(step: Step, listener: ListenerState): void {
   if (listener.retryAt !== Number.POSITIVE_INFINITY) return
   listener.retryDelayMs = Math.min(maxBackoffMs, Math.max(1, listener.retryDelayMs * 2))
   listener.retryAt = step.now + listener.retryDelayMs
@@ -46,7 +46,7 @@ export function retryLater(step: Step, listener: ListenerState): void {
  * Begins a new attempt, in which kids that answered 0 may be ordered again. `hasRecovered`: a kid
  * has accepted, so the backoff is reset.
  */
-export function beginAttempt(listener: ListenerState, hasRecovered = false): void {
+export function beginAcceptAttempt(listener: ListenerState, hasRecovered = false): void {
   listener.attempt++
   listener.retryAt = Number.POSITIVE_INFINITY
   if (!hasRecovered) return

@@ -1,6 +1,6 @@
 /** The parent's record of one listener: its backlog, its accept attempts and its backoff. */
 
-import type { KidNumber, ListenerNumber } from '../numbers.js'
+import type { KidNumber, ListenerNumber } from '../id-types.js'
 
 /** One listener, as the parent sees it. */
 export interface ListenerState extends ReturnType<typeof newListenerState> {}
@@ -14,9 +14,9 @@ export function newListenerState(number: ListenerNumber, depthKnown: boolean) {
     emptyWakeups: 0,
     watched: false,
     open: true,
-    /** The last kid whose program closed its server here. Cleared when a program listens again. */
+    /** The last kid whose app closed its server here. Cleared when an app listens again. */
     closedBy: undefined as { kid: KidNumber; at: number } | undefined,
-    /** How long after its kid came up a program last started listening here. */
+    /** How long after its kid came up an app last started listening here. */
     listenDelayMs: 0,
     /** The minimum number of kids to order at once while orders are late: 0, 1, 2, 4 and so on. */
     ordersAtOnce: 0,
@@ -46,14 +46,15 @@ export function newListenerState(number: ListenerNumber, depthKnown: boolean) {
      * Empty answers to orders below this sequence number are not suspicious. `hasSuspects`: whether
      * any kid has suspicious empty answers.
      */
-    trustedBefore: 0,
+    trustedBeforeSeq: 0,
     hasSuspects: false,
     /**
-     * `accepted`: connections that kids have accepted. `taken`: those, plus connections that the
-     * parent has shed or that dead kids may have accepted. At most `taken` have left the backlog.
+     * `accepted`: connections that kids have accepted. `dequeuedCount`: those, plus connections
+     * that the parent has shed or that dead kids may have accepted. At most `dequeuedCount` have
+     * left the backlog.
      */
     accepted: 0,
-    taken: 0,
+    dequeuedCount: 0,
     /** The listener backs off until this time, because the system is short of a resource. */
     backoffUntil: Number.NEGATIVE_INFINITY,
     /**
@@ -65,10 +66,10 @@ export function newListenerState(number: ListenerNumber, depthKnown: boolean) {
     /** Whether the current backoff has been reported. */
     backoffReported: false,
     /** While stopping: how many of the waiting connections must still be accepted. */
-    toServe: Number.POSITIVE_INFINITY,
+    remainingToAccept: Number.POSITIVE_INFINITY,
     /**
      * Samples of the total number of arrivals, oldest first. Kept while the backlog is not empty.
      */
-    arrivals: [] as { at: number; arrived: number }[],
+    arrivals: [] as { at: number; arrivedCount: number }[],
   }
 }

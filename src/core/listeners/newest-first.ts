@@ -4,15 +4,15 @@
  */
 
 import type { Status } from '../../protocol/statuses.js'
-import { isFull, type Kid, listensAt } from '../kids/kid-record.js'
+import type { ListenerNumber } from '../id-types.js'
+import { isFull, type Kid, servesListener } from '../kids/kid-record.js'
 import { isBlocked, isIdle } from '../kids/kid-states.js'
-import type { ListenerNumber } from '../numbers.js'
-import type { ConnectionAssignment } from '../orders/choose.js'
-import { unansweredByKid } from '../orders/orders.js'
-import { canaryRank } from '../rollout/traffic-share.js'
+import type { ConnectionAssignment } from '../orders/assign-connections.js'
+import { countUnansweredByKid } from '../orders/orders.js'
+import { canaryOrderPriority } from '../rollout/traffic-share.js'
 import { getListener, type State } from '../state.js'
+import type { StateView } from '../state-view.js'
 import type { Step } from '../step.js'
-import type { StateView } from '../view.js'
 import type { ListenerState } from './listener-record.js'
 import { canReorderQueue } from './queue-order.js'
 
@@ -35,7 +35,7 @@ import { canReorderQueue } from './queue-order.js'
 /**
  * The maximum number of connections per order. The kid reads their requests in one event loop turn.
  */
-const maxBatch = 64
+const maxConnectionsPerOrder = 64
 /**
  * A full kid that has started no request for this long is skipped while other kids are available.
  */
@@ -63,7 +63,8 @@ export function onOverloadStatus(
       if (status.listener >= state.listeners.length) {
         return `reported a queue for listener ${status.listener}, which does not exist`
       }
-      if (!kid.queuesAt.includes(status.listener)) kid.queuesAt.push(status.listener)
+      if (!kid.queueingListeners.includes(status.listener))
+        kid.queueingListeners.push(status.listener)
       return undefined
     case 'queued':
       if (kid.stage === 'leaving' && status.count < kid.queued) extendDrainDeadline(state, kid, now)
@@ -76,9 +77,9 @@ export function onOverloadStatus(
  * In the kernel's backlog these requests would have survived a reload. So a replaced kid gets more
  * time while its queue shrinks, up to ten times `leaveTimeout`, and never past a stop's deadline.
  */
-function extendDrainDeadline({ settings, ending }: State, kid: Kid, now: number): void {
+function extendDrainDeadline({ settings, shutdown }: State, kid: Kid, now: number): void {
   if (kid.deadlineReason !== 'stop timeout') return
-  const latestAt = Math.min(ending.stopBy, kid.since + 10 * settings.leaveTimeout)
+  const latestAt = Math.min(shutdown.stopBy, kid.since + 10 * settings.leaveTimeout)
   kid.deadline = Math.max(kid.deadline, Math.min(latestAt, now + settings.leaveTimeout))
 }
 
@@ -96,33 +97,33 @@ export function switchQueueOrder(step: Step): void {
   if (isOn !== state.isNewestFirst) {
     state.isNewestFirst = isOn
     // `maxAge` deadlines are suspended in LIFO mode, so recompute the next deadline.
-    state.due = step.now
+    state.nextTurnAt = step.now
     effects.push({ type: 'newestFirst', on: isOn })
   }
   for (const kid of state.kids.values()) {
-    if (kid.stage === 'killed' || kid.hungUp) continue
+    if (kid.stage === 'killed' || kid.hasClosedPipe) continue
     if (!isOn) {
       if (kid.lifoSentFor !== undefined) effects.push({ type: 'fifo', kid: kid.number })
       kid.lifoSentFor = undefined
       continue
     }
-    const listeners = kid.listensAt?.size ?? state.listeners.length
+    const listeners = kid.servedListeners?.size ?? state.listeners.length
     if (kid.stage !== 'up' || kid.lifoSentFor === listeners) continue
     kid.lifoSentFor = listeners
     effects.push({ type: 'lifo', kid: kid.number })
   }
 }
 
-function queuesForListener(kid: Kid, listener: ListenerNumber): boolean {
+function queuesRequestsFor(kid: Kid, listener: ListenerNumber): boolean {
   const takesOrders =
     kid.stage === 'up' && kid.lifoSentFor !== undefined && kid.overload !== 'writes'
-  return takesOrders && kid.queuesAt.includes(listener) && listensAt(kid, listener)
+  return takesOrders && kid.queueingListeners.includes(listener) && servesListener(kid, listener)
 }
 
 /** Whether a listener's connections go to the kids' queues instead of to free slots. */
-export function isQueuedInKids(state: State, listener: ListenerNumber): boolean {
+export function isListenerQueuedInKids(state: State, listener: ListenerNumber): boolean {
   return (
-    state.isNewestFirst && [...state.kids.values()].some((kid) => queuesForListener(kid, listener))
+    state.isNewestFirst && [...state.kids.values()].some((kid) => queuesRequestsFor(kid, listener))
   )
 }
 
@@ -131,7 +132,7 @@ export function isQueuedInKids(state: State, listener: ListenerNumber): boolean 
  * full batch, however few connections wait now, because a busy kid reads it many milliseconds later
  * and should then take all that have arrived. Also, the backlog length of a Unix socket is unknown.
  */
-export function assignToQueues(
+export function assignToKidQueues(
   { state, now }: Step,
   { number, attempt }: ListenerState,
   waitingCount: number,
@@ -139,21 +140,23 @@ export function assignToQueues(
   maxKids: number,
 ): ConnectionAssignment[] {
   const allKids = [...state.kids.values()]
-  const queueingKids = allKids.filter((kid) => queuesForListener(kid, number))
-  let room = state.settings.backlog - queuedInKids(state)
-  for (const kid of allKids) if (kid.order?.isForQueue) room -= unansweredByKid(kid)
+  const queueingKids = allKids.filter((kid) => queuesRequestsFor(kid, number))
+  let room = state.settings.backlog - countQueuedInKids(state)
+  for (const kid of allKids) if (kid.order?.isForRequestQueue) room -= countUnansweredByKid(kid)
   // Split the room evenly, so that one blocked kid cannot reserve all of it.
-  const batchSize = Math.min(maxBatch, Math.ceil(room / queueingKids.length))
-  const areAllStuck = queueingKids.every((kid) => isStuck(kid, now))
+  const batchSize = Math.min(maxConnectionsPerOrder, Math.ceil(room / queueingKids.length))
+  const areAllStuck = queueingKids.every((kid) => areAllSlotsStuck(kid, now))
   const isEligible = (kid: Kid) => {
     if (kid.emptyAttempt[number] === attempt) return false
     // A kid without a queue, as from an earlier release, takes connections only into free slots.
-    if (!queueingKids.includes(kid)) return isIdle(kid) && listensAt(kid, number)
-    return kid.order === undefined && !isBlocked(kid) && (areAllStuck || !isStuck(kid, now))
+    if (!queueingKids.includes(kid)) return isIdle(kid) && servesListener(kid, number)
+    return (
+      kid.order === undefined && !isBlocked(kid) && (areAllStuck || !areAllSlotsStuck(kid, now))
+    )
   }
   const loadOf = (kid: Kid) => kid.queued + Number(isFull(kid))
   const compareKids = (a: Kid, b: Kid) =>
-    canaryRank(state, a) - canaryRank(state, b) || loadOf(a) - loadOf(b)
+    canaryOrderPriority(state, a) - canaryOrderPriority(state, b) || loadOf(a) - loadOf(b)
   const shares: ConnectionAssignment[] = []
   let remainingCount = waitingCount
   for (const kid of allKids.filter(isEligible).sort(compareKids)) {
@@ -169,21 +172,25 @@ export function assignToQueues(
 }
 
 /** Whether long requests occupy all slots, so that the kid cannot start its queued requests. */
-function isStuck(kid: Kid, now: number): boolean {
-  return !kid.canOvercommit && isFull(kid) && now - (kid.holds.at(-1)?.since ?? now) >= stuckAfterMs
+function areAllSlotsStuck(kid: Kid, now: number): boolean {
+  return (
+    !kid.canOvercommit &&
+    isFull(kid) &&
+    now - (kid.activeBatches.at(-1)?.startedAt ?? now) >= stuckAfterMs
+  )
 }
 
 /** Whether a queueing kid is being skipped because it answered 0 in this attempt. */
-export function hasEmptyQueueAnswer({ state }: Step, listener: ListenerNumber): boolean {
+export function hasEmptyQueueOrderReply({ state }: Step, listener: ListenerNumber): boolean {
   const { attempt } = getListener(state, listener)
   const kids = [...state.kids.values()]
   return kids.some(
-    (kid) => queuesForListener(kid, listener) && kid.emptyAttempt[listener] === attempt,
+    (kid) => queuesRequestsFor(kid, listener) && kid.emptyAttempt[listener] === attempt,
   )
 }
 
 /** The total number of requests in the queues of all kids. */
-export function queuedInKids({ kids }: StateView): number {
+export function countQueuedInKids({ kids }: StateView): number {
   let sum = 0
   for (const { queued } of kids.values()) sum += queued
   return sum
@@ -197,6 +204,6 @@ export function isOverloadedByWrites({ kids }: StateView): boolean {
 }
 
 /** Whether another kid would shorten the queues, that is, no overloaded kid is short of CPU. */
-export function canGrowForQueues({ kids }: State): boolean {
+export function canGrowPoolForQueues({ kids }: State): boolean {
   return [...kids.values()].every(({ overload, stage }) => overload !== 'on' || stage !== 'up')
 }

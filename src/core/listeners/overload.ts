@@ -2,16 +2,16 @@
  * Tracks and reports overload, and finds the connections to shed. Runs at the end of every turn.
  */
 
-import type { HeldConnection } from '../events.js'
-import { tryReserveNotice } from '../notices.js'
-import { unansweredAtListener } from '../orders/orders.js'
+import type { OldConnection } from '../events.js'
+import { countUnansweredForListener } from '../orders/orders.js'
 import type { State } from '../state.js'
+import type { StateView } from '../state-view.js'
 import { type Step, scheduleTurn } from '../step.js'
-import type { StateView } from '../view.js'
+import { tryCountUnreadNotice } from '../unread-notices.js'
 import type { ListenerState } from './listener-record.js'
 
 /** How long connections must wait with no capacity before a graceful overload is reported. */
-const reportDelayMs = 100
+const startReportDelayMs = 100
 /** How long an overload must be over before its end is reported. */
 const endReportDelayMs = 1_000
 /** The minimum time between two rounds of `pressure` notices. */
@@ -24,48 +24,49 @@ const maxLoggedConnections = 3
 export const maxShedPerTurn = 64
 
 /**
- * Updates the overload state, and reports its start and end. `full`: no kid has a free slot, none
- * is starting, and none may be spawned. `overloaded`: connections are waiting as well.
+ * Updates the overload state, and reports its start and end. `isPoolFull`: no kid has a free slot,
+ * none is starting, and none may be spawned. `isOverloaded`: connections are waiting as well.
  */
 export function updateOverload(
   step: Step,
-  { full, overloaded }: { readonly full: boolean; readonly overloaded: boolean },
+  { isPoolFull, isOverloaded }: { readonly isPoolFull: boolean; readonly isOverloaded: boolean },
 ): void {
   const { state, now, effects } = step
   const { overload, settings } = state
-  if (overloaded) {
-    overload.began ??= now
-    overload.lastSeen = now
-    overload.hadRoom = false
-    sendPressure(step)
+  if (isOverloaded) {
+    overload.beganAt ??= now
+    overload.lastSeenAt = now
+    overload.hadFreeSlot = false
+    sendPressureNotices(step)
     const reportDueAt =
-      overload.began + (settings.overload === 'abrupt' ? 0 : reportDelayMs * settings.timeScale)
-    if (overload.announced !== undefined) return
+      overload.beganAt +
+      (settings.overload === 'abrupt' ? 0 : startReportDelayMs * settings.timeScale)
+    if (overload.reportedSince !== undefined) return
     if (now < reportDueAt) {
       scheduleTurn(step, reportDueAt)
       return
     }
-    overload.announced = overload.began
+    overload.reportedSince = overload.beganAt
     effects.push({ type: 'overloadBegan', held: oldestConnections(state, now) })
     return
   }
   overload.pressureSent = false
-  if (overload.began !== undefined) {
-    overload.total += now - overload.began
-    overload.began = undefined
-    overload.lastSeen = now
+  if (overload.beganAt !== undefined) {
+    overload.total += now - overload.beganAt
+    overload.beganAt = undefined
+    overload.lastSeenAt = now
   }
-  if (!full) overload.hadRoom = true
+  if (!isPoolFull) overload.hadFreeSlot = true
   // The backlog may be empty only because it was shed. The overload lasts until a slot has been
   // free.
-  if (overload.announced === undefined || !overload.hadRoom) return
-  const reportEndAt = overload.lastSeen + endReportDelayMs
+  if (overload.reportedSince === undefined || !overload.hadFreeSlot) return
+  const reportEndAt = overload.lastSeenAt + endReportDelayMs
   if (now < reportEndAt) {
     scheduleTurn(step, reportEndAt)
     return
   }
-  effects.push({ type: 'overloadEnded', lasted: overload.lastSeen - overload.announced })
-  overload.announced = undefined
+  effects.push({ type: 'overloadEnded', lasted: overload.lastSeenAt - overload.reportedSince })
+  overload.reportedSince = undefined
 }
 
 /*
@@ -73,10 +74,10 @@ export function updateOverload(
  * others waiting. A kid that gets a connection later in the period checks the backlog itself. The
  * minimum interval keeps a parent at the edge of its capacity from doing little else.
  */
-function sendPressure(step: Step): void {
+function sendPressureNotices(step: Step): void {
   const { state, now, effects } = step
   const { overload, settings } = state
-  if (!settings.pressure || overload.pressureSent) return
+  if (!settings.sendsPressureNotices || overload.pressureSent) return
   const pressureDueAt = overload.pressureSentAt + pressureIntervalMs
   if (now < pressureDueAt) {
     scheduleTurn(step, pressureDueAt)
@@ -86,15 +87,15 @@ function sendPressure(step: Step): void {
   overload.pressureSentAt = now
   for (const kid of state.kids.values()) {
     const hasConnections = kid.held > 0 || kid.parked > 0
-    if (hasConnections && kid.stage !== 'killed' && tryReserveNotice(kid))
+    if (hasConnections && kid.stage !== 'killed' && tryCountUnreadNotice(kid))
       effects.push({ type: 'pressure', kid: kid.number })
   }
 }
 
 /** The total milliseconds of overload, including the current period. */
-export function timeOverloaded(state: State, now: number): number {
-  const { began, total } = state.overload
-  return began === undefined ? total : total + now - began
+export function totalOverloadMs(state: State, now: number): number {
+  const { beganAt, total } = state.overload
+  return beganAt === undefined ? total : total + now - beganAt
 }
 
 /**
@@ -119,7 +120,7 @@ export function countExpiredConnections(
   const sampleIntervalMs = shedAfter / 10
   const lastArrival = arrivals.at(-1)
   if (lastArrival === undefined || now - lastArrival.at >= sampleIntervalMs) {
-    arrivals.push({ at: now, arrived: listener.taken + depth })
+    arrivals.push({ at: now, arrivedCount: listener.dequeuedCount + depth })
   }
   scheduleTurn(step, (arrivals.at(-1)?.at ?? now) + sampleIntervalMs)
   while (arrivals[1] !== undefined && arrivals[1].at <= now - shedAfter) arrivals.shift()
@@ -131,15 +132,17 @@ export function countExpiredConnections(
   }
   return Math.max(
     0,
-    oldestArrival.arrived - listener.taken - unansweredAtListener(state, listener.number),
+    oldestArrival.arrivedCount -
+      listener.dequeuedCount -
+      countUnansweredForListener(state, listener.number),
   )
 }
 
 /** The few connections that have occupied a slot longest. */
-export function oldestConnections(state: StateView, now: number): HeldConnection[] {
+export function oldestConnections(state: StateView, now: number): OldConnection[] {
   return [...state.kids.values()]
-    .flatMap(({ number, holds }) =>
-      holds.map(({ since, label }) => ({ kid: number, age: now - since, label })),
+    .flatMap(({ number, activeBatches }) =>
+      activeBatches.map(({ startedAt, label }) => ({ kid: number, age: now - startedAt, label })),
     )
     .sort((a, b) => b.age - a.age)
     .slice(0, maxLoggedConnections)

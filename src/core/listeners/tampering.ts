@@ -5,7 +5,7 @@
 import type { ListenerTampering, TamperReport } from '../events.js'
 import { getListener } from '../state.js'
 import type { Step } from '../step.js'
-import { beginAttempt } from './backoff.js'
+import { beginAcceptAttempt } from './backoff.js'
 
 /*
  * Kids inherit the parent's own socket, so a change by one kid affects all. An accept() without an
@@ -38,7 +38,7 @@ export function detectTampering(
 }
 
 /** Handles a tampered listener after the attempt to repair it. */
-export function onTampered({ state, now, effects }: Step, report: TamperReport): void {
+export function onListenerTampered({ state, now, effects }: Step, report: TamperReport): void {
   const listener = getListener(state, report.listener)
   if (!listener.open) return
   state.counters.meddled++
@@ -47,5 +47,5 @@ export function onTampered({ state, now, effects }: Step, report: TamperReport):
   // The listener was backing off because its backlog length was unreadable. Read it again in this
   // turn.
   listener.backoffUntil = now
-  beginAttempt(listener)
+  beginAcceptAttempt(listener)
 }

@@ -1,9 +1,9 @@
 /** The bookkeeping of an order: giving it, marking it late, and ending it. */
 
-import { startAnswerTimeout } from '../kids/deadline-clock.js'
+import type { ListenerNumber } from '../id-types.js'
+import { startOrderTimeout } from '../kids/deadline-clock.js'
 import { isFull, type Kid, type Order } from '../kids/kid-record.js'
 import type { ListenerState } from '../listeners/listener-record.js'
-import type { ListenerNumber } from '../numbers.js'
 import { getListener, type State } from '../state.js'
 import type { Step } from '../step.js'
 
@@ -11,42 +11,42 @@ const never = Number.POSITIVE_INFINITY
 
 /*
  * An order is stored only in its kid's record. While it is neither late nor standing, it reserves
- * connections in the listener's backlog; census.ts counts those.
+ * connections in the listener's backlog; pool-snapshot.ts counts those.
  */
 
 /**
  * Orders a kid to accept connections. A standing order is for the next free slots, so the kid may
  * be full; its timeout starts when a slot is free (see `freeSlots`).
  */
-export function giveOrder(
+export function sendAcceptOrder(
   step: Step,
   kid: Kid,
   listener: ListenerNumber,
   count: number,
   kind: 'plain' | 'standing' | 'queue' = 'plain',
 ): void {
-  const [standing, isForQueue] = [kind === 'standing', kind === 'queue']
+  const [isStanding, isForRequestQueue] = [kind === 'standing', kind === 'queue']
   const { numbers, counters } = step.state
   const isBusy = isFull(kid)
   const seq = numbers.nextSeq++
-  const flags = { isStanding: standing, isForQueue, late: false, excused: standing }
-  const order = { seq, listener, count, at: never, due: never, ...flags }
-  if (!standing || !isBusy || kid.canOvercommit) startAnswerTimeout(order, kid, step.now)
+  const flags = { isStanding, isForRequestQueue, isLate: false, isEmptyAnswerExcused: isStanding }
+  const order = { seq, listener, count, timeoutStartedAt: never, dueAt: never, ...flags }
+  if (!isStanding || !isBusy || kid.canOvercommit) startOrderTimeout(order, kid, step.now)
   kid.order = order
   // In a test, the kid may have sent `leaving` while the order was in transit.
   if (kid.stage === 'up') kid.since = step.now
   counters.orders++
-  if (standing) counters.standing++
-  step.census = undefined
-  const effect = { type: 'order', kid: kid.number, seq, listener, count, standing } as const
-  step.effects.push(isForQueue ? { ...effect, forQueue: true } : effect)
+  if (isStanding) counters.standing++
+  step.cachedSnapshot = undefined
+  const effect = { type: 'order', kid: kid.number, seq, listener, count, isStanding } as const
+  step.effects.push(isForRequestQueue ? { ...effect, forQueue: true } : effect)
 }
 
 /** Resumed connections have filled the kid's slots again, so an empty answer is not its fault. */
-export function excuseEmptyAnswer({ order, canOvercommit }: Kid): void {
+export function allowEmptyAnswer({ order, canOvercommit }: Kid): void {
   if (order === undefined || canOvercommit) return
-  order.excused = true
-  if (order.isStanding) order.at = order.due = never
+  order.isEmptyAnswerExcused = true
+  if (order.isStanding) order.timeoutStartedAt = order.dueAt = never
 }
 
 /**
@@ -61,8 +61,8 @@ export function consumeStandingOrder(
   now: number,
 ): void {
   order.count -= count
-  startAnswerTimeout(order, kid, now)
-  clearSuspects(state, getListener(state, order.listener))
+  startOrderTimeout(order, kid, now)
+  resetEmptyAnswerCounts(state, getListener(state, order.listener))
 }
 
 /** Cancels an order that never reached its kid. */
@@ -74,7 +74,7 @@ export function cancelOrder(state: State, kid: Kid, order: Order): void {
 
 /** Marks an order as late. Its listener stops waiting for the answer, so other kids are ordered. */
 export function markOrderLate(state: State, kid: Kid, order: Order, now: number): void {
-  order.late = true
+  order.isLate = true
   const listener = getListener(state, order.listener)
   // Orders that become late in the same turn count as one. Each such turn doubles the kids ordered.
   if (!listener.findings.hasLateOrder)
@@ -86,15 +86,16 @@ export function markOrderLate(state: State, kid: Kid, order: Order, now: number)
 /** Ends an order that was answered, or never will be. */
 export function endOrder(state: State, kid: Kid, order: Order): void {
   kid.order = undefined
-  if (order.isStanding || order.late) clearSuspects(state, getListener(state, order.listener))
+  if (order.isStanding || order.isLate)
+    resetEmptyAnswerCounts(state, getListener(state, order.listener))
 }
 
 /**
  * Clears all suspicion: a late or standing order may have taken connections reserved for other
  * kids, which explains their empty answers.
  */
-function clearSuspects(state: State, listener: ListenerState): void {
-  listener.trustedBefore = state.numbers.nextSeq
+function resetEmptyAnswerCounts(state: State, listener: ListenerState): void {
+  listener.trustedBeforeSeq = state.numbers.nextSeq
   listener.findings.answeredEmpty.length = 0
   if (!listener.hasSuspects) return
   listener.hasSuspects = false
@@ -105,10 +106,10 @@ function clearSuspects(state: State, listener: ListenerState): void {
  * How many connections of a listener kids may have accepted but not yet reported: the sum of all
  * open orders, including late and standing ones.
  */
-export function unansweredAtListener(state: State, listener: ListenerNumber): number {
+export function countUnansweredForListener(state: State, listener: ListenerNumber): number {
   let sum = 0
   for (const kid of state.kids.values()) {
-    if (kid.order?.listener === listener) sum += unansweredByKid(kid)
+    if (kid.order?.listener === listener) sum += countUnansweredByKid(kid)
   }
   return sum
 }
@@ -117,7 +118,7 @@ export function unansweredAtListener(state: State, listener: ListenerNumber): nu
  * How many connections a kid may have accepted but not yet reported. It answers before it exceeds
  * its slots.
  */
-export function unansweredByKid({ order, slots }: Kid): number {
+export function countUnansweredByKid({ order, slots }: Kid): number {
   if (order === undefined) return 0
-  return order.isForQueue ? order.count : Math.min(order.count, slots)
+  return order.isForRequestQueue ? order.count : Math.min(order.count, slots)
 }

@@ -1,21 +1,21 @@
 /** Decides which kids get standing orders: busy kids, and idle kids that are quick. */
 
-import { type Kid, listensAt } from '../kids/kid-record.js'
+import { type Kid, servesListener } from '../kids/kid-record.js'
 import { getKidState } from '../kids/kid-states.js'
 import type { State } from '../state.js'
-import { census, type Step } from '../step.js'
-import { giveOrder } from './orders.js'
+import { poolSnapshot, type Step } from '../step.js'
+import { sendAcceptOrder } from './orders.js'
 
 /**
  * The maximum number of connections in one standing order for a quick kid. With one connection per
  * order, the kid would wait for the parent between connections.
  */
-const maxStandingCount = 8
+const maxStandingOrderSize = 8
 /**
  * A kid is quick if its last connection held a slot for less than this. So connections on another
  * listener wait at most 8 times this long for a free kid.
  */
-export const QUICK_CONNECTION_MS = 5
+export const SHORT_CONNECTION_MS = 5
 
 /*
  * Without a standing order, a kid that finishes a connection reports it, sleeps, is ordered and
@@ -46,13 +46,13 @@ function allowsStandingOrders({ phase, settings, isNewestFirst }: State): boolea
  * kid finishes its connection before the parent reads `accepted`, so it always appears idle. See
  * `standingOrderSize` for `fairShare` and `uncovered`.
  */
-export function standingCountForIdleKid(
+export function standingOrderSizeForIdleKid(
   state: State,
   kid: Kid,
   fairShare: number,
   uncoveredCount: number,
 ): number {
-  return kid.isQuick && canTakeStandingOrder(kid) && allowsStandingOrders(state)
+  return kid.hasShortConnections && canTakeStandingOrder(kid) && allowsStandingOrders(state)
     ? standingOrderSize(kid, fairShare, uncoveredCount)
     : 0
 }
@@ -64,16 +64,16 @@ export function standingCountForIdleKid(
  * Each kid gets an equal share, rounded down. So with fewer connections than kids it gets none:
  * another kid would probably be faster, and it would find nothing.
  */
-export function giveStandingOrders(step: Step, unservedCounts: readonly number[]): void {
+export function sendStandingOrders(step: Step, unservedCounts: readonly number[]): void {
   const { state } = step
-  const { idle, overcommittable, staying, orders } = census(step)
-  if (idle + overcommittable > 0 || !allowsStandingOrders(state)) return
-  if (unservedCounts.every((waiting) => waiting < staying)) return
+  const { idleCount, overcommittableCount, stayingCount, orders } = poolSnapshot(step)
+  if (idleCount + overcommittableCount > 0 || !allowsStandingOrders(state)) return
+  if (unservedCounts.every((waiting) => waiting < stayingCount)) return
   // Kids that always have a standing order are never idle, so a listener with a short backlog would
   // starve.
-  if (unservedCounts.some((waiting) => waiting > 0 && waiting < staying)) return
+  if (unservedCounts.some((waiting) => waiting > 0 && waiting < stayingCount)) return
   const uncoveredCounts = unservedCounts.map(
-    (waiting, number) => waiting - (orders[number]?.standing ?? 0),
+    (waiting, number) => waiting - (orders[number]?.standingConnections ?? 0),
   )
   let listener = state.nextListener
   for (const kid of state.kids.values()) {
@@ -81,15 +81,15 @@ export function giveStandingOrders(step: Step, unservedCounts: readonly number[]
     for (let triedCount = 0; triedCount < uncoveredCounts.length; triedCount++) {
       const number = listener
       listener = (listener + 1) % uncoveredCounts.length
-      if (!listensAt(kid, number)) continue
+      if (!servesListener(kid, number)) continue
       const count = standingOrderSize(
         kid,
-        Math.floor((unservedCounts[number] ?? 0) / staying),
+        Math.floor((unservedCounts[number] ?? 0) / stayingCount),
         uncoveredCounts[number] ?? 0,
       )
       if (count <= 0) continue
       uncoveredCounts[number] = (uncoveredCounts[number] ?? 0) - count
-      giveOrder(step, kid, number, count, 'standing')
+      sendAcceptOrder(step, kid, number, count, 'standing')
       break
     }
   }
@@ -101,17 +101,21 @@ export function giveStandingOrders(step: Step, unservedCounts: readonly number[]
  * accept too, so the backlog empties sooner than it seems.
  */
 function standingOrderSize(kid: Kid, fairShare: number, uncoveredCount: number): number {
-  const { isQuick, slots, connectionLimit, taken } = kid
-  const max = isQuick
-    ? Math.max(slots, Math.min(maxStandingCount, Math.floor(fairShare / 2)))
+  const { hasShortConnections, slots, connectionLimit, acceptedCount } = kid
+  const max = hasShortConnections
+    ? Math.max(slots, Math.min(maxStandingOrderSize, Math.floor(fairShare / 2)))
     : slots
-  return Math.min(fairShare, uncoveredCount, max, connectionLimit - taken)
+  return Math.min(fairShare, uncoveredCount, max, connectionLimit - acceptedCount)
 }
 
 /**
  * A kid with waiting requests gets no standing order, because those requests share its slots with
  * the backlog.
  */
-function canTakeStandingOrder({ supportsStanding, hasDeclined, waiting }: Kid): boolean {
-  return supportsStanding && !hasDeclined && waiting === 0
+function canTakeStandingOrder({
+  supportsStandingOrders,
+  hasDeclinedStandingOrder,
+  waiting,
+}: Kid): boolean {
+  return supportsStandingOrders && !hasDeclinedStandingOrder && waiting === 0
 }

@@ -5,23 +5,23 @@
 
 import type { Kid } from '../kids/kid-record.js'
 import { isExiting } from '../kids/kid-states.js'
-import { poolRollout } from '../rollout/rollout-record.js'
+import { rolloutChangingPool } from '../rollout/rollout-record.js'
 import type { State } from '../state.js'
 import type { Step } from '../step.js'
-import { isForking, isWorker } from '../units/members.js'
+import { doesAppFork, isClusterWorker } from '../units/members.js'
 
 /** Whether the exit of this kid, if it comes now, makes the pool smaller. */
-function isFinalExit(state: State, kid: Kid): boolean {
+function isExitWithoutRestart(state: State, kid: Kid): boolean {
   const { settings, generations } = state
-  if (settings.autoRestart === 'on' || kid.isExitExpected || isWorker(kid)) return false
+  if (settings.autoRestart === 'on' || kid.isExitExpected || isClusterWorker(kid)) return false
   // A kid that fails to start in a reload fails that reload instead.
-  if (kid.slots === 0 && poolRollout(state) !== undefined) return false
+  if (kid.slots === 0 && rolloutChangingPool(state) !== undefined) return false
   return kid.generation === generations.current
 }
 
 /** Records the exit of a kid that has just been reaped. */
-export function recordFinalExit(state: State, kid: Kid): void {
-  if (!isFinalExit(state, kid)) return
+export function recordExitWithoutRestart(state: State, kid: Kid): void {
+  if (!isExitWithoutRestart(state, kid)) return
   const { finished } = state.pool
   finished.indexes.push(kid.index)
   if (!kid.hasSucceeded) finished.failures++
@@ -34,15 +34,17 @@ export function recordFinalExit(state: State, kid: Kid): void {
 export function remainingPoolSize(state: State): number {
   const { settings, pool, kids } = state
   if (settings.autoRestart === 'on') return settings.maxKids
-  const exiting = [...kids.values()].filter((kid) => isExiting(kid) && isFinalExit(state, kid))
-  const size = isForking(state) ? 1 : settings.maxKids
+  const exiting = [...kids.values()].filter(
+    (kid) => isExiting(kid) && isExitWithoutRestart(state, kid),
+  )
+  const size = doesAppFork(state) ? 1 : settings.maxKids
   return size - pool.finished.indexes.length - exiting.length
 }
 
 /** Reports once that the last kid has exited, and that none will follow. */
-export function reportIfFinished({ state, effects }: Step): void {
+export function reportIfAllKidsFinished({ state, effects }: Step): void {
   const { finished } = state.pool
   if (state.kids.size > 0 || finished.isReported || remainingPoolSize(state) > 0) return
   finished.isReported = true
-  effects.push({ type: 'finished', failures: finished.failures })
+  effects.push({ type: 'finished', failureCount: finished.failures })
 }

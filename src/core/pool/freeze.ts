@@ -6,10 +6,10 @@
 import type { Kid } from '../kids/kid-record.js'
 import { isNearConnectionLimit, markForReplacement } from '../kids/recycling.js'
 import { beginBackoff } from '../kids/restart-budget.js'
-import { poolRollout } from '../rollout/rollout-record.js'
+import { rolloutChangingPool } from '../rollout/rollout-record.js'
+import type { StateView } from '../state-view.js'
 import type { Step } from '../step.js'
 import { canServe } from '../units/members.js'
-import type { StateView } from '../view.js'
 
 const never = Number.POSITIVE_INFINITY
 
@@ -25,7 +25,7 @@ export function freezePool(
   { thawsOnStart = false }: { thawsOnStart?: boolean } = {},
 ): void {
   const { pool } = state
-  pool.frozenBefore = state.numbers.nextKid
+  pool.frozenBeforeKid = state.numbers.nextKid
   pool.thawsOnStart = thawsOnStart
   if (thawsOnStart && isFrozen(state)) beginBackoff(pool.budget, now)
   for (const kid of state.kids.values()) {
@@ -40,11 +40,11 @@ export function freezePool(
 }
 
 /** Handles a kid that has come up, which may prove that the code on disk starts after all. */
-export function thawIfStarted({ state, effects }: Step, kid: Kid): void {
+export function unfreezeIfKidStarted({ state, effects }: Step, kid: Kid): void {
   const { pool } = state
-  const isProof = kid.number >= pool.frozenBefore && kid.generation === state.generations.current
+  const isProof = kid.number >= pool.frozenBeforeKid && kid.generation === state.generations.current
   if (!pool.thawsOnStart || !isProof || !isFrozen(state)) return
-  pool.frozenBefore = 0
+  pool.frozenBeforeKid = 0
   effects.push({ type: 'thawed', kid: kid.number })
 }
 
@@ -56,10 +56,10 @@ export function isFrozenUntilReload(state: StateView): boolean {
 /** Whether the pool is frozen: it keeps its running kids. */
 export function isFrozen(state: StateView): boolean {
   const { pool, kids } = state
-  if (pool.frozenBefore === 0 || poolRollout(state) !== undefined) return false
+  if (pool.frozenBeforeKid === 0 || rolloutChangingPool(state) !== undefined) return false
   // The map is sorted by kid number.
   for (const kid of kids.values()) {
-    if (kid.number >= pool.frozenBefore) break
+    if (kid.number >= pool.frozenBeforeKid) break
     if (kid.stage === 'up' && canServe(kid)) return true
   }
   return false

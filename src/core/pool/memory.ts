@@ -8,8 +8,8 @@ export interface MemoryReading {
   readonly limit: number
   readonly used: number
   /** The total of all kids, and the average of the kids that are up (0 if there are none). */
-  readonly kidsTotal: number
-  readonly kidAverage: number
+  readonly kidsTotalBytes: number
+  readonly kidAverageBytes: number
 }
 
 /**
@@ -22,31 +22,31 @@ const minKidBytes = 32e6
  */
 const assumedKidBytes = 128e6
 /** Kids grow over time through caches and uncollected garbage, so the pool leaves 25% headroom. */
-const growthFactor = 1.25
+const kidGrowthFactor = 1.25
 
-function currentKidBytes({ kidAverage }: MemoryReading): number {
-  return kidAverage === 0 ? assumedKidBytes : Math.max(kidAverage, minKidBytes)
+function currentKidBytes({ kidAverageBytes }: MemoryReading): number {
+  return kidAverageBytes === 0 ? assumedKidBytes : Math.max(kidAverageBytes, minKidBytes)
 }
 
 /** The memory that a kid is expected to need in the long run. */
 export function expectedKidBytes(memory: MemoryReading): number {
-  return currentKidBytes(memory) * growthFactor
+  return currentKidBytes(memory) * kidGrowthFactor
 }
 
 /** The memory used by everything except the kids, in bytes. */
-export function usedByOthers({ used, kidsTotal }: MemoryReading): number {
-  return Math.max(0, used - kidsTotal)
+export function bytesUsedByOthers({ used, kidsTotalBytes }: MemoryReading): number {
+  return Math.max(0, used - kidsTotalBytes)
 }
 
 /** How many kids fit at their current size. */
-function kidsAtCurrentSize(memory: MemoryReading): number {
-  return (memory.limit - usedByOthers(memory)) / currentKidBytes(memory)
+function kidsThatFitAtCurrentSize(memory: MemoryReading): number {
+  return (memory.limit - bytesUsedByOthers(memory)) / currentKidBytes(memory)
 }
 
 /** How many kids fit in the long run. Always leaves room for the extra kid that a reload needs. */
 export function kidsThatFit(memory: MemoryReading): number {
-  const kids = kidsAtCurrentSize(memory)
-  return Math.max(0, Math.floor(Math.min(kids / growthFactor, kids - 1)))
+  const kids = kidsThatFitAtCurrentSize(memory)
+  return Math.max(0, Math.floor(Math.min(kids / kidGrowthFactor, kids - 1)))
 }
 
 /** A kid's memory outside V8's old space: the young generation, code and buffers. */
@@ -56,12 +56,12 @@ const nonOldSpaceBytes = 100e6
  * The old space limit per kid, in MiB, at which V8 collects garbage before memory runs out.
  * Undefined if the heaps fit even at `heapLimit`.
  */
-export function oldSpaceThatFits(
+export function maxOldSpaceBytesPerKid(
   memory: MemoryReading,
   kids: number,
   heapLimit: number,
 ): number | undefined {
-  const forKids = memory.limit - usedByOthers(memory)
+  const forKids = memory.limit - bytesUsedByOthers(memory)
   if (kids * heapLimit <= forKids) return undefined
   return Math.max(0, Math.floor((forKids / kids - nonOldSpaceBytes) / 2 ** 20))
 }
@@ -72,7 +72,7 @@ export function oldSpaceThatFits(
  */
 export function extraKidsThatFit(memory: MemoryReading | undefined, kids: number): number {
   if (memory === undefined) return Number.POSITIVE_INFINITY
-  return Math.max(0, Math.floor(kidsAtCurrentSize(memory)) - kids)
+  return Math.max(0, Math.floor(kidsThatFitAtCurrentSize(memory)) - kids)
 }
 
 /** The maximum pool size that memory allows, but never less than `minSpare` or one kid. */

@@ -12,13 +12,13 @@ export type PoolLimits = Pick<
 
 /** Counts of the pool members: kids that are not exiting or marked for replacement. */
 export interface PoolCounts {
-  staying: number
+  stayingCount: number
   /** Kids that are not up yet. */
-  pending: number
+  startingCount: number
   /** Kids with a free slot. */
-  idle: number
+  idleCount: number
   /** Since when the longest-idle kid has been idle; Infinity if none is idle. */
-  idleSince: number
+  longestIdleSince: number
   /** Whether a pool member has index 0. */
   hasIndexZero: boolean
 }
@@ -26,9 +26,9 @@ export interface PoolCounts {
 /** The current demand for more kids. */
 export interface GrowthDemand {
   /** Waiting connections that no idle or ordered kid is expected to take. */
-  readonly unserved: number
+  readonly unservedConnections: number
   /** Initial kids of a start or reload that have not been spawned yet. */
-  readonly initial: number
+  readonly initialKidsLeft: number
 }
 
 /**
@@ -44,10 +44,10 @@ const lowWaterWindowMs = 10_000
  * The recent low-water mark of idle kids. Even on a busy server most kids may be idle for a moment;
  * sizing on that moment would retire and respawn kids constantly.
  */
-export interface IdleLowWater extends ReturnType<typeof newIdleLowWater> {}
+export interface IdleLowWaterMark extends ReturnType<typeof newIdleLowWaterMark> {}
 
 /** Creates the low-water mark of a new pool, which has no spare kids yet. */
-export function newIdleLowWater() {
+export function newIdleLowWaterMark() {
   return {
     /** When the current window ends. */
     endsAt: Number.NEGATIVE_INFINITY,
@@ -58,7 +58,7 @@ export function newIdleLowWater() {
 }
 
 /** Records the current number of idle kids. */
-export function recordIdleKids(lowWater: IdleLowWater, idle: number, now: number): void {
+export function recordIdleKids(lowWater: IdleLowWaterMark, idle: number, now: number): void {
   if (now >= lowWater.endsAt) {
     lowWater.previousMin = lowWater.currentMin
     lowWater.currentMin = idle
@@ -90,52 +90,52 @@ export function beginSizingInterval(
   spawnRate: SpawnRate,
   now: number,
 ): void {
-  const isShort = kept.idle + kept.pending < limits.minSpare
+  const isShort = kept.idleCount + kept.startingCount < limits.minSpare
   spawnRate.burst = isShort ? Math.min(maxSpawnBurst, Math.max(1, spawnRate.burst * 2)) : 0
   spawnRate.left = spawnRate.burst
   spawnRate.endsAt = now + sizingIntervalMs
 }
 
 /** Whether the pool guarantees a kid with index 0. An on-demand pool may have no kids at all. */
-export function keepsIndexZero({ minSpare, minKids }: PoolLimits): boolean {
+export function mustKeepFirstIndex({ minSpare, minKids }: PoolLimits): boolean {
   return minSpare > 0 || minKids > 0
 }
 
 /**
- * What the pool needs: another kid now (`kid`), a recheck in the next interval (`look`), or
+ * What the pool needs: another kid now (`kid`), a recheck in the next interval (`recheck`), or
  * nothing. `maxSize` lowers the limit below `maxKids`.
  */
 export function getPoolNeed(
   limits: PoolLimits,
-  { staying, pending, idle, hasIndexZero }: PoolCounts,
-  { unserved, initial }: GrowthDemand,
+  { stayingCount, startingCount, idleCount, hasIndexZero }: PoolCounts,
+  { unservedConnections, initialKidsLeft }: GrowthDemand,
   spawnRate: SpawnRate,
   maxSize = limits.maxKids,
-): 'kid' | 'look' | 'nothing' {
+): 'kid' | 'recheck' | 'nothing' {
   const { minKids, maxKids, minSpare, maxSpare, slots } = limits
-  const lacksIndexZero = !hasIndexZero && keepsIndexZero(limits)
-  if (staying < maxSize) {
-    if (staying < minKids || initial > 0 || lacksIndexZero) return 'kid'
+  const lacksIndexZero = !hasIndexZero && mustKeepFirstIndex(limits)
+  if (stayingCount < maxSize) {
+    if (stayingCount < minKids || initialKidsLeft > 0 || lacksIndexZero) return 'kid'
     // A waiting connection justifies an immediate spawn. Spares are limited by the spawn rate.
-    if (unserved > pending * slots) return 'kid'
+    if (unservedConnections > startingCount * slots) return 'kid'
     // Starting kids count as spares. Otherwise a burst would spawn one kid per connection.
-    if (idle + pending < minSpare) return spawnRate.left > 0 ? 'kid' : 'look'
+    if (idleCount + startingCount < minSpare) return spawnRate.left > 0 ? 'kid' : 'recheck'
   }
-  return lacksIndexZero || idle > maxSpare || staying > maxKids ? 'look' : 'nothing'
+  return lacksIndexZero || idleCount > maxSpare || stayingCount > maxKids ? 'recheck' : 'nothing'
 }
 
 /**
  * Whether the pool has a kid too many. Checked once per second. `longestIdleMs` matters only in a
  * pool without spares.
  */
-export function shouldShrink(
+export function shouldShrinkPool(
   limits: PoolLimits,
-  { staying, pending, idle }: PoolCounts,
-  { currentMin, previousMin }: IdleLowWater,
+  { stayingCount, startingCount, idleCount }: PoolCounts,
+  { currentMin, previousMin }: IdleLowWaterMark,
   longestIdleMs: number,
 ): boolean {
-  if (staying > limits.maxKids) return true
-  if (staying <= limits.minKids || pending > 0 || idle === 0) return false
+  if (stayingCount > limits.maxKids) return true
+  if (stayingCount <= limits.minKids || startingCount > 0 || idleCount === 0) return false
   if (limits.minSpare === 0) return longestIdleMs >= limits.idleTimeout
   return Math.min(currentMin, previousMin) > limits.maxSpare
 }

@@ -9,7 +9,7 @@ import type { CoreSettings } from '../settings.js'
 import type { Step } from '../step.js'
 
 /** Spawns the kid of a run, unless any process of the previous run is left. */
-export function beginRun(step: Step): void {
+export function beginScheduledRun(step: Step): void {
   const { phase, settings, kids } = step.state
   if (!settings.isScheduled || phase !== 'running' || kids.size > 0) return
   const { number, index, generation, isPrimary } = addKid(step)
@@ -17,7 +17,7 @@ export function beginRun(step: Step): void {
 }
 
 /** A limit such as `maxRss` ends the run, because a successor would repeat its work. */
-export function superviseRun(step: Step): void {
+export function superviseScheduledRun(step: Step): void {
   drainAllReplacedKids(step)
 }
 
@@ -28,5 +28,5 @@ export function reloadBetweenRuns({ state, effects }: Step, settings: CoreSettin
   const generation = ++state.generations.last
   state.generations.current = generation
   state.settings = settings
-  effects.push({ type: 'reloaded', generation, check: { skipped: 'notRequested' } })
+  effects.push({ type: 'reloaded', generation, check: { skipReason: 'notRequested' } })
 }

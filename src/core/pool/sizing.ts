@@ -3,35 +3,35 @@
  * spawn, are shed or keep waiting.
  */
 
-import { isPoolMember } from '../kids/indexes.js'
 import type { Kid } from '../kids/kid-record.js'
 import { isBlocked } from '../kids/kid-states.js'
-import { compareLoad } from '../kids/load.js'
+import { compareLoad } from '../kids/load-comparison.js'
+import { isPoolMember } from '../kids/pool-indexes.js'
 import { markForReplacement } from '../kids/recycling.js'
 import { minSpawnBackoffMs } from '../kids/restart-budget.js'
 import { addKid } from '../kids/stages.js'
 import { drainKid } from '../kids/termination.js'
-import { canGrowForQueues, queuedInKids } from '../listeners/newest-first.js'
+import { canGrowPoolForQueues, countQueuedInKids } from '../listeners/newest-first.js'
 import { countExpiredConnections, maxShedPerTurn, updateOverload } from '../listeners/overload.js'
 import { addCanaryKid, needsCanaryKid, needsOldKid } from '../rollout/canary.js'
 import { drainOneReplacedKid, finishReloadIfDone } from '../rollout/rollout.js'
 import { mustDelaySpawn } from '../rollout/spawn-throttle.js'
 import { replacesInPlace, switchesAtOnce } from '../rollout/strategies.js'
 import type { CoreSettings } from '../settings.js'
-import { needsBacklogDepth, type State } from '../state.js'
-import { census, type Step, scheduleTurn } from '../step.js'
-import { isForking, isInUnit } from '../units/members.js'
-import { remainingPoolSize, reportIfFinished } from './auto-restart.js'
+import { needsBacklogLength, type State } from '../state.js'
+import { poolSnapshot, type Step, scheduleTurn } from '../step.js'
+import { doesAppFork, isInClusterUnit } from '../units/members.js'
+import { remainingPoolSize, reportIfAllKidsFinished } from './auto-restart.js'
 import { superviseFirstStart } from './first-start.js'
 import { isFrozen } from './freeze.js'
 import { extraKidsThatFit, maxKidsForMemory } from './memory.js'
 import {
   beginSizingInterval,
   getPoolNeed,
-  keepsIndexZero,
+  mustKeepFirstIndex,
   type PoolCounts,
   recordIdleKids,
-  shouldShrink,
+  shouldShrinkPool,
 } from './pool.js'
 
 const never = Number.POSITIVE_INFINITY
@@ -40,42 +40,51 @@ const never = Number.POSITIVE_INFINITY
  * Sizes the pool and handles overload. `unserved` has, per listener, the waiting connections that
  * no order covers.
  */
-export function sizeAndShed(
+export function resizePoolAndShed(
   step: Step,
-  depths: readonly number[],
+  backlogLengths: readonly number[],
   unservedCounts: readonly number[],
 ): void {
   const { settings, pool } = step.state
-  const { idle, ordered, overcommittable, waiting: waitingInKids } = census(step)
+  const {
+    idleCount,
+    orderedCount,
+    overcommittableCount,
+    waitingCount: waitingInKids,
+  } = poolSnapshot(step)
   // Requests waiting inside kids cannot be ordered elsewhere, but another kid still relieves them.
   let waitingCount = waitingInKids
   for (const unservedCount of unservedCounts) waitingCount += unservedCount
-  const queuedCount = step.state.isNewestFirst ? queuedInKids(step.state) : 0
+  const queuedCount = step.state.isNewestFirst ? countQueuedInKids(step.state) : 0
   if (queuedCount > 0) {
     // Kids have free slots and take orders, but requests wait for their event loops. Grow by one
     // kid at a time, because each may use up the remaining CPU.
     pool.excess = 0
-    sizePool(step, depths, Number(canGrowForQueues(step.state)))
-    updateOverload(step, { full: true, overloaded: true })
-    if (settings.shedAfter !== never) shedConnections(step, depths, unservedCounts, waitingCount)
+    adjustPoolSize(step, backlogLengths, Number(canGrowPoolForQueues(step.state)))
+    updateOverload(step, { isPoolFull: true, isOverloaded: true })
+    if (settings.shedAfter !== never)
+      shedConnections(step, backlogLengths, unservedCounts, waitingCount)
     return
   }
   // A kid that is idle or about to answer may soon take the remaining connections.
-  const hasCapacitySoon = idle + ordered + overcommittable > 0
+  const hasCapacitySoon = idleCount + orderedCount + overcommittableCount > 0
   if (hasCapacitySoon) waitingCount = 0
   // Overcommitted connections are not waiting, but they show that the pool needs another kid.
-  const excess = idle > 0 ? 0 : pool.excess
+  const excess = idleCount > 0 ? 0 : pool.excess
   pool.excess = 0
-  const isGrowing = sizePool(step, depths, waitingCount + excess)
-  const { pending, lateFreeSlots } = census(step)
-  const isFull = !hasCapacitySoon && pending === 0 && !isGrowing
+  const isGrowing = adjustPoolSize(step, backlogLengths, waitingCount + excess)
+  const { startingCount, lateFreeSlots } = poolSnapshot(step)
+  const isFull = !hasCapacitySoon && startingCount === 0 && !isGrowing
   const { overload } = step.state
   if (isFull && waitingCount > 0) overload.unattendedSince ??= step.now
   else overload.unattendedSince = undefined
   const overCapacity = isFull ? waitingCount - lateFreeSlots : 0
-  updateOverload(step, { full: isFull && lateFreeSlots === 0, overloaded: overCapacity > 0 })
+  updateOverload(step, {
+    isPoolFull: isFull && lateFreeSlots === 0,
+    isOverloaded: overCapacity > 0,
+  })
   if (overCapacity > 0 || settings.shedAfter !== never)
-    shedConnections(step, depths, unservedCounts, overCapacity)
+    shedConnections(step, backlogLengths, unservedCounts, overCapacity)
 }
 
 /**
@@ -84,21 +93,25 @@ export function sizeAndShed(
  */
 function shedConnections(
   step: Step,
-  depths: readonly number[],
+  backlogLengths: readonly number[],
   unservedCounts: readonly number[],
   overCapacity: number,
 ): void {
   const { state, now, effects } = step
   let remainingCount = Math.max(0, overCapacity)
   state.listeners.forEach((listener, number) => {
-    if (!needsBacklogDepth(state, number, now)) return
+    if (!needsBacklogLength(state, number, now)) return
     const max = Math.min(remainingCount, unservedCounts[number] ?? 0)
-    const expiredCount = countExpiredConnections(step, listener, Math.max(0, depths[number] ?? 0))
+    const expiredCount = countExpiredConnections(
+      step,
+      listener,
+      Math.max(0, backlogLengths[number] ?? 0),
+    )
     const wantedCount = state.settings.overload === 'abrupt' ? max : Math.min(expiredCount, max)
     const count = Math.min(wantedCount, maxShedPerTurn)
     if (count <= 0) return
     remainingCount -= count
-    effects.push({ type: 'turnAway', listener: number, count }, { type: 'again' })
+    effects.push({ type: 'shedConnections', listener: number, count }, { type: 'again' })
   })
 }
 
@@ -106,30 +119,34 @@ function shedConnections(
  * Spawns or retires at most one kid per turn, because a spawn blocks the parent. Returns whether
  * the pool can still grow.
  */
-function sizePool(step: Step, depths: readonly number[], unservedCount: number): boolean {
+function adjustPoolSize(
+  step: Step,
+  backlogLengths: readonly number[],
+  unservedCount: number,
+): boolean {
   const { state, now, effects } = step
   const { settings, pool } = state
   const { spawnRate, idleLowWater } = pool
-  if (!pool.everUp && !superviseFirstStart(step, depths)) return false
-  reportIfFinished(step)
+  if (!pool.hasEverBeenUp && !superviseFirstStart(step, backlogLengths)) return false
+  reportIfAllKidsFinished(step)
   if (spawnCanary(step)) return true
   if (isFrozen(state)) {
-    if (pool.thawsOnStart && state.rollout === undefined) tryOneKid(step, unservedCount)
+    if (pool.thawsOnStart && state.rollout === undefined) spawnProbeKid(step, unservedCount)
     return false
   }
-  const { kept } = census(step)
-  recordIdleKids(idleLowWater, kept.idle, now)
+  const { memberCounts } = poolSnapshot(step)
+  recordIdleKids(idleLowWater, memberCounts.idleCount, now)
   const isNewInterval = now >= spawnRate.endsAt
-  if (isNewInterval) beginSizingInterval(settings, kept, spawnRate, now)
+  if (isNewInterval) beginSizingInterval(settings, memberCounts, spawnRate, now)
   const maxSize = maxPoolSize(state)
-  const demand = { unserved: unservedCount, initial: pool.initialKidsLeft }
+  const demand = { unservedConnections: unservedCount, initialKidsLeft: pool.initialKidsLeft }
   // The memory-based limit is only a guess until a kid is up.
-  const isComplete = kept.staying >= maxSize && pool.memory?.kidAverage !== 0
+  const isComplete = memberCounts.stayingCount >= maxSize && pool.memory?.kidAverageBytes !== 0
   if (pool.memory !== undefined && !pool.memoryShortReported && isComplete) {
     // Report the shortage only if the pool would grow without the memory limit.
-    pool.memoryShortReported = getPoolNeed(settings, kept, demand, spawnRate) === 'kid'
+    pool.memoryShortReported = getPoolNeed(settings, memberCounts, demand, spawnRate) === 'kid'
     if (pool.memoryShortReported) {
-      effects.push({ type: 'memoryShort', kids: kept.staying, memory: pool.memory })
+      effects.push({ type: 'memoryShort', kids: memberCounts.stayingCount, memory: pool.memory })
     }
   }
   if (pool.initialKidsLeft > 0 && isComplete) {
@@ -137,49 +154,63 @@ function sizePool(step: Step, depths: readonly number[], unservedCount: number):
     pool.initialKidsLeft = 0
     finishReloadIfDone(step)
   }
-  const backoffEndsAt = spawnBackoffEnd(step)
+  const backoffEndsAt = spawnBackoffEndsAt(step)
   if (now < backoffEndsAt) {
     scheduleTurn(step, backoffEndsAt)
-    return awaitsSuccessor(step)
+    return isWaitingForSuccessor(step)
   }
   const need = currentPoolNeed(step, unservedCount)
   if (need === 'kid') return trySpawnKid(step, unservedCount)
   if (need === 'throttled') {
     if (replacesInPlace(settings)) makeRoomForSuccessor(step)
     scheduleTurn(step, spawnRate.endsAt)
-    return awaitsSuccessor(step)
+    return isWaitingForSuccessor(step)
   }
-  if (isNewInterval) shrinkPool(step, kept)
-  if (need === 'look' || census(step).hasKidToReplace) scheduleTurn(step, spawnRate.endsAt)
-  if (isForking(state)) return false
-  if (settings.minSpare === 0 && kept.idle > 0 && kept.staying > settings.minKids) {
-    scheduleTurn(step, Math.max(spawnRate.endsAt, kept.idleSince + settings.idleTimeout))
+  if (isNewInterval) shrinkPool(step, memberCounts)
+  if (need === 'recheck' || poolSnapshot(step).hasKidToReplace) scheduleTurn(step, spawnRate.endsAt)
+  if (doesAppFork(state)) return false
+  if (
+    settings.minSpare === 0 &&
+    memberCounts.idleCount > 0 &&
+    memberCounts.stayingCount > settings.minKids
+  ) {
+    scheduleTurn(
+      step,
+      Math.max(spawnRate.endsAt, memberCounts.longestIdleSince + settings.idleTimeout),
+    )
   }
   // Report a full pool only during an overload, because all kids may be blocked briefly at any
   // time.
-  const isAnnounced = state.overload.announced !== undefined
+  const isAnnounced = state.overload.reportedSince !== undefined
   const isElastic = settings.minKids < settings.maxKids
-  if (kept.staying >= settings.maxKids && isAnnounced && isElastic && !pool.poolFullReported) {
-    effects.push({ type: 'poolFull', kids: kept.staying })
+  if (
+    memberCounts.stayingCount >= settings.maxKids &&
+    isAnnounced &&
+    isElastic &&
+    !pool.poolFullReported
+  ) {
+    effects.push({ type: 'poolFull', kids: memberCounts.stayingCount })
     pool.poolFullReported = true
   }
-  if (kept.staying < settings.maxKids / 2) pool.poolFullReported = false
-  return kept.staying < maxSize
+  if (memberCounts.stayingCount < settings.maxKids / 2) pool.poolFullReported = false
+  return memberCounts.stayingCount < maxSize
 }
 
 /**
  * Tests whether the code of a frozen pool starts by now. This waits until the pool needs a kid,
  * because each attempt runs the app's startup code and logs its error.
  */
-function tryOneKid(step: Step, unservedCount: number): void {
+function spawnProbeKid(step: Step, unservedCount: number): void {
   const { state, now } = step
-  const { kept, hasKidToReplace } = census(step)
+  const { memberCounts, hasKidToReplace } = poolSnapshot(step)
   const needsSuccessor =
-    hasKidToReplace && !replacesInPlace(state.settings) && kept.staying < maxPoolSize(state)
+    hasKidToReplace &&
+    !replacesInPlace(state.settings) &&
+    memberCounts.stayingCount < maxPoolSize(state)
   if (!needsSuccessor && currentPoolNeed(step, unservedCount) !== 'kid') return
   // A kid that is failing counts until it is reaped, because only then does the backoff grow.
   if ([...state.kids.values()].some(({ slots }) => slots === 0)) return
-  const backoffEndsAt = spawnBackoffEnd(step)
+  const backoffEndsAt = spawnBackoffEndsAt(step)
   if (now < backoffEndsAt) scheduleTurn(step, backoffEndsAt)
   else trySpawnKid(step, unservedCount)
 }
@@ -188,16 +219,17 @@ function tryOneKid(step: Step, unservedCount: number): void {
  * Whether an in-place replacement has left no kid serving. Clients wait, but that is not an
  * overload.
  */
-function awaitsSuccessor(step: Step): boolean {
-  return replacesInPlace(step.state.settings) && census(step).staying === 0
+function isWaitingForSuccessor(step: Step): boolean {
+  return replacesInPlace(step.state.settings) && poolSnapshot(step).stayingCount === 0
 }
 
 /**
  * Drains one old kid so that its successor can start. The next follows when that successor is up.
  */
 function makeRoomForSuccessor(step: Step): void {
-  const { staying, kept } = census(step)
-  if (step.state.kids.size === staying && kept.pending === 0) drainOneReplacedKid(step)
+  const { stayingCount, memberCounts } = poolSnapshot(step)
+  if (step.state.kids.size === stayingCount && memberCounts.startingCount === 0)
+    drainOneReplacedKid(step)
 }
 
 /**
@@ -207,14 +239,14 @@ function makeRoomForSuccessor(step: Step): void {
  */
 function hasMemoryForKid(step: Step): boolean {
   const { kids, pool, rollout } = step.state
-  if ([...kids.values()].some((kid) => kid.delaysSuccessor) && census(step).staying > 0)
+  if ([...kids.values()].some((kid) => kid.delaysSuccessor) && poolSnapshot(step).stayingCount > 0)
     return false
   // Memory for all new kids was checked up front. Old kids wait for the last new one, so none exits
   // sooner.
   if (rollout !== undefined && switchesAtOnce(rollout.settings)) return true
   if (extraKidsThatFit(pool.memory, kids.size) > 0) return true
-  const { staying, pending, kept } = census(step)
-  return pending === 0 && (staying === kids.size || kept.staying === 0)
+  const { stayingCount, startingCount, memberCounts } = poolSnapshot(step)
+  return startingCount === 0 && (stayingCount === kids.size || memberCounts.stayingCount === 0)
 }
 
 /**
@@ -224,7 +256,7 @@ function hasMemoryForKid(step: Step): boolean {
 export function drainBeforeSuccessor(step: Step, kid: Kid, reason: string): void {
   const { state } = step
   const isOther = (other: Kid) => other !== kid && other.stage === 'up' && isPoolMember(other)
-  if (isFrozen(state) || isInUnit(kid) || ![...state.kids.values()].some(isOther)) return
+  if (isFrozen(state) || isInClusterUnit(kid) || ![...state.kids.values()].some(isOther)) return
   kid.delaysSuccessor = true
   markForReplacement(kid, reason)
   drainKid(step, kid, reason)
@@ -234,12 +266,12 @@ export function drainBeforeSuccessor(step: Step, kid: Kid, reason: string): void
  * When the restart backoff ends. If no kid is left serving, the fault backoff is capped at one
  * second, because the next kid may work and clients have no alternative.
  */
-function spawnBackoffEnd(step: Step): number {
-  const { budget, faults, lastSpawn } = step.state.pool
+function spawnBackoffEndsAt(step: Step): number {
+  const { budget, misbehaviorBudget, lastSpawnAt } = step.state.pool
   if (step.now < budget.backoffUntil) return budget.backoffUntil
-  return census(step).staying > 0
-    ? faults.backoffUntil
-    : Math.min(faults.backoffUntil, lastSpawn + minSpawnBackoffMs)
+  return poolSnapshot(step).stayingCount > 0
+    ? misbehaviorBudget.backoffUntil
+    : Math.min(misbehaviorBudget.backoffUntil, lastSpawnAt + minSpawnBackoffMs)
 }
 
 /**
@@ -249,7 +281,7 @@ function trySpawnKid(step: Step, unservedCount: number): boolean {
   const { state, now, effects } = step
   const { settings, pool } = state
   const { spawnRate } = pool
-  const gapEnds = pool.lastSpawn + settings.minSpawnIntervalMs
+  const gapEnds = pool.lastSpawnAt + settings.minSpawnIntervalMs
   if (now < gapEnds || !hasMemoryForKid(step)) {
     scheduleTurn(step, now < gapEnds ? gapEnds : spawnRate.endsAt)
     return false
@@ -291,37 +323,48 @@ function currentPoolNeed(
   unservedCount: number,
 ): ReturnType<typeof getPoolNeed> | 'throttled' {
   const { settings, pool } = step.state
-  if (isForking(step.state)) {
-    // The pool is one unit, and the program decides how many workers that has.
-    if (census(step).kept.staying > 0 || remainingPoolSize(step.state) <= 0) return 'nothing'
+  if (doesAppFork(step.state)) {
+    // The pool is one unit, and the app decides how many workers that has.
+    if (poolSnapshot(step).memberCounts.stayingCount > 0 || remainingPoolSize(step.state) <= 0)
+      return 'nothing'
     return mustDelaySpawn(step, unservedCount) ? 'throttled' : 'kid'
   }
-  if (needsOldKid(step.state) && census(step).kept.staying === 0) return 'kid'
-  const demand = { unserved: unservedCount, initial: pool.initialKidsLeft }
+  if (needsOldKid(step.state) && poolSnapshot(step).memberCounts.stayingCount === 0) return 'kid'
+  const demand = { unservedConnections: unservedCount, initialKidsLeft: pool.initialKidsLeft }
   const maxSize = maxPoolSize(step.state)
-  const need = getPoolNeed(settings, census(step).kept, demand, pool.spawnRate, maxSize)
+  const need = getPoolNeed(
+    settings,
+    poolSnapshot(step).memberCounts,
+    demand,
+    pool.spawnRate,
+    maxSize,
+  )
   return need === 'kid' && mustDelaySpawn(step, unservedCount) ? 'throttled' : need
 }
 
 /** Drains one kid if the pool is too large or a marked kid is not needed. Runs once per second. */
 function shrinkPool(step: Step, kept: PoolCounts): void {
   const { settings, pool } = step.state
-  if (kept.pending === 0 && pool.initialKidsLeft === 0) {
+  if (kept.startingCount === 0 && pool.initialKidsLeft === 0) {
     drainOneReplacedKid(step)
     finishReloadIfDone(step)
   }
-  if (isForking(step.state)) return
-  if (step.state.isNewestFirst || (needsOldKid(step.state) && kept.staying === 1)) return
-  if (shouldShrink(settings, kept, pool.idleLowWater, step.now - kept.idleSince)) {
+  if (doesAppFork(step.state)) return
+  if (step.state.isNewestFirst || (needsOldKid(step.state) && kept.stayingCount === 1)) return
+  if (shouldShrinkPool(settings, kept, pool.idleLowWater, step.now - kept.longestIdleSince)) {
     const kid = pickKidToRetire(step.state)
     // Do not retire a kid with detached connections or sessions merely because it is idle.
-    const isFree = (kid?.detached === 0 && !kid.hasSessions) || kept.staying > settings.maxKids
+    const isFree = (kid?.detached === 0 && !kid.hasSessions) || kept.stayingCount > settings.maxKids
     if (kid !== undefined && isFree) {
       drainKid(step, kid, 'retire')
       pool.idleLowWater.currentMin--
       pool.idleLowWater.previousMin--
     }
-  } else if (!kept.hasIndexZero && keepsIndexZero(settings) && kept.staying >= settings.maxKids) {
+  } else if (
+    !kept.hasIndexZero &&
+    mustKeepFirstIndex(settings) &&
+    kept.stayingCount >= settings.maxKids
+  ) {
     // The pool was shrunk while the kid with index 0 was draining. There is no room for a new one,
     // so replace another kid.
     const kid = pickKidToRetire(step.state)
@@ -336,14 +379,14 @@ function shrinkPool(step: Step, kept: PoolCounts): void {
  */
 function pickKidToRetire({ kids, settings }: State): Kid | undefined {
   const canRetire = (kid: Kid) => isPoolMember(kid) && kid.stage !== 'pending' && !isBlocked(kid)
-  const isKept = ({ index }: Kid) => index === 0 && keepsIndexZero(settings)
+  const isKept = ({ index }: Kid) => index === 0 && mustKeepFirstIndex(settings)
   return [...kids.values()]
     .filter((kid) => canRetire(kid) && !isKept(kid))
     .sort(
       (a, b) =>
         Number(a.hasSessions) - Number(b.hasSessions) ||
         compareLoad(a, b) ||
-        a.lastIdle - b.lastIdle,
+        a.idleSequence - b.idleSequence,
     )[0]
 }
 

@@ -5,7 +5,7 @@ import type { CoreSettings } from '../settings.js'
 import type { State } from '../state.js'
 
 /** The kids of the generation that is being rolled out. */
-export function rolloutKids({ kids, rollout }: State): Kid[] {
+export function kidsOfNewGeneration({ kids, rollout }: State): Kid[] {
   return [...kids.values()].filter((kid) => kid.generation === rollout?.generation)
 }
 
@@ -20,7 +20,7 @@ export function settingsForKid({ rollout, settings }: State, kid: Kid): CoreSett
 export function recordTraffic(state: State, kid: Kid, count: number, now: number): void {
   state.traffic.lastAt = now
   const canary = state.rollout?.canary
-  if (canary === undefined || canary.countsResponses) return
-  const side = kid.generation === state.rollout?.generation ? canary.fresh : canary.old
+  if (canary === undefined || canary.hasResponseCounts) return
+  const side = kid.generation === state.rollout?.generation ? canary.candidate : canary.old
   side.requests += count
 }

@@ -1,7 +1,7 @@
 /** The state of a canary (a new release on trial with real traffic). */
 
-import type { KidNumber } from '../numbers.js'
-import { noStats, type ReleaseStats } from './verdict.js'
+import type { KidNumber } from '../id-types.js'
+import { emptyReleaseStats, type ReleaseStats } from './verdict.js'
 
 type Mutable<Type> = { -readonly [Key in keyof Type]: Type[Key] }
 
@@ -13,33 +13,33 @@ export interface Canary {
   /** When the first canary kid came up. */
   upAt: number | undefined
   /** When the current attempt began, and the number of good responses up to then. */
-  attempt: { readonly upAt: number; readonly goodBefore: number } | undefined
+  currentAttempt: { readonly upAt: number; readonly earlierGoodResponses: number } | undefined
   /** When the canary kids were pinged as the last check before a pass. */
   pingedAt: number | undefined
   /** Restart backoff: no canary kid is spawned before this time. */
-  spawnAt: number
+  earliestSpawnAt: number
   /** The kid whose output may explain a failure: the last to crash, or else the last to come up. */
-  evidenceKid: KidNumber | undefined
-  fresh: Mutable<ReleaseStats>
+  kidToBlame: KidNumber | undefined
+  candidate: Mutable<ReleaseStats>
   old: Mutable<ReleaseStats>
   /**
    * Whether the counts come from `responses` events. If not, each connection counts as a request.
    */
-  countsResponses: boolean
+  hasResponseCounts: boolean
   /** See `VerdictInput`. */
   earlierFailureRate: number
   /** Method and path of a failed or unanswered request; empty if there is none. */
   failingPath: string
   /** The baseline request counts from which the canary's traffic share is measured. */
-  shareBaseline: { readonly fresh: number; readonly old: number }
+  trafficShareBaseline: { readonly candidate: number; readonly old: number }
   /** Whether the canary has received less than its share of the traffic. */
-  wantsTraffic: boolean
+  needsMoreTraffic: boolean
   /** Whether the old kids were told to close idle connections, because no request came. */
-  hasClosedIdle: boolean
+  hasClosedIdleConnections: boolean
   /** An operator has promoted the canary. */
   isPromoted: boolean
   /** Another reload or an upgrade is waiting for the canary to finish. */
-  isAwaited: boolean
+  isBlockingNextChange: boolean
 }
 
 export function newCanary(durationMs: number, now: number): Canary {
@@ -47,19 +47,19 @@ export function newCanary(durationMs: number, now: number): Canary {
     durationMs,
     beganAt: now,
     upAt: undefined,
-    attempt: undefined,
+    currentAttempt: undefined,
     pingedAt: undefined,
-    spawnAt: now,
-    evidenceKid: undefined,
-    fresh: { ...noStats },
-    old: { ...noStats },
-    countsResponses: false,
+    earliestSpawnAt: now,
+    kidToBlame: undefined,
+    candidate: { ...emptyReleaseStats },
+    old: { ...emptyReleaseStats },
+    hasResponseCounts: false,
     earlierFailureRate: 0,
     failingPath: '',
-    shareBaseline: { fresh: 0, old: 0 },
-    wantsTraffic: true,
-    hasClosedIdle: false,
+    trafficShareBaseline: { candidate: 0, old: 0 },
+    needsMoreTraffic: true,
+    hasClosedIdleConnections: false,
     isPromoted: false,
-    isAwaited: false,
+    isBlockingNextChange: false,
   }
 }

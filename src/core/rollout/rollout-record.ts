@@ -3,7 +3,7 @@
 import { InternalError } from '../../common/errors.js'
 import type { CoreSettings } from '../settings.js'
 import type { Canary } from './canary-record.js'
-import type { Evidence } from './verdict.js'
+import type { CanaryEvidence } from './verdict.js'
 
 export type RolloutPhase =
   | 'starting' // no new kid serves yet, so a failure undoes the reload
@@ -11,7 +11,7 @@ export type RolloutPhase =
   | 'replacing' // the remaining old kids are being replaced
   | 'halted' // the check ended badly after old kids had drained; the others stay
 
-const nextPhases: Record<RolloutPhase, readonly RolloutPhase[]> = {
+const allowedNextPhases: Record<RolloutPhase, readonly RolloutPhase[]> = {
   starting: ['checking', 'replacing'],
   checking: ['replacing', 'halted'],
   replacing: [],
@@ -19,7 +19,7 @@ const nextPhases: Record<RolloutPhase, readonly RolloutPhase[]> = {
 }
 
 /** Why a reload has no check, or one that ended before its verdict. */
-export type SkipReason =
+export type CheckSkipReason =
   | 'notRequested'
   | 'noOldKids'
   | 'noTraffic'
@@ -28,7 +28,7 @@ export type SkipReason =
   | 'interrupted'
 
 /** What is known about a release that is being deployed. */
-export type CheckResult = { readonly skipped: SkipReason } | Evidence
+export type CheckResult = { readonly skipReason: CheckSkipReason } | CanaryEvidence
 
 export interface Rollout {
   phase: RolloutPhase
@@ -36,16 +36,16 @@ export interface Rollout {
   readonly generation: number
   settings: CoreSettings
   /** The generation that it replaces, which a failed start restores. */
-  readonly previous: { readonly generation: number; readonly settings: CoreSettings }
+  readonly previousGeneration: { readonly generation: number; readonly settings: CoreSettings }
   /** The check on real traffic. Undefined if the rollout has none, and after its verdict. */
   canary: Canary | undefined
-  check: CheckResult
+  checkResult: CheckResult
   /** How many new kids may be starting at once. */
-  maxStarting: number
+  maxStartingKids: number
   /** Consecutive new kids that failed to start. */
   startFailures: number
   /** When all clients switch to the new kids, if they switch at once. */
-  switchAt: number | undefined
+  switchoverAt: number | undefined
 }
 
 /** The part of the state, or of its view, that these queries read. */
@@ -55,13 +55,19 @@ interface RolloutState<Record> {
 }
 
 export function newRollout(
-  plan: Pick<Rollout, 'generation' | 'settings' | 'previous' | 'canary' | 'check'>,
+  plan: Pick<Rollout, 'generation' | 'settings' | 'previousGeneration' | 'canary' | 'checkResult'>,
 ): Rollout {
-  return { ...plan, phase: 'starting', maxStarting: 1, startFailures: 0, switchAt: undefined }
+  return {
+    ...plan,
+    phase: 'starting',
+    maxStartingKids: 1,
+    startFailures: 0,
+    switchoverAt: undefined,
+  }
 }
 
 export function enterPhase(rollout: Rollout, phase: RolloutPhase): void {
-  if (!nextPhases[rollout.phase].includes(phase)) {
+  if (!allowedNextPhases[rollout.phase].includes(phase)) {
     throw new InternalError(`a rollout that is ${rollout.phase} cannot become ${phase}`)
   }
   rollout.phase = phase
@@ -71,13 +77,13 @@ export function enterPhase(rollout: Rollout, phase: RolloutPhase): void {
  * Whether a release is being checked on one extra kid next to the pool. The old generation is then
  * still the current one: its settings apply, and kids that exit are replaced from it.
  */
-export function isSideBySide({ rollout, generations }: RolloutState<{ generation: number }>) {
+export function isSideBySideCheck({ rollout, generations }: RolloutState<{ generation: number }>) {
   return rollout !== undefined && rollout.generation !== generations.current
 }
 
 /** The rollout that is changing the pool. Undefined during a side-by-side check, which does not. */
-export function poolRollout<Record extends { readonly generation: number }>(
+export function rolloutChangingPool<Record extends { readonly generation: number }>(
   state: RolloutState<Record>,
 ): Record | undefined {
-  return isSideBySide(state) ? undefined : state.rollout
+  return isSideBySideCheck(state) ? undefined : state.rollout
 }

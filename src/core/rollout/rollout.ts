@@ -3,10 +3,10 @@
  * place of it. Each new kid that comes up lets one old kid drain.
  */
 
-import { isPoolMember } from '../kids/indexes.js'
 import type { Kid } from '../kids/kid-record.js'
 import { isExiting } from '../kids/kid-states.js'
-import { compareLoad } from '../kids/load.js'
+import { compareLoad } from '../kids/load-comparison.js'
+import { isPoolMember } from '../kids/pool-indexes.js'
 import {
   isNearConnectionLimit,
   markForConnectionLimit,
@@ -15,18 +15,18 @@ import {
 import { drainKid, drainKidPromptly, killKid } from '../kids/termination.js'
 import type { CoreSettings } from '../settings.js'
 import { newFinishedKids, type State } from '../state.js'
-import { census, type Step } from '../step.js'
-import { isWorker, markForking } from '../units/members.js'
-import { rolloutKids } from './canary-kids.js'
+import { poolSnapshot, type Step } from '../step.js'
+import { isClusterWorker, markGenerationAsForking } from '../units/members.js'
+import { kidsOfNewGeneration } from './canary-kids.js'
 import type { Canary } from './canary-record.js'
 import {
+  type CheckSkipReason,
   enterPhase,
   newRollout,
-  poolRollout,
   type Rollout,
-  type SkipReason,
+  rolloutChangingPool,
 } from './rollout-record.js'
-import { replacesInPlace, strategyOf, switchesAtOnce } from './strategies.js'
+import { replacesInPlace, rolloutStrategyOf, switchesAtOnce } from './strategies.js'
 
 /** A reload counts as stuck after this many consecutive new kids have failed to start. */
 const maxStartFailures = 3
@@ -35,78 +35,90 @@ const maxStartFailures = 3
  * Begins a reload, which spawns as many new kids as there are old ones. A reload in progress just
  * continues, unless its new kids are already serving: then they are replaced too.
  */
-export function beginRollout(step: Step, settings: CoreSettings, plan: Canary | SkipReason): void {
+export function beginRollout(
+  step: Step,
+  settings: CoreSettings,
+  plan: Canary | CheckSkipReason,
+): void {
   const { state } = step
   if (state.phase === 'parked') state.phase = 'running'
   if (state.phase !== 'running' || state.rollout?.phase === 'starting') return
   const { generations } = state
-  const previous = { generation: generations.current, settings: state.settings }
+  const previousGeneration = { generation: generations.current, settings: state.settings }
   const canary = typeof plan === 'string' ? undefined : plan
   // A canary replaces this result if it reaches its verdict.
-  const check = { skipped: typeof plan === 'string' ? plan : 'interrupted' } as const
-  const rollout = newRollout({ generation: ++generations.last, settings, previous, canary, check })
+  const checkResult = { skipReason: typeof plan === 'string' ? plan : 'interrupted' } as const
+  const rollout = newRollout({
+    generation: ++generations.last,
+    settings,
+    previousGeneration,
+    canary,
+    checkResult,
+  })
   state.rollout = rollout
-  if (canary === undefined || !strategyOf(settings).checksSideBySide) makeCurrent(step, rollout)
+  if (canary === undefined || !rolloutStrategyOf(settings).runsCanaryBesideOldKids)
+    makeGenerationCurrent(step, rollout)
 }
 
 /** Makes the new generation the current one, and marks the kids of the pool for replacement. */
-function makeCurrent(step: Step, rollout: Rollout): void {
+function makeGenerationCurrent(step: Step, rollout: Rollout): void {
   const { state, now } = step
   const { generation, settings } = rollout
-  const poolKids = [...state.kids.values()].filter((kid) => !kid.isCanary && !isWorker(kid))
+  const poolKids = [...state.kids.values()].filter((kid) => !kid.isCanary && !isClusterWorker(kid))
   const oldKidCount = poolKids.filter((kid) => !isExiting(kid)).length
   // Start at least one kid, even in an on-demand pool, to prove that the new handler loads.
   state.pool.initialKidsLeft = Math.min(
     settings.maxKids,
     Math.max(1, settings.startKids, oldKidCount),
   )
-  rollout.maxStarting = strategyOf(settings).maxStarting(
+  rollout.maxStartingKids = rolloutStrategyOf(settings).maxStartingKids(
     state.pool.initialKidsLeft,
     settings.reloadStep,
   )
   state.settings = settings
   state.generations.current = generation
   // The new release does not inherit the restart backoff of the old one.
-  for (const budget of [state.pool.budget, state.pool.faults]) {
+  for (const budget of [state.pool.budget, state.pool.misbehaviorBudget]) {
     budget.backoffMs = 0
     budget.backoffUntil = now
   }
   state.pool.finished = newFinishedKids()
   for (const kid of poolKids) markForReplacement(kid, 'reload')
-  step.census = undefined
+  step.cachedSnapshot = undefined
 }
 
 /** Ends the check, and lets the rollout go on with or without a verdict. */
-export function endCheck(rollout: Rollout): void {
+export function endCanaryCheck(rollout: Rollout): void {
   rollout.canary = undefined
   if (rollout.phase === 'checking') enterPhase(rollout, 'replacing')
 }
 
 /** Begins to replace the pool after a side-by-side check, and moves the canary's kids into it. */
-export function adoptCanary(step: Step, rollout: Rollout, { durationMs }: Canary): void {
+export function adoptCanaryIntoPool(step: Step, rollout: Rollout, { durationMs }: Canary): void {
   const { pool } = step.state
   const { generation } = rollout
-  makeCurrent(step, rollout)
-  const adoptedKids = rolloutKids(step.state)
+  makeGenerationCurrent(step, rollout)
+  const adoptedKids = kidsOfNewGeneration(step.state)
   for (const kid of adoptedKids) {
     kid.isCanary = false
-    if (isWorker(kid)) continue
+    if (isClusterWorker(kid)) continue
     // A long canary's index is outside the pool, so its kid is replaced like an old one.
     if (durationMs > 0) markForReplacement(kid, 'reload')
     else if (isPoolMember(kid)) pool.initialKidsLeft--
   }
-  if (adoptedKids.some(({ unit }) => unit !== undefined)) markForking(step.state, generation)
+  if (adoptedKids.some(({ unit }) => unit !== undefined))
+    markGenerationAsForking(step.state, generation)
   for (const kid of adoptedKids)
     if (isPoolMember(kid) && kid.stage === 'up') onSuccessorUp(step, kid)
 }
 
 /** Whether old kids must stay, because an in-place reload awaits its verdict or has failed. */
 function mustKeepOldKids({ state }: Step): boolean {
-  const phase = poolRollout(state)?.phase
+  const phase = rolloutChangingPool(state)?.phase
   if (phase === 'halted') return true
   if (phase !== 'checking' || !replacesInPlace(state.settings)) return false
   // If the new kid has died, an old one must exit to make room for the next attempt.
-  return rolloutKids(state).length > 0
+  return kidsOfNewGeneration(state).length > 0
 }
 
 /** Stops a reload that cannot be rolled back. The remaining old kids stay until the next reload. */
@@ -117,7 +129,7 @@ export function haltRollout(step: Step, rollout: Rollout): void {
 }
 
 /** Whether a new kid must stay pending until its whole generation is up. */
-export function waitsForGeneration({ rollout }: State, { generation }: Kid): boolean {
+export function waitsForWholeGeneration({ rollout }: State, { generation }: Kid): boolean {
   return (
     rollout?.generation === generation &&
     rollout.phase === 'starting' &&
@@ -126,7 +138,7 @@ export function waitsForGeneration({ rollout }: State, { generation }: Kid): boo
 }
 
 /** Ends the starting phase, because new kids serve clients from now on. */
-export function markServing(rollout: Rollout): void {
+export function markRolloutServing(rollout: Rollout): void {
   if (rollout.phase === 'starting') enterPhase(rollout, rollout.canary ? 'checking' : 'replacing')
 }
 
@@ -136,7 +148,7 @@ export function onSuccessorUp(step: Step, successor: Kid): void {
   const { generations, rollout } = step.state
   if (successor.generation === generations.current) generations.proven = generations.current
   if (successor.generation === rollout?.generation) {
-    markServing(rollout)
+    markRolloutServing(rollout)
     rollout.startFailures = 0
   }
   if (successor.replaceReason === '') {
@@ -167,10 +179,11 @@ function replaceableKids(step: Step): Kid[] {
   const keepsOldKids = mustKeepOldKids(step)
   // A unit drains as a whole, so it stays until all its replacements are up.
   const canUnitDrain = () =>
-    replacesInPlace(settings) || (pool.initialKidsLeft === 0 && census(step).kept.pending === 0)
+    replacesInPlace(settings) ||
+    (pool.initialKidsLeft === 0 && poolSnapshot(step).memberCounts.startingCount === 0)
   const canDrain = (kid: Kid) =>
     !kid.isCanary &&
-    !isWorker(kid) &&
+    !isClusterWorker(kid) &&
     !(keepsOldKids && kid.generation !== generations.current) &&
     (kid.unit === undefined || canUnitDrain())
   return [...kids.values()].filter(
@@ -195,12 +208,12 @@ export function drainReplacedKid(step: Step, kid: Kid): void {
  * Ends a reload early. If no new kid has been up yet, the old generation and settings are restored.
  */
 export function cancelReload(state: State): void {
-  const rollout = poolRollout(state)
+  const rollout = rolloutChangingPool(state)
   state.pool.initialKidsLeft = 0
   state.rollout = undefined
   if (rollout?.phase !== 'starting') return
-  state.generations.current = rollout.previous.generation
-  state.settings = rollout.previous.settings
+  state.generations.current = rollout.previousGeneration.generation
+  state.settings = rollout.previousGeneration.settings
 }
 
 /**
@@ -210,12 +223,12 @@ export function cancelReload(state: State): void {
  */
 export function failReload(step: Step, dead: Kid): void {
   const { state, effects } = step
-  const rollout = poolRollout(state)
+  const rollout = rolloutChangingPool(state)
   const failedGeneration = state.generations.current
   if (rollout === undefined || dead.generation !== failedGeneration) return
-  if (rollout.phase !== 'starting' || rollout.switchAt !== undefined) {
+  if (rollout.phase !== 'starting' || rollout.switchoverAt !== undefined) {
     if (++rollout.startFailures !== maxStartFailures || rollout.phase === 'halted') return
-    endCheck(rollout)
+    endCanaryCheck(rollout)
     effects.push({ type: 'reloadStuck', generation: failedGeneration, kid: dead.number })
     return
   }
@@ -227,7 +240,7 @@ export function failReload(step: Step, dead: Kid): void {
     } else if (kid.replaceReason === 'reload' && kid.generation === state.generations.current) {
       kid.replaceReason = ''
       // The kid may have had another reason to be replaced. Check it again.
-      if (kid.taken >= kid.recycleThreshold) markForConnectionLimit(kid)
+      if (kid.acceptedCount >= kid.recycleThreshold) markForConnectionLimit(kid)
     }
   }
   effects.push({ type: 'reloadFailed', generation: failedGeneration, kid: dead.number })
@@ -240,7 +253,7 @@ export function failReload(step: Step, dead: Kid): void {
 export function finishReloadIfDone(step: Step): void {
   const { state, effects } = step
   if (state.rollout === undefined) return
-  const { phase, check } = state.rollout
+  const { phase, checkResult } = state.rollout
   if ((phase !== 'replacing' && phase !== 'halted') || state.pool.initialKidsLeft > 0) return
   // Do not wait for pending kids: if kids are short-lived, there is always one.
   const isOld = (kid: Kid) => !isExiting(kid) && kid.generation !== state.generations.current
@@ -249,5 +262,5 @@ export function finishReloadIfDone(step: Step): void {
   if (phase === 'halted') return
   for (const kid of state.kids.values())
     if (isPromotedCanary(state, kid)) drainReplacedKid(step, kid)
-  effects.push({ type: 'reloaded', generation: state.generations.current, check })
+  effects.push({ type: 'reloaded', generation: state.generations.current, check: checkResult })
 }

@@ -4,9 +4,9 @@
  */
 
 import { getPoolNeed } from '../pool/pool.js'
-import { census, type Step } from '../step.js'
-import { hasRoomForProcess } from './replace-in-place.js'
-import { poolRollout } from './rollout-record.js'
+import { poolSnapshot, type Step } from '../step.js'
+import { canSpawnInPlace } from './replace-in-place.js'
+import { rolloutChangingPool } from './rollout-record.js'
 import { replacesInPlace } from './strategies.js'
 
 /**
@@ -16,14 +16,14 @@ import { replacesInPlace } from './strategies.js'
 export function mustDelaySpawn(step: Step, unservedCount: number): boolean {
   const { generations, settings } = step.state
   const { proven, current } = generations
-  const { pending } = census(step).kept
-  if (settings.startsAlone && proven < current && pending > 0) return true
-  if (replacesInPlace(settings)) return !hasRoomForProcess(step, unservedCount)
-  const rollout = poolRollout(step.state)
+  const { startingCount } = poolSnapshot(step).memberCounts
+  if (settings.startsFirstKidAlone && proven < current && startingCount > 0) return true
+  if (replacesInPlace(settings)) return !canSpawnInPlace(step, unservedCount)
+  const rollout = rolloutChangingPool(step.state)
   return (
     rollout !== undefined &&
-    pending >= rollout.maxStarting &&
-    !needsKidDespiteOldOnes(step, unservedCount)
+    startingCount >= rollout.maxStartingKids &&
+    !needsKidBeyondOldKids(step, unservedCount)
   )
 }
 
@@ -31,12 +31,16 @@ export function mustDelaySpawn(step: Step, unservedCount: number): boolean {
  * Whether the pool would need a kid even if all old kids stayed, because some died or connections
  * wait.
  */
-function needsKidDespiteOldOnes(step: Step, unservedCount: number): boolean {
+function needsKidBeyondOldKids(step: Step, unservedCount: number): boolean {
   const { settings, pool } = step.state
-  const { kept, staying, pending, idle } = census(step)
-  const allCounts = { ...kept, staying, pending, idle, hasIndexZero: true }
+  const { memberCounts, stayingCount, startingCount, idleCount } = poolSnapshot(step)
+  const allCounts = { ...memberCounts, stayingCount, startingCount, idleCount, hasIndexZero: true }
   return (
-    getPoolNeed(settings, allCounts, { unserved: unservedCount, initial: 0 }, pool.spawnRate) ===
-    'kid'
+    getPoolNeed(
+      settings,
+      allCounts,
+      { unservedConnections: unservedCount, initialKidsLeft: 0 },
+      pool.spawnRate,
+    ) === 'kid'
   )
 }

@@ -2,15 +2,15 @@
 
 import type { Options } from '../../options/registry.js'
 
-export interface Strategy {
+export interface RolloutStrategy {
   /** When an old kid drains, relative to the start of new kids. */
-  readonly oldKidDrains: 'afterSuccessor' | 'afterAllSuccessors' | 'beforeSuccessor'
+  readonly drainsOldKidWhen: 'afterSuccessor' | 'afterAllSuccessors' | 'beforeSuccessor'
   /** Whether the check runs on an extra kid, before the pool changes. */
-  readonly checksSideBySide: boolean
+  readonly runsCanaryBesideOldKids: boolean
   /** What happens to a release that fails its check. */
   readonly onRejection: 'drainCanary' | 'rollBack' | 'keep'
   /** How many new kids may be starting at once in a reload that replaces `kids` kids. */
-  maxStarting(kids: number, reloadStep: ReloadStep): number
+  maxStartingKids(kids: number, reloadStep: ReloadStep): number
 }
 
 type ReloadStep = Options['reloadStep']
@@ -18,44 +18,48 @@ type ReloadStep = Options['reloadStep']
 /** The fraction of the pool that a reload replaces at a time, unless `reloadStep` is a number. */
 const defaultReloadFraction = 1 / 4
 
-const strategies = {
+const rolloutStrategies = {
   rolling: {
-    oldKidDrains: 'afterSuccessor',
-    checksSideBySide: true,
+    drainsOldKidWhen: 'afterSuccessor',
+    runsCanaryBesideOldKids: true,
     onRejection: 'drainCanary',
-    maxStarting: (kids, reloadStep) =>
+    maxStartingKids: (kids, reloadStep) =>
       Number.isFinite(reloadStep)
         ? Number(reloadStep)
         : Math.max(1, Math.floor(kids * defaultReloadFraction)),
   },
   /** Two releases never serve together. See switchover.ts. */
   allAtOnce: {
-    oldKidDrains: 'afterAllSuccessors',
-    checksSideBySide: false,
+    drainsOldKidWhen: 'afterAllSuccessors',
+    runsCanaryBesideOldKids: false,
     onRejection: 'rollBack',
-    maxStarting: (kids) => kids,
+    maxStartingKids: (kids) => kids,
   },
   /** For apps that cannot run twice. See replace-in-place.ts. */
   inPlace: {
-    oldKidDrains: 'beforeSuccessor',
-    checksSideBySide: false,
+    drainsOldKidWhen: 'beforeSuccessor',
+    runsCanaryBesideOldKids: false,
     // The new release may already have migrated its database.
     onRejection: 'keep',
-    maxStarting: () => 0,
+    maxStartingKids: () => 0,
   },
-} as const satisfies Record<string, Strategy>
+} as const satisfies Record<string, RolloutStrategy>
 
-export function strategyOf({ reloadStep }: { readonly reloadStep: ReloadStep }): Strategy {
-  if (reloadStep === 'all') return strategies.allAtOnce
-  return reloadStep === 0 ? strategies.inPlace : strategies.rolling
+export function rolloutStrategyOf({
+  reloadStep,
+}: {
+  readonly reloadStep: ReloadStep
+}): RolloutStrategy {
+  if (reloadStep === 'all') return rolloutStrategies.allAtOnce
+  return reloadStep === 0 ? rolloutStrategies.inPlace : rolloutStrategies.rolling
 }
 
 /** Whether a successor must not run at the same time as the kid that it replaces. */
 export function replacesInPlace(settings: { readonly reloadStep: ReloadStep }): boolean {
-  return strategyOf(settings).oldKidDrains === 'beforeSuccessor'
+  return rolloutStrategyOf(settings).drainsOldKidWhen === 'beforeSuccessor'
 }
 
 /** Whether new kids stay pending until all of them are ready. */
 export function switchesAtOnce(settings: { readonly reloadStep: ReloadStep }): boolean {
-  return strategyOf(settings).oldKidDrains === 'afterAllSuccessors'
+  return rolloutStrategyOf(settings).drainsOldKidWhen === 'afterAllSuccessors'
 }

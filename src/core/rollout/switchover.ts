@@ -3,56 +3,56 @@
  * turn.
  */
 
-import { sendUnpark } from '../kids/keep-alive.js'
+import { sendUnparkCommand } from '../kids/keep-alive.js'
 import { markKidUp } from '../statuses.js'
 import { type Step, scheduleTurn } from '../step.js'
-import { isWorker } from '../units/members.js'
-import { drainReplacedKid, finishReloadIfDone, markServing } from './rollout.js'
+import { isClusterWorker } from '../units/members.js'
+import { drainReplacedKid, finishReloadIfDone, markRolloutServing } from './rollout.js'
 import { switchesAtOnce } from './strategies.js'
 
 /**
  * How long before the switch the old kids start closing keep-alive connections, on which clients
  * would otherwise keep using the old release.
  */
-const closeNoticeMs = 1_000
+const closingNoticeMs = 1_000
 
 /**
  * Switches to the new generation when it is time. Once the last new kid is up there is no rollback,
  * because connections are already being closed.
  */
-export function switchOver(step: Step): void {
+export function switchToNewGeneration(step: Step): void {
   const { state, now, effects } = step
   const { rollout, pool } = state
   if (rollout?.phase !== 'starting' || !switchesAtOnce(rollout.settings)) return
   const current = rollout.generation
   const newKids = [...state.kids.values()].filter(
-    (kid) => kid.generation === current && kid.stage === 'pending' && !isWorker(kid),
+    (kid) => kid.generation === current && kid.stage === 'pending' && !isClusterWorker(kid),
   )
   const readyKids = newKids.filter(
     ({ readySlots, unit }) => readySlots > 0 && unit?.hasStarted !== false,
   )
-  if (rollout.switchAt === undefined) {
+  if (rollout.switchoverAt === undefined) {
     if (pool.initialKidsLeft > 0 || readyKids.length === 0 || readyKids.length < newKids.length)
       return
     const oldKids = [...state.kids.values()].filter(({ stage }) => stage === 'up')
     for (const { number } of oldKids) effects.push({ type: 'closing', kid: number })
-    rollout.switchAt = oldKids.length === 0 ? now : now + closeNoticeMs
+    rollout.switchoverAt = oldKids.length === 0 ? now : now + closingNoticeMs
   }
-  if (now < rollout.switchAt) {
-    scheduleTurn(step, rollout.switchAt)
+  if (now < rollout.switchoverAt) {
+    scheduleTurn(step, rollout.switchoverAt)
     return
   }
   if (readyKids.length === 0) {
     // All new kids have died in the meantime. Wait for their replacements.
-    rollout.switchAt = undefined
+    rollout.switchoverAt = undefined
     return
   }
-  markServing(rollout)
+  markRolloutServing(rollout)
   for (const kid of readyKids) markKidUp(step, kid, kid.readySlots)
   for (const kid of state.kids.values()) {
     if (kid.replaceReason === 'reload') drainReplacedKid(step, kid)
     if (kid.generation === current || kid.stage !== 'leaving' || kid.parked === 0) continue
-    if (!kid.unparkSent) sendUnpark(step, kid, 'stop')
+    if (!kid.unparkSent) sendUnparkCommand(step, kid, 'stop')
   }
   finishReloadIfDone(step)
 }

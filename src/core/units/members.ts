@@ -3,24 +3,24 @@
 import type { Kid } from '../kids/kid-record.js'
 import { isExiting } from '../kids/kid-states.js'
 import type { State } from '../state.js'
-import type { KidsOf, KidView, StateView } from '../view.js'
+import type { HasKids, KidView, StateView } from '../state-view.js'
 
-export function isWorker(kid: KidView): boolean {
+export function isClusterWorker(kid: KidView): boolean {
   return kid.workerOf !== undefined
 }
 
-export function isInUnit(kid: KidView): boolean {
+export function isInClusterUnit(kid: KidView): boolean {
   return kid.unit !== undefined || kid.workerOf !== undefined
 }
 
 /** False for a unit's process that has no listener, such as most primaries and job workers. */
 export function canServe(kid: KidView): boolean {
-  return !isInUnit(kid) || kid.listensAt?.size !== 0
+  return !isInClusterUnit(kid) || kid.servedListeners?.size !== 0
 }
 
 /** The workers of a primary. Other kids have none. */
 export function workersOf<Record extends KidView>(
-  { kids }: KidsOf<Record>,
+  { kids }: HasKids<Record>,
   primary: KidView,
 ): Record[] {
   if (primary.unit === undefined) return []
@@ -38,24 +38,28 @@ export function countServingWorkers(state: StateView, kids: readonly KidView[]):
 }
 
 /** A worker's primary, or undefined if that has exited. For any other kid, the kid itself. */
-export function leaderOf<Record extends KidView>(
-  { kids }: KidsOf<Record>,
+export function primaryOrSelf<Record extends KidView>(
+  { kids }: HasKids<Record>,
   kid: Record,
 ): Record | undefined {
   return kid.workerOf === undefined ? kid : kids.get(kid.workerOf)
 }
 
-/** Whether the program of the current generation forks. Then the pool is one unit. */
-export function isForking({ generations }: StateView): boolean {
+/** Whether the app of the current generation forks. Then the pool is one unit. */
+export function doesAppFork({ generations }: StateView): boolean {
   return generations.forking.includes(generations.current)
 }
 
 /**
  * Records that a generation forks. Keeps the previous generation, which a rollback would restore.
  */
-export function markForking({ generations, pool, rollout }: State, generation: number): void {
+export function markGenerationAsForking(
+  { generations, pool, rollout }: State,
+  generation: number,
+): void {
   const { forking, current } = generations
-  const isNeeded = (each: number) => each === current || each === rollout?.previous.generation
+  const isNeeded = (each: number) =>
+    each === current || each === rollout?.previousGeneration.generation
   generations.forking = [...new Set([...forking, generation])].filter(isNeeded)
   if (generation === current) pool.initialKidsLeft = 0
 }

@@ -1,23 +1,23 @@
-/** The record of a unit: a kid whose program has called `cluster.fork()`, and its workers. */
+/** The record of a unit: a kid whose app has called `cluster.fork()`, and its workers. */
 
-import type { KidNumber } from '../numbers.js'
+import type { KidNumber } from '../id-types.js'
 
 /** The conditions for a unit's startup, in addition to the settings. */
-export interface StartRules {
+export interface UnitStartRules {
   /** If false, the unit can be up without any listener. */
   readonly hasClients: boolean
   /** Whether one of its processes must call `process.send('ready')`. */
-  readonly awaitsReady: boolean
+  readonly awaitsReadyMessage: boolean
   /** The release is being tested, by `--check` or in an upgrade, so any crash rejects it. */
-  readonly isTrial: boolean
+  readonly isTrialRun: boolean
   /** In an upgrade, how many listening workers the old parent has. Otherwise 0. */
-  readonly oldWorkers: number
+  readonly oldParentWorkerCount: number
 }
 
 /** The state of a unit, stored in its primary's record. */
-export interface Unit extends ReturnType<typeof newUnit> {}
+export interface ClusterUnit extends ReturnType<typeof newClusterUnit> {}
 
-export function newUnit(rules: StartRules, now: number) {
+export function newClusterUnit(rules: UnitStartRules, now: number) {
   return {
     rules,
     forkedAt: now,
@@ -25,7 +25,7 @@ export function newUnit(rules: StartRules, now: number) {
     listenedAt: now,
     loadedAt: now,
     /** The processes that have sent 'ready' during the start. */
-    saidReady: [] as KidNumber[],
+    readyKids: [] as KidNumber[],
     /** How many workers have crashed during the start. */
     startCrashes: 0,
     /** Set when the start is complete. Until then none of its processes takes orders. */
@@ -33,7 +33,7 @@ export function newUnit(rules: StartRules, now: number) {
     /** The time from the first fork until the unit listened on all its ports. */
     startupMs: 0,
     /** How many workers it had when it came up; Infinity if it has not come up as a unit. */
-    fullStrength: Number.POSITIVE_INFINITY,
+    initialWorkerCount: Number.POSITIVE_INFINITY,
     /** The crash times of the workers that the primary has not replaced yet. */
     crashedAt: [] as number[],
     /** When a worker last exited or closed a server. Another worker may take over its ports. */

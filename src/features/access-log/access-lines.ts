@@ -12,7 +12,7 @@ import { maxAtomicWriteBytes } from '../../system/descriptors.js'
  * (latin1).
  */
 export interface CompletedRequest
-  extends Pick<ObservedRequest, 'begun' | 'waited' | 'method' | 'url' | 'protocol'> {
+  extends Pick<ObservedRequest, 'startedAt' | 'queuedMs' | 'method' | 'url' | 'protocol'> {
   /** The client's IP address; empty if it has none. */
   readonly address: string
   readonly referer: string | undefined
@@ -20,16 +20,16 @@ export interface CompletedRequest
   /** 499, as in nginx, if the client disconnected before the response began. */
   readonly status: number
   /** Bytes sent, including headers. */
-  readonly bytes: number
+  readonly bytesSent: number
   readonly kid: number
   /** The position of this request on its connection, starting at 1. */
-  readonly request: number
+  readonly requestNumber: number
 }
 
 /** The start of a request in epoch milliseconds, and its duration in milliseconds. */
 export interface RequestTiming {
-  readonly at: number
-  readonly duration: number
+  readonly startedAt: number
+  readonly durationMs: number
 }
 
 /**
@@ -41,7 +41,7 @@ export function formatAccessLine(
   timing: RequestTiming,
   format: KidSettings['accessLogFormat'],
 ): string {
-  const formatLine = format === 'json' ? formatJson : formatCombined
+  const formatLine = format === 'json' ? formatJsonLine : formatCombinedLine
   // Nearly every line fits on the first try. Otherwise truncate the client's strings until it does.
   for (let maxFieldLength = 2_048; ; maxFieldLength /= 2) {
     const line = formatLine(completedRequest, timing, (text) =>
@@ -51,47 +51,47 @@ export function formatAccessLine(
   }
 }
 
-type Truncate = (text: string) => string
+type FieldTruncator = (text: string) => string
 
 /**
  * Apache's `combinedPlot` fields, followed by the duration in seconds, the kid and the request
  * number. Log parsers ignore extra fields.
  */
-function formatCombined(
+function formatCombinedLine(
   completedRequest: CompletedRequest,
-  { at, duration }: RequestTiming,
-  truncate: Truncate,
+  { startedAt, durationMs }: RequestTiming,
+  truncate: FieldTruncator,
 ): string {
-  const { address, method, url, protocol, status, bytes, kid, request } = completedRequest
+  const { address, method, url, protocol, status, bytesSent, kid, requestNumber } = completedRequest
   const { referer = '-', userAgent = '-' } = completedRequest
   const client = address === '' ? '-' : escapeField(truncate(address))
   const requestLine = escapeField(`${truncate(method)} ${truncate(url)} ${truncate(protocol)}`)
   const refererAndAgent = `"${escapeField(truncate(referer))}" "${escapeField(truncate(userAgent))}"`
-  const seconds = (duration / 1_000).toFixed(3)
-  return `${client} - - [${formatLogDate(at)}] "${requestLine}" ${status} ${bytes} ${refererAndAgent} ${seconds} ${kid} ${request}\n`
+  const seconds = (durationMs / 1_000).toFixed(3)
+  return `${client} - - [${formatLogDate(startedAt)}] "${requestLine}" ${status} ${bytesSent} ${refererAndAgent} ${seconds} ${kid} ${requestNumber}\n`
 }
 
 /** Lists each field explicitly, because spreading the object would cost 4 us more. */
-function formatJson(
+function formatJsonLine(
   completedRequest: CompletedRequest,
-  { at, duration }: RequestTiming,
-  truncate: Truncate,
+  { startedAt, durationMs }: RequestTiming,
+  truncate: FieldTruncator,
 ): string {
   const { referer, userAgent } = completedRequest
   const text = JSON.stringify({
-    time: new Date(at).toISOString(),
+    time: new Date(startedAt).toISOString(),
     address: truncate(completedRequest.address),
     method: truncate(completedRequest.method),
     url: truncate(completedRequest.url),
     protocol: truncate(completedRequest.protocol),
     status: completedRequest.status,
-    bytes: completedRequest.bytes,
+    bytes: completedRequest.bytesSent,
     referer: referer && truncate(referer),
     userAgent: userAgent && truncate(userAgent),
-    duration: Math.round(duration * 1_000) / 1_000,
-    waited: completedRequest.waited,
+    duration: Math.round(durationMs * 1_000) / 1_000,
+    waited: completedRequest.queuedMs,
     kid: completedRequest.kid,
-    request: completedRequest.request,
+    request: completedRequest.requestNumber,
   })
   const ascii = text.replace(
     /[^ -~]/g,
@@ -109,8 +109,8 @@ function escapeField(text: string): string {
   )
 }
 
-let lastSecond = Number.NaN
-let lastDate = ''
+let cachedSecond = Number.NaN
+let cachedDateText = ''
 
 /**
  * Local time as `18/Dec/2026:04:29:41 +0100`. Cached for a second, because it costs more than the
@@ -118,10 +118,10 @@ let lastDate = ''
  */
 function formatLogDate(time: number): string {
   const second = Math.floor(time / 1_000)
-  if (second === lastSecond) return lastDate
+  if (second === cachedSecond) return cachedDateText
   // This format does not depend on the locale: `Fri Dec 18 2026 04:29:41 GMT+0100 (CET)`.
   const [, month, day, year, clock, zone = ''] = new Date(time).toString().split(' ')
-  lastSecond = second
-  lastDate = `${day}/${month}/${year}:${clock} ${zone.slice('GMT'.length)}`
-  return lastDate
+  cachedSecond = second
+  cachedDateText = `${day}/${month}/${year}:${clock} ${zone.slice('GMT'.length)}`
+  return cachedDateText
 }

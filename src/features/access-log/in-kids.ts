@@ -7,14 +7,14 @@ import { requestObservers } from '../../kid/runtime/requests.js'
 import { setCloseOnExec } from '../../system/descriptors.js'
 import { serverHooks } from '../http/server/server-hooks.js'
 import { createAccessLog } from './kid/access-log.js'
-import { AccessPipe } from './kid/access-pipe.js'
+import { AccessLogPipe } from './kid/access-pipe.js'
 import { RequestLogger } from './kid/request-logger.js'
 
 export function attach(kid: KidProcess): KidFeature {
-  const { settings } = kid.inheritance
+  const { settings } = kid.startupInfo
   const fd = settings.accessFd as number
   setCloseOnExec(fd)
-  const pipe = new AccessPipe(fd, (lost) =>
+  const pipe = new AccessLogPipe(fd, (lost) =>
     kid.handle.log.warn(
       { event: 'preforkd.access_log.lines_dropped', lost },
       `${lost} lines of the access log were lost: the parent did not read them in time`,
@@ -34,5 +34,5 @@ export function attach(kid: KidProcess): KidFeature {
     )
   })
   process.once('exit', () => pipe.end())
-  return { finish: (timeoutMs) => pipe.waitUntilFlushed(timeoutMs) }
+  return { flushBeforeExit: (timeoutMs) => pipe.waitUntilFlushed(timeoutMs) }
 }

@@ -4,7 +4,7 @@
  */
 
 import { openLinePipe } from '../../parent/kids/line-pipe.js'
-import type { ParentFeature, ReopenableLog, Task } from '../../parent/loop/features.js'
+import type { KidTask, ParentFeature, ReopenableLog } from '../../parent/loop/features.js'
 import { waitForLogFlush } from '../../parent/reporting/log.js'
 import type { ServerView } from '../../parent/server/server-view.js'
 import type { KidSettings } from '../../protocol/kid-settings.js'
@@ -14,7 +14,7 @@ import { createRotation } from '../logs/rotation.js'
 import { formatAccessLine } from './access-lines.js'
 
 /** The status that a proxy returns when its upstream connection breaks. */
-const badGateway = 502
+const badGatewayStatus = 502
 
 /** Undefined without the option. @throws UsageError if the file cannot be opened safely */
 export function openAccessLog(server: ServerView): (ParentFeature & ReopenableLog) | undefined {
@@ -30,15 +30,16 @@ export function openAccessLog(server: ServerView): (ParentFeature & ReopenableLo
   )
   const file = openLogFile(accessLog, onRecovered, 'accessLog', rotation)
   return {
-    forKid: (_, __, open) => openLinePipe('accessFd', (lines) => file.write(lines), open),
+    createKidResource: (_, __, open) =>
+      openLinePipe('accessFd', (lines) => file.write(lines), open),
     /** Logs the requests that the kid was serving when it died. */
-    ended(kid) {
+    onKidExit(kid) {
       const { tasks = [] } = server.parent?.getKidActivity(kid) ?? {}
       const { accessLogFormat } = server.options
       for (const task of tasks) file.write(formatInterruptedRequest(kid, task, accessLogFormat))
     },
     reopen: () => reopenLogFile(file, 'access log', server.log),
-    losses: file,
+    lostLines: file,
     close: () => waitForLogFlush(file.close()),
   }
 }
@@ -46,7 +47,7 @@ export function openAccessLog(server: ServerView): (ParentFeature & ReopenableLo
 /** Formats the line for a request that a kid was serving when it died. */
 function formatInterruptedRequest(
   kid: number,
-  { since, waited, text }: Task,
+  { startedAt, queuedMs, text }: KidTask,
   format: KidSettings['accessLogFormat'],
 ): string {
   const [method = '', ...url] = text.split(' ')
@@ -57,12 +58,12 @@ function formatInterruptedRequest(
     protocol: 'HTTP',
     referer: undefined,
     userAgent: undefined,
-    begun: 0,
-    status: badGateway,
-    bytes: 0,
+    startedAt: 0,
+    status: badGatewayStatus,
+    bytesSent: 0,
     kid,
-    request: 0,
-    waited: waited === 0 ? undefined : Math.round(waited),
+    requestNumber: 0,
+    queuedMs: queuedMs === 0 ? undefined : Math.round(queuedMs),
   }
-  return formatAccessLine(exchange, { at: since, duration: Date.now() - since }, format)
+  return formatAccessLine(exchange, { startedAt, durationMs: Date.now() - startedAt }, format)
 }

@@ -7,16 +7,16 @@ import { classifyAcceptError } from '../../core/listeners/accept-errors.js'
 import { accept, close, shutdownWrite, writeText } from '../../system/descriptors.js'
 import { errnoName } from '../../system/errno.js'
 import { hasFacility } from '../../system/facilities.js'
-import { connectionEnds } from '../../system/sockets/connection-ends.js'
+import { readConnectionEndpoints } from '../../system/sockets/connection-ends.js'
 import { closeListener, type Listener } from '../../system/sockets/listeners.js'
-import { Watch } from '../../system/watch.js'
+import { FdWatcher } from '../../system/watch.js'
 
 /** Further clients wait in the backlog. */
 const maxClients = 16
 /** How long a client may take to send its request or to read its response. */
 const clientTimeoutMs = 10_000
 /** How long a client may stay idle while others wait for a connection. */
-const contendedIdleTimeoutMs = 100
+const idleTimeoutWhenFullMs = 100
 /** How long to stop accepting after accept(2) has failed for lack of a resource. */
 const acceptBackoffMs = 1_000
 
@@ -83,8 +83,8 @@ export function createAcceptor(
   /**
    * Drops the client that has been idle the longest, unless all are new or waiting for a response.
    */
-  const makeRoom = () => {
-    const cutoff = performance.now() - contendedIdleTimeoutMs
+  const dropLongestIdleClient = () => {
+    const cutoff = performance.now() - idleTimeoutWhenFullMs
     const idleClients = [...clients].filter(
       ({ hasActiveRequest, lastProgressAt }) => !hasActiveRequest && lastProgressAt <= cutoff,
     )
@@ -95,7 +95,7 @@ export function createAcceptor(
   }
 
   const admitClient = (fd: number) => {
-    const endpoints = connectionEnds(fd)
+    const endpoints = readConnectionEndpoints(fd)
     const { uid, pid } = (endpoints === 'gone' ? undefined : endpoints.credentials) ?? {}
     // If the system cannot identify peers, only the socket file's mode 0600 keeps other users out.
     const isOwner =
@@ -133,9 +133,9 @@ export function createAcceptor(
    * Accepts one client per event loop turn, so that the parent can give orders in between. A
    * response takes half a millisecond, and many clients may arrive at once.
    */
-  const acceptOne = () => {
-    if (clients.size >= maxClients && !makeRoom()) {
-      pauseFor(contendedIdleTimeoutMs)
+  const acceptOneClient = () => {
+    if (clients.size >= maxClients && !dropLongestIdleClient()) {
+      pauseFor(idleTimeoutWhenFullMs)
       return
     }
     const fd = accept(listener.fd)
@@ -144,14 +144,14 @@ export function createAcceptor(
     else if (classifyAcceptError(errnoName(fd)) !== 'nothing') pauseFor(acceptBackoffMs)
   }
 
-  const closeWith = (end: () => void) => () => {
+  const createCloser = (end: () => void) => () => {
     if (isClosed) return
     isClosed = true
     watch.close()
     end()
   }
 
-  let watch = new Watch(listener.fd, acceptOne).unref()
+  let watch = new FdWatcher(listener.fd, acceptOneClient).unref()
   watch.start()
   return {
     get listener(): Listener {
@@ -165,7 +165,7 @@ export function createAcceptor(
       watch.close()
       closeListener(listener)
       listener = successor
-      watch = new Watch(listener.fd, acceptOne).unref()
+      watch = new FdWatcher(listener.fd, acceptOneClient).unref()
       watch.start()
     },
     /** Drops clients that have made no progress. Called once per second. */
@@ -182,9 +182,9 @@ export function createAcceptor(
       }
     },
     /** Stops accepting and leaves the address to another process. */
-    handOver: closeWith(() => close(listener.fd)),
+    handOver: createCloser(() => close(listener.fd)),
     /** Stops accepting and removes the address. */
-    close: closeWith(() => closeListener(listener)),
+    close: createCloser(() => closeListener(listener)),
     /**
      * Waits until pending responses are delivered or `timeoutMs` has passed, then closes all
      * connections.

@@ -1,16 +1,16 @@
 /**
  * The admin routes that change something (POST), such as reload, stop and resize. Control socket
- * only. docs/steering.md describes each one.
+ * only. docs/reference/admin.md describes each one.
  */
 
 import { setImmediate } from 'node:timers/promises'
-import { reasonOf } from '../../common/errors.js'
+import { firstLineOfError } from '../../common/errors.js'
 import { isFrozenUntilReload } from '../../core/pool/freeze.js'
-import { isForking } from '../../core/units/members.js'
-import { getOptionRow, type LogLevel } from '../../options/registry.js'
+import { doesAppFork } from '../../core/units/members.js'
+import { getOptionDefinition, type LogLevel } from '../../options/registry.js'
 import { type ReloadMode, validateReloadMode } from '../../parent/server/reload-mode.js'
 import type { ServerView } from '../../parent/server/server-view.js'
-import { outcomeOf, resizeRefusal } from '../../parent/server/states.js'
+import { outcomeOf, resizeRefusalMessage } from '../../parent/server/states.js'
 import type { AdminInputs } from './inputs.js'
 import { captureStack, openInspector, sampleLeaks } from './inspector-routes.js'
 import type { DrainCuts } from './report/drain-cuts.js'
@@ -19,14 +19,14 @@ import {
   type AdminResponse,
   HttpError,
   kidNotFound,
+  parseQueryChoice,
   parseVariables,
-  queryChoice,
   type Routes,
   requireKid,
   type StreamResponse,
 } from './route.js'
 
-/** The signals that may be sent to a kid. See docs/operating.md for their effects. */
+/** The signals that may be sent to a kid. See docs/reference/lifecycle.md for their effects. */
 const allowedSignals = ['HUP', 'QUIT', 'ABRT', 'USR1', 'USR2', 'TERM', 'CONT', 'STOP'] as const
 
 /** A POST handler. If it returns nothing, the response is `{ ok: true }`. */
@@ -42,13 +42,15 @@ export function createControlRoutes(
   onChange: () => void,
 ): Routes {
   // Prefer the service, which rereads the options and notifies the service manager.
-  const target = () => server.service ?? server
+  const reloadTarget = () => server.service ?? server
   const reloadWarnings = () => listWarnings(inputs.reloadWarnings(), server.service?.warnings())
   const handlers: Readonly<Record<string, ControlHandler>> = {
     // ?force=yes or ?canary=10m. Responds when the new kids have taken over.
     '/reload': async ({ query }) => {
       const mode = parseReloadMode(query)
-      await conflictOnFailure(() => server.service?.reload(mode) ?? server.reload(undefined, mode))
+      await respondConflictOnFailure(
+        () => server.service?.reload(mode) ?? server.reload(undefined, mode),
+      )
       return { body: { ok: true, ...server.lastReload, warnings: reloadWarnings() } }
     },
     // Like /reload, with the variables in the body.
@@ -57,21 +59,21 @@ export function createControlRoutes(
       if (service === undefined)
         throw new HttpError(409, 'only a service can update its environment')
       const [variables, mode] = [parseVariables(body), parseReloadMode(query)]
-      await conflictOnFailure(() => service.reloadWithEnvironment(variables, mode))
+      await respondConflictOnFailure(() => service.reloadWithEnvironment(variables, mode))
       return { body: { ok: true, ...server.lastReload, warnings: reloadWarnings() } }
     },
     // Responds when the run has started.
-    '/run': () => conflictOnFailure(async () => inputs.runNow()),
-    '/promote': () => conflictOnFailure(() => server.promote()),
+    '/run': () => respondConflictOnFailure(async () => inputs.runScheduledJobNow()),
+    '/promote': () => respondConflictOnFailure(() => server.promote()),
     '/rollback': async () => ({
-      body: { ok: true, ...(await conflictOnFailure(() => target().rollback())) },
+      body: { ok: true, ...(await respondConflictOnFailure(() => reloadTarget().rollback())) },
     }),
     // ?graceful=no drops all connections. Responds when the server has stopped.
     '/stop': async ({ query }) => {
-      const isGraceful = queryChoice(query, 'graceful', ['yes', 'no'], 'yes') === 'yes'
+      const isGraceful = parseQueryChoice(query, 'graceful', ['yes', 'no'], 'yes') === 'yes'
       const startedAt = Date.now()
       const stopPromise = new Promise<void>((resolve) => server.once('stop', resolve))
-      target()
+      reloadTarget()
         .stop({ graceful: isGraceful })
         .catch(() => {})
       await stopPromise
@@ -87,7 +89,9 @@ export function createControlRoutes(
       if (node !== null && !/^\/[^\0]+$/.test(node))
         throw new HttpError(400, 'node must be an absolute path')
       const update = node === null ? undefined : { node, variables: parseVariables(body || '{}') }
-      await conflictOnFailure(() => (update ? service.upgradeWith(update) : service.upgrade()))
+      await respondConflictOnFailure(() =>
+        update ? service.upgradeWith(update) : service.upgrade(),
+      )
       return {
         body: { ok: true, ...server.lastReload, warnings: listWarnings(service.warnings()) },
       }
@@ -98,27 +102,28 @@ export function createControlRoutes(
     },
     '/resume': () => {
       requireState(server, 'resume')
-      return conflictOnFailure(() => server.reload())
+      return respondConflictOnFailure(() => server.reload())
     },
     '/resize': ({ query }) => {
-      const deltaText = queryChoice(query, 'by', ['1', '+1', '-1'])
+      const deltaText = parseQueryChoice(query, 'by', ['1', '+1', '-1'])
       requireState(server, 'resize')
-      if (server.parent && isForking(server.parent.state)) throw new HttpError(409, resizeRefusal)
+      if (server.parent && doesAppFork(server.parent.state))
+        throw new HttpError(409, resizeRefusalMessage)
       server.resize(deltaText === '-1' ? -1 : 1)
       return { body: { ok: true, maxKids: server.parent?.state.settings.maxKids } }
     },
-    '/kids/N/recycle': ({ number }) => {
-      const parent = requireKid(server, number)
+    '/kids/N/recycle': ({ kidNumber }) => {
+      const parent = requireKid(server, kidNumber)
       if (isFrozenUntilReload(parent.state)) {
         throw new HttpError(409, 'the code on disk was rejected, and a replacement would load it')
       }
-      parent.dispatch({ type: 'recycle', kid: number })
+      parent.dispatch({ type: 'recycle', kid: kidNumber })
     },
-    '/kids/N/kill': ({ number }) => requireKid(server, number).kill(number),
-    '/kids/N/signal': ({ number, query }) => {
-      const parent = requireKid(server, number)
-      if (!parent.signal(number, `SIG${queryChoice(query, 'name', allowedSignals)}`))
-        throw kidNotFound(number)
+    '/kids/N/kill': ({ kidNumber }) => requireKid(server, kidNumber).killKid(kidNumber),
+    '/kids/N/signal': ({ kidNumber, query }) => {
+      const parent = requireKid(server, kidNumber)
+      if (!parent.signalKid(kidNumber, `SIG${parseQueryChoice(query, 'name', allowedSignals)}`))
+        throw kidNotFound(kidNumber)
     },
     '/kids/N/stack': (request) => captureStack(server, inputs.inspections, request),
     '/kids/N/inspector': (request) => openInspector(server, inputs.inspections, request),
@@ -127,12 +132,12 @@ export function createControlRoutes(
     '/reopen': () => server.reopenLog(),
     '/log-level': ({ query }) => {
       try {
-        server.log.level = getOptionRow('logLevel').kind.read(
+        server.log.level = getOptionDefinition('logLevel').kind.parse(
           query.get('level'),
           'level',
         ) as LogLevel
       } catch (error) {
-        throw new HttpError(400, reasonOf(error))
+        throw new HttpError(400, firstLineOfError(error))
       }
     },
     '/shed': async ({ query }) => {
@@ -142,7 +147,7 @@ export function createControlRoutes(
         throw new HttpError(404, `there is no listener ${listener.slice(0, 20)}`)
       }
       requireState(server, 'shed')
-      return { body: { ok: true, shed: await shedAll(server, Number(listener)) } }
+      return { body: { ok: true, shed: await shedAllWaiting(server, Number(listener)) } }
     },
   }
   /** Wraps a handler to log each request with the client's pid and uid. */
@@ -173,23 +178,23 @@ function listWarnings(...lists: (readonly string[] | undefined)[]): string[] | u
 }
 
 function parseReloadMode(query: URLSearchParams): ReloadMode {
-  const isForced = queryChoice(query, 'force', ['yes', 'no'], 'no') === 'yes'
+  const isForced = parseQueryChoice(query, 'force', ['yes', 'no'], 'no') === 'yes'
   const mode = { force: isForced, canary: query.get('canary') ?? undefined }
   try {
     validateReloadMode(mode)
   } catch (error) {
-    throw new HttpError(400, reasonOf(error))
+    throw new HttpError(400, firstLineOfError(error))
   }
   return mode
 }
 
 /** Sheds as many connections as are waiting now. Connections that arrive meanwhile are kept. */
-async function shedAll(server: ServerView, listener: number): Promise<number> {
+async function shedAllWaiting(server: ServerView, listener: number): Promise<number> {
   const { parent } = server
-  const waitingCount = parent?.depths()[listener] ?? 0
+  const waitingCount = parent?.backlogLengths()[listener] ?? 0
   let shedCount = 0
   while (shedCount < waitingCount) {
-    const count = parent?.shed(listener) ?? 0
+    const count = parent?.shedConnections(listener) ?? 0
     if (count === 0) break
     shedCount += count
     await setImmediate()
@@ -212,7 +217,7 @@ function requireState(
 }
 
 /** Awaits an operation, and turns its failure into a 409 with the reason. */
-async function conflictOnFailure<T>(operation: () => Promise<T>): Promise<T> {
+async function respondConflictOnFailure<T>(operation: () => Promise<T>): Promise<T> {
   try {
     return await operation()
   } catch (error) {

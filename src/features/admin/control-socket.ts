@@ -1,7 +1,7 @@
 /** Opens control sockets, and opens them again if their file is deleted. */
 
 import { existsSync } from 'node:fs'
-import { ListenError, reasonOf } from '../../common/errors.js'
+import { firstLineOfError, ListenError } from '../../common/errors.js'
 import type { EventLogger } from '../../common/log-events.js'
 import type { ListenAddress } from '../../options/listen-address.js'
 import { closeListener, type Listener } from '../../system/sockets/listeners.js'
@@ -47,7 +47,7 @@ export async function openDefaultSockets(
       reopenWhenDeleted(accept(await open()), path, log, open)
     } catch (error) {
       if (!(error instanceof ListenError)) throw error
-      failures.set(directory, reasonOf(error))
+      failures.set(directory, firstLineOfError(error))
     }
   }
   const persistentFailure = failures.get(directories.at(-1) as string)
@@ -74,22 +74,22 @@ export function reopenWhenDeleted(
   open = () => openListener(controlAddress(path), adminBacklog),
 ): void {
   let wasMissing = false
-  const check = async () => {
+  const checkSocketFile = async () => {
     if (acceptor.isClosed) return
     // Wait for a second check: the directory may be in the middle of being deleted.
     if (wasMissing && !existsSync(path)) {
       // After a logout this fails until the next login has created the runtime directory.
-      await reopen().catch((error) =>
+      await reopenSocket().catch((error) =>
         log.debug(
           { event: 'admin.socket_recreate_failed' },
-          `no control socket yet: ${reasonOf(error)}`,
+          `no control socket yet: ${firstLineOfError(error)}`,
         ),
       )
     }
     wasMissing = !existsSync(path)
-    setTimeout(check, checkIntervalMs).unref()
+    setTimeout(checkSocketFile, checkIntervalMs).unref()
   }
-  const reopen = async () => {
+  const reopenSocket = async () => {
     const listener = await open()
     if (acceptor.isClosed) return closeListener(listener)
     acceptor.switchTo(listener)
@@ -98,5 +98,5 @@ export function reopenWhenDeleted(
       `the control socket ${path} was deleted, and has been created again`,
     )
   }
-  setTimeout(check, checkIntervalMs).unref()
+  setTimeout(checkSocketFile, checkIntervalMs).unref()
 }

@@ -10,15 +10,17 @@ import { text as readText } from 'node:stream/consumers'
 import type { EventLogger } from '../../common/log-events.js'
 import type { ListenAddress } from '../../options/listen-address.js'
 import type { Options } from '../../options/registry.js'
-import { logError } from '../../parent/reporting/guard.js'
+import { logError } from '../../parent/reporting/error-logging.js'
 import type { AdminClient } from './acceptor.js'
 import { type AdminRequest, type AdminResponse, HttpError, type Routes } from './route.js'
 
 const maxHeaderBytes = 16_384
 /** Most routes need no body, but some clients send an empty form. */
 const maxIgnoredBodyBytes = 4_096
-/** The routes of the control socket that take a body, and Linux's usual limit for an environment. */
-const environmentPaths = ['/environment', '/upgrade']
+/**
+ * The routes of the control socket that take a body, and Linux's usual limit for an environment.
+ */
+const routesWithBody = ['/environment', '/upgrade']
 const maxEnvironmentBytes = 2_097_152
 
 /** The process that answers: a server, or the supervisor of a list. */
@@ -33,7 +35,7 @@ interface AdminHost {
  */
 interface AdminConnection {
   readonly client: AdminClient
-  readonly status: ListenAddress | undefined
+  readonly statusAddress: ListenAddress | undefined
 }
 
 /** The routes by HTTP method: GET reads, POST changes something. */
@@ -57,8 +59,8 @@ export class AdminHttpServer {
    * Serves a client until it disconnects. `status` is the address it connected to, or undefined for
    * the control socket.
    */
-  serve(client: AdminClient, status: ListenAddress | undefined): void {
-    this.#clients.set(client.socket, { client, status })
+  serveClient(client: AdminClient, statusAddress: ListenAddress | undefined): void {
+    this.#clients.set(client.socket, { client, statusAddress })
     this.#httpServer.emit('connection', client.socket)
   }
 
@@ -77,7 +79,7 @@ export class AdminHttpServer {
     })
     this.#handleRequest(request, response, connection).catch((error: unknown) => {
       if (error instanceof HttpError) {
-        this.#send(response, { status: error.status, body: { error: error.message } })
+        this.#sendResponse(response, { status: error.status, body: { error: error.message } })
         return
       }
       logError(
@@ -88,7 +90,7 @@ export class AdminHttpServer {
       )
       if (response.headersSent) response.destroy()
       else
-        this.#send(response, {
+        this.#sendResponse(response, {
           status: 500,
           body: { error: 'internal error in preforkd: see its log' },
         })
@@ -98,43 +100,50 @@ export class AdminHttpServer {
   async #handleRequest(
     request: IncomingMessage,
     response: ServerResponse,
-    { client, status }: AdminConnection,
+    { client, statusAddress }: AdminConnection,
   ): Promise<void> {
     const { statusFull, statusHosts } = this.#server.options
     // The path is not normalized, so `/../stop` does not stop the server.
     const [path = '', ...rest] = (request.url ?? '').split('?')
-    const hasBody = environmentPaths.includes(path) && status === undefined
+    const hasBody = routesWithBody.includes(path) && statusAddress === undefined
     rejectLargeBody(request, response, hasBody ? maxEnvironmentBytes : maxIgnoredBodyBytes)
     if (!hasBody) request.resume()
     // A client that disconnects early has sent no valid body.
     const body = hasBody ? await readText(request).catch(() => '') : ''
     // Browsers cannot connect to a Unix socket, so it needs no Host check.
-    if (status !== undefined && status.kind !== 'unix') {
-      const ownHosts = status.kind === 'tcp' ? [status.host.toLowerCase()] : []
+    if (statusAddress !== undefined && statusAddress.kind !== 'unix') {
+      const ownHosts = statusAddress.kind === 'tcp' ? [statusAddress.host.toLowerCase()] : []
       rejectUnknownHost(request.headers.host, [...ownHosts, ...statusHosts])
     }
     rejectCrossOrigin(request)
-    const { handler, number } = this.#findRoute(request.method ?? '', path, status === undefined)
+    const { handler, number: kidNumber } = this.#findRoute(
+      request.method ?? '',
+      path,
+      statusAddress === undefined,
+    )
     const lastEventId = request.headers['last-event-id']
     const adminRequest: AdminRequest = {
       client,
       path,
-      number,
+      kidNumber,
       query: new URLSearchParams(rest.join('?')),
-      full: status === undefined || statusFull === 'on',
+      isTrusted: statusAddress === undefined || statusFull === 'on',
       lastEventId: typeof lastEventId === 'string' ? lastEventId : undefined,
       body,
     }
     const result = await handler(adminRequest)
     if ('stream' in result) await result.stream(response)
-    else this.#send(response, result)
+    else this.#sendResponse(response, result)
   }
 
   /** For a HEAD request, Node.js omits the body. */
-  #send(response: ServerResponse, { status = 200, type, headers, body }: AdminResponse): void {
+  #sendResponse(
+    response: ServerResponse,
+    { status = 200, contentType, headers, body }: AdminResponse,
+  ): void {
     const text = typeof body === 'string' ? body : `${JSON.stringify(body)}\n`
     response.writeHead(status, {
-      'Content-Type': type ?? 'application/json',
+      'Content-Type': contentType ?? 'application/json',
       'Content-Length': Buffer.byteLength(text),
       'Cache-Control': 'no-store',
       'X-Content-Type-Options': 'nosniff',

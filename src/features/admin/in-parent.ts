@@ -5,7 +5,7 @@
 
 import { formatListenAddress, type ListenAddress } from '../../options/listen-address.js'
 import type { KeyedListener, ParentFeature } from '../../parent/loop/features.js'
-import { guard } from '../../parent/reporting/guard.js'
+import { withErrorLogging } from '../../parent/reporting/error-logging.js'
 import type { ServerView } from '../../parent/server/server-view.js'
 import type { Listener } from '../../system/sockets/listeners.js'
 import { openListeners } from '../../system/sockets/open-listeners.js'
@@ -31,11 +31,11 @@ export interface AdminInterface extends ParentFeature {
   /** The listeners that the new parent inherits in an upgrade. */
   readonly handoverListeners: readonly KeyedListener[]
   /** Stops accepting on them, because the new parent is up. */
-  handOver(): void
+  stopAcceptingForHandover(): void
 }
 
 /** Undefined if all of its addresses are off. */
-export function adminInterface(
+export function createAdminInterface(
   server: ServerView,
   inputs: AdminInputs,
 ): AdminInterface | undefined {
@@ -50,9 +50,15 @@ export function adminInterface(
   /** Undefined if neither `control` nor `status` is set. */
   let httpServer: AdminHttpServer | undefined
 
-  const createAgentReply = guard(server.log, 'an agent check', () => agentCheckReply(collector))
-  const updateWeight = guard(server.log, 'updating the weight', () => collector.updateWeight())
-  const takeSample = guard(server.log, 'sampling the status', () => collector.sample())
+  const createAgentReply = withErrorLogging(server.log, 'an agent check', () =>
+    agentCheckReply(collector),
+  )
+  const updateWeight = withErrorLogging(server.log, 'updating the weight', () =>
+    collector.updateWeight(),
+  )
+  const takeSample = withErrorLogging(server.log, 'sampling the status', () =>
+    collector.takeSample(),
+  )
 
   /** Node's HTTP server costs memory and startup time, so it is loaded only if it is needed. */
   const createHttpServer = async () => {
@@ -78,9 +84,14 @@ export function adminInterface(
     const onClient = (client: AdminClient) => {
       // HAProxy's agent-check only connects and reads; it sends no request.
       if (option === 'agent') client.socket.resume().end(createAgentReply() ?? '')
-      else httpServer?.serve(client, option === 'status' ? address : undefined)
+      else httpServer?.serveClient(client, option === 'status' ? address : undefined)
     }
-    const acceptor = createAcceptor(listener, option === 'control', onClient, collector.clients)
+    const acceptor = createAcceptor(
+      listener,
+      option === 'control',
+      onClient,
+      collector.adminClientCounts,
+    )
     acceptors.push(acceptor)
     return acceptor
   }
@@ -94,7 +105,7 @@ export function adminInterface(
         address: ListenAddress,
       ) => {
         const key = `${option} ${formatListenAddress(address)}`
-        const inheritedListeners = handover?.claim(key) ?? []
+        const inheritedListeners = handover?.claimListeners(key) ?? []
         const listeners =
           inheritedListeners.length > 0
             ? inheritedListeners
@@ -139,23 +150,24 @@ export function adminInterface(
         takeSample()
       }, sampleIntervalMs).unref()
     },
-    forKid: ({ numbers }) => collector.drainCuts.forKid(numbers.number),
-    ended(kid, end) {
+    createKidResource: ({ identifiers }) =>
+      collector.drainCuts.createKidResource(identifiers.number),
+    onKidExit(kid, end) {
       const { parent } = server
       const { slots = 0, stage } = parent?.state.kids.get(kid) ?? {}
       // A kid that is drained while it starts also exits with 0.
       const mayExit = slots > 0 || stage === 'leaving'
-      collector.drainCuts.onEnded(kid)
-      collector.crashes.recordExit(kid, end, mayExit, parent?.processOf(kid)?.output)
+      collector.drainCuts.onKidExit(kid)
+      collector.crashTracker.recordExit(kid, end, mayExit, parent?.processOf(kid)?.output)
     },
-    handOver() {
+    stopAcceptingForHandover() {
       for (const { acceptor } of leftListeners) acceptor.handOver()
     },
     async close() {
       clearInterval(sampleTimer)
       clearInterval(weightTimer)
       httpServer?.end()
-      collector.feed.close()
+      collector.eventFeed.close()
       for (const acceptor of acceptors) acceptor.close()
       await Promise.all(acceptors.map((acceptor) => acceptor.drain(closeTimeoutMs)))
     },

@@ -1,15 +1,19 @@
 /** What the admin interface needs from other features. src/features/in-parent.ts supplies it. */
 
 import type { MemoryReading } from '../../core/pool/memory.js'
-import type { KidLeaks, RequestsReport, StatusSource } from '../../parent/reporting/figures.js'
+import type {
+  KidLeaks,
+  RequestsReport,
+  StatusSource,
+} from '../../parent/reporting/feature-stats.js'
 import type { InspectorClient } from '../../system/processes/inspector-client.js'
 
 export interface AdminInputs {
   /** The features that add status fields and metrics. */
-  readonly sources: readonly StatusSource[]
-  readonly requests: RequestStatistics
+  readonly statusSources: readonly StatusSource[]
+  readonly requestStatistics: RequestStatistics
   /** The current overload, if it has lasted long enough to be logged. */
-  loggedOverload(): LoggedOverload | undefined
+  currentOverload(): LoggedOverload | undefined
   /** The memory limit that is closest to being reached; undefined if unknown. */
   readMemoryLimit(): MemoryUsage | undefined
   /** Samples the heap of one kid or of all. Omits the kids that cannot be sampled. */
@@ -19,26 +23,26 @@ export interface AdminInputs {
   /** What the serving generation's reload could not apply, for the caller of that reload. */
   reloadWarnings(): readonly string[] | undefined
   /** Starts a run of a scheduled job. @throws UsageError if that is not possible now */
-  runNow(): void
+  runScheduledJobNow(): void
   /** By kid number. Missing for a kid that cannot be inspected. */
   readonly inspections: ReadonlyMap<number, KidInspection>
 }
 
-/** Implemented in features/scoreboard/parent/figures.ts. */
+/** Implemented in features/scoreboard/parent/scoreboard-stats.ts. */
 export interface RequestStatistics {
   /** Takes one second's sample. `cpuTimeOf` gives the milliseconds of a kid's main thread. */
-  sample(cpuTimeOf: (kid: number) => number | undefined): void
+  takeSample(cpuTimeOf: (kid: number) => number | undefined): void
   /** Takes the sample for a second without requests, and reads no kid. */
-  repeatSample(): void
-  requestsOver(seconds: number): RequestsReport | undefined
+  repeatLastSample(): void
+  requestStatsOver(seconds: number): RequestsReport | undefined
   /** A percentile in milliseconds since the canary began; undefined if unknown. */
   canaryResponseTime(release: 'new' | 'old', fraction: number): number | undefined
 }
 
 /** When the overload began and was last seen, on the `performance.now` clock. */
 export interface LoggedOverload {
-  readonly since: number
-  readonly last: number
+  readonly beganAt: number
+  readonly lastSeenAt: number
 }
 
 export type MemoryUsage = Pick<MemoryReading, 'limit' | 'used'>
@@ -46,10 +50,13 @@ export type MemoryUsage = Pick<MemoryReading, 'limit' | 'used'>
 /** Implemented and documented in features/stacks/inspection.ts. */
 export interface KidInspection {
   readonly isBusy: boolean
-  readonly examining: Promise<void> | undefined
+  readonly pendingCapture: Promise<void> | undefined
   readonly lastResult: { readonly stack: readonly string[]; readonly call: string } | undefined
   readonly whyClosed: string
-  readonly notices: { expectClient(): void }
-  examine(): Promise<void>
-  use(session: (client: InspectorClient) => Promise<void>, timeoutMs: number): Promise<unknown>
+  readonly inspectorNotices: { expectClient(): void }
+  captureActivity(): Promise<void>
+  withInspector(
+    session: (client: InspectorClient) => Promise<void>,
+    timeoutMs: number,
+  ): Promise<unknown>
 }

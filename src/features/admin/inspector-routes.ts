@@ -1,6 +1,6 @@
 /**
- * The routes that inspect a kid: its stack, its leaks, and its inspector for a CPU profile or a heap
- * snapshot. Control socket only.
+ * The routes that inspect a kid: its stack, its leaks, and its inspector for a CPU profile or a
+ * heap snapshot. Control socket only.
  */
 
 import type { ServerResponse } from 'node:http'
@@ -11,12 +11,12 @@ import {
   type AdminRequest,
   type AdminResponse,
   HttpError,
-  queryChoice,
+  parseQueryChoice,
   requireKid,
   type StreamResponse,
 } from './route.js'
 
-type Inspections = AdminInputs['inspections']
+type InspectionsByKid = AdminInputs['inspections']
 
 /** How long a kid may take to close its inspector. */
 const closeTimeoutMs = 2_000
@@ -27,15 +27,20 @@ const maxSessionMs = 3_600_000
 /** Pauses a kid briefly and returns its call stack. */
 export async function captureStack(
   server: ServerView,
-  inspections: Inspections,
-  { number }: AdminRequest,
+  inspections: InspectionsByKid,
+  { kidNumber }: AdminRequest,
 ): Promise<AdminResponse> {
-  const inspection = await acquireInspection(server, inspections, number)
-  await inspection.examine()
+  const inspection = await acquireInspection(server, inspections, kidNumber)
+  await inspection.captureActivity()
   const { stack = [], call = '' } = inspection.lastResult ?? {}
   const { whyClosed } = inspection
   return {
-    body: { stack, call, whyClosed, state: server.parent?.getKidActivity(number).was ?? '' },
+    body: {
+      stack,
+      call,
+      whyClosed,
+      state: server.parent?.getKidActivity(kidNumber).processSummary ?? '',
+    },
   }
 }
 
@@ -46,30 +51,30 @@ export async function captureStack(
  */
 export async function openInspector(
   server: ServerView,
-  inspections: Inspections,
-  { number, query }: AdminRequest,
+  inspections: InspectionsByKid,
+  { kidNumber, query }: AdminRequest,
 ): Promise<StreamResponse> {
-  const isForHeap = queryChoice(query, 'for', ['profile', 'record', 'heap']) === 'heap'
-  const inspection = await acquireInspection(server, inspections, number)
-  const setOrdersPaused = (on: boolean) => {
-    if (isForHeap) server.parent?.dispatch({ type: 'inspected', kid: number, on })
+  const isForHeap = parseQueryChoice(query, 'for', ['profile', 'record', 'heap']) === 'heap'
+  const inspection = await acquireInspection(server, inspections, kidNumber)
+  const setKidInspected = (on: boolean) => {
+    if (isForHeap) server.parent?.dispatch({ type: 'inspected', kid: kidNumber, on })
   }
   const stream = async (response: ServerResponse) => {
     // The client may have disconnected meanwhile.
     if (response.destroyed) return
     const clientClosed = new Promise((resolve) => response.once('close', resolve))
-    const session = inspection.use(async (client) => {
-      setOrdersPaused(true)
-      inspection.notices.expectClient()
+    const session = inspection.withInspector(async (client) => {
+      setKidInspected(true)
+      inspection.inspectorNotices.expectClient()
       response.writeHead(200, { 'Content-Type': 'application/json', Connection: 'close' })
       response.write(`${JSON.stringify({ address: client.address })}\n`)
       await Promise.race([clientClosed, client.closed])
-      setOrdersPaused(false)
+      setKidInspected(false)
     }, maxSessionMs)
     await session.catch(() => {})
     if (!response.headersSent) {
       const reason = inspection.whyClosed || 'it is not running JavaScript right now'
-      throw new HttpError(409, `the inspector of kid ${number} did not open: ${reason}`)
+      throw new HttpError(409, `the inspector of kid ${kidNumber} did not open: ${reason}`)
     }
     response.end()
   }
@@ -80,11 +85,11 @@ export async function openInspector(
 export async function sampleLeaks(
   server: ServerView,
   inputs: AdminInputs,
-  { number, query }: AdminRequest,
+  { kidNumber, query }: AdminRequest,
 ): Promise<AdminResponse> {
   const seconds = Number(query.get('seconds') ?? 10)
   if (!(seconds > 0 && seconds <= 600)) throw new HttpError(400, 'seconds must be from 1 to 600')
-  const only = Number.isNaN(number) ? undefined : number
+  const only = Number.isNaN(kidNumber) ? undefined : kidNumber
   if (only !== undefined) requireKid(server, only)
   const kids = await inputs.sampleLeaks(only, 1_000 * seconds)
   if (kids.length > 0) return { body: { kids } }
@@ -95,7 +100,7 @@ export async function sampleLeaks(
 
 async function acquireInspection(
   server: ServerView,
-  inspections: Inspections,
+  inspections: InspectionsByKid,
   number: number,
 ): Promise<KidInspection> {
   requireKid(server, number)
@@ -107,7 +112,7 @@ async function acquireInspection(
     )
   }
   // The parent may be inspecting the kid itself, because it is blocked.
-  await inspection.examining
+  await inspection.pendingCapture
   // The previous client has its response, but the kid may not have closed its inspector yet.
   for (
     const deadline = performance.now() + closeTimeoutMs;

@@ -9,7 +9,7 @@
  */
 export type ServerState = 'starting' | 'up' | 'resting' | 'ended' | 'failed'
 
-export interface MemberReport {
+export interface ListMemberReport {
   readonly name: string
   readonly state: ServerState
   /** The pid of its parent; undefined if it is not running. */
@@ -25,7 +25,7 @@ export interface ListReport {
   /** The configuration file, as an absolute path that may go through symlinks. */
   readonly file: string
   readonly isStopping: boolean
-  readonly servers: readonly MemberReport[]
+  readonly servers: readonly ListMemberReport[]
 }
 
 /** The response to `POST /apply`. */

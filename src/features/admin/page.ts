@@ -27,5 +27,5 @@ export function readPage(): AdminResponse {
     "form-action 'none'",
   ]
   const headers = { 'Content-Security-Policy': policy.join('; '), 'Referrer-Policy': 'no-referrer' }
-  return { type: 'text/html; charset=utf-8', headers, body }
+  return { contentType: 'text/html; charset=utf-8', headers, body }
 }

@@ -1,9 +1,11 @@
-/** Determines which project a server or a command belongs to. cli/project-match.ts compares them. */
+/**
+ * Determines which project a server or a command belongs to. cli/project-match.ts compares them.
+ */
 
 import { existsSync, readFileSync, realpathSync } from 'node:fs'
 import { homedir } from 'node:os'
 import { dirname, join } from 'node:path'
-import { resolveDirectories, tryStat, workingDirectory } from '../../common/directory.js'
+import { resolveDirectorySymlinks, tryStat, workingDirectory } from '../../common/directory.js'
 import type { Options } from '../../options/registry.js'
 
 /**
@@ -38,7 +40,7 @@ export function findProject(directory: string): Project | undefined {
 
 /** For an app without a package.json or a configuration file, its directory is the project. */
 export function findProjectOrDirectory(path: string): Project {
-  const realPath = resolveDirectories(path)
+  const realPath = resolveDirectorySymlinks(path)
   return findProject(path) ?? { path, realPath, packageName: '', hasConfiguration: false }
 }
 
@@ -51,7 +53,7 @@ export function findServerProjects(
   const projects = [workingDirectory(), options.chdir, ...files].flatMap((path) => {
     if (path === undefined) return []
     const directory = files.includes(path) ? dirname(path) : path
-    // The program's path may be a directory, so the search starts at the path itself.
+    // The app's path may be a directory, so the search starts at the path itself.
     return findProject(path) ?? (isSharedDirectory(directory) ? [] : readProject(directory))
   })
   return [...new Map(projects.map((project) => [project.path, project])).values()]

@@ -1,6 +1,6 @@
-/** The read-only (GET) admin routes. docs/steering.md describes each one. */
+/** The read-only (GET) admin routes. docs/reference/admin.md describes each one. */
 
-import { resolveOwnCommand } from '../../system/processes/own-command.js'
+import { resolvePreforkdCommand } from '../../system/processes/preforkd-command.js'
 import { readPage } from './page.js'
 import type { StatusCollector } from './report/collector.js'
 import { apacheStatus, fpmJson, fpmStatus, fpmText } from './report/fpm-apache-status.js'
@@ -18,15 +18,16 @@ import { type AdminRequest, HttpError, kidNotFound, type Routes } from './route.
 const plainText = 'text/plain; charset=utf-8'
 
 export function createReadRoutes(collector: StatusCollector, reports: ReportCache): Routes {
-  const { server, samples, feed, inputs } = collector
+  const { server, sampleHistory, eventFeed, inputs } = collector
   /** Creates a route whose response is cached for all clients with the same trust level. */
   const cachedRoute =
     (build: (report: ServerReport, full: boolean) => object) =>
-    async ({ path, full }: AdminRequest) => {
+    async ({ path, isTrusted }: AdminRequest) => {
       // Ping the kids first, so that a blocked kid is never reported as idle.
-      await server.parent?.probeKids()
-      const serializeReport = (report: ServerReport) => `${JSON.stringify(build(report, full))}\n`
-      return { body: reports.cachedText(`${path} ${full}`, serializeReport) }
+      await server.parent?.pingSilentKids()
+      const serializeReport = (report: ServerReport) =>
+        `${JSON.stringify(build(report, isTrusted))}\n`
+      return { body: reports.cachedText(`${path} ${isTrusted}`, serializeReport) }
     }
   const page = readPage()
   return {
@@ -35,15 +36,15 @@ export function createReadRoutes(collector: StatusCollector, reports: ReportCach
       full ? { ...report, options: listEffectiveOptions(server) } : redactReport(report),
     ),
     '/kids': cachedRoute(({ kids }, full) => (full ? kids : kids.map(redactKid))),
-    '/kids/N': async ({ number, full }) => {
-      await server.parent?.probeKids()
-      const kid = reports.current().kids.find((each) => each.number === number)
-      if (kid === undefined) throw kidNotFound(number)
-      return { body: full ? await fetchKidDetails(collector, kid) : redactKid(kid) }
+    '/kids/N': async ({ kidNumber, isTrusted }) => {
+      await server.parent?.pingSilentKids()
+      const kid = reports.currentReport().kids.find((each) => each.number === kidNumber)
+      if (kid === undefined) throw kidNotFound(kidNumber)
+      return { body: isTrusted ? await fetchKidDetails(collector, kid) : redactKid(kid) }
     },
-    '/connections': ({ full }) => ({
-      body: oldestConnections(server, reports.current()).map(({ label, ...connection }) =>
-        full ? { ...connection, label } : connection,
+    '/connections': ({ isTrusted }) => ({
+      body: oldestConnections(server, reports.currentReport()).map(({ label, ...connection }) =>
+        isTrusted ? { ...connection, label } : connection,
       ),
     }),
     '/listeners': cachedRoute(({ listeners }, full) =>
@@ -53,50 +54,65 @@ export function createReadRoutes(collector: StatusCollector, reports: ReportCach
       if (!full) throw new HttpError(403, 'request paths are shown only with statusFull')
       return { failed: requests?.failed ?? [], slow: requests?.slow ?? [] }
     }),
-    '/options': ({ full }) => {
-      if (!full) throw new HttpError(403, 'the options are shown only with statusFull')
+    '/options': ({ isTrusted }) => {
+      if (!isTrusted) throw new HttpError(403, 'the options are shown only with statusFull')
       return { body: listEffectiveOptions(server) }
     },
-    '/configuration': ({ full }) => {
-      if (!full) throw new HttpError(403, 'the configuration files are shown only with statusFull')
+    '/configuration': ({ isTrusted }) => {
+      if (!isTrusted)
+        throw new HttpError(403, 'the configuration files are shown only with statusFull')
       const { service } = server
-      const { node } = resolveOwnCommand()
-      return { body: { files: service?.files() ?? [], node, start: service?.startIdentity() } }
+      const { nodePath } = resolvePreforkdCommand()
+      return {
+        body: {
+          files: service?.configFiles() ?? [],
+          node: nodePath,
+          start: service?.startIdentity(),
+        },
+      }
     },
     // ?since=MILLISECONDS
-    '/drains': ({ query, full }) => {
-      if (!full) throw new HttpError(403, 'unfinished work is shown only with statusFull')
+    '/drains': ({ query, isTrusted }) => {
+      if (!isTrusted) throw new HttpError(403, 'unfinished work is shown only with statusFull')
       return { body: collector.drainCuts.report(Number(query.get('since'))) }
     },
     // ?kind=gone,kill&kid=3
-    '/events': (request) => feed.subscribe(request),
+    '/events': (request) => eventFeed.subscribe(request),
     // One sample per second for the last 10 minutes, or ?per=minute for a day; ?after=MILLISECONDS.
     '/samples': ({ query }) => ({
-      body: samples.since(Number(query.get('after')), query.get('per')),
+      body: sampleHistory.samplesSince(Number(query.get('after')), query.get('per')),
     }),
-    '/metrics': async ({ path, full }) => {
+    '/metrics': async ({ path, isTrusted }) => {
       const kidMetrics = await inputs.appMetrics()
-      const body = reports.cachedText(`${path} ${full}`, (report) =>
-        renderMetrics(report, full, inputs.sources),
+      const body = reports.cachedText(`${path} ${isTrusted}`, (report) =>
+        renderMetrics(report, isTrusted, inputs.statusSources),
       )
-      return { type: metricsContentType, body: body + kidMetrics }
+      return { contentType: metricsContentType, body: body + kidMetrics }
     },
     // ?full lists each kid; ?json returns JSON.
-    '/fpm': ({ query, full }) => {
-      const { peaks } = samples
-      const status = fpmStatus(reports.current(), server.options, peaks, full && query.has('full'))
+    '/fpm': ({ query, isTrusted }) => {
+      const { peakValues } = sampleHistory
+      const status = fpmStatus(
+        reports.currentReport(),
+        server.options,
+        peakValues,
+        isTrusted && query.has('full'),
+      )
       return query.has('json')
         ? { body: fpmJson(status) }
-        : { type: plainText, body: fpmText(status) }
+        : { contentType: plainText, body: fpmText(status) }
     },
-    '/server-status': () => ({ type: plainText, body: apacheStatus(reports.current()) }),
+    '/server-status': () => ({
+      contentType: plainText,
+      body: apacheStatus(reports.currentReport()),
+    }),
     // Liveness: succeeds as long as the parent is alive.
-    '/healthz': () => ({ type: plainText, body: 'ok\n' }),
+    '/healthz': () => ({ contentType: plainText, body: 'ok\n' }),
     // Readiness: whether the server should get connections, and if not, why.
     '/readyz': () => {
       const reason = collector.unreadyReason()
-      if (reason === undefined) return { type: plainText, body: 'ready\n' }
-      return { status: 503, type: plainText, body: `the server ${reason}\n` }
+      if (reason === undefined) return { contentType: plainText, body: 'ready\n' }
+      return { status: 503, contentType: plainText, body: `the server ${reason}\n` }
     },
   }
 }

@@ -10,10 +10,10 @@ export interface AdminRequest {
   readonly client: AdminClient
   readonly path: string
   /** The number in a path such as `/kids/3`; NaN if the path has none. */
-  readonly number: number
+  readonly kidNumber: number
   readonly query: URLSearchParams
   /** Whether the client is trusted. If not, the response must be redacted. */
-  readonly full: boolean
+  readonly isTrusted: boolean
   /** The Last-Event-ID header of an event subscriber. */
   readonly lastEventId: string | undefined
   /** Empty except for the routes that take environment variables. */
@@ -23,7 +23,7 @@ export interface AdminRequest {
 /** A route's response. An object body is sent as JSON. */
 export interface AdminResponse {
   readonly status?: number
-  readonly type?: string
+  readonly contentType?: string
   readonly headers?: Readonly<Record<string, string>>
   readonly body: object | string
 }
@@ -86,7 +86,7 @@ export function parseVariables(body: string): Record<string, string> {
 }
 
 /** Reads a query parameter that must be one of `allowed`. */
-export function queryChoice<Choice extends string>(
+export function parseQueryChoice<Choice extends string>(
   query: URLSearchParams,
   name: string,
   allowedChoices: readonly Choice[],

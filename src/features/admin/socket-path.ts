@@ -4,7 +4,8 @@
  *
  * A user has two. The runtime directory is deleted at the last logout, and cron and `sudo -u` do
  * not set its variable. The persistent one depends only on the uid. It is not in the home
- * directory, which several users or machines may share, and whose path may be too long for a socket.
+ * directory, which several users or machines may share, and whose path may be too long for a
+ * socket.
  */
 
 import { lstatSync, mkdirSync } from 'node:fs'
@@ -12,7 +13,7 @@ import { join } from 'node:path'
 import { ListenError } from '../../common/errors.js'
 import { listOrEmpty } from '../../system/processes/proc.js'
 import { readProcessStat } from '../../system/processes/stat.js'
-import { probePath, unlinkIfSame } from '../../system/sockets/socket-file.js'
+import { probePath, unlinkIfSameFile } from '../../system/sockets/socket-file.js'
 
 /** A socket belongs to a server, or to the supervisor of a list of servers. */
 export type SocketKind = 'server' | 'list'
@@ -42,12 +43,12 @@ function runtimeDirectory(): string | undefined {
 }
 
 /** TMPDIR is ignored, because it differs between sessions. */
-function persistentRoot(): string {
+function persistentSocketRoot(): string {
   const { PREFORKD_TMPDIR: root } = process.env
   return root?.startsWith('/') ? root : '/var/tmp'
 }
 
-const persistentDirectory = (uid: number): string => join(persistentRoot(), `preforkd-${uid}`)
+const persistentDirectory = (uid: number): string => join(persistentSocketRoot(), `preforkd-${uid}`)
 
 /** The directories in which this process creates its control sockets. */
 export function ownSocketDirectories(): string[] {
@@ -69,11 +70,11 @@ export function searchedSocketDirectories(): SocketDirectory[] {
       uid: Number(owner),
       isPreferred: false,
     })),
-    ...listUids(persistentRoot(), /^preforkd-(\d+)$/)
+    ...listUids(persistentSocketRoot(), /^preforkd-(\d+)$/)
       .map(Number)
       .map((owner) => ({ path: persistentDirectory(owner), uid: owner, isPreferred: false }))
       // Anyone can create a directory there, and pose as this user's servers.
-      .filter(({ path, uid: owner }) => whyUnsafe(path, owner) === undefined),
+      .filter(({ path, uid: owner }) => explainUnsafeDirectory(path, owner) === undefined),
   ]
 }
 
@@ -100,12 +101,12 @@ export function makeSocketDirectory(directory: string): void {
     if (code !== 'EEXIST') throw new ListenError(`cannot create ${directory}: ${code}`)
   }
   // Another user may have created it first.
-  const reason = whyUnsafe(directory, ownUid())
+  const reason = explainUnsafeDirectory(directory, ownUid())
   if (reason !== undefined) throw new ListenError(`${directory} ${reason}`)
 }
 
 /** Returns undefined if the path is a directory that only the user `uid` can access. */
-function whyUnsafe(directory: string, uid: number): string | undefined {
+function explainUnsafeDirectory(directory: string, uid: number): string | undefined {
   try {
     const stats = lstatSync(directory)
     if (!stats.isDirectory()) return 'is not a directory'
@@ -117,7 +118,7 @@ function whyUnsafe(directory: string, uid: number): string | undefined {
 }
 
 /** The most stale sockets that one startup removes. */
-const maxStaleRemovals = 64
+const maxStaleSocketRemovals = 64
 
 /**
  * Removes the sockets that killed processes or a reboot left behind. Testing a socket requires
@@ -130,8 +131,8 @@ export async function removeStaleSockets(directory: string): Promise<void> {
       .filter((pid) => readProcessStat(pid) === undefined)
       .map((pid) => controlSocketPath(directory, pid, kind)),
   )
-  for (const path of paths.slice(0, maxStaleRemovals)) {
+  for (const path of paths.slice(0, maxStaleSocketRemovals)) {
     const probeResult = await probePath(path)
-    if (probeResult.kind === 'stale') unlinkIfSame(probeResult.file)
+    if (probeResult.kind === 'stale') unlinkIfSameFile(probeResult.file)
   }
 }

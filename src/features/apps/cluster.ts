@@ -1,12 +1,12 @@
-/** The messages with which the parent and a program's kids emulate node:cluster. */
+/** The messages with which the parent and an app's kids emulate node:cluster. */
 
 import type { Address } from 'node:cluster'
 
-/** The environment variable that holds a kid's `MemberRole` as JSON. */
-export const memberEnvName = 'PREFORKD_MEMBER'
+/** The environment variable that holds a kid's `ClusterMemberRole` as JSON. */
+export const clusterRoleEnvName = 'PREFORKD_MEMBER'
 
 /** A kid's identity in the emulated cluster. */
-export interface MemberRole {
+export interface ClusterMemberRole {
   readonly id: number
   readonly isPrimary: boolean
 }
@@ -15,26 +15,28 @@ export interface MemberRole {
  * The type prefix of a message from a kid, followed by the sender's number. The parent relays it to
  * the primary and to other kids that listen.
  */
-export const fromKidPrefix = 'preforkd.by '
+export const fromKidTypePrefix = 'preforkd.by '
 /** The type prefix of a message from the primary, followed by the recipient's number. */
-export const toKidPrefix = 'preforkd.to '
+export const toKidTypePrefix = 'preforkd.to '
 /**
- * A kid's request when its program adds a `message` listener. The data is true for messages to the
+ * A kid's request when its app adds a `message` listener. The data is true for messages to the
  * primary, and false for broadcasts.
  */
-export const subscribeType = 'preforkd.listens'
+export const subscribeMessageType = 'preforkd.listens'
 /** A primary's request to replace a kid. The data is that kid's number. */
-export const replaceKidType = 'preforkd.dismiss'
+export const replaceKidMessageType = 'preforkd.dismiss'
 /**
  * The request of a kid with a TLS server. The data is the server's fingerprint and ticket keys. The
  * reply is the keys that all kids share.
  */
-export const ticketsType = 'preforkd.tickets'
-/** The parent's notification to the primary about another kid. The data is a `MemberEvent`. */
+export const ticketKeysMessageType = 'preforkd.tickets'
+/**
+ * The parent's notification to the primary about another kid. The data is a `ClusterMemberEvent`.
+ */
 export const memberEventType = 'preforkd.member'
 
 /** A kid's lifecycle event, named as in node:cluster. */
-export interface MemberEvent {
+export interface ClusterMemberEvent {
   readonly is: 'online' | 'listening' | 'exit'
   readonly id: number
   readonly pid: number | undefined

@@ -1,34 +1,34 @@
 /**
- * Programs that call `listen()` themselves. The parent opens their listeners and presents their
+ * Apps that call `listen()` themselves. The parent opens their listeners and presents their
  * kids as one cluster.
  */
 
 import { KidError } from '../../common/errors.js'
-import { nodeFlags } from '../../parent/kids/spawn/node-arguments.js'
-import type { ParentFeature, ProgramSupport } from '../../parent/loop/features.js'
+import { collectNodeFlags } from '../../parent/kids/spawn/node-arguments.js'
+import type { AppSupport, ParentFeature } from '../../parent/loop/features.js'
 import type { ServerView } from '../../parent/server/server-view.js'
 import type { ServerMessages } from '../messages/in-parent.js'
+import { checkAppEntryFile } from './entry-file.js'
+import { AppListeners, portWaitMsDuringReload } from './parent/app-listeners.js'
 import { ClusterRelay } from './parent/cluster.js'
-import { ProgramListeners, portWaitInReload } from './parent/program-listeners.js'
 import { warnAboutSlowStarts } from './parent/slow-starts.js'
-import { checkProgramFile } from './program-file.js'
 import { UnitRegistry } from './unit/parent/units.js'
 
-export interface Programs extends ProgramSupport {
+export interface AppFeature extends AppSupport {
   readonly hooks: readonly ParentFeature[]
   /** The warnings about addresses that the serving generation could not change, if any. */
   readonly reloadWarnings: readonly string[] | undefined
 }
 
 /** In a trial run (`--check`), a running server may be using the same addresses. */
-export function runPrograms(
+export function createAppFeature(
   server: ServerView,
   messages: ServerMessages,
   isTrial: boolean,
-): Programs {
+): AppFeature {
   const relay = new ClusterRelay(server, messages)
   const units = new UnitRegistry(server, isTrial)
-  const listeners = openProgramListeners(server, isTrial)
+  const listeners = openAppListeners(server, isTrial)
   return {
     hooks: [relay, units, warnAboutSlowStarts(server), listeners],
     launcherFor: (kid) => units.launcherFor(kid),
@@ -42,12 +42,12 @@ export function runPrograms(
   }
 }
 
-function openProgramListeners(
+function openAppListeners(
   server: ServerView,
   isTrial: boolean,
-): ParentFeature & Pick<Programs, 'listenError' | 'reloadWarnings'> {
-  /** Set only if the option `listen` is empty, so that programs choose their addresses. */
-  let listeners: ProgramListeners | undefined
+): ParentFeature & Pick<AppFeature, 'listenError' | 'reloadWarnings'> {
+  /** Set only if the option `listen` is empty, so that apps choose their addresses. */
+  let listeners: AppListeners | undefined
   let unapplied: { readonly generation: number; readonly warnings: readonly string[] } | undefined
   const warnAboutAddressChanges = () => {
     const { parent, log } = server
@@ -58,30 +58,30 @@ function openProgramListeners(
     unapplied = { generation: parent.state.generations.current, warnings }
   }
   return {
-    check(options) {
+    checkOptions(options) {
       const { serves, listen, schedule } = options
       // Without this, a scheduled job's missing file would show only at its first run.
       if (serves.kind !== 'app' || (listen.length > 0 && schedule === undefined)) return []
-      const flags = nodeFlags(options).map(({ name }) => name)
-      const problem = checkProgramFile(serves.path, flags)
+      const flags = collectNodeFlags(options).map(({ name }) => name)
+      const problem = checkAppEntryFile(serves.path, flags)
       if (problem !== undefined) throw new KidError(problem)
       return []
     },
-    begin() {
-      const { parent, options, activatedCount } = server
+    beforeFirstSpawn() {
+      const { parent, options, activatedListenerCount } = server
       if (parent === undefined || options.listen.length > 0) return
-      listeners = new ProgramListeners(parent, activatedCount, isTrial)
+      listeners = new AppListeners(parent, activatedListenerCount, isTrial)
     },
-    forKid({ options, numbers }, _, open) {
+    createKidResource({ options, identifiers }, _, open) {
       const { parent } = server
       if (options.serves.kind !== 'app' || parent === undefined) return undefined
-      const portWaitMs = portWaitInReload(parent.state)
-      return listeners?.forKid(numbers, open) ?? { settings: () => ({ portWaitMs }) }
+      const portWaitMs = portWaitMsDuringReload(parent.state)
+      return listeners?.createKidResource(identifiers, open) ?? { settings: () => ({ portWaitMs }) }
     },
     onEvent({ type }) {
       if (type === 'up' || type === 'reloaded') warnAboutAddressChanges()
     },
-    // A program may call `listen()` after its kid is up.
+    // An app may call `listen()` after its kid is up.
     onTick: warnAboutAddressChanges,
     get reloadWarnings() {
       const isCurrent = unapplied?.generation === server.parent?.state.generations.current
@@ -90,6 +90,6 @@ function openProgramListeners(
     get listenError() {
       return listeners?.lastError
     },
-    close: () => listeners?.sockets.close(),
+    close: () => listeners?.spareSockets.close(),
   }
 }

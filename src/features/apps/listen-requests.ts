@@ -1,5 +1,5 @@
 /**
- * The requests that a kid sends when its program calls `listen()` or `close()`, and the parent's
+ * The requests that a kid sends when its app calls `listen()` or `close()`, and the parent's
  * replies. One line each, on two dedicated pipes.
  */
 
@@ -8,13 +8,13 @@ export const maxListenRequestBytes = 512
 
 export type ListenerRequest =
   /**
-   * Listen on an address, in the syntax of the option `listen`. With `export`, the program only
+   * Listen on an address, in the syntax of the option `listen`. With `export`, the app only
    * exports an app, so any address of the earlier kids will do.
    */
   | { readonly type: 'listen' | 'export'; readonly address: string }
   /**
-   * The program closed its server, or did not open it in time. Clients wait briefly, in case the
-   * program is exiting. With `free`, the program binds the address itself right after the reply.
+   * The app closed its server, or did not open it in time. Clients wait briefly, in case the
+   * app is exiting. With `free`, the app binds the address itself right after the reply.
    */
   | { readonly type: 'close' | 'free'; readonly listener: number }
 
@@ -29,7 +29,7 @@ export type ListenerReply =
       readonly places: readonly { readonly listener: number; readonly spare?: number | undefined }[]
     }
   /**
-   * The program must open the address itself, for this kid only. `isFull`: all `max` shared sockets
+   * The app must open the address itself, for this kid only. `isFull`: all `max` shared sockets
    * are in use.
    */
   | { readonly type: 'alone'; readonly isFull?: boolean; readonly max?: number }

@@ -4,7 +4,7 @@
  */
 
 import { performance } from 'node:perf_hooks'
-import { enableCrossCopyInstanceof } from '../../common/every-copy.js'
+import { enableCrossCopyInstanceof } from '../../common/cross-copy-instanceof.js'
 import {
   read,
   resetOnClose,
@@ -13,7 +13,10 @@ import {
   write,
 } from '../../system/descriptors.js'
 import { errnoName } from '../../system/errno.js'
-import { type ConnectionEnds, connectionEnds } from '../../system/sockets/connection-ends.js'
+import {
+  type ConnectionEndpoints,
+  readConnectionEndpoints,
+} from '../../system/sockets/connection-ends.js'
 import { ConnectionError, ConnectionTimeout } from './errors.js'
 
 /** Default of `BlockingConnection.timeout`. */
@@ -21,13 +24,13 @@ const defaultTimeoutMs = 30_000
 /** Default limit of `readLine`. */
 const defaultMaxLineBytes = 8_192
 /** Bytes per read(2). */
-const chunkSize = 65_536
+const readChunkBytes = 65_536
 
 const newline = 0x0a
 const emptyBuffer = Buffer.alloc(0)
 
 /** Shared by all connections: data is copied out before the next read. */
-const readBuffer = Buffer.allocUnsafe(chunkSize)
+const readBuffer = Buffer.allocUnsafe(readChunkBytes)
 
 /**
  * A connection with synchronous reads and writes. Failures caused by the client are thrown as
@@ -43,7 +46,7 @@ export class BlockingConnection {
   readonly #fd: number
   /** Bytes read from the socket that the handler has not consumed yet. */
   #unreadBytes: Buffer = emptyBuffer
-  #cachedEndpoints: ConnectionEnds | 'gone' | undefined
+  #cachedEndpoints: ConnectionEndpoints | 'gone' | undefined
   #state: 'open' | 'ended' | 'reset' | 'closed' = 'open'
   #clientHasEnded = false
 
@@ -54,19 +57,20 @@ export class BlockingConnection {
   /**
    * Returns up to `most` bytes, and blocks only if none are available. An empty Buffer means EOF.
    */
-  read(most: number = chunkSize): Buffer {
-    if (this.#unreadBytes.length === 0) this.#unreadBytes = this.#receive(this.#deadline)
+  read(most: number = readChunkBytes): Buffer {
+    if (this.#unreadBytes.length === 0)
+      this.#unreadBytes = this.#receiveChunk(this.#nextCallDeadline)
     return this.#takeBytes(Math.max(1, most))
   }
 
   /** Reads exactly `count` bytes. Throws ConnectionError `ENDED` on an early EOF. */
   readExactly(count: number): Buffer {
-    const deadline = this.#deadline
+    const deadline = this.#nextCallDeadline
     const result = Buffer.allocUnsafe(count)
     let filledBytes = this.#unreadBytes.copy(result)
     this.#unreadBytes = this.#unreadBytes.subarray(filledBytes)
     while (filledBytes < count) {
-      const chunk = this.#receive(deadline)
+      const chunk = this.#receiveChunk(deadline)
       if (chunk.length === 0) {
         throw new ConnectionError(
           'ENDED',
@@ -86,7 +90,7 @@ export class BlockingConnection {
    * `most` bytes (default 8,192).
    */
   readLine({ most = defaultMaxLineBytes }: { most?: number } = {}): string | undefined {
-    const deadline = this.#deadline
+    const deadline = this.#nextCallDeadline
     for (let searchedBytes = 0; ; ) {
       const end = this.#unreadBytes.indexOf(newline, searchedBytes)
       if (end > most || (end === -1 && this.#unreadBytes.length > most)) {
@@ -97,7 +101,7 @@ export class BlockingConnection {
         return line.toString('utf8', 0, line[end - 1] === 0x0d ? end - 1 : end)
       }
       searchedBytes = this.#unreadBytes.length
-      const chunk = this.#receive(deadline)
+      const chunk = this.#receiveChunk(deadline)
       if (chunk.length === 0)
         return searchedBytes === 0 ? undefined : this.#takeBytes(searchedBytes).toString()
       this.#unreadBytes = searchedBytes === 0 ? chunk : Buffer.concat([this.#unreadBytes, chunk])
@@ -109,7 +113,7 @@ export class BlockingConnection {
     this.#assertNotClosed()
     if (this.#state !== 'open')
       throw new Error('write: this side of the connection is already closed')
-    const deadline = this.#deadline
+    const deadline = this.#nextCallDeadline
     let bytes = typeof data === 'string' ? Buffer.from(data) : data
     while (bytes.length > 0) {
       const writtenBytes = write(this.#fd, bytes)
@@ -138,24 +142,24 @@ export class BlockingConnection {
 
   /** The client's IP address; undefined for a Unix socket or after a disconnect. */
   get remoteAddress(): string | undefined {
-    return this.#addresses?.remote.host || undefined
+    return this.#endpoints?.remote.host || undefined
   }
 
   /** The client's port; undefined for a Unix socket or after a disconnect. */
   get remotePort(): number | undefined {
-    return this.#addresses?.remote.port || undefined
+    return this.#endpoints?.remote.port || undefined
   }
 
   /**
    * The IP address that the client connected to; undefined for a Unix socket or after a disconnect.
    */
   get localAddress(): string | undefined {
-    return this.#addresses?.local.host || undefined
+    return this.#endpoints?.local.host || undefined
   }
 
   /** The port that the client connected to. */
   get localPort(): number | undefined {
-    return this.#addresses?.local.port || undefined
+    return this.#endpoints?.local.port || undefined
   }
 
   /**
@@ -189,13 +193,13 @@ export class BlockingConnection {
     return mayStillSend && (length > 0 || read(this.#fd, readBuffer) > 0)
   }
 
-  get #addresses(): ConnectionEnds | undefined {
+  get #endpoints(): ConnectionEndpoints | undefined {
     this.#assertNotClosed()
-    this.#cachedEndpoints ??= connectionEnds(this.#fd)
+    this.#cachedEndpoints ??= readConnectionEndpoints(this.#fd)
     return this.#cachedEndpoints === 'gone' ? undefined : this.#cachedEndpoints
   }
 
-  get #deadline(): number {
+  get #nextCallDeadline(): number {
     return performance.now() + this.timeout
   }
 
@@ -206,7 +210,7 @@ export class BlockingConnection {
   }
 
   /** Blocks until the socket has data. Returns an empty Buffer at EOF. */
-  #receive(deadline: number): Buffer {
+  #receiveChunk(deadline: number): Buffer {
     this.#assertNotClosed()
     if (this.#state === 'reset') throw new Error('read: this connection was reset')
     for (;;) {

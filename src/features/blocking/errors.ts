@@ -3,7 +3,7 @@
  * handler does not.
  */
 
-import { enableCrossCopyInstanceof } from '../../common/every-copy.js'
+import { enableCrossCopyInstanceof } from '../../common/cross-copy-instanceof.js'
 
 /** The client disconnected or violated the handler's protocol. */
 export class ConnectionError extends Error {

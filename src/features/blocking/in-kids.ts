@@ -10,8 +10,8 @@ import { withProxyHeader } from './proxy-protocol.js'
 import { type BlockingProduce, createBlockingScgiHandler } from './scgi.js'
 import { type BlockingHandler, serveSequentially } from './serve-sequentially.js'
 
-export function attach({ inheritance }: KidProcess): KidFeature {
-  return { serve: () => serveBlocking(inheritance.settings) }
+export function attach({ startupInfo }: KidProcess): KidFeature {
+  return { serve: () => serveBlocking(startupInfo.settings) }
 }
 
 async function serveBlocking(settings: KidSettings): Promise<KidService> {

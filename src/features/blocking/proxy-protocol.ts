@@ -3,7 +3,7 @@
  * `proxyProtocol`).
  */
 
-import { isTrusted, type TrustedProxies } from '../../options/trusted-networks.js'
+import { isTrustedPeer, type TrustedProxies } from '../../options/trusted-networks.js'
 import { parseProxyHeader } from '../proxy-protocol/parse.js'
 import { applyProxiedAddresses, headerTimeoutMs } from '../proxy-protocol/receive.js'
 import type { BlockingConnection } from './connection.js'
@@ -19,13 +19,16 @@ export function withProxyHeader(
   trustedProxies: TrustedProxies,
 ): BlockingHandler {
   return (connection, kid) => {
-    receiveHeader(connection, trustedProxies)
+    receiveProxyHeaderSync(connection, trustedProxies)
     return handler(connection, kid)
   }
 }
 
-function receiveHeader(connection: BlockingConnection, trustedProxies: TrustedProxies): void {
-  if (!isTrusted(trustedProxies, connection)) {
+function receiveProxyHeaderSync(
+  connection: BlockingConnection,
+  trustedProxies: TrustedProxies,
+): void {
+  if (!isTrustedPeer(trustedProxies, connection)) {
     rejectConnection(connection, `${connection.remoteAddress} is not in trustedProxies`)
   }
   const { timeout } = connection
@@ -42,8 +45,8 @@ function receiveHeader(connection: BlockingConnection, trustedProxies: TrustedPr
     if ('error' in parsedHeader)
       rejectConnection(connection, `it did not send a valid PROXY header: ${parsedHeader.error}`)
     connection.timeout = timeout
-    connection.unshift(bufferedBytes.subarray(parsedHeader.length))
-    applyProxiedAddresses(connection, parsedHeader.proxied)
+    connection.unshift(bufferedBytes.subarray(parsedHeader.headerLength))
+    applyProxiedAddresses(connection, parsedHeader.addresses)
     return
   }
 }

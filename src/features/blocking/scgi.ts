@@ -6,7 +6,7 @@
 import { format } from 'node:util'
 import type { Kid } from '../../kid/runtime/handler/handler.js'
 import { isPromise } from '../../kid/runtime/handler/promise.js'
-import { creditReceivedBytes } from '../../kid/runtime/handler/request-time.js'
+import { extendTimeoutForBytes } from '../../kid/runtime/handler/request-time.js'
 import { formatErrorResponse } from '../scgi/error-response.js'
 import { HeaderParser, type ScgiEnv } from '../scgi/header-parser.js'
 import type { ScgiLimits } from '../scgi/limits.js'
@@ -69,7 +69,7 @@ export class RequestInput {
       const { requestTimeout, leastRate } = this.#limits
       setDeadline(this.#connection, this.#startedAt + requestTimeout)
       const chunk = this.#connection.read(this.#remainingBytes)
-      this.#startedAt = creditReceivedBytes(
+      this.#startedAt = extendTimeoutForBytes(
         this.#startedAt,
         chunk.length,
         performance.now(),
@@ -93,7 +93,7 @@ export class ResponseOutput {
   readonly #connection: BlockingConnection
   readonly #sendTimeout: number
   #chunks: Uint8Array[] = []
-  #length = 0
+  #bufferedBytes = 0
   /** Whether any part of the response has been sent. */
   begun = false
 
@@ -109,8 +109,8 @@ export class ResponseOutput {
   write(data: Uint8Array | string): void {
     const bytes = typeof data === 'string' ? Buffer.from(data) : data
     this.#chunks.push(bytes)
-    this.#length += bytes.length
-    if (this.#length >= outputBufferBytes) this.flush()
+    this.#bufferedBytes += bytes.length
+    if (this.#bufferedBytes >= outputBufferBytes) this.flush()
   }
 
   /**
@@ -118,10 +118,10 @@ export class ResponseOutput {
    * for `sendTimeout`.
    */
   flush(): void {
-    if (this.#length === 0) return
+    if (this.#bufferedBytes === 0) return
     const bytes = Buffer.concat(this.#chunks)
     this.#chunks = []
-    this.#length = 0
+    this.#bufferedBytes = 0
     this.begun = true
     this.#connection.timeout = this.#sendTimeout
     this.#connection.write(bytes)
@@ -161,8 +161,8 @@ export function createBlockingScgiHandler(
     try {
       const header = readHeader(connection, limits, startedAt)
       if (header === undefined) return undefined
-      const { env, contentLength, rest } = header
-      const input = new RequestInput(connection, contentLength, rest, startedAt, limits)
+      const { env, contentLength, bodyStart } = header
+      const input = new RequestInput(connection, contentLength, bodyStart, startedAt, limits)
       const returnValue = produce(env, contentLength, input, output, kid)
       // Most handlers are synchronous, and then the next connection need not wait for the event
       // loop.

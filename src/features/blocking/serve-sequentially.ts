@@ -1,6 +1,6 @@
 /** Serves connections with a blocking handler, one at a time (option `blocking`). */
 
-import { reasonOf } from '../../common/errors.js'
+import { firstLineOfError } from '../../common/errors.js'
 import type { ConnectionEvents, Serve } from '../../kid/runtime/contract.js'
 import type { Kid } from '../../kid/runtime/handler/handler.js'
 import { isPromise } from '../../kid/runtime/handler/promise.js'
@@ -17,7 +17,7 @@ import { ConnectionError } from './errors.js'
 export type BlockingHandler = (connection: BlockingConnection, kid: Kid) => unknown
 
 /** Lingering close: discards what the client still sends, so that no RST destroys the response. */
-const lingeringClose: HandlerConfig = {
+const lingeringCloseConfig: HandlerConfig = {
   handler: (socket) => socket.end(),
   halfOpen: 'on',
   logDebug: () => {},
@@ -45,7 +45,7 @@ export function serveSequentially(handler: BlockingHandler): Serve {
       const notifyClosed = () => events?.closed()
       if (!mustDrain) notifyClosed()
       else
-        new SocketConnection(fd, kid, lingeringClose).start({
+        new SocketConnection(fd, kid, lingeringCloseConfig).start({
           complete() {},
           clientGone() {},
           closed: notifyClosed,
@@ -61,7 +61,7 @@ export function serveSequentially(handler: BlockingHandler): Serve {
       if (error instanceof ConnectionError) {
         log.debug(
           { event: 'preforkd.connection.failed' },
-          `the connection has ended: ${reasonOf(error)}`,
+          `the connection has ended: ${firstLineOfError(error)}`,
         )
       } else
         log.error(

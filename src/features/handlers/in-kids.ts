@@ -4,22 +4,25 @@ import { KidError } from '../../common/errors.js'
 import type { KidFeature, KidService } from '../../kid/lifecycle/feature.js'
 import type { KidProcess } from '../../kid/lifecycle/kid-process.js'
 import type { Handler, Kid, LoadedModule } from '../../kid/runtime/handler/handler.js'
-import type { OwnServes } from '../../options/serves.js'
+import type { BuiltinKidTarget } from '../../options/serve-target.js'
 import type { KidSettings } from '../../protocol/kid-settings.js'
 import { isHttpHandler } from './detect-http-handler.js'
 import { loadModule, requireDefaultFunction } from './load.js'
 import { createDebugLogger, type HalfOpen, SocketConnection } from './sockets/socket-connection.js'
 
-type ServesModule = Extract<OwnServes, { kind: 'handler' }>
+type HandlerModuleTarget = Extract<BuiltinKidTarget, { kind: 'handler' }>
 
 export function attach(kid: KidProcess): KidFeature | undefined {
-  const { serves } = kid.inheritance.settings
+  const { serves } = kid.startupInfo.settings
   return serves.kind === 'handler' ? { serve: () => serveModule(kid, serves) } : undefined
 }
 
 /** Loads the handler module. Throws KidError with a one-line message. */
-async function serveModule(kid: KidProcess, { path, protocol }: ServesModule): Promise<KidService> {
-  const { allowHalfOpen, tcpKeepAlive, logLevel } = kid.inheritance.settings
+async function serveModule(
+  kid: KidProcess,
+  { path, protocol }: HandlerModuleTarget,
+): Promise<KidService> {
+  const { allowHalfOpen, tcpKeepAlive, logLevel } = kid.startupInfo.settings
   const module = await loadModule(path)
   const protocolFeature = kid.features.find(
     (feature) => feature.createProtocolHandler !== undefined,
@@ -45,8 +48,13 @@ async function serveModule(kid: KidProcess, { path, protocol }: ServesModule): P
     tcpKeepAlive,
   } as const
   const serveConnection = (fd: number, kid: Kid) => new SocketConnection(fd, kid, handling, server)
-  const { httpKindAt } = protocolHandler
-  return { serve: serveConnection, end, hooks: module, ...(httpKindAt && { httpKindAt }) }
+  const { httpKindOfListener } = protocolHandler
+  return {
+    serve: serveConnection,
+    end,
+    hooks: module,
+    ...(httpKindOfListener && { httpKindOfListener }),
+  }
 }
 
 /** For plain TCP, the module's `allowHalfOpen` export overrides the option. */

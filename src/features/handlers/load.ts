@@ -3,8 +3,8 @@
 import { pathToFileURL } from 'node:url'
 import { KidError, summarizeError } from '../../common/errors.js'
 import type { LoadedModule } from '../../kid/runtime/handler/handler.js'
-import type { Protocol } from '../../options/serves.js'
-import { whyUnreadable } from '../../system/files/unreadable.js'
+import type { Protocol } from '../../options/serve-target.js'
+import { explainUnreadableFile } from '../../system/files/unreadable.js'
 import { isHttpHandler } from './detect-http-handler.js'
 import { explainLoadError } from './load-errors.js'
 
@@ -54,11 +54,11 @@ export function requireDefaultFunction(
   module: LoadedModule,
   path: string,
 ): (...args: never[]) => unknown {
-  if (isApp(module.default)) {
+  if (isHttpApp(module.default)) {
     throw new KidError(`handler ${path} exports an HTTP app, which needs --protocol http`)
   }
   if (typeof module.default === 'function') return module.default as () => unknown
-  if (isEmpty(module.default)) {
+  if (hasNoExports(module.default)) {
     throw new KidError(
       `handler ${path} exports nothing; if it is an app that calls listen(), start it without --handler`,
     )
@@ -69,7 +69,7 @@ export function requireDefaultFunction(
 }
 
 /** A CommonJS module without exports is imported as an empty object. */
-function isEmpty(handlerExports: unknown): boolean {
+function hasNoExports(handlerExports: unknown): boolean {
   return (
     typeof handlerExports === 'object' &&
     handlerExports !== null &&
@@ -79,13 +79,13 @@ function isEmpty(handlerExports: unknown): boolean {
 
 /** Guesses the protocol from a default export. Returns undefined if it cannot be served. */
 export function detectProtocol(handlerExports: unknown): Protocol | undefined {
-  if (isApp(handlerExports)) return 'http'
+  if (isHttpApp(handlerExports)) return 'http'
   if (typeof handlerExports !== 'function') return undefined
   return isHttpHandler(handlerExports as () => unknown) ? 'http' : 'tcp'
 }
 
 /** Express, Fastify and Koa apps and node:http servers have `listen`; Hono apps have `fetch`. */
-function isApp(handlerExports: unknown): boolean {
+function isHttpApp(handlerExports: unknown): boolean {
   const { listen, fetch, callback } = (handlerExports ?? {}) as Record<string, unknown>
   return [listen, fetch, callback].some((method) => typeof method === 'function')
 }
@@ -97,7 +97,7 @@ async function importHandler(path: string): Promise<unknown> {
   } catch (error) {
     // Checked only after the import fails, because a custom loader may resolve the path to another
     // file.
-    const unreadableReason = whyUnreadable(path)
+    const unreadableReason = explainUnreadableFile(path)
     if (unreadableReason !== undefined) throw new KidError(`handler ${path} ${unreadableReason}`)
     const explanation = explainLoadError(error)
     if (explanation !== undefined)

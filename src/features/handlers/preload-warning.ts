@@ -8,7 +8,7 @@ const preloadNoLongerForksWarning =
 
 export function warnAboutPreload({ log, options }: ServerView): ParentFeature {
   return {
-    ready() {
+    onReady() {
       if (options.preload !== 'off')
         log.warn({ event: 'config.preload_changed' }, preloadNoLongerForksWarning)
     },

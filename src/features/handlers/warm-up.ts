@@ -6,11 +6,11 @@ import { once } from 'node:events'
 import { Socket } from 'node:net'
 import { addAbortSignal } from 'node:stream'
 import pTimeout from 'p-timeout'
-import { reasonOf } from '../../common/errors.js'
+import { firstLineOfError } from '../../common/errors.js'
 import type { KidFeature, KidService } from '../../kid/lifecycle/feature.js'
 import type { KidProcess } from '../../kid/lifecycle/kid-process.js'
 import type { Kid } from '../../kid/runtime/handler/handler.js'
-import { type HandleParts, KidHandle } from '../../kid/runtime/loop/kid-handle.js'
+import { KidHandle, type KidHandleDependencies } from '../../kid/runtime/loop/kid-handle.js'
 import type { KidSettings } from '../../protocol/kid-settings.js'
 import { openSocketPair } from '../../system/descriptors.js'
 
@@ -18,17 +18,17 @@ import { openSocketPair } from '../../system/descriptors.js'
 const warmUpMs = 300
 const maxWarmUpRequests = 5_000
 
-export function attach({ parts }: KidProcess): KidFeature {
-  return { warm: (service) => warmUp(service, parts) }
+export function attach({ handleDependencies }: KidProcess): KidFeature {
+  return { warmUp: (service) => warmUp(service, handleDependencies) }
 }
 
 /**
  * Sends the module's `warmRequests` and runs its `warm` hook. On failure or timeout, logs a warning
  * and lets the kid start anyway. Never rejects.
  */
-async function warmUp({ serve, hooks }: KidService, parts: HandleParts): Promise<void> {
+async function warmUp({ serve, hooks }: KidService, parts: KidHandleDependencies): Promise<void> {
   const { warm, warmRequests = [] } = hooks ?? {}
-  const { settings } = parts.inheritance
+  const { settings } = parts.startupInfo
   const finishController = new AbortController()
   const kid = createWarmUpKid(parts, finishController.signal)
   const runWarmUp = async () => {
@@ -47,7 +47,7 @@ async function warmUp({ serve, hooks }: KidService, parts: HandleParts): Promise
   } catch (err) {
     kid.log.warn(
       { event: 'preforkd.handler.warm_up_failed', err },
-      `its first requests may be slow: ${reasonOf(err)}`,
+      `its first requests may be slow: ${firstLineOfError(err)}`,
     )
   } finally {
     finishController.abort()
@@ -72,15 +72,15 @@ async function rejectOnUncaught(signal: AbortSignal): Promise<never> {
  * cannot stop the kid or affect other processes. Afterwards it works normally, because the app may
  * keep it.
  */
-function createWarmUpKid(parts: HandleParts, finishSignal: AbortSignal): Kid {
-  const refuseIfWarmed = (action: string) => {
+function createWarmUpKid(parts: KidHandleDependencies, finishSignal: AbortSignal): Kid {
+  const throwDuringWarmUp = (action: string) => {
     if (finishSignal.aborted) return
     throw new Error(`a kid cannot ${action} during warm-up: do it in afterFork or setup`)
   }
   const afterWarmUp =
     <Args extends unknown[]>(action: string, call: (...args: Args) => void) =>
     (...args: Args) => {
-      refuseIfWarmed(action)
+      throwDuringWarmUp(action)
       call(...args)
     }
   return new KidHandle({
@@ -88,7 +88,7 @@ function createWarmUpKid(parts: HandleParts, finishSignal: AbortSignal): Kid {
     shutdown: afterWarmUp('stop the server', parts.shutdown),
     recycle: afterWarmUp('recycle', parts.recycle),
     detach: afterWarmUp('detach a connection', parts.detach),
-    refuseIfWarmed,
+    throwDuringWarmUp,
   })
 }
 

@@ -9,9 +9,9 @@ import type { AppTask } from '../../kid/runtime/abandoned-work.js'
 import { isPromise } from '../../kid/runtime/handler/promise.js'
 
 /** Stored on the response, because a WeakMap would cost more in garbage collection. */
-const appPromise = Symbol('preforkd.promise')
-const listenersBefore = Symbol('preforkd.listenersBefore')
-const ownListener = Symbol('preforkd.ownListener')
+const appPromiseKey = Symbol('preforkd.promise')
+const listenersBeforeKey = Symbol('preforkd.listenersBefore')
+const ownListenerKey = Symbol('preforkd.ownListener')
 
 /**
  * A response with the state recorded when the app received it. In HTTP/2, apps also listen on its
@@ -19,9 +19,9 @@ const ownListener = Symbol('preforkd.ownListener')
  */
 type TrackedResponse = ServerResponse & {
   readonly stream?: unknown
-  [appPromise]?: PromiseLike<unknown>
-  [listenersBefore]?: number
-  [ownListener]?: () => void
+  [appPromiseKey]?: PromiseLike<unknown>
+  [listenersBeforeKey]?: number
+  [ownListenerKey]?: () => void
 }
 
 /** With HTTP/1, `stream` may be the app's own property. Total.js defines such a method. */
@@ -33,7 +33,7 @@ function http2StreamOf(response: TrackedResponse): EventEmitter | undefined {
 
 /** Adds a `close` listener to a response, marked so that it is not counted as one of the app's. */
 export function onResponseClose(response: TrackedResponse, callback: () => void): void {
-  response[ownListener] = callback
+  response[ownListenerKey] = callback
   response.on('close', callback)
 }
 
@@ -42,7 +42,7 @@ export function onResponseClose(response: TrackedResponse, callback: () => void)
  * Which of them Node.js adds itself depends on its version.
  */
 export function countCloseListeners(response: TrackedResponse): number {
-  const ownListenerCount = Number(response[ownListener] !== undefined)
+  const ownListenerCount = Number(response[ownListenerKey] !== undefined)
   return (
     response.listenerCount('close') +
     response.req.listenerCount('close') +
@@ -60,8 +60,8 @@ export function trackPendingResponse(
   before: number,
   returnValue: unknown,
 ): void {
-  response[listenersBefore] ??= before
-  if (isPromise(returnValue)) response[appPromise] = returnValue
+  response[listenersBeforeKey] ??= before
+  if (isPromise(returnValue)) response[appPromiseKey] = returnValue
 }
 
 /**
@@ -86,7 +86,7 @@ export class AbandonedRequest implements AppTask {
    */
   constructor(response: TrackedResponse, isNotified: boolean, onFinish = () => {}) {
     this.#response = response
-    const promise = response[appPromise]
+    const promise = response[appPromiseKey]
     this.#isNotified = promise === undefined && (isNotified || listensForClose(response))
     const finish = () => {
       if (this.#hasFinished) return
@@ -119,7 +119,7 @@ export class AbandonedRequest implements AppTask {
   }
 
   get #hasPromise(): boolean {
-    return this.#response[appPromise] !== undefined
+    return this.#response[appPromiseKey] !== undefined
   }
 }
 
@@ -133,12 +133,12 @@ function listenersFor(response: TrackedResponse, event: string): unknown[] {
  * taken to be a logger.
  */
 function listensForClose(response: TrackedResponse): boolean {
-  const { req: request, [listenersBefore]: before } = response
+  const { req: request, [listenersBeforeKey]: before } = response
   // The request did not reach the app through the server's `request` event.
   if (before === undefined) return true
   const finishListeners = listenersFor(response, 'finish')
   const closeListeners = listenersFor(response, 'close').filter(
-    (listener) => listener !== response[ownListener] && !finishListeners.includes(listener),
+    (listener) => listener !== response[ownListenerKey] && !finishListeners.includes(listener),
   )
   if (closeListeners.length + request.listenerCount('close') > before) return true
   return request.listenerCount('aborted') > 0

@@ -14,8 +14,10 @@ export interface ConnectionContext {
 
 // A store per connection adds 0.8 % CPU time to the smallest request; one per request would add 2
 // to 4 %. Before Node.js 24, AsyncLocalStorage hooks every promise, which costs 10 %.
-const isCheap = Number(process.versions.node.split('.')[0]) >= 24
-const contextStorage = isCheap ? new AsyncLocalStorage<ConnectionContext>() : undefined
+const isAsyncLocalStorageCheap = Number(process.versions.node.split('.')[0]) >= 24
+const contextStorage = isAsyncLocalStorageCheap
+  ? new AsyncLocalStorage<ConnectionContext>()
+  : undefined
 
 /** Starts a connection in a new async context. */
 export function runInConnectionContext(begin: () => void): void {

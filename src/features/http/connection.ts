@@ -1,13 +1,14 @@
 /**
  * One HTTP/1 connection in a kid: takes each request from the parser to the app, and closes the
- * connection. Its parts keep the state: `ClientProgress` the phase and the timeouts, `DispatchQueue`
- * the slot, `Responses` the app's work, and `KeepAlive` whether another request may follow.
+ * connection. Its parts keep the state: `ClientProgress` the phase and the timeouts,
+ * `DispatchQueue` the slot, `ConnectionResponses` the app's work, and `KeepAlive` whether another
+ * request may follow.
  */
 
 import type { IncomingMessage } from 'node:http'
 import type { Socket } from 'node:net'
 import type { Slot } from '../../kid/runtime/contract.js'
-import { afterNextPoll } from '../../kid/runtime/handler/after-poll.js'
+import { afterNextPollPhase } from '../../kid/runtime/handler/after-poll.js'
 import type { Kid } from '../../kid/runtime/handler/handler.js'
 import { clientClosedStatus } from '../../kid/runtime/requests.js'
 import type { ConnectionSocket } from '../handlers/sockets/connection-socket.js'
@@ -22,29 +23,29 @@ import { type ObservedHttpRequest, observeRequest } from './observed-request.js'
 import { isRequestComplete, isSafeMethod, validateRequestHead } from './request-headers.js'
 import type { Relay, RequestRouter, RequestSource } from './request-router.js'
 import { dispatchRequest } from './requests.js'
-import { type Response, Responses } from './responses.js'
+import { ConnectionResponses, type Response } from './responses.js'
 
 /**
  * A property of the socket, because a WeakMap of sockets costs the garbage collector 20 us a
  * connection.
  */
-export const connectionOfSocket = Symbol('preforkd.connection')
+export const httpConnectionKey = Symbol('preforkd.connection')
 
 /**
- * Returns a socket's HTTP connection, or undefined if preforkd did not accept the socket. Programs
+ * Returns a socket's HTTP connection, or undefined if preforkd did not accept the socket. Apps
  * may also emit server events themselves, even without a socket.
  */
-export function connectionOf(
-  socket: (Socket & { [connectionOfSocket]?: HttpConnection | undefined }) | undefined,
+export function httpConnectionOf(
+  socket: (Socket & { [httpConnectionKey]?: HttpConnection | undefined }) | undefined,
 ): HttpConnection | undefined {
-  return socket?.[connectionOfSocket]
+  return socket?.[httpConnectionKey]
 }
 
 /**
  * A client that closes this soon after an unsafe request, as a beacon does, never meant to read the
  * response.
  */
-const beaconClosesWithinMs = 200
+const beaconCloseWindowMs = 200
 
 /** State shared by all connections of a server. */
 export interface SharedServerState extends ServerKeepAlive {
@@ -54,11 +55,11 @@ export interface SharedServerState extends ServerKeepAlive {
 export class HttpConnection implements QueueOwner, RequestSource {
   readonly socket: Socket & Partial<Pick<ConnectionSocket, 'expectsNothing' | 'clientHasEnded'>>
   readonly kid: Kid
-  readonly progress: ClientProgress
+  readonly clientProgress: ClientProgress
   readonly queue: DispatchQueue
-  readonly #responses = new Responses()
+  readonly #responses = new ConnectionResponses()
   readonly #keepAlive: KeepAlive
-  readonly #server: SharedServerState
+  readonly #serverState: SharedServerState
   readonly #slot: Slot
   readonly #context = currentConnectionContext()
   /** Whether the router has handed the latest request to another kid. */
@@ -74,40 +75,45 @@ export class HttpConnection implements QueueOwner, RequestSource {
   /** The status to log for requests that get no response. */
   #fallbackStatus = clientClosedStatus
 
-  constructor(socket: Socket, kid: Kid, slot: Slot, server: SharedServerState) {
+  constructor(socket: Socket, kid: Kid, slot: Slot, serverState: SharedServerState) {
     this.socket = socket
     this.kid = kid
     this.#slot = slot
-    this.#server = server
-    this.progress = new ClientProgress(socket, server.limits)
+    this.#serverState = serverState
+    this.clientProgress = new ClientProgress(socket, serverState.limits)
     this.queue = new DispatchQueue(this, slot, this.#responses)
-    this.#keepAlive = new KeepAlive(server, slot, this.progress, this.#responses)
+    this.#keepAlive = new KeepAlive(serverState, slot, this.clientProgress, this.#responses)
     slot.activity = this.#responses
   }
 
   /** Whether another kid is serving the latest request. */
   get isRelaying(): boolean {
-    return this.#isRelayed && this.#responses.latest?.writableEnded === false
+    return this.#isRelayed && this.#responses.latestResponse?.writableEnded === false
   }
 
   get hasResponse(): boolean {
-    const { latest } = this.#responses
-    return this.progress.phase !== 'busy' || this.#isStream || latest?.headersSent !== false
+    const { latestResponse } = this.#responses
+    return (
+      this.clientProgress.phase !== 'busy' ||
+      this.#isStream ||
+      latestResponse?.headersSent !== false
+    )
   }
 
   /** Whether a response with `Connection: close` has been sent. */
   get isClosing(): boolean {
-    const { progress } = this
-    if (progress.phase === 'busy' && this.#keepAlive.hasSentClose) progress.phase = 'over'
-    return progress.phase === 'over'
+    const { clientProgress } = this
+    if (clientProgress.phase === 'busy' && this.#keepAlive.hasSentClose)
+      clientProgress.phase = 'over'
+    return clientProgress.phase === 'over'
   }
 
   get idleSince(): number | undefined {
-    return this.progress.idleSince
+    return this.clientProgress.idleSince
   }
 
   isSilentAt(now: number): boolean {
-    return this.progress.isSilentAt(now)
+    return this.clientProgress.isSilentAt(now)
   }
 
   /**
@@ -115,7 +121,7 @@ export class HttpConnection implements QueueOwner, RequestSource {
    * complete.
    */
   onAttached(): void {
-    const { phase } = this.progress
+    const { phase } = this.clientProgress
     if (phase === 'idle' || phase === 'head') this.#slot.release()
   }
 
@@ -131,34 +137,39 @@ export class HttpConnection implements QueueOwner, RequestSource {
       dispatchRequest(response, dispatch)
       return
     }
-    if (this.isClosing || this.#isolatedRequest?.admit(request, response) === false) return
+    if (this.isClosing || this.#isolatedRequest?.acceptsRequest(request, response) === false) return
     const now = performance.now()
     this.#cachedRequestTime = now
     if (this.#context !== undefined) this.#context.requestStartedAt = now
     const error = validateRequestHead(request)
     this.#isStream = false
     const relay =
-      error === undefined ? this.#server.router?.routeRequest(request, response, this) : undefined
+      error === undefined
+        ? this.#serverState.router?.routeRequest(request, response, this)
+        : undefined
     const observed = relay === undefined ? observeRequest(response, now, this.kid) : undefined
     if (error !== undefined) {
       onResponseClose(response, () => observed?.end(this.#fallbackStatus))
       this.socket.emit('error', error)
       return
     }
-    this.progress.markRequestReceived(now)
+    this.clientProgress.markRequestReceived(now)
     this.queue.onRequest()
     if (relay === undefined) this.#slot.checkClient(this.queue, now)
     this.#keepAlive.onRequest(request, response, this.kid)
-    this.#responses.latest = response
+    this.#responses.latestResponse = response
     this.#isRelayed = relay !== undefined
     if (relay !== undefined) this.#startRelay(relay, response, dispatch)
     else {
       this.#dispatchWithSlot(response, dispatch)
       // Fast path: most requests are answered synchronously.
-      if (this.progress.phase === 'idle' || (response._last === true && response.writableFinished))
+      if (
+        this.clientProgress.phase === 'idle' ||
+        (response._last === true && response.writableFinished)
+      )
         observed?.end(this.#fallbackStatus, this.#cachedRequestTime)
       else {
-        this.#responses.addOpen(response)
+        this.#responses.addOpenResponse(response)
         this.#awaitResponse(response, observed)
       }
     }
@@ -170,10 +181,10 @@ export class HttpConnection implements QueueOwner, RequestSource {
     this.#closeAfterIfNeeded(response)
     this.#awaitResponse(response, undefined)
     relay(() => {
-      if (response === this.#responses.latest) this.#isRelayed = false
+      if (response === this.#responses.latestResponse) this.#isRelayed = false
       const observed = observeRequest(response, performance.now(), this.kid)
       response.once('close', () => observed?.end(this.#fallbackStatus))
-      this.#responses.addOpen(response)
+      this.#responses.addOpenResponse(response)
       this.#dispatchWithSlot(response, dispatch)
     })
   }
@@ -184,11 +195,11 @@ export class HttpConnection implements QueueOwner, RequestSource {
   }
 
   #dispatchWithSlot(response: Response, dispatch: () => boolean): void {
-    this.queue.addMethod(isSafeMethod(response.req.method))
-    this.queue.run(() => {
+    this.queue.recordMethodSafety(isSafeMethod(response.req.method))
+    this.queue.runWithSlot(() => {
       // The client disconnected or was rejected during the wait. The app never sees the request, so
       // do not wait for it to end.
-      if (!this.socket.writable) this.#responses.deleteOpen(response)
+      if (!this.socket.writable) this.#responses.deleteOpenResponse(response)
       else {
         this.#closeAfterIfNeeded(response)
         dispatchRequest(response, dispatch)
@@ -209,16 +220,16 @@ export class HttpConnection implements QueueOwner, RequestSource {
   #awaitResponse(response: Response, observed: ObservedHttpRequest | undefined): void {
     onResponseClose(response, () => {
       const responses = this.#responses
-      if (response.writableEnded) responses.deleteOpen(response)
+      if (response.writableEnded) responses.deleteOpenResponse(response)
       observed?.end(this.#fallbackStatus)
       // Only relayed requests are left of a pipeline.
-      if (this.#isRelayed && responses.oldestOpen === undefined) this.queue.release()
+      if (this.#isRelayed && responses.oldestOpenResponse === undefined) this.queue.release()
       const { socket } = this
       if (socket.destroyed) {
         if (!response.writableFinished) this.#slot.clientGone()
       } else if (!this.isClosing) this.#releaseSlotIfFlushed(performance.now())
       // Node.js has already done this, unless the app set `Connection: keep-alive` itself.
-      else if (response === responses.latest) socket.destroySoon()
+      else if (response === responses.latestResponse) socket.destroySoon()
     })
   }
 
@@ -227,11 +238,15 @@ export class HttpConnection implements QueueOwner, RequestSource {
    * earlier ones are flushed too. The request body may still be arriving.
    */
   #releaseSlotIfFlushed(now: number): void {
-    const { latest } = this.#responses
-    if (this.progress.phase !== 'busy' || latest?.writableFinished !== true || this.isClosing)
+    const { latestResponse } = this.#responses
+    if (
+      this.clientProgress.phase !== 'busy' ||
+      latestResponse?.writableFinished !== true ||
+      this.isClosing
+    )
       return
     this.queue.release()
-    if (isRequestComplete(latest.req)) this.progress.awaitNext('idle', now)
+    if (isRequestComplete(latestResponse.req)) this.clientProgress.waitForNextRequest('idle', now)
   }
 
   /**
@@ -239,14 +254,14 @@ export class HttpConnection implements QueueOwner, RequestSource {
    * `hasSlot`, the request exceeded connectionTimeout; otherwise it got no slot within shedAfter.
    */
   refuse(hasSlot: boolean): boolean {
-    const response = this.#responses.oldestOpen
+    const response = this.#responses.oldestOpenResponse
     // After an Upgrade only the app may write to the socket, and an Upgrade has no response object.
-    const isUpgraded = hasSlot && (this.progress.phase !== 'busy' || response === undefined)
+    const isUpgraded = hasSlot && (this.clientProgress.phase !== 'busy' || response === undefined)
     if (isUpgraded || response?.headersSent || !this.socket.writable) return false
-    this.progress.phase = 'over'
+    this.clientProgress.phase = 'over'
     this.#fallbackStatus = 503
     // The app never saw the queued requests, so do not wait for them to end.
-    if (!hasSlot) this.#responses.clearOpen()
+    if (!hasSlot) this.#responses.clearOpenResponses()
     sendServiceUnavailable(this.socket)
     return true
   }
@@ -258,10 +273,10 @@ export class HttpConnection implements QueueOwner, RequestSource {
    * slot is free, unless `relay` hands the connection to another kid.
    */
   switchProtocol(begin: () => void, relay?: Relay): void {
-    this.progress.markUpgraded()
-    this.queue.addMethod(true)
+    this.clientProgress.markUpgraded()
+    this.queue.recordMethodSafety(true)
     const serveHere = () =>
-      this.queue.run(() => {
+      this.queue.runWithSlot(() => {
         if (this.socket.writable) begin()
       })
     if (relay === undefined) serveHere()
@@ -273,7 +288,7 @@ export class HttpConnection implements QueueOwner, RequestSource {
    * returns false if the request has already arrived in full.
    */
   isolate(request: IncomingMessage, length: number): boolean {
-    const endOffset = this.progress.requestEndOffset(length)
+    const endOffset = this.clientProgress.requestEndOffset(length)
     if (this.socket.bytesRead >= endOffset) return false
     this.#isolatedRequest ??= new IsolatedRequest(request, this.socket, endOffset, () => {
       this.#isolatedRequest = undefined
@@ -283,11 +298,12 @@ export class HttpConnection implements QueueOwner, RequestSource {
 
   /** Handles a declined Upgrade. Calls `reparse` once all earlier responses have been sent. */
   reparseAfterResponses(reparse: () => void): void {
-    const { latest } = this.#responses
+    const { latestResponse } = this.#responses
     // A response may be fully sent before Node.js emits its `close`, so wait for that event.
-    if (latest?.destroyed === false) latest.once('close', () => this.reparseAfterResponses(reparse))
+    if (latestResponse?.destroyed === false)
+      latestResponse.once('close', () => this.reparseAfterResponses(reparse))
     else if (!this.isClosing && !this.socket.destroyed) {
-      this.progress.awaitNext('head', performance.now())
+      this.clientProgress.waitForNextRequest('head', performance.now())
       reparse()
     }
   }
@@ -296,41 +312,41 @@ export class HttpConnection implements QueueOwner, RequestSource {
 
   /** Checks the timeouts. Called every `tickMs`. */
   onTick(now: number, tickMs: number): void {
-    const { progress } = this
+    const { clientProgress } = this
     if (this.#slot.isDetached) {
-      progress.stopSendTimeout()
+      clientProgress.stopSendTimeout()
       return
     }
-    progress.enforceSendTimeout(this)
-    if (this.queue.state === 'waits') progress.excludeWait(tickMs)
+    clientProgress.enforceSendTimeout(this)
+    if (this.queue.state === 'waits') clientProgress.excludeSlotWait(tickMs)
     // The rest of the request body may have arrived after the response.
     this.#releaseSlotIfFlushed(now)
     // Otherwise everything that the app attached to the last request would live as long as the
     // connection.
-    if (progress.phase === 'idle') this.#responses.latest = undefined
-    const { latest } = this.#responses
-    if (!progress.hasTimedOut(now, tickMs, latest?.req)) return
-    if (progress.phase === 'idle') {
+    if (clientProgress.phase === 'idle') this.#responses.latestResponse = undefined
+    const { latestResponse } = this.#responses
+    if (!clientProgress.hasTimedOut(now, tickMs, latestResponse?.req)) return
+    if (clientProgress.phase === 'idle') {
       this.#endIfStillIdle()
       return
     }
     // The client timed out. As in Node.js, it gets a 408 or whatever a `clientError` listener
     // sends, unless it already has its response.
     this.#slot.markCut()
-    const isAnswered = progress.phase === 'busy' && latest?.writableFinished === true
+    const isAnswered = clientProgress.phase === 'busy' && latestResponse?.writableFinished === true
     if (!isAnswered) this.socket.emit('error', timeoutError())
     this.#end()
   }
 
   extendTimeouts(delayMs: number): void {
-    this.progress.extendTimeouts(delayMs)
+    this.clientProgress.extendTimeouts(delayMs)
   }
 
   /** Makes the pending response close the connection, unless its headers are already sent. */
   onDrain(): void {
-    const { latest } = this.#responses
-    if (this.queue.state !== 'waits' && latest?.headersSent === false)
-      this.#closeAfterIfNeeded(latest)
+    const { latestResponse } = this.#responses
+    if (this.queue.state !== 'waits' && latestResponse?.headersSent === false)
+      this.#closeAfterIfNeeded(latestResponse)
   }
 
   /**
@@ -353,7 +369,7 @@ export class HttpConnection implements QueueOwner, RequestSource {
     if (this.queue.state === 'waits') return
     const { clientHasEnded = true } = this.socket
     if (clientHasEnded && this.#hasClientGivenUp) this.#slot.countAbandoned(this.queue)
-    this.#responses.abandon(!clientHasEnded || this.#slot.isGoneSignalUsed)
+    this.#responses.markAbandoned(!clientHasEnded || this.#slot.isGoneSignalUsed)
   }
 
   /**
@@ -361,7 +377,9 @@ export class HttpConnection implements QueueOwner, RequestSource {
    */
   get #hasClientGivenUp(): boolean {
     if (this.hasResponse || this.#isRelayed) return false
-    return this.queue.isSafe || this.progress.phaseAgeMs(performance.now()) > beaconClosesWithinMs
+    return (
+      this.queue.isSafe || this.clientProgress.phaseAgeMs(performance.now()) > beaconCloseWindowMs
+    )
   }
 
   /*
@@ -369,8 +387,8 @@ export class HttpConnection implements QueueOwner, RequestSource {
    * arrives later, the app never sees it, so the client can retry as after any keep-alive close.
    */
   #endIfStillIdle(): void {
-    afterNextPoll(() => {
-      if (!this.progress.isStillIdle) return
+    afterNextPollPhase(() => {
+      if (!this.clientProgress.isStillIdle) return
       // The client already has its last response, so an RST loses nothing.
       this.socket.expectsNothing = true
       this.#end()
@@ -378,7 +396,7 @@ export class HttpConnection implements QueueOwner, RequestSource {
   }
 
   #end(): void {
-    this.progress.phase = 'over'
+    this.clientProgress.phase = 'over'
     this.socket.destroySoon()
   }
 }

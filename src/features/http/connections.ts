@@ -11,14 +11,14 @@ import { resolveSlot } from '../../compat/kid/older-kid.js'
 import type { Parking } from '../../kid/runtime/contract.js'
 import { ArraySet } from '../../kid/runtime/handler/array-set.js'
 import type { Kid } from '../../kid/runtime/handler/handler.js'
-import { kidOfSocket } from '../../kid/runtime/handler/shared-symbols.js'
+import { socketKidKey } from '../../kid/runtime/handler/shared-symbols.js'
 import type { ConnectionSocket } from '../handlers/sockets/connection-socket.js'
 import { adoptTlsSocket } from '../handlers/sockets/secure-socket.js'
 import { runInConnectionContext } from './async-context.js'
 import {
-  connectionOf,
-  connectionOfSocket,
   HttpConnection,
+  httpConnectionKey,
+  httpConnectionOf,
   type SharedServerState,
 } from './connection.js'
 import { Http2Connection } from './http2-connection.js'
@@ -30,8 +30,8 @@ import { type RequestRouter, routerOf } from './request-router.js'
 import { connectionEventName } from './server/server-kinds.js'
 
 interface TaggedSocket {
-  [connectionOfSocket]?: HttpConnection | undefined
-  [kidOfSocket]?: Kid
+  [httpConnectionKey]?: HttpConnection | undefined
+  [socketKidKey]?: Kid
   /** Node's undocumented reference to the current response. */
   _httpMessage?: unknown
 }
@@ -50,7 +50,7 @@ export class HttpConnections implements SharedServerState {
   readonly proxies = new ProxyConnections()
   readonly #server: Server
   readonly #openConnections = new ArraySet<Connection>()
-  #timer: NodeJS.Timeout | undefined
+  #tickTimer: NodeJS.Timeout | undefined
   /** Until then, a draining kid keeps idle connections open. */
   #graceEndsAt = Number.POSITIVE_INFINITY
   #hasWarnedAboutKeepAlive = false
@@ -70,11 +70,11 @@ export class HttpConnections implements SharedServerState {
   }
 
   /** Passes an admitted connection, plain or TLS, to the server. */
-  begin(socket: Socket, kid: Kid): void {
+  serveConnection(socket: Socket, kid: Kid): void {
     // In HTTP, a client that half-closes still expects its response.
     ;(socket as Partial<ConnectionSocket>).halfOpen = 'on'
     runInConnectionContext(() => {
-      const connection = this.#add(socket, kid)
+      const connection = this.#addConnection(socket, kid)
       this.#server.emit(connectionEventName(this.#server, socket), socket)
       connection.onAttached()
     })
@@ -94,53 +94,53 @@ export class HttpConnections implements SharedServerState {
   }
 
   /** Tracks a connection until its socket closes. */
-  #add(socket: Socket, kid: Kid): HttpConnection {
+  #addConnection(socket: Socket, kid: Kid): HttpConnection {
     const slot = resolveSlot(kid)
     this.#subscribeToKid(kid, slot.parking)
     const connection = new HttpConnection(socket, kid, slot, this)
     const taggedSocket = socket as TaggedSocket
-    taggedSocket[connectionOfSocket] = connection
-    taggedSocket[kidOfSocket] = kid
+    taggedSocket[httpConnectionKey] = connection
+    taggedSocket[socketKidKey] = kid
     // Node.js would add this at the first request. Sockets of one shape let V8 keep its code.
     taggedSocket._httpMessage ??= null
     this.#openConnections.add(connection)
     socket.once('close', () => {
       connection.onClose()
-      this.#forget(connection)
+      this.#removeConnection(connection)
     })
-    if (this.#timer === undefined) this.#scheduleTick()
+    if (this.#tickTimer === undefined) this.#scheduleTick()
     return connection
   }
 
   /** Moves a connection from its TCP socket to the TLS socket that now wraps it. */
   switchToTls(tlsSocket: TlsSocketWithParent): void {
     const { _parent: accepted } = tlsSocket
-    const previousConnection = connectionOf(accepted)
+    const previousConnection = httpConnectionOf(accepted)
     if (accepted === undefined || previousConnection === undefined) return
     adoptTlsSocket(tlsSocket, accepted, tlsSocket.allowHalfOpen)
-    this.#add(tlsSocket, previousConnection.kid)
-    this.#forget(previousConnection)
+    this.#addConnection(tlsSocket, previousConnection.kid)
+    this.#removeConnection(previousConnection)
   }
 
   /** Switches a connection to HTTP/2. Returns undefined if preforkd did not accept its socket. */
   switchToHttp2(session: ServerHttp2Session): Http2Connection | undefined {
-    const previousConnection = connectionOf(session.socket)
+    const previousConnection = httpConnectionOf(session.socket)
     if (previousConnection === undefined) return undefined
     const { socket, kid } = previousConnection
-    ;(socket as TaggedSocket)[connectionOfSocket] = undefined
+    ;(socket as TaggedSocket)[httpConnectionKey] = undefined
     const connection = new Http2Connection(session, socket, kid, this.limits, this.router)
     this.#openConnections.add(connection)
-    socket.once('close', () => this.#forget(connection))
-    this.#forget(previousConnection)
+    socket.once('close', () => this.#removeConnection(connection))
+    this.#removeConnection(previousConnection)
     return connection
   }
 
-  #forget(connection: Connection): void {
+  #removeConnection(connection: Connection): void {
     const taggedSocket = connection.socket as TaggedSocket
     // Drop the reference, because V8 may retain a closed socket: see `closed` in
     // kid/runtime/loop/connection.ts.
-    if (connection.socket.destroyed && taggedSocket[connectionOfSocket] === connection) {
-      taggedSocket[connectionOfSocket] = undefined
+    if (connection.socket.destroyed && taggedSocket[httpConnectionKey] === connection) {
+      taggedSocket[httpConnectionKey] = undefined
     }
     if (this.#openConnections.delete(connection) && this.#openConnections.size === 0) this.onEmpty()
   }
@@ -150,9 +150,9 @@ export class HttpConnections implements SharedServerState {
    * requests have no slot, so this runs for every connection.
    */
   #subscribeToKid(kid: Kid, parking: Parking): void {
-    if (!this.limits.given.includes('drainGrace')) parking.onUnpark(this.#endGrace)
-    parking.onExcess(this.#closeExcess)
-    parking.onDrainPoll(this.#endIdle)
+    if (!this.limits.given.includes('drainGrace')) parking.onUnpark(this.#endDrainGrace)
+    parking.onExcess(this.#closeExcessConnections)
+    parking.onDrainPoll(this.#closeIdleConnections)
     if (this.kid !== undefined) return
     this.kid = kid
     const beginDrain = () => {
@@ -165,13 +165,13 @@ export class HttpConnections implements SharedServerState {
     else kid.signal.addEventListener('abort', beginDrain, { once: true })
   }
 
-  readonly #endGrace = (): void => {
+  readonly #endDrainGrace = (): void => {
     this.#graceEndsAt = 0
-    this.#endIdle()
+    this.#closeIdleConnections()
   }
 
   /** Runs at each poll of a drain, because a client that has just connected is not idle yet. */
-  readonly #endIdle = (): void => {
+  readonly #closeIdleConnections = (): void => {
     if (performance.now() < this.#graceEndsAt) return
     for (const connection of this.#openConnections) connection.endIfIdle()
   }
@@ -180,7 +180,7 @@ export class HttpConnections implements SharedServerState {
    * Closes `excess` connections: first those that never sent anything, oldest first, because they
    * lose nothing; then the longest idle.
    */
-  readonly #closeExcess = (excess: number): void => {
+  readonly #closeExcessConnections = (excess: number): void => {
     const now = performance.now()
     const silentConnections = [...this.#openConnections].filter((connection) =>
       connection.isSilentAt(now),
@@ -199,16 +199,16 @@ export class HttpConnections implements SharedServerState {
     // Recomputed each time, because the app may change its server's timeouts.
     const tickMs = tickIntervalMs(this.limits)
     const dueAt = performance.now() + tickMs
-    this.#timer = setTimeout(() => this.#onTick(tickMs, dueAt), tickMs).unref()
+    this.#tickTimer = setTimeout(() => this.#onTick(tickMs, dueAt), tickMs).unref()
   }
 
   #onTick(tickMs: number, dueAt: number): void {
-    this.#timer = undefined
+    this.#tickTimer = undefined
     const now = performance.now()
     const blockedMs = now - dueAt
     for (const connection of this.#openConnections) {
       // The app may have removed all of the socket's listeners, including ours.
-      if (connection.socket.destroyed) this.#forget(connection)
+      if (connection.socket.destroyed) this.#removeConnection(connection)
       // The event loop was blocked. Data that clients sent meanwhile has not been read yet.
       else if (blockedMs > tickMs) connection.extendTimeouts(blockedMs)
       else connection.onTick(now, tickMs)

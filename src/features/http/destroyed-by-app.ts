@@ -5,7 +5,7 @@ import type { Http2ServerResponse } from 'node:http2'
 import type { Socket } from 'node:net'
 
 /** CANCEL, which Node.js also reports for the streams of a connection that was closed. */
-const http2Cancel = 8
+const http2CancelCode = 8
 
 /** The errors with which Node.js destroys a socket because of its client. */
 const clientErrorPattern =
@@ -14,7 +14,7 @@ const clientErrorPattern =
 /** Call this when a response has closed without sending its headers. */
 export function wasDestroyedByApp(response: ServerResponse, socket: Socket | undefined): boolean {
   if (response.req.httpVersionMajor === 2) {
-    return (response as unknown as Http2ServerResponse).stream.rstCode !== http2Cancel
+    return (response as unknown as Http2ServerResponse).stream.rstCode !== http2CancelCode
   }
   // `response.destroy(error)`. The error may look like a client's, if it came from an upstream.
   if (response.errored) return true

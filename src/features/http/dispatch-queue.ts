@@ -5,7 +5,7 @@ import type { Socket } from 'node:net'
 import type { WorkV2 } from '../../compat/kid/slot-v2.js'
 import type { Slot, Work } from '../../kid/runtime/contract.js'
 import { RequestWait } from './request-wait.js'
-import type { Responses } from './responses.js'
+import type { ConnectionResponses } from './responses.js'
 
 /** The connection that a queue works for. */
 export interface QueueOwner {
@@ -25,15 +25,15 @@ export class DispatchQueue implements WorkV2 {
   /** Whether all requests of the current unit of work have safe methods. */
   isSafe = true
   /** Set if the latest requests are waiting, or had to wait, for a slot. */
-  wait: RequestWait | undefined
+  requestWait: RequestWait | undefined
   readonly #owner: QueueOwner
   readonly #slot: Slot
-  readonly #responses: Responses
+  readonly #responses: ConnectionResponses
   /** Callbacks that dispatch a request or an Upgrade. */
-  readonly #dispatches: (() => void)[] = []
+  readonly #pendingDispatches: (() => void)[] = []
   #releasesAfterDispatch = false
 
-  constructor(owner: QueueOwner, slot: Slot, responses: Responses) {
+  constructor(owner: QueueOwner, slot: Slot, responses: ConnectionResponses) {
     this.#owner = owner
     this.#slot = slot
     this.#responses = responses
@@ -45,35 +45,35 @@ export class DispatchQueue implements WorkV2 {
 
   /** Forgets the wait of earlier requests, unless the new one joins their unit of work. */
   onRequest(): void {
-    if (this.state === 'over') this.wait = undefined
+    if (this.state === 'over') this.requestWait = undefined
   }
 
-  /** Records whether the method of a request is safe. Call it before `run`. */
-  addMethod(isSafe: boolean): void {
+  /** Records whether the method of a request is safe. Call it before `runWithSlot`. */
+  recordMethodSafety(isSafe: boolean): void {
     this.isSafe = isSafe && (this.isSafe || this.state === 'over')
   }
 
   /** Runs a callback now, or when a slot is free. */
-  run(dispatch: () => void): void {
-    this.#dispatches.push(dispatch)
+  runWithSlot(dispatch: () => void): void {
+    this.#pendingDispatches.push(dispatch)
     if (this.state === 'runs') this.begin()
     else if (this.state === 'over') this.#slot.acquire(this)
     if (this.state !== 'waits') return
     this.#responses.areQueued = true
     // The callback will run when another request ends, and must not inherit that request's
     // AsyncLocalStorage context.
-    this.#dispatches[this.#dispatches.length - 1] = AsyncResource.bind(dispatch)
-    if (this.#dispatches.length === 1) this.#startWaiting()
+    this.#pendingDispatches[this.#pendingDispatches.length - 1] = AsyncResource.bind(dispatch)
+    if (this.#pendingDispatches.length === 1) this.#startWaiting()
   }
 
   #startWaiting(): void {
     const responses = this.#responses
-    this.wait = new RequestWait(this.#owner.socket, {
-      isComplete: () => responses.latest?.req.complete !== false,
+    this.requestWait = new RequestWait(this.#owner.socket, {
+      isComplete: () => responses.latestResponse?.req.complete !== false,
       hasResponse: () => this.hasResponse,
       // A request that arrived only in part cannot run without its client.
       runsWithoutClient: () =>
-        responses.oldestOpen?.req.complete !== false && this.#slot.clientClosed(this),
+        responses.oldestOpenResponse?.req.complete !== false && this.#slot.clientClosed(this),
     })
   }
 
@@ -81,7 +81,7 @@ export class DispatchQueue implements WorkV2 {
   begin(): void {
     this.#stopWaiting()
     // `pop` is the same as `shift` for a single entry, and much cheaper.
-    const queue = this.#dispatches
+    const queue = this.#pendingDispatches
     while (queue.length > 0) (queue.length === 1 ? queue.pop() : queue.shift())?.()
     if (this.#releasesAfterDispatch) this.release()
     this.#releasesAfterDispatch = false
@@ -89,7 +89,7 @@ export class DispatchQueue implements WorkV2 {
   }
 
   refuse(hasSlot: boolean): boolean {
-    this.#dispatches.length = 0
+    this.#pendingDispatches.length = 0
     this.#stopWaiting()
     return this.#owner.refuse(hasSlot)
   }
@@ -107,6 +107,6 @@ export class DispatchQueue implements WorkV2 {
 
   #stopWaiting(): void {
     this.#responses.areQueued = false
-    this.wait?.end()
+    this.requestWait?.end()
   }
 }

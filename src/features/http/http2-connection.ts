@@ -8,28 +8,28 @@ import type { Socket } from 'node:net'
 import { resolveSlot } from '../../compat/kid/older-kid.js'
 import { closeReason, type RequestFacts } from '../../kid/runtime/close-reason.js'
 import type { ConnectionActivity, ResponseKind, Slot } from '../../kid/runtime/contract.js'
-import { afterNextPoll } from '../../kid/runtime/handler/after-poll.js'
+import { afterNextPollPhase } from '../../kid/runtime/handler/after-poll.js'
 import type { Kid } from '../../kid/runtime/handler/handler.js'
-import { kidOfSocket } from '../../kid/runtime/handler/shared-symbols.js'
+import { socketKidKey } from '../../kid/runtime/handler/shared-symbols.js'
 import type { CloseReason } from '../../protocol/close-reasons.js'
-import { LINGER_MS } from '../handlers/sockets/lingering.js'
+import { LINGER_TIMEOUT_MS } from '../handlers/sockets/lingering-close.js'
 import { Http2Request } from './http2-request.js'
 import type { HttpLimits } from './limits/limits.js'
 import { proxyKeepAliveMs } from './limits/proxy-keep-alive.js'
 import type { RequestRouter } from './request-router.js'
-import { mostDemanding } from './response-kind.js'
+import { mostDemandingKind } from './response-kind.js'
 
 /**
  * A GOAWAY with this stream id rejects none of the streams that the client has started (RFC 9113,
  * 6.8).
  */
 const maxStreamId = 2 ** 31 - 1
-const noError = 0
+const noErrorCode = 0
 /** How long to wait for the PING ack that confirms the first GOAWAY. */
 const goawayAckTimeoutMs = 1_000
 
 /** A stream's wait is not measured, and `onTick` enforces `keepAliveTimeout`. */
-const streamFacts: RequestFacts = {
+const streamRequestFacts: RequestFacts = {
   isKeepAliveDisabled: false,
   waitedMs: 0,
   exceedsProxyLimit: false,
@@ -46,7 +46,7 @@ export class Http2Connection implements ConnectionActivity {
   readonly #router: RequestRouter | undefined
   readonly #requests = new Set<Http2Request>()
   /** Also includes requests that the app is still working on after their stream closed. */
-  readonly #inProgress = new Set<Http2Request>()
+  readonly #requestsInProgress = new Set<Http2Request>()
   /** When the connection last became idle. */
   #idleSince = performance.now()
   #hasSentGoaway = false
@@ -66,18 +66,18 @@ export class Http2Connection implements ConnectionActivity {
     this.#router = router
     this.#slot = resolveSlot(kid)
     this.#slot.activity = this
-    if (kid.signal.aborted) this.#closeFor('drain')
+    if (kid.signal.aborted) this.#closeForReason('drain')
   }
 
   isAppWorking(): boolean {
-    return this.#inProgress.size > 0
+    return this.#requestsInProgress.size > 0
   }
 
   /** Each stream reports its own leak. */
   onLeak(): void {}
 
   responseKind(): ResponseKind | undefined {
-    return mostDemanding([...this.#inProgress].map((request) => request.responseKind))
+    return mostDemandingKind([...this.#requestsInProgress].map((request) => request.responseKind))
   }
 
   /** When the connection became idle; undefined if it is busy or closing. */
@@ -92,36 +92,36 @@ export class Http2Connection implements ConnectionActivity {
 
   /** Handles a new stream. `dispatch` passes it to the app, now or when a slot is free. */
   handleStream(
-    stream: ServerHttp2Stream & { [kidOfSocket]?: Kid },
+    stream: ServerHttp2Stream & { [socketKidKey]?: Kid },
     headers: IncomingHttpHeaders,
     dispatch: () => void,
   ): void {
     // After the session has closed, `request.socket` is a proxy for the stream, so tag the stream
     // too.
-    stream[kidOfSocket] = this.#kid
-    const onDone = () => this.#inProgress.delete(request)
+    stream[socketKidKey] = this.#kid
+    const onDone = () => this.#requestsInProgress.delete(request)
     const request = new Http2Request(stream, headers, this.#slot, this.#limits, onDone)
     this.#requests.add(request)
-    this.#inProgress.add(request)
+    this.#requestsInProgress.add(request)
     stream.once('close', () => {
       this.#requests.delete(request)
       if (this.#requests.size === 0) this.#idleSince = performance.now()
       request.onClose()
     })
-    const serveHere = () =>
+    const serveLocally = () =>
       request.dispatchWithSlot(() => {
         dispatch()
-        const reason = closeReason(this.#slot, streamFacts)
-        if (reason !== undefined) this.#closeFor(reason)
+        const reason = closeReason(this.#slot, streamRequestFacts)
+        if (reason !== undefined) this.#closeForReason(reason)
       })
     const source = { kid: this.#kid, socket: this.socket, markStream: request.markStream }
     const relay = this.#router?.routeStream(stream, headers, source)
-    if (relay === undefined) serveHere()
-    else relay(serveHere)
+    if (relay === undefined) serveLocally()
+    else relay(serveLocally)
   }
 
   onDrain(): void {
-    afterNextPoll(() => this.#closeFor('drain'))
+    afterNextPollPhase(() => this.#closeForReason('drain'))
   }
 
   /**
@@ -129,7 +129,7 @@ export class Http2Connection implements ConnectionActivity {
    * streams, so no ack will come.
    */
   endIfIdle(): void {
-    afterNextPoll(() => {
+    afterNextPollPhase(() => {
       if (this.#requests.size > 0) return
       if (this.#hasSentGoaway) this.#close()
       else this.#sendGoaway()
@@ -149,7 +149,7 @@ export class Http2Connection implements ConnectionActivity {
     const { keepAliveTimeout, sendTimeout, isDefaultKeepAlive } = this.#limits
     if (this.#session.destroyed) {
       // The client may keep its socket open after the session has ended.
-      if (idleMs >= LINGER_MS) this.socket.destroy()
+      if (idleMs >= LINGER_TIMEOUT_MS) this.socket.destroy()
     } else if (this.#session.closed) {
       // The session stays open until the client has read the remaining data.
       if (idleMs >= sendTimeout) this.drop()
@@ -166,7 +166,7 @@ export class Http2Connection implements ConnectionActivity {
     for (const request of this.#requests) request.extendTimeouts(delayMs)
   }
 
-  #closeFor(reason: CloseReason): void {
+  #closeForReason(reason: CloseReason): void {
     const { parking } = this.#slot
     if (reason === 'rebalance') parking.onRebalanced()
     if (!this.#isClosing) parking.countClose(reason)
@@ -187,7 +187,7 @@ export class Http2Connection implements ConnectionActivity {
     if (this.#isClosing) return
     this.#hasSentGoaway = true
     this.#timer = setTimeout(this.#close, goawayAckTimeoutMs)
-    session.goaway(noError, maxStreamId)
+    session.goaway(noErrorCode, maxStreamId)
     session.ping(this.#close)
   }
 

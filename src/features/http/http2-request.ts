@@ -8,7 +8,7 @@ import type { ServerResponse } from 'node:http'
 import type { IncomingHttpHeaders, ServerHttp2Stream } from 'node:http2'
 import { AbandonedWork, stopGraceMs } from '../../kid/runtime/abandoned-work.js'
 import type { ResponseKind, Slot, Work } from '../../kid/runtime/contract.js'
-import { creditReceivedBytes } from '../../kid/runtime/handler/request-time.js'
+import { extendTimeoutForBytes } from '../../kid/runtime/handler/request-time.js'
 import { clientClosedStatus } from '../../kid/runtime/requests.js'
 import { retryAfterSeconds } from '../../protocol/retry-after.js'
 import { AbandonedRequest, onResponseClose } from './abandoned.js'
@@ -20,23 +20,23 @@ import { kidOf } from './requests.js'
 import { classifyResponse } from './response-kind.js'
 
 /** INTERNAL_ERROR, for a stream that is cut off in mid-response (RFC 9113, 7). */
-const internalError = 2
+const internalErrorCode = 2
 /** CANCEL: the client no longer needs the response. */
 const cancelErrorCode = 8
 
 /** Stores a stream's response object, if the app uses the compatibility API. */
-const responseOfStream = Symbol('preforkd.response')
+const streamResponseKey = Symbol('preforkd.response')
 
 interface TaggedStream {
-  [responseOfStream]?: ServerResponse
+  [streamResponseKey]?: ServerResponse
 }
 
 /** Records an HTTP/2 request that the app receives through the compatibility API. */
 export function recordHttp2Response(response: ServerResponse): void {
   const { stream } = response as unknown as { readonly stream: TaggedStream }
   // Node.js may emit `request` after `checkContinue` for the same request.
-  if (stream[responseOfStream] === response) return
-  stream[responseOfStream] = response
+  if (stream[streamResponseKey] === response) return
+  stream[streamResponseKey] = response
   const observed = observeRequest(response, performance.now(), kidOf(response.req))
   if (observed !== undefined) onResponseClose(response, () => observed.end(clientClosedStatus))
 }
@@ -60,10 +60,10 @@ export class Http2Request implements Work {
   /** The start of `requestTimeout`, moved forward as body bytes arrive. */
   #startedAt = performance.now()
   /** Body bytes received since the last tick. */
-  #newBytes = 0
+  #bytesSinceLastTick = 0
   #hasExpired = false
   /** False for a request that another kid serves. */
-  #hasAskedForSlot = false
+  #hasRequestedSlot = false
   /** Whether it is a long poll or an event stream of a session. */
   #isStream = false
   /** Whether the request gives back its slot as soon as it has started. */
@@ -95,7 +95,7 @@ export class Http2Request implements Work {
     const stream = this.#stream
     const originalPush = stream.push.bind(stream)
     const countingPush = (chunk: Uint8Array | null, ...rest: []) => {
-      this.#newBytes += chunk?.length ?? 0
+      this.#bytesSinceLastTick += chunk?.length ?? 0
       return originalPush(chunk, ...rest)
     }
     stream.push = countingPush
@@ -104,7 +104,7 @@ export class Http2Request implements Work {
   /** Calls `dispatch` now, or when a slot is free. */
   dispatchWithSlot(dispatch: () => void): void {
     this.#dispatchToApp = dispatch
-    this.#hasAskedForSlot = true
+    this.#hasRequestedSlot = true
     this.#slot.acquire(this)
     // The callback will run when another request ends, and must not inherit that request's
     // AsyncLocalStorage context.
@@ -140,26 +140,28 @@ export class Http2Request implements Work {
   }
 
   onClose(): void {
-    if (this.#abandonedWork === undefined || this.#abandonedWork.hasEnded) this.#end()
+    if (this.#abandonedWork === undefined || this.#abandonedWork.hasEnded) this.#releaseSlot()
   }
 
   /** The stream was aborted before the response ended. Runs before the app's listeners. */
   readonly #onAborted = (): void => {
     const stream = this.#stream
     const isByClient = stream.rstCode === cancelErrorCode || stream.session?.destroyed !== false
-    const awaitsResponse = !stream.headersSent && this.#hasAskedForSlot && !this.#isStream
+    const awaitsResponse = !stream.headersSent && this.#hasRequestedSlot && !this.#isStream
     if (isByClient && awaitsResponse) this.#slot.countAbandoned(this)
-    const response = this.#stream[responseOfStream]
+    const response = this.#stream[streamResponseKey]
     // The request was never dispatched, or the app uses the stream API directly.
     if (response === undefined) return
-    const request = new AbandonedRequest(response, this.#slot.isGoneSignalUsed, () => work.check())
-    const work: AbandonedWork = new AbandonedWork(request, { onEnd: this.#end })
+    const request = new AbandonedRequest(response, this.#slot.isGoneSignalUsed, () =>
+      work.checkIfFinished(),
+    )
+    const work: AbandonedWork = new AbandonedWork(request, { onEnd: this.#releaseSlot })
     this.#abandonedWork = work
     if (this.#hasExpired) work.endWithin(stopGraceMs)
   }
 
   /** Releases the slot once the stream has closed and the app has stopped working on it. */
-  readonly #end = (): void => {
+  readonly #releaseSlot = (): void => {
     this.#slot.release(this)
     this.#onDone()
   }
@@ -168,16 +170,16 @@ export class Http2Request implements Work {
   refuse(hasSlot: boolean): boolean {
     this.#hasExpired = hasSlot
     this.#abandonedWork?.endWithin(stopGraceMs)
-    this.#respond(503)
+    this.#respondWithStatus(503)
     return true
   }
 
   /** Responds instead of the app. If the app's response has started, resets the stream. */
-  #respond(status: number): void {
+  #respondWithStatus(status: number): void {
     const stream = this.#stream
     if (stream.destroyed || stream.closed) return
     if (stream.headersSent) {
-      stream.close(internalError)
+      stream.close(internalErrorCode)
       return
     }
     const retryHeaders = status === 503 ? { 'retry-after': `${retryAfterSeconds}` } : {}
@@ -192,18 +194,23 @@ export class Http2Request implements Work {
     const { requestTimeout, sendTimeout, leastRate } = this.#limits
     if (stream.writableLength > 0) {
       this.#sendTimeout ??= new SendTimeout(stream, sendTimeout, () => {
-        this.#respond(503)
+        this.#respondWithStatus(503)
         stream.destroy()
       })
     }
     this.#sendTimeout?.onTick()
     if (stream.endAfterHeaders) return
-    this.#startedAt = creditReceivedBytes(this.#startedAt, this.#newBytes, now, leastRate)
-    this.#newBytes = 0
+    this.#startedAt = extendTimeoutForBytes(
+      this.#startedAt,
+      this.#bytesSinceLastTick,
+      now,
+      leastRate,
+    )
+    this.#bytesSinceLastTick = 0
     // The app has left data unread, so the delay is not the client's fault.
     if (stream.readableLength > 0 || this.state === 'waits') this.#startedAt += tickMs
     else if (now - this.#startedAt >= requestTimeout && stream.state.remoteClose === 0)
-      this.#respond(408)
+      this.#respondWithStatus(408)
   }
 
   /** Extends the timeouts after the event loop was blocked. */

@@ -2,30 +2,30 @@
 
 import type { KidFeature } from '../../kid/lifecycle/feature.js'
 import type { KidProcess } from '../../kid/lifecycle/kid-process.js'
-import { explicitLimit } from '../../options/request-limits.js'
-import { httpLimits } from './limits/limits.js'
+import { explicitTimeoutMs } from '../../options/request-limits.js'
+import { resolveHttpLimits } from './limits/limits.js'
 import { prepareHttp } from './server/http-service.js'
 import { serverHooks } from './server/server-hooks.js'
 import { alpnProtocols, httpKindOf } from './server/server-kinds.js'
 
-export function attach({ inheritance }: KidProcess): KidFeature {
-  const { settings } = inheritance
+export function attach({ startupInfo }: KidProcess): KidFeature {
+  const { settings } = startupInfo
   const explicitLimits = {
-    headersTimeout: explicitLimit(settings, 'headersTimeout'),
-    requestTimeout: explicitLimit(settings, 'requestTimeout'),
-    sendTimeout: explicitLimit(settings, 'sendTimeout'),
-    keepAliveTimeout: explicitLimit(settings, 'keepAliveTimeout'),
+    headersTimeout: explicitTimeoutMs(settings, 'headersTimeout'),
+    requestTimeout: explicitTimeoutMs(settings, 'requestTimeout'),
+    sendTimeout: explicitTimeoutMs(settings, 'sendTimeout'),
+    keepAliveTimeout: explicitTimeoutMs(settings, 'keepAliveTimeout'),
   }
   return {
     createProtocolHandler: async (module, path) => {
-      const limits = { ...httpLimits(explicitLimits), drainGrace: settings.drainGrace ?? 0 }
+      const limits = { ...resolveHttpLimits(explicitLimits), drainGrace: settings.drainGrace ?? 0 }
       const service = await prepareHttp(module, path, limits)
       await service.ready()
       for (const hook of serverHooks) hook(service.server, true)
       return {
         ...service,
-        protocols: alpnProtocols(service.server),
-        httpKindAt: (listener) => httpKindOf(service.server, listener, settings),
+        alpnProtocols: alpnProtocols(service.server),
+        httpKindOfListener: (listener) => httpKindOf(service.server, listener, settings),
       }
     },
   }

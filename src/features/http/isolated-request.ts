@@ -26,7 +26,7 @@ export class IsolatedRequest {
   }
 
   /** Call this for each request until then. Returns false for one that must be ignored. */
-  admit(request: IncomingMessage, response: ServerResponse): boolean {
+  acceptsRequest(request: IncomingMessage, response: ServerResponse): boolean {
     if (request !== this.#request) return false
     // Not earlier, because Node.js reads the headers until this point.
     removeUpgradeHeaders(request)

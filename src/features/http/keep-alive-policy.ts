@@ -11,49 +11,50 @@
  */
 
 /** Decay of the wait count per request, so that it covers roughly the last 100. */
-const waitDecay = 0.99
+const waitCountDecay = 0.99
 /** The limit is cut when the wait count exceeds this. */
-const maxWaits = 2
+const maxRecentWaits = 2
 /** Waits are ignored for this long after a change, because connections close only one at a time. */
-const settleMs = 1_000
+const ignoreWaitsAfterChangeMs = 1_000
 /** Waits are ignored for this long after startup, while V8 is still compiling the hot code. */
 const warmUpMs = 5_000
 /** The limit doubles after this long without a change. */
-const growAfterMs = 20_000
+const raiseLimitAfterMs = 20_000
 /** The limit also doubles after this many consecutive requests without a wait. */
-const growAfterRequests = 1_000
+const raiseLimitAfterRequests = 1_000
 /**
  * For all kids together. Each close leaves a port of the proxy in TIME_WAIT for a minute, and a
  * proxy has 28,000 ports per destination.
  */
 const maxClosesPerSecond = 400
 /** How far ahead a kid may spend its share of that rate. */
-const burstMs = 1_000
+const closeBurstMs = 1_000
 
 export interface KeepAlivePolicy {
   /** The maximum number of idle connections that the kid keeps. */
-  maxIdle: number
+  maxIdleConnections: number
   /** A decaying count of recent requests that had to wait. */
-  waits: number
-  /** Requests since the last wait or the last change of `maxIdle`. */
+  recentWaitCount: number
+  /** Requests since the last wait or the last change of `maxIdleConnections`. */
   requestsWithoutWait: number
-  /** When `maxIdle` last changed. */
+  /** When `maxIdleConnections` last changed. */
   changedAt: number
   /**
-   * The kid's share of `maxClosesPerSecond` is spent up to this time, which may be `burstMs` ahead.
+   * The kid's share of `maxClosesPerSecond` is spent up to this time, which may be `closeBurstMs`
+   * ahead.
    */
-  budgetSpentUntil: number
+  closeBudgetSpentUntil: number
 }
 
 /** A new kid keeps all its connections. */
 export function createKeepAlivePolicy(now: number): KeepAlivePolicy {
-  const changedAt = now + warmUpMs - settleMs
+  const changedAt = now + warmUpMs - ignoreWaitsAfterChangeMs
   return {
-    maxIdle: Number.POSITIVE_INFINITY,
-    waits: 0,
+    maxIdleConnections: Number.POSITIVE_INFINITY,
+    recentWaitCount: 0,
     requestsWithoutWait: 0,
     changedAt,
-    budgetSpentUntil: 0,
+    closeBudgetSpentUntil: 0,
   }
 }
 
@@ -63,9 +64,9 @@ export interface RequestStart {
   /** The request waited behind others although another kid was idle. */
   readonly hasWaited: boolean
   /** The number of other idle proxy connections in this kid. */
-  readonly idle: () => number
+  readonly countIdleConnections: () => number
   /** The maximum number of kids. */
-  readonly kids: number
+  readonly maxKids: number
 }
 
 /**
@@ -73,24 +74,29 @@ export interface RequestStart {
  */
 export function shouldCloseAfterResponse(
   policy: KeepAlivePolicy,
-  { now, hasWaited, idle, kids }: RequestStart,
+  { now, hasWaited, countIdleConnections, maxKids }: RequestStart,
 ): boolean {
   const ageMs = now - policy.changedAt
-  policy.waits = policy.waits * waitDecay + Number(hasWaited && ageMs >= settleMs)
+  policy.recentWaitCount =
+    policy.recentWaitCount * waitCountDecay + Number(hasWaited && ageMs >= ignoreWaitsAfterChangeMs)
   policy.requestsWithoutWait = hasWaited ? 0 : policy.requestsWithoutWait + 1
-  if (policy.waits > maxWaits) {
-    policy.maxIdle = policy.maxIdle > 1 ? 1 : 0
-    policy.waits = 0
+  if (policy.recentWaitCount > maxRecentWaits) {
+    policy.maxIdleConnections = policy.maxIdleConnections > 1 ? 1 : 0
+    policy.recentWaitCount = 0
     policy.requestsWithoutWait = 0
     policy.changedAt = now
-  } else if (ageMs >= growAfterMs || policy.requestsWithoutWait >= growAfterRequests) {
-    policy.maxIdle = Math.max(1, policy.maxIdle * 2)
+  } else if (ageMs >= raiseLimitAfterMs || policy.requestsWithoutWait >= raiseLimitAfterRequests) {
+    policy.maxIdleConnections = Math.max(1, policy.maxIdleConnections * 2)
     policy.requestsWithoutWait = 0
     policy.changedAt = now
   }
-  if (policy.maxIdle === Number.POSITIVE_INFINITY || kids === 1) return false
-  if (policy.budgetSpentUntil > now + burstMs || idle() < policy.maxIdle) return false
-  policy.budgetSpentUntil =
-    Math.max(policy.budgetSpentUntil, now) + (kids * 1_000) / maxClosesPerSecond
+  if (policy.maxIdleConnections === Number.POSITIVE_INFINITY || maxKids === 1) return false
+  if (
+    policy.closeBudgetSpentUntil > now + closeBurstMs ||
+    countIdleConnections() < policy.maxIdleConnections
+  )
+    return false
+  policy.closeBudgetSpentUntil =
+    Math.max(policy.closeBudgetSpentUntil, now) + (maxKids * 1_000) / maxClosesPerSecond
   return true
 }

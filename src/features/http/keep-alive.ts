@@ -15,7 +15,7 @@ import type { HttpLimits } from './limits/limits.js'
 import { isForwarded, proxyKeepAliveMs } from './limits/proxy-keep-alive.js'
 import type { ProxyConnections } from './proxy-connections.js'
 import { isRequestComplete } from './request-headers.js'
-import type { Response, Responses } from './responses.js'
+import type { ConnectionResponses, Response } from './responses.js'
 
 /** The keep-alive state that all connections of a server share. */
 export interface ServerKeepAlive {
@@ -35,14 +35,19 @@ export class KeepAlive implements RequestFacts {
   readonly #server: ServerKeepAlive
   readonly #slot: Slot
   readonly #progress: ClientProgress
-  readonly #responses: Responses
+  readonly #responses: ConnectionResponses
   /** Whether we turned off the keep-alive that the client requested for the latest response. */
   #isForcedClose = false
   #isCloseCounted = false
   /** True until the first request is dispatched. */
   #isFirstRequest = true
 
-  constructor(server: ServerKeepAlive, slot: Slot, progress: ClientProgress, responses: Responses) {
+  constructor(
+    server: ServerKeepAlive,
+    slot: Slot,
+    progress: ClientProgress,
+    responses: ConnectionResponses,
+  ) {
     this.#server = server
     this.#slot = slot
     this.#progress = progress
@@ -51,9 +56,12 @@ export class KeepAlive implements RequestFacts {
 
   /** Whether the latest response has been sent with `Connection: close`. */
   get hasSentClose(): boolean {
-    const { latest } = this.#responses
+    const { latestResponse } = this.#responses
     // The connection closes even if the app sets `Connection: keep-alive` itself.
-    return latest?._last === true || (this.#isForcedClose && latest?.headersSent === true)
+    return (
+      latestResponse?._last === true ||
+      (this.#isForcedClose && latestResponse?.headersSent === true)
+    )
   }
 
   /** Call this for a new request, before its response becomes the latest. */
@@ -67,7 +75,7 @@ export class KeepAlive implements RequestFacts {
       response._keepAliveTimeout = proxyKeepAliveMs
     }
     // The request is pipelined, so the previous response must not close the connection after all.
-    const { latest: previous } = this.#responses
+    const { latestResponse: previous } = this.#responses
     if (this.#isForcedClose && previous?.headersSent === false) previous.shouldKeepAlive = true
     this.#isForcedClose = false
   }
@@ -77,11 +85,11 @@ export class KeepAlive implements RequestFacts {
    * the pipelined requests behind it would be lost. Call this before the request is dispatched.
    */
   closeAfterIfNeeded(response: Response, now: number): void {
-    if (response !== this.#responses.latest) return
+    if (response !== this.#responses.latestResponse) return
     if (!response.shouldKeepAlive) this.#skipLingering(response)
     else {
       const reason = this.#findCloseReason(now)
-      if (reason !== undefined) this.#closeAfter(response, reason)
+      if (reason !== undefined) this.#closeAfterResponse(response, reason)
     }
     this.#isFirstRequest = false
   }
@@ -103,11 +111,11 @@ export class KeepAlive implements RequestFacts {
     if (!this.#isFirstRequest) this.waitedMs = slot.measureWaitMs(now)
     this.exceedsProxyLimit =
       this.waitedMs < longWaitMs &&
-      proxies.exceedsLimit(this.#progress, this.waitedMs > 0, slot.parking.maxKids, now)
+      proxies.exceedsProxyLimit(this.#progress, this.waitedMs > 0, slot.parking.maxKids, now)
     return closeReason(slot, this)
   }
 
-  #closeAfter(response: Response, reason: CloseReason): void {
+  #closeAfterResponse(response: Response, reason: CloseReason): void {
     const { parking } = this.#slot
     response.shouldKeepAlive = false
     this.#isForcedClose = true
@@ -136,7 +144,10 @@ export class KeepAlive implements RequestFacts {
    */
   #isKeepAliveTimer(timeoutMs: number): boolean {
     if (!this.#server.isKeepAliveDelay(timeoutMs)) return false
-    return this.#progress.phase !== 'upgraded' && this.#responses.latest?.writableFinished === true
+    return (
+      this.#progress.phase !== 'upgraded' &&
+      this.#responses.latestResponse?.writableFinished === true
+    )
   }
 
   /**

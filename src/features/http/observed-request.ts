@@ -21,21 +21,21 @@ export function observeRequest(
 }
 
 export class ObservedHttpRequest implements ObservedRequest {
-  readonly begun: number
+  readonly startedAt: number
   readonly kid: Kid
   /** Saved, because with HTTP/2 it is no longer available when the response ends. */
   readonly socket: Socket
   /** Saved, because apps modify the request: routers strip their mount path from `url`. */
   readonly method: string
   readonly url: string
-  ended = 0
+  endedAt = 0
   status = 0
   readonly #response: ServerResponse
   readonly #observerData: unknown[]
 
-  constructor(response: ServerResponse, begun: number, kid: Kid) {
+  constructor(response: ServerResponse, startedAt: number, kid: Kid) {
     const { method = '', url = '', socket } = response.req
-    this.begun = begun
+    this.startedAt = startedAt
     this.kid = kid
     this.socket = socket
     this.method = method
@@ -46,7 +46,7 @@ export class ObservedHttpRequest implements ObservedRequest {
 
   /** Reports the end of the response. `fallbackStatus` is used if no headers were sent. */
   end(fallbackStatus: number, now = performance.now()): void {
-    this.ended = now
+    this.endedAt = now
     this.status = this.sentStatus ?? fallbackStatus
     reportResponseEnd(this, this.#observerData)
   }
@@ -74,7 +74,7 @@ export class ObservedHttpRequest implements ObservedRequest {
     return undefined
   }
 
-  get waited(): number | undefined {
+  get queuedMs(): number | undefined {
     return this.kid.waited
   }
 

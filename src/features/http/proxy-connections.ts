@@ -23,17 +23,22 @@ export class ProxyConnections {
    * Records a request of any client. Returns whether it is from a proxy that has enough other idle
    * connections to this kid. `kids` is the maximum number of kids.
    */
-  exceedsLimit(connection: ClientProgress, hasWaited: boolean, kids: number, now: number): boolean {
+  exceedsProxyLimit(
+    connection: ClientProgress,
+    hasWaited: boolean,
+    maxKids: number,
+    now: number,
+  ): boolean {
     if (!this.#connections.has(connection)) return false
     return shouldCloseAfterResponse(this.#keepAlivePolicy, {
       now,
       hasWaited,
-      idle: this.#countIdle,
-      kids,
+      countIdleConnections: this.#countIdleConnections,
+      maxKids,
     })
   }
 
-  readonly #countIdle = (): number => {
+  readonly #countIdleConnections = (): number => {
     let count = 0
     for (const { idleSince } of this.#connections) if (idleSince !== undefined) count++
     return count

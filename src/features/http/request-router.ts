@@ -4,7 +4,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { IncomingHttpHeaders, ServerHttp2Stream } from 'node:http2'
 import type { Socket } from 'node:net'
 import type { Kid } from '../../kid/runtime/handler/handler.js'
-import { routerOfServer } from '../../kid/runtime/handler/shared-symbols.js'
+import { serverRouterKey } from '../../kid/runtime/handler/shared-symbols.js'
 
 /**
  * Takes over a request, which then needs no slot and is not reported to observers. It may still
@@ -39,15 +39,15 @@ export interface RequestRouter {
 }
 
 interface RoutedServer {
-  [routerOfServer]?: RequestRouter
+  [serverRouterKey]?: RequestRouter
 }
 
 /** Routes all further requests of a server. */
 export function setRouter(server: object, router: RequestRouter): void {
-  Object.defineProperty(server, routerOfServer, { value: router, configurable: true })
+  Object.defineProperty(server, serverRouterKey, { value: router, configurable: true })
 }
 
 /** The router of a server, if it has one. */
 export function routerOf(server: object): RequestRouter | undefined {
-  return (server as RoutedServer)[routerOfServer]
+  return (server as RoutedServer)[serverRouterKey]
 }

@@ -4,7 +4,7 @@
  */
 
 import type { Socket } from 'node:net'
-import { afterNextPoll } from '../../kid/runtime/handler/after-poll.js'
+import { afterNextPollPhase } from '../../kid/runtime/handler/after-poll.js'
 import type { ConnectionSocket } from '../handlers/sockets/connection-socket.js'
 
 /** What `RequestWait` needs to know about its request. */
@@ -24,16 +24,16 @@ export class RequestWait {
   /** Undefined while the request is still waiting. */
   #waitedMs: number | undefined
   /** Delivers the withheld EOF, on which Node.js aborts the request and drops its body. */
-  #resumeEnd: (() => void) | undefined
+  #deliverWithheldEof: (() => void) | undefined
   /** Emits the withheld `clientError` for a timeout. Returns whether the app handled it. */
-  #reportTimeout: (() => boolean) | undefined
+  #emitWithheldTimeout: (() => boolean) | undefined
 
   constructor(socket: Socket, request: WaitingRequest) {
     this.#socket = socket
     this.#request = request
     const holdsEnd = (resume: () => void) => {
       if (!request.runsWithoutClient()) return false
-      this.#resumeEnd ??= resume
+      this.#deliverWithheldEof ??= resume
       return true
     }
     this.#socket.holdsEnd = holdsEnd
@@ -48,8 +48,8 @@ export class RequestWait {
     // Restart `server.timeout`.
     if (socket.timeout) socket.setTimeout(socket.timeout)
     // As in plain Node.js, the app gets the request before the next read finds the EOF.
-    if (this.#resumeEnd !== undefined) afterNextPoll(this.#resumeEnd)
-    if (this.#reportTimeout !== undefined) this.#timeOutLater()
+    if (this.#deliverWithheldEof !== undefined) afterNextPollPhase(this.#deliverWithheldEof)
+    if (this.#emitWithheldTimeout !== undefined) this.#timeOutLater()
   }
 
   /**
@@ -57,10 +57,10 @@ export class RequestWait {
    * slot. Returns false if it cannot be extended.
    */
   postponeTimeout(report: () => boolean): boolean {
-    if (this.#reportTimeout !== undefined) return false
+    if (this.#emitWithheldTimeout !== undefined) return false
     // This request is complete, so the timeout is for the headers of the next one.
     if (this.#waitedMs !== undefined && this.#request.isComplete()) return false
-    this.#reportTimeout = report
+    this.#emitWithheldTimeout = report
     if (this.#waitedMs !== undefined) this.#timeOutLater()
     return true
   }
@@ -68,7 +68,7 @@ export class RequestWait {
   #timeOutLater(): void {
     const socket = this.#socket
     setTimeout(() => {
-      if (socket.destroyed || this.#request.isComplete() || this.#reportTimeout?.()) return
+      if (socket.destroyed || this.#request.isComplete() || this.#emitWithheldTimeout?.()) return
       // Node's default behavior without a `clientError` listener.
       if (socket.writable && !this.#request.hasResponse()) socket.write(requestTimeoutResponse)
       socket.destroy()

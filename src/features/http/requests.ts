@@ -7,22 +7,22 @@ import { EventEmitter } from 'node:events'
 import type { IncomingMessage, Server, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
 import type { Kid } from '../../kid/runtime/handler/handler.js'
-import { kidOfSocket } from '../../kid/runtime/handler/shared-symbols.js'
+import { socketKidKey } from '../../kid/runtime/handler/shared-symbols.js'
 import { isClientAbortError } from '../handlers/client-abort.js'
 import { countCloseListeners, trackPendingResponse } from './abandoned.js'
 
 interface TaggedSocket {
-  readonly [kidOfSocket]?: Kid
+  readonly [socketKidKey]?: Kid
 }
 
 /** Whether an HTTP/1 or HTTP/2 request arrived on a connection that preforkd accepted. */
 export function isPreforkdRequest(request: { readonly socket?: Socket }): boolean {
-  return (request.socket as TaggedSocket | undefined)?.[kidOfSocket] !== undefined
+  return (request.socket as TaggedSocket | undefined)?.[socketKidKey] !== undefined
 }
 
 /** The kid that serves a request. Throws Error if the request did not come through preforkd. */
 export function kidOf(request: { readonly socket: Socket }): Kid {
-  const kid = (request.socket as TaggedSocket)[kidOfSocket]
+  const kid = (request.socket as TaggedSocket)[socketKidKey]
   if (kid === undefined) {
     throw new Error('kidOf: this request did not arrive on a preforkd connection')
   }
@@ -72,7 +72,7 @@ export function trackListenerPromises(server: Server): void {
   for (const listener of listeners) {
     const wrapper = function (this: Server, ...args: Parameters<AppRequestListener>) {
       const [request, response] = args
-      // Programs may emit server events themselves, with their own objects.
+      // Apps may emit server events themselves, with their own objects.
       if (!isPreforkdRequest(request)) return Reflect.apply(listener, this, args)
       const closeListenersBefore = countCloseListeners(response)
       const returnValue = Reflect.apply(listener, this, args)

@@ -26,6 +26,6 @@ export function classifyResponse(head: RequestHead, contentType: string): Respon
 }
 
 /** A connection counts as its most demanding response. */
-export function mostDemanding(kinds: readonly ResponseKind[]): ResponseKind | undefined {
+export function mostDemandingKind(kinds: readonly ResponseKind[]): ResponseKind | undefined {
   return responseKinds.find((kind) => kinds.includes(kind))
 }

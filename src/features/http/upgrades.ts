@@ -3,7 +3,7 @@
 import type { IncomingMessage, Server } from 'node:http'
 import type { Socket } from 'node:net'
 import type { Kid } from '../../kid/runtime/handler/handler.js'
-import { connectionOf } from './connection.js'
+import { httpConnectionOf } from './connection.js'
 import { isRequestComplete, withoutUpgradeHeaders } from './request-headers.js'
 import { routerOf } from './request-router.js'
 import { connectionEventName } from './server/server-kinds.js'
@@ -30,7 +30,7 @@ const httpVersionPattern = /^(h2c?|HTTP\/[\d.]+|TLS\/[\d.]+)$/i
  * only a complete request can be unshifted. For any other, `shouldUpgradeCallback` declines in
  * advance.
  */
-const parsesBodies = Number.parseInt(process.versions.node, 10) >= 26
+const nodeParsesUpgradeBodies = Number.parseInt(process.versions.node, 10) >= 26
 
 /**
  * Wraps `shouldUpgradeCallback`, so that Node.js treats an upgrade to another HTTP version as an
@@ -40,10 +40,10 @@ export function declineHttpVersionUpgrades(
   server: Server & { shouldUpgradeCallback?: (request: IncomingMessage) => boolean },
 ): void {
   const originalCallback = server.shouldUpgradeCallback
-  if (!parsesBodies || originalCallback === undefined) return
+  if (!nodeParsesUpgradeBodies || originalCallback === undefined) return
   server.shouldUpgradeCallback = (request) => {
     if (!originalCallback.call(server, request)) return false
-    const connection = connectionOf(request.socket)
+    const connection = httpConnectionOf(request.socket)
     if (connection === undefined || !isHttpVersionUpgrade(request) || isRequestComplete(request))
       return true
     // NaN for a chunked body.
@@ -58,7 +58,7 @@ export function declineHttpVersionUpgrades(
 /** Registers a module's `upgrade` export as the server's `upgrade` listener. */
 export function addUpgradeListener(server: Server, upgrade: Upgrade): void {
   server.on('upgrade', async (request: IncomingMessage, socket: Socket, head: Buffer) => {
-    const kid = connectionOf(socket)?.kid
+    const kid = httpConnectionOf(socket)?.kid
     if (kid === undefined) return
     const writtenBytes = socket.bytesWritten
     try {
@@ -89,7 +89,7 @@ export function handleUpgrade(
   dispatch: () => boolean,
   onUpgraded?: (socket: Socket, kid: Kid) => void,
 ): boolean {
-  const connection = connectionOf(socket)
+  const connection = httpConnectionOf(socket)
   if (connection === undefined) return dispatch()
   // Nothing new starts after a `Connection: close` response.
   if (connection.isClosing) return true
@@ -118,14 +118,14 @@ function reparseWithoutUpgrade(
   socket: Socket,
   head: Buffer,
 ): void {
-  const connection = connectionOf(socket)
+  const connection = httpConnectionOf(socket)
   if (connection === undefined || socket.destroyed) return
   connection.reparseAfterResponses(() => {
     const plainRequestHead = Buffer.from(
       serializeHead(request, withoutUpgradeHeaders(request.rawHeaders)),
       'latin1',
     )
-    socket.unshift(Buffer.concat([plainRequestHead, parsedBody(request), head]))
+    socket.unshift(Buffer.concat([plainRequestHead, reencodeParsedBody(request), head]))
     server.emit(connectionEventName(server, socket), socket)
   })
 }
@@ -134,9 +134,9 @@ function reparseWithoutUpgrade(
  * Re-encodes the body that the parser has consumed. Before Node.js 26 the body is still in the
  * socket.
  */
-function parsedBody(request: IncomingMessage): Buffer {
-  const body: Buffer = (parsesBodies && request.read()) || Buffer.alloc(0)
-  if (!parsesBodies || request.headers['transfer-encoding'] === undefined) return body
+function reencodeParsedBody(request: IncomingMessage): Buffer {
+  const body: Buffer = (nodeParsesUpgradeBodies && request.read()) || Buffer.alloc(0)
+  if (!nodeParsesUpgradeBodies || request.headers['transfer-encoding'] === undefined) return body
   const chunk = body.length === 0 ? [] : [`${body.length.toString(16)}\r\n`, body, '\r\n']
   return Buffer.concat([...chunk, '0\r\n\r\n'].map((part) => Buffer.from(part)))
 }

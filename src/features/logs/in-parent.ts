@@ -5,7 +5,7 @@
 
 import { isatty } from 'node:tty'
 import type { DestinationStream, LoggerOptions } from 'pino'
-import { reasonOf } from '../../common/errors.js'
+import { firstLineOfError } from '../../common/errors.js'
 import type { EventLogger } from '../../common/log-events.js'
 import { parseJsonObject } from '../../parent/reporting/json-object.js'
 import {
@@ -25,13 +25,13 @@ const stderrFd = 2
 
 /** @throws UsageError if the file cannot be opened safely */
 export function openLog(options: LogOptions): Log {
-  const lines = options.logSeverity === 'on' ? namedLevelOptions : {}
-  if (options.logFile !== undefined) return openFileLog(options.logFile, options, lines)
-  if (!isatty(stderrFd)) return openOnStderr(options, { lines })
+  const pinoOptions = options.logSeverity === 'on' ? severityPinoOptions : {}
+  if (options.logFile !== undefined) return openFileLog(options.logFile, options, pinoOptions)
+  if (!isatty(stderrFd)) return openOnStderr(options, { pinoOptions })
   const hasColors = !process.env.NO_COLOR
   return {
     ...openOnStderr(options, {
-      through: (destination) =>
+      wrapDestination: (destination) =>
         prettyDestination(destination, hasColors, options.name !== undefined),
     }),
     hasColors,
@@ -52,7 +52,7 @@ const severityNames: Readonly<Record<number, string>> = {
  * Google Cloud reads only `severity`. Loki uses `severity` or `level`, whichever it finds first, so
  * `level` must not stay a number. A `severity` that the app has logged itself is kept.
  */
-const namedLevelOptions: LoggerOptions = {
+const severityPinoOptions: LoggerOptions = {
   formatters: { level: (label) => ({ level: label }) },
   mixin: (_, level) => ({ severity: severityNames[level] }),
 }
@@ -62,14 +62,14 @@ function openFileLog(path: string, options: LogOptions, lines: LoggerOptions): L
   const rotation = createRotation(logMaxSize, logMaxFiles, (text) =>
     logger.error({ event: 'log.rotation_failed' }, text),
   )
-  const onLoss = (lost: number, cause: string) => logDroppedLines(logger, lost, cause)
-  const file = openLogFile(path, onLoss, 'logFile', rotation)
+  const onLinesLost = (lost: number, cause: string) => logDroppedLines(logger, lost, cause)
+  const file = openLogFile(path, onLinesLost, 'logFile', rotation)
   const logger = createLogger(file, options, lines)
   return {
     logger,
     isSeparateFromStderr: true,
-    dropped: () => file.dropped,
-    losses: file,
+    droppedLines: () => file.droppedLines,
+    lostLines: file,
     writeRaw: (_, bytes) => file.write(bytes),
     reopen: () => reopenLogFile(file, 'log file', logger),
     close: () => closeLog(logger, file),
@@ -89,7 +89,7 @@ export function reopenLogFile(
     logger.info({ event }, `reopened ${description} ${file.path}`)
   } catch (error) {
     const event = description === 'log file' ? 'log.reopen_failed' : 'access_log.reopen_failed'
-    logger.error({ event }, `goes on with the old ${description}: ${reasonOf(error)}`)
+    logger.error({ event }, `goes on with the old ${description}: ${firstLineOfError(error)}`)
   }
 }
 

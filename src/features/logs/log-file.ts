@@ -4,11 +4,11 @@
  */
 
 import { constants, fchmodSync, fchownSync, fstatSync, openSync } from 'node:fs'
-import { reasonOf } from '../../common/errors.js'
-import { LineWriter, type OnLoss } from '../../parent/reporting/line-writer.js'
+import { firstLineOfError } from '../../common/errors.js'
+import { LineWriter, type OnLinesLost } from '../../parent/reporting/line-writer.js'
 import { openSafely } from '../../system/files/safe-files.js'
-import { type Rotation, rotateIfFull } from './rotation.js'
-import { moveOutput } from './system/standard-streams.js'
+import { type LogRotation, rotateIfFull } from './rotation.js'
+import { moveStdioToNewFile } from './system/standard-streams.js'
 
 const openFlags = constants.O_WRONLY | constants.O_APPEND | constants.O_CREAT
 
@@ -19,8 +19,8 @@ type LogFileOption = 'logFile' | 'accessLog'
 
 export class LogFile extends LineWriter {
   readonly path: string
-  readonly #option: LogFileOption
-  readonly #rotation: Rotation | undefined
+  readonly #optionName: LogFileOption
+  readonly #rotation: LogRotation | undefined
   /** The file that was opened last. */
   #fd: number
   #isRotationFailing = false
@@ -29,14 +29,14 @@ export class LogFile extends LineWriter {
   constructor(
     path: string,
     fd: number,
-    onLoss?: OnLoss,
-    option: LogFileOption = 'logFile',
-    rotation?: Rotation,
+    onLoss?: OnLinesLost,
+    optionName: LogFileOption = 'logFile',
+    rotation?: LogRotation,
   ) {
     super(fd, onLoss, path === '-' ? undefined : path)
     this.path = path
     this.#fd = fd
-    this.#option = option
+    this.#optionName = optionName
     this.#rotation = rotation
   }
 
@@ -47,14 +47,15 @@ export class LogFile extends LineWriter {
    * @throws UsageError with the reason; the old file then stays in use
    */
   reopen(): void {
-    const fd = createLike(this.path, this.#fd) ?? openForAppending(this.path, this.#option)
+    const fd =
+      createFileWithSameOwner(this.path, this.#fd) ?? openForAppending(this.path, this.#optionName)
     try {
-      moveOutput(this.#fd, fd)
+      moveStdioToNewFile(this.#fd, fd)
     } catch {
       // An embedding program may have closed its standard streams. The log does not need them.
     }
     this.#fd = fd
-    this.switchTo(fd)
+    this.switchToFile(fd)
   }
 
   protected override prepareWrite(byteCount: number): Promise<void> | undefined {
@@ -62,7 +63,7 @@ export class LogFile extends LineWriter {
   }
 
   /** Also follows a rotation by another process. After a failure, the old file stays in use. */
-  async #rotate(byteCount: number, rotation: Rotation): Promise<void> {
+  async #rotate(byteCount: number, rotation: LogRotation): Promise<void> {
     try {
       const inode = await rotateIfFull(this.path, byteCount, rotation)
       if (inode !== fstatSync(this.#fd, { bigint: true }).ino) this.reopen()
@@ -70,7 +71,9 @@ export class LogFile extends LineWriter {
     } catch (error) {
       if (this.#isRotationFailing) return
       this.#isRotationFailing = true
-      rotation.onFailure(`cannot rotate ${this.path}, so it keeps growing: ${reasonOf(error)}`)
+      rotation.onFailure(
+        `cannot rotate ${this.path}, so it keeps growing: ${firstLineOfError(error)}`,
+      )
     }
   }
 }
@@ -81,9 +84,9 @@ export class LogFile extends LineWriter {
  */
 export function openLogFile(
   path: string,
-  onLoss?: OnLoss,
+  onLoss?: OnLinesLost,
   option?: LogFileOption,
-  rotation?: Rotation,
+  rotation?: LogRotation,
 ): LogFile {
   if (path === '-') return new LogFile(path, stdoutFd, onLoss, option)
   return new LogFile(path, openForAppending(path, option), onLoss, option, rotation)
@@ -93,7 +96,7 @@ export function openLogFile(
  * Creates a file with the mode, owner and group of `oldFd`, like logrotate's `create`. Returns
  * undefined if that fails, as it does if the file exists.
  */
-function createLike(path: string, oldFd: number): number | undefined {
+function createFileWithSameOwner(path: string, oldFd: number): number | undefined {
   const { mode, uid, gid } = fstatSync(oldFd)
   let fd: number
   try {
@@ -104,13 +107,14 @@ function createLike(path: string, oldFd: number): number | undefined {
   }
   // Only root can change the owner, and only a member can set the group.
   const hasGroup =
-    succeeds(() => fchownSync(fd, uid, gid)) || succeeds(() => fchownSync(fd, -1, gid))
+    runsWithoutError(() => fchownSync(fd, uid, gid)) ||
+    runsWithoutError(() => fchownSync(fd, -1, gid))
   // This fails on file systems without modes.
-  succeeds(() => fchmodSync(fd, mode & (hasGroup ? 0o777 : 0o707)))
+  runsWithoutError(() => fchmodSync(fd, mode & (hasGroup ? 0o777 : 0o707)))
   return fd
 }
 
-function succeeds(action: () => void): boolean {
+function runsWithoutError(action: () => void): boolean {
   try {
     action()
     return true

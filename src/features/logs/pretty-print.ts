@@ -34,13 +34,13 @@ export function prettyPrint(line: JsonObject, hasColours: boolean, hasServerName
   const texts = stream === undefined ? [lines.join('\n')] : lines
   const format = (text: string) =>
     hasColours
-      ? `\x1b[2m${clockTime}\x1b[0m \x1b[${colour}m${text.startsWith('ready: ') ? linkAddresses(text) : text}\x1b[0m\n`
+      ? `\x1b[2m${clockTime}\x1b[0m \x1b[${colour}m${text.startsWith('ready: ') ? hyperlinkAddresses(text) : text}\x1b[0m\n`
       : `${clockTime} ${stream === undefined ? prefix : ''}${text}\n`
   return texts.map(format).join('')
 }
 
 /** Wraps addresses in OSC 8 hyperlinks, which terminals make clickable. */
-function linkAddresses(text: string): string {
+function hyperlinkAddresses(text: string): string {
   return text.replace(LISTEN_ADDRESS_PATTERN, (address, host: string, port: string) => {
     const url = `http://${wildcardHosts.has(host) ? 'localhost' : host}:${port}`
     return `\x1b]8;;${url}\x1b\\${address}\x1b]8;;\x1b\\`

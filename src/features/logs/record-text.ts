@@ -8,7 +8,15 @@ import { sanitizeLine } from '../../parent/kids/sanitize.js'
 import type { JsonObject } from '../../parent/reporting/json-object.js'
 
 /** The fields that every line has, or that get their own place in the text. */
-const placedFields = new Set(['level', 'severity', 'time', 'pid', 'kid', 'stream', 'msg'])
+const fieldsWithFixedPosition = new Set([
+  'level',
+  'severity',
+  'time',
+  'pid',
+  'kid',
+  'stream',
+  'msg',
+])
 
 export interface RecordStyle {
   /** Whether to keep the colors in a kid's output. */
@@ -34,7 +42,7 @@ export function formatRecordLines(record: Readonly<JsonObject>, style: RecordSty
   // The message says the same as one of preforkd's events. An app's event may be all that it logs.
   const isOwnEvent = typeof event === 'string' && event.startsWith(kidEventPrefix)
   const isShown = (name: string) =>
-    placedFields.has(name) ||
+    fieldsWithFixedPosition.has(name) ||
     (name === 'name' && style.hasServerName) ||
     (name === 'message' && isMessageRepeated) ||
     (name === 'event' && isOwnEvent) ||

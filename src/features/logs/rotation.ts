@@ -5,7 +5,7 @@ import { defaultMaxFiles } from '../../options/definitions/log-files.js'
 import { withPathLock } from '../../system/sockets/socket-file.js'
 
 /** When to rotate a file, and how many old files to keep. */
-export interface Rotation {
+export interface LogRotation {
   readonly maxBytes: number
   readonly maxFiles: number
   /** Receives one sentence when rotation begins to fail. */
@@ -16,8 +16,8 @@ export interface Rotation {
 export function createRotation(
   maxBytes: number | undefined,
   maxFiles: number | undefined,
-  onFailure: Rotation['onFailure'],
-): Rotation | undefined {
+  onFailure: LogRotation['onFailure'],
+): LogRotation | undefined {
   if (maxBytes === undefined) return undefined
   return { maxBytes, maxFiles: maxFiles ?? defaultMaxFiles, onFailure }
 }
@@ -38,7 +38,7 @@ export function rotatedPath(path: string, number: number): string {
 export async function rotateIfFull(
   path: string,
   byteCount: number,
-  { maxBytes, maxFiles }: Rotation,
+  { maxBytes, maxFiles }: LogRotation,
 ): Promise<bigint | undefined> {
   const inspectFile = async () => {
     const stats = await stat(path, { bigint: true }).catch(ignoreMissingFile)
@@ -50,13 +50,13 @@ export async function rotateIfFull(
   return withPathLock(path, async () => {
     const locked = await inspectFile()
     if (!locked.isFull) return locked.inode
-    await shiftFiles(path, maxFiles)
+    await shiftRotatedFiles(path, maxFiles)
     return undefined
   })
 }
 
 /** Shifts only up to the first free number, so that repeated failures do not push out old files. */
-async function shiftFiles(path: string, maxFiles: number): Promise<void> {
+async function shiftRotatedFiles(path: string, maxFiles: number): Promise<void> {
   let last = 1
   while (last < maxFiles && (await stat(rotatedPath(path, last)).catch(ignoreMissingFile))) last++
   for (let number = last; number > 0; number--) {

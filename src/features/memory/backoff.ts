@@ -5,7 +5,7 @@
  */
 
 /** A replacement is early if it comes within this time after the limit began to apply. */
-const earlyMs = 10_000
+const earlyReplacementWindowMs = 10_000
 /** The backoff begins after this many early replacements in a row. */
 const maxEarlyReplacements = 3
 /** The grace period doubles between these. It stays short, because the cause may be a fast leak. */
@@ -16,11 +16,11 @@ const maxGraceMs = 60_000
 export class ReplacementBackoff {
   /** How long after its start a kid may exceed the limit. */
   #graceMs = 0
-  #earlyCount = 0
+  #earlyReplacementCount = 0
   #lastReplacedAt = Number.NEGATIVE_INFINITY
 
   /** Whether the limit applies to a kid that came up at `upAt`. */
-  isLimited(upAt: number, now: number): boolean {
+  doesLimitApply(upAt: number, now: number): boolean {
     return now - upAt >= this.#graceMs
   }
 
@@ -29,8 +29,9 @@ export class ReplacementBackoff {
     // Kids that started together reach the limit together, and count once.
     if (upAt <= this.#lastReplacedAt) return 0
     this.#lastReplacedAt = now
-    this.#earlyCount = now - upAt < this.#graceMs + earlyMs ? this.#earlyCount + 1 : 0
-    const doublings = this.#earlyCount - maxEarlyReplacements
+    this.#earlyReplacementCount =
+      now - upAt < this.#graceMs + earlyReplacementWindowMs ? this.#earlyReplacementCount + 1 : 0
+    const doublings = this.#earlyReplacementCount - maxEarlyReplacements
     this.#graceMs = doublings < 0 ? 0 : Math.min(maxGraceMs, minGraceMs * 2 ** doublings)
     return this.#graceMs
   }

@@ -9,15 +9,15 @@ import type { KidFeature } from '../../kid/lifecycle/feature.js'
 import type { KidProcess } from '../../kid/lifecycle/kid-process.js'
 import { minDefaultOldSpaceBytes, oldSpaceLimit, readHeapFlags } from './kid/heap-limit.js'
 import { HeapSampler } from './kid/heap-sampler.js'
-import { type HeapMessage, type HeapReading, highHeapShare, splitMessage } from './protocol.js'
+import { type HeapMessage, type HeapReading, heapShareToReport, splitMessage } from './protocol.js'
 
 /** NODE_PERFORMANCE_GC_MAJOR of node:perf_hooks. */
-const majorCollection = 4
+const majorGcKind = 4
 
 export function attach(kid: KidProcess): KidFeature {
   // Read now, because the app may change the environment for its child processes.
   const flags = readHeapFlags(process.env.NODE_OPTIONS ?? '', process.execArgv, readMemorySize)
-  const minHighBytes = highHeapShare * (flags.oldSpace ?? minDefaultOldSpaceBytes)
+  const minHighBytes = heapShareToReport * (flags.oldSpaceBytes ?? minDefaultOldSpaceBytes)
   let initial = 0
   let aliveBytes = 0
   let sampler: HeapSampler | undefined
@@ -42,28 +42,28 @@ export function attach(kid: KidProcess): KidFeature {
     const { heapUsed } = process.memoryUsage()
     const reading = heapUsed < minHighBytes ? undefined : readHeap()
     aliveBytes = reading?.used ?? heapUsed
-    sampler?.recordCollection(aliveBytes)
-    if (reading && reading.used >= highHeapShare * reading.limit && kid.isUp) send(reading)
+    sampler?.recordGarbageCollection(aliveBytes)
+    if (reading && reading.used >= heapShareToReport * reading.limit && kid.isUp) send(reading)
   }
 
-  kid.onHeapCommand = skipOnError((command) => {
+  kid.onHeapCommand = ignoreErrors((command) => {
     if (command === 'sample') sampler ??= new HeapSampler(aliveBytes)
-    else if (command === 'profile') sampler?.profile(readHeap).then(send, () => {})
+    else if (command === 'profile') sampler?.takeProfile(readHeap).then(send, () => {})
     else {
       sampler?.stop()
       sampler = undefined
     }
   })
-  const observe = skipOnError(() => {
+  const observe = ignoreErrors(() => {
     initial = process.memoryUsage().heapUsed
     aliveBytes = initial
-    const onEntries = skipOnError((entries: PerformanceObserverEntryList) => {
-      const isMajor = (entry: object) => Reflect.get(entry, 'detail').kind === majorCollection
+    const onEntries = ignoreErrors((entries: PerformanceObserverEntryList) => {
+      const isMajor = (entry: object) => Reflect.get(entry, 'detail').kind === majorGcKind
       if (entries.getEntries().some(isMajor)) onMajorCollection()
     })
     new PerformanceObserver(onEntries).observe({ type: 'gc' })
   })
-  return { loaded: () => observe(undefined) }
+  return { onHandlerLoaded: () => observe(undefined) }
 }
 
 function readMemorySize(): number {
@@ -75,7 +75,7 @@ function readMemorySize(): number {
  * `process.memoryUsage()` throws if the kid has no descriptor left, or there is no /proc. A missed
  * measurement must not crash the app.
  */
-function skipOnError<Argument>(
+function ignoreErrors<Argument>(
   measure: (argument: Argument) => void,
 ): (argument: Argument) => void {
   return (argument) => {

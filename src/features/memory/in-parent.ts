@@ -1,4 +1,6 @@
-/** Limits the number of kids by available memory, and recycles kids that leak or exceed `maxRss`. */
+/**
+ * Limits the number of kids by available memory, and recycles kids that leak or exceed `maxRss`.
+ */
 
 import { UsageError } from '../../common/errors.js'
 import { oldestDrainingKid } from '../../core/kids/termination.js'
@@ -6,22 +8,22 @@ import { switchesAtOnce } from '../../core/rollout/strategies.js'
 import type { Options } from '../../options/registry.js'
 import type { MemoryLimits, ParentFeature } from '../../parent/loop/features.js'
 import type { ParentView } from '../../parent/loop/parent-view.js'
-import type { StatusSource } from '../../parent/reporting/figures.js'
+import type { StatusSource } from '../../parent/reporting/feature-stats.js'
 import type { ServerView } from '../../parent/server/server-view.js'
 import { createOomKillDetector } from '../../system/processes/oom-kills.js'
 import { privateBytes } from '../../system/processes/process-memory.js'
-import { memoryShortageLine } from './advice.js'
 import { LeakGuard } from './leaks/guard.js'
 import { createMaxRssCheck } from './max-rss.js'
-import { memoryForKids, roomForKids } from './memory.js'
+import { availableBytesForKids, memoryForKids } from './memory.js'
+import { memoryShortageLine } from './memory-warnings.js'
 
 export function limitMemory(
   server: ServerView,
-): ParentFeature & MemoryLimits & StatusSource & Pick<LeakGuard, 'sample'> {
+): ParentFeature & MemoryLimits & StatusSource & Pick<LeakGuard, 'sampleLeaks'> {
   const leaks = new LeakGuard(server)
   const checkMaxRss = createMaxRssCheck(server.log, leaks)
   return {
-    check(options) {
+    checkOptions(options) {
       if (server.parent !== undefined && switchesAtOnce(options)) {
         requireMemoryForReload(server.parent, options)
       }
@@ -39,9 +41,9 @@ export function limitMemory(
       if (event.type === 'memoryShort') server.reporter.write(memoryShortageLine(event))
       else if (server.parent !== undefined) leaks.onEvent(server.parent, event)
     },
-    ended: (kid) => server.parent && leaks.onKidEnded(server.parent, kid),
-    sample: (kid, durationMs) => leaks.sample(kid, durationMs),
-    serverFigures: () => ({ leak: leaks.report }),
+    onKidExit: (kid) => server.parent && leaks.onKidEnded(server.parent, kid),
+    sampleLeaks: (kid, durationMs) => leaks.sampleLeaks(kid, durationMs),
+    serverStats: () => ({ leak: leaks.report }),
     kidDetails: ({ pid }) => ({ ownMemory: pid === undefined ? 0 : (privateBytes(pid) ?? 0) }),
   }
 }
@@ -51,7 +53,7 @@ function checkMemory(parent: ParentView): void {
   // ones.
   if (
     oldestDrainingKid(parent.state, performance.now()) !== undefined &&
-    roomForKids(parent) === 0
+    availableBytesForKids(parent) === 0
   ) {
     parent.dispatch({ type: 'crowded' })
   }
@@ -63,7 +65,7 @@ function checkMemory(parent: ParentView): void {
  */
 function requireMemoryForReload(parent: ParentView, { startKids, maxKids }: Options): void {
   const wantedKidCount = Math.min(maxKids, Math.max(startKids, parent.state.kids.size))
-  const room = roomForKids(parent)
+  const room = availableBytesForKids(parent)
   if (room >= wantedKidCount) return
   throw new UsageError(
     `reloadStep all needs memory for ${wantedKidCount} more kids, but there is only room for ${room}: set it to a number`,

@@ -23,7 +23,7 @@ export function createMaxRssCheck(
     generation = generations.current
     const now = performance.now()
     for (const { number: kid, replaceReason, slots, upAt } of kids.values()) {
-      const isChecked = replaceReason === '' && slots > 0 && backoff.isLimited(upAt, now)
+      const isChecked = replaceReason === '' && slots > 0 && backoff.doesLimitApply(upAt, now)
       const pid = isChecked ? parent.pidOf(kid) : undefined
       const bytes = pid === undefined ? 0 : (measureKidMemory(pid, preload !== 'off', maxRss) ?? 0)
       if (bytes <= maxRss) {
@@ -33,7 +33,7 @@ export function createMaxRssCheck(
       const size = formatBytes(bytes)
       parent.dispatch({ type: 'recycle', kid, reason: `maxRss: ${size}` })
       // The core refuses during an overload or a freeze.
-      if (kids.get(kid)?.replaceReason !== '') leaks.explainRss(kid)
+      if (kids.get(kid)?.replaceReason !== '') leaks.explainRssGrowth(kid)
       const graceMs = backoff.recordReplacement(upAt, now)
       if (graceMs === 0) continue
       log.warn(

@@ -3,7 +3,7 @@
 import { extraKidsThatFit, type MemoryReading } from '../../core/pool/memory.js'
 import type { Options } from '../../options/registry.js'
 import type { ParentView } from '../../parent/loop/parent-view.js'
-import { tightestMemoryLimit } from '../../system/processes/memory-limit.js'
+import { lowestMemoryLimit } from '../../system/processes/memory-limit.js'
 import { anonymousBytes } from '../../system/processes/process-memory.js'
 
 /** Whether memory limits the pool. An explicit number of kids always wins. */
@@ -21,7 +21,7 @@ export function measureMemory(
   kids: readonly KidProcess[],
   lastBytesPerKid = 0,
 ): MemoryReading | undefined {
-  const tightestLimit = tightestMemoryLimit()
+  const tightestLimit = lowestMemoryLimit()
   if (tightestLimit === undefined) return undefined
   let ofKids = 0
   let bytesOfUpKids = 0
@@ -36,31 +36,31 @@ export function measureMemory(
   const ofKid = upCount === 0 ? lastBytesPerKid : bytesOfUpKids / upCount
   // Some systems hide other users' processes, even from their parent.
   if (ofKid === 0 && kids.some(({ isUp }) => isUp)) return undefined
-  return { ...tightestLimit, kidsTotal: ofKids, kidAverage: ofKid }
+  return { ...tightestLimit, kidsTotalBytes: ofKids, kidAverageBytes: ofKid }
 }
 
-type Pool = Pick<ParentView, 'state' | 'pidOf'>
+type PoolMemoryInput = Pick<ParentView, 'state' | 'pidOf'>
 
 /**
  * The memory figures for a server's kids; undefined if unavailable or if memory does not limit the
  * pool.
  */
 export function memoryForKids(
-  parent: Pool & Pick<ParentView, 'options'>,
+  parent: PoolMemoryInput & Pick<ParentView, 'options'>,
 ): MemoryReading | undefined {
   return isLimitedByMemory(parent.options) ? measurePoolMemory(parent) : undefined
 }
 
 /** How many more kids fit into memory now. */
-export function roomForKids(parent: Pool): number {
+export function availableBytesForKids(parent: PoolMemoryInput): number {
   return extraKidsThatFit(measurePoolMemory(parent), parent.state.kids.size)
 }
 
-function measurePoolMemory(parent: Pool): MemoryReading | undefined {
+function measurePoolMemory(parent: PoolMemoryInput): MemoryReading | undefined {
   const { kids, pool } = parent.state
   const processes = [...kids.values()].flatMap(({ number, stage }) => {
     const pid = parent.pidOf(number)
     return pid === undefined ? [] : [{ pid, isUp: stage === 'up' }]
   })
-  return measureMemory(processes, pool.memory?.kidAverage)
+  return measureMemory(processes, pool.memory?.kidAverageBytes)
 }

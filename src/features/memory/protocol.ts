@@ -36,14 +36,14 @@ export interface AllocationSite {
 export type HeapMessage = HeapReading | HeapProfile
 
 /** From this share of its limit, a heap is high: it is reported, and sampled while it grows. */
-export const highHeapShare = 0.4
+export const heapShareToReport = 0.4
 
-export const maxSites = 3
+export const maxAllocationSites = 3
 
 /** Three sites of two frames fit, even if all their characters are escaped. */
 const maxMessageLength = 12_000
 /** A protocol line has 64 bytes, of which `heap +` and the newline take 7. */
-const pieceLength = 57
+const maxFragmentLength = 57
 
 /** Returns the texts of the statuses: pieces of JSON after `+`, and the last one after `=`. */
 export function splitMessage(message: HeapMessage): string[] {
@@ -52,8 +52,8 @@ export function splitMessage(message: HeapMessage): string[] {
     (char) => `\\u${char.charCodeAt(0).toString(16).padStart(4, '0')}`,
   )
   const texts: string[] = []
-  for (let at = 0; at < json.length; at += pieceLength) {
-    const end = at + pieceLength
+  for (let at = 0; at < json.length; at += maxFragmentLength) {
+    const end = at + maxFragmentLength
     texts.push(`${end < json.length ? '+' : '='}${json.slice(at, end)}`)
   }
   return texts
@@ -61,16 +61,19 @@ export function splitMessage(message: HeapMessage): string[] {
 
 /** Joins the statuses of one kid. Drops a message that is malformed or too long. */
 export class MessageJoiner {
-  #json = ''
+  #partialJson = ''
 
   /** Returns the message that this text completes, if any. */
-  add(text: string): HeapMessage | undefined {
-    const json = this.#json.length > maxMessageLength ? this.#json : this.#json + text.slice(1)
-    this.#json = text.startsWith('+') ? json : ''
+  addFragment(text: string): HeapMessage | undefined {
+    const json =
+      this.#partialJson.length > maxMessageLength
+        ? this.#partialJson
+        : this.#partialJson + text.slice(1)
+    this.#partialJson = text.startsWith('+') ? json : ''
     if (text.startsWith('+')) return undefined
     try {
       const message = JSON.parse(json)
-      return isReading(message) || isProfile(message) ? message : undefined
+      return isHeapReading(message) || isHeapProfile(message) ? message : undefined
     } catch {
       return undefined
     }
@@ -79,17 +82,17 @@ export class MessageJoiner {
 
 const isSize = (value: unknown) => Number.isSafeInteger(value) && (value as number) >= 0
 
-function isReading({ type, used, limit, committed, large, initial }: HeapReading): boolean {
+function isHeapReading({ type, used, limit, committed, large, initial }: HeapReading): boolean {
   return type === 'reading' && [used, limit, committed, large, initial].every(isSize)
 }
 
-function isProfile(profile: HeapProfile): boolean {
+function isHeapProfile(profile: HeapProfile): boolean {
   const { type, reading, durationMs, heap, buffers, native, sites } = profile
   const isSite = ({ bytes, frame }: AllocationSite) => isSize(bytes) && typeof frame === 'string'
   return (
     type === 'profile' &&
-    isReading(reading) &&
+    isHeapReading(reading) &&
     [durationMs, heap, buffers, native].every(isSize) &&
-    (sites === null || (sites.length <= maxSites && sites.every(isSite)))
+    (sites === null || (sites.length <= maxAllocationSites && sites.every(isSite)))
   )
 }

@@ -19,22 +19,25 @@ class KidMessages implements KidMessaging {
   }
 }
 
-export function attach({ inheritance, parts }: KidProcess): KidFeature {
-  const { serves, messagesInFd, messagesOutFd } = inheritance.settings
+export function attach({ startupInfo, handleDependencies }: KidProcess): KidFeature {
+  const { serves, messagesInFd, messagesOutFd } = startupInfo.settings
   const messages = new KidMessages()
-  parts.messaging = messages
+  handleDependencies.messaging = messages
   const openChannel = () => {
     if (messagesInFd === undefined || messagesOutFd === undefined) return
     messages.channel = new Channel({ in: messagesInFd, out: messagesOutFd }).unref()
-    parts.exitHooks.add(reportDroppedMessages(messages.channel))
+    handleDependencies.exitHooks.add(reportDroppedMessages(messages.channel))
   }
-  // A program starts running now. A handler's channel opens later, because messages that arrive
+  // An app starts running now. A handler's channel opens later, because messages that arrive
   // before `setup` adds listeners would be lost.
   if (serves.kind === 'app') openChannel()
-  return { loaded: () => messages.channel ?? openChannel(), close: () => messages.channel?.close() }
+  return {
+    onHandlerLoaded: () => messages.channel ?? openChannel(),
+    close: () => messages.channel?.close(),
+  }
 }
 
 /** The whole channel of a kid, for features that relay their own frames. */
-export function channelOf({ parts: { messaging } }: KidProcess): Channel | undefined {
+export function channelOf({ handleDependencies: { messaging } }: KidProcess): Channel | undefined {
   return messaging instanceof KidMessages ? messaging.channel : undefined
 }

@@ -3,17 +3,17 @@
 import type { Duplex } from 'node:stream'
 import { UsageError } from '../../common/errors.js'
 import type { ReportedEffect } from '../../core/events.js'
-import type { KidPart } from '../../parent/kids/spawn/kid-part.js'
+import type { KidResource } from '../../parent/kids/spawn/kid-resource.js'
 import type { KidSpec } from '../../parent/kids/spawn/kid-spec.js'
 import type { OpenPipe } from '../../parent/kids/spawn/pipes.js'
-import { ThrottledCounter } from '../../parent/kids/tally.js'
+import { ThrottledCounter } from '../../parent/kids/throttled-counter.js'
 import type { Handover, ParentFeature, ServerMessaging } from '../../parent/loop/features.js'
 import type {
-  KidDetailFigures,
+  KidDetailStats,
   KidIdentity,
-  ServerFigures,
+  ServerStats,
   StatusSource,
-} from '../../parent/reporting/figures.js'
+} from '../../parent/reporting/feature-stats.js'
 import type { Metric } from '../../parent/reporting/metric-rows.js'
 import type { ServerView } from '../../parent/server/server-view.js'
 import type { Answers, ChannelTraffic, Data, KidAnswerer } from '../../protocol/messaging.js'
@@ -30,16 +30,16 @@ export class ServerMessages implements ParentFeature, ServerMessaging, StatusSou
   /** The store behind `kid.store`. */
   readonly store = new Store()
   /** Called for each kid that gets a channel. */
-  readonly onConnected: ((kid: number, channel: Channel) => void)[] = []
+  readonly onChannelOpened: ((kid: number, channel: Channel) => void)[] = []
   /**
    * Lets another feature forward a relay frame to selected kids. Returns false to broadcast it to
    * all.
    */
-  relay: (kid: number, frame: Frame) => boolean = () => false
+  relayFrame: (kid: number, frame: Frame) => boolean = () => false
   readonly #server: ServerView
   readonly #channels = new Map<number, Channel>()
   /** The total traffic of all closed channels. */
-  #closedTraffic = sumTraffic([])
+  #closedChannelsTraffic = sumTraffic([])
   readonly #answerers = new Map<string, KidAnswerer>()
   readonly #droppedToKids = new ThrottledCounter((lost) => {
     this.#server.log.warn(
@@ -58,8 +58,8 @@ export class ServerMessages implements ParentFeature, ServerMessaging, StatusSou
 
   constructor(server: ServerView) {
     this.#server = server
-    this.#answerers.set(storeQuestionType, ({ data }) => this.store.answer(data))
-    this.#answerers.set(lostMessagesType, ({ kid, data }) => this.#recordDrops(kid, data))
+    this.#answerers.set(storeQuestionType, ({ data }) => this.store.executeRequest(data))
+    this.#answerers.set(lostMessagesType, ({ kid, data }) => this.#recordDroppedMessages(kid, data))
   }
 
   /**
@@ -81,12 +81,16 @@ export class ServerMessages implements ParentFeature, ServerMessaging, StatusSou
     return sendStoreToNewParent(this.store, socket, ready)
   }
 
-  forKid({ options, numbers }: KidSpec, _: unknown, openPipe: OpenPipe): KidPart | undefined {
+  createKidResource(
+    { options, identifiers }: KidSpec,
+    _: unknown,
+    openPipe: OpenPipe,
+  ): KidResource | undefined {
     if (options.messages === 'off') return undefined
-    const kid = numbers.number
+    const kid = identifiers.number
     return openMessagePipes(
       openPipe,
-      (channel) => this.#connect(kid, channel),
+      (channel) => this.#attachChannel(kid, channel),
       (detail) =>
         this.#server.parent?.dispatch({ type: 'broke', kid, reason: 'bad message', detail }),
     )
@@ -105,21 +109,24 @@ export class ServerMessages implements ParentFeature, ServerMessaging, StatusSou
   }
 
   /** Sets up the channel of a newly spawned kid. */
-  #connect(kid: number, channel: Channel): void {
+  #attachChannel(kid: number, channel: Channel): void {
     this.#channels.set(kid, channel)
     channel.onAny((data, type) => {
       this.#server.reporter.emit('message', { kid, type, data })
     })
     channel.onDropped(() => this.#droppedToKids.add(1))
-    for (const listener of this.onConnected) listener(kid, channel)
+    for (const listener of this.onChannelOpened) listener(kid, channel)
     channel.relay = (frame) => {
       // Relaying through the parent gives all kids the same order of broadcasts.
-      if (!this.relay(kid, frame)) this.#writeAll([frame.forwarded as Buffer])
+      if (!this.relayFrame(kid, frame)) this.#writeToAllKids([frame.forwardableBytes as Buffer])
     }
     for (const [type, answerer] of this.#answerers) registerAnswerer(channel, kid, type, answerer)
     const onClosed = () => {
       this.#channels.delete(kid)
-      this.#closedTraffic = sumTraffic([this.#closedTraffic, { ...channel.traffic, waiting: 0 }])
+      this.#closedChannelsTraffic = sumTraffic([
+        this.#closedChannelsTraffic,
+        { ...channel.traffic, waiting: 0 },
+      ])
     }
     channel.closed.then(onClosed, onClosed)
   }
@@ -134,7 +141,7 @@ export class ServerMessages implements ParentFeature, ServerMessaging, StatusSou
   /** See `Preforker.broadcast`. */
   broadcast(type: string, data: Data): boolean {
     this.#requireEnabled()
-    return this.#writeAll(encodeFrame('message', type, 0, data))
+    return this.#writeToAllKids(encodeFrame('message', type, 0, data))
   }
 
   /** See `Preforker.ask`. */
@@ -177,32 +184,32 @@ export class ServerMessages implements ParentFeature, ServerMessaging, StatusSou
   get traffic(): ChannelTraffic | undefined {
     if (this.#server.options.messages === 'off') return undefined
     return sumTraffic([
-      this.#closedTraffic,
+      this.#closedChannelsTraffic,
       ...[...this.#channels.values()].map(({ traffic }) => traffic),
     ])
   }
 
-  serverFigures(): ServerFigures {
+  serverStats(): ServerStats {
     return { messages: this.traffic }
   }
 
-  kidDetails({ number }: KidIdentity): KidDetailFigures {
+  kidDetails({ number }: KidIdentity): KidDetailStats {
     return { messages: this.#channels.get(number)?.traffic }
   }
 
-  metrics({ messages }: ServerFigures): Metric[] {
+  metrics({ messages }: ServerStats): Metric[] {
     return messages === undefined ? [] : trafficMetrics(messages)
   }
 
   /** Records a kid's report of dropped messages, which the parent cannot observe itself. */
-  #recordDrops(kid: number, lost: Data): void {
+  #recordDroppedMessages(kid: number, lost: Data): void {
     if (!Number.isSafeInteger(lost) || Number(lost) < 1)
       throw new TypeError('invalid message count')
     this.#channels.get(kid)?.addDropped(Number(lost))
     this.#droppedFromKids.add(Number(lost))
   }
 
-  #writeAll(frame: readonly Buffer[]): boolean {
+  #writeToAllKids(frame: readonly Buffer[]): boolean {
     const channels = [...this.#channels.values()]
     return channels.map((channel) => channel.sendFrame(frame)).every(Boolean)
   }

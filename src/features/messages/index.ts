@@ -6,5 +6,5 @@ export type {
   Data,
 } from '../../protocol/messaging.js'
 export { Channel, type ChannelOptions, type Listener } from './ipc/channel.js'
-export type { ChannelEnd, ChannelEnds } from './ipc/ends.js'
+export type { ChannelEnd, ChannelEnds } from './ipc/channel-ends.js'
 export { ChannelError, type ChannelErrorCode } from './ipc/errors.js'

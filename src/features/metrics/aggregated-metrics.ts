@@ -18,20 +18,20 @@ import {
 } from './protocol.js'
 
 /** The most values that all metrics together may have. Each is one line of /metrics. */
-const maxValues = 20_000
+const maxTotalValues = 20_000
 
 /** A metric's values by label string. */
-type Series = ReadonlyMap<string, readonly number[]>
+type ValuesByLabels = ReadonlyMap<string, readonly number[]>
 
-interface Metric {
-  readonly head: MetricDefinition
+interface AggregatedMetric {
+  readonly definition: MetricDefinition
   /** The newest kid that has reported this metric. */
-  kid: number
+  newestReportingKid: number
   /**
    * The totals over all kids, including exited ones. They stay 0 for metrics that cover only live
    * kids.
    */
-  readonly totals: Map<string, number[]>
+  readonly totalsByLabels: Map<string, number[]>
 }
 
 const aggregateFunctions: Readonly<Record<Aggregator, (values: readonly number[]) => number>> = {
@@ -48,29 +48,29 @@ const aggregateFunctions: Readonly<Record<Aggregator, (values: readonly number[]
  */
 export class AggregatedMetrics {
   /** The number of metrics and series that were rejected as malformed or over the limit. */
-  refused = 0
-  readonly #metrics = new Map<string, Metric>()
+  rejectedCount = 0
+  readonly #metrics = new Map<string, AggregatedMetric>()
   /** The last report of each live kid, by metric name. */
-  readonly #lastReports = new Map<number, Map<string, Series>>()
+  readonly #lastReports = new Map<number, Map<string, ValuesByLabels>>()
   #valueCount = 0
-  /** Whether anything was rejected because of `maxValues`. */
+  /** Whether anything was rejected because of `maxTotalValues`. */
   #isFull = false
   #nextSweepAt = 0
 
   /** The live kids that have reported metrics. */
-  get kids(): number[] {
+  get reportingKids(): number[] {
     return [...this.#lastReports.keys()]
   }
 
   /** Merges a kid's report. @throws TypeError if it is not an array */
-  merge(kid: number, reportedMetrics: unknown): void {
+  mergeReport(kid: number, reportedMetrics: unknown): void {
     if (!Array.isArray(reportedMetrics)) throw new TypeError('metrics must be sent as an array')
-    if (this.#isFull) this.#removeUnreported()
+    if (this.#isFull) this.#removeUnreportedMetrics()
     const previousReport = this.#lastReports.get(kid)
-    const currentReport = new Map<string, Series>()
+    const currentReport = new Map<string, ValuesByLabels>()
     for (const reportedMetric of reportedMetrics as unknown[]) {
       const metric = isMetric(reportedMetric) ? this.#resolveMetric(kid, reportedMetric) : undefined
-      if (metric === undefined) this.refused++
+      if (metric === undefined) this.rejectedCount++
       else {
         const { name, series } = reportedMetric as ReportedMetric
         currentReport.set(name, this.#addSeries(metric, series, previousReport?.get(name)))
@@ -80,16 +80,18 @@ export class AggregatedMetrics {
   }
 
   /** Forgets an exited kid. Its counts stay in the totals. */
-  forget(kid: number): void {
+  removeKid(kid: number): void {
     this.#lastReports.delete(kid)
   }
 
   /** All metrics in the Prometheus text format. */
-  text(): string {
+  toPrometheusText(): string {
     let text = ''
-    for (const { head, totals } of this.#metrics.values()) {
-      const series = coversOnlyLiveKids(head) ? this.#aggregateLive(head) : totals
-      if (series.size > 0) text += formatMetric(head, series)
+    for (const { definition, totalsByLabels } of this.#metrics.values()) {
+      const series = coversOnlyLiveKids(definition)
+        ? this.#aggregateLiveKids(definition)
+        : totalsByLabels
+      if (series.size > 0) text += formatMetric(definition, series)
     }
     return text
   }
@@ -98,42 +100,51 @@ export class AggregatedMetrics {
    * Finds or creates a reported metric. If its definition differs, a newer kid resets the metric
    * and an older kid is rejected.
    */
-  #resolveMetric(kid: number, reportedMetric: ReportedMetric): Metric | undefined {
+  #resolveMetric(
+    newestReportingKid: number,
+    reportedMetric: ReportedMetric,
+  ): AggregatedMetric | undefined {
     const { name, help, type, aggregator = 'sum', bounds = [] } = reportedMetric
     const knownMetric = this.#metrics.get(name)
     if (knownMetric !== undefined) {
-      if (type === knownMetric.head.type && isDeepStrictEqual(bounds, knownMetric.head.bounds)) {
-        knownMetric.kid = Math.max(knownMetric.kid, kid)
+      if (
+        type === knownMetric.definition.type &&
+        isDeepStrictEqual(bounds, knownMetric.definition.bounds)
+      ) {
+        knownMetric.newestReportingKid = Math.max(
+          knownMetric.newestReportingKid,
+          newestReportingKid,
+        )
         return knownMetric
       }
-      if (kid < knownMetric.kid) return undefined
-      this.#remove(knownMetric)
+      if (newestReportingKid < knownMetric.newestReportingKid) return undefined
+      this.#removeMetric(knownMetric)
     }
     if (!this.#reserveValues(1 + bounds.length)) return undefined
     // Copy only the known fields, because a kid may have sent more.
-    const head = { name, help, type, aggregator, bounds }
-    const metric: Metric = { head, kid, totals: new Map() }
+    const definition = { name, help, type, aggregator, bounds }
+    const metric: AggregatedMetric = { definition, newestReportingKid, totalsByLabels: new Map() }
     this.#metrics.set(name, metric)
     return metric
   }
 
   /** Adds the increase since `previous`. Returns the series that were accepted. */
   #addSeries(
-    metric: Metric,
+    metric: AggregatedMetric,
     reportedSeries: ReportedMetric['series'],
-    previous: Series | undefined,
-  ): Series {
-    const { head, totals } = metric
+    previous: ValuesByLabels | undefined,
+  ): ValuesByLabels {
+    const { definition, totalsByLabels } = metric
     const acceptedSeries = new Map<string, readonly number[]>()
     for (const [labels, each] of Object.entries(reportedSeries)) {
-      const numbers = parseSeriesValues(each, head)
-      const total = numbers && (totals.get(labels) ?? this.#createTotal(metric, labels))
+      const numbers = parseSeriesValues(each, definition)
+      const total = numbers && (totalsByLabels.get(labels) ?? this.#createTotal(metric, labels))
       if (numbers === undefined || total === undefined) {
-        this.refused++
+        this.rejectedCount++
         continue
       }
       acceptedSeries.set(labels, numbers)
-      if (!coversOnlyLiveKids(head)) addIncrease(total, numbers, previous?.get(labels))
+      if (!coversOnlyLiveKids(definition)) addCounterIncrease(total, numbers, previous?.get(labels))
     }
     return acceptedSeries
   }
@@ -142,17 +153,20 @@ export class AggregatedMetrics {
    * Creates the total for a new label string; undefined if the labels are malformed or there is no
    * room.
    */
-  #createTotal({ head, totals }: Metric, labels: string): number[] | undefined {
-    const size = valuesPerSeries(head)
+  #createTotal(
+    { definition, totalsByLabels }: AggregatedMetric,
+    labels: string,
+  ): number[] | undefined {
+    const size = valuesPerSeries(definition)
     if (!areValidLabels(labels) || !this.#reserveValues(size)) return undefined
     const total = new Array<number>(size).fill(0)
-    totals.set(labels, total)
+    totalsByLabels.set(labels, total)
     return total
   }
 
   /** Reserves room for `numbers` values. Returns false if that exceeds the limit. */
   #reserveValues(numbers: number): boolean {
-    const isOverLimit = this.#valueCount + numbers > maxValues
+    const isOverLimit = this.#valueCount + numbers > maxTotalValues
     if (isOverLimit) this.#isFull = true
     else this.#valueCount += numbers
     return !isOverLimit
@@ -162,33 +176,34 @@ export class AggregatedMetrics {
    * Removes metrics and series that no live kid reports. This takes milliseconds, so it runs at
    * most once per second.
    */
-  #removeUnreported(): void {
+  #removeUnreportedMetrics(): void {
     const now = performance.now()
     if (now < this.#nextSweepAt) return
     this.#nextSweepAt = now + 1_000
     this.#isFull = false
     const kids = [...this.#lastReports.values()]
     for (const metric of this.#metrics.values()) {
-      const { head, totals } = metric
-      const liveSeries = kids.flatMap((reported) => reported.get(head.name) ?? [])
-      if (liveSeries.length === 0) this.#remove(metric)
-      for (const [labels, total] of totals) {
+      const { definition, totalsByLabels } = metric
+      const liveSeries = kids.flatMap((reported) => reported.get(definition.name) ?? [])
+      if (liveSeries.length === 0) this.#removeMetric(metric)
+      for (const [labels, total] of totalsByLabels) {
         if (liveSeries.some((series) => series.has(labels))) continue
-        totals.delete(labels)
+        totalsByLabels.delete(labels)
         this.#valueCount -= total.length
       }
     }
   }
 
-  #remove({ head, totals }: Metric): void {
-    this.#valueCount -= 1 + (head.bounds?.length ?? 0) + totals.size * valuesPerSeries(head)
-    totals.clear()
-    this.#metrics.delete(head.name)
-    for (const kidReport of this.#lastReports.values()) kidReport.delete(head.name)
+  #removeMetric({ definition, totalsByLabels }: AggregatedMetric): void {
+    this.#valueCount -=
+      1 + (definition.bounds?.length ?? 0) + totalsByLabels.size * valuesPerSeries(definition)
+    totalsByLabels.clear()
+    this.#metrics.delete(definition.name)
+    for (const kidReport of this.#lastReports.values()) kidReport.delete(definition.name)
   }
 
   /** Aggregates a metric over the live kids. */
-  #aggregateLive({ name, aggregator = 'sum' }: MetricDefinition): Series {
+  #aggregateLiveKids({ name, aggregator = 'sum' }: MetricDefinition): ValuesByLabels {
     const valuesByLabels = new Map<string, (readonly number[])[]>()
     for (const series of this.#lastReports.values()) {
       for (const [labels, numbers] of series.get(name) ?? []) {
@@ -206,7 +221,7 @@ export class AggregatedMetrics {
 }
 
 /** Adds a kid's increase since its last report. A count that has decreased was reset. */
-function addIncrease(
+function addCounterIncrease(
   total: number[],
   current: readonly number[],
   previous: readonly number[] = [],

@@ -21,15 +21,15 @@ export class KidMetrics {
   constructor(messages: ServerMessages) {
     this.#messages = messages
     messages.answer(metricsMessageType, ({ kid, data }) => {
-      this.#aggregatedMetrics.merge(kid, data)
+      this.#aggregatedMetrics.mergeReport(kid, data)
       this.#resolvePendingReport(kid)
     })
-    messages.onConnected.push((kid, channel) => {
-      const forgetKid = () => {
-        this.#aggregatedMetrics.forget(kid)
+    messages.onChannelOpened.push((kid, channel) => {
+      const removeKid = () => {
+        this.#aggregatedMetrics.removeKid(kid)
         this.#resolvePendingReport(kid)
       }
-      channel.closed.then(forgetKid, forgetKid)
+      channel.closed.then(removeKid, removeKid)
     })
   }
 
@@ -38,30 +38,34 @@ export class KidMetrics {
    * Requests fresh values from the kids and resolves within 100 ms. Calls within that time share
    * one result.
    */
-  text(): Promise<string> {
+  toPrometheusText(): Promise<string> {
     const now = performance.now()
     if (this.#cachedText === undefined || now - this.#cachedAt >= reportTimeoutMs) {
-      this.#cachedText = this.#collect()
+      this.#cachedText = this.#collectReports()
       this.#cachedAt = now
     }
     return this.#cachedText
   }
 
-  async #collect(): Promise<string> {
-    const reports = this.#aggregatedMetrics.kids.map((kid) => {
+  async #collectReports(): Promise<string> {
+    const reports = this.#aggregatedMetrics.reportingKids.map((kid) => {
       this.#messages.channels.get(kid)?.send(metricsMessageType)
       return new Promise<void>((resolve) => this.#pendingReports.set(kid, resolve))
     })
     const milliseconds = reportTimeoutMs * readTimeScale()
     await pTimeout(Promise.all(reports), { milliseconds, fallback: () => {} })
-    const text = this.#aggregatedMetrics.text()
+    const text = this.#aggregatedMetrics.toPrometheusText()
     if (text === '') return ''
-    const ownMetric = (type: 'gauge' | 'counter', name: string, help: string, number: number) =>
-      formatMetric({ type, name: `preforkd_metrics_${name}`, help }, [['', [number]]])
+    const formatInternalMetric = (
+      type: 'gauge' | 'counter',
+      name: string,
+      help: string,
+      number: number,
+    ) => formatMetric({ type, name: `preforkd_metrics_${name}`, help }, [['', [number]]])
     // biome-ignore format: one per line
     return [
-      ownMetric('gauge', 'late_kids', 'Kids that did not report their metrics in time; their previous values are used.', this.#pendingReports.size),
-      ownMetric('counter', 'refused_total', 'Handler metrics and series that were rejected as malformed or too numerous.', this.#aggregatedMetrics.refused),
+      formatInternalMetric('gauge', 'late_kids', 'Kids that did not report their metrics in time; their previous values are used.', this.#pendingReports.size),
+      formatInternalMetric('counter', 'refused_total', 'Handler metrics and series that were rejected as malformed or too numerous.', this.#aggregatedMetrics.rejectedCount),
       text,
     ].join('')
   }

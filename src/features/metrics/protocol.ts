@@ -1,6 +1,6 @@
 /**
- * The format in which a kid reports its handler's metrics over `preforkd/ipc`. docs/steering.md
- * specifies it for other implementations.
+ * The format in which a kid reports its handler's metrics over `preforkd/ipc`.
+ * docs/reference/admin.md specifies it for other implementations.
  */
 
 /**

@@ -1,11 +1,11 @@
 /**
- * Reports the prom-client metrics of a handler or program to the parent. Set up once, at startup.
+ * Reports the prom-client metrics of a handler or app to the parent. Set up once, at startup.
  */
 
 import { formatLabels } from '../../common/prometheus-format.js'
 import { addExitHook } from '../../kid/runtime/handler/exit-hooks.js'
 import type { Kid } from '../../kid/runtime/handler/handler.js'
-import { kidOfProgram } from '../../kid/runtime/handler/shared-symbols.js'
+import { appKidKey } from '../../kid/runtime/handler/shared-symbols.js'
 import {
   type Aggregator,
   encodeNumber,
@@ -41,7 +41,7 @@ interface RegistryValue {
  * `messages` option, and with ChannelError if the parent does not accept the metrics. A kid has one
  * registry: combine several with prom-client's `Registry.merge`.
  *
- * A program that listens by itself passes only the registry. Outside preforkd, that call does
+ * An app that listens by itself passes only the registry. Outside preforkd, that call does
  * nothing.
  */
 export function shareMetrics(kid: Kid, registry: MetricsRegistry): Promise<void>
@@ -51,7 +51,7 @@ export async function shareMetrics(
   registry?: MetricsRegistry,
 ): Promise<void> {
   if (registry !== undefined) return startReporting(first as Kid, registry)
-  const kid = (process as { [kidOfProgram]?: Promise<Kid> })[kidOfProgram]
+  const kid = (process as { [appKidKey]?: Promise<Kid> })[appKidKey]
   if (kid !== undefined) await startReporting(await kid, first as MetricsRegistry)
 }
 

@@ -8,8 +8,8 @@ import type { KidProcess } from '../../kid/lifecycle/kid-process.js'
 import { parseTrustedProxies } from '../../options/trusted-networks.js'
 import { receiveProxyHeader } from './receive.js'
 
-export function attach({ inheritance }: KidProcess): KidFeature {
-  const trustedProxies = parseTrustedProxies(inheritance.settings.trustedProxies)
+export function attach({ startupInfo }: KidProcess): KidFeature {
+  const trustedProxies = parseTrustedProxies(startupInfo.settings.trustedProxies)
   return {
     wrapHandler: async (handler) => async (socket, kid) => {
       const outcome = await receiveProxyHeader(socket, trustedProxies)

@@ -47,11 +47,11 @@ export type ParseResult =
   | 'more'
   /** The bytes are not a valid header. */
   | { readonly error: string }
-  /** The header is complete and `length` bytes long. Any further bytes are client data. */
-  | { readonly length: number; readonly proxied: ProxiedAddresses }
+  /** The header is complete and `headerLength` bytes long. Any further bytes are client data. */
+  | { readonly headerLength: number; readonly addresses: ProxiedAddresses }
 
 /** The limit in the specification, including the CRLF. */
-const maxLineBytes = 107
+const maxV1LineBytes = 107
 
 const v1Prefixes = ['PROXY TCP4 ', 'PROXY TCP6 ', 'PROXY UNKNOWN'] as const
 
@@ -59,31 +59,31 @@ const v1Prefixes = ['PROXY TCP4 ', 'PROXY TCP6 ', 'PROXY UNKNOWN'] as const
  * Parses version 1, a line of text. Returns undefined if `bytes` cannot be the start of `PROXY `.
  */
 export function parseVersion1(bytes: Buffer): ParseResult | undefined {
-  const text = bytes.toString('latin1', 0, maxLineBytes)
+  const text = bytes.toString('latin1', 0, maxV1LineBytes)
   if (!'PROXY '.startsWith(text.slice(0, 6))) return undefined
   const prefix = v1Prefixes.find((each) => each.startsWith(text.slice(0, each.length)))
   if (prefix === undefined) return { error: 'a protocol other than TCP4, TCP6 and UNKNOWN' }
   if (text.length < prefix.length) return 'more'
   const end = text.indexOf('\r\n')
   const rest = text.slice(prefix.length, end === -1 ? undefined : end)
-  const length = end + 2
+  const headerLength = end + 2
   if (prefix === 'PROXY UNKNOWN') {
     // The specification says to ignore the rest of the line, but a space must come first.
     if (!/^( |\r?$)/.test(rest)) return { error: 'a protocol other than TCP4, TCP6 and UNKNOWN' }
-    return end === -1 ? incompleteOrTooLong(text) : { length, proxied: { kind: 'unknown' } }
+    return end === -1 ? incompleteOrTooLong(text) : { headerLength, addresses: { kind: 'unknown' } }
   }
   if (!/^[0-9a-fA-F.: ]*\r?$/.test(rest)) return { error: 'an invalid character in an address' }
   if (end === -1) return incompleteOrTooLong(text)
-  return parseAddresses(rest, prefix === 'PROXY TCP4 ' ? 'IPv4' : 'IPv6', length)
+  return parseAddresses(rest, prefix === 'PROXY TCP4 ' ? 'IPv4' : 'IPv6', headerLength)
 }
 
 function incompleteOrTooLong(text: string): ParseResult {
-  return text.length < maxLineBytes
+  return text.length < maxV1LineBytes
     ? 'more'
-    : { error: `a line of more than ${maxLineBytes} bytes` }
+    : { error: `a line of more than ${maxV1LineBytes} bytes` }
 }
 
-function parseAddresses(text: string, family: 'IPv4' | 'IPv6', length: number): ParseResult {
+function parseAddresses(text: string, family: 'IPv4' | 'IPv6', headerLength: number): ParseResult {
   // An extra space yields an empty field, and so too many fields.
   const [from = '', to = '', fromPort = '', toPort = '', ...others] = text.split(' ')
   if (others.length > 0) return { error: 'more than two addresses and two ports' }
@@ -91,7 +91,7 @@ function parseAddresses(text: string, family: 'IPv4' | 'IPv6', length: number): 
   if (typeof source === 'string') return { error: `${source} for the source` }
   const destination = parseEndpoint(to, toPort, family)
   if (typeof destination === 'string') return { error: `${destination} for the destination` }
-  return { length, proxied: { kind: 'tcp', family, source, destination } }
+  return { headerLength, addresses: { kind: 'tcp', family, source, destination } }
 }
 
 /** Returns the address and port, or an error message. */
@@ -99,7 +99,7 @@ function parseEndpoint(address: string, port: string, family: 'IPv4' | 'IPv6'): 
   if (!(family === 'IPv4' ? isIPv4 : isIPv6)(address)) return `an invalid ${family} address`
   if (!/^(0|[1-9]\d{0,4})$/.test(port) || Number(port) > 65_535) return 'an invalid port'
   if (family === 'IPv4') return { address, port: Number(port) }
-  // Normalize the IPv6 address as node:net does, so that programs can compare addresses.
+  // Normalize the IPv6 address as node:net does, so that apps can compare addresses.
   return { address: new SocketAddress({ address, family: 'ipv6' }).address, port: Number(port) }
 }
 
@@ -108,7 +108,7 @@ const v2Signature = Buffer.from('\r\n\r\n\0\r\nQUIT\n', 'latin1')
 /**
  * The fixed part: signature, version and command, family and transport, and the length of the rest.
  */
-const fixedBytes = 16
+const v2FixedHeaderBytes = 16
 
 /**
  * The specification sets no limit, but recommends fitting a 536-byte segment. nginx accepts 4096.
@@ -116,18 +116,18 @@ const fixedBytes = 16
 export const maxHeaderBytes = 4096
 
 /** LOCAL is a connection of the proxy itself; PROXY is one on behalf of a client. */
-const localCommand = 0
-const proxyCommand = 1
+const v2LocalCommand = 0
+const v2ProxyCommand = 1
 
 /** The size of the address block, by family. */
-const addressBytes = [0, 12, 36, 216] as const
+const addressBytesByFamily = [0, 12, 36, 216] as const
 
 /** The family and transport bytes of stream sockets. */
-const tcp4 = 0x11
-const tcp6 = 0x21
-const unixStream = 0x31
+const tcp4FamilyByte = 0x11
+const tcp6FamilyByte = 0x21
+const unixStreamFamilyByte = 0x31
 
-const crcType = 0x03
+const crc32cTlvType = 0x03
 
 /**
  * Parses version 2, which is binary. Returns undefined if `header` does not match the signature.
@@ -139,34 +139,38 @@ export function parseVersion2(header: Buffer): ParseResult | undefined {
   if (versionAndCommand === undefined) return 'more'
   if (versionAndCommand >> 4 !== 2) return { error: `version ${versionAndCommand >> 4}, not 2` }
   const command = versionAndCommand & 15
-  if (command > proxyCommand) return { error: `unknown command ${command}` }
+  if (command > v2ProxyCommand) return { error: `unknown command ${command}` }
   if (familyAndTransport === undefined) return 'more'
   // With the LOCAL command the family must be ignored.
-  const isLocal = command === localCommand
+  const isLocal = command === v2LocalCommand
   const family = familyAndTransport >> 4
   const transport = familyAndTransport & 15
   if (!isLocal && family > 3) return { error: `unknown address family ${family}` }
   if (!isLocal && transport > 2) return { error: `unknown transport protocol ${transport}` }
-  if (header.length < fixedBytes) return 'more'
-  const length = fixedBytes + header.readUInt16BE(fixedBytes - 2)
-  if (length > maxHeaderBytes) return { error: `${length} bytes, more than ${maxHeaderBytes}` }
+  if (header.length < v2FixedHeaderBytes) return 'more'
+  const headerLength = v2FixedHeaderBytes + header.readUInt16BE(v2FixedHeaderBytes - 2)
+  if (headerLength > maxHeaderBytes)
+    return { error: `${headerLength} bytes, more than ${maxHeaderBytes}` }
   // Without a family or a transport, the length of the addresses is unknown.
   const isKnown = !isLocal && family !== 0 && transport !== 0
-  const addresses = isKnown ? (addressBytes[family] as number) : 0
-  if (length < fixedBytes + addresses) return { error: 'too short for its addresses' }
-  if (header.length < length) return 'more'
-  if (!isKnown) return { length, proxied: { kind: 'unknown' } }
-  const error = validateTlvs(header.subarray(0, length), fixedBytes + addresses)
+  const addresses = isKnown ? (addressBytesByFamily[family] as number) : 0
+  if (headerLength < v2FixedHeaderBytes + addresses) return { error: 'too short for its addresses' }
+  if (header.length < headerLength) return 'more'
+  if (!isKnown) return { headerLength, addresses: { kind: 'unknown' } }
+  const error = validateTlvs(header.subarray(0, headerLength), v2FixedHeaderBytes + addresses)
   return error === undefined
-    ? { length, proxied: parseAddressBlock(header.subarray(fixedBytes), familyAndTransport) }
+    ? {
+        headerLength,
+        addresses: parseAddressBlock(header.subarray(v2FixedHeaderBytes), familyAndTransport),
+      }
     : { error }
 }
 
 function parseAddressBlock(block: Buffer, familyAndTransport: number): ProxiedAddresses {
-  if (familyAndTransport === tcp4) return parseTcpEndpoints(block, 'IPv4', 4)
-  if (familyAndTransport === tcp6) return parseTcpEndpoints(block, 'IPv6', 16)
+  if (familyAndTransport === tcp4FamilyByte) return parseTcpEndpoints(block, 'IPv4', 4)
+  if (familyAndTransport === tcp6FamilyByte) return parseTcpEndpoints(block, 'IPv6', 16)
   // The addresses of a datagram protocol do not apply to a stream.
-  return { kind: familyAndTransport === unixStream ? 'unix' : 'unknown' }
+  return { kind: familyAndTransport === unixStreamFamilyByte ? 'unix' : 'unknown' }
 }
 
 function parseTcpEndpoints(
@@ -198,7 +202,7 @@ function validateTlvs(header: Buffer, start: number): string | undefined {
     const value = offset + 3
     const bytes = header.readUInt16BE(offset + 1)
     if (value + bytes > header.length) return 'a TLV longer than the header'
-    if (header[offset] === crcType) {
+    if (header[offset] === crc32cTlvType) {
       if (bytes !== 4) return `a checksum of ${bytes} bytes`
       if (checksumAt !== undefined) return 'two checksums'
       checksumAt = value

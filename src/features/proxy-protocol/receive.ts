@@ -2,7 +2,7 @@
 
 import { Socket } from 'node:net'
 import { setReadTimeout } from '../../kid/runtime/handler/after-poll.js'
-import { isTrusted, type TrustedProxies } from '../../options/trusted-networks.js'
+import { isTrustedPeer, type TrustedProxies } from '../../options/trusted-networks.js'
 import { type ProxiedAddresses, parseProxyHeader } from './parse.js'
 
 /**
@@ -51,15 +51,16 @@ export function receiveProxyHeader(
         reject(`it did not send a valid PROXY header: ${parsed.error}`)
         return
       }
-      if (buffered.length > parsed.length) socket.unshift(buffered.subarray(parsed.length))
-      applyProxiedAddresses(socket, parsed.proxied)
-      excludeFromBytesRead(socket, parsed.length)
+      if (buffered.length > parsed.headerLength)
+        socket.unshift(buffered.subarray(parsed.headerLength))
+      applyProxiedAddresses(socket, parsed.addresses)
+      excludeFromBytesRead(socket, parsed.headerLength)
       settle('ok')
     }
     const cancelTimeout = setReadTimeout(() => {
       reject(`its PROXY header was not complete within ${timeoutMs} ms`)
     }, timeoutMs)
-    if (!isTrusted(trustedProxies, socket)) {
+    if (!isTrustedPeer(trustedProxies, socket)) {
       reject('it is not in trustedProxies')
       return
     }

@@ -3,7 +3,7 @@
  * logged only at debug level.
  */
 
-import { enableCrossCopyInstanceof } from '../../common/every-copy.js'
+import { enableCrossCopyInstanceof } from '../../common/cross-copy-instanceof.js'
 
 /** Each error code, with the status to send if the response has not started. */
 const statusByCode = {

@@ -85,7 +85,7 @@ function failRequest(error: unknown, body: RequestBody, out: Response, kid: Kid)
 
 /* Reads an SCGI header from a socket, with a timeout. Leaves the body unread. */
 
-type Header = Extract<HeaderResult, { type: 'complete' }>
+type ParsedHeader = Extract<HeaderResult, { type: 'complete' }>
 
 /**
  * Resolves with the header, with an error if it is invalid or late, or with undefined if the client
@@ -95,12 +95,12 @@ type Header = Extract<HeaderResult, { type: 'complete' }>
 export function readHeader(
   socket: Socket,
   limits: ScgiLimits,
-): Promise<Header | ScgiClientError | undefined> {
+): Promise<ParsedHeader | ScgiClientError | undefined> {
   const parser = new HeaderParser(limits)
   const timeoutMs = Math.min(limits.headersTimeout, limits.requestTimeout)
   return new Promise((resolve) => {
     let hasData = false
-    const settle = (result: Header | ScgiClientError | undefined) => {
+    const settle = (result: ParsedHeader | ScgiClientError | undefined) => {
       cancelTimeout()
       socket.pause()
       socket.off('data', onData).off('end', onEnd).off('close', onClose)
@@ -115,7 +115,7 @@ export function readHeader(
         return
       }
       settle(result)
-      if (result.rest.length > 0) socket.unshift(result.rest)
+      if (result.bodyStart.length > 0) socket.unshift(result.bodyStart)
     }
     const onEnd = () => {
       const truncationError = new ScgiClientError('ERR_SCGI_MALFORMED', 'the header is incomplete')
@@ -138,14 +138,14 @@ export function readHeader(
 /** Reports a request to the observers now, and its status when the response closes. */
 export function observeRequest(
   env: ScgiEnv,
-  begun: number,
+  startedAt: number,
   kid: Kid,
   socket: Socket,
   response: Response,
 ): void {
   if (requestObservers.length === 0) return
   const request = {
-    begun,
+    startedAt,
     kid,
     socket,
     method: env.REQUEST_METHOD ?? '',
@@ -154,16 +154,16 @@ export function observeRequest(
     headers: { referer: env.HTTP_REFERER, 'user-agent': env.HTTP_USER_AGENT },
     id: env.HTTP_X_REQUEST_ID,
     reportedAddress: env.REMOTE_ADDR && unmapIPv4(env.REMOTE_ADDR),
-    waited: kid.waited,
+    queuedMs: kid.waited,
     sentStatus: undefined as number | undefined,
-    ended: 0,
+    endedAt: 0,
     status: 0,
     wasDestroyedByApp: false,
   }
   const observerData = reportRequest(request)
   response.firstBytes = ''
   response.once('close', () => {
-    request.ended = performance.now()
+    request.endedAt = performance.now()
     request.status = parseCgiStatus(response.firstBytes ?? '')
     if (request.status !== clientClosedStatus) request.sentStatus = request.status
     reportResponseEnd(request, observerData)

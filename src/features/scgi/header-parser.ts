@@ -22,12 +22,12 @@ export type HeaderResult =
       readonly env: ScgiEnv
       readonly contentLength: number
       /** The rest of the last chunk, which is the start of the body. */
-      readonly rest: Buffer
+      readonly bodyStart: Buffer
     }
   | { readonly type: 'malformed'; readonly reason: string }
 
-const ZERO = 0x30
-const NINE = 0x39
+const ZERO_BYTE = 0x30
+const NINE_BYTE = 0x39
 const COLON = 0x3a
 const COMMA = 0x2c
 
@@ -67,7 +67,7 @@ export class HeaderParser {
       return { type: 'malformed', reason: 'the header does not end with a comma' }
     const fields = parseFields(this.#header, this.#limits.maxHeaders)
     if (typeof fields === 'string') return { type: 'malformed', reason: fields }
-    return { type: 'complete', ...fields, rest: chunk.subarray(offset + 1) }
+    return { type: 'complete', ...fields, bodyStart: chunk.subarray(offset + 1) }
   }
 
   /** Consumes one digit of the length, or the colon. Returns an error message or undefined. */
@@ -76,11 +76,11 @@ export class HeaderParser {
       this.#header = Buffer.allocUnsafe(this.#headerLength)
       return undefined
     }
-    if (byte < ZERO || byte > NINE) return 'it does not begin with a length and a colon'
+    if (byte < ZERO_BYTE || byte > NINE_BYTE) return 'it does not begin with a length and a colon'
     if (this.#lengthDigitCount === 1 && this.#headerLength === 0)
       return 'the length has a leading zero'
     this.#lengthDigitCount++
-    this.#headerLength = this.#headerLength * 10 + (byte - ZERO)
+    this.#headerLength = this.#headerLength * 10 + (byte - ZERO_BYTE)
     // Checked at each digit, so that a client cannot send digits forever.
     if (this.#headerLength > this.#limits.maxHeaderBytes) {
       return `the header is longer than ${this.#limits.maxHeaderBytes} bytes`
@@ -93,7 +93,7 @@ export class HeaderParser {
  * The specification forbids duplicate names, but nginx before 1.23 sends them for repeated request
  * headers. Their values are joined, as RFC 3875 prescribes for CGI.
  */
-function separatorOf(name: string): string {
+function valueSeparatorFor(name: string): string {
   return name === 'HTTP_COOKIE' ? '; ' : ', '
 }
 
@@ -116,7 +116,7 @@ function parseFields(
     offset = valueEnd + 1
     const existingValue = env[name]
     if (existingValue === undefined) env[name] = value
-    else if (name.startsWith('HTTP_')) env[name] = existingValue + separatorOf(name) + value
+    else if (name.startsWith('HTTP_')) env[name] = existingValue + valueSeparatorFor(name) + value
     else return 'a name appears twice'
     if (contentLength !== undefined) continue
     if (name !== 'CONTENT_LENGTH') return 'CONTENT_LENGTH is not the first header'

@@ -6,11 +6,11 @@ import { requireDefaultFunction } from '../handlers/load.js'
 import { type Produce, serveScgi } from './handler.js'
 import { scgiLimitsFromSettings } from './limits.js'
 
-export function attach({ inheritance }: KidProcess): KidFeature {
+export function attach({ startupInfo }: KidProcess): KidFeature {
   return {
     createProtocolHandler: async (module, path) => {
       const produce = requireDefaultFunction(module, path) as Produce
-      return { handler: serveScgi(produce, scgiLimitsFromSettings(inheritance.settings)) }
+      return { handler: serveScgi(produce, scgiLimitsFromSettings(startupInfo.settings)) }
     },
   }
 }

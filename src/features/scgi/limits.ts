@@ -3,7 +3,7 @@
 import { UsageError } from '../../common/errors.js'
 import { MAX_DURATION_MS } from '../../options/durations.js'
 import {
-  explicitLimit,
+  explicitTimeoutMs,
   minRequestBytesPerSecond,
   requestLimits,
 } from '../../options/request-limits.js'
@@ -64,9 +64,9 @@ export function scgiLimits(options: ScgiOptions = {}): ScgiLimits {
 
 export function scgiLimitsFromSettings(settings: KidSettings): ScgiLimits {
   return scgiLimits({
-    headersTimeout: explicitLimit(settings, 'headersTimeout'),
-    requestTimeout: explicitLimit(settings, 'requestTimeout'),
-    sendTimeout: explicitLimit(settings, 'sendTimeout'),
+    headersTimeout: explicitTimeoutMs(settings, 'headersTimeout'),
+    requestTimeout: explicitTimeoutMs(settings, 'requestTimeout'),
+    sendTimeout: explicitTimeoutMs(settings, 'sendTimeout'),
   })
 }
 

@@ -5,7 +5,7 @@
 
 import type { Socket } from 'node:net'
 import { Readable } from 'node:stream'
-import { creditReceivedBytes } from '../../kid/runtime/handler/request-time.js'
+import { extendTimeoutForBytes } from '../../kid/runtime/handler/request-time.js'
 import { ScgiClientError } from './client-error.js'
 import type { ScgiLimits } from './limits.js'
 
@@ -15,30 +15,30 @@ import type { ScgiLimits } from './limits.js'
  */
 export class RequestBody extends Readable {
   readonly #socket: Socket
-  readonly #length: number
+  readonly #contentLength: number
   #remainingBytes: number
   readonly #limits: ScgiLimits
   /** The start of `requestTimeout`, moved forward by received bytes and by pauses. */
   #startedAt: number
   /** When backpressure paused the socket; undefined while the stream is waiting for the client. */
   #pausedAt: number | undefined
-  #timer: NodeJS.Timeout | undefined
+  #timeoutTimer: NodeJS.Timeout | undefined
 
   /**
    * Takes a paused socket, which nothing else may read until this stream has ended or is destroyed.
    */
-  constructor(socket: Socket, length: number, startedAt: number, limits: ScgiLimits) {
+  constructor(socket: Socket, contentLength: number, startedAt: number, limits: ScgiLimits) {
     super()
     this.#socket = socket
-    this.#length = length
-    this.#remainingBytes = length
+    this.#contentLength = contentLength
+    this.#remainingBytes = contentLength
     this.#limits = limits
     this.#startedAt = startedAt
     this.#pausedAt = performance.now()
     // A handler that ignores the body has no `error` listener, and an unhandled error would crash
     // the kid.
     this.on('error', () => {})
-    if (length === 0) {
+    if (contentLength === 0) {
       this.push(null)
       return
     }
@@ -66,7 +66,12 @@ export class RequestBody extends Readable {
       chunk.length > this.#remainingBytes ? chunk.subarray(0, this.#remainingBytes) : chunk
     this.#remainingBytes -= part.length
     const now = performance.now()
-    this.#startedAt = creditReceivedBytes(this.#startedAt, part.length, now, this.#limits.leastRate)
+    this.#startedAt = extendTimeoutForBytes(
+      this.#startedAt,
+      part.length,
+      now,
+      this.#limits.leastRate,
+    )
     if (this.#remainingBytes === 0) this.#releaseSocket()
     const wantsMore = this.push(part)
     if (this.#remainingBytes === 0) {
@@ -78,8 +83,8 @@ export class RequestBody extends Readable {
   }
 
   readonly #onEarlyEnd = (): void => {
-    const receivedBytes = this.#length - this.#remainingBytes
-    const message = `the body ended after ${receivedBytes} of ${this.#length} bytes`
+    const receivedBytes = this.#contentLength - this.#remainingBytes
+    const message = `the body ended after ${receivedBytes} of ${this.#contentLength} bytes`
     this.destroy(new ScgiClientError('ERR_SCGI_SHORT_BODY', message))
   }
 
@@ -101,25 +106,25 @@ export class RequestBody extends Readable {
     if (deadline > readUntil) {
       const remainingMs = Math.max(0, deadline - performance.now())
       if (Number.isFinite(remainingMs))
-        this.#timer = setTimeout(() => this.#checkAfterPoll(), remainingMs)
+        this.#timeoutTimer = setTimeout(() => this.#checkTimeoutAfterPoll(), remainingMs)
       return
     }
-    const message = `timed out after receiving ${this.#length - this.#remainingBytes} of ${this.#length} bytes of the body`
+    const message = `timed out after receiving ${this.#contentLength - this.#remainingBytes} of ${this.#contentLength} bytes of the body`
     this.destroy(new ScgiClientError('ERR_SCGI_REQUEST_TIMEOUT', message))
   }
 
   /** If the event loop was blocked, the timer fires before the bytes sent meanwhile are read. */
-  #checkAfterPoll(): void {
-    const timer = this.#timer
+  #checkTimeoutAfterPoll(): void {
+    const timer = this.#timeoutTimer
     const firedAt = performance.now()
     setImmediate(() => {
-      if (this.#timer === timer && this.#pausedAt === undefined) this.#checkTimeout(firedAt)
+      if (this.#timeoutTimer === timer && this.#pausedAt === undefined) this.#checkTimeout(firedAt)
     })
   }
 
   #pauseTimeout(): void {
     if (this.#pausedAt !== undefined) return
-    clearTimeout(this.#timer)
+    clearTimeout(this.#timeoutTimer)
     this.#pausedAt = performance.now()
   }
 }

@@ -5,10 +5,10 @@
 
 import type { Socket } from 'node:net'
 import { Writable } from 'node:stream'
-import { reasonOf } from '../../common/errors.js'
+import { firstLineOfError } from '../../common/errors.js'
 import { ScgiClientError } from './client-error.js'
 
-type Callback = (error?: Error | null) => void
+type WriteCallback = (error?: Error | null) => void
 
 /** How much of a response is searched for its status. */
 const maxHeaderScanBytes = 4_096
@@ -57,36 +57,36 @@ export class Response extends Writable {
     return this.#socket.bytesWritten > 0 || this.writableLength > 0
   }
 
-  override _write(chunk: Buffer, _: BufferEncoding, callback: Callback) {
-    this.#send(chunk, this.#withErrorCheck(callback))
+  override _write(chunk: Buffer, _: BufferEncoding, callback: WriteCallback) {
+    this.#sendChunk(chunk, this.#withErrorCheck(callback))
   }
 
-  override _writev(chunks: readonly { chunk: Buffer }[], callback: Callback): void {
+  override _writev(chunks: readonly { chunk: Buffer }[], callback: WriteCallback): void {
     this.#socket.cork()
     chunks.forEach(({ chunk }, i) => {
-      this.#send(chunk, i === chunks.length - 1 ? this.#withErrorCheck(callback) : undefined)
+      this.#sendChunk(chunk, i === chunks.length - 1 ? this.#withErrorCheck(callback) : undefined)
     })
     this.#socket.uncork()
   }
 
-  #send(chunk: Buffer, callback: Callback | undefined): void {
+  #sendChunk(chunk: Buffer, callback: WriteCallback | undefined): void {
     if (this.firstBytes !== undefined && this.firstBytes.length < maxHeaderScanBytes) {
       this.firstBytes += chunk.toString('latin1', 0, maxHeaderScanBytes - this.firstBytes.length)
     }
     this.#socket.write(chunk, callback)
   }
 
-  override _final(callback: Callback): void {
+  override _final(callback: WriteCallback): void {
     this.#socket.end(this.#withErrorCheck(callback))
   }
 
-  override _destroy(error: Error | null, callback: Callback): void {
+  override _destroy(error: Error | null, callback: WriteCallback): void {
     if (!this.writableFinished) resetConnection(this.#socket)
     callback(error)
   }
 
   /** Wraps a write callback, which may get the error before the socket emits it. */
-  #withErrorCheck(callback: Callback): Callback {
+  #withErrorCheck(callback: WriteCallback): WriteCallback {
     return (error) => {
       if (error) this.#onDisconnect(error)
       callback(error)
@@ -96,7 +96,7 @@ export class Response extends Writable {
   #onDisconnect(cause?: Error): void {
     // The response has already finished or been destroyed, so there is nothing to report.
     if (this.writableFinished || this.destroyed) return
-    const detail = cause === undefined ? '' : `: ${reasonOf(cause)}`
+    const detail = cause === undefined ? '' : `: ${firstLineOfError(cause)}`
     const message = `the connection closed before the response was complete${detail}`
     this.destroy(new ScgiClientError('ERR_SCGI_CLIENT_GONE', message, { cause }))
   }

@@ -6,7 +6,7 @@
 import { durationBucketsMs } from '../../protocol/duration-buckets.js'
 import type { KidSettings } from '../../protocol/kid-settings.js'
 import { eventLoopRecordBytes } from '../../system/event-loop.js'
-import { outcomesOffset, outcomesSize } from './outcomes.js'
+import { outcomesOffset, outcomesSizeBytes } from './outcomes.js'
 
 /**
  * Each histogram bucket is divided into this many equal sub-buckets, for more precise percentiles.
@@ -23,14 +23,14 @@ export const entryVersion = 2
  * The size of an entry in bytes. Entries of older releases are smaller, with no room for failed
  * requests.
  */
-export const entrySize = 8_192
+export const entrySizeBytes = 8_192
 
 /**
  * A kid's file holds the entry, the event loop record and the outcome record. An older parent's
  * file ends before one of the last two.
  */
-export const eventLoopRecordEnd = entrySize + eventLoopRecordBytes
-export const entryFileSize = outcomesOffset + outcomesSize
+export const eventLoopRecordEnd = entrySizeBytes + eventLoopRecordBytes
+export const entryFileSize = outcomesOffset + outcomesSizeBytes
 
 /** Whether a built-in kid knows where requests begin and end. */
 export function recordsRequests({
@@ -45,7 +45,7 @@ export function recordsRequests({
  * The index of each numeric field, in units of 8 bytes. Those from `sum` to `history` describe
  * requests, and are reset after a warm-up. Index 127 is free, and outcomes.ts has more room.
  */
-export const fieldIndex = {
+export const entryFieldIndex = {
   version: 0,
   /** The offset that converts the entry's times to epoch milliseconds. */
   epoch: 1,
@@ -80,7 +80,7 @@ export const fieldIndex = {
  * start time, the time waited before that (or 0), one byte for the text length, and the text in
  * latin1. One extra record holds the slowest recent request.
  */
-export const runningLayout = {
+export const runningRequestsLayout = {
   first: 1_024,
   size: 256,
   count: 11,
@@ -88,24 +88,24 @@ export const runningLayout = {
   length: 16,
   text: 17,
 } as const
-export const maxRequestTextLength = runningLayout.size - runningLayout.text
+export const maxRequestTextLength = runningRequestsLayout.size - runningRequestsLayout.text
 
 /** A ring buffer of the most recent failed requests follows, with the same record layout. */
-export const failedLayout = { first: 4_096, count: 16, from: 500 } as const
+export const failedRequestsLayout = { first: 4_096, count: 16, from: 500 } as const
 
 /** A request in progress. */
 export interface RunningRequest {
   /** Epoch milliseconds. */
-  readonly since: number
+  readonly startedAt: number
   /** A lower bound for the milliseconds that it waited before it started; 0 if unknown. */
-  readonly waited: number
+  readonly queuedMs: number
   /** The method and path, as the client sent them. */
   readonly text: string
 }
 
 export interface EndedRequest extends RunningRequest {
   /** The duration in milliseconds. */
-  readonly lasted: number
+  readonly durationMs: number
   /** 0 if the kid does not record it. */
   readonly status: number
 }
@@ -123,7 +123,7 @@ export function subBucketIndex(duration: number): number {
 }
 
 /** A parsed entry. */
-export interface Entry extends NonNullable<ReturnType<typeof readEntry>> {}
+export interface ScoreboardEntry extends NonNullable<ReturnType<typeof readEntry>> {}
 
 /**
  * Parses an entry, or returns undefined if the kid records no requests or has another layout
@@ -136,64 +136,81 @@ export function readEntry(bytes: Buffer) {
   }
   const readNumbers = (first: number, count: number) =>
     Array.from({ length: count }, (_, index) => readNumber(first + index))
-  if (bytes.length < entrySize || readNumber(fieldIndex.version) !== entryVersion) return undefined
-  const epoch = readNumber(fieldIndex.epoch)
+  if (bytes.length < entrySizeBytes || readNumber(entryFieldIndex.version) !== entryVersion)
+    return undefined
+  const epoch = readNumber(entryFieldIndex.epoch)
   /** Returns an array with one request, or an empty one if the record is unused. */
-  const requestAt = (offset: number): RunningRequest[] => {
+  const readRequestAt = (offset: number): RunningRequest[] => {
     const since = readNumber(offset / 8)
     if (since === 0) return []
-    const text = offset + runningLayout.text
-    const length = Math.min(bytes[offset + runningLayout.length] as number, maxRequestTextLength)
+    const text = offset + runningRequestsLayout.text
+    const length = Math.min(
+      bytes[offset + runningRequestsLayout.length] as number,
+      maxRequestTextLength,
+    )
     return [
       {
-        since: epoch + since,
-        waited: readNumber((offset + runningLayout.waited) / 8),
+        startedAt: epoch + since,
+        queuedMs: readNumber((offset + runningRequestsLayout.waited) / 8),
         text: bytes.toString('latin1', text, text + length),
       },
     ]
   }
-  const endedAt = (offset: number, lasted: number, status: number): EndedRequest[] =>
-    requestAt(offset).map((request) => ({
+  const readEndedRequestAt = (offset: number, lasted: number, status: number): EndedRequest[] =>
+    readRequestAt(offset).map((request) => ({
       ...request,
-      lasted: readNumber(lasted),
+      durationMs: readNumber(lasted),
       status: readNumber(status),
     }))
-  const endOfRunning = runningLayout.first + runningLayout.count * runningLayout.size
+  const endOfRunning =
+    runningRequestsLayout.first + runningRequestsLayout.count * runningRequestsLayout.size
   const runningRequests: RunningRequest[] = []
-  for (let offset = runningLayout.first; offset < endOfRunning; offset += runningLayout.size)
-    runningRequests.push(...requestAt(offset))
-  const culpritSince = epoch + readNumber(fieldIndex.culprit)
-  const failures = Math.floor(readNumber(fieldIndex.failures))
+  for (
+    let offset = runningRequestsLayout.first;
+    offset < endOfRunning;
+    offset += runningRequestsLayout.size
+  )
+    runningRequests.push(...readRequestAt(offset))
+  const culpritSince = epoch + readNumber(entryFieldIndex.culprit)
+  const failures = Math.floor(readNumber(entryFieldIndex.failures))
   const lastFailed: EndedRequest[] = []
   for (
-    let failureIndex = Math.max(0, failures - failedLayout.count);
+    let failureIndex = Math.max(0, failures - failedRequestsLayout.count);
     failureIndex < failures;
     failureIndex++
   ) {
-    const ringIndex = failureIndex % failedLayout.count
-    const offset = failedLayout.first + ringIndex * runningLayout.size
+    const ringIndex = failureIndex % failedRequestsLayout.count
+    const offset = failedRequestsLayout.first + ringIndex * runningRequestsLayout.size
     const [lasted, status] = [
-      fieldIndex.failureTimes + ringIndex,
-      fieldIndex.failureStatuses + ringIndex,
+      entryFieldIndex.failureTimes + ringIndex,
+      entryFieldIndex.failureStatuses + ringIndex,
     ]
-    lastFailed.push(...endedAt(offset, lasted, status))
+    lastFailed.push(...readEndedRequestAt(offset, lasted, status))
   }
   return {
-    answers: readNumbers(fieldIndex.answers, 5),
+    countsByStatusClass: readNumbers(entryFieldIndex.answers, 5),
     /** The duration histogram, by sub-bucket. */
-    durations: readNumbers(fieldIndex.durations, durationBucketsMs.length * subBucketCount + 1),
+    durationHistogram: readNumbers(
+      entryFieldIndex.durations,
+      durationBucketsMs.length * subBucketCount + 1,
+    ),
     /** The total duration in milliseconds. */
-    sum: readNumber(fieldIndex.sum),
+    totalDurationMs: readNumber(entryFieldIndex.sum),
     /** The requests in progress, oldest first. */
-    running: runningRequests.sort((one, other) => one.since - other.since),
+    running: runningRequests.sort((one, other) => one.startedAt - other.startedAt),
     /** The running request on whose connection an uncaught error occurred. */
-    culprit: runningRequests.find(({ since }) => since === culpritSince),
+    culprit: runningRequests.find(({ startedAt }) => startedAt === culpritSince),
     /** The slowest recently finished request. */
-    slowest: endedAt(endOfRunning, fieldIndex.slowest, fieldIndex.slowestStatus)[0],
+    slowest: readEndedRequestAt(
+      endOfRunning,
+      entryFieldIndex.slowest,
+      entryFieldIndex.slowestStatus,
+    )[0],
     /** The number of requests with a status of 500 or more. */
     failures,
     /** Epoch milliseconds; 0 if no request has ended. */
-    lastEndedAt: readNumber(fieldIndex.lastEnded) && epoch + readNumber(fieldIndex.lastEnded),
+    lastEndedAt:
+      readNumber(entryFieldIndex.lastEnded) && epoch + readNumber(entryFieldIndex.lastEnded),
     /** The most recent failed requests, oldest first. */
     failed: lastFailed,
   }

@@ -11,23 +11,25 @@ import { mapFile } from '../../system/descriptors.js'
 import { EventLoopRecorder } from '../../system/event-loop.js'
 import { currentConnectionContext } from '../http/async-context.js'
 import { serverHooks } from '../http/server/server-hooks.js'
-import { entryFileSize, entrySize, eventLoopRecordEnd, recordsRequests } from './entry.js'
+import { entryFileSize, entrySizeBytes, eventLoopRecordEnd, recordsRequests } from './entry.js'
 import { EntryWriter, resetRequestCounts } from './kid/entry-writer.js'
 import { OutcomeWriter } from './kid/outcome-writer.js'
 
-export function attach({ inheritance, connections }: KidProcess): KidFeature | undefined {
+export function attach({ startupInfo, connections }: KidProcess): KidFeature | undefined {
   // `cardFd` and `cardOffset` locate the entry. The names pass between releases.
-  const { cardFd, cardOffset = 0, slowAfter, serves } = inheritance.settings
+  const { cardFd, cardOffset = 0, slowAfter, serves } = startupInfo.settings
   const fd = cardFd as number
   // An older parent's file is shorter, and a write beyond its end would kill the kid with SIGBUS.
   const memory = mapFile(fd, Math.min(entryFileSize, fstatSync(fd).size - cardOffset), cardOffset)
   closeSync(fd)
   if (memory === undefined) return undefined
   const eventLoop =
-    memory.byteLength < eventLoopRecordEnd ? undefined : new EventLoopRecorder(memory, entrySize)
+    memory.byteLength < eventLoopRecordEnd
+      ? undefined
+      : new EventLoopRecorder(memory, entrySizeBytes)
   // Start measuring after the app has loaded, because no client waits for that.
   const startEventLoop = () => eventLoop?.start()
-  if (!recordsRequests(inheritance.settings)) return { loaded: startEventLoop }
+  if (!recordsRequests(startupInfo.settings)) return { onHandlerLoaded: startEventLoop }
   const outcomes = memory.byteLength < entryFileSize ? undefined : new OutcomeWriter(memory)
   if (outcomes !== undefined) connections.parking.countClose = outcomes.countClose.bind(outcomes)
   const isScgi = serves.kind === 'handler' && serves.protocol === 'scgi'
@@ -44,12 +46,12 @@ export function attach({ inheritance, connections }: KidProcess): KidFeature | u
     if (isHttp) startRecording()
   })
   process.on('uncaughtExceptionMonitor', () =>
-    entry?.blame(currentConnectionContext()?.requestStartedAt ?? 0),
+    entry?.markCrashedRequest(currentConnectionContext()?.requestStartedAt ?? 0),
   )
   // Warm-up requests did not come from clients, so reset the counters.
-  const warm = async () => {
+  const warmUp = async () => {
     resetRequestCounts(memory)
     outcomes?.reset()
   }
-  return { loaded: startEventLoop, warm }
+  return { onHandlerLoaded: startEventLoop, warmUp }
 }

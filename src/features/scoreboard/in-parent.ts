@@ -5,12 +5,12 @@
 import type { ParentFeature } from '../../parent/loop/features.js'
 import type { ServerView } from '../../parent/server/server-view.js'
 import { CanarySampler } from './parent/canary-sampler.js'
-import { ScoreboardFigures } from './parent/figures.js'
 import { Scoreboard } from './parent/scoreboard.js'
+import { ScoreboardStats } from './parent/scoreboard-stats.js'
 
 export interface RequestTracking {
   readonly hooks: readonly ParentFeature[]
-  readonly figures: ScoreboardFigures
+  readonly stats: ScoreboardStats
 }
 
 export function trackRequests(server: ServerView): RequestTracking {
@@ -18,6 +18,6 @@ export function trackRequests(server: ServerView): RequestTracking {
   const canarySampler = new CanarySampler(server, (kid) => scoreboard.readWithOutcomes(kid))
   return {
     hooks: [scoreboard, canarySampler],
-    figures: new ScoreboardFigures(server, scoreboard, canarySampler),
+    stats: new ScoreboardStats(server, scoreboard, canarySampler),
   }
 }

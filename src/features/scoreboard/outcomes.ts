@@ -10,14 +10,14 @@ import { closeReasons } from '../../protocol/close-reasons.js'
  * for both to grow, and for more fields here. An older parent's file ends before it.
  */
 export const outcomesOffset = 12_288
-export const outcomesSize = 4_096
+export const outcomesSizeBytes = 4_096
 
 /** Only waits of at least this long are counted. Each bucket begins at twice the one before. */
 const minWaitMs = 500
 export const waitBucketCount = 10
 
 /** The index of each field, in units of 8 bytes. Those up to 255 are free, and 0 until used. */
-export const outcomeIndex = {
+export const outcomeFieldIndex = {
   received: 0,
   good: 1,
   failed: 2,
@@ -33,28 +33,28 @@ export const outcomeIndex = {
 } as const
 
 /** The number of responses in `history`. */
-export const historyLength = 32
+export const responseHistoryLength = 32
 
 /** The byte offsets of two requests' method and path: one byte for the length, then latin1. */
-export const exampleOffset = { failed: 2_048, waiting: 2_304 } as const
+export const exampleRequestOffset = { failed: 2_048, waiting: 2_304 } as const
 export const maxExampleLength = 255
 
-export type Outcome = 'good' | 'failed' | 'neutral'
+export type RequestOutcome = 'good' | 'failed' | 'neutral'
 
 /** Apps send 503 on purpose, and 501 or 505 for requests that they were never meant to serve. */
-export function classifyStatus(status: number): Outcome {
+export function classifyStatus(status: number): RequestOutcome {
   if (status < 500) return 'good'
   return status === 500 || status === 502 || status === 504 ? 'failed' : 'neutral'
 }
 
 /** The bucket of a wait; -1 if it is too short to be counted. */
-export function waitBucket(waitedMs: number): number {
+export function waitBucketIndex(waitedMs: number): number {
   if (waitedMs < minWaitMs) return -1
   return Math.min(waitBucketCount - 1, Math.floor(Math.log2(waitedMs / minWaitMs)))
 }
 
 /** How many waits in a histogram have certainly lasted for `minMs`. */
-export function countWaits(histogram: readonly number[], minMs: number): number {
+export function countWaitsLongerThan(histogram: readonly number[], minMs: number): number {
   return histogram.reduce(
     (sum, count, bucket) => (minWaitMs * 2 ** bucket >= minMs ? sum + count : sum),
     0,
@@ -62,7 +62,7 @@ export function countWaits(histogram: readonly number[], minMs: number): number 
 }
 
 /** A parsed record. */
-export interface Outcomes extends ReturnType<typeof readOutcomes> {}
+export interface OutcomeRecord extends ReturnType<typeof readOutcomes> {}
 
 /** Parses a record. The kid may have written anything, and may be writing right now. */
 export function readOutcomes(bytes: Buffer) {
@@ -75,19 +75,20 @@ export function readOutcomes(bytes: Buffer) {
   const readExample = (offset: number) =>
     bytes.toString('latin1', offset + 1, offset + 1 + (bytes[offset] as number))
   return {
-    received: readCount(outcomeIndex.received),
-    good: readCount(outcomeIndex.good),
-    failed: readCount(outcomeIndex.failed),
-    neutral: readCount(outcomeIndex.neutral),
-    /** How many of the last `historyLength` responses failed. */
-    recentlyFailed: (readCount(outcomeIndex.history) >>> 0).toString(2).replaceAll('0', '').length,
-    answered: readHistogram(outcomeIndex.answered),
-    abandoned: readHistogram(outcomeIndex.abandoned),
-    waiting: readHistogram(outcomeIndex.waiting),
+    received: readCount(outcomeFieldIndex.received),
+    good: readCount(outcomeFieldIndex.good),
+    failed: readCount(outcomeFieldIndex.failed),
+    neutral: readCount(outcomeFieldIndex.neutral),
+    /** How many of the last `responseHistoryLength` responses failed. */
+    recentlyFailed: (readCount(outcomeFieldIndex.history) >>> 0).toString(2).replaceAll('0', '')
+      .length,
+    answered: readHistogram(outcomeFieldIndex.answered),
+    abandoned: readHistogram(outcomeFieldIndex.abandoned),
+    waiting: readHistogram(outcomeFieldIndex.waiting),
     /** By the index of the reason in `closeReasons`. */
-    keepAliveCloses: closeReasons.map((_, at) => readCount(outcomeIndex.keepAliveCloses + at)),
+    keepAliveCloses: closeReasons.map((_, at) => readCount(outcomeFieldIndex.keepAliveCloses + at)),
     /** The last request that failed, and the last that began to wait long; empty if none did. */
-    lastFailed: readExample(exampleOffset.failed),
-    lastWaiting: readExample(exampleOffset.waiting),
+    lastFailed: readExample(exampleRequestOffset.failed),
+    lastWaiting: readExample(exampleRequestOffset.waiting),
   }
 }

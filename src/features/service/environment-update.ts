@@ -8,22 +8,22 @@ export type Variables = Readonly<Record<string, string>>
  * Variables that configure preforkd, or that describe the calling process: its sockets, its service
  * manager, its IPC channel and its working directory.
  */
-const excludedPattern =
+const excludedVariablePattern =
   /^(PREFORKD_|LISTEN_|WATCHDOG_|NODE_CHANNEL_|(NOTIFY_SOCKET|SYSTEMD_EXEC_PID|NODE_UNIQUE_ID|PWD)$)/
 
 /** One record is enough, because a process has one environment. */
-let updates: Variables = {}
+let appliedUpdates: Variables = {}
 
 /** The variables that an update may change. */
 export function updatableVariables(variables: Variables): Variables {
   return Object.fromEntries(
-    Object.entries(variables).filter(([name]) => !excludedPattern.test(name)),
+    Object.entries(variables).filter(([name]) => !excludedVariablePattern.test(name)),
   )
 }
 
 /** All updates so far. They count as if the process had been started with them. */
 export function updatedVariables(): Variables {
-  return updates
+  return appliedUpdates
 }
 
 /**
@@ -33,13 +33,13 @@ export function updatedVariables(): Variables {
 export function updateEnvironment(variables: Variables, startEnv: NodeJS.ProcessEnv): () => void {
   const accepted = updatableVariables(variables)
   const names = Object.keys(accepted)
-  const previousUpdates = updates
+  const previousUpdates = appliedUpdates
   const snapshots = [process.env, startEnv].map((env) => ({ env, before: { ...env } }))
   pinVariables(names.filter((name) => process.env[name] !== accepted[name]))
   for (const { env } of snapshots) Object.assign(env, accepted)
-  updates = { ...updates, ...accepted }
+  appliedUpdates = { ...appliedUpdates, ...accepted }
   return () => {
-    updates = previousUpdates
+    appliedUpdates = previousUpdates
     for (const { env, before } of snapshots) {
       for (const name of names) {
         if (before[name] === undefined) delete env[name]

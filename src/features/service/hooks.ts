@@ -5,25 +5,25 @@ import type { EventEmitter } from 'node:events'
 import type { EventLogger } from '../../common/log-events.js'
 import type { Hooks } from '../../options/registry.js'
 import type { ParentFeature } from '../../parent/loop/features.js'
-import { logError } from '../../parent/reporting/guard.js'
+import { logError } from '../../parent/reporting/error-logging.js'
 import type { ServerView } from '../../parent/server/server-view.js'
 
 /** The name of the hook that has started the current callback. Only the command needs it. */
-let runningHook: AsyncLocalStorage<string> | undefined
+let runningHookName: AsyncLocalStorage<string> | undefined
 
 /**
  * Logs the errors that code from the configuration file leaves unhandled, which would end the
  * process: any rejection, and an exception in a timer or a request that a hook has started. Other
  * uncaught exceptions stay fatal. This affects the whole process, so the library does not call it.
  */
-export function logStrayErrors(log: EventLogger): void {
-  runningHook = new AsyncLocalStorage()
+export function logUncaughtHookErrors(log: EventLogger): void {
+  runningHookName = new AsyncLocalStorage()
   process.on('unhandledRejection', (err) =>
     logError(log, 'parent.unhandled_rejection', 'unhandled rejection in the parent', err),
   )
   // A permanent listener would have to throw other errors again, which changes the exit code to 7.
   process.on('uncaughtExceptionMonitor', () => {
-    const name = runningHook?.getStore()
+    const name = runningHookName?.getStore()
     if (name === undefined) return
     process.once('uncaughtException', (err) =>
       logError(log, 'parent.hook_failed', `hook ${name} failed`, err),
@@ -31,11 +31,11 @@ export function logStrayErrors(log: EventLogger): void {
   })
 }
 
-export function configuredHooks(server: ServerView): ParentFeature {
+export function createHooksFeature(server: ServerView): ParentFeature {
   const attach = () => attachHooks(server, server.options.hooks, server.log)
   let detach = attach()
   return {
-    reloaded(hasSucceeded) {
+    onReloadEnded(hasSucceeded) {
       if (!hasSucceeded) return
       detach()
       detach = attach()
@@ -53,7 +53,9 @@ export function attachHooks(emitter: EventEmitter, hooks: Hooks, log: EventLogge
   for (const [name, hook] of Object.entries(hooks) as [string, (payload?: unknown) => unknown][]) {
     const listener = async (payload?: unknown) => {
       try {
-        await (runningHook === undefined ? hook(payload) : runningHook.run(name, hook, payload))
+        await (runningHookName === undefined
+          ? hook(payload)
+          : runningHookName.run(name, hook, payload))
       } catch (err) {
         logError(log, 'parent.hook_failed', `hook ${name} failed`, err)
       }

@@ -3,7 +3,7 @@
  */
 
 import { exitCodes, KidStopError } from '../../common/errors.js'
-import type { KidNumber } from '../../core/numbers.js'
+import type { KidNumber } from '../../core/id-types.js'
 import type { Options } from '../../options/registry.js'
 import type { ParentFeature } from '../../parent/loop/features.js'
 import type { ServerView } from '../../parent/server/server-view.js'
@@ -11,14 +11,16 @@ import { identityOf } from '../../system/processes/identity.js'
 
 /**
  * By default, kids may stop the server unless they run with fewer privileges than the parent.
- * `kidShutdown` overrides that.
+ * `createKidShutdownFeature` overrides that.
  */
-function kidsMayStop(options: Options): boolean {
+function mayKidsStopServer(options: Options): boolean {
   const { kidShutdown } = options
-  return kidShutdown === undefined ? identityOf(options)?.changes !== true : kidShutdown === 'on'
+  return kidShutdown === undefined
+    ? identityOf(options)?.differsFromParent !== true
+    : kidShutdown === 'on'
 }
 
-export function kidShutdown(server: ServerView): ParentFeature {
+export function createKidShutdownFeature(server: ServerView): ParentFeature {
   /** The `graceful` values that each kid has requested so far. */
   const requests = new Map<KidNumber, boolean[]>()
   return {
@@ -30,7 +32,7 @@ export function kidShutdown(server: ServerView): ParentFeature {
       if (previousRequests.includes(graceful)) return
       requests.set(kid, [...previousRequests, graceful])
       const message = `kid ${kid} asks the server to stop ${graceful ? 'gracefully' : 'at once'}`
-      if (!kidsMayStop(server.options)) {
+      if (!mayKidsStopServer(server.options)) {
         server.log.warn(
           { event: 'kid.shutdown_refused', kid },
           `${message}, which kids may not: see kidShutdown`,
@@ -42,15 +44,15 @@ export function kidShutdown(server: ServerView): ParentFeature {
       setImmediate(() => void server.stop({ graceful }).catch(() => {}))
     },
     /** Exit code 125 means that any other kid would fail in the same way. */
-    ended(kid, { code }) {
+    onKidExit(kid, { code }) {
       requests.delete(kid)
       // A run is never restarted, and its failure must not end the schedule.
       if (code !== exitCodes.doNotRestart || server.options.schedule !== undefined) return
       // No client can have influenced a kid that was never up, so its exit code can be trusted.
       const wasUp = server.parent?.state.kids.get(kid)?.slots !== 0
-      if (wasUp && !kidsMayStop(server.options)) return
+      if (wasUp && !mayKidsStopServer(server.options)) return
       const reason = `kid ${kid} ended with exit code ${code}, which asks for no restart: the server is stopping`
-      server.fail(new KidStopError(reason))
+      server.stopWithError(new KidStopError(reason))
     },
   }
 }

@@ -8,20 +8,23 @@ import type { ParentFeature } from '../../parent/loop/features.js'
 import type { Server } from '../../parent/server/server.js'
 import { LineSplitter } from '../../protocol/line-splitter.js'
 import { close, read, shouldRetryRead } from '../../system/descriptors.js'
-import { Watch } from '../../system/watch.js'
+import { FdWatcher } from '../../system/watch.js'
 
-type Logs = Pick<Server, 'lossCounters'>
+type LostLineCounters = Pick<Server, 'lostLineCounters'>
 
 /** `send` returns false if the line was not sent. Earlier releases close the socket instead. */
-export function sendLostLines({ lossCounters }: Logs, send: (line: string) => boolean): void {
-  for (const [name, counter] of lossCounters) {
-    counter?.forwardLosses((lines, cause) => send(`${name} ${lines} ${cause}\n`))
+export function sendLostLineCounts(
+  { lostLineCounters }: LostLineCounters,
+  send: (line: string) => boolean,
+): void {
+  for (const [name, counter] of lostLineCounters) {
+    counter?.forwardLostLines((lines, cause) => send(`${name} ${lines} ${cause}\n`))
   }
 }
 
 /** Adds the old parent's losses to this server's logs, until the old parent exits. */
-export function receiveLostLines(server: Logs): ParentFeature {
-  let watch: Watch | undefined
+export function receiveLostLineCounts(server: LostLineCounters): ParentFeature {
+  let watch: FdWatcher | undefined
   const stopReading = () => {
     if (watch === undefined) return
     watch.close()
@@ -30,14 +33,14 @@ export function receiveLostLines(server: Logs): ParentFeature {
   }
   const splitter = new LineSplitter((line) => {
     const [, name = '', lines, cause = ''] = /^(\w+) (\d{1,15}) ([\w ]+)$/.exec(line) ?? []
-    server.lossCounters.get(name)?.addLosses(Number(lines), cause)
+    server.lostLineCounters.get(name)?.addLostLines(Number(lines), cause)
   }, stopReading)
   return {
     async open(handover) {
-      const fd = handover?.openLossReports()
+      const fd = handover?.openLostLineReports()
       if (fd === undefined) return
       const buffer = Buffer.allocUnsafe(4_096)
-      watch = new Watch(fd, () => {
+      watch = new FdWatcher(fd, () => {
         const bytes = read(fd, buffer)
         if (bytes > 0) splitter.feed(buffer, bytes)
         else if (!shouldRetryRead(bytes)) stopReading()

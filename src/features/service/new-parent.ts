@@ -6,15 +6,15 @@
 import type { ChildProcess } from 'node:child_process'
 import { Socket } from 'node:net'
 import pTimeout from 'p-timeout'
-import { linkedDirectory } from '../../common/directory.js'
+import { symlinkedWorkingDirectory } from '../../common/directory.js'
 import { parseNodeFlags } from '../../options/node-flags.js'
-import { escapeInvisible } from '../../parent/kids/kid-output.js'
+import { CpuStarvation } from '../../parent/kids/cpu-starvation.js'
+import { escapeInvisibleCharacters } from '../../parent/kids/kid-output.js'
 import { eofTimeoutMs } from '../../parent/kids/output-pipe.js'
-import { CpuStarvation } from '../../parent/kids/starvation.js'
 import type { KeyedListener } from '../../parent/loop/features.js'
 import { close, openSocketPair, writeText } from '../../system/descriptors.js'
 import type { FileTrustRecord } from '../../system/processes/file-trust.js'
-import type { OwnCommand } from '../../system/processes/own-command.js'
+import type { PreforkdCommand } from '../../system/processes/preforkd-command.js'
 import { onSpawnError, signalProcess, startProcess } from '../../system/processes/start-process.js'
 import { newParentUpLine } from './system/handover.js'
 import { encodeHandover } from './system/handover-format.js'
@@ -22,7 +22,7 @@ import { encodeHandover } from './system/handover-format.js'
 /** Like a kid, a new parent that has to wait for a CPU gets up to this many times its timeout. */
 const maxTimeoutFactor = 10
 /** A shorter wait for a CPU does not extend the timeout. */
-const minStarvedMs = 1_000
+const minCpuWaitMs = 1_000
 
 /** The old parent's handle on the new parent, until that is up. */
 export class NewParent {
@@ -30,8 +30,8 @@ export class NewParent {
   readonly socket: Socket
   readonly #process: ChildProcess
   /** Carries the new parent's answer, and afterwards the lines of `send`. */
-  readonly #answerSocket: Socket
-  readonly #answerFd: number
+  readonly #replySocket: Socket
+  readonly #replyFd: number
   /**
    * Resolves when the new parent reports that it is up. Rejects with one sentence if it exits
    * first.
@@ -43,12 +43,12 @@ export class NewParent {
   #killTimer: NodeJS.Timeout | undefined
 
   /**
-   * Spawns the script with this process's arguments. `env` is this parent's original environment, from which the new
-   * one reads the service manager's settings. Throws if the pipes cannot be created; `waitUntilUp`
-   * reports any later failure.
+   * Spawns the script with this process's arguments. `env` is this parent's original environment,
+   * from which the new one reads the service manager's settings. Throws if the pipes cannot be
+   * created; `waitUntilUp` reports any later failure.
    */
   constructor(
-    { node, script }: OwnCommand,
+    { nodePath, scriptPath }: PreforkdCommand,
     listeners: readonly KeyedListener[],
     env: NodeJS.ProcessEnv,
     firstKid: number,
@@ -69,8 +69,8 @@ export class NewParent {
         schedule,
       )
       const flags = fileTrust?.users.length ? flagsWithoutEnvFiles() : process.execArgv
-      this.#process = startProcess(node, [...flags, script, ...process.argv.slice(2)], {
-        cwd: linkedDirectory(),
+      this.#process = startProcess(nodePath, [...flags, scriptPath, ...process.argv.slice(2)], {
+        cwd: symlinkedWorkingDirectory(),
         env: { ...env, ...variables },
         stdio: ['inherit', 'inherit', 'inherit', ...fds, sockets[1]],
       })
@@ -92,9 +92,9 @@ export class NewParent {
       this.#process.once('exit', () => resolve())
       onSpawnError(this.#process, () => resolve())
     })
-    this.#answerFd = answerFd
-    this.#answerSocket = new Socket({ fd: answerFd }).unref()
-    this.#ready = waitForAnswer(this.#process, this.#answerSocket)
+    this.#replyFd = answerFd
+    this.#replySocket = new Socket({ fd: answerFd }).unref()
+    this.#ready = waitForUpReply(this.#process, this.#replySocket)
     this.#ready.catch(() => {})
   }
 
@@ -115,8 +115,8 @@ export class NewParent {
     try {
       let milliseconds = timeoutMs
       while (!(await pTimeout(isUp, { milliseconds, fallback: () => false }))) {
-        milliseconds = Math.min(starvation.takeStarvedMs(), latestAt - performance.now())
-        if (milliseconds < minStarvedMs)
+        milliseconds = Math.min(starvation.takeCpuWaitMs(), latestAt - performance.now())
+        if (milliseconds < minCpuWaitMs)
           throw new Error(`the new parent did not start within ${timeoutMs} ms`)
       }
     } catch (error) {
@@ -128,12 +128,12 @@ export class NewParent {
 
   /** Sends a short line at once, because this process may exit next. Returns whether it did. */
   send(line: string): boolean {
-    return !this.#answerSocket.destroyed && writeText(this.#answerFd, line) === line.length
+    return !this.#replySocket.destroyed && writeText(this.#replyFd, line) === line.length
   }
 
   /** Ends `send`. */
   disconnect(): void {
-    this.#answerSocket.destroy()
+    this.#replySocket.destroy()
   }
 
   /**
@@ -164,17 +164,17 @@ export class NewParent {
 
 /**
  * Node.js applies the NODE_OPTIONS of an env file before any of our code can check who wrote it. It
- * even finds --env-file among the program's arguments, unless `--` comes first. Its own optional
+ * even finds --env-file among the app's arguments, unless `--` comes first. Its own optional
  * files are omitted: the new parent inherits the variables that they had at startup.
  */
 function flagsWithoutEnvFiles(): string[] {
   const flags = parseNodeFlags(process.execArgv).filter(
     ({ name }) => name !== '--env-file-if-exists',
   )
-  return [...flags.flatMap(({ words }) => words), '--']
+  return [...flags.flatMap(({ originalArgs }) => originalArgs), '--']
 }
 
-function waitForAnswer(child: ChildProcess, answerSocket: Socket): Promise<void> {
+function waitForUpReply(child: ChildProcess, answerSocket: Socket): Promise<void> {
   const isClosed = new Promise<void>((resolve) => answerSocket.once('close', () => resolve()))
   return new Promise<void>((resolve, reject) => {
     let reason = ''
@@ -182,7 +182,7 @@ function waitForAnswer(child: ChildProcess, answerSocket: Socket): Promise<void>
     answerSocket.on('error', () => {})
     answerSocket.on('data', (chunk) => {
       if (String(chunk) === newParentUpLine) resolve()
-      else reason = `: ${escapeInvisible(String(chunk))}`
+      else reason = `: ${escapeInvisibleCharacters(String(chunk))}`
     })
     onSpawnError(child, reject)
     child.once('exit', async (code, signal) => {

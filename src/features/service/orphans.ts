@@ -31,9 +31,9 @@ export function reapOrphans(log: EventLogger): () => void {
   let timer: NodeJS.Timeout | undefined
   let isClosed = false
   const scheduleScan = () => {
-    if (!isClosed) timer ??= setTimeout(scan, reapDelayMs).unref()
+    if (!isClosed) timer ??= setTimeout(reapZombies, reapDelayMs).unref()
   }
-  const scan = () => {
+  const reapZombies = () => {
     const zombies = findZombies()
     const remaining = zombies.filter((pid) => !previousZombies.has(pid) || !reapChild(pid))
     previousZombies = new Set(remaining)

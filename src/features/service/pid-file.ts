@@ -45,7 +45,7 @@ export class PidFile {
    * Writes this process's pid to `path` and locks the file.
    * @throws UsageError if a running server holds the file, or if it cannot be written safely
    */
-  static take(path: string): Promise<PidFile> {
+  static acquire(path: string): Promise<PidFile> {
     return withPathLock(path, async () => {
       assertReplaceable(path)
       const tempPath = `${path}.${process.pid}`
@@ -76,12 +76,12 @@ export class PidFile {
    * Renames the file to `.old`, so that a new parent can create its own.
    * @throws UsageError if an older server still holds that name, or if the rename fails
    */
-  handOver(): void {
+  renameForUpgrade(): void {
     this.#rename(`${this.path}.old`)
   }
 
   /** Restores the original name after the new parent has failed. */
-  takeBack(): void {
+  restoreAfterFailedUpgrade(): void {
     try {
       this.#rename(this.path)
     } catch {

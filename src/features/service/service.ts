@@ -4,14 +4,14 @@
  */
 
 import { fileURLToPath } from 'node:url'
-import { KidError, reasonOf, UsageError } from '../../common/errors.js'
+import { firstLineOfError, KidError, UsageError } from '../../common/errors.js'
 import type { LogEvent } from '../../common/log-events.js'
 import {
   findUnreloadableChanges,
   type Options,
   type PreforkerOptions,
 } from '../../options/registry.js'
-import type { StartNotice } from '../../parent/server/copies.js'
+import type { StartNotice } from '../../parent/server/multiple-instances.js'
 import type { Preforker } from '../../parent/server/preforker.js'
 import { type ReloadMode, validateReloadMode } from '../../parent/server/reload-mode.js'
 import { CanaryAbortedError, type RollbackResult } from '../../parent/server/reloads.js'
@@ -20,20 +20,20 @@ import type { StartIdentity, UpgradeEnvironment } from '../../parent/server/serv
 import { isStopping } from '../../parent/server/states.js'
 import { processTitlePrefix } from '../../protocol/kid-settings.js'
 import type { FileTrust } from '../../system/processes/file-trust.js'
-import { describeRemovedNode } from '../../system/processes/own-command.js'
-import { forbidDump, useBatchScheduling } from '../../system/processes/process.js'
+import { describeRemovedNode } from '../../system/processes/preforkd-command.js'
+import { disableCoreDumps, useBatchScheduling } from '../../system/processes/process.js'
 import { updateEnvironment, type Variables } from './environment-update.js'
 import { reapOrphans } from './orphans.js'
 import { PidFile } from './pid-file.js'
 import { checkEnvOption, readFileVariables, ShadowedVariables } from './shadowed-variables.js'
 import { handleSignals } from './signals.js'
-import { endsByUsr2 } from './supervisor.js'
+import { isRestartedBySigusr2 } from './supervisor.js'
 import { ServiceNotifier } from './system/notify.js'
-import { type HandoverParts, Upgrade } from './upgrade.js'
+import { type HandoverFeatures, Upgrade } from './upgrade.js'
 import { writablePathsWarning } from './writable-paths.js'
 
 /** One of preforkd's own files, which represents the whole installation. */
-const ourFile = fileURLToPath(import.meta.url)
+const installationFile = fileURLToPath(import.meta.url)
 
 /** The argument of `createService`. */
 export interface ServiceSource {
@@ -63,7 +63,7 @@ export interface ServiceSource {
 /** Reads the options, at startup and on each reload. */
 export type ReadOptions = (trust: FileTrust) => Promise<Options>
 /** The parts of ServiceSource that describe where the options come from. */
-export interface SourceInfo extends Omit<ServiceSource, 'configure' | 'watch'> {
+export interface OptionSourceInfo extends Omit<ServiceSource, 'configure' | 'watch'> {
   /** The env files among `files`. */
   readonly envFiles?: () => readonly string[]
   /** What the last reading of the options could not apply. */
@@ -82,7 +82,7 @@ export class Service {
   readonly server: Preforker
   readonly #server: Server
   readonly #readOptions: ReadOptions
-  readonly #source: SourceInfo
+  readonly #source: OptionSourceInfo
   /** Undefined if there is no service manager to notify. */
   readonly #notifier: ServiceNotifier | undefined
   readonly #upgrade: Upgrade
@@ -100,9 +100,9 @@ export class Service {
   /** Use `createService`. @internal */
   constructor(
     server: Server,
-    parts: HandoverParts,
+    parts: HandoverFeatures,
     read: ReadOptions,
-    source: SourceInfo,
+    source: OptionSourceInfo,
     env: NodeJS.ProcessEnv,
   ) {
     this.server = server
@@ -136,12 +136,12 @@ export class Service {
     const server = this.#server
     const { pidFile, user, scheduling, name } = server.options
     process.title = `${processTitlePrefix(name)}: parent`
-    if (user !== undefined) forbidDump()
+    if (user !== undefined) disableCoreDumps()
     if (scheduling === 'batch') useBatchScheduling()
     // Install the handlers before writing the pid file, or an early signal could kill the process.
     const removeSignalHandlers = handleSignals(server, this, {
-      isAwaited: () => this.#upgrade.refusal !== undefined,
-      endsByUsr2: server.options.upgrade !== 'on' && endsByUsr2(),
+      hasWaitingSupervisor: () => this.#upgrade.refusalReason !== undefined,
+      stopsOnSigusr2: server.options.upgrade !== 'on' && isRestartedBySigusr2(),
     })
     const stopReaping = reapOrphans(server.log)
     try {
@@ -165,9 +165,9 @@ export class Service {
 
   /** Like `Preforker.stop`. If an upgrade is in progress, its new parent stops too. */
   stop({ graceful = true }: { graceful?: boolean } = {}): Promise<void> {
-    this.#notifier?.stopping()
+    this.#notifier?.notifyStopping()
     // Also stop the new parent of an upgrade in progress.
-    void this.#upgrade.end(graceful)
+    void this.#upgrade.stopNewParent(graceful)
     return this.#server.stop({ graceful })
   }
 
@@ -177,12 +177,12 @@ export class Service {
    * serving, and the reason is logged.
    */
   reload(mode: ReloadMode = {}): Promise<void> {
-    const { changes } = this.#server.reloads
+    const { changeQueue } = this.#server.reloads
     // At once, and even if the reload fails: most logrotate configurations send SIGHUP.
     this.#server.reopenLog()
-    return this.#whileReloading(async () => {
+    return this.#withReloadingStatus(async () => {
       validateReloadMode(mode)
-      await changes.enqueue('reload', (signal) => this.#reload(signal, mode))
+      await changeQueue.enqueue('reload', (signal) => this.#reload(signal, mode))
     })
   }
 
@@ -210,7 +210,7 @@ export class Service {
   /** Like `Preforker.rollback`. It does not call `configure`. */
   rollback(): Promise<RollbackResult> {
     const server = this.#server
-    return this.#whileReloading(async () => {
+    return this.#withReloadingStatus(async () => {
       const before = server.options
       const result = await server.rollback()
       this.#applyOptions(before, server.options)
@@ -219,8 +219,8 @@ export class Service {
   }
 
   /** Reports RELOADING to the service manager until `change` has settled. */
-  #whileReloading<T>(change: () => Promise<T>): Promise<T> {
-    this.#notifier?.reloading()
+  #withReloadingStatus<T>(change: () => Promise<T>): Promise<T> {
+    this.#notifier?.notifyReloading()
     this.#pendingReloadCount++
     const done = change()
     const onSettled = () => {
@@ -237,13 +237,13 @@ export class Service {
    * An upgrade waits for a reload in progress.
    */
   upgrade(): Promise<void> {
-    const { changes } = this.#server.reloads
-    if (changes.isPending('reload'))
+    const { changeQueue } = this.#server.reloads
+    if (changeQueue.isPending('reload'))
       this.#server.log.info(
         { event: 'upgrade.waiting' },
         'upgrade: waiting for the reload to finish',
       )
-    return changes.enqueue('upgrade', () => {
+    return changeQueue.enqueue('upgrade', () => {
       const update = this.#pendingUpgrade
       this.#pendingUpgrade = undefined
       this.#warnings = [
@@ -253,7 +253,7 @@ export class Service {
           this.#checkVariables(this.#server.options, update?.variables),
         ),
       ]
-      return this.#upgrade.run(this.files(), this.#pidFile, update)
+      return this.#upgrade.run(this.configFiles(), this.#pidFile, update)
     })
   }
 
@@ -289,7 +289,7 @@ export class Service {
   }
 
   /** The files that the options come from. @internal */
-  files(): readonly string[] {
+  configFiles(): readonly string[] {
     return this.#source.files?.() ?? []
   }
 
@@ -300,11 +300,11 @@ export class Service {
 
   async #takePidFile(path: string): Promise<PidFile> {
     try {
-      return await PidFile.take(path)
+      return await PidFile.acquire(path)
     } catch (error) {
       // Write it to the log file too, like other startup failures.
       if (this.#server.reporter.log.isSeparateFromStderr) {
-        this.#server.log.error({ event: 'server.start_failed' }, reasonOf(error))
+        this.#server.log.error({ event: 'server.start_failed' }, firstLineOfError(error))
         await this.#server.stop()
       }
       throw error
@@ -334,7 +334,7 @@ export class Service {
       // The server has already logged failures of kids, but it does not see configuration errors.
       const isLogged =
         error instanceof KidError || error instanceof CanaryAbortedError || isStopping(server.state)
-      if (!isLogged) server.reloads.reportRejected(reasonOf(error))
+      if (!isLogged) server.reloads.reportInvalidOptions(firstLineOfError(error))
       throw error
     }
   }
@@ -344,7 +344,10 @@ export class Service {
     const flagFiles = this.#source.envFiles?.() ?? []
     const fileVariables = readFileVariables(options, flagFiles, this.#server.fileTrust)
     return [
-      ...this.#shadowedVariables.check(fileVariables, { ...this.#startEnv, ...updates }),
+      ...this.#shadowedVariables.checkForShadowing(fileVariables, {
+        ...this.#startEnv,
+        ...updates,
+      }),
       ...checkEnvOption(options, updates),
     ]
   }
@@ -371,10 +374,11 @@ export class Service {
   /** Sends READY=1 to the service manager. */
   #notifyReady(): void {
     const server = this.#server
-    if (isStopping(server.state) || this.#notifier?.ready(statusSummary(server)) !== false) return
+    if (isStopping(server.state) || this.#notifier?.notifyReady(statusSummary(server)) !== false)
+      return
     server.log.warn(
       { event: 'systemd.notify_failed' },
-      `the service manager was not told: sending READY=1 failed with ${this.#notifier.lastFailure}`,
+      `the service manager was not told: sending READY=1 failed with ${this.#notifier.lastErrno}`,
     )
   }
 
@@ -385,9 +389,13 @@ export class Service {
   #logStartupWarnings(): void {
     const { log, options } = this.server
     const program = process.argv[1] === undefined ? [] : [process.argv[1]]
-    const paths = [process.execPath, ourFile, ...program, ...this.files()]
-    const { record, missingPaths } = this.#server.fileTrust
-    const warning = writablePathsWarning(options, [...paths, ...record.paths], [...missingPaths])
+    const paths = [process.execPath, installationFile, ...program, ...this.configFiles()]
+    const { trustRecord, missingPaths } = this.#server.fileTrust
+    const warning = writablePathsWarning(
+      options,
+      [...paths, ...trustRecord.paths],
+      [...missingPaths],
+    )
     if (warning !== undefined) log.warn({ event: 'security.path_writable' }, warning)
     const { SYSTEMD_EXEC_PID: mainPid = process.pid } = process.env
     if (this.#notifier === undefined || Number(mainPid) === process.pid) return

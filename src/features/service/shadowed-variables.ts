@@ -13,20 +13,20 @@ import type { Variables } from './environment-update.js'
 
 export class ShadowedVariables {
   /** `NAME=value` for each variable that was once the same in the environment and in the files. */
-  readonly #copies = new Set<string>()
+  readonly #variablesSeenInBoth = new Set<string>()
 
   /**
    * Call this whenever the files or the environment may have changed. Returns a warning, which has
    * no values because they may be secret. A variable that never had the file's value is a
    * deliberate override, and is not reported.
    */
-  check(fileVariables: Variables, env: NodeJS.ProcessEnv): string[] {
+  checkForShadowing(fileVariables: Variables, env: NodeJS.ProcessEnv): string[] {
     const names: string[] = []
     for (const [name, value] of Object.entries(fileVariables)) {
       if (!Object.hasOwn(env, name)) continue
       const assignment = `${name}=${env[name]}`
-      if (env[name] === value) this.#copies.add(assignment)
-      else if (this.#copies.has(assignment)) names.push(name)
+      if (env[name] === value) this.#variablesSeenInBoth.add(assignment)
+      else if (this.#variablesSeenInBoth.has(assignment)) names.push(name)
     }
     if (names.length === 0) return []
     return [
@@ -58,9 +58,11 @@ export function readFileVariables(
   const namedFiles = new Set([...envFile, ...envFileIfExists, ...flagFiles])
   const paths = namedFiles.size > 0 ? [...namedFiles] : [join(chdir, '.env')]
   // A copy, because a file that is only compared must not count as loaded.
-  const ownTrust = new FileTrust(trust.record)
+  const ownTrust = new FileTrust(trust.trustRecord)
   try {
-    const files = paths.filter((path) => isFile(path) && ownTrust.admit(path, 'env file'))
+    const files = paths.filter(
+      (path) => isFile(path) && ownTrust.checkBeforeLoading(path, 'env file'),
+    )
     const parsed = files.map((path) => parseVariables(readFileSync(path), path, () => {}))
     return Object.assign({}, ...parsed)
   } catch {

@@ -24,7 +24,7 @@ export type Signal = (typeof handledSignals)[number]
  * process group, and its members forward the signal. So a SIGTERM within this time of the first
  * counts as the same one.
  */
-const duplicateTermWindowMs = 1_000
+const duplicateSigtermWindowMs = 1_000
 
 /**
  * When a terminal closes, the kernel and the shell send SIGHUP to everything started on it, and
@@ -44,23 +44,23 @@ export function isTerminalHangup(gapMs: number | undefined): boolean {
 export interface SignalContext {
   state: ServerState
   /** An upgrade is in progress, or waits for a reload. */
-  upgrading: boolean
+  isUpgrading: boolean
   /**
    * A supervisor waits for this process: its exit would stop the container or start a second
    * server.
    */
-  isAwaited: boolean
+  hasWaitingSupervisor: boolean
   /** The first start has failed and is being retried, so the server may never be up. */
   isRetryingStart?: boolean
   /** The parent runs on a terminal, which sends SIGWINCH whenever its window is resized. */
-  onTerminal: boolean
+  isOnTerminal: boolean
   /** Milliseconds since the first SIGTERM; undefined if there was none. */
-  sinceTerm: number | undefined
+  msSinceSigterm: number | undefined
   /**
    * Milliseconds since the parent's terminal closed; undefined if it is still open or there never
    * was one.
    */
-  sinceTerminal: number | undefined
+  msSinceTerminalClosed: number | undefined
 }
 
 export type SignalAction =
@@ -78,19 +78,27 @@ export type SignalAction =
 
 /** Decides what to do about a signal: the table in states.ts, and its exceptions. */
 export function actionForSignal(signal: Signal, context: SignalContext): SignalAction {
-  const { state, upgrading, isAwaited, onTerminal, sinceTerm = 0, sinceTerminal } = context
+  const {
+    state,
+    isUpgrading,
+    hasWaitingSupervisor,
+    isOnTerminal,
+    msSinceSigterm = 0,
+    msSinceTerminalClosed,
+  } = context
   // Only a second SIGTERM makes a stop quick, even if the stop began before the first one.
-  if (signal === 'SIGTERM' && state === 'draining' && sinceTerm >= duplicateTermWindowMs)
+  if (signal === 'SIGTERM' && state === 'draining' && msSinceSigterm >= duplicateSigtermWindowMs)
     return 'quit'
   // The terminal is gone, so nobody would see the server any more.
-  if (signal === 'SIGHUP' && isTerminalHangup(sinceTerminal) && !isStopping(state)) return 'stop'
+  if (signal === 'SIGHUP' && isTerminalHangup(msSinceTerminalClosed) && !isStopping(state))
+    return 'stop'
   // The reload may bring the fix.
   if (signal === 'SIGHUP' && state === 'starting' && context.isRetryingStart) return 'reload'
-  if (signal === 'SIGWINCH' && onTerminal) return 'nothing'
+  if (signal === 'SIGWINCH' && isOnTerminal) return 'nothing'
   const outcome = outcomeOf(signal, state)
   if (outcome === 'defer') return 'later'
-  if (outcome === 'ignore' || (signal === 'SIGUSR2' && upgrading)) return 'nothing'
-  return signal === 'SIGUSR2' && isAwaited ? 'refuseUpgrade' : actionBySignal[signal]
+  if (outcome === 'ignore' || (signal === 'SIGUSR2' && isUpgrading)) return 'nothing'
+  return signal === 'SIGUSR2' && hasWaitingSupervisor ? 'refuseUpgrade' : actionBySignal[signal]
 }
 
 const actionBySignal: Readonly<Record<Signal, SignalAction>> = {

@@ -46,14 +46,14 @@ export function takeBufferedSignals(): Signal[] {
 
 /**
  * Installs a handler for each signal that a service handles. SIGUSR1 needs one from the start, or
- * Node.js would open its inspector. `isAwaited` is true if a supervisor waits for this process, so
- * that an upgrade is refused. With `endsByUsr2`, SIGUSR2 acts like SIGTERM. Returns a function that
- * restores the default actions, to be called when the server has stopped.
+ * Node.js would open its inspector. `hasWaitingSupervisor` is true if a supervisor waits for this
+ * process, so that an upgrade is refused. With `stopsOnSigusr2`, SIGUSR2 acts like SIGTERM. Returns
+ * a function that restores the default actions, to be called when the server has stopped.
  */
 export function handleSignals(
   server: Server,
   service: ServerService,
-  supervision: { isAwaited(): boolean; readonly endsByUsr2: boolean },
+  supervision: { hasWaitingSupervisor(): boolean; readonly stopsOnSigusr2: boolean },
 ): () => void {
   const stop = (graceful: boolean) => void service.stop({ graceful }).catch(() => {})
   // Failures are only logged.
@@ -73,7 +73,7 @@ export function handleSignals(
     isRetryingStart = true
   })
   let firstTerm: number | undefined
-  const onTerminal = isatty(0) || isatty(2)
+  const isOnTerminal = isatty(0) || isatty(2)
   const terminal = new TerminalWatcher(() => onSignal('SIGHUP'))
   const onSignal = (received: Signal) => {
     // Ctrl-C stops gracefully too. A second Ctrl-C stops without waiting for requests.
@@ -81,26 +81,26 @@ export function handleSignals(
     const meansTerm =
       received === 'SIGINT'
         ? state !== 'stopDelay' && isInForeground()
-        : received === 'SIGUSR2' && supervision.endsByUsr2
+        : received === 'SIGUSR2' && supervision.stopsOnSigusr2
     const signal = meansTerm ? 'SIGTERM' : received
-    const isUpgrading = server.reloads.changes.isPending('upgrade')
-    const isAwaited = signal === 'SIGUSR2' && supervision.isAwaited()
+    const isUpgrading = server.reloads.changeQueue.isPending('upgrade')
+    const hasWaitingSupervisor = signal === 'SIGUSR2' && supervision.hasWaitingSupervisor()
     const now = performance.now()
-    const sinceTerm = firstTerm === undefined ? undefined : now - firstTerm
+    const msSinceSigterm = firstTerm === undefined ? undefined : now - firstTerm
     if (signal === 'SIGTERM') firstTerm ??= now
-    const sinceTerminal = signal === 'SIGHUP' ? terminal.recordSighup() : undefined
-    const times = { sinceTerm, sinceTerminal }
+    const msSinceTerminalClosed = signal === 'SIGHUP' ? terminal.recordSighup() : undefined
+    const times = { msSinceSigterm, msSinceTerminalClosed }
     const action = actionForSignal(signal, {
       state,
-      upgrading: isUpgrading,
-      isAwaited,
+      isUpgrading,
+      hasWaitingSupervisor,
       isRetryingStart,
-      onTerminal,
+      isOnTerminal,
       ...times,
     })
     if (action === 'nothing') return
     if (action === 'later') return bufferSignal(signal)
-    if (received === 'SIGINT' && action === 'stop') server.interrupt()
+    if (received === 'SIGINT' && action === 'stop') server.onInterrupt()
     actions[action]()
   }
   for (const signal of handledSignals) process.on(signal, onSignal)

@@ -24,7 +24,7 @@ const restartingSupervisors = [
   'supervisord',
 ]
 /** Programs that exit together with their child: container init processes and Procfile runners. */
-const exitingSupervisors = [
+const supervisorsThatExitWithChild = [
   'catatonit',
   'docker-init',
   'dumb-init',
@@ -47,14 +47,14 @@ const maxWrapperDepth = 8
 
 /** A process's parent pid and command line. */
 export interface ProcessInfo {
-  readonly parent: number
-  readonly words: readonly string[]
+  readonly parentPid: number
+  readonly argv: readonly string[]
 }
 
 export interface LaunchContext {
   readonly pid: number
   /** The process that started this one, if it is still the parent. */
-  readonly startedBy: number | undefined
+  readonly starterPid: number | undefined
   readonly env: NodeJS.ProcessEnv
   readonly readProcess: (pid: number) => ProcessInfo | undefined
 }
@@ -63,9 +63,9 @@ export interface LaunchContext {
  * Explains why this process must not be replaced: a supervisor would start a second server, or
  * exit. Undefined if no known supervisor waits for it.
  */
-export function supervisorConflict({
+export function describeSupervisorConflict({
   pid,
-  startedBy,
+  starterPid,
   env,
   readProcess,
 }: LaunchContext): string | undefined {
@@ -77,7 +77,7 @@ export function supervisorConflict({
   if (env.SYSTEMD_EXEC_PID === `${pid}`) {
     return 'systemd would assume that the service has exited; set Type=notify in its unit'
   }
-  const name = startedBy === undefined ? undefined : findSupervisor(startedBy, readProcess)
+  const name = starterPid === undefined ? undefined : findSupervisor(starterPid, readProcess)
   if (name === undefined) return undefined
   const consequence = restartingSupervisors.includes(name)
     ? 'start a second server'
@@ -90,7 +90,7 @@ export function supervisorConflict({
  * Call this at startup, because a shell in between also gets the signal and may have exited by
  * then.
  */
-export function endsByUsr2(): boolean {
+export function isRestartedBySigusr2(): boolean {
   return findSupervisor(process.ppid, readProcess) === 'nodemon'
 }
 
@@ -101,11 +101,12 @@ function findSupervisor(
 ): string | undefined {
   let ancestor = readProcess(pid)
   for (let i = 0; i < maxWrapperDepth && ancestor !== undefined; i++) {
-    const name = programName(ancestor.words)
-    if (restartingSupervisors.includes(name) || exitingSupervisors.includes(name)) return name
-    const runsScript = ancestor.words.slice(1).some((arg) => /^(-\w*c|[^-].*)$/.test(arg))
+    const name = programName(ancestor.argv)
+    if (restartingSupervisors.includes(name) || supervisorsThatExitWithChild.includes(name))
+      return name
+    const runsScript = ancestor.argv.slice(1).some((arg) => /^(-\w*c|[^-].*)$/.test(arg))
     if (!wrapperCommands.includes(name) && !(shells.includes(name) && runsScript)) return undefined
-    ancestor = readProcess(ancestor.parent)
+    ancestor = readProcess(ancestor.parentPid)
   }
   return undefined
 }
@@ -129,11 +130,11 @@ export function readProcess(pid: number): ProcessInfo | undefined {
       const stat = readProcessStat(pid)
       // A process that has set its title has spaces instead of NUL bytes.
       const words = readCommandLine(pid).flatMap((arg) => arg.split(' '))
-      return stat && { parent: stat.parent, words: words.filter(Boolean) }
+      return stat && { parentPid: stat.parent, argv: words.filter(Boolean) }
     }
     const line = execFileSync('ps', ['-o', 'ppid=,command=', '-p', `${pid}`], { encoding: 'utf8' })
-    const [parent, ...words] = line.trim().split(/\s+/)
-    return { parent: Number(parent), words }
+    const [parent, ...argv] = line.trim().split(/\s+/)
+    return { parentPid: Number(parent), argv }
   } catch {
     return undefined
   }

@@ -39,7 +39,7 @@ export class TerminalWatcher {
   readonly #onHangup: () => void
   #pollTimer: NodeJS.Timeout | undefined
   #closedAt: number | undefined
-  #hupAt: number | undefined
+  #lastSighupAt: number | undefined
 
   /**
    * Create this at startup. `onHangup` is called if the terminal closes just after a SIGHUP, which
@@ -48,7 +48,7 @@ export class TerminalWatcher {
   constructor(onHangup: () => void) {
     this.#onHangup = onHangup
     if (![0, 1, 2].some((fd) => isatty(fd)) || !hasTerminal()) return
-    this.#pollTimer = setInterval(() => this.#poll(), pollIntervalMs).unref()
+    this.#pollTimer = setInterval(() => this.#pollTerminal(), pollIntervalMs).unref()
   }
 
   /**
@@ -57,8 +57,8 @@ export class TerminalWatcher {
    */
   recordSighup(): number | undefined {
     const now = performance.now()
-    this.#poll()
-    this.#hupAt = now
+    this.#pollTerminal()
+    this.#lastSighupAt = now
     return this.#closedAt === undefined ? undefined : Math.max(0, now - this.#closedAt)
   }
 
@@ -67,11 +67,11 @@ export class TerminalWatcher {
     this.#pollTimer = undefined
   }
 
-  #poll(): void {
+  #pollTerminal(): void {
     if (this.#pollTimer === undefined || hasTerminal()) return
     this.close()
     this.#closedAt = performance.now()
-    if (this.#hupAt !== undefined && isTerminalHangup(this.#closedAt - this.#hupAt))
+    if (this.#lastSighupAt !== undefined && isTerminalHangup(this.#closedAt - this.#lastSighupAt))
       this.#onHangup()
   }
 }

@@ -6,21 +6,24 @@
 import { existsSync } from 'node:fs'
 import { dirname } from 'node:path'
 import type { Duplex } from 'node:stream'
-import { reasonOf, UsageError } from '../../common/errors.js'
+import { firstLineOfError, UsageError } from '../../common/errors.js'
 import { countServingWorkers } from '../../core/units/members.js'
 import { hasClients } from '../../options/listen-address.js'
 import type { KeyedListener } from '../../parent/loop/features.js'
-import { slowStartMs } from '../../parent/server/early-deaths.js'
 import type { Server } from '../../parent/server/server.js'
 import type { UpgradeEnvironment } from '../../parent/server/server-view.js'
+import { slowStartMs } from '../../parent/server/startup-exits.js'
 import { isRunning, isStopping, outcomeOf } from '../../parent/server/states.js'
-import { resolveOwnCommand, resolveOwnCommandWith } from '../../system/processes/own-command.js'
+import {
+  resolveCommandForNode,
+  resolvePreforkdCommand,
+} from '../../system/processes/preforkd-command.js'
 import { readTimeScale } from '../../system/time-scale.js'
 import { updatableVariables, updatedVariables } from './environment-update.js'
-import { sendLostLines } from './lost-log-lines.js'
+import { sendLostLineCounts } from './lost-log-lines.js'
 import { NewParent } from './new-parent.js'
 import type { PidFile } from './pid-file.js'
-import { readProcess, supervisorConflict } from './supervisor.js'
+import { describeSupervisorConflict, readProcess } from './supervisor.js'
 import type { ServiceNotifier } from './system/notify.js'
 
 /** Added to `readyTimeout` for a new parent, because Node.js must start first. */
@@ -36,15 +39,15 @@ const stopMarginMs = 5_000
 const reservedKidNumbers = 100
 
 /** The features that have something to hand over. */
-export interface HandoverParts {
+export interface HandoverFeatures {
   readonly admin:
-    | { readonly handoverListeners: readonly KeyedListener[]; handOver(): void }
+    | { readonly handoverListeners: readonly KeyedListener[]; stopAcceptingForHandover(): void }
     | undefined
   readonly messages: {
     /** Calls `ready` when the new parent is about to start its kids. Never rejects. */
     sendToNewParent(socket: Duplex, ready: () => Promise<void>): Promise<void>
   }
-  readonly schedule: { readonly handover: object | undefined }
+  readonly schedule: { readonly handoverState: object | undefined }
 }
 
 /**
@@ -53,11 +56,11 @@ export interface HandoverParts {
  */
 export class Upgrade {
   readonly #server: Server
-  readonly #parts: HandoverParts
+  readonly #features: HandoverFeatures
   readonly #notifier: ServiceNotifier | undefined
   readonly #env: NodeJS.ProcessEnv
   /** The pid of the process that started this one; undefined if that was an upgrade. */
-  readonly #startedBy = process.env.PREFORKD_BEQUEST === undefined ? process.ppid : undefined
+  readonly #starterPid = process.env.PREFORKD_BEQUEST === undefined ? process.ppid : undefined
   /** A new parent that is not up yet. */
   #newParent: NewParent | undefined
   /** Whether our kids have drained, because the new parent's kids cannot run alongside them. */
@@ -66,18 +69,18 @@ export class Upgrade {
   /** `env` is this parent's original environment. */
   constructor(
     server: Server,
-    parts: HandoverParts,
+    features: HandoverFeatures,
     notify: ServiceNotifier | undefined,
     env: NodeJS.ProcessEnv,
   ) {
     this.#server = server
-    this.#parts = parts
+    this.#features = features
     this.#notifier = notify
     this.#env = env
   }
 
   /** Why this process must not be upgraded; undefined if it may be. */
-  get refusal(): string | undefined {
+  get refusalReason(): string | undefined {
     const { pid, ppid } = process
     const { upgrade } = this.#server.options
     if (pid === 1) {
@@ -86,8 +89,8 @@ export class Upgrade {
     if (upgrade === 'on') return undefined
     if (upgrade === 'off') return 'no upgrade: the option upgrade is off'
     // If the ppid has changed, this process was adopted by one that does not supervise it.
-    const startedBy = ppid === this.#startedBy ? ppid : undefined
-    const conflict = supervisorConflict({ pid, startedBy, env: this.#env, readProcess })
+    const starterPid = ppid === this.#starterPid ? ppid : undefined
+    const conflict = describeSupervisorConflict({ pid, starterPid, env: this.#env, readProcess })
     return conflict && `no upgrade: ${conflict}`
   }
 
@@ -105,17 +108,20 @@ export class Upgrade {
     // The server may have stopped while the upgrade waited for a reload.
     if (outcomeOf('upgrade', server.state) === 'refuse')
       throw new UsageError('the server is stopping')
-    const { refusal } = this
-    if (refusal !== undefined) {
-      server.log.error({ event: 'upgrade.refused' }, refusal)
-      throw new UsageError(refusal)
+    const { refusalReason } = this
+    if (refusalReason !== undefined) {
+      server.log.error({ event: 'upgrade.refused' }, refusalReason)
+      throw new UsageError(refusalReason)
     }
     try {
-      await this.#handOver(files, pidFile, update)
+      await this.#handOverToNewParent(files, pidFile, update)
     } catch (error) {
-      pidFile?.takeBack()
+      pidFile?.restoreAfterFailedUpgrade()
       const suffix = isStopping(server.state) ? '' : '; this parent keeps serving'
-      server.log.error({ event: 'upgrade.failed' }, `upgrade failed: ${reasonOf(error)}${suffix}`)
+      server.log.error(
+        { event: 'upgrade.failed' },
+        `upgrade failed: ${firstLineOfError(error)}${suffix}`,
+      )
       if (this.#hasDrainedKids && !isStopping(server.state))
         void server.reloads.restartKids().catch(() => {})
       throw error
@@ -125,7 +131,7 @@ export class Upgrade {
     }
   }
 
-  async #handOver(
+  async #handOverToNewParent(
     files: readonly string[],
     pidFile: PidFile | undefined,
     update: UpgradeEnvironment | undefined,
@@ -135,16 +141,17 @@ export class Upgrade {
     const missingFile = files.find((file) => !existsSync(file))
     if (missingFile !== undefined)
       throw new UsageError(`${missingFile} was removed after the server started`)
-    const command = update === undefined ? resolveOwnCommand() : resolveOwnCommandWith(update.node)
+    const command =
+      update === undefined ? resolvePreforkdCommand() : resolveCommandForNode(update.node)
     // The script itself may have been given without its extension.
-    if (!existsSync(dirname(command.script))) {
+    if (!existsSync(dirname(command.scriptPath))) {
       const hint = update ? '' : '; if it belonged to a removed Node.js, add --update-env'
-      throw new UsageError(`${command.script} was removed after the server started${hint}`)
+      throw new UsageError(`${command.scriptPath} was removed after the server started${hint}`)
     }
     server.log.info({ event: 'upgrade.started' }, 'upgrade: starting a new parent')
     await server.prepareUpgrade()
     if (isStopping(server.state)) throw new Error('this server was stopped in the meantime')
-    pidFile?.handOver()
+    pidFile?.renameForUpgrade()
     const { nextKid = 1 } = server.parent?.state.numbers ?? {}
     // These two variables name this process. Without them the new parent takes over the watchdog,
     // as it should. The service manager learns the new pid before the first ping.
@@ -160,7 +167,7 @@ export class Upgrade {
     // If our workers exit first, waiting for as many new ones would only hold up the clients.
     const workers = isInPlace ? 0 : this.#countWorkers()
     const firstKid = nextKid + reservedKidNumbers
-    const { admin, messages, schedule } = this.#parts
+    const { admin, messages, schedule } = this.#features
     const listeners = [...server.openListeners, ...(admin?.handoverListeners ?? [])]
     const newParent = new NewParent(
       command,
@@ -168,8 +175,8 @@ export class Upgrade {
       env,
       firstKid,
       workers,
-      server.fileTrust.record,
-      schedule.handover,
+      server.fileTrust.trustRecord,
+      schedule.handoverState,
     )
     this.#newParent = newParent
     const { readyTimeout } = server.parent?.state.settings ?? server.options
@@ -183,18 +190,18 @@ export class Upgrade {
       .waitUntilUp(readyTimeout + startMarginMs + (isInPlace ? leaveTimeout : 0))
       .finally(() => clearTimeout(slowStartTimer))
     if (isStopping(server.state)) {
-      await this.end(true)
+      await this.stopNewParent(true)
       throw new Error('this server was stopped in the meantime')
     }
     server.log.info(
       { event: 'upgrade.completed', heir: newParent.pid },
       `upgrade: the new parent is up, pid ${newParent.pid}`,
     )
-    this.#notifier?.mainPid(newParent.pid)
-    admin?.handOver()
-    sendLostLines(server, (line) => newParent.send(line))
+    this.#notifier?.notifyMainPid(newParent.pid)
+    admin?.stopAcceptingForHandover()
+    sendLostLineCounts(server, (line) => newParent.send(line))
     const disconnect = () => newParent.disconnect()
-    server.handOver().then(disconnect, disconnect)
+    server.handOverListeners().then(disconnect, disconnect)
   }
 
   /** The new parent logs the details, but the command that waits is connected to this one. */
@@ -207,7 +214,7 @@ export class Upgrade {
     reporter.emit('slowStart', { kid: undefined, message })
   }
 
-  /** How many workers of our unit listen; 0 if the program does not fork. */
+  /** How many workers of our unit listen; 0 if the app does not fork. */
   #countWorkers(): number {
     const state = this.#server.parent?.state
     if (state === undefined) return 0
@@ -232,7 +239,7 @@ export class Upgrade {
   /**
    * Stops a new parent that is not up yet, gracefully or immediately. Resolves when it has exited.
    */
-  async end(graceful: boolean): Promise<void> {
+  async stopNewParent(graceful: boolean): Promise<void> {
     await this.#newParent?.stop(graceful ? this.#server.options.stopTimeout + stopMarginMs : 0)
   }
 

@@ -17,7 +17,7 @@ export function writablePathsWarning(
   missingPaths: readonly string[] = [],
 ): string | undefined {
   const identity = identityOf(options)
-  if (identity?.changes !== true) return undefined
+  if (identity?.differsFromParent !== true) return undefined
   for (const path of [...paths, ...missingPaths]) {
     const writablePath = findWritablePath(path, identity)
     if (writablePath === undefined) continue

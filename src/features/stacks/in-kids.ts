@@ -5,8 +5,8 @@ import type { KidProcess } from '../../kid/lifecycle/kid-process.js'
 import type { DebuggerAddress } from '../../options/definitions/debugger.js'
 import { closeDebugger, startDebugger } from './kid/debugger.js'
 
-export function attach({ inheritance, parts }: KidProcess): KidFeature {
-  startDebugger(inheritance.settings.debugger as DebuggerAddress, parts.signal)
+export function attach({ startupInfo, handleDependencies }: KidProcess): KidFeature {
+  startDebugger(startupInfo.settings.debugger as DebuggerAddress, handleDependencies.signal)
   return {
     close: (isQuickStop) => {
       if (!isQuickStop) closeDebugger()

@@ -1,19 +1,19 @@
 /** Captures the stack of a blocked kid. Also opens the debuggers of `inspectKids`. */
 
 import type { ReportedEffect } from '../../core/events.js'
-import type { KidNumber } from '../../core/numbers.js'
+import type { KidNumber } from '../../core/id-types.js'
 import type { DebuggerAddress } from '../../options/definitions/debugger.js'
 import type { Options } from '../../options/registry.js'
-import { usesOwnKid } from '../../options/serves.js'
+import { usesBuiltinKid } from '../../options/serve-target.js'
 import type { KidProcess } from '../../parent/kids/kid-process.js'
-import type { KidPart } from '../../parent/kids/spawn/kid-part.js'
+import type { KidResource } from '../../parent/kids/spawn/kid-resource.js'
 import type { KidSpec } from '../../parent/kids/spawn/kid-spec.js'
 import type { KidActivity, ParentFeature } from '../../parent/loop/features.js'
 import type { ServerView } from '../../parent/server/server-view.js'
 import { inspectorFlags } from '../../system/processes/inspector-signal.js'
 import { readTimeScale } from '../../system/time-scale.js'
-import { findSuspectedKids } from './blocked-kids.js'
-import { Inspection } from './inspection.js'
+import { findPossiblyBlockedKids } from './blocked-kids.js'
+import { KidInspector } from './inspection.js'
 import { InspectorNotices } from './inspector-notices.js'
 import { describeBlockingFrame } from './stack-frames.js'
 
@@ -23,29 +23,32 @@ const checkIntervalMs = 1_000
 export class StackCapturer implements ParentFeature {
   readonly #server: ServerView
   /** One for each built-in kid, except those that a person is debugging. */
-  readonly inspections = new Map<KidNumber, Inspection>()
+  readonly inspections = new Map<KidNumber, KidInspector>()
   /** When each kid's last examination began. */
-  readonly #examinedAt = new Map<KidNumber, number>()
+  readonly #lastCaptureAt = new Map<KidNumber, number>()
   #extraCheckTimer: NodeJS.Timeout | undefined
 
   constructor(server: ServerView) {
     this.#server = server
   }
 
-  forKid({ options, numbers }: KidSpec, process: KidProcess): KidPart | undefined {
-    if (!usesOwnKid(options.serves)) return undefined
-    if (numbers.workerOf !== undefined) {
+  createKidResource(
+    { options, identifiers }: KidSpec,
+    process: KidProcess,
+  ): KidResource | undefined {
+    if (!usesBuiltinKid(options.serves)) return undefined
+    if (identifiers.workerOf !== undefined) {
       // Node.js gives the workers of a debugged primary their own ports.
-      const primary = this.inspections.get(numbers.workerOf)
+      const primary = this.inspections.get(identifiers.workerOf)
       if (primary === undefined) return undefined
       // A worker writes to the stderr of its primary.
-      this.inspections.set(numbers.number, new Inspection(process, primary.notices))
-      return { flags: inspectorFlags }
+      this.inspections.set(identifiers.number, new KidInspector(process, primary.inspectorNotices))
+      return { nodeFlags: inspectorFlags }
     }
-    const address = debuggerAddress(options, numbers.index)
+    const address = debuggerAddress(options, identifiers.index)
     const notices = new InspectorNotices()
     if (options.inspectKids === undefined) {
-      this.inspections.set(numbers.number, new Inspection(process, notices))
+      this.inspections.set(identifiers.number, new KidInspector(process, notices))
     }
     const pauses = options.inspectBrk !== undefined
     // None of the kid's code runs until a debugger attaches, so the kid cannot log this.
@@ -53,14 +56,14 @@ export class StackCapturer implements ParentFeature {
       const { host, port } = address
       this.#server.log.info(
         { event: 'debugger.waiting' },
-        `kid ${numbers.number} waits for a debugger on ${host}:${port}`,
+        `kid ${identifiers.number} waits for a debugger on ${host}:${port}`,
       )
     }
     return {
-      flags: address === undefined ? inspectorFlags : debuggerFlags(address, pauses),
+      nodeFlags: address === undefined ? inspectorFlags : debuggerFlags(address, pauses),
       settings: () => ({ debugger: address }),
-      scan: (chunk) => notices.scan(chunk),
-      strip: (line) => notices.strip(line),
+      scanStderr: (chunk) => notices.scanStderr(chunk),
+      stripMarkers: (line) => notices.stripMarkers(line),
     }
   }
 
@@ -69,20 +72,20 @@ export class StackCapturer implements ParentFeature {
     const inspection = this.inspections.get(kid)
     const { lastResult } = inspection ?? {}
     const lastStatusAt = this.#server.parent?.state.kids.get(kid)?.lastStatusAt ?? 0
-    if (lastResult === undefined || lastResult.at <= lastStatusAt) {
-      return inspection && { missed: '; no stack trace is available' }
+    if (lastResult === undefined || lastResult.capturedAt <= lastStatusAt) {
+      return inspection && { missingStackReason: '; no stack trace is available' }
     }
     const { stack, call } = lastResult
-    return { stack, where: stack.length > 0 ? `in ${describeBlockingFrame(stack)}` : call }
+    return { stack, stackSummary: stack.length > 0 ? `in ${describeBlockingFrame(stack)}` : call }
   }
 
   onEvent(event: ReportedEffect): void {
     if (event.type !== 'gone') return
     this.inspections.delete(event.kid)
-    this.#examinedAt.delete(event.kid)
+    this.#lastCaptureAt.delete(event.kid)
   }
 
-  ready(): void {
+  onReady(): void {
     const warning = debuggerWarning(this.#server.options)
     if (warning !== undefined)
       this.#server.log.warn({ event: 'security.debugger_exposed' }, warning)
@@ -97,10 +100,15 @@ export class StackCapturer implements ParentFeature {
     const kids = [...(this.#server.parent?.state.kids.values() ?? [])]
     const now = performance.now()
     const inspectableKids = kids.filter(({ number }) => this.inspections.has(number))
-    const suspected = findSuspectedKids(inspectableKids, this.#examinedAt, now, readTimeScale())
+    const suspected = findPossiblyBlockedKids(
+      inspectableKids,
+      this.#lastCaptureAt,
+      now,
+      readTimeScale(),
+    )
     for (const kid of suspected.kids) {
-      this.#examinedAt.set(kid, now)
-      void this.inspections.get(kid)?.examine()
+      this.#lastCaptureAt.set(kid, now)
+      void this.inspections.get(kid)?.captureActivity()
     }
     if (suspected.next >= nextTickAt) return
     this.#extraCheckTimer = setTimeout(() => this.onTick(nextTickAt), suspected.next - now).unref()

@@ -7,14 +7,14 @@ import { performance } from 'node:perf_hooks'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import pTimeout from 'p-timeout'
 import type { KidProcess } from '../../parent/kids/kid-process.js'
-import { explainUnmet, probeHost } from '../../parent/server/degradations.js'
+import { explainUnmetRequirements, probeHost } from '../../parent/server/degradations.js'
 import { InspectorClient } from '../../system/processes/inspector-client.js'
-import { userOf } from '../../system/processes/process.js'
+import { uidOfProcess } from '../../system/processes/process.js'
 import { describeSyscall } from '../../system/processes/system-call.js'
 import { findListenerUid } from '../../system/sockets/listening-user.js'
 import type { InspectorNotices } from './inspector-notices.js'
 import { formatFrames } from './stack-frames.js'
-import { resumeAndClose, takeStack } from './take-stack.js'
+import { captureJsStack, resumeAndClose } from './take-stack.js'
 
 /** How long the inspector may take to open. It opens when JavaScript runs, or at the next event. */
 const openTimeoutMs = 2_000
@@ -28,36 +28,36 @@ const maxMessageBytes = 1_048_576
 /** What a kid was doing when it was examined. */
 export interface InspectionResult {
   /** When it was examined, on the `performance.now` clock. */
-  readonly at: number
+  readonly capturedAt: number
   /** Innermost frame first; empty if no JavaScript was running or the stack could not be taken. */
   readonly stack: readonly string[]
   /** The system call that it was in, as words that follow "it was"; empty if unknown. */
   readonly call: string
 }
 
-export class Inspection {
+export class KidInspector {
   readonly #kid: Pick<KidProcess, 'pid' | 'openInspector'>
-  readonly notices: InspectorNotices
+  readonly inspectorNotices: InspectorNotices
   /**
    * The inspector's last address. It is still open there if the kid's event loop has not turned
    * since.
    */
   #address: string | undefined
   /** Resolves when the examination in progress ends. */
-  examining: Promise<void> | undefined
+  pendingCapture: Promise<void> | undefined
   /** Whether the inspector is in use. */
   isBusy = false
   /**
    * The kid was not signaled: its flags forbid the inspector, it has only just started, or this
    * host lacks what it takes to signal it safely.
    */
-  #isRefused = false
+  #cannotBeSignalled = false
   /** The result of the last examination; undefined until one has finished. */
   lastResult: InspectionResult | undefined
 
-  constructor(kid: Pick<KidProcess, 'pid' | 'openInspector'>, notices: InspectorNotices) {
+  constructor(kid: Pick<KidProcess, 'pid' | 'openInspector'>, inspectorNotices: InspectorNotices) {
     this.#kid = kid
-    this.notices = notices
+    this.inspectorNotices = inspectorNotices
   }
 
   /**
@@ -65,14 +65,15 @@ export class Inspection {
    * JavaScript runs.
    */
   get whyClosed(): string {
-    const { foreignAddress } = this.notices
-    if (foreignAddress !== undefined) return `it is already open at ${foreignAddress}`
-    if (!this.#isRefused) return ''
+    const { externallyOpenedAddress } = this.inspectorNotices
+    if (externallyOpenedAddress !== undefined)
+      return `it is already open at ${externallyOpenedAddress}`
+    if (!this.#cannotBeSignalled) return ''
     const { pid } = this.#kid
     const hostReason =
       pid === undefined
         ? undefined
-        : explainUnmet(['visibleKids', 'pidfd', 'signalMasks'], probeHost(pid))
+        : explainUnmetRequirements(['visibleKids', 'pidfd', 'signalMasks'], probeHost(pid))
     return hostReason ?? 'Node.js does not allow it'
   }
 
@@ -80,25 +81,25 @@ export class Inspection {
    * Finds out what the kid is doing. Never rejects and never takes long. Does nothing while the
    * inspector is in use.
    */
-  examine(): Promise<void> {
-    if (this.examining === undefined && !this.isBusy) {
-      this.examining = this.#inspectKid().finally(() => {
-        this.examining = undefined
+  captureActivity(): Promise<void> {
+    if (this.pendingCapture === undefined && !this.isBusy) {
+      this.pendingCapture = this.#inspectKid().finally(() => {
+        this.pendingCapture = undefined
       })
     }
-    return this.examining ?? Promise.resolve()
+    return this.pendingCapture ?? Promise.resolve()
   }
 
   async #inspectKid(): Promise<void> {
-    const at = performance.now()
+    const capturedAt = performance.now()
     // Let the current turn finish checking all kids. Loading the client takes 15 ms the first time.
     await nextTurn()
-    const frames = await this.use((client) => takeStack(client, pauseTimeoutMs)).catch(
-      () => undefined,
-    )
+    const frames = await this.withInspector((client) =>
+      captureJsStack(client, pauseTimeoutMs),
+    ).catch(() => undefined)
     const { pid } = this.#kid
     const syscall = frames === undefined && pid !== undefined ? describeSyscall(pid) : undefined
-    this.lastResult = { at, stack: formatFrames(frames ?? []), call: syscall ?? '' }
+    this.lastResult = { capturedAt, stack: formatFrames(frames ?? []), call: syscall ?? '' }
   }
 
   /**
@@ -106,13 +107,13 @@ export class Inspection {
    * the inspector does not open now.
    * @throws SystemError
    */
-  async use<Result>(
+  async withInspector<Result>(
     action: (client: InspectorClient) => Promise<Result>,
     timeoutMs = defaultSessionTimeoutMs,
   ): Promise<Result | undefined> {
     this.isBusy = true
     try {
-      const openInspector = () => this.notices.takeTurn(() => this.#openInspector())
+      const openInspector = () => this.inspectorNotices.runExclusively(() => this.#openInspector())
       const client =
         (await this.#connect(timeoutMs)) ??
         ((await openInspector()) && (await this.#connect(timeoutMs)))
@@ -128,10 +129,10 @@ export class Inspection {
    * closed again.
    */
   async #openInspector(): Promise<boolean> {
-    this.#isRefused = !this.#kid.openInspector()
-    if (this.#isRefused) return false
+    this.#cannotBeSignalled = !this.#kid.openInspector()
+    if (this.#cannotBeSignalled) return false
     const opened = new Promise<true>((resolve) =>
-      this.notices.expect((address) => {
+      this.inspectorNotices.expectAddress((address) => {
         this.#address = address
         resolve(true)
         if (!this.isBusy) void this.#connect().then((client) => client && resumeAndClose(client))
@@ -152,16 +153,16 @@ export class Inspection {
     const { pid } = this.#kid
     if (address === undefined || pid === undefined) return undefined
     const user = await findListenerUid(Number(new URL(address).port))
-    if (user === undefined || user !== userOf(pid)) return undefined
+    if (user === undefined || user !== uidOfProcess(pid)) return undefined
     const session = new AbortController()
     const timer = setTimeout(() => session.abort(), timeoutMs).unref()
-    this.notices.expectClient(() => session.abort())
+    this.inspectorNotices.expectClient(() => session.abort())
     const client = await InspectorClient.open(address, maxMessageBytes, session.signal).catch(
       () => undefined,
     )
     void (client?.closed ?? Promise.resolve()).then(() => {
       clearTimeout(timer)
-      this.notices.endClient()
+      this.inspectorNotices.onClientDisconnected()
     })
     return client
   }

@@ -4,14 +4,17 @@
  */
 
 /** Node.js prints these when the inspector opens, and again when the last client disconnects. */
-const readyNotices = [/Debugger listening on ws:\S*/, /For help, see: https:\/\/nodejs\.org\/\S*/]
-const closedNotice = /Debugger ending on ws:\S*/
-const attachedNotice = /Debugger attached\./
+const readyNoticePatterns = [
+  /Debugger listening on ws:\S*/,
+  /For help, see: https:\/\/nodejs\.org\/\S*/,
+]
+const closedNoticePattern = /Debugger ending on ws:\S*/
+const attachedNoticePattern = /Debugger attached\./
 /**
  * Printed by a kid that exits during a session. Node.js 20 exits only after all clients have
  * disconnected.
  */
-const waitingNotice = /Waiting for the debugger to disconnect\.\.\./
+const waitingNoticePattern = /Waiting for the debugger to disconnect\.\.\./
 
 /*
  * Matches exactly the address that Node.js prints with the kids' flags. A kid can forge such a
@@ -21,7 +24,7 @@ const waitingNotice = /Waiting for the debugger to disconnect\.\.\./
 const addressNoticePattern =
   /Debugger listening on (ws:\/\/127\.0\.0\.1:\d{4,5}\/[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12})\r?\n/
 /** Matches the messages of an inspector that the app or a person has opened. */
-const foreignNotice = /Debugger (listening|ending) on ws:\/\/([\w.:[\]]+)/
+const externalNoticePattern = /Debugger (listening|ending) on ws:\/\/([\w.:[\]]+)/
 /** No line with an address is longer than this. */
 const maxNoticeLength = 120
 
@@ -36,17 +39,17 @@ export class InspectorNotices {
   /** The callbacks that wait for an address, keyed by process, oldest first. */
   readonly #addressCallbacks = new Map<object, (address: string) => void>()
   #stderrTail = ''
-  #lastOpening: Promise<unknown> = Promise.resolve()
+  #lastOpenAttempt: Promise<unknown> = Promise.resolve()
   /** The address at which someone else has opened the inspector; undefined if nobody has. */
-  foreignAddress: string | undefined
+  externallyOpenedAddress: string | undefined
 
   /**
    * Calls `open` when no other inspector is being opened. The processes of a unit share their
    * stderr, and a notice does not name its process.
    */
-  takeTurn<Result>(open: () => Promise<Result>): Promise<Result> {
-    const opened = this.#lastOpening.then(open)
-    this.#lastOpening = opened.catch(() => {})
+  runExclusively<Result>(open: () => Promise<Result>): Promise<Result> {
+    const opened = this.#lastOpenAttempt.then(open)
+    this.#lastOpenAttempt = opened.catch(() => {})
     return opened
   }
 
@@ -54,8 +57,8 @@ export class InspectorNotices {
    * Call before the parent opens the inspector of `process`. `found` is called once, with its
    * address.
    */
-  expect(found: (address: string) => void, process: object = this): void {
-    this.#hideNotices(...readyNotices, closedNotice)
+  expectAddress(found: (address: string) => void, process: object = this): void {
+    this.#hideNotices(...readyNoticePatterns, closedNoticePattern)
     this.#addressCallbacks.delete(process)
     this.#addressCallbacks.set(process, found)
     this.#callbacks.set(addressNoticePattern, this.#onAddress)
@@ -77,20 +80,25 @@ export class InspectorNotices {
    * `onKidWaiting` is called if the kid waits for the client to disconnect.
    */
   expectClient(onKidWaiting?: () => void): void {
-    this.#hideNotices(attachedNotice, ...readyNotices, waitingNotice, closedNotice)
-    if (onKidWaiting !== undefined) this.#callbacks.set(waitingNotice, onKidWaiting)
+    this.#hideNotices(
+      attachedNoticePattern,
+      ...readyNoticePatterns,
+      waitingNoticePattern,
+      closedNoticePattern,
+    )
+    if (onKidWaiting !== undefined) this.#callbacks.set(waitingNoticePattern, onKidWaiting)
   }
 
   /** Call when the parent has disconnected. */
-  endClient(): void {
-    this.#callbacks.delete(waitingNotice)
+  onClientDisconnected(): void {
+    this.#callbacks.delete(waitingNoticePattern)
   }
 
   /**
    * Scans raw stderr chunks, because a kid may write so much that most of it is never split into
    * lines.
    */
-  scan(chunk: Buffer): void {
+  scanStderr(chunk: Buffer): void {
     if (this.#callbacks.size === 0) return
     const text = this.#stderrTail + chunk.toString('latin1')
     this.#stderrTail = text.slice(-maxNoticeLength)
@@ -107,7 +115,7 @@ export class InspectorNotices {
    * Removes the expected inspector messages from a line. They may follow app output that has no
    * newline.
    */
-  strip(line: string): string {
+  stripMarkers(line: string): string {
     let rest = line
     for (const [notice, count] of this.#expectedNoticeCounts) {
       const stripped = rest.replace(notice, '')
@@ -116,8 +124,9 @@ export class InspectorNotices {
       if (count === 1) this.#expectedNoticeCounts.delete(notice)
       else this.#expectedNoticeCounts.set(notice, count - 1)
     }
-    const [, verb, hostAndPort] = foreignNotice.exec(rest) ?? []
-    if (verb !== undefined) this.foreignAddress = verb === 'listening' ? hostAndPort : undefined
+    const [, verb, hostAndPort] = externalNoticePattern.exec(rest) ?? []
+    if (verb !== undefined)
+      this.externallyOpenedAddress = verb === 'listening' ? hostAndPort : undefined
     return rest
   }
 

@@ -4,8 +4,8 @@
  */
 
 import { formatDuration } from '../../common/format.js'
+import type { KidNumber } from '../../core/id-types.js'
 import { isIdle } from '../../core/kids/kid-states.js'
-import type { KidNumber } from '../../core/numbers.js'
 import type { ParentFeature, ProcessActivitySampler } from '../../parent/loop/features.js'
 import type { ServerView } from '../../parent/server/server-view.js'
 import { type ProcessStat, readProcessStat } from '../../system/processes/stat.js'
@@ -19,10 +19,12 @@ const maxSampleGapMs = 3_000
 
 /** A reading of /proc/PID/stat. Linux only. */
 interface ProcessSample extends ProcessStat {
-  readonly at: number
+  readonly sampledAt: number
 }
 
-export function processActivity(server: ServerView): ParentFeature & ProcessActivitySampler {
+export function createProcessActivitySampler(
+  server: ServerView,
+): ParentFeature & ProcessActivitySampler {
   /** The last two samples of each kid that seemed stuck, newest first. */
   const samples = new Map<KidNumber, readonly ProcessSample[]>()
   const sampleKid = (kid: KidNumber) => {
@@ -30,7 +32,7 @@ export function processActivity(server: ServerView): ParentFeature & ProcessActi
     const stat = pid === undefined ? undefined : readProcessStat(pid)
     if (stat === undefined) return
     const previousSamples = samples.get(kid) ?? []
-    samples.set(kid, [{ at: performance.now(), ...stat }, ...previousSamples.slice(0, 1)])
+    samples.set(kid, [{ sampledAt: performance.now(), ...stat }, ...previousSamples.slice(0, 1)])
   }
   return {
     onTick() {
@@ -40,7 +42,7 @@ export function processActivity(server: ServerView): ParentFeature & ProcessActi
       }
     },
     sampleKid,
-    getKidActivity: (kid) => ({ was: describeActivity(samples.get(kid)) }),
+    getKidActivity: (kid) => ({ processSummary: describeActivity(samples.get(kid)) }),
     onEvent(event) {
       if (event.type === 'gone') samples.delete(event.kid)
     },
@@ -55,7 +57,7 @@ function describeActivity([last, previous]: readonly ProcessSample[] = []): stri
   if (last === undefined) return ''
   const description = stateDescriptions[last.state]
   if (description !== undefined) return description
-  const elapsedMs = previous === undefined ? 0 : last.at - previous.at
+  const elapsedMs = previous === undefined ? 0 : last.sampledAt - previous.sampledAt
   const isRunning = last.state === 'R'
   if (previous === undefined || elapsedMs < minSampleGapMs || elapsedMs > maxSampleGapMs)
     return isRunning ? 'running' : 'asleep'

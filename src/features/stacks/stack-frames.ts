@@ -1,10 +1,10 @@
 /** Filters and formats the stack frames that a kid's inspector reports. Pure. */
 
 import { fileURLToPath } from 'node:url'
-import { escapeInvisible } from '../../parent/kids/sanitize.js'
+import { escapeInvisibleCharacters } from '../../parent/kids/sanitize.js'
 
 /** One stack frame. */
-export interface Frame {
+export interface StackFrame {
   /** Empty for an anonymous function. */
   readonly name: string
   /** The file's URL or path, or whatever name the script has. */
@@ -18,17 +18,17 @@ const maxFrames = 20
 /** Frames are truncated, because a kid chooses its own function names. */
 const maxFrameLength = 300
 
-const isNodeFrame = ({ file }: Frame) => file === '' || file.startsWith('node:')
+const isNodeFrame = ({ file }: StackFrame) => file === '' || file.startsWith('node:')
 /** A heap profile ignores `sourceURL`, and has the descriptor that the kid's bundle came from. */
-const isPreforkdFrame = ({ file }: Frame) =>
+const isPreforkdFrame = ({ file }: StackFrame) =>
   /(^|\/)preforkd\/(dist|src)\/|\/proc\/self\/fd\/\d+$/.test(file)
-const isPackageFrame = ({ file }: Frame) => file.includes('/node_modules/')
+const isPackageFrame = ({ file }: StackFrame) => file.includes('/node_modules/')
 
 /**
  * Formats the frames, innermost first. Frames of Node.js and preforkd are omitted unless there are
  * no others. If there are too many, the app's frames take priority over those of packages.
  */
-export function formatFrames(frames: readonly Frame[]): string[] {
+export function formatFrames(frames: readonly StackFrame[]): string[] {
   const candidates =
     [
       frames.filter((frame) => !isNodeFrame(frame) && !isPreforkdFrame(frame)),
@@ -52,10 +52,10 @@ export function describeBlockingFrame(stack: readonly string[]): string {
 }
 
 /**
- * Names the app's innermost frame, or else the best of the others. A frame without a name is often a
- * callback, so it is followed by its nearest caller in the app that has one.
+ * Names the app's innermost frame, or else the best of the others. A frame without a name is often
+ * a callback, so it is followed by its nearest caller in the app that has one.
  */
-export function describeAppFrame(frames: readonly Frame[]): string {
+export function describeAppFrame(frames: readonly StackFrame[]): string {
   const appFrames = frames.filter(
     (frame) => !isNodeFrame(frame) && !isPreforkdFrame(frame) && !isPackageFrame(frame),
   )
@@ -65,9 +65,9 @@ export function describeAppFrame(frames: readonly Frame[]): string {
   return [...new Set([first, named])].map(formatFrame).join(', called by ')
 }
 
-function formatFrame({ name, file, line, column }: Frame): string {
+function formatFrame({ name, file, line, column }: StackFrame): string {
   const location = `${urlToPath(file)}:${line}:${column}`
-  const text = escapeInvisible(name === '' ? location : `${name} (${location})`)
+  const text = escapeInvisibleCharacters(name === '' ? location : `${name} (${location})`)
   return text.length <= maxFrameLength ? text : `...${text.slice(-maxFrameLength)}`
 }
 

@@ -5,7 +5,7 @@
 
 import pTimeout from 'p-timeout'
 import { type InspectorClient, parseMessage } from '../../system/processes/inspector-client.js'
-import type { Frame } from './stack-frames.js'
+import type { StackFrame } from './stack-frames.js'
 
 /** Only this many of the innermost frames are read. */
 const maxFramesRead = 200
@@ -24,10 +24,10 @@ interface CallFrame {
  * until `resumeAndClose`.
  * @throws SystemError
  */
-export async function takeStack(
+export async function captureJsStack(
   client: InspectorClient,
   timeoutMs: number,
-): Promise<readonly Frame[] | undefined> {
+): Promise<readonly StackFrame[] | undefined> {
   const files = new Map<string, string>()
   client.on('Debugger.scriptParsed', (message) => {
     const head = message.toString('utf8', 0, scriptEventHeadBytes)
@@ -44,7 +44,7 @@ export async function takeStack(
   return message && applySourceMaps(client, parseFrames(message, files))
 }
 
-function parseFrames(message: Buffer, files: ReadonlyMap<string, string>): Frame[] {
+function parseFrames(message: Buffer, files: ReadonlyMap<string, string>): StackFrame[] {
   const { params } = (parseMessage(message) ?? {}) as { params?: { callFrames?: unknown } }
   const frames = Array.isArray(params?.callFrames) ? params.callFrames : []
   return (frames.slice(0, maxFramesRead) as (CallFrame | null)[]).map((frame) => ({
@@ -93,8 +93,8 @@ const sourceMapScript = `(frames) => {
 /** Maps the frames to the original sources from which the app was compiled. */
 async function applySourceMaps(
   client: InspectorClient,
-  frames: Frame[],
-): Promise<readonly Frame[]> {
+  frames: StackFrame[],
+): Promise<readonly StackFrame[]> {
   const response = (await client.call('Runtime.evaluate', {
     expression: `(${sourceMapScript})(${JSON.stringify(frames)})`,
     // This provides `require`.
@@ -104,7 +104,7 @@ async function applySourceMaps(
   })) as { result?: { value?: unknown } } | undefined
   const found = Array.isArray(response?.result?.value) ? response.result.value : []
   return frames.map((frame, index) => {
-    const { file, line, column } = (found[index] ?? {}) as Partial<Frame>
+    const { file, line, column } = (found[index] ?? {}) as Partial<StackFrame>
     return typeof file === 'string'
       ? { ...frame, file, line: Number(line), column: Number(column) }
       : frame

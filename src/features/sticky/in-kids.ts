@@ -6,18 +6,18 @@ import { setCloseOnExec } from '../../system/descriptors.js'
 import { setRouter } from '../http/request-router.js'
 import { serverHooks } from '../http/server/server-hooks.js'
 import { SessionRouter } from './kid/router.js'
-import { Sessions } from './kid/sessions.js'
+import { SessionRegistry } from './kid/sessions.js'
 
 export function attach(kid: KidProcess): KidFeature {
-  const { sessionsFd } = kid.inheritance.settings
+  const { sessionsFd } = kid.startupInfo.settings
   if (sessionsFd !== undefined) setCloseOnExec(sessionsFd)
-  const sessions = new Sessions(kid)
+  const sessions = new SessionRegistry(kid)
   const router = new SessionRouter(kid, sessions)
   serverHooks.push((server, isHttp) => {
     if (isHttp) setRouter(server, router)
   })
   return {
-    loaded: () => sessions.onLoaded(),
-    finish: async () => sessions.tunnels?.close(),
+    onHandlerLoaded: () => sessions.onLoaded(),
+    flushBeforeExit: async () => sessions.tunnels?.close(),
   }
 }

@@ -8,15 +8,15 @@ import { SharedFiles } from './parent/shared-files.js'
 export function stickySessions(): ParentFeature {
   const files = new SharedFiles()
   return {
-    forKid({ options, numbers }) {
+    createKidResource({ options, identifiers }) {
       const { serves, sticky } = options
       const mayServeHttp =
         serves.kind === 'app' || (serves.kind === 'handler' && serves.protocol === 'http')
-      // A program that forks distributes its clients itself.
-      if (sticky === 'off' || !mayServeHttp || numbers.workerOf !== undefined) return undefined
+      // An app that forks distributes its clients itself.
+      if (sticky === 'off' || !mayServeHttp || identifiers.workerOf !== undefined) return undefined
       // These reloads promise that two releases never serve together.
       const isIsolated = replacesInPlace(options) || switchesAtOnce(options)
-      return files.forKid(numbers.number, isIsolated ? numbers.generation : 0)
+      return files.createKidResource(identifiers.number, isIsolated ? identifiers.generation : 0)
     },
     close: () => files.close(),
   }

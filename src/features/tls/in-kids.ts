@@ -10,8 +10,8 @@ import type { Certificates } from './certificates.js'
 import { withTlsHandshake } from './kid/handshake.js'
 import { createTlsServers } from './kid/server.js'
 
-export function attach({ inheritance }: KidProcess): KidFeature {
-  const { settings } = inheritance
+export function attach({ startupInfo }: KidProcess): KidFeature {
+  const { settings } = startupInfo
   const fd = settings.certificatesFd as number
   // Read the keys and close the pipe before any user code runs.
   const certificates = JSON.parse(readFileSync(fd, 'latin1')) as Certificates
@@ -21,9 +21,9 @@ export function attach({ inheritance }: KidProcess): KidFeature {
       const servers = createTlsServers(
         certificates,
         settings.tlsClients,
-        protocolHandler?.protocols,
+        protocolHandler?.alpnProtocols,
       )
-      const isHttp = protocolHandler?.protocols !== undefined
+      const isHttp = protocolHandler?.alpnProtocols !== undefined
       const tlsHandler = withTlsHandshake(servers, handler, isHttp, settings.handshakeTimeout)
       const listeners = new Set(settings.tlsListeners)
       return (socket, kid) =>

@@ -1,21 +1,21 @@
 /** TLS termination. The parent reads the certificates and passes them to kids. */
 
 import { Socket } from 'node:net'
-import type { KidPart } from '../../parent/kids/spawn/kid-part.js'
+import type { KidResource } from '../../parent/kids/spawn/kid-resource.js'
 import type { KidSpec } from '../../parent/kids/spawn/kid-spec.js'
 import type { ParentFeature } from '../../parent/loop/features.js'
 import { close, openSocketPair } from '../../system/descriptors.js'
 import { readCertificates, serializeCertificates } from './parent/certificates.js'
 
-export function tlsCertificates(): ParentFeature {
+export function createCertificatesFeature(): ParentFeature {
   return {
-    check: (options) =>
+    checkOptions: (options) =>
       readCertificates(options).map((message) => ({ event: 'tls.certificate_not_valid', message })),
-    forKid,
+    createKidResource,
   }
 }
 
-function forKid({ options, listeners }: KidSpec): KidPart | undefined {
+function createKidResource({ options, listeners }: KidSpec): KidResource | undefined {
   const certificates = serializeCertificates(options)
   if (certificates === undefined) return undefined
   const fd = openPipeWithText(certificates)
@@ -25,7 +25,7 @@ function forKid({ options, listeners }: KidSpec): KidPart | undefined {
       tlsListeners: listeners.flatMap(({ address }, number) => (address.tls ? [number] : [])),
     }),
     start: () => close(fd),
-    abandon: () => close(fd),
+    onSpawnFailed: () => close(fd),
   }
 }
 

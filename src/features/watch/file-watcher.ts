@@ -25,7 +25,7 @@ export interface WatchTargets {
   /** Individual files to watch, including the symlinks on their paths. */
   readonly files: readonly string[]
   /** Files to ignore, because the server itself writes them. */
-  readonly except: readonly string[]
+  readonly ignoredFiles: readonly string[]
 }
 
 /**
@@ -34,14 +34,14 @@ export interface WatchTargets {
  */
 export class FileWatcher {
   readonly #onChange: (path: string) => void
-  #targets: WatchTargets = { directories: [], files: [], except: [] }
+  #targets: WatchTargets = { directories: [], files: [], ignoredFiles: [] }
   #files: ReadonlySet<string> = new Set()
-  /** The files passed to `add`. */
+  /** The files passed to `addLoadedFiles`. */
   readonly #loadedFiles = new Set<string>()
   /** Missing directories of loaded files, until their creation has been reported. */
   #missingDirectories = new Set<string>()
   #watchers = new Map<string, { pollNow?(): void; close(): void }>()
-  #timer: NodeJS.Timeout | undefined
+  #debounceTimer: NodeJS.Timeout | undefined
   #firstChangedPath = ''
   #onPollingFallback: (pollingReason: string) => void
 
@@ -58,19 +58,19 @@ export class FileWatcher {
   }
 
   /**
-   * Replaces the watched set with `targets` and the `loaded` files (see `add`). No change is missed
-   * during the switch.
+   * Replaces the watched set with `targets` and the `loaded` files (see `addLoadedFiles`). No
+   * change is missed during the switch.
    */
-  begin(targets: WatchTargets, loadedFiles: Iterable<Iterable<string>> = []): void {
+  startWatching(targets: WatchTargets, loadedFiles: Iterable<Iterable<string>> = []): void {
     const [oldWatchers, missed] = [this.#watchers, this.#missingDirectories]
     this.#watchers = new Map()
     this.#missingDirectories = new Set()
     this.#targets = targets
     this.#files = new Set(targets.files.flatMap(symlinkChain))
     this.#loadedFiles.clear()
-    for (const file of this.#files) this.#watch(dirname(file))
+    for (const file of this.#files) this.#watchDirectory(dirname(file))
     for (const directory of targets.directories) this.#watchTree(directory)
-    for (const files of loadedFiles) this.add(files)
+    for (const files of loadedFiles) this.addLoadedFiles(files)
     // The new watchers cannot see directories that were created just before they started.
     for (const directory of missed) this.#reportIfCreated(directory)
     for (const watcher of oldWatchers.values()) {
@@ -81,9 +81,9 @@ export class FileWatcher {
 
   /**
    * Watches these files, even if they do not exist yet. Deleting one does not count as a change,
-   * because some programs write a module, load it and delete it.
+   * because some apps write a module, load it and delete it.
    */
-  add(files: Iterable<string>): void {
+  addLoadedFiles(files: Iterable<string>): void {
     for (const file of files) {
       this.#loadedFiles.add(file)
       let directory = dirname(file)
@@ -96,7 +96,7 @@ export class FileWatcher {
         first = directory
         directory = dirname(directory)
       }
-      this.#watch(directory)
+      this.#watchDirectory(directory)
       if (first === undefined) continue
       this.#missingDirectories.add(first)
       this.#reportIfCreated(first)
@@ -105,10 +105,10 @@ export class FileWatcher {
 
   /** Reports a change to `path`, after the debounce delay. */
   reportChange(path: string): void {
-    if (this.#timer === undefined) this.#firstChangedPath = path
-    clearTimeout(this.#timer)
-    this.#timer = setTimeout(() => {
-      this.#timer = undefined
+    if (this.#debounceTimer === undefined) this.#firstChangedPath = path
+    clearTimeout(this.#debounceTimer)
+    this.#debounceTimer = setTimeout(() => {
+      this.#debounceTimer = undefined
       this.#onChange(this.#firstChangedPath)
     }, debounceMs)
   }
@@ -120,14 +120,14 @@ export class FileWatcher {
 
   /** Stops watching and discards unreported changes. */
   close(): void {
-    clearTimeout(this.#timer)
+    clearTimeout(this.#debounceTimer)
     for (const watcher of this.#watchers.values()) watcher.close()
     this.#watchers.clear()
   }
 
   #watchTree(directory: string): void {
     if (this.#watchers.size >= maxDirectories) return
-    this.#watch(directory)
+    this.#watchDirectory(directory)
     try {
       for (const entry of readdirSync(directory, { withFileTypes: true })) {
         if (entry.isDirectory() && !isIgnoredName(entry.name)) {
@@ -136,18 +136,18 @@ export class FileWatcher {
       }
     } catch {
       // The path is a file, or it is gone.
-      this.#unwatch(directory)
+      this.#unwatchDirectory(directory)
     }
   }
 
-  #watch(directory: string): void {
+  #watchDirectory(directory: string): void {
     if (this.#watchers.has(directory) || this.#watchers.size >= maxDirectories) return
     const onEvent = (name: string | null) => this.#onEvent(directory, name)
     let pollingReason: string | undefined = `${directory} is on a network file system`
     try {
-      if (!isRemote(directory)) {
+      if (!isOnRemoteFileSystem(directory)) {
         const watcher = watch(directory, (_, name) => onEvent(name))
-        watcher.on('error', () => this.#unwatch(directory))
+        watcher.on('error', () => this.#unwatchDirectory(directory))
         this.#watchers.set(directory, watcher)
         return
       }
@@ -180,7 +180,7 @@ export class FileWatcher {
   #isRelevant(path: string): boolean {
     if (this.#files.has(path)) return true
     if (this.#loadedFiles.has(path)) return existsSync(path)
-    return this.#isInWatchedTree(path) && !this.#targets.except.includes(path)
+    return this.#isInWatchedTree(path) && !this.#targets.ignoredFiles.includes(path)
   }
 
   #isInWatchedTree(path: string): boolean {
@@ -190,7 +190,7 @@ export class FileWatcher {
     })
   }
 
-  #unwatch(directory: string): void {
+  #unwatchDirectory(directory: string): void {
     this.#watchers.get(directory)?.close()
     this.#watchers.delete(directory)
   }
@@ -241,7 +241,7 @@ const pollIntervalMs = 1_000
 const remoteFsTypes = [0x6969, 0x517b, 0xff534d42, 0xfe534d42, 0x01021997, 0x65735546]
 
 /** Whether a directory is on a network or FUSE file system. */
-export function isRemote(directory: string): boolean {
+export function isOnRemoteFileSystem(directory: string): boolean {
   // Some types are reported as negative numbers.
   return remoteFsTypes.includes(statfsSync(directory).type >>> 0)
 }

@@ -3,11 +3,11 @@
 import type { KidFeature } from '../../kid/lifecycle/feature.js'
 import type { KidProcess } from '../../kid/lifecycle/kid-process.js'
 import { setCloseOnExec } from '../../system/descriptors.js'
-import { reportLoads } from './kid/report-loads.js'
+import { reportLoadedFiles } from './kid/report-loads.js'
 
-export function attach({ inheritance }: KidProcess): KidFeature {
-  const fd = inheritance.settings.loadedFd as number
+export function attach({ startupInfo }: KidProcess): KidFeature {
+  const fd = startupInfo.settings.loadedFd as number
   setCloseOnExec(fd)
-  reportLoads(fd)
+  reportLoadedFiles(fd)
   return {}
 }

@@ -1,11 +1,11 @@
 /** Reloads when a file changes (`--watch`). */
 
 import { filesCreatedByParent } from '../../options/registry.js'
-import { usesOwnKid } from '../../options/serves.js'
-import { escapeInvisible } from '../../parent/kids/kid-output.js'
+import { usesBuiltinKid } from '../../options/serve-target.js'
+import { escapeInvisibleCharacters } from '../../parent/kids/kid-output.js'
 import { openLinePipe } from '../../parent/kids/line-pipe.js'
 import type { ParentFeature } from '../../parent/loop/features.js'
-import { guard } from '../../parent/reporting/guard.js'
+import { withErrorLogging } from '../../parent/reporting/error-logging.js'
 import type { ServerView } from '../../parent/server/server-view.js'
 import { isStopping } from '../../parent/server/states.js'
 import { openFilesOf } from '../../system/processes/proc.js'
@@ -27,14 +27,17 @@ export function watchFiles(server: ServerView): ParentFeature {
     )
   const onChange = (path: string) => {
     // The path comes from a kid, so it may contain anything.
-    server.log.info({ event: 'watch.file_changed' }, `${escapeInvisible(path)} has changed`)
+    server.log.info(
+      { event: 'watch.file_changed' },
+      `${escapeInvisibleCharacters(path)} has changed`,
+    )
     // Force the reload, because a developer wants to see the change at once, errors included. A
     // failure is logged.
     void server.service?.reload({ force: true }).catch(() => {})
   }
 
   /** Updates the watched files for the current options. Only a service reloads by itself. */
-  const update = () => {
+  const updateWatchedFiles = () => {
     const { options, parent, state, service } = server
     if (isStopping(state) || parent === undefined || service === undefined) return
     if (options.watch === undefined) {
@@ -49,8 +52,8 @@ export function watchFiles(server: ServerView): ParentFeature {
     const outputs = openFilesOf('self').filter(([fd]) => fd === 1 || fd === 2)
     const targets = {
       directories: added,
-      files: [...servedPaths, ...added, ...service.files()],
-      except: [...writtenPaths, ...outputs.map(([, file]) => file)],
+      files: [...servedPaths, ...added, ...service.configFiles()],
+      ignoredFiles: [...writtenPaths, ...outputs.map(([, file]) => file)],
     }
     // Also watch the latest generation's files: if it failed, those are the ones that will be
     // fixed.
@@ -59,7 +62,7 @@ export function watchFiles(server: ServerView): ParentFeature {
       if (loadedGeneration !== current && loadedGeneration !== last)
         loadedByGeneration.delete(loadedGeneration)
     watcher ??= new FileWatcher(onChange, onPollingFallback)
-    watcher.begin(targets, loadedByGeneration.values())
+    watcher.startWatching(targets, loadedByGeneration.values())
   }
 
   const onLoadedFiles = (generation: number, lines: string) => {
@@ -74,7 +77,7 @@ export function watchFiles(server: ServerView): ParentFeature {
       )
         continue
       knownFiles.add(file.path)
-      watcher?.add([file.path])
+      watcher?.addLoadedFiles([file.path])
       // The file may have changed after the kid read it, e.g. in the middle of a git checkout.
       const currentVersion = fileVersion(file.path)
       if (currentVersion && file.version !== undefined && currentVersion !== file.version)
@@ -82,20 +85,27 @@ export function watchFiles(server: ServerView): ParentFeature {
     }
   }
 
-  server.on('reload', update).on('reloadFailed', update).on('startFailed', update)
+  server
+    .on('reload', updateWatchedFiles)
+    .on('reloadFailed', updateWatchedFiles)
+    .on('startFailed', updateWatchedFiles)
   return {
-    forKid({ options, numbers }, _, open) {
-      if (options.watch === undefined || !usesOwnKid(options.serves)) return undefined
-      const onLines = (lines: string) => onLoadedFiles(numbers.generation, lines)
+    createKidResource({ options, identifiers }, _, open) {
+      if (options.watch === undefined || !usesBuiltinKid(options.serves)) return undefined
+      const onLines = (lines: string) => onLoadedFiles(identifiers.generation, lines)
       return {
-        ...openLinePipe('loadedFd', guard(server.log, 'watching loaded files', onLines), open),
+        ...openLinePipe(
+          'loadedFd',
+          withErrorLogging(server.log, 'watching loaded files', onLines),
+          open,
+        ),
         // Node.js reads this variable before any kid code runs. The kid then hides it from the
         // handler.
         env: () => ({ [reportDependenciesVariable]: '1' }),
       }
     },
     /** Start watching once the server is ready, or has failed to start. */
-    ready: update,
+    onReady: updateWatchedFiles,
     close: () => void watcher?.close(),
   }
 }

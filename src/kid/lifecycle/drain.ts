@@ -5,13 +5,22 @@ import type { LogEvent } from '../../common/log-events.js'
 import type { Connection } from '../runtime/loop/connection.js'
 import type { Connections } from '../runtime/loop/connections.js'
 import type { DetachedConnections } from '../runtime/loop/detached.js'
-import type { Inheritance } from '../runtime/loop/inheritance.js'
 import type { Loop } from '../runtime/loop/loop.js'
-import { countOf, type DrainStep, logCut, type Pending } from './cuts.js'
-import { type DrainTimes, drainTimes, listenerReserveMs } from './drain-times.js'
+import type { KidStartupInfo } from '../runtime/loop/startup-info.js'
+import {
+  computeDrainDeadlines,
+  type DrainDeadlines,
+  signalListenerReserveMs,
+} from './drain-deadlines.js'
 import type { AppWork, KidFeature, KidService } from './feature.js'
 import { ShutdownSignal, type SignalledKid } from './shutdown-signal.js'
 import { StreamCloser } from './stream-closer.js'
+import {
+  type DrainStep,
+  describePendingCount,
+  logUnfinishedWork,
+  type PendingItem,
+} from './unfinished-work.js'
 
 const pollIntervalMs = 50
 
@@ -19,53 +28,53 @@ const pollIntervalMs = 50
 const quickTeardownMs = 500
 
 /** A handler's detached connections are asked to close within this share of the timeout. */
-const detachedShare = 0.5
+const detachedCloseTimeShare = 0.5
 
-/** How long the app may say goodbye on its streams before the kid starts to close them. */
-const goodbyeMs = 1_000
+/** How long the app may send final messages on its streams before the kid starts to close them. */
+const streamCloseGraceMs = 1_000
 
 /** What the sequence needs of its kid. `KidProcess` documents the members. */
-interface DrainedKid extends SignalledKid {
-  readonly inheritance: Inheritance
+interface DrainableKid extends SignalledKid {
+  readonly startupInfo: KidStartupInfo
   readonly loop: Loop
   readonly connections: Connections
   readonly detached: DetachedConnections
   readonly features: readonly KidFeature[]
   readonly service: KidService | undefined
   readonly isSetUp: boolean
-  readonly isInUnit: boolean
+  readonly isInClusterUnit: boolean
   readonly isInterrupted: boolean
-  beforeEndSignal: ((hasHandler: boolean) => Promise<void>) | undefined
-  readonly pendingWorkers: (() => Pending[]) | undefined
+  beforeShutdownSignal: ((hasHandler: boolean) => Promise<void>) | undefined
+  readonly pendingWorkers: (() => PendingItem[]) | undefined
   stopAccepting(): void
   runExitHooks(): Promise<void>
-  runOrLog(event: LogEvent, failure: string, action: () => unknown): Promise<void>
+  runAndLogErrors(event: LogEvent, failure: string, action: () => unknown): Promise<void>
 }
 
-export class Drain {
+export class DrainSequence {
   /** The app's listeners for SIGTERM. */
-  readonly signal: ShutdownSignal
+  readonly shutdownSignal: ShutdownSignal
   /** Whether the whole server is stopping. */
   isStopping = false
-  readonly #kid: DrainedKid
-  readonly #closer = new StreamCloser()
+  readonly #kid: DrainableKid
+  readonly #streamCloser = new StreamCloser()
   /** `teardown` also ends a sequence that a quick stop has overtaken. */
   #phase: 'serving' | 'draining' | 'signalled' | 'teardown' = 'serving'
   #startedAt = 0
   /** When the parent kills the kid. */
-  #deadline = Number.POSITIVE_INFINITY
+  #killDeadline = Number.POSITIVE_INFINITY
   /** The time of the last response, or the start of the drain if that is later. */
   #lastResponseAt = 0
   /** From this time on, each poll closes some of the streams of an app that was signalled. */
   #closeStreamsAt = Number.POSITIVE_INFINITY
   /** The work that was still pending when it could delay the signal no longer. */
-  #workLeft: Pending[] = []
+  #unfinishedWork: PendingItem[] = []
   /** Ends the current pause. */
-  #resume: (() => void) | undefined
+  #endPause: (() => void) | undefined
 
-  constructor(kid: DrainedKid) {
+  constructor(kid: DrainableKid) {
     this.#kid = kid
-    this.signal = new ShutdownSignal(kid, () => this.wake())
+    this.shutdownSignal = new ShutdownSignal(kid, () => this.pollNow())
   }
 
   get hasStarted(): boolean {
@@ -77,22 +86,22 @@ export class Drain {
   }
 
   /** The limits of the steps. They move, so read them at each poll. */
-  get times(): DrainTimes {
-    const { settings } = this.#kid.inheritance
-    return drainTimes({
+  get deadlines(): DrainDeadlines {
+    const { settings } = this.#kid.startupInfo
+    return computeDrainDeadlines({
       startedAt: this.#startedAt,
       lastResponseAt: this.#lastResponseAt,
-      deadline: this.#deadline,
+      killDeadline: this.#killDeadline,
       timeoutMs: settings[this.#timeoutOption],
-      isHurried: this.isStopping || settings.reloadStep === 0,
+      isExitUrgent: this.isStopping || settings.reloadStep === 0,
       waitForWork: settings.waitForWork,
     })
   }
 
   /** Whether the app gets a signal, or a message within its unit, and so ends by itself. */
-  get #isAppInCharge(): boolean {
-    const { runsProgram, isInUnit } = this.#kid
-    return runsProgram && (this.signal.hasListeners || isInUnit)
+  get #isAppHandlingShutdown(): boolean {
+    const { runsApp, isInClusterUnit } = this.#kid
+    return runsApp && (this.shutdownSignal.hasListeners || isInClusterUnit)
   }
 
   /** Starts the sequence, unless it is running. `reason` is passed to detached connections. */
@@ -100,16 +109,17 @@ export class Drain {
     if (this.hasStarted) return
     this.#stopAccepting(reason)
     // Deferred, because a handler may be running.
-    queueMicrotask(() => void this.#run())
+    queueMicrotask(() => void this.#runSteps())
   }
 
   /** The server stops, so `stopTimeout` applies from now on, also to a kid that already drains. */
-  hurry(): void {
+  applyStopTimeout(): void {
     if (this.isStopping) return
     this.isStopping = true
-    const { stopTimeout } = this.#kid.inheritance.settings
-    this.#deadline = Math.min(this.#deadline, performance.now() + stopTimeout)
-    if (this.hasStarted) this.#kid.detached.terminateAll('drain', stopTimeout * detachedShare)
+    const { stopTimeout } = this.#kid.startupInfo.settings
+    this.#killDeadline = Math.min(this.#killDeadline, performance.now() + stopTimeout)
+    if (this.hasStarted)
+      this.#kid.detached.terminateAll('drain', stopTimeout * detachedCloseTimeShare)
   }
 
   /** A quick stop: drops all connections, and skips every step but teardown. */
@@ -125,8 +135,8 @@ export class Drain {
   }
 
   /** Polls now, because the current step may be done. */
-  wake(): void {
-    this.#resume?.()
+  pollNow(): void {
+    this.#endPause?.()
   }
 
   /** A response has ended, possibly between two polls. */
@@ -139,49 +149,55 @@ export class Drain {
    * at any time, and its `server.close()` would wait for the streams forever.
    */
   onSignal(): void {
-    const { workBy, signalBy } = this.times
-    this.#logCut('wait for work', this.#workLeft.splice(0), workBy < signalBy)
-    this.#closeStreamsAt = Math.min(this.#closeStreamsAt, performance.now() + goodbyeMs)
+    const { workDeadline, signalDeadline } = this.deadlines
+    this.#logUnfinishedWork(
+      'wait for work',
+      this.#unfinishedWork.splice(0),
+      workDeadline < signalDeadline,
+    )
+    this.#closeStreamsAt = Math.min(this.#closeStreamsAt, performance.now() + streamCloseGraceMs)
   }
 
   /** Polls until a condition holds. */
-  async until(isDone: () => boolean): Promise<void> {
-    for (this.#poll(); !isDone(); this.#poll()) await this.#pause()
+  async waitUntil(isDone: () => boolean): Promise<void> {
+    for (this.#onPoll(); !isDone(); this.#onPoll()) await this.#sleepUntilNextPoll()
   }
 
-  async #run(): Promise<void> {
+  async #runSteps(): Promise<void> {
     const kid = this.#kid
     await this.#finishRequests()
-    if (this.#isAppInCharge) await this.#waitForWork()
-    if (kid.isInUnit) await this.#waitForUnit()
-    if (!this.#isAppInCharge) await this.#closeStreamsAndFinishWork()
+    if (this.#isAppHandlingShutdown) await this.#waitForWork()
+    if (kid.isInClusterUnit) await this.#waitForUnit()
+    if (!this.#isAppHandlingShutdown) await this.#closeStreamsAndFinishWork()
     // A quick stop has destroyed the connections, which must not look like the end of a step.
     if (this.#isTearingDown) return
-    await kid.runOrLog(
+    await kid.runAndLogErrors(
       'preforkd.shutdown.close_failed',
       'the end of the app failed: closing the app threw an error',
       () => kid.service?.end?.(),
     )
-    if (this.signal.hasListeners && !this.#isTearingDown) await this.#signalApp()
+    if (this.shutdownSignal.hasListeners && !this.#isTearingDown) await this.#signalApp()
     await this.#tearDown(false)
   }
 
   /** Closes the listeners first, so that the parent can rely on this kid accepting nothing more. */
   #stopAccepting(reason: string): void {
-    const timeoutMs = this.#kid.inheritance.settings[this.#timeoutOption]
+    const timeoutMs = this.#kid.startupInfo.settings[this.#timeoutOption]
     this.#phase = 'draining'
     this.#startedAt = performance.now()
     this.#lastResponseAt = this.#startedAt
-    this.#deadline = Math.min(this.#deadline, this.#startedAt + timeoutMs)
+    this.#killDeadline = Math.min(this.#killDeadline, this.#startedAt + timeoutMs)
     this.#kid.stopAccepting()
-    this.#kid.detached.terminateAll(reason, timeoutMs * detachedShare)
+    this.#kid.detached.terminateAll(reason, timeoutMs * detachedCloseTimeShare)
   }
 
   /** Waits until no client waits for a response. */
   async #finishRequests(): Promise<void> {
     const { connections } = this.#kid
     const isFinished = (each: Connection) => this.isFinished(each)
-    await this.until(() => connections.every(isFinished) || this.#isPast('signalBy'))
+    await this.waitUntil(
+      () => connections.everyConnection(isFinished) || this.#isPastDeadline('signalDeadline'),
+    )
   }
 
   /**
@@ -190,29 +206,32 @@ export class Drain {
    */
   isFinished(connection: Connection): boolean {
     const { connections } = this.#kid
-    return this.#isAppInCharge ? connections.isIdle(connection) : connections.isStream(connection)
+    return this.#isAppHandlingShutdown
+      ? connections.isIdle(connection)
+      : connections.isStream(connection)
   }
 
   /** Delays the signal for the work that follows responses, such as mail and webhooks. */
   async #waitForWork(): Promise<void> {
     // A job has no responses. It is signalled at once, and finishes its work itself.
-    if (this.#kid.inheritance.settings.hasClients === false && this.signal.hasListeners) return
-    let work: Pending[]
-    do work = await this.#pollWork('workBy')
-    while (work.some(canFinish) && !this.#isPast('workBy'))
-    if (this.signal.receivedAt === undefined) this.#workLeft = work
+    if (this.#kid.startupInfo.settings.hasClients === false && this.shutdownSignal.hasListeners)
+      return
+    let work: PendingItem[]
+    do work = await this.#pollPendingWork('workDeadline')
+    while (work.some(canFinishInTime) && !this.#isPastDeadline('workDeadline'))
+    if (this.shutdownSignal.receivedAt === undefined) this.#unfinishedWork = work
   }
 
   /** The processes of a unit exit in a fixed order. */
   async #waitForUnit(): Promise<void> {
     const kid = this.#kid
-    const { hasListeners } = this.signal
-    await kid.runOrLog(
+    const { hasListeners } = this.shutdownSignal
+    await kid.runAndLogErrors(
       'preforkd.shutdown.cluster_failed',
       'the end of the unit failed: could not shut down the node:cluster primary and its workers in order',
-      () => kid.beforeEndSignal?.(hasListeners),
+      () => kid.beforeShutdownSignal?.(hasListeners),
     )
-    kid.beforeEndSignal = undefined
+    kid.beforeShutdownSignal = undefined
   }
 
   /**
@@ -220,52 +239,65 @@ export class Drain {
    * all the time. The streams of sessions stay open meanwhile, because they carry its results.
    */
   async #closeStreamsAndFinishWork(): Promise<void> {
-    const { connections, detached, runsProgram } = this.#kid
-    let work: Pending[]
+    const { connections, detached, runsApp } = this.#kid
+    let work: PendingItem[]
     for (;;) {
       // Closing a connection may start more work, so only a poll after the last one counts.
       const wasOpen = this.#hasConnections
-      work = await this.#pollWork('timersBy')
-      const isWorking = work.some(canFinish) && !this.#isPast('signalBy')
+      work = await this.#pollPendingWork('timersDeadline')
+      const isWorking = work.some(canFinishInTime) && !this.#isPastDeadline('signalDeadline')
       if (!wasOpen && !isWorking) break
-      const streams = isWorking ? [] : connections.streams(this.#isPast('longPollsBy'))
-      this.#closer.closeSome(runsProgram ? [...detached.all, ...streams] : streams, this.#deadline)
-      if (this.#work === undefined && this.#hasConnections) await this.#pause()
+      const streams = isWorking
+        ? []
+        : connections.eventStreams(this.#isPastDeadline('longPollsDeadline'))
+      this.#streamCloser.closeDueConnections(
+        runsApp ? [...detached.allConnections, ...streams] : streams,
+        this.#killDeadline,
+      )
+      if (this.#appWork === undefined && this.#hasConnections) await this.#sleepUntilNextPoll()
     }
-    const { timersBy, signalBy } = this.times
-    this.#logCut('wait for work', work, timersBy < signalBy && !work.some(canFinish))
+    const { timersDeadline, signalDeadline } = this.deadlines
+    this.#logUnfinishedWork(
+      'wait for work',
+      work,
+      timersDeadline < signalDeadline && !work.some(canFinishInTime),
+    )
   }
 
   /** Calls the app's listeners, and gives them all the time that is left. */
   async #signalApp(): Promise<void> {
-    const { signal } = this
+    const { shutdownSignal } = this
     const kid = this.#kid
-    this.#logCut('finish requests', signal.receivedAt === undefined ? this.#openResponses : [])
+    this.#logUnfinishedWork(
+      'finish requests',
+      shutdownSignal.receivedAt === undefined ? this.#openResponses : [],
+    )
     this.#phase = 'signalled'
     // Otherwise the event loop would never be seen to be empty.
-    kid.loop.commands.unref()
+    kid.loop.commandWatcher.unref()
     this.onSignal()
-    const signalledAt = signal.send()
+    const signalledAt = shutdownSignal.callListeners()
     // What the listener waits for may not show, such as the next tick of an interval.
-    const idleFrom = signalledAt + listenerReserveMs(kid.inheritance.settings[this.#timeoutOption])
-    const isOver = () => signal.isDone || this.#isPast('exitBy')
-    await this.until(() => isOver() || performance.now() >= idleFrom)
-    let pending: Pending[] = []
-    while (!signal.isDone) {
-      if (this.#work === undefined) await this.#pause()
-      const work = await this.#pollWork('exitBy')
+    const idleFrom =
+      signalledAt + signalListenerReserveMs(kid.startupInfo.settings[this.#timeoutOption])
+    const isOver = () => shutdownSignal.isDone || this.#isPastDeadline('exitDeadline')
+    await this.waitUntil(() => isOver() || performance.now() >= idleFrom)
+    let pending: PendingItem[] = []
+    while (!shutdownSignal.isDone) {
+      if (this.#appWork === undefined) await this.#sleepUntilNextPoll()
+      const work = await this.#pollPendingWork('exitDeadline')
       pending = [
-        ...signal.pending,
+        ...shutdownSignal.pendingItems,
         ...(kid.pendingWorkers?.() ?? []),
-        ...work.filter(canFinish),
+        ...work.filter(canFinishInTime),
         ...this.#openConnections,
       ]
       if (pending.length === 0 || isOver()) break
     }
-    kid.loop.commands.ref()
-    if (!signal.isDone) this.#logCut('signal the app', pending)
+    kid.loop.commandWatcher.ref()
+    if (!shutdownSignal.isDone) this.#logUnfinishedWork('signal the app', pending)
     // A listener that is done may have left connections open.
-    await this.until(() => !this.#hasConnections)
+    await this.waitUntil(() => !this.#hasConnections)
   }
 
   async #tearDown(isQuickStop: boolean): Promise<void> {
@@ -275,11 +307,13 @@ export class Drain {
     const { features, service, handle } = kid
     kid.loop.dispatch({ type: 'report' })
     // The parent may need several reads for the features' last output, so continue meanwhile.
-    const { stopTimeout } = kid.inheritance.settings
-    const flushTimeoutMs = isQuickStop ? quickTeardownMs : listenerReserveMs(stopTimeout)
-    const flushed = Promise.all(features.map((feature) => feature.finish?.(flushTimeoutMs)))
+    const { stopTimeout } = kid.startupInfo.settings
+    const flushTimeoutMs = isQuickStop ? quickTeardownMs : signalListenerReserveMs(stopTimeout)
+    const flushed = Promise.all(
+      features.map((feature) => feature.flushBeforeExit?.(flushTimeoutMs)),
+    )
     if (kid.isSetUp)
-      await kid.runOrLog('preforkd.shutdown.teardown_failed', 'teardown failed', () =>
+      await kid.runAndLogErrors('preforkd.shutdown.teardown_failed', 'teardown failed', () =>
         service?.hooks?.teardown?.(handle),
       )
     await kid.runExitHooks()
@@ -291,78 +325,92 @@ export class Drain {
   }
 
   /** What every poll does, in every step. */
-  #poll(): void {
-    const { connections, detached, loop, inheritance } = this.#kid
+  #onPoll(): void {
+    const { connections, detached, loop, startupInfo } = this.#kid
     const now = performance.now()
     // The parent restarts the timeout of a replaced kid while its queue shrinks.
     if (loop.overload.hasQueue && !this.isStopping)
-      this.#deadline = now + inheritance.settings.leaveTimeout
+      this.#killDeadline = now + startupInfo.settings.leaveTimeout
     connections.parking.pollDrain()
     const isServed = (each: Connection) => each.runningWork === 0 || connections.isIdle(each)
-    if (!connections.every(isServed)) this.#lastResponseAt = now
+    if (!connections.everyConnection(isServed)) this.#lastResponseAt = now
     if (now >= this.#closeStreamsAt)
-      this.#closer.closeSome([...detached.all, ...connections.longLived()], this.#deadline)
+      this.#streamCloser.closeDueConnections(
+        [...detached.allConnections, ...connections.longLivedConnections()],
+        this.#killDeadline,
+      )
   }
 
   /** Unref'd, because a process of a unit exits when its event loop is empty. */
-  #pause(): Promise<void> {
+  #sleepUntilNextPoll(): Promise<void> {
     return new Promise((resolve) => {
       const timer = setTimeout(resolve, pollIntervalMs).unref()
-      this.#resume = () => resolve(clearTimeout(timer))
+      this.#endPause = () => resolve(clearTimeout(timer))
     })
   }
 
   /** Pauses and polls once, and returns the app's pending work. Does not pause without an app. */
-  async #pollWork(limit: 'workBy' | 'timersBy' | 'exitBy'): Promise<Pending[]> {
-    let work: Pending[] = []
+  async #pollPendingWork(
+    limit: 'workDeadline' | 'timersDeadline' | 'exitDeadline',
+  ): Promise<PendingItem[]> {
+    let work: PendingItem[] = []
     const scope = {
-      timersBy: this.times[limit],
-      startedSince: 2 * this.#startedAt - this.times.signalBy,
+      timersDeadline: this.deadlines[limit],
+      childrenStartedSince: 2 * this.#startedAt - this.deadlines.signalDeadline,
       includesBackground: this.#phase === 'signalled',
     }
-    await this.#kid.runOrLog(
+    await this.#kid.runAndLogErrors(
       'preforkd.shutdown.work_check_failed',
       'the work of the program is not known: could not determine whether the app has pending work',
       async () => {
-        work = (await this.#work?.poll(() => this.#pause(), scope)) ?? []
+        work = (await this.#appWork?.poll(() => this.#sleepUntilNextPoll(), scope)) ?? []
       },
     )
-    this.#poll()
+    this.#onPoll()
     return work
   }
 
-  get #work(): AppWork | undefined {
+  get #appWork(): AppWork | undefined {
     return this.#kid.service?.pendingWork?.(this.#phase === 'signalled')
   }
 
   get #hasConnections(): boolean {
-    return this.#kid.connections.sockets.size + this.#kid.detached.count > 0
+    return this.#kid.connections.openConnections.size + this.#kid.detached.count > 0
   }
 
-  get #openConnections(): Pending[] {
-    const count = this.#kid.connections.sockets.size + this.#kid.detached.count
-    return countOf(count, 'an open connection', 'open connections')
+  get #openConnections(): PendingItem[] {
+    const count = this.#kid.connections.openConnections.size + this.#kid.detached.count
+    return describePendingCount(count, 'an open connection', 'open connections')
   }
 
-  get #openResponses(): Pending[] {
-    return countOf(this.#kid.connections.countUnanswered(), 'a response', 'responses')
+  get #openResponses(): PendingItem[] {
+    return describePendingCount(
+      this.#kid.connections.countUnansweredClients(),
+      'a response',
+      'responses',
+    )
   }
 
   get #timeoutOption(): 'stopTimeout' | 'leaveTimeout' {
     return this.isStopping ? 'stopTimeout' : 'leaveTimeout'
   }
 
-  #isPast(limit: keyof DrainTimes): boolean {
-    return performance.now() >= this.times[limit]
+  #isPastDeadline(limit: keyof DrainDeadlines): boolean {
+    return performance.now() >= this.deadlines[limit]
   }
 
-  #logCut(step: DrainStep, pending: readonly Pending[], isWorkLimit = false): void {
+  #logUnfinishedWork(step: DrainStep, pending: readonly PendingItem[], isWorkLimit = false): void {
     const known = pending.filter(({ isUncertain }) => !isUncertain)
     if (known.length === 0 || this.#isTearingDown) return
-    logCut(this.#kid.handle.log, step, known, isWorkLimit ? 'waitForWork' : this.#timeoutOption)
+    logUnfinishedWork(
+      this.#kid.handle.log,
+      step,
+      known,
+      isWorkLimit ? 'waitForWork' : this.#timeoutOption,
+    )
   }
 }
 
-function canFinish({ isTooLate }: Pending): boolean {
-  return isTooLate !== true
+function canFinishInTime({ isDueAfterDeadline }: PendingItem): boolean {
+  return isDueAfterDeadline !== true
 }

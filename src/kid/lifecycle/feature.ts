@@ -11,7 +11,7 @@ import type {
   KidListener,
   LoadedModule,
 } from '../runtime/handler/handler.js'
-import type { Pending } from './cuts.js'
+import type { PendingItem } from './unfinished-work.js'
 
 export interface KidFeature {
   /** Provides what serves the connections, such as a handler module or a program. */
@@ -24,11 +24,11 @@ export interface KidFeature {
   /** Wraps the handler, to process each connection first. */
   wrapHandler?(handler: Handler, protocolHandler?: ProtocolHandler): Promise<Handler>
   /** Called after the handler has loaded and before its hooks run. */
-  loaded?(): void
+  onHandlerLoaded?(): void
   /** Called after the module's `preload` hook. */
-  warm?(service: KidService): Promise<void>
+  warmUp?(service: KidService): Promise<void>
   /** Called after the last connection. Must settle within `timeoutMs`. */
-  finish?(timeoutMs: number): Promise<void>
+  flushBeforeExit?(timeoutMs: number): Promise<void>
   /**
    * Called last, just before the kid exits. `isQuickStop`: the server is dropping all connections.
    */
@@ -41,8 +41,8 @@ export interface ProtocolHandler {
   /** Shuts down the app behind the handler. */
   readonly end?: () => Promise<void>
   /** The ALPN protocols to offer to TLS clients, if any. */
-  readonly protocols?: string[]
-  readonly httpKindAt?: KidService['httpKindAt']
+  readonly alpnProtocols?: string[]
+  readonly httpKindOfListener?: KidService['httpKindOfListener']
   /** The app's server. */
   readonly server?: Server
 }
@@ -59,11 +59,11 @@ type HandlerModuleHooks = {
 export interface KidService {
   readonly serve: Serve
   /** Whether a listener carries HTTP. Only HTTP requests are reordered in an overload. */
-  readonly httpKindAt?: (listener: KidListener) => HttpKind
+  readonly httpKindOfListener?: (listener: KidListener) => HttpKind
   /** The module's optional exports. */
   readonly hooks?: HandlerModuleHooks
   /** The kid is up. */
-  readonly up?: () => void
+  readonly onKidUp?: () => void
   /** The app's work outside of its responses, if that is tracked. */
   readonly pendingWork?: (isSignalled: boolean) => AppWork | undefined
   /** Shuts down the app, after its last connection and before `teardown`. */
@@ -71,16 +71,16 @@ export interface KidService {
 }
 
 /** Which work of the app a step of the drain waits for. Times are those of `performance.now()`. */
-export interface WorkScope {
+export interface PendingWorkScope {
   /** A timer that is due later is too late. */
-  readonly timersBy: number
+  readonly timersDeadline: number
   /** A child process that was started earlier is a long-lived helper. */
-  readonly startedSince: number
+  readonly childrenStartedSince: number
   /** Whether the work that began before the first client counts too. */
   readonly includesBackground: boolean
 }
 
 export interface AppWork {
   /** Calls `pause`, during which it watches for computations. Then lists what is pending. */
-  poll(pause: () => Promise<void>, scope: WorkScope): Promise<Pending[]>
+  poll(pause: () => Promise<void>, scope: PendingWorkScope): Promise<PendingItem[]>
 }

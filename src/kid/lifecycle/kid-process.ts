@@ -7,15 +7,15 @@ import { slotOf } from '../runtime/contract.js'
 import type { Handler } from '../runtime/handler/handler.js'
 import { Connections } from '../runtime/loop/connections.js'
 import { DetachedConnections } from '../runtime/loop/detached.js'
-import type { Inheritance } from '../runtime/loop/inheritance.js'
-import { type HandleParts, KidHandle } from '../runtime/loop/kid-handle.js'
+import { KidHandle, type KidHandleDependencies } from '../runtime/loop/kid-handle.js'
+import { systemIo } from '../runtime/loop/kid-io.js'
 import { Loop } from '../runtime/loop/loop.js'
-import { realWorld } from '../runtime/loop/world.js'
+import type { KidStartupInfo } from '../runtime/loop/startup-info.js'
 import { canAccept } from '../runtime/scheduler/scheduler.js'
-import type { Pending } from './cuts.js'
-import { Drain } from './drain.js'
+import { DrainSequence } from './drain.js'
 import type { KidFeature, KidService, ProtocolHandler } from './feature.js'
 import { ignoreSignal } from './shutdown-signal.js'
+import type { PendingItem } from './unfinished-work.js'
 
 /**
  * Imports a module. Injected, because `import()` fails in a bundle that was loaded from a
@@ -24,28 +24,28 @@ import { ignoreSignal } from './shutdown-signal.js'
 export type ImportModule = (url: string) => Promise<unknown>
 
 export class KidProcess {
-  readonly inheritance: Inheritance
-  readonly load: ImportModule
+  readonly startupInfo: KidStartupInfo
+  readonly importModule: ImportModule
   /** The `kid` object for hooks such as `setup` and `teardown`. */
   readonly handle: KidHandle
-  readonly parts: HandleParts
+  readonly handleDependencies: KidHandleDependencies
   readonly loop: Loop
   readonly connections: Connections
   readonly detached: DetachedConnections
-  readonly drain: Drain = new Drain(this)
+  readonly drain: DrainSequence = new DrainSequence(this)
   readonly features: KidFeature[] = []
   /**
-   * Set by a feature if a program runs in this process. Some connections can then be closed only by
-   * the program.
+   * Set by a feature if an app runs in this process. Some connections can then be closed only by
+   * the app.
    */
-  runsProgram = false
+  runsApp = false
   /**
    * Set in the processes of a unit, which exit in a fixed order. Awaited after the drain, before
-   * the program gets SIGTERM. `hasHandler`: whether the program handles that signal.
+   * the app gets SIGTERM. `hasHandler`: whether the app handles that signal.
    */
-  beforeEndSignal: ((hasHandler: boolean) => Promise<void>) | undefined
+  beforeShutdownSignal: ((hasHandler: boolean) => Promise<void>) | undefined
   /** Set in the primary of a unit: the workers that its listener is stopping. */
-  pendingWorkers: (() => Pending[]) | undefined
+  pendingWorkers: (() => PendingItem[]) | undefined
   /** Set with `leakGuard`. */
   onHeapCommand: ((command: HeapCommand) => void) | undefined
   /** Set when the handler has been loaded. */
@@ -58,66 +58,68 @@ export class KidProcess {
   isInterrupted = false
   readonly #drainController = new AbortController()
 
-  constructor(inheritance: Inheritance, load: ImportModule) {
-    this.inheritance = inheritance
-    this.load = load
-    const { settings, isUnbounded } = inheritance
+  constructor(startupInfo: KidStartupInfo, importModule: ImportModule) {
+    this.startupInfo = startupInfo
+    this.importModule = importModule
+    const { settings, isUnbounded } = startupInfo
     // A worker keeps its title, so that `pkill preforkd` does not match a process without our
     // signal handlers.
-    const world = this.#isWorker ? { ...realWorld, setTitle: ignoreSignal } : realWorld
-    this.loop = new Loop(world, inheritance, {
+    const io = this.#isWorker ? { ...systemIo, setTitle: ignoreSignal } : systemIo
+    this.loop = new Loop(io, startupInfo, {
       leave: () => this.drain.start('drain'),
       pressure: () => {
-        for (const listener of [...this.parts.pressureListeners]) listener()
+        for (const listener of [...this.handleDependencies.pressureListeners]) listener()
       },
-      report: () => this.detached.report(this.connections.reportClients()),
-      room: () => this.connections.delays.onRoom(),
-      unpark: () => this.connections.parking.unpark(),
+      report: () => this.detached.reportStatuses(this.connections.reportClients()),
+      room: () => this.connections.queueDelay.onFreeSlotNotice(),
+      unpark: () => this.connections.parking.closeAllParked(),
       interrupt: () => {
         this.isInterrupted = !this.#isWorker
       },
-      closing: () => this.connections.parking.close(),
+      closing: () => this.connections.parking.stopParking(),
       rebalance: () => this.connections.parking.rebalance(),
-      trim: () => this.connections.parking.trim(),
-      hurry: () => this.drain.hurry(),
+      trim: () => this.connections.parking.closeMostIdle(),
+      hurry: () => this.drain.applyStopTimeout(),
       heap: (command) => this.onHeapCommand?.(command),
     })
-    this.parts = {
-      inheritance,
+    this.handleDependencies = {
+      startupInfo,
       shutdown: (graceful) => this.sendStatus({ type: 'shutdown', graceful }),
       signal: this.#drainController.signal,
-      recycle: () => this.reportAndDrain('recycle'),
-      waiting: () => !canAccept(this.loop.scheduler) && this.loop.isBacklogReadable,
+      recycle: () => this.announceAndDrain('recycle'),
+      hasWaitingConnections: () => !canAccept(this.loop.scheduler) && this.loop.isBacklogReadable,
       pressureListeners: new Set(),
       detach: (socket, callbacks) => this.connections.detach(socket, callbacks),
       exitHooks: new Set(),
     }
-    this.handle = new KidHandle(this.parts)
+    this.handle = new KidHandle(this.handleDependencies)
     const maxDetached =
       isUnbounded && !settings.given.includes('maxDetached')
         ? Number.POSITIVE_INFINITY
         : settings.maxDetached
-    const onEmpty = () => this.drain.wake()
+    const onEmpty = () => this.drain.pollNow()
     this.detached = new DetachedConnections(
-      realWorld,
+      systemIo,
       (status) => this.sendStatus(status),
       maxDetached,
       onEmpty,
       (event, message, err) => this.handle.log.error({ event, err }, message),
     )
-    this.connections = new Connections(this.parts, this.loop, this.detached, onEmpty)
+    this.connections = new Connections(this.handleDependencies, this.loop, this.detached, onEmpty)
   }
 
   /** Starts handling the parent's commands and signals. */
   start(): void {
     if (!this.#isWorker)
-      process.on('SIGTERM', this.drain.signal.onSigterm).on('SIGQUIT', () => this.#startQuickStop())
+      process
+        .on('SIGTERM', this.drain.shutdownSignal.onSigterm)
+        .on('SIGQUIT', () => this.#startQuickStop())
     // Report on any exit, or the parent would count finished connections as lost.
     process.on('exit', () => {
       this.loop.stopAccepting()
       this.loop.dispatch({ type: 'report' })
     })
-    this.loop.commands.start()
+    this.loop.commandWatcher.start()
   }
 
   sendStatus(status: Status): void {
@@ -126,13 +128,13 @@ export class KidProcess {
 
   /** Drains like `recycle()`, but the check of a reload counts it as a crash. */
   drainAfterServerClose(): void {
-    this.reportAndDrain('recycle', STOPPED_LISTENING)
+    this.announceAndDrain('recycle', STOPPED_LISTENING)
   }
 
   /** Runs the exit hooks, which flush the features' buffered data. Safe to call more than once. */
   async runExitHooks(): Promise<void> {
-    for (const hook of this.parts.exitHooks)
-      await this.runOrLog(
+    for (const hook of this.handleDependencies.exitHooks)
+      await this.runAndLogErrors(
         'preforkd.shutdown.exit_hook_failed',
         'the last words failed: an exit hook, such as the final report of metrics, threw an error',
         hook,
@@ -159,14 +161,14 @@ export class KidProcess {
   }
 
   /** Starts a drain that the parent has not asked for. */
-  reportAndDrain(reason: string, reportedReason = reason): void {
+  announceAndDrain(reason: string, reportedReason = reason): void {
     if (this.drain.hasStarted) return
     // Before its first `idle` the kid has offered no slots, so there is nothing to report.
     if (this.isUp) this.sendStatus({ type: 'leaving', reason: reportedReason })
     this.drain.start(reason)
   }
 
-  async runOrLog(event: LogEvent, failure: string, action: () => unknown): Promise<void> {
+  async runAndLogErrors(event: LogEvent, failure: string, action: () => unknown): Promise<void> {
     try {
       await action()
     } catch (error) {
@@ -174,19 +176,19 @@ export class KidProcess {
     }
   }
 
-  /** Whether this is the primary of a program that has forked, or one of its workers. */
-  get isInUnit(): boolean {
-    return this.beforeEndSignal !== undefined
+  /** Whether this is the primary of an app that has forked, or one of its workers. */
+  get isInClusterUnit(): boolean {
+    return this.beforeShutdownSignal !== undefined
   }
 
   get #isWorker(): boolean {
-    return this.inheritance.settings.primaryPid !== undefined
+    return this.startupInfo.settings.primaryPid !== undefined
   }
 
   #startQuickStop(): void {
     // Ctrl-C does not reach the handler's child processes, because each kid has its own session. So
     // the kid forwards SIGINT to its process group, and ignores it itself.
-    if (!this.inheritance.settings.sharesGroup) process.kill(0, 'SIGINT')
+    if (!this.startupInfo.settings.sharesGroup) process.kill(0, 'SIGINT')
     this.drain.quit()
   }
 }

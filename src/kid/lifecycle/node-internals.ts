@@ -9,7 +9,7 @@ import { EventEmitter } from 'node:events'
 import { loadBuiltinModule } from '../../common/builtins.js'
 
 /** The releases on which `npm run suite -- nodes` has passed. Minor releases get backports. */
-const testedReleases = ['20.20', '22.24', '24.24', '26.15']
+const testedNodeVersions = ['20.20', '22.24', '24.24', '26.15']
 
 export interface NodeInternal {
   readonly name: string
@@ -29,7 +29,7 @@ export interface NodeInternal {
 export const nodeInternals: readonly NodeInternal[] = [
   // The process
   { kind: 'private', name: 'Module._load(), process.mainModule', purpose: 'loading a CommonJS entry with its require hooks', probe: () => hasFunction(loadBuiltinModule('module'), '_load') },
-  { kind: 'patch', name: 'process.execArgv, process.argv, process.execPath', purpose: 'hiding our own flags from the program and its child processes' },
+  { kind: 'patch', name: 'process.execArgv, process.argv, process.execPath', purpose: 'hiding our own flags from the app and its child processes' },
   { kind: 'patch', name: 'the getters of process.stdout and process.stderr', purpose: 'blocking writes, so that no output is lost at exit', probe: hasStdioGetters },
   { kind: 'patch', name: 'process.setuid(), seteuid(), setgid(), setegid()', purpose: 'keeping the signal that kills a kid when its parent dies' },
   { kind: 'patch', name: 'process.send, process.connected, process.disconnect()', purpose: 'messages between kids, and waitReady' },
@@ -51,10 +51,10 @@ export const nodeInternals: readonly NodeInternal[] = [
   { kind: 'private', name: 'reuseAddr in the state of a dgram.Socket', purpose: 'binding a fixed UDP port in every kid', probe: hasUdpState },
 
   // node:cluster
-  { kind: 'patch', name: 'cluster.isPrimary, which node:net reads, cluster.worker and cluster.workers', purpose: 'messages between the kids of a program that does not fork', probe: () => Object.getOwnPropertyDescriptor(loadBuiltinModule('cluster'), 'isPrimary')?.writable === true },
-  { kind: 'patch', name: 'cluster.fork(), and cluster.settings while it runs', purpose: 'making each worker of a program a kid', probe: () => Object.getOwnPropertyDescriptor(loadBuiltinModule('cluster'), 'settings')?.writable === true },
+  { kind: 'patch', name: 'cluster.isPrimary, which node:net reads, cluster.worker and cluster.workers', purpose: 'messages between the kids of an app that does not fork', probe: () => Object.getOwnPropertyDescriptor(loadBuiltinModule('cluster'), 'isPrimary')?.writable === true },
+  { kind: 'patch', name: 'cluster.fork(), and cluster.settings while it runs', purpose: 'making each worker of an app a kid', probe: () => Object.getOwnPropertyDescriptor(loadBuiltinModule('cluster'), 'settings')?.writable === true },
   { kind: 'patch', name: 'process.disconnect() of a worker, and send() of its child process', purpose: "closing a worker's servers, and freeing the slot of a socket that was sent" },
-  { kind: 'private', name: 'the event internalMessage for messages whose cmd begins with NODE_', purpose: 'messages between a primary and its workers that the program does not see' },
+  { kind: 'private', name: 'the event internalMessage for messages whose cmd begins with NODE_', purpose: 'messages between a primary and its workers that the app does not see' },
   { kind: 'private', name: "node:cluster's listener for NODE_DEBUG_ENABLED", purpose: 'taking the stack of a primary without opening the inspectors of its workers', probe: () => String(Reflect.get(loadBuiltinModule('cluster'), 'setupPrimary') ?? 'NODE_DEBUG_ENABLED').includes('NODE_DEBUG_ENABLED') },
   { kind: 'private', name: 'worker.state', purpose: 'the event listening, and telling disconnect() from destroy()', probe: () => Reflect.get(new (loadBuiltinModule('cluster').Worker)(), 'state') === 'none' },
   { kind: 'patch', name: 'unlink() and rm() of node:fs in all their forms', purpose: 'keeping a socket file that a primary removes before it forks' },
@@ -84,23 +84,23 @@ export const nodeInternals: readonly NodeInternal[] = [
   { kind: 'patch', name: 'setTimeout() in all its forms, scheduler.wait() and timer.refresh()', purpose: 'waiting for timers while a kid drains' },
   { kind: 'private', name: '_idleNext, _idlePrev, _idleStart, _idleTimeout, _repeat, _destroyed and _onTimeout of timers', purpose: 'waiting for timers while a kid drains', probe: hasTimerLists },
   { kind: 'private', name: 'the session of an HTTP/2 socket, and the streams in its state', purpose: 'waiting for HTTP/2 requests while a kid drains' },
-  { kind: 'private', name: 'the names in process.getActiveResourcesInfo()', purpose: 'waiting for files, DNS and new connections while a kid drains', probe: namesFileRequests },
+  { kind: 'private', name: 'the names in process.getActiveResourcesInfo()', purpose: 'waiting for files, DNS and new connections while a kid drains', probe: reportsFileRequestNames },
 ]
 
 /**
  * One warning for each internal that has changed. None on a tested release, which is not probed.
  */
 export function warningsAboutInternals(version = process.versions.node): string[] {
-  if (testedReleases.some((release) => version.startsWith(`${release}.`))) return []
+  if (testedNodeVersions.some((release) => version.startsWith(`${release}.`))) return []
   return nodeInternals
-    .filter(hasChanged)
+    .filter(hasProbeFailed)
     .map(
       ({ name, purpose }) =>
-        `untested Node.js: ${version} has changed ${name}, which preforkd needs for ${purpose}; update preforkd, or use Node.js ${testedReleases.join(', ')}`,
+        `untested Node.js: ${version} has changed ${name}, which preforkd needs for ${purpose}; update preforkd, or use Node.js ${testedNodeVersions.join(', ')}`,
     )
 }
 
-function hasChanged({ probe }: NodeInternal): boolean {
+function hasProbeFailed({ probe }: NodeInternal): boolean {
   try {
     return probe?.() === false
   } catch (error) {
@@ -115,7 +115,7 @@ function hasFunction(owner: object, name: string): boolean {
   return typeof Reflect.get(owner, name) === 'function'
 }
 
-function hasAll(owner: object, expected: object): boolean {
+function hasAllProperties(owner: object, expected: object): boolean {
   return Object.entries(expected).every(([name, value]) => Reflect.get(owner, name) === value)
 }
 
@@ -139,7 +139,7 @@ function keepsServerOptions(): boolean {
     ...serverOptions,
     keepAliveInitialDelay: 7_000,
   })
-  return hasAll(server, { ...serverOptions, keepAliveInitialDelay: 7 })
+  return hasAllProperties(server, { ...serverOptions, keepAliveInitialDelay: 7 })
 }
 
 /** Only the source of the constructor shows an option that we do not know. */
@@ -239,7 +239,7 @@ function inheritsSocketMethods(): boolean {
 
 function keepsTlsOptions(): boolean {
   const options = { requestCert: true, rejectUnauthorized: false, ca: [] }
-  return hasAll(new (loadBuiltinModule('tls').Server)(options), options)
+  return hasAllProperties(new (loadBuiltinModule('tls').Server)(options), options)
 }
 
 function hasTimerLists(): boolean {
@@ -249,15 +249,20 @@ function hasTimerLists(): boolean {
   const timer = setTimeout(noop, delayMs)
   const list: object = Reflect.get(timer, '_idlePrev') ?? {}
   const isAsExpected =
-    hasAll(timer, { _idleNext: list, _idleTimeout: delayMs, _repeat: null, _destroyed: false }) &&
-    hasAll(list, { _idleNext: timer, _idlePrev: timer }) &&
+    hasAllProperties(timer, {
+      _idleNext: list,
+      _idleTimeout: delayMs,
+      _repeat: null,
+      _destroyed: false,
+    }) &&
+    hasAllProperties(list, { _idleNext: timer, _idlePrev: timer }) &&
     hasFunction(timer, '_onTimeout') &&
     typeof Reflect.get(timer, '_idleStart') === 'number'
   clearTimeout(timer)
   return isAsExpected
 }
 
-function namesFileRequests(): boolean {
+function reportsFileRequestNames(): boolean {
   loadBuiltinModule('fs').access('/', noop)
   return process.getActiveResourcesInfo().some((name) => name.startsWith('FSReq'))
 }

@@ -1,30 +1,32 @@
-/** Runs the app's own SIGTERM listeners as if the signal arrived now, and follows their progress. */
+/**
+ * Runs the app's own SIGTERM listeners as if the signal arrived now, and follows their progress.
+ */
 
 import { once } from 'node:events'
 import { constants } from 'node:os'
 import type { Kid } from '../runtime/handler/handler.js'
-import { countOf, type Pending } from './cuts.js'
+import { describePendingCount, type PendingItem } from './unfinished-work.js'
 
 /** The listener for signals that only the parent handles. */
 export const ignoreSignal = () => {}
 
 export interface SignalledKid {
   readonly handle: Kid
-  readonly runsProgram: boolean
-  reportAndDrain(reason: string): void
+  readonly runsApp: boolean
+  announceAndDrain(reason: string): void
 }
 
 export class ShutdownSignal {
-  /** When the listeners were called, by `send` or by a real signal. */
+  /** When the listeners were called, by `callListeners` or by a real signal. */
   receivedAt: number | undefined
   /** Whether the app has signalled itself again (NestJS, signal-exit), or its loop is empty. */
   isDone = false
   readonly #kid: SignalledKid
   readonly #onDone: () => void
   /** How many listeners have returned a promise that has not settled. */
-  #runningCount = 0
+  #runningListenerCount = 0
   /** How many ref'd timers and intervals there were before the listeners ran. */
-  #timersBefore = 0
+  #timerCountBeforeSignal = 0
 
   constructor(kid: SignalledKid, onDone: () => void) {
     this.#kid = kid
@@ -35,72 +37,78 @@ export class ShutdownSignal {
   readonly onSigterm = (): void => {
     const isHandled = hasOtherListeners('SIGTERM', this.onSigterm)
     if (isHandled) this.#markReceived()
-    else if (this.receivedAt !== undefined) this.#finish()
-    this.#kid.reportAndDrain('SIGTERM')
+    else if (this.receivedAt !== undefined) this.#markDone()
+    this.#kid.announceAndDrain('SIGTERM')
   }
 
   /** Whether the app or its framework listens for the signal, or did when it arrived. */
   get hasListeners(): boolean {
-    return this.receivedAt !== undefined || hasOtherListeners(...this.#signal)
+    return this.receivedAt !== undefined || hasOtherListeners(...this.#chooseSignal)
   }
 
   /** What shows that the listeners are still running, even if no work of the app is tracked. */
-  get pending(): Pending[] {
-    const newTimers = Math.max(0, countTimers() - this.#timersBefore)
+  get pendingItems(): PendingItem[] {
+    const newTimers = Math.max(0, countTimers() - this.#timerCountBeforeSignal)
     return [
-      ...countOf(this.#runningCount, 'an async listener', 'async listeners'),
-      ...countOf(newTimers, 'a timer or interval of the listener', 'timers or intervals'),
+      ...describePendingCount(this.#runningListenerCount, 'an async listener', 'async listeners'),
+      ...describePendingCount(
+        newTimers,
+        'a timer or interval of the listener',
+        'timers or intervals',
+      ),
     ]
   }
 
   /** Calls the listeners, unless a real signal has done so. Returns when they were called. */
-  send(): number {
-    void waitForEmptyLoop().then(this.#finish)
+  callListeners(): number {
+    void waitForEmptyLoop().then(this.#markDone)
     if (this.receivedAt !== undefined) return this.receivedAt
-    const [signal, kidListener] = this.#signal
+    const [signal, kidListener] = this.#chooseSignal
     const receivedAt = this.#markReceived()
     // Libraries such as signal-exit do nothing unless their listener is the only one.
     process.off(signal, kidListener)
     // A library may remove the last listener and signal itself to kill the process. But teardown
     // must still run.
     process.on('removeListener', (name) => {
-      if (name === signal && process.listenerCount(name) === 0) process.on(name, this.#finish)
+      if (name === signal && process.listenerCount(name) === 0) process.on(name, this.#markDone)
     })
     try {
       // Not `emit()`, which discards the promises of async listeners.
       for (const listener of process.rawListeners(signal))
-        this.#follow(Reflect.apply(listener, process, [signal, constants.signals[signal]]))
+        this.#trackListenerResult(
+          Reflect.apply(listener, process, [signal, constants.signals[signal]]),
+        )
     } catch (err) {
       this.#kid.handle.log.error(
         { event: 'preforkd.shutdown.signal_listener_failed', err },
         `a listener for ${signal} failed`,
       )
-      this.#finish()
+      this.#markDone()
     }
-    process.on(signal, this.#finish)
+    process.on(signal, this.#markDone)
     return receivedAt
   }
 
   /** pm2 stops apps with SIGINT, so one that was written for pm2 may listen only for that. */
-  get #signal(): [signal: 'SIGTERM' | 'SIGINT', kidListener: () => void] {
-    const expectsSigint = this.#kid.runsProgram && !hasOtherListeners('SIGTERM', this.onSigterm)
+  get #chooseSignal(): [signal: 'SIGTERM' | 'SIGINT', kidListener: () => void] {
+    const expectsSigint = this.#kid.runsApp && !hasOtherListeners('SIGTERM', this.onSigterm)
     return expectsSigint ? ['SIGINT', ignoreSignal] : ['SIGTERM', this.onSigterm]
   }
 
   #markReceived(): number {
-    if (this.receivedAt === undefined) this.#timersBefore = countTimers()
+    if (this.receivedAt === undefined) this.#timerCountBeforeSignal = countTimers()
     this.receivedAt ??= performance.now()
     return this.receivedAt
   }
 
-  #follow(result: unknown): void {
+  #trackListenerResult(result: unknown): void {
     if (!(result instanceof Promise)) return
-    this.#runningCount++
+    this.#runningListenerCount++
     // A rejection stays unhandled, as under `node`.
-    void result.finally(() => this.#runningCount--)
+    void result.finally(() => this.#runningListenerCount--)
   }
 
-  readonly #finish = (): void => {
+  readonly #markDone = (): void => {
     this.isDone = true
     this.#onDone()
   }

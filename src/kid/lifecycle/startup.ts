@@ -5,8 +5,8 @@ import { type KidSettings, startFailurePrefix } from '../../protocol/kid-setting
 import { installInspectorSignal } from '../../system/processes/inspector-signal.js'
 import { closeInheritedKidFiles } from '../../system/processes/kid-files.js'
 import { releaseFreeMemory } from '../../system/processes/own-memory.js'
-import { forbidDump, useBatchScheduling } from '../../system/processes/process.js'
-import { takeInheritance } from '../runtime/loop/inheritance.js'
+import { disableCoreDumps, useBatchScheduling } from '../../system/processes/process.js'
+import { takeStartupInfo } from '../runtime/loop/startup-info.js'
 import { makeStdioBlocking } from './blocking-stdio.js'
 import type { KidFeature } from './feature.js'
 import { type ImportModule, KidProcess } from './kid-process.js'
@@ -16,7 +16,7 @@ import { ignoreSignal } from './shutdown-signal.js'
 
 /**
  * A predicate for the kids that need a feature, and its lazy loader. `attach` runs before the
- * handler or program is loaded.
+ * handler or app is loaded.
  */
 export type FeatureEntry = readonly [
   isFor: (settings: KidSettings) => boolean,
@@ -39,7 +39,7 @@ const ignoredSignals = [
 
 /**
  * Runs a kid. If it cannot start, writes the reason to stderr and exits. Settles once the features
- * are attached, after which a program may run in this process.
+ * are attached, after which an app may run in this process.
  */
 export async function runKid(
   available: readonly FeatureEntry[],
@@ -49,7 +49,7 @@ export async function runKid(
     const kid = await createKid(available, load)
     const started = startServing(kid).catch(exitWithStartupError)
     // A scheduled job may do all its work while it loads, so its kid is up before that.
-    if (kid.inheritance.settings.schedule !== undefined) await started
+    if (kid.startupInfo.settings.schedule !== undefined) await started
   } catch (error) {
     exitWithStartupError(error)
   }
@@ -62,26 +62,26 @@ async function createKid(
   // If the Node.js binary was replaced after the parent started, the new one is at the old path.
   process.execPath = process.execPath.replace(/ \(deleted\)$/, '')
   makeStdioBlocking()
-  const inheritance = takeInheritance(process.env)
-  const { settings } = inheritance
+  const startupInfo = takeStartupInfo(process.env)
+  const { settings } = startupInfo
   const isWorker = settings.primaryPid !== undefined
   installInspectorSignal(settings.parent)
   // `pkill` may signal kids too, but only the parent should react. A worker's signals are left to
-  // its program.
+  // its app.
   for (const signal of isWorker ? [] : ignoredSignals) process.on(signal, ignoreSignal)
   closeInheritedKidFiles(
     settings.serves.kind === 'program',
     settings.unitPipes !== undefined && !isWorker,
   )
-  if (settings.undumpable) forbidDump()
+  if (settings.undumpable) disableCoreDumps()
   if (settings.scheduling === 'batch') useBatchScheduling()
   dieWithParent(settings.primaryPid ?? settings.parent)
-  const kid = new KidProcess(inheritance, load)
+  const kid = new KidProcess(startupInfo, load)
   // From here on the kid reacts to `leave` and to the parent's death, even while the handler is
   // loading.
   kid.start()
   // All kids run the same Node.js, so one of them warns.
-  if (inheritance.index === 0 && settings.primaryPid === undefined)
+  if (startupInfo.index === 0 && settings.primaryPid === undefined)
     for (const text of warningsAboutInternals())
       kid.handle.log.warn({ event: 'preforkd.node.untested' }, text)
   for (const [isNeeded, load] of available) {
@@ -92,35 +92,36 @@ async function createKid(
 }
 
 async function startServing(kid: KidProcess): Promise<void> {
-  const { features, handle, inheritance } = kid
+  const { features, handle, startupInfo } = kid
   const server = features.find((feature) => feature.serve !== undefined)
   const service = await server?.serve?.()
   if (service === undefined) {
     throw new KidError(
-      `this build of preforkd does not support ${inheritance.settings.serves.kind}`,
+      `this build of preforkd does not support ${startupInfo.settings.serves.kind}`,
     )
   }
   kid.service = service
-  kid.loop.commands.ref()
+  kid.loop.commandWatcher.ref()
   kid.connections.serve = service.serve
-  if (service.httpKindAt !== undefined) kid.loop.overload.httpKindAt = service.httpKindAt
-  for (const feature of features) feature.loaded?.()
+  if (service.httpKindOfListener !== undefined)
+    kid.loop.overload.httpKindAt = service.httpKindOfListener
+  for (const feature of features) feature.onHandlerLoaded?.()
   await service.hooks?.preload?.(handle)
-  for (const feature of features) await feature.warm?.(service)
+  for (const feature of features) await feature.warmUp?.(service)
   await service.hooks?.afterFork?.(handle)
   await service.hooks?.setup?.(handle)
   kid.isSetUp = true
   if (kid.drain.hasStarted) return
   kid.isUp = true
-  service.up?.()
+  service.onKidUp?.()
   releaseFreeMemory()
   const capabilities = {
-    next: inheritance.features.has('next'),
-    clients: inheritance.features.has('clients'),
-    pings: inheritance.features.has('pings'),
-    more: inheritance.isUnbounded,
+    next: startupInfo.features.has('next'),
+    clients: startupInfo.features.has('clients'),
+    pings: startupInfo.features.has('pings'),
+    more: startupInfo.isUnbounded,
   }
-  kid.sendStatus({ type: 'idle', slots: inheritance.settings.slots, ...capabilities })
+  kid.sendStatus({ type: 'idle', slots: startupInfo.settings.slots, ...capabilities })
 }
 
 /** Writes the reason for a failed start to stderr, where the user sees it, and exits. */

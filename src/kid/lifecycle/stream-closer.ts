@@ -6,31 +6,34 @@
 import type { ServedConnection } from '../runtime/contract.js'
 
 /** The interval between two closes, shortened if there are many. */
-const maxGapMs = 100
+const maxCloseIntervalMs = 100
 
 export class StreamCloser {
   /** A connection may stay listed for a while after it was destroyed. */
-  readonly #closed = new WeakSet<ServedConnection>()
+  readonly #closedConnections = new WeakSet<ServedConnection>()
   /** Halfway from the first close to the deadline. */
-  #closeBy = Number.POSITIVE_INFINITY
+  #closeDeadline = Number.POSITIVE_INFINITY
   /** When the next close is due; undefined while there is nothing to close. */
-  #dueAt: number | undefined
+  #nextCloseAt: number | undefined
 
   /** Closes those connections whose turn has come. Call it at each poll. */
-  closeSome(connections: readonly ServedConnection[], deadline: number): void {
-    const open = connections.filter((each) => !this.#closed.has(each))
+  closeDueConnections(connections: readonly ServedConnection[], deadline: number): void {
+    const open = connections.filter((each) => !this.#closedConnections.has(each))
     if (open.length === 0) {
-      this.#dueAt = undefined
+      this.#nextCloseAt = undefined
       return
     }
     const now = performance.now()
-    this.#closeBy = Math.min(this.#closeBy, (now + deadline) / 2)
-    this.#dueAt ??= now
-    const gapMs = Math.min(maxGapMs, Math.max(0, this.#closeBy - this.#dueAt) / open.length)
+    this.#closeDeadline = Math.min(this.#closeDeadline, (now + deadline) / 2)
+    this.#nextCloseAt ??= now
+    const gapMs = Math.min(
+      maxCloseIntervalMs,
+      Math.max(0, this.#closeDeadline - this.#nextCloseAt) / open.length,
+    )
     for (const connection of open) {
-      if (this.#dueAt > now) return
-      this.#dueAt += gapMs
-      this.#closed.add(connection)
+      if (this.#nextCloseAt > now) return
+      this.#nextCloseAt += gapMs
+      this.#closedConnections.add(connection)
       connection.destroy()
     }
   }

@@ -47,18 +47,18 @@ export class AbandonedWork {
     this.#task = task
     this.#onEnd = onEnd
     this.#timers = timers
-    this.#schedule(stopGraceMs, () => {
+    this.#scheduleTimer(stopGraceMs, () => {
       this.#isGraceOver = true
-      this.check()
+      this.checkIfFinished()
     })
-    this.#schedule(timeoutMs, () => {
+    this.#scheduleTimer(timeoutMs, () => {
       if (task.isAppWorking(true)) task.onLeak()
       this.#end()
     })
   }
 
   /** Ends the wait if the app has finished. Call it whenever that may have happened. */
-  check(): void {
+  checkIfFinished(): void {
     if (this.#task.isAppWorking(this.#isGraceOver)) return
     for (const timer of this.#pendingTimers.splice(0)) this.#timers.clearTimeout(timer)
     this.#end()
@@ -66,10 +66,10 @@ export class AbandonedWork {
 
   /** Ends the wait within `delayMs` at the latest. A leak is still reported at its timeout. */
   endWithin(delayMs: number): void {
-    if (!this.hasEnded) this.#schedule(delayMs, () => this.#end())
+    if (!this.hasEnded) this.#scheduleTimer(delayMs, () => this.#end())
   }
 
-  #schedule(delayMs: number, callback: () => void): void {
+  #scheduleTimer(delayMs: number, callback: () => void): void {
     this.#pendingTimers.push(this.#timers.setTimeout(callback, delayMs).unref())
   }
 

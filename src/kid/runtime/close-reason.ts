@@ -6,7 +6,7 @@ import type { CloseReason } from '../../protocol/close-reasons.js'
 export const longWaitMs = 200
 
 /** The facts about a kid that apply to all its connections. */
-export interface KidFacts {
+export interface KidParkingState {
   readonly isDraining: boolean
   /** The parent wants some clients to move to other kids. */
   readonly isRebalancing: boolean
@@ -21,7 +21,7 @@ export interface KidFacts {
 export interface ConnectionFacts {
   /** A detached connection cannot be parked, and its protocol's timeouts no longer apply. */
   readonly isDetached: boolean
-  readonly parking: KidFacts
+  readonly parking: KidParkingState
 }
 
 export interface RequestFacts {

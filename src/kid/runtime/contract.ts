@@ -6,9 +6,9 @@
 import type { Socket } from 'node:net'
 import type { CloseReason } from '../../protocol/close-reasons.js'
 import type { AppTask } from './abandoned-work.js'
-import type { ConnectionFacts, KidFacts } from './close-reason.js'
+import type { ConnectionFacts, KidParkingState } from './close-reason.js'
 import type { Kid } from './handler/handler.js'
-import { slotOfKid } from './handler/shared-symbols.js'
+import { slotKey } from './handler/shared-symbols.js'
 
 /*
  * The runtime accepts a descriptor and passes it to `Serve`, which returns a `ServedConnection`.
@@ -110,7 +110,7 @@ export type PeerKind = 'local' | 'proxyProtocol' | 'remote'
 
 /**
  * A protocol's access to the slot scheduler, for one connection. Other releases reach it through
- * src/compat/kid. After any change to it or its parts, give `slotOfKid` a new number.
+ * src/compat/kid. After any change to it or its parts, give `slotKey` a new number.
  */
 export interface Slot extends ConnectionFacts {
   /**
@@ -123,7 +123,9 @@ export interface Slot extends ConnectionFacts {
    * that every connection starts with.
    */
   release(work?: Work): void
-  /** Set by the protocol. After a disconnect, the connection keeps its slots while the app works. */
+  /**
+   * Set by the protocol. After a disconnect, the connection keeps its slots while the app works.
+   */
   activity: ConnectionActivity | undefined
   readonly parking: Parking
 
@@ -158,7 +160,7 @@ export interface Slot extends ConnectionFacts {
  * The state of a kid's parked connections, which all its slots share. A listener that is added
  * through several connections is called once.
  */
-export interface Parking extends KidFacts {
+export interface Parking extends KidParkingState {
   readonly maxKids: number
   /** Reports that a response closes its connection because of `isRebalancing`. */
   onRebalanced(): void
@@ -177,5 +179,5 @@ export interface Parking extends KidFacts {
  * a kid of another release, and uses `resolveSlot` of src/compat/kid instead.
  */
 export function slotOf(kid: object): Slot | undefined {
-  return (kid as { [slotOfKid]?: Slot })[slotOfKid]
+  return (kid as { [slotKey]?: Slot })[slotKey]
 }

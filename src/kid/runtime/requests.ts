@@ -12,7 +12,7 @@ export const clientClosedStatus = 499
  * `performance.now()` clock. Protocols may compute a member on demand, so read only what you need.
  */
 export interface ObservedRequest {
-  readonly begun: number
+  readonly startedAt: number
   readonly kid: Kid
   readonly socket: Socket
   readonly method: string
@@ -25,12 +25,12 @@ export interface ObservedRequest {
   /** The client's address, if the protocol has a field for it. Its sender may not be trusted. */
   readonly reportedAddress: string | undefined
   /** Milliseconds that it waited before it started, if known. Read it in `onRequest`. */
-  readonly waited: number | undefined
+  readonly queuedMs: number | undefined
   /** The status of the response, once the protocol knows that it has been sent. */
   readonly sentStatus: number | undefined
 
   /** The rest is valid in `onResponseEnd`. */
-  readonly ended: number
+  readonly endedAt: number
   /** The status to log, also for a request that got no response. */
   readonly status: number
   /** For a request without a response: whether the app is the cause, rather than the client. */

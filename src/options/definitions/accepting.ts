@@ -1,30 +1,30 @@
 /** Options of the accept round: slots, timeouts and overload behavior. */
 
 import { UsageError } from '../../common/errors.js'
+import { type OptionDefinitions, serverOptionConflict } from '../option-definition.js'
 import {
   choiceKind,
   durationKind,
-  durationOrNever,
-  durationOrOff,
+  durationOrNeverKind,
+  durationOrOffKind,
   integerKind,
-  type Kind,
-  rejectValue,
-} from '../kinds.js'
-import { notWithServer, type Rows } from '../row.js'
+  type OptionKind,
+  throwInvalidValue,
+} from '../option-kinds.js'
 
 /** The maximum size of `overloadReply`. It fits into any socket send buffer. */
 const MAX_REPLY_BYTES = 4096
 
-const replyKind: Kind<string, string> = {
+const overloadReplyKind: OptionKind<string, string> = {
   placeholder: 'TEXT',
-  read(input, label) {
-    if (typeof input !== 'string') return rejectValue(label, 'text', input)
+  parse(input, label) {
+    if (typeof input !== 'string') return throwInvalidValue(label, 'text', input)
     if (input.toLowerCase() === 'http') return 'http'
     const length = Buffer.byteLength(input)
     if (length >= 1 && length <= MAX_REPLY_BYTES) return input
     throw new UsageError(`${label} must be from 1 to ${MAX_REPLY_BYTES} bytes long, not ${length}`)
   },
-  write: (value) => JSON.stringify(value),
+  format: (value) => JSON.stringify(value),
   fromText: decodeEscapes,
   isVerbatim: true,
 }
@@ -42,137 +42,142 @@ export const acceptOptionDefinitions = {
   slots: {
     kind: integerKind(1, 10_000),
     default: 1,
-    // Such programs are written for a single process that handles many requests concurrently.
+    // Such apps are written for a single process that handles many requests concurrently.
     appDefault: 100,
     appDefaultDescription: '100, but no hard limit',
-    meaning:
+    description:
       'Maximum number of concurrent connections per kid. For app, it is a hard limit only if you set it.',
-    readers: ['core', 'kid'],
-    excludedBy: [notWithServer],
+    consumers: ['core', 'kid'],
+    excludedBy: [serverOptionConflict],
   },
   pick: {
     kind: choiceKind(['warm', 'fair']),
     default: 'warm',
-    meaning:
+    description:
       'Which of the least loaded kids gets the next connection: the most recently used (warm) or the least recently used (fair). Unless it is set, kids take turns at new sticky sessions.',
-    readers: ['core'],
+    consumers: ['core'],
   },
   maxOrders: {
     kind: integerKind(1, 10_000),
     defaultDescription: 'no limit',
-    meaning: 'Maximum number of unanswered accept orders per listener; 1 gives the classic round.',
-    readers: ['core', 'kid'],
-    excludedBy: [notWithServer],
+    description:
+      'Maximum number of unanswered accept orders per listener; 1 gives the classic round.',
+    consumers: ['core', 'kid'],
+    excludedBy: [serverOptionConflict],
   },
   lateAfter: {
-    kind: durationOrNever,
+    kind: durationOrNeverKind,
     // An answer takes well under 1 ms.
     default: '5ms',
-    meaning:
+    description:
       'If a kid does not answer an accept order within this time, other kids are ordered instead.',
-    readers: ['core', 'kid'],
+    consumers: ['core', 'kid'],
     shorterThan: {
       option: 'acceptTimeout',
-      why: 'an order must count as late before its kid is killed',
+      reason: 'an order must count as late before its kid is killed',
     },
   },
   standingOrders: {
     kind: choiceKind(['on', 'off']),
     default: 'on',
-    meaning:
+    description:
       'When all kids are busy and connections are waiting, send kids their next accept orders in advance.',
-    readers: ['core'],
-    excludedBy: [notWithServer],
+    consumers: ['core'],
+    excludedBy: [serverOptionConflict],
   },
   overload: {
     kind: choiceKind(['graceful', 'abrupt']),
     default: 'graceful',
-    meaning: 'When all slots are in use, let connections wait (graceful) or close them (abrupt).',
-    readers: ['core', 'kid'],
-    excludedBy: [notWithServer],
+    description:
+      'When all slots are in use, let connections wait (graceful) or close them (abrupt).',
+    consumers: ['core', 'kid'],
+    excludedBy: [serverOptionConflict],
   },
   queueOrder: {
     kind: choiceKind(['adaptive', 'adaptive-all', 'fifo']),
     default: 'adaptive',
-    meaning:
+    description:
       'In graceful overload, serve the newest GET, HEAD or OPTIONS request first while clients are giving up (adaptive), the newest of any method (adaptive-all), or always the oldest (fifo).',
-    readers: ['core', 'kid'],
-    excludedBy: [notWithServer],
+    consumers: ['core', 'kid'],
+    excludedBy: [serverOptionConflict],
   },
   shedAfter: {
-    kind: durationOrOff,
+    kind: durationOrOffKind,
     default: 'off',
-    meaning:
+    description:
       'Load shedding: in graceful overload, close connections that have waited longer than this.',
-    readers: ['core', 'kid'],
+    consumers: ['core', 'kid'],
     excludes: [
-      { options: ['overload'], why: 'abrupt closes connections immediately, so none ever waits' },
+      {
+        options: ['overload'],
+        reason: 'abrupt closes connections immediately, so none ever waits',
+      },
     ],
-    excludedBy: [notWithServer],
+    excludedBy: [serverOptionConflict],
   },
   overloadReply: {
-    kind: replyKind,
+    kind: overloadReplyKind,
     defaultDescription: 'nothing',
-    meaning:
+    description:
       'What to send before a connection is shed: `http` for a 503 with Retry-After, or any other text.',
-    readers: ['parent'],
-    excludedBy: [notWithServer],
+    consumers: ['parent'],
+    excludedBy: [serverOptionConflict],
   },
   acceptTimeout: {
     kind: durationKind,
     // As in the essay that describes the classic round.
     default: '1s',
     defaultDescription: '1s, but hangTimeout for blocked kids',
-    meaning: 'A kid that does not answer an order within this time is killed.',
-    readers: ['core'],
+    description: 'A kid that does not answer an order within this time is killed.',
+    consumers: ['core'],
   },
   readyTimeout: {
     kind: durationKind,
     // For comparison: pm2 uses 3 s, and puma 60 s.
     default: '10s',
     appDefaultDescription: 'no limit',
-    meaning:
+    description:
       'A kid that does not start within this time is killed. For app, it is a limit only if you set it.',
-    readers: ['core', 'kid'],
+    consumers: ['core', 'kid'],
   },
   connectionTimeout: {
-    kind: durationOrOff,
+    kind: durationOrOffKind,
     default: 'off',
-    meaning: 'Maximum time that a connection may hold its slot.',
-    readers: ['core', 'kid'],
-    excludedBy: [notWithServer],
+    description: 'Maximum time that a connection may hold its slot.',
+    consumers: ['core', 'kid'],
+    excludedBy: [serverOptionConflict],
   },
   hangTimeout: {
-    kind: durationOrOff,
+    kind: durationOrOffKind,
     // Same as gunicorn.
     default: '30s',
     defaultDescription: '30s, but kids with one slot are only logged',
-    meaning:
+    description:
       'A kid whose event loop is blocked for this long is killed. Until then it gets no new connections, but keeps those that it has.',
-    readers: ['core'],
-    excludedBy: [notWithServer],
+    consumers: ['core'],
+    excludedBy: [serverOptionConflict],
   },
   stopTimeout: {
     kind: durationKind,
     // Same as gunicorn and puma.
     default: '30s',
-    meaning: 'Timeout for a graceful shutdown; after it, the remaining kids are killed.',
-    readers: ['core', 'kid'],
+    description: 'Timeout for a graceful shutdown; after it, the remaining kids are killed.',
+    consumers: ['core', 'kid'],
   },
   leaveTimeout: {
     kind: durationKind,
     default: '30s',
     defaultDescription: 'same as stopTimeout',
-    meaning:
+    description:
       'How long a replaced kid may take to drain its connections. If memory is low, it may be ended once stopTimeout has passed.',
-    readers: ['core', 'kid'],
+    consumers: ['core', 'kid'],
   },
   stopDelay: {
-    kind: durationOrOff,
+    kind: durationOrOffKind,
     default: 'off',
-    meaning:
+    description:
       'Keep serving for this long before a graceful shutdown while reporting not ready, so that load balancers can deregister the server.',
-    readers: ['parent'],
+    consumers: ['parent'],
     isIgnoredByCheck: true,
   },
-} satisfies Rows
+} satisfies OptionDefinitions

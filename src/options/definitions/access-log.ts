@@ -1,89 +1,96 @@
 /** Options for the access log. */
 
-import { choiceKind, type Kind, pathKind, rejectValue, sizeOrOff } from '../kinds.js'
-import type { CrossOptionRule, Rows } from '../row.js'
+import type { CrossOptionRule, OptionDefinitions } from '../option-definition.js'
+import {
+  choiceKind,
+  type OptionKind,
+  pathKind,
+  sizeOrOffKind,
+  throwInvalidValue,
+} from '../option-kinds.js'
 import { stdoutPaths } from './log-files.js'
 
 /** A file, or `-` for stdout. */
-const accessLogTarget: Kind<string, string | undefined> = {
+const accessLogTargetKind: OptionKind<string, string | undefined> = {
   placeholder: 'FILE|-|off',
-  hasOff: true,
+  canBeOff: true,
   isPath: true,
-  words: ['-', 'off'],
-  read(input, label) {
+  pathKeywords: ['-', 'off'],
+  parse(input, label) {
     if (input === 'off') return undefined
     return stdoutPaths.includes(input)
       ? '-'
-      : pathKind('FILE', 'a file, - or off').read(input, label)
+      : pathKind('FILE', 'a file, - or off').parse(input, label)
   },
-  write: (value) => (value === '-' ? value : JSON.stringify(value)),
+  format: (value) => (value === '-' ? value : JSON.stringify(value)),
 }
 
 /** A list of URL paths. */
-const requestPaths: Kind<string | readonly string[], readonly string[]> = {
+const requestPathsKind: OptionKind<string | readonly string[], readonly string[]> = {
   placeholder: 'PATH',
   isList: true,
-  read(input, label) {
+  parse(input, label) {
     const inputs: unknown[] = Array.isArray(input) ? input : [input]
     return inputs.map((item) =>
       typeof item === 'string' && /^\/[^\s?#]*$/.test(item)
         ? item
-        : rejectValue(label, 'request paths such as /healthz, without a query string', item),
+        : throwInvalidValue(label, 'request paths such as /healthz, without a query string', item),
     )
   },
-  write: (value) => (value.length === 0 ? 'none' : value.join(', ')),
+  format: (value) => (value.length === 0 ? 'none' : value.join(', ')),
 }
 
 export const accessLogOptionDefinitions = {
   accessLog: {
-    kind: accessLogTarget,
+    kind: accessLogTargetKind,
     default: 'off',
-    meaning: 'File that gets one line per completed request; - for standard output.',
-    readers: ['parent', 'kid'],
-    change: 'restart',
+    description: 'File that gets one line per completed request; - for standard output.',
+    consumers: ['parent', 'kid'],
+    changeRequires: 'restart',
     excludes: [
-      { options: ['blocking'], why: 'a blocking handler writes directly to the connection' },
+      { options: ['blocking'], reason: 'a blocking handler writes directly to the connection' },
       {
         options: ['program', 'kid', 'server'],
-        why: 'preforkd cannot see the requests of external programs',
+        reason: 'preforkd cannot see the requests of external programs',
       },
     ],
-    creates: 'file',
+    createsAtPath: 'file',
     isIgnoredByCheck: true,
   },
   accessLogFormat: {
     kind: choiceKind(['combined', 'json']),
     default: 'combined',
-    meaning:
+    description:
       'Access log format: Apache combined, followed by duration, kid and request number, or JSON.',
-    readers: ['kid'],
-    needs: { options: { accessLog: 'any' }, why: 'the access log is off without it' },
+    consumers: ['kid'],
+    requiredOptions: { options: { accessLog: 'any' }, reason: 'the access log is off without it' },
     isIgnoredByCheck: true,
   },
   accessLogMaxSize: {
-    kind: sizeOrOff,
+    kind: sizeOrOffKind,
     default: 'off',
-    meaning: 'Size at which `accessLog` is renamed to FILE.1, and a new file begins.',
-    readers: ['parent'],
-    change: 'restart',
-    needs: { options: { accessLog: 'any' }, why: 'the access log is off without it' },
+    description: 'Size at which `accessLog` is renamed to FILE.1, and a new file begins.',
+    consumers: ['parent'],
+    changeRequires: 'restart',
+    requiredOptions: { options: { accessLog: 'any' }, reason: 'the access log is off without it' },
     isIgnoredByCheck: true,
   },
   accessLogExclude: {
-    kind: requestPaths,
+    kind: requestPathsKind,
     default: [],
-    meaning:
+    description:
       'Request path to omit from the access log, such as /healthz. Failed requests (status 400 or higher) are still logged.',
-    readers: ['kid'],
-    needs: { options: { accessLog: 'any' }, why: 'the access log is off without it' },
+    consumers: ['kid'],
+    requiredOptions: { options: { accessLog: 'any' }, reason: 'the access log is off without it' },
     isIgnoredByCheck: true,
   },
-} satisfies Rows
+} satisfies OptionDefinitions
 
 export const accessLogOptionRules: readonly CrossOptionRule[] = [
   {
     options: ['accessLog'],
-    rule: 'with `handler`, only for `protocol` "http" or "scgi": plain connections have no requests',
+    description:
+      'with `handler`, only for `protocol` "http" or "scgi": plain connections have no requests',
     findViolation: ({ accessLog, handler, protocol = 'tcp' }) =>
       accessLog !== undefined && handler !== undefined && protocol === 'tcp'
         ? 'accessLog requires protocol "http" or "scgi", or app: plain connections have no requests'

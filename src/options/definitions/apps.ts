@@ -1,50 +1,56 @@
-/** Options for programs that call `listen()` themselves. */
+/** Options for apps that call `listen()` themselves. */
 
-import { choiceKind, type Kind, rejectValue, switchOrDuration, toWordList } from '../kinds.js'
-import type { Rows } from '../row.js'
+import type { OptionDefinitions } from '../option-definition.js'
+import {
+  choiceKind,
+  type OptionKind,
+  switchOrDurationKind,
+  throwInvalidValue,
+  toWordList,
+} from '../option-kinds.js'
 
-const argumentList: Kind<string | readonly string[], readonly string[]> = {
+const argumentListKind: OptionKind<string | readonly string[], readonly string[]> = {
   placeholder: 'WORD',
   isList: true,
-  read(value, optionName) {
+  parse(value, optionName) {
     const input = toWordList(value)
     const isWord = (word: unknown) => typeof word === 'string' && !word.includes('\0')
     if (Array.isArray(input) && input.every(isWord)) return [...input]
-    return rejectValue(optionName, 'a list of strings', input)
+    return throwInvalidValue(optionName, 'a list of strings', input)
   },
-  write: (value) => (value.length === 0 ? 'none' : JSON.stringify(value)),
+  format: (value) => (value.length === 0 ? 'none' : JSON.stringify(value)),
 }
 
-export const programOptionDefinitions = {
+export const appOptionDefinitions = {
   appArgs: {
-    kind: argumentList,
+    kind: argumentListKind,
     default: [],
-    meaning: 'An argument to pass to app.',
-    readers: ['parent'],
-    needs: { options: { app: 'any' }, why: 'only app takes arguments' },
+    description: 'An argument to pass to app.',
+    consumers: ['parent'],
+    requiredOptions: { options: { app: 'any' }, reason: 'only app takes arguments' },
   },
   waitReady: {
     kind: choiceKind(['on', 'off']),
     default: 'off',
-    meaning:
+    description:
       "Whether a kid counts as up only after app has called process.send('ready'), as with pm2.",
-    readers: ['parent', 'kid'],
-    needs: { options: { app: 'any' }, why: 'a handler module uses setup instead' },
+    consumers: ['parent', 'kid'],
+    requiredOptions: { options: { app: 'any' }, reason: 'a handler module uses setup instead' },
   },
   waitForWork: {
-    kind: switchOrDuration,
+    kind: switchOrDurationKind,
     default: 'on',
-    meaning:
+    description:
       'Whether a draining kid waits for the I/O, child processes and timers that app still has pending after its responses. A duration sets how long they may delay its SIGTERM listener, instead of 3 s in a stop and half of leaveTimeout in a reload.',
-    readers: ['kid'],
-    needs: { options: { app: 'any' }, why: 'a handler module uses teardown instead' },
+    consumers: ['kid'],
+    requiredOptions: { options: { app: 'any' }, reason: 'a handler module uses teardown instead' },
   },
   clusterPrimary: {
     kind: choiceKind(['on', 'off']),
     default: 'on',
-    meaning:
-      "Whether the first kid of the program given as app is the primary of node:cluster, and may fork. With off every kid is a cluster worker, as with pm2, and the pool is preforkd's own.",
-    readers: ['parent'],
-    needs: { options: { app: 'any' }, why: 'no other kid sees a cluster' },
+    description:
+      "Whether the first kid of an app is the primary of node:cluster, and may fork. With off every kid is a cluster worker, as with pm2, and the pool is preforkd's own.",
+    consumers: ['parent'],
+    requiredOptions: { options: { app: 'any' }, reason: 'no other kid sees a cluster' },
   },
-} satisfies Rows
+} satisfies OptionDefinitions

@@ -1,32 +1,32 @@
 /** Defines the option `blocking`. */
 
-import { choiceKind } from '../kinds.js'
-import type { Rows } from '../row.js'
+import type { OptionDefinitions } from '../option-definition.js'
+import { choiceKind } from '../option-kinds.js'
 
 export const blockingOptionDefinitions = {
   blocking: {
     kind: choiceKind(['on', 'off']),
     default: 'off',
-    meaning:
+    description:
       'Whether the handler uses blocking I/O: it gets a BlockingConnection, and serves one connection at a time.',
-    readers: ['kid'],
-    needs: {
+    consumers: ['kid'],
+    requiredOptions: {
       options: { handler: 'any', protocol: ['tcp', 'scgi'] },
-      why: 'apps and HTTP in Node.js need the event loop',
+      reason: 'apps and HTTP in Node.js need the event loop',
     },
     excludes: [
       {
         options: ['firstByteTimeout'],
-        why: "timers cannot run while the handler blocks, so set the connection's own timeout",
+        reason: "timers cannot run while the handler blocks, so set the connection's own timeout",
       },
       {
         options: ['hangTimeout'],
-        why: 'a blocking handler always blocks the event loop, so set connectionTimeout instead',
+        reason: 'a blocking handler always blocks the event loop, so set connectionTimeout instead',
       },
       {
         options: ['allowHalfOpen', 'tcpKeepAlive', 'maxDetached'],
-        why: 'it applies only to non-blocking handlers',
+        reason: 'it applies only to non-blocking handlers',
       },
     ],
   },
-} satisfies Rows
+} satisfies OptionDefinitions

@@ -1,117 +1,119 @@
 /** Options for client connections: timeouts, keep-alive and limits. */
 
-import { choiceKind, durationOrOff, integerKind } from '../kinds.js'
+import { handlersOnlyConflict, type OptionDefinitions } from '../option-definition.js'
+import { choiceKind, durationOrOffKind, integerKind } from '../option-kinds.js'
 import { requestLimits } from '../request-limits.js'
-import { handlersOnly, type Rows } from '../row.js'
 
-const needsRequestProtocol = {
+const requiresRequestProtocol = {
   options: { protocol: ['http', 'scgi'] },
-  why: 'an app sets the timeouts of its own server, and a plain connection has no requests',
+  reason: 'an app sets the timeouts of its own server, and a plain connection has no requests',
 } as const
 
-const needsHttp = {
+const requiresHttpProtocol = {
   options: { protocol: ['http'] },
-  why: 'it applies only to HTTP handler modules, and an app sets keepAliveTimeout on its own server',
+  reason:
+    'it applies only to HTTP handler modules, and an app sets keepAliveTimeout on its own server',
 } as const
 
 export const clientOptionDefinitions = {
   firstByteTimeout: {
-    kind: durationOrOff,
+    kind: durationOrOffKind,
     default: '30s',
     // In many protocols the server sends first.
-    plainDefault: 'off',
-    meaning: 'Close a connection if the client sends nothing for this long after connecting.',
-    readers: ['kid'],
-    excludes: [handlersOnly],
+    plainTcpDefault: 'off',
+    description: 'Close a connection if the client sends nothing for this long after connecting.',
+    consumers: ['kid'],
+    excludes: [handlersOnlyConflict],
   },
   headersTimeout: {
-    kind: durationOrOff,
+    kind: durationOrOffKind,
     default: requestLimits.headersTimeout,
-    plainDefault: 'off',
-    meaning: 'Timeout for receiving the request headers (http, scgi).',
-    readers: ['kid'],
-    needs: needsRequestProtocol,
+    plainTcpDefault: 'off',
+    description: 'Timeout for receiving the request headers (http, scgi).',
+    consumers: ['kid'],
+    requiredOptions: requiresRequestProtocol,
   },
   requestTimeout: {
-    kind: durationOrOff,
+    kind: durationOrOffKind,
     default: requestLimits.requestTimeout,
     defaultDescription: '1m, plus 1s for every 500 bytes received',
-    plainDefault: 'off',
-    meaning: 'Timeout for receiving a whole request (http, scgi).',
-    readers: ['kid'],
-    needs: needsRequestProtocol,
+    plainTcpDefault: 'off',
+    description: 'Timeout for receiving a whole request (http, scgi).',
+    consumers: ['kid'],
+    requiredOptions: requiresRequestProtocol,
   },
   sendTimeout: {
-    kind: durationOrOff,
+    kind: durationOrOffKind,
     default: requestLimits.sendTimeout,
-    plainDefault: 'off',
-    meaning:
+    plainTcpDefault: 'off',
+    description:
       'Close a connection if the client reads none of its response for this long (http, scgi).',
-    readers: ['kid'],
-    needs: needsRequestProtocol,
+    consumers: ['kid'],
+    requiredOptions: requiresRequestProtocol,
   },
   keepAliveTimeout: {
-    kind: durationOrOff,
+    kind: durationOrOffKind,
     default: requestLimits.keepAliveTimeout,
-    plainDefault: 'off',
-    meaning:
+    plainTcpDefault: 'off',
+    description:
       'How long an idle keep-alive connection stays open; 950s by default for local and PROXY protocol clients, so that proxies close first; off disables keep-alive (http).',
-    readers: ['kid'],
-    needs: needsHttp,
+    consumers: ['kid'],
+    requiredOptions: requiresHttpProtocol,
   },
   drainGrace: {
-    kind: durationOrOff,
+    kind: durationOrOffKind,
     defaultDescription: 'keepAliveTimeout, at most half of stopTimeout; 1 s in a stop',
-    meaning:
+    description:
       'How long a draining kid keeps idle connections open, so that the next response can send Connection: close (http).',
-    readers: ['kid'],
-    needs: needsHttp,
-    shorterThan: { option: 'stopTimeout', why: 'the grace period is part of that time' },
+    consumers: ['kid'],
+    requiredOptions: requiresHttpProtocol,
+    shorterThan: { option: 'stopTimeout', reason: 'the grace period is part of that time' },
   },
   maxParked: {
     kind: integerKind(1, 100_000),
     default: 10_000,
-    meaning:
+    description:
       'Maximum number of idle keep-alive connections per kid, if it has enough file descriptors (http).',
-    readers: ['kid'],
-    needs: needsHttp,
+    consumers: ['kid'],
+    requiredOptions: requiresHttpProtocol,
   },
   maxDetached: {
     kind: integerKind(0, 100_000),
     default: 1_000,
     appDefaultDescription: 'no limit',
-    meaning:
+    description:
       'Maximum number of detached connections per kid. For app, it is a limit only if you set it.',
-    readers: ['kid'],
-    excludes: [handlersOnly],
+    consumers: ['kid'],
+    excludes: [handlersOnlyConflict],
   },
   skipGone: {
     kind: choiceKind(['on', 'off']),
     // nginx does the same (status 499), and so does unicorn with check_client_connection.
     default: 'on',
-    plainDefault: 'off',
+    plainTcpDefault: 'off',
     appDefaultDescription: 'only GET requests in an overload',
-    meaning:
+    description:
       'Whether to skip a connection whose client disconnected while it was queued. For app, GET requests are skipped during an overload unless you set off.',
-    readers: ['kid'],
-    excludes: [handlersOnly],
+    consumers: ['kid'],
+    excludes: [handlersOnlyConflict],
   },
   allowHalfOpen: {
     kind: choiceKind(['auto', 'on', 'off']),
     default: 'auto',
-    meaning:
+    description:
       "When the client closes its side, keep the socket open while the handler's promise is pending (auto), until the handler closes it (on), or not at all (off).",
-    readers: ['kid'],
-    needs: {
+    consumers: ['kid'],
+    requiredOptions: {
       options: { handler: 'any', protocol: ['tcp'] },
-      why: 'HTTP and SCGI define their own half-close behavior, and an app sets it on its own server',
+      reason:
+        'HTTP and SCGI define their own half-close behavior, and an app sets it on its own server',
     },
   },
   tcpKeepAlive: {
-    kind: durationOrOff,
+    kind: durationOrOffKind,
     default: 'off',
-    meaning: 'Idle time after which the kernel sends TCP keepalive probes.',
-    readers: ['kid'],
-    excludes: [handlersOnly],
+    description: 'Idle time after which the kernel sends TCP keepalive probes.',
+    consumers: ['kid'],
+    excludes: [handlersOnlyConflict],
   },
-} satisfies Rows
+} satisfies OptionDefinitions

@@ -1,56 +1,58 @@
 /** Options for how a reload tests its release. */
 
-import { choiceKind, durationOrOff } from '../kinds.js'
 import { hasClients, type ListenAddress } from '../listen-address.js'
-import type { CrossOptionRule, Rows } from '../row.js'
+import type { CrossOptionRule, OptionDefinitions } from '../option-definition.js'
+import { choiceKind, durationOrOffKind } from '../option-kinds.js'
 
 export const deployOptionDefinitions = {
   reloadCheck: {
     kind: choiceKind(['on', 'off']),
     default: 'on',
-    meaning:
+    description:
       'A reload first tries one new kid on real traffic for 3 s, or up to 30 s if in doubt. It fails if that kid crashes, hangs or fails most requests.',
-    readers: ['parent'],
+    consumers: ['parent'],
   },
   canary: {
-    kind: durationOrOff,
+    kind: durationOrOffKind,
     default: 'off',
-    meaning:
+    description:
       'A reload keeps the new release on one kid for this long, and fails if its error rate is clearly higher.',
-    readers: ['parent'],
+    consumers: ['parent'],
   },
-} satisfies Rows
+} satisfies OptionDefinitions
 
 /** The settings that determine whether a server can run a canary. */
-interface CanarySetup {
+interface CanaryPrerequisites {
   readonly reloadStep?: unknown
   readonly listen?: readonly ListenAddress[]
-  readonly acceptsItself: boolean
+  readonly callsAcceptItself: boolean
 }
 
 /** Why two releases cannot be compared side by side; undefined if they can. */
 export function canaryUnavailableReason({
   reloadStep,
   listen = [],
-  acceptsItself,
-}: CanarySetup): string | undefined {
+  callsAcceptItself,
+}: CanaryPrerequisites): string | undefined {
   if (reloadStep === 0) return 'with reloadStep 0, no new kid may run beside an old one'
   if (reloadStep === 'all') return 'with reloadStep "all", two releases never serve together'
   if (!hasClients({ listen })) return 'with listen "off", there is no traffic to compare'
-  if (acceptsItself) return 'with server, the parent does not control which kid gets a connection'
+  if (callsAcceptItself)
+    return 'with server, the parent does not control which kid gets a connection'
   return undefined
 }
 
 export const canaryRule: CrossOptionRule = {
   options: ['canary'],
-  rule: 'not with `reloadStep` 0 or "all", `listen` "off" or `server`: two releases must share the traffic',
+  description:
+    'not with `reloadStep` 0 or "all", `listen` "off" or `server`: two releases must share the traffic',
   findViolation({ canary, reloadStep, listen = [], server }) {
     if (canary === undefined) return undefined
-    const acceptsItself = server !== undefined
+    const callsAcceptItself = server !== undefined
     const unavailableReason = canaryUnavailableReason({
       reloadStep,
       listen: listen as ListenAddress[],
-      acceptsItself,
+      callsAcceptItself,
     })
     return unavailableReason && `canary is not possible: ${unavailableReason}`
   },

@@ -1,16 +1,16 @@
 /** Callback options. Each receives the arguments of the event of the same name. */
 
-import { codeOnly } from '../kinds.js'
-import type { Rows } from '../row.js'
+import type { OptionDefinitions } from '../option-definition.js'
+import { codeOnlyKind } from '../option-kinds.js'
 
-function defineHookOption<Args extends unknown[]>(meaning: string) {
+function defineHookOption<Args extends unknown[]>(description: string) {
   const isHook = (input: unknown) => typeof input === 'function'
-  const kind = codeOnly<(...args: Args) => unknown>('a function', isHook)
-  return { kind, meaning, readers: ['parent' as const] }
+  const kind = codeOnlyKind<(...args: Args) => unknown>('a function', isHook)
+  return { kind, description, consumers: ['parent' as const] }
 }
 
 /** How a kid exited. */
-export interface Gone {
+export interface KidExitEvent {
   kid: number
   pid: number | undefined
   code: number | null
@@ -18,7 +18,7 @@ export interface Gone {
 }
 
 /** Why a kid is killed. */
-export interface Killed {
+export interface KidKillEvent {
   kid: number
   reason: string
   detail: string
@@ -30,10 +30,10 @@ export const hookOptionDefinitions = {
   onReady: defineHookOption<[]>('The first kids are up.'),
   onSpawn: defineHookOption<[told: { kid: number; pid: number }]>('A kid was spawned.'),
   onIdle: defineHookOption<[told: { kid: number }]>('A kid is up.'),
-  onKill: defineHookOption<[told: Killed]>(
+  onKill: defineHookOption<[told: KidKillEvent]>(
     'The parent is killing a kid; if the kid is blocked, `stack` shows where.',
   ),
-  onGone: defineHookOption<[told: Gone]>('A kid was reaped.'),
+  onGone: defineHookOption<[told: KidExitEvent]>('A kid was reaped.'),
   onRound: defineHookOption<[]>(
     'The parent has finished an event loop iteration in which something happened. This is called often, so keep it short.',
   ),
@@ -42,4 +42,4 @@ export const hookOptionDefinitions = {
     'A new generation of kids has taken over.',
   ),
   onStop: defineHookOption<[]>('The server has stopped, and all kids have exited.'),
-} satisfies Rows
+} satisfies OptionDefinitions

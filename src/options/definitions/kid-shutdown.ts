@@ -1,13 +1,13 @@
 /** The `kidShutdown` option: whether kids may stop the server. */
 
-import { choiceKind } from '../kinds.js'
-import type { Rows } from '../row.js'
+import type { OptionDefinitions } from '../option-definition.js'
+import { choiceKind } from '../option-kinds.js'
 
 export const kidShutdownOptionDefinitions = {
   kidShutdown: {
     kind: choiceKind(['on', 'off']),
     defaultDescription: 'on, but off if kids run as another user',
-    meaning: 'Whether a kid may stop the whole server.',
-    readers: ['parent'],
+    description: 'Whether a kid may stop the whole server.',
+    consumers: ['parent'],
   },
-} satisfies Rows
+} satisfies OptionDefinitions

@@ -1,7 +1,13 @@
 /** Options for the log's file, rotation and line format. */
 
-import { choiceKind, integerKind, type Kind, pathKind, sizeOrOff } from '../kinds.js'
-import type { Rows } from '../row.js'
+import type { OptionDefinitions } from '../option-definition.js'
+import {
+  choiceKind,
+  integerKind,
+  type OptionKind,
+  pathKind,
+  sizeOrOffKind,
+} from '../option-kinds.js'
 
 /** Paths that mean stdout. They are not opened as files, because that often fails. */
 export const stdoutPaths: readonly unknown[] = ['-', '/dev/stdout', '/dev/fd/1', '/proc/self/fd/1']
@@ -10,51 +16,51 @@ export const stdoutPaths: readonly unknown[] = ['-', '/dev/stdout', '/dev/fd/1',
 export const defaultMaxFiles = 5
 
 /** A file, `-` for stdout, or undefined for stderr. */
-const logTarget: Kind<string, string | undefined> = {
+const logTargetKind: OptionKind<string, string | undefined> = {
   placeholder: 'FILE|-',
   isPath: true,
-  words: ['-'],
-  read(input, label) {
+  pathKeywords: ['-'],
+  parse(input, label) {
     if (input === '/dev/stderr') return undefined
-    return stdoutPaths.includes(input) ? '-' : pathKind('FILE', 'a file, or -').read(input, label)
+    return stdoutPaths.includes(input) ? '-' : pathKind('FILE', 'a file, or -').parse(input, label)
   },
-  write: (value) => (value === '-' ? value : JSON.stringify(value)),
+  format: (value) => (value === '-' ? value : JSON.stringify(value)),
 }
 
 export const logFileOptionDefinitions = {
   logSeverity: {
     kind: choiceKind(['on', 'off']),
     default: 'off',
-    meaning:
+    description:
       'Whether each log line has its level as a word, as Google Cloud, Datadog and Loki expect.',
-    readers: ['parent'],
-    change: 'restart',
-    excludedBy: [{ options: ['log'], why: 'your own logger controls the format' }],
+    consumers: ['parent'],
+    changeRequires: 'restart',
+    excludedBy: [{ options: ['log'], reason: 'your own logger controls the format' }],
     isIgnoredByCheck: true,
   },
   logFile: {
-    kind: logTarget,
+    kind: logTargetKind,
     defaultDescription: 'standard error',
-    meaning: 'File to append the log to; - for standard output.',
-    readers: ['parent'],
-    change: 'restart',
-    excludedBy: [{ options: ['log'], why: 'your own logger controls the destination' }],
-    creates: 'file',
+    description: 'File to append the log to; - for standard output.',
+    consumers: ['parent'],
+    changeRequires: 'restart',
+    excludedBy: [{ options: ['log'], reason: 'your own logger controls the destination' }],
+    createsAtPath: 'file',
     isIgnoredByCheck: true,
   },
   logMaxSize: {
-    kind: sizeOrOff,
+    kind: sizeOrOffKind,
     default: 'off',
-    meaning:
+    description:
       'Size at which `logFile` is renamed to FILE.1, and a new file begins; the default log of --daemon uses 10MB.',
-    readers: ['parent'],
-    change: 'restart',
+    consumers: ['parent'],
+    changeRequires: 'restart',
   },
   logMaxFiles: {
     kind: integerKind(1, 1_000),
     default: defaultMaxFiles,
-    meaning: 'How many old files `logMaxSize` and `accessLogMaxSize` each keep.',
-    readers: ['parent'],
-    change: 'restart',
+    description: 'How many old files `logMaxSize` and `accessLogMaxSize` each keep.',
+    consumers: ['parent'],
+    changeRequires: 'restart',
   },
-} satisfies Rows
+} satisfies OptionDefinitions

@@ -1,8 +1,8 @@
 /** Options for the server's log. */
 
 import type { Logger } from 'pino'
-import { choiceKind, codeOnly } from '../kinds.js'
-import type { Rows } from '../row.js'
+import type { OptionDefinitions } from '../option-definition.js'
+import { choiceKind, codeOnlyKind } from '../option-kinds.js'
 
 function isLogger(value: unknown): boolean {
   if (typeof value !== 'object' || value === null) return false
@@ -12,28 +12,29 @@ function isLogger(value: unknown): boolean {
   )
 }
 
-const levels = ['trace', 'debug', 'info', 'warn', 'error', 'fatal', 'silent'] as const
+const logLevels = ['trace', 'debug', 'info', 'warn', 'error', 'fatal', 'silent'] as const
 
 export const logOptionDefinitions = {
   logLevel: {
-    kind: choiceKind(levels, 'LEVEL'),
+    kind: choiceKind(logLevels, 'LEVEL'),
     default: 'info',
-    meaning: 'The lowest level that is logged: trace, debug, info, warn, error, fatal or silent.',
-    readers: ['parent', 'kid'],
+    description:
+      'The lowest level that is logged: trace, debug, info, warn, error, fatal or silent.',
+    consumers: ['parent', 'kid'],
   },
   kidOutput: {
     kind: choiceKind(['log', 'raw']),
     default: 'log',
-    meaning:
+    description:
       "Whether each line of a kid's stdout and stderr becomes a log record, or is passed through unchanged.",
-    readers: ['parent'],
-    excludedBy: [{ options: ['log'], why: 'your own logger accepts only records' }],
+    consumers: ['parent'],
+    excludedBy: [{ options: ['log'], reason: 'your own logger accepts only records' }],
     isIgnoredByCheck: true,
   },
   log: {
-    kind: codeOnly<Logger>('a pino logger', isLogger),
-    meaning: 'A pino logger for the parent to use instead of its own.',
-    readers: ['parent'],
+    kind: codeOnlyKind<Logger>('a pino logger', isLogger),
+    description: 'A pino logger for the parent to use instead of its own.',
+    consumers: ['parent'],
     isIgnoredByCheck: true,
   },
-} satisfies Rows
+} satisfies OptionDefinitions

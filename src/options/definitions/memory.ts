@@ -1,20 +1,20 @@
 /** Options for kids whose memory grows. */
 
-import { choiceKind, sizeOrOff } from '../kinds.js'
-import type { Rows } from '../row.js'
+import type { OptionDefinitions } from '../option-definition.js'
+import { choiceKind, sizeOrOffKind } from '../option-kinds.js'
 
 export const memoryOptionDefinitions = {
   maxRss: {
-    kind: sizeOrOff,
+    kind: sizeOrOffKind,
     default: 'off',
-    meaning: 'A kid with this much resident memory is replaced as soon as it is idle.',
-    readers: ['parent'],
+    description: 'A kid with this much resident memory is replaced as soon as it is idle.',
+    consumers: ['parent'],
   },
   leakGuard: {
     kind: choiceKind(['on', 'off']),
     default: 'on',
-    meaning:
+    description:
       'Whether a kid that keeps growing is replaced before it runs out of heap or memory, and the log names the code that leaks.',
-    readers: ['parent', 'kid'],
+    consumers: ['parent', 'kid'],
   },
-} satisfies Rows
+} satisfies OptionDefinitions

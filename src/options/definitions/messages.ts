@@ -1,20 +1,20 @@
 /** The `messages` option, for messages between a server and its kids. */
 
-import { choiceKind } from '../kinds.js'
-import type { Rows } from '../row.js'
+import type { OptionDefinitions } from '../option-definition.js'
+import { choiceKind } from '../option-kinds.js'
 
 export const messageOptionDefinitions = {
   messages: {
     kind: choiceKind(['on', 'off']),
     default: 'off',
     appDefault: 'on',
-    meaning: 'Whether the parent and its kids can exchange messages (IPC).',
-    readers: ['parent', 'kid'],
+    description: 'Whether the parent and its kids can exchange messages (IPC).',
+    consumers: ['parent', 'kid'],
     excludes: [
       {
         options: ['program', 'server'],
-        why: 'only Node.js kids and custom kids can receive messages',
+        reason: 'only Node.js kids and custom kids can receive messages',
       },
     ],
   },
-} satisfies Rows
+} satisfies OptionDefinitions

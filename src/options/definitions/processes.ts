@@ -1,48 +1,52 @@
 /** Options for the kid processes: user, environment and Node.js flags. */
 
 import { UsageError } from '../../common/errors.js'
+import { validateNodeFlags } from '../node-flags.js'
+import { nodeKidsOnlyConflict, type OptionDefinitions } from '../option-definition.js'
 import {
   accountKind,
   choiceKind,
-  type Kind,
   labelForPart,
+  type OptionKind,
   pathKind,
   pathListKind,
-  rejectValue,
   textKind,
+  throwInvalidValue,
   toWordList,
-} from '../kinds.js'
-import { validateNodeFlags } from '../node-flags.js'
-import { nodeKidsOnly, type Rows } from '../row.js'
+} from '../option-kinds.js'
 
-const nodeFlagsKind: Kind<string | readonly string[], readonly string[]> = {
+const nodeFlagsKind: OptionKind<string | readonly string[], readonly string[]> = {
   placeholder: 'FLAG',
   isList: true,
-  read(value, label) {
+  parse(value, label) {
     const input = toWordList(value)
-    if (!Array.isArray(input)) return rejectValue(label, 'a list of Node.js flags', input)
+    if (!Array.isArray(input)) return throwInvalidValue(label, 'a list of Node.js flags', input)
     for (const [at, word] of input.entries()) {
       if (typeof word === 'string' && word.trim() !== '' && !word.includes('\0')) continue
-      rejectValue(labelForPart(label, at), 'a Node.js flag or its value', word)
+      throwInvalidValue(labelForPart(label, at), 'a Node.js flag or its value', word)
     }
     validateNodeFlags(input, label)
     return [...input]
   },
-  write: (value) => (value.length === 0 ? 'none' : JSON.stringify(value)),
+  format: (value) => (value.length === 0 ? 'none' : JSON.stringify(value)),
 }
 
 /** A umask. A string is read as octal. */
-const umaskKind: Kind<string | number, number> = {
+const umaskKind: OptionKind<string | number, number> = {
   placeholder: 'MODE',
-  read(input, label) {
+  parse(input, label) {
     const isText = typeof input === 'string' && /^0?[0-7]{1,3}$/.test(input)
     const mode = isText ? Number.parseInt(input, 8) : input
     if (typeof mode === 'number' && Number.isInteger(mode) && mode >= 0 && mode <= 0o777) {
       return mode
     }
-    return rejectValue(label, 'an octal string such as 027, or a number from 0 to 0o777', input)
+    return throwInvalidValue(
+      label,
+      'an octal string such as 027, or a number from 0 to 0o777',
+      input,
+    )
   },
-  write: (value) => value.toString(8).padStart(3, '0'),
+  format: (value) => value.toString(8).padStart(3, '0'),
 }
 
 type EnvironmentVariables = Readonly<Record<string, string>>
@@ -51,15 +55,15 @@ type EnvironmentVariables = Readonly<Record<string, string>>
 export const reservedEnvPattern = /^(PREFORKD_|LISTEN_(FDS|FDNAMES|PID)$)/
 
 /** Environment variables for kids. Reserved names are rejected. */
-const envKind: Kind<EnvironmentVariables, EnvironmentVariables> = {
+const envKind: OptionKind<EnvironmentVariables, EnvironmentVariables> = {
   placeholder: undefined,
-  read(input, label) {
+  parse(input, label) {
     if (typeof input !== 'object' || input === null || Array.isArray(input)) {
-      return rejectValue(label, 'an object with string values', input)
+      return throwInvalidValue(label, 'an object with string values', input)
     }
     for (const [name, value] of Object.entries(input)) {
       const partLabel = labelForPart(label, name)
-      if (typeof value !== 'string') return rejectValue(partLabel, 'text', value)
+      if (typeof value !== 'string') return throwInvalidValue(partLabel, 'text', value)
       if (!/^[^=\0]+$/.test(name) || value.includes('\0')) {
         throw new UsageError(
           `${partLabel} must be a valid environment variable, without = in its name and without NUL`,
@@ -72,7 +76,7 @@ const envKind: Kind<EnvironmentVariables, EnvironmentVariables> = {
     return { ...input }
   },
   // Show only the names, because the values may be secret.
-  write: (value) => JSON.stringify(Object.keys(value)),
+  format: (value) => JSON.stringify(Object.keys(value)),
 }
 
 /** It has no flag, because `--env-file` also sets options, and so is read before them. */
@@ -85,20 +89,20 @@ export const processOptionDefinitions = {
   user: {
     kind: accountKind('user'),
     defaultDescription: "the parent's",
-    meaning: 'The user that kids run as: a name or a uid.',
-    readers: ['parent'],
+    description: 'The user that kids run as: a name or a uid.',
+    consumers: ['parent'],
   },
   group: {
     kind: accountKind('group'),
     defaultDescription: 'the primary group of user',
-    meaning: 'The group that kids run as: a name or a gid.',
-    readers: ['parent'],
+    description: 'The group that kids run as: a name or a gid.',
+    consumers: ['parent'],
   },
   seccomp: {
     kind: choiceKind(['on', 'off']),
     default: 'on',
-    meaning: 'Whether to block system calls that kids do not need, if user is set (Linux).',
-    readers: ['parent'],
+    description: 'Whether to block system calls that kids do not need, if user is set (Linux).',
+    consumers: ['parent'],
   },
   name: {
     // The name appears in process titles, which have one line and may be cut.
@@ -108,81 +112,81 @@ export const processOptionDefinitions = {
       /^(?! )[ -~\p{L}\p{M}\p{N}]{1,32}(?<! )$/u,
     ),
     defaultDescription: 'none',
-    meaning: 'The name of the server, shown in process titles and in every log line.',
-    readers: ['parent', 'kid', 'command'],
-    change: 'upgrade',
+    description: 'The name of the server, shown in process titles and in every log line.',
+    consumers: ['parent', 'kid', 'command'],
+    changeRequires: 'upgrade',
   },
   nodeArgs: {
     kind: nodeFlagsKind,
     default: [],
-    meaning: 'A Node.js flag for kids, added after the flags that the parent was started with.',
-    readers: ['parent'],
-    excludes: nodeKidsOnly,
+    description: 'A Node.js flag for kids, added after the flags that the parent was started with.',
+    consumers: ['parent'],
+    excludes: nodeKidsOnlyConflict,
   },
   preload: {
     kind: choiceKind(['off', 'on', 'required'], '[off|on|required]'),
     default: 'off',
-    meaning:
+    description:
       "Whether each kid runs its handler's warm and warmRequests before it is up; required is the same as on.",
-    readers: ['parent', 'kid'],
+    consumers: ['parent', 'kid'],
     excludes: [
       {
         options: ['app', 'program', 'kid', 'server'],
-        why: 'only a handler module can be warmed up',
+        reason: 'only a handler module can be warmed up',
       },
     ],
   },
   scheduling: {
     kind: choiceKind(['batch', 'normal']),
     default: 'batch',
-    meaning:
+    description:
       'CPU scheduling policy. With batch, parent and kids do not preempt running processes when they wake up (Linux).',
-    readers: ['kid', 'command'],
+    consumers: ['kid', 'command'],
     // Kids inherit this from the parent, and a new parent from the old one.
-    change: 'restart',
+    changeRequires: 'restart',
   },
   umask: {
     kind: umaskKind,
     defaultDescription: "the parent's",
-    meaning: 'File mode creation mask for kids, in octal, such as 027.',
-    readers: ['parent'],
+    description: 'File mode creation mask for kids, in octal, such as 027.',
+    consumers: ['parent'],
   },
   chdir: {
     kind: pathKind('DIRECTORY', 'a directory'),
     defaultDescription: "the parent's",
-    meaning: 'Working directory of kids.',
-    readers: ['parent'],
+    description: 'Working directory of kids.',
+    consumers: ['parent'],
   },
   pinRelease: {
     kind: choiceKind(['on', 'off']),
     default: 'on',
-    meaning:
+    description:
       'Whether to resolve symlinks once per generation, so that all its kids run the same release; with off, each new kid resolves them again.',
-    readers: ['parent'],
+    consumers: ['parent'],
   },
   env: {
     kind: envKind,
     default: {},
-    meaning:
+    description:
       "Environment variables for kids, added to the parent's; an empty string removes a variable.",
-    readers: ['parent'],
+    consumers: ['parent'],
   },
   envFile: {
     kind: envFilesKind,
-    meaning:
+    description:
       "One or more .env files with variables for kids, read again on each reload. The parent's variables and env take precedence.",
-    readers: ['parent'],
+    consumers: ['parent'],
   },
   envFileIfExists: {
     kind: envFilesKind,
-    meaning: 'Like envFile, and read after it, but a missing file is ignored.',
-    readers: ['parent'],
+    description: 'Like envFile, and read after it, but a missing file is ignored.',
+    consumers: ['parent'],
   },
   killChildren: {
     kind: choiceKind(['on', 'off']),
     default: 'off',
-    meaning:
+    description:
       'Whether to end the processes that a kid has started when it exits, crashes or is killed: with SIGTERM, and 2 s later with SIGKILL.',
-    readers: ['parent'],
+    consumers: ['parent'],
   },
-} satisfies Rows
+} satisfies OptionDefinitions

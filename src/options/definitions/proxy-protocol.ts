@@ -1,42 +1,42 @@
 /** Options for clients that connect through a proxy. */
 
-import { choiceKind, type Kind, rejectValue } from '../kinds.js'
-import type { Rows } from '../row.js'
+import type { OptionDefinitions } from '../option-definition.js'
+import { choiceKind, type OptionKind, throwInvalidValue } from '../option-kinds.js'
 import { parseTrustedProxies } from '../trusted-networks.js'
 
-const networkList: Kind<string | readonly string[], readonly string[]> = {
+const networkListKind: OptionKind<string | readonly string[], readonly string[]> = {
   placeholder: 'ADDRESS',
   isList: true,
-  read(input, optionName) {
+  parse(input, optionName) {
     const texts: unknown[] = Array.isArray(input) ? input : [input]
     if (texts.length === 0 || !texts.every((text) => typeof text === 'string')) {
-      return rejectValue(optionName, 'an address, a network or a list of them', input)
+      return throwInvalidValue(optionName, 'an address, a network or a list of them', input)
     }
     const entries = texts.flatMap((text) => text.trim().split(/[\s,]+/))
     parseTrustedProxies(entries, optionName)
     return entries
   },
-  write: (value) => JSON.stringify(value),
+  format: (value) => JSON.stringify(value),
 }
 
 export const proxyOptionDefinitions = {
   proxyProtocol: {
     kind: choiceKind(['off', 'required']),
     default: 'off',
-    meaning: 'Whether each connection starts with a PROXY protocol header, version 1 or 2.',
-    readers: ['kid'],
+    description: 'Whether each connection starts with a PROXY protocol header, version 1 or 2.',
+    consumers: ['kid'],
     excludes: [
       {
         options: ['program', 'kid', 'server'],
-        why: 'preforkd reads the header only for a handler module or an app',
+        reason: 'preforkd reads the header only for a handler module or an app',
       },
     ],
   },
   trustedProxies: {
-    kind: networkList,
+    kind: networkListKind,
     default: 'loopback',
-    meaning:
+    description:
       'Proxies that are trusted to report client addresses, in PROXY headers or (for the access log) in X-Forwarded-For: addresses, networks such as 10.0.0.0/8, loopback or unix.',
-    readers: ['kid'],
+    consumers: ['kid'],
   },
-} satisfies Rows
+} satisfies OptionDefinitions

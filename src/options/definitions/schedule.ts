@@ -1,30 +1,30 @@
 /** Options for a job that runs on a schedule. */
 
-import { reasonOf, UsageError } from '../../common/errors.js'
+import { firstLineOfError, UsageError } from '../../common/errors.js'
 import { parseCron } from '../cron.js'
-import { describeValue, type Kind, rejectValue } from '../kinds.js'
 import { hasClients, type ListenAddress } from '../listen-address.js'
-import type { CrossOptionRule, Rows } from '../row.js'
+import type { CrossOptionRule, OptionDefinitions } from '../option-definition.js'
+import { describeValue, type OptionKind, throwInvalidValue } from '../option-kinds.js'
 
-const cronExpected = "a cron expression, such as '0 3 * * *'"
+const expectedCronText = "a cron expression, such as '0 3 * * *'"
 
-const cronKind: Kind<string, string | undefined> = {
+const cronKind: OptionKind<string, string | undefined> = {
   placeholder: 'CRON',
-  hasOff: true,
-  read(input, label) {
+  canBeOff: true,
+  parse(input, label) {
     if (input === 'off') return undefined
     // croner would take text with a colon for a single date.
     if (typeof input !== 'string' || !/^[\w\s*?,/#@+-]{1,1000}$/.test(input)) {
-      return rejectValue(label, cronExpected, input)
+      return throwInvalidValue(label, expectedCronText, input)
     }
     const expression = input.trim().replaceAll(/\s+/g, ' ')
     const problem = findCronProblem(expression)
     if (problem === undefined) return expression
     throw new UsageError(
-      `${label} must be ${cronExpected}, not ${describeValue(expression)}: ${problem}`,
+      `${label} must be ${expectedCronText}, not ${describeValue(expression)}: ${problem}`,
     )
   },
-  write: (value) => value,
+  format: (value) => value,
 }
 
 function findCronProblem(expression: string): string | undefined {
@@ -32,17 +32,17 @@ function findCronProblem(expression: string): string | undefined {
     // From 1970, so that a server whose last year has passed still starts.
     return parseCron(expression, 'UTC')(0) === undefined ? 'there is no such date' : undefined
   } catch (error) {
-    return reasonOf(error).replace(/^Cron\w+: |\.$/g, '')
+    return firstLineOfError(error).replace(/^Cron\w+: |\.$/g, '')
   }
 }
 
-const timeZoneKind: Kind<string, string> = {
+const timeZoneKind: OptionKind<string, string> = {
   placeholder: 'ZONE',
-  read(input, label) {
+  parse(input, label) {
     if (typeof input === 'string' && isTimeZone(input)) return input
-    return rejectValue(label, 'a time zone, such as Europe/Berlin or UTC', input)
+    return throwInvalidValue(label, 'a time zone, such as Europe/Berlin or UTC', input)
   },
-  write: (value) => value,
+  format: (value) => value,
 }
 
 function isTimeZone(timeZone: string): boolean {
@@ -58,26 +58,29 @@ export const scheduleOptionDefinitions = {
   schedule: {
     kind: cronKind,
     default: 'off',
-    meaning:
+    description:
       "Run app as a job at these times, such as '0 3 * * *' for 03:00 every day. Runs never overlap.",
-    readers: ['parent', 'kid'],
+    consumers: ['parent', 'kid'],
     excludes: [
-      { options: ['retryStart'], why: 'a failed run is not repeated before its next time' },
-      { options: ['waitReady'], why: 'nothing waits for a run to be ready' },
+      { options: ['retryStart'], reason: 'a failed run is not repeated before its next time' },
+      { options: ['waitReady'], reason: 'nothing waits for a run to be ready' },
     ],
   },
   timeZone: {
     kind: timeZoneKind,
     defaultDescription: "the parent's local time",
-    meaning: 'The time zone of schedule, such as Europe/Berlin.',
-    readers: ['parent'],
-    needs: { options: { schedule: 'any' }, why: "for the app's own time zone, set TZ in env" },
+    description: 'The time zone of schedule, such as Europe/Berlin.',
+    consumers: ['parent'],
+    requiredOptions: {
+      options: { schedule: 'any' },
+      reason: "for the app's own time zone, set TZ in env",
+    },
   },
-} satisfies Rows
+} satisfies OptionDefinitions
 
 export const scheduleRule: CrossOptionRule = {
   options: ['schedule'],
-  rule: 'only with `listen` "off", and one kid: each run is one process without clients',
+  description: 'only with `listen` "off", and one kid: each run is one process without clients',
   findViolation({ schedule, listen = [] }, { fixed, maxKids }) {
     if (schedule === undefined) return undefined
     if (hasClients({ listen: listen as readonly ListenAddress[] })) {

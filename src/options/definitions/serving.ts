@@ -2,43 +2,43 @@
 
 import { UsageError } from '../../common/errors.js'
 import {
-  choiceKind,
-  commandKind,
-  describeValue,
-  integerKind,
-  type Kind,
-  moduleKind,
-  rejectValue,
-} from '../kinds.js'
-import {
   formatAddressWithTls,
   formatListenAddress,
   type ListenAddress,
   parseListenAddress,
 } from '../listen-address.js'
-import type { Rows } from '../row.js'
+import type { OptionDefinitions } from '../option-definition.js'
+import {
+  choiceKind,
+  commandKind,
+  describeValue,
+  integerKind,
+  moduleKind,
+  type OptionKind,
+  throwInvalidValue,
+} from '../option-kinds.js'
 
 /** An address as a user may pass it. A number is a port. */
 type AddressInput = string | number
 
 /**
- * The `listen` keyword for a program that opens its own listeners, as it does without preforkd. The
+ * The `listen` keyword for an app that opens its own listeners, as it does without preforkd. The
  * address list is then empty.
  */
-export const listenByProgram = 'program'
+export const listenChosenByApp = 'program'
 
 /** A list of addresses, without duplicate addresses or names. */
-const addressesKind: Kind<
+const addressesKind: OptionKind<
   AddressInput | readonly AddressInput[],
   readonly Readonly<ListenAddress>[]
 > = {
   placeholder: 'ADDRESS',
   isList: true,
-  read(input, label) {
+  parse(input, label) {
     const inputs: unknown[] = Array.isArray(input) ? input : [input]
-    if (inputs.length === 1 && inputs[0] === listenByProgram) return []
+    if (inputs.length === 1 && inputs[0] === listenChosenByApp) return []
     if (inputs.length === 0 || !inputs.every(isAddressInput)) {
-      return rejectValue(label, 'an address or a list of addresses', input)
+      return throwInvalidValue(label, 'an address or a list of addresses', input)
     }
     const addresses = inputs.map((address) => parseListenAddress(String(address), label))
     if (addresses.length > 1 && addresses.some(({ kind }) => kind === 'none')) {
@@ -47,7 +47,7 @@ const addressesKind: Kind<
     assertNoDuplicates(addresses, label)
     return addresses
   },
-  write: (value) => value.map(formatAddressWithTls).join(', ') || listenByProgram,
+  format: (value) => value.map(formatAddressWithTls).join(', ') || listenChosenByApp,
 }
 
 function isAddressInput(input: unknown): input is AddressInput {
@@ -72,66 +72,69 @@ function assertNoDuplicates(addresses: readonly ListenAddress[], label: string):
   }
 }
 
-const servingConflict = 'only one of them can serve the connections'
+const servingConflictReason = 'only one of them can serve the connections'
 
 export const servingOptionDefinitions = {
   handler: {
     kind: moduleKind,
-    meaning:
+    description:
       'Module that exports the connection handler. One of handler, app, program, kid and server is required.',
-    readers: ['parent', 'kid'],
-    excludes: [{ options: ['program', 'kid', 'server'], why: servingConflict }],
+    consumers: ['parent', 'kid'],
+    excludes: [{ options: ['program', 'kid', 'server'], reason: servingConflictReason }],
   },
   app: {
     kind: moduleKind,
-    meaning:
+    description:
       "Node.js app that calls listen(). It runs unchanged, and gets its connections from the server's listeners.",
-    readers: ['parent', 'kid'],
-    excludes: [{ options: ['handler', 'program', 'kid', 'server'], why: servingConflict }],
+    consumers: ['parent', 'kid'],
+    excludes: [{ options: ['handler', 'program', 'kid', 'server'], reason: servingConflictReason }],
   },
   program: {
     kind: commandKind,
-    meaning:
+    description:
       'Shell command run for each connection, with the socket as its standard input and output.',
-    readers: ['parent', 'kid'],
-    excludes: [{ options: ['kid', 'server'], why: servingConflict }],
+    consumers: ['parent', 'kid'],
+    excludes: [{ options: ['kid', 'server'], reason: servingConflictReason }],
   },
   kid: {
     kind: commandKind,
-    meaning: 'Shell command that runs a custom kid, which implements the kid protocol.',
-    readers: ['parent'],
-    excludes: [{ options: ['server'], why: servingConflict }],
+    description: 'Shell command that runs a custom kid, which implements the kid protocol.',
+    consumers: ['parent'],
+    excludes: [{ options: ['server'], reason: servingConflictReason }],
   },
   server: {
     kind: commandKind,
-    meaning:
+    description:
       'Shell command that accepts connections on the inherited listeners itself; $(preforkd.sockets.NAME) expands to a file descriptor number.',
-    readers: ['parent'],
+    consumers: ['parent'],
   },
   protocol: {
     kind: choiceKind(['tcp', 'http', 'scgi']),
     default: 'tcp',
-    meaning: 'The protocol of the handler module.',
-    readers: ['kid'],
+    description: 'The protocol of the handler module.',
+    consumers: ['kid'],
     excludes: [
-      { options: ['app', 'program', 'kid', 'server'], why: 'only a handler module has a protocol' },
+      {
+        options: ['app', 'program', 'kid', 'server'],
+        reason: 'only a handler module has a protocol',
+      },
     ],
   },
   listen: {
     kind: addressesKind,
     // Without a host, only clients on this machine can connect.
     default: '8000',
-    meaning:
+    description:
       'Where to listen: 8000 for localhost only, HOST:8000, [::1]:8000, :8000 for all interfaces, unix:/PATH?mode=0660, fd:3, systemd or systemd:NAME. The prefix NAME= names a listener, and the suffix ?tls enables TLS. Use off for an app without clients, such as a queue consumer.',
-    readers: ['parent'],
-    change: 'upgrade',
+    consumers: ['parent'],
+    changeRequires: 'upgrade',
   },
   backlog: {
     kind: integerKind(1, 65_535),
     // Same as gunicorn.
     default: 2048,
-    meaning: 'Length of the listen queue; the kernel caps it at somaxconn.',
-    readers: ['parent', 'core'],
-    change: 'restart',
+    description: 'Length of the listen queue; the kernel caps it at somaxconn.',
+    consumers: ['parent', 'core'],
+    changeRequires: 'restart',
   },
-} satisfies Rows
+} satisfies OptionDefinitions

@@ -1,14 +1,14 @@
 /** The `slowAfter` option, for the slow request log. */
 
-import { durationOrOff } from '../kinds.js'
-import type { Rows } from '../row.js'
+import type { OptionDefinitions } from '../option-definition.js'
+import { durationOrOffKind } from '../option-kinds.js'
 
 export const slowRequestOptionDefinitions = {
   slowAfter: {
-    kind: durationOrOff,
+    kind: durationOrOffKind,
     default: 'off',
-    meaning:
+    description:
       'Log HTTP and SCGI requests that take longer than this, with what their kid is doing (Linux).',
-    readers: ['parent', 'kid'],
+    consumers: ['parent', 'kid'],
   },
-} satisfies Rows
+} satisfies OptionDefinitions

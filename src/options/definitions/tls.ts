@@ -1,71 +1,72 @@
 /** Options for TLS, which applies to the addresses with `?tls` in `listen`. */
 
-import { choiceKind, describeValue, durationKind, pathKind, pathListKind } from '../kinds.js'
 import { formatAddressWithTls, type ListenAddress } from '../listen-address.js'
-import type { CrossOptionRule, Rows } from '../row.js'
+import type { CrossOptionRule, OptionDefinitions } from '../option-definition.js'
+import { choiceKind, describeValue, durationKind, pathKind, pathListKind } from '../option-kinds.js'
 
-const needsCertificate = {
+const requiresCertificate = {
   options: { tlsCert: 'any' },
-  why: 'TLS needs a certificate',
+  reason: 'TLS needs a certificate',
 } as const
 
 export const tlsOptionDefinitions = {
   tlsCert: {
     kind: pathListKind('a certificate'),
-    meaning: 'Certificate chain file (PEM). If you give several, SNI selects one for each client.',
-    readers: ['parent'],
+    description:
+      'Certificate chain file (PEM). If you give several, SNI selects one for each client.',
+    consumers: ['parent'],
     excludes: [
       {
         options: ['app'],
-        why: 'an app sets up TLS itself, for example with https.createServer',
+        reason: 'an app sets up TLS itself, for example with https.createServer',
       },
       {
         options: ['program', 'kid', 'server'],
-        why: 'preforkd terminates TLS only for a handler module',
+        reason: 'preforkd terminates TLS only for a handler module',
       },
-      { options: ['blocking'], why: 'TLS in Node.js needs the event loop' },
+      { options: ['blocking'], reason: 'TLS in Node.js needs the event loop' },
     ],
   },
   tlsKey: {
     kind: pathListKind('a private key'),
     defaultDescription: 'the tlsCert file',
-    meaning: 'Private key file (PEM); one for each tlsCert, in the same order.',
-    readers: ['parent'],
-    needs: needsCertificate,
+    description: 'Private key file (PEM); one for each tlsCert, in the same order.',
+    consumers: ['parent'],
+    requiredOptions: requiresCertificate,
   },
   tlsClients: {
     kind: choiceKind(['off', 'ask', 'require']),
     default: 'off',
-    meaning:
+    description:
       'Whether to request a client certificate (mTLS): require rejects clients without a valid one, ask does not.',
-    readers: ['kid'],
-    needs: {
+    consumers: ['kid'],
+    requiredOptions: {
       options: { tlsCert: 'any', tlsCa: 'any' },
-      why: 'client certificates must be verified against a CA',
+      reason: 'client certificates must be verified against a CA',
     },
   },
   tlsCa: {
     kind: pathKind('FILE', 'CA certificates'),
-    meaning: 'File with the CA certificates that verify client certificates (PEM).',
-    readers: ['parent'],
-    needs: {
+    description: 'File with the CA certificates that verify client certificates (PEM).',
+    consumers: ['parent'],
+    requiredOptions: {
       options: { tlsClients: ['ask', 'require'] },
-      why: 'otherwise no client is asked for a certificate',
+      reason: 'otherwise no client is asked for a certificate',
     },
   },
   handshakeTimeout: {
     kind: durationKind,
     default: '10s',
-    meaning: 'Timeout for the TLS handshake.',
-    readers: ['kid'],
-    needs: needsCertificate,
+    description: 'Timeout for the TLS handshake.',
+    consumers: ['kid'],
+    requiredOptions: requiresCertificate,
   },
-} satisfies Rows
+} satisfies OptionDefinitions
 
 export const tlsOptionRules: readonly CrossOptionRule[] = [
   {
     options: ['tlsCert'],
-    rule: 'requires an address with `?tls` in `listen`, and vice versa',
+    description: 'requires an address with `?tls` in `listen`, and vice versa',
     findViolation({ tlsCert, listen = [], app }) {
       const tlsAddress = (listen as readonly ListenAddress[]).find(({ tls }) => tls)
       if (tlsAddress === undefined) {
@@ -83,7 +84,7 @@ export const tlsOptionRules: readonly CrossOptionRule[] = [
   },
   {
     options: ['tlsKey'],
-    rule: 'as many files as `tlsCert` has',
+    description: 'as many files as `tlsCert` has',
     findViolation({ tlsCert, tlsKey }) {
       const [certs, keys] = [tlsCert, tlsKey].map(
         (files) => (files as string[] | undefined)?.length,

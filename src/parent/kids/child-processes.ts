@@ -2,7 +2,7 @@
 
 import { setTimeout as sleep } from 'node:timers/promises'
 import { ProcessTree } from './process-tree.js'
-import type { KidPart } from './spawn/kid-part.js'
+import type { KidResource } from './spawn/kid-resource.js'
 
 /** How long the processes have to exit after SIGTERM. */
 const killTimeoutMs = 2_000
@@ -14,7 +14,7 @@ const scanIntervalMs = 1_000
  * such as Puppeteer's browser, can be traced to the kid only while it is alive. So they are
  * recorded once a second, in case it crashes, and again whenever the parent is about to end it.
  */
-export class ChildProcesses implements KidPart {
+export class ChildProcesses implements KidResource {
   readonly #getPid: () => number | undefined
   #tree: ProcessTree | undefined
   #scanTimer: NodeJS.Timeout | undefined
@@ -33,10 +33,10 @@ export class ChildProcesses implements KidPart {
   recordDescendants(): void {
     const pid = this.#getPid()
     if (pid !== undefined) this.#tree ??= new ProcessTree(pid)
-    this.#tree?.scan()
+    this.#tree?.scanDescendants()
   }
 
-  reaped(): void {
+  onReaped(): void {
     clearInterval(this.#scanTimer)
     if (this.#tree !== undefined) this.#ended = terminateTree(this.#tree)
   }

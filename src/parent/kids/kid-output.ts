@@ -6,10 +6,10 @@ import { startFailurePrefix } from '../../protocol/kid-settings.js'
 import { type AppError, LastErrorFinder } from './last-error.js'
 import { OutputPipe } from './output-pipe.js'
 import { sanitizeLine } from './sanitize.js'
-import type { KidPart } from './spawn/kid-part.js'
+import type { KidResource } from './spawn/kid-resource.js'
 import type { OpenPipe } from './spawn/pipes.js'
 
-export { escapeInvisible } from './sanitize.js'
+export { escapeInvisibleCharacters } from './sanitize.js'
 
 /** Longer lines are truncated, because a kid may never send the newline. */
 export const maxLineBytes = 1_048_576
@@ -18,7 +18,7 @@ const maxRecentLines = 50
 const maxRecentLineLength = 8_192
 
 /** How long to wait for a dead kid's last lines if other kids keep its pipes open. */
-const lastLinesMs = 50
+const lastLinesWaitMs = 50
 
 const newline = 0x0a
 
@@ -28,9 +28,9 @@ export interface OutputLine {
   /** Without colors, and with control characters escaped. */
   readonly text: string
   /** The line with the app's colors, if it has any. */
-  readonly colored?: string
+  readonly coloredText?: string
   /** The line before it was sanitized, if that has changed it. Escaping would break its JSON. */
-  readonly source?: string
+  readonly unsanitizedText?: string
   /** With `kidOutput: 'raw'`, the bytes to write. `text` may then be empty. */
   readonly bytes?: Buffer
 }
@@ -49,7 +49,7 @@ export interface OutputSummary {
   /** The last lines of output. */
   readonly recentLines: readonly string[]
   /** The failure report of preforkd's own kid, if it has not been forwarded yet. */
-  readonly heldLines: readonly string[]
+  readonly withheldLines: readonly string[]
 }
 
 /** Sanitizes a line. `excessBytes` is positive if the line was truncated. Pure. */
@@ -61,8 +61,8 @@ export function createOutputLine(
   const note = excessBytes > 0 ? ` (truncated: ${excessBytes} more bytes)` : ''
   const text = sanitizeLine(source, 'strip') + note
   if (text === source) return { stream, text }
-  const colored = source.includes('\x1b[') ? sanitizeLine(source, 'keep') + note : text
-  return { stream, text, colored, source: source + note }
+  const coloredText = source.includes('\x1b[') ? sanitizeLine(source, 'keep') + note : text
+  return { stream, text, coloredText, unsanitizedText: source + note }
 }
 
 /** A line whose newline has not arrived yet. */
@@ -82,8 +82,10 @@ class PartialLine {
     this.bytes += piece.length
   }
 
-  /** Returns the stored bytes, which are valid until the next `append`, and starts the next line. */
-  take(): Buffer {
+  /**
+   * Returns the stored bytes, which are valid until the next `append`, and starts the next line.
+   */
+  takeBytes(): Buffer {
     const line = this.#buffer.subarray(0, Math.min(this.bytes, maxLineBytes))
     this.bytes = 0
     // One long line must not cost a megabyte for the rest of the kid's life.
@@ -102,9 +104,9 @@ interface OutputStream {
  * Never drops a line. `OutputPipe` limits the time that the parent spends on output, so a kid that
  * writes faster than that gets backpressure from its pipe.
  */
-export class KidOutput implements KidPart, OutputSummary {
+export class KidOutput implements KidResource, OutputSummary {
   /** Filters that see stderr before it is forwarded. */
-  readonly #stderrFilters: readonly KidPart[]
+  readonly #stderrFilters: readonly KidResource[]
   readonly #onLine: (line: OutputLine) => void
   readonly #settings: OutputSettings
   readonly #streams: OutputStream[] = []
@@ -112,10 +114,10 @@ export class KidOutput implements KidPart, OutputSummary {
   readonly #recentLines: string[] = []
   /**
    * When preforkd's own kid cannot start, it writes a marked line and a stack trace. They are held
-   * until `release`, so that a failed start prints them once instead of once per kid.
+   * until `releaseWithheldLines`, so that a failed start prints them once instead of once per kid.
    */
-  readonly #heldLines: OutputLine[] = []
-  #isReleased = false
+  readonly #withheldLines: OutputLine[] = []
+  #hasReleasedLines = false
   /** How many kids write to these pipes. A primary shares them with its workers. */
   #writerCount = 1
 
@@ -123,7 +125,7 @@ export class KidOutput implements KidPart, OutputSummary {
   constructor(
     onLine: (line: OutputLine) => void,
     openPipe: OpenPipe,
-    filters: readonly KidPart[] = [],
+    filters: readonly KidResource[] = [],
     settings: OutputSettings = {},
   ) {
     this.#settings = settings
@@ -132,7 +134,7 @@ export class KidOutput implements KidPart, OutputSummary {
     try {
       for (const name of ['stdout', 'stderr'] as const) this.#openStream(name, openPipe)
     } catch (error) {
-      this.abandon()
+      this.onSpawnFailed()
       throw error
     }
   }
@@ -150,8 +152,8 @@ export class KidOutput implements KidPart, OutputSummary {
     return this.#recentLines
   }
 
-  get heldLines(): readonly string[] {
-    return this.#heldLines.map(({ text }) => text).filter((text) => text !== '')
+  get withheldLines(): readonly string[] {
+    return this.#withheldLines.map(({ text }) => text).filter((text) => text !== '')
   }
 
   /**
@@ -162,15 +164,15 @@ export class KidOutput implements KidPart, OutputSummary {
   }
 
   /** Closes all pipes, because the kid could not be spawned. */
-  abandon(): void {
+  onSpawnFailed(): void {
     for (const { pipe } of this.#streams) pipe.abandon()
   }
 
   /**
-   * Returns a KidPart for another kid that shares these pipes. They stay open until all have
+   * Returns a KidResource for another kid that shares these pipes. They stay open until all have
    * exited.
    */
-  share(): KidPart {
+  shareWithWorker(): KidResource {
     let isCounted = false
     return {
       start: () => {
@@ -184,9 +186,9 @@ export class KidOutput implements KidPart, OutputSummary {
   /**
    * Forwards the held lines and stops holding, once they are not needed to explain a failed start.
    */
-  release(): void {
-    this.#isReleased = true
-    for (const line of this.#heldLines.splice(0)) this.#guard(() => this.#onLine(line))
+  releaseWithheldLines(): void {
+    this.#hasReleasedLines = true
+    for (const line of this.#withheldLines.splice(0)) this.#catchErrors(() => this.#onLine(line))
   }
 
   /**
@@ -194,20 +196,20 @@ export class KidOutput implements KidPart, OutputSummary {
    * another process keeps the pipe open. Never rejects.
    */
   async end(): Promise<void> {
-    if (--this.#writerCount > 0) return sleep(lastLinesMs)
+    if (--this.#writerCount > 0) return sleep(lastLinesWaitMs)
     await Promise.all(this.#streams.map(({ pipe }) => pipe.end()))
     for (const stream of this.#streams) if (stream.partial.bytes > 0) this.#endLine(stream)
   }
 
   #openStream(name: OutputLine['stream'], openPipe: OpenPipe): void {
-    const pipe = new OutputPipe({ bytes: (chunk) => this.#processChunk(stream, chunk) }, openPipe)
+    const pipe = new OutputPipe({ onBytes: (chunk) => this.#processChunk(stream, chunk) }, openPipe)
     const stream: OutputStream = { name, pipe, partial: new PartialLine() }
     this.#streams.push(stream)
   }
 
   #processChunk(stream: OutputStream, chunk: Buffer): void {
     if (stream.name === 'stderr') {
-      for (const filter of this.#stderrFilters) this.#guard(() => filter.scan?.(chunk))
+      for (const filter of this.#stderrFilters) this.#catchErrors(() => filter.scanStderr?.(chunk))
     }
     let lineStart = 0
     for (
@@ -215,14 +217,15 @@ export class KidOutput implements KidPart, OutputSummary {
       newlineIndex !== -1;
       newlineIndex = chunk.indexOf(newline, lineStart)
     ) {
-      if (newlineIndex > lineStart) this.#append(stream, chunk.subarray(lineStart, newlineIndex))
+      if (newlineIndex > lineStart)
+        this.#appendToLine(stream, chunk.subarray(lineStart, newlineIndex))
       if (stream.partial.bytes > 0 || this.#settings.isRaw) this.#endLine(stream)
       lineStart = newlineIndex + 1
     }
-    this.#append(stream, chunk.subarray(lineStart))
+    this.#appendToLine(stream, chunk.subarray(lineStart))
   }
 
-  #append(stream: OutputStream, piece: Buffer): void {
+  #appendToLine(stream: OutputStream, piece: Buffer): void {
     // Raw output is not truncated: a longer line is passed on in pieces.
     const isFull = stream.partial.bytes + piece.length > maxLineBytes
     if (isFull && this.#settings.isRaw) this.#endLine(stream, '')
@@ -230,18 +233,21 @@ export class KidOutput implements KidPart, OutputSummary {
   }
 
   #endLine(stream: OutputStream, ending = '\n'): void {
-    this.#guard(() => {
-      const line = this.#takeLine(stream, ending)
+    this.#catchErrors(() => {
+      const line = this.#takeCompletedLine(stream, ending)
       if (line !== undefined) this.#forwardLine(line)
     })
   }
 
   /** Returns undefined if there is nothing to forward. */
-  #takeLine({ name: stream, partial }: OutputStream, ending: string): OutputLine | undefined {
+  #takeCompletedLine(
+    { name: stream, partial }: OutputStream,
+    ending: string,
+  ): OutputLine | undefined {
     const excessBytes = partial.bytes - maxLineBytes
-    const writtenBytes = partial.take()
+    const writtenBytes = partial.takeBytes()
     const writtenLine = writtenBytes.toString().replace(/\r$/, '')
-    const strip = (rest: string, filter: KidPart) => filter.strip?.(rest) ?? rest
+    const strip = (rest: string, filter: KidResource) => filter.stripMarkers?.(rest) ?? rest
     const filteredLine =
       stream === 'stderr' ? this.#stderrFilters.reduce(strip, writtenLine) : writtenLine
     const isFiltered = filteredLine !== writtenLine
@@ -252,7 +258,7 @@ export class KidOutput implements KidPart, OutputSummary {
     return { ...line, bytes: Buffer.concat([content, Buffer.from(ending)]) }
   }
 
-  #guard(action: () => void): void {
+  #catchErrors(action: () => void): void {
     try {
       action()
     } catch (error) {
@@ -269,8 +275,8 @@ export class KidOutput implements KidPart, OutputSummary {
     }
     const isReport =
       line.stream === 'stderr' &&
-      (this.#heldLines.length > 0 || line.text.startsWith(startFailurePrefix))
-    if (this.#isReleased || !isReport) this.#onLine(line)
-    else if (this.#heldLines.push(line) > maxRecentLines) this.release()
+      (this.#withheldLines.length > 0 || line.text.startsWith(startFailurePrefix))
+    if (this.#hasReleasedLines || !isReport) this.#onLine(line)
+    else if (this.#withheldLines.push(line) > maxRecentLines) this.releaseWithheldLines()
   }
 }

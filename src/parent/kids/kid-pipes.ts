@@ -1,6 +1,10 @@
 /** The parent's ends of a kid's command pipe and status pipe. */
 
-import { FEATURES, environmentNames as names, PROTOCOL_VERSION } from '../../protocol/limits.js'
+import {
+  environmentNames as names,
+  PROTOCOL_FEATURES,
+  PROTOCOL_VERSION,
+} from '../../protocol/limits.js'
 import { LineSplitter } from '../../protocol/line-splitter.js'
 import { parseStatus, type Status } from '../../protocol/statuses.js'
 import {
@@ -11,25 +15,25 @@ import {
   writeText,
 } from '../../system/descriptors.js'
 import { errnoName } from '../../system/errno.js'
-import { type OnReadable, Watch } from '../../system/watch.js'
-import type { KidPart, ToKidFd } from './spawn/kid-part.js'
+import { FdWatcher, type OnReadable } from '../../system/watch.js'
+import type { KidResource, ParentToKidFd } from './spawn/kid-resource.js'
 import { type OpenPipe, openPipePair } from './spawn/pipes.js'
 
 /*
  * One buffer for all kids, because each read is split into lines before the next. It has the size
  * of a pipe, so one read drains the pipe.
  */
-const buffer = Buffer.allocUnsafe(65_536)
+const readBuffer = Buffer.allocUnsafe(65_536)
 /**
  * Limits the read from one kid per event loop turn to about 400 lines, which cost a millisecond. So
  * a kid that floods its pipe does not delay the others.
  */
-const perTurnBuffer = buffer.subarray(0, 4_096)
+const perTurnBuffer = readBuffer.subarray(0, 4_096)
 
 /** The system calls that this class uses, named as in src/system. A simulation replaces them. */
 const realDescriptorOps = {
-  watch: (fd: number, onReadable: OnReadable): Pick<Watch, 'start' | 'stop' | 'close'> =>
-    new Watch(fd, onReadable),
+  watch: (fd: number, onReadable: OnReadable): Pick<FdWatcher, 'start' | 'stop' | 'close'> =>
+    new FdWatcher(fd, onReadable),
   read: read as (fd: number, buffer: Buffer) => number,
   writeText,
   setNonBlocking,
@@ -40,14 +44,14 @@ export type DescriptorOps = typeof realDescriptorOps
 /** Callbacks for a kid's status pipe. */
 export interface PipeEvents {
   /** A complete, valid status line. */
-  status(status: Status): void
+  onStatus(status: Status): void
   /** The kid sent something that is not a protocol line. */
-  broke(detail: string): void
+  onProtocolViolation(detail: string): void
   /** The status pipe was closed. */
-  hangup(): void
+  onHangup(): void
 }
 
-export class KidPipes implements KidPart {
+export class KidPipes implements KidResource {
   /**
    * The kid's ends. They are passed in environment variables, so that kids in any language find
    * them.
@@ -59,31 +63,31 @@ export class KidPipes implements KidPart {
   readonly #statusFd: number
   readonly #watch: ReturnType<DescriptorOps['watch']>
   readonly #lineSplitter: LineSplitter
-  #commandsEnded = false
+  #isCommandPipeClosed = false
   /** Nothing more is read, because the kid is dead or about to be killed. */
   #isIgnored = false
-  #closed = false
+  #isClosed = false
 
   /** Opens both pipes. @throws SystemError if the parent is out of file descriptors */
   constructor(on: PipeEvents, openPipe: OpenPipe, descriptors: DescriptorOps = realDescriptorOps) {
     this.#callbacks = on
     this.#descriptors = descriptors
-    const { down: command, up: status } = openPipePair(openPipe)
+    const { toKid: command, toParent: status } = openPipePair(openPipe)
     this.#commandFd = command.writeFd
     this.#statusFd = status.readFd
     this.unnamedFds = [command.readFd, status.writeFd]
     descriptors.setNonBlocking(this.#commandFd, true)
     this.#lineSplitter = new LineSplitter(this.#onLine, () =>
-      on.broke('a line is longer than 64 bytes'),
+      on.onProtocolViolation('a line is longer than 64 bytes'),
     )
-    this.#watch = descriptors.watch(this.#statusFd, () => this.#read(perTurnBuffer))
+    this.#watch = descriptors.watch(this.#statusFd, () => this.#readStatuses(perTurnBuffer))
   }
 
-  env(toKidFd: ToKidFd): NodeJS.ProcessEnv {
+  env(toKidFd: ParentToKidFd): NodeJS.ProcessEnv {
     const [commandFd, statusFd] = this.unnamedFds
     return {
       [names.protocol]: PROTOCOL_VERSION,
-      [names.features]: FEATURES.join(' '),
+      [names.features]: PROTOCOL_FEATURES.join(' '),
       [names.commandFd]: String(toKidFd(commandFd)),
       [names.statusFd]: String(toKidFd(statusFd)),
     }
@@ -94,9 +98,9 @@ export class KidPipes implements KidPart {
     this.#watch.start()
   }
 
-  abandon(): void {
+  onSpawnFailed(): void {
     for (const fd of this.unnamedFds) this.#descriptors.close(fd)
-    this.reaped()
+    this.onReaped()
   }
 
   /**
@@ -104,31 +108,31 @@ export class KidPipes implements KidPart {
    * the pipe.
    */
   send(line: string): 'sent' | 'full' | 'gone' {
-    if (this.#commandsEnded) return 'gone'
+    if (this.#isCommandPipeClosed) return 'gone'
     const result = this.#descriptors.writeText(this.#commandFd, line)
     if (result >= 0) return 'sent'
     return errnoName(result) === 'EAGAIN' ? 'full' : 'gone'
   }
 
   /** Reads everything that the kid has sent so far. */
-  readPending(): void {
-    this.#read(buffer)
+  readPendingStatuses(): void {
+    this.#readStatuses(readBuffer)
   }
 
-  #read(target: Buffer): void {
+  #readStatuses(target: Buffer): void {
     if (this.#isIgnored) return
     const bytes = this.#descriptors.read(this.#statusFd, target)
     if (bytes > 0) {
-      this.#lineSplitter.feed(buffer, bytes)
+      this.#lineSplitter.feed(readBuffer, bytes)
       return
     }
     if (shouldRetryRead(bytes)) return
     this.#watch.stop()
-    this.#callbacks.hangup()
+    this.#callbacks.onHangup()
   }
 
   /** Stops reading from the kid. */
-  ignore(): void {
+  stopReading(): void {
     this.#isIgnored = true
     this.#lineSplitter.stop()
     this.#watch.close()
@@ -138,25 +142,25 @@ export class KidPipes implements KidPart {
    * Closes only the command pipe, which the kid treats as the death of its parent. Statuses are
    * still read.
    */
-  endCommands(): void {
-    if (this.#commandsEnded) return
-    this.#commandsEnded = true
+  closeCommandPipe(): void {
+    if (this.#isCommandPipeClosed) return
+    this.#isCommandPipeClosed = true
     this.#descriptors.close(this.#commandFd)
   }
 
   /** Reads the remaining statuses, and closes the parent's ends. */
-  reaped(): void {
-    if (this.#closed) return
-    this.readPending()
-    this.#closed = true
-    this.ignore()
+  onReaped(): void {
+    if (this.#isClosed) return
+    this.readPendingStatuses()
+    this.#isClosed = true
+    this.stopReading()
     this.#descriptors.close(this.#statusFd)
-    this.endCommands()
+    this.closeCommandPipe()
   }
 
   readonly #onLine = (line: string): void => {
     const status = parseStatus(line)
-    if (typeof status === 'string') this.#callbacks.broke(status)
-    else this.#callbacks.status(status)
+    if (typeof status === 'string') this.#callbacks.onProtocolViolation(status)
+    else this.#callbacks.onStatus(status)
   }
 }

@@ -1,19 +1,19 @@
 /** The parent's handle on one kid: its process, its pipes and its output, from spawn to reaping. */
 
 import { performance } from 'node:perf_hooks'
-import { kidTraits } from '../../options/serves.js'
+import { kidTraitsOf } from '../../options/serve-target.js'
 import { formatCommand } from '../../protocol/commands.js'
 import { openGuardedPipe, openPipe as openPlainPipe } from '../../system/descriptors.js'
 import { identityOf } from '../../system/processes/identity.js'
 import { ChildProcesses } from './child-processes.js'
+import { CpuStarvation } from './cpu-starvation.js'
 import { KidOutput, type OutputLine } from './kid-output.js'
 import { KidPipes, type PipeEvents } from './kid-pipes.js'
-import type { KidPart } from './spawn/kid-part.js'
+import type { KidResource } from './spawn/kid-resource.js'
 import type { KidSpec } from './spawn/kid-spec.js'
 import { launchKid } from './spawn/launch.js'
 import type { OpenPipe } from './spawn/pipes.js'
 import type { ProcessExit, SpawnedProcess } from './spawn/spawned-process.js'
-import { CpuStarvation } from './starvation.js'
 
 /** How a kid exited. */
 export interface KidExit extends ProcessExit {
@@ -27,109 +27,115 @@ export interface KidExit extends ProcessExit {
 }
 
 /** The termination signals, and the matching exit codes (128 plus the signal number). */
-const terminationExits: ReadonlySet<string | number> = new Set(['SIGINT', 'SIGTERM', 130, 143])
+const terminationExitStatuses: ReadonlySet<string | number> = new Set([
+  'SIGINT',
+  'SIGTERM',
+  130,
+  143,
+])
 
 /** Callbacks for a kid's pipes and process. */
 export interface KidEvents extends PipeEvents {
-  /** Reports the pid of a kid that was started through a `Launcher`. */
-  spawned?(pid: number): void
+  /** Reports the pid of a kid that was started through a `KidLauncher`. */
+  onSpawned?(pid: number): void
   /**
    * The process is dead or was given up on. All its statuses have been delivered. Called once; only
    * output may follow.
    */
-  end(end: KidExit): void
-  output(line: OutputLine): void
+  onExit(end: KidExit): void
+  onOutputLine(line: OutputLine): void
   /** Receives an exception from handling output, which is otherwise uncaught. */
-  readonly outputFailed?: ((error: unknown) => void) | undefined
+  readonly onOutputError?: ((error: unknown) => void) | undefined
 }
 
 /** Creates a feature's per-kid resources. */
-export interface KidPartFactory {
+export interface KidResourceFactory {
   /** @throws SystemError if the parent is out of file descriptors */
-  forKid?(kid: KidSpec, process: KidProcess, open: OpenPipe): KidPart | undefined
+  createKidResource?(kid: KidSpec, process: KidProcess, open: OpenPipe): KidResource | undefined
 }
 
 /** The operations on a kid's process. */
 export type RunningProcess = Pick<SpawnedProcess, 'pid' | 'signal' | 'openInspector'>
 
 export interface LaunchEvents {
-  spawned(pid: number): void
+  onSpawned(pid: number): void
   /** Called once, asynchronously. */
-  ended(end: KidExit): void
+  onExit(end: KidExit): void
 }
 
 /** Lets another process spawn a kid instead of the parent. */
-export interface Launcher {
+export interface KidLauncher {
   /** The output that the kid shares with that process. */
   readonly output: KidOutput
   readonly open: OpenPipe
-  launch(spec: KidSpec, parts: readonly KidPart[], on: LaunchEvents): RunningProcess
+  launch(spec: KidSpec, resources: readonly KidResource[], on: LaunchEvents): RunningProcess
 }
 
 export class KidProcess {
   readonly output: KidOutput
   readonly spawnedAt = performance.now()
-  readonly starvation = new CpuStarvation(() => this.pid, this.spawnedAt)
+  readonly cpuStarvation = new CpuStarvation(() => this.pid, this.spawnedAt)
   /** The command and status pipes; undefined for a server that takes no commands. */
   readonly pipes: KidPipes | undefined
   readonly #callbacks: KidEvents
   readonly #process: RunningProcess | undefined
   /** The output, the pipes, and the parts that features add. */
-  readonly #parts: KidPart[] = []
+  readonly #resources: KidResource[] = []
   /** Set with `killChildren`. */
-  readonly #children: ChildProcesses | undefined
+  readonly #childProcesses: ChildProcesses | undefined
   readonly #sentSignals = new Set<NodeJS.Signals>()
-  #isLeaving = false
+  #isDraining = false
 
   /**
    * Spawns the kid, from the open `files` of its spec or else from disk. Throws SystemError if
-   * there are no file descriptors for its pipes. Any later failure is reported through `end`.
+   * there are no file descriptors for its pipes. Any later failure is reported through `onExit`.
    */
   constructor(
     spec: KidSpec,
     on: KidEvents,
-    factories: readonly KidPartFactory[] = [],
-    launcher?: Launcher,
+    factories: readonly KidResourceFactory[] = [],
+    launcher?: KidLauncher,
   ) {
     const { options } = spec
     this.#callbacks = on
     // A kid that runs as another user must not be able to block the parent.
     const openPipe =
-      launcher?.open ?? (identityOf(options)?.changes ? openGuardedPipe : openPlainPipe)
-    const settings = { isRaw: options.kidOutput === 'raw', onError: on.outputFailed }
+      launcher?.open ?? (identityOf(options)?.differsFromParent ? openGuardedPipe : openPlainPipe)
+    const settings = { isRaw: options.kidOutput === 'raw', onError: on.onOutputError }
     this.output =
-      launcher?.output ?? new KidOutput((line) => on.output(line), openPipe, this.#parts, settings)
-    this.#parts.push(launcher === undefined ? this.output : this.output.share())
+      launcher?.output ??
+      new KidOutput((line) => on.onOutputLine(line), openPipe, this.#resources, settings)
+    this.#resources.push(launcher === undefined ? this.output : this.output.shareWithWorker())
     if (options.killChildren === 'on') {
-      this.#children = new ChildProcesses(() => this.pid)
-      this.#parts.push(this.#children)
+      this.#childProcesses = new ChildProcesses(() => this.pid)
+      this.#resources.push(this.#childProcesses)
     }
     try {
-      if (kidTraits(options.serves).takesOrders) {
+      if (kidTraitsOf(options.serves).takesOrders) {
         this.pipes = new KidPipes(on, openPipe)
-        this.#parts.push(this.pipes)
+        this.#resources.push(this.pipes)
         for (const factory of factories)
-          this.#parts.push(factory.forKid?.(spec, this, openPipe) ?? {})
+          this.#resources.push(factory.createKidResource?.(spec, this, openPipe) ?? {})
       }
     } catch (error) {
-      for (const part of this.#parts) part.abandon?.()
+      for (const resource of this.#resources) resource.onSpawnFailed?.()
       throw error
     }
     try {
       const events = {
-        spawned: (pid: number) => on.spawned?.(pid),
-        ended: (end: KidExit) =>
+        onSpawned: (pid: number) => on.onSpawned?.(pid),
+        onExit: (end: KidExit) =>
           this.#reportExit({ wasRequested: this.#isRequestedExit(end), ...end }),
-        broke: (detail: string) => on.broke(detail),
+        onViolation: (detail: string) => on.onProtocolViolation(detail),
       }
       this.#process =
-        launcher?.launch(spec, this.#parts, events) ??
-        launchKid(spec, this.output.kidFds, this.#parts, events)
+        launcher?.launch(spec, this.#resources, events) ??
+        launchKid(spec, this.output.kidFds, this.#resources, events)
     } catch (error) {
       setImmediate(() => this.#reportExit({ code: null, signal: null, spawnError: error as Error }))
     }
-    const hookName = this.#process === undefined ? 'abandon' : 'start'
-    for (const part of this.#parts) part[hookName]?.()
+    const hookName = this.#process === undefined ? 'onSpawnFailed' : 'start'
+    for (const resource of this.#resources) resource[hookName]?.()
   }
 
   /** The pid; undefined if the kid could not be spawned. */
@@ -141,17 +147,17 @@ export class KidProcess {
    * Drains the kid with `leave`, or with SIGTERM if it takes no commands. Returns the same as
    * `pipes.send`.
    */
-  leave(): 'sent' | 'full' | 'gone' {
-    this.#isLeaving = true
-    this.#children?.recordDescendants()
+  drain(): 'sent' | 'full' | 'gone' {
+    this.#isDraining = true
+    this.#childProcesses?.recordDescendants()
     if (this.pipes !== undefined) return this.pipes.send(formatCommand({ type: 'leave' }))
     this.signal('SIGTERM')
     return 'sent'
   }
 
   /** Stops reading from the kid. */
-  ignore(): void {
-    for (const part of this.#parts) part.ignore?.()
+  stopReading(): void {
+    for (const resource of this.#resources) resource.stopReading?.()
   }
 
   openInspector(): boolean {
@@ -160,11 +166,11 @@ export class KidProcess {
 
   /** Sends a signal, unless the process has exited and its pid may have been reused. */
   signal(signal: NodeJS.Signals): void {
-    this.#children?.recordDescendants()
+    this.#childProcesses?.recordDescendants()
     if (this.#process?.signal(signal)) this.#sentSignals.add(signal)
     // kill() may fail if the kid runs as another user. Our own kids exit when the command pipe
     // closes.
-    else this.pipes?.endCommands()
+    else this.pipes?.closeCommandPipe()
   }
 
   /**
@@ -172,7 +178,7 @@ export class KidProcess {
    * timeout. Never rejects.
    */
   async flushOutput(): Promise<void> {
-    await Promise.all(this.#parts.map((part) => part.end?.()))
+    await Promise.all(this.#resources.map((resource) => resource.end?.()))
   }
 
   /**
@@ -182,12 +188,13 @@ export class KidProcess {
   #isRequestedExit({ code, signal }: ProcessExit): boolean {
     if (signal !== null && this.#sentSignals.has(signal)) return true
     return (
-      this.#isLeaving && (terminationExits.has(signal ?? '') || terminationExits.has(code ?? 0))
+      this.#isDraining &&
+      (terminationExitStatuses.has(signal ?? '') || terminationExitStatuses.has(code ?? 0))
     )
   }
 
   #reportExit(end: KidExit): void {
-    for (const part of this.#parts) part.reaped?.()
-    this.#callbacks.end(end)
+    for (const resource of this.#resources) resource.onReaped?.()
+    this.#callbacks.onExit(end)
   }
 }

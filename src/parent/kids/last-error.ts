@@ -15,7 +15,7 @@ export interface AppError {
    */
   readonly kind: 'reported' | 'error' | 'guess'
   /** When the line was read, from `performance.now()`. */
-  readonly at: number
+  readonly readAt: number
 }
 
 /** One line of output, sanitized and without colors. */
@@ -26,7 +26,7 @@ interface Line {
 
 const maxMessageLength = 1_000
 /** For this long, an error is not replaced by a guess such as "shutting down". */
-const followUpMs = 1_000
+const followUpWindowMs = 1_000
 
 /**
  * Lines that follow an error but are not one: stack frames, inspected objects, Node's footer and
@@ -37,11 +37,11 @@ const detailPattern =
 /** Node.js underlines the source line of an uncaught exception, and prints the error next. */
 const caretUnderlinePattern = /^\s*\^+$/
 /** The name of an error class with its message, or the level of a text logger. */
-const errorLabel =
+const errorLabelPattern =
   /(Error|Exception)( \[\w+\])?:|\b(ERROR|FATAL)\b|(^|[\s[])([Ee]rror|[Ff]atal|panic)[:\]]|^Uncaught /
-const errorKeywords =
+const errorKeywordPattern =
   /(error|exception)\b|\b(fatal|fail(ed|ure|s)?|cannot|can't|could not|couldn't|unable|refused|denied|missing|invalid|required|must|timed out|not (found|set|defined))\b/i
-const errorLevels = /^([56]0|err|error|fatal|crit|critical|alert|emerg)$/i
+const errorLevelPattern = /^([56]0|err|error|fatal|crit|critical|alert|emerg)$/i
 /** A prefilter before JSON.parse, because most log records of a busy app are not errors. */
 const errorLevelField = /"level": ?"?([56]0|err|fatal|crit|alert|emerg)/i
 
@@ -60,26 +60,27 @@ export class LastErrorFinder {
     const isFollowUp =
       parsedError.kind === 'guess' &&
       this.error?.kind === 'error' &&
-      now - this.error.at < followUpMs
+      now - this.error.readAt < followUpWindowMs
     if (isFollowUp) return
-    this.error = { kind: parsedError.kind, message: truncate(parsedError.message), at: now }
+    this.error = { kind: parsedError.kind, message: truncate(parsedError.message), readAt: now }
   }
 
-  #parseErrorLine({ stream, text }: Line): Omit<AppError, 'at'> | undefined {
+  #parseErrorLine({ stream, text }: Line): Omit<AppError, 'readAt'> | undefined {
     const isStderr = stream === 'stderr'
     if (isStderr && text.startsWith(startFailurePrefix)) {
       return { kind: 'reported', message: text.slice(startFailurePrefix.length) }
     }
     if (text.startsWith('{"') && text.includes('"level":')) {
-      const message = errorLevelField.test(text) ? errorInRecord(text) : undefined
+      const message = errorLevelField.test(text) ? findErrorInLogRecord(text) : undefined
       return message === undefined ? undefined : { kind: 'error', message }
     }
     const start = text.slice(0, maxMessageLength)
     const isUncaught = isStderr && this.#followsUnderline
     if (isStderr) this.#followsUnderline = caretUnderlinePattern.test(text)
     if (detailPattern.test(start) || caretUnderlinePattern.test(start)) return undefined
-    if (isUncaught || errorLabel.test(start)) return { kind: 'error', message: text }
-    if (errorKeywords.test(start)) return { kind: isStderr ? 'error' : 'guess', message: text }
+    if (isUncaught || errorLabelPattern.test(start)) return { kind: 'error', message: text }
+    if (errorKeywordPattern.test(start))
+      return { kind: isStderr ? 'error' : 'guess', message: text }
     return isStderr ? { kind: 'guess', message: text } : undefined
   }
 }
@@ -96,10 +97,10 @@ function withSyntaxErrorLocation(error: AppError, { stream, text }: Line): AppEr
 }
 
 /** The message of a pino, bunyan or winston JSON record, if its level is error or above. */
-function errorInRecord(text: string): string | undefined {
+function findErrorInLogRecord(text: string): string | undefined {
   try {
     const { level, msg, message, err, error } = JSON.parse(text)
-    if (!errorLevels.test(String(level))) return undefined
+    if (!errorLevelPattern.test(String(level))) return undefined
     const parts = [msg ?? message, (err ?? error)?.message]
       .filter((part): part is string => typeof part === 'string' && part !== '')
       .map((part) => sanitizeLine(part.trim().split('\n', 1)[0] ?? '', 'strip'))

@@ -5,7 +5,7 @@
 
 import { maxAtomicWriteBytes } from '../../system/descriptors.js'
 import { type OutputEvents, OutputPipe } from './output-pipe.js'
-import type { KidPart } from './spawn/kid-part.js'
+import type { KidResource } from './spawn/kid-resource.js'
 import type { OpenPipe } from './spawn/pipes.js'
 
 /**
@@ -24,12 +24,12 @@ export type OnLines = (lines: string, count: number) => void
  * Opens the pipe, whose fd the kid finds under `name` in its settings. @throws SystemError if the
  * parent is out of file descriptors
  */
-export function openLinePipe(name: string, onLines: OnLines, openPipe: OpenPipe): KidPart {
+export function openLinePipe(name: string, onLines: OnLines, openPipe: OpenPipe): KidResource {
   const pipe = new OutputPipe(readLines(onLines), openPipe)
   return {
     fds: { [name]: pipe.kidFd },
     start: () => pipe.start(),
-    abandon: () => pipe.abandon(),
+    onSpawnFailed: () => pipe.abandon(),
     end: () => pipe.end(),
   }
 }
@@ -40,20 +40,20 @@ export function readLines(onLines: OnLines): OutputEvents {
   let partialLine = ''
   let pauseMs = maxPauseMs
   return {
-    bytes(chunk) {
-      const { lines, end, isClean } = scanChunk(chunk)
-      const last = chunk.toString('latin1', end)
-      if (lines === 0) {
+    onBytes(chunk) {
+      const { lineCount, endOffset, isPrintable } = scanChunk(chunk)
+      const last = chunk.toString('latin1', endOffset)
+      if (lineCount === 0) {
         // Our own kids always write complete lines.
         partialLine = (partialLine + last).slice(0, maxAtomicWriteBytes)
         return
       }
-      const text = partialLine + chunk.toString('latin1', 0, end)
-      onLines(isClean && partialLine === '' ? text : sanitizeLines(text), lines)
+      const text = partialLine + chunk.toString('latin1', 0, endOffset)
+      onLines(isPrintable && partialLine === '' ? text : sanitizeLines(text), lineCount)
       partialLine = last.slice(0, maxAtomicWriteBytes)
     },
     // Read the whole pipe at once.
-    isBulk: () => true,
+    isBulkMode: () => true,
     pauseMsAfter(bytes) {
       pauseMs = Math.min(maxPauseMs, Math.ceil((pauseMs * targetReadBytes) / bytes))
       return pauseMs
@@ -65,23 +65,23 @@ export function readLines(onLines: OnLines): OutputEvents {
  * Counts the complete lines in a chunk, finds the end of the last one, and checks that all are
  * short, printable ASCII. A plain loop takes 0.1 ms for 64 KiB.
  */
-function scanChunk(chunk: Buffer): { lines: number; end: number; isClean: boolean } {
-  let lines = 0
-  let end = 0
-  let isClean = true
+function scanChunk(chunk: Buffer): { lineCount: number; endOffset: number; isPrintable: boolean } {
+  let lineCount = 0
+  let endOffset = 0
+  let isPrintable = true
   for (let index = 0; index < chunk.length; index++) {
     const byte = chunk[index] as number
     if (byte === newline) {
-      if (index - end >= maxAtomicWriteBytes) isClean = false
-      lines++
-      end = index + 1
-    } else if (byte < 0x20 || byte > 0x7e) isClean = false
+      if (index - endOffset >= maxAtomicWriteBytes) isPrintable = false
+      lineCount++
+      endOffset = index + 1
+    } else if (byte < 0x20 || byte > 0x7e) isPrintable = false
   }
-  return { lines, end, isClean }
+  return { lineCount, endOffset, isPrintable }
 }
 
 const backslash = 0x5c
-const letterX = 0x78
+const letterXByte = 0x78
 const hexDigits = Buffer.from('0123456789abcdef')
 
 /** Escapes unprintable bytes, and truncates long lines. Takes 0.3 ms for 64 KiB of any content. */
@@ -100,7 +100,7 @@ function sanitizeLines(text: string): string {
       if (byte >= 0x20 && byte <= 0x7e) sanitized[length++] = byte
       else {
         sanitized[length++] = backslash
-        sanitized[length++] = letterX
+        sanitized[length++] = letterXByte
         sanitized[length++] = hexDigits[byte >> 4] as number
         sanitized[length++] = hexDigits[byte & 15] as number
         length = Math.min(length, lineLimit)

@@ -3,7 +3,7 @@
 import { performance } from 'node:perf_hooks'
 import pTimeout from 'p-timeout'
 import { close, read, shouldRetryRead } from '../../system/descriptors.js'
-import { Watch } from '../../system/watch.js'
+import { FdWatcher } from '../../system/watch.js'
 import { Deferred } from './deferred.js'
 import type { OpenPipe } from './spawn/pipes.js'
 
@@ -29,7 +29,7 @@ export const eofTimeoutMs = 500
 /** When this turn's budget runs out; undefined if nothing was read in this turn yet. */
 let budgetEndsAt: number | undefined
 
-function hasTurnBudget(): boolean {
+function hasTimeLeftInTurn(): boolean {
   const now = performance.now()
   if (budgetEndsAt === undefined) {
     budgetEndsAt = now + turnBudgetMs
@@ -43,9 +43,9 @@ function hasTurnBudget(): boolean {
 /** Callbacks for the data of a pipe. */
 export interface OutputEvents {
   /** The chunk is valid only during the call. */
-  bytes(chunk: Buffer): void
+  onBytes(chunk: Buffer): void
   /** Whether to read the whole pipe at once and then pause, for data that is cheap to process. */
-  isBulk?(): boolean
+  isBulkMode?(): boolean
   /** How long to pause after a bulk read of `bytes` bytes. Default: 20 ms. */
   pauseMsAfter?(bytes: number): number
 }
@@ -57,9 +57,9 @@ export class OutputPipe {
   readonly #ended = new Deferred()
   readonly #fd: number
   readonly #callbacks: OutputEvents
-  readonly #watch: Watch
-  #timer: NodeJS.Timeout | undefined
-  #closed = false
+  readonly #watch: FdWatcher
+  #pauseTimer: NodeJS.Timeout | undefined
+  #isClosed = false
   #isKidDead = false
 
   /** Opens the pipe. @throws SystemError if the parent is out of file descriptors */
@@ -68,7 +68,7 @@ export class OutputPipe {
     const { readFd, writeFd } = openPipe('readFd')
     this.#fd = readFd
     this.kidFd = writeFd
-    this.#watch = new Watch(readFd, () => this.#read())
+    this.#watch = new FdWatcher(readFd, () => this.#read())
   }
 
   /** Closes the parent's copy of the kid's end, and starts reading. Call this after the spawn. */
@@ -88,49 +88,50 @@ export class OutputPipe {
     this.#isKidDead = true
     await pTimeout(this.#ended.promise, { milliseconds: eofTimeoutMs, fallback: () => undefined })
     // A busy parent may not have read the kid's last lines yet, which usually explain its death.
-    if (!this.#closed) this.#readChunk(bulkBuffer)
+    if (!this.#isClosed) this.#readChunk(bulkBuffer)
     this.close()
   }
 
   /** Stops reading and closes the pipe. Idempotent. */
   close(): void {
-    if (this.#closed) return
-    this.#closed = true
-    clearTimeout(this.#timer)
+    if (this.#isClosed) return
+    this.#isClosed = true
+    clearTimeout(this.#pauseTimer)
     this.#watch.close()
     close(this.#fd)
     this.#ended.settle()
   }
 
   #read(): void {
-    if (!hasTurnBudget()) return
+    if (!hasTimeLeftInTurn()) return
     const startedAt = performance.now()
     do {
-      const buffer = this.#callbacks.isBulk?.() ? bulkBuffer : smallBuffer
+      const buffer = this.#callbacks.isBulkMode?.() ? bulkBuffer : smallBuffer
       const bytes = this.#readChunk(buffer)
-      if (bytes <= 0 || this.#closed) return
-      if (this.#callbacks.isBulk?.()) {
-        this.#pause(this.#callbacks.pauseMsAfter?.(bytes) ?? throttlePauseMs)
+      if (bytes <= 0 || this.#isClosed) return
+      if (this.#callbacks.isBulkMode?.()) {
+        this.#pauseReading(this.#callbacks.pauseMsAfter?.(bytes) ?? throttlePauseMs)
         return
       }
       if (bytes < buffer.length) return
-    } while (hasTurnBudget())
+    } while (hasTimeLeftInTurn())
     // This pipe has used up the turn's budget. Without a pause, it would be first in the next turn
     // too.
-    if (!this.#isKidDead) this.#pause(Math.min(performance.now() - startedAt, throttlePauseMs))
+    if (!this.#isKidDead)
+      this.#pauseReading(Math.min(performance.now() - startedAt, throttlePauseMs))
   }
 
   /** Returns the result of read(2). */
   #readChunk(buffer: Buffer): number {
     const bytes = read(this.#fd, buffer)
-    if (bytes > 0) this.#callbacks.bytes(buffer.subarray(0, bytes))
+    if (bytes > 0) this.#callbacks.onBytes(buffer.subarray(0, bytes))
     // EOF: the last writer has closed the pipe. A read error is treated the same way.
     else if (!shouldRetryRead(bytes)) this.close()
     return bytes
   }
 
-  #pause(milliseconds: number): void {
+  #pauseReading(milliseconds: number): void {
     this.#watch.stop()
-    this.#timer = setTimeout(() => this.#watch.start(), milliseconds)
+    this.#pauseTimer = setTimeout(() => this.#watch.start(), milliseconds)
   }
 }

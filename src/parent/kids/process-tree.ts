@@ -10,20 +10,20 @@ import { readProcessStat } from '../../system/processes/stat.js'
 const maxFilesPerScan = 1_000
 
 export class ProcessTree {
-  readonly #root: number
+  readonly #rootPid: number
   /** The start time of each process that was seen, by pid. It reveals a reused pid. */
   readonly #startTimes = new Map<number, number>()
   /** False once the root's group was seen empty, after which its id may be reused. */
-  #hasGroup = true
+  #hasProcessGroup = true
 
   /** `root` must be alive, or at least not reaped. */
-  constructor(root: number) {
-    this.#root = root
-    this.#add(root)
+  constructor(rootPid: number) {
+    this.#rootPid = rootPid
+    this.#addProcess(rootPid)
   }
 
   /** Forgets the processes that have exited, and adds the children of the others. */
-  scan(): void {
+  scanDescendants(): void {
     let filesLeft = maxFilesPerScan
     // The iteration includes the entries that it adds.
     for (const [pid, startedAt] of this.#startTimes) {
@@ -35,7 +35,8 @@ export class ProcessTree {
       // Linux lists children under the thread that has started them.
       for (const thread of filesLeft > 0 ? listThreads(pid) : []) {
         if (filesLeft-- <= 0) break
-        for (const child of listThreadChildren(pid, thread)) if (filesLeft-- > 0) this.#add(child)
+        for (const child of listThreadChildren(pid, thread))
+          if (filesLeft-- > 0) this.#addProcess(child)
       }
     }
   }
@@ -45,15 +46,15 @@ export class ProcessTree {
    * Returns whether any process was signaled.
    */
   signal(signal: NodeJS.Signals | 0): boolean {
-    this.scan()
+    this.scanDescendants()
     const others = [...this.#startTimes.keys()].filter(
-      (pid) => readProcessStat(pid)?.group !== this.#root,
+      (pid) => readProcessStat(pid)?.group !== this.#rootPid,
     )
-    this.#hasGroup &&= trySignal(-this.#root, signal)
-    return others.filter((pid) => trySignal(pid, signal)).length > 0 || this.#hasGroup
+    this.#hasProcessGroup &&= trySignal(-this.#rootPid, signal)
+    return others.filter((pid) => trySignal(pid, signal)).length > 0 || this.#hasProcessGroup
   }
 
-  #add(pid: number): void {
+  #addProcess(pid: number): void {
     const stat = this.#startTimes.has(pid) ? undefined : readProcessStat(pid)
     if (stat !== undefined) this.#startTimes.set(pid, stat.startedAt)
   }

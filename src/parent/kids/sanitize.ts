@@ -21,23 +21,23 @@ const colorOrInvisible = new RegExp(`(${colorSequencePattern})|${invisiblePatter
 /**
  * Escaping costs the parent 0.2 us per character. Only binary data needs more escapes in one line.
  */
-const maxEscapes = 16_384
+const maxEscapedCharacters = 16_384
 
 /**
  * Escapes control characters, bidirectional overrides and other invisible characters as \xNN or
  * \u{NNNN}. Otherwise a kid could control the terminal of someone who reads the log, or make a line
  * look different from what it wrote.
  */
-export function escapeInvisible(text: string): string {
+export function escapeInvisibleCharacters(text: string): string {
   return text.replace(invisiblePattern, (match, flag?: string) => flag ?? escapeCharacter(match))
 }
 
-/** Like `escapeInvisible`, for a line of valid JSON, which keeps its meaning. */
+/** Like `escapeInvisibleCharacters`, for a line of valid JSON, which keeps its meaning. */
 export function escapeInvisibleInJson(json: string): string {
-  const escapeUnit = (unit: string) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`
+  const escapeCodeUnit = (unit: string) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`
   return json.replace(invisiblePattern, (match, flag?: string) => {
     // JSON allows a carriage return only as white space.
-    return match === '\r' ? '' : (flag ?? match.split('').map(escapeUnit).join(''))
+    return match === '\r' ? '' : (flag ?? match.split('').map(escapeCodeUnit).join(''))
   })
 }
 
@@ -46,7 +46,10 @@ export function stripColors(text: string): string {
   return text.replace(colorPattern, '')
 }
 
-/** Like `escapeInvisible`, but keeps or strips colors, and truncates a line of binary data. */
+/**
+ * Like `escapeInvisibleCharacters`, but keeps or strips colors, and truncates a line of binary
+ * data.
+ */
 export function sanitizeLine(line: string, colors: 'keep' | 'strip'): string {
   let result = ''
   let from = 0
@@ -62,7 +65,7 @@ export function sanitizeLine(line: string, colors: 'keep' | 'strip'): string {
     from = found.index + match.length
     if (sequence !== undefined) result += colors === 'keep' ? sequence : ''
     else if (flag !== undefined) result += flag
-    else if (++escapes <= maxEscapes) result += escapeCharacter(match)
+    else if (++escapes <= maxEscapedCharacters) result += escapeCharacter(match)
     else return `${result} (truncated: ${Buffer.byteLength(line.slice(found.index))} more bytes)`
   }
   return result + line.slice(from)

@@ -2,22 +2,22 @@
  * The parent's loop: feeds events to the core one at a time, and performs the resulting effects.
  */
 
-import { overdueKids } from '../../core/deadlines.js'
+import { findOverdueKids } from '../../core/deadlines.js'
 import type { Event } from '../../core/events.js'
-import type { KidNumber } from '../../core/numbers.js'
-import { step } from '../../core/round.js'
+import type { KidNumber } from '../../core/id-types.js'
 import type { CoreSettings } from '../../core/settings.js'
-import { needsBacklogDepth, newState, type State } from '../../core/state.js'
+import { needsBacklogLength, newState, type State } from '../../core/state.js'
+import { step } from '../../core/state-machine.js'
 import type { Listener } from '../../system/sockets/listeners.js'
-import { Actions, ActionsHost } from './actions.js'
-import { refreshBeforeKill, refreshPingedKids } from './liveness.js'
+import { ActionExecutor, ActionsHost } from './actions.js'
+import { refreshKidStateBeforeKill, refreshPingedKids } from './liveness.js'
 import type { ParentEvents } from './parent-events.js'
-import type { World } from './world.js'
+import type { ParentIo } from './parent-io.js'
 
 /*
  * In each event loop iteration, timers and poll callbacks dispatch events, and the first event
  * schedules a setImmediate. There `#runTurn` runs once, after all events, so the round has seen
- * every received status (see core/round.ts).
+ * every received status (see core/state-machine.ts).
  *
  * Each event is one step of the core. All effects of a step are performed and reported before the
  * next step. Events that occur in the meantime, such as a closed pipe or a call to stop(), are
@@ -26,16 +26,16 @@ import type { World } from './world.js'
 export abstract class AcceptLoop extends ActionsHost {
   readonly state: State
   readonly listeners: Listener[]
-  protected readonly world: World
-  readonly actions: Actions
+  protected readonly io: ParentIo
+  readonly actions: ActionExecutor
   readonly #callbacks: ParentEvents
-  readonly #backlogDepths: number[]
+  readonly #backlogLengths: number[]
   /** Whether effects are being performed, and the events that were queued in the meantime. */
   #isPerformingEffects = false
   readonly #queuedEvents: Event[] = []
   /** Whether a turn is already scheduled for this event loop iteration. */
   #isTurnScheduled = false
-  readonly #alarm: ReturnType<World['alarm']>
+  readonly #alarm: ReturnType<ParentIo['alarm']>
   #hasEnded = false
   /** The core's step function. A simulation wraps it to observe each step. */
   protected step = step
@@ -45,20 +45,20 @@ export abstract class AcceptLoop extends ActionsHost {
    * the process is out of file descriptors
    */
   constructor(
-    world: World,
+    io: ParentIo,
     settings: CoreSettings,
     listeners: readonly Listener[],
     on: ParentEvents,
     firstKid = 1,
   ) {
     super()
-    this.world = world
+    this.io = io
     this.listeners = [...listeners]
     this.#callbacks = on
     this.state = newState(settings, firstKid)
-    this.#backlogDepths = listeners.map(() => 0)
-    this.actions = new Actions(this, on, world)
-    this.#alarm = world.alarm(() => this.requestTurn())
+    this.#backlogLengths = listeners.map(() => 0)
+    this.actions = new ActionExecutor(this, on, io)
+    this.#alarm = io.alarm(() => this.requestTurn())
   }
 
   /** Called before each turn. Events that it dispatches still count in that turn. */
@@ -83,7 +83,7 @@ export abstract class AcceptLoop extends ActionsHost {
       return
     }
     try {
-      this.#runSteps(event, this.world.now())
+      this.#runStepsUntilIdle(event, this.io.now())
     } catch (error) {
       // The state can no longer be trusted. The caller may be a hook or an admin request, whose
       // exceptions are only logged, so also throw where nothing catches it.
@@ -100,21 +100,22 @@ export abstract class AcceptLoop extends ActionsHost {
    * there may be many.
    */
   stop(graceful: boolean): void {
-    const depths = this.depths()
-    for (const kid of [...this.state.kids.keys()]) this.actions.processOf(kid)?.pipes?.readPending()
-    this.dispatch({ type: 'stop', graceful, depths })
+    const backlogLengths = this.backlogLengths()
+    for (const kid of [...this.state.kids.keys()])
+      this.actions.processOf(kid)?.pipes?.readPendingStatuses()
+    this.dispatch({ type: 'stop', graceful, backlogLengths })
   }
 
   /** Kills a kid at an operator's request, after reading its pending statuses. */
-  kill(kid: KidNumber): void {
-    this.actions.processOf(kid)?.pipes?.readPending()
+  killKid(kid: KidNumber): void {
+    this.actions.processOf(kid)?.pipes?.readPendingStatuses()
     this.dispatch({ type: 'kill', kid })
   }
 
   /** The backlog length of each listener; -1 if it is closed. */
-  depths(): number[] {
+  backlogLengths(): number[] {
     return this.listeners.map((listener, number) =>
-      this.state.listeners[number]?.open ? Math.max(0, this.world.waiting(listener)) : -1,
+      this.state.listeners[number]?.open ? Math.max(0, this.io.backlogLength(listener)) : -1,
     )
   }
 
@@ -122,51 +123,53 @@ export abstract class AcceptLoop extends ActionsHost {
   requestTurn(): void {
     if (this.#hasEnded || this.#isTurnScheduled) return
     this.#isTurnScheduled = true
-    this.world.setImmediate(this.#runTurn)
+    this.io.setImmediate(this.#runTurn)
   }
 
   /** Runs the periodic checks. Call this about once per second. */
   tick(): void {
     refreshPingedKids(this, this.actions)
-    this.#runSteps({ type: 'awake' }, this.world.now())
+    this.#runStepsUntilIdle({ type: 'awake' }, this.io.now())
   }
 
   readonly #runTurn = (): void => {
     if (this.#hasEnded) return
-    const { state, world } = this
-    const now = world.now()
-    if (now >= state.due) {
-      for (const kid of overdueKids(state, now)) refreshBeforeKill(this, this.actions, kid)
+    const { state, io } = this
+    const now = io.now()
+    if (now >= state.nextTurnAt) {
+      for (const kid of findOverdueKids(state, now))
+        refreshKidStateBeforeKill(this, this.actions, kid)
     }
     this.prepareTurn(now)
     this.#isTurnScheduled = false
     for (const [number, listener] of this.listeners.entries()) {
-      this.#backlogDepths[number] = needsBacklogDepth(state, number, now)
-        ? world.waiting(listener)
+      this.#backlogLengths[number] = needsBacklogLength(state, number, now)
+        ? io.backlogLength(listener)
         : 0
     }
-    this.#runSteps({ type: 'turn', depths: this.#backlogDepths }, now)
+    this.#runStepsUntilIdle({ type: 'turn', backlogLengths: this.#backlogLengths }, now)
     // Wake up for the next deadline.
-    if (!this.#hasEnded) this.#alarm.set(state.due)
-    this.#callbacks.round()
+    if (!this.#hasEnded) this.#alarm.set(state.nextTurnAt)
+    this.#callbacks.onTurnEnd()
   }
 
   /**
    * Runs a step for the event and for any that are queued meanwhile, and performs their effects.
    */
-  #runSteps(event: Event, now: number): void {
+  #runStepsUntilIdle(event: Event, now: number): void {
     this.#isPerformingEffects = true
     try {
       this.beforeStep(event, now)
-      for (const effect of this.step(this.state, event, now)) this.actions.perform(effect)
+      for (const effect of this.step(this.state, event, now)) this.actions.performEffect(effect)
       for (
         let nextEvent = this.#queuedEvents.shift();
         nextEvent !== undefined;
         nextEvent = this.#queuedEvents.shift()
       ) {
-        const later = this.world.now()
+        const later = this.io.now()
         this.beforeStep(nextEvent, later)
-        for (const effect of this.step(this.state, nextEvent, later)) this.actions.perform(effect)
+        for (const effect of this.step(this.state, nextEvent, later))
+          this.actions.performEffect(effect)
       }
     } finally {
       this.#isPerformingEffects = false

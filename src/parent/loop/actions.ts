@@ -2,29 +2,29 @@
 
 import { InternalError } from '../../common/errors.js'
 import type { Action, Effect, Event, ReportedEffect } from '../../core/events.js'
-import type { KidNumber, ListenerNumber } from '../../core/numbers.js'
+import type { KidNumber, ListenerNumber } from '../../core/id-types.js'
 import type { State } from '../../core/state.js'
 import { type Command, formatCommand } from '../../protocol/commands.js'
 import type { Listener } from '../../system/sockets/listeners.js'
 import type { KidEvents, KidExit, KidProcess } from '../kids/kid-process.js'
-import type { KidNumbers } from '../kids/spawn/kid-spec.js'
+import type { KidIdentifiers } from '../kids/spawn/kid-spec.js'
 import { LingeringClose } from './lingering-close.js'
 import type { ParentEvents } from './parent-events.js'
-import type { SpawnRequest, World } from './world.js'
+import type { ParentIo, SpawnRequest } from './parent-io.js'
 
 /** Each kill takes 0.3 ms, mostly in the kernel, and all kids may be blocked at the same time. */
 const maxKillsPerTurn = 5
 
-/** What `Actions` needs from the parent. */
+/** What `ActionExecutor` needs from the parent. */
 export abstract class ActionsHost {
   abstract readonly state: State
   abstract readonly listeners: readonly Listener[]
   /** The reply for connections that are shed. */
   abstract readonly overloadReply: string | undefined
   /** Everything needed to spawn a kid. */
-  abstract prepareSpawn(numbers: KidNumbers): SpawnRequest
+  abstract prepareSpawn(numbers: KidIdentifiers): SpawnRequest
   /** Whether a debugger may have paused the kids of a generation. */
-  abstract isDebugged(generation: number): boolean
+  abstract mayBeInDebugger(generation: number): boolean
   /** Passes an event to the core. */
   abstract dispatch(event: Event): void
   /** Schedules a turn of the core in the current event loop iteration. */
@@ -41,11 +41,11 @@ type ActionHandlers = {
   ) => void
 }
 
-export class Actions {
+export class ActionExecutor {
   readonly #parent: ActionsHost
   readonly #callbacks: ParentEvents
-  readonly #world: World
-  readonly #watches: ReturnType<World['watch']>[] = []
+  readonly #io: ParentIo
+  readonly #listenerWatchers: ReturnType<ParentIo['watch']>[] = []
   /** The processes of live kids, and of dead kids whose output may still explain a failed start. */
   readonly #processes = new Map<KidNumber, KidProcess>()
   /** Kills that are deferred to the next turns. */
@@ -54,19 +54,19 @@ export class Actions {
   /** Settles when all output of dead kids has been read. */
   outputFlushed: Promise<void> = Promise.resolve()
   /** Connections that were shed with a reply, and that the client has not closed yet. */
-  readonly lingering = new LingeringClose()
+  readonly lingeringClose = new LingeringClose()
 
-  constructor(parent: ActionsHost, on: ParentEvents, world: World) {
+  constructor(parent: ActionsHost, on: ParentEvents, io: ParentIo) {
     this.#parent = parent
     this.#callbacks = on
-    this.#world = world
+    this.#io = io
     for (const number of parent.listeners.keys()) this.addListener(number)
   }
 
   /** Creates the watch of a newly opened listener. A reopened listener keeps its existing watch. */
   addListener(listener: ListenerNumber): void {
     // A poll error also ends the watch. The next reading of the backlog length reveals the cause.
-    this.#watches[listener] ??= this.#world.watch(this.#listenerOf(listener).fd, () =>
+    this.#listenerWatchers[listener] ??= this.#io.watch(this.#listenerOf(listener).fd, () =>
       this.#parent.dispatch({ type: 'readable', listener }),
     )
   }
@@ -80,13 +80,13 @@ export class Actions {
   }
 
   /** Reports to the core how long a kid has waited for a CPU since the last report. */
-  reportStarvation(kid: KidNumber): void {
-    const starvedMs = this.#processes.get(kid)?.starvation.takeStarvedMs() ?? 0
-    if (starvedMs > 0) this.#parent.dispatch({ type: 'starved', kid, time: starvedMs })
+  reportCpuStarvation(kid: KidNumber): void {
+    const starvedMs = this.#processes.get(kid)?.cpuStarvation.takeCpuWaitMs() ?? 0
+    if (starvedMs > 0) this.#parent.dispatch({ type: 'starved', kid, cpuWaitMs: starvedMs })
   }
 
   /** Performs one effect, and reports it unless it failed. */
-  perform(effect: Effect): void {
+  performEffect(effect: Effect): void {
     const handler = (this.#handlers as Partial<Record<string, (effect: Effect) => void>>)[
       effect.type
     ]
@@ -97,16 +97,16 @@ export class Actions {
   /** Effects without a handler are only reported. */
   readonly #handlers: ActionHandlers = {
     order: (order) => {
-      const { kid, seq, listener, count, standing, forQueue } = order
-      const type = standing ? 'next' : forQueue ? 'queue' : 'accept'
+      const { kid, seq, listener, count, isStanding, forQueue } = order
+      const type = isStanding ? 'next' : forQueue ? 'queue' : 'accept'
       if (this.#sendCommand(kid, { type, seq, listener, count })) this.#callbacks.onEffect(order)
     },
-    watch: ({ listener }) => this.#watches[listener]?.start(),
-    unwatch: ({ listener }) => this.#watches[listener]?.stop(),
-    spawn: (numbers) => this.#spawn({ ...numbers, number: numbers.kid }),
-    leave: ({ kid }) => this.#reportIfUnsent(kid, this.#processes.get(kid)?.leave()),
-    ping: (command) => this.#sendRequest(command.kid, command),
-    report: (command) => this.#sendRequest(command.kid, command),
+    watch: ({ listener }) => this.#listenerWatchers[listener]?.start(),
+    unwatch: ({ listener }) => this.#listenerWatchers[listener]?.stop(),
+    spawn: (numbers) => this.#spawnKid({ ...numbers, number: numbers.kid }),
+    leave: ({ kid }) => this.#reportIfSendFailed(kid, this.#processes.get(kid)?.drain()),
+    ping: (command) => this.#sendCommandAwaitingReply(command.kid, command),
+    report: (command) => this.#sendCommandAwaitingReply(command.kid, command),
     pressure: (command) => void this.#sendCommand(command.kid, command),
     lifo: (command) => void this.#sendCommand(command.kid, command),
     fifo: (command) => void this.#sendCommand(command.kid, command),
@@ -119,29 +119,31 @@ export class Actions {
     },
     quit: ({ kid }) => this.#processes.get(kid)?.signal('SIGQUIT'),
     kill: (kill) => {
-      this.#processes.get(kill.kid)?.ignore()
+      this.#processes.get(kill.kid)?.stopReading()
       this.#pendingKills.push(kill)
-      if (this.#killsThisTurn === 0) this.#world.setImmediate(this.#killMore)
+      if (this.#killsThisTurn === 0) this.#io.setImmediate(this.#killNextBatch)
       if (this.#killsThisTurn < maxKillsPerTurn) this.#killNext()
     },
-    turnAway: ({ listener, count }) => {
+    shedConnections: ({ listener, count }) => {
       const { overloadReply } = this.#parent
       const reply =
-        overloadReply === undefined ? undefined : { overloadReply, lingering: this.lingering }
-      const result = this.#world.shed(this.#listenerOf(listener), count, reply)
+        overloadReply === undefined
+          ? undefined
+          : { overloadReply, lingeringClose: this.lingeringClose }
+      const result = this.#io.shed(this.#listenerOf(listener), count, reply)
       this.#parent.dispatch({ type: 'shed', listener, ...result })
     },
-    shutListener: ({ listener }) => this.#world.shutListener(this.#listenerOf(listener)),
+    shutListener: ({ listener }) => this.#io.shutListener(this.#listenerOf(listener)),
     closeListener: ({ listener: number, handedOver }) => {
       const listener = this.#listenerOf(number)
       // Close the watch first: kids keep the file description open, so the poller would keep its
       // entry.
-      this.#watches[number]?.close()
+      this.#listenerWatchers[number]?.close()
       // The new parent now owns the path of a Unix socket, so do not unlink it.
-      if (handedOver) this.#world.close(listener.fd)
-      else if (this.#parent.state.settings.takesOrders) this.#world.retireListener(listener)
+      if (handedOver) this.#io.close(listener.fd)
+      else if (this.#parent.state.settings.takesOrders) this.#io.retireListener(listener)
       // A server that calls accept() itself decides when to stop accepting, so do not shut it down.
-      else this.#world.closeListener(listener)
+      else this.#io.closeListener(listener)
     },
     distrustDepth: (effect) => {
       this.#listenerOf(effect.listener).depthKnown = false
@@ -149,11 +151,11 @@ export class Actions {
     },
     again: () => this.#parent.requestTurn(),
     up: (up) => {
-      this.#processes.get(up.kid)?.output.release()
+      this.#processes.get(up.kid)?.output.releaseWithheldLines()
       // The start has not failed, so the held output of dead kids can be logged now.
       for (const [number, process] of this.#processes) {
         if (this.#parent.state.kids.has(number)) continue
-        process.output.release()
+        process.output.releaseWithheldLines()
         this.#processes.delete(number)
       }
       this.#callbacks.onEffect(up)
@@ -169,9 +171,9 @@ export class Actions {
    * Runs `callback` with an open listener unwatched, so that it can replace the socket behind the
    * fd (see `Listener.successor`). Does nothing if the listener is closed.
    */
-  whileUnwatched(listener: ListenerNumber, callback: () => void): void {
+  withListenerUnwatched(listener: ListenerNumber, callback: () => void): void {
     if (!this.#parent.state.listeners[listener]?.open) return
-    const watch = this.#watches[listener]
+    const watch = this.#listenerWatchers[listener]
     const started = watch?.started
     watch?.stop()
     callback()
@@ -188,15 +190,15 @@ export class Actions {
   }
 
   /** Performs the next batch of deferred kills. */
-  readonly #killMore = (): void => {
+  readonly #killNextBatch = (): void => {
     this.#killsThisTurn = 0
     while (this.#killsThisTurn < maxKillsPerTurn && this.#pendingKills.length > 0) this.#killNext()
-    if (this.#killsThisTurn > 0) this.#world.setImmediate(this.#killMore)
+    if (this.#killsThisTurn > 0) this.#io.setImmediate(this.#killNextBatch)
   }
 
   /** Sends a command that needs an answer. Starvation is measured first, to set its baseline. */
-  #sendRequest(kid: KidNumber, command: Command): void {
-    this.reportStarvation(kid)
+  #sendCommandAwaitingReply(kid: KidNumber, command: Command): void {
+    this.reportCpuStarvation(kid)
     this.#sendCommand(kid, command)
   }
 
@@ -204,45 +206,45 @@ export class Actions {
   #sendCommand(kid: KidNumber, command: Command): boolean {
     const sent = this.#processes.get(kid)?.pipes?.send(formatCommand(command))
     if (sent === 'sent') return true
-    this.#reportIfUnsent(kid, sent, 'seq' in command ? command.seq : undefined)
+    this.#reportIfSendFailed(kid, sent, 'seq' in command ? command.seq : undefined)
     return false
   }
 
   /**
    * Dispatches `unsent` if a command was not written, because the pipe is full or has no reader.
    */
-  #reportIfUnsent(kid: KidNumber, sent: 'sent' | 'full' | 'gone' = 'gone', seq?: number): void {
+  #reportIfSendFailed(kid: KidNumber, sent: 'sent' | 'full' | 'gone' = 'gone', seq?: number): void {
     if (sent === 'sent') return
-    this.#parent.dispatch({ type: 'unsent', kid, why: sent, ...(seq !== undefined && { seq }) })
+    this.#parent.dispatch({ type: 'unsent', kid, reason: sent, ...(seq !== undefined && { seq }) })
   }
 
-  #spawn(numbers: KidNumbers): void {
+  #spawnKid(numbers: KidIdentifiers): void {
     const { number } = numbers
     const parent = this.#parent
     const kidEvents: KidEvents = {
-      status: (status) => parent.dispatch({ type: 'status', kid: number, status }),
-      broke: (detail) => parent.dispatch({ type: 'broke', kid: number, detail }),
-      hangup: () => parent.dispatch({ type: 'hangup', kid: number }),
-      end: (end) => this.#reap(number, end),
-      output: (line) => this.#callbacks.output(number, line),
-      outputFailed: this.#callbacks.outputFailed,
-      spawned: (pid) => this.#callbacks.spawned(number, pid),
+      onStatus: (status) => parent.dispatch({ type: 'status', kid: number, status }),
+      onProtocolViolation: (detail) => parent.dispatch({ type: 'broke', kid: number, detail }),
+      onHangup: () => parent.dispatch({ type: 'hangup', kid: number }),
+      onExit: (end) => this.#onKidExit(number, end),
+      onOutputLine: (line) => this.#callbacks.onKidOutput(number, line),
+      onOutputError: this.#callbacks.onOutputError,
+      onSpawned: (pid) => this.#callbacks.onKidSpawned(number, pid),
     }
     let process: KidProcess
     try {
-      process = this.#world.spawn(parent.prepareSpawn(numbers), kidEvents)
+      process = this.#io.spawn(parent.prepareSpawn(numbers), kidEvents)
     } catch (error) {
       // Out of file descriptors. Report it later, because the current step's effects are still
       // being performed.
       const end = { code: null, signal: null, spawnError: error as Error }
-      this.#world.setImmediate(() => this.#reap(number, end))
+      this.#io.setImmediate(() => this.#onKidExit(number, end))
       return
     }
     this.#processes.set(number, process)
-    if (process.pid !== undefined) this.#callbacks.spawned(number, process.pid)
+    if (process.pid !== undefined) this.#callbacks.onKidSpawned(number, process.pid)
   }
 
-  #reap(number: KidNumber, end: KidExit): void {
+  #onKidExit(number: KidNumber, end: KidExit): void {
     // If its kill was still deferred, report that first, so that `kill` always precedes the exit.
     const killIndex = this.#pendingKills.findIndex(({ kid }) => kid === number)
     for (const effect of killIndex < 0 ? [] : this.#pendingKills.splice(killIndex, 1))
@@ -250,14 +252,14 @@ export class Actions {
     if (end.code === 0 && this.#parent.state.settings.autoRestart === 'off') {
       this.#parent.dispatch({ type: 'succeeded', kid: number })
     }
-    const { everUp } = this.#parent.state.pool
+    const { hasEverBeenUp } = this.#parent.state.pool
     const process = this.#processes.get(number)
-    this.#callbacks.ended(number, process?.pid, end)
+    this.#callbacks.onKidExit(number, process?.pid, end)
     if (process !== undefined) {
       // Until a kid has been up, keep the output of dead kids: it explains a failed start.
-      if (everUp) process.output.release()
+      if (hasEverBeenUp) process.output.releaseWithheldLines()
       const flushed = process.flushOutput().finally(() => {
-        if (this.#parent.state.pool.everUp) this.#processes.delete(number)
+        if (this.#parent.state.pool.hasEverBeenUp) this.#processes.delete(number)
       })
       this.outputFlushed = this.outputFlushed.then(() => flushed)
     }

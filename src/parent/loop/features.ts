@@ -2,14 +2,14 @@
 
 import type { LogMessage } from '../../common/log-events.js'
 import type { Event, ReportedEffect } from '../../core/events.js'
-import type { KidNumber, ListenerNumber } from '../../core/numbers.js'
+import type { KidNumber, ListenerNumber } from '../../core/id-types.js'
 import type { MemoryReading } from '../../core/pool/memory.js'
-import type { StateView } from '../../core/view.js'
+import type { StateView } from '../../core/state-view.js'
 import type { ListenAddress } from '../../options/listen-address.js'
 import type { Options } from '../../options/registry.js'
 import type { Answers, Data, KidAnswerer, ServerStore } from '../../protocol/messaging.js'
 import type { Listener } from '../../system/sockets/listeners.js'
-import type { KidExit, KidPartFactory, Launcher } from '../kids/kid-process.js'
+import type { KidExit, KidLauncher, KidResourceFactory } from '../kids/kid-process.js'
 import type { KidSpec } from '../kids/spawn/kid-spec.js'
 
 /** A listener, with the configured address that it was opened for as its key. */
@@ -21,48 +21,48 @@ export interface KeyedListener {
 /** An address whose sockets were inherited from another program (socket activation). */
 export type ActivatedAddress = Extract<ListenAddress, { kind: 'fd' | 'handed' }>
 
-/** Inherited listeners. Their fds are only borrowed until `keep` is called. */
+/** Inherited listeners. Their fds are only borrowed until `takeOwnership` is called. */
 export interface AdoptedListeners {
   readonly listeners: readonly Listener[]
-  keep(): void
+  takeOwnership(): void
   abandon(): void
 }
 
 /**
- * What the old parent passes to this one in an upgrade. It is only borrowed until `answer` is
- * called.
+ * What the old parent passes to this one in an upgrade. It is only borrowed until `confirmTakeover`
+ * is called.
  */
 export interface Handover {
   /** The number for this parent's first kid. */
   readonly firstKid: number
   /** How many listening workers the old parent's unit has; 0 if none or unknown. */
-  readonly workers: number
+  readonly listeningWorkerCount: number
   /** The state of features/schedule, if the old parent has a schedule. */
   readonly schedule?: unknown
   /** Takes the listeners of a configured address; each can be claimed once. `name` renames them. */
-  claim(key: string, name?: string): Listener[]
+  claimListeners(key: string, name?: string): Listener[]
   /** Takes all remaining listeners. */
-  claimAll(): KeyedListener[]
+  claimAllListeners(): KeyedListener[]
   /** Takes the socket to the old parent, for features. The caller must close it. */
   takeSocket(): number | undefined
   /**
    * Returns a new descriptor on which the old parent reports its lost log lines, which the caller
    * must close. Undefined if that release reports none.
    */
-  openLossReports(): number | undefined
+  openLostLineReports(): number | undefined
   /** Notifies the old parent that this one is up. */
-  answer(): void
+  confirmTakeover(): void
   /** Closes whatever was not claimed. `why` describes the failure. */
   discard(why?: string): void
 }
 
 /** A request or other work that a kid is doing for a client. */
-export interface Task {
+export interface KidTask {
   /** The kid's own description. */
   readonly text: string
   /** When it began, as Unix time in milliseconds, and how long it had been queued before (or 0). */
-  readonly since: number
-  readonly waited: number
+  readonly startedAt: number
+  readonly queuedMs: number
 }
 
 /** What a kid was doing, for log messages. */
@@ -70,35 +70,36 @@ export interface KidActivity {
   /** A summary of the work for its clients. */
   readonly label?: string
   /** The individual tasks behind `label`. */
-  readonly tasks?: readonly Task[]
+  readonly tasks?: readonly KidTask[]
   /** The JavaScript stack, innermost frame first. */
   readonly stack?: readonly string[]
   /** The stack as a phrase that completes "it was". */
-  readonly where?: string
+  readonly stackSummary?: string
   /** The recent activity of the process, also as a phrase that completes "it was". */
-  readonly was?: string
+  readonly processSummary?: string
   /** A suffix for the message that explains why the stack could not be captured. */
-  readonly missed?: string
+  readonly missingStackReason?: string
 }
 
 /**
  * The hooks that several features need. Each is called for all features, in the order of the list
- * in src/features/in-parent.ts. What only one feature needs is a collaborator: see `ServerFeatures`.
+ * in src/features/in-parent.ts. What only one feature needs is a collaborator: see
+ * `ServerFeatures`.
  */
-export interface ParentFeature extends KidPartFactory {
+export interface ParentFeature extends KidResourceFactory {
   /** Validates the options, at startup and on each reload. Returns warnings. @throws UsageError */
-  check?(options: Options): readonly LogMessage[]
+  checkOptions?(options: Options): readonly LogMessage[]
   /**
    * Opens the feature's resources, or takes them from the handover, before the first kid is
    * spawned. A rejection fails the start.
    */
   open?(handover: Handover | undefined): Promise<void>
   /** Called just before the first kids are spawned. */
-  begin?(): void
+  beforeFirstSpawn?(): void
   /** Called when the first kids are up. */
-  ready?(): void
+  onReady?(): void
   /** Called when a kid has exited, before its lost connections are reported. */
-  ended?(kid: KidNumber, end: KidExit): void
+  onKidExit?(kid: KidNumber, end: KidExit): void
   /** Receives each notification of the core. Some are sent for every connection. */
   onEvent?(event: ReportedEffect): void
   /** Called once a second. */
@@ -106,22 +107,25 @@ export interface ParentFeature extends KidPartFactory {
   /** What a kid is doing, if known. Used to explain a kill, a death or a blocked kid. */
   getKidActivity?(kid: KidNumber): KidActivity | undefined
   /** Runs before a reload or an upgrade, which waits for the returned promise. */
-  prepare?(change: 'reload' | 'upgrade', options: Options): Promise<void> | undefined
+  prepareChange?(change: 'reload' | 'upgrade', options: Options): Promise<void> | undefined
   /** Called when a reload has finished or was abandoned. */
-  reloaded?(hasSucceeded: boolean): void
+  onReloadEnded?(hasSucceeded: boolean): void
   /** Called when all kids have exited. Never rejects, and takes at most a second. */
   close?(): void | Promise<void>
 }
 
-/** The hooks that only notify a feature. An exception in one is logged, and serving goes on. */
+/**
+ * The hooks that only notify a feature. An exception in one is logged, and serving goes on. Each
+ * comes with the name that the log line has always had for it.
+ */
 export const notificationHooks = [
-  'ready',
-  'ended',
-  'onEvent',
-  'onTick',
-  'getKidActivity',
-  'reloaded',
-] as const satisfies readonly (keyof ParentFeature)[]
+  ['onReady', 'ready'],
+  ['onKidExit', 'ended'],
+  ['onEvent', 'onEvent'],
+  ['onTick', 'onTick'],
+  ['getKidActivity', 'getKidActivity'],
+  ['onReloadEnded', 'reloaded'],
+] as const satisfies readonly (readonly [keyof ParentFeature, string])[]
 
 /** A server's features: their hooks, and the collaborators that the base server calls by name. */
 export interface ServerFeatures {
@@ -134,7 +138,7 @@ export interface ServerFeatures {
   readonly socketActivation?: SocketActivation
   readonly memory?: MemoryLimits
   readonly listenerGuard?: ListenerWatcher
-  readonly programs?: ProgramSupport
+  readonly apps?: AppSupport
   readonly processActivity?: ProcessActivitySampler
   readonly timings?: StepObserver
   readonly accessLog?: ReopenableLog | undefined
@@ -148,7 +152,7 @@ export interface SocketActivation {
   /**
    * Turns the inherited sockets of these addresses into listeners. @throws ListenError, UsageError
    */
-  adopt(addresses: readonly ActivatedAddress[]): AdoptedListeners
+  adoptSockets(addresses: readonly ActivatedAddress[]): AdoptedListeners
 }
 
 /** Implemented in features/memory. */
@@ -163,16 +167,16 @@ export interface MemoryLimits {
 
 /** Implemented in features/listeners/guard. */
 export interface ListenerWatcher {
-  /** Called when a program has opened or reopened a listener. */
+  /** Called when an app has opened or reopened a listener. */
   watchListener(number: ListenerNumber, listener: Listener): void
 }
 
 /** Implemented in features/apps. */
-export interface ProgramSupport {
+export interface AppSupport {
   /** Returns a launcher if a node:cluster primary spawns this kid instead of the parent. */
-  launcherFor(kid: KidSpec): Launcher | undefined
+  launcherFor(kid: KidSpec): KidLauncher | undefined
   onKidSpawned(kid: KidNumber, pid: number): void
-  /** The error of a program's failed `listen()`, which explains why no kid could start. */
+  /** The error of an app's failed `listen()`, which explains why no kid could start. */
   readonly listenError: Error | undefined
 }
 
@@ -189,20 +193,20 @@ export interface StepObserver {
 }
 
 /** The count of a log's lost lines, which survives an upgrade. */
-export interface LossCounter {
+export interface LostLineCounter {
   /** How many lines were dropped. */
-  readonly dropped: number
+  readonly droppedLines: number
   /** Counts lines that the old parent has lost. They are reported after the next write. */
-  addLosses(lines: number, cause: string): void
+  addLostLines(lines: number, cause: string): void
   /** Passes all unreported losses to `send`, now and later. Those that it refuses stay here. */
-  forwardLosses(send: (lines: number, cause: string) => boolean): void
+  forwardLostLines(send: (lines: number, cause: string) => boolean): void
 }
 
 /** Implemented in features/access-log. */
 export interface ReopenableLog {
   /** Reopens the file after a rotation. */
   reopen(): void
-  readonly losses: LossCounter
+  readonly lostLines: LostLineCounter
 }
 
 /** Implemented in features/messages. `Preforker` documents the members. */

@@ -2,34 +2,34 @@
 
 import { SystemError } from '../../common/errors.js'
 import {
-  closeAccepted,
+  closeAcceptedSocket,
   read,
   shouldRetryRead,
   shutdownWrite,
   write,
 } from '../../system/descriptors.js'
 import { descriptorLimit } from '../../system/processes/descriptor-limits.js'
-import { Watch } from '../../system/watch.js'
+import { FdWatcher } from '../../system/watch.js'
 import { chooseShedReply, maxFirstBytes } from './shed-reply.js'
 
 /** The same two limits as for lingering close in kids. The timeout counts from accept(). */
 const lingerTimeoutMs = 2_000
 const maxLingerBytes = 16 * 1024 * 1024
 /** Beyond this many connections, the oldest is closed. */
-const maxLingering = 512
+const maxLingeringConnections = 512
 /** Leave most of the parent's file descriptors for its kids. */
 const maxShareOfDescriptors = 1 / 8
 
 const discardBuffer = Buffer.allocUnsafe(65_536)
 
-interface Connection {
+interface LingeringConnection {
   readonly fd: number
   readonly overloadReply: string
   readonly deadline: number
   /** The client's first bytes; undefined once the reply has been sent. */
   firstBytes: string | undefined
   bytesRead: number
-  watch: Watch | undefined
+  watch: FdWatcher | undefined
 }
 
 /**
@@ -38,12 +38,12 @@ interface Connection {
  */
 export class LingeringClose {
   /** All have the same timeout, so the first one expires next, and a single timer is enough. */
-  readonly #connections = new Set<Connection>()
-  #timer: NodeJS.Timeout | undefined
+  readonly #connections = new Set<LingeringConnection>()
+  #expiryTimer: NodeJS.Timeout | undefined
 
   /** Takes over a connection that was just accepted. */
   add(fd: number, overloadReply: string): void {
-    const connection: Connection = {
+    const connection: LingeringConnection = {
       fd,
       overloadReply,
       deadline: performance.now() + lingerTimeoutMs,
@@ -51,28 +51,28 @@ export class LingeringClose {
       bytesRead: 0,
       watch: undefined,
     }
-    if (!readAndReply(connection) || !this.#watch(connection)) {
-      this.#close(connection)
+    if (!readAndReply(connection) || !this.#watchConnection(connection)) {
+      this.#closeConnection(connection)
       return
     }
     this.#connections.add(connection)
-    this.#timer ??= setTimeout(() => this.#closeExpiredConnections(), lingerTimeoutMs).unref()
-    const limit = Math.min(maxLingering, maxShareOfDescriptors * descriptorLimit())
+    this.#expiryTimer ??= setTimeout(() => this.#closeExpiredConnections(), lingerTimeoutMs).unref()
+    const limit = Math.min(maxLingeringConnections, maxShareOfDescriptors * descriptorLimit())
     const [oldest] = this.#connections
     if (oldest !== undefined && this.#connections.size > limit) this.#closeEarly(oldest)
   }
 
   closeAll(): void {
     for (const connection of this.#connections) this.#closeEarly(connection)
-    clearTimeout(this.#timer)
-    this.#timer = undefined
+    clearTimeout(this.#expiryTimer)
+    this.#expiryTimer = undefined
   }
 
   /** Returns false if the system cannot add another watch. */
-  #watch(connection: Connection): boolean {
+  #watchConnection(connection: LingeringConnection): boolean {
     try {
-      connection.watch = new Watch(connection.fd, (status) => {
-        if (status < 0 || !readAndReply(connection)) this.#close(connection)
+      connection.watch = new FdWatcher(connection.fd, (status) => {
+        if (status < 0 || !readAndReply(connection)) this.#closeConnection(connection)
       })
       connection.watch.unref().start()
       return true
@@ -83,11 +83,11 @@ export class LingeringClose {
   }
 
   #closeExpiredConnections(): void {
-    this.#timer = undefined
+    this.#expiryTimer = undefined
     const now = performance.now()
     for (const connection of this.#connections) {
       if (connection.deadline > now) {
-        this.#timer = setTimeout(
+        this.#expiryTimer = setTimeout(
           () => this.#closeExpiredConnections(),
           connection.deadline - now,
         ).unref()
@@ -98,20 +98,20 @@ export class LingeringClose {
   }
 
   /** Reads once more before closing, because the request may have arrived since the last poll. */
-  #closeEarly(connection: Connection): void {
+  #closeEarly(connection: LingeringConnection): void {
     readAndReply(connection)
-    this.#close(connection)
+    this.#closeConnection(connection)
   }
 
-  #close(connection: Connection): void {
+  #closeConnection(connection: LingeringConnection): void {
     this.#connections.delete(connection)
     connection.watch?.close()
-    closeAccepted(connection.fd)
+    closeAcceptedSocket(connection.fd)
   }
 }
 
 /** Reads once, and sends the reply if it is due. Returns whether to wait for more. Never blocks. */
-function readAndReply(connection: Connection): boolean {
+function readAndReply(connection: LingeringConnection): boolean {
   const { fd, overloadReply, firstBytes } = connection
   const result = read(fd, discardBuffer)
   const length = Math.max(0, result)

@@ -1,8 +1,8 @@
 /** What features may read from the running parent, and what they may ask it to do. */
 
 import type { Event } from '../../core/events.js'
-import type { KidNumber, ListenerNumber } from '../../core/numbers.js'
-import type { StateView } from '../../core/view.js'
+import type { KidNumber, ListenerNumber } from '../../core/id-types.js'
+import type { StateView } from '../../core/state-view.js'
 import type { Options } from '../../options/registry.js'
 import type { HeapCommand } from '../../protocol/commands.js'
 import type { Listener } from '../../system/sockets/listeners.js'
@@ -24,7 +24,7 @@ export type FeatureEvent = Extract<
       | 'traffic'
       | 'responses'
       | 'fork'
-      | 'programReady'
+      | 'appReady'
       | 'workerExit'
   }
 >
@@ -34,18 +34,18 @@ export interface ParentView {
   readonly state: StateView
   readonly listeners: readonly Listener[]
   readonly options: Options
-  optionsOf(generation: number): Options
+  optionsOfGeneration(generation: number): Options
   pidOf(kid: KidNumber): number | undefined
   processOf(kid: KidNumber): Pick<KidProcess, 'pid' | 'spawnedAt' | 'output'> | undefined
   getKidActivity(kid: KidNumber): KidActivity
-  depths(): number[]
+  backlogLengths(): number[]
 
   dispatch(event: FeatureEvent): void
-  notify(command: HeapCommand, kid: KidNumber): void
-  probeKids(): Promise<void>
-  signal(kid: KidNumber, signal: NodeJS.Signals): boolean
-  kill(kid: KidNumber): void
-  shed(listener: ListenerNumber): number
+  sendCommand(command: HeapCommand, kid: KidNumber): void
+  pingSilentKids(): Promise<void>
+  signalKid(kid: KidNumber, signal: NodeJS.Signals): boolean
+  killKid(kid: KidNumber): void
+  shedConnections(listener: ListenerNumber): number
   addListener(listener: Listener, replaces?: ListenerNumber): ListenerNumber
   setKidListening(kid: KidNumber, listener: ListenerNumber, on: boolean): void
   whileUnwatched(listener: ListenerNumber, callback: () => void): void

@@ -1,28 +1,28 @@
 /** The parent: connects the accept loop with the server's options, releases and features. */
 
 import type { CanaryCheck, Event } from '../../core/events.js'
+import type { KidNumber, ListenerNumber } from '../../core/id-types.js'
 import { maxShedPerTurn } from '../../core/listeners/overload.js'
-import type { KidNumber, ListenerNumber } from '../../core/numbers.js'
 import { isFrozenUntilReload } from '../../core/pool/freeze.js'
 import type { Options } from '../../options/registry.js'
-import { usesOwnKid } from '../../options/serves.js'
+import { usesBuiltinKid } from '../../options/serve-target.js'
 import { formatCommand, type HeapCommand } from '../../protocol/commands.js'
 import { closeKidFiles, type KidFiles, openKidFiles } from '../../system/processes/kid-files.js'
 import { releaseFreeMemory } from '../../system/processes/own-memory.js'
 import type { Listener } from '../../system/sockets/listeners.js'
 import { readTimeScale } from '../../system/time-scale.js'
 import type { KidProcess } from '../kids/kid-process.js'
-import type { KidNumbers } from '../kids/spawn/kid-spec.js'
+import type { KidIdentifiers } from '../kids/spawn/kid-spec.js'
 import type { Release } from '../kids/spawn/release.js'
 import { AcceptLoop } from './accept-loop.js'
 import type { KidActivity, ServerFeatures } from './features.js'
-import { probeKids } from './liveness.js'
+import { pingSilentKids } from './liveness.js'
 import type { ParentEvents } from './parent-events.js'
+import { createSystemIo, type SpawnRequest } from './parent-io.js'
 import type { ParentView } from './parent-view.js'
 import { createPauseDetector } from './pauses.js'
 import type { Releases } from './releases.js'
 import { buildCoreSettings } from './settings.js'
-import { realWorld, type SpawnRequest } from './world.js'
 
 /**
  * How often the parent polls its listeners and the memory of kids, for which there are no events.
@@ -55,11 +55,11 @@ export class Parent extends AcceptLoop implements ParentView {
     features: ServerFeatures,
     firstKid?: number,
   ) {
-    const settings = buildCoreSettings(releases.of(1).options, listeners, readTimeScale())
+    const settings = buildCoreSettings(releases.releaseOf(1).options, listeners, readTimeScale())
     // The old parent waits for the result of an upgrade, and keeps serving if it fails.
     if (firstKid !== undefined) settings.retriesStart = false
-    super(realWorld(), settings, listeners, on, firstKid ?? 1)
-    this.files = openKidFiles({ withCodeCache: releases.of(1).serves.kind === 'app' })
+    super(createSystemIo(), settings, listeners, on, firstKid ?? 1)
+    this.files = openKidFiles({ withCodeCache: releases.releaseOf(1).serves.kind === 'app' })
     this.#callbacks = on
     this.releases = releases
     this.#features = features
@@ -79,7 +79,7 @@ export class Parent extends AcceptLoop implements ParentView {
    */
   reload(release: Release, check?: CanaryCheck): void {
     const settings = buildCoreSettings(release.options, this.listeners, readTimeScale())
-    this.releases.prune(this.state)
+    this.releases.pruneGenerations(this.state)
     // Add the release before the step that spawns kids. If the core refuses the reload, it stays
     // unused.
     this.releases.add(this.state, release)
@@ -93,17 +93,17 @@ export class Parent extends AcceptLoop implements ParentView {
   rejectRelease(generation: number, failedAt?: 'start'): void {
     this.releases.markFailed(this.state, generation)
     if (generation !== this.state.generations.current) {
-      this.rejectDirectory(this.releases.of(generation).directory, failedAt)
+      this.rejectReleaseDirectory(this.releases.releaseOf(generation).directory, failedAt)
     }
   }
 
   /**
-   * Marks the code in a directory as failed. Freezes the pool if new kids would load that code. Code
-   * that only failed to start may be good, but that does not overrule an earlier verdict.
+   * Marks the code in a directory as failed. Freezes the pool if new kids would load that code.
+   * Code that only failed to start may be good, but that does not overrule an earlier verdict.
    */
-  rejectDirectory(directory: string, failedAt?: 'start'): void {
+  rejectReleaseDirectory(directory: string, failedAt?: 'start'): void {
     const thawsOnStart = failedAt === 'start' && !isFrozenUntilReload(this.state)
-    if (this.releases.reject(this.state, directory, thawsOnStart))
+    if (this.releases.recordRejection(this.state, directory, thawsOnStart))
       this.dispatch({ type: 'freeze', thawsOnStart })
   }
 
@@ -111,21 +111,25 @@ export class Parent extends AcceptLoop implements ParentView {
    * Sends a command (see commands.ts) to all of our own kids, or to `only`. In a stop, call this
    * before the `stop` event.
    */
-  notify(type: 'interrupt' | 'closing' | 'hurry' | HeapCommand, only?: KidNumber): void {
+  sendCommand(type: 'interrupt' | 'closing' | 'hurry' | HeapCommand, only?: KidNumber): void {
     const line = formatCommand({ type })
     for (const { number, generation } of this.state.kids.values()) {
-      if (!usesOwnKid(this.optionsOf(generation).serves) || (only ?? number) !== number) continue
+      if (
+        !usesBuiltinKid(this.optionsOfGeneration(generation).serves) ||
+        (only ?? number) !== number
+      )
+        continue
       this.actions.processOf(number)?.pipes?.send(line)
     }
   }
 
   /** Pings the kids now, to find out which are blocked: see liveness.ts. */
-  probeKids(): Promise<void> {
-    return probeKids(this, this.actions)
+  pingSilentKids(): Promise<void> {
+    return pingSilentKids(this, this.actions)
   }
 
   /** Sends a signal to a kid. Returns false if its process is gone. */
-  signal(kid: KidNumber, signal: NodeJS.Signals): boolean {
+  signalKid(kid: KidNumber, signal: NodeJS.Signals): boolean {
     const process = this.actions.processOf(kid)
     if (process === undefined || !this.state.kids.has(kid)) return false
     process.signal(signal)
@@ -136,17 +140,17 @@ export class Parent extends AcceptLoop implements ParentView {
    * Sheds a batch of a listener's waiting connections, small enough not to block the event loop.
    * Returns how many were closed.
    */
-  shed(listener: ListenerNumber): number {
+  shedConnections(listener: ListenerNumber): number {
     const before = this.state.counters.shed
-    const depth = this.depths()[listener] ?? 0
+    const depth = this.backlogLengths()[listener] ?? 0
     if (depth > 0) {
-      this.dispatch({ type: 'turnAway', listener, count: Math.min(depth, maxShedPerTurn) })
+      this.dispatch({ type: 'shedConnections', listener, count: Math.min(depth, maxShedPerTurn) })
     }
     return this.state.counters.shed - before
   }
 
   /**
-   * Registers a listener that a program has opened or reopened, and returns its number. It may take
+   * Registers a listener that an app has opened or reopened, and returns its number. It may take
    * the number of a closed listener (`replaces`).
    */
   addListener(listener: Listener, replaces?: ListenerNumber): ListenerNumber {
@@ -160,23 +164,23 @@ export class Parent extends AcceptLoop implements ParentView {
   }
 
   /**
-   * Shuts the listeners that no program serves. They had to stay open while the old parent was
+   * Shuts the listeners that no app serves. They had to stay open while the old parent was
    * using them.
    */
   shutUnservedListeners(): void {
     for (const { number, open } of this.state.listeners) {
-      if (!open) this.actions.perform({ type: 'shutListener', listener: number })
+      if (!open) this.actions.performEffect({ type: 'shutListener', listener: number })
     }
   }
 
-  /** Records that a kid's program has started or stopped serving a listener. */
+  /** Records that a kid's app has started or stopped serving a listener. */
   setKidListening(kid: KidNumber, listener: ListenerNumber, on: boolean): void {
     this.dispatch({ type: 'listens', kid, listener, on })
   }
 
   /** The options in effect: those of the current generation. */
   get options(): Options {
-    return this.optionsOf(this.state.generations.current)
+    return this.optionsOfGeneration(this.state.generations.current)
   }
 
   /** The pid of a kid, if it has a process. */
@@ -191,7 +195,7 @@ export class Parent extends AcceptLoop implements ParentView {
 
   /** See `Actions.whileUnwatched`. */
   whileUnwatched(listener: ListenerNumber, callback: () => void): void {
-    this.actions.whileUnwatched(listener, callback)
+    this.actions.withListenerUnwatched(listener, callback)
   }
 
   /** What the features know about a kid's current work. */
@@ -199,20 +203,20 @@ export class Parent extends AcceptLoop implements ParentView {
     return Object.assign({}, ...this.#features.hooks.map((each) => each.getKidActivity?.(kid)))
   }
 
-  prepareSpawn(numbers: KidNumbers): SpawnRequest {
-    const release = this.releases.forKid(this.state, numbers)
+  prepareSpawn(identifiers: KidIdentifiers): SpawnRequest {
+    const release = this.releases.releaseForKid(this.state, identifiers)
     const { options } = release
-    const kid = { options, release, listeners: this.listeners, files: this.files, numbers }
-    const { hooks, programs } = this.#features
-    return { kid, factories: hooks, launcher: programs?.launcherFor(kid) }
+    const kid = { options, release, listeners: this.listeners, files: this.files, identifiers }
+    const { hooks, apps } = this.#features
+    return { kid, resourceFactories: hooks, launcher: apps?.launcherFor(kid) }
   }
 
   override beforeKill(kid: KidNumber): void {
     this.#features.processActivity?.sampleKid(kid)
   }
 
-  isDebugged(generation: number): boolean {
-    return this.optionsOf(generation).inspectKids !== undefined
+  mayBeInDebugger(generation: number): boolean {
+    return this.optionsOfGeneration(generation).inspectKids !== undefined
   }
 
   get overloadReply(): string | undefined {
@@ -227,28 +231,28 @@ export class Parent extends AcceptLoop implements ParentView {
     if (now < this.#nextMemoryCheckAt) return
     const memory = this.#features.memory?.readMemory()
     // Until the first kid is up, the size of a kid is unknown. So check again in every turn.
-    this.#nextMemoryCheckAt = memory?.kidAverage === 0 ? now : now + tickIntervalMs
+    this.#nextMemoryCheckAt = memory?.kidAverageBytes === 0 ? now : now + tickIntervalMs
     this.dispatch({ type: 'memory', memory })
   }
 
   /** The options of a generation. */
-  optionsOf(generation: number): Options {
-    return this.releases.of(generation).options
+  optionsOfGeneration(generation: number): Options {
+    return this.releases.releaseOf(generation).options
   }
 
   override tick(): void {
     super.tick()
-    this.releases.logMovedLink(this.state)
+    this.releases.logMovedSymlink(this.state)
     for (const feature of this.#features.hooks) feature.onTick?.()
     releaseFreeMemory()
     const pause = this.#detectPause()
-    if (pause !== undefined) this.#callbacks.paused(pause)
+    if (pause !== undefined) this.#callbacks.onResumedFromPause(pause)
   }
 
   protected override end(): void {
     super.end()
     clearInterval(this.#tickTimer)
-    this.actions.lingering.closeAll()
+    this.actions.lingeringClose.closeAll()
     closeKidFiles(this.files)
   }
 }

@@ -8,12 +8,12 @@ const minPauseMs = 1_000
 /** A period in which the parent did not serve its kids. */
 export interface Pause {
   /** The length of the pause, in milliseconds. */
-  readonly lasted: number
+  readonly durationMs: number
   /**
    * Whether the process was using the CPU, which means that other code in it blocked the event
    * loop.
    */
-  readonly ran: boolean
+  readonly wasUsingCpu: boolean
 }
 
 /**
@@ -26,7 +26,9 @@ export function createPauseDetector(intervalMs: number, timeScale: number, initi
     const pauseMs = clocks.now - before.now - intervalMs
     const wasRunning = clocks.cpu - before.cpu > pauseMs / 2
     before = clocks
-    return pauseMs < minPauseMs * timeScale ? undefined : { lasted: pauseMs, ran: wasRunning }
+    return pauseMs < minPauseMs * timeScale
+      ? undefined
+      : { durationMs: pauseMs, wasUsingCpu: wasRunning }
   }
 }
 

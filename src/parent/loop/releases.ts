@@ -4,15 +4,15 @@
  */
 
 import { existsSync } from 'node:fs'
-import { resolveDirectories } from '../../common/directory.js'
+import { resolveDirectorySymlinks } from '../../common/directory.js'
 import { InternalError, UsageError } from '../../common/errors.js'
 import type { LogEvent } from '../../common/log-events.js'
 import { isExiting } from '../../core/kids/kid-states.js'
 import { isFrozen } from '../../core/pool/freeze.js'
-import { keepsIndexZero } from '../../core/pool/pool.js'
-import { poolRollout } from '../../core/rollout/rollout-record.js'
+import { mustKeepFirstIndex } from '../../core/pool/pool.js'
+import { rolloutChangingPool } from '../../core/rollout/rollout-record.js'
 import type { State } from '../../core/state.js'
-import type { KidNumbers } from '../kids/spawn/kid-spec.js'
+import type { KidIdentifiers } from '../kids/spawn/kid-spec.js'
 import { pinRelease, type Release } from '../kids/spawn/release.js'
 
 /** The releases of a server, each identified by its directory with symlinks resolved. */
@@ -31,20 +31,20 @@ export interface ReleaseStatus {
   readonly thawsOnStart: boolean
 }
 
-interface Generation {
+interface GenerationRelease {
   release: Release
   /** The last release that had been fully and successfully deployed when this generation began. */
   readonly previous: Release | undefined
   /** The directory of the last reload that failed to replace this generation. */
   rejected?: string
   /** Where the symlink pointed when a rollback began this generation. */
-  readonly rolledBack: string | undefined
+  readonly symlinkTargetAtRollback: string | undefined
   /** The last symlink target that was logged. */
-  logged?: string
+  lastLoggedTarget?: string
 }
 
 export class Releases {
-  readonly #generations = new Map<number, Generation>()
+  readonly #generations = new Map<number, GenerationRelease>()
   /** Releases that no rollback may restore. */
   readonly #failedReleases = new WeakSet<Release>()
   readonly #log: (event: LogEvent, message: string) => void
@@ -54,12 +54,12 @@ export class Releases {
     this.#generations.set(1, {
       release: first,
       previous: undefined,
-      rolledBack: undefined,
+      symlinkTargetAtRollback: undefined,
     })
   }
 
   /** The release of a generation. */
-  of(generation: number): Release {
+  releaseOf(generation: number): Release {
     return this.#getGeneration(generation).release
   }
 
@@ -67,18 +67,18 @@ export class Releases {
   add(state: State, release: Release): void {
     const { generations } = state
     const { release: serving, previous } = this.#getGeneration(generations.current)
-    const isGood = poolRollout(state) === undefined && !this.#failedReleases.has(serving)
+    const isGood = rolloutChangingPool(state) === undefined && !this.#failedReleases.has(serving)
     this.#generations.set(generations.last + 1, {
       release,
       previous: isGood ? serving : (previous ?? serving),
-      rolledBack: nextDirectory(release),
+      symlinkTargetAtRollback: newSymlinkTarget(release),
     })
   }
 
   /** Removes the old generations that have no kids left. */
-  prune(state: State): void {
+  pruneGenerations(state: State): void {
     const { generations, kids } = state
-    if (poolRollout(state) !== undefined) return
+    if (rolloutChangingPool(state) !== undefined) return
     const liveGenerations = new Set([...kids.values()].map(({ generation }) => generation))
     const finishedGenerations = [...this.#generations.keys()].filter(
       (generation) => generation !== generations.current && !liveGenerations.has(generation),
@@ -89,34 +89,38 @@ export class Releases {
   /**
    * The release for a new kid. If the generation must follow its symlink, it is re-pinned first.
    */
-  forKid(state: State, { number, generation }: KidNumbers): Release {
+  releaseForKid(state: State, { number, generation }: KidIdentifiers): Release {
     const entry = this.#getGeneration(generation)
     const { release } = entry
-    const reason = unpinnedReason(release) ?? emptyPoolFollowReason(state, entry, number)
-    if (reason !== undefined && release.paths.hasMovedLink()) {
+    const reason = reasonToFollowSymlink(release) ?? emptyPoolUnpinReason(state, entry, number)
+    if (reason !== undefined && release.pinnedPaths.hasMovedSymlink()) {
       entry.release = pinRelease(release.options, release)
       this.#log(
         'release.link_followed',
-        `generation ${generation} follows ${release.link} to ${entry.release.directory}: ${reason}`,
+        `generation ${generation} follows ${release.symlinkPath} to ${entry.release.directory}: ${reason}`,
       )
     }
-    this.logMovedLink(state)
+    this.logMovedSymlink(state)
     return entry.release
   }
 
   /** Logs once that the symlink points to a release that no reload has tried yet. */
-  logMovedLink(state: State): void {
+  logMovedSymlink(state: State): void {
     const { generations } = state
     const entry = this.#getGeneration(generations.current)
-    const { release, logged, rejected, rolledBack } = entry
-    if (poolRollout(state) !== undefined || release.options.pinRelease === 'off') return
-    const next = nextDirectory(release)
+    const { release, lastLoggedTarget, rejected, symlinkTargetAtRollback } = entry
+    if (rolloutChangingPool(state) !== undefined || release.options.pinRelease === 'off') return
+    const next = newSymlinkTarget(release)
     const newestDirectory = this.#generations.get(generations.last)?.release.directory
-    if (next === undefined || [logged, rejected, rolledBack, newestDirectory].includes(next)) return
-    entry.logged = next
+    if (
+      next === undefined ||
+      [lastLoggedTarget, rejected, symlinkTargetAtRollback, newestDirectory].includes(next)
+    )
+      return
+    entry.lastLoggedTarget = next
     this.#log(
       'release.link_changed',
-      `${release.link} now points to ${next}: a reload will deploy it, until then kids start from ${release.directory}`,
+      `${release.symlinkPath} now points to ${next}: a reload will deploy it, until then kids start from ${release.directory}`,
     )
   }
 
@@ -124,11 +128,11 @@ export class Releases {
    * Records that a reload of `directory` has failed. Returns whether the next kid would load that
    * code anyway, as after an in-place deploy.
    */
-  reject({ generations, kids }: State, directory: string, thawsOnStart = false): boolean {
+  recordRejection({ generations, kids }: State, directory: string, thawsOnStart = false): boolean {
     const entry = this.#getGeneration(generations.current)
     const { release } = entry
     entry.rejected = directory
-    const followedDirectory = unpinnedReason(release) && nextDirectory(release)
+    const followedDirectory = reasonToFollowSymlink(release) && newSymlinkTarget(release)
     if ((followedDirectory ?? release.directory) !== directory) return false
     if ([...kids.values()].some(({ stage }) => stage === 'up')) {
       this.#log(
@@ -146,7 +150,7 @@ export class Releases {
 
   /** Marks a generation's release as failed, so that no rollback returns to it. */
   markFailed({ generations }: State, generation: number): void {
-    const failed = this.of(generation)
+    const failed = this.releaseOf(generation)
     const { previous } = this.#getGeneration(generations.current)
     // A rollback that failed to start may be retried: its database may just have been down.
     if (failed === previous) return
@@ -177,7 +181,7 @@ export class Releases {
 
   status(state: State): ReleaseStatus {
     const { release, previous, rejected } = this.#getGeneration(state.generations.current)
-    const next = nextDirectory(release)
+    const next = newSymlinkTarget(release)
     const hasPrevious =
       previous !== undefined && previous !== release && !this.#failedReleases.has(previous)
     return {
@@ -190,7 +194,7 @@ export class Releases {
     }
   }
 
-  #getGeneration(generation: number): Generation {
+  #getGeneration(generation: number): GenerationRelease {
     const entry = this.#generations.get(generation)
     if (entry === undefined) throw new InternalError(`no release for generation ${generation}`)
     return entry
@@ -215,12 +219,17 @@ export function assertRestorable(release: Release): void {
   if (reason !== undefined) throw rollbackError(reason)
 }
 
-function unrestorableReason({ directory, link, options, paths }: Release): string | undefined {
-  if (!existsSync(directory) || paths.hasDeletedTarget()) {
+function unrestorableReason({
+  directory,
+  symlinkPath,
+  options,
+  pinnedPaths,
+}: Release): string | undefined {
+  if (!existsSync(directory) || pinnedPaths.hasDeletedTarget()) {
     return `the previous release, ${directory}, has been deleted`
   }
-  const followsLink = options.pinRelease === 'off' && paths.hasMovedLink()
-  return followsLink ? `with pinRelease off, kids always follow ${link}` : undefined
+  const followsLink = options.pinRelease === 'off' && pinnedPaths.hasMovedSymlink()
+  return followsLink ? `with pinRelease off, kids always follow ${symlinkPath}` : undefined
 }
 
 function rollbackError(reason: string): UsageError {
@@ -228,32 +237,32 @@ function rollbackError(reason: string): UsageError {
 }
 
 /** The directory that a release's symlink points to now, if that has changed. */
-export function nextDirectory({ link, directory }: Release): string | undefined {
-  if (link === directory) return undefined
-  const now = resolveDirectories(link)
+export function newSymlinkTarget({ symlinkPath, directory }: Release): string | undefined {
+  if (symlinkPath === directory) return undefined
+  const now = resolveDirectorySymlinks(symlinkPath)
   // A dangling symlink is ignored.
   return now === directory || !existsSync(now) ? undefined : now
 }
 
 /** Why kids must follow the symlink; undefined if they stay pinned to their release. */
-function unpinnedReason({ options, paths, directory }: Release): string | undefined {
+function reasonToFollowSymlink({ options, pinnedPaths, directory }: Release): string | undefined {
   if (options.pinRelease === 'off') return 'pinRelease is off'
-  return paths.hasDeletedTarget() ? `${directory} has been deleted` : undefined
+  return pinnedPaths.hasDeletedTarget() ? `${directory} has been deleted` : undefined
 }
 
 /**
  * An empty on-demand pool cannot mix releases, so it may follow the symlink, unless that leads to a
  * failed release or undoes a rollback.
  */
-function emptyPoolFollowReason(
+function emptyPoolUnpinReason(
   { rollout, settings, kids }: State,
-  { release, rejected, rolledBack }: Generation,
+  { release, rejected, symlinkTargetAtRollback }: GenerationRelease,
   newKid: number,
 ): string | undefined {
-  if (keepsIndexZero(settings) || rollout !== undefined) return undefined
+  if (mustKeepFirstIndex(settings) || rollout !== undefined) return undefined
   if ([...kids.values()].some((kid) => kid.number !== newKid && !isExiting(kid))) return undefined
-  const next = nextDirectory(release)
-  return next === undefined || next === rejected || next === rolledBack
+  const next = newSymlinkTarget(release)
+  return next === undefined || next === rejected || next === symlinkTargetAtRollback
     ? undefined
     : 'no kid was left'
 }

@@ -6,7 +6,7 @@
 import { retryAfterSeconds } from '../../protocol/retry-after.js'
 
 /** The text to send, which may be empty; undefined if more data from the client is needed. */
-export type Reply = string | undefined
+export type ShedReplyText = string | undefined
 
 /** A longer request line is assumed to be HTTP without waiting for its end. */
 const maxRequestLineBytes = 1_024
@@ -24,17 +24,17 @@ const scgiFirstHeader = 'CONTENT_LENGTH\0'
 /**
  * `received` is what the client has sent so far, in latin1. With 'http' the reply waits for the
  * request, for two reasons. Clients treat a response before their request as a protocol error. And
- * the parent does not know a program's protocol: an https.createServer listener looks like any
+ * the parent does not know an app's protocol: an https.createServer listener looks like any
  * other, and plain text would look like a broken certificate setup.
  */
-export function chooseShedReply(overloadReply: string, receivedText: string): Reply {
+export function chooseShedReply(overloadReply: string, receivedText: string): ShedReplyText {
   if (overloadReply !== 'http') return overloadReply
   const request = skipProxyHeader(receivedText)?.slice(0, maxRequestLineBytes)
   const reply = request === undefined ? undefined : replyToRequest(request)
   return reply ?? (receivedText.length >= maxFirstBytes ? '' : undefined)
 }
 
-function replyToRequest(request: string): Reply {
+function replyToRequest(request: string): ShedReplyText {
   const [, headers] = /^\d{1,9}:(.*)/s.exec(request) ?? []
   if (headers !== undefined) {
     if (headers.startsWith(scgiFirstHeader)) return scgiReply

@@ -1,7 +1,7 @@
 /** Load shedding: accepts connections only to close them, because no kid can serve them. */
 
 import { canRetryAccept } from '../../core/listeners/accept-errors.js'
-import { accept, closeAccepted, setNonBlocking } from '../../system/descriptors.js'
+import { accept, closeAcceptedSocket, setNonBlocking } from '../../system/descriptors.js'
 import { errnoName } from '../../system/errno.js'
 import type { Listener } from '../../system/sockets/listeners.js'
 import type { LingeringClose } from './lingering-close.js'
@@ -15,18 +15,22 @@ export interface ShedResult {
 /** The reply for shed connections, and the object that sends it. */
 export interface ShedReply {
   readonly overloadReply: string
-  readonly lingering: LingeringClose
+  readonly lingeringClose: LingeringClose
 }
 
 /** Sheds at most `count` connections of a listener. Never blocks. */
-export function shed(listener: Listener, count: number, reply: ShedReply | undefined): ShedResult {
+export function shedConnections(
+  listener: Listener,
+  count: number,
+  reply: ShedReply | undefined,
+): ShedResult {
   // A kid may have cleared O_NONBLOCK, and accept() would then block the parent.
   setNonBlocking(listener.fd, true)
   for (let shedCount = 0; shedCount < count; shedCount++) {
     const fd = accept(listener.fd)
     if (fd >= 0) {
-      if (reply === undefined) closeAccepted(fd)
-      else reply.lingering.add(fd, reply.overloadReply)
+      if (reply === undefined) closeAcceptedSocket(fd)
+      else reply.lingeringClose.add(fd, reply.overloadReply)
       continue
     }
     const code = errnoName(fd)

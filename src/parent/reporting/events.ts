@@ -32,8 +32,8 @@ export interface PreforkerEvents {
    */
   skip: [{ kid: number; count: number }]
   /**
-   * The parent is killing a kid. `reason` is one of those in docs/protocol.md. `stack` shows where
-   * the kid is blocked, innermost frame first; it is empty if that is unknown.
+   * The parent is killing a kid. `reason` is one of those in docs/reference/protocol.md. `stack`
+   * shows where the kid is blocked, innermost frame first; it is empty if that is unknown.
    */
   kill: [{ kid: number; reason: string; detail: string; stack: readonly string[] }]
   /** A kid has exited with `code`, or was terminated by `signal`. */

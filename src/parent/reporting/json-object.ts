@@ -5,10 +5,10 @@ import { randomUUID } from 'node:crypto'
 export type JsonObject = Record<string, unknown>
 
 /** Recursive code, such as JSON.stringify, overflows the stack at a few thousand levels. */
-const maxDepth = 100
+const maxJsonDepth = 100
 
 /** The first alternative skips strings, so that digits inside them do not match. */
-const stringOrLongInteger = /"[^"\\]*(?:\\.[^"\\]*)*"|(?<=[:,[\s])(-?\d{16,40})(?![\d.eE])/g
+const stringOrLongIntegerPattern = /"[^"\\]*(?:\\.[^"\\]*)*"|(?<=[:,[\s])(-?\d{16,40})(?![\d.eE])/g
 /** Marks such an integer while it is a string. Node.js 20 gives a reviver no source text. */
 let integerMarker: string | undefined
 
@@ -39,7 +39,7 @@ export function parseJsonObject(
 
 function markLongIntegers(text: string): string {
   integerMarker ??= randomUUID()
-  return text.replace(stringOrLongInteger, (match, digits?: string) =>
+  return text.replace(stringOrLongIntegerPattern, (match, digits?: string) =>
     digits === undefined || Number.isSafeInteger(+digits) ? match : `"${integerMarker}${digits}"`,
   )
 }
@@ -51,7 +51,7 @@ function convertValue(value: unknown, mapText: (text: string) => string, depth: 
     return BigInt(value.slice(integerMarker.length))
   }
   if (typeof value !== 'object' || value === null) return value
-  if (depth === maxDepth) throw new RangeError('too deep')
+  if (depth === maxJsonDepth) throw new RangeError('too deep')
   if (Array.isArray(value)) return value.map((item) => convertValue(item, mapText, depth + 1))
   const object = value as JsonObject
   const keys = Object.keys(object)

@@ -11,11 +11,13 @@ import {
   writeSync,
 } from 'node:fs'
 import { fdPath } from '../../system/processes/proc.js'
-import type { LossCounter } from '../loop/features.js'
+import type { LostLineCounter } from '../loop/features.js'
 
 /** How many bytes may be buffered for a slow destination. Further lines are dropped and counted. */
-export const maxWaitingBytes = 8 * 1_048_576
-/** Each buffered text counts as at least this, or empty lines of raw output could take gigabytes. */
+export const maxBufferedBytes = 8 * 1_048_576
+/**
+ * Each buffered text counts as at least this, or empty lines of raw output could take gigabytes.
+ */
 const minChunkBytes = 64
 /** After EAGAIN from a full non-blocking pipe, the retry delay doubles from 1 ms up to this. */
 const maxRetryMs = 100
@@ -24,38 +26,38 @@ const stderrFd = 2
 const newline = 0x0a
 
 /** Called when writing works again, after `lines` lines were dropped because of `cause`. */
-export type OnLoss = (lines: number, cause: string) => void
+export type OnLinesLost = (lines: number, cause: string) => void
 
-/** Buffered text. If it is the report of a loss, `reportedLines` is the number in it. */
+/** Buffered text. If it is the report of a loss, `reportedLostLines` is the number in it. */
 interface Chunk {
   readonly bytes: Buffer
-  readonly reportedLines: number
+  readonly reportedLostLines: number
 }
 
 /*
  * Only one write is in flight at a time, and it takes all buffered lines. If it fails (a full or
  * broken disk), its lines are dropped: keeping them would displace new lines for an unknown time.
  */
-export class LineWriter implements LossCounter {
-  dropped = 0
+export class LineWriter implements LostLineCounter {
+  droppedLines = 0
   #fd: number
   /** The file to switch to as soon as no write to the old one is in flight. */
   #nextFd: number | undefined
-  readonly #onLoss: OnLoss | undefined
+  readonly #onLinesLost: OnLinesLost | undefined
   readonly #path: string | undefined
   #pendingChunks: Chunk[] = []
   #chunksInFlight: Chunk[] = []
-  #waitingBytes = 0
+  #bufferedBytes = 0
   #isWriting = false
   /**
    * A failed write, also of an earlier process, may have left a partial line. The next write must
    * then start with a newline.
    */
-  #endsInHalfLine: boolean
-  #unreportedLines = 0
-  /** While `onLoss` runs, the number that it reports. */
-  #reportingLines = 0
-  #sendLosses: ((lines: number, cause: string) => boolean) | undefined
+  #endsInPartialLine: boolean
+  #unreportedLostLines = 0
+  /** While `onLinesLost` runs, the number that it reports. */
+  #lostLinesBeingReported = 0
+  #sendLostLines: ((lines: number, cause: string) => boolean) | undefined
   #lossCause = ''
   #closePromise: Promise<void> | undefined
   #onIdle: (() => void) | undefined
@@ -64,41 +66,41 @@ export class LineWriter implements LossCounter {
    * @param fd is closed at the end, unless it is stdout or stderr
    * @param path where the file can be opened for reading, if that is known
    */
-  constructor(fd: number, onLoss?: OnLoss, path?: string) {
+  constructor(fd: number, onLinesLost?: OnLinesLost, path?: string) {
     this.#path = path
-    this.#endsInHalfLine = endsInHalfLine(fd, path)
+    this.#endsInPartialLine = endsInPartialLine(fd, path)
     this.#fd = fd
-    this.#onLoss = onLoss
+    this.#onLinesLost = onLinesLost
   }
 
   /** Queues newline-terminated lines for writing. Never throws and never blocks. */
   write(lines: string | Buffer): void {
     const bytes = typeof lines === 'string' ? Buffer.from(lines) : lines
-    const reportedLines = this.#reportingLines
-    const isFull = this.#waitingBytes + bytes.length > maxWaitingBytes && reportedLines === 0
+    const reportedLostLines = this.#lostLinesBeingReported
+    const isFull = this.#bufferedBytes + bytes.length > maxBufferedBytes && reportedLostLines === 0
     if (this.#closePromise !== undefined || isFull) {
-      this.addLosses(countLines(bytes), 'too many lines at once')
+      this.addLostLines(countLines(bytes), 'too many lines at once')
       return
     }
-    this.#pendingChunks.push({ bytes, reportedLines })
-    this.#waitingBytes += Math.max(bytes.length, minChunkBytes)
-    if (!this.#isWriting) this.#writeWaiting()
+    this.#pendingChunks.push({ bytes, reportedLostLines })
+    this.#bufferedBytes += Math.max(bytes.length, minChunkBytes)
+    if (!this.#isWriting) this.#writeBuffered()
   }
 
-  addLosses(lines: number, cause: string): void {
-    this.dropped += lines
-    this.#unreportedLines += lines
+  addLostLines(lines: number, cause: string): void {
+    this.droppedLines += lines
+    this.#unreportedLostLines += lines
     this.#lossCause = cause
-    this.#forwardUnreported()
+    this.#forwardUnreportedLosses()
   }
 
-  forwardLosses(send: (lines: number, cause: string) => boolean): void {
-    this.#sendLosses = send
-    this.#forwardUnreported()
+  forwardLostLines(send: (lines: number, cause: string) => boolean): void {
+    this.#sendLostLines = send
+    this.#forwardUnreportedLosses()
   }
 
   /** Redirects the buffered lines, and all later ones, to another file. */
-  switchTo(fd: number): void {
+  switchToFile(fd: number): void {
     if (this.#nextFd !== undefined) closeFile(this.#nextFd)
     this.#nextFd = fd
     if (!this.#isWriting) this.#switchFile()
@@ -111,7 +113,8 @@ export class LineWriter implements LossCounter {
    */
   flushAtExit(): void {
     try {
-      if (this.#pendingChunks.length > 0) writeSync(this.#fd, this.#terminate(this.#takeWaiting()))
+      if (this.#pendingChunks.length > 0)
+        writeSync(this.#fd, this.#prependNewlineIfNeeded(this.#takeBuffered()))
     } catch {
       // There is nowhere else to report the error.
     }
@@ -130,27 +133,27 @@ export class LineWriter implements LossCounter {
 
   /**
    * Called before each batch of lines. A subclass may delay the batch with a promise that never
-   * rejects, and call `switchTo` in the meantime.
+   * rejects, and call `switchToFile` in the meantime.
    */
   protected prepareWrite(_byteCount: number): Promise<void> | undefined {
     return undefined
   }
 
-  #takeWaiting(): Buffer {
+  #takeBuffered(): Buffer {
     this.#chunksInFlight = this.#pendingChunks
     this.#pendingChunks = []
-    this.#waitingBytes = 0
+    this.#bufferedBytes = 0
     return Buffer.concat(this.#chunksInFlight.map(({ bytes }) => bytes))
   }
 
   /** Puts a newline before `bytes` if the file needs one. */
-  #terminate(bytes: Buffer): Buffer {
-    return this.#endsInHalfLine ? Buffer.concat([Buffer.of(newline), bytes]) : bytes
+  #prependNewlineIfNeeded(bytes: Buffer): Buffer {
+    return this.#endsInPartialLine ? Buffer.concat([Buffer.of(newline), bytes]) : bytes
   }
 
-  #writeWaiting(): void {
+  #writeBuffered(): void {
     this.#isWriting = this.#pendingChunks.length > 0
-    const bytes = this.#takeWaiting()
+    const bytes = this.#takeBuffered()
     if (this.#isWriting) this.#writeBatch(bytes)
     else this.#onIdle?.()
   }
@@ -158,7 +161,7 @@ export class LineWriter implements LossCounter {
   #writeBatch(bytes: Buffer): void {
     const writeBytes = () => {
       this.#switchFile()
-      this.#writeBytes(this.#terminate(bytes))
+      this.#writeBytes(this.#prependNewlineIfNeeded(bytes))
     }
     const preparation = this.prepareWrite(bytes.length)
     if (preparation === undefined) writeBytes()
@@ -175,12 +178,12 @@ export class LineWriter implements LossCounter {
         this.#dropUnwritten(bytes.length, error?.code ?? 'nothing was written')
       } else {
         // A batch of raw output may end within a long line, which the next one continues.
-        this.#endsInHalfLine = written < bytes.length && bytes[written - 1] !== newline
+        this.#endsInPartialLine = written < bytes.length && bytes[written - 1] !== newline
         if (written < bytes.length) return this.#writeBytes(bytes.subarray(written))
         this.#reportLosses()
       }
       this.#switchFile()
-      this.#writeWaiting()
+      this.#writeBuffered()
     })
   }
 
@@ -188,30 +191,30 @@ export class LineWriter implements LossCounter {
   #dropUnwritten(byteCount: number, cause: string): void {
     let lostLines = 0
     let restBytes = byteCount
-    for (const { bytes, reportedLines } of this.#chunksInFlight.reverse()) {
+    for (const { bytes, reportedLostLines } of this.#chunksInFlight.reverse()) {
       if (restBytes <= 0) break
-      if (reportedLines > 0) this.#unreportedLines += reportedLines
+      if (reportedLostLines > 0) this.#unreportedLostLines += reportedLostLines
       else lostLines += countLines(bytes.subarray(Math.max(0, bytes.length - restBytes)))
       restBytes -= bytes.length
     }
-    this.addLosses(lostLines, cause)
+    this.addLostLines(lostLines, cause)
   }
 
-  #forwardUnreported(): void {
-    const lines = this.#unreportedLines
-    if (lines > 0 && this.#sendLosses?.(lines, this.#lossCause)) this.#unreportedLines = 0
+  #forwardUnreportedLosses(): void {
+    const lines = this.#unreportedLostLines
+    if (lines > 0 && this.#sendLostLines?.(lines, this.#lossCause)) this.#unreportedLostLines = 0
   }
 
   /**
    * The report is itself a log line, which must not be dropped even if the buffer is still full.
    */
   #reportLosses(): void {
-    const lostLines = this.#unreportedLines
+    const lostLines = this.#unreportedLostLines
     if (lostLines === 0 || this.#closePromise !== undefined) return
-    this.#unreportedLines = 0
-    this.#reportingLines = lostLines
-    this.#onLoss?.(lostLines, this.#lossCause)
-    this.#reportingLines = 0
+    this.#unreportedLostLines = 0
+    this.#lostLinesBeingReported = lostLines
+    this.#onLinesLost?.(lostLines, this.#lossCause)
+    this.#lostLinesBeingReported = 0
   }
 
   #switchFile(): void {
@@ -219,12 +222,12 @@ export class LineWriter implements LossCounter {
     closeFile(this.#fd)
     this.#fd = this.#nextFd
     this.#nextFd = undefined
-    this.#endsInHalfLine = endsInHalfLine(this.#fd, this.#path)
+    this.#endsInPartialLine = endsInPartialLine(this.#fd, this.#path)
   }
 }
 
 /** Whether `fd` is a regular file whose last line has no newline. False if that is unknown. */
-function endsInHalfLine(fd: number, path = fdPath(fd)): boolean {
+function endsInPartialLine(fd: number, path = fdPath(fd)): boolean {
   try {
     const stats = fstatSync(fd)
     if (!stats.isFile() || stats.size === 0) return false

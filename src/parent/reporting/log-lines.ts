@@ -1,8 +1,8 @@
 /** Pure functions that format the more complex log lines. */
 
-import { reasonOf } from '../../common/errors.js'
+import { firstLineOfError } from '../../common/errors.js'
 import type { LogFields } from '../../common/log-events.js'
-import type { HeldConnection, KillReason, ReportedEffect } from '../../core/events.js'
+import type { KillReason, OldConnection, ReportedEffect } from '../../core/events.js'
 import type { KidExit } from '../kids/kid-process.js'
 import type { UnreapedProcess } from '../kids/spawn/spawned-process.js'
 import type { KidActivity } from '../loop/features.js'
@@ -26,12 +26,12 @@ export type ReportedEffectOf<Type extends ReportedEffect['type']> = ReportedEffe
  */
 export interface KidLogInfo extends KidActivity {
   readonly pid: number | undefined
-  readonly age: number
+  readonly ageMs: number
   readonly wasUp: boolean
-  readonly held: number
+  readonly usedSlots: number
   readonly label: string
   /** The activity of the process, as a phrase that completes "it was". */
-  readonly was: string
+  readonly processSummary: string
 }
 
 /** The log line for a kill: the reason, and what the kid was doing. */
@@ -39,11 +39,19 @@ export function killLogLine(
   { kid, reason, detail }: ReportedEffectOf<'kill'>,
   killedKid: KidLogInfo,
 ): LogLine {
-  const { pid, age, held, label, missed = '' } = killedKid
+  const { pid, ageMs, usedSlots, label, missingStackReason = '' } = killedKid
   const labelSuffix = label === '' || detail.includes(label) ? '' : `, at: ${label}`
-  const stuckDetail = `${labelSuffix}${describeActivity(killedKid)}${reason === 'hangs' ? missed : ''}`
-  const activity = stuckKillReasons.has(reason) ? stuckDetail : labelSuffix
-  const fields = { kid, kidPid: pid, reason, age, held, label, ...stackField(killedKid) }
+  const stuckDetail = `${labelSuffix}${describeActivity(killedKid)}${reason === 'hangs' ? missingStackReason : ''}`
+  const activity = killReasonsOfStuckKids.has(reason) ? stuckDetail : labelSuffix
+  const fields = {
+    kid,
+    kidPid: pid,
+    reason,
+    age: ageMs,
+    held: usedSlots,
+    label,
+    ...stackField(killedKid),
+  }
   // A kid that is still starting has no connections to lose, so this is not a warning.
   const level = reason === 'stop timeout' && !killedKid.wasUp ? 'info' : 'warn'
   return [
@@ -58,14 +66,14 @@ export function blockedLogLine(
   { kid, lasted }: ReportedEffectOf<'blocked'>,
   blockedKid: KidLogInfo,
 ): LogLine {
-  const { pid, held, label } = blockedKid
+  const { pid, usedSlots, label } = blockedKid
   const labelSuffix = label === '' ? '' : `, at: ${label}`
   const activity = `${labelSuffix}${describeActivity(blockedKid)}`
   const fields = {
     kid,
     kidPid: pid,
     lasted: Math.round(lasted),
-    held,
+    held: usedSlots,
     label,
     ...stackField(blockedKid),
   }
@@ -78,8 +86,11 @@ export function blockedLogLine(
 }
 
 /** A message suffix that describes what a kid was doing: whether it was running, and where. */
-export function describeActivity({ was, where = '' }: Pick<KidLogInfo, 'was' | 'where'>): string {
-  const activity = [was, where].filter((each) => each !== '').join(', ')
+export function describeActivity({
+  processSummary,
+  stackSummary = '',
+}: Pick<KidLogInfo, 'processSummary' | 'stackSummary'>): string {
+  const activity = [processSummary, stackSummary].filter((each) => each !== '').join(', ')
   return activity === '' ? '' : `; it was ${activity}`
 }
 
@@ -89,7 +100,7 @@ export function stackField({ stack = [] }: KidActivity): Pick<KidActivity, 'stac
 }
 
 /** Kill reasons for which the log adds what the kid was doing instead of responding. */
-const stuckKillReasons: ReadonlySet<KillReason> = new Set([
+const killReasonsOfStuckKids: ReadonlySet<KillReason> = new Set([
   'accept timeout',
   'ready timeout',
   'connection timeout',
@@ -134,7 +145,7 @@ export function formatConnections(count: number): string {
 export interface ExitedKid {
   readonly kid: number
   readonly pid: number | undefined
-  readonly end: KidExit
+  readonly exit: KidExit
   /** What the kid was doing for its clients; empty if unknown. */
   readonly label?: string
 }
@@ -143,21 +154,21 @@ export interface ExitedKid {
  * The log line for a kid's exit. A clean or requested exit is at level debug, because its reason
  * was already logged.
  */
-export function exitLogLine({ kid, pid, end, label = '' }: ExitedKid): LogLine {
-  const { code, signal, spawnError, wasRequested, unreaped } = end
+export function exitLogLine({ kid, pid, exit, label = '' }: ExitedKid): LogLine {
+  const { code, signal, spawnError, wasRequested, unreaped } = exit
   const kidFields = { kid, kidPid: pid }
   if (spawnError !== undefined) {
     return [
       'error',
       { event: 'kid.spawn_failed', ...kidFields },
-      `kid ${kid} could not be spawned: ${reasonOf(spawnError)}`,
+      `kid ${kid} could not be spawned: ${firstLineOfError(spawnError)}`,
     ]
   }
   if (unreaped !== undefined)
     return [
       'error',
       { event: 'kid.unreaped', ...kidFields },
-      `kid ${kid} ${describeUnreaped(unreaped, pid)}`,
+      `kid ${kid} ${describeUnreapedProcess(unreaped, pid)}`,
     ]
   if (code === 0 || wasRequested === true)
     return [
@@ -169,27 +180,30 @@ export function exitLogLine({ kid, pid, end, label = '' }: ExitedKid): LogLine {
   return [
     'warn',
     { event: 'kid.crashed', ...kidFields, code, signal, label },
-    `kid ${kid} ended ${describeExit(end)}${activity}`,
+    `kid ${kid} ended ${describeExit(exit)}${activity}`,
   ]
 }
 
 /** Describes a kid's exit, as a phrase that follows "ended". */
 export function describeExit({ code, signal, spawnError, unreaped, outOfMemory }: KidExit): string {
-  if (spawnError !== undefined) return `before it started: ${reasonOf(spawnError)}`
+  if (spawnError !== undefined) return `before it started: ${firstLineOfError(spawnError)}`
   if (unreaped !== undefined) return 'with an unknown exit status'
   if (outOfMemory === true) return `by ${signal} from the kernel: memory ran out`
   return signal === null ? `with exit code ${code}` : `by ${signal}`
 }
 
-function describeUnreaped({ tracer, isAlive }: UnreapedProcess, pid: number | undefined): string {
-  const tracerSuffix = tracer === undefined ? '' : `: process ${tracer} is tracing it`
+function describeUnreapedProcess(
+  { tracerPid, isAlive }: UnreapedProcess,
+  pid: number | undefined,
+): string {
+  const tracerSuffix = tracerPid === undefined ? '' : `: process ${tracerPid} is tracing it`
   return isAlive === undefined
     ? `is dead, but ${pid} stays a zombie${tracerSuffix}`
     : `was killed, but process ${pid} does not end${tracerSuffix}; goes on without it`
 }
 
 /** The log line for what a stop is waiting for. `oldest` are the longest-running connections. */
-export function stopProgressLogLine(kids: number, oldest: readonly HeldConnection[]): LogLine {
+export function stopProgressLogLine(kids: number, oldest: readonly OldConnection[]): LogLine {
   const descriptions = oldest.map(({ kid, age, label }) => {
     const activity = label === '' ? '' : `: ${label}`
     return `kid ${kid}, ${Math.round(age / 1_000)} s${activity}`
@@ -204,14 +218,14 @@ export function stopProgressLogLine(kids: number, oldest: readonly HeldConnectio
 }
 
 /** The log line for a parent that resumes after a pause. */
-export function pauseLogLine({ lasted, ran }: Pause): LogLine {
-  const seconds = (lasted / 1_000).toFixed(1)
-  const reason = ran
+export function pauseLogLine({ durationMs, wasUsingCpu }: Pause): LogLine {
+  const seconds = (durationMs / 1_000).toFixed(1)
+  const reason = wasUsingCpu
     ? 'something in this process blocked its event loop'
     : 'this process was suspended or starved of CPU'
   return [
     'warn',
-    { event: 'parent.stalled', lasted: Math.round(lasted) },
+    { event: 'parent.stalled', lasted: Math.round(durationMs) },
     `goes on after ${seconds} s: ${reason}`,
   ]
 }

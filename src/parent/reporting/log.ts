@@ -5,9 +5,9 @@ import pTimeout from 'p-timeout'
 import { type DestinationStream, type Logger, type LoggerOptions, pino } from 'pino'
 import type { EventLogger } from '../../common/log-events.js'
 import type { Options } from '../../options/registry.js'
-import { exitAtOnce } from '../../system/processes/process.js'
+import { exitImmediately } from '../../system/processes/process.js'
 import type { OutputLine } from '../kids/kid-output.js'
-import type { LossCounter } from '../loop/features.js'
+import type { LostLineCounter } from '../loop/features.js'
 import { LineWriter } from './line-writer.js'
 
 const stdoutFd = 1
@@ -22,9 +22,9 @@ export interface Log {
   /** The log goes to a terminal, so the colors in an app's lines are kept. */
   readonly hasColors?: boolean
   /** How many lines were dropped because of a slow reader, a closed stderr or a full disk. */
-  dropped(): number
+  droppedLines(): number
   /** Undefined for the user's own logger, and so is `writeRaw`. */
-  readonly losses?: LossCounter
+  readonly lostLines?: LostLineCounter
   /** Writes a kid's output unchanged. */
   writeRaw?(stream: OutputLine['stream'], bytes: Buffer): void
   /** Reopens the file after a log rotation, and logs the result. Does nothing without a file. */
@@ -43,8 +43,8 @@ export type OpenLog = (options: LogOptions) => Log
 
 /** How lines are formatted: pino's options, and a transform in front of the destination. */
 interface LogFormat {
-  readonly lines?: LoggerOptions
-  readonly through?: (to: DestinationStream) => DestinationStream
+  readonly pinoOptions?: LoggerOptions
+  readonly wrapDestination?: (to: DestinationStream) => DestinationStream
 }
 
 /**
@@ -53,7 +53,7 @@ interface LogFormat {
  */
 export function openOnStderr(
   { logLevel, name }: LogOptions,
-  { lines, through }: LogFormat = {},
+  { pinoOptions, wrapDestination }: LogFormat = {},
 ): Log {
   const openWriter = (fd: number) => {
     const opened = new LineWriter(fd, (lost, cause) => logDroppedLines(logger, lost, cause))
@@ -62,13 +62,17 @@ export function openOnStderr(
     return opened
   }
   const writer = openWriter(stderrFd)
-  const logger: Logger = createLogger(through?.(writer) ?? writer, { logLevel, name }, lines)
+  const logger: Logger = createLogger(
+    wrapDestination?.(writer) ?? writer,
+    { logLevel, name },
+    pinoOptions,
+  )
   /** For raw output. Undefined if `writer` serves that too. */
   const stdoutWriter = isStdoutSameAsStderr() ? undefined : openWriter(stdoutFd)
   return {
     logger,
-    dropped: () => writer.dropped + (stdoutWriter?.dropped ?? 0),
-    losses: writer,
+    droppedLines: () => writer.droppedLines + (stdoutWriter?.droppedLines ?? 0),
+    lostLines: writer,
     writeRaw: (stream, bytes) => ((stream === 'stdout' && stdoutWriter) || writer).write(bytes),
     reopen: () => {},
     close: async () => {
@@ -129,7 +133,7 @@ export function createLogger(
 /** Waits for the last lines, with a timeout, because a hanging write must not prevent the exit. */
 export async function waitForLogFlush(closed: Promise<void>): Promise<void> {
   // A normal exit would wait for the thread that is stuck in write(2).
-  const exitWithoutWaiting = () => void process.prependOnceListener('exit', exitAtOnce)
+  const exitWithoutWaiting = () => void process.prependOnceListener('exit', exitImmediately)
   await pTimeout(closed, { milliseconds: flushTimeoutMs, fallback: exitWithoutWaiting })
 }
 
@@ -137,8 +141,8 @@ export async function waitForLogFlush(closed: Promise<void>): Promise<void> {
  * Wraps a logger that the embedding program supplied. preforkd does not close or reopen it, or
  * count its dropped lines.
  */
-export function borrowLog(external: Logger, name?: string): Log {
+export function wrapExternalLogger(external: Logger, name?: string): Log {
   // Add the name, because the program may use the same logger for several servers.
   const logger = name === undefined ? external : external.child({ name })
-  return { logger, dropped: () => 0, reopen: () => {}, close: async () => {} }
+  return { logger, droppedLines: () => 0, reopen: () => {}, close: async () => {} }
 }

@@ -1,4 +1,6 @@
-/** Turns a line of a kid's output into a log record. The line is data: a client may have chosen it. */
+/**
+ * Turns a line of a kid's output into a log record. The line is data: a client may have chosen it.
+ */
 
 import { type Level, type Logger, pino } from 'pino'
 import type { OutputLine } from '../kids/kid-output.js'
@@ -6,7 +8,7 @@ import { sanitizeLine, stripColors } from '../kids/sanitize.js'
 import { type JsonObject, parseJsonObject } from './json-object.js'
 
 /** pino's and bunyan's numbers, and the names of winston, syslog and Google Cloud. */
-const spellingsByLevel: Readonly<Record<Level, readonly unknown[]>> = {
+const levelAliases: Readonly<Record<Level, readonly unknown[]>> = {
   trace: [10, '10', 'trace', 'silly'],
   debug: [20, '20', 'debug', 'verbose', 'http'],
   info: [30, '30', 'info', 'notice'],
@@ -14,12 +16,12 @@ const spellingsByLevel: Readonly<Record<Level, readonly unknown[]>> = {
   error: [50, '50', 'error', 'err'],
   fatal: [60, '60', 'fatal', 'crit', 'critical', 'alert', 'emerg', 'emergency'],
 }
-const levels = Object.keys(spellingsByLevel) as Level[]
+const levels = Object.keys(levelAliases) as Level[]
 
 /** The fields that say when and by whom a line was written. A kid's values are not trusted. */
-const ownFields = new Set(['level', 'time', 'pid', 'hostname', 'kid', 'stream', 'msg'])
+const reservedFields = new Set(['level', 'time', 'pid', 'hostname', 'kid', 'stream', 'msg'])
 /** Keeps a field of the app whose name is taken. */
-const renamePrefix = 'app_'
+const renamedFieldPrefix = 'app_'
 
 /**
  * Converts any line, and never throws. A JSON object keeps its fields, and everything else becomes
@@ -28,16 +30,16 @@ const renamePrefix = 'app_'
  */
 export function outputLogLine(
   kid: number,
-  { stream, text, colored = text, source = text }: OutputLine,
+  { stream, text, coloredText = text, unsanitizedText = text }: OutputLine,
   server?: string,
   hasColors = false,
 ): readonly [level: Level, fields: object, text: string] {
   const streamLevel = stream === 'stderr' ? 'warn' : 'info'
   const colors = hasColors ? 'keep' : 'strip'
-  const json = stripColors(source)
+  const json = stripColors(unsanitizedText)
   // JSON escapes may hide control characters. Stack traces keep their newlines.
   const record = parseJsonObject(json, (each) => sanitizeLines(each, colors))
-  if (record === undefined) return [streamLevel, { kid, stream }, hasColors ? colored : text]
+  if (record === undefined) return [streamLevel, { kid, stream }, hasColors ? coloredText : text]
 
   const namedLevel = parseLevel(record.level)
   const appLevel = namedLevel ?? parseLevel(record.severity) ?? parseLevel(record['log.level'])
@@ -59,7 +61,8 @@ export function outputLogLine(
   ]
   const fields: JsonObject = {}
   for (const name of Object.keys(record)) {
-    if (!repeatedFields.includes(name)) fields[findFreeName(name, record, server)] = record[name]
+    if (!repeatedFields.includes(name))
+      fields[findUnusedFieldName(name, record, server)] = record[name]
   }
   return [level, Object.assign(fields, { kid, stream }), message.replaceAll('\n', '\\x0a')]
 }
@@ -76,20 +79,20 @@ export function createOutputLogger(logger: Logger): Logger {
 
 function parseLevel(value: unknown): Level | undefined {
   const spelling = typeof value === 'string' ? stripColors(value).toLowerCase() : value
-  return levels.find((level) => spellingsByLevel[level].includes(spelling))
+  return levels.find((level) => levelAliases[level].includes(spelling))
 }
 
-function findFreeName(name: string, record: JsonObject, server: string | undefined): string {
+function findUnusedFieldName(name: string, record: JsonObject, server: string | undefined): string {
   const isTaken =
-    ownFields.has(name) ||
+    reservedFields.has(name) ||
     (name === 'name' && server !== undefined) ||
     // pino looks each name up in plain objects, and would call `constructor` as a serializer.
     name in Object.prototype ||
     // pino takes an object with these three for a request, and drops its other fields.
     (name === 'socket' && 'method' in record && 'headers' in record)
   if (!isTaken) return name
-  let freeName = renamePrefix + name
-  while (freeName in record) freeName = renamePrefix + freeName
+  let freeName = renamedFieldPrefix + name
+  while (freeName in record) freeName = renamedFieldPrefix + freeName
   return freeName
 }
 

@@ -5,9 +5,9 @@ import type { Logger } from 'pino'
 import type { EventLogger } from '../../common/log-events.js'
 import type { Options } from '../../options/registry.js'
 import type { OutputLine } from '../kids/kid-output.js'
+import { logError } from './error-logging.js'
 import type { PreforkerEvents, PublicEvent } from './events.js'
-import { logError } from './guard.js'
-import { borrowLog, type Log, type OpenLog } from './log.js'
+import { type Log, type OpenLog, wrapExternalLogger } from './log.js'
 import type { LogLine } from './log-lines.js'
 import { createOutputLogger, outputLogLine } from './output-record.js'
 
@@ -23,7 +23,7 @@ export class Reporter {
   constructor(emitter: EventEmitter<PreforkerEvents>, options: Options, openLog: OpenLog) {
     const { log, name } = options
     this.#emitter = emitter
-    this.log = log === undefined ? openLog(options) : borrowLog(log, name)
+    this.log = log === undefined ? openLog(options) : wrapExternalLogger(log, name)
   }
 
   /** The logger for preforkd's own lines. */

@@ -1,10 +1,10 @@
 /** Formats the messages about a canary, for the log and for the caller of the reload. */
 
-import type { CheckResult, SkipReason } from '../../core/rollout/rollout-record.js'
+import type { CheckResult, CheckSkipReason } from '../../core/rollout/rollout-record.js'
 import {
-  type Assessment,
   assessRelease,
   countErrors,
+  type ReleaseAssessment,
   type ResponseCounts,
 } from '../../core/rollout/verdict.js'
 import { stringifyDuration } from '../../options/durations.js'
@@ -31,8 +31,8 @@ export function canaryAcceptedLogLine(effect: ReportedEffectOf<'canaryAccepted'>
   const { generation, durationMs, isPromoted, evidence } = effect
   const fields = {
     generation,
-    requests: evidence.fresh.requests,
-    errors: countErrors(evidence.fresh),
+    requests: evidence.candidate.requests,
+    errors: countErrors(evidence.candidate),
   }
   const { verdict, detail } = describeCheck(evidence)
   if (isPromoted)
@@ -63,7 +63,7 @@ export interface CheckReport {
   readonly detail: string
 }
 
-const skipTexts: Record<Exclude<SkipReason, 'notRequested'>, string> = {
+const skipReasonTexts: Record<Exclude<CheckSkipReason, 'notRequested'>, string> = {
   noOldKids: 'no old kid was serving',
   noTraffic: 'there was no traffic',
   acceptsItself: 'the server accepts its connections itself',
@@ -73,54 +73,57 @@ const skipTexts: Record<Exclude<SkipReason, 'notRequested'>, string> = {
 
 /** `whyNotRequested` is used if the reload did not ask for a check. */
 export function describeCheck(check: CheckResult, whyNotRequested = ''): CheckReport {
-  if ('skipped' in check) {
-    const detail = check.skipped === 'notRequested' ? whyNotRequested : skipTexts[check.skipped]
+  if ('skipReason' in check) {
+    const detail =
+      check.skipReason === 'notRequested' ? whyNotRequested : skipReasonTexts[check.skipReason]
     return { verdict: 'not checked', detail }
   }
-  const { fresh, old } = check
+  const { candidate, old } = check
   const crashes =
-    fresh.crashes === 0 ? '' : `; crashes: ${fresh.crashes} (old release: ${old.crashes})`
-  const counts = describeCounts(fresh, old)
+    candidate.crashes === 0 ? '' : `; crashes: ${candidate.crashes} (old release: ${old.crashes})`
+  const counts = describeCounts(candidate, old)
   const assessment = assessRelease(check)
-  const details: Record<Assessment, string> = {
+  const details: Record<ReleaseAssessment, string> = {
     passed: counts,
     noRequests:
       old.requests === 0
-        ? skipTexts.noTraffic
+        ? skipReasonTexts.noTraffic
         : `no request reached the new release (old release: ${old.requests})`,
     noGoodResponse: `no good response; ${counts}`,
     inconclusive: `too little evidence; ${counts}`,
-    noStatusCodes: `only crashes can be detected for this server; connections: ${fresh.requests}`,
+    noStatusCodes: `only crashes can be detected for this server; connections: ${candidate.requests}`,
   }
   const verdict = assessment === 'passed' ? 'passed' : 'not checked'
   return { verdict, detail: details[assessment] + crashes }
 }
 
 /** Such as `3 of 20 requests failed, 2 got no response (old release: 0 of 21)`. */
-function describeCounts(fresh: ResponseCounts, old: ResponseCounts): string {
-  const describeOthers = ({ timedOut, overdue, neutral }: ResponseCounts) =>
+function describeCounts(candidate: ResponseCounts, old: ResponseCounts): string {
+  const describeOthers = ({ timedOut, overdue, intentional5xx }: ResponseCounts) =>
     (timedOut + overdue === 0 ? '' : `, ${timedOut + overdue} got no response`) +
-    (neutral === 0 ? '' : `, ${neutral} got 503 or similar`)
+    (intentional5xx === 0 ? '' : `, ${intentional5xx} got 503 or similar`)
   const oldCounts = `${old.failed} of ${old.requests}${describeOthers(old)}`
-  return `${fresh.failed} of ${fresh.requests} requests failed${describeOthers(fresh)} (old release: ${oldCounts})`
+  return `${candidate.failed} of ${candidate.requests} requests failed${describeOthers(candidate)} (old release: ${oldCounts})`
 }
 
 /** Describes the evidence against a release. `crashed` is the last of its kids that died. */
 export function describeCanaryFailure(
-  { failure, fresh, old, failingPath }: ReportedEffectOf<'canaryFailed'>,
+  { failure, candidate, old, failingPath }: ReportedEffectOf<'canaryFailed'>,
   crashedKid: ExitedKid | undefined,
   lastError: string | undefined,
 ): string {
   const error = lastError === undefined ? '' : `; last error: ${lastError}`
   if (failure === 'crashes') {
-    const counts = `${fresh.crashes} new kids crashed or hung under traffic (old release: ${old.crashes})`
+    const counts = `${candidate.crashes} new kids crashed or hung under traffic (old release: ${old.crashes})`
     return `${counts}${crashedKid === undefined ? '' : `; ${describeCrash(crashedKid)}`}${error}`
   }
-  return `${describeCounts(fresh, old)}${failingPath === '' ? '' : `, such as ${failingPath}`}${error}`
+  return `${describeCounts(candidate, old)}${failingPath === '' ? '' : `, such as ${failingPath}`}${error}`
 }
 
-function describeCrash({ kid, end, label = '' }: ExitedKid): string {
+function describeCrash({ kid, exit, label = '' }: ExitedKid): string {
   const outcome =
-    end.wasRequested && end.signal === 'SIGKILL' ? 'had to be killed' : `ended ${describeExit(end)}`
+    exit.wasRequested && exit.signal === 'SIGKILL'
+      ? 'had to be killed'
+      : `ended ${describeExit(exit)}`
   return `kid ${kid} ${outcome}${label === '' ? '' : `, at: ${label}`}`
 }

@@ -45,7 +45,7 @@ export function getCanaryStatus({ rollout }: State, epoch: number): CanaryStatus
   return {
     durationMs: canary.durationMs,
     since: canary.upAt === undefined ? undefined : Math.round(epoch + canary.upAt),
-    new: summarize(rollout.generation, canary.fresh),
-    old: summarize(rollout.previous.generation, canary.old),
+    new: summarize(rollout.generation, canary.candidate),
+    old: summarize(rollout.previousGeneration.generation, canary.old),
   }
 }

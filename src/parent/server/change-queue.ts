@@ -15,10 +15,10 @@ const isReload = (request: ChangeRequest | undefined): boolean =>
  * Performs a change, and settles when it is done. If `signal` is aborted, it was canceled and must
  * stop.
  */
-export type Change = (signal: AbortSignal) => Promise<void>
+export type PerformChange = (signal: AbortSignal) => Promise<void>
 
 interface ChangeRequest {
-  change: Change
+  change: PerformChange
   readonly kind: ChangeKind
   readonly done: Deferred
   readonly controller: AbortController
@@ -34,11 +34,11 @@ export class ChangeQueue {
   /** Callbacks to run once the options of every requested reload are in effect. */
   #afterReloadCallbacks: (() => void)[] = []
 
-  readonly #onReloadAwaited: () => void
+  readonly #onChangeQueuedBehindReload: () => void
 
-  /** `onReloadAwaited` is called when another change has to wait for a reload. */
-  constructor(onReloadAwaited: () => void = () => {}) {
-    this.#onReloadAwaited = onReloadAwaited
+  /** `onChangeQueuedBehindReload` is called when another change has to wait for a reload. */
+  constructor(onChangeQueuedBehindReload: () => void = () => {}) {
+    this.#onChangeQueuedBehindReload = onChangeQueuedBehindReload
   }
 
   /** The kind of the change in progress. */
@@ -55,7 +55,7 @@ export class ChangeQueue {
   }
 
   /** Whether a change is queued behind the current one. */
-  get hasWaiting(): boolean {
+  get hasQueuedChange(): boolean {
     return this.#queuedRequests.size > 0
   }
 
@@ -63,7 +63,7 @@ export class ChangeQueue {
    * Queues a change, which starts when all earlier ones are done. Of several queued changes of one
    * kind, only the last is performed, and all callers get its result.
    */
-  enqueue(kind: ChangeKind, change: Change): Promise<void> {
+  enqueue(kind: ChangeKind, change: PerformChange): Promise<void> {
     const queuedRequest = this.#queuedRequests.get(kind)
     if (queuedRequest !== undefined) {
       queuedRequest.change = change
@@ -80,7 +80,8 @@ export class ChangeQueue {
     const request = { change, kind, done: new Deferred(), controller: new AbortController() }
     this.#queuedRequests.set(kind, request)
     this.#startNextRequest()
-    if (this.#queuedRequests.has(kind) && isReload(this.#currentRequest)) this.#onReloadAwaited()
+    if (this.#queuedRequests.has(kind) && isReload(this.#currentRequest))
+      this.#onChangeQueuedBehindReload()
     return request.done.promise
   }
 
@@ -88,7 +89,7 @@ export class ChangeQueue {
    * Calls `action` once the options of every reload requested so far are in effect; immediately if
    * there is none.
    */
-  afterReloads(action: () => void): void {
+  runAfterQueuedReloads(action: () => void): void {
     this.#afterReloadCallbacks.push(action)
     this.#runAfterReloadCallbacks()
   }

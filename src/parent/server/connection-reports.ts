@@ -39,7 +39,7 @@ export class ConnectionReports {
    * answered or died, or after `timeoutMs` with the answers so far, because a kid may be blocked.
    * Concurrent calls share the answers.
    */
-  async collect(
+  async collectReports(
     parent: Parent,
     filter: (kid: Kid) => boolean,
     timeoutMs: number,
@@ -53,7 +53,7 @@ export class ConnectionReports {
     const allDone = Promise.all(requests.map(({ done }) => done.promise))
     await pTimeout(allDone, { milliseconds: timeoutMs, fallback: () => {} })
     for (const request of requests)
-      if (this.#pendingReports.get(request.kid) === request) this.finish(request.kid)
+      if (this.#pendingReports.get(request.kid) === request) this.completeReport(request.kid)
     return requests.map(({ report }) => report)
   }
 
@@ -63,7 +63,7 @@ export class ConnectionReports {
   }
 
   /** Completes a kid's report, because the kid has finished it, or is dead or being killed. */
-  finish(kid: number): void {
+  completeReport(kid: number): void {
     this.#pendingReports.get(kid)?.done.settle()
     this.#pendingReports.delete(kid)
   }

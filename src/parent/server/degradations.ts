@@ -1,29 +1,30 @@
 /** Explains what works less well on a host that lacks a facility of the kernel. */
 
-import type { KidNumber } from '../../core/numbers.js'
+import type { KidNumber } from '../../core/id-types.js'
 import type { Options } from '../../options/registry.js'
-import { type Facility, hasFacility, isHiddenInProc } from '../../system/facilities.js'
+import { hasFacility, isHiddenInProc, type KernelFacility } from '../../system/facilities.js'
 import type { Parent } from '../loop/parent.js'
 
 /** `visibleKids`: the parent can read its kids' files in /proc. */
-export type Requirement = Facility | 'visibleKids'
+export type HostRequirement = KernelFacility | 'visibleKids'
 
 interface Degradation {
   /** What is wrong with the host. */
   readonly cause: string
   /** What that costs, whatever the options. */
-  readonly cost: string
+  readonly consequence: string
   /** What happens to options that are set. Features define some, so the names are plain strings. */
   readonly options?: Readonly<Record<string, string>>
   /** Set if the cause is a setting that users can change. It is then logged at every start. */
-  readonly remedy?: string
+  readonly fixHint?: string
 }
 
 /** The timerfd is not listed, because its fallback costs only a few wakeups. */
-export const degradations: Readonly<Record<Exclude<Requirement, 'timerfd'>, Degradation>> = {
+export const degradations: Readonly<Record<Exclude<HostRequirement, 'timerfd'>, Degradation>> = {
   tcpInfo: {
     cause: 'TCP_INFO reports nothing',
-    cost: 'connections are accepted one at a time, waiting times are not measured, clients that gave up are noticed later, and no TCP client counts as a local proxy, so set keepAliveTimeout behind one',
+    consequence:
+      'connections are accepted one at a time, waiting times are not measured, clients that gave up are noticed later, and no TCP client counts as a local proxy, so set keepAliveTimeout behind one',
     options: {
       shedAfter: 'sheds late, and only one connection at a time',
       skipGone: 'skips only clients that have reset their connection',
@@ -31,55 +32,59 @@ export const degradations: Readonly<Record<Exclude<Requirement, 'timerfd'>, Degr
   },
   socketFilter: {
     cause: 'a listener cannot lock out new clients',
-    cost: 'a client that connects just as the server stops may be reset, so use stopDelay behind a load balancer',
+    consequence:
+      'a client that connects just as the server stops may be reset, so use stopDelay behind a load balancer',
   },
   ipv6: {
     cause: 'IPv6 is unavailable',
-    cost: 'a port without a host listens on IPv4 only',
+    consequence: 'a port without a host listens on IPv4 only',
   },
   visibleKids: {
     cause: '/proc hides the kids from their parent (hidepid, ProtectProc=)',
-    cost: "there are no stack traces and no figures for the kids' CPU and memory, and memory does not limit the pool",
+    consequence:
+      "there are no stack traces and no figures for the kids' CPU and memory, and memory does not limit the pool",
     options: { maxRss: 'has no effect' },
-    remedy:
+    fixHint:
       'remove that setting, give the parent CAP_SYS_PTRACE, or omit the option user if the parent already runs as that user',
   },
   signalMasks: {
     cause: '/proc does not show which signals a process handles',
-    cost: 'there are no stack traces, profiles or heap snapshots of kids',
+    consequence: 'there are no stack traces, profiles or heap snapshots of kids',
   },
   pidfd: {
     cause: 'pidfd_open is unavailable',
-    cost: 'there are no stack traces, profiles or heap snapshots of kids',
+    consequence: 'there are no stack traces, profiles or heap snapshots of kids',
   },
   peerCredentials: {
     cause: 'SO_PEERCRED does not identify the peer',
-    cost: 'the clients of Unix sockets have no credentials, and only its file mode protects the control socket',
+    consequence:
+      'the clients of Unix sockets have no credentials, and only its file mode protects the control socket',
   },
   memfd: {
     cause: 'memfd_create is unavailable',
-    cost: "kids' requests and event loops are not measured, and a reload cannot compare error rates",
+    consequence:
+      "kids' requests and event loops are not measured, and a reload cannot compare error rates",
     options: { slowAfter: 'has no effect', canary: 'cannot compare error rates' },
   },
   seccomp: {
     cause: 'seccomp filters are unavailable',
-    cost: 'with the option user, kids run without the system call filter',
+    consequence: 'with the option user, kids run without the system call filter',
     options: { seccomp: 'has no effect' },
   },
   schedstat: {
     cause: '/proc/PID/schedstat is missing',
-    cost: 'a kid that waits for a CPU may be mistaken for a blocked one',
+    consequence: 'a kid that waits for a CPU may be mistaken for a blocked one',
   },
   meminfo: {
     cause: '/proc/meminfo is missing',
-    cost: "the machine's memory does not limit the pool, so set maxKids",
+    consequence: "the machine's memory does not limit the pool, so set maxKids",
   },
 }
 
-const entries = Object.entries(degradations) as [Requirement, Degradation][]
+const degradationEntries = Object.entries(degradations) as [HostRequirement, Degradation][]
 
 /** Returns whether the host meets a requirement. */
-export type HostProbe = (requirement: Requirement) => boolean
+export type HostProbe = (requirement: HostRequirement) => boolean
 
 /** Probes this host. `kidPid` is a kid that is up. */
 export function probeHost(kidPid: number): HostProbe {
@@ -89,32 +94,36 @@ export function probeHost(kidPid: number): HostProbe {
 
 /** The warnings for a server with these options. Probes only what the options depend on. */
 export function degradationWarnings(options: Options, isMet: HostProbe): string[] {
-  return entries.flatMap(([requirement, { cause, cost, remedy, options: effects = {} }]) => {
-    const affected = Object.entries(effects).filter(([name]) => isOptionInUse(options, name))
-    if ((affected.length === 0 && remedy === undefined) || isMet(requirement)) return []
-    return [
-      ...affected.map(([name, effect]) => `${name} ${effect} on this host: ${cause}`),
-      ...(remedy === undefined ? [] : [`${cause}, so ${cost}: ${remedy}`]),
-    ]
-  })
+  return degradationEntries.flatMap(
+    ([requirement, { cause, consequence, fixHint, options: effects = {} }]) => {
+      const affected = Object.entries(effects).filter(([name]) => isOptionInUse(options, name))
+      if ((affected.length === 0 && fixHint === undefined) || isMet(requirement)) return []
+      return [
+        ...affected.map(([name, effect]) => `${name} ${effect} on this host: ${cause}`),
+        ...(fixHint === undefined ? [] : [`${cause}, so ${consequence}: ${fixHint}`]),
+      ]
+    },
+  )
 }
 
 /** The text for `--check`: all that is degraded, then the affected options. Empty if nothing is. */
 export function describeDegradations(options: Options, isMet: HostProbe): string {
-  const lines = entries.flatMap(([requirement, { cause, cost, remedy, options: effects = {} }]) => {
-    if (isMet(requirement)) return []
-    const affected = Object.entries(effects).filter(([name]) => isOptionInUse(options, name))
-    return [
-      `degraded on this host: ${cause}: ${cost}`,
-      ...affected.map(([name, effect]) => `  ${name} ${effect}`),
-      ...(remedy === undefined ? [] : [`  to fix this, ${remedy}`]),
-    ]
-  })
+  const lines = degradationEntries.flatMap(
+    ([requirement, { cause, consequence, fixHint, options: effects = {} }]) => {
+      if (isMet(requirement)) return []
+      const affected = Object.entries(effects).filter(([name]) => isOptionInUse(options, name))
+      return [
+        `degraded on this host: ${cause}: ${consequence}`,
+        ...affected.map(([name, effect]) => `  ${name} ${effect}`),
+        ...(fixHint === undefined ? [] : [`  to fix this, ${fixHint}`]),
+      ]
+    },
+  )
   return lines.map((line) => `${line}\n`).join('')
 }
 
 /** Why the host does not meet these requirements, as a phrase. Undefined if it meets them all. */
-export function explainUnmet(
+export function explainUnmetRequirements(
   requirements: readonly (keyof typeof degradations)[],
   isMet: HostProbe,
 ): string | undefined {
@@ -132,12 +141,12 @@ function isOptionInUse(options: Options, name: string): boolean {
 
 /** Logs the warnings when the first kid of a generation is up, and each warning only once. */
 export class DegradationLog {
-  readonly #warn: (message: string) => void
-  readonly #logged = new Set<string>()
+  readonly #logWarning: (message: string) => void
+  readonly #loggedWarnings = new Set<string>()
   #checkedGeneration = 0
 
-  constructor(warn: (message: string) => void) {
-    this.#warn = warn
+  constructor(logWarning: (message: string) => void) {
+    this.#logWarning = logWarning
   }
 
   onKidUp(parent: Parent, kid: KidNumber): void {
@@ -145,9 +154,12 @@ export class DegradationLog {
     const pid = parent.pidOf(kid)
     if (generation <= this.#checkedGeneration || pid === undefined) return
     this.#checkedGeneration = generation
-    for (const warning of degradationWarnings(parent.optionsOf(generation), probeHost(pid))) {
-      if (!this.#logged.has(warning)) this.#warn(warning)
-      this.#logged.add(warning)
+    for (const warning of degradationWarnings(
+      parent.optionsOfGeneration(generation),
+      probeHost(pid),
+    )) {
+      if (!this.#loggedWarnings.has(warning)) this.#logWarning(warning)
+      this.#loggedWarnings.add(warning)
     }
   }
 }

@@ -6,19 +6,24 @@
 import { statSync } from 'node:fs'
 import { isMainThread } from 'node:worker_threads'
 import pTimeout from 'p-timeout'
-import { type PreforkdError, reasonOf, SystemError, UsageError } from '../../common/errors.js'
+import {
+  firstLineOfError,
+  type PreforkdError,
+  SystemError,
+  UsageError,
+} from '../../common/errors.js'
 import { oldestConnections } from '../../core/listeners/overload.js'
-import { isInUnit } from '../../core/units/members.js'
+import { isInClusterUnit } from '../../core/units/members.js'
 import {
   formatListenAddress,
   hasClients,
   type SocketAddress,
 } from '../../options/listen-address.js'
 import type { Options } from '../../options/registry.js'
-import { untestedWarning } from '../../system/native-files.js'
+import { untestedPlatformWarning } from '../../system/native-files.js'
 import { descriptorsWarning } from '../../system/processes/descriptor-limits.js'
 import { FileTrust } from '../../system/processes/file-trust.js'
-import { identityOf, identityWarning } from '../../system/processes/identity.js'
+import { identityOf, rootKidsWarning } from '../../system/processes/identity.js'
 import { findLauncher } from '../../system/processes/launcher.js'
 import { closeListener, type Listener } from '../../system/sockets/listeners.js'
 import { Deferred } from '../kids/deferred.js'
@@ -31,15 +36,19 @@ import { Releases } from '../loop/releases.js'
 import { stopProgressLogLine } from '../reporting/log-lines.js'
 import type { Reporter } from '../reporting/reporter.js'
 import { ChangeQueue } from './change-queue.js'
-import { describeSeveralCopies, FailedStarts, type StartNotice } from './copies.js'
-import { type DeadKid, EarlyDeaths } from './early-deaths.js'
-import { activatedKey, openListeners } from './open-listeners.js'
+import {
+  describeMultipleInstances,
+  PartialStartDetector,
+  type StartNotice,
+} from './multiple-instances.js'
+import { activatedSocketsKey, openListeners } from './open-listeners.js'
+import { type DeadKid, StartupExitTracker } from './startup-exits.js'
 import {
   advanceStage,
   isStopping,
+  type LifecycleStage,
   outcomeOf,
   type ServerState,
-  type Stage,
   serverStateOf,
 } from './states.js'
 import { withActivityLabels } from './status.js'
@@ -60,31 +69,31 @@ export class ServerLifecycle {
   parent: Parent | undefined
   readonly reporter: Reporter
   /** The queue of all reloads, and of a service's upgrades. */
-  readonly changes = new ChangeQueue(() => this.parent?.dispatch({ type: 'hurry' }))
-  readonly deaths = new EarlyDeaths()
+  readonly changeQueue = new ChangeQueue(() => this.parent?.dispatch({ type: 'hurry' }))
+  readonly startupExits = new StartupExitTracker()
   features: ServerFeatures = { hooks: [] }
   /** Set before the event `ready`, if there is one. It has been logged. */
   startNotice: StartNotice | undefined
-  readonly #failedStarts = new FailedStarts()
+  readonly #partialStartDetector = new PartialStartDetector()
   readonly #initialOptions: Options
   readonly #fileTrust: FileTrust
-  #stage: Stage = 'new'
+  #stage: LifecycleStage = 'new'
   /** Whether `start` has resolved, even if a stop had begun by then. */
   #hasStarted = false
   /** Set by Ctrl-C and by fatal errors. */
   #skipsStopDelay = false
   #cancelStopDelay = (): void => {}
   #openedListeners: readonly KeyedListener[] = []
-  #upKids = 0
+  #upKidCount = 0
   /** `readyTimeout` has passed, so the server counts as started as soon as one kid is up. */
-  #isOverdue = false
+  #hasReadyTimeoutPassed = false
   /** The error that made the server stop, if no stop was requested. */
   #failure: PreforkdError | undefined
   /**
    * Processes that survived SIGKILL, by description. Each function returns whether it is still
    * alive.
    */
-  readonly survivors = new Map<string, () => boolean>()
+  readonly unkillableProcesses = new Map<string, () => boolean>()
   #stopProgressTimer: NodeJS.Timeout | undefined
 
   constructor(options: Options, reporter: Reporter, fileTrust = new FileTrust()) {
@@ -100,19 +109,19 @@ export class ServerLifecycle {
 
   /** What the server is doing: see states.ts. */
   get state(): ServerState {
-    const { phase, rollout, ending } = this.parent?.state ?? {}
+    const { phase, rollout, shutdown } = this.parent?.state ?? {}
     // The core stops by itself if none of the first kids can start.
-    return serverStateOf(ending?.gaveUp ? advanceStage(this.#stage, 'quitting') : this.#stage, {
-      change: this.changes.currentKind,
+    return serverStateOf(shutdown?.gaveUp ? advanceStage(this.#stage, 'quitting') : this.#stage, {
+      change: this.changeQueue.currentKind,
       hasCanary: rollout?.canary !== undefined,
-      isParked: phase === 'parked' && !this.changes.isPending('reload'),
+      isParked: phase === 'parked' && !this.changeQueue.isPending('reload'),
     })
   }
 
   /** The open listeners, each with the address that it was opened for. */
   get openListeners(): readonly KeyedListener[] {
     const { listeners = [], state } = this.parent ?? {}
-    // Programs may have opened further listeners, which have no configured address.
+    // Apps may have opened further listeners, which have no configured address.
     return listeners.flatMap((listener, number) => {
       const key = this.#openedListeners[number]?.key ?? formatListenAddress(listener.address)
       return state?.listeners[number]?.open === false ? [] : [{ key, listener }]
@@ -125,35 +134,35 @@ export class ServerLifecycle {
   }
 
   /** How many listeners, counted from the first, come from socket activation. */
-  get activatedCount(): number {
-    return this.#openedListeners.filter(isActivated).length
+  get activatedListenerCount(): number {
+    return this.#openedListeners.filter(isSocketActivated).length
   }
 
   /**
    * Validates the options against this machine and the features, and logs warnings. @throws
    * UsageError
    */
-  check(options: Options): void {
+  checkOptions(options: Options): void {
     identityOf(options)
-    const warnings = this.features.hooks.flatMap((each) => each.check?.(options) ?? [])
+    const warnings = this.features.hooks.flatMap((each) => each.checkOptions?.(options) ?? [])
     for (const { event, message } of warnings) this.reporter.logger.warn({ event }, message)
   }
 
   /** Creates the release for a new generation. @throws UsageError */
   createRelease(options: Options): Release {
     const release = pinRelease(options, readEnvironment(options, this.#fileTrust))
-    this.#fileTrust.distrustKidsOf(options)
+    this.#fileTrust.addUntrustedKidUser(options)
     return release
   }
 
-  /** Runs the features' `prepare` hooks before a reload or an upgrade. */
-  prepare(change: 'reload' | 'upgrade', options = this.options): Promise<void>[] {
-    return this.features.hooks.flatMap((each) => each.prepare?.(change, options) ?? [])
+  /** Runs the features' `prepareChange` hooks before a reload or an upgrade. */
+  prepareChange(change: 'reload' | 'upgrade', options = this.options): Promise<void>[] {
+    return this.features.hooks.flatMap((each) => each.prepareChange?.(change, options) ?? [])
   }
 
   /** Notifies the features that a reload has finished or was abandoned. */
   notifyReloadEnded(isUp: boolean): void {
-    for (const feature of this.features.hooks) feature.reloaded?.(isUp)
+    for (const feature of this.features.hooks) feature.onReloadEnded?.(isUp)
   }
 
   /** Implements `Preforker.start`. The parent reports to `on`. */
@@ -165,43 +174,43 @@ export class ServerLifecycle {
         'preforkd must run in the main thread: when a worker thread exits, the kernel kills the kids that it spawned',
       )
     }
-    this.#advance('starting')
+    this.#advanceStage('starting')
     const handover = this.features.takeHandover?.()
     try {
       findLauncher()
-      this.check(this.options)
+      this.checkOptions(this.options)
       this.#openedListeners = await openListeners(
         this.options,
         handover,
         this.features.socketActivation,
       )
       for (const feature of this.features.hooks) await feature.open?.(handover)
-      // The remaining inherited listeners were opened by programs.
+      // The remaining inherited listeners were opened by apps.
       if (this.options.listen.length === 0 && handover !== undefined) {
         this.#openedListeners = handover
-          .claimAll()
-          .sort((a, b) => Number(isActivated(b)) - Number(isActivated(a)))
+          .claimAllListeners()
+          .sort((a, b) => Number(isSocketActivated(b)) - Number(isSocketActivated(a)))
       }
       await this.#startParent(on, handover)
     } catch (error) {
-      handover?.discard(reasonOf(error))
+      handover?.discard(firstLineOfError(error))
       if (this.reporter.log.isSeparateFromStderr)
-        this.reporter.logger.error({ event: 'server.start_failed' }, reasonOf(error))
+        this.reporter.logger.error({ event: 'server.start_failed' }, firstLineOfError(error))
       await this.#close(error as Error)
       throw error
     }
     if (this.state === 'stopped') return
     this.#hasStarted = true
-    this.#advance('serving')
+    this.#advanceStage('serving')
     if (isStopping(this.state)) {
       // A stop began during the start. The kids only serve the backlog, so do not report readiness.
       handover?.discard('the new parent was told to stop')
       return
     }
-    handover?.answer()
+    handover?.confirmTakeover()
     this.parent?.shutUnservedListeners()
     this.#logReady()
-    for (const feature of this.features.hooks) feature.ready?.()
+    for (const feature of this.features.hooks) feature.onReady?.()
     this.reporter.emit('ready')
   }
 
@@ -211,9 +220,9 @@ export class ServerLifecycle {
     const isDelayable = graceful && !this.#skipsStopDelay
     if (isDelayable && outcomeOf('stop', state) === 'ignore') return this.closed.promise
     if (state === 'new') void this.#close()
-    else if (parent === undefined) this.#advance(graceful ? 'draining' : 'quitting')
+    else if (parent === undefined) this.#advanceStage(graceful ? 'draining' : 'quitting')
     else if (isDelayable && this.#stage === 'serving' && parent.state.phase === 'running') {
-      this.#advance('stopDelay')
+      this.#advanceStage('stopDelay')
       const stopNow = () => this.#stopParent(parent, true)
       this.#cancelStopDelay = delayStop(parent, this.reporter.logger, stopNow)
     } else this.#stopParent(parent, graceful)
@@ -221,19 +230,19 @@ export class ServerLifecycle {
   }
 
   /** Handles Ctrl-C, just before the server is stopped. */
-  interrupt(): void {
+  onInterrupt(): void {
     // A server in a terminal has no load balancer to wait for.
     this.#skipsStopDelay = true
-    this.parent?.notify('interrupt')
+    this.parent?.sendCommand('interrupt')
   }
 
   /** Leaves the listeners to a new parent that is up, then drains the kids and stops. */
-  handOver(): Promise<void> {
+  handOverListeners(): Promise<void> {
     this.reporter.logger.info(
       { event: 'upgrade.old_parent_draining' },
       'hands over: draining open connections',
     )
-    this.#advance('draining')
+    this.#advanceStage('draining')
     this.parent?.dispatch({ type: 'handOver' })
     this.#logStopProgress()
     return this.closed.promise
@@ -243,7 +252,7 @@ export class ServerLifecycle {
    * Logs a fatal error and stops the server; `closed` rejects with the error. Only the first call
    * has an effect.
    */
-  fail(reason: PreforkdError): void {
+  stopWithError(reason: PreforkdError): void {
     if (this.#failure !== undefined) return
     this.#failure = reason
     this.reporter.logger.error({ event: 'server.failed' }, reason.message)
@@ -255,51 +264,54 @@ export class ServerLifecycle {
   }
 
   /** Counts a kid that has come up, and settles `ready` once there are enough. */
-  onUp(kid: number): void {
-    if (this.parent !== undefined) this.#failedStarts.onUp(this.parent.state)
+  onKidUp(kid: number): void {
+    if (this.parent !== undefined) this.#partialStartDetector.onKidUp(this.parent.state)
     const record = this.parent?.state.kids.get(kid)
     // A unit is the whole pool, and comes up as a whole, workers first.
-    const isComplete = record !== undefined && isInUnit(record)
-    if (record?.unit === undefined || this.#upKids === 0) this.#upKids++
-    if (this.#stage === 'stopDelay') this.parent?.notify('closing', kid)
-    if (isComplete || this.#isOverdue || this.#upKids >= this.options.startKids) this.ready.settle()
+    const isComplete = record !== undefined && isInClusterUnit(record)
+    if (record?.unit === undefined || this.#upKidCount === 0) this.#upKidCount++
+    if (this.#stage === 'stopDelay') this.parent?.sendCommand('closing', kid)
+    if (isComplete || this.#hasReadyTimeoutPassed || this.#upKidCount >= this.options.startKids)
+      this.ready.settle()
   }
 
   /** Stops waiting for the other initial kids if they keep dying. */
   onEarlyDeath(dead: DeadKid): void {
     const message =
-      this.parent && this.#failedStarts.onEarlyDeath(dead, this.options, this.parent.state)
+      this.parent && this.#partialStartDetector.onEarlyDeath(dead, this.options, this.parent.state)
     if (message !== undefined) {
       this.reporter.logger.error({ event: 'app.copies_failing' }, message)
       this.startNotice ??= { text: message, isFailure: true }
     }
-    if (this.#failedStarts.isPersistent) this.ready.settle()
+    if (this.#partialStartDetector.isFailurePersistent) this.ready.settle()
   }
 
   /** Finishes the stop after all kids have exited and the parent's loop has ended. */
   async onStopped(): Promise<void> {
     clearInterval(this.#stopProgressTimer)
-    this.#advance('draining')
+    this.#advanceStage('draining')
     const parent = this.parent
     // Wait for the remaining output of dead kids.
     await parent?.actions.outputFlushed
-    const noneStarted = parent?.state.pool.everUp === false && parent.state.ending.gaveUp
+    const noneStarted = parent?.state.pool.hasEverBeenUp === false && parent.state.shutdown.gaveUp
     // A failure that a kid reported by its exit code takes precedence, even if the others died too.
     if (noneStarted && this.#failure === undefined) {
       const { log, logger } = this.reporter
       const isOutputShown =
         !log.isSeparateFromStderr && this.options.log === undefined && logger.isLevelEnabled('info')
-      const startError = this.features.programs?.listenError
-      this.ready.settle(startError ?? this.deaths.createStartError(this.options, isOutputShown))
+      const startError = this.features.apps?.listenError
+      this.ready.settle(
+        startError ?? this.startupExits.createStartError(this.options, isOutputShown),
+      )
       return
     }
     this.ready.settle()
-    await this.#close(this.#failure ?? this.#survivorsError())
+    await this.#close(this.#failure ?? this.#unkillableProcessesError())
   }
 
   /** The error for a stop that leaves processes behind, if it does. */
-  #survivorsError(): SystemError | undefined {
-    const survivorNames = [...this.survivors]
+  #unkillableProcessesError(): SystemError | undefined {
+    const survivorNames = [...this.unkillableProcesses]
       .filter(([, isAlive]) => isAlive())
       .map(([name]) => name)
     if (survivorNames.length === 0) return undefined
@@ -316,19 +328,19 @@ export class ServerLifecycle {
     )
     const parent = new Parent(releases, this.listeners, on, this.features, handover?.firstKid)
     this.parent = parent
-    for (const feature of this.features.hooks) feature.begin?.()
+    for (const feature of this.features.hooks) feature.beforeFirstSpawn?.()
     parent.start()
     if (this.options.startKids === 0) this.ready.settle()
     // No run is part of the start, so no exit needs to be held back for its error.
-    if (this.options.schedule !== undefined) this.deaths.onUp()
+    if (this.options.schedule !== undefined) this.startupExits.onKidUp()
     if (this.#stage !== 'starting') this.#stopParent(parent, this.#stage === 'draining')
     await pTimeout(this.ready.promise, {
       // An app has no readyTimeout by default, but in an upgrade the old parent may impose one.
       milliseconds: (handover === undefined ? parent.state.settings : this.options).readyTimeout,
       // If some kids are up, the server has started. If none is, wait for the parent to report why.
       fallback: () => {
-        this.#isOverdue = true
-        return this.#upKids > 0 ? undefined : this.ready.promise
+        this.#hasReadyTimeoutPassed = true
+        return this.#upKidCount > 0 ? undefined : this.ready.promise
       },
     })
   }
@@ -336,7 +348,7 @@ export class ServerLifecycle {
   #logReady(): void {
     const { options } = this
     const log = this.reporter.logger
-    const kids = this.#upKids
+    const kids = this.#upKidCount
     const addresses = this.openListeners.map(({ listener }) =>
       formatListenAddress(listener.address),
     )
@@ -349,23 +361,23 @@ export class ServerLifecycle {
       `ready: ${kids} ${kids === 1 ? 'kid' : 'kids'}${addressesSuffix}, pid ${process.pid}${loopbackNote}`,
     )
     const warnings = [
-      ['security.running_as_root', identityWarning(options)],
+      ['security.running_as_root', rootKidsWarning(options)],
       ['host.fd_limit_low', descriptorsWarning(options)],
-      ['host.untested', untestedWarning()],
+      ['host.untested', untestedPlatformWarning()],
     ] as const
     for (const [event, warning] of warnings) if (warning !== undefined) log.warn({ event }, warning)
     for (const { address } of this.listeners) {
       const hint = socketPermissionHint(address)
       if (hint !== undefined) log.info({ event: 'listener.owner_only' }, hint)
     }
-    const message = this.parent && describeSeveralCopies(options, this.parent.state)
+    const message = this.parent && describeMultipleInstances(options, this.parent.state)
     if (message === undefined || this.startNotice !== undefined) return
     log.info({ event: 'app.multiple_copies' }, message)
     this.startNotice = { text: message, isFailure: false }
   }
 
   #stopParent(parent: Parent, graceful: boolean): void {
-    this.#advance(graceful ? 'draining' : 'quitting')
+    this.#advanceStage(graceful ? 'draining' : 'quitting')
     if (parent.state.phase === 'running') {
       const log = this.reporter.logger
       if (graceful) {
@@ -375,7 +387,7 @@ export class ServerLifecycle {
         )
       } else log.info({ event: 'server.stopping_immediately' }, 'stops at once')
     }
-    parent.notify('hurry')
+    parent.sendCommand('hurry')
     parent.stop(graceful)
     this.#logStopProgress()
   }
@@ -393,7 +405,7 @@ export class ServerLifecycle {
     }, stopProgressIntervalMs).unref()
   }
 
-  #advance(next: Stage): void {
+  #advanceStage(next: LifecycleStage): void {
     this.#stage = advanceStage(this.#stage, next)
     if (this.#stage !== 'stopDelay') this.#cancelStopDelay()
   }
@@ -401,7 +413,7 @@ export class ServerLifecycle {
   async #close(error?: Error): Promise<void> {
     // If there is a parent, it has already closed the listeners.
     if (this.parent === undefined) for (const listener of this.listeners) closeListener(listener)
-    this.#advance('stopped')
+    this.#advanceStage('stopped')
     if (error === undefined || this.#hasStarted) {
       this.reporter.logger.info({ event: 'server.stopped' }, 'stopped')
       this.reporter.emit('stop')
@@ -414,8 +426,8 @@ export class ServerLifecycle {
 }
 
 /** Whether a listener comes from socket activation. */
-function isActivated({ key }: KeyedListener): boolean {
-  return key === activatedKey
+function isSocketActivated({ key }: KeyedListener): boolean {
+  return key === activatedSocketsKey
 }
 
 /** Matches a loopback TCP address. */

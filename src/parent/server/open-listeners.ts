@@ -10,7 +10,7 @@ import {
   type ListenAddress,
 } from '../../options/listen-address.js'
 import type { Options } from '../../options/registry.js'
-import { cannotListen } from '../../system/sockets/listen-failure.js'
+import { createListenError } from '../../system/sockets/listen-failure.js'
 import { closeListener, type Listener } from '../../system/sockets/listeners.js'
 import { openListener } from '../../system/sockets/open-listener.js'
 import { type OpenListener, openListenerGroups } from '../../system/sockets/open-listeners.js'
@@ -23,8 +23,12 @@ import type {
 } from '../loop/features.js'
 
 /** The address that stands for all activated sockets. It is also the key of their listeners. */
-const allActivated: ActivatedAddress = { kind: 'handed', name: 'systemd', wanted: 'all' }
-export const activatedKey = formatListenAddress(allActivated)
+const allActivatedSocketsAddress: ActivatedAddress = {
+  kind: 'handed',
+  name: 'systemd',
+  wanted: 'all',
+}
+export const activatedSocketsKey = formatListenAddress(allActivatedSocketsAddress)
 
 /**
  * Opens all listeners, in the order of the `listen` option. If it throws ListenError or UsageError,
@@ -36,10 +40,14 @@ export async function openListeners(
   activation?: SocketActivation,
 ): Promise<KeyedListener[]> {
   if (!hasClients(options)) return []
-  // A program that calls listen() itself also gets the activated sockets.
+  // An app that calls listen() itself also gets the activated sockets.
   const configuredAddresses =
-    options.listen.length === 0 && activation?.hasActivatedSockets ? [allActivated] : options.listen
-  const addresses = configuredAddresses.map((address) => restrictForForeignKids(options, address))
+    options.listen.length === 0 && activation?.hasActivatedSockets
+      ? [allActivatedSocketsAddress]
+      : options.listen
+  const addresses = configuredAddresses.map((address) =>
+    restrictForThirdPartyKids(options, address),
+  )
   const activatedAddresses = addresses.filter(isActivatedAddress)
   const groups: (readonly ListenAddress[])[] = addresses
     .filter((address) => !isActivatedAddress(address))
@@ -52,10 +60,11 @@ export async function openListeners(
     // Only the old parent knows which sockets these keys stand for. `0` is an ephemeral loopback
     // port.
     const isUnknown = addresses === activatedAddresses || key === '0'
-    return { key, addresses, listeners: (isUnknown && handover?.claim(key)) || [] }
+    return { key, addresses, listeners: (isUnknown && handover?.claimListeners(key)) || [] }
   })
   const open: OpenListener = async (address, backlog) =>
-    handover?.claim(formatListenAddress(address), address.name)[0] ?? openListener(address, backlog)
+    handover?.claimListeners(formatListenAddress(address), address.name)[0] ??
+    openListener(address, backlog)
   const activatedRequest = requests.find(({ addresses }) => addresses === activatedAddresses)
   const adopted =
     activatedRequest?.listeners.length === 0
@@ -79,8 +88,8 @@ export async function openListeners(
     const keyedListeners = requests.flatMap(({ key, listeners }) =>
       listeners.map((listener) => ({ key, listener })),
     )
-    assertDepthKnownForShedding(options, keyedListeners)
-    adopted?.keep()
+    assertBacklogLengthKnown(options, keyedListeners)
+    adopted?.takeOwnership()
     return keyedListeners
   } catch (error) {
     for (const listener of requests.flatMap(({ listeners }) => listeners)) {
@@ -96,9 +105,9 @@ function adoptActivatedListeners(
   addresses: readonly ActivatedAddress[],
   activation: SocketActivation | undefined,
 ): AdoptedListeners {
-  if (activation !== undefined) return activation.adopt(addresses)
-  throw cannotListen(
-    addresses[0] ?? allActivated,
+  if (activation !== undefined) return activation.adoptSockets(addresses)
+  throw createListenError(
+    addresses[0] ?? allActivatedSocketsAddress,
     'this build of preforkd does not support inherited sockets',
   )
 }
@@ -108,7 +117,7 @@ function adoptActivatedListeners(
  * only one listener, and a server looks up one fd per name, so clients of a second listener would
  * never be served.
  */
-function restrictForForeignKids({ serves }: Options, address: ListenAddress): ListenAddress {
+function restrictForThirdPartyKids({ serves }: Options, address: ListenAddress): ListenAddress {
   const needsSingleListener = serves.kind === 'kid' || serves.kind === 'server'
   return needsSingleListener && address.kind === 'loopback'
     ? { ...address, ipv4Only: true }
@@ -125,7 +134,7 @@ function isActivatedAddress(address: ListenAddress): address is ActivatedAddress
   return address.kind === 'fd' || address.kind === 'handed'
 }
 
-function assertDepthKnownForShedding(
+function assertBacklogLengthKnown(
   options: Options,
   openedListeners: readonly KeyedListener[],
 ): void {

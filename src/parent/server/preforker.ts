@@ -72,7 +72,7 @@ export interface Preforker extends EventEmitter<PreforkerEvents> {
   rollback(): Promise<RollbackResult>
   /**
    * Adds (1) or removes (-1) a kid. This changes the size of a fixed pool, or `maxKids` of an
-   * elastic one. During a reload, it applies to the new kids. If the program forks, it only
+   * elastic one. During a reload, it applies to the new kids. If the app forks, it only
    * logs a warning.
    */
   resize(by: 1 | -1): void

@@ -2,11 +2,11 @@
 
 import { throwUsageErrorIf } from '../../common/errors.js'
 import type { CanaryCheck } from '../../core/events.js'
-import { poolRollout } from '../../core/rollout/rollout-record.js'
+import { rolloutChangingPool } from '../../core/rollout/rollout-record.js'
 import type { State } from '../../core/state.js'
 import { canaryUnavailableReason } from '../../options/definitions/deploys.js'
-import { type Duration, describeValue, durationOrOff } from '../../options/kinds.js'
 import { hasClients } from '../../options/listen-address.js'
+import { type Duration, describeValue, durationOrOffKind } from '../../options/option-kinds.js'
 import type { Options } from '../../options/registry.js'
 
 /** How one reload tests its release. Overrides the options `reloadCheck` and `canary`. */
@@ -30,22 +30,26 @@ export function validateReloadMode(mode: ReloadMode): void {
     `force must be true or false, not ${describeValue(force)}`,
   )
   throwUsageErrorIf(
-    durationOrOff.read(canary, 'canary') !== undefined && force,
+    durationOrOffKind.parse(canary, 'canary') !== undefined && force,
     'force and canary cannot be combined: force deploys without any check',
   )
 }
 
 /** The check that a reload asks for, or why it asks for none. */
-export type CheckPlan = CanaryCheck | { readonly whyNot: string }
+export type ReloadCheckPlan = CanaryCheck | { readonly skipReason: string }
 
 /** @throws UsageError if a canary is not possible */
-export function resolveCanaryCheck(options: Options, mode: ReloadMode, state: State): CheckPlan {
-  if (mode.force) return { whyNot: 'the reload was forced' }
-  const requestedCanary = durationOrOff.read(mode.canary ?? 'off', 'canary')
+export function resolveCanaryCheck(
+  options: Options,
+  mode: ReloadMode,
+  state: State,
+): ReloadCheckPlan {
+  if (mode.force) return { skipReason: 'the reload was forced' }
+  const requestedCanary = durationOrOffKind.parse(mode.canary ?? 'off', 'canary')
   if (requestedCanary !== undefined) {
-    const acceptsItself = options.serves.kind === 'server' || !state.settings.takesOrders
+    const callsAcceptItself = options.serves.kind === 'server' || !state.settings.takesOrders
     const unavailableReason =
-      canaryUnavailableReason({ ...options, acceptsItself }) ?? canaryBlockedByState(state)
+      canaryUnavailableReason({ ...options, callsAcceptItself }) ?? canaryBlockedByState(state)
     throwUsageErrorIf(
       unavailableReason !== undefined,
       `canary is not possible: ${unavailableReason}`,
@@ -55,16 +59,16 @@ export function resolveCanaryCheck(options: Options, mode: ReloadMode, state: St
   if (durationMs !== undefined) return { durationMs }
   if (options.schedule !== undefined) {
     const command = `preforkd start ${options.name || 'NAME'}`
-    return { whyNot: `a scheduled job uses it at its next run, and ${command} runs it now` }
+    return { skipReason: `a scheduled job uses it at its next run, and ${command} runs it now` }
   }
-  if (options.reloadCheck === 'off') return { whyNot: 'reloadCheck is off' }
-  return hasClients(options) ? { durationMs: 0 } : { whyNot: 'listen is off' }
+  if (options.reloadCheck === 'off') return { skipReason: 'reloadCheck is off' }
+  return hasClients(options) ? { durationMs: 0 } : { skipReason: 'listen is off' }
 }
 
 function canaryBlockedByState(state: State): string | undefined {
-  if (state.phase !== 'running' || !state.pool.everUp) return 'no old release is serving'
+  if (state.phase !== 'running' || !state.pool.hasEverBeenUp) return 'no old release is serving'
   return (
-    poolRollout(state) &&
+    rolloutChangingPool(state) &&
     'the last reload left kids from two releases running, so reload without a canary'
   )
 }

@@ -3,26 +3,26 @@
  * result.
  */
 
-import { KidError, reasonOf, UsageError } from '../../common/errors.js'
-import { keepsIndexZero } from '../../core/pool/pool.js'
-import { isSideBySide, poolRollout } from '../../core/rollout/rollout-record.js'
+import { firstLineOfError, KidError, UsageError } from '../../common/errors.js'
+import { mustKeepFirstIndex } from '../../core/pool/pool.js'
+import { isSideBySideCheck, rolloutChangingPool } from '../../core/rollout/rollout-record.js'
 import { findUnreloadableChanges, type Options } from '../../options/registry.js'
 import { Deferred } from '../kids/deferred.js'
 import type { Release } from '../kids/spawn/release.js'
 import { checkServerCommand } from '../kids/spawn/server-command.js'
 import type { Parent } from '../loop/parent.js'
-import { assertRestorable, isRestorable, nextDirectory } from '../loop/releases.js'
+import { assertRestorable, isRestorable, newSymlinkTarget } from '../loop/releases.js'
 import type { ReportedEffectOf } from '../reporting/log-lines.js'
 import { type CheckReport, describeCanaryFailure, describeCheck } from './canary-lines.js'
 import type { ChangeQueue } from './change-queue.js'
-import type { DeadKid } from './early-deaths.js'
 import type { ServerLifecycle } from './lifecycle.js'
 import {
-  type CheckPlan,
+  type ReloadCheckPlan,
   type ReloadMode,
   resolveCanaryCheck,
   validateReloadMode,
 } from './reload-mode.js'
+import type { DeadKid } from './startup-exits.js'
 import { isRunning, outcomeOf } from './states.js'
 import { assertNotKidWritable } from './writable-paths.js'
 
@@ -46,34 +46,34 @@ export interface ReloadReport {
   readonly check: CheckReport
 }
 
-export class Reloads {
+export class ReloadController {
   /** Undefined until a reload has succeeded. */
   lastReport: ReloadReport | undefined
-  readonly changes: ChangeQueue
+  readonly changeQueue: ChangeQueue
   readonly #lifecycle: ServerLifecycle
   /** The result of the current or last reload. */
   #reloadResult = new Deferred()
   /** The abort signal of that reload. */
   #reloadAbortSignal = new AbortController().signal
   /** Why that reload has asked for no check. */
-  #whyNotChecked: string | undefined
+  #checkSkipReason: string | undefined
   /** The last kid of the release under test that has died. */
   #deadCanary: DeadKid | undefined
 
   constructor(lifecycle: ServerLifecycle) {
     this.#lifecycle = lifecycle
-    this.changes = lifecycle.changes
+    this.changeQueue = lifecycle.changeQueue
   }
 
   /**
    * Implements `Preforker.reload`. Throws UsageError synchronously for an option that a reload
    * cannot change.
    */
-  request(options: Options | undefined, mode: ReloadMode = {}): Promise<void> {
+  requestReload(options: Options | undefined, mode: ReloadMode = {}): Promise<void> {
     validateReloadMode(mode)
     const parent =
-      options === undefined ? this.#runningParent() : this.#validateReloadOptions(options)
-    return this.changes.enqueue('reload', async (signal) => {
+      options === undefined ? this.#requireRunningParent() : this.#validateReloadOptions(options)
+    return this.changeQueue.enqueue('reload', async (signal) => {
       // Read the options only now, because an earlier reload may have changed them. Always copy
       // them: data that is loaded from files for these options must not replace that of the old
       // kids.
@@ -91,7 +91,7 @@ export class Reloads {
 
   /**
    * Reloads immediately, within the queued change that owns `signal`, for options that are only
-   * read at that point. Settles and throws like `request`.
+   * read at that point. Settles and throws like `requestReload`.
    */
   reloadNow(options: Options, signal: AbortSignal, mode: ReloadMode = {}): Promise<void> {
     const parent = this.#validateReloadOptions(options)
@@ -117,25 +117,31 @@ export class Reloads {
   /** Aborts a side-by-side canary. Returns false if there is none. */
   abortCanary(reason: string): boolean {
     const { parent } = this.#lifecycle
-    if (parent === undefined || !isSideBySide(parent.state)) return false
-    parent.dispatch({ type: 'abortCanary', why: reason })
+    if (parent === undefined || !isSideBySideCheck(parent.state)) return false
+    parent.dispatch({ type: 'abortCanary', reason })
     return true
   }
 
   /** Implements `Preforker.rollback`. */
   async rollback(): Promise<RollbackResult> {
-    const parent = this.#runningParent('rollback')
+    const parent = this.#requireRunningParent('rollback')
     const { releases, state } = parent
     if (this.abortCanary('a rollback was requested')) {
       parent.rejectRelease(state.generations.last)
-      return describeRollback(releases.of(state.generations.current), 'ended the canary, and kept')
+      return describeRollback(
+        releases.releaseOf(state.generations.current),
+        'ended the canary, and kept',
+      )
     }
     // Choose the target now: if a running reload fails meanwhile, the rollback must not go back two
     // releases.
     const release = releases.rollbackTarget(state.generations.current)
-    await this.changes.enqueue('rollback', async (signal) => {
-      if (poolRollout(state) !== undefined || releases.of(state.generations.current) !== release) {
-        await this.#restore(release, signal)
+    await this.changeQueue.enqueue('rollback', async (signal) => {
+      if (
+        rolloutChangingPool(state) !== undefined ||
+        releases.releaseOf(state.generations.current) !== release
+      ) {
+        await this.#restoreRelease(release, signal)
       }
     })
     const result = describeRollback(release)
@@ -145,30 +151,34 @@ export class Reloads {
 
   /** Starts kids again after they were drained for an upgrade that has failed. */
   async restartKids(): Promise<void> {
-    const { releases, state } = this.#runningParent()
-    const release = releases.of(state.generations.current)
+    const { releases, state } = this.#requireRunningParent()
+    const release = releases.releaseOf(state.generations.current)
     // Restore the current release if possible, because a reload would follow the symlink to the one
     // that just failed.
-    if (!isRestorable(release) || this.changes.isPending('reload')) await this.request(undefined)
-    else await this.changes.enqueue('rollback', (signal) => this.#restore(release, signal))
+    if (!isRestorable(release) || this.changeQueue.isPending('reload'))
+      await this.requestReload(undefined)
+    else
+      await this.changeQueue.enqueue('rollback', (signal) => this.#restoreRelease(release, signal))
   }
 
   /** Reloads an earlier release unchanged, within the queued change that owns `signal`. */
-  async #restore(release: Release, signal: AbortSignal): Promise<void> {
+  async #restoreRelease(release: Release, signal: AbortSignal): Promise<void> {
     assertRestorable(release)
-    await this.#beginReload(this.#runningParent(), release, signal, { whyNot: 'it is a rollback' })
+    await this.#beginReload(this.#requireRunningParent(), release, signal, {
+      skipReason: 'it is a rollback',
+    })
   }
 
   /** Reports a reload whose options are unreadable or invalid. */
-  reportRejected(reason: string): void {
+  reportInvalidOptions(reason: string): void {
     this.#lifecycle.reporter.logger.error({ event: 'reload.refused' }, `no reload: ${reason}`)
     this.#lifecycle.reporter.emit('reloadFailed', { reason })
   }
 
   /** Completes a reload whose new kids have taken over. */
   onReloaded({ generation, check }: ReportedEffectOf<'reloaded'>): void {
-    const { directory } = (this.#lifecycle.parent as Parent).releases.of(generation)
-    this.lastReport = { release: directory, check: describeCheck(check, this.#whyNotChecked) }
+    const { directory } = (this.#lifecycle.parent as Parent).releases.releaseOf(generation)
+    this.lastReport = { release: directory, check: describeCheck(check, this.#checkSkipReason) }
     this.#lifecycle.reporter.logger.info(
       { event: 'reload.completed', ...this.lastReport },
       `reloaded: generation ${generation} is serving`,
@@ -181,13 +191,17 @@ export class Reloads {
    * Fails a reload because `kid` did not come up. The reason is logged once the kids' last output
    * has been read.
    */
-  async onFailed(kid: number): Promise<void> {
-    const { deaths, parent, options } = this.#lifecycle
+  async onReloadFailed(kid: number): Promise<void> {
+    const { startupExits, parent, options } = this.#lifecycle
     const result = this.#reloadResult
     this.#lifecycle.notifyReloadEnded(false)
-    const createError = deaths.captureReloadFailure(kid, describeServing(parent), options)
+    const createError = startupExits.captureReloadFailure(
+      kid,
+      describeServingRelease(parent),
+      options,
+    )
     // A shortage of fds or memory says nothing about the code, and must not freeze the pool.
-    if (!deaths.wasNotSpawned) parent?.rejectRelease(parent.state.generations.last, 'start')
+    if (!startupExits.wasNotSpawned) parent?.rejectRelease(parent.state.generations.last, 'start')
     await parent?.actions.outputFlushed
     this.#failReload(result, createError())
   }
@@ -215,7 +229,7 @@ export class Reloads {
     const livingOutput = liveKid && parent.actions.processOf(liveKid.number)?.output
     const output =
       failure.failure === 'crashes' ? deadCanary?.output : (livingOutput ?? deadCanary?.output)
-    const { directory } = parent.releases.of(failure.generation)
+    const { directory } = parent.releases.releaseOf(failure.generation)
     // Unless the canary ran side by side, the new options stay in effect for now.
     this.#lifecycle.notifyReloadEnded(failure.onRejection !== 'drainCanary')
     parent.rejectRelease(failure.generation)
@@ -223,8 +237,8 @@ export class Reloads {
     const evidence = describeCanaryFailure(failure, deadCanary, output?.lastError?.message)
     const servingText =
       failure.onRejection === 'drainCanary'
-        ? describeServing(parent)
-        : await this.#undoSwitch(parent, failure.onRejection, signal)
+        ? describeServingRelease(parent)
+        : await this.#rollBackSwitchover(parent, failure.onRejection, signal)
     this.#failReload(
       result,
       new KidError(`reload failed: ${evidence}; ${directory} failed the check; ${servingText}`),
@@ -234,7 +248,7 @@ export class Reloads {
   /**
    * Rolls back a release that failed after the old kids were drained. Returns what is serving now.
    */
-  async #undoSwitch(
+  async #rollBackSwitchover(
     parent: Parent,
     onRejection: 'rollBack' | 'keep',
     signal: AbortSignal,
@@ -247,18 +261,18 @@ export class Reloads {
     }
     try {
       signal.throwIfAborted()
-      const { directory } = parent.releases.of(current)
+      const { directory } = parent.releases.releaseOf(current)
       const release = parent.releases.rollbackTarget(current)
-      await this.#restore(release, signal)
-      parent.rejectDirectory(directory)
+      await this.#restoreRelease(release, signal)
+      parent.rejectReleaseDirectory(directory)
       return describeRollback(release).message
     } catch (error) {
-      return `${reasonOf(error)}, so generation ${parent.state.generations.current} keeps serving`
+      return `${firstLineOfError(error)}, so generation ${parent.state.generations.current} keeps serving`
     }
   }
 
   /** Handles a canary that was aborted before its verdict. */
-  onCanaryAborted({ generation, why }: ReportedEffectOf<'canaryAborted'>): void {
+  onCanaryAborted({ generation, reason: why }: ReportedEffectOf<'canaryAborted'>): void {
     const { parent, reporter, state } = this.#lifecycle
     const reason = `the canary of generation ${generation} has ended, because ${why}`
     this.#lifecycle.notifyReloadEnded(parent?.state.generations.current === generation)
@@ -274,14 +288,14 @@ export class Reloads {
   }
 
   /** Rejects the running reload and all queued ones. */
-  abandon(abandonReason: string): void {
+  rejectAllReloads(abandonReason: string): void {
     const reason = new UsageError(abandonReason)
     this.#lifecycle.notifyReloadEnded(false)
-    this.changes.cancelReloads(reason)
+    this.changeQueue.cancelReloads(reason)
     this.#reloadResult.settle(reason)
   }
 
-  #runningParent(request: 'reload' | 'rollback' = 'reload'): Parent {
+  #requireRunningParent(request: 'reload' | 'rollback' = 'reload'): Parent {
     const { parent, state } = this.#lifecycle
     if (parent === undefined || outcomeOf(request, state) === 'refuse') {
       throw new UsageError('only a running server can be reloaded')
@@ -290,7 +304,7 @@ export class Reloads {
   }
 
   #validateReloadOptions(options: Options): Parent {
-    const parent = this.#runningParent()
+    const parent = this.#requireRunningParent()
     for (const { name, from, to } of findUnreloadableChanges(
       'upgrade',
       this.#lifecycle.options,
@@ -303,12 +317,12 @@ export class Reloads {
     assertNotKidWritable(options)
     checkServerCommand(options, this.#lifecycle.listeners)
     try {
-      this.#lifecycle.check(options)
+      this.#lifecycle.checkOptions(options)
     } catch (error) {
       // The code on disk is known to be broken, without even starting a kid.
       if (error instanceof KidError) {
-        this.reportRejected(reasonOf(error))
-        parent.rejectDirectory(this.#lifecycle.createRelease(options).directory, 'start')
+        this.reportInvalidOptions(firstLineOfError(error))
+        parent.rejectReleaseDirectory(this.#lifecycle.createRelease(options).directory, 'start')
       }
       throw error
     }
@@ -319,9 +333,9 @@ export class Reloads {
     parent: Parent,
     release: Release,
     signal: AbortSignal,
-    plan: CheckPlan,
+    plan: ReloadCheckPlan,
   ): Promise<void> {
-    const preparing = this.#lifecycle.prepare('reload', release.options)
+    const preparing = this.#lifecycle.prepareChange('reload', release.options)
     if (preparing.length > 0) {
       await Promise.all(preparing)
       // The server may have been parked or stopped in the meantime.
@@ -332,43 +346,43 @@ export class Reloads {
       { event: 'reload.started' },
       `reloads: starting generation ${parent.state.generations.last + 1}`,
     )
-    this.#lifecycle.deaths.beginReload()
+    this.#lifecycle.startupExits.beginReload()
     // Set up the result first, because the reload may finish synchronously.
     const result = new Deferred()
     this.#reloadResult = result
     this.#reloadAbortSignal = signal
     this.#deadCanary = undefined
-    this.#whyNotChecked = 'whyNot' in plan ? plan.whyNot : undefined
-    parent.reload(release, 'whyNot' in plan ? undefined : plan)
+    this.#checkSkipReason = 'skipReason' in plan ? plan.skipReason : undefined
+    parent.reload(release, 'skipReason' in plan ? undefined : plan)
     // A change that was queued while the options were being read must not wait for a canary.
-    if (this.changes.hasWaiting) parent.dispatch({ type: 'hurry' })
-    this.changes.markOptionsApplied()
+    if (this.changeQueue.hasQueuedChange) parent.dispatch({ type: 'hurry' })
+    this.changeQueue.markOptionsApplied()
     return result.promise
   }
 }
 
 function describeRollback(release: Release, verb = 'rolled back to'): RollbackResult {
-  const { directory, link } = release
-  const next = nextDirectory(release)
+  const { directory, symlinkPath } = release
+  const next = newSymlinkTarget(release)
   const warning =
     next === undefined
       ? ''
-      : `; ${link} was not changed and still points to ${next}, which the next reload or restart deploys`
+      : `; ${symlinkPath} was not changed and still points to ${next}, which the next reload or restart deploys`
   return { release: directory, message: `${verb} ${directory}${warning}` }
 }
 
 /** Describes what is serving after a failed reload. */
-function describeServing(parent: Parent | undefined): string {
+function describeServingRelease(parent: Parent | undefined): string {
   if (parent === undefined) return 'the server has stopped'
   const { kids, generations, settings, pool } = parent.state
-  if (!pool.everUp) return 'no kid has been up yet'
+  if (!pool.hasEverBeenUp) return 'no kid has been up yet'
   // An on-demand pool may be empty, and starts a kid for the next client.
   const isEmpty = ![...kids.values()].some(({ stage }) => stage === 'up')
-  if (isEmpty && keepsIndexZero(settings)) {
+  if (isEmpty && mustKeepFirstIndex(settings)) {
     return 'no kid is serving, and clients are waiting: the parent retries every second'
   }
   const predicate =
-    poolRollout(parent.state) === undefined
+    rolloutChangingPool(parent.state) === undefined
       ? 'keeps serving'
       : 'serves alongside older kids until the rest come up'
   return `generation ${generations.current} ${predicate}`

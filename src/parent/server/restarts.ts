@@ -5,9 +5,9 @@ import { MAX_DURATION_MS, stringifyDuration } from '../../options/durations.js'
 import type { ServerLifecycle } from './lifecycle.js'
 
 /** Logs why an attempt of the first start has failed, once the output of its kids has been read. */
-export async function reportRetry(lifecycle: ServerLifecycle, retryInMs: number): Promise<void> {
-  const { deaths, options, parent, reporter } = lifecycle
-  const createError = deaths.endAttempt(options)
+export async function logStartRetry(lifecycle: ServerLifecycle, retryInMs: number): Promise<void> {
+  const { startupExits, options, parent, reporter } = lifecycle
+  const createError = startupExits.endStartAttempt(options)
   await parent?.actions.outputFlushed
   const { message: reason, cause } = createError()
   // The cause is the kid's stack trace, which was held back so that it is logged only once.
@@ -25,7 +25,7 @@ export async function reportRetry(lifecycle: ServerLifecycle, retryInMs: number)
 export function stopAfterLastKid(lifecycle: ServerLifecycle, failures: number): void {
   if (failures > 0) {
     const subject = failures === 1 ? 'a kid has' : `${failures} kids have`
-    lifecycle.fail(new NoRestartError(`${subject} failed, and autoRestart is off`))
+    lifecycle.stopWithError(new NoRestartError(`${subject} failed, and autoRestart is off`))
     return
   }
   lifecycle.reporter.logger.info(

@@ -19,9 +19,9 @@ export interface ServerView extends Omit<Preforker, 'log'> {
   /** The parent, from when it starts spawning kids. It stays set after the stop. */
   readonly parent: ParentView | undefined
   /** All listeners, by number. */
-  readonly sockets: readonly Listener[]
+  readonly allListeners: readonly Listener[]
   /** How many listeners, counted from the first, come from socket activation. */
-  readonly activatedCount: number
+  readonly activatedListenerCount: number
   /** Writes log lines and emits events. */
   readonly reporter: Reporter
   /** The service that runs this server, if there is one. */
@@ -31,9 +31,9 @@ export interface ServerView extends Omit<Preforker, 'log'> {
   /** Whether a new parent has taken over the listeners. */
   readonly hasHandedOver: boolean
   /** A kid's report on its connections; empty if it does not answer within `timeoutMs`. */
-  connectionsOf(kid: number, timeoutMs: number): Promise<ConnectionReport | undefined>
+  requestConnectionReport(kid: number, timeoutMs: number): Promise<ConnectionReport | undefined>
   /** Logs a fatal error and stops the server; `closed` rejects with the error. */
-  fail(reason: PreforkdError): void
+  stopWithError(reason: PreforkdError): void
 }
 
 /** What `upgrade --update-env` takes from its caller. */
@@ -60,7 +60,7 @@ export interface ServerService {
   /** The source of an option, such as a flag or a file; empty if unknown. */
   originOf(name: string): string
   /** The configuration files that the options come from. */
-  files(): readonly string[]
+  configFiles(): readonly string[]
   startIdentity(): StartIdentity | undefined
 }
 

@@ -3,7 +3,7 @@
 import { EventEmitter, once } from 'node:events'
 import type { Logger } from 'pino'
 import { type PreforkdError, UsageError } from '../../common/errors.js'
-import { isForking } from '../../core/units/members.js'
+import { doesAppFork } from '../../core/units/members.js'
 import { formatListenAddress, type SocketAddress } from '../../options/listen-address.js'
 import { parseOptions } from '../../options/parse.js'
 import type { Options, PreforkerOptions } from '../../options/registry.js'
@@ -13,14 +13,14 @@ import { FileTrust } from '../../system/processes/file-trust.js'
 import type { Listener } from '../../system/sockets/listeners.js'
 import {
   type KeyedListener,
-  type LossCounter,
+  type LostLineCounter,
   notificationHooks,
   type ServerFeatures,
   type ServerMessaging,
 } from '../loop/features.js'
 import type { ParentView } from '../loop/parent-view.js'
+import { withErrorLogging } from '../reporting/error-logging.js'
 import type { PreforkerEvents } from '../reporting/events.js'
-import { guard } from '../reporting/guard.js'
 import { type OpenLog, openOnStderr } from '../reporting/log.js'
 import { Reporter } from '../reporting/reporter.js'
 import {
@@ -28,13 +28,13 @@ import {
   ConnectionReports,
   type DetachedStatus,
 } from './connection-reports.js'
-import type { StartNotice } from './copies.js'
 import { ServerLifecycle } from './lifecycle.js'
-import { createParentEvents } from './reactions.js'
+import type { StartNotice } from './multiple-instances.js'
+import { createParentEvents } from './notification-handlers.js'
 import type { ReloadMode } from './reload-mode.js'
-import { type ReloadReport, Reloads, type RollbackResult } from './reloads.js'
+import { ReloadController, type ReloadReport, type RollbackResult } from './reloads.js'
 import type { ServerService, ServerView } from './server-view.js'
-import { resizeRefusal, type ServerState } from './states.js'
+import { resizeRefusalMessage, type ServerState } from './states.js'
 import { readStatus, type ServerStatus } from './status.js'
 import { assertNotKidWritable } from './writable-paths.js'
 
@@ -44,7 +44,7 @@ export class Server extends EventEmitter<PreforkerEvents> implements ServerView 
   readonly reporter: Reporter
   service: ServerService | undefined
   /** For a service, which reads the options of a reload itself. */
-  readonly reloads: Reloads
+  readonly reloads: ReloadController
   readonly fileTrust: FileTrust
   readonly #lifecycle: ServerLifecycle
   readonly #connectionReports = new ConnectionReports()
@@ -57,17 +57,19 @@ export class Server extends EventEmitter<PreforkerEvents> implements ServerView 
     assertNotKidWritable(options)
     this.reporter = new Reporter(this, options, openLog)
     this.#lifecycle = new ServerLifecycle(options, this.reporter, fileTrust)
-    this.reloads = new Reloads(this.#lifecycle)
+    this.reloads = new ReloadController(this.#lifecycle)
     this.closed = this.#lifecycle.closed.promise
   }
 
   /** Call this before `start`. */
   setFeatures(features: ServerFeatures): void {
     for (const feature of features.hooks) {
-      for (const name of notificationHooks) {
+      for (const [name, loggedName] of notificationHooks) {
         const hook: ((...args: never[]) => unknown) | undefined = feature[name]?.bind(feature)
         if (hook === undefined) continue
-        Object.assign(feature, { [name]: guard(this.log, `a feature's ${name}`, hook) })
+        Object.assign(feature, {
+          [name]: withErrorLogging(this.log, `a feature's ${loggedName}`, hook),
+        })
       }
     }
     this.#lifecycle.features = features
@@ -120,7 +122,7 @@ export class Server extends EventEmitter<PreforkerEvents> implements ServerView 
   async reload(options?: PreforkerOptions, mode?: ReloadMode): Promise<void> {
     this.reopenLog()
     const nextOptions = options === undefined ? undefined : parseOptions(options, usableCpus())
-    return this.reloads.request(nextOptions, mode)
+    return this.reloads.requestReload(nextOptions, mode)
   }
 
   promote(): Promise<void> {
@@ -133,16 +135,16 @@ export class Server extends EventEmitter<PreforkerEvents> implements ServerView 
   }
 
   resize(by: 1 | -1): void {
-    this.reloads.changes.afterReloads(() => {
+    this.reloads.changeQueue.runAfterQueuedReloads(() => {
       const { parent } = this.#lifecycle
-      if (parent !== undefined && isForking(parent.state))
-        this.log.warn({ event: 'pool.resize_refused' }, resizeRefusal)
+      if (parent !== undefined && doesAppFork(parent.state))
+        this.log.warn({ event: 'pool.resize_refused' }, resizeRefusalMessage)
       else parent?.dispatch({ type: 'resize', by })
     })
   }
 
   park(): void {
-    this.reloads.abandon('the server was parked in the meantime')
+    this.reloads.rejectAllReloads('the server was parked in the meantime')
     this.#lifecycle.parent?.dispatch({ type: 'park' })
   }
 
@@ -154,7 +156,8 @@ export class Server extends EventEmitter<PreforkerEvents> implements ServerView 
 
   status(): ServerStatus {
     const { parent, listeners, features } = this.#lifecycle
-    const droppedCount = this.reporter.log.dropped() + (features.accessLog?.losses.dropped ?? 0)
+    const droppedCount =
+      this.reporter.log.droppedLines() + (features.accessLog?.lostLines.droppedLines ?? 0)
     return readStatus(parent, listeners, droppedCount)
   }
 
@@ -162,7 +165,7 @@ export class Server extends EventEmitter<PreforkerEvents> implements ServerView 
     const { parent } = this.#lifecycle
     if (parent === undefined) return []
     const { acceptTimeout } = this.options
-    const reports = await this.#connectionReports.collect(
+    const reports = await this.#connectionReports.collectReports(
       parent,
       ({ detached }) => detached > 0,
       acceptTimeout,
@@ -212,27 +215,34 @@ export class Server extends EventEmitter<PreforkerEvents> implements ServerView 
     return this.#lifecycle.parent
   }
 
-  get sockets(): readonly Listener[] {
+  get allListeners(): readonly Listener[] {
     return this.#lifecycle.listeners
   }
 
-  get activatedCount(): number {
-    return this.#lifecycle.activatedCount
+  get activatedListenerCount(): number {
+    return this.#lifecycle.activatedListenerCount
   }
 
-  fail(reason: PreforkdError): void {
-    this.#lifecycle.fail(reason)
+  stopWithError(reason: PreforkdError): void {
+    this.#lifecycle.stopWithError(reason)
   }
 
   get hasHandedOver(): boolean {
-    return this.#lifecycle.parent?.state.ending.handedOver === true
+    return this.#lifecycle.parent?.state.shutdown.handedOver === true
   }
 
-  async connectionsOf(kid: number, timeoutMs: number): Promise<ConnectionReport | undefined> {
+  async requestConnectionReport(
+    kid: number,
+    timeoutMs: number,
+  ): Promise<ConnectionReport | undefined> {
     const { parent } = this.#lifecycle
     const reports =
       parent &&
-      (await this.#connectionReports.collect(parent, ({ number }) => number === kid, timeoutMs))
+      (await this.#connectionReports.collectReports(
+        parent,
+        ({ number }) => number === kid,
+        timeoutMs,
+      ))
     return reports?.[0]
   }
 
@@ -244,17 +254,17 @@ export class Server extends EventEmitter<PreforkerEvents> implements ServerView 
   }
 
   /** The logs whose lost lines an upgrade hands over. The keys pass between releases. */
-  get lossCounters(): ReadonlyMap<string, LossCounter | undefined> {
+  get lostLineCounters(): ReadonlyMap<string, LostLineCounter | undefined> {
     const { accessLog } = this.#lifecycle.features
     return new Map([
-      ['log', this.reporter.log.losses],
-      ['accessLog', accessLog?.losses],
+      ['log', this.reporter.log.lostLines],
+      ['accessLog', accessLog?.lostLines],
     ])
   }
 
   /** Handles Ctrl-C, just before the server is stopped. */
-  interrupt(): void {
-    this.#lifecycle.interrupt()
+  onInterrupt(): void {
+    this.#lifecycle.onInterrupt()
   }
 
   /** Like `park`, but settles when the last kid has exited. */
@@ -266,7 +276,7 @@ export class Server extends EventEmitter<PreforkerEvents> implements ServerView 
 
   /** Settles when the features are ready for an upgrade. */
   async prepareUpgrade(): Promise<void> {
-    await Promise.all(this.#lifecycle.prepare('upgrade'))
+    await Promise.all(this.#lifecycle.prepareChange('upgrade'))
   }
 
   /** The listeners that the new parent inherits in an upgrade. */
@@ -275,7 +285,7 @@ export class Server extends EventEmitter<PreforkerEvents> implements ServerView 
   }
 
   /** Leaves the listeners to a new parent that is up, then drains the kids and stops. */
-  handOver(): Promise<void> {
-    return this.#lifecycle.handOver()
+  handOverListeners(): Promise<void> {
+    return this.#lifecycle.handOverListeners()
   }
 }

@@ -4,7 +4,7 @@
  * The stages of a server's life. It only moves forward through this list, and may skip stages. The
  * core's `Phase` is something else: the progress of the accept round within these stages.
  */
-const stages = [
+const lifecycleStages = [
   'new',
   'starting',
   'serving',
@@ -13,11 +13,11 @@ const stages = [
   'quitting',
   'stopped',
 ] as const
-export type Stage = (typeof stages)[number]
+export type LifecycleStage = (typeof lifecycleStages)[number]
 
 /** The stage after a request to move to `next`. A graceful stop never slows down a quick one. */
-export function advanceStage(stage: Stage, next: Stage): Stage {
-  return stages.indexOf(next) > stages.indexOf(stage) ? next : stage
+export function advanceStage(stage: LifecycleStage, next: LifecycleStage): LifecycleStage {
+  return lifecycleStages.indexOf(next) > lifecycleStages.indexOf(stage) ? next : stage
 }
 
 /** The stages, with `serving` divided by what the server is doing. */
@@ -37,7 +37,7 @@ export const serverStates = [
 export type ServerState = (typeof serverStates)[number]
 
 /** What a server is doing with its kids. These can overlap: an upgrade may park the server. */
-export interface Activity {
+export interface ServerActivity {
   /** The reload, rollback or upgrade in progress. */
   readonly change: 'reload' | 'rollback' | 'upgrade' | undefined
   readonly hasCanary: boolean
@@ -46,8 +46,8 @@ export interface Activity {
 }
 
 export function serverStateOf(
-  stage: Stage,
-  { change, hasCanary, isParked }: Activity,
+  stage: LifecycleStage,
+  { change, hasCanary, isParked }: ServerActivity,
 ): ServerState {
   if (stage !== 'serving') return stage
   if (isParked) return 'parked'
@@ -66,7 +66,7 @@ export function isStopping(state: ServerState): boolean {
   return serverStates.indexOf(state) >= serverStates.indexOf('stopDelay')
 }
 
-export type Outcome =
+export type RequestOutcome =
   | 'run'
   | 'queue' // the `ChangeQueue` runs it after the reload or upgrade in progress
   | 'defer' // a signal that is replayed once the server is up
@@ -76,10 +76,10 @@ export type Outcome =
 const [run, queue, defer, refuse, ignore] = ['run', 'queue', 'defer', 'refuse', 'ignore'] as const
 
 /** One outcome for each of `States`. */
-type RowFor<States> = { readonly [Index in keyof States]: Outcome }
+type OutcomesFor<States> = { readonly [Index in keyof States]: RequestOutcome }
 
 // biome-ignore format: a table
-const outcomes = {
+const outcomesByRequest = {
   //          new     starting running reloading canary  upgrading parked  stopDelay draining quitting stopped
   SIGTERM:   [run,    run,     run,    run,      run,    run,      run,    ignore,   ignore,  ignore,  ignore],
   SIGINT:    [run,    run,     run,    run,      run,    run,      run,    run,      run,     ignore,  ignore],
@@ -99,16 +99,16 @@ const outcomes = {
   resume:    [refuse, refuse,  refuse, refuse,   refuse, refuse,   run,    refuse,   refuse,  refuse,  refuse],
   resize:    [refuse, run,     run,    run,      run,    run,      refuse, run,      refuse,  refuse,  refuse],
   shed:      [refuse, run,     run,    run,      run,    run,      refuse, run,      refuse,  refuse,  refuse],
-} satisfies Record<string, RowFor<typeof serverStates>>
+} satisfies Record<string, OutcomesFor<typeof serverStates>>
 
 /** A signal, or a command of `preforkd ctl`. */
-export type ServerRequest = keyof typeof outcomes
-export const serverRequests = Object.keys(outcomes) as readonly ServerRequest[]
+export type ServerRequest = keyof typeof outcomesByRequest
+export const serverRequests = Object.keys(outcomesByRequest) as readonly ServerRequest[]
 
-export function outcomeOf(request: ServerRequest, state: ServerState): Outcome {
-  return outcomes[request][serverStates.indexOf(state)] as Outcome
+export function outcomeOf(request: ServerRequest, state: ServerState): RequestOutcome {
+  return outcomesByRequest[request][serverStates.indexOf(state)] as RequestOutcome
 }
 
 /** Why a resize is refused in any state. */
-export const resizeRefusal =
+export const resizeRefusalMessage =
   'no resize: the app forks with node:cluster, so it decides the number of its workers'

@@ -2,11 +2,11 @@
 
 import { performance } from 'node:perf_hooks'
 import { type Counters, newCounters } from '../../core/counters.js'
-import type { HeldConnection } from '../../core/events.js'
+import type { OldConnection } from '../../core/events.js'
 import { getKidState, type KidState } from '../../core/kids/kid-states.js'
-import { timeOverloaded } from '../../core/listeners/overload.js'
+import { totalOverloadMs } from '../../core/listeners/overload.js'
 import type { Phase } from '../../core/state.js'
-import type { KidView } from '../../core/view.js'
+import type { KidView } from '../../core/state-view.js'
 import { formatListenAddress } from '../../options/listen-address.js'
 import {
   type BacklogStats,
@@ -20,7 +20,7 @@ import type { KidLogInfo } from '../reporting/log-lines.js'
 import { type CanaryStatus, getCanaryStatus } from './canary-status.js'
 
 /** A kid's state in the status. A `booked` kid is shown as `busy`. */
-export type ShownState = Exclude<KidState, 'booked' | 'gone'>
+export type DisplayedKidState = Exclude<KidState, 'booked' | 'gone'>
 
 /** The status of one kid. */
 export interface KidStatus {
@@ -33,7 +33,7 @@ export interface KidStatus {
   /** 1 for the initial kids, and incremented by each reload. */
   readonly generation: number
   /** The kid's current state. */
-  readonly state: ShownState
+  readonly state: DisplayedKidState
   /** Whether the kid is busy and already has a standing order. */
   readonly booked: boolean
   /** Slots in use. */
@@ -107,7 +107,7 @@ export interface ServerStatus {
   /** Every kid that is alive. */
   readonly kids: readonly KidStatus[]
   /** How many kids are in each state. */
-  readonly states: Readonly<Record<ShownState, number>>
+  readonly states: Readonly<Record<DisplayedKidState, number>>
   /** Always empty, because kids are no longer forked from a zygote. */
   readonly zygotes: readonly { readonly generation: number; readonly pid: number | undefined }[]
   /** Every listener, in the order of the `listen` option. */
@@ -130,15 +130,15 @@ export function readStatus(
   const { state } = parent
   const now = performance.now()
   const epoch = Date.now() - now
-  const depths = parent.depths()
-  // A kid that is starting has not reported this yet, so the others speak for it.
+  const depths = parent.backlogLengths()
+  // A kid that is starting has not reported this yet, so use the other kids' value.
   const hasSlotLimit = ![...state.kids.values()].some((kid) => kid.canOvercommit)
   const kids = [...state.kids.values()].map((kid) => ({
     number: kid.number,
     index: kid.index,
     pid: parent.pidOf(kid.number),
     generation: kid.generation,
-    state: shownState(kid),
+    state: displayedKidState(kid),
     booked: getKidState(kid) === 'booked',
     held: kid.held,
     slots: kid.slots,
@@ -148,7 +148,7 @@ export function readStatus(
     detached: kid.detached,
     served: kid.served,
     since: Math.round(epoch + kid.since),
-    blockedSince: kid.ping?.isLate ? Math.round(epoch + kid.ping.since) : undefined,
+    blockedSince: kid.ping?.isLate ? Math.round(epoch + kid.ping.timeoutStartedAt) : undefined,
     label: getKidLabel(parent, kid),
   }))
   return {
@@ -171,19 +171,19 @@ export function readStatus(
       held: kids.reduce((sum, kid) => sum + kid.held + kid.parked + kid.detached, 0),
       logDropped,
     },
-    overloadedFor: Math.round(timeOverloaded(state, now)),
+    overloadedFor: Math.round(totalOverloadMs(state, now)),
     newestFirst: state.isNewestFirst,
   }
 }
 
 /** How many kids are in each state, as users see it. @internal */
 export function countKidStates(kids: Iterable<KidView>): ServerStatus['states'] {
-  const states = { ...zeroStates }
-  for (const kid of kids) states[shownState(kid)]++
+  const states = { ...zeroKidsByState }
+  for (const kid of kids) states[displayedKidState(kid)]++
   return states
 }
 
-function shownState(kid: KidView): ShownState {
+function displayedKidState(kid: KidView): DisplayedKidState {
   const state = getKidState(kid)
   // A kid with a queue may have free slots, but no time for them.
   return state === 'booked' || (state === 'idle' && kid.queued > 0) ? 'busy' : state
@@ -194,19 +194,19 @@ export function getKidLogInfo(parent: ParentView | undefined, number: number): K
   const kid = parent?.state.kids.get(number)
   const { pid, spawnedAt = performance.now() } = parent?.processOf(number) ?? {}
   return {
-    was: '',
+    processSummary: '',
     ...parent?.getKidActivity(number),
     pid,
-    age: Math.round(performance.now() - spawnedAt),
+    ageMs: Math.round(performance.now() - spawnedAt),
     wasUp: kid?.slots !== 0,
-    held: kid?.held ?? 0,
+    usedSlots: kid?.held ?? 0,
     label: kid === undefined ? '' : getKidLabel(parent, kid),
   }
 }
 
 /** The handler's label for the kid's oldest labeled connection, or else the kid's activity. */
-function getKidLabel(parent: ParentView | undefined, { number, holds }: KidView): string {
-  return labelOrActivity(parent, number, holds.find(({ label }) => label !== '')?.label)
+function getKidLabel(parent: ParentView | undefined, { number, activeBatches }: KidView): string {
+  return labelOrActivity(parent, number, activeBatches.find(({ label }) => label !== '')?.label)
 }
 
 /** Returns `label`, or the kid's activity if the label is empty. */
@@ -217,20 +217,20 @@ export function labelOrActivity(parent: ParentView | undefined, kid: number, lab
 /** Fills in the kid's activity for connections that the handler has not labeled. */
 export function withActivityLabels(
   parent: ParentView | undefined,
-  held: readonly HeldConnection[],
-): HeldConnection[] {
+  held: readonly OldConnection[],
+): OldConnection[] {
   return held.map((each) => ({ ...each, label: labelOrActivity(parent, each.kid, each.label) }))
 }
 
 /** Used for a closed listener, whose fd may already refer to another file. */
 const unknownBacklog: BacklogStats = { limit: undefined, overflows: undefined }
 
-const zeroStates = { pending: 0, idle: 0, ordered: 0, late: 0, busy: 0, leaving: 0, killed: 0 }
+const zeroKidsByState = { pending: 0, idle: 0, ordered: 0, late: 0, busy: 0, leaving: 0, killed: 0 }
 
 const unstartedStatus: ServerStatus = {
   phase: 'new',
   kids: [],
-  states: zeroStates,
+  states: zeroKidsByState,
   zygotes: [],
   listeners: [],
   counters: { ...newCounters(), kills: {}, held: 0, logDropped: 0 },

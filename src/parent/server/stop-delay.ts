@@ -41,7 +41,7 @@ export function delayStop(parent: Parent, log: EventLogger, stop: () => void): (
   const { stopDelay } = parent.options
   if (stopDelay === undefined) waitForHandshakes()
   else {
-    parent.notify('closing')
+    parent.sendCommand('closing')
     log.info(
       { event: 'server.stop_delayed' },
       `goes on for ${stopDelay / 1_000} s before it stops, so that balancers learn of it (stopDelay)`,

@@ -28,7 +28,7 @@ export function assertNotKidWritable(options: Options): void {
   ]
   if (paths.length === 0) return
   const identity = identityOf(options)
-  if (identity?.changes !== true) return
+  if (identity?.differsFromParent !== true) return
   for (const { what, path } of paths) {
     const directory = findWritableAncestor(path, identity)
     if (directory === undefined) continue

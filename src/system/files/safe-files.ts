@@ -22,7 +22,7 @@ export function openSafely(path: string, flags: number, description: string): nu
   try {
     fd = openSync(path, flags | safeFlags, 0o640)
   } catch (error) {
-    throw cannotUseError(description, error)
+    throw unusableFileError(description, error)
   }
   const stats = fstatSync(fd)
   if (stats.isFile() && stats.nlink <= 1) return fd
@@ -35,14 +35,14 @@ export function openSafely(path: string, flags: number, description: string): nu
  * Checks whether `openSafely` could create or open the file, without doing so. @throws UsageError
  * with the reason
  */
-export function checkSafely(path: string, description: string): void {
+export function assertCanOpenSafely(path: string, description: string): void {
   try {
     if (lstatSync(path, { throwIfNoEntry: false }) === undefined) {
       accessSync(dirname(path), constants.W_OK | constants.X_OK)
       return
     }
   } catch (error) {
-    throw cannotUseError(description, error)
+    throw unusableFileError(description, error)
   }
   closeSync(openSafely(path, constants.O_WRONLY, description))
 }
@@ -63,7 +63,7 @@ const messagesByErrno: Readonly<Record<string, string>> = {
 }
 
 /** Creates the error for a file that cannot be opened. */
-function cannotUseError(description: string, error: unknown): UsageError {
+function unusableFileError(description: string, error: unknown): UsageError {
   const { code = 'unknown reason' } = error as NodeJS.ErrnoException
   return new UsageError(`${description} cannot be used: ${messagesByErrno[code] ?? code}`)
 }

@@ -22,7 +22,7 @@ export function describeReadError(code: string): string {
  * Checks a file and returns such a message, or undefined if it is readable. Does not open it,
  * because a FIFO can be read only once.
  */
-export function whyUnreadable(path: string): string | undefined {
+export function explainUnreadableFile(path: string): string | undefined {
   try {
     accessSync(path, constants.R_OK)
     return statSync(path).isDirectory() ? isDirectoryMessage : undefined

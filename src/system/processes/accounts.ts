@@ -6,7 +6,7 @@ import { readFileSync } from 'node:fs'
 /** Timeout for a directory service such as LDAP, so that a dead one cannot block startup. */
 const lookupTimeoutMs = 5_000
 /** A fixed PATH for the lookup tools, because root's own PATH is not trusted. */
-const systemPath = '/usr/bin:/bin:/usr/sbin:/sbin:/run/current-system/sw/bin'
+const trustedSearchPath = '/usr/bin:/bin:/usr/sbin:/sbin:/run/current-system/sw/bin'
 
 /** Access to the system's user database. Tests substitute a fake. */
 export interface UserDatabase {
@@ -14,12 +14,12 @@ export interface UserDatabase {
   readonly uid: number
   readonly gid: number
   /** Returns a file under /etc, or an empty string if it cannot be read. */
-  file(name: 'passwd' | 'group'): string
+  readEtcFile(name: 'passwd' | 'group'): string
   /**
    * Runs a program and returns its output, or an empty string if it is missing or fails. May block
    * for a few seconds.
    */
-  ask(program: string, ...args: string[]): string
+  runLookupCommand(program: string, ...args: string[]): string
 }
 
 /** A user from /etc/passwd or a directory service. */
@@ -27,22 +27,22 @@ export type Account = NonNullable<ReturnType<typeof parseAccount>>
 
 /** Finds a user by name or uid; undefined if there is none. */
 export function findUser(user: string | number, accounts: UserDatabase): Account | undefined {
-  const localAccount = parseAccount(findEntry(accounts.file('passwd'), user), true)
+  const localAccount = parseAccount(findEntry(accounts.readEtcFile('passwd'), user), true)
   if (localAccount !== undefined || !isSafeLookupKey(user)) return localAccount
   const key = String(user)
   // macOS prints more fields, but the first and last ones are the same.
   const line =
     process.platform === 'darwin'
-      ? accounts.ask('id', '-P', key)
-      : accounts.ask('getent', 'passwd', key)
+      ? accounts.runLookupCommand('id', '-P', key)
+      : accounts.runLookupCommand('getent', 'passwd', key)
   return parseAccount(line.trim().split(':'), false)
 }
 
 /** Finds a gid by group name; undefined if there is none. */
 export function findGroup(name: string, accounts: UserDatabase): number | undefined {
-  const localGid = parseId(findEntry(accounts.file('group'), name)?.[2])
+  const localGid = parseId(findEntry(accounts.readEtcFile('group'), name)?.[2])
   if (localGid !== undefined || !isSafeLookupKey(name)) return localGid
-  return parseId(accounts.ask('getent', 'group', name).trim().split(':')[2])
+  return parseId(accounts.runLookupCommand('getent', 'group', name).trim().split(':')[2])
 }
 
 /** A user's supplementary groups. */
@@ -51,13 +51,13 @@ export function supplementaryGroupsOf(
   accounts: UserDatabase,
 ): number[] {
   if (isLocal) {
-    return parseEntries(accounts.file('group'))
+    return parseEntries(accounts.readEtcFile('group'))
       .filter((fields) => fields[3]?.split(',').includes(name))
       .flatMap((fields) => parseId(fields[2]) ?? [])
   }
   return (
     accounts
-      .ask('id', '-G', name)
+      .runLookupCommand('id', '-G', name)
       .trim()
       .split(/\s+/)
       .flatMap((text) => parseId(text) ?? [])
@@ -77,11 +77,11 @@ export function parseId(text: string | undefined): number | undefined {
 }
 
 /** The real user database. */
-export function systemAccounts(): UserDatabase {
+export function systemUserDatabase(): UserDatabase {
   return {
     uid: process.geteuid?.() ?? -1,
     gid: process.getegid?.() ?? -1,
-    file(name) {
+    readEtcFile(name) {
       try {
         return readFileSync(`/etc/${name}`, 'utf8')
       } catch {
@@ -90,10 +90,10 @@ export function systemAccounts(): UserDatabase {
         return ''
       }
     },
-    ask(program, ...args) {
+    runLookupCommand(program, ...args) {
       try {
         return execFileSync(program, args, {
-          env: { PATH: systemPath },
+          env: { PATH: trustedSearchPath },
           encoding: 'utf8',
           stdio: ['ignore', 'pipe', 'ignore'],
           timeout: lookupTimeoutMs,
@@ -122,8 +122,8 @@ function parseAccount(fields: readonly string[] | undefined, isLocal: boolean) {
   const [name = '', , uidText, gidText] = fields
   const [uid, gid] = [parseId(uidText), parseId(gidText)]
   if (uid === undefined || gid === undefined) return undefined
-  const home = fields.at(-2) || '/'
-  return { uid, gid, name, home, shell: fields.at(-1) || undefined, isLocal }
+  const homeDirectory = fields.at(-2) || '/'
+  return { uid, gid, name, homeDirectory, shell: fields.at(-1) || undefined, isLocal }
 }
 
 /** Finds an entry by name or id. In both files the name is the first field and the id the third. */

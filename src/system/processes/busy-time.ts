@@ -12,7 +12,7 @@ const minRunnableMs = 5
 /** How long a thread has run, and how long it has waited for a CPU. */
 type CpuTimes = readonly [ranMs: number, waitedMs: number]
 
-export interface CpuUse {
+export interface CpuUsage {
   /**
    * The time that each thread has run, as a share of the time in which it could run, summed. The
    * wait for a CPU is left out on both sides, so the load of the machine does not change it.
@@ -27,19 +27,19 @@ export interface CpuUse {
  * In a sandbox or an emulator, reading the other threads takes so long that it would look like a
  * computation itself.
  */
-export async function measureCpuUse(pause: () => Promise<unknown>): Promise<CpuUse> {
+export async function measureCpuUsage(pause: () => Promise<unknown>): Promise<CpuUsage> {
   const othersBefore = otherThreadsTimes()
   const mainBefore = mainThreadTimes()
   const startedAt = performance.now()
   await pause()
   const elapsedMs = performance.now() - startedAt
-  const shareOf = ([ran, waited]: CpuTimes, [ranBefore, waitedBefore]: CpuTimes = [0, 0]) =>
+  const busyShareOf = ([ran, waited]: CpuTimes, [ranBefore, waitedBefore]: CpuTimes = [0, 0]) =>
     (ran - ranBefore) / Math.max(minRunnableMs, elapsedMs - (waited - waitedBefore))
-  let busyShare = shareOf(mainThreadTimes(), mainBefore)
+  let busyShare = busyShareOf(mainThreadTimes(), mainBefore)
   // Check this before reading schedstat, or a thread that finishes in between shows in neither.
   const hasRunnableThread = hasBusyThread()
   for (const [thread, times] of otherThreadsTimes())
-    busyShare += Math.max(0, shareOf(times, othersBefore.get(thread)))
+    busyShare += Math.max(0, busyShareOf(times, othersBefore.get(thread)))
   return { busyShare, hasRunnableThread }
 }
 

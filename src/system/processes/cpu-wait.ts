@@ -4,7 +4,7 @@
  */
 
 import { openSync, readSync } from 'node:fs'
-import { readFigures } from './proc.js'
+import { readSmallProcFile } from './proc.js'
 
 /**
  * Holds the main thread's run time and wait time in nanoseconds, and its number of time slices.
@@ -20,7 +20,7 @@ export class CpuWait {
    * Total milliseconds that the main thread has spent in the run queue. Always 0 if unknown. Never
    * throws.
    */
-  get total(): number {
+  get totalMs(): number {
     // Opened lazily, because many kids never need it.
     this.#fd ??= openSchedstat()
     if (this.#fd < 0) return 0
@@ -42,11 +42,11 @@ export class CpuWait {
  * Milliseconds that a process's main thread has run and waited for a CPU. A wait counts only once
  * it is over. Undefined if unknown.
  */
-export function cpuTimesOf(pid: number | 'self'): { ran: number; waited: number } | undefined {
-  const [ran, waited] = readFigures(`/proc/${pid}/schedstat`).split(' ').map(Number)
+export function cpuTimesOf(pid: number | 'self'): { runMs: number; waitMs: number } | undefined {
+  const [ran, waited] = readSmallProcFile(`/proc/${pid}/schedstat`).split(' ').map(Number)
   return waited === undefined || ran === undefined
     ? undefined
-    : { ran: ran / 1e6, waited: waited / 1e6 }
+    : { runMs: ran / 1e6, waitMs: waited / 1e6 }
 }
 
 function openSchedstat(): number {

@@ -18,12 +18,12 @@ export const { descriptorLimit } = binding
 const minDescriptorsPerKid = 6
 
 /** The parent's own descriptors: 20 for Node.js, the log, the pid file, and 6 during a spawn. */
-const parentOverhead = 40
+const parentOwnDescriptors = 40
 
 /**
  * A kid's own descriptors: 16 for Node.js, stdio, its two pipes, and a few for loading the handler.
  */
-const kidOverhead = 32
+const kidOwnDescriptors = 32
 
 /**
  * Measured: with fewer descriptors, a one-kid server does not start, or `preforkd ctl` gets no
@@ -63,11 +63,11 @@ export function descriptorsWarning(
   const pipes = [accessLog, watch].filter((option) => option !== undefined).length
   const perKid = minDescriptorsPerKid + pipes + (messages === 'on' ? 2 : 0)
   const remedy = 'raise it (ulimit -n, or LimitNOFILE= in systemd)'
-  const neededByParent = parentOverhead + listen.length + perKid * maxKids
+  const neededByParent = parentOwnDescriptors + listen.length + perKid * maxKids
   if (neededByParent > limit) {
     return `maxKids (${maxKids}) needs ${neededByParent} descriptors in the parent, ${perKid} for each kid, but the limit is ${limit}: ${remedy} or lower maxKids`
   }
-  const neededByKid = kidOverhead + listen.length + slots
+  const neededByKid = kidOwnDescriptors + listen.length + slots
   if (neededByKid > limit) {
     return `slots (${slots}) needs ${neededByKid} descriptors in each kid, but the limit is ${limit}: ${remedy} or lower slots`
   }
@@ -75,20 +75,20 @@ export function descriptorsWarning(
 }
 
 /** The share of the limit that is reserved for the app's files and database connections. */
-const appShare = 0.25
+const appDescriptorShare = 0.25
 
 /** How many connections fit within a kid's descriptor limit. */
-export function connectionsThatFit(listeners: number, limit = descriptorLimit()): number {
-  return Math.max(1, Math.floor(limit * (1 - appShare)) - kidOverhead - listeners)
+export function maxConnectionsPerKid(listeners: number, limit = descriptorLimit()): number {
+  return Math.max(1, Math.floor(limit * (1 - appDescriptorShare)) - kidOwnDescriptors - listeners)
 }
 
 /**
  * How many connections a kid may park: `maxParked`, or fewer if there are not enough descriptors.
  */
-export function parkedThatFit(
+export function maxParkedPerKid(
   maxParked: number,
   { slots, listeners }: { slots: number; listeners: number },
   limit = descriptorLimit(),
 ): number {
-  return Math.max(1, Math.min(maxParked, connectionsThatFit(listeners, limit) - slots))
+  return Math.max(1, Math.min(maxParked, maxConnectionsPerKid(listeners, limit) - slots))
 }

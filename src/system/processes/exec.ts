@@ -50,11 +50,15 @@ function readIpcVariables(): Record<string, string> {
   return Object.fromEntries(ipcVariables.map((line) => line.split('=', 2) as [string, string]))
 }
 
-const nulTerminated = (texts: readonly string[]) =>
+const joinNulTerminated = (texts: readonly string[]) =>
   Buffer.from(texts.map((text) => `${text}\0`).join(''))
 
 /** Returns only on failure, with nothing changed. @throws SystemError, or a Node.js error */
-export function execute(program: string, argv: readonly string[], env: NodeJS.ProcessEnv): void {
+export function replaceProcessImage(
+  program: string,
+  argv: readonly string[],
+  env: NodeJS.ProcessEnv,
+): void {
   const openFds = openFilesOf('self')
   const ipcVariables = readIpcVariables()
   const keptFds = findInheritedFds(openFds, readEpollFds(openFds))
@@ -63,6 +67,10 @@ export function execute(program: string, argv: readonly string[], env: NodeJS.Pr
     ([name, value]) => `${name}=${value}`,
   )
   for (const fd of keptFds) binding.keepOnExec(fd)
-  binding.execute(nulTerminated([program]), nulTerminated(argv), nulTerminated(variables))
+  binding.execute(
+    joinNulTerminated([program]),
+    joinNulTerminated(argv),
+    joinNulTerminated(variables),
+  )
   for (const fd of keptFds) binding.setCloseOnExec(fd)
 }

@@ -20,24 +20,24 @@ export interface FileTrustRecord {
 export class FileTrust {
   /** Optional files that were looked for and did not exist. */
   readonly missingPaths = new Set<string>()
-  readonly #users: Map<string, Credentials>
+  readonly #kidUsers: Map<string, Credentials>
   readonly #startupPaths: Set<string>
 
   constructor({ users, paths }: FileTrustRecord = { users: [], paths: [] }) {
-    this.#users = new Map(users.map((user) => [JSON.stringify(user), user]))
+    this.#kidUsers = new Map(users.map((user) => [JSON.stringify(user), user]))
     this.#startupPaths = new Set(paths)
   }
 
-  get record(): FileTrustRecord {
-    return { users: [...this.#users.values()], paths: [...this.#startupPaths] }
+  get trustRecord(): FileTrustRecord {
+    return { users: [...this.#kidUsers.values()], paths: [...this.#startupPaths] }
   }
 
   /** Call this before kids start with these options. @throws UsageError like `identityOf` */
-  distrustKidsOf(options: IdentityOptions): void {
+  addUntrustedKidUser(options: IdentityOptions): void {
     const identity = identityOf(options)
-    if (identity?.changes !== true) return
+    if (identity?.differsFromParent !== true) return
     const user = { uid: identity.uid, gid: identity.gid, groups: identity.groups }
-    this.#users.set(JSON.stringify(user), user)
+    this.#kidUsers.set(JSON.stringify(user), user)
   }
 
   /**
@@ -45,14 +45,14 @@ export class FileTrust {
    * then do not open it, because a kid may have created it since. `label` says what the file is.
    * @throws UsageError if kids can write the file, and it was not loaded at startup
    */
-  admit(path: string, label: string): boolean {
+  checkBeforeLoading(path: string, label: string): boolean {
     if (isMissing(path)) {
       this.missingPaths.add(path)
       return false
     }
-    if (this.#users.size === 0) this.#startupPaths.add(path)
+    if (this.#kidUsers.size === 0) this.#startupPaths.add(path)
     if (this.#startupPaths.has(path)) return true
-    for (const user of this.#users.values()) {
+    for (const user of this.#kidUsers.values()) {
       const writablePath = findWritablePath(path, user)
       if (writablePath === undefined) continue
       throw new UsageError(

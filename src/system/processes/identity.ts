@@ -6,12 +6,12 @@ import {
   findGroup,
   findUser,
   supplementaryGroupsOf,
-  systemAccounts,
+  systemUserDatabase,
   type UserDatabase,
 } from './accounts.js'
 
 /** The user that kids run as. */
-export interface Identity {
+export interface UserIdentity {
   readonly uid: number
   readonly gid: number
   /**
@@ -21,16 +21,16 @@ export interface Identity {
   readonly groups: readonly number[]
   /** Undefined if the uid has no name. */
   readonly name: string | undefined
-  readonly home: string
+  readonly homeDirectory: string
   readonly shell: string | undefined
   /** Whether the user differs from the parent's, so that kids must drop privileges. */
-  readonly changes: boolean
+  readonly differsFromParent: boolean
 }
 
 /** The options for the kids' user, before name lookup. */
 export type IdentityOptions = Partial<Pick<Options, 'user' | 'group'>>
 
-const identityCache = new WeakMap<object, Identity | undefined>()
+const identityCache = new WeakMap<object, UserIdentity | undefined>()
 
 /**
  * The user that kids run as; undefined without `user`. Cached per options object, so each reload
@@ -38,14 +38,14 @@ const identityCache = new WeakMap<object, Identity | undefined>()
  * @throws UsageError if the user or group is unknown, is root, or is one that this process may not
  * switch to
  */
-export function identityOf(options: IdentityOptions): Identity | undefined {
+export function identityOf(options: IdentityOptions): UserIdentity | undefined {
   if (!identityCache.has(options))
-    identityCache.set(options, lookUpIdentity(options, systemAccounts()))
+    identityCache.set(options, lookUpIdentity(options, systemUserDatabase()))
   return identityCache.get(options)
 }
 
 /** A startup warning if kids run as root; otherwise undefined. */
-export function identityWarning(
+export function rootKidsWarning(
   { user }: IdentityOptions,
   uid = process.geteuid?.(),
 ): string | undefined {
@@ -57,12 +57,12 @@ export function identityWarning(
 export function lookUpIdentity(
   { user, group }: IdentityOptions,
   accounts: UserDatabase,
-): Identity | undefined {
+): UserIdentity | undefined {
   const isRoot = accounts.uid === 0
   if (user === undefined) {
     if (group === undefined) return undefined
     throwUsageErrorIf(isRoot, 'group requires user: otherwise kids would still run as root')
-    refuseOtherGroup(group, accounts)
+    assertSameGroup(group, accounts)
     return undefined
   }
   const account = findUser(user, accounts)
@@ -80,20 +80,30 @@ export function lookUpIdentity(
     !isRoot && uid !== accounts.uid,
     `user ${quote(user)} is not the user who started preforkd (uid ${accounts.uid}): only root can start kids as another user`,
   )
-  const userFields = { uid, name: account?.name, home: account?.home ?? '/', shell: account?.shell }
+  const userFields = {
+    uid,
+    name: account?.name,
+    homeDirectory: account?.homeDirectory ?? '/',
+    shell: account?.shell,
+  }
   if (!isRoot) {
-    if (group !== undefined) refuseOtherGroup(group, accounts)
-    return { ...userFields, gid: accounts.gid, groups: [], changes: false }
+    if (group !== undefined) assertSameGroup(group, accounts)
+    return { ...userFields, gid: accounts.gid, groups: [], differsFromParent: false }
   }
   const gid = group === undefined ? account?.gid : resolveGid(group, accounts)
   if (gid === undefined) {
     throw new UsageError(`user ${quote(user)} has no primary group on this system: set group too`)
   }
   const supplementaryGroups = account === undefined ? [] : supplementaryGroupsOf(account, accounts)
-  return { ...userFields, gid, groups: [...new Set([gid, ...supplementaryGroups])], changes: true }
+  return {
+    ...userFields,
+    gid,
+    groups: [...new Set([gid, ...supplementaryGroups])],
+    differsFromParent: true,
+  }
 }
 
-function refuseOtherGroup(group: string | number, accounts: UserDatabase): void {
+function assertSameGroup(group: string | number, accounts: UserDatabase): void {
   throwUsageErrorIf(
     resolveGid(group, accounts) !== accounts.gid,
     `group ${quote(group)} is not the group that preforkd runs as (gid ${accounts.gid}): only root can start kids in another group`,

@@ -4,7 +4,7 @@
  */
 
 import { binding } from '../binding.js'
-import { catchesSignal, hasFacility } from '../facilities.js'
+import { hasFacility, hasSignalHandler } from '../facilities.js'
 import { readOrEmpty } from './proc.js'
 
 /*
@@ -40,5 +40,5 @@ export function installInspectorSignal(parent = process.ppid): void {
 /** Whether a process is known to have a handler for the signal. */
 export function expectsInspectorSignal(pid: number): boolean {
   if (!hasFacility('signalMasks')) return false
-  return catchesSignal(readOrEmpty(`/proc/${pid}/status`), inspectorSignal) === true
+  return hasSignalHandler(readOrEmpty(`/proc/${pid}/status`), inspectorSignal) === true
 }

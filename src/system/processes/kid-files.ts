@@ -5,11 +5,11 @@
 
 import { existsSync, openSync, readFileSync, writeFileSync } from 'node:fs'
 import { PreforkdError, SystemError } from '../../common/errors.js'
-import { builtFile } from '../../common/package.js'
+import { distFilePath } from '../../common/package.js'
 import { binding } from '../binding.js'
 import { close, openMemoryFile, setCloseOnExec } from '../descriptors.js'
-import { orThrow } from '../errno.js'
-import { nativeFile, programFd } from '../native-files.js'
+import { throwIfErrno } from '../errno.js'
+import { bundleFd, nativeFilePath } from '../native-files.js'
 import { createCodeCacheComment } from './code-cache.js'
 
 /**
@@ -33,8 +33,12 @@ export function openKidFiles({ withCodeCache = false } = {}): KidFiles {
   if (!existsSync('/proc/self/fd') || process.versions.pnp !== undefined) return []
   const files: number[] = []
   try {
-    files.push(copyInMemory(builtFile('kid.cjs'), withCodeCache))
-    for (const path of [nativeFile('preforkd.node'), nativeFile('launch'), '/proc/self/exe']) {
+    files.push(copyInMemory(distFilePath('kid.cjs'), withCodeCache))
+    for (const path of [
+      nativeFilePath('preforkd.node'),
+      nativeFilePath('launch'),
+      '/proc/self/exe',
+    ]) {
       files.push(openSync(path, 'r'))
     }
     return files
@@ -56,11 +60,11 @@ export function closeKidFiles(files: KidFiles): void {
  * programs that the kid runs. `mayFork` keeps all of them, for its workers.
  */
 export function closeInheritedKidFiles(needsLauncher: boolean, mayFork = false): void {
-  if (programFd === undefined) return
+  if (bundleFd === undefined) return
   for (const offset of [kidFileOffsets.program, kidFileOffsets.addon, kidFileOffsets.launcher]) {
     if (mayFork || (needsLauncher && offset === kidFileOffsets.launcher))
-      setCloseOnExec(programFd + offset)
-    else close(programFd + offset)
+      setCloseOnExec(bundleFd + offset)
+    else close(bundleFd + offset)
   }
 }
 
@@ -77,7 +81,7 @@ function copyInMemory(path: string, withCodeCache: boolean): number {
     writeFileSync(fd, text)
     if (withCodeCache) writeFileSync(fd, createCodeCacheComment(text.toString()))
     // All kids share this descriptor, and those of another user are untrusted.
-    orThrow(binding.seal(fd), 'fcntl', path)
+    throwIfErrno(binding.seal(fd), 'fcntl', path)
     return fd
   } catch (error) {
     close(fd)

@@ -5,15 +5,15 @@
 
 import { accessSync, constants, statSync } from 'node:fs'
 import { SystemError } from '../../common/errors.js'
-import { nativeFile } from '../native-files.js'
-import type { Identity } from './identity.js'
+import { nativeFilePath } from '../native-files.js'
+import type { UserIdentity } from './identity.js'
 
 /** How to start a program, apart from its environment. */
 export interface LaunchSpec {
   /** How many descriptors the program keeps, counted from 0. All others are closed. */
-  readonly descriptors: number
+  readonly keptDescriptorCount: number
   /** Whether the next descriptor is the executable. */
-  readonly isOpen?: boolean
+  readonly isExecutableOpen?: boolean
   /** Undefined keeps the parent's. */
   readonly umask: number | undefined
   readonly chdir: string | undefined
@@ -21,9 +21,9 @@ export interface LaunchSpec {
    * Files that the program will read. The launcher fails with a clear error if its user cannot read
    * one.
    */
-  readonly reads: readonly string[]
+  readonly filesToRead: readonly string[]
   /** Undefined keeps the parent's user. */
-  readonly identity: Identity | undefined
+  readonly identity: UserIdentity | undefined
   /** Install the seccomp filter, where supported. Needs an identity. */
   readonly seccomp?: boolean
 }
@@ -36,7 +36,7 @@ let launcherPath: string | undefined
  * @throws SystemError, UsageError with a remedy
  */
 export function findLauncher(): string {
-  launcherPath ??= requireExecutable(nativeFile('launch'))
+  launcherPath ??= requireExecutable(nativeFilePath('launch'))
   return launcherPath
 }
 
@@ -65,13 +65,13 @@ const separatorPattern = /[;|\n]|(?<![<>])&/
  * holds several commands, of which `exec` would run only the first.
  */
 export function splitCommand(command: string | readonly string[]): [string, readonly string[]] {
-  if (typeof command === 'string') return ['/bin/sh', ['-c', withExec(command)]]
+  if (typeof command === 'string') return ['/bin/sh', ['-c', prefixWithExec(command)]]
   const [program = '', ...args] = command
   return [program, args]
 }
 
 /** Prefixes `exec`, unless the user already has. Leading variable assignments need `exec env`. */
-function withExec(line: string): string {
+function prefixWithExec(line: string): string {
   if (separatorPattern.test(line.replace(quotedPattern, 'x'))) return line
   const command = line.replace(/^\s*exec\s+/, '')
   return /^\s*[A-Za-z_]\w*=/.test(command) ? `exec env ${command}` : `exec ${command}`
@@ -87,22 +87,30 @@ export function launchEnvironment(env: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
 
 /** The launcher's arguments for a program, as src/native/launch.c parses them. */
 export function launchArguments(
-  { descriptors, isOpen, umask, chdir, reads, identity, seccomp }: LaunchSpec,
+  {
+    keptDescriptorCount,
+    isExecutableOpen,
+    umask,
+    chdir,
+    filesToRead,
+    identity,
+    seccomp,
+  }: LaunchSpec,
   program: string,
   args: readonly string[],
 ): string[] {
-  const flags = ['-p', String(process.pid), '-k', String(descriptors)]
-  if (isOpen) flags.push('-x')
+  const flags = ['-p', String(process.pid), '-k', String(keptDescriptorCount)]
+  if (isExecutableOpen) flags.push('-x')
   if (umask !== undefined) flags.push('-m', umask.toString(8))
   if (chdir !== undefined) flags.push('-d', chdir)
   if (identity !== undefined) flags.push('-n')
   if (identity !== undefined && seccomp) flags.push('-s')
-  if (identity?.changes) {
+  if (identity?.differsFromParent) {
     flags.push('-u', String(identity.uid), '-g', String(identity.gid))
     flags.push('-G', identity.groups.join(','))
     // Another user may not be able to enter every directory that root can, so the launcher checks
     // the files.
-    for (const file of reads) flags.push('-r', file)
+    for (const file of filesToRead) flags.push('-r', file)
   }
   return [...flags, '--', program, ...args]
 }

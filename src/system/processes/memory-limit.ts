@@ -3,7 +3,7 @@
  */
 
 import { cgroupDirectories } from './cgroups.js'
-import { readFigures } from './proc.js'
+import { readSmallProcFile } from './proc.js'
 
 /** A memory limit and its current usage, in bytes. */
 export interface MemoryLimit {
@@ -15,8 +15,8 @@ export interface MemoryLimit {
  * Returns the limit with the least room left, among this process's cgroups and the machine;
  * undefined if unavailable. `root` is a path prefix for /proc and /sys. Takes about 0.1 ms.
  */
-export function tightestMemoryLimit(root = ''): MemoryLimit | undefined {
-  const info = readFigures(`${root}/proc/meminfo`)
+export function lowestMemoryLimit(root = ''): MemoryLimit | undefined {
+  const info = readSmallProcFile(`${root}/proc/meminfo`)
   const total = parseField(info, 'MemTotal:') * 1_024
   const availableBytes = parseField(info, 'MemAvailable:') * 1_024
   const memoryLimits: MemoryLimit[] = []
@@ -24,7 +24,7 @@ export function tightestMemoryLimit(root = ''): MemoryLimit | undefined {
   for (const folder of cgroupDirectories('memory', root)) {
     // Above memory.high, the kernel throttles processes until they hardly run.
     const limits = ['memory.max', 'memory.high', 'memory.limit_in_bytes']
-      .map((name) => Number.parseInt(readFigures(`${folder}/${name}`), 10))
+      .map((name) => Number.parseInt(readSmallProcFile(`${folder}/${name}`), 10))
       .filter((limit) => limit > 0)
     const limit = Math.min(...limits)
     // An unlimited cgroup reports "max", or in v1 a number larger than any machine's memory.
@@ -41,9 +41,9 @@ export function tightestMemoryLimit(root = ''): MemoryLimit | undefined {
  */
 function cgroupUsage(folder: string): number {
   const [v2Usage = '', v1Usage = ''] = ['memory.current', 'memory.usage_in_bytes'].map((name) =>
-    readFigures(`${folder}/${name}`),
+    readSmallProcFile(`${folder}/${name}`),
   )
-  const stat = readFigures(`${folder}/memory.stat`)
+  const stat = readSmallProcFile(`${folder}/memory.stat`)
   // In cgroup v1, only the total_ fields include child groups.
   const statField = (name: string) => parseField(stat, `total_${name}`) || parseField(stat, name)
   const pageCacheBytes =
@@ -54,7 +54,7 @@ function cgroupUsage(folder: string): number {
   const slabBytes =
     v1Usage === ''
       ? statField('slab_reclaimable')
-      : Number(readFigures(`${folder}/memory.kmem.usage_in_bytes`))
+      : Number(readSmallProcFile(`${folder}/memory.kmem.usage_in_bytes`))
   return Math.max(0, Number(v2Usage || v1Usage) - Math.max(0, pageCacheBytes) - slabBytes)
 }
 

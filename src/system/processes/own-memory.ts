@@ -8,10 +8,12 @@ import { binding } from '../binding.js'
  * for a small Express app, and glibc would keep them for good. Does nothing with another C library.
  * It is slow on a large native heap, so it gets at most 0.2 % of the time.
  */
-export const releaseFreeMemory = limitTimeShare(() => binding.trimMalloc?.(), 0.002)
+export const releaseFreeMemory = throttleToTimeShare(() => binding.trimMalloc?.(), 0.002)
 
-/** Wraps `work`, so that a call is skipped if the previous one has used up its share of the time. */
-export function limitTimeShare(
+/**
+ * Wraps `work`, so that a call is skipped if the previous one has used up its share of the time.
+ */
+export function throttleToTimeShare(
   work: () => void,
   maxShare: number,
   now = () => performance.now(),

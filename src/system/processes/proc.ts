@@ -1,6 +1,6 @@
 /**
- * Reads files under /proc and /sys, and lists processes, threads and descriptors. What is missing or
- * unreadable counts as empty.
+ * Reads files under /proc and /sys, and lists processes, threads and descriptors. What is missing
+ * or unreadable counts as empty.
  */
 
 import { readdirSync, readFileSync, readlinkSync } from 'node:fs'
@@ -18,7 +18,7 @@ export function readOrEmpty(path: string): string {
  * Like `readOrEmpty`, for files that are read every second and of which only the numbers matter.
  * Node.js reads UTF-8 in one native call, without allocating buffers.
  */
-export function readFigures(path: string): string {
+export function readSmallProcFile(path: string): string {
   try {
     return readFileSync(path, 'utf8')
   } catch {

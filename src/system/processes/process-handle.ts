@@ -7,7 +7,7 @@ import { constants } from 'node:os'
 import { binding } from '../binding.js'
 import { close } from '../descriptors.js'
 import { hasFacility } from '../facilities.js'
-import { Watch } from '../watch.js'
+import { FdWatcher } from '../watch.js'
 
 /** P_PIDFD, the idtype for waitid. */
 const P_PIDFD = 3
@@ -33,10 +33,10 @@ const signalNames = new Map(
 export type ChildState = 'alive' | 'dead' | 'reaped'
 
 export class ProcessHandle {
-  readonly #watch: Watch
+  readonly #watch: FdWatcher
 
   private constructor(fd: number, onDeath: () => void) {
-    this.#watch = new Watch(fd, () => {
+    this.#watch = new FdWatcher(fd, () => {
       // The pidfd of a dead process stays readable.
       this.#watch.stop()
       onDeath()
@@ -56,7 +56,7 @@ export class ProcessHandle {
   }
 
   /** Polls the state without reaping. */
-  get condition(): ChildState {
+  get childState(): ChildState {
     const result = binding.waitFor(P_PIDFD, this.#watch.fd, 0)
     if (typeof result === 'number') return result === 0 ? 'alive' : 'reaped'
     return isExitCode(result[1]) ? 'dead' : 'alive'

@@ -1,6 +1,6 @@
 /** Reads the memory usage of a process from /proc. Linux only. */
 
-import { readFigures } from './proc.js'
+import { readSmallProcFile } from './proc.js'
 import { pagesToBytes } from './stat.js'
 
 /**
@@ -8,7 +8,7 @@ import { pagesToBytes } from './stat.js'
  * is not Linux.
  */
 export function privateBytes(pid: number): number | undefined {
-  const rollup = readFigures(`/proc/${pid}/smaps_rollup`)
+  const rollup = readSmallProcFile(`/proc/${pid}/smaps_rollup`)
   if (rollup === '') return undefined
   const matches = rollup.matchAll(/^Private_(?:Clean|Dirty|Hugetlb):\s+(\d+) kB$/gm)
   return [...matches].reduce((sum, [, kib]) => sum + Number(kib) * 1_024, 0)
@@ -20,6 +20,6 @@ export function privateBytes(pid: number): number | undefined {
  * this is not Linux.
  */
 export function anonymousBytes(pid: number): number | undefined {
-  const [, resident, fileBacked] = readFigures(`/proc/${pid}/statm`).split(' ')
+  const [, resident, fileBacked] = readSmallProcFile(`/proc/${pid}/statm`).split(' ')
   return fileBacked === undefined ? undefined : pagesToBytes(Number(resident) - Number(fileBacked))
 }

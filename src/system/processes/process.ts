@@ -4,7 +4,7 @@
 
 import { constants } from 'node:os'
 import { binding } from '../binding.js'
-import { negatedErrno, orThrow } from '../errno.js'
+import { negatedErrno, throwIfErrno } from '../errno.js'
 import { readOrEmpty } from './proc.js'
 
 /**
@@ -30,7 +30,7 @@ export function clearParentDeathSignal(): void {
  * each process must call it itself, and child programs are not protected. Linux only.
  * @throws SystemError (EINVAL)
  */
-export function forbidDump(): void {
+export function disableCoreDumps(): void {
   throwUnlessUnsupported(binding.forbidDump(), 'disabling core dumps')
 }
 
@@ -57,7 +57,7 @@ export function tracerOf(pid: number): number | undefined {
  * A process's file system uid, which owns the sockets that it opens; undefined if it is gone or
  * that is unknown.
  */
-export function userOf(pid: number): number | undefined {
+export function uidOfProcess(pid: number): number | undefined {
   const ids = /^Uid:\s+(?:\d+\s+){3}(\d+)$/m.exec(readOrEmpty(`/proc/${pid}/status`))?.[1]
   return ids === undefined ? undefined : Number(ids)
 }
@@ -72,11 +72,11 @@ export function sessionOf(pid: number): number | undefined {
  * Calls `_exit`. `process.exit` joins libuv's thread pool, and would hang if a thread is blocked in
  * a write that is never read.
  */
-export function exitAtOnce(code: number): never {
+export function exitImmediately(code: number): never {
   return binding.exitAtOnce(code)
 }
 
 /** Throws on failure, except for ENOTSUP. */
 function throwUnlessUnsupported(result: number, operation: string, detail?: string): void {
-  if (result !== negatedErrno('ENOTSUP')) orThrow(result, operation, detail)
+  if (result !== negatedErrno('ENOTSUP')) throwIfErrno(result, operation, detail)
 }

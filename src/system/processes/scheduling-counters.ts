@@ -11,35 +11,45 @@ export interface SchedulingCost {
    * Voluntary context switches. They include wakeups after which the process went back to sleep
    * without leaving the kernel.
    */
-  readonly voluntary: number
-  readonly involuntary: number
+  readonly voluntarySwitches: number
+  readonly involuntarySwitches: number
   /**
    * Time on a CPU, and time runnable but waiting for a CPU. null if the kernel has no schedstat.
    */
   readonly cpuNs: number | null
-  readonly delayNs: number | null
+  readonly runQueueDelayNs: number | null
 }
 
-export const zeroCost: SchedulingCost = { voluntary: 0, involuntary: 0, cpuNs: 0, delayNs: 0 }
+export const zeroSchedulingCost: SchedulingCost = {
+  voluntarySwitches: 0,
+  involuntarySwitches: 0,
+  cpuNs: 0,
+  runQueueDelayNs: 0,
+}
 
 /** Sums the cost of the main threads, or all threads, of processes. Exited processes count as 0. */
-export function totalCost(pids: readonly number[], threads: 'main' | 'all'): SchedulingCost {
+export function readTotalCost(pids: readonly number[], threads: 'main' | 'all'): SchedulingCost {
   const paths = pids.flatMap((pid) => (threads === 'main' ? [`/proc/${pid}`] : taskPaths(pid)))
-  return paths.map(costOfTask).reduce((sum, cost) => addOrSubtractCosts(sum, cost, 1), zeroCost)
+  return paths
+    .map(readThreadCost)
+    .reduce((sum, cost) => addOrSubtractCosts(sum, cost, 1), zeroSchedulingCost)
 }
 
 /** The cost between two readings. */
-export function costBetween(before: SchedulingCost, after: SchedulingCost): SchedulingCost {
+export function schedulingCostBetween(
+  before: SchedulingCost,
+  after: SchedulingCost,
+): SchedulingCost {
   return addOrSubtractCosts(after, before, -1)
 }
 
 /** The number of voluntary context switches of a process's main thread. */
-export function voluntarySwitches(pid: number): number {
+export function readVoluntarySwitches(pid: number): number {
   return matchNumber(readOrEmpty(`/proc/${pid}/status`), /^voluntary_ctxt_switches:\s+(\d+)/m)
 }
 
 /** System-wide busy time of all CPUs, from /proc/stat. The resolution is 10 ms. */
-export function busySeconds(): number {
+export function readSystemBusySeconds(): number {
   const [, user, nice, system, , , irq, softirq, steal] = readOrEmpty('/proc/stat')
     .split('\n', 1)
     .join()
@@ -49,15 +59,15 @@ export function busySeconds(): number {
   return ticks.reduce<number>((sum, value) => sum + (value ?? 0), 0) / 100
 }
 
-function costOfTask(path: string): SchedulingCost {
+function readThreadCost(path: string): SchedulingCost {
   const status = readOrEmpty(`${path}/status`)
   const [cpu, delay] = readOrEmpty(`${path}/schedstat`).split(' ')
   const hasSchedStats = delay !== undefined || status === ''
   return {
-    voluntary: matchNumber(status, /^voluntary_ctxt_switches:\s+(\d+)/m),
-    involuntary: matchNumber(status, /^nonvoluntary_ctxt_switches:\s+(\d+)/m),
+    voluntarySwitches: matchNumber(status, /^voluntary_ctxt_switches:\s+(\d+)/m),
+    involuntarySwitches: matchNumber(status, /^nonvoluntary_ctxt_switches:\s+(\d+)/m),
     cpuNs: hasSchedStats ? Number(cpu) : null,
-    delayNs: hasSchedStats ? Number(delay ?? 0) : null,
+    runQueueDelayNs: hasSchedStats ? Number(delay ?? 0) : null,
   }
 }
 
@@ -65,10 +75,10 @@ function addOrSubtractCosts(a: SchedulingCost, b: SchedulingCost, sign: 1 | -1):
   const combineNullable = (x: number | null, y: number | null) =>
     x === null || y === null ? null : x + sign * y
   return {
-    voluntary: a.voluntary + sign * b.voluntary,
-    involuntary: a.involuntary + sign * b.involuntary,
+    voluntarySwitches: a.voluntarySwitches + sign * b.voluntarySwitches,
+    involuntarySwitches: a.involuntarySwitches + sign * b.involuntarySwitches,
     cpuNs: combineNullable(a.cpuNs, b.cpuNs),
-    delayNs: combineNullable(a.delayNs, b.delayNs),
+    runQueueDelayNs: combineNullable(a.runQueueDelayNs, b.runQueueDelayNs),
   }
 }
 

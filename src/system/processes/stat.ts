@@ -1,13 +1,13 @@
 /** Parses /proc/PID/stat. Linux only. */
 
 import { binding, withAddonFallback } from '../binding.js'
-import { listOrEmpty, readFigures } from './proc.js'
+import { listOrEmpty, readSmallProcFile } from './proc.js'
 
 /** The unit of CPU time in /proc. */
-const tickMs = 10
+const clockTickMs = 10
 
 /** Node.js starts its own dozen threads first. A kid with thousands must not stall the parent. */
-const maxThreads = 32
+const maxScannedThreads = 32
 
 export type ProcessStat = NonNullable<ReturnType<typeof readProcessStat>>
 
@@ -30,7 +30,7 @@ export function readProcessStat(pid: number | 'self') {
     group: numberField(2),
     foreground: numberField(5),
     /** CPU time since its start, in milliseconds. */
-    cpu: (numberField(11) + numberField(12)) * tickMs,
+    cpu: (numberField(11) + numberField(12)) * clockTickMs,
     /** Its start time, in clock ticks since boot. */
     startedAt: numberField(19),
     /** Resident memory in bytes. */
@@ -43,7 +43,7 @@ export function readProcessStat(pid: number | 'self') {
  * with zeros, so this avoids that file.
  */
 export function readOwnUsage(): Pick<ProcessStat, 'cpu' | 'rss'> | undefined {
-  const [, residentPages] = readFigures('/proc/self/statm').split(' ')
+  const [, residentPages] = readSmallProcFile('/proc/self/statm').split(' ')
   if (residentPages === undefined) return undefined
   const { user, system } = process.cpuUsage()
   return { cpu: Math.round((user + system) / 1_000), rss: pagesToBytes(Number(residentPages)) }
@@ -53,12 +53,12 @@ export function readOwnUsage(): Pick<ProcessStat, 'cpu' | 'rss'> | undefined {
 export function hasRunnableThread(pid: number): boolean {
   const folder = `/proc/${pid}/task`
   return listOrEmpty(folder)
-    .slice(0, maxThreads)
+    .slice(0, maxScannedThreads)
     .some((thread) => readStatFields(`${folder}/${thread}/stat`)?.[0] === 'R')
 }
 
 /** The fields after the command name, which may itself contain parentheses and spaces. */
 function readStatFields(file: string): string[] | undefined {
-  const text = readFigures(file)
+  const text = readSmallProcFile(file)
   return text === '' ? undefined : text.slice(text.lastIndexOf(')') + 2).split(' ')
 }

@@ -3,9 +3,9 @@
 import { lstatSync, readlinkSync, type Stats } from 'node:fs'
 import { isAbsolute, join, resolve } from 'node:path'
 import { tryStat } from '../../common/directory.js'
-import type { Identity } from './identity.js'
+import type { UserIdentity } from './identity.js'
 
-export type Credentials = Pick<Identity, 'uid' | 'gid' | 'groups'>
+export type Credentials = Pick<UserIdentity, 'uid' | 'gid' | 'groups'>
 
 const stickyBit = 0o1000
 /** Linux fails with ELOOP after this many. */
@@ -24,19 +24,21 @@ export function findWritablePath(path: string, user: Credentials): string | unde
  * several, it returns the last. ACLs count only as far as the group bits reflect them.
  */
 export function findWritableAncestor(path: string, user: Credentials): string | undefined {
-  const writable = listLookups(path).filter(({ entry, stats }) => canReplace(entry, stats, user))
+  const writable = listPathLookups(path).filter(({ entry, stats }) =>
+    canReplaceEntry(entry, stats, user),
+  )
   return writable.at(-1)?.directory
 }
 
 /** Who besides root can change what a path leads to: `user 1000`, `group 33` or `every user`. */
-export function findWriters(path: string): Set<string> {
+export function findUsersWithWriteAccess(path: string): Set<string> {
   const ownerOf = ({ uid }: Stats) => (uid === 0 ? [] : [`user ${uid}`])
   const writersOf = (stats: Stats) => [
     ...ownerOf(stats),
     ...(stats.mode & 0o020 && stats.gid !== 0 ? [`group ${stats.gid}`] : []),
     ...(stats.mode & 0o002 ? ['every user'] : []),
   ]
-  const onTheWay = listLookups(path).flatMap(({ entry, stats }) =>
+  const onTheWay = listPathLookups(path).flatMap(({ entry, stats }) =>
     stats.mode & stickyBit && entry ? [stats, entry].flatMap(ownerOf) : writersOf(stats),
   )
   const file = tryStat(path)
@@ -44,7 +46,7 @@ export function findWriters(path: string): Set<string> {
 }
 
 /** A directory on the way to a path, its `stats`, and the entry that is looked up in it. */
-interface Lookup {
+interface PathLookup {
   readonly directory: string
   readonly stats: Stats
   readonly entry: Stats | undefined
@@ -54,9 +56,9 @@ interface Lookup {
  * Resolves a path one name at a time, as the kernel does, so the directories of every symlink on
  * the way count too.
  */
-function listLookups(path: string): Lookup[] {
+function listPathLookups(path: string): PathLookup[] {
   const names = resolve(path).split('/')
-  const lookups: Lookup[] = []
+  const lookups: PathLookup[] = []
   let directory = '/'
   let symlinkCount = 0
   try {
@@ -85,7 +87,7 @@ function listLookups(path: string): Lookup[] {
   return lookups
 }
 
-function canReplace(entry: Stats | undefined, directory: Stats, user: Credentials): boolean {
+function canReplaceEntry(entry: Stats | undefined, directory: Stats, user: Credentials): boolean {
   // In a sticky directory only the owner can remove a file, but anyone can create it first.
   const isProtected =
     (directory.mode & stickyBit) !== 0 && entry !== undefined && entry.uid !== user.uid

@@ -1,9 +1,9 @@
 /** Formats the client of a connection for logs and reports. */
 
-import type { ConnectionEnds } from './connection-ends.js'
+import type { ConnectionEndpoints } from './connection-ends.js'
 
 /** Describes the client of a connection that has no `net.Socket`. */
-export function describeClient({ local, remote, credentials }: ConnectionEnds): string {
+export function describeClient({ local, remote, credentials }: ConnectionEndpoints): string {
   if (local.family === 'unix') {
     const uidSuffix = credentials === undefined ? '' : ` (uid ${credentials.uid})`
     return `a client of ${printableSocketPath(local.path)}${uidSuffix}`

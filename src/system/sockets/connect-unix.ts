@@ -4,7 +4,7 @@ import { statSync } from 'node:fs'
 import { Socket } from 'node:net'
 import { binding } from '../binding.js'
 import { close } from '../descriptors.js'
-import { orThrow } from '../errno.js'
+import { throwIfErrno } from '../errno.js'
 import { peerCredentials } from './connection-ends.js'
 
 const unixFamily = 1
@@ -14,9 +14,9 @@ const unixFamily = 1
  * swapping a symlink. @throws SystemError
  */
 export function connectToUnixSocket(path: string): { socket: Socket; uid: number } {
-  const fd = orThrow(binding.socket(unixFamily), 'socket')
+  const fd = throwIfErrno(binding.socket(unixFamily), 'socket')
   try {
-    orThrow(binding.connectUnix(fd, path), 'connect')
+    throwIfErrno(binding.connectUnix(fd, path), 'connect')
     const { uid } = peerCredentials(fd) ?? statSync(path)
     return { socket: new Socket({ fd }), uid }
   } catch (error) {

@@ -1,24 +1,24 @@
 /** Reads the local and remote address of an accepted descriptor that has no `net.Socket`. */
 
 import { binding } from '../binding.js'
-import { errnoName, orThrow } from '../errno.js'
+import { errnoName, throwIfErrno } from '../errno.js'
 import { hasFacility } from '../facilities.js'
 
-export type ConnectionEnds = Exclude<ReturnType<typeof connectionEnds>, 'gone'>
+export type ConnectionEndpoints = Exclude<ReturnType<typeof readConnectionEndpoints>, 'gone'>
 
 /**
  * Returns both addresses, or `gone` if the client has reset the connection and its address is lost.
  * @throws SystemError (EBADF, ENOTSOCK)
  */
-export function connectionEnds(fd: number) {
-  const local = orThrow(binding.getSocketName(fd), 'getsockname', `descriptor ${fd}`)
+export function readConnectionEndpoints(fd: number) {
+  const local = throwIfErrno(binding.getSocketName(fd), 'getsockname', `descriptor ${fd}`)
   const remote = binding.getPeerName(fd)
   // macOS reports EINVAL.
   if (typeof remote === 'number' && ['ENOTCONN', 'EINVAL'].includes(errnoName(remote)))
     return 'gone'
   return {
     local,
-    remote: orThrow(remote, 'getpeername', `descriptor ${fd}`),
+    remote: throwIfErrno(remote, 'getpeername', `descriptor ${fd}`),
     /** Only for Unix sockets, and only if the system reports it. */
     credentials: local.family === 'unix' ? peerCredentials(fd) : undefined,
   }
@@ -32,6 +32,6 @@ export function peerCredentials(fd: number) {
   if (!hasFacility('peerCredentials')) return undefined
   const result = binding.getPeerCredentials(fd)
   if (typeof result === 'number' && errnoName(result) === 'ENOTSUP') return undefined
-  const [pid, uid, gid] = orThrow(result, 'reading the credentials of a client')
+  const [pid, uid, gid] = throwIfErrno(result, 'reading the credentials of a client')
   return { pid, uid, gid }
 }

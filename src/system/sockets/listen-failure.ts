@@ -46,7 +46,11 @@ const commonMessages: Record<string, string> = {
 }
 
 /** Creates a ListenError that names the address and the reason. */
-export function cannotListen(address: ListenAddress, reason: string, cause?: unknown): ListenError {
+export function createListenError(
+  address: ListenAddress,
+  reason: string,
+  cause?: unknown,
+): ListenError {
   const message = `cannot listen on ${formatListenAddress(address)}: ${reason}`
   return new ListenError(message, cause === undefined ? {} : { cause })
 }
@@ -55,19 +59,19 @@ export function cannotListen(address: ListenAddress, reason: string, cause?: unk
  * Wraps a caught error in a ListenError.
  * @param call the operation, which the message names if the errno is an unusual one
  */
-export function listenFailure(address: SocketAddress, call: string, caught: unknown): ListenError {
+export function toListenError(address: SocketAddress, call: string, caught: unknown): ListenError {
   if (caught instanceof ListenError) return caught
   const code = (caught as NodeJS.ErrnoException).code ?? 'an unknown error'
   const port = address.kind === 'tcp' && code === 'EADDRINUSE' ? address.port : undefined
   const holderPid = port === undefined ? undefined : findPreforkdOnPort(port)
   if (holderPid !== undefined) {
     const reason = `another preforkd already listens there, pid ${holderPid}; run \`preforkd stop\`, or choose another port`
-    return cannotListen(address, reason, caught)
+    return createListenError(address, reason, caught)
   }
   const messages = address.kind === 'tcp' ? tcpMessages(address) : unixMessages(address)
   const reason =
     messages[code] ??
     commonMessages[code] ??
     `${call} failed with ${code}; see the system's manual for this error`
-  return cannotListen(address, reason, caught)
+  return createListenError(address, reason, caught)
 }

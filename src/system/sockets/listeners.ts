@@ -3,10 +3,10 @@
 import type { SocketAddress } from '../../options/listen-address.js'
 import { binding } from '../binding.js'
 import { close } from '../descriptors.js'
-import { negatedErrno, orThrow } from '../errno.js'
+import { negatedErrno, throwIfErrno } from '../errno.js'
 import { hasFacility } from '../facilities.js'
-import { listenFailure } from './listen-failure.js'
-import { type SocketFile, unlinkIfSame } from './socket-file.js'
+import { toListenError } from './listen-failure.js'
+import { type SocketFile, unlinkIfSameFile } from './socket-file.js'
 
 /** A listening socket. Kids may still hold its descriptor after the parent has closed its own. */
 export interface Listener {
@@ -46,10 +46,10 @@ export function canReadBacklogLength(fd: number): boolean {
 }
 
 /** Unlinks a Unix socket's file, if it is still the one that we created. */
-function removeFile({ file, inherited }: Listener): void {
+function removeSocketFile({ file, inherited }: Listener): void {
   try {
     // A new parent whose upgrade fails leaves the file to the old parent.
-    if (file !== undefined && !inherited) unlinkIfSame(file)
+    if (file !== undefined && !inherited) unlinkIfSameFile(file)
   } catch {
     // The directory may no longer be writable. The next start finds the stale file and replaces it.
   }
@@ -58,7 +58,7 @@ function removeFile({ file, inherited }: Listener): void {
 /** Removes the socket file, if any, and closes the descriptor. */
 export function closeListener(listener: Listener): void {
   // Unlink first: while the socket is open, its inode number cannot be reused.
-  removeFile(listener)
+  removeSocketFile(listener)
   close(listener.fd)
 }
 
@@ -68,34 +68,34 @@ export function closeListener(listener: Listener): void {
  * it). Outside Linux, and for an inherited listener, this is the same as `closeListener`. Do not
  * call it while another parent shares the listener, which would stop accepting too.
  */
-export function retireListener(listener: Listener): void {
+export function closeListenerForAllProcesses(listener: Listener): void {
   // On other systems the shutdown fails with ENOTCONN, and the backlog lives until the last kid
   // closes its copy.
-  shutListener(listener)
+  shutDownListener(listener)
   closeListener(listener)
 }
 
 /** Stops listening but keeps the socket, which kids share. A TCP socket can listen again later. */
-export function shutListener(listener: Listener): void {
+export function shutDownListener(listener: Listener): void {
   // Its owner still uses it: a service manager, or the old parent during an upgrade.
   if (listener.inherited) return
   binding.shutdownRead(listener.fd)
-  removeFile(listener)
+  removeSocketFile(listener)
   listener.file = undefined
 }
 
 /**
- * Listens again after `shutListener`.
+ * Listens again after `shutDownListener`.
  * @throws ListenError if another socket has taken the port meanwhile
  */
 export function reopenListener({ fd, address }: Listener, backlog: number): void {
   try {
     // A port that the kernel chose was released by the shutdown. EINVAL: the socket still has it.
     const bindResult = address.kind === 'tcp' ? binding.bindTcp(fd, address.host, address.port) : 0
-    if (bindResult !== EINVAL) orThrow(bindResult, 'bind')
-    orThrow(binding.listen(fd, backlog), 'listen')
+    if (bindResult !== EINVAL) throwIfErrno(bindResult, 'bind')
+    throwIfErrno(binding.listen(fd, backlog), 'listen')
   } catch (error) {
-    throw listenFailure(address, 'listening again', error)
+    throw toListenError(address, 'listening again', error)
   }
 }
 
@@ -117,7 +117,7 @@ export function reopenOnNewPort(listener: Listener, backlog: number): Listener |
  * (see sockets.c). Returns false if that is unsupported, or if the listener is inherited.
  */
 export function refuseNewClients(listener: Listener): boolean {
-  return canRefuseClients(listener) && binding.refuseNew(listener.fd) === 0
+  return canRefuseNewClients(listener) && binding.refuseNew(listener.fd) === 0
 }
 
 /**
@@ -125,10 +125,10 @@ export function refuseNewClients(listener: Listener): boolean {
  * True if the query fails.
  */
 export function hasPendingHandshakes(listener: Listener): boolean {
-  return canRefuseClients(listener) && binding.halfOpen(listener.fd) !== 0
+  return canRefuseNewClients(listener) && binding.halfOpen(listener.fd) !== 0
 }
 
-function canRefuseClients({ inherited, address }: Listener): boolean {
+function canRefuseNewClients({ inherited, address }: Listener): boolean {
   return !inherited && address.kind === 'tcp' && hasFacility('socketFilter')
 }
 

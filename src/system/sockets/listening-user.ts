@@ -9,7 +9,7 @@ import { createInterface } from 'node:readline'
 /** Enough for about 7,000 listeners. */
 const maxReadBytes = 1_048_576
 /** TCP_LISTEN in /proc/net/tcp, where listeners come before all connections. */
-const listenState = '0A'
+const tcpListenState = '0A'
 
 /**
  * The uid that owns the listener on 127.0.0.1:`port`; undefined if there is none or it cannot be
@@ -22,7 +22,7 @@ export async function findListenerUid(port: number): Promise<number | undefined>
     for await (const row of createInterface(table)) {
       const [rowNumber, local, , state, , , , uid] = row.trim().split(/\s+/)
       if (rowNumber === 'sl') continue
-      if (state !== listenState) return undefined
+      if (state !== tcpListenState) return undefined
       if (local === localAddress) return Number(uid)
     }
   } catch {

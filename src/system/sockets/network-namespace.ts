@@ -25,13 +25,16 @@ export function readUnixSockets(): { inode: number; path: string }[] {
 
 /** The ListenOverflows and ListenDrops counters of a process's network namespace. */
 export function readListenDrops(pid: number | 'self' = 'self'): {
-  overflows: number
-  drops: number
+  listenOverflows: number
+  listenDrops: number
 } {
   const [names = [], values = []] = readOrEmpty(`/proc/${pid}/net/netstat`)
     .split('\n')
     .filter((line) => line.startsWith('TcpExt:'))
     .map((line) => line.split(' '))
   const readCounter = (name: string) => Number(values[names.indexOf(name)] ?? 0)
-  return { overflows: readCounter('ListenOverflows'), drops: readCounter('ListenDrops') }
+  return {
+    listenOverflows: readCounter('ListenOverflows'),
+    listenDrops: readCounter('ListenDrops'),
+  }
 }

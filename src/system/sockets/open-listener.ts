@@ -14,20 +14,20 @@ import {
   type TcpAddress,
   type UnixAddress,
 } from '../../options/listen-address.js'
-import { binding, ensureLoaded } from '../binding.js'
-import { negatedErrno, orThrow } from '../errno.js'
+import { assertAddonLoaded, binding } from '../binding.js'
+import { negatedErrno, throwIfErrno } from '../errno.js'
 import { hasFacility } from '../facilities.js'
-import { findGroup, findUser, parseId, systemAccounts } from '../processes/accounts.js'
-import { cannotListen, listenFailure } from './listen-failure.js'
+import { findGroup, findUser, parseId, systemUserDatabase } from '../processes/accounts.js'
+import { createListenError, toListenError } from './listen-failure.js'
 import { canReadBacklogLength, type Listener } from './listeners.js'
 import {
   identifySocketFile,
   probePath,
   type SocketFile,
-  unlinkIfSame,
+  unlinkIfSameFile,
   withPathLock,
 } from './socket-file.js'
-import { type Family, newSockets, type SocketSource } from './unbound.js'
+import { type AddressFamily, freshSocketSource, type SocketSource } from './unbound-sockets.js'
 
 /**
  * Opens a TCP or Unix listener. A host name resolves to its first address. `::` also accepts IPv4,
@@ -42,10 +42,10 @@ import { type Family, newSockets, type SocketSource } from './unbound.js'
 export async function openListener(
   address: ListenAddress,
   backlog: number,
-  sockets: SocketSource = newSockets,
+  sockets: SocketSource = freshSocketSource,
 ): Promise<Listener> {
   // First, because any later error is blamed on the address.
-  ensureLoaded()
+  assertAddonLoaded()
   switch (address.kind) {
     case 'tcp':
       return openTcp(address, { backlog, sockets })
@@ -75,12 +75,12 @@ async function openTcp(address: TcpAddress, options: OpenOptions): Promise<Liste
 function openTcpAt(address: TcpAddress, host: string, options: OpenOptions): Listener {
   return bindAndListen(address, isIP(host) === 6 ? 6 : 4, options, (fd) => {
     // Connections of an earlier server in TIME_WAIT must not block the port.
-    orThrow(binding.setOption(fd, 'SO_REUSEADDR', 1), 'setsockopt')
+    throwIfErrno(binding.setOption(fd, 'SO_REUSEADDR', 1), 'setsockopt')
     if (isIP(host) === 6) {
       const ipv6OnlyFlag = Number(isIPv6Only({ ...address, host }))
-      orThrow(binding.setOption(fd, 'IPV6_V6ONLY', ipv6OnlyFlag), 'setsockopt')
+      throwIfErrno(binding.setOption(fd, 'IPV6_V6ONLY', ipv6OnlyFlag), 'setsockopt')
     }
-    orThrow(binding.bindTcp(fd, host, address.port), 'bind')
+    throwIfErrno(binding.bindTcp(fd, host, address.port), 'bind')
     return undefined
   })
 }
@@ -90,7 +90,7 @@ async function resolveHost(address: TcpAddress): Promise<string> {
   try {
     return (await lookup(address.host)).address
   } catch (error) {
-    throw listenFailure(address, 'looking up the host name', error)
+    throw toListenError(address, 'looking up the host name', error)
   }
 }
 
@@ -102,7 +102,7 @@ async function openUnix(address: UnixAddress, options: OpenOptions): Promise<Lis
   return withPathLock(path, async () => {
     await removeStaleSocket(address, path)
     const bindSocket = (fd: number) => {
-      orThrow(bindWithMode(fd, address), 'bind')
+      throwIfErrno(bindWithMode(fd, address), 'bind')
       return identifySocketFile(path)
     }
     return bindAndListen(address, 1, options, bindSocket, owner)
@@ -121,19 +121,21 @@ function bindWithMode(fd: number, { path, mode }: UnixAddress): number {
   return result
 }
 
-type Owner = NonNullable<ReturnType<typeof resolveOwner>>
+type SocketFileOwner = NonNullable<ReturnType<typeof resolveOwner>>
 
 /** Tells chown to keep the owner or group. */
-const keepOwnerId = -1
+const unchangedOwnerId = -1
 
 /** The owner given in the address, or undefined. Resolved before anything is opened. */
 function resolveOwner(address: UnixAddress) {
   const { user, group } = address
   if (user === undefined && group === undefined) return undefined
-  const accounts = systemAccounts()
+  const accounts = systemUserDatabase()
   // A numeric id need not exist in the user database.
-  const uid = user === undefined ? keepOwnerId : (parseId(user) ?? findUser(user, accounts)?.uid)
-  const gid = group === undefined ? keepOwnerId : (parseId(group) ?? findGroup(group, accounts))
+  const uid =
+    user === undefined ? unchangedOwnerId : (parseId(user) ?? findUser(user, accounts)?.uid)
+  const gid =
+    group === undefined ? unchangedOwnerId : (parseId(group) ?? findGroup(group, accounts))
   const throwUnknown = (kind: string, name: string | undefined) => {
     const addressText = formatListenAddress(address)
     throw new UsageError(
@@ -146,14 +148,14 @@ function resolveOwner(address: UnixAddress) {
 }
 
 /** Uses lchown, so that a symlink swapped in meanwhile cannot redirect the change. */
-function changeOwner(address: SocketAddress, path: string, { uid, gid }: Owner): void {
+function changeOwner(address: SocketAddress, path: string, { uid, gid }: SocketFileOwner): void {
   try {
     lchownSync(path, uid, gid)
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code !== 'EPERM') throw error
     const reason =
       'only root can change the owner of its file; start as root, or omit user= and group='
-    throw cannotListen(address, reason, error)
+    throw createListenError(address, reason, error)
   }
 }
 
@@ -172,10 +174,11 @@ const occupiedPathMessages = {
 async function removeStaleSocket(address: UnixAddress, path: string): Promise<void> {
   try {
     const state = await probePath(path)
-    if (state.kind === 'stale') unlinkIfSame(state.file)
-    else if (state.kind !== 'nothing') throw cannotListen(address, occupiedPathMessages[state.kind])
+    if (state.kind === 'stale') unlinkIfSameFile(state.file)
+    else if (state.kind !== 'nothing')
+      throw createListenError(address, occupiedPathMessages[state.kind])
   } catch (error) {
-    throw listenFailure(address, 'checking the path', error)
+    throw toListenError(address, 'checking the path', error)
   }
 }
 
@@ -185,21 +188,21 @@ async function removeStaleSocket(address: UnixAddress, path: string): Promise<vo
  */
 function bindAndListen(
   address: SocketAddress,
-  family: Family,
+  family: AddressFamily,
   { backlog, sockets }: OpenOptions,
   bind: (fd: number) => SocketFile | undefined,
-  owner?: Owner,
+  owner?: SocketFileOwner,
 ): Listener {
   // Callers fall back to IPv4 on this errno. A pool of sockets would report that it is empty.
   const isUnsupported = family === 6 && !hasFacility('ipv6')
   const fd = isUnsupported ? negatedErrno('EAFNOSUPPORT') : sockets.open(family)
   let file: SocketFile | undefined
   try {
-    orThrow(fd, 'socket')
+    throwIfErrno(fd, 'socket')
     file = bind(fd)
     if (file !== undefined && owner !== undefined) changeOwner(address, file.path, owner)
-    orThrow(binding.listen(fd, backlog), 'listen')
-    const { host, port } = orThrow(binding.getSocketName(fd), 'getsockname')
+    throwIfErrno(binding.listen(fd, backlog), 'listen')
+    const { host, port } = throwIfErrno(binding.getSocketName(fd), 'getsockname')
     return {
       fd,
       name: address.name,
@@ -210,11 +213,11 @@ function bindAndListen(
     }
   } catch (error) {
     try {
-      if (file !== undefined) unlinkIfSame(file)
+      if (file !== undefined) unlinkIfSameFile(file)
     } catch {
       // Report the first failure, not this one.
     }
-    if (fd >= 0) sockets.drop(fd)
-    throw listenFailure(address, fd < 0 ? 'opening a socket' : 'binding the socket', error)
+    if (fd >= 0) sockets.takeBack(fd)
+    throw toListenError(address, fd < 0 ? 'opening a socket' : 'binding the socket', error)
   }
 }

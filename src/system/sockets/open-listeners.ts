@@ -6,7 +6,7 @@ import {
   type ListenAddress,
   type TcpAddress,
 } from '../../options/listen-address.js'
-import { ensureLoaded } from '../binding.js'
+import { assertAddonLoaded } from '../binding.js'
 import { closeListener, type Listener } from './listeners.js'
 import { openListener } from './open-listener.js'
 
@@ -26,7 +26,7 @@ export async function openListenerGroups(
   existingListeners: readonly Listener[] = [],
   open: OpenListener = openListener,
 ): Promise<Listener[][]> {
-  ensureLoaded()
+  assertAddonLoaded()
   const openedListeners: Listener[][] = addresses.map(() => [])
   // Bind bare ports last: they expand to 127.0.0.1 and ::1, and skip whichever of these an explicit
   // address has already bound.

@@ -18,7 +18,7 @@ export interface SocketFile {
   readonly dev: bigint
   readonly ino: bigint
   /**
-   * An optional hard link next to the file, from which it can be restored if a program unlinks it.
+   * An optional hard link next to the file, from which it can be restored if an app unlinks it.
    */
   readonly link?: string | undefined
 }
@@ -121,8 +121,8 @@ export function isSameFileAtPath({ path, dev, ino }: SocketFile): boolean {
 }
 
 /** Unlinks the path if it is still the same file. A path that is already gone is no error. */
-export function unlinkIfSame(file: SocketFile): void {
-  if (file.link !== undefined) unlinkIfSame({ ...file, path: file.link, link: undefined })
+export function unlinkIfSameFile(file: SocketFile): void {
+  if (file.link !== undefined) unlinkIfSameFile({ ...file, path: file.link, link: undefined })
   if (!isSameFileAtPath(file)) return
   try {
     unlinkSync(file.path)

@@ -1,7 +1,7 @@
 /** Reads a listener's address from its descriptor, as each kid does at startup. */
 
 import { binding, type SocketName } from '../binding.js'
-import { orThrow } from '../errno.js'
+import { throwIfErrno } from '../errno.js'
 
 /**
  * Formats a listener's address: '127.0.0.1:8000', '[::1]:80' or 'unix:/path'.
@@ -23,5 +23,5 @@ export function addressOfDescriptor(fd: number): { path: string } | { host: stri
 }
 
 function getSocketName(fd: number): SocketName {
-  return orThrow(binding.getSocketName(fd), 'getsockname', `descriptor ${fd}`)
+  return throwIfErrno(binding.getSocketName(fd), 'getsockname', `descriptor ${fd}`)
 }

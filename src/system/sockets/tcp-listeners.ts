@@ -7,7 +7,7 @@ export interface TcpListener {
   /** In preforkd's notation: `127.0.0.1:8000`, `[::1]:8000`. */
   readonly address: string
   /** The number of connections waiting to be accepted. */
-  readonly depth: number
+  readonly backlogLength: number
 }
 
 /** The kernel's state codes for a listening socket and for a socket without a peer. */
@@ -42,9 +42,9 @@ function parseSocketTable(table: string, wantedState: string): TcpListener[] {
     const [, local = '', , state, queues = '', , , , , inode] = line.trim().split(/\s+/)
     if (state !== wantedState) continue
     const address = parseHexAddress(local)
-    const depth = Number.parseInt(queues.split(':')[1] ?? '', 16)
-    if (address === undefined || Number.isNaN(depth) || inode === undefined) continue
-    tcpListeners.push({ inode: Number(inode), address, depth })
+    const backlogLength = Number.parseInt(queues.split(':')[1] ?? '', 16)
+    if (address === undefined || Number.isNaN(backlogLength) || inode === undefined) continue
+    tcpListeners.push({ inode: Number(inode), address, backlogLength })
   }
   return tcpListeners
 }

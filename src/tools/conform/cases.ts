@@ -2,7 +2,7 @@
 
 import { formatCommand } from '../../protocol/commands.js'
 import { MAX_SEQ } from '../../protocol/limits.js'
-import { acceptSilentClient, type Case, skipIfOneSlot } from './case.js'
+import { acceptSilentClient, type ConformanceCase, skipIfOneSlot } from './case.js'
 import { exitCases } from './exit-cases.js'
 import { standingOrderCases } from './standing-order-cases.js'
 
@@ -18,22 +18,22 @@ const fragmentDelayMs = 30
 
 const sleep = (milliseconds: number) => new Promise((resolve) => setTimeout(resolve, milliseconds))
 
-const orderCases: readonly Case[] = [
+const orderCases: readonly ConformanceCase[] = [
   {
     title: 'order with a connection waiting',
     async run(harness) {
       await harness.connect()
       // The client sends nothing until the order is answered, so a kid that serves before it
       // answers times out here.
-      await harness.finish(await harness.order())
+      await harness.completeRequests(await harness.sendOrder())
       return undefined
     },
   },
   {
     title: 'order without a connection',
     async run(harness) {
-      await harness.order()
-      await harness.serve()
+      await harness.sendOrder()
+      await harness.serveOneConnection()
       return undefined
     },
   },
@@ -42,31 +42,32 @@ const orderCases: readonly Case[] = [
     formerTitle: 'order for fewer than wait',
     async run(harness) {
       for (let i = 0; i < maxTestConnections; i++) await harness.connect()
-      for (let i = 0; i < maxTestConnections; i++) await harness.finish(await harness.order())
+      for (let i = 0; i < maxTestConnections; i++)
+        await harness.completeRequests(await harness.sendOrder())
       return undefined
     },
   },
   {
     title: 'order for more connections than are waiting',
     formerTitle: 'order for more than wait',
-    skip: skipIfOneSlot,
+    skipReason: skipIfOneSlot,
     async run(harness) {
       await harness.connect()
       const count = Math.min(harness.kid.slots, maxTestConnections)
-      await harness.finish(await harness.order({ count }))
+      await harness.completeRequests(await harness.sendOrder({ count }))
       return undefined
     },
   },
   {
     title: 'order for several waiting connections',
     formerTitle: 'order for several that wait',
-    skip: skipIfOneSlot,
+    skipReason: skipIfOneSlot,
     async run(harness) {
       const count = Math.min(harness.kid.slots, maxTestConnections)
       for (let i = 0; i < count + 1; i++) await harness.connect()
       for (let servedCount = 0; servedCount < count + 1; ) {
-        const order = await harness.order({ count })
-        await harness.finish(order)
+        const order = await harness.sendOrder({ count })
+        await harness.completeRequests(order)
         servedCount += order.clients.length
       }
       return undefined
@@ -75,12 +76,12 @@ const orderCases: readonly Case[] = [
   {
     title: 'orders while connections are open',
     formerTitle: 'orders while connections are in hand',
-    skip: skipIfOneSlot,
+    skipReason: skipIfOneSlot,
     async run(harness) {
       const heldClients = []
       while (heldClients.length < Math.min(harness.kid.slots, maxTestConnections))
         heldClients.push(await acceptSilentClient(harness))
-      for (const order of heldClients.reverse()) await harness.finish(order)
+      for (const order of heldClients.reverse()) await harness.completeRequests(order)
       return undefined
     },
   },
@@ -89,21 +90,22 @@ const orderCases: readonly Case[] = [
     async run(harness) {
       await harness.connect(0)
       await harness.connect(1)
-      for (const number of [1, 0]) await harness.finish(await harness.order({ number }))
+      for (const number of [1, 0])
+        await harness.completeRequests(await harness.sendOrder({ number }))
       return undefined
     },
   },
   {
     title: `sequence numbers up to ${MAX_SEQ}`,
     async run(harness) {
-      for (const seq of [2 ** 31, 2 ** 32, MAX_SEQ - 1]) await harness.order({ seq })
-      await harness.serve({ seq: MAX_SEQ })
+      for (const seq of [2 ** 31, 2 ** 32, MAX_SEQ - 1]) await harness.sendOrder({ seq })
+      await harness.serveOneConnection({ seq: MAX_SEQ })
       return undefined
     },
   },
 ]
 
-const parsingCases: readonly Case[] = [
+const parsingCases: readonly ConformanceCase[] = [
   {
     title: 'a command split across writes',
     formerTitle: 'a command in pieces',
@@ -111,14 +113,14 @@ const parsingCases: readonly Case[] = [
       await harness.connect()
       // Split the line in the middle of the order's sequence number.
       const seq = 1_234_567
-      const order = harness.order({ seq }, async (line) => {
+      const order = harness.sendOrder({ seq }, async (line) => {
         const splitIndex = line.indexOf('4567')
         for (const piece of [line.slice(0, 3), line.slice(3, splitIndex), line.slice(splitIndex)]) {
           await harness.kid.send(piece)
           await sleep(fragmentDelayMs)
         }
       })
-      await harness.finish(await order)
+      await harness.completeRequests(await order)
       return undefined
     },
   },
@@ -127,7 +129,7 @@ const parsingCases: readonly Case[] = [
     async run(harness) {
       await harness.connect()
       const sendLine = (line: string) => harness.kid.send(pressureLine + line + pressureLine)
-      await harness.finish(await harness.order({}, sendLine))
+      await harness.completeRequests(await harness.sendOrder({}, sendLine))
       return undefined
     },
   },
@@ -145,15 +147,15 @@ const parsingCases: readonly Case[] = [
       ]) {
         await harness.kid.send(line)
       }
-      await harness.serve()
+      await harness.serveOneConnection()
       return undefined
     },
   },
   {
     title: 'ping',
-    skip: ({ kid }) => (kid.supportsPing ? undefined : 'it did not send "idle SLOTS pings"'),
-    async run({ kid, limits }) {
-      await kid.ping(limits.accept)
+    skipReason: ({ kid }) => (kid.supportsPing ? undefined : 'it did not send "idle SLOTS pings"'),
+    async run({ kid, settings }) {
+      await kid.ping(settings.acceptTimeoutMs)
       return undefined
     },
   },
@@ -163,22 +165,22 @@ const parsingCases: readonly Case[] = [
       await harness.kid.send(pressureLine)
       const order = await acceptSilentClient(harness)
       await harness.kid.send(pressureLine)
-      await harness.finish(order)
-      await harness.serve()
+      await harness.completeRequests(order)
+      await harness.serveOneConnection()
       return undefined
     },
   },
 ]
 
-const keepAliveCases: readonly Case[] = [
+const keepAliveCases: readonly ConformanceCase[] = [
   {
     title: 'room',
     async run(harness) {
       await harness.kid.send(formatCommand({ type: 'room' }))
       const order = await acceptSilentClient(harness)
       await harness.kid.send(formatCommand({ type: 'room' }))
-      await harness.finish(order)
-      await harness.serve()
+      await harness.completeRequests(order)
+      await harness.serveOneConnection()
       return undefined
     },
   },
@@ -187,31 +189,31 @@ const keepAliveCases: readonly Case[] = [
     async run(harness) {
       const parkedClient = await acceptSilentClient(harness)
       if (!(await harness.parksConnections())) {
-        await harness.finish(parkedClient)
+        await harness.completeRequests(parkedClient)
         return 'it does not park connections'
       }
       await harness.connect()
       const sendRequests = () => {
-        for (const client of parkedClient.clients) client.sendAndEnd(harness.limits.send)
+        for (const client of parkedClient.clients) client.sendAndEnd(harness.settings.requestText)
       }
-      const order = await harness.order({ minAccepted: 0 }, async (line) => {
+      const order = await harness.sendOrder({ minAccepted: 0 }, async (line) => {
         sendRequests()
         await harness.kid.send(line)
       })
       if (order.clients.length > 0) {
-        await Promise.all([harness.finish(order), harness.finish(parkedClient)])
+        await Promise.all([harness.completeRequests(order), harness.completeRequests(parkedClient)])
         return undefined
       }
       // The kid had no free slot, so it served the parked connection first. It must still accept
       // the waiting connection afterwards.
-      await harness.finish(parkedClient)
-      await harness.finish(await harness.order())
+      await harness.completeRequests(parkedClient)
+      await harness.completeRequests(await harness.sendOrder())
       return undefined
     },
   },
 ]
 
-const disruptionCases: readonly Case[] = [
+const disruptionCases: readonly ConformanceCase[] = [
   {
     title: 'a client that disconnects before it is accepted',
     formerTitle: 'a client that is gone before it is accepted',
@@ -219,9 +221,9 @@ const disruptionCases: readonly Case[] = [
       const client = await harness.connect()
       client.reset()
       // Whether a reset connection can still be accepted depends on the operating system.
-      const order = await harness.order({ minAccepted: 0 })
+      const order = await harness.sendOrder({ minAccepted: 0 })
       if (order.clients.length > 0) await harness.waitUntilDone(order)
-      await harness.serve()
+      await harness.serveOneConnection()
       return undefined
     },
   },
@@ -232,7 +234,7 @@ const disruptionCases: readonly Case[] = [
       const order = await acceptSilentClient(harness)
       for (const client of order.clients) client.reset()
       await harness.waitUntilDone(order)
-      await harness.serve()
+      await harness.serveOneConnection()
       return undefined
     },
   },
@@ -240,7 +242,7 @@ const disruptionCases: readonly Case[] = [
     title: 'SIGINT, SIGHUP and SIGWINCH are ignored',
     async run(harness) {
       for (const signal of ['SIGINT', 'SIGHUP', 'SIGWINCH'] as const) harness.kid.signal(signal)
-      await harness.serve()
+      await harness.serveOneConnection()
       return undefined
     },
   },
@@ -254,13 +256,13 @@ const disruptionCases: readonly Case[] = [
 ]
 
 /** All cases, in the order in which they run. Consecutive cases reuse the kid while it is alive. */
-export const cases: readonly Case[] = [
+export const cases: readonly ConformanceCase[] = [
   {
     title: 'the first line is idle SLOTS',
-    start: 'unready',
+    startMode: 'unready',
     async run(harness) {
       const startedAt = performance.now()
-      await harness.ready()
+      await harness.waitUntilKidUp()
       const { slots } = harness.kid
       const elapsedMs = (performance.now() - startedAt).toFixed()
       return `${slots} ${slots === 1 ? 'slot' : 'slots'}, after ${elapsedMs} ms`

@@ -9,15 +9,15 @@ import type { SocketAddress } from '../../options/listen-address.js'
 export class Client {
   readonly #socket: Socket
   /** The handshake is complete, so the connection is in the backlog. */
-  connected = false
+  isConnected = false
   /** Only the number of bytes is recorded, because their content does not matter. */
   bytesReceived = 0
   /** The connection has closed, for any reason. */
-  closed = false
+  isClosed = false
   /** The error code if the connection failed, such as ECONNREFUSED or ECONNRESET. */
-  error: string | undefined
+  errorCode: string | undefined
   /** Resolves once the client has connected or has failed to connect. */
-  readonly settled: Promise<void>
+  readonly connectAttempt: Promise<void>
 
   /** `onChange` is called whenever one of the public fields changes. */
   constructor(address: SocketAddress, onChange: () => void) {
@@ -25,11 +25,11 @@ export class Client {
       address.kind === 'unix' ? { path: address.path } : { host: address.host, port: address.port },
     )
     this.#socket = socket
-    this.settled = new Promise((resolve) => {
+    this.connectAttempt = new Promise((resolve) => {
       socket.once('connect', () => resolve()).once('close', () => resolve())
     })
     socket.on('connect', () => {
-      this.connected = true
+      this.isConnected = true
       onChange()
     })
     socket.on('data', (bytes: Buffer) => {
@@ -37,10 +37,10 @@ export class Client {
       onChange()
     })
     socket.on('error', (error: NodeJS.ErrnoException) => {
-      this.error = error.code ?? error.message
+      this.errorCode = error.code ?? error.message
     })
     socket.on('close', () => {
-      this.closed = true
+      this.isClosed = true
       onChange()
     })
   }

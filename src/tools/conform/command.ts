@@ -6,7 +6,7 @@
 import { exitCodes, UsageError } from '../../common/errors.js'
 import { decodeEscapes } from '../../options/definitions/accepting.js'
 import { parseDuration } from '../../options/durations.js'
-import { describeValue } from '../../options/kinds.js'
+import { describeValue } from '../../options/option-kinds.js'
 import type { OptionTexts } from '../../options/option-text.js'
 import { flagName, parseOptionText } from '../../options/option-text.js'
 import { checkOption, parseOptions } from '../../options/parse.js'
@@ -17,23 +17,23 @@ import { type CaseResult, type HarnessSettings, runConformanceCases, selectCases
 /** The parsed command line: which cases to run, and how. */
 interface ConformSettings {
   readonly options: Options
-  readonly limits: HarnessSettings
+  readonly harnessSettings: HarnessSettings
   /** Only cases whose title contains this text are run. Empty to run all cases. */
-  readonly only: string
+  readonly titleFilter: string
 }
 
 /** Runs the conformance tests and resolves to the exit code. Throws UsageError. */
 export async function runConform(flagValues: OptionTexts): Promise<number> {
-  const { options, limits, only } = parseConformFlags(flagValues)
+  const { options, harnessSettings, titleFilter } = parseConformFlags(flagValues)
   const counts = { ok: 0, FAIL: 0, skip: 0 }
   // EPIPE: the reader has closed the pipe, as `head` does. The kids exit with this process.
   process.stdout.once('error', () => process.exit(exitCodes.failed))
-  for await (const result of runConformanceCases(options, limits, only)) {
+  for await (const result of runConformanceCases(options, harnessSettings, titleFilter)) {
     counts[result.outcome]++
     process.stdout.write(formatResult(result))
   }
   const { ok, FAIL: failed, skip } = counts
-  const notRun = selectCases(only).length - ok - failed - skip
+  const notRun = selectCases(titleFilter).length - ok - failed - skip
   const suffix = notRun === 0 ? '' : `, ${notRun} not run, because the kid does not start`
   process.stdout.write(`${ok} passed, ${failed} failed, ${skip} skipped${suffix}\n`)
   return failed === 0 ? exitCodes.stopped : exitCodes.failed
@@ -71,13 +71,13 @@ function parseConformFlags(flagValues: OptionTexts): ConformSettings {
   checkOption('stopTimeout', doneTimeoutMs, '--done-timeout')
   return {
     options,
-    limits: {
-      ready: options.readyTimeout,
-      accept: options.acceptTimeout,
-      done: parseDuration(doneTimeoutMs),
-      send: decodeEscapes(flagValue('send') ?? conformDefaults.send),
+    harnessSettings: {
+      readyTimeoutMs: options.readyTimeout,
+      acceptTimeoutMs: options.acceptTimeout,
+      doneTimeoutMs: parseDuration(doneTimeoutMs),
+      requestText: decodeEscapes(flagValue('send') ?? conformDefaults.send),
     },
-    only: flagValue('only') ?? '',
+    titleFilter: flagValue('only') ?? '',
   }
 }
 

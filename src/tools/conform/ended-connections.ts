@@ -13,7 +13,7 @@ import type { Status } from '../../protocol/statuses.js'
 export class EndedConnections {
   readonly #endedCountByOrder = new Map<number, number>()
   readonly #parkedCountByOrder = new Map<number, number>()
-  #endedParked = 0
+  #endedParkedCount = 0
 
   /** Updates the counts from a status line. */
   onStatus(status: Status): void {
@@ -21,7 +21,7 @@ export class EndedConnections {
       case 'done':
       case 'cut':
       case 'skip':
-        if (status.seq === PARKED_SEQ) this.#endedParked += status.count
+        if (status.seq === PARKED_SEQ) this.#endedParkedCount += status.count
         else addCount(this.#endedCountByOrder, status.seq, status.count)
         return
       case 'park':
@@ -44,9 +44,9 @@ export class EndedConnections {
    */
   haveAllEnded(seq: number, count: number): boolean {
     const missingCount = count - (this.#endedCountByOrder.get(seq) ?? 0)
-    const fromParked = Math.min(this.#endedParked, this.#parkedCountByOrder.get(seq) ?? 0)
+    const fromParked = Math.min(this.#endedParkedCount, this.#parkedCountByOrder.get(seq) ?? 0)
     if (missingCount > fromParked || missingCount < 0) return false
-    this.#endedParked -= missingCount
+    this.#endedParkedCount -= missingCount
     addCount(this.#parkedCountByOrder, seq, -missingCount)
     addCount(this.#endedCountByOrder, seq, missingCount)
     return true

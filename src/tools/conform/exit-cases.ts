@@ -2,7 +2,7 @@
 
 import { formatCommand } from '../../protocol/commands.js'
 import { environmentNames } from '../../protocol/limits.js'
-import { acceptSilentClient, type Case, skipIfOneSlot } from './case.js'
+import { acceptSilentClient, type ConformanceCase, skipIfOneSlot } from './case.js'
 import type { Harness } from './harness.js'
 import { ConformanceFailure, describeExit } from './kid-under-test.js'
 
@@ -17,13 +17,13 @@ async function expectCleanExit(harness: Harness): Promise<void> {
   }
 }
 
-export const exitCases: readonly Case[] = [
+export const exitCases: readonly ConformanceCase[] = [
   {
     title: 'leave',
     endsKid: true,
     async run(harness) {
       harness.closeListeners()
-      await harness.kid.send(harness.kid.leaveLine())
+      await harness.kid.send(harness.kid.recordLeaveLine())
       await expectCleanExit(harness)
       await harness.waitUntilRefused('after its exit, including in its child processes')
       return undefined
@@ -36,22 +36,22 @@ export const exitCases: readonly Case[] = [
     async run(harness) {
       const order = await acceptSilentClient(harness)
       harness.closeListeners()
-      await harness.kid.send(harness.kid.leaveLine())
-      await harness.finish(order)
+      await harness.kid.send(harness.kid.recordLeaveLine())
+      await harness.completeRequests(order)
       await expectCleanExit(harness)
       return undefined
     },
   },
   {
     title: 'leave closes the listeners first',
-    skip: skipIfOneSlot,
+    skipReason: skipIfOneSlot,
     endsKid: true,
     async run(harness) {
       const order = await acceptSilentClient(harness)
       harness.closeListeners()
-      await harness.kid.send(harness.kid.leaveLine())
+      await harness.kid.send(harness.kid.recordLeaveLine())
       await harness.waitUntilRefused('before its open connections are finished')
-      await harness.finish(order)
+      await harness.completeRequests(order)
       await expectCleanExit(harness)
       return undefined
     },
@@ -62,10 +62,10 @@ export const exitCases: readonly Case[] = [
     endsKid: true,
     async run(harness) {
       await harness.connect()
-      const sendLine = (line: string) => harness.kid.send(line + harness.kid.leaveLine())
-      const order = await harness.order({ minAccepted: 0 }, sendLine)
+      const sendLine = (line: string) => harness.kid.send(line + harness.kid.recordLeaveLine())
+      const order = await harness.sendOrder({ minAccepted: 0 }, sendLine)
       harness.closeListeners()
-      if (order.clients.length > 0) await harness.finish(order)
+      if (order.clients.length > 0) await harness.completeRequests(order)
       await expectCleanExit(harness)
       return undefined
     },
@@ -81,19 +81,19 @@ export const exitCases: readonly Case[] = [
       // A real parent sends `unpark` only to a kid whose connections are all parked; other kids
       // treat it as an unknown command. Send both commands in one write, because a kid without
       // connections may exit right after `leave`.
-      await harness.kid.send(harness.kid.leaveLine() + formatCommand({ type: 'unpark' }))
-      if (!canPark) await harness.finish(order)
+      await harness.kid.send(harness.kid.recordLeaveLine() + formatCommand({ type: 'unpark' }))
+      if (!canPark) await harness.completeRequests(order)
       await expectCleanExit(harness)
       return canPark ? undefined : 'it does not park connections'
     },
   },
   {
     title: 'leave before it is up',
-    start: 'unready',
+    startMode: 'unready',
     endsKid: true,
     async run(harness) {
-      await harness.kid.send(harness.kid.leaveLine())
-      await harness.waitForExit(harness.limits.ready + harness.limits.done)
+      await harness.kid.send(harness.kid.recordLeaveLine())
+      await harness.waitForExit(harness.settings.readyTimeoutMs + harness.settings.doneTimeoutMs)
       return undefined
     },
   },
@@ -113,7 +113,7 @@ export const exitCases: readonly Case[] = [
     async run(harness) {
       const order = await acceptSilentClient(harness)
       harness.kid.closeCommandPipe()
-      await harness.finish(order)
+      await harness.completeRequests(order)
       await harness.waitForExit()
       return undefined
     },
@@ -125,7 +125,7 @@ export const exitCases: readonly Case[] = [
     async run(harness) {
       const order = await acceptSilentClient(harness)
       harness.kid.signal('SIGTERM')
-      await harness.finish(order)
+      await harness.completeRequests(order)
       await harness.waitForExit()
       return undefined
     },
@@ -137,10 +137,10 @@ export const exitCases: readonly Case[] = [
     async run(harness) {
       await acceptSilentClient(harness)
       harness.kid.signal('SIGQUIT')
-      const poll = () => harness.kid.end
+      const poll = () => harness.kid.exitStatus
       await harness.kid.waitFor(
         poll,
-        Math.max(quitTimeoutMs, harness.limits.accept),
+        Math.max(quitTimeoutMs, harness.settings.acceptTimeoutMs),
         'the kid to exit',
       )
       return undefined
@@ -149,12 +149,12 @@ export const exitCases: readonly Case[] = [
   {
     title: 'another protocol version is rejected',
     formerTitle: 'another version of the protocol is refused',
-    start: 'other version',
+    startMode: 'other version',
     endsKid: true,
     async run(harness) {
-      const { kid, limits } = harness
-      const poll = () => (kid.end !== undefined || kid.slots > 0 ? true : undefined)
-      await kid.waitFor(poll, limits.ready, 'it to exit')
+      const { kid, settings } = harness
+      const poll = () => (kid.exitStatus !== undefined || kid.slots > 0 ? true : undefined)
+      await kid.waitFor(poll, settings.readyTimeoutMs, 'it to exit')
       if (kid.slots === 0) return undefined
       throw new ConformanceFailure(
         `expected it to exit when ${environmentNames.protocol} is not 1, but it sent "idle ${kid.slots}"`,

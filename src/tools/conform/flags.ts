@@ -5,7 +5,7 @@
 
 import { Command } from 'commander'
 import { UsageError } from '../../common/errors.js'
-import { defaultText, getOptionRow } from '../../options/registry.js'
+import { formatDefaultValue, getOptionDefinition } from '../../options/registry.js'
 
 export const conformDefaults = {
   // Most protocols are line-based.
@@ -19,11 +19,11 @@ export function conformCommand(onFlags: (flagValues: Record<string, string>) => 
   const flags: readonly (readonly [flag: string, meaning: string, standard?: string])[] = [
     ['--kid <COMMAND>', 'Shell command that runs the kid, as for preforkd --kid.'],
     ['--handler <FILE>', "Instead of --kid: test preforkd's own kid with this handler."],
-    ['--protocol <tcp|http|scgi>', 'With --handler: the protocol of the handler.', defaultText('protocol')],
-    ['--slots <N>', 'With --handler: concurrent connections per kid.', defaultText('slots')],
+    ['--protocol <tcp|http|scgi>', 'With --handler: the protocol of the handler.', formatDefaultValue('protocol')],
+    ['--slots <N>', 'With --handler: concurrent connections per kid.', formatDefaultValue('slots')],
     ['--send <TEXT>', 'What a client sends before it closes its side of the connection.', conformDefaults.send],
-    ['--ready-timeout <TIME>', 'Timeout from the start of a kid to its first line.', defaultText('readyTimeout')],
-    ['--accept-timeout <TIME>', 'Timeout from an order to its answer.', String(getOptionRow('acceptTimeout').default)],
+    ['--ready-timeout <TIME>', 'Timeout from the start of a kid to its first line.', formatDefaultValue('readyTimeout')],
+    ['--accept-timeout <TIME>', 'Timeout from an order to its answer.', String(getOptionDefinition('acceptTimeout').default)],
     ['--done-timeout <TIME>', "Timeout from a client's last byte to the end of its connection, and from leave to the kid's exit.", conformDefaults.doneTimeout],
     ['--only <TEXT>', 'Run only the cases whose title contains this text.'],
   ]

@@ -14,11 +14,11 @@ import { ConformanceFailure, describeExit, KidUnderTest } from './kid-under-test
 
 /** The timeout of each step in milliseconds, and the request that clients send. */
 export interface HarnessSettings {
-  readonly ready: number
-  readonly accept: number
+  readonly readyTimeoutMs: number
+  readonly acceptTimeoutMs: number
   /** From a client's last byte until its connection ends, or from `leave` until the kid exits. */
-  readonly done: number
-  readonly send: string
+  readonly doneTimeoutMs: number
+  readonly requestText: string
 }
 
 /** An answered order, and the clients whose connections were accepted for it. */
@@ -42,18 +42,18 @@ interface ListenerQueue {
 
 export class Harness {
   readonly kid: KidUnderTest
-  readonly limits: HarnessSettings
+  readonly settings: HarnessSettings
   readonly #queues: readonly ListenerQueue[]
   readonly #clients: Client[] = []
   /** Whether this process still has its own copies of the listeners open. */
-  #listenersOpen = true
+  #areListenersOpen = true
   #nextSeq = 1
 
   /**
    * Opens listeners on loopback and spawns a kid with this number. Throws ListenError or
    * SystemError.
    */
-  static async begin(options: Options, number: number, limits: HarnessSettings): Promise<Harness> {
+  static async start(options: Options, number: number, limits: HarnessSettings): Promise<Harness> {
     const listeners: Listener[] = []
     try {
       for (let i = 0; i < listenerCount; i++) {
@@ -67,34 +67,42 @@ export class Harness {
     }
   }
 
-  private constructor(kid: KidUnderTest, listeners: readonly Listener[], limits: HarnessSettings) {
+  private constructor(
+    kid: KidUnderTest,
+    listeners: readonly Listener[],
+    settings: HarnessSettings,
+  ) {
     this.kid = kid
-    this.limits = limits
+    this.settings = settings
     this.#queues = listeners.map((listener) => ({ listener, queue: [] }))
   }
 
   /** Resolves once the kid is up. */
-  async ready(): Promise<void> {
+  async waitUntilKidUp(): Promise<void> {
     const poll = () => (this.kid.slots > 0 ? true : undefined)
     const hint =
       '; write it to the descriptor in PREFORKD_STATUS_FD, with a newline and unbuffered, or raise --ready-timeout if the kid is just slow'
-    await this.kid.waitFor(poll, this.limits.ready, '"idle SLOTS"', { hint })
+    await this.kid.waitFor(poll, this.settings.readyTimeoutMs, '"idle SLOTS"', { hint })
   }
 
   /** Connects a new client to listener `number`, and resolves once it is in the backlog. */
   async connect(number = 0): Promise<Client> {
-    const { listener, queue } = this.#queueAt(number)
+    const { listener, queue } = this.#listenerQueueAt(number)
     const minDepth = listener.depthKnown ? backlogLength(listener) + 1 : 1
     const client = this.#newClient(listener)
     const poll = () =>
-      client.connected && backlogLength(listener) >= minDepth ? client : undefined
-    await this.kid.waitFor(poll, this.limits.accept, 'a connection to wait until it is ordered')
+      client.isConnected && backlogLength(listener) >= minDepth ? client : undefined
+    await this.kid.waitFor(
+      poll,
+      this.settings.acceptTimeoutMs,
+      'a connection to wait until it is ordered',
+    )
     queue.push(client)
     return client
   }
 
   /** Returns the next sequence number for an order. */
-  newSeq(): number {
+  nextSequenceNumber(): number {
     return this.#nextSeq++
   }
 
@@ -104,24 +112,30 @@ export class Harness {
    * command. For a `standing` order it must also end a connection, because the kid replies only
    * when a slot is free.
    */
-  async order(
-    { count = 1, number = 0, seq = this.newSeq(), minAccepted = 1, standing = false } = {},
+  async sendOrder(
+    {
+      count = 1,
+      number = 0,
+      seq = this.nextSequenceNumber(),
+      minAccepted = 1,
+      standing = false,
+    } = {},
     sendLine: (line: string) => void | Promise<void> = (line) => this.kid.send(line),
   ): Promise<AnsweredOrder> {
-    const { listener, queue } = this.#queueAt(number)
+    const { listener, queue } = this.#listenerQueueAt(number)
     const before = backlogLength(listener)
     const maxAccepted = Math.min(count, before)
     const expected =
       maxAccepted > 1
         ? `"accepted ${seq} N" with N from 1 to ${maxAccepted}`
         : `"accepted ${seq} ${maxAccepted}"${minAccepted < maxAccepted ? ' or 0' : ''}`
-    await sendLine(this.kid.orderLine(seq, number, count, standing))
+    await sendLine(this.kid.recordOrderLine(seq, number, count, standing))
     const poll = () => {
-      const receivedAnswer = this.kid.answers.get(seq)
+      const receivedAnswer = this.kid.repliesBySeq.get(seq)
       if (receivedAnswer === undefined) this.#assertNotServedYet(expected)
       return receivedAnswer
     }
-    const answer = await this.kid.waitFor(poll, this.limits.accept, expected)
+    const answer = await this.kid.waitFor(poll, this.settings.acceptTimeoutMs, expected)
     if (answer.type === 'failed') {
       throw new ConformanceFailure(
         `expected ${expected}, but its accept failed with ${answer.code}`,
@@ -146,52 +160,60 @@ export class Harness {
    * it.
    */
   withNextClient({ seq, clients }: AnsweredOrder): AnsweredOrder {
-    return { seq, clients: [...clients, ...this.#queueAt(0).queue.splice(0, 1)] }
+    return { seq, clients: [...clients, ...this.#listenerQueueAt(0).queue.splice(0, 1)] }
   }
 
   /**
    * Makes the clients of an order send their requests. Resolves when they have been served and the
    * kid has reported them as done.
    */
-  async finish({ seq, clients }: AnsweredOrder): Promise<void> {
-    for (const client of clients) client.sendAndEnd(this.limits.send)
-    const pollAllClosed = () => (clients.every((client) => client.closed) ? true : undefined)
-    const expected = `the connection to be closed after its client had sent ${JSON.stringify(this.limits.send)} and closed its side`
+  async completeRequests({ seq, clients }: AnsweredOrder): Promise<void> {
+    for (const client of clients) client.sendAndEnd(this.settings.requestText)
+    const pollAllClosed = () => (clients.every((client) => client.isClosed) ? true : undefined)
+    const expected = `the connection to be closed after its client had sent ${JSON.stringify(this.settings.requestText)} and closed its side`
     const hint = '; if it expects other input from a client, specify that with --send'
     // The kid's exit may be noticed before the close of its last connection.
-    await this.kid.waitFor(pollAllClosed, this.limits.done, expected, { mayEnd: true, hint })
+    await this.kid.waitFor(pollAllClosed, this.settings.doneTimeoutMs, expected, {
+      mayEnd: true,
+      hint,
+    })
     await this.waitUntilDone({ seq, clients })
   }
 
   /** Resolves when the kid has reported the connections of an order as done. */
   async waitUntilDone({ seq, clients }: AnsweredOrder): Promise<void> {
-    const poll = () => (this.kid.ended.haveAllEnded(seq, clients.length) ? true : undefined)
-    await this.kid.waitFor(poll, this.limits.done, `"done ${seq} ${clients.length}"`)
+    const poll = () =>
+      this.kid.endedConnections.haveAllEnded(seq, clients.length) ? true : undefined
+    await this.kid.waitFor(poll, this.settings.doneTimeoutMs, `"done ${seq} ${clients.length}"`)
   }
 
   /** Whether the kid parks connections whose clients send nothing. Waits up to `parkTimeoutMs`. */
   async parksConnections(): Promise<boolean> {
     const deadline = performance.now() + parkTimeoutMs
     const poll = () => {
-      if (this.kid.parked > 0) return true
+      if (this.kid.parkedCount > 0) return true
       return performance.now() > deadline ? false : undefined
     }
-    return this.kid.waitFor(poll, this.limits.accept + parkTimeoutMs, 'it to keep running')
+    return this.kid.waitFor(
+      poll,
+      this.settings.acceptTimeoutMs + parkTimeoutMs,
+      'it to keep running',
+    )
   }
 
   /** Runs one connection through the whole cycle: connect, order, request and close. */
-  async serve(order: { number?: number; seq?: number } = {}): Promise<void> {
+  async serveOneConnection(order: { number?: number; seq?: number } = {}): Promise<void> {
     await this.connect(order.number)
-    await this.finish(await this.order(order))
+    await this.completeRequests(await this.sendOrder(order))
   }
 
   /**
    * Waits for the kid to exit, checks that it finished its connections, and returns its exit
    * status.
    */
-  async waitForExit(timeoutMs = this.limits.done): Promise<KidExit> {
-    const end = await this.kid.waitFor(() => this.kid.end, timeoutMs, 'the kid to exit')
-    if (this.kid.held > 0) {
+  async waitForExit(timeoutMs = this.settings.doneTimeoutMs): Promise<KidExit> {
+    const end = await this.kid.waitFor(() => this.kid.exitStatus, timeoutMs, 'the kid to exit')
+    if (this.kid.openConnectionCount > 0) {
       throw new ConformanceFailure(
         `expected it to finish first, but it ${describeExit(end)} with an open connection`,
       )
@@ -201,8 +223,8 @@ export class Harness {
 
   /** Closes this process's copies of the listeners, so that only the kid keeps them open. */
   closeListeners(): void {
-    if (!this.#listenersOpen) return
-    this.#listenersOpen = false
+    if (!this.#areListenersOpen) return
+    this.#areListenersOpen = false
     for (const { listener } of this.#queues) closeListener(listener)
   }
 
@@ -211,15 +233,15 @@ export class Harness {
    * error message. Call `closeListeners` first.
    */
   async waitUntilRefused(when: string): Promise<void> {
-    const deadline = performance.now() + this.limits.done
+    const deadline = performance.now() + this.settings.doneTimeoutMs
     for (const { listener } of this.#queues) {
       for (;;) {
         const client = this.#newClient(listener)
-        await client.settled
-        if (client.error === 'ECONNREFUSED') break
+        await client.connectAttempt
+        if (client.errorCode === 'ECONNREFUSED') break
         client.destroy()
         if (performance.now() > deadline) {
-          const stillListeningMessage = `a process is still listening after ${stringifyDuration(this.limits.done)}`
+          const stillListeningMessage = `a process is still listening after ${stringifyDuration(this.settings.doneTimeoutMs)}`
           throw new ConformanceFailure(
             `expected the listeners to be closed ${when}, but ${stillListeningMessage}`,
           )
@@ -269,7 +291,7 @@ export class Harness {
     return client
   }
 
-  #queueAt(number: number): ListenerQueue {
+  #listenerQueueAt(number: number): ListenerQueue {
     return this.#queues[number] as ListenerQueue
   }
 }

@@ -4,7 +4,7 @@
  */
 
 import pTimeout from 'p-timeout'
-import { reasonOf } from '../../common/errors.js'
+import { firstLineOfError } from '../../common/errors.js'
 import { stringifyDuration } from '../../options/durations.js'
 import type { Options } from '../../options/registry.js'
 import { type KidExit, KidProcess } from '../../parent/kids/kid-process.js'
@@ -34,10 +34,10 @@ const maxLinesShown = 6
 
 export class KidUnderTest {
   /** The kid's exit status, or undefined while it is running. */
-  end: KidExit | undefined
+  exitStatus: KidExit | undefined
   /** The kid's replies to orders, by sequence number. */
-  readonly answers = new Map<number, OrderReply>()
-  readonly ended = new EndedConnections()
+  readonly repliesBySeq = new Map<number, OrderReply>()
+  readonly endedConnections = new EndedConnections()
   readonly #process: KidProcess
   readonly #checker: ProtocolChecker
   readonly #recentOutputLines: string[] = []
@@ -59,26 +59,26 @@ export class KidUnderTest {
         options,
         release: pinRelease(options),
         listeners,
-        numbers: { number, index: 0, generation: 1 },
+        identifiers: { number, index: 0, generation: 1 },
         files: [],
       },
       {
-        status: (status) => this.#onStatus(status),
-        broke: (detail) => this.#onViolation(detail),
-        hangup: () => {
+        onStatus: (status) => this.#onStatus(status),
+        onProtocolViolation: (detail) => this.#onViolation(detail),
+        onHangup: () => {
           this.#statusPipeClosed = true
         },
-        end: (end) => {
-          this.end = end
+        onExit: (end) => {
+          this.exitStatus = end
           this.notifyWatchers()
         },
-        output: ({ text }) => {
+        onOutputLine: ({ text }) => {
           this.#recentOutputLines.push(text)
           if (this.#recentOutputLines.length > maxLinesShown) this.#recentOutputLines.shift()
         },
       },
     )
-    this.#process.output.release()
+    this.#process.output.releaseWithheldLines()
   }
 
   /** The number of connections that the kid can serve at once; 0 until it is up. */
@@ -87,33 +87,33 @@ export class KidUnderTest {
   }
 
   /** The number of open connections, according to the kid's status lines. */
-  get held(): number {
-    return this.#checker.held
+  get openConnectionCount(): number {
+    return this.#checker.openConnectionCount
   }
 
-  /** The number of parked connections, which are included in `held`. */
-  get parked(): number {
-    return this.#checker.parked
+  /** The number of parked connections, which are included in `openConnectionCount`. */
+  get parkedCount(): number {
+    return this.#checker.parkedCount
   }
 
   /** Whether all slots are taken, so that the kid can take only standing orders. */
   get isBusy(): boolean {
     return this.#checker.isBusy
   }
-  get supportsStanding(): boolean {
-    return this.#checker.supportsStanding
+  get supportsStandingOrders(): boolean {
+    return this.#checker.supportsStandingOrders
   }
 
   get supportsPing(): boolean {
     return this.#checker.supportsPing
   }
 
-  get announcedLeaving(): boolean {
-    return this.#checker.announcedLeaving
+  get hasAnnouncedLeaving(): boolean {
+    return this.#checker.hasAnnouncedLeaving
   }
 
   /** The last lines of the kid's stdout and stderr. Complete only after `dispose`. */
-  get output(): readonly string[] {
+  get recentOutput(): readonly string[] {
     return this.#recentOutputLines
   }
 
@@ -132,13 +132,13 @@ export class KidUnderTest {
   }
 
   /** Records a normal or standing order as sent, and returns its command line. */
-  orderLine(seq: number, listener: number, count: number, isStanding: boolean): string {
+  recordOrderLine(seq: number, listener: number, count: number, isStanding: boolean): string {
     this.#checker.recordOrder(seq, listener, count, isStanding)
     return formatCommand({ type: isStanding ? 'next' : 'accept', seq, listener, count })
   }
 
   /** Records the `leave` command as sent, and returns its command line. */
-  leaveLine(): string {
+  recordLeaveLine(): string {
     this.#checker.recordLeave()
     return formatCommand({ type: 'leave' })
   }
@@ -157,7 +157,7 @@ export class KidUnderTest {
 
   /** Closes the command pipe. */
   closeCommandPipe(): void {
-    this.#process.pipes?.endCommands()
+    this.#process.pipes?.closeCommandPipe()
   }
 
   signal(name: NodeJS.Signals): void {
@@ -166,7 +166,7 @@ export class KidUnderTest {
 
   /** Synchronously reads all status lines that are waiting in the pipe. */
   drainStatusPipe(): void {
-    this.#process.pipes?.readPending()
+    this.#process.pipes?.readPendingStatuses()
   }
 
   /** Clears the recorded status lines at the start of a new case. */
@@ -194,7 +194,7 @@ export class KidUnderTest {
     const pollOrThrow = () => {
       if (this.#protocolViolation !== undefined) throw this.#createFailure(expected)
       const pollResult = poll()
-      if (pollResult === undefined && this.end !== undefined && !mayEnd)
+      if (pollResult === undefined && this.exitStatus !== undefined && !mayEnd)
         throw this.#createFailure(expected)
       return pollResult
     }
@@ -210,7 +210,7 @@ export class KidUnderTest {
       }
       watcher()
     })
-    const fallback = () => {
+    const checkOnTimer = () => {
       // Our own event loop may have been blocked, in which case a timely reply is still in the
       // pipe.
       this.drainStatusPipe()
@@ -221,7 +221,7 @@ export class KidUnderTest {
     this.#watchers.add(watcher)
     const timer = setInterval(watcher, pollIntervalMs)
     try {
-      return await pTimeout(resultPromise, { milliseconds: timeoutMs, fallback })
+      return await pTimeout(resultPromise, { milliseconds: timeoutMs, fallback: checkOnTimer })
     } finally {
       clearInterval(timer)
       this.#watchers.delete(watcher)
@@ -236,7 +236,7 @@ export class KidUnderTest {
     this.drainStatusPipe()
     if (
       this.#protocolViolation !== undefined ||
-      (this.end !== undefined && !this.announcedLeaving)
+      (this.exitStatus !== undefined && !this.hasAnnouncedLeaving)
     ) {
       throw this.#createFailure('it to keep running')
     }
@@ -246,11 +246,11 @@ export class KidUnderTest {
    * Kills the kid if it is running. Resolves when it has exited and all its output has been read.
    */
   async dispose(): Promise<void> {
-    this.#process.ignore()
+    this.#process.stopReading()
     this.#process.signal('SIGKILL')
     await new Promise<void>((resolve) => {
       const resolveIfEnded = () => {
-        if (this.end !== undefined) resolve()
+        if (this.exitStatus !== undefined) resolve()
       }
       this.#watchers.add(resolveIfEnded)
       resolveIfEnded()
@@ -261,9 +261,9 @@ export class KidUnderTest {
   #onStatus(status: Status): void {
     this.#statusLines.push(formatStatus(status).trimEnd())
     if (status.type === 'accepted' || status.type === 'failed') {
-      this.answers.set(status.seq, status)
+      this.repliesBySeq.set(status.seq, status)
     }
-    this.ended.onStatus(status)
+    this.endedConnections.onStatus(status)
     const violation = this.#checker.checkStatus(status)
     if (violation !== undefined) this.#onViolation(`it ${violation}`)
     // Defer until all lines of the same write are parsed: the reply may follow a line about an
@@ -286,9 +286,9 @@ export class KidUnderTest {
     const receivedText =
       lines.length > 0 ? `sent ${lines.join(', ')}` : violation === '' && 'sent nothing'
     const endedText =
-      this.end === undefined
+      this.exitStatus === undefined
         ? this.#statusPipeClosed && 'closed its status pipe'
-        : describeExit(this.end)
+        : describeExit(this.exitStatus)
     const events = [receivedText, this.#commandPipeProblem, endedText]
       .filter(Boolean)
       .join(', and ')
@@ -299,6 +299,6 @@ export class KidUnderTest {
 
 /** Describes how a kid exited, as a phrase that follows "it". */
 export function describeExit({ code, signal, spawnError }: KidExit): string {
-  if (spawnError !== undefined) return `could not be started: ${reasonOf(spawnError)}`
+  if (spawnError !== undefined) return `could not be started: ${firstLineOfError(spawnError)}`
   return signal === null ? `exited with code ${code}` : `was killed by ${signal}`
 }

@@ -3,13 +3,13 @@
  * test case instead of from a round.
  */
 
-import { ping } from '../../core/kids/blocked-kids.js'
+import type { ListenerNumber } from '../../core/id-types.js'
+import { pingKid } from '../../core/kids/blocked-kids.js'
 import type { Kid } from '../../core/kids/kid-record.js'
 import { getKidState } from '../../core/kids/kid-states.js'
 import { addKid } from '../../core/kids/stages.js'
 import { drainKid } from '../../core/kids/termination.js'
-import type { ListenerNumber } from '../../core/numbers.js'
-import { giveOrder } from '../../core/orders/orders.js'
+import { sendAcceptOrder } from '../../core/orders/orders.js'
 import type { CoreSettings } from '../../core/settings.js'
 import { newState, type State } from '../../core/state.js'
 import { onStatus } from '../../core/statuses.js'
@@ -17,7 +17,7 @@ import { newStep, type Step } from '../../core/step.js'
 import type { Status } from '../../protocol/statuses.js'
 
 /** A constant clock, because timeouts are not checked here. */
-const now = 0
+const fixedNowMs = 0
 
 export class ProtocolChecker {
   /** The state of a parent that has only this kid. */
@@ -35,17 +35,17 @@ export class ProtocolChecker {
   }
 
   /** The number of open connections, according to the kid's status lines. */
-  get held(): number {
+  get openConnectionCount(): number {
     return this.#kid.held + this.#kid.parked
   }
 
-  /** The number of parked connections, which are included in `held`. */
-  get parked(): number {
+  /** The number of parked connections, which are included in `openConnectionCount`. */
+  get parkedCount(): number {
     return this.#kid.parked
   }
 
   /** Whether the kid has sent `leaving`. */
-  get announcedLeaving(): boolean {
+  get hasAnnouncedLeaving(): boolean {
     return this.#kid.announcedLeaving
   }
 
@@ -53,19 +53,19 @@ export class ProtocolChecker {
   get isBusy(): boolean {
     return getKidState(this.#kid) === 'busy'
   }
-  get supportsStanding(): boolean {
-    return this.#kid.supportsStanding
+  get supportsStandingOrders(): boolean {
+    return this.#kid.supportsStandingOrders
   }
 
   /** Records a normal or standing order. The test case chooses its sequence number. */
   recordOrder(seq: number, listener: ListenerNumber, count: number, standing = false): void {
     this.state.numbers.nextSeq = seq
-    giveOrder(this.#createStep(), this.#kid, listener, count, standing ? 'standing' : 'plain')
+    sendAcceptOrder(this.#createStep(), this.#kid, listener, count, standing ? 'standing' : 'plain')
   }
 
   /** Records that the kid was asked for a report on its detached connections. */
   recordReportRequest(): void {
-    this.#kid.reporting ??= { named: 0 }
+    this.#kid.reportInProgress ??= { listedCount: 0 }
   }
 
   /** Whether the kid has announced that it answers pings. */
@@ -77,7 +77,7 @@ export class ProtocolChecker {
   }
 
   recordPing(): void {
-    ping(this.#createStep(), this.#kid)
+    pingKid(this.#createStep(), this.#kid)
   }
 
   /** Records that the kid was sent `leave`. */
@@ -93,6 +93,6 @@ export class ProtocolChecker {
   }
 
   #createStep(): Step {
-    return newStep(this.state, now)
+    return newStep(this.state, fixedNowMs)
   }
 }

@@ -5,7 +5,7 @@
 
 import type { Options } from '../../options/registry.js'
 import { environmentNames } from '../../protocol/limits.js'
-import type { Case } from './case.js'
+import type { ConformanceCase } from './case.js'
 import { cases } from './cases.js'
 import { Harness, type HarnessSettings } from './harness.js'
 import { ConformanceFailure } from './kid-under-test.js'
@@ -29,7 +29,7 @@ const unsupportedVersion = '0'
 export const caseTitles: readonly string[] = cases.map(({ title }) => title)
 
 /** The cases whose current or former title contains `only`. */
-export function selectCases(only: string): Case[] {
+export function selectCases(only: string): ConformanceCase[] {
   return cases.filter(
     ({ title, formerTitle }) => title.includes(only) || formerTitle?.includes(only),
   )
@@ -50,18 +50,18 @@ export async function* runConformanceCases(
   let number = 0
   try {
     for (const testCase of selectCases(only)) {
-      const { title, start, endsKid } = testCase
-      const caseOptions = start === 'other version' ? withUnsupportedVersion(options) : options
+      const { title, startMode, endsKid } = testCase
+      const caseOptions = startMode === 'other version' ? withUnsupportedVersion(options) : options
       if (caseOptions === undefined) {
         yield { title, outcome: 'skip', remark: "this is preforkd's own kid", output: [] }
         continue
       }
       // A kid that has sent `leaving` may exit at any time, so spawn a new one.
-      if (start !== undefined || harness?.kid.announcedLeaving) {
+      if (startMode !== undefined || harness?.kid.hasAnnouncedLeaving) {
         await harness?.dispose()
         harness = undefined
       }
-      harness ??= await Harness.begin(caseOptions, ++number, limits)
+      harness ??= await Harness.start(caseOptions, ++number, limits)
       const { kid } = harness
       const result = await runCase(testCase, harness)
       const hasFailed = result.outcome === 'FAIL'
@@ -69,9 +69,9 @@ export async function* runConformanceCases(
         await harness.dispose()
         harness = undefined
       }
-      yield { title, ...result, output: hasFailed ? [...kid.output] : [] }
+      yield { title, ...result, output: hasFailed ? [...kid.recentOutput] : [] }
       // The next kids would not come up either, and each would cost the full ready timeout.
-      if (hasFailed && kid.slots === 0 && !(start && endsKid)) return
+      if (hasFailed && kid.slots === 0 && !(startMode && endsKid)) return
     }
   } finally {
     await harness?.dispose()
@@ -79,15 +79,15 @@ export async function* runConformanceCases(
 }
 
 async function runCase(
-  testCase: Case,
+  testCase: ConformanceCase,
   harness: Harness,
 ): Promise<Pick<CaseResult, 'outcome' | 'remark'>> {
   try {
-    if (testCase.start === undefined) {
-      await harness.ready()
+    if (testCase.startMode === undefined) {
+      await harness.waitUntilKidUp()
       harness.kid.clearStatusLines()
     }
-    const reason = testCase.skip?.(harness)
+    const reason = testCase.skipReason?.(harness)
     if (reason !== undefined) return { outcome: 'skip', remark: reason }
     const remark = await testCase.run(harness)
     if (!testCase.endsKid) harness.kid.assertHealthy()

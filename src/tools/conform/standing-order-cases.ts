@@ -3,14 +3,14 @@
  * that do not support them.
  */
 
-import { acceptSilentClient, type Case } from './case.js'
+import { acceptSilentClient, type ConformanceCase } from './case.js'
 import type { AnsweredOrder, Harness } from './harness.js'
 
 /** The cases must fill every slot, so they are skipped for kids with more slots than this. */
 const maxSlotsToFill = 64
 
 const skipWithoutStandingOrders = ({ kid }: Harness) => {
-  if (!kid.supportsStanding) return 'it did not send "idle SLOTS next"'
+  if (!kid.supportsStandingOrders) return 'it did not send "idle SLOTS next"'
   return kid.slots > maxSlotsToFill ? `it has more than ${maxSlotsToFill} slots to fill` : undefined
 }
 
@@ -28,48 +28,49 @@ async function sendStandingOrder(
   const canPark = await harness.parksConnections()
   while (!canPark && !harness.kid.isBusy) heldClients.push(await acceptSilentClient(harness))
   if (!canPark) for (let i = 0; i < waiting; i++) await harness.connect()
-  const finishHeldClients = async () => {
-    for (const heldClient of heldClients) await harness.finish(heldClient)
+  const finishOpenClients = async () => {
+    for (const heldClient of heldClients) await harness.completeRequests(heldClient)
   }
   if (!canPark) {
-    return harness.order({ standing: true, count }, async (line) => {
+    return harness.sendOrder({ standing: true, count }, async (line) => {
       await harness.kid.send(line + after())
-      await finishHeldClients()
+      await finishOpenClients()
     })
   }
-  await finishHeldClients()
+  await finishOpenClients()
   return undefined
 }
 
-const neverFullRemark = 'it parks its connections, so it is never full'
+const slotsNeverFilledRemark = 'it parks its connections, so it is never full'
 
-export const standingOrderCases: readonly Case[] = [
+export const standingOrderCases: readonly ConformanceCase[] = [
   {
     title: 'a standing order waits for a free slot',
-    skip: skipWithoutStandingOrders,
+    skipReason: skipWithoutStandingOrders,
     async run(harness) {
       const emptyQueueOrder = await sendStandingOrder(harness)
-      if (emptyQueueOrder === undefined) return neverFullRemark
+      if (emptyQueueOrder === undefined) return slotsNeverFilledRemark
       const order = await sendStandingOrder(harness, { waiting: 1 })
-      if (order !== undefined) await harness.finish(order)
+      if (order !== undefined) await harness.completeRequests(order)
       if (order === undefined || harness.kid.slots > 1) return undefined
       // An order for two stays in effect: the second connection is accepted when the first has
       // ended.
       const orderForTwo = await sendStandingOrder(harness, { waiting: 2, count: 2 })
-      if (orderForTwo !== undefined) await harness.finish(harness.withNextClient(orderForTwo))
+      if (orderForTwo !== undefined)
+        await harness.completeRequests(harness.withNextClient(orderForTwo))
       return undefined
     },
   },
   {
     title: 'a standing order is answered before the end',
-    skip: skipWithoutStandingOrders,
+    skipReason: skipWithoutStandingOrders,
     endsKid: true,
     async run(harness) {
-      const order = await sendStandingOrder(harness, { after: () => harness.kid.leaveLine() })
+      const order = await sendStandingOrder(harness, { after: () => harness.kid.recordLeaveLine() })
       harness.closeListeners()
-      if (order === undefined) await harness.kid.send(harness.kid.leaveLine())
+      if (order === undefined) await harness.kid.send(harness.kid.recordLeaveLine())
       await harness.waitForExit()
-      return order === undefined ? neverFullRemark : undefined
+      return order === undefined ? slotsNeverFilledRemark : undefined
     },
   },
 ]

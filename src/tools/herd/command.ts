@@ -38,11 +38,11 @@ export async function runHerd(flagValues: HerdFlags): Promise<number> {
     await runLab(
       options,
       {
-        line: (line) => {
+        onResultLine: (line) => {
           lines.push(line)
           if (records !== undefined) appendLine(records, line)
         },
-        progress: (now) => progress.show(now),
+        onProgress: (now) => progress.show(now),
       },
       interruptController.signal,
     )
@@ -101,9 +101,9 @@ class ProgressLine {
   #lastShownAt = Number.NEGATIVE_INFINITY
   #hasWrittenProgress = false
 
-  show({ unit, done, total, remainingMs }: Progress): void {
+  show({ unit, doneCount, totalCount, remainingMs }: Progress): void {
     const { strategy, kids, round } = unit
-    const text = `${done} of ${total} done, ${formatDuration(remainingMs, 'short')} left: ${strategy}, ${kids} ${kids === 1 ? 'kid' : 'kids'}, round ${round}`
+    const text = `${doneCount} of ${totalCount} done, ${formatDuration(remainingMs, 'short')} left: ${strategy}, ${kids} ${kids === 1 ? 'kid' : 'kids'}, round ${round}`
     if (process.stderr.isTTY) {
       process.stderr.write(`\r\x1b[K${text}`)
       this.#hasWrittenProgress = true

@@ -7,7 +7,7 @@ import { Command } from 'commander'
 import { alignColumns } from '../../common/columns.js'
 import { UsageError } from '../../common/errors.js'
 import { type LabFlags, labDefaults, quickDefaults } from './lab/lab-options.js'
-import { shapes } from './shapes.js'
+import { loadShapes } from './load-shapes.js'
 import { strategies } from './strategies.js'
 
 /** The raw flag values from the command line. */
@@ -45,7 +45,7 @@ Strategies (full Node.js servers come last):
 ${formatHelpList(strategies)}
 
 Load shapes:
-${formatHelpList(shapes)}
+${formatHelpList(loadShapes)}
 
 All strategies run the same kids and are measured in turn. Results are medians over the rounds, with
 their range. All traffic stays on loopback. Linux only. Progress goes to standard error. After Ctrl-C,

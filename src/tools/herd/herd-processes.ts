@@ -5,7 +5,7 @@
 
 import { setTimeout as pause } from 'node:timers/promises'
 import { KidError } from '../../common/errors.js'
-import { builtFile } from '../../common/package.js'
+import { distFilePath } from '../../common/package.js'
 import { close, openPipe, setNonBlocking } from '../../system/descriptors.js'
 import { readProcessStat } from '../../system/processes/stat.js'
 import { LabProcess } from './lab/lab-process.js'
@@ -23,14 +23,14 @@ const backlog = 4096
 /** The kids of a strategy, ready for connections. */
 export interface Herd {
   readonly port: number
-  readonly counts: SharedCounters
+  readonly sharedCounters: SharedCounters
   readonly kidPids: readonly number[]
   /** undefined if the kids have no parent. */
   readonly parentPid: number | undefined
   /** The number of connections in the backlog; undefined if the server opens its own listener. */
-  depth(): number | undefined
+  backlogLength(): number | undefined
   /** @throws KidError if a process has exited */
-  check(): void
+  assertProcessesAlive(): void
   stop(): Promise<void>
 }
 
@@ -46,8 +46,8 @@ export async function startHerd(
   const builder = new HerdBuilder(strategy, kids)
   try {
     builder.start()
-    await builder.ready(signal)
-    return builder.herd()
+    await builder.waitUntilReady(signal)
+    return builder.toHerd()
   } catch (error) {
     await builder.stop()
     throw error
@@ -161,7 +161,7 @@ class HerdBuilder {
   }
 
   #startPreforkd(): void {
-    const handler = builtFile('herd/lab-handler.js')
+    const handler = distFilePath('herd/lab-handler.js')
     const flags = ['--no-config', '--handler', handler, '--listen', 'fd:3', '--log-level', 'warn']
     const args = [...flags, '--kids', `${this.#kidCount}`]
     this.#parent = this.#launch('cli/main.js', args, [this.#getSharedListener({ blocking: false })])
@@ -178,14 +178,14 @@ class HerdBuilder {
     )
   }
 
-  async ready(signal: AbortSignal): Promise<void> {
+  async waitUntilReady(signal: AbortSignal): Promise<void> {
     const deadline = performance.now() + herdTimeoutMs
-    const { counts } = this.#sharedCounters
-    while (counts.countReady(this.#kidCount) < this.#kidCount) {
+    const { sharedCounters } = this.#sharedCounters
+    while (sharedCounters.countReady(this.#kidCount) < this.#kidCount) {
       signal.throwIfAborted()
       this.#checkProcesses()
       if (performance.now() > deadline) {
-        const message = `only ${counts.countReady(this.#kidCount)} of ${this.#kidCount} kids of ${this.#strategy} were ready after ${herdTimeoutMs / 1000} s`
+        const message = `only ${sharedCounters.countReady(this.#kidCount)} of ${this.#kidCount} kids of ${this.#strategy} were ready after ${herdTimeoutMs / 1000} s`
         throw new KidError(message)
       }
       await pause(pollIntervalMs)
@@ -193,27 +193,29 @@ class HerdBuilder {
   }
 
   /** The pids of all kids that have started. */
-  #pids(): number[] {
-    const { counts } = this.#sharedCounters
-    const allPids = Array.from({ length: this.#kidCount }, (_, kid) => counts.get(kid, 'pid'))
+  #startedKidPids(): number[] {
+    const { sharedCounters } = this.#sharedCounters
+    const allPids = Array.from({ length: this.#kidCount }, (_, kid) =>
+      sharedCounters.get(kid, 'pid'),
+    )
     return allPids.filter((pid) => pid !== 0)
   }
 
   #checkProcesses(): void {
-    for (const child of this.#processes) child.check()
+    for (const child of this.#processes) child.assertRunning()
   }
 
-  herd(): Herd {
+  toHerd(): Herd {
     return {
       port: this.#port,
-      counts: this.#sharedCounters.counts,
-      kidPids: this.#pids(),
+      sharedCounters: this.#sharedCounters.sharedCounters,
+      kidPids: this.#startedKidPids(),
       parentPid: this.#parent?.pid,
-      depth: () =>
+      backlogLength: () =>
         this.#listenerFds.length === 0
           ? undefined
           : this.#listenerFds.reduce((sum, fd) => sum + Math.max(0, queueDepth(fd)), 0),
-      check: () => this.#checkProcesses(),
+      assertProcessesAlive: () => this.#checkProcesses(),
       stop: () => this.stop(),
     }
   }
@@ -232,12 +234,13 @@ class HerdBuilder {
     const killTimer = setTimeout(() => {
       for (const child of this.#processes) child.kill('SIGKILL')
     }, herdTimeoutMs / 6)
-    await Promise.all(this.#processes.map(({ ended }) => ended))
+    await Promise.all(this.#processes.map(({ reaped }) => reaped))
     clearTimeout(killTimer)
     // If a server had to be killed, its kids exit on their parent-death signal or when their IPC
     // channel closes.
     const deadline = performance.now() + herdTimeoutMs
-    while (this.#pids().some(isRunning) && performance.now() < deadline) await pause(pollIntervalMs)
+    while (this.#startedKidPids().some(isRunning) && performance.now() < deadline)
+      await pause(pollIntervalMs)
     for (const fd of [...this.#childFds.splice(0), ...this.#listenerFds.splice(0)]) close(fd)
     this.#sharedCounters.close()
   }

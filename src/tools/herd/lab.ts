@@ -1,10 +1,10 @@
 /** Runs the lab: measures each unit in turn and emits its records. */
 
-import { PreforkdError, reasonOf } from '../../common/errors.js'
+import { firstLineOfError, PreforkdError } from '../../common/errors.js'
 import { startHerd } from './herd-processes.js'
 import { ClientProcess, LoadClientError } from './lab/client-process.js'
-import { describeRun, whyUnavailable } from './machine.js'
-import { measure, warmUpServer } from './measure.js'
+import { describeRun, explainUnavailableStrategy } from './machine.js'
+import { measureStrategy, warmUpServer } from './measure.js'
 import { estimateRemainingMs, type MeasurementUnit, planUnits } from './plan.js'
 import type { ResultLine, RunLine } from './results.js'
 import { type StrategyName, strategyByName } from './strategies.js'
@@ -16,17 +16,17 @@ const quickRunLimitMs = 52_000
 /** The progress of a run. */
 export interface Progress {
   readonly unit: MeasurementUnit
-  readonly done: number
-  readonly total: number
+  readonly doneCount: number
+  readonly totalCount: number
   /** The estimated remaining time. */
   readonly remainingMs: number
 }
 
 export interface LabCallbacks {
   /** Called with each record. The first record describes the run. */
-  line(line: ResultLine): void
+  onResultLine(line: ResultLine): void
   /** Called before each unit. */
-  progress(progress: Progress): void
+  onProgress(progress: Progress): void
 }
 
 /**
@@ -41,13 +41,13 @@ export async function runLab(
 ): Promise<void> {
   const unavailableReasons = new Map<StrategyName, string>()
   for (const strategy of options.strategies) {
-    const reason = whyUnavailable(strategy)
+    const reason = explainUnavailableStrategy(strategy)
     if (reason !== undefined) unavailableReasons.set(strategy, reason)
   }
   const strategies = options.strategies.filter((name) => !unavailableReasons.has(name))
-  callbacks.line(describeRun({ ...options, strategies }))
+  callbacks.onResultLine(describeRun({ ...options, strategies }))
   for (const [strategy, reason] of unavailableReasons)
-    callbacks.line({ type: 'unavailable', strategy, reason })
+    callbacks.onResultLine({ type: 'unavailable', strategy, reason })
   const client = new ClientProcess()
   try {
     await new LabRun({ ...options, strategies }, callbacks, client, signal).measureAll()
@@ -90,12 +90,12 @@ class LabRun {
         estimateRemainingMs(units.slice(0, i), remaining, seconds, elapsed)
       if (quick && elapsed + estimateMs([unit]) > quickRunLimitMs) return
       const remainingMs = estimateMs(units.slice(i))
-      this.#callbacks.progress({ unit, done: i, total: units.length, remainingMs })
-      await this.#measure(unit)
+      this.#callbacks.onProgress({ unit, doneCount: i, totalCount: units.length, remainingMs })
+      await this.#measureUnit(unit)
     }
   }
 
-  async #measure(unit: MeasurementUnit): Promise<void> {
+  async #measureUnit(unit: MeasurementUnit): Promise<void> {
     try {
       await this.#measureOrThrow(unit)
     } catch (error) {
@@ -108,8 +108,8 @@ class LabRun {
       const { strategy } = unit
       this.#failedStrategies.add(strategy)
       const cause = typeof error.cause === 'string' ? error.cause : ''
-      const reason = cause === '' ? reasonOf(error) : `${reasonOf(error)}: ${cause}`
-      this.#callbacks.line({ type: 'unavailable', strategy, reason })
+      const reason = cause === '' ? firstLineOfError(error) : `${firstLineOfError(error)}: ${cause}`
+      this.#callbacks.onResultLine({ type: 'unavailable', strategy, reason })
     }
   }
 
@@ -132,17 +132,17 @@ class LabRun {
           rate,
         }
         // All strategies in a round get the same seed, and so the same arrival times.
-        const line = await measure(
+        const line = await measureStrategy(
           herd,
           this.#client,
           { ...measurement, seed: seed + round },
           this.#signal,
         )
-        this.#callbacks.line(line)
+        this.#callbacks.onResultLine(line)
       }
       if (this.#needsTimeline(strategy, kids)) {
         this.#timelinesRecorded.add(strategy)
-        this.#callbacks.line(await recordTimeline(herd, strategy, this.#signal))
+        this.#callbacks.onResultLine(await recordTimeline(herd, strategy, this.#signal))
       }
     } finally {
       await herd.stop()

@@ -8,7 +8,7 @@ import { existsSync } from 'node:fs'
 import { availableParallelism, cpus, release, totalmem, type } from 'node:os'
 import { join } from 'node:path'
 import { SystemError } from '../../common/errors.js'
-import { packageFolder, version } from '../../common/package.js'
+import { packageFolder, packageVersion } from '../../common/package.js'
 import { close } from '../../system/descriptors.js'
 import { checkEpollExclusive } from './lab/syscalls.js'
 import { formatVersion, type RunLine } from './results.js'
@@ -20,7 +20,7 @@ export function describeRun(options: RunLine['options']): RunLine {
   return {
     type: 'run',
     format: formatVersion,
-    version: version(),
+    version: packageVersion(),
     startedAt: new Date().toISOString(),
     machine: {
       cpu: cpus()[0]?.model.trim() ?? 'unknown',
@@ -49,20 +49,20 @@ function currentCommit(): string | null {
 }
 
 /** Returns why a strategy cannot run on this system, or undefined if it can. */
-export function whyUnavailable(strategy: StrategyName): string | undefined {
+export function explainUnavailableStrategy(strategy: StrategyName): string | undefined {
   switch (strategy) {
     case 'epollexclusive':
-      return whyNoEpollExclusive()
+      return explainMissingEpollExclusive()
     case 'reuseport':
-      return whyNoReusePort()
+      return explainMissingReusePort()
     case 'cluster-reuseport':
-      return whyNoClusterReusePort(process.versions.node) ?? whyNoReusePort()
+      return explainMissingClusterReusePort(process.versions.node) ?? explainMissingReusePort()
     default:
       return undefined
   }
 }
 
-function whyNoEpollExclusive(): string | undefined {
+function explainMissingEpollExclusive(): string | undefined {
   const { fd } = listenOnLoopback(0, 1, { reusePort: false })
   try {
     return checkEpollExclusive(fd)
@@ -71,7 +71,7 @@ function whyNoEpollExclusive(): string | undefined {
   }
 }
 
-function whyNoReusePort(): string | undefined {
+function explainMissingReusePort(): string | undefined {
   try {
     close(reservePort().fd)
     return undefined
@@ -82,7 +82,7 @@ function whyNoReusePort(): string | undefined {
 }
 
 /** node:net supports reusePort since 22.12 and 23.1. Earlier versions silently ignore it. */
-export function whyNoClusterReusePort(version: string): string | undefined {
+export function explainMissingClusterReusePort(version: string): string | undefined {
   const [major = 0, minor = 0] = version.split('.').map(Number)
   if (major > 23 || (major === 23 && minor >= 1) || (major === 22 && minor >= 12)) return undefined
   return `Node.js ${version} does not support listen({ reusePort }): it requires 22.12 or 23.1`

@@ -5,21 +5,21 @@
 import { availableParallelism } from 'node:os'
 import { setTimeout as pause } from 'node:timers/promises'
 import {
-  busySeconds,
-  costBetween,
+  readSystemBusySeconds,
+  readTotalCost,
   type SchedulingCost,
-  totalCost,
-  zeroCost,
+  schedulingCostBetween,
+  zeroSchedulingCost,
 } from '../../system/processes/scheduling-counters.js'
 import { readListenDrops } from '../../system/sockets/network-namespace.js'
 import type { Herd } from './herd-processes.js'
 import type { ClientProcess } from './lab/client-process.js'
 import { type LabLoad, loadForShape } from './lab/lab-load.js'
 import type { SharedCounters } from './lab/shared-counters.js'
+import type { ShapeName } from './load-shapes.js'
 import { downsample, type QueueSample } from './queue-samples.js'
 import type { MeasurementLine, PerConnection } from './results.js'
-import type { ShapeName } from './shapes.js'
-import { maxForeignCpuShare } from './show/noisy-machine.js'
+import { maxOtherProcessesCpuShare } from './show/noisy-machine.js'
 import { measureFairness } from './statistics/fairness.js'
 import { type StrategyName, strategyByName } from './strategies.js'
 
@@ -40,7 +40,7 @@ export interface MeasurementParams {
 const minWarmUpMs = 150
 const warmUpFraction = 0.2
 /** How long to let kids go back to sleep after a spurious wakeup. */
-const settleMs = 10
+const sleepSettleMs = 10
 /**
  * Interval for sampling the backlog: five samples while a `stall` connection holds its kid. This
  * process reads TCP_INFO itself, so it does not disturb the kids or the parent. Each sample costs
@@ -53,24 +53,24 @@ const clientSaturationThreshold = 0.9
 
 /** A snapshot of all counters, taken before and after a load. */
 interface CounterSnapshot {
-  readonly kids: SchedulingCost
-  readonly parent: SchedulingCost
-  readonly accepted: readonly number[]
-  readonly empty: number
-  readonly waits: number
-  readonly overflows: number
-  readonly drops: number
+  readonly kidsCost: SchedulingCost
+  readonly parentCost: SchedulingCost
+  readonly acceptedPerKid: readonly number[]
+  readonly emptyAcceptCount: number
+  readonly waitCount: number
+  readonly listenOverflows: number
+  readonly listenDrops: number
   /** System-wide busy CPU time, in seconds. */
-  readonly busy: number
+  readonly systemBusySeconds: number
   readonly ownCpuSeconds: number
-  readonly at: number
+  readonly takenAt: number
 }
 
 /**
  * Measures a herd that is ready.
  * @throws KidError if a process exits, or the signal's abort reason
  */
-export async function measure(
+export async function measureStrategy(
   herd: Herd,
   client: ClientProcess,
   params: MeasurementParams,
@@ -78,40 +78,40 @@ export async function measure(
 ): Promise<MeasurementLine> {
   const { strategy, shape, kids, round, order, seconds, seed } = params
   const plan = loadForShape(shape, params)
-  const load: LabLoad = { ...plan, port: herd.port, milliseconds: seconds * 1000, seed }
+  const load: LabLoad = { ...plan, port: herd.port, durationMs: seconds * 1000, seed }
   await client.generateLoad(
-    { ...load, milliseconds: Math.max(minWarmUpMs, seconds * 1000 * warmUpFraction) },
+    { ...load, durationMs: Math.max(minWarmUpMs, seconds * 1000 * warmUpFraction) },
     signal,
   )
-  await pause(settleMs)
+  await pause(sleepSettleMs)
   const threads = strategyByName(strategy).kind === 'lab' ? 'main' : 'all'
   const before = takeSnapshot(herd, threads)
   const queueDepth: QueueSample[] = []
   const startedAt = performance.now()
   const sampleQueue = () => {
-    const depth = herd.depth()
+    const depth = herd.backlogLength()
     if (depth !== undefined) queueDepth.push([Math.round(performance.now() - startedAt), depth])
   }
   sampleQueue()
   const sampler = setInterval(sampleQueue, queueSampleIntervalMs)
   const result = await client.generateLoad(load, signal).finally(() => clearInterval(sampler))
-  await pause(settleMs)
-  herd.check()
+  await pause(sleepSettleMs)
+  herd.assertProcessesAlive()
   const after = takeSnapshot(herd, threads)
-  const acceptedPerKid = after.accepted.map(
-    (count, kid) => count - (before.accepted[kid] as number),
+  const acceptedPerKid = after.acceptedPerKid.map(
+    (count, kid) => count - (before.acceptedPerKid[kid] as number),
   )
-  const overflows = after.overflows - before.overflows
-  const drops = after.drops - before.drops
-  const isSaturated = result.busy > clientSaturationThreshold
-  const { answered, failed } = result
+  const overflows = after.listenOverflows - before.listenOverflows
+  const drops = after.listenDrops - before.listenDrops
+  const isSaturated = result.cpuFraction > clientSaturationThreshold
+  const { answeredCount, failedCount } = result
   const otherCpuShare = otherProcessesCpuShare(before, after, result.cpuUs / 1e6)
   const stats = {
     overflows,
     drops,
     saturated: isSaturated,
-    answered,
-    failed,
+    answered: answeredCount,
+    failed: failedCount,
     accepted: acceptedPerKid,
     others: otherCpuShare,
   }
@@ -123,12 +123,12 @@ export async function measure(
     shape,
     kids,
     seconds: roundTo(result.seconds, 4),
-    connections: answered,
-    failed,
-    perSecond: roundTo(answered / result.seconds, 1),
+    connections: answeredCount,
+    failed: failedCount,
+    perSecond: roundTo(answeredCount / result.seconds, 1),
     latencyUs: result.latencyUs,
     histogram: result.histogram,
-    perConnection: perConnection(before, after, answered, threads === 'main'),
+    perConnection: computePerConnectionCosts(before, after, answeredCount, threads === 'main'),
     kidsAccepted: acceptedPerKid,
     ...measureFairness(acceptedPerKid),
     drain: result.drain,
@@ -137,8 +137,8 @@ export async function measure(
     drops,
     others: roundTo(Math.max(0, otherCpuShare), 3),
     client: {
-      cpuUsPerConnection: roundTo(result.cpuUs / answered, 2),
-      busy: roundTo(result.busy, 3),
+      cpuUsPerConnection: roundTo(result.cpuUs / answeredCount, 2),
+      busy: roundTo(result.cpuFraction, 3),
       saturated: isSaturated,
     },
     threads,
@@ -157,25 +157,22 @@ export async function warmUpServer(
   signal: AbortSignal,
 ): Promise<void> {
   const plan = loadForShape('saturate', { kids: herd.kidPids.length, clients, rate: 0 })
-  await client.generateLoad(
-    { ...plan, port: herd.port, milliseconds: seconds * 1000, seed },
-    signal,
-  )
+  await client.generateLoad({ ...plan, port: herd.port, durationMs: seconds * 1000, seed }, signal)
 }
 
 function takeSnapshot(herd: Herd, threads: 'main' | 'all'): CounterSnapshot {
-  const { kidPids, parentPid, counts } = herd
+  const { kidPids, parentPid, sharedCounters } = herd
   const kids = kidPids.length
   return {
-    kids: totalCost(kidPids, threads),
-    parent: parentPid === undefined ? zeroCost : totalCost([parentPid], threads),
-    accepted: Array.from({ length: kids }, (_, kid) => counts.get(kid, 'accepted')),
-    empty: sumCounterOverKids(counts, kids, 'empty'),
-    waits: sumCounterOverKids(counts, kids, 'waits'),
+    kidsCost: readTotalCost(kidPids, threads),
+    parentCost: parentPid === undefined ? zeroSchedulingCost : readTotalCost([parentPid], threads),
+    acceptedPerKid: Array.from({ length: kids }, (_, kid) => sharedCounters.get(kid, 'accepted')),
+    emptyAcceptCount: sumCounterOverKids(sharedCounters, kids, 'empty'),
+    waitCount: sumCounterOverKids(sharedCounters, kids, 'waits'),
     ...readListenDrops(),
-    busy: busySeconds(),
+    systemBusySeconds: readSystemBusySeconds(),
     ownCpuSeconds: process.cpuUsage().user / 1e6 + process.cpuUsage().system / 1e6,
-    at: performance.now() / 1000,
+    takenAt: performance.now() / 1000,
   }
 }
 
@@ -187,13 +184,14 @@ function otherProcessesCpuShare(
 ): number {
   const delta = (select: (snapshot: CounterSnapshot) => number | null) =>
     Number(select(after)) - Number(select(before))
-  const herdSeconds = (delta(({ kids }) => kids.cpuNs) + delta(({ parent }) => parent.cpuNs)) / 1e9
+  const herdSeconds =
+    (delta(({ kidsCost }) => kidsCost.cpuNs) + delta(({ parentCost }) => parentCost.cpuNs)) / 1e9
   const otherSeconds =
-    delta(({ busy }) => busy) -
+    delta(({ systemBusySeconds }) => systemBusySeconds) -
     herdSeconds -
     clientSeconds -
     delta(({ ownCpuSeconds }) => ownCpuSeconds)
-  return otherSeconds / (delta(({ at }) => at) * availableParallelism())
+  return otherSeconds / (delta(({ takenAt }) => takenAt) * availableParallelism())
 }
 
 function sumCounterOverKids(
@@ -206,29 +204,31 @@ function sumCounterOverKids(
   return total
 }
 
-function perConnection(
+function computePerConnectionCosts(
   before: CounterSnapshot,
   after: CounterSnapshot,
   connections: number,
   hasKidCounters: boolean,
 ): PerConnection {
-  const kids = costBetween(before.kids, after.kids)
-  const parent = costBetween(before.parent, after.parent)
+  const kids = schedulingCostBetween(before.kidsCost, after.kidsCost)
+  const parent = schedulingCostBetween(before.parentCost, after.parentCost)
   const averagePerConnection = (value: number) =>
     connections === 0 ? 0 : roundTo(value / connections, 4)
   const toAverageMicros = (ns: number | null) =>
     ns === null ? null : averagePerConnection(ns / 1000)
   return {
-    emptyAccepts: hasKidCounters ? averagePerConnection(after.empty - before.empty) : null,
-    waits: hasKidCounters ? averagePerConnection(after.waits - before.waits) : null,
-    kidSwitchesVoluntary: averagePerConnection(kids.voluntary),
-    kidSwitchesInvoluntary: averagePerConnection(kids.involuntary),
-    parentSwitchesVoluntary: averagePerConnection(parent.voluntary),
-    parentSwitchesInvoluntary: averagePerConnection(parent.involuntary),
+    emptyAccepts: hasKidCounters
+      ? averagePerConnection(after.emptyAcceptCount - before.emptyAcceptCount)
+      : null,
+    waits: hasKidCounters ? averagePerConnection(after.waitCount - before.waitCount) : null,
+    kidSwitchesVoluntary: averagePerConnection(kids.voluntarySwitches),
+    kidSwitchesInvoluntary: averagePerConnection(kids.involuntarySwitches),
+    parentSwitchesVoluntary: averagePerConnection(parent.voluntarySwitches),
+    parentSwitchesInvoluntary: averagePerConnection(parent.involuntarySwitches),
     kidCpuUs: toAverageMicros(kids.cpuNs),
     parentCpuUs: toAverageMicros(parent.cpuNs),
-    kidRunDelayUs: toAverageMicros(kids.delayNs),
-    parentRunDelayUs: toAverageMicros(parent.delayNs),
+    kidRunDelayUs: toAverageMicros(kids.runQueueDelayNs),
+    parentRunDelayUs: toAverageMicros(parent.runQueueDelayNs),
   }
 }
 
@@ -250,7 +250,7 @@ export function collectWarnings(stats: {
   if (overflows > 0 || drops > 0)
     warnings.push(`Listeners of this machine overflowed ${overflows} times and dropped ${drops}.`)
   if (saturated) warnings.push('The client was the bottleneck, so this measures its capacity.')
-  if (others > maxForeignCpuShare)
+  if (others > maxOtherProcessesCpuShare)
     warnings.push(
       `Other programs used ${Math.round(others * 100)} % of all cores: trust the counts, not the times.`,
     )

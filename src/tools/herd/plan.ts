@@ -1,7 +1,7 @@
 /** Plans which measurements run in which order, and estimates their duration. Pure. */
 
+import { type ShapeName, sweepKidCounts } from './load-shapes.js'
 import type { RunLine } from './results.js'
-import { type ShapeName, sweepKidCounts } from './shapes.js'
 import { seededRandom, shuffle } from './statistics/random.js'
 import { baselineStrategy, type StrategyName } from './strategies.js'
 
@@ -19,7 +19,7 @@ type PlanOptions = Pick<
 >
 
 /** A quick run may end before every strategy has run, but a comparison needs these two. */
-const essentialStrategies: readonly StrategyName[] = [baselineStrategy, 'preforkd']
+const strategiesToRunFirst: readonly StrategyName[] = [baselineStrategy, 'preforkd']
 
 /**
  * Lists all units, round by round. Within a round and kid count, the strategies are shuffled, so
@@ -28,7 +28,7 @@ const essentialStrategies: readonly StrategyName[] = [baselineStrategy, 'prefork
  */
 export function planUnits(options: PlanOptions): MeasurementUnit[] {
   const random = seededRandom(options.seed)
-  const sizes = shapesByKids(options)
+  const sizes = loadShapesByKidCount(options)
   return Array.from({ length: options.rounds }, (_, i) => i + 1).flatMap((round) =>
     sizes.flatMap(([kids, shapes]) =>
       prioritizeStrategies(shuffle(options.strategies, random), options.quick && round === 1).map(
@@ -41,12 +41,12 @@ export function planUnits(options: PlanOptions): MeasurementUnit[] {
 function prioritizeStrategies(strategies: readonly StrategyName[], essentialFirst: boolean) {
   if (!essentialFirst) return strategies
   const [first, others] = [true, false].map((isEssential) =>
-    strategies.filter((name) => essentialStrategies.includes(name) === isEssential),
+    strategies.filter((name) => strategiesToRunFirst.includes(name) === isEssential),
   )
   return [...(first ?? []), ...(others ?? [])]
 }
 
-function shapesByKids({ kids, shapes }: PlanOptions): [number, ShapeName[]][] {
+function loadShapesByKidCount({ kids, shapes }: PlanOptions): [number, ShapeName[]][] {
   const sizes = new Map<number, ShapeName[]>()
   const addShape = (count: number, shape: ShapeName) => {
     sizes.set(count, [...(sizes.get(count) ?? []), shape])
@@ -58,12 +58,12 @@ function shapesByKids({ kids, shapes }: PlanOptions): [number, ShapeName[]][] {
 }
 
 /** Initial estimates: the time to start and stop a kid, and the overhead of a measurement. */
-const msPerKid = 60
+const startupMsPerKid = 60
 const measurementOverheadMs = 350
 
 /** Estimates how long a unit takes. */
 export function estimateDurationMs({ kids, shapes }: MeasurementUnit, seconds: number): number {
-  return 200 + kids * msPerKid + shapes.length * (seconds * 1000 + measurementOverheadMs)
+  return 200 + kids * startupMsPerKid + shapes.length * (seconds * 1000 + measurementOverheadMs)
 }
 
 /** Estimates the remaining time, scaled by how long the finished units actually took. */

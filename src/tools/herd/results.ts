@@ -3,8 +3,8 @@
  * them.
  */
 
+import type { ShapeName } from './load-shapes.js'
 import type { QueueSample } from './queue-samples.js'
-import type { ShapeName } from './shapes.js'
 import type { StrategyName } from './strategies.js'
 
 /** Any line of the file. The first describes the run; the others are in measurement order. */

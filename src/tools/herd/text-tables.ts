@@ -3,20 +3,20 @@
  * the cost of a thundering herd come first. Pure.
  */
 
-import { type Column, formatTable, sparklineBar } from '../../common/columns.js'
+import { type Column, formatTable, sparklineBarFor } from '../../common/columns.js'
 import { formatPercent } from '../../common/format.js'
+import { loadShapes } from './load-shapes.js'
 import type { ResultLine, RunLine } from './results.js'
-import { shapes } from './shapes.js'
 import {
+  commonMetrics,
   findBaseline,
-  groupIntoCells,
+  groupMeasurements,
   type MeasurementGroup,
-  type Metric,
-  metrics,
+  type MetricExtractor,
   ratioToBaseline,
   summarizeMetric,
 } from './show/aggregate.js'
-import { describeMissing } from './show/missing-measurements.js'
+import { describeMissingMeasurements } from './show/missing-measurements.js'
 import { noisyMachineWarning } from './show/noisy-machine.js'
 import { formatTimelines } from './show/plots/text-timelines.js'
 import type { Summary } from './statistics/statistics.js'
@@ -26,11 +26,14 @@ type GroupColumn = Column<MeasurementGroup>
 /** The main metric of a shape, shown with its range and as a ratio to the baseline. */
 interface HeadlineMetric {
   readonly title: string
-  readonly metric: Metric
+  readonly metric: MetricExtractor
 }
 
-const switchesHeadline: HeadlineMetric = { title: 'all switches (range)', metric: metrics.switches }
-const p99Headline: HeadlineMetric = { title: 'p99 us (range)', metric: metrics.p99 }
+const switchesHeadline: HeadlineMetric = {
+  title: 'all switches (range)',
+  metric: commonMetrics.switches,
+}
+const p99Headline: HeadlineMetric = { title: 'p99 us (range)', metric: commonMetrics.p99 }
 
 const headlinesByShape: Readonly<Record<MeasurementGroup['shape'], HeadlineMetric>> = {
   trickle: switchesHeadline,
@@ -38,13 +41,13 @@ const headlinesByShape: Readonly<Record<MeasurementGroup['shape'], HeadlineMetri
   saturate: { title: 'conn/s (range)', metric: ({ perSecond }) => perSecond },
   open: p99Headline,
   stall: p99Headline,
-  burst: { title: 'last reply ms (range)', metric: metrics.lastReply },
+  burst: { title: 'last reply ms (range)', metric: commonMetrics.lastReply },
 }
 
 /** Formats the tables for all measurements. */
 export function formatTables(lines: readonly ResultLine[]): string {
   const run = lines.find((line) => line.type === 'run')
-  const cells = groupIntoCells(lines)
+  const cells = groupMeasurements(lines)
   const groups = new Map<string, MeasurementGroup[]>()
   for (const cell of cells) {
     // The sweep gets a single table, to show how the metric grows with the number of kids.
@@ -63,7 +66,7 @@ export function formatTables(lines: readonly ResultLine[]): string {
     ...(timelines === undefined ? [] : [timelines]),
     ...formatWarnings(lines),
     ...formatUnavailable(lines),
-    ...(run === undefined ? [] : describeMissing(run, lines)),
+    ...(run === undefined ? [] : describeMissingMeasurements(run, lines)),
   ].join('\n\n')
 }
 
@@ -87,7 +90,7 @@ function formatGroup(
   cells: readonly MeasurementGroup[],
 ): string {
   const [{ shape, kids }] = group as [MeasurementGroup]
-  const shapeDescription = shapes.find(({ name }) => name === shape)?.description
+  const shapeDescription = loadShapes.find(({ name }) => name === shape)?.description
   const kinds = [
     group.filter(({ kind }) => kind === 'lab'),
     group.filter(({ kind }) => kind === 'server'),
@@ -124,8 +127,8 @@ function buildColumns(
     // telling.
     ...(shape === 'saturate' || shape === 'burst'
       ? []
-      : [{ title: 'p50 us', text: medianText(metrics.p50) }]),
-    ...(shape === 'trickle' ? [{ title: 'p99 us', text: medianText(metrics.p99) }] : []),
+      : [{ title: 'p50 us', text: medianText(commonMetrics.p50) }]),
+    ...(shape === 'trickle' ? [{ title: 'p99 us', text: medianText(commonMetrics.p99) }] : []),
     { title: 'Jain', text: formatJainIndex },
     {
       title: 'most',
@@ -159,7 +162,7 @@ function formatSweep(group: readonly MeasurementGroup[]): string {
         const cell = findCell(strategy, kids)
         return cell === undefined
           ? ''
-          : formatValue(summarizeMetric(cell, metrics.switches)?.median)
+          : formatValue(summarizeMetric(cell, commonMetrics.switches)?.median)
       },
     })),
   ]
@@ -174,34 +177,37 @@ function indentedTable(
   cells: readonly MeasurementGroup[],
 ): string {
   // Left-align names and sparklines, and right-align numbers.
-  const aligned = columns.map((each, at) => ({ ...each, right: at > 0 && at < columns.length - 1 }))
+  const aligned = columns.map((each, at) => ({
+    ...each,
+    isRightAligned: at > 0 && at < columns.length - 1,
+  }))
   return formatTable(aligned, cells).trimEnd().replace(/^/gm, '  ')
 }
 
-function medianText(metric: Metric): GroupColumn['text'] {
+function medianText(metric: MetricExtractor): GroupColumn['text'] {
   return (cell) => formatValue(summarizeMetric(cell, metric)?.median)
 }
 
 function kidsAndParentText(
-  kids: keyof typeof metrics,
-  parent: keyof typeof metrics,
+  kids: keyof typeof commonMetrics,
+  parent: keyof typeof commonMetrics,
 ): GroupColumn['text'] {
   return (cell) =>
-    withParent(
-      summarizeMetric(cell, metrics[kids])?.median,
-      summarizeMetric(cell, metrics[parent])?.median,
+    formatWithParentValue(
+      summarizeMetric(cell, commonMetrics[kids])?.median,
+      summarizeMetric(cell, commonMetrics[parent])?.median,
     )
 }
 
 function formatCpu(cell: MeasurementGroup): string {
-  const median = (metric: Metric) => summarizeMetric(cell, metric)?.median
-  return withParent(
+  const median = (metric: MetricExtractor) => summarizeMetric(cell, metric)?.median
+  return formatWithParentValue(
     median((line) => line.perConnection.kidCpuUs),
     median((line) => line.perConnection.parentCpuUs),
   )
 }
 
-function withParent(kids: number | undefined, parent: number | undefined): string {
+function formatWithParentValue(kids: number | undefined, parent: number | undefined): string {
   return parent === undefined || parent === 0
     ? formatValue(kids)
     : `${formatValue(kids)} (${formatValue(parent)})`
@@ -213,7 +219,11 @@ function formatJainIndex(cell: MeasurementGroup): string {
   return `${measuredJain.toFixed(2)} (${expectedJain.toFixed(2)})`
 }
 
-function formatRatio(cell: MeasurementGroup, base: MeasurementGroup, metric: Metric): string {
+function formatRatio(
+  cell: MeasurementGroup,
+  base: MeasurementGroup,
+  metric: MetricExtractor,
+): string {
   const ratio = cell === base ? null : ratioToBaseline(cell, base, metric)
   if (ratio === null) return ''
   return ratio.isSignificant ? formatRange(ratio) : 'not resolved'
@@ -242,12 +252,12 @@ function formatValue(value: number | undefined): string {
  * One bar per kid, summed over all rounds and scaled to the busiest kid. A space if the kid got no
  * connection.
  */
-export function sparkline({ rounds }: MeasurementGroup): string {
-  const sums = (rounds[0]?.kidsAccepted ?? []).map((_, kid) =>
-    rounds.reduce((sum, line) => sum + (line.kidsAccepted[kid] ?? 0), 0),
+export function sparkline({ measurements }: MeasurementGroup): string {
+  const sums = (measurements[0]?.kidsAccepted ?? []).map((_, kid) =>
+    measurements.reduce((sum, line) => sum + (line.kidsAccepted[kid] ?? 0), 0),
   )
   const max = Math.max(...sums)
-  return sums.map((sum) => (sum === 0 ? ' ' : sparklineBar(sum / max))).join('')
+  return sums.map((sum) => (sum === 0 ? ' ' : sparklineBarFor(sum / max))).join('')
 }
 
 /** A warning lists the affected measurements only if there are at most this many. */

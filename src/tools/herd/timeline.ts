@@ -5,7 +5,7 @@
 
 import { setTimeout as pause } from 'node:timers/promises'
 import { close, connect, poll, read, resetOnClose, writeText } from '../../system/descriptors.js'
-import { voluntarySwitches } from '../../system/processes/scheduling-counters.js'
+import { readVoluntarySwitches } from '../../system/processes/scheduling-counters.js'
 import type { Herd } from './herd-processes.js'
 import type { TimelineLine } from './results.js'
 import type { StrategyName } from './strategies.js'
@@ -13,7 +13,7 @@ import type { StrategyName } from './strategies.js'
 const maxConnections = 40
 const maxWakeups = 2_000
 /** A kid that has not woken for this long counts as asleep. On a busy machine some wake late. */
-const settleMs = 4
+const asleepAfterMs = 4
 /** Limits the wait for all kids to sleep, because some kids also wake for other reasons. */
 const maxPolls = 25
 /** How long to wait for a response. */
@@ -25,11 +25,11 @@ export async function recordTimeline(
   strategy: StrategyName,
   signal: AbortSignal,
 ): Promise<TimelineLine> {
-  const { kidPids, counts } = herd
+  const { kidPids, sharedCounters } = herd
   const readCounters = () =>
     kidPids.map((pid, kid) => ({
-      switches: voluntarySwitches(pid),
-      accepted: counts.get(kid, 'accepted'),
+      switches: readVoluntarySwitches(pid),
+      accepted: sharedCounters.get(kid, 'accepted'),
     }))
   const wakes: [kid: number, us: number, got: 0 | 1][] = []
   const connections = Math.min(maxConnections, Math.floor(maxWakeups / kidPids.length))
@@ -60,7 +60,7 @@ async function waitUntilAsleep<Reading extends { readonly switches: number }>(
 ): Promise<Reading[]> {
   let last = readCounters()
   for (let polls = 1; polls < maxPolls; polls++) {
-    await pause(settleMs)
+    await pause(asleepAfterMs)
     const next = readCounters()
     const isUnchanged = next.every(({ switches }, kid) => switches === last[kid]?.switches)
     last = next

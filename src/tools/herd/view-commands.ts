@@ -8,11 +8,11 @@ import { exitCodes, UsageError } from '../../common/errors.js'
 import { readResults } from './show/read-results.js'
 import { writeReport } from './show/write-report.js'
 import type { ViewRequest } from './view-flags.js'
-import { watch } from './watch/watch.js'
+import { watchProcess } from './watch/watch.js'
 
 /** Runs the subcommand and resolves to the exit code. Throws UsageError or SystemError. */
 export async function runViewCommand(request: ViewRequest): Promise<number> {
-  if (request.show === 'report') {
+  if (request.subcommand === 'report') {
     const { file, out = dirname(file) } = request
     process.stdout.write(`${writeReport(out, readResults(file))}\n`)
     return exitCodes.stopped
@@ -34,7 +34,7 @@ async function watchServer(pid: number, seconds: number): Promise<void> {
   // EPIPE: the reader has closed the pipe, as `head` does.
   stdout.on('error', end)
   try {
-    await watch(pid, {
+    await watchProcess(pid, {
       seconds,
       write: (text) => void stdout.write(text),
       signal: endController.signal,

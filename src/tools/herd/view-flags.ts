@@ -8,8 +8,8 @@ import { UsageError } from '../../common/errors.js'
 
 /** The subcommand that the user chose, with its raw arguments. */
 export type ViewRequest =
-  | { readonly show: 'report'; readonly file: string; readonly out?: string | undefined }
-  | { readonly show: 'watch'; readonly pid: string; readonly seconds?: string | undefined }
+  | { readonly subcommand: 'report'; readonly file: string; readonly out?: string | undefined }
+  | { readonly subcommand: 'watch'; readonly pid: string; readonly seconds?: string | undefined }
 
 /**
  * Creates the `report` and `watch` subcommands of `herd`. `onRequest` receives the parsed
@@ -24,7 +24,7 @@ export function createViewCommands(onRequest: (request: ViewRequest) => void): C
     .option('--out <DIR>', 'Where to write report.html and plots (default: next to the file).')
     .action((file: string | undefined, { out }: { out?: string }, { args }: Command) => {
       onRequest({
-        show: 'report',
+        subcommand: 'report',
         file: singleArgument(file, args, 'report', 'a results file'),
         out,
       })
@@ -47,7 +47,7 @@ but waiting for a core. Showing the queues of another user's processes requires 
     )
     .action((pid: string | undefined, { seconds }: { seconds?: string }, { args }: Command) => {
       onRequest({
-        show: 'watch',
+        subcommand: 'watch',
         pid: singleArgument(pid, args, 'watch', 'the pid of a server'),
         seconds,
       })

@@ -19,8 +19,8 @@ export function reconcileVariables(draft: Migration): Migration {
     ecosystem.environment,
     evaluateConfig(draft).environment,
   ).filter((name) => ecosystem.loadedEnvFiles.some(({ variables }) => name in variables))
-  const needsImport = changedNames.length > 0 || ecosystem.mayOverride
-  const migration = needsImport ? { ...draft, importedFor: changedNames } : draft
+  const needsImport = changedNames.length > 0 || ecosystem.mayOverrideVariables
+  const migration = needsImport ? { ...draft, variablesNeedingImport: changedNames } : draft
   const { environment, configs } = evaluateConfig(migration)
   // The header already has a TODO for these.
   const knownNames = [instanceEnvName, ...(needsImport ? [] : ecosystem.assignedVariables)]
@@ -66,9 +66,10 @@ function addDifferences(
   for (const name of findDifferences(expected, actual)) {
     if (knownNames.includes(name) || builder.hasTodo(name)) continue
     if (expected[name] === undefined)
-      builder.todo(name, 'the app gets it here, but did not under pm2')
+      builder.addTodo(name, 'the app gets it here, but did not under pm2')
     else if (actual[name] === undefined)
-      builder.todo(name, 'the app got it under pm2, but does not here: add it to env')
-    else builder.todo(name, 'the app gets another value than under pm2: set the right one in env')
+      builder.addTodo(name, 'the app got it under pm2, but does not here: add it to env')
+    else
+      builder.addTodo(name, 'the app gets another value than under pm2: set the right one in env')
   }
 }

@@ -1,15 +1,15 @@
 /** Collects the translation of one pm2 app: validated options, and comments. */
 
 import { isAbsolute, relative } from 'node:path'
-import { reasonOf, UsageError } from '../../common/errors.js'
+import { firstLineOfError, UsageError } from '../../common/errors.js'
 import { checkOption } from '../../options/parse.js'
 import type { OptionName } from '../../options/registry.js'
 
-/** An option and its value. `code` is source text to emit instead of the literal value. */
+/** An option and its value. `sourceCode` is source text to emit instead of the literal value. */
 export interface OptionSetting {
   readonly option: OptionName
   readonly value: unknown
-  readonly code?: string
+  readonly sourceCode?: string
   /** A comment at the end of its line. */
   readonly comment?: string
 }
@@ -20,7 +20,7 @@ export interface OptionSetting {
  */
 export interface Comment {
   readonly kind: 'todo' | 'guess' | 'note'
-  readonly subjects: string[]
+  readonly subjectNames: string[]
   readonly text: string
 }
 
@@ -29,7 +29,7 @@ export class ConfigBuilder {
   readonly settings: OptionSetting[] = []
   readonly comments: Comment[] = []
   /** The directories that must be created before the server starts. */
-  readonly directories: string[] = []
+  readonly directoriesToCreate: string[] = []
   /** What pm2 added to the app's environment, for compare.ts. These values are never written. */
   pm2Variables: Readonly<Record<string, string>> = {}
   /** The files that the app's own `--env-file` flags named. */
@@ -40,9 +40,9 @@ export class ConfigBuilder {
   }
 
   /** Sets an option for a pm2 field. A value that is invalid for the option becomes a TODO. */
-  set(option: OptionName, value: unknown, field: string, code?: string): void {
-    if (this.check(option, value, field))
-      this.settings.push({ option, value, ...(code && { code }) })
+  setOption(option: OptionName, value: unknown, field: string, sourceCode?: string): void {
+    if (this.validateOrAddTodo(option, value, field))
+      this.settings.push({ option, value, ...(sourceCode && { sourceCode }) })
   }
 
   /** Adds a file to those that the option already has. */
@@ -53,38 +53,40 @@ export class ConfigBuilder {
   }
 
   /** Whether a value, or a part of a list or object, is valid. Adds a TODO if it is not. */
-  check(option: OptionName, value: unknown, field: string): boolean {
+  validateOrAddTodo(option: OptionName, value: unknown, field: string): boolean {
     try {
       checkOption(option, value, option)
       return true
     } catch (error) {
       if (!(error instanceof UsageError)) throw error
-      this.todo(field, `omitted, because ${reasonOf(error)}`)
+      this.addTodo(field, `omitted, because ${firstLineOfError(error)}`)
       return false
     }
   }
 
-  todo(subject: string, text: string): void {
+  addTodo(subject: string, text: string): void {
     this.#addComment('todo', subject, text)
   }
 
   hasTodo(subject: string): boolean {
-    return this.comments.some(({ kind, subjects }) => kind === 'todo' && subjects.includes(subject))
+    return this.comments.some(
+      ({ kind, subjectNames }) => kind === 'todo' && subjectNames.includes(subject),
+    )
   }
 
-  guess(subject: string, text: string): void {
+  addGuess(subject: string, text: string): void {
     this.#addComment('guess', subject, text)
   }
 
-  note(subject: string, text: string): void {
+  addNote(subject: string, text: string): void {
     this.#addComment('note', subject, text)
   }
 
   /** Subjects with the same text share a comment. */
   #addComment(kind: Comment['kind'], subject: string, text: string): void {
     const comment = this.comments.find((each) => each.kind === kind && each.text === text)
-    if (comment === undefined) this.comments.push({ kind, subjects: [subject], text })
-    else comment.subjects.push(subject)
+    if (comment === undefined) this.comments.push({ kind, subjectNames: [subject], text })
+    else comment.subjectNames.push(subject)
   }
 }
 

@@ -7,16 +7,16 @@ import { parseEnv } from 'node:util'
 import { parse as parseYaml } from 'yaml'
 import { decodeText } from '../../common/decode-text.js'
 import { workingDirectory } from '../../common/directory.js'
-import { reasonOf, UsageError } from '../../common/errors.js'
-import { whyUnreadable } from '../../system/files/unreadable.js'
+import { firstLineOfError, UsageError } from '../../common/errors.js'
+import { explainUnreadableFile } from '../../system/files/unreadable.js'
 import {
-  computedValue,
+  computedValuePlaceholder,
   replaceWithReferences,
   splitReferences,
   type ValueByMode,
 } from './env-references.js'
 import { type Evaluation, evaluateFile } from './evaluate.js'
-import { isExternal, looksSecret } from './external-values.js'
+import { comesFromOutsideFile, looksLikeSecret } from './external-values.js'
 
 /** An object from an ecosystem file, such as an app. Its fields are not validated. */
 export type Pm2Object = Readonly<Record<string, unknown>>
@@ -37,11 +37,11 @@ export interface Ecosystem {
   /** The `deploy` section, by environment. */
   readonly deploy: Pm2Object | undefined
   /** `apps` and `deploy` with their real values, which must not be written. */
-  readonly real: Pick<Ecosystem, 'apps' | 'deploy'>
+  readonly withRealValues: Pick<Ecosystem, 'apps' | 'deploy'>
   /** `process.env` after the file has run, which all its apps inherit. */
   readonly environment: Variables
   /** Whether it loads env files and mentions dotenv's `override`, which may not show here. */
-  readonly mayOverride: boolean
+  readonly mayOverrideVariables: boolean
   /** Whether the file has a `static` section, for pm2's own file server. */
   readonly hasStaticSection: boolean
   /** The env files that it loads into `process.env`, from where all its apps inherit them. */
@@ -53,11 +53,11 @@ export interface Ecosystem {
   /** The variables that it reads, and that no reference names. */
   readonly untrackedVariables: readonly string[]
   /** The variables and fields whose values it gets from elsewhere, and that are copied. */
-  readonly copiedNames: readonly string[]
+  readonly externallySourcedNames: readonly string[]
 }
 
 /** Finds one value in what the file exports. */
-type Selector = (exported: unknown) => unknown
+type ValueSelector = (exported: unknown) => unknown
 
 /**
  * Runs or parses the file.
@@ -65,7 +65,7 @@ type Selector = (exported: unknown) => unknown
  */
 export async function readEcosystem(path: string): Promise<Ecosystem> {
   const file = resolve(path)
-  const { real, probes } = await loadFile(file)
+  const { real, probeEvaluations } = await loadFile(file)
   if (typeof real.exported !== 'object' || real.exported === null) {
     throw new UsageError(`${file} must export an object or a list of apps, as for pm2`)
   }
@@ -81,11 +81,13 @@ export async function readEcosystem(path: string): Promise<Ecosystem> {
   const referencedNames = new Set<string>()
   const copiedNames = new Set<string>()
   /** Replaces the value that `select` finds in the export of each run. */
-  function referToVariables(select: Selector): unknown {
-    if (probes === undefined) return select(real.exported)
+  function insertVariableReferences(select: ValueSelector): unknown {
+    if (probeEvaluations === undefined) return select(real.exported)
     const values: ValueByMode = {
       real: select(real.exported),
-      ...Object.fromEntries(probes.map(([mode, { exported }]) => [mode, select(exported)])),
+      ...Object.fromEntries(
+        probeEvaluations.map(([mode, { exported }]) => [mode, select(exported)]),
+      ),
     }
     const value = replaceWithReferences(values, real.variablesRead, source)
     for (const part of typeof value === 'string' ? splitReferences(value) : []) {
@@ -94,38 +96,42 @@ export async function readEcosystem(path: string): Promise<Ecosystem> {
     return value
   }
   /** Withholds a value from outside the file if it looks like a secret. */
-  function screenExternal(name: string, value: unknown): unknown {
+  function withholdExternalSecret(name: string, value: unknown): unknown {
     // `addVariables` names the env file instead of such a value.
     const isInEnvFile = envFiles.some(({ variables }) => variables[name] === value)
-    if (isInEnvFile || !isExternal(value, knownText)) return value
-    if (looksSecret(name, value)) return computedValue
+    if (isInEnvFile || !comesFromOutsideFile(value, knownText)) return value
+    if (looksLikeSecret(name, value)) return computedValuePlaceholder
     copiedNames.add(name)
     return value
   }
   /** Protects each variable of an environment by itself, and arguments as a whole. */
-  function protectField(field: string, select: Selector): unknown {
+  function withholdSecretsInField(field: string, select: ValueSelector): unknown {
     const value = select(real.exported)
-    const referInMember = (key: string | number) =>
-      referToVariables((exported) => toObject(select(exported))[key])
+    const insertReferencesInMember = (key: string | number) =>
+      insertVariableReferences((exported) => toObject(select(exported))[key])
     if (typeof value === 'object' && value !== null && !Array.isArray(value)) {
-      return mapValues(toObject(value), (_, key) => screenExternal(key, referInMember(key)))
+      return mapValues(toObject(value), (_, key) =>
+        withholdExternalSecret(key, insertReferencesInMember(key)),
+      )
     }
-    return screenExternal(
+    return withholdExternalSecret(
       field,
-      Array.isArray(value) ? value.map((_, i) => referInMember(i)) : referToVariables(select),
+      Array.isArray(value)
+        ? value.map((_, i) => insertReferencesInMember(i))
+        : insertVariableReferences(select),
     )
   }
 
   const apps = realApps.map((app, i) =>
     mapValues(app, (value, field) =>
       mayHoldSecrets(field, value)
-        ? protectField(field, (exported) => listApps(exported)[i]?.[field])
+        ? withholdSecretsInField(field, (exported) => listApps(exported)[i]?.[field])
         : value,
     ),
   )
   const selectDeploy = (exported: unknown) => toObject(toObject(exported).deploy)
   const deploy = mapValues(selectDeploy(real.exported), (_, name) => ({
-    env: protectField('env', (exported) => toObject(selectDeploy(exported)[name]).env),
+    env: withholdSecretsInField('env', (exported) => toObject(selectDeploy(exported)[name]).env),
   }))
   const { environment } = real
   const namesSet = Object.keys(environment).filter(
@@ -139,15 +145,15 @@ export async function readEcosystem(path: string): Promise<Ecosystem> {
       names.every((name) => environment[name] === variables[name])
     )
   })
-  const runs = [real, ...(probes ?? []).map(([, evaluation]) => evaluation)]
+  const runs = [real, ...(probeEvaluations ?? []).map(([, evaluation]) => evaluation)]
   const namesRead = new Set(runs.flatMap(({ variablesRead }) => Object.keys(variablesRead)))
   return {
     file,
     apps,
     deploy: 'deploy' in real.exported ? deploy : undefined,
-    real: { apps: realApps, deploy: selectDeploy(real.exported) },
+    withRealValues: { apps: realApps, deploy: selectDeploy(real.exported) },
     environment,
-    mayOverride: loadedEnvFiles.length > 0 && /\boverride\b/.test(source),
+    mayOverrideVariables: loadedEnvFiles.length > 0 && /\boverride\b/.test(source),
     hasStaticSection: 'static' in real.exported,
     loadedEnvFiles,
     parsedEnvFiles: envFiles.filter((envFile) => !loadedEnvFiles.includes(envFile)),
@@ -155,7 +161,7 @@ export async function readEcosystem(path: string): Promise<Ecosystem> {
       (name) => !loadedEnvFiles.some(({ variables }) => name in variables),
     ),
     untrackedVariables: [...namesRead].filter((name) => !referencedNames.has(name)),
-    copiedNames: [...copiedNames],
+    externallySourcedNames: [...copiedNames],
   }
 }
 
@@ -168,11 +174,11 @@ function mayHoldSecrets(field: string, value: unknown): boolean {
 interface LoadedFile {
   readonly real: Evaluation
   /** The runs with other variables that succeeded. Undefined if the file reads no variable. */
-  readonly probes?: readonly (readonly ['unset' | 'marked', Evaluation])[]
+  readonly probeEvaluations?: readonly (readonly ['unset' | 'marked', Evaluation])[]
 }
 
 async function loadFile(file: string): Promise<LoadedFile> {
-  const reason = whyUnreadable(file)
+  const reason = explainUnreadableFile(file)
   if (reason !== undefined) throw new UsageError(`${file} ${reason}`)
   const type = extname(file).toLowerCase()
   if (type === '.yml' || type === '.yaml') {
@@ -186,15 +192,15 @@ async function loadFile(file: string): Promise<LoadedFile> {
     throw new UsageError(`${file} failed to load: ${real}${describeRemedy(real)}`)
   }
   if (Object.keys(real.variablesRead).length === 0) return { real }
-  const probes = []
+  const probeEvaluations = []
   for (const mode of ['unset', 'marked'] as const) {
     const probe = await evaluateFile(file, json, mode)
     const isComparable =
       typeof probe !== 'string' &&
       listApps(probe.exported).length === listApps(real.exported).length
-    if (isComparable) probes.push([mode, probe] as const)
+    if (isComparable) probeEvaluations.push([mode, probe] as const)
   }
-  return { real, probes }
+  return { real, probeEvaluations }
 }
 
 function describeRemedy(error: string): string {
@@ -202,7 +208,9 @@ function describeRemedy(error: string): string {
   return error.includes('in ES module scope') ? '; rename the file to end in .cjs' : ''
 }
 
-/** The parser's default of 100 refuses 50 apps that share a base. A "billion laughs" still fails. */
+/**
+ * The parser's default of 100 refuses 50 apps that share a base. A "billion laughs" still fails.
+ */
 const maxAliasCount = 100_000
 
 function readYaml(file: string): unknown {
@@ -214,7 +222,7 @@ function readYaml(file: string): unknown {
       logLevel: 'error',
     })
   } catch (error) {
-    throw new UsageError(`${file} failed to load: ${reasonOf(error).replace(/:$/, '')}`)
+    throw new UsageError(`${file} failed to load: ${firstLineOfError(error).replace(/:$/, '')}`)
   }
 }
 

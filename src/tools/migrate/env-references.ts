@@ -13,7 +13,7 @@ export interface EnvReference {
 }
 
 /** Stands for a value that may be a secret, and that references cannot express. */
-export const computedValue = '\uE000computed\uE001'
+export const computedValuePlaceholder = '\uE000computed\uE001'
 
 /** A reference is hexadecimal, so that it stays one word when arguments are split. */
 const referencePattern = /\uE000([\da-f]+)\uE001/
@@ -27,8 +27,8 @@ export interface ValueByMode {
 
 /**
  * Returns the real value if it contains nothing from the environment. Otherwise it returns a string
- * with references, or `computedValue`. If the file fails with other variables, only a value that
- * appears in its `source` is known to be safe.
+ * with references, or `computedValuePlaceholder`. If the file fails with other variables, only a
+ * value that appears in its `source` is known to be safe.
  */
 export function replaceWithReferences(
   values: ValueByMode,
@@ -36,7 +36,7 @@ export function replaceWithReferences(
   source: string,
 ): unknown {
   const { real, unset, marked } = values
-  const parts = typeof marked === 'string' ? inferParts(marked, unset) : []
+  const parts = typeof marked === 'string' ? inferReferenceParts(marked, unset) : []
   if (parts.length > 1) {
     const expanded = parts.map((part) => {
       if (typeof part === 'string') return part
@@ -49,11 +49,11 @@ export function replaceWithReferences(
     'unset' in values || 'marked' in values
       ? realJson === JSON.stringify(('unset' in values ? unset : marked) ?? null)
       : source.includes(String(real))
-  return isUnaffected ? real : computedValue
+  return isUnaffected ? real : computedValuePlaceholder
 }
 
 /** Splits a marked value at its markers. The value without variables shows their fallbacks. */
-function inferParts(marked: string, unset: unknown): (string | EnvReference)[] {
+function inferReferenceParts(marked: string, unset: unknown): (string | EnvReference)[] {
   const pieces = marked.split(markerPattern)
   const pattern = pieces.map((piece, i) => (i % 2 === 0 ? escapeRegExp(piece) : '(.*)')).join('')
   const fallbacks = new RegExp(`^${pattern}$`, 's').exec(String(unset ?? undefined))

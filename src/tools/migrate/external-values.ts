@@ -3,17 +3,17 @@
  * a package. It compares text, so it works however the value was read.
  */
 
-import { computedValue, splitReferences } from './env-references.js'
+import { computedValuePlaceholder, splitReferences } from './env-references.js'
 
-const secretName = /pass|pwd|secret|token|key|credential|private|salt|dsn/i
+const secretNamePattern = /pass|pwd|secret|token|key|credential|private|salt|dsn/i
 const urlWithPassword = /:\/\/[^/@]*:[^/@]+@/
 
 /** Whether a value has a word that `knownText` lacks. A number on its own is often a sum. */
-export function isExternal(value: unknown, knownText: string): boolean {
+export function comesFromOutsideFile(value: unknown, knownText: string): boolean {
   if (typeof value === 'object' && value !== null) {
-    return Object.values(value).some((member) => isExternal(member, knownText))
+    return Object.values(value).some((member) => comesFromOutsideFile(member, knownText))
   }
-  if (typeof value !== 'string' || value === computedValue) return false
+  if (typeof value !== 'string' || value === computedValuePlaceholder) return false
   return splitReferences(value)
     .map((part) => (typeof part === 'string' ? part : (part.fallback ?? '')))
     .flatMap((text) => text.match(/[\p{L}\p{N}]+/gu) ?? [])
@@ -21,7 +21,7 @@ export function isExternal(value: unknown, knownText: string): boolean {
 }
 
 /** Judges by the value's name, and by the value, which may contain names such as `--token`. */
-export function looksSecret(name: string, value: unknown): boolean {
+export function looksLikeSecret(name: string, value: unknown): boolean {
   const text = `${name} ${JSON.stringify(value)}`
-  return secretName.test(text) || urlWithPassword.test(text)
+  return secretNamePattern.test(text) || urlWithPassword.test(text)
 }

@@ -32,88 +32,96 @@ const fieldAliases: ReadonlyMap<string, string> = new Map([
 ])
 
 /** The fields for which `false` differs from the default. */
-const trueByDefault = new Set(['autorestart', 'autostart', 'treekill', 'source_map_support'])
+const fieldsTrueByDefault = new Set(['autorestart', 'autostart', 'treekill', 'source_map_support'])
 
 /** The environment variable that holds the instance number, in preforkd and by default in pm2. */
 export const instanceEnvName = 'NODE_APP_INSTANCE'
 
-type Translator = (builder: ConfigBuilder, value: unknown, field: string) => void
+type FieldTranslator = (builder: ConfigBuilder, value: unknown, field: string) => void
 
 /** For a field that is translated together with others, or that says nothing by itself. */
-const skip: Translator = () => {}
+const skipField: FieldTranslator = () => {}
 
-function note(text: string): Translator {
-  return (builder, _, field) => builder.note(field, text)
+function translateAsNote(text: string): FieldTranslator {
+  return (builder, _, field) => builder.addNote(field, text)
 }
 
-function todo(text: string): Translator {
-  return (builder, _, field) => builder.todo(field, text)
+function translateAsTodo(text: string): FieldTranslator {
+  return (builder, _, field) => builder.addTodo(field, text)
 }
 
-const restartNote = note('a kid that exits is restarted with backoff, and preforkd never gives up')
-const logFormatNote = note('the log is JSON, with a timestamp in each line')
-const notNeededNote = note('not needed here')
-const monitoringNote = note("pm2's monitoring has no equivalent: see preforkd top, and status")
+const restartNote = translateAsNote(
+  'a kid that exits is restarted with backoff, and preforkd never gives up',
+)
+const logFormatNote = translateAsNote('the log is JSON, with a timestamp in each line')
+const notNeededNote = translateAsNote('not needed here')
+const monitoringNote = translateAsNote(
+  "pm2's monitoring has no equivalent: see preforkd top, and status",
+)
 
 /** Every field of pm2's schema. */
-const translatorsByField: ReadonlyMap<string, Translator> = new Map(
-  Object.entries<Translator>({
-    name: skip,
-    append_env_to_name: skip,
-    script: skip,
-    args: skip,
-    interpreter: skip,
-    node_args: skip,
-    source_map_support: skip,
-    disable_source_map_support: skip,
-    cwd: skip,
-    port: skip,
-    env: skip,
-    exec_mode: skip,
-    execute_command: skip,
-    wait_ready: skip,
-    out_file: skip,
-    error_file: skip,
-    log_file: skip,
-    pid_file: skip,
-    autostart: skip,
-    autorestart: skip,
-    restart_delay: skip,
-    treekill: skip,
-    username: skip,
-    ignore_watch: skip,
-    watch_options: skip,
-    watch_delay: skip,
+const translatorsByField: ReadonlyMap<string, FieldTranslator> = new Map(
+  Object.entries<FieldTranslator>({
+    name: skipField,
+    append_env_to_name: skipField,
+    script: skipField,
+    args: skipField,
+    interpreter: skipField,
+    node_args: skipField,
+    source_map_support: skipField,
+    disable_source_map_support: skipField,
+    cwd: skipField,
+    port: skipField,
+    env: skipField,
+    exec_mode: skipField,
+    execute_command: skipField,
+    wait_ready: skipField,
+    out_file: skipField,
+    error_file: skipField,
+    log_file: skipField,
+    pid_file: skipField,
+    autostart: skipField,
+    autorestart: skipField,
+    restart_delay: skipField,
+    treekill: skipField,
+    username: skipField,
+    ignore_watch: skipField,
+    watch_options: skipField,
+    watch_delay: skipField,
     instances: translateInstances,
-    max_memory_restart: (builder, value, field) => builder.set('maxRss', toSize(value), field),
-    kill_timeout: (builder, value, field) => builder.set('stopTimeout', toDuration(value), field),
-    uid: (builder, value, field) => builder.set('user', value, field),
-    gid: (builder, value, field) => builder.set('group', value, field),
-    cron_restart: skip,
+    max_memory_restart: (builder, value, field) =>
+      builder.setOption('maxRss', toSize(value), field),
+    kill_timeout: (builder, value, field) =>
+      builder.setOption('stopTimeout', toDuration(value), field),
+    uid: (builder, value, field) => builder.setOption('user', value, field),
+    gid: (builder, value, field) => builder.setOption('group', value, field),
+    cron_restart: skipField,
     instance_var: (builder, value, field) => {
       if (value === instanceEnvName) return
-      builder.todo(
+      builder.addTodo(
         field,
         `it is not set: if the app needs the number, read ${instanceEnvName}, and stop clearing that in env`,
       )
     },
-    increment_var: todo(
+    increment_var: translateAsTodo(
       `all kids get the same value: add ${instanceEnvName} to it in the app, or list one server for each value`,
     ),
-    stop_exit_codes: todo(
+    stop_exit_codes: translateAsTodo(
       "the app is restarted after these too: exit with code 125 to stop it, or set autoRestart: 'off'",
     ),
-    filter_env: todo("kids inherit all variables: to remove one, set it to '' in env"),
-    shutdown_with_message: todo(
+    filter_env: translateAsTodo("kids inherit all variables: to remove one, set it to '' in env"),
+    shutdown_with_message: translateAsTodo(
       'there is no such message: the app receives SIGTERM, or SIGINT if it handles only that',
     ),
-    post_update: todo('run these commands in your deploy script'),
-    watch: note('files are not watched: for development, start it with preforkd --watch'),
-    listen_timeout: note(
+    post_update: translateAsTodo('run these commands in your deploy script'),
+    watch: translateAsNote(
+      'files are not watched: for development, start it with preforkd --watch',
+    ),
+    listen_timeout: translateAsNote(
       'a kid may take as long as it needs to start, and the old kids serve until then',
     ),
-    disable_logs: note("the log is on: use logLevel 'silent'"),
-    namespace: note('commands take the name of one server, or apply to the whole file'),
+    disable_logs: translateAsNote("the log is on: use logLevel 'silent'"),
+    namespace: translateAsNote('commands take the name of one server, or apply to the whole file'),
     max_restarts: restartNote,
     min_uptime: restartNote,
     exp_backoff_restart_delay: restartNote,
@@ -148,7 +156,7 @@ export function normalizeFields(app: Pm2Object): Pm2Fields {
     const field = fieldAliases.get(name) ?? (translatorsByField.has(snakeCase) ? snakeCase : name)
     const isOff = value === false || value === 'false'
     const isUnset = value === undefined || value === null || value === ''
-    if (isUnset || (isOff && !trueByDefault.has(field))) continue
+    if (isUnset || (isOff && !fieldsTrueByDefault.has(field))) continue
     if (field === 'cron_restart' && String(value) === '0') continue
     if (field === name || !fields.has(field)) fields.set(field, isOff ? false : value)
   }
@@ -157,7 +165,8 @@ export function normalizeFields(app: Pm2Object): Pm2Fields {
 
 /** Adds the option or the comment for one field. */
 export function translateField(builder: ConfigBuilder, field: string, value: unknown): void {
-  const translate = translatorsByField.get(field) ?? note('omitted, because pm2 ignores it too')
+  const translate =
+    translatorsByField.get(field) ?? translateAsNote('omitted, because pm2 ignores it too')
   translate(builder, value, field)
 }
 
@@ -167,11 +176,11 @@ export function translateField(builder: ConfigBuilder, field: string, value: unk
  */
 function translateInstances(builder: ConfigBuilder, input: unknown, field: string): void {
   const number = Number.parseInt(String(input), 10) || 0
-  if (number > 0) builder.set('kids', number, field)
+  if (number > 0) builder.setOption('kids', number, field)
   else {
     const code =
       number === 0 ? 'availableParallelism()' : `Math.max(1, availableParallelism() - ${-number})`
-    builder.set('kids', Math.max(1, availableParallelism() + number), field, code)
+    builder.setOption('kids', Math.max(1, availableParallelism() + number), field, code)
   }
 }
 

@@ -7,7 +7,7 @@ import { pathToFileURL } from 'node:url'
 import { parseEnv } from 'node:util'
 import { compileFunction } from 'node:vm'
 import { workingDirectory } from '../../common/directory.js'
-import { escapeInvisible } from '../../parent/kids/sanitize.js'
+import { escapeInvisibleCharacters } from '../../parent/kids/sanitize.js'
 import {
   type Comment,
   type ConfigBuilder,
@@ -30,7 +30,7 @@ export interface Migration {
   readonly servers: readonly ConfigBuilder[]
   readonly skippedApps: readonly SkippedApp[]
   /** Set if the result imports the ecosystem file: the variables that would differ otherwise. */
-  readonly importedFor?: readonly string[]
+  readonly variablesNeedingImport?: readonly string[]
 }
 
 /** The options of a generated server that decide its variables. */
@@ -68,8 +68,10 @@ export function evaluateConfig(migration: Migration): {
   environment: Variables
   configs: readonly EvaluatedConfig[]
 } {
-  const { ecosystem, directory, servers, importedFor } = migration
-  const environment = { ...(importedFor === undefined ? process.env : ecosystem.environment) }
+  const { ecosystem, directory, servers, variablesNeedingImport } = migration
+  const environment = {
+    ...(variablesNeedingImport === undefined ? process.env : ecosystem.environment),
+  }
   const scope = {
     process: { env: environment },
     configUrl: pathToFileURL(join(directory, 'preforkd.config.mjs')),
@@ -94,7 +96,12 @@ export function findTodoComments(source: string): string[] {
   return source.match(/(?<=^ *)\/\/ (TODO |.* was skipped: ).*/gm) ?? []
 }
 
-function headerLines({ ecosystem, directory, skippedApps, importedFor }: Migration): string[] {
+function headerLines({
+  ecosystem,
+  directory,
+  skippedApps,
+  variablesNeedingImport,
+}: Migration): string[] {
   const { file, deploy, hasStaticSection, assignedVariables, untrackedVariables } = ecosystem
   const name = basename(file)
   const texts = [`Generated from ${name} by preforkd migrate. Test it with: preforkd --check`]
@@ -104,9 +111,9 @@ function headerLines({ ecosystem, directory, skippedApps, importedFor }: Migrati
   if (deploy !== undefined) texts.push('deploy has no equivalent: preforkd only runs servers.')
   if (hasStaticSection)
     texts.push('TODO static: serve these files with nginx or another web server')
-  if (importedFor !== undefined) {
+  if (variablesNeedingImport !== undefined) {
     texts.push(
-      `TODO ${importedFor.join(', ') || 'override'}: ${name} overrides or expands what its env files set, so this file imports it: before you delete it, move the code that loads them here`,
+      `TODO ${variablesNeedingImport.join(', ') || 'override'}: ${name} overrides or expands what its env files set, so this file imports it: before you delete it, move the code that loads them here`,
     )
   } else if (assignedVariables.length > 0) {
     texts.push(`TODO ${assignedVariables.join(', ')}: ${name} sets it for all apps: add it to env`)
@@ -116,9 +123,9 @@ function headerLines({ ecosystem, directory, skippedApps, importedFor }: Migrati
       `TODO ${untrackedVariables.join(', ')}: ${name} reads it, but this file does not: check the values that depended on it`,
     )
   }
-  if (ecosystem.copiedNames.length > 0) {
+  if (ecosystem.externallySourcedNames.length > 0) {
     texts.push(
-      `TODO ${ecosystem.copiedNames.join(', ')}: ${name} computes it or reads it from elsewhere, but this file has a fixed copy: check that it is no secret and never changes`,
+      `TODO ${ecosystem.externallySourcedNames.join(', ')}: ${name} computes it or reads it from elsewhere, but this file has a fixed copy: check that it is no secret and never changes`,
     )
   }
   for (const app of skippedApps) texts.push(`${app.name} was skipped: ${app.reason}`)
@@ -126,12 +133,19 @@ function headerLines({ ecosystem, directory, skippedApps, importedFor }: Migrati
 }
 
 /** The statements that do what pm2 or the ecosystem file did before each start. */
-function setupLines({ ecosystem, directory, servers, importedFor }: Migration): string[] {
-  const directories = new Set(servers.flatMap((server) => server.directories))
+function setupLines({
+  ecosystem,
+  directory,
+  servers,
+  variablesNeedingImport,
+}: Migration): string[] {
+  const directories = new Set(servers.flatMap((server) => server.directoriesToCreate))
   directories.delete('.')
   const envFiles = ecosystem.loadedEnvFiles.map(({ path }) => toConfigPath(path, directory))
   return [
-    ...(envFiles.length > 0 && importedFor === undefined ? loadEnvFilesLines(envFiles) : []),
+    ...(envFiles.length > 0 && variablesNeedingImport === undefined
+      ? loadEnvFilesLines(envFiles)
+      : []),
     ...[...directories].map((path) => `mkdirSync(${formatPath(path)}, { recursive: true })`),
   ]
 }
@@ -147,16 +161,16 @@ function loadEnvFilesLines(paths: readonly string[]): string[] {
 }
 
 function importLines(setup: readonly string[], migration: Migration): string[] {
-  const { ecosystem, directory, servers, importedFor } = migration
+  const { ecosystem, directory, servers, variablesNeedingImport } = migration
   const fsNames = ['existsSync', 'mkdirSync', 'readFileSync'].filter((name) =>
     setup.some((line) => line.includes(`${name}(`)),
   )
   const lines = fsNames.length > 0 ? [`import { ${fsNames.join(', ')} } from 'node:fs'`] : []
-  if (servers.some(({ settings }) => settings.some(({ code }) => code !== undefined))) {
+  if (servers.some(({ settings }) => settings.some(({ sourceCode }) => sourceCode !== undefined))) {
     lines.push("import { availableParallelism } from 'node:os'")
   }
   if (fsNames.includes('readFileSync')) lines.push("import { parseEnv } from 'node:util'")
-  if (importedFor !== undefined) {
+  if (variablesNeedingImport !== undefined) {
     lines.push(`import ${formatUrl(toConfigPath(ecosystem.file, directory))}`)
   }
   return lines
@@ -174,7 +188,7 @@ function formatUrl(path: string): string {
 
 /** Formats a one-line comment, in which values from pm2 can neither end the line nor hide text. */
 function formatComment(text: string): string {
-  return `// ${escapeInvisible(describeReferences(text).replaceAll(/[^\S ]+/g, ' '))}`
+  return `// ${escapeInvisibleCharacters(describeReferences(text).replaceAll(/[^\S ]+/g, ' '))}`
 }
 
 const commentPrefixes: Readonly<Record<Comment['kind'], string>> = {
@@ -187,7 +201,9 @@ function serverLines({ settings, comments }: ConfigBuilder, indent: string): str
   const commentLines = Object.entries(commentPrefixes).flatMap(([kind, prefix]) =>
     comments
       .filter((comment) => comment.kind === kind)
-      .map(({ subjects, text }) => formatComment(`${prefix}${subjects.join(', ')}: ${text}`)),
+      .map(({ subjectNames, text }) =>
+        formatComment(`${prefix}${subjectNames.join(', ')}: ${text}`),
+      ),
   )
   const settingLines = settings.map((each) => {
     const line = `${each.option}: ${formatSetting(each, indent)},`
@@ -196,8 +212,8 @@ function serverLines({ settings, comments }: ConfigBuilder, indent: string): str
   return [...settingLines, ...commentLines].map((line) => indent + line)
 }
 
-function formatSetting({ option, value, code }: OptionSetting, indent: string): string {
-  if (code !== undefined) return code
+function formatSetting({ option, value, sourceCode }: OptionSetting, indent: string): string {
+  if (sourceCode !== undefined) return sourceCode
   if (typeof value !== 'object' || value === null) return formatScalar(value)
   const isArray = Array.isArray(value)
   const members = isArray
@@ -246,5 +262,5 @@ function formatString(text: string): string {
 
 /** `JSON.stringify` leaves U+2028, C1 controls and bidirectional overrides as they are. */
 function toJsonString(text: string): string {
-  return escapeInvisible(JSON.stringify(text))
+  return escapeInvisibleCharacters(JSON.stringify(text))
 }

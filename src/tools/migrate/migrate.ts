@@ -3,14 +3,14 @@
 import { basename, dirname, extname, join } from 'node:path'
 import { isFile, workingDirectory } from '../../common/directory.js'
 import { UsageError } from '../../common/errors.js'
-import { escapeInvisible } from '../../parent/kids/sanitize.js'
+import { escapeInvisibleCharacters } from '../../parent/kids/sanitize.js'
 import { reconcileVariables } from './compare.js'
 import type { ConfigBuilder } from './config-builder.js'
 import { type Ecosystem, readEcosystem, toObject } from './ecosystem.js'
 import { describeReferences } from './env-references.js'
 import { normalizeFields } from './fields.js'
 import { generateConfig, type SkippedApp } from './generate-config.js'
-import { findProgram } from './program.js'
+import { findNodeApp } from './node-app.js'
 import { isScheduledJob, type NamedApp, resolveCwd, translateApp } from './translate.js'
 
 export interface MigrateFlags {
@@ -32,7 +32,7 @@ export async function migrate(path: string, { env, only }: MigrateFlags): Promis
   if (env !== undefined && !hasEnvironment(ecosystem, env)) {
     throw new UsageError(`no app in ${file} has env_${env}`)
   }
-  const allApps = nameApps(ecosystem, env)
+  const allApps = assignAppNames(ecosystem, env)
   const apps = allApps.filter(({ name, pm2Name }) => [undefined, name, pm2Name].includes(only))
   if (apps.length === 0) {
     const names = allApps.map(({ name }) => name).join(', ')
@@ -45,7 +45,7 @@ export async function migrate(path: string, { env, only }: MigrateFlags): Promis
     const result =
       app.fields.get('autostart') === false && only === undefined && !isScheduledJob(app.fields)
         ? `it has autostart: false, so convert it to a file of its own, with --only ${app.name}`
-        : translateApp(app, { ecosystem, directory, environment: env })
+        : translateApp(app, { ecosystem, directory, environmentName: env })
     if (typeof result !== 'string') servers.push(result)
     else skippedApps.push({ name: app.name, reason: describeReferences(result) })
   }
@@ -53,7 +53,7 @@ export async function migrate(path: string, { env, only }: MigrateFlags): Promis
     const reasons = skippedApps.map(
       ({ name, reason }) => `${name} cannot run under preforkd: ${reason}`,
     )
-    throw new UsageError(escapeInvisible(reasons.join('; ')))
+    throw new UsageError(escapeInvisibleCharacters(reasons.join('; ')))
   }
   return generateConfig(reconcileVariables({ ecosystem, directory, servers, skippedApps }))
 }
@@ -63,7 +63,10 @@ function hasEnvironment({ apps, deploy }: Ecosystem, name: string): boolean {
 }
 
 /** Names each app as pm2 does, and derives a valid and unique server name from that. */
-function nameApps({ apps, real }: Ecosystem, environment: string | undefined): NamedApp[] {
+function assignAppNames(
+  { apps, withRealValues }: Ecosystem,
+  environment: string | undefined,
+): NamedApp[] {
   const takenNames = new Set<string>()
   return apps.map(normalizeFields).map((fields, index) => {
     const script = describeReferences(String(fields.get('script')))
@@ -78,7 +81,12 @@ function nameApps({ apps, real }: Ecosystem, environment: string | undefined): N
     let name = shorten('')
     for (let number = 2; takenNames.has(name); number++) name = shorten(`-${number}`)
     takenNames.add(name)
-    return { fields, realFields: normalizeFields(real.apps[index] ?? {}), pm2Name, name }
+    return {
+      fields,
+      fieldsWithSecrets: normalizeFields(withRealValues.apps[index] ?? {}),
+      pm2Name,
+      name,
+    }
   })
 }
 
@@ -88,10 +96,10 @@ function nameApps({ apps, real }: Ecosystem, environment: string | undefined): N
  */
 function findStartDirectory(apps: readonly NamedApp[], file: string): string {
   if (isFile(join(dirname(file), 'package.json'))) return dirname(file)
-  const hasPrograms = (directory: string) =>
+  const hasAppEntries = (directory: string) =>
     apps.some(({ fields }) => {
-      const program = findProgram(fields, resolveCwd(fields, directory))
-      return typeof program !== 'string' && isFile(program.path)
+      const nodeApp = findNodeApp(fields, resolveCwd(fields, directory))
+      return typeof nodeApp !== 'string' && isFile(nodeApp.path)
     })
-  return [dirname(file), workingDirectory() ?? dirname(file)].find(hasPrograms) ?? dirname(file)
+  return [dirname(file), workingDirectory() ?? dirname(file)].find(hasAppEntries) ?? dirname(file)
 }

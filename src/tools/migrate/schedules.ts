@@ -1,21 +1,21 @@
 /** Translates `cron_restart`: to `schedule` for a job, and to a crontab line for a restart. */
 
 import { absolutePath, toLogicalPath } from '../../common/directory.js'
-import { builtFile } from '../../common/package.js'
+import { distFilePath } from '../../common/package.js'
 import { withoutPnpmVersion } from '../../common/pnpm-paths.js'
-import { resolveOwnCommand } from '../../system/processes/own-command.js'
+import { resolvePreforkdCommand } from '../../system/processes/preforkd-command.js'
 import type { ConfigBuilder } from './config-builder.js'
 
-const field = 'cron_restart'
+const cronFieldName = 'cron_restart'
 
 /** Returns whether the schedule is valid. `script` is named in a comment on its line. */
 export function addSchedule(builder: ConfigBuilder, input: unknown, script: string): boolean {
-  const fields = readFields(builder, input)
-  if (!builder.check('schedule', fields.join(' '), field)) return false
+  const fields = readCronFields(builder, input)
+  if (!builder.validateOrAddTodo('schedule', fields.join(' '), cronFieldName)) return false
   // `+` asks for both the day of the month and the weekday.
-  if (restrictsBothDays(fields)) fields.push(`+${fields.pop()}`)
+  if (restrictsDayAndWeekday(fields)) fields.push(`+${fields.pop()}`)
   builder.settings.push({ option: 'schedule', value: fields.join(' '), comment: `runs ${script}` })
-  builder.guess(
+  builder.addGuess(
     'schedule',
     `a job that ends by itself; pm2 also ran it at each start, for which you can type preforkd start ${builder.name}`,
   )
@@ -24,31 +24,31 @@ export function addSchedule(builder: ConfigBuilder, input: unknown, script: stri
 
 /** Adds a TODO with the command that reloads the server. */
 export function addScheduledRestart(builder: ConfigBuilder, input: unknown): void {
-  const fields = readFields(builder, input)
-  if (!builder.check('schedule', fields.join(' '), field)) return
+  const fields = readCronFields(builder, input)
+  if (!builder.validateOrAddTodo('schedule', fields.join(' '), cronFieldName)) return
   // The PATH of cron has neither Node.js nor preforkd.
-  const script = withoutPnpmVersion(toLogicalPath(builtFile('cli/main.js')), absolutePath('.'))
-  const words = [resolveOwnCommand().node, script, 'ctl', '--name', builder.name, 'reload']
+  const script = withoutPnpmVersion(toLogicalPath(distFilePath('cli/main.js')), absolutePath('.'))
+  const words = [resolvePreforkdCommand().nodePath, script, 'ctl', '--name', builder.name, 'reload']
   const command = words.map(quoteForCrontab).join(' ')
   const schedule = toCrontabSchedule(fields)
-  builder.todo(
-    field,
+  builder.addTodo(
+    cronFieldName,
     schedule === undefined
       ? `crontab(5) cannot express ${fields.join(' ')}, so choose a schedule that it can for ${command}`
       : `add this to your crontab: ${schedule} ${command}`,
   )
 }
 
-function readFields(builder: ConfigBuilder, input: unknown): string[] {
+function readCronFields(builder: ConfigBuilder, input: unknown): string[] {
   const text = String(input).trim()
   if (text.includes('?')) {
-    builder.todo(field, 'pm2 replaced ? with the time of its start, but here it means *')
+    builder.addTodo(cronFieldName, 'pm2 replaced ? with the time of its start, but here it means *')
   }
   return text.replaceAll('?', '*').split(/\s+/)
 }
 
 /** pm2 then runs only on days that match both fields, but cron on those that match either. */
-function restrictsBothDays(fields: readonly string[]): boolean {
+function restrictsDayAndWeekday(fields: readonly string[]): boolean {
   return fields.length >= 5 && fields.at(-3) !== '*' && fields.at(-1) !== '*'
 }
 
@@ -77,7 +77,7 @@ function toCrontabSchedule(pm2Fields: readonly string[]): string | undefined {
   const isPlain = numeric
     .flatMap((text) => text.split(','))
     .every((item) => crontabItemPattern.test(item))
-  return fields.length === 5 && isPlain && !restrictsBothDays(fields)
+  return fields.length === 5 && isPlain && !restrictsDayAndWeekday(fields)
     ? numeric.join(' ')
     : undefined
 }

@@ -12,7 +12,7 @@ export interface AppSource {
   /** The code of the entry and of the files that it imports. Empty before a build. */
   readonly code: string
   /** The packages that these files import, without Node.js's own modules. */
-  readonly packages: readonly string[]
+  readonly importedPackages: readonly string[]
   /** Whether there is code, and every file that it imports by a relative path was read. */
   readonly isComplete: boolean
   /** Whether it has computed imports or path aliases, which may load any file of its project. */
@@ -23,11 +23,11 @@ const maxFiles = 500
 
 const importPattern = /\b(?:from|import|require)\s*\(?\s*['"]([^'"\s]+)['"]/g
 /** An import whose specifier is computed, or code that is loaded in another way. */
-const dynamicImport = /\b(?:import|require)\s*\(\s*(?!['"][^'"]*['"]\s*\))|\beval\s*\(/
+const dynamicImportPattern = /\b(?:import|require)\s*\(\s*(?!['"][^'"]*['"]\s*\))|\beval\s*\(/
 /** Path aliases of TypeScript and bundlers, and subpath imports. */
 const aliasPattern = /^([@~]\/|#|src\/|\/)/
-const commentLine = /^[ \t]*(?:\/\/|#!|\* |\*\/?$|\/\*(?!.*\*\/.)).*$/gm
-const extensions = ['.js', '.cjs', '.mjs', '.ts', '.cts', '.mts', '.tsx', '.jsx', '.json']
+const commentLinePattern = /^[ \t]*(?:\/\/|#!|\* |\*\/?$|\/\*(?!.*\*\/.)).*$/gm
+const sourceExtensions = ['.js', '.cjs', '.mjs', '.ts', '.cts', '.mts', '.tsx', '.jsx', '.json']
 
 export function scanSource(entry: string): AppSource {
   // Before a build, the source of `dist/main.js` is usually `src/main.ts`.
@@ -64,7 +64,7 @@ function scanFiles(files: Set<string>): AppSource {
   let isComplete = true
   let hasAliases = false
   for (const file of files) {
-    const text = readSource(file).replaceAll(commentLine, '')
+    const text = readSource(file).replaceAll(commentLinePattern, '')
     code += `${text}\n`
     for (const [, specifier = ''] of text.matchAll(importPattern)) {
       if (specifier.startsWith('.')) {
@@ -78,29 +78,29 @@ function scanFiles(files: Set<string>): AppSource {
   code = code.trim()
   return {
     code,
-    packages: [...packages],
+    importedPackages: [...packages],
     isComplete: isComplete && code !== '',
-    hasIndirectImports: hasAliases || dynamicImport.test(code),
+    hasIndirectImports: hasAliases || dynamicImportPattern.test(code),
   }
 }
 
-const clusterModule = `['"](?:node:)?cluster['"]`
-const primaryPatterns = [
+const clusterModuleSource = `['"](?:node:)?cluster['"]`
+const clusterPrimaryPatterns = [
   // Also as TypeScript and bundlers write it: `cluster_1.default.fork(`.
   /cluster\w*(?:\.default)?\s*\.(?:fork\s*\(|isPrimary|isMaster)/i,
-  new RegExp(String.raw`${clusterModule}\s*\)\s*\.(?:fork\s*\(|isPrimary|isMaster)`),
+  new RegExp(String.raw`${clusterModuleSource}\s*\)\s*\.(?:fork\s*\(|isPrimary|isMaster)`),
   new RegExp(
-    String.raw`\{[^{}]*\b(?:fork|isPrimary|isMaster)\b[^{}]*\}\s*(?:from\s*|=\s*require\s*\(\s*)${clusterModule}`,
+    String.raw`\{[^{}]*\b(?:fork|isPrimary|isMaster)\b[^{}]*\}\s*(?:from\s*|=\s*require\s*\(\s*)${clusterModuleSource}`,
   ),
 ]
 
 /** Whether the app has code for the primary of node:cluster. */
-export function hasPrimaryBranch({ code }: AppSource): boolean {
-  return primaryPatterns.some((pattern) => pattern.test(code))
+export function hasClusterPrimaryBranch({ code }: AppSource): boolean {
+  return clusterPrimaryPatterns.some((pattern) => pattern.test(code))
 }
 
 /** Whether the app calls `process.send('ready')`. */
-export function sendsReady({ code }: AppSource): boolean {
+export function sendsReadyMessage({ code }: AppSource): boolean {
   return /\bsend\b[^\n]{0,20}\(\s*['"`]ready['"`]/.test(code)
 }
 
@@ -112,7 +112,9 @@ export function findLauncherVariables({ code }: AppSource): string[] {
 
 function findModule(path: string): string | undefined {
   const stems = [path, path.replace(/\.[cm]?js$/, ''), join(path, 'index')]
-  return [path, ...stems.flatMap((stem) => extensions.map((each) => stem + each))].find(isFile)
+  return [path, ...stems.flatMap((stem) => sourceExtensions.map((each) => stem + each))].find(
+    isFile,
+  )
 }
 
 /** Empty if it cannot be read, as before a build. */

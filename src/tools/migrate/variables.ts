@@ -1,9 +1,9 @@
 /** Translates the environment variables of a pm2 app. */
 
-import type { NodeProgram } from '../../common/resolve-program.js'
+import type { NodeApp } from '../../common/resolve-app.js'
 import { type ConfigBuilder, toConfigPath } from './config-builder.js'
 import { type Ecosystem, type Pm2Object, toObject } from './ecosystem.js'
-import { computedValue, splitReferences } from './env-references.js'
+import { computedValuePlaceholder, splitReferences } from './env-references.js'
 import { instanceEnvName, type Pm2Fields } from './fields.js'
 
 export interface MigrationContext {
@@ -11,13 +11,13 @@ export interface MigrationContext {
   /** The directory from which pm2 was started. Generated paths are relative to it. */
   readonly directory: string
   /** The value of `--env`. */
-  readonly environment: string | undefined
+  readonly environmentName: string | undefined
 }
 
 /** Merges an app's variables in pm2's order of precedence. */
 export function mergeVariables(
   fields: Pm2Fields,
-  program: Pick<NodeProgram, 'env'>,
+  nodeApp: Pick<NodeApp, 'env'>,
   deploy: Ecosystem['deploy'],
   environment: string | undefined,
 ): Pm2Object {
@@ -27,7 +27,7 @@ export function mergeVariables(
     ...toObject(fields.get('env')),
     ...(fields.has('port') && { PORT: fields.get('port') }),
     ...(isSelected && toObject(fields.get(`env_${environment}`))),
-    ...program.env,
+    ...nodeApp.env,
   }
 }
 
@@ -47,7 +47,7 @@ export function addVariables(
   builder: ConfigBuilder,
   fields: Pm2Fields,
   variables: Pm2Object,
-  { ecosystem, environment, directory }: MigrationContext,
+  { ecosystem, environmentName, directory }: MigrationContext,
 ): void {
   const env: Record<string, string> = {}
   const usedEnvFiles = new Set<string>()
@@ -57,21 +57,21 @@ export function addVariables(
       (file) => file.variables[name] === text,
     )
     if (envFile !== undefined) usedEnvFiles.add(envFile.path)
-    else if (value === null) builder.note(name, 'omitted, because it has no value')
-    else if (text.includes(computedValue)) {
-      builder.todo(
+    else if (value === null) builder.addNote(name, 'omitted, because it has no value')
+    else if (text.includes(computedValuePlaceholder)) {
+      builder.addTodo(
         name,
         'omitted, because it is computed from the environment or is a secret from elsewhere: add it to env, or to an envFile',
       )
     } else if (isInherited(name, text)) {
-      builder.note(
+      builder.addNote(
         name,
         'omitted, because it comes from the environment: set it there for preforkd',
       )
-    } else if (builder.check('env', { [name]: text }, name)) {
+    } else if (builder.validateOrAddTodo('env', { [name]: text }, name)) {
       env[name] = text
       if (text === '')
-        builder.note(
+        builder.addNote(
           name,
           'an empty value removes the variable if it is inherited; pm2 left it empty',
         )
@@ -79,7 +79,7 @@ export function addVariables(
   }
   for (const path of usedEnvFiles) builder.addEnvFile('envFile', toConfigPath(path, directory))
   if (usedEnvFiles.size > 0) {
-    builder.note(
+    builder.addNote(
       'envFile',
       'pm2 got variables from it; one that is already set now takes precedence',
     )
@@ -88,15 +88,15 @@ export function addVariables(
   if ((fields.get('instance_var') ?? instanceEnvName) !== instanceEnvName) {
     env[instanceEnvName] ??= ''
   }
-  if (Object.keys(env).length > 0) builder.set('env', env, 'env')
+  if (Object.keys(env).length > 0) builder.setOption('env', env, 'env')
 
   for (const [field, value] of fields) {
     if (!/^env(_|$)/.test(field)) continue
     if (field === 'env_file' && !isEnvironment(value)) {
-      builder.note(field, 'omitted, because pm2 ignores it too; to load the file, set envFile')
-    } else if (!isEnvironment(value)) builder.note(field, 'omitted, because it is not an object')
-    else if (field !== 'env' && field !== `env_${environment}`) {
-      builder.note(field, `to use this one, add --env ${field.slice(4)} to migrate`)
+      builder.addNote(field, 'omitted, because pm2 ignores it too; to load the file, set envFile')
+    } else if (!isEnvironment(value)) builder.addNote(field, 'omitted, because it is not an object')
+    else if (field !== 'env' && field !== `env_${environmentName}`) {
+      builder.addNote(field, `to use this one, add --env ${field.slice(4)} to migrate`)
     }
   }
 }

@@ -19,27 +19,27 @@ export interface HandlerPhase {
   readonly durationMs: number
 }
 
-export interface Request {
+export interface SimulatedRequest {
   /** The delay between the previous response and this request, in milliseconds. */
-  readonly after: number
+  readonly delayMs: number
   /** The phases that its handler goes through, in order. */
-  readonly parts: readonly HandlerPhase[]
+  readonly handlerPhases: readonly HandlerPhase[]
   /** How many milliseconds the connection then stays open without a slot, like a WebSocket. */
-  readonly detachedFor?: number
+  readonly detachedForMs?: number
   /** Sent without waiting for the previous response, as in HTTP/2. */
-  readonly isSideBySide?: boolean
+  readonly isConcurrent?: boolean
 }
 
-export interface Client {
+export interface SimulatedClient {
   readonly number: number
   readonly listener: number
   readonly arrivedAt: number
   /** The requests that the client has yet to send, in order. */
-  readonly requests: Request[]
+  readonly requests: SimulatedRequest[]
   /** The client has disconnected while it was waiting. */
-  isGone: boolean
+  hasDisconnected: boolean
   /** The kid's side of the connection, once a kid has accepted it. */
-  visit?: { readonly kid: object; onClientEnd(): void }
+  acceptedConnection?: { readonly kid: object; onClientEnd(): void }
   /** When the client last sent data. May be in the future. */
   lastSentAt: number
 }

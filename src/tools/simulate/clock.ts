@@ -4,12 +4,12 @@
  */
 
 interface ScheduledCallback {
-  readonly at: number
+  readonly dueAt: number
   /**
    * A sequence number, so that entries that are due at the same time run in the order they were
    * scheduled.
    */
-  readonly number: number
+  readonly sequenceNumber: number
   readonly callback: () => void
 }
 
@@ -28,21 +28,21 @@ export class Clock {
   now = 0
   /** The number of entries that have run. */
   executedCount = 0
-  #nextNumber = 0
+  #nextSequenceNumber = 0
   /** A binary min-heap, ordered by due time. */
   readonly #callbackHeap: ScheduledCallback[] = []
 
   /** When the next entry is due; Infinity if there is none. */
-  get next(): number {
-    return this.#callbackHeap[0]?.at ?? Number.POSITIVE_INFINITY
+  get nextDueAt(): number {
+    return this.#callbackHeap[0]?.dueAt ?? Number.POSITIVE_INFINITY
   }
 
   /** Schedules a callback after a delay. A delay of Infinity means never. */
-  after(milliseconds: number, callback: () => void): void {
+  schedule(milliseconds: number, callback: () => void): void {
     if (milliseconds === Number.POSITIVE_INFINITY) return
     const entry = {
-      at: this.now + roundUpToTick(milliseconds),
-      number: this.#nextNumber++,
+      dueAt: this.now + roundUpToTick(milliseconds),
+      sequenceNumber: this.#nextSequenceNumber++,
       callback,
     }
     const entries = this.#callbackHeap
@@ -64,7 +64,7 @@ export class Clock {
     const last = entries.pop()
     if (first === undefined || last === undefined) return false
     if (entries.length > 0) this.#siftDown(last)
-    this.now = first.at
+    this.now = first.dueAt
     this.executedCount++
     first.callback()
     return true
@@ -72,7 +72,7 @@ export class Clock {
 
   /** Runs all entries that are due up to `until`, or until none is left. */
   run(until = Number.POSITIVE_INFINITY): void {
-    while (this.next <= until && this.runNext());
+    while (this.nextDueAt <= until && this.runNext());
   }
 
   /** Puts an entry at the root of the heap and sifts it down. */
@@ -91,5 +91,5 @@ export class Clock {
 }
 
 function isBefore(a: ScheduledCallback, b: ScheduledCallback): boolean {
-  return a.at < b.at || (a.at === b.at && a.number < b.number)
+  return a.dueAt < b.dueAt || (a.dueAt === b.dueAt && a.sequenceNumber < b.sequenceNumber)
 }

@@ -13,7 +13,7 @@ import { buildScenario, expandVariants, parseHostCount, type Variant } from './s
 import { renderChart } from './sizing/chart.js'
 import { runScenario, type SimulationResult } from './sizing/run-scenario.js'
 import { findSmallestPool, maxKidsToTry, parseTarget } from './sizing/search.js'
-import { formatResults, type Row, saturationThreshold } from './sizing/table.js'
+import { formatResults, type ResultRow, saturationThreshold } from './sizing/table.js'
 
 /** Options that set the pool size, and so conflict with --target. */
 const poolSizeOptions = ['kids', 'startKids', 'minSpare', 'maxSpare', 'maxKids']
@@ -30,7 +30,7 @@ export async function runSimulate(
     runScenario(await buildScenario(flagValues, workingDirectory() ?? '/', readConfiguration))
   const { out, memory, target } = simulation.flagValues
   const size = memory === undefined ? undefined : parseSize(memory, '--memory')
-  const rows: Row[] = []
+  const rows: ResultRow[] = []
   const conclusions: string[] = []
   let meetsTarget = true
   for (const variant of expandVariants(simulation)) {
@@ -61,7 +61,7 @@ async function searchPoolSize(
   { name, flagValues }: Variant,
   target: string,
   simulate: (variant: Variant) => Promise<SimulationResult>,
-): Promise<{ row: Row; kids: number | undefined }> {
+): Promise<{ row: ResultRow; kids: number | undefined }> {
   const conflictingOption = poolSizeOptions.find((size) => flagValues[size] !== undefined)
   if (conflictingOption !== undefined) {
     throw new UsageError(
@@ -79,7 +79,7 @@ async function searchPoolSize(
     resultsByKidCount.set(kids, result)
     return meetsTarget(result)
       ? 'enough'
-      : result.cores >= saturationThreshold
+      : result.cpuUtilization >= saturationThreshold
         ? 'hopeless'
         : 'too few'
   })
@@ -97,7 +97,7 @@ function describePoolSize(kids: number, size: number | undefined, hosts: number)
     : `${are} enough; ${need} is ${formatSize(kids * size)}`
 }
 
-function writeSvg(file: string, rows: readonly Row[]): void {
+function writeSvg(file: string, rows: readonly ResultRow[]): void {
   try {
     writeFileSync(file, renderChart(rows))
   } catch (error) {

@@ -7,8 +7,8 @@ import { Command, type OptionValues } from 'commander'
 import { UsageError } from '../../common/errors.js'
 import { flagName, type OptionTexts } from '../../options/option-text.js'
 import {
-  defaultText,
-  getOptionRow,
+  formatDefaultValue,
+  getOptionDefinition,
   type OptionName,
   type Options,
   textOptionNames,
@@ -22,7 +22,7 @@ export type ReadConfiguration = (
     readonly config: string | false
     readonly only: string | undefined
     readonly envFiles: readonly never[]
-    readonly texts: OptionTexts
+    readonly optionTexts: OptionTexts
   },
   env: NodeJS.ProcessEnv,
   cwd: string,
@@ -40,7 +40,7 @@ export const simulateDefaults = { clients: '50000', kidStarts: '60ms', seed: '1'
 
 /** The server options that affect the simulation. */
 export const simulatedOptions: readonly OptionName[] = textOptionNames.filter((name) => {
-  return name === 'protocol' || getOptionRow(name).readers.includes('core')
+  return name === 'protocol' || getOptionDefinition(name).consumers.includes('core')
 })
 
 // biome-ignore format: one flag per line
@@ -76,10 +76,10 @@ export function simulateCommand(onRequest: (simulation: SimulateRequest) => void
     (text: string, before: string[] = []) => [...before, text],
   )
   for (const name of simulatedOptions) {
-    const defaultValue = defaultText(name)
-    const description = getOptionRow(name).meaning
+    const defaultValue = formatDefaultValue(name)
+    const description = getOptionDefinition(name).description
     command.option(
-      `${flagName(name)} <${getOptionRow(name).kind.placeholder}>`,
+      `${flagName(name)} <${getOptionDefinition(name).kind.placeholder}>`,
       defaultValue === '' ? description : `${description} (default: ${defaultValue})`,
     )
   }

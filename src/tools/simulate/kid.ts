@@ -10,14 +10,14 @@ import type { Kid as Handle } from '../../kid/runtime/handler/handler.js'
 import type { Connection } from '../../kid/runtime/loop/connection.js'
 import { Connections } from '../../kid/runtime/loop/connections.js'
 import { DetachedConnections } from '../../kid/runtime/loop/detached.js'
-import type { Inheritance } from '../../kid/runtime/loop/inheritance.js'
-import type { HandleParts } from '../../kid/runtime/loop/kid-handle.js'
+import type { KidHandleDependencies } from '../../kid/runtime/loop/kid-handle.js'
 import { Loop } from '../../kid/runtime/loop/loop.js'
+import type { KidStartupInfo } from '../../kid/runtime/loop/startup-info.js'
 import type { EndStatus, Event, Scheduler } from '../../kid/runtime/scheduler/types.js'
 import type { KidSettings } from '../../protocol/kid-settings.js'
-import { FEATURES } from '../../protocol/limits.js'
+import { PROTOCOL_FEATURES } from '../../protocol/limits.js'
 import type { Status } from '../../protocol/statuses.js'
-import { fds, type Kernel, KidWorld } from './kid-world.js'
+import { fakeFds, type KidKernel, SimulatedKidIo } from './kid-io.js'
 
 const never = Number.POSITIVE_INFINITY
 /** As in a real kid, detached connections are terminated within this fraction of leaveTimeout. */
@@ -28,9 +28,9 @@ function toKidSettings(core: CoreSettings, overrides: Partial<KidSettings>): Kid
   const {
     slots,
     isSequential,
-    pressure,
+    sendsPressureNotices,
     connectionTimeout,
-    kidEndsConnections,
+    kidEnforcesConnectionTimeout,
     lateAfter,
     maxKids,
   } = core
@@ -45,10 +45,10 @@ function toKidSettings(core: CoreSettings, overrides: Partial<KidSettings>): Kid
     reportsWrites: true,
     overload: core.overload,
     maxOrders: unlessInfinite(core.maxOrders),
-    serves: { kind: 'handler', path: '', protocol: pressure ? 'http' : 'tcp' },
+    serves: { kind: 'handler', path: '', protocol: sendsPressureNotices ? 'http' : 'tcp' },
     blocking: isSequential ? 'on' : 'off',
-    connectionTimeout: kidEndsConnections ? unlessInfinite(connectionTimeout) : undefined,
-    killedAfter: kidEndsConnections ? undefined : unlessInfinite(connectionTimeout),
+    connectionTimeout: kidEnforcesConnectionTimeout ? unlessInfinite(connectionTimeout) : undefined,
+    killedAfter: kidEnforcesConnectionTimeout ? undefined : unlessInfinite(connectionTimeout),
     renews: connectionTimeout < never,
     shedAfter: unlessInfinite(core.shedAfter),
     lateAfter: lateAfter === never ? 5 : lateAfter,
@@ -59,11 +59,11 @@ function toKidSettings(core: CoreSettings, overrides: Partial<KidSettings>): Kid
 
 /** The protocol implementation that serves a kid's connections. */
 export interface Protocol {
-  serve(kid: Kid, fd: number, handle: Handle): ServedConnection
+  serve(kid: SimulatedKid, fd: number, handle: Handle): ServedConnection
   /** Starts draining: closes connections without a request, now and as they become idle. */
-  drain(kid: Kid): void
+  drain(kid: SimulatedKid): void
   /** Closes connections without a request now. */
-  unpark(kid: Kid, maxConnections?: number): void
+  unpark(kid: SimulatedKid, maxConnections?: number): void
 }
 
 /** A Loop that reports each connection whose end is sent to the parent. */
@@ -71,26 +71,26 @@ class ObservedLoop extends Loop {
   onConnectionEnd: ((connection: Connection, outcome: EndStatus['type']) => void) | undefined
 
   override dispatch(event: Event): void {
-    if (event.type === 'over' && (event.connection as Connection).served !== undefined) {
+    if (event.type === 'over' && (event.connection as Connection).servedConnection !== undefined) {
       this.onConnectionEnd?.(event.connection as Connection, event.outcome)
     }
     super.dispatch(event)
   }
 }
 
-export class Kid {
+export class SimulatedKid {
   readonly number: number
-  readonly world: KidWorld
+  readonly io: SimulatedKidIo
   readonly loop: ObservedLoop
-  readonly runtime: Connections
+  readonly runtimeConnections: Connections
   /** Connections that stay open without a slot. */
-  readonly detached = new Set<ServedConnection>()
+  readonly detachedConnections = new Set<ServedConnection>()
   readonly keepAlivePolicy = createKeepAlivePolicy(0)
   isUp = false
   isAlive = true
   /** The kid has no work left, and exits as soon as the current call returns. */
   isDone = false
-  readonly #kernel: Kernel
+  readonly #kernel: KidKernel
   readonly #coreSettings: CoreSettings
   readonly #drainController = new AbortController()
   readonly #detachedConnections: DetachedConnections
@@ -99,71 +99,78 @@ export class Kid {
   constructor(
     number: number,
     core: CoreSettings,
-    kernel: Kernel,
+    kernel: KidKernel,
     protocol: Protocol,
     overrides: Partial<KidSettings> = {},
   ) {
     this.number = number
     this.#kernel = kernel
-    const world = new KidWorld(number, kernel)
-    this.world = world
+    const io = new SimulatedKidIo(number, kernel)
+    this.io = io
     this.#coreSettings = core
     this.#protocol = protocol
-    const inheritance = {
+    const startupInfo = {
       number,
       index: number - 1,
       generation: 1,
       isUnbounded: false,
-      commandFd: fds.orders,
-      statusFd: fds.statuses,
-      features: new Set<string>(FEATURES),
+      commandFd: fakeFds.orders,
+      statusFd: fakeFds.statuses,
+      features: new Set<string>(PROTOCOL_FEATURES),
       settings: toKidSettings(core, overrides),
-      listeners: core.depthKnown.map((_, at) => {
-        return { number: at, name: '', address: '', fd: fds.listeners + at }
+      listeners: core.isBacklogLengthKnown.map((_, at) => {
+        return { number: at, name: '', address: '', fd: fakeFds.listeners + at }
       }),
-    } as unknown as Inheritance
-    this.loop = new ObservedLoop(world, inheritance, {
-      leave: () => this.leave(),
+    } as unknown as KidStartupInfo
+    this.loop = new ObservedLoop(io, startupInfo, {
+      leave: () => this.drain(),
       pressure: () => {},
-      report: () => this.#detachedConnections.report(this.runtime.reportClients()),
-      room: () => this.runtime.delays.onRoom(),
+      report: () =>
+        this.#detachedConnections.reportStatuses(this.runtimeConnections.reportClients()),
+      room: () => this.runtimeConnections.queueDelay.onFreeSlotNotice(),
       unpark: () => {
-        this.runtime.parking.unpark()
+        this.runtimeConnections.parking.closeAllParked()
       },
       interrupt: () => {},
-      closing: () => this.runtime.parking.close(),
-      rebalance: () => this.runtime.parking.rebalance(),
-      trim: () => this.runtime.parking.trim(),
+      closing: () => this.runtimeConnections.parking.stopParking(),
+      rebalance: () => this.runtimeConnections.parking.rebalance(),
+      trim: () => this.runtimeConnections.parking.closeMostIdle(),
       hurry: () => {},
     })
     const sendStatus = (status: Status) => this.loop.dispatch({ type: 'sendStatus', status })
-    const end = () => this.#endIfDone()
+    const end = () => this.#exitIfDone()
     const fail = (error: unknown) => {
       throw error
     }
-    this.#detachedConnections = new DetachedConnections(world, sendStatus, never, end, fail)
-    const parts: Partial<HandleParts> = {
-      inheritance,
+    this.#detachedConnections = new DetachedConnections(io, sendStatus, never, end, fail)
+    const parts: Partial<KidHandleDependencies> = {
+      startupInfo,
       signal: this.#drainController.signal,
-      detach: (socket, how) => this.runtime.detach(socket, how),
+      detach: (socket, how) => this.runtimeConnections.detach(socket, how),
     }
-    this.runtime = new Connections(parts as HandleParts, this.loop, this.#detachedConnections, end)
-    this.runtime.serve = (fd, handle) => protocol.serve(this, fd, handle)
-    if (core.pressure && !core.isSequential) this.loop.overload.httpKindAt = () => 'plain'
-    this.loop.commands.start()
+    this.runtimeConnections = new Connections(
+      parts as KidHandleDependencies,
+      this.loop,
+      this.#detachedConnections,
+      end,
+    )
+    this.runtimeConnections.serve = (fd, handle) => protocol.serve(this, fd, handle)
+    if (core.sendsPressureNotices && !core.isSequential)
+      this.loop.overload.httpKindAt = () => 'plain'
+    this.loop.commandWatcher.start()
   }
 
   // Stable function identities, so that the runtime registers each listener only once.
   readonly unpark = (): void => this.#protocol.unpark(this)
-  readonly makeRoom = (excess: number): void => this.#protocol.unpark(this, excess)
+  readonly closeExcessConnections = (excess: number): void => this.#protocol.unpark(this, excess)
 
-  get book(): Scheduler {
+  get scheduler(): Scheduler {
     return this.loop.scheduler
   }
 
   /** All connections that are not detached. */
-  get connections(): Connections['sockets'] {
-    return this.runtime.sockets
+  get connections(): Connections['openConnections'] {
+    return this.runtimeConnections.openConnections
   }
 
   get isLeaving(): boolean {
@@ -171,7 +178,7 @@ export class Kid {
   }
 
   /** Reports the kid as up, as if it had loaded its handler. */
-  comeUp(): void {
+  reportUp(): void {
     if (this.isLeaving) return
     this.isUp = true
     const { slots } = this.#coreSettings
@@ -180,7 +187,7 @@ export class Kid {
   }
 
   /** Stops taking orders, and exits once no connections are left. */
-  leave(): void {
+  drain(): void {
     if (this.isLeaving) return
     this.loop.stopAccepting()
     this.#drainController.abort()
@@ -189,14 +196,14 @@ export class Kid {
       this.#coreSettings.leaveTimeout * detachedTimeoutFraction,
     )
     this.#protocol.drain(this)
-    this.#endIfDone()
+    this.#exitIfDone()
   }
 
   /** Exits immediately, as on SIGQUIT. */
   quit(): void {
-    this.leave()
+    this.drain()
     this.#detachedConnections.terminateAll('quit', 0)
-    this.runtime.destroyAll()
+    this.runtimeConnections.destroyAll()
     this.#detachedConnections.destroyAll()
     this.isDone = true
   }
@@ -204,19 +211,19 @@ export class Kid {
   /** Sends the final report and exits. */
   exit(): void {
     this.loop.dispatch({ type: 'report' })
-    this.die()
+    this.killAbruptly()
   }
 
   /** Terminates the process abruptly, as on SIGKILL. */
-  die(): void {
+  killAbruptly(): void {
     if (!this.isAlive) return
     this.isAlive = false
-    this.world.hasExited = true
-    this.world.statuses.isClosed = true
+    this.io.hasExited = true
+    this.io.statusPipe.isClosed = true
     this.#kernel.onKidExit(this.number)
   }
 
-  #endIfDone(): void {
+  #exitIfDone(): void {
     if (this.isLeaving && this.connections.size + this.#detachedConnections.count === 0)
       this.isDone = true
   }

@@ -16,9 +16,9 @@ const coldStartPenalties = [
 ] as const
 
 /** Returned by `runStep` when the process has nothing to do. */
-export const asleep = -1
+export const nothingToRun = -1
 
-export abstract class Process {
+export abstract class SimulatedProcess {
   state: 'sleeps' | 'waits' | 'runs' | 'stands' | 'gone' = 'sleeps'
   /** The CPU time that its current work still needs. */
   remainingCpuMs = 0
@@ -35,24 +35,24 @@ export abstract class Process {
   sleptAt = 0
   wakeDelayMs = 0
   /** Total milliseconds asleep, excluding the current sleep. */
-  slept = 0
+  totalSleepMs = 0
   /** How long it has held its CPU while others were waiting. */
   sliceUsedMs = 0
   /** When it joined the run queue. */
   queuedAt = 0
   runQueueMs = 0
 
-  constructor(readonly machine: Machine) {
+  constructor(readonly machine: SimulatedMachine) {
     this.resume = () => machine.resume(this)
   }
 
-  /** Performs the next piece of work at once, and returns its CPU time or `asleep`. */
+  /** Performs the next piece of work at once, and returns its CPU time or `nothingToRun`. */
   abstract runStep(): number
 }
 
-export class Machine {
+export class SimulatedMachine {
   readonly #clock: Clock
-  readonly #runQueue: Process[] = []
+  readonly #runQueue: SimulatedProcess[] = []
   #freeCpus: number
   /** The total CPU time of all processes. */
   usedCpuMs = 0
@@ -63,31 +63,31 @@ export class Machine {
   }
 
   /** Makes a sleeping process runnable. */
-  wake(process: Process): void {
+  wake(process: SimulatedProcess): void {
     if (process.state !== 'sleeps') return
-    process.slept += this.#clock.now - process.sleptAt
+    process.totalSleepMs += this.#clock.now - process.sleptAt
     process.wakeDelayMs = coldStartDelayMs(this.#clock.now - process.sleptAt)
     this.#enqueue(process)
   }
 
   /** Continues a stopped process, like SIGCONT. */
-  continue(process: Process): void {
+  continueProcess(process: SimulatedProcess): void {
     process.isStopped = false
     process.queuedAt = this.#clock.now
-    if (process.state === 'waits') this.#schedule()
+    if (process.state === 'waits') this.#scheduleProcesses()
   }
 
-  #enqueue(process: Process): void {
+  #enqueue(process: SimulatedProcess): void {
     process.state = 'waits'
     process.queuedAt = this.#clock.now
     if (process.hasPriority) this.#runQueue.unshift(process)
     else this.#runQueue.push(process)
-    this.#schedule()
+    this.#scheduleProcesses()
   }
 
-  #schedule(): void {
+  #scheduleProcesses(): void {
     for (let queueIndex = 0; this.#freeCpus > 0 && queueIndex < this.#runQueue.length; ) {
-      const process = this.#runQueue[queueIndex] as Process
+      const process = this.#runQueue[queueIndex] as SimulatedProcess
       if (process.isStopped) {
         queueIndex++
         continue
@@ -99,13 +99,13 @@ export class Machine {
       process.state = 'runs'
       process.runQueueMs += this.#clock.now - process.queuedAt
       process.sliceUsedMs = 0
-      this.#clock.after(contextSwitchMs + process.wakeDelayMs, process.resume)
+      this.#clock.schedule(contextSwitchMs + process.wakeDelayMs, process.resume)
       process.wakeDelayMs = 0
     }
   }
 
   /** Called when a process gets a CPU, finishes a stretch of CPU time, or stops blocking. */
-  resume(process: Process): void {
+  resume(process: SimulatedProcess): void {
     if (!process.hasCpu) {
       if (process.state === 'stands') this.#enqueue(process)
       return
@@ -122,7 +122,7 @@ export class Machine {
     }
     if (process.remainingCpuMs === 0) {
       if (process.blockForMs > 0) {
-        this.#block(process)
+        this.#blockProcess(process)
         return
       }
       const cpuMs = process.runStep()
@@ -138,18 +138,18 @@ export class Machine {
     process.remainingCpuMs -= sliceMs
     this.usedCpuMs += sliceMs
     process.sliceUsedMs = this.#runQueue.length === 0 ? 0 : process.sliceUsedMs + sliceMs
-    this.#clock.after(sliceMs, process.resume)
+    this.#clock.schedule(sliceMs, process.resume)
   }
 
   /** Takes the CPU away from a process and gives it to the next. */
-  #releaseCpu(process: Process): void {
+  #releaseCpu(process: SimulatedProcess): void {
     process.hasCpu = false
     this.#freeCpus++
-    this.#schedule()
+    this.#scheduleProcesses()
   }
 
-  #block(process: Process): void {
-    this.#clock.after(process.blockForMs, process.resume)
+  #blockProcess(process: SimulatedProcess): void {
+    this.#clock.schedule(process.blockForMs, process.resume)
     process.blockForMs = 0
     process.state = 'stands'
     this.#releaseCpu(process)

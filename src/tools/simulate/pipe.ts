@@ -3,15 +3,15 @@
 import { negatedErrno } from '../../system/errno.js'
 
 /** The result when there is nothing to read, or no room to write. */
-export const wouldBlock = negatedErrno('EAGAIN')
+export const wouldBlockResult = negatedErrno('EAGAIN')
 
 /** A value of `maxReadBytes` that makes each read return one line. */
 export const oneLinePerRead = 0
 
-export class Pipe {
-  text = ''
+export class SimulatedPipe {
+  bufferedText = ''
   /** The capacity in bytes. */
-  size = 65_536
+  capacityBytes = 65_536
   /** The maximum number of bytes that one read returns, or `oneLinePerRead`. */
   maxReadBytes = Number.POSITIVE_INFINITY
 
@@ -22,27 +22,31 @@ export class Pipe {
 
   /** Writes the whole text, or nothing if it does not fit. */
   write(text: string): number {
-    if (this.text.length + text.length > this.size) return wouldBlock
-    this.text += text
+    if (this.bufferedText.length + text.length > this.capacityBytes) return wouldBlockResult
+    this.bufferedText += text
     return text.length
   }
 
   read(buffer: Buffer): number {
-    const { text } = this
+    const { bufferedText } = this
     const maxBytes =
-      this.maxReadBytes === oneLinePerRead ? text.indexOf('\n') + 1 : this.maxReadBytes
-    const length = Math.min(text.length, maxBytes, buffer.length)
-    if (length === 0) return this.isClosed ? 0 : wouldBlock
-    buffer.write(text, 0, length, 'latin1')
-    this.text = text.slice(length)
-    this.isMidLine = text[length - 1] !== '\n'
+      this.maxReadBytes === oneLinePerRead ? bufferedText.indexOf('\n') + 1 : this.maxReadBytes
+    const length = Math.min(bufferedText.length, maxBytes, buffer.length)
+    if (length === 0) return this.isClosed ? 0 : wouldBlockResult
+    buffer.write(bufferedText, 0, length, 'latin1')
+    this.bufferedText = bufferedText.slice(length)
+    this.isMidLine = bufferedText[length - 1] !== '\n'
     return length
   }
 
   /** The number of complete lines in the pipe. */
-  get lines(): number {
+  get lineCount(): number {
     let count = 0
-    for (let end = this.text.indexOf('\n'); end !== -1; end = this.text.indexOf('\n', end + 1)) {
+    for (
+      let end = this.bufferedText.indexOf('\n');
+      end !== -1;
+      end = this.bufferedText.indexOf('\n', end + 1)
+    ) {
       count++
     }
     return count

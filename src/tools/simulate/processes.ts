@@ -4,9 +4,9 @@
  */
 
 import { tickMs } from './clock.js'
-import type { Kid } from './kid.js'
-import { asleep, type Machine, Process } from './machine.js'
-import type { Parent } from './parent.js'
+import type { SimulatedKid } from './kid.js'
+import { nothingToRun, type SimulatedMachine, SimulatedProcess } from './machine.js'
+import type { SimulatedParent } from './parent.js'
 
 /**
  * The CPU cost in milliseconds of an event loop turn, of reading or writing a line, and of
@@ -14,13 +14,13 @@ import type { Parent } from './parent.js'
  */
 const cpuCostsMs = { turn: 10 * tickMs, line: 4 * tickMs, accept: 50 * tickMs }
 
-export class ParentProcess extends Process {
+export class ParentProcess extends SimulatedProcess {
   /** Kids that have exited and are not reaped yet. */
-  readonly dead = new Set<number>()
+  readonly unreapedKids = new Set<number>()
   /** The parent's once-per-second tick is due. */
   isTickDue = false
   override readonly hasPriority = true
-  readonly #parent: Parent
+  readonly #parent: SimulatedParent
   #hasPolled = false
   /**
    * The maximum number of bytes per read from a pipe. A low value simulates a read that races with
@@ -28,14 +28,14 @@ export class ParentProcess extends Process {
    */
   maxReadBytes = () => Number.POSITIVE_INFINITY
 
-  constructor(machine: Machine, parent: Parent) {
+  constructor(machine: SimulatedMachine, parent: SimulatedParent) {
     super(machine)
     this.#parent = parent
   }
 
   /** Runs the poll phase or the check phase, alternately, so that time passes between them. */
   runStep(): number {
-    const { simulatedWorld, state } = this.#parent
+    const { simulatedIo, state } = this.#parent
     if (this.#hasPolled) {
       this.#hasPolled = false
       const { orders } = state.counters
@@ -45,24 +45,24 @@ export class ParentProcess extends Process {
     const isDue = this.isTickDue
     this.isTickDue = false
     if (isDue) this.#parent.tick()
-    const hasInput = simulatedWorld.readableKids.size > 0
-    const lines = simulatedWorld.poll(this.maxReadBytes())
-    const hasDead = this.dead.size > 0
-    for (const kid of this.dead) simulatedWorld.reap(kid)
-    this.dead.clear()
-    this.#hasPolled = simulatedWorld.immediates.length > 0
-    if (!this.#hasPolled && !isDue && !hasInput && !hasDead) return asleep
+    const hasInput = simulatedIo.readableKids.size > 0
+    const lines = simulatedIo.poll(this.maxReadBytes())
+    const hasDead = this.unreapedKids.size > 0
+    for (const kid of this.unreapedKids) simulatedIo.reap(kid)
+    this.unreapedKids.clear()
+    this.#hasPolled = simulatedIo.immediates.length > 0
+    if (!this.#hasPolled && !isDue && !hasInput && !hasDead) return nothingToRun
     return cpuCostsMs.turn + cpuCostsMs.line * lines
   }
 }
 
 /** Models the Node.js event loop of a kid: timers, then I/O, then the check phase. */
-export class KidProcess extends Process {
+export class KidProcess extends SimulatedProcess {
   /** Pending I/O events from clients. Each returns its CPU time. */
-  readonly events: (() => number)[] = []
+  readonly pendingIoEvents: (() => number)[] = []
   /** Continuations of the current call, which run after its CPU time has passed. */
-  readonly calls: (() => number)[] = []
-  readonly #kid: Kid
+  readonly pendingContinuations: (() => number)[] = []
+  readonly #kid: SimulatedKid
   /** How many timers and events are left in this turn. */
   #timersLeftInTurn = 0
   #eventsLeftInTurn = 0
@@ -74,7 +74,7 @@ export class KidProcess extends Process {
   /** The value of `cpuWaitMs` at the last call of `takeStarvedMs`. */
   #lastCpuWaitMs = 0
 
-  constructor(machine: Machine, kid: Kid) {
+  constructor(machine: SimulatedMachine, kid: SimulatedKid) {
     super(machine)
     this.#kid = kid
   }
@@ -93,19 +93,19 @@ export class KidProcess extends Process {
 
   runStep(): number {
     const kid = this.#kid
-    const call = this.calls.shift()
+    const call = this.pendingContinuations.shift()
     if (call !== undefined) return call()
-    const { world } = kid
+    const { io } = kid
     if (kid.isDone) kid.exit()
-    if (!kid.isAlive || world.isBlockedOnWrite) return asleep
+    if (!kid.isAlive || io.isBlockedOnWrite) return nothingToRun
     if (this.#timersLeftInTurn > 0) {
       this.#timersLeftInTurn--
-      world.due.shift()?.callback?.()
+      io.expiredTimers.shift()?.callback?.()
       return tickMs
     }
     if (this.#eventsLeftInTurn > 0) {
       this.#eventsLeftInTurn--
-      return (this.events.shift() as () => number)()
+      return (this.pendingIoEvents.shift() as () => number)()
     }
     if (this.#hasCommands) {
       this.#hasCommands = false
@@ -113,9 +113,9 @@ export class KidProcess extends Process {
     }
     if (this.#isInTurn) {
       this.#isInTurn = false
-      if (world.immediates.length > 0) {
-        const callbacks = world.immediates
-        world.immediates = []
+      if (io.immediates.length > 0) {
+        const callbacks = io.immediates
+        io.immediates = []
         for (const callback of callbacks) callback()
         return tickMs
       }
@@ -124,12 +124,12 @@ export class KidProcess extends Process {
   }
 
   #readCommands(): number {
-    const { world, connections } = this.#kid
-    const lines = world.orders.lines
+    const { io, connections } = this.#kid
+    const lines = io.commandPipe.lineCount
     const before = connections.size
-    world.onCommandsReadable?.()
-    const { blockedMs } = world
-    world.blockedMs = 0
+    io.onCommandsReadable?.()
+    const { blockedMs } = io
+    io.blockedMs = 0
     return (
       blockedMs +
       cpuCostsMs.line * lines +
@@ -138,16 +138,16 @@ export class KidProcess extends Process {
   }
 
   #beginTurn(): number {
-    const { world } = this.#kid
+    const { io } = this.#kid
     this.previousTurnAt = this.turnStartedAt
-    this.turnStartedAt = world.now()
-    this.#timersLeftInTurn = world.due.length
-    this.#eventsLeftInTurn = this.events.length
-    this.#hasCommands = world.hasPendingCommands
+    this.turnStartedAt = io.now()
+    this.#timersLeftInTurn = io.expiredTimers.length
+    this.#eventsLeftInTurn = this.pendingIoEvents.length
+    this.#hasCommands = io.hasPendingCommands
     const isIdle =
-      this.#timersLeftInTurn + this.#eventsLeftInTurn + world.immediates.length === 0 &&
+      this.#timersLeftInTurn + this.#eventsLeftInTurn + io.immediates.length === 0 &&
       !this.#hasCommands
-    if (isIdle) return asleep
+    if (isIdle) return nothingToRun
     this.#isInTurn = true
     return cpuCostsMs.turn
   }

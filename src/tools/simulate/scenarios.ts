@@ -8,7 +8,7 @@ import { UsageError } from '../../common/errors.js'
 import { findClosestWord } from '../../options/did-you-mean.js'
 import { parseDuration } from '../../options/durations.js'
 import { flagName } from '../../options/option-text.js'
-import { poolSize } from '../../options/parse.js'
+import { computePoolLimits } from '../../options/parse.js'
 import type { Options } from '../../options/registry.js'
 import { buildCoreSettings } from '../../parent/loop/settings.js'
 import {
@@ -18,9 +18,9 @@ import {
   simulatedOptions,
 } from './flags.js'
 import { type BalanceAlgorithm, balanceAlgorithms } from './sizing/balancer.js'
-import { type Load, parseRate, poissonLoad, readRecordedLoad } from './sizing/load.js'
+import { parseRate, poissonLoad, readRecordedLoad, type SimulatedLoad } from './sizing/load.js'
 import type { Scenario } from './sizing/run-scenario.js'
-import { parseServiceModel, parseTime, withBlocking } from './sizing/service-time.js'
+import { parseServiceModel, parseTime, withBlockingRequests } from './sizing/service-time.js'
 
 type FlagValues = SimulateRequest['flagValues']
 
@@ -80,15 +80,15 @@ export async function buildScenario(
   readConfiguration: ReadConfiguration,
 ): Promise<Scenario> {
   const cores = parseIntegerFlag(flagValues, 'cores', availableParallelism(), 1_024)
-  const hosts = parseHostCount(flagValues)
+  const hostCount = parseHostCount(flagValues)
   const load = parseLoad(flagValues)
-  const kidStarts = parseTime(flagValues.kidStarts ?? simulateDefaults.kidStarts)
-  if (kidStarts === undefined) {
+  const kidStartupCpuMs = parseTime(flagValues.kidStarts ?? simulateDefaults.kidStarts)
+  if (kidStartupCpuMs === undefined) {
     throw new UsageError(
       `--kid-starts must be a time like 60ms, not ${JSON.stringify(flagValues.kidStarts)}`,
     )
   }
-  const timeout =
+  const clientTimeoutMs =
     flagValues.timeout === undefined ? undefined : parseDuration(flagValues.timeout, '--timeout')
   const options = await resolveOptions(flagValues, cwd, readConfiguration)
   const { serves, backlog, fixed, given } = options
@@ -98,18 +98,22 @@ export async function buildScenario(
     )
   }
   const sizes = Object.fromEntries(given.map((name) => [name, options[name as keyof Options]]))
-  const pool = fixed ? options : { ...options, ...poolSize(sizes, cores) }
+  const pool = fixed ? options : { ...options, ...computePoolLimits(sizes, cores) }
   const isHttp = serves.kind === 'app' || (serves.kind === 'handler' && serves.protocol === 'http')
-  const settings = { ...buildCoreSettings(pool, []), depthKnown: [true], pressure: isHttp }
+  const settings = {
+    ...buildCoreSettings(pool, []),
+    isBacklogLengthKnown: [true],
+    sendsPressureNotices: isHttp,
+  }
   return {
     settings,
     load,
     cores,
     backlog,
-    kidStarts,
-    hosts,
-    balance: parseBalanceAlgorithm(flagValues),
-    timeout,
+    kidStartupCpuMs,
+    hostCount,
+    balanceAlgorithm: parseBalanceAlgorithm(flagValues),
+    clientTimeoutMs,
   }
 }
 
@@ -125,7 +129,7 @@ function parseBalanceAlgorithm({ balance = 'round-robin' }: FlagValues): Balance
   )
 }
 
-function parseLoad(flagValues: FlagValues): Load {
+function parseLoad(flagValues: FlagValues): SimulatedLoad {
   const { from, rate, service, block } = flagValues
   if (from !== undefined) {
     const otherLoadFlag = [...loadNames, 'clients'].find((name) => flagValues[name] !== undefined)
@@ -142,7 +146,7 @@ function parseLoad(flagValues: FlagValues): Load {
   const work =
     block === undefined
       ? parseServiceModel(service)
-      : withBlocking(parseServiceModel(service), block)
+      : withBlockingRequests(parseServiceModel(service), block)
   const clients = parseIntegerFlag(
     flagValues,
     'clients',
@@ -173,7 +177,7 @@ async function resolveOptions(
     config,
     only,
     envFiles: [],
-    texts: new Map([...handlerEntries, ...explicitFlags]),
+    optionTexts: new Map([...handlerEntries, ...explicitFlags]),
   } as const
   return (await readConfiguration(serverFlags, {}, cwd)).options
 }

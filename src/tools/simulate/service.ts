@@ -15,9 +15,9 @@ import {
   Work,
 } from '../../kid/runtime/contract.js'
 import type { Kid as Handle } from '../../kid/runtime/handler/handler.js'
-import type { Client, Request } from './client.js'
+import type { SimulatedClient, SimulatedRequest } from './client.js'
 import { tickMs } from './clock.js'
-import type { Kid } from './kid.js'
+import type { SimulatedKid } from './kid.js'
 
 /** As in the HTTP feature, a client that has sent nothing for this long counts as idle. */
 const idleAfterMs = 1_000
@@ -29,28 +29,28 @@ const never = Number.POSITIVE_INFINITY
 export interface ServiceHost {
   readonly now: number
   readonly environment: {
-    onRequestStart(request: Request): void
-    onRequestServed(request: Request): void
+    onRequestStart(request: SimulatedRequest): void
+    onRequestServed(request: SimulatedRequest): void
     /** The minimum duration of an asynchronous wait that starts now. */
     backendDelayMs(): number
   }
   /** Delivers an event to a kid after a delay. The event returns its CPU time. */
-  scheduleEvent(kid: Kid, milliseconds: number, event: () => number): void
+  scheduleEvent(kid: SimulatedKid, milliseconds: number, event: () => number): void
   /**
    * Queues a continuation that runs before the kid's other events. `isFirst` puts it ahead of other
    * continuations too.
    */
-  queueContinuation(kid: Kid, call: () => number, isFirst: boolean): void
+  queueContinuation(kid: SimulatedKid, call: () => number, isFirst: boolean): void
   /** Blocks the kid's current call for this long, without using a CPU. */
-  blockFor(kid: Kid, milliseconds: number): void
-  connect(listener: number, requests: Request[]): void
+  blockFor(kid: SimulatedKid, milliseconds: number): void
+  connect(listener: number, requests: SimulatedRequest[]): void
   /** A detached connection has ended. */
-  onDetachedEnd(client: Client): void
+  onDetachedEnd(client: SimulatedClient): void
 }
 
-export class Service {
+export class SimulatedService {
   /** The number of requests that got a response. */
-  answered = 0
+  answeredCount = 0
   /** The number of requests that were served after they had been refused. Must stay 0. */
   servedAfterRefusal = 0
   readonly host: ServiceHost
@@ -61,12 +61,12 @@ export class Service {
     this.settings = settings
   }
 
-  serve(kid: Kid, fd: number, handle: Handle): ServedConnection {
+  serve(kid: SimulatedKid, fd: number, handle: Handle): ServedConnection {
     return new SimulatedConnection(this, kid, fd, handle)
   }
 
   /** Closes idle connections, and repeats periodically until the kid has no connections left. */
-  drain(kid: Kid): void {
+  drain(kid: SimulatedKid): void {
     this.unpark(kid)
     if (kid.connections.size === 0) return
     this.host.scheduleEvent(kid, idleAfterMs, () => {
@@ -75,41 +75,41 @@ export class Service {
     })
   }
 
-  unpark(kid: Kid, maxConnections = never): void {
+  unpark(kid: SimulatedKid, maxConnections = never): void {
     let remainingConnections = maxConnections
-    for (const { served } of kid.connections) {
+    for (const { servedConnection } of kid.connections) {
       if (remainingConnections === 0) break
-      if (!(served as SimulatedConnection).isIdle) continue
+      if (!(servedConnection as SimulatedConnection).isIdle) continue
       remainingConnections--
-      served?.destroy()
+      servedConnection?.destroy()
     }
   }
 }
 
 /** The kid's side of one simulated connection. */
 export class SimulatedConnection implements ServedConnection {
-  readonly peer: Client
+  readonly peer: SimulatedClient
   readonly client: string
   /** Imitates the property of net.Socket. */
   destroyed = false
   readonly writableLength = 0
   bytesRead = 0
   /** When the connection entered its current state, busy or idle. */
-  since: number
+  stateChangedAt: number
   closedWhileBusy = false
   endedAt = 0
-  readonly kid: Kid
-  readonly #service: Service
+  readonly kid: SimulatedKid
+  readonly #service: SimulatedService
   readonly #fd: number
   readonly #handle: Handle
   readonly #slot: Slot
   #events: ConnectionEvents | undefined
   /** The client has received at least one response. */
-  isAnswered = false
+  hasReceivedResponse = false
   /** When the next request arrives; Infinity if none is expected. */
   #nextRequestAt = never
   /** Requests that were sent or are about to be, and have no response yet. */
-  readonly #pendingRequests = new Set<Request>()
+  readonly #pendingRequests = new Set<SimulatedRequest>()
   /** The number of requests that the app is working on. */
   #activeRequests = 0
   /** The Work object of the latest request. */
@@ -117,16 +117,16 @@ export class SimulatedConnection implements ServedConnection {
   /** Close after this response, so that the client reconnects to a kid that has room. */
   #closeAfterResponse = false
 
-  constructor(service: Service, kid: Kid, fd: number, handle: Handle) {
+  constructor(service: SimulatedService, kid: SimulatedKid, fd: number, handle: Handle) {
     this.#service = service
     this.kid = kid
     this.#fd = fd
     this.#handle = handle
     this.#slot = slotOf(handle) as Slot
-    this.peer = kid.world.clients.get(fd) as Client
-    this.peer.visit = this
+    this.peer = kid.io.clients.get(fd) as SimulatedClient
+    this.peer.acceptedConnection = this
     this.client = `client ${this.peer.number}`
-    this.since = service.host.now
+    this.stateChangedAt = service.host.now
   }
 
   /** This object doubles as the socket: it has the few members that the kid runtime reads. */
@@ -138,13 +138,13 @@ export class SimulatedConnection implements ServedConnection {
   get isIdle(): boolean {
     const { now } = this.#service.host
     if (this.#activeRequests > 0 || this.#nextRequestAt <= now) return false
-    return this.isAnswered || now - this.since >= idleAfterMs
+    return this.hasReceivedResponse || now - this.stateChangedAt >= idleAfterMs
   }
 
   start(events: ConnectionEvents): void {
     this.#events = events
-    if (!this.#service.settings.pressure) {
-      this.#serve(this.peer.requests.shift())
+    if (!this.#service.settings.sendsPressureNotices) {
+      this.#serveRequest(this.peer.requests.shift())
       return
     }
     const slot = this.#slot
@@ -155,7 +155,7 @@ export class SimulatedConnection implements ServedConnection {
       responseKind: () => undefined,
     }
     slot.parking.onUnpark(this.kid.unpark)
-    slot.parking.onExcess(this.kid.makeRoom)
+    slot.parking.onExcess(this.kid.closeExcessConnections)
     // A keep-alive connection needs no slot until its client sends a request.
     slot.release()
     this.#scheduleNextRequests()
@@ -169,15 +169,17 @@ export class SimulatedConnection implements ServedConnection {
     this.destroyed = true
     this.closedWhileBusy = this.#activeRequests > 0
     this.endedAt = host.now
-    this.kid.world.clients.delete(this.#fd)
-    if (this.kid.detached.delete(this)) host.onDetachedEnd(peer)
+    this.kid.io.clients.delete(this.#fd)
+    if (this.kid.detachedConnections.delete(this)) host.onDetachedEnd(peer)
     this.#events?.closed()
-    const [next, ...others] = peer.isGone ? [] : [...this.#pendingRequests, ...peer.requests]
-    if (next !== undefined) host.connect(peer.listener, [{ ...next, after: 0 }, ...others])
+    const [next, ...others] = peer.hasDisconnected
+      ? []
+      : [...this.#pendingRequests, ...peer.requests]
+    if (next !== undefined) host.connect(peer.listener, [{ ...next, delayMs: 0 }, ...others])
   }
 
   onTick(): void {
-    if (!this.peer.isGone) return
+    if (!this.peer.hasDisconnected) return
     this.#events?.clientGone()
     this.destroy()
   }
@@ -199,23 +201,23 @@ export class SimulatedConnection implements ServedConnection {
       this.destroy()
       return
     }
-    this.since = this.#service.host.now
-    this.#nextRequestAt = this.since + nextRequest.after
+    this.stateChangedAt = this.#service.host.now
+    this.#nextRequestAt = this.stateChangedAt + nextRequest.delayMs
     this.#scheduleRequest(nextRequest)
-    while (requests[0]?.isSideBySide) this.#scheduleRequest(requests.shift() as Request)
+    while (requests[0]?.isConcurrent) this.#scheduleRequest(requests.shift() as SimulatedRequest)
   }
 
-  #scheduleRequest(request: Request): void {
+  #scheduleRequest(request: SimulatedRequest): void {
     const { host } = this.#service
     this.#pendingRequests.add(request)
-    this.peer.lastSentAt = host.now + request.after
+    this.peer.lastSentAt = host.now + request.delayMs
     const work: Work = new Work(
-      () => this.#serve(request, work),
+      () => this.#serveRequest(request, work),
       (hasSlot) => this.#refuseAsOverloaded(request, hasSlot),
     )
     // All simulated requests are GET requests.
     Object.assign(work, { isSafe: true })
-    host.scheduleEvent(this.kid, request.after, () => {
+    host.scheduleEvent(this.kid, request.delayMs, () => {
       this.bytesRead++
       if (this.destroyed) return tickMs
       this.#work = work
@@ -226,10 +228,10 @@ export class SimulatedConnection implements ServedConnection {
   }
 
   /** Responds with an overload error and closes the connection. */
-  #refuseAsOverloaded(request: Request, hasSlot: boolean): boolean {
+  #refuseAsOverloaded(request: SimulatedRequest, hasSlot: boolean): boolean {
     const service = this.#service
     this.#pendingRequests.delete(request)
-    service.answered++
+    service.answeredCount++
     if (hasSlot) this.destroy()
     else {
       // Allow a moment for the response to be flushed.
@@ -242,22 +244,23 @@ export class SimulatedConnection implements ServedConnection {
   }
 
   /** Serves a request that has got its slot. One without phases is answered synchronously. */
-  #serve(request?: Request, work?: Work): void {
+  #serveRequest(request?: SimulatedRequest, work?: Work): void {
     const { host } = this.#service
-    const { parts = [] } = request ?? {}
-    if (this.#activeRequests++ === 0) this.since = host.now
+    const { handlerPhases = [] } = request ?? {}
+    if (this.#activeRequests++ === 0) this.stateChangedAt = host.now
     if (work !== undefined) {
-      if (!this.#pendingRequests.has(request as Request)) this.#service.servedAfterRefusal++
+      if (!this.#pendingRequests.has(request as SimulatedRequest))
+        this.#service.servedAfterRefusal++
       this.#closeAfterResponse = this.#shouldCloseAfterResponse()
     }
-    if (parts.length === 0) {
-      if (this.#service.settings.isSequential) this.kid.world.blockedMs += blockingCallMs
+    if (handlerPhases.length === 0) {
+      if (this.#service.settings.isSequential) this.kid.io.blockedMs += blockingCallMs
       this.#respond(request, work)
       return
     }
     const beginRequest = () => {
-      host.environment.onRequestStart(request as Request)
-      return this.#runPhase(request as Request, work, 0)
+      host.environment.onRequestStart(request as SimulatedRequest)
+      return this.#runPhase(request as SimulatedRequest, work, 0)
     }
     host.queueContinuation(this.kid, beginRequest, false)
   }
@@ -266,14 +269,16 @@ export class SimulatedConnection implements ServedConnection {
   #shouldCloseAfterResponse(): boolean {
     const { now } = this.#service.host
     const { connections, keepAlivePolicy } = this.kid
-    const hasWaited = this.isAnswered && this.#slot.measureWaitMs(now) > 0
+    const hasWaited = this.hasReceivedResponse && this.#slot.measureWaitMs(now) > 0
     const countIdle = () =>
-      [...connections].filter(({ served }) => (served as SimulatedConnection).isIdle).length
+      [...connections].filter(
+        ({ servedConnection }) => (servedConnection as SimulatedConnection).isIdle,
+      ).length
     return shouldCloseAfterResponse(keepAlivePolicy, {
       now,
       hasWaited,
-      idle: countIdle,
-      kids: this.#slot.parking.maxKids,
+      countIdleConnections: countIdle,
+      maxKids: this.#slot.parking.maxKids,
     })
   }
 
@@ -281,9 +286,9 @@ export class SimulatedConnection implements ServedConnection {
    * Runs the handler from phase number `at`. Returns the CPU time until the kid can do anything
    * else.
    */
-  #runPhase(request: Request, work: Work | undefined, at: number): number {
+  #runPhase(request: SimulatedRequest, work: Work | undefined, at: number): number {
     const { host, settings } = this.#service
-    const phase = request.parts[at]
+    const phase = request.handlerPhases[at]
     const isBlocking = settings.isSequential || phase?.kind !== 'wait'
     if (phase === undefined) {
       this.#respond(request, work)
@@ -301,33 +306,34 @@ export class SimulatedConnection implements ServedConnection {
     return tickMs
   }
 
-  #respond(request?: Request, work?: Work): void {
+  #respond(request?: SimulatedRequest, work?: Work): void {
     this.#activeRequests--
     if (this.destroyed) return
     const service = this.#service
     const { settings, host } = service
     const { requests } = this.peer
-    service.answered++
+    service.answeredCount++
     if (request !== undefined) host.environment.onRequestServed(request)
-    if (request?.detachedFor !== undefined && this.#pendingRequests.size <= 1) this.#detach(request)
-    else if (settings.pressure) {
+    if (request?.detachedForMs !== undefined && this.#pendingRequests.size <= 1)
+      this.#detach(request)
+    else if (settings.sendsPressureNotices) {
       // Decide before releasing the slot, because the next request has not waited yet.
       const isLast = !canPark(this.#slot) || this.#closeAfterResponse
       this.#slot.release(work)
-      this.isAnswered = true
+      this.hasReceivedResponse = true
       if (request !== undefined) this.#pendingRequests.delete(request)
       if (this.#pendingRequests.size > 0) return
       if (isLast || this.kid.isLeaving) this.destroy()
       else this.#scheduleNextRequests()
     } else if (requests.length === 0) this.destroy()
-    else this.#serve(requests.shift())
+    else this.#serveRequest(requests.shift())
   }
 
-  #detach(request: Request): void {
+  #detach(request: SimulatedRequest): void {
     this.#pendingRequests.clear()
-    this.kid.detached.add(this)
+    this.kid.detachedConnections.add(this)
     this.#handle.detach(this.socket, { status: () => this.client, terminate: () => this.destroy() })
-    const remainingMs = this.kid.isLeaving ? 0 : (request.detachedFor ?? 0)
+    const remainingMs = this.kid.isLeaving ? 0 : (request.detachedForMs ?? 0)
     this.#service.host.scheduleEvent(this.kid, remainingMs, () => {
       this.destroy()
       return tickMs

@@ -20,7 +20,7 @@ async function setUp(t: Test) {
     const parts: string[] = []
     const write = (text: string) => void parts.push(text)
     return runCtlCommand(name, {
-      control: mock.control,
+      controlClient: mock.controlClient,
       args,
       json: false,
       write,
@@ -84,7 +84,7 @@ test('ctl: a mistake or an old server is reported before anything is changed', a
 })
 
 test('ctl: only operations that take long may outlast the timeout', async (t) => {
-  const { run, control } = await setUp(t)
+  const { run, controlClient: control } = await setUp(t)
   const longRunning: string[] = []
   control.post = async (path, isLongRunning) => {
     if (isLongRunning) longRunning.push(path)
@@ -190,7 +190,7 @@ test('ctl open: prints a URL that a browser can reach', async (t) => {
 })
 
 test('ControlClient: explains each way in which a request can fail', async (t) => {
-  const { control, path, replies, posts, close } = await setUp(t)
+  const { controlClient: control, path, replies, posts, close } = await setUp(t)
   const failureOf = (reply: (response: ServerResponse) => unknown) => {
     replies['/a'] = reply
     return control.get('/a?b').catch(describeFailure)

@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import type { Command } from 'commander'
 import { type Test, test } from 'tap'
 import { adminSubcommand } from '../../../src/cli/ctl/flags.js'
-import type { MemberReport } from '../../../src/features/admin/list-report.js'
+import type { ListMemberReport } from '../../../src/features/admin/list-report.js'
 import { findProject } from '../../../src/features/admin/project.js'
 import type { ServerReport } from '../../../src/features/admin/report/report.js'
 import { serverReport } from '../../features/admin/fixed-reports.js'
@@ -30,7 +30,7 @@ function setUp(t: Test) {
     const replies = { '/status': status, '/configuration': { files: [] } }
     return startMockControl(t, replies, join(directory, `${pid}.sock`))
   }
-  const addList = (servers: Partial<MemberReport>[], pid = listPid, folder = directory) => {
+  const addList = (servers: Partial<ListMemberReport>[], pid = listPid, folder = directory) => {
     const members = servers.map((member) => ({ state: 'up', restarts: 0, ...member }))
     const replies = {
       '/status': { pid, file: join(folder, 'list.json'), servers: members },

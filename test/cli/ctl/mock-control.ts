@@ -38,10 +38,12 @@ export async function startMockControl(
   const close = () => server.close().closeAllConnections()
   t.teardown(close)
   await once(server, 'listening')
-  return { control: new ControlClient(path), path, replies, posts, gets, close }
+  return { controlClient: new ControlClient(path), path, replies, posts, gets, close }
 }
 
-/** Makes commands search only an empty directory, and returns it. It is also the working directory. */
+/**
+ * Makes commands search only an empty directory, and returns it. It is also the working directory.
+ */
 export function isolateDiscovery(t: Test, variables: NodeJS.ProcessEnv = {}): string {
   const root = shortTempDirectory(t)
   const directory = join(root, 'preforkd')

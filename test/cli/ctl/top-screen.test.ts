@@ -6,12 +6,12 @@ import { renderScreen } from '../../../src/cli/ctl/top-screen.js'
 import { renderLine, wrapParagraph } from '../../../src/cli/ctl/top-style.js'
 import { handleKey, initialView, sortKids, type ViewState } from '../../../src/cli/ctl/top-view.js'
 import type { KidReport, ServerReport } from '../../../src/features/admin/report/report.js'
-import type { Sample } from '../../../src/features/admin/report/samples.js'
+import type { StatusSample } from '../../../src/features/admin/report/samples.js'
 import { canaryReport, kidReport, now, serverReport } from '../../features/admin/fixed-reports.js'
 
 /** The header, with each styled span written as `<style:text>`. */
 function header(changes: object, samples: object[] = [], columns = 200): string {
-  return headerLines(serverReport(changes), samples as Sample[], columns, initialView)
+  return headerLines(serverReport(changes), samples as StatusSample[], columns, initialView)
     .map((spans) =>
       spans
         .map((span) =>
@@ -27,7 +27,7 @@ function screen(changes: Partial<ServerReport>, view: Partial<ViewState> = {}, s
   return renderScreen(
     data,
     { ...initialView, ...view },
-    { columns: 120, rows: 24, colour: false, ...size },
+    { columns: 120, rows: 24, hasColors: false, ...size },
   )
 }
 
@@ -90,7 +90,7 @@ test('top header: a sparkline has 10 to 120 seconds, depending on the width', as
 test('top style: text wraps at the exact width, and a line is cut without stray codes', async (t) => {
   const linesAt = (columns: number) =>
     wrapParagraph('a b c dd', 'dim', columns).map((spans) =>
-      renderLine(spans, { columns, rows: 1, colour: false }),
+      renderLine(spans, { columns, rows: 1, hasColors: false }),
     )
   t.strictSame(
     [linesAt(5), linesAt(4)],
@@ -100,7 +100,7 @@ test('top style: text wraps at the exact width, and a line is cut without stray 
     ],
   )
   const spans = ['ab', { text: 'cd', style: 'bold' }, { text: 'ef', style: 'dim' }] as const
-  t.equal(renderLine(spans, { columns: 3, rows: 1, colour: true }), 'ab\x1b[1mc\x1b[0m')
+  t.equal(renderLine(spans, { columns: 3, rows: 1, hasColors: true }), 'ab\x1b[1mc\x1b[0m')
 })
 
 test('top screen: the table has the columns that have data and fit', async (t) => {
@@ -119,8 +119,8 @@ test('top screen: the table has the columns that have data and fit', async (t) =
 
 test('top screen: fills the terminal, with symbols only if the kids do not fit', async (t) => {
   const kids = (length: number) => Array.from({ length }, (_, i) => kidReport(i + 1))
-  const bodyOf = (count: number, chosen?: number) =>
-    screen({ kids: kids(count) }, { chosen }, { rows: 12 })
+  const bodyOf = (count: number, selectedKid?: number) =>
+    screen({ kids: kids(count) }, { selectedKid }, { rows: 12 })
       .slice(7, -1)
       .map((line) => line.slice(0, 4))
   t.strictSame(bodyOf(1), [' kid', '   1', '', ''])
@@ -129,8 +129,8 @@ test('top screen: fills the terminal, with symbols only if the kids do not fit',
   t.strictSame(bodyOf(4, 4), ['....', ' kid', '   3', '>  4'])
   const coloured = screen(
     { kids: [kidReport(1), kidReport(2, { state: 'busy' })] },
-    { chosen: 1 },
-    { colour: true },
+    { selectedKid: 1 },
+    { hasColors: true },
   )
   t.ok(coloured[8]?.startsWith('\x1b[7m   1'), 'the selected row is inverted')
   t.match(coloured[9], ' \x1b[38;5;32mbusy\x1b[0m ')
@@ -155,7 +155,7 @@ test('top screen: shows a few recent requests and the newest events', async (t) 
     renderScreen({ report, samples: [], events: events.slice(-count) }, initialView, {
       columns: 120,
       rows,
-      colour: true,
+      hasColors: true,
     })
   const counts = (lines: string[]) =>
     [/500 old/, /500 recent/, /2m[-\d :]+ ready/, /166m[-\d :]+ lost/].map(
@@ -178,11 +178,11 @@ test('top screen: the footer and the help follow the view', async (t) => {
 
 test('top keys: the selection stays in the table, and ties sort by number', async (t) => {
   const kids = [kidReport(3), kidReport(2, { oldest: now }), kidReport(1)]
-  const after = (key: string, chosen?: number) =>
-    handleKey({ ...initialView, chosen }, key, kids).view
+  const after = (key: string, selectedKid?: number) =>
+    handleKey({ ...initialView, selectedKid }, key, kids).view
   const moves = [after('up'), after('down'), after('up', 3), after('up', 1), after('down', 1)]
   t.strictSame(
-    moves.map(({ chosen }) => chosen),
+    moves.map(({ selectedKid }) => selectedKid),
     [1, 3, 3, 2, 1],
   )
   t.match(after('c', 9).message, /select a kid first/)

@@ -3,7 +3,7 @@
 import t from 'tap'
 import { SlotV2Adapter } from '../../../src/compat/kid/older-app.js'
 import { resolveSlot } from '../../../src/compat/kid/older-kid.js'
-import { type SlotV2, slotV2OfKid } from '../../../src/compat/kid/slot-v2.js'
+import { type SlotV2, slotV2Key } from '../../../src/compat/kid/slot-v2.js'
 import { adaptSocketOwner } from '../../../src/compat/kid/socket-owner.js'
 import { SocketConnection } from '../../../src/features/handlers/sockets/socket-connection.js'
 import { closeReason } from '../../../src/kid/runtime/close-reason.js'
@@ -15,7 +15,7 @@ import { repeat, TestKid } from '../../kid/runtime/loop/test-kid.js'
 const request = { isKeepAliveDisabled: false, waitedMs: 0, exceedsProxyLimit: false }
 
 function underKidWith(slot: Partial<SlotV2> | undefined, signal = new AbortController().signal) {
-  return resolveSlot({ signal, [slotV2OfKid]: slot } as never)
+  return resolveSlot({ signal, [slotV2Key]: slot } as never)
 }
 
 /** Passes a slot through both adapters. */
@@ -100,7 +100,7 @@ t.test("older app: abandoned work gets 0.5 s, unless the app's copy times it", a
   ] as const) {
     const kid = new TestKid()
     const { handle, slot, events } = kid.accept()
-    Reflect.get(handle, slotV2OfKid)[member] = () => true
+    Reflect.get(handle, slotV2Key)[member] = () => true
     t.equal(slot.activity?.isSequential, member === 'isAtWork')
     events.closed()
     t.strictSame([kid.takeAfter(heldMs - 1, 'done'), kid.takeAfter(1)], ['', 'done 1 1'], member)

@@ -9,7 +9,7 @@ import { exceptionReason } from './exceptions.js'
 import { type Results, type Suite, suites } from './suites.js'
 
 /** The preload script for each way of serving a suite. */
-const preloads = { http: 'preload.js', program: 'program-preload.js' } as const
+const preloads = { http: 'preload.js', program: 'app-preload.js' } as const
 
 export function environmentFor({ by }: Pick<Suite, 'by'>): Readonly<Record<string, string>> {
   return { NODE_OPTIONS: `--import=${new URL(preloads[by], import.meta.url).href}` }

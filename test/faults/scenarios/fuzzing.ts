@@ -29,15 +29,15 @@ const stateSetups: readonly ((scene: Scenario) => unknown)[] = [
   () => {},
   (scene) => scene.receiveLine(1, 'leaving tired'),
   (scene) => scene.receiveLine(1, 'nonsense'),
-  (scene) => scene.receiveLine(1, `detach ${scene.kid(1).holds[0]?.seq} 1`),
-  (scene) => scene.receiveLine(1, `park ${scene.kid(1).holds[0]?.seq} 1`),
+  (scene) => scene.receiveLine(1, `detach ${scene.kid(1).activeBatches[0]?.seq} 1`),
+  (scene) => scene.receiveLine(1, `park ${scene.kid(1).activeBatches[0]?.seq} 1`),
   (scene) => scene.arriveAndTurn(2),
   (scene) => {
     scene.arriveAndTurn(2)
     scene.advance(6)
   },
   (scene) => {
-    scene.receiveLine(1, `park ${scene.kid(1).holds[0]?.seq} 1`)
+    scene.receiveLine(1, `park ${scene.kid(1).activeBatches[0]?.seq} 1`)
     scene.arriveAndTurn(2)
     scene.receiveLine(1, 'resume 1 1')
   },
@@ -101,7 +101,7 @@ function survivesRandomStream(random: Random): boolean {
 
 function randomChunk(scene: Scenario, random: Random): string {
   const kid = scene.kid(1)
-  const seq = (random() < 0.5 ? kid.order?.seq : undefined) ?? kid.holds[0]?.seq ?? 1
+  const seq = (random() < 0.5 ? kid.order?.seq : undefined) ?? kid.activeBatches[0]?.seq ?? 1
   if (random() < 0.03) return randomNoise(random)
   if (random() < 0.05) return corrupt(`${randomLine(random, seq)}\n`, random)
   // Prefer lines that are legal in the current state, or no stream would get far.

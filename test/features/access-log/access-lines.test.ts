@@ -11,7 +11,7 @@ import {
 import { parseCgiStatus } from '../../../src/features/scgi/handler.js'
 import fc from '../../fast-check.js'
 
-const timing = { at: 0, duration: 1.5 }
+const timing = { startedAt: 0, durationMs: 1.5 }
 const plainRequest: CompletedRequest = {
   address: '192.0.2.1',
   method: 'GET',
@@ -19,12 +19,12 @@ const plainRequest: CompletedRequest = {
   protocol: 'HTTP/1.1',
   referer: undefined,
   userAgent: 'a',
-  begun: 0,
+  startedAt: 0,
   status: 200,
-  bytes: 5,
+  bytesSent: 5,
   kid: 3,
-  request: 2,
-  waited: 7,
+  requestNumber: 2,
+  queuedMs: 7,
 }
 
 test('access log: any client input yields exactly one printable line', async (t) => {

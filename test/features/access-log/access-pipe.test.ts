@@ -1,7 +1,7 @@
 /** The access log pipe: the kid never blocks on it, and the parent trusts nothing that it reads. */
 
 import { type Test, test } from 'tap'
-import { AccessPipe } from '../../../src/features/access-log/kid/access-pipe.js'
+import { AccessLogPipe } from '../../../src/features/access-log/kid/access-pipe.js'
 import { openLinePipe, readLines } from '../../../src/parent/kids/line-pipe.js'
 import { openPipe, read, setNonBlocking, write } from '../../../src/system/descriptors.js'
 import { waitUntil } from '../../harness/processes.js'
@@ -25,7 +25,7 @@ test('access pipe: the parent escapes control characters and truncates long line
   t.equal(received.join(''), `good\nhalf \\x1b[2J\\x09\\xff\n${'x'.repeat(4_095)}\n`)
   t.equal(lines, 3)
   for (const length of [4_095, 4_096]) {
-    readLines((text) => t.equal(text.length, 4_096)).bytes(Buffer.from(`${'x'.repeat(length)}\n`))
+    readLines((text) => t.equal(text.length, 4_096)).onBytes(Buffer.from(`${'x'.repeat(length)}\n`))
   }
 })
 
@@ -33,7 +33,7 @@ test('access pipe: every non-printable byte is escaped, even on its own', async 
   const passedBytes: number[] = []
   for (let byte = 0; byte < 256; byte++) {
     const line = Buffer.of(byte, 0x0a)
-    readLines((text) => text === line.toString('latin1') && passedBytes.push(byte)).bytes(line)
+    readLines((text) => text === line.toString('latin1') && passedBytes.push(byte)).onBytes(line)
   }
   t.strictSame(passedBytes, [0x0a, ...Array.from({ length: 95 }, (_, index) => 0x20 + index)])
 })
@@ -43,7 +43,7 @@ function createKidPipe(t: Test) {
   const { readFd, writeFd } = openTestPipe(t)
   setNonBlocking(readFd, true)
   const lost: number[] = []
-  return { readFd, lost, pipe: new AccessPipe(writeFd, (lines) => lost.push(lines)) }
+  return { readFd, lost, pipe: new AccessLogPipe(writeFd, (lines) => lost.push(lines)) }
 }
 
 test('AccessPipe: an exiting kid waits briefly for its parent, and reports what it could not write', async (t) => {

@@ -30,7 +30,7 @@ test('X-Forwarded-For: the client is the last address that is not a trusted prox
   ] as const) {
     t.equal(
       forwardedHeaders.clientAddress(
-        { address: peer, listener: 'unix:/run/s' },
+        { address: peer, listenerAddress: 'unix:/run/s' },
         { 'x-forwarded-for': header },
       ),
       client,
@@ -40,7 +40,7 @@ test('X-Forwarded-For: the client is the last address that is not a trusted prox
 })
 
 test('forwarded headers: a TCP peer that has lost its address by a reset is not trusted', async (t) => {
-  const peer = { address: '', listener: '127.0.0.1:80' }
+  const peer = { address: '', listenerAddress: '127.0.0.1:80' }
   const headers = { 'x-forwarded-for': '192.0.2.7', 'x-request-start': `${Date.now()}` }
   t.equal(forwardedHeaders.clientAddress(peer, headers), '')
   t.equal(forwardedHeaders.queueTimeMs(peer, headers), undefined)
@@ -51,7 +51,7 @@ test('X-Request-Start: may be in seconds, milliseconds or microseconds', async (
   const inUnit = (factor: number) => receivedAt * factor
   const queueTimeMs = (peer: string, header: string) =>
     forwardedHeaders.queueTimeMs(
-      { address: peer, listener: '[::]:80' },
+      { address: peer, listenerAddress: '[::]:80' },
       { 'x-request-start': header },
     )
   for (const header of [`t=${inUnit(0.001)}`, `${inUnit(1)}`, `t=${inUnit(1_000)}`]) {

@@ -40,7 +40,7 @@ function setUp(t: Test) {
   }
   const warnings: string[] = []
   const log = { warn: (_: object, text: string) => warnings.push(text) }
-  const kid = { isUp: true, inheritance: { settings }, handle: { log } }
+  const kid = { isUp: true, startupInfo: { settings }, handle: { log } }
   const feature = attach(kid as never)
   t.teardown(() => void requestObservers.pop())
   const observeServer = serverHooks.pop()
@@ -55,7 +55,14 @@ function setUp(t: Test) {
 
 function reportScgiRequest(fields: object, remoteAddress?: string): void {
   const socket = { remoteAddress, bytesWritten: 9 }
-  const defaults = { kid: handle, socket, begun: 0, method: 'GET', protocol: 'SCGI', headers: {} }
+  const defaults = {
+    kid: handle,
+    socket,
+    startedAt: 0,
+    method: 'GET',
+    protocol: 'SCGI',
+    headers: {},
+  }
   const request = { ...defaults, ...fields } as never
   reportResponseEnd(request, reportRequest(request))
 }
@@ -96,12 +103,12 @@ t.test('access log: each request of a connection has its own number, size and ti
     req.url = '/a'
     clock.advance(20)
     record?.end(499, clock.now)
-    t.equal(record?.ended, clock.now)
+    t.equal(record?.endedAt, clock.now)
   }
   serve({ referer: 'r', 'user-agent': 'u' }, 100)
   serve({ 'x-forwarded-for': '192.0.2.7', 'x-request-start': `t=${now - 30}` }, 130)
   serve({}, undefined, false)
-  await feature.finish?.(0)
+  await feature.flushBeforeExit?.(0)
   const common = { url: '/mount/a', protocol: 'HTTP/1.1', duration: 20, kid: 3 }
   const first = { time: new Date(now).toISOString(), referer: 'r', userAgent: 'u' }
   t.has(readLines(), [
@@ -116,7 +123,7 @@ t.test('X-Request-Start: a wait is never negative, and at most an hour', async (
   const forwarded = new ForwardedHeaders(['10.0.0.1'])
   const waits = [-5, 3_600_000, 3_600_001].map((agoMs) =>
     forwarded.queueTimeMs(
-      { address: '10.0.0.1', listener: '[::]:80' },
+      { address: '10.0.0.1', listenerAddress: '[::]:80' },
       { 'x-request-start': `${now - agoMs}` },
     ),
   )
@@ -125,8 +132,8 @@ t.test('X-Request-Start: a wait is never negative, and at most an hour', async (
 
 t.test('access log: a field is cut after 2,048 characters, and the date keeps up', async (t) => {
   const request = { address: '', method: 'GET', protocol: 'HTTP', status: 200, bytes: 0 }
-  const format = (url: string, at = now) =>
-    formatAccessLine({ ...request, url } as never, { at, duration: 0 }, 'combined')
+  const format = (url: string, startedAt = now) =>
+    formatAccessLine({ ...request, url } as never, { startedAt, durationMs: 0 }, 'combined')
   t.match(format('x'.repeat(2_048)), /^- - - \[.*\] "GET x{2048} HTTP"/)
   t.match(format('x'.repeat(2_049)), /"GET x{2048}\.\.\. HTTP"/)
   const seconds = [0, 999, 1_000, 0].map((ms) => /:(\d\d) /.exec(format('/', now + ms))?.[1])
@@ -136,18 +143,21 @@ t.test('access log: a field is cut after 2,048 characters, and the date keeps up
 t.test('access log: the parent logs the requests of a dead kid, with known waits', async (t) => {
   const accessLog = join(shortTempDirectory(t), 'access.log')
   const tasks = [
-    { text: 'POST /a b', since: now, waited: 2.6 },
-    { text: 'GET /', since: now, waited: 0 },
+    { text: 'POST /a b', startedAt: now, queuedMs: 2.6 },
+    { text: 'GET /', startedAt: now, queuedMs: 0 },
   ]
   const parent = { getKidActivity: (kid: number) => (kid === 3 ? { tasks } : undefined) }
   t.equal(openAccessLog({ options: {} } as never), undefined)
   const log = openAccessLog({ options: { accessLog, accessLogFormat: 'json' }, parent } as never)
-  for (const kid of [2, 3]) log?.ended?.(kid, undefined as never)
+  for (const kid of [2, 3]) log?.onKidExit?.(kid, undefined as never)
   await log?.close?.()
   const lines = parseLines(readFileSync(accessLog, 'utf8')).map(
     ({ method, url, status, kid, waited }) => `${method}|${url}|${status}|${kid}|${waited}`,
   )
-  t.strictSame([lines, log?.losses.dropped], [['POST|/a b|502|3|3', 'GET|/|502|3|undefined'], 0])
+  t.strictSame(
+    [lines, log?.lostLines.droppedLines],
+    [['POST|/a b|502|3|3', 'GET|/|502|3|undefined'], 0],
+  )
 })
 
 t.test('access log: a kid reports lost lines, and a server that speaks no HTTP', async (t) => {

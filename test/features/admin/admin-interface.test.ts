@@ -7,7 +7,7 @@ import { text } from 'node:stream/consumers'
 import { type Test, test } from 'tap'
 import { ControlClient } from '../../../src/cli/ctl/client.js'
 import { openDefaultSockets } from '../../../src/features/admin/control-socket.js'
-import { type AdminInterface, adminInterface } from '../../../src/features/admin/in-parent.js'
+import { type AdminInterface, createAdminInterface } from '../../../src/features/admin/in-parent.js'
 import type { ServerReport } from '../../../src/features/admin/report/report.js'
 import type { Options } from '../../../src/options/registry.js'
 import { shortTempDirectory } from '../../harness/addresses.js'
@@ -22,7 +22,7 @@ const unixAddress = (path: string) => ({ kind: 'unix', name: 'a', path }) as con
 function create(t: Test, options: Partial<Options>) {
   const server = Object.assign(new ScriptedServer({ ...allOff, ...options }), { url: '' })
   const inputs = emptyInputs()
-  const admin = adminInterface(server.view, inputs) as Required<AdminInterface>
+  const admin = createAdminInterface(server.view, inputs) as Required<AdminInterface>
   t.teardown(() => admin?.close())
   return { server, inputs, admin }
 }
@@ -47,7 +47,7 @@ test('adminInterface: samples, counts crashes and drops silent clients until it 
   await admin.open(undefined)
   t.strictSame(server.lines, [`info: agent at unix:${agent}`])
   let samples = 0
-  inputs.loggedOverload = () => void samples++
+  inputs.currentOverload = () => void samples++
   const status = () => new ControlClient(control).get<ServerReport>('/status')
 
   server.scenario.backlogs = [1]
@@ -62,7 +62,7 @@ test('adminInterface: samples, counts crashes and drops silent clients until it 
     { slots: 0, stage: 'pending' },
   ]) {
     server.setKid(1, kid)
-    admin.ended(1, { code: 0, signal: null })
+    admin.onKidExit(1, { code: 0, signal: null })
   }
   t.equal((await status()).crashes?.count, 1, 'only a kid that exits by itself before it is up')
   clock.advance(11_000)
@@ -87,7 +87,7 @@ test('adminInterface: a handover leaves the fixed addresses to the new parent', 
   const { admin } = create(t, { control })
   await admin.open(undefined)
   t.has(admin.handoverListeners, [{ key: `control unix:${control}` }])
-  admin.handOver()
+  admin.stopAcceptingForHandover()
   await admin.close()
   t.ok(existsSync(control))
 })

@@ -19,8 +19,8 @@ for (const [situation, serverFields, stateFields, reason, reply] of [
   ['a stopping server', { state: 'stopDelay' }, {}, 'is stopping', 'drain'],
   ['a server whose kids drain', {}, { phase: 'draining' }, undefined, 'drain'],
   ['an old parent', { hasHandedOver: true }, {}, 'has handed over to another parent', 'drain'],
-  ['a short overload', {}, { overload: { began: 501 } }, undefined, 'up ready 100%'],
-  ['a long overload', {}, { overload: { began: 500 } }, 'has been overloaded for 0.5 s', 'drain'],
+  ['a short overload', {}, { overload: { beganAt: 501 } }, undefined, 'up ready 100%'],
+  ['a long overload', {}, { overload: { beganAt: 500 } }, 'has been overloaded for 0.5 s', 'drain'],
 ] as const) {
   test(`readiness: the agent-check for ${situation} is "${reply}"`, async (t) => {
     const { server, state, collector } = createCollector(t, { unreadyAfter: 500 })
@@ -38,7 +38,7 @@ test('readiness: only a running server can be failing', async (t) => {
   clock.advance(1)
   t.equal(collector.unreadyReason(), 'has no kid, and none can start')
   server.state = 'starting'
-  t.equal(collector.isFailing, false)
+  t.equal(collector.isFailingToStart, false)
 })
 
 // biome-ignore format: a table
@@ -60,7 +60,7 @@ for (const [situation, kid, waiting, percent] of [
       for (const number of [1, 2]) server.setKid(number, fields)
       server.scenario.backlogs = [backlog]
       for (let i = 0; i < 10; i++) collector.updateWeight()
-      return collector.weight.percent
+      return collector.balancerWeight.weightPercent
     }
     t.equal(percentAfterSecond(kid, waiting), percent)
     const idle = { held: 0, queued: 0, ping: undefined }
@@ -71,10 +71,11 @@ for (const [situation, kid, waiting, percent] of [
 test('StatusCollector: publishes when a logged overload began and ended', async (t) => {
   const { inputs, collector } = createCollector(t)
   const events: unknown[] = []
-  collector.feed.add = (kind, payload) => void events.push([kind, payload])
-  for (const last of [undefined, 200, 300, undefined, undefined]) {
-    inputs.loggedOverload = () => (last === undefined ? undefined : { since: 100, last })
-    collector.sample()
+  collector.eventFeed.add = (kind, payload) => void events.push([kind, payload])
+  for (const lastSeenAt of [undefined, 200, 300, undefined, undefined]) {
+    inputs.currentOverload = () =>
+      lastSeenAt === undefined ? undefined : { beganAt: 100, lastSeenAt }
+    collector.takeSample()
   }
   t.strictSame(events, [
     ['overload', { at: epoch + 100, on: true }],
@@ -85,13 +86,13 @@ test('StatusCollector: publishes when a logged overload began and ended', async 
 test('StatusCollector: every second has a sample, also if the kids are not read', async (t) => {
   const { clock, inputs, collector } = createCollector(t)
   const calls: unknown[] = []
-  inputs.requests.sample = (cpuTimeOf) => calls.push([cpuTimeOf(1), cpuTimeOf(2)])
-  inputs.requests.repeatSample = () => calls.push('repeated')
-  collector.processes.usageOfKid = (kid) =>
-    ({ load: 0, mainCpu: 7, at: kid === 1 ? clock.now : clock.now - 1 }) as never
-  for (let i = 0; i < 4; i++) collector.sample()
+  inputs.requestStatistics.takeSample = (cpuTimeOf) => calls.push([cpuTimeOf(1), cpuTimeOf(2)])
+  inputs.requestStatistics.repeatLastSample = () => calls.push('repeated')
+  collector.processSampler.usageOfKid = (kid) =>
+    ({ cpuLoad: 0, mainThreadCpuMs: 7, sampledAt: kid === 1 ? clock.now : clock.now - 1 }) as never
+  for (let i = 0; i < 4; i++) collector.takeSample()
   t.strictSame(calls, [...Array(3).fill([7, undefined]), 'repeated'], 'stale CPU times are omitted')
-  t.equal(collector.samples.since(0, null).length, 4)
+  t.equal(collector.sampleHistory.samplesSince(0, null).length, 4)
 })
 
 test('report: has the last 20 reloads, and counts reloads and overloads', async (t) => {
@@ -117,9 +118,9 @@ test('report: a halted reload is not in progress, and times are in epoch millise
     t.equal(freshReport().reloading, !isHalted)
   }
   setCanary(state)
-  state.overload.began = 70
-  inputs.loggedOverload = () => ({ since: 50, last: 60 })
-  collector.sample()
+  state.overload.beganAt = 70
+  inputs.currentOverload = () => ({ beganAt: 50, lastSeenAt: 60 })
+  collector.takeSample()
   const report = freshReport()
   t.has(report, { reloading: true, overloadedSince: epoch + 70, overloadToldSince: epoch + 50 })
   t.has(report.machine, { used: 0, missed: 0 }, 'the first sample has no rates')
@@ -143,8 +144,9 @@ test('oldestConnections: lists the 100 oldest of all kids', async (t) => {
   const idleKid = server.scenario.kid(1)
   // Every other kid is idle, and later kids have older connections.
   for (let number = 3; number <= 240; number++) {
-    const holds = number % 2 ? [] : [{ seq: 1, count: 1, since: 1_000 - number, label: 'a' }]
-    state.kids.set(number, { ...idleKid, number, holds } as never)
+    const activeBatches =
+      number % 2 ? [] : [{ seq: 1, count: 1, startedAt: 1_000 - number, label: 'a' }]
+    state.kids.set(number, { ...idleKid, number, activeBatches } as never)
   }
   const connections = oldestConnections(server.view, freshReport())
   t.strictSame(connections[0], { kid: 240, count: 1, since: epoch + 760, label: 'a' })
@@ -152,18 +154,23 @@ test('oldestConnections: lists the 100 oldest of all kids', async (t) => {
 })
 
 test('canary report: a release is measured by its serving kids', async (t) => {
-  const { requests } = emptyInputs()
-  t.equal(buildCanaryReport(requests, undefined, []), null)
-  requests.canaryResponseTime = (release, fraction) => (release === 'old' ? fraction : undefined)
+  const { requestStatistics } = emptyInputs()
+  t.equal(buildCanaryReport(requestStatistics, undefined, []), null)
+  requestStatistics.canaryResponseTime = (release, fraction) =>
+    release === 'old' ? fraction : undefined
   const fresh = { generation: 2, requests: 0, errors: 0, crashes: 0, unanswered: 0 }
   const old = { generation: 1, requests: 8, errors: 2, crashes: 0, unanswered: 0 }
-  const report = buildCanaryReport(requests, { durationMs: 0, since: 0, new: fresh, old }, [
-    { generation: 1, state: 'idle', rss: 10 },
-    { generation: 1, state: 'busy', rss: 30 },
-    { generation: 1, state: 'busy', rss: 0 },
-    { generation: 1, state: 'leaving', rss: 99 },
-    { generation: 2, state: 'pending', rss: 99 },
-  ])
+  const report = buildCanaryReport(
+    requestStatistics,
+    { durationMs: 0, since: 0, new: fresh, old },
+    [
+      { generation: 1, state: 'idle', rss: 10 },
+      { generation: 1, state: 'busy', rss: 30 },
+      { generation: 1, state: 'busy', rss: 0 },
+      { generation: 1, state: 'leaving', rss: 99 },
+      { generation: 2, state: 'pending', rss: 99 },
+    ],
+  )
   t.strictSame(report?.old, { ...old, kids: 3, errorRate: 0.25, p50: 0.5, p99: 1, rssPerKid: 20 })
   t.strictSame(report?.new, { ...fresh, kids: 0, errorRate: 0, p50: null, p99: null, rssPerKid: 0 })
 })
@@ -176,17 +183,23 @@ test('ProcessSampler: reads 32 kids per sample in rotation, and forgets exited o
   const sampler = new ProcessSampler()
   const readTimesAfter = (ms: number) => {
     clock.advance(ms)
-    sampler.sample(parent)
-    return [1, 24, 25, 32, 33, 40].map((kid) => sampler.usageOfKid(kid)?.at)
+    sampler.sampleProcesses(parent)
+    return [1, 24, 25, 32, 33, 40].map((kid) => sampler.usageOfKid(kid)?.sampledAt)
   }
   t.strictSame(readTimesAfter(0), [1_000, 1_000, 1_000, 1_000, undefined, undefined])
-  const first = sampler.own
-  t.has(first, { load: 0, wait: 0 }, 'one reading gives no rate')
+  const first = sampler.parentUsage
+  t.has(first, { cpuLoad: 0, runQueueShare: 0 }, 'one reading gives no rate')
   t.strictSame(readTimesAfter(500), [1_500, 1_500, 1_000, 1_000, 1_500, 1_500])
-  t.equal(sampler.own?.load, ((sampler.own?.cpu ?? 0) - (first?.cpu ?? 0)) / 500)
+  t.equal(
+    sampler.parentUsage?.cpuLoad,
+    ((sampler.parentUsage?.cpuMs ?? 0) - (first?.cpuMs ?? 0)) / 500,
+  )
   kids.delete(40)
   pid = undefined
   t.strictSame(readTimesAfter(0), [1_500, 1_500, 1_000, 1_000, 1_500, undefined])
-  t.ok(Number.isFinite(sampler.own?.load), 'two readings at the same time give a finite rate')
-  t.ok(sampler.total().rss > (first?.rss ?? 0))
+  t.ok(
+    Number.isFinite(sampler.parentUsage?.cpuLoad),
+    'two readings at the same time give a finite rate',
+  )
+  t.ok(sampler.totalKidUsage().rss > (first?.rssBytes ?? 0))
 })

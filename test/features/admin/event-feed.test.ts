@@ -68,15 +68,15 @@ t.test('EventFeed: routine kid starts and exits do not evict failures', async (t
 
 t.test('EventFeed: a subscriber gets the kinds, kids and history that it asks for', async (t) => {
   const { server, collector } = createCollector(t)
-  const { feed } = collector
+  const { eventFeed } = collector
   server.emit('ready')
   const [all, orders, ofKid] = ['', 'kind=order,idle', 'kid=2'].map((query) =>
-    subscribe(feed, query),
+    subscribe(eventFeed, query),
   )
   server.emit('spawn', { kid: 1 })
   server.emit('order', { kid: 1 })
   server.emit('idle', { kid: 2 })
-  const later = subscribe(feed, 'after=0', { lastEventId: `${all?.events[0]?.id}` })
+  const later = subscribe(eventFeed, 'after=0', { lastEventId: `${all?.events[0]?.id}` })
   t.strictSame(
     [all, orders, ofKid, later].map((each) => `${each?.kinds()}`),
     ['spawn,idle', 'order,idle', 'idle', 'idle'],
@@ -84,13 +84,13 @@ t.test('EventFeed: a subscriber gets the kinds, kids and history that it asks fo
   t.strictSame([server.listenerCount('order'), server.listenerCount('done')], [1, 0])
   orders?.response.emit('close')
   t.equal(server.listenerCount('order'), 0, 'nobody pays for events that nobody wants')
-  t.throws(() => subscribe(feed, 'kind=idle&kind=x'), /unknown event kind x/)
+  t.throws(() => subscribe(eventFeed, 'kind=idle&kind=x'), /unknown event kind x/)
 })
 
 t.test('EventFeed: an untrusted subscriber gets no details but the reason of a kill', async (t) => {
   const { server, collector } = createCollector(t)
-  const trusted = subscribe(collector.feed)
-  const { events } = subscribe(collector.feed, '', { full: false })
+  const trusted = subscribe(collector.eventFeed)
+  const { events } = subscribe(collector.eventFeed, '', { isTrusted: false })
   server.emit('kill', { kid: 1, pid: 5, reason: 'hangs', detail: 'a', label: 'b', stack: ['c'] })
   server.emit('reloadFailed', { reason: 'secret' })
   t.has(trusted.events, [{ pid: 5, detail: 'a' }, { reason: 'secret' }])
@@ -105,8 +105,12 @@ t.test('EventFeed: an untrusted subscriber gets no details but the reason of a k
 
 t.test('EventFeed: streams get heartbeats, and end with the last shed count', async (t) => {
   const { clock, server, collector } = createCollector(t)
-  const { feed } = collector
-  const [staying, leaving, slow] = [subscribe(feed), subscribe(feed), subscribe(feed)]
+  const { eventFeed } = collector
+  const [staying, leaving, slow] = [
+    subscribe(eventFeed),
+    subscribe(eventFeed),
+    subscribe(eventFeed),
+  ]
   leaving.response.emit('close')
   clock.advance(15_000)
   t.strictSame([staying.response.comments, leaving.response.comments], [2, 1])
@@ -114,11 +118,11 @@ t.test('EventFeed: streams get heartbeats, and end with the last shed count', as
   staying.response.writableLength = 1_048_576
   slow.response.writableLength = 1_048_577
   server.emit('ready')
-  t.strictSame([slow.response.state, collector.clients.dropped], ['destroyed', 1])
+  t.strictSame([slow.response.state, collector.adminClientCounts.dropped], ['destroyed', 1])
   slow.response.emit('close')
 
   for (const count of [2, 3]) server.emit('shed', { listener: 1, count })
-  feed.close()
+  eventFeed.close()
   t.has(staying.events, [{ kind: 'ready' }, { kind: 'shed', listener: 1, count: 5 }])
   t.strictSame([staying.response.state, leaving.events], ['ended', []])
 })

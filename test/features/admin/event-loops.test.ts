@@ -8,42 +8,42 @@ import {
 import { eventLoopRecordBytes, readEventLoopRecord } from '../../../src/system/event-loop.js'
 
 interface SampleInput {
-  busy: number
+  busyMs: number
   busySince?: number
-  longest?: { second: number; turn: number }[]
-  cpuTime?: number
-  unresponsiveFor?: number
+  longestTurns?: { second: number; turnMs: number }[]
+  cpuTimeMs?: number
+  unresponsiveForMs?: number
 }
 
 /** Returns the report after one sample per second, starting at second 100. */
 function reportAfter(seconds: readonly SampleInput[]) {
   let history: EventLoopHistory | undefined
   for (const [index, second] of seconds.entries()) {
-    const { busy, busySince = 0, longest = [], cpuTime, unresponsiveFor = 0 } = second
-    const record = { busy, busySince, longest }
+    const { busyMs, busySince = 0, longestTurns = [], cpuTimeMs, unresponsiveForMs = 0 } = second
+    const record = { busyMs, busySince, longestTurns }
     history = addEventLoopSample(history, {
       now: 1_000 * (100 + index),
       record,
-      cpuTime,
-      unresponsiveFor,
+      cpuTimeMs,
+      unresponsiveForMs,
     })
   }
   return history?.report
 }
 
-const longestTurns = [{ second: 99, turn: 40 }]
+const longestTurns = [{ second: 99, turnMs: 40 }]
 // biome-ignore format: one per line
 const rows: readonly (readonly [string, SampleInput[], utilization: number, delay: number])[] = [
-  ['an idle kid', [{ busy: 5, cpuTime: 9 }, { busy: 5, cpuTime: 9 }], 0, 0],
-  ['a kid that is busy for a quarter of the time', [{ busy: 5 }, { busy: 255, longest: longestTurns }], 0.25, 40],
-  ['work that is older than the window', [{ busy: 5 }, ...Array(6).fill({ busy: 900, longest: longestTurns })], 0, 0],
-  ['a turn that has just begun', [{ busy: 5 }, { busy: 5, busySince: 100_800 }], 0.2, 200],
-  ["a blocking timer after a long idle time", [...Array(5).fill({ busy: 5 }), { busy: 5, busySince: 103_500 }], 1, 1_500],
-  ["an I/O callback that computes", [{ busy: 5, cpuTime: 10 }, { busy: 5 }, { busy: 5, cpuTime: 2_010 }], 1, 2_000],
-  ['CPU time of turns that have ended', [{ busy: 5, cpuTime: 10 }, { busy: 505, cpuTime: 510 }], 0.5, 0],
-  ["an I/O callback that sleeps", [{ busy: 5 }, { busy: 5, unresponsiveFor: 1_200 }], 1, 1_200],
-  ["a total that the kid has decreased", [{ busy: 500 }, { busy: 1 }], 0, 0],
-  ["a total that grows faster than time", [{ busy: 5 }, { busy: 1e9 }], 1, 0],
+  ['an idle kid', [{ busyMs: 5, cpuTimeMs: 9 }, { busyMs: 5, cpuTimeMs: 9 }], 0, 0],
+  ['a kid that is busy for a quarter of the time', [{ busyMs: 5 }, { busyMs: 255, longestTurns }], 0.25, 40],
+  ['work that is older than the window', [{ busyMs: 5 }, ...Array(6).fill({ busyMs: 900, longestTurns })], 0, 0],
+  ['a turn that has just begun', [{ busyMs: 5 }, { busyMs: 5, busySince: 100_800 }], 0.2, 200],
+  ["a blocking timer after a long idle time", [...Array(5).fill({ busyMs: 5 }), { busyMs: 5, busySince: 103_500 }], 1, 1_500],
+  ["an I/O callback that computes", [{ busyMs: 5, cpuTimeMs: 10 }, { busyMs: 5 }, { busyMs: 5, cpuTimeMs: 2_010 }], 1, 2_000],
+  ['CPU time of turns that have ended', [{ busyMs: 5, cpuTimeMs: 10 }, { busyMs: 505, cpuTimeMs: 510 }], 0.5, 0],
+  ["an I/O callback that sleeps", [{ busyMs: 5 }, { busyMs: 5, unresponsiveForMs: 1_200 }], 1, 1_200],
+  ["a total that the kid has decreased", [{ busyMs: 500 }, { busyMs: 1 }], 0, 0],
+  ["a total that grows faster than time", [{ busyMs: 5 }, { busyMs: 1e9 }], 1, 0],
 ]
 
 void test('addEventLoopSample: derives utilization and delay from the samples', async (t) => {

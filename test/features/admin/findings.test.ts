@@ -4,9 +4,12 @@
  */
 
 import t from 'tap'
-import { type DiagnosisInput, diagnose } from '../../../src/features/admin/report/findings.js'
+import {
+  type DiagnosisInput,
+  diagnoseProblems,
+} from '../../../src/features/admin/report/findings.js'
 import type { MachineReport } from '../../../src/features/admin/report/machine.js'
-import type { RequestRecord } from '../../../src/parent/reporting/figures.js'
+import type { RequestRecord } from '../../../src/parent/reporting/feature-stats.js'
 
 const machine: MachineReport = {
   cores: 4,
@@ -19,7 +22,9 @@ const now = 1_000_000
 
 t.test('diagnose: a leak is a minor finding, without its code for untrusted clients', async (t) => {
   const textsOf = (leak: DiagnosisInput['leak']) =>
-    diagnose({ now, machine, requests: undefined, leak }).map(({ title, text }) => title + text)
+    diagnoseProblems({ now, machine, requests: undefined, leak }).map(
+      ({ title, text }) => title + text,
+    )
   const leak = { at: now - 5_000, kid: 3 }
   t.strictSame(textsOf({ ...leak, growth: '9 MB from f' }), [
     'Kid 3 grew to its memory limit 5 s ago; 9 MB from f.',
@@ -55,7 +60,10 @@ const requestRecord = (path: string, count: number, until = now): RequestRecord 
 })
 
 const findingTitles = (facts: Partial<DiagnosisInput>) =>
-  diagnose({ now, machine, requests: undefined, ...facts }).map(({ kind, title }) => [kind, title])
+  diagnoseProblems({ now, machine, requests: undefined, ...facts }).map(({ kind, title }) => [
+    kind,
+    title,
+  ])
 
 t.test(
   'diagnose: distinguishes a busy machine from a server that uses all CPUs itself',
@@ -67,7 +75,7 @@ t.test(
     ])
     const own = { ...machine, missed: 4, used: 3.9 }
     t.strictSame(findingTitles({ machine: own }), [['warn', '']])
-    t.match(diagnose({ now, machine: own, requests: undefined })[0]?.text, 'by itself')
+    t.match(diagnoseProblems({ now, machine: own, requests: undefined })[0]?.text, 'by itself')
   },
 )
 
@@ -88,10 +96,14 @@ t.test('diagnose: names the path that currently fails most', async (t) => {
     requestRecord('GET /old', 99, now - 20_000),
     requestRecord('GET /a', 5),
   ]
-  const [finding] = diagnose({ now, machine, requests: requestsInput(0.14, failedRequests) })
+  const [finding] = diagnoseProblems({
+    now,
+    machine,
+    requests: requestsInput(0.14, failedRequests),
+  })
   t.equal(finding?.title, 'Requests are failing: GET /a')
   t.match(finding?.text, /^14% of responses .* GET \/a returned 502, 5 times in 14 min\.$/)
-  const [hidden] = diagnose({ now, machine, requests: requestsInput(0.14) })
+  const [hidden] = diagnoseProblems({ now, machine, requests: requestsInput(0.14) })
   t.match(
     hidden,
     { title: 'Requests are failing', text: /preforkd ctl requests/ },
@@ -119,7 +131,7 @@ t.test('diagnose: each threshold belongs to the worse finding', async (t) => {
 
 t.test('diagnose: words small and large figures naturally', async (t) => {
   const full = { ...machine, cores: 1, missed: 0.9, memory: { limit: 2e9, used: 3e9 } }
-  t.match(diagnose({ now, machine: full, requests: undefined, failing: true }), [
+  t.match(diagnoseProblems({ now, machine: full, requests: undefined, failing: true }), [
     { title: 'No kid can start' },
     { text: /90% of the time: other programs are using the only CPU core\./ },
     { text: /^Only 0 MB of 2000 MB/ },
@@ -131,7 +143,11 @@ t.test('diagnose: words small and large figures naturally', async (t) => {
     [6_000_000, '1.7 h'],
   ] as const) {
     const record = { ...requestRecord('GET /a', 1, now - 10_000), since: now - ageMs }
-    const [finding] = diagnose({ now, machine: undefined, requests: requestsInput(1, [record]) })
+    const [finding] = diagnoseProblems({
+      now,
+      machine: undefined,
+      requests: requestsInput(1, [record]),
+    })
     t.match(finding?.text, `once in ${span}.`)
   }
 })

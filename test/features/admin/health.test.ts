@@ -1,7 +1,7 @@
 /** The one verdict that `status`, `list`, `top` and the status page show. */
 
 import { test } from 'tap'
-import { serversText, serverText } from '../../../src/cli/ctl/reports.js'
+import { formatServerList, formatServerStatus } from '../../../src/cli/ctl/format-reports.js'
 import { assessHealth } from '../../../src/features/admin/report/health.js'
 import { kidReport, now, serverReport } from './fixed-reports.js'
 
@@ -34,8 +34,8 @@ test('assessHealth: names the worst problem, and never calls a server without ki
     const report = serverReport(changes)
     const { phase, kind, title } = assessHealth(report)
     t.equal(`${phase} ${kind} ${title.split(':')[0]}`, expected)
-    t.match(serverText(report), `\nphase       ${phase}, started 60s ago\nhealth      ${title}\n`)
-    t.match(serversText([report]), new RegExp(` ${phase} .* ${title}\\b`))
+    t.match(formatServerStatus(report), `\nphase       ${phase}, started 60s ago\nhealth      ${title}\n`)
+    t.match(formatServerList([report]), new RegExp(` ${phase} .* ${title}\\b`))
   }
 })
 
@@ -45,7 +45,7 @@ test('status on a terminal: a short summary that counts requests, not connection
     release: { current: 'v1' },
     listeners: [{ waiting: 0 }],
   } as object)
-  t.strictSame(serverText(report, true).split('\n'), [
+  t.strictSame(formatServerStatus(report, true).split('\n'), [
     'server      shop, tcp://h:1, pid 100',
     'health      Serving; started 60s ago',
     'release     v1; previous: none',
@@ -61,6 +61,6 @@ test('status on a terminal: a short summary that counts requests, not connection
 test('status on a terminal: still shows a failed reload and the last crash', async (t) => {
   const reloads = [{ at: now, ok: false, reason: 'why' }]
   const crashes = { count: 1, last: { at: now, kid: 3, how: 'badly' } }
-  const text = serverText(serverReport({ reloads, crashes } as object), true)
+  const text = formatServerStatus(serverReport({ reloads, crashes } as object), true)
   t.match(text, /reload failed at .*: why\ncrashes +1; .* ended badly\n$/)
 })

@@ -14,8 +14,8 @@ import { shortTempDirectory } from '../../harness/addresses.js'
 import { waitUntil, withTimeout } from '../../harness/processes.js'
 import { ScriptedServer } from '../scripted-server.js'
 
-const echo = ({ full, number, body, lastEventId = '' }: AdminRequest) => ({
-  body: `full=${full} n=${number} body=${body.length} id=${lastEventId}`,
+const echo = ({ isTrusted, kidNumber, body, lastEventId = '' }: AdminRequest) => ({
+  body: `full=${isTrusted} n=${kidNumber} body=${body.length} id=${lastEventId}`,
 })
 const GET: Routes = {
   '/a': echo,
@@ -54,7 +54,7 @@ async function setUp(t: Test) {
   let address: ListenAddress | undefined
   const send = await listen(t, (socket) => {
     clients.unshift({ socket, lastProgressAt: 0 } as AdminClient)
-    server.serve(clients[0] as AdminClient, address)
+    server.serveClient(clients[0] as AdminClient, address)
   })
   const request = (at: ListenAddress | undefined, line: string, header = 'X: y', body = '') => {
     address = at

@@ -6,8 +6,8 @@ import type { ProcessUsage } from '../../../src/features/admin/report/processes.
 import { Scenario } from '../../core/scenario.js'
 
 /** One letter for each sample: `r` if the kids are read, and `-` if not. */
-function readings(backoff: IdleBackoff, { state }: Scenario, count: number, load = 0): string {
-  const processes = { usageOfKid: () => ({ load }) as ProcessUsage }
+function readings(backoff: IdleBackoff, { state }: Scenario, count: number, cpuLoad = 0): string {
+  const processes = { usageOfKid: () => ({ cpuLoad }) as ProcessUsage }
   return Array.from({ length: count }, () =>
     backoff.maySkipReading(state, processes) ? '-' : 'r',
   ).join('')

@@ -51,33 +51,33 @@ const ok = '{"ok":true}'
 
 test('read routes: only trusted clients see labels, options and files', async (t) => {
   const { server, call } = setUp(t)
-  server.setKid(1, { holds: [{ seq: 1, count: 1, since: 5, label: 'secret' }] })
+  server.setKid(1, { activeBatches: [{ seq: 1, count: 1, startedAt: 5, label: 'secret' }] })
   const clients = ['first', 'later', 'other'].map((text, i) => ({ seq: i < 2 ? 1 : 2, text }))
-  Object.assign(server, { connectionsOf: async () => ({ clients, detached: [] }) })
+  Object.assign(server, { requestConnectionReport: async () => ({ clients, detached: [] }) })
   for (const url of ['/status', '/kids', '/kids/N', '/connections', '/fpm?full']) {
     t.match(await call(url), 'secret', url)
-    t.notMatch(await call(url, { full: false }), /secret|^4/, url)
+    t.notMatch(await call(url, { isTrusted: false }), /secret|^4/, url)
   }
   for (const url of ['/requests', '/options', '/configuration']) {
     t.match(await call(url), /^[[{]/, url)
-    t.match(await call(url, { full: false }), /^403 /, url)
+    t.match(await call(url, { isTrusted: false }), /^403 /, url)
   }
   t.match(await call('/kids/N'), '"clients":["first"]')
-  t.match(await call('/kids/N', { number: 9 }), /^404 there is no kid 9/)
+  t.match(await call('/kids/N', { kidNumber: 9 }), /^404 there is no kid 9/)
   t.match(await call('/fpm?json'), /^\{"pool":(?!.*secret)/)
 })
 
 test('read routes: a report waits until the kids have been pinged', async (t) => {
   const { clock, server, call } = setUp(t)
-  const probeKids = async () => {
+  const pingSilentKids = async () => {
     await nextTurn()
-    server.setKid(1, { ping: { since: 5, isLate: true } })
+    server.setKid(1, { ping: { timeoutStartedAt: 5, isLate: true } })
   }
-  Object.assign(server.parent ?? {}, { probeKids })
+  Object.assign(server.parent ?? {}, { pingSilentKids })
   for (const url of ['/status', '/kids/N']) {
     server.setKid(1, { ping: undefined })
     clock.advance(100)
-    t.match(await call(url, { full: false }), '"blockedSince":', url)
+    t.match(await call(url, { isTrusted: false }), '"blockedSince":', url)
   }
 })
 
@@ -121,7 +121,7 @@ test('metrics: show overload, phase and canary, and listener names only if trust
 
 test('control routes: a bad request is refused with its cause', async (t) => {
   const { server, state, call } = setUp(t)
-  Object.assign(server.parent ?? {}, { signal: () => false })
+  Object.assign(server.parent ?? {}, { signalKid: () => false })
   // biome-ignore format: a table
   for (const [url, refusal] of [
     ['/reload?force=1', /^400 force must be yes or no, not "1"$/],
@@ -140,9 +140,9 @@ test('control routes: a bad request is refused with its cause', async (t) => {
     t.match(await call(url), refusal, url)
   }
   for (const url of ['/kids/N/recycle', '/kids/N/stack']) {
-    t.match(await call(url, { number: 9 }), /^404 there is no kid 9/, url)
+    t.match(await call(url, { kidNumber: 9 }), /^404 there is no kid 9/, url)
   }
-  state.pool.frozenBefore = 3
+  state.pool.frozenBeforeKid = 3
   t.match(await call('/kids/N/recycle'), /^409 the code on disk was rejected/)
   state.phase = 'parked'
   for (const url of ['/park', '/resize?by=1', '/shed']) {
@@ -191,7 +191,7 @@ test('/shed: closes no more connections than were waiting when it was called', a
     [[2, 2, 2], 4],
     [[1, 0, 2], 1],
   ] as [number[], number][]) {
-    Object.assign(server.parent ?? {}, { shed: () => batches.shift() })
+    Object.assign(server.parent ?? {}, { shedConnections: () => batches.shift() })
     t.equal(await call('/shed'), JSON.stringify({ ok: true, shed }))
   }
 })
@@ -210,14 +210,14 @@ function addInspection({ inputs }: ReturnType<typeof setUp>) {
     opens: true,
     whyClosed: '',
     expectedClients: 0,
-    examining: undefined as Promise<void> | undefined,
+    pendingCapture: undefined as Promise<void> | undefined,
     lastResult: undefined as KidInspection['lastResult'],
-    notices: { expectClient: () => void inspection.expectedClients++ },
-    async examine() {
+    inspectorNotices: { expectClient: () => void inspection.expectedClients++ },
+    async captureActivity() {
       await nextTurn()
       inspection.lastResult = { stack: ['f'], call: '' }
     },
-    async use(session: (client: never) => Promise<void>) {
+    async withInspector(session: (client: never) => Promise<void>) {
       if (inspection.opens) await session({ address: 'a', closed: new Promise(() => {}) } as never)
     },
   }

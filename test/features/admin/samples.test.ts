@@ -1,11 +1,11 @@
 /** The per-minute samples: each keeps its minute's peaks, and at most a day is retained. */
 
 import t from 'tap'
-import { type Sample, SampleHistory } from '../../../src/features/admin/report/samples.js'
+import { SampleHistory, type StatusSample } from '../../../src/features/admin/report/samples.js'
 
 const states = { pending: 0, idle: 1, ordered: 0, late: 0, busy: 0, leaving: 0, killed: 0 }
 
-function sampleAt(second: number): Sample {
+function sampleAt(second: number): StatusSample {
   return {
     at: 1_000 * second,
     accepted: 3 * second,
@@ -35,11 +35,11 @@ t.test('Samples: sixty seconds aggregate into one minute sample', async (t) => {
       return figures
     })
   }
-  const [minute, ...others] = samples.since(0, 'minute')
+  const [minute, ...others] = samples.samplesSince(0, 'minute')
   t.strictSame([others, requestedWindows], [[], [60]])
   t.match(minute, { at: 60_000, accepted: 180, held: 6, waiting: 99, kidsLoad: 0.5 })
   t.equal(minute?.requests, figures)
-  t.strictSame(samples.since(60_000, 'minute'), [])
+  t.strictSame(samples.samplesSince(60_000, 'minute'), [])
 })
 
 t.test('Samples: at most one day of minutes is retained', async (t) => {
@@ -47,20 +47,23 @@ t.test('Samples: at most one day of minutes is retained', async (t) => {
   for (let second = 1; second <= 60 * 1_500; second++) {
     samples.add(sampleAt(second), () => undefined)
   }
-  t.equal(samples.since(0, 'minute').length, 1_440)
-  t.equal(samples.since(0, 'minute').at(-1)?.at, 90_000_000)
+  t.equal(samples.samplesSince(0, 'minute').length, 1_440)
+  t.equal(samples.samplesSince(0, 'minute').at(-1)?.at, 90_000_000)
 })
 
 t.test('Samples: rates cover their window, and peaks outlast the ten minutes', async (t) => {
   const samples = new SampleHistory()
-  const add = (second: number, changes: Partial<Sample>) =>
+  const add = (second: number, changes: Partial<StatusSample>) =>
     samples.add({ ...sampleAt(second), ...changes }, () => undefined)
-  t.equal(samples.rates(1).accepted, 0)
+  t.equal(samples.ratesPerSecond(1).accepted, 0)
   add(1, { waiting: 500, states: { ...states, busy: 2, leaving: 1 } })
-  t.equal(samples.rates(1).accepted, 0)
+  t.equal(samples.ratesPerSecond(1).accepted, 0)
   add(2, { accepted: 13 })
-  t.equal(samples.rates(60).accepted, 10, 'since startup')
+  t.equal(samples.ratesPerSecond(60).accepted, 10, 'since startup')
   for (let second = 3; second <= 601; second++) add(second, { shed: second === 601 ? 5 : 0 })
-  t.strictSame([samples.rates(1).shed, samples.rates(10).shed], [5, 0.5])
-  t.strictSame([samples.since(0, null).length, samples.peaks], [600, { waiting: 500, active: 3 }])
+  t.strictSame([samples.ratesPerSecond(1).shed, samples.ratesPerSecond(10).shed], [5, 0.5])
+  t.strictSame(
+    [samples.samplesSince(0, null).length, samples.peakValues],
+    [600, { waiting: 500, active: 3 }],
+  )
 })

@@ -12,19 +12,19 @@ import { ScriptedServer } from '../scripted-server.js'
 /** The inputs of a server whose other features have nothing to report. */
 export function emptyInputs(): { -readonly [Key in keyof AdminInputs]: AdminInputs[Key] } {
   return {
-    sources: [],
-    requests: {
-      sample() {},
-      repeatSample() {},
-      requestsOver: () => undefined,
+    statusSources: [],
+    requestStatistics: {
+      takeSample() {},
+      repeatLastSample() {},
+      requestStatsOver: () => undefined,
       canaryResponseTime: () => undefined,
     },
-    loggedOverload: () => undefined,
+    currentOverload: () => undefined,
     sampleLeaks: async () => [],
     readMemoryLimit: () => undefined,
     appMetrics: async () => '',
     reloadWarnings: () => undefined,
-    runNow: () => {},
+    runScheduledJobNow: () => {},
     inspections: new Map(),
   }
 }
@@ -34,13 +34,13 @@ export function createCollector(t: Test, options: Partial<Options> = {}) {
   const server = new ScriptedServer(options)
   const inputs = emptyInputs()
   const collector = new StatusCollector(server.view, inputs)
-  const freshReport = () => new ReportCache(collector).current()
+  const freshReport = () => new ReportCache(collector).currentReport()
   return { clock, server, state: server.scenario.state, inputs, collector, freshReport }
 }
 
 /** A trusted client's request for a route such as `/kids/N?a=b`, where N is kid 1. */
 export function adminRequest(url: string, changes: Partial<AdminRequest> = {}): AdminRequest {
   const [path, query] = url.split('?')
-  const defaults = { client: { pid: 7, uid: 8 }, number: 1, full: true, body: '' }
+  const defaults = { client: { pid: 7, uid: 8 }, kidNumber: 1, isTrusted: true, body: '' }
   return { ...defaults, path, query: new URLSearchParams(query), ...changes } as AdminRequest
 }

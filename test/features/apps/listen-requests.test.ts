@@ -53,7 +53,7 @@ const listeners: ListenerAddress[] = [
 
 test('listen(): gets the listeners of its port or path, or else the next unclaimed ones', async (t) => {
   const claimNumbers = (claims: StaticListeners, request: object) => {
-    const claimedListeners = claims.claim(request)
+    const claimedListeners = claims.claimListeners(request)
     return claimedListeners === 'alone' ? undefined : claimedListeners.map(({ number }) => number)
   }
   const cases: readonly [what: string, ...steps: [object, number[] | undefined][]][] = [
@@ -87,15 +87,15 @@ test('listen(): gets the listeners of its port or path, or else the next unclaim
       t.strictSame(claimNumbers(claims, request), expected, title)
   }
   const claims = new StaticListeners(listeners)
-  const claimedListeners = claims.claim({ port: 80 }) as readonly ListenerAddress[]
-  claims.release(claimedListeners)
+  const claimedListeners = claims.claimListeners({ port: 80 }) as readonly ListenerAddress[]
+  claims.releaseListeners(claimedListeners)
   t.strictSame(
-    claims.claim({ port: 80 }),
+    claims.claimListeners({ port: 80 }),
     claimedListeners,
     'a closed server makes room for the next',
   )
-  claims.claim({ port: 81 })
-  t.notOk(claims.isComplete)
-  claims.claim({ path: '/run/a' })
-  t.ok(claims.isComplete)
+  claims.claimListeners({ port: 81 })
+  t.notOk(claims.hasClaimedAll)
+  claims.claimListeners({ path: '/run/a' })
+  t.ok(claims.hasClaimedAll)
 })

@@ -4,8 +4,8 @@ import { fstatSync } from 'node:fs'
 import { Socket } from 'node:net'
 import { createInterface } from 'node:readline'
 import type { Test } from 'tap'
-import { duplicateFd } from '../../../src/features/apps/unit/system/rendezvous.js'
-import type { KidPart } from '../../../src/parent/kids/spawn/kid-part.js'
+import { duplicateFd } from '../../../src/features/apps/unit/system/worker-sockets.js'
+import type { KidResource } from '../../../src/parent/kids/spawn/kid-resource.js'
 import { close, write } from '../../../src/system/descriptors.js'
 import { withTimeout } from '../../harness/processes.js'
 
@@ -19,13 +19,13 @@ export function isOpen(fd: number): boolean {
 }
 
 /** Inherits the first two of `fds` as a spawned kid would, and starts the part. */
-export function connectKid(t: Test, part: KidPart, fds = part.unnamedFds ?? []) {
+export function connectKid(t: Test, part: KidResource, fds = part.unnamedFds ?? []) {
   const [requestFd, replyFd] = fds.slice(0, 2).map(duplicateFd) as [number, number]
   const input = new Socket({ fd: replyFd, writable: false })
   const lines = createInterface({ input })[Symbol.asyncIterator]()
   part.start?.()
   t.teardown(() => {
-    part.reaped?.()
+    part.onReaped?.()
     input.destroy()
     close(requestFd)
   })

@@ -7,7 +7,7 @@ import type { Options } from '../../../src/options/registry.js'
 import type { KidSpec } from '../../../src/parent/kids/spawn/kid-spec.js'
 import type { ParentView } from '../../../src/parent/loop/parent-view.js'
 import type { ServerView } from '../../../src/parent/server/server-view.js'
-import { type Listener, shutListener } from '../../../src/system/sockets/listeners.js'
+import { type Listener, shutDownListener } from '../../../src/system/sockets/listeners.js'
 import { Scenario } from '../../core/scenario.js'
 
 export const programOptions = (changes: object = {}) =>
@@ -16,7 +16,7 @@ export const programOptions = (changes: object = {}) =>
 export class SimulatedServer extends Scenario {
   options: Options
   address: ServerView['address']
-  readonly activatedCount = 0
+  readonly activatedListenerCount = 0
   readonly listeners: Listener[] = []
   readonly logged: string[] = []
   readonly reported: unknown[] = []
@@ -27,7 +27,13 @@ export class SimulatedServer extends Scenario {
 
   /** Spawns the first kid, which is the primary. */
   constructor(options: object = {}, settings: Partial<CoreSettings> = {}) {
-    super({ depthKnown: [], programsListen: true, startsAlone: true, startKids: 3, ...settings })
+    super({
+      isBacklogLengthKnown: [],
+      appsCallListen: true,
+      startsFirstKidAlone: true,
+      startKids: 3,
+      ...settings,
+    })
     this.options = programOptions(options)
     this.turn()
   }
@@ -51,8 +57,14 @@ export class SimulatedServer extends Scenario {
 
   specOf(kid: number): KidSpec {
     const { options, listeners } = this
-    const release = { serves: options.serves, paths: {}, env: {} }
-    return { options, listeners, release, numbers: this.kid(kid), files: [] } as unknown as KidSpec
+    const release = { serves: options.serves, pinnedPaths: {}, env: {} }
+    return {
+      options,
+      listeners,
+      release,
+      identifiers: this.kid(kid),
+      files: [],
+    } as unknown as KidSpec
   }
 
   readonly parent = this.#createParentView()
@@ -70,7 +82,7 @@ export class SimulatedServer extends Scenario {
     const dispatch = (event: Event) => {
       this.events.push(event)
       for (const effect of this.dispatch(event)) {
-        if (effect.type === 'shutListener') shutListener(listeners[effect.listener] as Listener)
+        if (effect.type === 'shutListener') shutDownListener(listeners[effect.listener] as Listener)
         this.onEffect(effect)
       }
     }
@@ -81,7 +93,7 @@ export class SimulatedServer extends Scenario {
       get options() {
         return server.options
       },
-      optionsOf: () => this.options,
+      optionsOfGeneration: () => this.options,
       pidOf: () => undefined,
       processOf: () => ({ pid: process.pid, spawnedAt: 0, output: {} as never }),
       setKidListening: (kid, listener, on) => dispatch({ type: 'listens', kid, listener, on }),

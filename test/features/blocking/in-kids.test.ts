@@ -31,7 +31,7 @@ t.test('blocking module: the options choose the protocols in front of it', async
   ] as const) {
     const serves = { kind: 'handler', path, protocol }
     const settings = { serves, proxyProtocol, trustedProxies: ['unix'], given: [] }
-    const service = await attach({ inheritance: { settings } } as unknown as KidProcess).serve?.()
+    const service = await attach({ startupInfo: { settings } } as unknown as KidProcess).serve?.()
     const [client, fd] = openSocketPair()
     for (const each of [client, fd]) setNonBlocking(each, true)
     writeText(client, request)

@@ -17,9 +17,12 @@ import { createLoggingKid } from './fakes.js'
 
 const socketHandler = 'export default (socket) => {}\n'
 const httpHandler = 'export default (req, res) => {}\n'
-const httpKindAt = () => 'plain' as const
+const httpKindOfListener = () => 'plain' as const
 const http: KidFeature = {
-  createProtocolHandler: async (module) => ({ handler: module.default as Handler, httpKindAt }),
+  createProtocolHandler: async (module) => ({
+    handler: module.default as Handler,
+    httpKindOfListener,
+  }),
 }
 
 /** Loads a module in a kid with these features. */
@@ -29,7 +32,7 @@ async function load(t: Test, source: string, protocol = 'tcp', features: KidFeat
   const { kid: handle, lines } = createLoggingKid()
   const settings = { serves: { kind: 'handler', path, protocol }, allowHalfOpen: 'auto' }
   const wrapWithFeatures = async (handler: Handler) => handler
-  const kid = { inheritance: { settings }, features: [{}, ...features], handle, wrapWithFeatures }
+  const kid = { startupInfo: { settings }, features: [{}, ...features], handle, wrapWithFeatures }
   const service = (await attach(kid as unknown as KidProcess)?.serve?.()) as KidService
   return { service, lines }
 }
@@ -56,12 +59,12 @@ t.test('handler module: (req, res) gets a warning only if it would get sockets',
   t.strictSame((await load(t, socketHandler)).lines, [])
   const { service, lines } = await load(t, httpHandler, 'http', [http])
   t.strictSame(lines, [])
-  t.equal(service.httpKindAt, httpKindAt)
+  t.equal(service.httpKindOfListener, httpKindOfListener)
 })
 
 t.test('handler module: needs a feature for its protocol, and serves no other kind', async (t) => {
   await t.rejects(load(t, httpHandler, 'http'), /this build of preforkd does not support http/)
-  const appKid = { inheritance: { settings: { serves: { kind: 'app' } } } }
+  const appKid = { startupInfo: { settings: { serves: { kind: 'app' } } } }
   t.equal(attach(appKid as KidProcess), undefined)
 })
 
@@ -75,7 +78,7 @@ t.test('preload: the parent warns once it is ready, if the option is on', async 
       log: kid.log,
       options: { preload },
     } as unknown as ServerView)
-    Reflect.apply(feature.ready as () => void, feature, [])
+    Reflect.apply(feature.onReady as () => void, feature, [])
     t.equal(lines.filter((line) => line.startsWith('warn: kids are not copies')).length, count)
   }
 })

@@ -7,10 +7,10 @@ import t, { type Test } from 'tap'
 import { isClientAbortError } from '../../../src/features/handlers/client-abort.js'
 import {
   createDebugLogger,
-  emptyLeakTimeoutMs,
   HALF_CLOSED_IDLE_MS,
   type HalfOpen,
   SocketConnection,
+  silentLeakTimeoutMs,
 } from '../../../src/features/handlers/sockets/socket-connection.js'
 import { leakTimeoutMs } from '../../../src/kid/runtime/abandoned-work.js'
 import type { Handler } from '../../../src/kid/runtime/handler/handler.js'
@@ -85,7 +85,7 @@ type Scenario = [Handler, (served: Served) => Promise<unknown>, HalfOpen?]
 const leaks: Record<string, [timeoutMs: number, message: RegExp, ...Scenario]> = {
   'returns without reading or ending': [leakTimeoutMs, /did not end its own/, noop, halfClose('x')],
   'waits for a client that sent nothing': [
-    emptyLeakTimeoutMs,
+    silentLeakTimeoutMs,
     /said nothing/,
     waitForData,
     halfClose(''),

@@ -14,7 +14,7 @@ import { createLoggingKid, recordEvents, withFakeClock } from './fakes.js'
 async function connect(t: Test, script: string, isDraining = false) {
   const settings = { serves: { kind: 'program', command: ['/bin/sh', '-c', script] } }
   const listenersBefore = process.listeners('exit')
-  const feature = attach({ inheritance: { settings } } as unknown as KidProcess)
+  const feature = attach({ startupInfo: { settings } } as unknown as KidProcess)
   const service = (await feature.serve?.()) as KidService
   const onExit = process.listeners('exit').find((each) => !listenersBefore.includes(each))
   const exitKid = onExit as () => void

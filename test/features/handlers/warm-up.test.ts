@@ -13,10 +13,13 @@ import { createLoggingKid } from './fakes.js'
 
 /** Runs a warm-up. Returns the log lines, and what reached the kid. */
 async function warmUp(t: Test, service: Partial<KidService>, options: TestKidOptions = {}) {
-  const { parts, log: actions } = new TestKid({ readyTimeout: 600_000, ...options })
+  const { parts: handleDependencies, log: actions } = new TestKid({
+    readyTimeout: 600_000,
+    ...options,
+  })
   const { kid, lines } = createLoggingKid()
   const { restore } = t.intercept(KidHandle.prototype, 'log', { get: () => kid.log })
-  await attach({ parts } as KidProcess).warm?.(service as KidService)
+  await attach({ handleDependencies } as KidProcess).warmUp?.(service as KidService)
   restore()
   return { lines, actions }
 }

@@ -6,7 +6,7 @@ import { connect, createServer as createHttp2Server } from 'node:http2'
 import { createServer as createNetServer } from 'node:net'
 import t from 'tap'
 import { kidOf } from '../../../src/features/http/index.js'
-import { httpLimits } from '../../../src/features/http/limits/limits.js'
+import { resolveHttpLimits } from '../../../src/features/http/limits/limits.js'
 import { http, prepareHttp } from '../../../src/features/http/server/http-service.js'
 import { fetchBody, sendRequest } from '../../clients/http.js'
 import { waitUntil, withTimeout } from '../../harness/processes.js'
@@ -15,7 +15,7 @@ import { HttpTestServer, rawGet, serve } from './test-server.js'
 
 const path = fixture('apps/none.js')
 type Module = Parameters<typeof prepareHttp>[0]
-const prepare = (module: Module, from = path) => prepareHttp(module, from, httpLimits())
+const prepare = (module: Module, from = path) => prepareHttp(module, from, resolveHttpLimits())
 const app = (_: IncomingMessage, res: ServerResponse) => res.end('app')
 
 const expectedKinds =
@@ -192,7 +192,7 @@ t.test('http: an app may add, swap and remove its listeners while it is served',
   const before = server.listeners('request')
   server.removeAllListeners('request')
   const nextListener = (_: IncomingMessage, res: ServerResponse) => {
-    res.end(`another, in ${testServer.book.working} slot, was ${before.length}`)
+    res.end(`another, in ${testServer.book.activeConnectionCount} slot, was ${before.length}`)
   }
   server.on('request', nextListener)
   t.match(await fetchBody(testServer.port), /another, in 1 slot, was 1$/)

@@ -2,11 +2,11 @@
 
 import { createServer, type ServerResponse } from 'node:http'
 import t, { type Test } from 'tap'
-import { connectionOf } from '../../../src/features/http/connection.js'
-import { type HttpOptions, httpLimits } from '../../../src/features/http/limits/limits.js'
+import { httpConnectionOf } from '../../../src/features/http/connection.js'
+import { type HttpOptions, resolveHttpLimits } from '../../../src/features/http/limits/limits.js'
 import { setRouter } from '../../../src/features/http/request-router.js'
 import { attachServer } from '../../../src/features/http/server/attach.js'
-import { slotOfKid } from '../../../src/kid/runtime/handler/shared-symbols.js'
+import { slotKey } from '../../../src/kid/runtime/handler/shared-symbols.js'
 import { FakeClock, pollUntil, runTurns } from '../../harness/fake-clock.js'
 import { createFakeSlot, drainsOn, type SlotMembers } from '../../kid/runtime/fake-slot.js'
 import { connectPair } from '../socket-pair.js'
@@ -28,7 +28,7 @@ function setUp(t: Test, options: HttpOptions = {}, slotMembers: SlotMembers = {}
     routeUpgrade: () => undefined,
     routeStream: () => undefined,
   })
-  const connections = attachServer(server, httpLimits(options), false)
+  const connections = attachServer(server, resolveHttpLimits(options), false)
   const drain = new AbortController()
   const counts = { cut: 0, abandoned: 0 }
   const kidEvents = { closeExcess(_: number) {}, unpark() {} }
@@ -48,7 +48,7 @@ function setUp(t: Test, options: HttpOptions = {}, slotMembers: SlotMembers = {}
   const connect = async (request = '') => {
     const pair = connectPair(t)
     pairs.push(pair)
-    connections.begin(pair.socket, { signal: drain.signal, [slotOfKid]: slot } as never)
+    connections.serveConnection(pair.socket, { signal: drain.signal, [slotKey]: slot } as never)
     pair.peer.write(request)
     await pollUntil(() => pair.socket.bytesRead === request.length)
     await runTurns()
@@ -117,7 +117,7 @@ t.test('HTTP timeouts: pause while the kid is blocked, and find closed sockets',
   clock.advance(1_000)
   await pollUntil(() => first.peer.closed && connections.count === 1)
   t.match(first.peer.text, /^HTTP\/1.1 408 /)
-  t.strictSame([counts.cut, emptyCount, connectionOf(first.socket)], [1, 0, undefined])
+  t.strictSame([counts.cut, emptyCount, httpConnectionOf(first.socket)], [1, 0, undefined])
   second.socket.removeAllListeners('close').destroy()
   clock.advance(1_000)
   t.strictSame([connections.count, emptyCount], [0, 1])
@@ -138,7 +138,7 @@ for (const [request, afterMs, hasGivenUp] of disconnects) {
   t.test(`a client that closes ${afterMs} ms after ${line} ${outcome}`, async (t) => {
     const { clock, connections, counts, connect } = setUp(t)
     const { socket, peer } = await connect(request)
-    const connection = connectionOf(socket)
+    const connection = httpConnectionOf(socket)
     t.equal(connection?.queue.state, /hold|beacon/.test(request) ? 'runs' : 'over')
     t.equal(connection?.isRelaying, request.includes('/relay'))
     clock.advance(afterMs)

@@ -1,4 +1,6 @@
-/** The timeouts, slots and shutdown of an HTTP/2 connection, with a real session and a fake clock. */
+/**
+ * The timeouts, slots and shutdown of an HTTP/2 connection, with a real session and a fake clock.
+ */
 
 import { once } from 'node:events'
 import {
@@ -11,12 +13,12 @@ import {
 } from 'node:http2'
 import { Socket } from 'node:net'
 import t, { type Test } from 'tap'
-import { LINGER_MS } from '../../../src/features/handlers/sockets/lingering.js'
+import { LINGER_TIMEOUT_MS } from '../../../src/features/handlers/sockets/lingering-close.js'
 import { Http2Connection } from '../../../src/features/http/http2-connection.js'
-import { type HttpOptions, httpLimits } from '../../../src/features/http/limits/limits.js'
+import { type HttpOptions, resolveHttpLimits } from '../../../src/features/http/limits/limits.js'
 import type { RequestRouter } from '../../../src/features/http/request-router.js'
 import type { Work } from '../../../src/kid/runtime/contract.js'
-import { slotOfKid } from '../../../src/kid/runtime/handler/shared-symbols.js'
+import { slotKey } from '../../../src/kid/runtime/handler/shared-symbols.js'
 import { openSocketPair } from '../../../src/system/descriptors.js'
 import { FakeClock, pollUntil, runTurns } from '../../harness/fake-clock.js'
 import { createFakeSlot, type SlotMembers } from '../../kid/runtime/fake-slot.js'
@@ -62,8 +64,8 @@ async function setUp(t: Test, { options, slot: more, isDraining = false }: Setti
   const accepted = once(server, 'session')
   server.emit('connection', socket)
   const [session] = (await accepted) as [ServerHttp2Session]
-  const kid = { signal: { aborted: isDraining }, [slotOfKid]: slot } as never
-  const limits = httpLimits(options)
+  const kid = { signal: { aborted: isDraining }, [slotKey]: slot } as never
+  const limits = resolveHttpLimits(options)
   const connection = new Http2Connection(session, socket, kid, limits, { routeStream } as never)
   const streams: ServerHttp2Stream[] = []
   server.on('stream', (stream: ServerHttp2Stream, headers) => {
@@ -285,9 +287,9 @@ t.test('HTTP/2: a stream whose client reads nothing ends after sendTimeout', asy
 
 t.test('HTTP/2: a session that has ended waits only so long for its client', async (t) => {
   const clock = new FakeClock(t)
-  const limits = httpLimits({ sendTimeout: 70_000 })
+  const limits = resolveHttpLimits({ sendTimeout: 70_000 })
   const rows: [state: object, timeoutMs: number][] = [
-    [{ destroyed: true }, LINGER_MS],
+    [{ destroyed: true }, LINGER_TIMEOUT_MS],
     [{ closed: true }, 70_000],
   ]
   for (const [state, timeoutMs] of rows) {

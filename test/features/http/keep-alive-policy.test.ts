@@ -16,12 +16,19 @@ import { simulateLatency } from './proxy-simulation.js'
  */
 function countClosed(
   policy = createKeepAlivePolicy(0),
-  { every = Number.POSITIVE_INFINITY, from = 0, idle = 5, kids = 4 },
+  { every = Number.POSITIVE_INFINITY, from = 0, idle = 5, kids: maxKids = 4 },
 ): number {
   let closedCount = 0
   for (let i = 1; i <= 100; i++) {
     const hasWaited = i % every === 0
-    if (shouldCloseAfterResponse(policy, { now: from + i * 20, hasWaited, idle: () => idle, kids }))
+    if (
+      shouldCloseAfterResponse(policy, {
+        now: from + i * 20,
+        hasWaited,
+        countIdleConnections: () => idle,
+        maxKids,
+      })
+    )
       closedCount++
   }
   return closedCount
@@ -41,13 +48,17 @@ t.test(
   async (t) => {
     const policy = createKeepAlivePolicy(-4_000)
     countClosed(policy, { from: -2_100, every: 2 })
-    t.equal(policy.maxIdle, Number.POSITIVE_INFINITY, 'no limit while the kid is warming up')
+    t.equal(
+      policy.maxIdleConnections,
+      Number.POSITIVE_INFINITY,
+      'no limit while the kid is warming up',
+    )
     countClosed(policy, { from: 1_000, every: 20 })
-    t.equal(policy.maxIdle, 1)
+    t.equal(policy.maxIdleConnections, 1)
     t.equal(countClosed(policy, { from: 3_000, idle: 0 }), 0, 'the only idle connection is kept')
     t.ok(countClosed(policy, { from: 5_000 }) > 50, 'the others are closed')
     countClosed(policy, { from: 7_000, every: 20 })
-    t.equal(policy.maxIdle, 0)
+    t.equal(policy.maxIdleConnections, 0)
     t.ok(countClosed(policy, { from: 9_000, idle: 0 }) > 50, 'not even one is kept')
     for (const [from, maxIdle] of [
       [30_000, 1],
@@ -55,30 +66,42 @@ t.test(
       [74_000, 4],
     ] as const) {
       countClosed(policy, { from })
-      t.equal(policy.maxIdle, maxIdle)
+      t.equal(policy.maxIdleConnections, maxIdle)
     }
   },
 )
 
 t.test('keep-alive policy: a kid with many fast requests raises its limit quickly', async (t) => {
   const policy = createKeepAlivePolicy(0)
-  policy.maxIdle = 0
+  policy.maxIdleConnections = 0
   for (let i = 1; i <= 6_000; i++) {
-    shouldCloseAfterResponse(policy, { now: i / 5, hasWaited: false, idle: () => 9, kids: 4 })
+    shouldCloseAfterResponse(policy, {
+      now: i / 5,
+      hasWaited: false,
+      countIdleConnections: () => 9,
+      maxKids: 4,
+    })
   }
-  t.equal(policy.maxIdle, 32)
+  t.equal(policy.maxIdleConnections, 32)
 })
 
 t.test(
   'keep-alive policy: closes few enough connections that the proxy keeps its ports',
   async (t) => {
     const policy = createKeepAlivePolicy(0)
-    policy.maxIdle = 0
+    policy.maxIdleConnections = 0
     let closedCount = 0
     for (let now = 0; now < 10_000; now += 0.1) {
       policy.changedAt = now
       policy.requestsWithoutWait = 0
-      if (shouldCloseAfterResponse(policy, { now, hasWaited: false, idle: () => 9, kids: 8 }))
+      if (
+        shouldCloseAfterResponse(policy, {
+          now,
+          hasWaited: false,
+          countIdleConnections: () => 9,
+          maxKids: 8,
+        })
+      )
         closedCount++
     }
     t.ok(

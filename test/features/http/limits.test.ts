@@ -4,7 +4,7 @@ import { once } from 'node:events'
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { connect } from 'node:net'
 import t from 'tap'
-import { httpLimits, tickIntervalMs } from '../../../src/features/http/limits/limits.js'
+import { resolveHttpLimits, tickIntervalMs } from '../../../src/features/http/limits/limits.js'
 import { parseOptions } from '../../../src/options/parse.js'
 import { minRequestBytesPerSecond, requestLimits } from '../../../src/options/request-limits.js'
 import { fetchBody } from '../../clients/http.js'
@@ -116,7 +116,7 @@ t.test("httpLimits: has the options' defaults, and validates its values", async 
     leastRate: minRequestBytesPerSecond,
   }
   const defaults = { ...requestLimits, ...unsetLimits, isDefaultKeepAlive: true, drainGrace: 5_000 }
-  t.strictSame(httpLimits(), defaults)
+  t.strictSame(resolveHttpLimits(), defaults)
   const options = parseOptions({ handler: 'h.js', protocol: 'http' })
   for (const [name, value] of Object.entries(requestLimits)) {
     t.equal(value, options[name as keyof typeof requestLimits], name)
@@ -128,24 +128,26 @@ t.test("httpLimits: has the options' defaults, and validates its values", async 
       ...(name === 'requestTimeout' && { leastRate: Number.POSITIVE_INFINITY }),
     }
     for (const offValue of [0, Number.POSITIVE_INFINITY]) {
-      t.strictSame(httpLimits({ [name]: offValue }), { ...defaults, ...overrides })
+      t.strictSame(resolveHttpLimits({ [name]: offValue }), { ...defaults, ...overrides })
     }
     for (const invalidValue of [-1, Number.NaN, 2 ** 31, '5s' as unknown as number]) {
-      t.throws(() => httpLimits({ [name]: invalidValue }), {
+      t.throws(() => resolveHttpLimits({ [name]: invalidValue }), {
         name: 'UsageError',
         message: `${name} must be a number of milliseconds from 1 to 2073600000, or 0 for off, not ${invalidValue}`,
       })
     }
   }
-  t.throws(() => httpLimits({ timeout: 5 } as object), { message: 'http has no option timeout' })
-  t.equal(tickIntervalMs(httpLimits()), 1_000)
-  t.equal(tickIntervalMs(httpLimits({ sendTimeout: 100 })), 25)
-  t.equal(tickIntervalMs(httpLimits({ sendTimeout: 1 })), 10)
+  t.throws(() => resolveHttpLimits({ timeout: 5 } as object), {
+    message: 'http has no option timeout',
+  })
+  t.equal(tickIntervalMs(resolveHttpLimits()), 1_000)
+  t.equal(tickIntervalMs(resolveHttpLimits({ sendTimeout: 100 })), 25)
+  t.equal(tickIntervalMs(resolveHttpLimits({ sendTimeout: 1 })), 10)
   const disabledTimeouts = {
     headersTimeout: 0,
     requestTimeout: 0,
     sendTimeout: 0,
     keepAliveTimeout: 0,
   }
-  t.equal(tickIntervalMs(httpLimits(disabledTimeouts)), 1_000)
+  t.equal(tickIntervalMs(resolveHttpLimits(disabledTimeouts)), 1_000)
 })

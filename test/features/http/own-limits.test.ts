@@ -4,7 +4,7 @@ import { createServer } from 'node:http'
 import { createServer as createHttp2Server } from 'node:http2'
 import { test } from 'tap'
 import { tcpKeepAliveDelayMs } from '../../../src/features/handlers/sockets/server-settings.js'
-import { type HttpOptions, httpLimits } from '../../../src/features/http/limits/limits.js'
+import { type HttpOptions, resolveHttpLimits } from '../../../src/features/http/limits/limits.js'
 import { withServerLimits } from '../../../src/features/http/limits/server-limits.js'
 import { minRequestBytesPerSecond } from '../../../src/options/request-limits.js'
 
@@ -38,12 +38,12 @@ test("HTTP timeouts: the app's server settings apply unless an option overrides 
   ]
   for (const [appSettings, given, expected] of rows) {
     const server = createServer()
-    const limits = withServerLimits(httpLimits(given), server)
+    const limits = withServerLimits(resolveHttpLimits(given), server)
     // Programs often set these after their server listens.
     Object.assign(server, appSettings)
     t.match(limits, expected, JSON.stringify([appSettings, given]))
   }
-  const { keepAliveTimeout } = withServerLimits(httpLimits(), createHttp2Server() as object)
+  const { keepAliveTimeout } = withServerLimits(resolveHttpLimits(), createHttp2Server() as object)
   t.equal(keepAliveTimeout, noLimit, 'an HTTP/2 server has no keep-alive timeout')
 })
 

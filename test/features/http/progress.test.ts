@@ -4,10 +4,10 @@ import type { IncomingMessage } from 'node:http'
 import type { Socket } from 'node:net'
 import { test } from 'tap'
 import { ClientProgress } from '../../../src/features/http/limits/client-progress.js'
-import { httpLimits } from '../../../src/features/http/limits/limits.js'
+import { resolveHttpLimits } from '../../../src/features/http/limits/limits.js'
 
 const timeouts = { headersTimeout: 10_000, requestTimeout: 60_000, keepAliveTimeout: 5_000 }
-const limits = { ...httpLimits(timeouts), leastRate: 500 }
+const limits = { ...resolveHttpLimits(timeouts), leastRate: 500 }
 const checkIntervalMs = 1_000
 
 /** A fake client whose byte count the test controls. It is checked once per interval. */
@@ -62,7 +62,7 @@ test('client timeouts: each phase has its own limit', async (t) => {
   )
   const idleClient = createClient({ bytesRead: 9 })
   idleClient.progress.markRequestReceived(performance.now())
-  idleClient.progress.awaitNext('idle', performance.now())
+  idleClient.progress.waitForNextRequest('idle', performance.now())
   t.equal(
     idleClient.secondsUntilTimeout(),
     6,
@@ -75,7 +75,7 @@ test('client timeouts: each phase has its own limit', async (t) => {
 test("client timeouts: a local proxy's idle connection has none, because the proxy closes it", async (t) => {
   const proxy = createClient({ bytesRead: 9 })
   proxy.progress.hasProxyKeepAlive = true
-  proxy.progress.awaitNext('idle', performance.now())
+  proxy.progress.waitForNextRequest('idle', performance.now())
   t.equal(proxy.secondsUntilTimeout(), undefined)
 })
 
@@ -84,7 +84,7 @@ test('client timeouts: a body may take longer while bytes arrive or the app is n
     const client = createClient()
     // These bytes belong to an earlier request.
     client.socket.bytesRead = 1_000_000
-    client.progress.awaitNext('idle', performance.now())
+    client.progress.waitForNextRequest('idle', performance.now())
     client.progress.markRequestReceived(performance.now())
     return client
   }

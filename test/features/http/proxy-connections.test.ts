@@ -14,7 +14,7 @@ function setUp() {
   const proxies = new ProxyConnections()
   const now = performance.now() + 6_000
   const ask = (client: ClientProgress, waitedMs: number) =>
-    proxies.exceedsLimit(client, waitedMs > 0, 2, now)
+    proxies.exceedsProxyLimit(client, waitedMs > 0, 2, now)
   return { proxies, ask }
 }
 
@@ -32,9 +32,9 @@ t.test('proxy connections: after short waits, a plain one closes if another is i
 /** A policy past its warm-up, and a function that runs requests and counts the closes. */
 function createPolicy() {
   const policy = createKeepAlivePolicy(-5_000)
-  const run = (count: number, now: number, hasWaited = false, kids = 4) =>
+  const run = (count: number, now: number, hasWaited = false, maxKids = 4) =>
     Array.from({ length: count }, () =>
-      shouldCloseAfterResponse(policy, { now, hasWaited, idle: () => 1, kids }),
+      shouldCloseAfterResponse(policy, { now, hasWaited, countIdleConnections: () => 1, maxKids }),
     ).filter(Boolean).length
   return { policy, run }
 }
@@ -50,7 +50,7 @@ t.test('keep-alive limit: three waits cut it, at most once per second', async (t
   ]
   for (const [count, now, maxIdle] of steps) {
     run(count, now, true)
-    t.equal(policy.maxIdle, maxIdle, `${count} waits at ${now} ms`)
+    t.equal(policy.maxIdleConnections, maxIdle, `${count} waits at ${now} ms`)
   }
 })
 
@@ -69,7 +69,7 @@ t.test(
     ]
     for (const [count, now, maxIdle] of steps) {
       run(count, now)
-      t.equal(policy.maxIdle, maxIdle, `${count} requests at ${now} ms`)
+      t.equal(policy.maxIdleConnections, maxIdle, `${count} requests at ${now} ms`)
     }
   },
 )

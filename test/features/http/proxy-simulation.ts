@@ -74,9 +74,9 @@ export function simulateLatency({
       ({ queue, since }) => queue.length === 0 && now - since >= waitThresholdMs,
     )
     const hasWaited = request.isKept && hasRoom && now - request.cameAt >= waitThresholdMs
-    const idle = () => kid.idle
-    const isLast = ends(kid.keeping, { now, hasWaited, idle, kids: kidCount })
-    clock.after(request.isSlow ? slowMs : fastMs, () => {
+    const countIdleConnections = () => kid.idle
+    const isLast = ends(kid.keeping, { now, hasWaited, countIdleConnections, maxKids: kidCount })
+    clock.schedule(request.isSlow ? slowMs : fastMs, () => {
       if (!request.isSlow) latencies.push(clock.now - request.cameAt)
       if (!isLast) {
         kid.idle++
@@ -95,16 +95,16 @@ export function simulateLatency({
     const request = { cameAt: clock.now, isSlow: random() < 0.1, pool, isKept }
     if (isKept) {
       keptAliveKid.idle--
-      clock.after(transitMs, () => beginRequest(keptAliveKid, request))
+      clock.schedule(transitMs, () => beginRequest(keptAliveKid, request))
     } else {
       openedCount++
-      clock.after(transitMs + connectMs, () => {
+      clock.schedule(transitMs + connectMs, () => {
         backlog.push(request)
         accept()
       })
     }
     if (remaining > 0)
-      clock.after(-Math.log(1 - random()) * arrivalGapMs, () => scheduleArrivals(remaining - 1))
+      clock.schedule(-Math.log(1 - random()) * arrivalGapMs, () => scheduleArrivals(remaining - 1))
   }
   scheduleArrivals(requests)
   clock.run()

@@ -8,7 +8,7 @@ import tls from 'node:tls'
 import t from 'tap'
 import {
   type HttpOptions,
-  httpLimits,
+  resolveHttpLimits,
   tickIntervalMs,
 } from '../../../src/features/http/limits/limits.js'
 import {
@@ -27,7 +27,7 @@ import { MAX_DURATION_MS } from '../../../src/options/durations.js'
 import { runTurns } from '../../harness/fake-clock.js'
 
 const limitsOf = (settings: object, options: HttpOptions = {}) =>
-  withServerLimits(httpLimits(options), Object.assign(createServer(), settings))
+  withServerLimits(resolveHttpLimits(options), Object.assign(createServer(), settings))
 
 t.test("HTTP limits: an option beats the server's setting, which beats the default", async (t) => {
   const own = { headersTimeout: 1, requestTimeout: 2, keepAliveTimeout: 3 }
@@ -45,16 +45,18 @@ t.test("HTTP limits: an option beats the server's setting, which beats the defau
 
 t.test('HTTP limits: the bounds are inclusive, and Infinity means off', async (t) => {
   for (const sendTimeout of [1, MAX_DURATION_MS])
-    t.has(httpLimits({ sendTimeout }), { sendTimeout })
+    t.has(resolveHttpLimits({ sendTimeout }), { sendTimeout })
   for (const value of [0.5, MAX_DURATION_MS + 1, '5'])
-    t.throws(() => httpLimits({ sendTimeout: value as number }), /sendTimeout must be/)
-  const off = httpLimits({ sendTimeout: Infinity, keepAliveTimeout: Infinity })
+    t.throws(() => resolveHttpLimits({ sendTimeout: value as number }), /sendTimeout must be/)
+  const off = resolveHttpLimits({ sendTimeout: Infinity, keepAliveTimeout: Infinity })
   t.has(off, { sendTimeout: Infinity, keepAliveTimeout: 0, drainGrace: 0 })
 })
 
 t.test('HTTP limits: are checked four times per shortest timeout, within bounds', async (t) => {
   for (const name of ['headersTimeout', 'requestTimeout', 'sendTimeout', 'keepAliveTimeout']) {
-    const intervals = [4, 400, 40_000, 0].map((ms) => tickIntervalMs(httpLimits({ [name]: ms })))
+    const intervals = [4, 400, 40_000, 0].map((ms) =>
+      tickIntervalMs(resolveHttpLimits({ [name]: ms })),
+    )
     t.strictSame(intervals, [10, 100, 1_000, 1_000], name)
   }
 })
@@ -97,19 +99,19 @@ t.test("attachServer: an app's keepAliveTimeout is replaced only by an option", 
   ]
   for (const [hasOwnServer, options, expected] of rows) {
     const server = Object.assign(createServer(), { keepAliveTimeout: 77 })
-    const { limits } = attachServer(server, httpLimits(options), hasOwnServer)
+    const { limits } = attachServer(server, resolveHttpLimits(options), hasOwnServer)
     t.strictSame([server.keepAliveTimeout, limits.keepAliveTimeout], [expected, expected])
     t.equal(limits.keepAliveBufferMs, hasOwnServer ? 1_000 : undefined)
   }
   const server = http2.createServer() as unknown as Server
-  attachServer(server, httpLimits(), true)
+  attachServer(server, resolveHttpLimits(), true)
   t.notOk('closeIdleConnections' in server, 'an HTTP/2 server gains no method')
 })
 
 t.test('attachServer: closeIdleConnections() works until the kid drains', async (t) => {
   let closeCount = 0
   const server = Object.assign(createServer(), { closeIdleConnections: () => void closeCount++ })
-  const connections = attachServer(server, httpLimits(), true)
+  const connections = attachServer(server, resolveHttpLimits(), true)
   for (const kid of [undefined, { signal: { aborted: false } }, { signal: { aborted: true } }]) {
     connections.kid = kid as never
     server.closeIdleConnections()

@@ -9,7 +9,7 @@ import type { HttpOptions } from '../../../src/features/http/limits/limits.js'
 import { AbandonedWork } from '../../../src/kid/runtime/abandoned-work.js'
 import type { Slot, Work } from '../../../src/kid/runtime/contract.js'
 import type { Handler, Kid } from '../../../src/kid/runtime/handler/handler.js'
-import { slotOfKid } from '../../../src/kid/runtime/handler/shared-symbols.js'
+import { slotKey } from '../../../src/kid/runtime/handler/shared-symbols.js'
 import { createScheduler, step } from '../../../src/kid/runtime/scheduler/scheduler.js'
 import type { Event, Scheduler } from '../../../src/kid/runtime/scheduler/types.js'
 import { Client, type ConnectionOutcome } from '../../clients/tcp.js'
@@ -54,7 +54,7 @@ export class HttpTestServer {
       slots,
       isUnbounded: false,
       isSequential: false,
-      renews: false,
+      restartsTimeoutPerRequest: false,
       reservationMs: 5,
     })
     this.#slotTimeoutMs = slotTimeoutMs
@@ -87,12 +87,12 @@ export class HttpTestServer {
         log,
         signal: this.drain.signal,
         recycle: () => void this.recycled++,
-        [slotOfKid]: slot,
+        [slotKey]: slot,
       } as Partial<Kid> as Kid
     }
     const ears = () => {
       this.open++
-      this.book.working++
+      this.book.activeConnectionCount++
       const ownSlot = slot as Slot & { over(): void }
       return {
         complete: () => {
@@ -118,11 +118,11 @@ export class HttpTestServer {
 
   /** How many connections are parked. */
   get parked(): number {
-    return this.book.parked
+    return this.book.parkedCount
   }
 
   get freeSlots(): number {
-    return this.book.rules.slots - this.book.working
+    return this.book.rules.slots - this.book.activeConnectionCount
   }
 
   /** There is no backlog and no parent here, so the only action to perform is starting work. */
@@ -152,7 +152,7 @@ export class HttpTestServer {
         work.state = 'over'
       }
       if (!isOpen) return
-      if (state === 'runs') this.#dispatch({ type: 'end', connection, isBrief: true })
+      if (state === 'runs') this.#dispatch({ type: 'end', connection, wasSynchronous: true })
       else if (state === 'waits')
         this.#dispatch({ type: 'withdraw', connection, work: work as Work })
     }
@@ -195,7 +195,7 @@ export class HttpTestServer {
   get workingCount(): number {
     return this.#slots.filter((slot) => {
       const work = this.#abandonedWork.get(slot)
-      work?.check()
+      work?.checkIfFinished()
       return work === undefined ? slot.activity?.isAppWorking(false) : !work.hasEnded
     }).length
   }

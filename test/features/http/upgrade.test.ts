@@ -5,7 +5,7 @@ import { createServer, type IncomingMessage } from 'node:http'
 import type { Duplex } from 'node:stream'
 import t from 'tap'
 import { kidOf } from '../../../src/features/http/index.js'
-import { httpLimits } from '../../../src/features/http/limits/limits.js'
+import { resolveHttpLimits } from '../../../src/features/http/limits/limits.js'
 import { prepareHttp } from '../../../src/features/http/server/http-service.js'
 import type { Kid } from '../../../src/kid/runtime/handler/handler.js'
 import { sendRequest } from '../../clients/http.js'
@@ -39,7 +39,7 @@ t.test('HTTP upgrade: a module may export `upgrade`, which receives the kid', as
     echo(request, socket, head)
   }
   const app = { default: () => {}, upgrade }
-  const { handler } = await prepareHttp(app, '/a/module.js', httpLimits(limits))
+  const { handler } = await prepareHttp(app, '/a/module.js', resolveHttpLimits(limits))
   const testServer = await HttpTestServer.start(t, handler)
   const client = testServer.client(`${upgradeRequest}and more`)
   await client.waitFor(/and more$/)

@@ -13,7 +13,7 @@ import {
   repairListener,
 } from '../../../src/features/listeners/guard/system/repair.js'
 import { LingeringClose } from '../../../src/parent/loop/lingering-close.js'
-import { shed } from '../../../src/parent/loop/shedding.js'
+import { shedConnections } from '../../../src/parent/loop/shedding.js'
 import { binding } from '../../../src/system/binding.js'
 import {
   accept,
@@ -121,7 +121,7 @@ for (const { title, tamper, done, code } of tamperings) {
   t.test(`ListenerGuard: detects a listener ${title}`, { skip }, async (t) => {
     const listener = await openTestListener(t)
     const expected = readListenerState(listener)
-    const guard = new ListenerGuard([listener], { commanded: true, backlog: 8 })
+    const guard = new ListenerGuard([listener], { takesOrders: true, backlog: 8 })
     t.strictSame(guard.checkAndRepair(allOpen), [])
     await tamper(listener, t)
     t.strictSame(
@@ -149,7 +149,7 @@ t.test(
     const expected = readListenerState(listener)
     // The kernel rounds the value up, because it stores a number of retries.
     t.match(expected, { SO_LINGER: 5, TCP_DEFER_ACCEPT: 15 })
-    const guard = new ListenerGuard([listener], { commanded: true, backlog: 8 })
+    const guard = new ListenerGuard([listener], { takesOrders: true, backlog: 8 })
     binding.setLinger(listener.fd, -1)
     binding.setOption(listener.fd, 'TCP_DEFER_ACCEPT', 0)
     binding.shutdownRead(listener.fd)
@@ -163,7 +163,7 @@ t.test(
   { skip },
   async (t) => {
     const listener = await openTestListener(t, anyPath(t))
-    const guard = new ListenerGuard([listener], { commanded: true, backlog: 8 })
+    const guard = new ListenerGuard([listener], { takesOrders: true, backlog: 8 })
     binding.listen(listener.fd, 0)
     t.strictSame(guard.checkAndRepair(allOpen), [])
     // A backlog of 0 would take one connection and refuse the next with EAGAIN.
@@ -182,7 +182,7 @@ t.test(
   { skip },
   async (t) => {
     const listener = await openTestListener(t)
-    const guard = new ListenerGuard([listener], { commanded: false, backlog: 8 })
+    const guard = new ListenerGuard([listener], { takesOrders: false, backlog: 8 })
     setNonBlocking(listener.fd, false)
     binding.listen(listener.fd, 3)
     t.strictSame(guard.checkAndRepair(allOpen), [])
@@ -208,7 +208,7 @@ t.test('shed: never blocks, neither in accept nor on a client that does not read
   const listener = await openTestListener(t)
   setNonBlocking(listener.fd, false)
   // If this is broken, it blocks the whole process.
-  t.strictSame(shed(listener, 1, undefined), { count: 0 })
+  t.strictSame(shedConnections(listener, 1, undefined), { count: 0 })
   t.equal(isNonBlocking(listener.fd), true)
   // A kid could set this, and accepted connections inherit it.
   binding.setLinger(listener.fd, 3_600)
@@ -216,15 +216,15 @@ t.test('shed: never blocks, neither in accept nor on a client that does not read
   binding.connectTcp(client, '127.0.0.1', portOf(listener))
   await waitUntil(() => backlogLength(listener) > 0, 'the client to be in the backlog')
   // More than the client's receive buffer holds. If this is broken, it blocks for an hour.
-  const reply = { overloadReply: 'x'.repeat(1 << 20), lingering: new LingeringClose() }
-  t.strictSame(shed(listener, 1, reply), { count: 1 })
-  reply.lingering.closeAll()
+  const reply = { overloadReply: 'x'.repeat(1 << 20), lingeringClose: new LingeringClose() }
+  t.strictSame(shedConnections(listener, 1, reply), { count: 1 })
+  reply.lingeringClose.closeAll()
   close(client)
 })
 
 t.test('ListenerGuard: sets an unreadable backlog only on our own Unix sockets', async (t) => {
   const [tcp, unix] = [await openTestListener(t), await openTestListener(t, anyPath(t))]
-  for (const [what, listener, commanded, expected] of [
+  for (const [what, listener, takesOrders, expected] of [
     ['ours', unix, true, [5]],
     ['a server that accepts by itself', unix, false, []],
     ['inherited', { ...unix, file: undefined }, true, []],
@@ -232,7 +232,7 @@ t.test('ListenerGuard: sets an unreadable backlog only on our own Unix sockets',
   ] as const) {
     const backlogs: number[] = []
     fakeCalls(t, { listen: (_fd, backlog) => backlogs.push(backlog) })
-    new ListenerGuard([listener], { commanded, backlog: 5 }).checkAndRepair(allOpen)
+    new ListenerGuard([listener], { takesOrders, backlog: 5 }).checkAndRepair(allOpen)
     t.strictSame(backlogs, expected, what)
   }
 })
@@ -241,7 +241,7 @@ t.test(
   'ListenerGuard: a backlog that the system has lowered is reported once',
   { skip },
   async (t) => {
-    const guard = new ListenerGuard([await openTestListener(t)], { commanded: true, backlog: 8 })
+    const guard = new ListenerGuard([await openTestListener(t)], { takesOrders: true, backlog: 8 })
     fakeCalls(t, { queueLimit: () => 0 })
     t.match(guard.checkAndRepair(allOpen), [{ done: ['backlog'] }])
     t.strictSame(guard.checkAndRepair(allOpen), [])
@@ -271,12 +271,15 @@ t.test(
     ]
     const failures: string[] = []
     const fail = (error: Error) => failures.push(error.message)
-    const server = Object.assign(new ScriptedServer(), { sockets: sockets.slice(0, 2), fail })
+    const server = Object.assign(new ScriptedServer(), {
+      allListeners: sockets.slice(0, 2),
+      stopWithError: fail,
+    })
     Object.assign(server.scenario.state, {
       listeners: [true, false, true].map((open) => ({ open })),
     })
     const feature = guardListeners(server.view)
-    feature.begin?.()
+    feature.beforeFirstSpawn?.()
     feature.watchListener(2, sockets[2] as Listener)
     for (const { fd } of sockets) setNonBlocking(fd, false)
     feature.onTick?.()

@@ -4,7 +4,7 @@ import { existsSync, rmSync, unlinkSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { type Test, test } from 'tap'
 import { restoreSocketFiles } from '../../../src/features/listeners/socket-files/restore.js'
-import { switchToSuccessor } from '../../../src/features/listeners/socket-files/system/successor.js'
+import { switchToReplacementSocket } from '../../../src/features/listeners/socket-files/system/replacement-socket.js'
 import { binding } from '../../../src/system/binding.js'
 import { accept, close } from '../../../src/system/descriptors.js'
 import { addBackupLink, type SocketFile } from '../../../src/system/sockets/socket-file.js'
@@ -19,7 +19,7 @@ async function setUp(t: Test) {
   const listenerStates = [{ open: true }, { open: true }]
   const unwatched: number[] = []
   const server = Object.assign(new ScriptedServer({ stopTimeout: 1_000 }), {
-    sockets: [tcp, listener],
+    allListeners: [tcp, listener],
     parent: {
       state: { listeners: listenerStates },
       whileUnwatched(number: number, action: () => void) {
@@ -36,7 +36,7 @@ async function setUp(t: Test) {
       feature.onTick?.()
       return server.takeLines().length
     })
-  const prepare = (change: 'reload' | 'upgrade') => feature.prepare?.(change, server.options)
+  const prepare = (change: 'reload' | 'upgrade') => feature.prepareChange?.(change, server.options)
   return { path: address.path, listener, listenerStates, unwatched, server, feature, tick, prepare }
 }
 
@@ -55,7 +55,7 @@ test("socket files: a backup link restores one, at once after a kid's exit", asy
   const { path, listener, feature, tick } = await setUp(t)
   listener.file = addBackupLink(listener.file as SocketFile)
   unlinkSync(path)
-  feature.ended?.(1, {} as never)
+  feature.onKidExit?.(1, {} as never)
   t.equal(existsSync(path), true)
   unlinkSync(path)
   t.strictSame([tick(1), existsSync(path)], [[0], false], 'another server may be taking it')
@@ -68,11 +68,11 @@ test('socket files: a reload puts a new socket under the old descriptor', async 
   tick(3)
   await prepare('reload')
   const { fd, file } = listener.successor ?? { fd: -1 }
-  feature.reloaded?.(true)
+  feature.onReloadEnded?.(true)
   t.strictSame([unwatched, listener.file, listener.successor], [[1], file, undefined])
   t.type(binding.getSocketName(fd), 'number', 'the second descriptor is closed')
   t.strictSame(server.takeLines(), [`info: listens at unix:${path} again`])
-  t.doesNotThrow(() => switchToSuccessor(listener), 'without a successor, nothing changes')
+  t.doesNotThrow(() => switchToReplacementSocket(listener), 'without a successor, nothing changes')
   await connectQueued(t, listener)
   unlinkSync(path)
   t.strictSame(tick(2), [0, 1], 'another deletion is reported again')
@@ -83,7 +83,7 @@ test('socket files: a failed reload closes the new socket, and a failed bind is 
   unlinkSync(path)
   await prepare('reload')
   t.equal(existsSync(path), true)
-  feature.reloaded?.(false)
+  feature.onReloadEnded?.(false)
   t.strictSame([existsSync(path), listener.successor], [false, undefined])
   rmSync(dirname(path), { recursive: true })
   await prepare('reload')

@@ -5,8 +5,8 @@ import { pino } from 'pino'
 import { test } from 'tap'
 import {
   formatAsJson,
-  formatForPeople,
-  hasLevel,
+  formatHumanReadable,
+  meetsMinLevel,
   parseEntry,
 } from '../../../src/cli/logs/entries.js'
 import { prettyPrint } from '../../../src/features/logs/pretty-print.js'
@@ -78,7 +78,7 @@ test("hostile output of a kid becomes one record per line, marked as the kid's e
       (name === undefined || !('name' in record))
     check(isOurs && isPlainLine(stripColors(record.msg)), 'forged', written)
     const style = { label: '', hasColors: false, hasServerName: false }
-    const shown = toPlainLines(formatForPeople(parseEntry(written.trimEnd(), 0), style))
+    const shown = toPlainLines(formatHumanReadable(parseEntry(written.trimEnd(), 0), style))
     check(
       shown.every((each) => /^[\d-]{10} [\d:]{8} [a-z ]{5} kid 7 \| /.test(each)),
       'logs',
@@ -116,8 +116,8 @@ test('logs: a hostile line of a file is shown as plain text, and as valid JSON',
       const cpuBefore = process.cpuUsage()
       for (const line of bytes.toString().split('\n')) {
         const entry = parseEntry(line, 0)
-        check(hasLevel(entry, -Infinity), 'has no level', line)
-        const text = formatForPeople(entry, { label: 'api', hasColors: false, hasServerName })
+        check(meetsMinLevel(entry, -Infinity), 'has no level', line)
+        const text = formatHumanReadable(entry, { label: 'api', hasColors: false, hasServerName })
         const [first = '', ...rest] = toPlainLines(text)
         const prefix = /^-?\d+-\d\d-\d\d [\d:]{8} \S+ +api (kid \S+ \| )?/.exec(first)?.[0]
         check((prefix === undefined) === (entry.fields === undefined), 'no prefix', text)

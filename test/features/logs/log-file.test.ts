@@ -28,7 +28,7 @@ import { openLog } from '../../../src/features/logs/in-parent.js'
 import { LogFile, openLogFile } from '../../../src/features/logs/log-file.js'
 import { createRotation } from '../../../src/features/logs/rotation.js'
 import { LineWriter } from '../../../src/parent/reporting/line-writer.js'
-import { checkSafely } from '../../../src/system/files/safe-files.js'
+import { assertCanOpenSafely } from '../../../src/system/files/safe-files.js'
 import { listOpenFds, waitUntil } from '../../harness/processes.js'
 
 const isRoot = process.getuid?.() === 0
@@ -42,9 +42,9 @@ test('log file: lines are appended in order, and other users cannot read it', as
   const lines = readFileSync(path, 'utf8').split('\n')
   t.strictSame(lines.slice(0, 3), ['before', 'line 0', 'line 1'])
   t.equal(lines[1_000], 'line 999')
-  t.equal(file.dropped, 0)
+  t.equal(file.droppedLines, 0)
   const freshPath = join(t.testdirName, 'fresh.log')
-  checkSafely(freshPath, `logFile ${freshPath}`)
+  assertCanOpenSafely(freshPath, `logFile ${freshPath}`)
   t.notOk(existsSync(freshPath), 'checking creates nothing')
   await openLogFile(freshPath).close()
   t.equal(statSync(freshPath).mode & 0o007, 0)
@@ -105,7 +105,7 @@ test('log file: anything but a regular file with one link is rejected and left u
   ] as const) {
     const expectedError = new UsageError(`logFile ${path} cannot be used: ${reason}`)
     t.throws(() => openLogFile(path), expectedError)
-    t.throws(() => checkSafely(path, `logFile ${path}`), expectedError)
+    t.throws(() => assertCanOpenSafely(path, `logFile ${path}`), expectedError)
   }
   t.equal(readFileSync(pathTo('target'), 'utf8'), 'precious')
   t.notOk(existsSync(pathTo('nowhere')))
@@ -118,7 +118,7 @@ test('log file: an unwritable directory is rejected', {
   chmodSync(join(path, '..'), 0o500)
   const expectedError = new UsageError(`logFile ${path} cannot be used: permission denied`)
   t.throws(() => openLogFile(path), expectedError)
-  t.throws(() => checkSafely(path, `logFile ${path}`), expectedError)
+  t.throws(() => assertCanOpenSafely(path, `logFile ${path}`), expectedError)
   chmodSync(join(path, '..'), 0o700)
 })
 
@@ -146,7 +146,7 @@ test('log file: after rotation the path is a new file, and no line is lost', asy
   ])
   t.match(readFileSync(path, 'utf8'), /after 99/)
   t.notMatch(readFileSync(`${path}.1`, 'utf8'), /after/)
-  t.equal(log.dropped(), 0)
+  t.equal(log.droppedLines(), 0)
 })
 
 test('logSeverity: each line has its level as a name', async (t) => {
@@ -206,12 +206,12 @@ test('log file: repeated reopening leaks no descriptor', async (t) => {
 test('log file: on a full disk, lines are dropped and counted without blocking', async (t) => {
   const file = new LogFile('/dev/full', openSync('/dev/full', 'w'))
   for (let i = 0; i < 10; i++) file.write('x\n')
-  await waitUntil(() => file.dropped === 10, 'the lines to be lost')
+  await waitUntil(() => file.droppedLines === 10, 'the lines to be lost')
   file.write('y\n')
   await file.close()
-  t.equal(file.dropped, 11)
+  t.equal(file.droppedLines, 11)
   file.write('z\n')
-  t.equal(file.dropped, 12, 'a line written after close is dropped too')
+  t.equal(file.droppedLines, 12, 'a line written after close is dropped too')
 })
 
 test('log file: lines beyond the buffer limit are dropped', async (t) => {
@@ -220,7 +220,7 @@ test('log file: lines beyond the buffer limit are dropped', async (t) => {
   const line = `${'x'.repeat(99_999)}\n`
   // The first line is written at once, and 83 more fit into the 8 MiB buffer.
   for (let i = 0; i < 93; i++) file.write(line)
-  t.equal(file.dropped, 9)
+  t.equal(file.droppedLines, 9)
   await file.close()
   t.equal(statSync(path).size, 84 * line.length)
 })
@@ -254,12 +254,12 @@ test('log file: when the disk has room again, a line reports how many were lost'
   }
   // Wait for buffered lines too, or they would fill the disk again.
   const countWrittenLines = () => readFileSync(path, 'utf8').split('\n').length - 1
-  await waitUntil(() => log.dropped() + countWrittenLines() === 30, 'the disk to be full')
+  await waitUntil(() => log.droppedLines() + countWrittenLines() === 30, 'the disk to be full')
   unlinkSync(ballast)
   closeSync(fd)
   log.logger.info('room')
   await waitUntil(() => /can be written again/.test(readFileSync(path, 'utf8')), 'the line')
-  const droppedCount = log.dropped()
+  const droppedCount = log.droppedLines()
   await log.close()
   const lines = readFileSync(path, 'utf8').trimEnd().split('\n')
   const intactLines = lines.filter((line) => {

@@ -19,18 +19,18 @@ function loggedLines(overloads: readonly (readonly [from: number, to: number])[]
     // The core reports an overload until one second after its end.
     const activeOverload = overloads.find(([from, to]) => from <= second && second < to + 1)
     const reportedOverload = activeOverload && {
-      since: 1_000 * activeOverload[0],
-      last: 1_000 * Math.min(second, activeOverload[1]),
+      beganAt: 1_000 * activeOverload[0],
+      lastSeenAt: 1_000 * Math.min(second, activeOverload[1]),
     }
     const before = episode
     episode = advanceEpisode(
       before,
-      { reported: reportedOverload, sheds: second === shedAt },
+      { currentOverload: reportedOverload, isLosingClients: second === shedAt },
       1_000 * second,
     )
     if (episode?.isLogged && !before?.isLogged) logged.push(`begins at ${second}`)
     if (before?.isLogged && episode === undefined) {
-      logged.push(`over at ${second}, after ${(before.last - before.since) / 1_000}`)
+      logged.push(`over at ${second}, after ${(before.lastSeenAt - before.beganAt) / 1_000}`)
     }
   }
   return logged
@@ -57,33 +57,36 @@ t.test('overload log: consecutive overloads form one episode', async (t) => {
 t.test(
   'overload log: after a long gap between samples, one episode ends before the next begins',
   async (t) => {
-    const before = { since: 0, last: 5_000, isLogged: true }
-    const observation = { reported: { since: 90_000, last: 99_000 }, sheds: false }
+    const before = { beganAt: 0, lastSeenAt: 5_000, isLogged: true }
+    const observation = {
+      currentOverload: { beganAt: 90_000, lastSeenAt: 99_000 },
+      isLosingClients: false,
+    }
     t.equal(advanceEpisode(before, observation, 99_000), undefined)
-    t.match(advanceEpisode(undefined, observation, 99_000), { since: 90_000, isLogged: true })
+    t.match(advanceEpisode(undefined, observation, 99_000), { beganAt: 90_000, isLogged: true })
   },
 )
 
 t.test("overload log: an episode's end never moves backwards", async (t) => {
-  const before = { since: 0, last: 5_000, isLogged: true }
-  const observation = { reported: { since: 0, last: 4_200 }, sheds: false }
+  const before = { beganAt: 0, lastSeenAt: 5_000, isLogged: true }
+  const observation = { currentOverload: { beganAt: 0, lastSeenAt: 4_200 }, isLosingClients: false }
   t.strictSame(advanceEpisode(before, observation, 6_000), before)
 })
 
 t.test(
   'overload log: the summary has the number of waits, their length, and what kids were doing',
   async (t) => {
-    const waits = Array(durationBucketsMs.length + 1).fill(0)
-    waits[durationBucketsMs.indexOf(10)] = 500
-    waits[durationBucketsMs.indexOf(25)] = 98
-    waits[durationBucketsMs.indexOf(500)] = 1
-    waits[durationBucketsMs.indexOf(2_500)] = 1
-    const seen = new Map([
+    const waitHistogram = Array(durationBucketsMs.length + 1).fill(0)
+    waitHistogram[durationBucketsMs.indexOf(10)] = 500
+    waitHistogram[durationBucketsMs.indexOf(25)] = 98
+    waitHistogram[durationBucketsMs.indexOf(500)] = 1
+    waitHistogram[durationBucketsMs.indexOf(2_500)] = 1
+    const sampleCountByRequest = new Map([
       ['GET /a', 20],
       ['GET /slow', 75],
       ['GET /b', 5],
     ])
-    t.strictSame(overloadEndLine({ lasted: 41_200.4, waits, seen }), [
+    t.strictSame(overloadEndLine({ durationMs: 41_200.4, waitHistogram, sampleCountByRequest }), [
       'warn',
       {
         event: 'overload.ended',
@@ -97,7 +100,11 @@ t.test(
       },
       'overload is over, after 41200 ms: 100 waited, 99 % of them for at most 500 ms; kids spent 75 % on GET /slow, 20 % on GET /a',
     ])
-    const [, , minimalLine] = overloadEndLine({ lasted: 7, waits: [], seen: new Map() })
+    const [, , minimalLine] = overloadEndLine({
+      durationMs: 7,
+      waitHistogram: [],
+      sampleCountByRequest: new Map(),
+    })
     t.equal(minimalLine, 'overload is over, after 7 ms')
   },
 )

@@ -26,12 +26,16 @@ function setUp(t: Test) {
     return server.takeLines()
   }
   const begin = () => {
-    Object.assign(state.overload, { began: clock.now, announced: clock.now, lastSeen: clock.now })
+    Object.assign(state.overload, {
+      beganAt: clock.now,
+      reportedSince: clock.now,
+      lastSeenAt: clock.now,
+    })
     log.onEvent({ type: 'overloadBegan' } as ReportedEffect)
   }
-  const end = () => Object.assign(state.overload, { began: undefined, announced: undefined })
+  const end = () => Object.assign(state.overload, { beganAt: undefined, reportedSince: undefined })
   const hold = (kid: number, label: string) =>
-    server.setKid(kid, { held: 1, holds: [{ since: clock.now, label }] })
+    server.setKid(kid, { held: 1, activeBatches: [{ startedAt: clock.now, label }] })
   return { server, state, waits, log, tickAfter, begin, end, hold }
 }
 
@@ -90,12 +94,12 @@ test('OverloadLog: a stop summarizes the open episode once, with named requests'
   const { server, state, log, tickAfter, begin, hold } = setUp(t)
   hold(1, 'a label')
   hold(2, '')
-  server.activities.set(1, { tasks: [{ text: 'GET /task', since: 0 }] } as never)
+  server.activities.set(1, { tasks: [{ text: 'GET /task', startedAt: 0 }] } as never)
   begin()
   tickAfter(1_000)
   state.phase = 'draining'
   tickAfter(500)
-  state.overload.lastSeen = 2_200
+  state.overload.lastSeenAt = 2_200
   log.close()
   t.strictSame(server.takeLines(), [
     'warn: overload is over, after 1200 ms; kids spent 100 % on GET /task',
@@ -104,10 +108,10 @@ test('OverloadLog: a stop summarizes the open episode once, with named requests'
 })
 
 test('advanceEpisode: an overload that begins when it was last seen has not recurred', async (t) => {
-  const isLogged = (since: number) =>
+  const isLogged = (beganAt: number) =>
     advanceEpisode(
-      { since: 0, last: 50, isLogged: false },
-      { reported: { since, last: 60 }, sheds: false },
+      { beganAt: 0, lastSeenAt: 50, isLogged: false },
+      { currentOverload: { beganAt, lastSeenAt: 60 }, isLosingClients: false },
       60,
     )?.isLogged
   t.strictSame([isLogged(50), isLogged(51)], [false, true])
@@ -116,7 +120,7 @@ test('advanceEpisode: an overload that begins when it was last seen has not recu
 test('overload lines: leave out what is unknown, and requests below a tenth', async (t) => {
   t.equal(`warn: ${overloadStartLine([])[2]}`, begins)
   t.match(overloadStartLine([{ kid: 2, age: 7.4, label: '' }])[2], /in kid 2, 7 ms old$/)
-  const seen = new Map(Object.entries({ rare: 9, tenth: 10, most: 81 }))
+  const sampleCountByRequest = new Map(Object.entries({ rare: 9, tenth: 10, most: 81 }))
   const waits = new Histogram()
   waits.add(10, 5)
   waits.add(400_000)
@@ -124,9 +128,12 @@ test('overload lines: leave out what is unknown, and requests below a tenth', as
     { text: 'most', share: 0.81 },
     { text: 'tenth', share: 0.1 },
   ]
-  t.strictSame(overloadEndLine({ lasted: 5, waits: [...waits.counts], seen }), [
-    'warn',
-    { event: 'overload.ended', lasted: 5, waited: 1, p99: undefined, doing },
-    'overload is over, after 5 ms: 1 waited; kids spent 81 % on most, 10 % on tenth',
-  ])
+  t.strictSame(
+    overloadEndLine({ durationMs: 5, waitHistogram: [...waits.counts], sampleCountByRequest }),
+    [
+      'warn',
+      { event: 'overload.ended', lasted: 5, waited: 1, p99: undefined, doing },
+      'overload is over, after 5 ms: 1 waited; kids spent 81 % on most, 10 % on tenth',
+    ],
+  )
 })

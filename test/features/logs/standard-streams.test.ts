@@ -14,13 +14,13 @@ const moduleUrl = new URL(
 const script = `
   import { execSync } from 'node:child_process'
   import { openSync, writeSync } from 'node:fs'
-  import { moveOutput, redirectOutput } from '${moduleUrl}'
+  import { moveStdioToNewFile, redirectOutput } from '${moduleUrl}'
   const [first, second, other] = ['first', 'second', 'other'].map((name) => openSync(name, 'a'))
   redirectOutput(first)
-  moveOutput(other, second)
+  moveStdioToNewFile(other, second)
   writeSync(1, 'out ')
   writeSync(2, 'err')
-  moveOutput(first, second)
+  moveStdioToNewFile(first, second)
   writeSync(2, 'err ')
   execSync('echo child', { stdio: 'inherit' })`
 

@@ -13,7 +13,7 @@ function replacementAges(exceedsAtSeconds: readonly number[], kids = 1): number[
   return exceedsAtSeconds.map((seconds) => {
     const upAt = now + 500
     now = upAt + seconds * 1_000
-    while (!backoff.isLimited(upAt, now)) now += 1_000
+    while (!backoff.doesLimitApply(upAt, now)) now += 1_000
     for (let kid = 0; kid < kids; kid++) backoff.recordReplacement(upAt, now)
     return (now - upAt) / 1_000
   })

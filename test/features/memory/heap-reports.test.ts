@@ -1,9 +1,9 @@
 /** The pure parts of a kid's heap reports: its limit, its allocation sites, and their transport. */
 
 import { test } from 'tap'
-import { findLargestSites } from '../../../src/features/memory/kid/allocation-sites.js'
+import { findLargestAllocationSites } from '../../../src/features/memory/kid/allocation-sites.js'
 import { oldSpaceLimit, readHeapFlags } from '../../../src/features/memory/kid/heap-limit.js'
-import { listGrowth } from '../../../src/features/memory/leaks/describe.js'
+import { listMemoryGrowth } from '../../../src/features/memory/leaks/describe-growth.js'
 import {
   type HeapProfile,
   MessageJoiner,
@@ -42,7 +42,7 @@ test('oldSpaceLimit: follows the flags, and is never above the default', async (
 })
 
 test("findLargestSites: sums by the app's innermost frame", async (t) => {
-  type Node = Parameters<typeof findLargestSites>[0]
+  type Node = Parameters<typeof findLargestAllocationSites>[0]
   const node = (functionName: string, url: string, selfSize: number, ...children: Node[]) =>
     ({
       callFrame: { functionName, url, lineNumber: 3, columnNumber: 0 },
@@ -63,7 +63,7 @@ test("findLargestSites: sums by the app's innermost frame", async (t) => {
     ),
     node('emit', 'node:events', 1, node('onRow', library, 6), node('save', 'file:///app.js', 10)),
   )
-  t.strictSame(findLargestSites(root), [
+  t.strictSame(findLargestAllocationSites(root), [
     { bytes: 17, frame: 'save (/app.js:4:1)' },
     { bytes: 6, frame: `onRow (${library}:4:1)` },
     { bytes: 5, frame: '/app.js:4:1, called by save (/app.js:4:1)' },
@@ -82,7 +82,7 @@ test('listGrowth: omits small amounts, and names memory outside the heap', async
     [{ native: 8e6 }, /^8\.0 MB outside the heap, in native code$/],
     [{ sites: null, heap: 5e6 }, /^5\.0 MB in the heap, whose profiler was not available$/],
   ] as const)
-    t.match(listGrowth({ ...emptyProfile, ...changes }).join('|'), expected)
+    t.match(listMemoryGrowth({ ...emptyProfile, ...changes }).join('|'), expected)
 })
 
 test('heap messages: any frame survives the status lines', async (t) => {
@@ -91,7 +91,9 @@ test('heap messages: any frame survives the status lines', async (t) => {
     fc.property(fc.string({ unit: 'binary', maxLength: 300 }), (frame) => {
       const texts = splitMessage({ ...emptyProfile, sites: [{ bytes: 1, frame }] })
       const lines = texts.map((text) => formatStatus({ type: 'heap', text }).slice(0, -1))
-      const messages = lines.map((line) => joiner.add((parseStatus(line) as { text: string }).text))
+      const messages = lines.map((line) =>
+        joiner.addFragment((parseStatus(line) as { text: string }).text),
+      )
       return (messages.at(-1) as HeapProfile).sites?.[0]?.frame === frame
     }),
     { numRuns: 50 },
@@ -103,7 +105,7 @@ test('heap messages: a malformed or endless one is dropped, and the next is read
   const joiner = new MessageJoiner()
   const receive = (message: unknown) =>
     splitMessage(message as never)
-      .map((text) => joiner.add(text))
+      .map((text) => joiner.addFragment(text))
       .at(-1)
   for (const message of [
     null,

@@ -2,10 +2,14 @@
 
 import childProcess from 'node:child_process'
 import { type Test, test } from 'tap'
-import { heapWarning, memoryAdvice, probeHeapLimit } from '../../../src/features/memory/advice.js'
 import { limitMemory } from '../../../src/features/memory/in-parent.js'
 import { measureKidMemory } from '../../../src/features/memory/kid-memory.js'
 import { measureMemory } from '../../../src/features/memory/memory.js'
+import {
+  heapWarning,
+  memoryAdvice,
+  probeHeapLimit,
+} from '../../../src/features/memory/memory-warnings.js'
 import { parseOptions } from '../../../src/options/parse.js'
 import type { Options } from '../../../src/options/registry.js'
 import { privateBytes } from '../../../src/system/processes/process-memory.js'
@@ -67,7 +71,7 @@ test('measureKidMemory: reads private memory only above the limit, if it can', a
 test('measureMemory: a kid that is starting or gone does not change the average', async (t) => {
   fakeMachine(t, 1_000, { '/proc/102/statm': '900 30 20 0' })
   const kids = [101, 102, 103].map((pid) => ({ pid, isUp: pid !== 102 }))
-  t.match(measureMemory(kids, 5), { kidsTotal: 110e6, kidAverage: 100e6 })
+  t.match(measureMemory(kids, 5), { kidsTotalBytes: 110e6, kidAverageBytes: 100e6 })
   fakeFiles(t, { '/proc/meminfo': '' })
   t.equal(measureMemory(kids), undefined)
 })
@@ -76,7 +80,13 @@ test('limitMemory: reloadStep all needs room for the whole new pool', async (t) 
   // Beside the two kids there is room for three.
   const { server, feature } = setUp(t, 550)
   const check = (changes: Partial<Options>) => () =>
-    feature.check?.({ ...server.options, reloadStep: 'all', maxKids: 9, startKids: 4, ...changes })
+    feature.checkOptions?.({
+      ...server.options,
+      reloadStep: 'all',
+      maxKids: 9,
+      startKids: 4,
+      ...changes,
+    })
   t.throws(check({}), /needs memory for 4 more kids, but there is only room for 3/)
   for (const changes of [{ startKids: 3 }, { maxKids: 3 }, { reloadStep: 4 }]) {
     t.strictSame(check(changes)(), [], JSON.stringify(changes))
@@ -101,7 +111,7 @@ test('limitMemory: reports the figures of the pool and of each kid', async (t) =
   const { server, feature } = setUp(t, 250)
   server.pids.delete(2)
   const memory = feature.readMemory()
-  t.match(memory, { kidsTotal: 100e6, kidAverage: 100e6 })
+  t.match(memory, { kidsTotalBytes: 100e6, kidAverageBytes: 100e6 })
   t.strictSame(
     [101, 103, undefined].map((pid) => feature.kidDetails?.({ pid } as never)),
     [{ ownMemory: 51.2e6 }, { ownMemory: 0 }, { ownMemory: 0 }],
@@ -148,7 +158,12 @@ test('maxRss: each generation has its own backoff, which is logged', async (t) =
 
 test('heapWarning: recommends a heap size, unless that is too small to work', async (t) => {
   const memoryFor = (oldSpaceMib: number) => {
-    return { limit: 2 * (100e6 + oldSpaceMib * 2 ** 20), used: 0, kidsTotal: 0, kidAverage: 0 }
+    return {
+      limit: 2 * (100e6 + oldSpaceMib * 2 ** 20),
+      used: 0,
+      kidsTotalBytes: 0,
+      kidAverageBytes: 0,
+    }
   }
   t.match(heapWarning(memoryFor(32), 2, 1e9), /each grow to 1000 MB, .*-old-space-size=32, or/)
   t.match(heapWarning(memoryFor(31), 2, 1e9), /: start fewer kids, or/)

@@ -13,7 +13,9 @@ import { ScriptedServer } from '../scripted-server.js'
 
 const mb = 1e6
 
-/** Kids with a heap limit of 100 MB, on a machine with 1,000 MB. Each starts with 50 MB in 100 ms. */
+/**
+ * Kids with a heap limit of 100 MB, on a machine with 1,000 MB. Each starts with 50 MB in 100 ms.
+ */
 function setUp(
   t: Test,
   kids: number,
@@ -48,9 +50,9 @@ function setUp(
   }
   Object.assign(server.parent ?? {}, {
     options: server.options,
-    optionsOf: () => server.options,
+    optionsOfGeneration: () => server.options,
     processOf: (kid: number) => ({ pid: 100 + kid, spawnedAt: clock.now - 100 }),
-    notify: (command: string, kid: number) => commands.push(`${command} ${kid}`),
+    sendCommand: (command: string, kid: number) => commands.push(`${command} ${kid}`),
     dispatch: (event: Event) => scenario.dispatch(event),
   })
   fakeCalls(t, { pageSize: () => mb })
@@ -175,10 +177,10 @@ test('leakGuard: replaces one kid at a time, and reports the leak until a reload
   t.equal(server.lines[0], `warn: kid 1 is running out of heap (85 MB of 100 MB in use); ${growth}`)
   startSuccessor()
   t.strictSame(marked(), [2])
-  t.match(feature.serverFigures?.().leak, { kid: 2, growth })
+  t.match(feature.serverStats?.().leak, { kid: 2, growth })
   scenario.state.generations.current++
   tick()
-  t.equal(feature.serverFigures?.().leak, undefined)
+  t.equal(feature.serverStats?.().leak, undefined)
 })
 
 test('leakGuard: replaces a kid in an overload, but not a one-off job or when off', async (t) => {
@@ -207,7 +209,7 @@ test('leakGuard: backs off after three early replacements, until that costs a cr
   t.match(server.lines.at(-1), /^warn: kids keep running out of heap .* first 10 s, /)
   grow(kid, [50, 90], 1_000)
   t.strictSame(marked(), [])
-  feature.ended?.(kid, { code: null, signal: 'SIGABRT' })
+  feature.onKidExit?.(kid, { code: null, signal: 'SIGABRT' })
   scenario.reap(kid)
   kid = startSuccessor()
   grow(kid, [50, 90], 1_000)

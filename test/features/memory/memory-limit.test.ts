@@ -5,7 +5,7 @@ import { availableParallelism } from 'node:os'
 import { dirname, join } from 'node:path'
 import t, { type Test } from 'tap'
 import { cgroupDirectories, usableCpus } from '../../../src/system/processes/cgroups.js'
-import { tightestMemoryLimit } from '../../../src/system/processes/memory-limit.js'
+import { lowestMemoryLimit } from '../../../src/system/processes/memory-limit.js'
 import { createOomKillDetector } from '../../../src/system/processes/oom-kills.js'
 import { replaceProperties } from '../../harness/replace.js'
 import { errnoError, fakeFiles, throwsErrno } from '../../system/fakes.js'
@@ -24,10 +24,10 @@ function fakeRoot(t: Test, files: Record<string, string>): string {
 const machineMemory = { limit: 8_192_000_000, used: 2_048_000_000 }
 
 t.test('cgroup limits: without /proc and /sys there is no limit', async (t) => {
-  t.equal(tightestMemoryLimit(t.testdir()), undefined)
+  t.equal(lowestMemoryLimit(t.testdir()), undefined)
   t.equal(usableCpus(t.testdir()), availableParallelism())
   t.same(
-    tightestMemoryLimit(fakeRoot(t, {})),
+    lowestMemoryLimit(fakeRoot(t, {})),
     machineMemory,
     "without cgroups, the machine's memory is the limit",
   )
@@ -42,7 +42,7 @@ t.test('cgroup v2: reclaimable page cache does not count as used', async (t) => 
     'sys/fs/cgroup/app/memory.stat':
       'anon 100000000\nfile 400000000\nfile_mapped 50000000\ninactive_file 300000000\nactive_file 100000000',
   })
-  t.same(tightestMemoryLimit(root), { limit: 700_000_000, used: 150_000_000 })
+  t.same(lowestMemoryLimit(root), { limit: 700_000_000, used: 150_000_000 })
 })
 
 t.test('cgroup v2: reclaimable slab does not count as used', async (t) => {
@@ -53,7 +53,7 @@ t.test('cgroup v2: reclaimable slab does not count as used', async (t) => {
     'sys/fs/cgroup/memory.stat':
       'anon 100000000\nslab_reclaimable 580000000\nslab_unreclaimable 10000000\nslab 590000000',
   })
-  t.same(tightestMemoryLimit(root), { limit: 700_000_000, used: 110_000_000 })
+  t.same(lowestMemoryLimit(root), { limit: 700_000_000, used: 110_000_000 })
 })
 
 t.test('cgroup v1: kernel memory, which is mostly slab, does not count as used', async (t) => {
@@ -63,7 +63,7 @@ t.test('cgroup v1: kernel memory, which is mostly slab, does not count as used',
     'sys/fs/cgroup/memory/memory.usage_in_bytes': '690000000',
     'sys/fs/cgroup/memory/memory.kmem.usage_in_bytes': '590000000',
   })
-  t.same(tightestMemoryLimit(root), { limit: 700_000_000, used: 100_000_000 })
+  t.same(lowestMemoryLimit(root), { limit: 700_000_000, used: 100_000_000 })
 })
 
 t.test('cgroup v2: memory.high and ancestor groups count too', async (t) => {
@@ -81,12 +81,12 @@ t.test('cgroup v2: memory.high and ancestor groups count too', async (t) => {
     `${cgroupRoot}/all`,
     cgroupRoot,
   ])
-  t.same(tightestMemoryLimit(root), { limit: 600_000_000, used: 100_000_000 })
+  t.same(lowestMemoryLimit(root), { limit: 600_000_000, used: 100_000_000 })
   const parentGroup = {
     'sys/fs/cgroup/all/memory.max': '900000000',
     'sys/fs/cgroup/all/memory.current': '800000000',
   }
-  const nearestLimit = tightestMemoryLimit(fakeRoot(t, { ...files, ...parentGroup }))
+  const nearestLimit = lowestMemoryLimit(fakeRoot(t, { ...files, ...parentGroup }))
   t.same(nearestLimit, { limit: 900_000_000, used: 800_000_000 })
 })
 
@@ -102,7 +102,7 @@ t.test(
       'sys/fs/cgroup/cpu/cpu.cfs_quota_us': '50000',
       'sys/fs/cgroup/cpu/cpu.cfs_period_us': '100000',
     })
-    t.same(tightestMemoryLimit(root), { limit: 700_000_000, used: 150_000_000 })
+    t.same(lowestMemoryLimit(root), { limit: 700_000_000, used: 150_000_000 })
     t.equal(usableCpus(root), 1)
   },
 )
@@ -114,7 +114,7 @@ t.test('cgroup v1: the huge limit of an unlimited group is ignored', async (t) =
     'sys/fs/cgroup/memory/memory.usage_in_bytes': '7000000000',
     'sys/fs/cgroup/cpu/cpu.cfs_quota_us': '-1',
   })
-  t.same(tightestMemoryLimit(root), machineMemory)
+  t.same(lowestMemoryLimit(root), machineMemory)
   t.equal(usableCpus(root), availableParallelism())
 })
 
@@ -170,7 +170,7 @@ t.test('cgroup limits: figures that contradict each other never give negative us
       'sys/fs/cgroup/memory.current': '100',
       'sys/fs/cgroup/memory.stat': stat,
     })
-    t.same(tightestMemoryLimit(root), { limit: 1_000, used })
+    t.same(lowestMemoryLimit(root), { limit: 1_000, used })
   }
 })
 
@@ -180,7 +180,7 @@ t.test("cgroup limits: one that equals the machine's memory is no limit", async 
     'sys/fs/cgroup/memory.max': `${machineMemory.limit}`,
     'sys/fs/cgroup/memory.current': '8000000000',
   })
-  t.same(tightestMemoryLimit(root), machineMemory)
+  t.same(lowestMemoryLimit(root), machineMemory)
 })
 
 t.test(

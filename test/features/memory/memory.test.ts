@@ -36,22 +36,22 @@ t.test(
     const twoProcessUsage = measureMemory([thisProcess, { ...thisProcess, isUp: false }])
     t.ok(
       oneProcessUsage &&
-        oneProcessUsage.kidAverage > 10e6 &&
-        oneProcessUsage.kidAverage === oneProcessUsage.kidsTotal,
+        oneProcessUsage.kidAverageBytes > 10e6 &&
+        oneProcessUsage.kidAverageBytes === oneProcessUsage.kidsTotalBytes,
       'this process has anonymous memory',
     )
-    t.ok(twoProcessUsage && twoProcessUsage.kidsTotal > 1.5 * twoProcessUsage.kidAverage)
+    t.ok(twoProcessUsage && twoProcessUsage.kidsTotalBytes > 1.5 * twoProcessUsage.kidAverageBytes)
   },
 )
 
 t.test("measureMemory: is undefined if the kids' processes are hidden", { skip }, async (t) => {
   t.equal(measureMemory([invisibleProcess]), undefined)
   t.equal(
-    measureMemory([invisibleProcess], 50e6)?.kidAverage,
+    measureMemory([invisibleProcess], 50e6)?.kidAverageBytes,
     50e6,
     'the previous size is used after the last kid died',
   )
-  t.equal(measureMemory([])?.kidAverage, 0, 'no kid is up yet')
+  t.equal(measureMemory([])?.kidAverageBytes, 0, 'no kid is up yet')
 })
 
 t.test('memoryForKids: applies only if the number of kids is not set', { skip }, async (t) => {
@@ -59,7 +59,7 @@ t.test('memoryForKids: applies only if the number of kids is not set', { skip },
   const state = newState(buildCoreSettings(options, []))
   state.kids.set(1, { ...newKid(1, 0, 1, state.settings, 0), stage: 'up' })
   const pidOf = () => process.pid
-  t.ok((memoryForKids({ state, options, pidOf })?.kidAverage ?? 0) > 0)
+  t.ok((memoryForKids({ state, options, pidOf })?.kidAverageBytes ?? 0) > 0)
   t.equal(
     memoryForKids({ state, options: parseOptions({ handler: 'h.js', kids: 1 }), pidOf }),
     undefined,

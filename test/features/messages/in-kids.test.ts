@@ -12,7 +12,10 @@ import { withTimeout } from '../../harness/processes.js'
 
 function createKid(kind: string, fds: object) {
   const inheritance = { settings: { serves: { kind }, ...fds } }
-  return { inheritance, parts: { exitHooks: new Set() } } as unknown as KidProcess
+  return {
+    startupInfo: inheritance,
+    handleDependencies: { exitHooks: new Set() },
+  } as unknown as KidProcess
 }
 
 t.test("kid messages: a program's channel opens at once, a handler's after loading", async (t) => {
@@ -23,8 +26,8 @@ t.test("kid messages: a program's channel opens at once, a handler's after loadi
     t.equal(channelOf(kid), undefined)
     const feature = attach(kid)
     t.equal(channelOf(kid) !== undefined, kind === 'app')
-    feature.loaded?.()
-    t.equal(kid.parts.exitHooks.size, 1, 'the last drops are reported on exit')
+    feature.onHandlerLoaded?.()
+    t.equal(kid.handleDependencies.exitHooks.size, 1, 'the last drops are reported on exit')
     channelOf(kid)?.send('last')
     // The channel does not keep the process alive.
     await withTimeout(Promise.all([feature.close?.(false), parent.closed]), 'the channel to close')
@@ -35,7 +38,7 @@ t.test("kid messages: a program's channel opens at once, a handler's after loadi
 t.test('kid messages: there is no channel unless both pipes exist', async (t) => {
   for (const fds of [{}, { messagesInFd: -1 }, { messagesOutFd: -1 }]) {
     const kid = createKid('app', fds)
-    attach(kid).loaded?.()
+    attach(kid).onHandlerLoaded?.()
     t.equal(channelOf(kid), undefined)
   }
 })

@@ -9,7 +9,7 @@ import { openMessagePipes } from '../../../src/features/messages/parent/message-
 import { Store } from '../../../src/features/messages/parent/store.js'
 import { sendStoreToNewParent } from '../../../src/features/messages/parent/store-handover.js'
 import { lostMessagesType, storeQuestionType } from '../../../src/features/messages/protocol.js'
-import type { KidPart } from '../../../src/parent/kids/spawn/kid-part.js'
+import type { KidResource } from '../../../src/parent/kids/spawn/kid-resource.js'
 import {
   isNonBlocking,
   openPipe,
@@ -42,7 +42,11 @@ function setUp(t: Test, messages = 'on') {
   } as never)
   const spawn = (number: number, slots = 1) => {
     const { open, kidEnds } = openKidPipes()
-    const part = feature.forKid({ options, numbers: { number } } as never, undefined, open)
+    const part = feature.createKidResource(
+      { options, identifiers: { number } } as never,
+      undefined,
+      open,
+    )
     part?.start?.()
     kids.set(number, { number, slots })
     const channel = new Channel(kidEnds)
@@ -52,7 +56,7 @@ function setUp(t: Test, messages = 'on') {
       channel.destroy()
       await pollUntil(() => !feature.channels.has(number))
     })
-    return { part: part as KidPart, channel, received, outFd: kidEnds.out }
+    return { part: part as KidResource, channel, received, outFd: kidEnds.out }
   }
   return { feature, seen, spawn }
 }
@@ -60,13 +64,13 @@ function setUp(t: Test, messages = 'on') {
 t.test('messages in the parent: each reaches the kids that it is meant for', async (t) => {
   const { feature, seen, spawn } = setUp(t)
   const connected: number[] = []
-  feature.onConnected.push((kid) => connected.push(kid))
+  feature.onChannelOpened.push((kid) => connected.push(kid))
   const [first, second] = [spawn(1), spawn(2)]
   const results = [feature.send(1, 'a', 1), feature.send(3, 'a', 0), feature.broadcast('a', 2)]
   t.strictSame(results, [true, false, true])
   first.channel.sendToAll('a', 3)
   await pollUntil(() => second.received.length === 2)
-  feature.relay = () => true
+  feature.relayFrame = () => true
   first.channel.sendToAll('a', 'taken by another feature')
   first.channel.send('up', 4)
   await pollUntil(() => seen.messages.length > 0)
@@ -96,7 +100,7 @@ t.test('messages in the parent: without the option, every call names it', async 
   t.throws(() => feature.broadcast('a', 1), error)
   await t.rejects(feature.ask(1, 'a', 1), error)
   await t.rejects(feature.askAll('a', 1), error)
-  t.strictSame(feature.metrics(feature.serverFigures()), [])
+  t.strictSame(feature.metrics(feature.serverStats()), [])
 })
 
 t.test('messages in the parent: totals include exited kids, and losses are logged', async (t) => {
@@ -132,7 +136,7 @@ t.test('kid.store: each operation reaches the store with all its arguments', asy
   t.strictSame([await store.increment('b', 5, expiry), await store.increment('b')], [5, 6])
   t.equal(await store.compareAndSet('c', undefined, 'new', expiry), true)
   t.equal(await store.compareAndSet('c', 'old', 'newer'), false)
-  t.equal([...feature.store.questions()].filter(({ expires }) => expires).length, 3)
+  t.equal([...feature.store.toSetRequests()].filter(({ expires }) => expires).length, 3)
   t.strictSame([await store.get('a'), await store.delete('a')], [[1], true])
 })
 
@@ -159,7 +163,7 @@ t.test('message pipes: only a living kid is blamed for malformed data', async (t
   const { feature, seen, spawn } = setUp(t)
   const [living, dead, cutOff, ignored] = [spawn(1), spawn(2), spawn(3), spawn(4)]
   const ended = dead.part.end?.()
-  ignored.part.ignore?.()
+  ignored.part.stopReading?.()
   for (const { outFd } of [living, dead]) writeSync(outFd, Buffer.alloc(12, 255))
   writeSync(cutOff.outFd, 'half')
   cutOff.channel.destroy()
@@ -195,7 +199,7 @@ t.test("message pipes: the kid's ends never block, and a failed spawn closes all
   }
   const part = openMessagePipes(open, t.fail as never, t.fail)
   t.strictSame(Object.values(part.fds ?? {}).map(isNonBlocking), [true, true])
-  part.abandon?.()
+  part.onSpawnFailed?.()
   for (const fd of fds) t.throws(() => fstatSync(fd), { code: 'EBADF' })
   await t.resolves(part.end?.() as Promise<void>)
 

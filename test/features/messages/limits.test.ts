@@ -3,7 +3,7 @@
 import { PassThrough, Writable } from 'node:stream'
 import t from 'tap'
 import { Channel } from '../../../src/features/messages/ipc/channel.js'
-import { openEnds } from '../../../src/features/messages/ipc/ends.js'
+import { openEnds } from '../../../src/features/messages/ipc/channel-ends.js'
 import { ChannelError } from '../../../src/features/messages/ipc/errors.js'
 import { encodeFrame, headerLength } from '../../../src/features/messages/ipc/frames.js'
 import { Outbox } from '../../../src/features/messages/ipc/outbox.js'
@@ -17,9 +17,15 @@ t.test('Store: a value is gone at exactly its expiry time', async (t) => {
   store.set('a', 1, { expires: 10 })
   store.set('b', 1, { expires: 10 })
   clock.advance(9)
-  t.strictSame([store.get('a'), [...store.questions()].map(({ expires }) => expires)], [1, [1, 1]])
+  t.strictSame(
+    [store.get('a'), [...store.toSetRequests()].map(({ expires }) => expires)],
+    [1, [1, 1]],
+  )
   clock.advance(1)
-  t.strictSame([[...store.questions()], store.get('a'), store.delete('b')], [[], undefined, false])
+  t.strictSame(
+    [[...store.toSetRequests()], store.get('a'), store.delete('b')],
+    [[], undefined, false],
+  )
   t.strictSame(store.size, { entries: 0, bytes: 0 })
   t.throws(() => store.set('a', 1, { expires: 0 }), /expires must be/)
   t.doesNotThrow(() => store.set('k'.repeat(1_024), 1))
@@ -56,10 +62,10 @@ t.test('Outbox: takes exactly its limits, and writes the frames of a tick togeth
   await outbox.drained()
   t.strictSame(batches, [], 'without backpressure, drained() does not wait')
   await runTurns()
-  t.strictSame([batches, outbox.waiting], [[4], 0])
+  t.strictSame([batches, outbox.bufferedBytes], [[4], 0])
   stream.destroy(new Error('the other side has closed'))
   t.equal(send(1), false)
-  t.has(outbox, { messages: 2, bytes: 2 * (headerLength + 8), dropped: 1 })
+  t.has(outbox, { sentMessages: 2, sentBytes: 2 * (headerLength + 8), droppedMessages: 1 })
   await runTurns()
 })
 

@@ -73,8 +73,8 @@ t.test('Store: invalid keys, values and operations are rejected', async (t) => {
   t.throws(() => store.set('a', Buffer.of(1)), /serializable as JSON/)
   t.throws(() => store.set('a', 1, { expires: -1 }), /expires must be/)
   for (const question of [undefined, null, 7, {}, { do: 'drop' }, { do: 'set', key: 7, value: 1 }])
-    t.throws(() => store.answer(question as never), TypeError)
-  t.equal(store.answer({ do: 'increment', key: 'constructor' }), 1)
+    t.throws(() => store.executeRequest(question as never), TypeError)
+  t.equal(store.executeRequest({ do: 'increment', key: 'constructor' }), 1)
 })
 
 t.test('Store: questions() copies the values with their remaining lifetime', async (t) => {
@@ -82,12 +82,13 @@ t.test('Store: questions() copies the values with their remaining lifetime', asy
   old.set('a\n"\u2028', { list: [null, '\\'] })
   old.set('soon', 1, { expires: 500 })
   old.set('later', 2, { expires: 60_000 })
-  for (const question of old.questions()) successor.answer(JSON.parse(JSON.stringify(question)))
+  for (const question of old.toSetRequests())
+    successor.executeRequest(JSON.parse(JSON.stringify(question)))
   t.strictSame(successor.size, old.size)
   t.strictSame(successor.get('a\n"\u2028'), { list: [null, '\\'] })
   while (successor.get('soon') !== undefined) await new Promise(setImmediate)
   t.equal(successor.get('later'), 2)
-  t.equal([...old.questions()].length, 2)
+  t.equal([...old.toSetRequests()].length, 2)
 })
 
 t.test('store handover: the new parent takes what fits, and counts the rest', async (t) => {

@@ -62,10 +62,10 @@ t.test("AggregatedMetrics: matches prom-client's aggregation for node:cluster", 
       const expected = await prom.AggregatorRegistry.aggregate(structuredClone(reports)).metrics()
       const aggregated = new AggregatedMetrics()
       for (const [kid, each] of reports.entries()) {
-        aggregated.merge(kid, JSON.parse(JSON.stringify(toReportedMetrics(each))))
+        aggregated.mergeReport(kid, JSON.parse(JSON.stringify(toReportedMetrics(each))))
       }
-      t.strictSame(parseSamples(aggregated.text()), parseSamples(expected))
-      t.equal(aggregated.refused, 0)
+      t.strictSame(parseSamples(aggregated.toPrometheusText()), parseSamples(expected))
+      t.equal(aggregated.rejectedCount, 0)
     }),
   )
 })
@@ -73,7 +73,7 @@ t.test("AggregatedMetrics: matches prom-client's aggregation for node:cluster", 
 t.test('AggregatedMetrics: validates and bounds what kids report', async (t) => {
   const aggregated = new AggregatedMetrics()
   const calls = { name: 'calls', help: '', type: 'counter' }
-  t.throws(() => aggregated.merge(1, { calls }), TypeError)
+  t.throws(() => aggregated.mergeReport(1, { calls }), TypeError)
   const invalidMetrics = [
     null,
     { ...calls, series: null },
@@ -86,38 +86,38 @@ t.test('AggregatedMetrics: validates and bounds what kids report', async (t) => 
     { ...calls, name: 'two words', series: { '': [1] } },
     { ...calls, type: 'histogram', bounds: [2, 1], series: { '': [1, 1, 1, 1] } },
   ]
-  for (const invalidMetric of invalidMetrics) aggregated.merge(1, [invalidMetric])
-  t.equal(aggregated.refused, invalidMetrics.length)
-  t.equal(aggregated.text(), '')
+  for (const invalidMetric of invalidMetrics) aggregated.mergeReport(1, [invalidMetric])
+  t.equal(aggregated.rejectedCount, invalidMetrics.length)
+  t.equal(aggregated.toPrometheusText(), '')
 
   const makeSeries = (from: number, count: number) =>
     Object.fromEntries(Array.from({ length: count }, (_, i) => [`n="${from + i}"`, [1]]))
-  aggregated.merge(1, [{ ...calls, series: makeSeries(0, 30_000) }])
-  const lines = aggregated.text().split('\n').length
+  aggregated.mergeReport(1, [{ ...calls, series: makeSeries(0, 30_000) }])
+  const lines = aggregated.toPrometheusText().split('\n').length
   t.ok(lines > 19_000 && lines < 20_010)
   t.comment('the series of exited kids make room for those of live ones')
-  aggregated.forget(1)
-  aggregated.merge(2, [{ ...calls, series: makeSeries(50_000, 1) }])
-  t.match(aggregated.text(), 'calls{n="50000"} 1\n')
+  aggregated.removeKid(1)
+  aggregated.mergeReport(2, [{ ...calls, series: makeSeries(50_000, 1) }])
+  t.match(aggregated.toPrometheusText(), 'calls{n="50000"} 1\n')
 })
 
 t.test("AggregatedMetrics: the newest kid's definition of a metric wins", async (t) => {
   const aggregated = new AggregatedMetrics()
   const report = (kid: number, type: string) =>
-    aggregated.merge(kid, [{ name: 'jobs', help: '', type, series: { '': [1] } }])
+    aggregated.mergeReport(kid, [{ name: 'jobs', help: '', type, series: { '': [1] } }])
   report(1, 'counter')
   report(3, 'counter')
   report(2, 'gauge')
-  t.match(aggregated.text(), 'jobs counter\njobs 2\n')
+  t.match(aggregated.toPrometheusText(), 'jobs counter\njobs 2\n')
   report(4, 'gauge')
-  t.match(aggregated.text(), 'jobs gauge\njobs 1\n')
+  t.match(aggregated.toPrometheusText(), 'jobs gauge\njobs 1\n')
 })
 
 t.test('AggregatedMetrics: a total grows by each increase, and survives a reset', async (t) => {
   const aggregated = new AggregatedMetrics()
   const totalAfter = (count: number, type = 'counter') => {
-    aggregated.merge(1, [{ name: 'jobs', help: '', type, series: { '': [count] } }])
-    return Number(parseSamples(aggregated.text()).get('jobs{}'))
+    aggregated.mergeReport(1, [{ name: 'jobs', help: '', type, series: { '': [count] } }])
+    return Number(parseSamples(aggregated.toPrometheusText()).get('jobs{}'))
   }
   t.strictSame(
     [3, 3, 5, 1].map((count) => totalAfter(count)),

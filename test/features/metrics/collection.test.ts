@@ -9,7 +9,7 @@ import { Histogram, percentile } from '../../../src/features/metrics/histogram.j
 import { KidMetrics } from '../../../src/features/metrics/in-parent.js'
 import { shareMetrics, toReportedMetrics } from '../../../src/features/metrics/share-metrics.js'
 import type { Kid } from '../../../src/kid/runtime/handler/handler.js'
-import { exitHooksOfKid } from '../../../src/kid/runtime/handler/shared-symbols.js'
+import { exitHooksKey } from '../../../src/kid/runtime/handler/shared-symbols.js'
 import { FakeClock } from '../../harness/fake-clock.js'
 import { useRealTimeScale } from '../../harness/time-scale.js'
 import { createRecordingLog } from '../scripted-server.js'
@@ -31,7 +31,11 @@ test('KidMetrics: waits at most 100 ms for fresh values, and counts late kids', 
   const askedKids: number[] = []
   const channels = new Map([1, 2].map((kid) => [kid, { send: () => askedKids.push(kid) }]))
   const answer = (_: string, listener: () => void) => events.on('report', listener)
-  const metrics = new KidMetrics({ answer, onConnected, channels } as unknown as ServerMessages)
+  const metrics = new KidMetrics({
+    answer,
+    onChannelOpened: onConnected,
+    channels,
+  } as unknown as ServerMessages)
   const report = (kid: number, value: number) =>
     events.emit('report', { kid, data: [metric('jobs', { '': [value] }, 'gauge')] })
   const page = (late: number, jobs: number) => [
@@ -42,7 +46,7 @@ test('KidMetrics: waits at most 100 ms for fresh values, and counts late kids', 
   /** Requests the page, and returns it if it is complete after `meanwhile`. */
   const scrape = async (meanwhile: () => void) => {
     clock.advance(100)
-    const text = metrics.text()
+    const text = metrics.toPrometheusText()
     await nextTurn()
     meanwhile()
     return samplesOf(await Promise.race([text, nextTurn('incomplete')]))
@@ -53,7 +57,7 @@ test('KidMetrics: waits at most 100 ms for fresh values, and counts late kids', 
   report(2, 10)
   t.strictSame(await scrape(() => report(1, 2) && report(2, 20)), page(0, 22))
   clock.advance(99)
-  void metrics.text()
+  void metrics.toPrometheusText()
   t.strictSame(askedKids, [1, 2], 'scrapes within 100 ms share a result')
   t.strictSame(await scrape(() => report(1, 3) && clock.advance(100)), page(1, 23))
   t.strictSame(await scrape(() => report(1, 4) && events.emit('exit')), page(0, 4))
@@ -64,7 +68,7 @@ test('shareMetrics: reports at startup, on request and at exit, one at a time', 
   const exitHooks = new Set<() => unknown>()
   const pending: { resolve(value?: unknown): void; reject(error: Error): void }[] = []
   const kid = Object.assign(new EventEmitter(), {
-    [exitHooksOfKid]: exitHooks,
+    [exitHooksKey]: exitHooks,
     log: createRecordingLog(lines),
     ask: () => new Promise((resolve, reject) => pending.push({ resolve, reject })),
   })
@@ -107,16 +111,16 @@ test('AggregatedMetrics: when full, it drops what no kid reports, once per secon
   const bounds = Array.from({ length: 9_997 }, (_, i) => i)
   const large = { ...metric('large', { '': Array(9_999).fill(0) }, 'histogram'), bounds }
   const refusedAfter = (...labels: string[]) => {
-    const before = metrics.refused
+    const before = metrics.rejectedCount
     const series = Object.fromEntries(labels.map((label) => [`a="${label}"`, [1]]))
-    metrics.merge(2, [metric('small', series)])
-    return metrics.refused - before
+    metrics.mergeReport(2, [metric('small', series)])
+    return metrics.rejectedCount - before
   }
-  metrics.merge(1, [large])
+  metrics.mergeReport(1, [large])
   t.equal(refusedAfter('a', 'b'), 0, 'exactly 20,000 values fit')
   t.equal(refusedAfter('a', 'c'), 1)
   t.equal(refusedAfter('a', 'c', 'd'), 1, 'b has made room for c')
-  metrics.forget(1)
+  metrics.removeKid(1)
   clock.advance(999)
   t.equal(refusedAfter('a', 'c', 'd'), 1)
   clock.advance(1)
@@ -125,7 +129,11 @@ test('AggregatedMetrics: when full, it drops what no kid reports, once per secon
   refusedAfter()
   refusedAfter()
   const kept = ['small{a="a"} 1', 'small{a="c"} 1', 'small{a="d"} 1']
-  t.strictSame(samplesOf(metrics.text()), kept, 'nothing is dropped while there is room')
+  t.strictSame(
+    samplesOf(metrics.toPrometheusText()),
+    kept,
+    'nothing is dropped while there is room',
+  )
 })
 
 test('percentile: is the upper bound of the bucket that reaches the fraction', async (t) => {

@@ -5,7 +5,7 @@
 
 import t from 'tap'
 import { Histogram } from '../../../src/features/metrics/histogram.js'
-import { QueueTimes, Timings } from '../../../src/features/metrics/timings.js'
+import { LatencyHistograms, QueueWaitEstimator } from '../../../src/features/metrics/timings.js'
 import { durationBucketsMs } from '../../../src/protocol/duration-buckets.js'
 import { parseStatus, type Status } from '../../../src/protocol/statuses.js'
 import { Scenario } from '../../core/scenario.js'
@@ -37,19 +37,19 @@ t.test(
   'QueueTimes: a connection has waited since the backlog first reached its position',
   async (t) => {
     const waits = new Histogram()
-    const queue = new QueueTimes(waits)
-    queue.sample(2, 0)
-    queue.sample(2, 10)
-    queue.sample(3, 100)
-    queue.accepted(1, 0, 100)
+    const queue = new QueueWaitEstimator(waits)
+    queue.recordArrivals(2, 0)
+    queue.recordArrivals(2, 10)
+    queue.recordArrivals(3, 100)
+    queue.recordAccepted(1, 0, 100)
     t.equal(waits.sum, 100, 'the first has waited since 0')
-    queue.accepted(2, 1, 150)
+    queue.recordAccepted(2, 1, 150)
     t.equal(waits.sum, 100 + 150 + 50, 'the second has waited since 0, the third since 100')
-    queue.accepted(1, 3, 200)
+    queue.recordAccepted(1, 3, 200)
     t.equal(waits.sum, 300, 'a connection that was never sampled has not waited')
     // With more samples than are retained, the newest connections appear to have waited less.
-    for (let i = 1; i <= 1_000; i++) queue.sample(4 + i, 1_000 + i)
-    queue.accepted(1_000, 4, 3_000)
+    for (let i = 1; i <= 1_000; i++) queue.recordArrivals(4 + i, 1_000 + i)
+    queue.recordAccepted(1_000, 4, 3_000)
     t.equal(sum(waits.counts), 1_004)
     t.ok(waits.sum <= 300 + 1_000 * 2_000, 'the wait is never overestimated')
     t.ok(waits.sum >= 300 + 1_000 * 1_000)
@@ -58,7 +58,7 @@ t.test(
 
 /** Creates Timings that observe kid 1's status lines before the core handles them. */
 function attachTimings(scene: Scenario) {
-  const timings = new Timings()
+  const timings = new LatencyHistograms()
   const observeLine = (line: string, kid = 1) =>
     timings.beforeStep(
       scene.state,
@@ -80,7 +80,7 @@ t.test('Timings: measures answers, connections, waits and starts from events', a
   says('idle 1')
   scene.turn()
   scene.arrive(1)
-  timings.beforeStep(scene.state, { type: 'turn', depths: scene.depths() }, scene.now)
+  timings.beforeStep(scene.state, { type: 'turn', backlogLengths: scene.depths() }, scene.now)
   scene.turn()
   scene.now += 2
   const seq = scene.kid(1).order?.seq
@@ -88,13 +88,13 @@ t.test('Timings: measures answers, connections, waits and starts from events', a
   says(`accepted ${seq} 1`)
   scene.now += 40
   says(`done ${seq} 1`)
-  t.strictSame(nonEmptyBuckets(timings.starts), [[500, 1]])
-  t.strictSame(nonEmptyBuckets(timings.answers), [[2.5, 1]])
-  t.strictSame(nonEmptyBuckets(timings.waits), [[2.5, 1]])
-  t.strictSame(nonEmptyBuckets(timings.connections), [[50, 1]])
+  t.strictSame(nonEmptyBuckets(timings.kidStartTimes), [[500, 1]])
+  t.strictSame(nonEmptyBuckets(timings.orderReplyTimes), [[2.5, 1]])
+  t.strictSame(nonEmptyBuckets(timings.backlogWaitTimes), [[2.5, 1]])
+  t.strictSame(nonEmptyBuckets(timings.connectionDurations), [[50, 1]])
   see('idle 1', 9)
   see('done 99 1')
-  t.equal(sum(timings.connections.counts), 1, 'invalid statuses are not measured')
+  t.equal(sum(timings.connectionDurations.counts), 1, 'invalid statuses are not measured')
 })
 
 t.test(
@@ -105,14 +105,14 @@ t.test(
     scene.arriveAndTurn(1)
     scene.answerOrder(1, 1)
     for (const line of ['park 1 1', 'resume 1 1', 'park 1 1']) says(line)
-    t.equal(sum(timings.allWaits()), 0, 'the first request found a free slot')
+    t.equal(sum(timings.combinedWaitHistogram()), 0, 'the first request found a free slot')
     says('waiting 1')
     scene.now += 40
     says('resume 1 1')
     says('waiting 0')
-    t.strictSame(timings.allWaits().indexOf(1), durationBucketsMs.indexOf(50))
-    t.equal(sum(timings.allWaits()), 1)
-    t.equal(sum(timings.waits.counts), 0, 'the backlog histogram is separate')
+    t.strictSame(timings.combinedWaitHistogram().indexOf(1), durationBucketsMs.indexOf(50))
+    t.equal(sum(timings.combinedWaitHistogram()), 1)
+    t.equal(sum(timings.backlogWaitTimes.counts), 0, 'the backlog histogram is separate')
   },
 )
 
@@ -128,14 +128,14 @@ t.test('Timings: a status that contradicts the state is not measured', async (t)
   for (const line of ['idle 1', 'accepted 2 1', 'accepted 1 2']) see(line)
   scene.answerOrder(1, 1)
   for (const line of ['done 1 2', 'done 2 1']) see(line)
-  const { starts, answers, connections } = timings
+  const { kidStartTimes, orderReplyTimes, connectionDurations } = timings
   t.strictSame(
-    [starts, answers, connections].map(({ counts }) => sum(counts)),
+    [kidStartTimes, orderReplyTimes, connectionDurations].map(({ counts }) => sum(counts)),
     [0, 0, 0],
   )
   for (const line of ['park 1 1', 'waiting 1']) says(line)
   see('resume 1 2')
-  t.equal(sum(timings.allWaits()), 0)
+  t.equal(sum(timings.combinedWaitHistogram()), 0)
 })
 
 t.test('Timings: each queued request waits from its own report', async (t) => {
@@ -151,7 +151,9 @@ t.test('Timings: each queued request waits from its own report', async (t) => {
   seeAfter(1, 'resume 1 1', 'resume 1 1', 'waiting 1', 'waiting 0')
   seeAfter(5_000, 'waiting 1')
   seeAfter(10, 'resume 1 1')
-  const waits = durationBucketsMs.filter((_, bucket) => timings.allWaits()[bucket] === 1)
+  const waits = durationBucketsMs.filter(
+    (_, bucket) => timings.combinedWaitHistogram()[bucket] === 1,
+  )
   t.strictSame(waits, [1, 10, 500])
 })
 
@@ -159,15 +161,18 @@ t.test(
   'Timings: a reopened listener starts anew, and one without a depth is skipped',
   async (t) => {
     for (const depthKnown of [true, false]) {
-      const scene = Scenario.ready({ startKids: 1, depthKnown: [depthKnown] })
+      const scene = Scenario.ready({ startKids: 1, isBacklogLengthKnown: [depthKnown] })
       const { timings, says } = attachTimings(scene)
       const observe = (event: object) => timings.beforeStep(scene.state, event as never, scene.now)
-      observe({ type: 'turn', depths: [5] })
+      observe({ type: 'turn', backlogLengths: [5] })
       scene.now += 100
       observe({ type: 'opened', listener: 0 })
       scene.arriveAndTurn(1)
       says('accepted 1 1')
-      t.strictSame([sum(timings.waits.counts), timings.waits.sum], [Number(depthKnown), 0])
+      t.strictSame(
+        [sum(timings.backlogWaitTimes.counts), timings.backlogWaitTimes.sum],
+        [Number(depthKnown), 0],
+      )
     }
   },
 )

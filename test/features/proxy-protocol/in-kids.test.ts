@@ -10,7 +10,7 @@ t.test(
   async (t) => {
     new FakeClock(t, { timersOnly: true })
     const feature = attach({
-      inheritance: { settings: { trustedProxies: ['127.0.0.1'] } },
+      startupInfo: { settings: { trustedProxies: ['127.0.0.1'] } },
     } as never)
     const events: unknown[] = []
     const handler = await feature.wrapHandler?.(async ({ remoteAddress }) => {

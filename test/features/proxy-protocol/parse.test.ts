@@ -14,7 +14,7 @@ import { invalidHeaders, validHeaders, withChecksum } from './headers.js'
 t.test(
   'PROXY header: a valid one is parsed at its last byte, and later bytes are ignored',
   async () => {
-    for (const [name, bytes, proxied] of validHeaders) {
+    for (const [name, bytes, addresses] of validHeaders) {
       for (let length = 0; length < bytes.length; length++) {
         assert.equal(
           parseProxyHeader(bytes.subarray(0, length)),
@@ -24,7 +24,7 @@ t.test(
       }
       for (const rest of ['', 'G', '\r\n', 'PROXY UNKNOWN\r\n', '\0'.repeat(5000)]) {
         const parsed = parseProxyHeader(Buffer.concat([bytes, Buffer.from(rest)]))
-        assert.deepEqual(parsed, { length: bytes.length, proxied }, name)
+        assert.deepEqual(parsed, { headerLength: bytes.length, addresses }, name)
       }
     }
   },
@@ -65,9 +65,9 @@ t.test('PROXY header: the checksum covers every byte', async (t) => {
   for (let index = 0; index < length; index++) {
     const parsed = parseProxyHeader(withChecksum(index))
     // These two flips yield LOCAL and "no transport", which carry no address that would be trusted.
-    if (index === 12 || index === 13) t.match(parsed, { proxied: { kind: 'unknown' } })
+    if (index === 12 || index === 13) t.match(parsed, { addresses: { kind: 'unknown' } })
     // With another type the TLV is not a checksum, and the checksum is optional.
-    else if (index === checksumOffset) t.match(parsed, { proxied: { kind: 'tcp' } })
+    else if (index === checksumOffset) t.match(parsed, { addresses: { kind: 'tcp' } })
     // A larger length makes the parser wait for more bytes.
     else if (parsed !== 'more') assert.ok('error' in parsed, `byte ${index}`)
   }
@@ -104,7 +104,7 @@ t.test(
       if (parsed === 'more') return before === 'more' && bytes.length < 4096
       if ('error' in parsed) return parsed.error !== '' && (before === 'more' || 'error' in before)
       const isConsistent = before === 'more' || isDeepStrictEqual(before, parsed)
-      return isConsistent && parsed.length <= Math.min(bytes.length, 4096)
+      return isConsistent && parsed.headerLength <= Math.min(bytes.length, 4096)
     }
     fc.assert(fc.property(almostValid, fc.nat(300), check), { numRuns })
     const anyBytes = fc.uint8Array({ maxLength: 200 })
@@ -123,8 +123,8 @@ t.test(
         const parsed = parseProxyHeader(bytes)
         if (parsed === 'more') return bytes.length < 4096
         if ('error' in parsed) return isPlainLine(parsed.error)
-        if (parsed.proxied.kind !== 'tcp') return true
-        const { source, destination } = parsed.proxied
+        if (parsed.addresses.kind !== 'tcp') return true
+        const { source, destination } = parsed.addresses
         return [source, destination].every(
           ({ address, port }) => isIP(address) > 0 && port < 65_536,
         )

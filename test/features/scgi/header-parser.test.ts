@@ -26,7 +26,7 @@ function parse(pieces: readonly Buffer[], parserLimits = limits): HeaderResult {
     else if (result.type === 'incomplete') result = parser.feed(piece)
   }
   if (result.type !== 'complete') return result
-  return { ...result, rest: Buffer.concat([result.rest, ...rest]) }
+  return { ...result, bodyStart: Buffer.concat([result.bodyStart, ...rest]) }
 }
 
 function splitAt(bytes: Buffer, at: readonly number[]): Buffer[] {
@@ -54,7 +54,7 @@ t.test('SCGI header: is parsed into a map, and the following bytes are the rest'
   const result = parse([request('What is the answer to life?', env)])
   if (result.type !== 'complete') throw new Error(result.type)
   t.equal(result.contentLength, 27)
-  t.equal(String(result.rest), 'What is the answer to life?')
+  t.equal(String(result.bodyStart), 'What is the answer to life?')
   t.equal(Object.getPrototypeOf(result.env), null)
   const first = { CONTENT_LENGTH: '27', SCGI: '1' }
   t.strictSame(Object.entries(result.env), Object.entries({ ...first, ...env }))

@@ -1,4 +1,6 @@
-/** The header, body and response of an SCGI request on a socket, with a clock that the test moves. */
+/**
+ * The header, body and response of an SCGI request on a socket, with a clock that the test moves.
+ */
 
 import { PassThrough, Readable } from 'node:stream'
 import t, { type Test } from 'tap'
@@ -9,7 +11,7 @@ import { type ScgiOptions, scgiLimits } from '../../../src/features/scgi/limits.
 import { type CgiResponse, produceCgiLike } from '../../../src/features/scgi/produce-cgi-like.js'
 import { RequestBody } from '../../../src/features/scgi/request-body.js'
 import { Response } from '../../../src/features/scgi/response.js'
-import { slotOfKid } from '../../../src/kid/runtime/handler/shared-symbols.js'
+import { slotKey } from '../../../src/kid/runtime/handler/shared-symbols.js'
 import { requestObservers } from '../../../src/kid/runtime/requests.js'
 import { MAX_DURATION_MS } from '../../../src/options/durations.js'
 import { FakeClock, pollUntil, runTurns } from '../../harness/fake-clock.js'
@@ -25,7 +27,7 @@ function serve(t: Test, produce: Produce, options?: ScgiOptions) {
   const { socket, peer } = connectPair(t)
   const counts = { cut: 0, errors: 0 }
   const log = { debug() {}, error: () => counts.errors++ }
-  const kid = { log, waited: 4, [slotOfKid]: { markCut: () => counts.cut++ } }
+  const kid = { log, waited: 4, [slotKey]: { markCut: () => counts.cut++ } }
   return { socket, peer, counts, served: scgi(produce, options)(socket, kid as never) }
 }
 
@@ -194,7 +196,7 @@ t.test("SCGI: observers get the web server's view of a request, and its status",
     method: 'PUT',
     url: '/a',
     protocol: 'SCGI',
-    waited: 4,
+    queuedMs: 4,
   }
   t.has(observed, [{ ...request, status: 404, sentStatus: 404, bytes: peer.text.length }])
 })

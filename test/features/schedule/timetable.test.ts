@@ -1,7 +1,7 @@
 /** When a schedule is due: daylight saving, and a wall clock that jumps. */
 
 import t from 'tap'
-import { advance, planFrom } from '../../../src/features/schedule/timetable.js'
+import { advanceTimetable, planTimetableFrom } from '../../../src/features/schedule/timetable.js'
 import { parseCron } from '../../../src/options/cron.js'
 
 const toTime = (text: string) => Date.parse(`2026-${text}Z`)
@@ -17,9 +17,12 @@ function findRuns(expression: string, spans: readonly string[]): string {
     return Array.from({ length: (to - from) / 600_000 + 1 }, (_, i) => from + i * 600_000)
   })
   const nextTime = parseCron(expression, 'Europe/Berlin')
-  let timetable = planFrom({ polledAt: polls[0] as number, lastDueAt: undefined }, nextTime)
+  let timetable = planTimetableFrom(
+    { polledAt: polls[0] as number, lastDueAt: undefined },
+    nextTime,
+  )
   const runs = polls.filter((now) => {
-    const result = advance(timetable, now, nextTime)
+    const result = advanceTimetable(timetable, now, nextTime)
     timetable = result.timetable
     return result.isDue
   })
@@ -54,8 +57,11 @@ t.test(
   async (t) => {
     const nextTime = parseCron('0 3 * * *', 'UTC')
     const isDueAfter = (polledAt: string) => {
-      const timetable = planFrom({ polledAt: toTime(polledAt), lastDueAt: undefined }, nextTime)
-      return advance(timetable, toTime('01-01T03:00:02'), nextTime).isDue
+      const timetable = planTimetableFrom(
+        { polledAt: toTime(polledAt), lastDueAt: undefined },
+        nextTime,
+      )
+      return advanceTimetable(timetable, toTime('01-01T03:00:02'), nextTime).isDue
     }
     t.equal(isDueAfter('01-01T02:59:59.999'), true)
     t.equal(isDueAfter('01-01T03:00:00.000'), false)

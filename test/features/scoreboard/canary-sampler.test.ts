@@ -4,7 +4,7 @@ import { type Test, test } from 'tap'
 import type { ReportedEffect } from '../../../src/core/events.js'
 import {
   CanarySampler,
-  ReleaseSums,
+  ReleaseTotals,
 } from '../../../src/features/scoreboard/parent/canary-sampler.js'
 import { responseCounts as counts, setCanary } from '../../core/rollouts.js'
 import { FakeClock } from '../../harness/fake-clock.js'
@@ -46,21 +46,21 @@ test('CanarySampler: counts each response since the start once, for its release'
   const responses = {
     type: 'responses',
     generation: 2,
-    fresh: counts(3, 1, { good: 1, neutral: 1 }),
+    candidate: counts(3, 1, { succeeded: 1, intentional5xx: 1 }),
     old: counts(4, 1),
-    earlierFailureRate: 3 / 32,
+    baselineFailureRate: 3 / 32,
     failingPath: 'GET /pay',
   }
-  t.strictSame(takeResponses(), [{ ...responses, busiestOld: 2 }])
-  sampler.ended()
-  t.strictSame(takeResponses(), [{ ...responses, busiestOld: undefined }])
+  t.strictSame(takeResponses(), [{ ...responses, busiestOldKid: 2 }])
+  sampler.onKidExit()
+  t.strictSame(takeResponses(), [{ ...responses, busiestOldKid: undefined }])
 
   begin({ generation: 3 })
-  sampler.ended()
+  sampler.onKidExit()
   t.strictSame(takeResponses(), [], 'the kid of the previous canary does not count')
   server.setKid(2, { generation: 3 })
-  sampler.ended()
-  t.has(takeResponses(), [{ fresh: counts(0), old: counts(0), failingPath: 'GET /' }])
+  sampler.onKidExit()
+  t.has(takeResponses(), [{ candidate: counts(0), old: counts(0), failingPath: 'GET /' }])
 })
 
 test('CanarySampler: a check samples more often than a canary, until it is over', async (t) => {
@@ -76,29 +76,29 @@ test('CanarySampler: a check samples more often than a canary, until it is over'
   }
   state.rollout = undefined
   clock.advance(100)
-  t.strictSame([sampler.sums, clock.timerCount], [undefined, 0])
+  t.strictSame([sampler.releaseTotals, clock.timerCount], [undefined, 0])
 })
 
 test('CanarySampler: old kids that drain first are judged by their recent history', async (t) => {
   const { clock, kids, sampler, begin } = setUp(t)
   kids[0].respond(200).respond(500).respond(404)
   begin({ isSideBySide: false })
-  t.strictSame(sampler.sums?.old.responses([], 500), counts(3, 1))
+  t.strictSame(sampler.releaseTotals?.old.toResponseCounts([], 500), counts(3, 1))
   clock.now += 10_001
   begin({ isSideBySide: false })
-  t.strictSame(sampler.sums?.old.responses([], 500), counts(0))
+  t.strictSame(sampler.releaseTotals?.old.toResponseCounts([], 500), counts(0))
 })
 
 test('CanarySampler: reports the recent traffic before a reload', async (t) => {
   const { clock, server, kids, sampler } = setUp(t)
-  sampler.prepare('reload')
+  sampler.prepareChange('reload')
   kids[0].respond(200, { ended: 900 })
   kids[1].respond(200, { ended: 700 })
-  sampler.prepare('upgrade')
+  sampler.prepareChange('upgrade')
   t.strictSame(server.dispatched, [])
-  sampler.prepare('reload')
+  sampler.prepareChange('reload')
   clock.now = 800
-  sampler.prepare('reload')
+  sampler.prepareChange('reload')
   const traffic = server.dispatched.map((event) =>
     event.type === 'traffic' ? [Math.round(event.lastAt), event.responses] : event,
   )
@@ -119,9 +119,14 @@ test("CanarySampler: a wait counts only if it is far longer than the old kids' r
       kids[2].respond(499, { durationMs: 100 }).respond(499, { durationMs: 900 })
       kids[2].startRequest('/cart?id=1')
       clock.advance(1_000)
-      t.has(takeResponses().at(-1), { fresh: { requests: 3, good: 0, failed: 0, ...expected } })
+      t.has(takeResponses().at(-1), {
+        candidate: { requests: 3, succeeded: 0, failed: 0, ...expected },
+      })
       clock.advance(16_000)
-      t.has(takeResponses().at(-1), { fresh: { overdue: 1, stalled: 1 }, failingPath: 'GET /cart' })
+      t.has(takeResponses().at(-1), {
+        candidate: { overdue: 1, stalled: 1 },
+        failingPath: 'GET /cart',
+      })
     })
   }
 })
@@ -133,14 +138,14 @@ test('ReleaseSums: stays consistent, whatever a kid writes', async (t) => {
     outcomes: { ...entry.outcomes, ...changes },
   })
   const afterChange = (changes: object, previous?: object) => {
-    const sums = new ReleaseSums()
-    sums.addChange(withOutcomes(changes), previous && withOutcomes(previous))
-    return sums.responses([], 500)
+    const sums = new ReleaseTotals()
+    sums.addReadingDelta(withOutcomes(changes), previous && withOutcomes(previous))
+    return sums.toResponseCounts([], 500)
   }
   const afterHistory = (changes: object) => {
-    const sums = new ReleaseSums()
-    sums.addHistory(withOutcomes(changes).outcomes)
-    return sums.responses([], 500)
+    const sums = new ReleaseTotals()
+    sums.addEarlierResponses(withOutcomes(changes).outcomes)
+    return sums.toResponseCounts([], 500)
   }
   t.strictSame(afterChange({}, { good: 9, received: 9 }), counts(0))
   t.strictSame(afterChange({ failed: 2 }), counts(3, 2))

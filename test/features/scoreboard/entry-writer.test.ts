@@ -3,13 +3,13 @@
 import type { ServerResponse } from 'node:http'
 import { test } from 'tap'
 import { ObservedHttpRequest } from '../../../src/features/http/observed-request.js'
-import { entrySize, readEntry } from '../../../src/features/scoreboard/entry.js'
+import { entrySizeBytes, readEntry } from '../../../src/features/scoreboard/entry.js'
 import {
   EntryWriter,
   resetRequestCounts,
 } from '../../../src/features/scoreboard/kid/entry-writer.js'
-import { NotableRequests } from '../../../src/features/scoreboard/parent/request-records.js'
-import { percentile } from '../../../src/features/scoreboard/parent/request-sums.js'
+import { FailedAndSlowRequests } from '../../../src/features/scoreboard/parent/request-records.js'
+import { percentile } from '../../../src/features/scoreboard/parent/request-totals.js'
 import type { Kid } from '../../../src/kid/runtime/handler/handler.js'
 import { KidEntry } from './kid-entry.js'
 
@@ -18,8 +18,8 @@ test('EntryWriter: counts responses by status, until the end of a warm-up resets
   const empty = kid.read()
   for (const status of [101, 200, 499, 500, 500, 503, 999]) kid.respond(status, { ended: 50 })
   t.has(kid.read(), {
-    answers: [1, 1, 0, 1, 4],
-    sum: 7,
+    countsByStatusClass: [1, 1, 0, 1, 4],
+    totalDurationMs: 7,
     failures: 4,
     lastEndedAt: performance.timeOrigin + 50,
   })
@@ -33,7 +33,7 @@ test('EntryWriter: the last 16 failures are kept, oldest first', async (t) => {
   const kid = new KidEntry()
   for (let i = 1; i <= 20; i++) kid.respond(500 + i, { url: `/${i}`, durationMs: i, ended: 100 })
   t.strictSame(
-    kid.read().failed.map(({ text, lasted, status }) => [text, lasted, status]),
+    kid.read().failed.map(({ text, durationMs, status }) => [text, durationMs, status]),
     Array.from({ length: 16 }, (_, i) => [`GET /${i + 5}`, i + 5, 505 + i]),
   )
 })
@@ -55,11 +55,17 @@ test('EntryWriter: records the request id, and the wait only if it is asked to',
   const rawHeaders = ['X-Request-ID', 'abc', 'Content-Type', 'x-request-id']
   const response = { req: { method: 'PUT', url: '/a', rawHeaders } } as ServerResponse
   for (const measuresWaits of [true, undefined]) {
-    const memory = new ArrayBuffer(entrySize)
+    const memory = new ArrayBuffer(entrySizeBytes)
     const writer = new EntryWriter(memory, measuresWaits)
     const record = writer.onRequest(new ObservedHttpRequest(response, 10, { waited: 7 } as Kid))
-    writer.onResponseEnd(record, { begun: 10, ended: 11, status: 500, method: 'PUT', url: '/a' })
-    const expected = { text: 'PUT /a (abc)', waited: measuresWaits ? 7 : 0 }
+    writer.onResponseEnd(record, {
+      startedAt: 10,
+      endedAt: 11,
+      status: 500,
+      method: 'PUT',
+      url: '/a',
+    })
+    const expected = { text: 'PUT /a (abc)', queuedMs: measuresWaits ? 7 : 0 }
     t.has(readEntry(Buffer.from(memory))?.failed, [expected])
   }
 })
@@ -73,14 +79,19 @@ test('percentile: requests beyond the last bucket count as its upper bound', asy
 })
 
 /** Has the parent read a finished request that ended at `at`. */
-function readRequest(requests: NotableRequests, text: string, at: number, lasted: number) {
-  const slowest = { text, since: at - lasted, lasted, waited: 0, status: 200 }
-  requests.read(1, { ...new KidEntry().read(), slowest }, at)
+function readRequest(
+  requests: FailedAndSlowRequests,
+  text: string,
+  at: number,
+  durationMs: number,
+) {
+  const slowest = { text, startedAt: at - durationMs, durationMs, queuedMs: 0, status: 200 }
+  requests.readEntry(1, { ...new KidEntry().read(), slowest }, at)
   return requests.records.slow
 }
 
 test('NotableRequests: an example, and then its group, expire after ten minutes', async (t) => {
-  const requests = new NotableRequests()
+  const requests = new FailedAndSlowRequests()
   t.strictSame(readRequest(requests, 'GET /1', 1_000, 99), [])
   for (const [id, at, lasted, exampleId, count] of [
     [2, 2_000, 100, 2, 1],
@@ -96,7 +107,7 @@ test('NotableRequests: an example, and then its group, expire after ten minutes'
 })
 
 test('NotableRequests: of 51 paths, the least recently seen is forgotten', async (t) => {
-  const requests = new NotableRequests()
+  const requests = new FailedAndSlowRequests()
   const names = [...Array.from({ length: 50 }, (_, i) => `p${i}`), 'p0', 'new']
   for (const [i, name] of names.entries()) readRequest(requests, `GET /${name}`, 1_000 + i, 100)
   const kept = requests.records.slow.map(({ path }) => path.slice('GET /'.length))

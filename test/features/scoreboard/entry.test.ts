@@ -5,7 +5,7 @@
 
 import t from 'tap'
 import {
-  entrySize,
+  entrySizeBytes,
   readEntry,
   subBucketCount,
   subBucketIndex,
@@ -14,19 +14,19 @@ import { EntryWriter } from '../../../src/features/scoreboard/kid/entry-writer.j
 import {
   countResponses,
   percentile,
-  RequestSums,
-} from '../../../src/features/scoreboard/parent/request-sums.js'
+  RequestTotals,
+} from '../../../src/features/scoreboard/parent/request-totals.js'
 import { durationBucketsMs } from '../../../src/protocol/duration-buckets.js'
 import fc from '../../fast-check.js'
 
 function createEntry() {
-  const memory = new ArrayBuffer(entrySize)
+  const memory = new ArrayBuffer(entrySizeBytes)
   const readSnapshot = () => readEntry(Buffer.from(memory))
   const entry = new EntryWriter(memory)
-  const recordRequest = (text: string, begun: number, ended: number) =>
-    entry.onResponseEnd(entry.begin(begun, 'GET', text, undefined, 7), {
-      begun,
-      ended,
+  const recordRequest = (text: string, startedAt: number, endedAt: number) =>
+    entry.onResponseEnd(entry.beginRequest(startedAt, 'GET', text, undefined, 7), {
+      startedAt,
+      endedAt,
       status: 200,
       ...placeholderRequest,
     })
@@ -38,27 +38,30 @@ const placeholderRequest = { method: 'GET', url: '/' }
 
 t.test('scoreboard entry: a request is listed until it is answered', async (t) => {
   const { entry, read } = createEntry()
-  const first = entry.begin(100, 'GET', '/invoice/7?secret=1', undefined)
-  const second = entry.begin(200, 'POST', '/b', 'abc', 50)
+  const first = entry.beginRequest(100, 'GET', '/invoice/7?secret=1', undefined)
+  const second = entry.beginRequest(200, 'POST', '/b', 'abc', 50)
   const toEpochMs = (time: number) => performance.timeOrigin + time
   t.strictSame(read()?.running, [
-    { since: toEpochMs(100), waited: 0, text: 'GET /invoice/7' },
-    { since: toEpochMs(200), waited: 50, text: 'POST /b (abc)' },
+    { startedAt: toEpochMs(100), queuedMs: 0, text: 'GET /invoice/7' },
+    { startedAt: toEpochMs(200), queuedMs: 50, text: 'POST /b (abc)' },
   ])
-  entry.onResponseEnd(first, { begun: 100, ended: 103, status: 200, ...placeholderRequest })
-  entry.onResponseEnd(second, { begun: 200, ended: 230, status: 503, ...placeholderRequest })
-  const { running, answers, sum } = read() ?? {}
-  t.strictSame({ running, answers, sum }, { running: [], answers: [0, 1, 0, 0, 1], sum: 33 })
+  entry.onResponseEnd(first, { startedAt: 100, endedAt: 103, status: 200, ...placeholderRequest })
+  entry.onResponseEnd(second, { startedAt: 200, endedAt: 230, status: 503, ...placeholderRequest })
+  const { running, countsByStatusClass, totalDurationMs } = read() ?? {}
+  t.strictSame(
+    { running, answers: countsByStatusClass, sum: totalDurationMs },
+    { running: [], answers: [0, 1, 0, 0, 1], sum: 33 },
+  )
 })
 
 t.test('scoreboard entry: the request of an uncaught error is known until it ends', async (t) => {
   const { entry, read } = createEntry()
-  entry.begin(100, 'GET', '/a', undefined)
-  const culprit = entry.begin(200, 'GET', '/b', undefined)
+  entry.beginRequest(100, 'GET', '/a', undefined)
+  const culprit = entry.beginRequest(200, 'GET', '/b', undefined)
   t.equal(read()?.culprit, undefined)
-  entry.blame(200)
+  entry.markCrashedRequest(200)
   t.equal(read()?.culprit?.text, 'GET /b')
-  entry.onResponseEnd(culprit, { begun: 200, ended: 230, status: 200, ...placeholderRequest })
+  entry.onResponseEnd(culprit, { startedAt: 200, endedAt: 230, status: 200, ...placeholderRequest })
   t.equal(read()?.culprit, undefined)
 })
 
@@ -67,16 +70,21 @@ t.test(
   async (t) => {
     const { entry, read } = createEntry()
     const recordIndexes = Array.from({ length: 30 }, (_, at) =>
-      entry.begin(at + 1, 'GET', `/${at}`, ''),
+      entry.beginRequest(at + 1, 'GET', `/${at}`, ''),
     )
     const runningPaths = () => read()?.running.map(({ text }) => text.split(' ')[1]) ?? []
     t.equal(runningPaths().length, 11)
     t.equal(runningPaths().at(-1), '/29')
     recordIndexes.forEach((index, at) => {
-      entry.onResponseEnd(index, { begun: at + 1, ended: 40, status: 999, ...placeholderRequest })
+      entry.onResponseEnd(index, {
+        startedAt: at + 1,
+        endedAt: 40,
+        status: 999,
+        ...placeholderRequest,
+      })
     })
     t.strictSame(runningPaths(), [])
-    t.equal(read()?.answers[4], 30)
+    t.equal(read()?.countsByStatusClass[4], 30)
   },
 )
 
@@ -84,8 +92,8 @@ t.test('scoreboard entry: the slowest finished request is kept for two seconds',
   const { note, read } = createEntry()
   const serveRequest = (text: string, from: number, to: number) => {
     note(text, from, to)
-    const { text: slowest, lasted, waited } = read()?.slowest ?? {}
-    return slowest && [slowest, lasted, waited]
+    const { text: slowest, durationMs, queuedMs } = read()?.slowest ?? {}
+    return slowest && [slowest, durationMs, queuedMs]
   }
   t.equal(serveRequest('/quick', 100, 150), undefined)
   t.strictSame(serveRequest('/a', 200, 700), ['GET /a', 500, 7])
@@ -102,9 +110,9 @@ t.test('scoreboard entry: the slowest finished request is kept for two seconds',
 
 t.test('scoreboard entry: a long text never overflows into the next record', async (t) => {
   const { entry, read } = createEntry()
-  entry.begin(1, 'GET', '/a', undefined)
-  entry.begin(2, 'GET', `/${'b'.repeat(10_000)}`, 'c'.repeat(10_000))
-  entry.begin(3, 'GET', '/d', undefined)
+  entry.beginRequest(1, 'GET', '/a', undefined)
+  entry.beginRequest(2, 'GET', `/${'b'.repeat(10_000)}`, 'c'.repeat(10_000))
+  entry.beginRequest(3, 'GET', '/d', undefined)
   const runningTexts = read()?.running.map(({ text }) => text) ?? []
   t.match(runningTexts, ['GET /a', /^GET \/b+$/, 'GET /d'])
   t.equal(runningTexts[1]?.length, 239)
@@ -136,7 +144,7 @@ t.test('scoreboard entry: a percentile is accurate to one sub-bucket', async (t)
     fc.property(durations, fc.constantFrom(0.5, 0.9, 0.99), (times, part) => {
       const { note, read } = createEntry()
       for (const durationMs of times) note('/', 0, durationMs)
-      const sums = new RequestSums().add(read() as NonNullable<ReturnType<typeof read>>)
+      const sums = new RequestTotals().add(read() as NonNullable<ReturnType<typeof read>>)
       const sortedDurations = [...times].sort((one, other) => one - other)
       const exactPercentile = sortedDurations[Math.ceil(part * times.length - 1e-9) - 1] as number
       return (
@@ -145,44 +153,47 @@ t.test('scoreboard entry: a percentile is accurate to one sub-bucket', async (t)
       )
     }),
   )
-  t.equal(percentile(0.5, new RequestSums()), undefined)
+  t.equal(percentile(0.5, new RequestTotals()), undefined)
   const slowEntry = createEntry()
   slowEntry.note('/', 0, 1e9)
-  t.equal(percentile(0.5, slowEntry.read() ?? new RequestSums()), 300_000)
+  t.equal(percentile(0.5, slowEntry.read() ?? new RequestTotals()), 300_000)
 })
 
 t.test(
   'scoreboard entry: whatever a kid writes, the parent reads finite numbers and short texts',
   async (t) => {
     fc.assert(
-      fc.property(fc.uint8Array({ minLength: entrySize, maxLength: entrySize }), (bytes) => {
-        const { memory, read } = createEntry()
-        // Keep the version field, because an entry with another version is not read at all.
-        new Uint8Array(memory, 8).set(bytes.subarray(8))
-        const {
-          answers = [],
-          durations = [],
-          sum = 0,
-          running = [],
-          slowest,
-          failed = [],
-        } = read() ?? {}
-        const slowestMs = slowest?.lasted ?? 0
-        const numbers = [
-          ...answers,
-          ...durations,
-          sum,
-          slowestMs,
-          ...running.map(({ since }) => since),
-        ]
-        return (
-          numbers.every((number) => number >= 0 && Number.isFinite(number)) &&
-          [...running, ...failed].every(({ text }) => text.length < 256)
-        )
-      }),
+      fc.property(
+        fc.uint8Array({ minLength: entrySizeBytes, maxLength: entrySizeBytes }),
+        (bytes) => {
+          const { memory, read } = createEntry()
+          // Keep the version field, because an entry with another version is not read at all.
+          new Uint8Array(memory, 8).set(bytes.subarray(8))
+          const {
+            countsByStatusClass = [],
+            durationHistogram = [],
+            totalDurationMs = 0,
+            running = [],
+            slowest,
+            failed = [],
+          } = read() ?? {}
+          const slowestMs = slowest?.durationMs ?? 0
+          const numbers = [
+            ...countsByStatusClass,
+            ...durationHistogram,
+            totalDurationMs,
+            slowestMs,
+            ...running.map(({ startedAt }) => startedAt),
+          ]
+          return (
+            numbers.every((number) => number >= 0 && Number.isFinite(number)) &&
+            [...running, ...failed].every(({ text }) => text.length < 256)
+          )
+        },
+      ),
     )
-    t.equal(readEntry(Buffer.alloc(entrySize)), undefined)
-    t.equal(readEntry(Buffer.alloc(entrySize, 0xff)), undefined)
+    t.equal(readEntry(Buffer.alloc(entrySizeBytes)), undefined)
+    t.equal(readEntry(Buffer.alloc(entrySizeBytes, 0xff)), undefined)
     t.equal(readEntry(Buffer.alloc(7)), undefined)
   },
 )

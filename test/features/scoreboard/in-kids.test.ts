@@ -8,7 +8,7 @@ import { observeRequest } from '../../../src/features/http/observed-request.js'
 import { serverHooks } from '../../../src/features/http/server/server-hooks.js'
 import {
   entryFileSize,
-  entrySize,
+  entrySizeBytes,
   eventLoopRecordEnd,
   readEntry,
 } from '../../../src/features/scoreboard/entry.js'
@@ -31,7 +31,7 @@ function startKid(t: Test, protocol: string, fileSize = entryFileSize, slowAfter
   const { parking } = createFakeSlot()
   const monitorCount = process.listenerCount('uncaughtExceptionMonitor')
   const feature = attach({
-    inheritance: { settings },
+    startupInfo: { settings },
     connections: { parking },
   } as unknown as KidProcess)
   t.throws(() => fstatSync(cardFd), { code: 'EBADF' }, 'the app does not inherit the file')
@@ -50,14 +50,14 @@ function startRequest(statusCode: number) {
 }
 
 test('scoreboard in a kid: an SCGI kid records from the start, but not its warm-up', async (t) => {
-  const { feature, read } = startKid(t, 'scgi', entrySize)
-  t.strictSame(read()?.answers, [0, 0, 0, 0, 0])
+  const { feature, read } = startKid(t, 'scgi', entrySizeBytes)
+  t.strictSame(read()?.countsByStatusClass, [0, 0, 0, 0, 0])
   const request = startRequest(404)
   t.has(read()?.running, [{ text: 'GET /a' }])
   request?.end(499)
-  t.strictSame(read()?.answers, [0, 0, 0, 1, 0])
-  await feature?.warm?.({} as never)
-  t.strictSame(read()?.answers, [0, 0, 0, 0, 0])
+  t.strictSame(read()?.countsByStatusClass, [0, 0, 0, 1, 0])
+  await feature?.warmUp?.({} as never)
+  t.strictSame(read()?.countsByStatusClass, [0, 0, 0, 0, 0])
 })
 
 test('scoreboard in a kid: an HTTP kid records once it has an HTTP server', async (t) => {
@@ -67,7 +67,7 @@ test('scoreboard in a kid: an HTTP kid records once it has an HTTP server', asyn
   t.equal(read(), undefined)
   onServer?.(server, true)
   startRequest(200)
-  t.has(read()?.running, [{ text: 'GET /a', waited: 7 }])
+  t.has(read()?.running, [{ text: 'GET /a', queuedMs: 7 }])
 })
 
 test('scoreboard in a kid: a TCP kid has no requests, and an empty file is no error', async (t) => {
@@ -78,7 +78,7 @@ test('scoreboard in a kid: a TCP kid has no requests, and an empty file is no er
 test("scoreboard in a kid: records requests in an older parent's file, which has no outcomes", async (t) => {
   const { read } = startKid(t, 'scgi', eventLoopRecordEnd)
   startRequest(500)?.end(499)
-  t.strictSame(read()?.answers, [0, 0, 0, 0, 1])
+  t.strictSame(read()?.countsByStatusClass, [0, 0, 0, 0, 1])
 })
 
 test('scoreboard in a kid: counts each keep-alive close under its reason', async (t) => {

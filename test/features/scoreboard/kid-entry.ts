@@ -1,6 +1,10 @@
 /** A scoreboard entry in plain memory, with the kid's side and the parent's. */
 
-import { type Entry, entryFileSize, readEntry } from '../../../src/features/scoreboard/entry.js'
+import {
+  entryFileSize,
+  readEntry,
+  type ScoreboardEntry,
+} from '../../../src/features/scoreboard/entry.js'
 import { EntryWriter } from '../../../src/features/scoreboard/kid/entry-writer.js'
 import { OutcomeWriter } from '../../../src/features/scoreboard/kid/outcome-writer.js'
 import {
@@ -16,25 +20,28 @@ export class KidEntry {
   readonly outcomes = new OutcomeWriter(this.memory)
 
   /** Records a finished request. */
-  respond(status: number, { url = '/', durationMs = 1, ended = performance.now() } = {}): this {
-    const begun = ended - durationMs
-    const record = this.writer.begin(begun, 'GET', url, undefined)
-    this.writer.onResponseEnd(record, { begun, ended, status, method: 'GET', url })
+  respond(
+    status: number,
+    { url = '/', durationMs = 1, ended: endedAt = performance.now() } = {},
+  ): this {
+    const startedAt = endedAt - durationMs
+    const record = this.writer.beginRequest(startedAt, 'GET', url, undefined)
+    this.writer.onResponseEnd(record, { startedAt, endedAt, status, method: 'GET', url })
     const outcome = status === clientClosedStatus ? undefined : classifyStatus(status)
-    this.outcomes.end(this.startRequest(url, begun), outcome, ended)
+    this.outcomes.endRequest(this.startRequest(url, startedAt), outcome, endedAt)
     return this
   }
 
   /** Opens a request in the outcome record. */
-  startRequest(url: string, begun = performance.now()) {
-    return this.outcomes.onRequest({ begun, method: 'GET', url, sentStatus: undefined })
+  startRequest(url: string, startedAt = performance.now()) {
+    return this.outcomes.onRequest({ startedAt, method: 'GET', url, sentStatus: undefined })
   }
 
   readWithOutcomes() {
     return { ...this.read(), outcomes: readOutcomes(Buffer.from(this.memory, outcomesOffset)) }
   }
 
-  read(): Entry {
-    return readEntry(Buffer.from(this.memory)) as Entry
+  read(): ScoreboardEntry {
+    return readEntry(Buffer.from(this.memory)) as ScoreboardEntry
   }
 }

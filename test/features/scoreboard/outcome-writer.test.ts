@@ -93,7 +93,7 @@ test('OutcomeWriter: an HTTP/2 request fails if the app destroys it, not if the 
 test('OutcomeWriter: a request is counted in one place at a time, and a stream as answered', async (t) => {
   const clock = new FakeClock(t)
   const kid = new KidEntry()
-  const events = { begun: clock.now, method: 'GET', url: '/b', sentStatus: undefined }
+  const events = { startedAt: clock.now, method: 'GET', url: '/b', sentStatus: undefined }
   const slow = kid.startRequest('/a')
   const stream = kid.outcomes.onRequest(events)
   const abandoned = kid.startRequest('/c')
@@ -106,9 +106,9 @@ test('OutcomeWriter: a request is counted in one place at a time, and a stream a
   Object.assign(events, { sentStatus: 200 })
   clock.advance(500)
   t.strictSame(read(), [1, '020', '100', '000'])
-  kid.outcomes.end(slow, 'good', clock.now)
-  kid.outcomes.end(stream, 'good', clock.now)
-  kid.outcomes.end(abandoned, undefined, clock.now)
+  kid.outcomes.endRequest(slow, 'good', clock.now)
+  kid.outcomes.endRequest(stream, 'good', clock.now)
+  kid.outcomes.endRequest(abandoned, undefined, clock.now)
   t.strictSame(read(), [2, '000', '110', '010'])
   clock.advance(250)
   t.equal(clock.timerCount, 0, 'an idle kid is not woken')

@@ -4,10 +4,10 @@
  */
 
 import t from 'tap'
-import { entrySize, readEntry } from '../../../src/features/scoreboard/entry.js'
+import { entrySizeBytes, readEntry } from '../../../src/features/scoreboard/entry.js'
 import { EntryWriter } from '../../../src/features/scoreboard/kid/entry-writer.js'
 import {
-  NotableRequests,
+  FailedAndSlowRequests,
   normalizePath,
 } from '../../../src/features/scoreboard/parent/request-records.js'
 
@@ -15,19 +15,20 @@ import {
  * A fake kid that serves requests one after another, each taking `lasted` milliseconds.
  * `readRecords` reads its entry like the parent.
  */
-function newKid(size = entrySize) {
+function newKid(size = entrySizeBytes) {
   const memory = new ArrayBuffer(size)
   const entry = new EntryWriter(memory)
-  const notableRequests = new NotableRequests()
+  const notableRequests = new FailedAndSlowRequests()
   let begunAt = 1
   const serveRequest = (url: string, status: number, lasted = 1) => {
-    const request = { begun: begunAt, ended: begunAt + lasted, status, method: 'GET', url }
-    entry.onResponseEnd(entry.begin(begunAt, 'GET', url, 'abc'), request)
+    const request = { startedAt: begunAt, endedAt: begunAt + lasted, status, method: 'GET', url }
+    entry.onResponseEnd(entry.beginRequest(begunAt, 'GET', url, 'abc'), request)
     begunAt += lasted
   }
   const readRecords = () => {
     const snapshot = readEntry(Buffer.from(memory))
-    if (snapshot !== undefined) notableRequests.read(7, snapshot, performance.timeOrigin + begunAt)
+    if (snapshot !== undefined)
+      notableRequests.readEntry(7, snapshot, performance.timeOrigin + begunAt)
     return notableRequests.records
   }
   const advanceTime = (time: number) => {
@@ -86,12 +87,12 @@ t.test(
   async (t) => {
     const { entry, readRecords } = newKid()
     const urls = Array.from({ length: 13 }, (_, at) => `/${'abcdefghijklm'[at]}`)
-    const recordIndexes = urls.map((url, at) => entry.begin(at + 1, 'GET', url, undefined))
+    const recordIndexes = urls.map((url, at) => entry.beginRequest(at + 1, 'GET', url, undefined))
     recordIndexes.forEach((recordIndex, at) => {
       const url = urls[at] as string
       entry.onResponseEnd(recordIndex, {
-        begun: at + 1,
-        ended: 50,
+        startedAt: at + 1,
+        endedAt: 50,
         status: 503,
         method: 'GET',
         url,

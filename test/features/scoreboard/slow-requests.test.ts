@@ -1,9 +1,9 @@
 /** Which requests the slow request log names, when, and how often. */
 
 import { type Test, test } from 'tap'
-import type { Entry } from '../../../src/features/scoreboard/entry.js'
+import type { ScoreboardEntry } from '../../../src/features/scoreboard/entry.js'
 import {
-  createSlowLog,
+  createSlowRequestLog,
   slowRequestLine,
 } from '../../../src/features/scoreboard/parent/slow-requests.js'
 import { epoch, FakeClock } from '../../harness/fake-clock.js'
@@ -16,8 +16,8 @@ useRealTimeScale()
 function setUp(t: Test) {
   new FakeClock(t).now = 10_000
   const server = new ScriptedServer({ slowAfter: 1_000 })
-  const entries = new Map<number, Partial<Entry>>()
-  const onTick = createSlowLog(server.view, (kid) => entries.get(kid) as Entry)
+  const entries = new Map<number, Partial<ScoreboardEntry>>()
+  const onTick = createSlowRequestLog(server.view, (kid) => entries.get(kid) as ScoreboardEntry)
   const tick = () => {
     onTick()
     return server.takeLines()
@@ -25,22 +25,22 @@ function setUp(t: Test) {
   return { server, entries, tick }
 }
 
-const request = (text: string, since: number) => ({ text, since: epoch + since, waited: 0 })
+const request = (text: string, since: number) => ({ text, startedAt: epoch + since, queuedMs: 0 })
 const served = 'warn: kid 1 has served GET /a for'
 
 // biome-ignore format: a table
-for (const [situation, since, kid, where, line] of [
+for (const [situation, since, kid, stackSummary, line] of [
   ['is not slow yet', 9_001, { lastStatusAt: 9_900 }, undefined, undefined],
   ['waits in a free event loop', 9_000, { lastStatusAt: 9_101 }, undefined, `${served} 1.0 s; it waits, the event loop is free`],
   ['may be blocking its kid', 9_000, { lastStatusAt: 9_100 }, undefined, undefined],
-  ['has delayed a ping briefly', 7_000, { ping: { since: 8_000 } }, undefined, undefined],
-  ['has delayed a ping for long', 7_000, { ping: { since: 7_999 } }, undefined, `${served} 3.0 s; it is blocked`],
-  ['blocks at a known place', 7_000, { ping: { since: 9_500 } }, 'in spin', `${served} 3.0 s; it was in spin`],
+  ['has delayed a ping briefly', 7_000, { ping: { timeoutStartedAt: 8_000 } }, undefined, undefined],
+  ['has delayed a ping for long', 7_000, { ping: { timeoutStartedAt: 7_999 } }, undefined, `${served} 3.0 s; it is blocked`],
+  ['blocks at a known place', 7_000, { ping: { timeoutStartedAt: 9_500 } }, 'in spin', `${served} 3.0 s; it was in spin`],
 ] as const) {
   test(`slow log: a request that ${situation} is ${line ? '' : 'not '}logged`, async (t) => {
     const { server, entries, tick } = setUp(t)
     server.setKid(1, kid)
-    if (where !== undefined) server.activities.set(1, { where })
+    if (stackSummary !== undefined) server.activities.set(1, { stackSummary })
     entries.set(1, { running: [request('GET /a', since)] })
     t.strictSame(tick(), line === undefined ? [] : [line])
     t.strictSame(tick(), [], 'no request is logged twice')
@@ -49,17 +49,21 @@ for (const [situation, since, kid, where, line] of [
 
 test('slow log: one line names the oldest request, and counts the others', async (t) => {
   const { server, entries, tick } = setUp(t)
-  const ended = (lasted: number) => ({ ...request('GET /a', 5_000), lasted, status: 200 })
+  const ended = (durationMs: number) => ({ ...request('GET /a', 5_000), durationMs, status: 200 })
   entries.set(1, { slowest: ended(999) })
   t.strictSame(tick(), [])
-  server.setKid(1, { ping: { since: 7_000 } })
+  server.setKid(1, { ping: { timeoutStartedAt: 7_000 } })
   entries.set(1, { running: [request('GET /b', 6_000)], slowest: ended(1_000) })
   t.strictSame(tick(), [`${served} 1.0 s, and has answered it; 1 more are slow too`])
 })
 
 test('slowRequestLine: mentions a wait only if it does not round to zero', async (t) => {
-  const lineAfter = (waited: number) =>
-    slowRequestLine({ kid: 1, text: 'GET /', lasted: 2_000, waited, hasEnded: true }, 0, undefined)
+  const lineAfter = (queuedMs: number) =>
+    slowRequestLine(
+      { kid: 1, text: 'GET /', durationMs: 2_000, queuedMs, hasEnded: true },
+      0,
+      undefined,
+    )
   t.notMatch(lineAfter(49)[2], 'waited')
   t.match(lineAfter(50)[2], 'after it had waited for 0.1 s')
 })

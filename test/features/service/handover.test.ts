@@ -43,7 +43,7 @@ t.test(
       JSON.stringify({ inodes: ['none', 'none'], left: [{ key: 'a', fd: 0 }] }),
     ]) {
       const env = { PREFORKD_BEQUEST: value }
-      t.throws(() => Handover.take(env), forgedError, value)
+      t.throws(() => Handover.takeFromEnvironment(env), forgedError, value)
       t.strictSame(env, {}, 'the variable is deleted, so that kids do not inherit it')
     }
     t.strictSame(listOpenFds(), before)
@@ -51,7 +51,7 @@ t.test(
 )
 
 t.test('Handover.take: returns undefined without the variable', async (t) => {
-  t.equal(Handover.take({}), undefined)
+  t.equal(Handover.takeFromEnvironment({}), undefined)
 })
 
 t.test('the handover carries the number of workers, which is 0 if it is missing', async (t) => {
@@ -100,8 +100,11 @@ t.test('handover: listeners round-trip, and their descriptors become close-on-ex
   t.strictSame(fds, [3, 4, 5])
   t.strictSame(decodeHandover(env[handoverVariable] as string).left, left)
   t.strictSame(inheritedAddresses(env), ['old=127.0.0.1:3', 'old=127.0.0.1:4'])
-  const handover = Handover.take(env)
-  t.strictSame([handover?.firstKid, handover?.workers, [...closeOnExec]], [101, 2, [3, 4, 5, 6]])
+  const handover = Handover.takeFromEnvironment(env)
+  t.strictSame(
+    [handover?.firstKid, handover?.listeningWorkerCount, [...closeOnExec]],
+    [101, 2, [3, 4, 5, 6]],
+  )
   t.strictSame([handover?.takeSocket(), handover?.takeSocket()], [6, undefined])
   t.strictSame(inheritedAddresses(env), [])
   t.throws(() => decodeHandover('{"inodes":["3","5"],"left":[{}]}'), forgedError, 'one differs')
@@ -112,7 +115,7 @@ t.test('handover: the oldest format needs matching addresses, followed by a pipe
   const decode = (...ports: number[]) =>
     decodeHandover(JSON.stringify(ports.map((port) => listenerOn(port))))
   fakeDescriptors(t, 5)
-  t.hasStrict(decode(3, 4), { left: [{}, {}], answerFd: 5, socketFd: undefined })
+  t.hasStrict(decode(3, 4), { left: [{}, {}], replyFd: 5, socketFd: undefined })
   t.throws(() => decode(3, 9), forgedError)
   t.throws(() => decode(3), forgedError)
   replaceProperties(t, fs, { fstatSync: () => ({ isFIFO: () => true }) })
@@ -123,7 +126,7 @@ t.test('Handover.take: the old parent learns that its version is too new', async
   const { answerFd, readAnswer, closeOnExec } = fakeDescriptors(t)
   const inodes = Array.from({ length: answerFd - 2 }, (_, i) => String(3 + i))
   const env = { PREFORKD_BEQUEST: JSON.stringify({ version: 2, inodes }) }
-  t.throws(() => Handover.take(env), /handover version 2, not 1/)
+  t.throws(() => Handover.takeFromEnvironment(env), /handover version 2, not 1/)
   t.match(readAnswer(), /^the running server is a later release/)
   t.equal(closeOnExec.size, 0)
 })
@@ -133,14 +136,20 @@ t.test('Handover: claimed listeners are borrowed until the answer closes the res
   const left = [listenerOn(901), listenerOn(902, true), listenerOn(903), listenerOn(904)]
   const keyed = left.map((listener, i) => ({ key: i < 2 ? 'both' : `key ${i}`, listener }))
   const handover = new Handover(keyed, answerFd, 905)
-  const claimed = [...handover.claim('both'), ...handover.claim('127.0.0.1:903', 'new')]
+  const claimed = [
+    ...handover.claimListeners('both'),
+    ...handover.claimListeners('127.0.0.1:903', 'new'),
+  ]
   const describe = () =>
     claimed.map((each) => `${each.name} ${each.address.name} ${each.inherited}`)
-  t.strictSame(handover.claim('both'), [], 'each is claimed once')
+  t.strictSame(handover.claimListeners('both'), [], 'each is claimed once')
   t.strictSame(describe(), ['old old true', 'old old true', 'new new true'])
-  handover.answer()
+  handover.confirmTakeover()
   t.strictSame(describe(), ['old old false', 'old old true', 'new new false'])
-  t.strictSame([readAnswer(), closed, handover.claimAll()], ['up\n', [answerFd, 905, 904], []])
+  t.strictSame(
+    [readAnswer(), closed, handover.claimAllListeners()],
+    ['up\n', [answerFd, 905, 904], []],
+  )
 })
 
 t.test('Handover: a socket without its file is not claimed, and a reason is bounded', async (t) => {
@@ -155,7 +164,7 @@ t.test('Handover: a socket without its file is not claimed, and a reason is boun
     [kept, lost].map((listener) => ({ key: 'k', listener })),
     answerFd,
   )
-  t.strictSame(handover.claimAll(), [{ key: 'k', listener: { ...kept, inherited: true } }])
+  t.strictSame(handover.claimAllListeners(), [{ key: 'k', listener: { ...kept, inherited: true } }])
   handover.discard('x'.repeat(2_000))
   t.strictSame([readAnswer(), closed], ['x'.repeat(1_000), [answerFd, lost.fd]])
 })

@@ -3,7 +3,7 @@
 import { EventEmitter } from 'node:events'
 import { pino } from 'pino'
 import { test } from 'tap'
-import { attachHooks, configuredHooks } from '../../../src/features/service/hooks.js'
+import { attachHooks, createHooksFeature } from '../../../src/features/service/hooks.js'
 import { waitUntil } from '../../harness/processes.js'
 import { ScriptedServer } from '../scripted-server.js'
 
@@ -51,14 +51,14 @@ test('configuredHooks: only a successful reload replaces the hooks', async (t) =
   const calls: number[] = []
   const hooksOf = (version: number) => ({ onReady: () => void calls.push(version) })
   const server = new ScriptedServer({ hooks: hooksOf(1) })
-  const feature = configuredHooks(server.view)
+  const feature = createHooksFeature(server.view)
   for (const [version, hasSucceeded] of [
     [2, false],
     [3, true],
     [4, true],
   ] as const) {
     server.options = { ...server.options, hooks: hooksOf(version) }
-    feature.reloaded?.(hasSucceeded)
+    feature.onReloadEnded?.(hasSucceeded)
     server.emit('ready')
   }
   t.strictSame(calls, [1, 3, 4])

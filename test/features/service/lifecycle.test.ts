@@ -8,7 +8,7 @@ import {
   updatedVariables,
   updateEnvironment,
 } from '../../../src/features/service/environment-update.js'
-import { kidShutdown } from '../../../src/features/service/kid-shutdown.js'
+import { createKidShutdownFeature } from '../../../src/features/service/kid-shutdown.js'
 import { Service } from '../../../src/features/service/service.js'
 import { connectToSupervisor } from '../../../src/features/service/supervised.js'
 import { writablePathsWarning } from '../../../src/features/service/writable-paths.js'
@@ -52,7 +52,7 @@ function createService(t: Test, options: Partial<Options> = {}, env: NodeJS.Proc
   const parts = {
     admin: undefined,
     messages: { sendToNewParent: async () => {} },
-    schedule: { handover: undefined },
+    schedule: { handoverState: undefined },
   }
   const source = { files: () => [directory], originOf: (name: string) => `--${name}` }
   const service = new Service(server.server, parts, () => configuration.read(), source, {})
@@ -328,9 +328,9 @@ test('kidShutdown: kids may stop the server unless they have fewer privileges', 
     [{ user: 'www', kidShutdown: 'on' }, true],
   ] as const) {
     const server = new ServiceServer(options)
-    const feature = kidShutdown(server.view)
+    const feature = createKidShutdownFeature(server.view)
     const exit = (kid: number, code: number) => {
-      feature.ended?.(kid, { code } as never)
+      feature.onKidExit?.(kid, { code } as never)
       return server.takeCalls().length > 0
     }
     feature.onEvent?.({ type: 'shutdownAsked', kid: 1, graceful: true })
@@ -346,11 +346,11 @@ test('kidShutdown: kids may stop the server unless they have fewer privileges', 
 
 test('kidShutdown: each kind of request counts once in the life of a kid', async (t) => {
   const server = new ServiceServer()
-  const feature = kidShutdown(server.view)
+  const feature = createKidShutdownFeature(server.view)
   const ask = (graceful: boolean) => feature.onEvent?.({ type: 'shutdownAsked', kid: 1, graceful })
   feature.onEvent?.({ type: 'overloadBegan' } as never)
   for (const graceful of [true, true, false, true, false]) ask(graceful)
-  feature.ended?.(1, { code: 0 } as never)
+  feature.onKidExit?.(1, { code: 0 } as never)
   ask(true)
   await nextTurn()
   t.strictSame(server.takeCalls(), ['stop', 'quit', 'stop'])

@@ -35,29 +35,29 @@ function setUp(t: Test) {
 t.test('sd_notify: each call sends one message, until the notifier is closed', async (t) => {
   const { path, notify } = setUp(t)
   const systemd = fakeServiceManager(path)
-  t.equal(notify.ready('4 kids on 127.0.0.1:8000'), true)
+  t.equal(notify.notifyReady('4 kids on 127.0.0.1:8000'), true)
   t.equal(systemd.next(), 'READY=1\nSTATUS=4 kids on 127.0.0.1:8000')
   t.equal(systemd.next(), undefined, 'once')
-  notify.ready()
+  notify.notifyReady()
   t.equal(systemd.next(), 'READY=1')
-  notify.stopping()
+  notify.notifyStopping()
   t.equal(systemd.next(), 'STOPPING=1')
-  notify.mainPid(4711)
+  notify.notifyMainPid(4711)
   t.equal(systemd.next(), 'MAINPID=4711')
-  notify.watchdog()
+  notify.notifyWatchdog()
   t.equal(systemd.next(), 'WATCHDOG=1')
-  notify.status('all well')
+  notify.notifyStatus('all well')
   t.equal(systemd.next(), 'STATUS=all well')
   const earliestMicros = process.hrtime.bigint() / 1000n
-  notify.reloading()
+  notify.notifyReloading()
   const [, at = ''] = /^RELOADING=1\nMONOTONIC_USEC=(\d+)$/.exec(systemd.next() ?? '') ?? []
   t.ok(BigInt(at) >= earliestMicros && BigInt(at) <= process.hrtime.bigint() / 1000n)
-  t.equal(notify.lastFailure, '')
+  t.equal(notify.lastErrno, '')
   const openFdCount = listOpenFds().length
   // The teardown closes it a second time.
   notify.close()
   t.equal(listOpenFds().length, openFdCount - 1)
-  t.equal(notify.stopping(), false)
+  t.equal(notify.notifyStopping(), false)
   t.equal(systemd.next(), undefined)
   systemd.close()
 })
@@ -65,13 +65,13 @@ t.test('sd_notify: each call sends one message, until the notifier is closed', a
 t.test('sd_notify: a status is one bounded line, and cannot inject another field', async (t) => {
   const { path, notify } = setUp(t)
   const systemd = fakeServiceManager(path)
-  notify.status('a\nMAINPID=1\0\x1b[31m\x85')
+  notify.notifyStatus('a\nMAINPID=1\0\x1b[31m\x85')
   t.equal(systemd.next(), 'STATUS=a MAINPID=1  [31m ')
-  notify.status('\u{1f600}'.repeat(100_000))
+  notify.notifyStatus('\u{1f600}'.repeat(100_000))
   t.equal(systemd.next(), `STATUS=${'\u{1f600}'.repeat(256)}`)
-  notify.status('\ud800é')
+  notify.notifyStatus('\ud800é')
   t.equal(systemd.next(), 'STATUS=\ufffdé')
-  notify.status('')
+  notify.notifyStatus('')
   t.equal(systemd.next(), 'STATUS=')
   systemd.close()
 })
@@ -154,24 +154,24 @@ t.test(
   'sd_notify: a missing, unlinked or closed socket is recorded, and nothing throws',
   async (t) => {
     const { path, notify } = setUp(t)
-    t.equal(notify.ready(), false)
-    t.equal(notify.lastFailure, 'ENOENT')
+    t.equal(notify.notifyReady(), false)
+    t.equal(notify.lastErrno, 'ENOENT')
 
     const systemd = fakeServiceManager(path)
-    t.equal(notify.ready(), true)
+    t.equal(notify.notifyReady(), true)
     t.equal(systemd.next(), 'READY=1')
     renameSync(path, `${path}.aside`)
-    t.equal(notify.stopping(), false)
-    t.equal(notify.lastFailure, 'ENOENT')
+    t.equal(notify.notifyStopping(), false)
+    t.equal(notify.lastErrno, 'ENOENT')
     renameSync(`${path}.aside`, path)
     systemd.close()
-    t.equal(notify.stopping(), false)
-    t.equal(notify.lastFailure, 'ECONNREFUSED')
+    t.equal(notify.notifyStopping(), false)
+    t.equal(notify.lastErrno, 'ECONNREFUSED')
 
     // The socket is back, e.g. after systemd has re-executed itself.
     unlinkSync(path)
     const restartedSystemd = fakeServiceManager(path)
-    t.equal(notify.stopping(), true)
+    t.equal(notify.notifyStopping(), true)
     t.equal(restartedSystemd.next(), 'STOPPING=1')
     restartedSystemd.close()
   },
@@ -183,13 +183,13 @@ t.test(
     const { path, notify } = setUp(t)
     const systemd = fakeServiceManager(path)
     let sentCount = 0
-    while (sentCount < 100_000 && notify.watchdog()) sentCount++
+    while (sentCount < 100_000 && notify.notifyWatchdog()) sentCount++
     t.ok(sentCount > 0 && sentCount < 100_000, `full after ${sentCount}`)
-    t.equal(notify.lastFailure, 'EAGAIN')
-    t.equal(notify.status('x'), false)
+    t.equal(notify.lastErrno, 'EAGAIN')
+    t.equal(notify.notifyStatus('x'), false)
     for (let i = 0; i < sentCount; i++) t.equal(systemd.next(), 'WATCHDOG=1')
     t.equal(systemd.next(), undefined)
-    t.equal(notify.ready(), true)
+    t.equal(notify.notifyReady(), true)
     t.equal(systemd.next(), 'READY=1')
     systemd.close()
   },
@@ -218,11 +218,11 @@ print(s.recv(8192).decode(), flush=True)
   const closed = new Promise((resolve) => receiver.once('close', resolve))
   await until(() => output === 'bound\n')
   const notifier = createNotifier(`@${name}`)
-  t.equal(notifier.ready(), true)
+  t.equal(notifier.notifyReady(), true)
   await withDefaultTimeout(closed)
   t.equal(output, 'bound\nREADY=1\n')
-  t.equal(notifier.ready(), false)
-  t.equal(notifier.lastFailure, 'ECONNREFUSED')
+  t.equal(notifier.notifyReady(), false)
+  t.equal(notifier.lastErrno, 'ECONNREFUSED')
   notifier.close()
 })
 
@@ -230,26 +230,26 @@ t.test('sd_notify: READY=1 is retried until it arrives or the state changes', as
   const clock = new FakeClock(t)
   const { path, notify } = setUp(t)
   for (const [change, timers] of [
-    [() => notify.ready(), 1],
-    [() => notify.status('busy'), 1],
-    [() => notify.reloading(), 0],
-    [() => notify.stopping(), 0],
-    [() => notify.mainPid(1), 0],
+    [() => notify.notifyReady(), 1],
+    [() => notify.notifyStatus('busy'), 1],
+    [() => notify.notifyReloading(), 0],
+    [() => notify.notifyStopping(), 0],
+    [() => notify.notifyMainPid(1), 0],
   ] as const) {
-    notify.ready()
+    notify.notifyReady()
     change()
     t.equal(clock.timerCount, timers, String(change))
   }
-  notify.ready('up')
+  notify.notifyReady('up')
   clock.advance(1_000)
   const systemd = fakeServiceManager(path)
   clock.advance(5_000)
   t.strictSame([systemd.next(), systemd.next()], ['READY=1\nSTATUS=up', undefined])
   systemd.close()
-  notify.ready()
+  notify.notifyReady()
   notify.close()
   t.equal(clock.timerCount, 0)
-  t.strictSame([notify.ready(), clock.timerCount], [false, 0])
+  t.strictSame([notify.notifyReady(), clock.timerCount], [false, 0])
 })
 
 t.test('sd_notify: pings and statuses are periodic until it is closed', async (t) => {
@@ -279,10 +279,10 @@ t.test('sd_notify: opens its socket once, and tries again after a shortage', asy
     sendTo: () => 0,
     close: (fd) => closed.push(fd),
   })
-  const sent = [notify.watchdog(), notify.watchdog(), notify.watchdog()]
+  const sent = [notify.notifyWatchdog(), notify.notifyWatchdog(), notify.notifyWatchdog()]
   notify.close()
   restore()
-  t.strictSame([sent, notify.lastFailure, closed], [[false, true, true], 'EMFILE', [0]])
+  t.strictSame([sent, notify.lastErrno, closed], [[false, true, true], 'EMFILE', [0]])
 })
 
 t.test('sd_notify: no descriptor is leaked', assertNoLeakedFds)

@@ -21,7 +21,7 @@ import { test } from 'tap'
 import { UsageError } from '../../../src/common/errors.js'
 import { PidFile } from '../../../src/features/service/pid-file.js'
 import { isLocked, lockFile } from '../../../src/features/service/system/file-lock.js'
-import { checkSafely } from '../../../src/system/files/safe-files.js'
+import { assertCanOpenSafely } from '../../../src/system/files/safe-files.js'
 import { listOpenFds } from '../../harness/processes.js'
 import { replaceProperties } from '../../harness/replace.js'
 import { failsWith, fakeCalls, fakeFiles, throwsErrno } from '../../system/fakes.js'
@@ -33,10 +33,13 @@ test('PidFile: replaces a stale file, and holds our pid until it is removed', as
   const path = join(cwd, 'p.pid')
   for (const staleContents of [undefined, '1\n', '']) {
     if (staleContents !== undefined) writeFileSync(path, staleContents)
-    const file = await PidFile.take(path)
+    const file = await PidFile.acquire(path)
     const lockedMessage = `pidFile ${path} is locked by a running server, whose pid is ${process.pid}`
-    await t.rejects(PidFile.take(path), new UsageError(lockedMessage))
-    t.doesNotThrow(() => checkSafely(path, `pidFile ${path}`), '--check works while it is held')
+    await t.rejects(PidFile.acquire(path), new UsageError(lockedMessage))
+    t.doesNotThrow(
+      () => assertCanOpenSafely(path, `pidFile ${path}`),
+      '--check works while it is held',
+    )
     t.equal(readFileSync(file.path, 'utf8'), ownPidLine)
     t.equal(statSync(path).mode & 0o777, 0o644, 'others may read it, and nobody else may write it')
     t.strictSame(readdirSync(cwd), ['p.pid'], 'no temporary file is left')
@@ -51,7 +54,7 @@ test('PidFile: pgrep -L sees its lock', async (t) => {
     const { error, status } = spawnSync('pgrep', ['-L', '-F', path])
     return error === undefined ? status === 0 : undefined
   }
-  const file = await PidFile.take(path)
+  const file = await PidFile.acquire(path)
   if (pgrepFindsLock() === undefined) t.comment('skipped: there is no pgrep here')
   else {
     t.equal(pgrepFindsLock(), true)
@@ -91,9 +94,9 @@ test("PidFile: respects another process's lock until it exits, and that process 
     writeFileSync(path, ownPidLine)
     const args = lockerArgs(path, 'r+', lockCall)
     const end = await startLocker(args)
-    await t.rejects(PidFile.take(path), { message: / is locked by a running server/ })
+    await t.rejects(PidFile.acquire(path), { message: / is locked by a running server/ })
     await end()
-    const file = await PidFile.take(path)
+    const file = await PidFile.acquire(path)
     t.match(spawnSync('python3', args, { encoding: 'utf8' }).stderr, 'BlockingIOError')
     file.remove()
   }
@@ -102,7 +105,7 @@ test("PidFile: respects another process's lock until it exits, and that process 
 test('PidFile: a process that can only read it cannot block a server', async (t) => {
   const path = join(t.testdir({ 'p.pid': '1\n' }), 'p.pid')
   const end = await startLocker(lockerArgs(path, 'r', 'flock(file, LOCK_EX); lockf(file, LOCK_SH)'))
-  const file = await PidFile.take(path)
+  const file = await PidFile.acquire(path)
   t.equal(readFileSync(path, 'utf8'), ownPidLine)
   file.remove()
   await end()
@@ -110,7 +113,7 @@ test('PidFile: a process that can only read it cannot block a server', async (t)
 
 test('PidFile: of many concurrent takers, exactly one succeeds', async (t) => {
   const path = join(t.testdir(), 'p.pid')
-  const results = await Promise.allSettled(Array.from({ length: 20 }, () => PidFile.take(path)))
+  const results = await Promise.allSettled(Array.from({ length: 20 }, () => PidFile.acquire(path)))
   const winners = results.filter(({ status }) => status === 'fulfilled')
   t.equal(winners.length, 1)
   for (const result of winners) if (result.status === 'fulfilled') result.value.remove()
@@ -130,16 +133,16 @@ test('PidFile: never overwrites a file that is not a pid file', async (t) => {
     ['server.js', 'it does not contain a pid'],
   ] as const) {
     await t.rejects(
-      PidFile.take(pathTo(name)),
+      PidFile.acquire(pathTo(name)),
       new UsageError(`pidFile ${pathTo(name)} cannot be used: ${reason}`),
     )
   }
   await t.rejects(
-    PidFile.take(pathTo('gone/p.pid')),
+    PidFile.acquire(pathTo('gone/p.pid')),
     new UsageError(`pidFile ${pathTo('gone/p.pid')} cannot be written: ENOENT`),
   )
   t.throws(
-    () => checkSafely(pathTo('gone/p.pid'), `pidFile ${pathTo('gone/p.pid')}`),
+    () => assertCanOpenSafely(pathTo('gone/p.pid'), `pidFile ${pathTo('gone/p.pid')}`),
     new UsageError(`pidFile ${pathTo('gone/p.pid')} cannot be used: its directory does not exist`),
   )
   t.equal(readFileSync(pathTo('server.js'), 'utf8'), 'serve()')
@@ -148,12 +151,12 @@ test('PidFile: never overwrites a file that is not a pid file', async (t) => {
 
 test('PidFile: remove() leaves a file that has replaced it', async (t) => {
   const path = join(t.testdir(), 'p.pid')
-  const file = await PidFile.take(path)
+  const file = await PidFile.acquire(path)
   unlinkSync(path)
   writeFileSync(path, '1\n')
   file.remove()
   t.equal(readFileSync(path, 'utf8'), '1\n')
-  const otherPidFile = await PidFile.take(path)
+  const otherPidFile = await PidFile.acquire(path)
   unlinkSync(path)
   t.doesNotThrow(() => otherPidFile.remove(), 'a missing file is not an error')
 })
@@ -161,14 +164,14 @@ test('PidFile: remove() leaves a file that has replaced it', async (t) => {
 test('PidFile: handOver() renames it for the new parent, and each parent removes its own', async (t) => {
   const cwd = t.testdir({ 'p.pid.old': '1\n' })
   const path = join(cwd, 'p.pid')
-  const oldPidFile = await PidFile.take(path)
-  oldPidFile.handOver()
+  const oldPidFile = await PidFile.acquire(path)
+  oldPidFile.renameForUpgrade()
   t.strictSame(readdirSync(cwd), ['p.pid.old'])
-  oldPidFile.handOver()
-  const nextPidFile = await PidFile.take(path)
+  oldPidFile.renameForUpgrade()
+  const nextPidFile = await PidFile.acquire(path)
   t.strictSame(readdirSync(cwd), ['p.pid', 'p.pid.old'])
   t.throws(
-    () => nextPidFile.handOver(),
+    () => nextPidFile.renameForUpgrade(),
     new UsageError(
       `pidFile ${path}.old is locked by a running server, whose pid is ${process.pid}`,
     ),
@@ -176,7 +179,7 @@ test('PidFile: handOver() renames it for the new parent, and each parent removes
   )
   oldPidFile.remove()
   t.strictSame(readdirSync(cwd), ['p.pid'])
-  nextPidFile.handOver()
+  nextPidFile.renameForUpgrade()
   nextPidFile.remove()
   t.strictSame(readdirSync(cwd), [])
 })
@@ -184,33 +187,33 @@ test('PidFile: handOver() renames it for the new parent, and each parent removes
 test('PidFile: takeBack() restores the name after the new parent has failed', async (t) => {
   const cwd = t.testdir()
   const path = join(cwd, 'p.pid')
-  const oldPidFile = await PidFile.take(path)
-  oldPidFile.takeBack()
+  const oldPidFile = await PidFile.acquire(path)
+  oldPidFile.restoreAfterFailedUpgrade()
   t.strictSame(readdirSync(cwd), ['p.pid'], 'takeBack() without handOver() does nothing')
-  oldPidFile.handOver()
-  oldPidFile.takeBack()
+  oldPidFile.renameForUpgrade()
+  oldPidFile.restoreAfterFailedUpgrade()
   t.strictSame(readdirSync(cwd), ['p.pid'])
-  oldPidFile.handOver()
-  const nextPidFile = await PidFile.take(path)
-  oldPidFile.takeBack()
+  oldPidFile.renameForUpgrade()
+  const nextPidFile = await PidFile.acquire(path)
+  oldPidFile.restoreAfterFailedUpgrade()
   t.strictSame(readdirSync(cwd), ['p.pid', 'p.pid.old'], 'not while the new parent holds the name')
   nextPidFile.remove()
-  oldPidFile.handOver()
+  oldPidFile.renameForUpgrade()
   writeFileSync(path, `${process.pid}\n`)
-  oldPidFile.takeBack()
+  oldPidFile.restoreAfterFailedUpgrade()
   t.strictSame(readdirSync(cwd), ['p.pid'], "a dead parent's file is replaced")
-  await t.rejects(PidFile.take(path), { message: / is locked by a running server/ })
+  await t.rejects(PidFile.acquire(path), { message: / is locked by a running server/ })
   oldPidFile.remove()
   t.notOk(existsSync(path))
 })
 
 test('PidFile: handOver() fails if the file has been replaced', async (t) => {
   const path = join(t.testdir(), 'p.pid')
-  const file = await PidFile.take(path)
+  const file = await PidFile.acquire(path)
   unlinkSync(path)
   mkdirSync(path)
   t.throws(
-    () => file.handOver(),
+    () => file.renameForUpgrade(),
     new UsageError(`pidFile ${path} cannot be written: it was replaced by another file`),
   )
   file.remove()
@@ -221,12 +224,12 @@ test('PidFile: leaves no temporary file and no descriptor, whatever the outcome'
   const cwd = t.testdir({ 'p.pid': '1\n', [`p.pid.${process.pid}`]: 'of a dead process' })
   const path = join(cwd, 'p.pid')
   const restore = replaceProperties(t, fs, { renameSync: throwsErrno('EROFS') })
-  await t.rejects(PidFile.take(path), new UsageError(`pidFile ${path} cannot be written: EROFS`))
+  await t.rejects(PidFile.acquire(path), new UsageError(`pidFile ${path} cannot be written: EROFS`))
   restore()
   t.strictSame(readdirSync(cwd), ['p.pid'])
-  const file = await PidFile.take(path)
+  const file = await PidFile.acquire(path)
   writeFileSync(path, '')
-  await t.rejects(PidFile.take(path), /whose pid is not written yet/)
+  await t.rejects(PidFile.acquire(path), /whose pid is not written yet/)
   file.remove()
   t.notMatch(listOpenFds().join(), cwd)
 })

@@ -15,7 +15,7 @@ export class ServiceServer extends ScriptedServer {
   readonly pending = new Set<string>()
   signal = new AbortController().signal
   readonly openListeners = []
-  readonly lossCounters = new Map()
+  readonly lostLineCounters = new Map()
   closed: Promise<void> = new Promise(() => {})
   override readonly reporter = {
     write: () => 0,
@@ -23,7 +23,7 @@ export class ServiceServer extends ScriptedServer {
     log: { isSeparateFromStderr: false },
   }
   readonly reloads = {
-    changes: {
+    changeQueue: {
       isPending: (kind: string) => this.pending.has(kind),
       enqueue: (_kind: string, run: (signal: AbortSignal) => Promise<void>) => {
         const turn = Promise.all([this.results.queue, this.#lastChange.catch(() => {})])
@@ -35,14 +35,14 @@ export class ServiceServer extends ScriptedServer {
       await this.record('reloadNow')
       this.options = options
     },
-    reportRejected: (reason: string) => this.record('rejected', reason),
+    reportInvalidOptions: (reason: string) => this.record('rejected', reason),
     restartKids: () => this.record('restartKids'),
   }
 
   start = () => this.record('start')
   stop = ({ graceful = true } = {}) => this.record(graceful ? 'stop' : 'quit')
-  fail = (error: Error) => this.record('fail', error.message)
-  interrupt = () => this.record('interrupt')
+  stopWithError = (error: Error) => this.record('fail', error.message)
+  onInterrupt = () => this.record('interrupt')
   reopenLog = () => this.record('reopenLog')
   resize = (by: number) => this.record('resize', by)
   park = () => this.record('park')
@@ -50,7 +50,7 @@ export class ServiceServer extends ScriptedServer {
   promote = () => this.record('promote')
   rollback = () => this.record('rollback')
   prepareUpgrade = () => this.record('prepareUpgrade')
-  handOver = () => this.record('handOver')
+  handOverListeners = () => this.record('handOver')
 
   get server(): Server {
     return this as unknown as Server

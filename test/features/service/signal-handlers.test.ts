@@ -46,8 +46,11 @@ function setUp(t: Test) {
     reload: () => server.record('reload'),
     upgrade: () => server.record('upgrade'),
   } as unknown as ServerService
-  const install = (endsByUsr2 = false) => {
-    const remove = handleSignals(server.server, service, { isAwaited: () => false, endsByUsr2 })
+  const install = (stopsOnSigusr2 = false) => {
+    const remove = handleSignals(server.server, service, {
+      hasWaitingSupervisor: () => false,
+      stopsOnSigusr2,
+    })
     t.teardown(remove)
     return remove
   }

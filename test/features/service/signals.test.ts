@@ -11,11 +11,11 @@ import { type ServerState, serverStates } from '../../../src/parent/server/state
 import { stateAfterAction } from './state-after-signal.js'
 
 const baseContext = {
-  upgrading: false,
-  isAwaited: false,
-  onTerminal: false,
-  sinceTerm: undefined,
-  sinceTerminal: undefined,
+  isUpgrading: false,
+  hasWaitingSupervisor: false,
+  isOnTerminal: false,
+  msSinceSigterm: undefined,
+  msSinceTerminalClosed: undefined,
 }
 const allStates = ['starting', 'running', 'parked', 'draining', 'quitting'] as const
 const signalTriples = handledSignals.flatMap((a) =>
@@ -34,10 +34,10 @@ const stopRankByState: Partial<Record<ServerState, number>> = {
 function allContexts(): SignalContext[] {
   const booleans = [false, true]
   return allStates.flatMap((state) =>
-    booleans.flatMap((upgrading) =>
-      booleans.flatMap((isAwaited) =>
-        booleans.map((onTerminal) => {
-          return { ...baseContext, state, upgrading, isAwaited, onTerminal }
+    booleans.flatMap((isUpgrading) =>
+      booleans.flatMap((hasWaitingSupervisor) =>
+        booleans.map((isOnTerminal) => {
+          return { ...baseContext, state, isUpgrading, hasWaitingSupervisor, isOnTerminal }
         }),
       ),
     ),
@@ -59,11 +59,11 @@ function simulate(first: SignalContext, sequence: readonly Signal[], pause: numb
   let termAt: number | undefined
   const actions = sequence.map((signal, i) => {
     const now = i * pause
-    context = { ...context, sinceTerm: termAt === undefined ? undefined : now - termAt }
+    context = { ...context, msSinceSigterm: termAt === undefined ? undefined : now - termAt }
     if (signal === 'SIGTERM') termAt ??= now
     const action = actionForSignal(signal, context)
-    const isUpgrading = context.upgrading || action === 'upgrade'
-    context = { ...context, upgrading: isUpgrading, state: stateAfterAction(action, context.state) }
+    const isUpgrading = context.isUpgrading || action === 'upgrade'
+    context = { ...context, isUpgrading, state: stateAfterAction(action, context.state) }
     return action
   })
   return { actions, end: context.state }
@@ -83,7 +83,7 @@ function documentedState(
     else if (signal === 'SIGTERM' && stopRankByState[state] === 0) state = 'draining'
     else if (signal === 'SIGTERM' && isAgain) state = 'quitting'
     else if (signal === 'SIGHUP' && isServing) state = 'running'
-    else if (signal === 'SIGWINCH' && state === 'running' && !first.onTerminal) state = 'parked'
+    else if (signal === 'SIGWINCH' && state === 'running' && !first.isOnTerminal) state = 'parked'
   }
   return state
 }
@@ -103,7 +103,9 @@ t.test(
             )
           // There is never a second upgrade, nor one during a stop.
           const isUpgradeForbidden =
-            context.upgrading || context.isAwaited || stopRankByState[context.state] !== 0
+            context.isUpgrading ||
+            context.hasWaitingSupervisor ||
+            stopRankByState[context.state] !== 0
           const upgradeCount = actions.filter((action) => action === 'upgrade').length
           if (upgradeCount > (isUpgradeForbidden ? 0 : 1))
             mismatches.push(`${JSON.stringify(context)} ${triple}`)
@@ -140,11 +142,11 @@ t.test(
   'actionForSignal: signals that need a running server are deferred during startup',
   async (t) => {
     const context = { ...baseContext, state: 'starting' } as const
-    for (const onTerminal of [false, true]) {
+    for (const isOnTerminal of [false, true]) {
       const deferredSignals = handledSignals.filter(
-        (signal) => actionForSignal(signal, { ...context, onTerminal }) === 'later',
+        (signal) => actionForSignal(signal, { ...context, isOnTerminal }) === 'later',
       )
-      const windowSignals = onTerminal ? [] : ['SIGWINCH']
+      const windowSignals = isOnTerminal ? [] : ['SIGWINCH']
       t.same(deferredSignals, ['SIGHUP', 'SIGUSR2', 'SIGTTIN', 'SIGTTOU', ...windowSignals])
     }
   },
@@ -154,7 +156,7 @@ t.test(
   'actionForSignal: an upgrade is refused if a supervisor waits for this process',
   async (t) => {
     for (const state of ['running', 'parked'] as const) {
-      const context = { ...baseContext, state, isAwaited: true }
+      const context = { ...baseContext, state, hasWaitingSupervisor: true }
       t.equal(actionForSignal('SIGUSR2', context), 'refuseUpgrade')
       t.equal(simulate(context, ['SIGUSR2', 'SIGUSR2'], 1).end, state)
     }
@@ -169,8 +171,8 @@ t.test(
   'actionForSignal: SIGHUP from a terminal hangup stops the server, and a later one reloads',
   async (t) => {
     for (const state of allStates) {
-      const actionForSighup = (sinceTerminal: number) =>
-        actionForSignal('SIGHUP', { ...baseContext, state, sinceTerminal })
+      const actionForSighup = (msSinceTerminalClosed: number) =>
+        actionForSignal('SIGHUP', { ...baseContext, state, msSinceTerminalClosed })
       t.equal(actionForSighup(1_999), stopRankByState[state] === 0 ? 'stop' : 'nothing')
       t.equal(actionForSighup(2_000), actionForSignal('SIGHUP', { ...baseContext, state }))
     }
@@ -193,7 +195,7 @@ t.test(
 t.test(
   'actionForSignal: a second SIGTERM does not shorten stopDelay, but SIGINT does',
   async (t) => {
-    const context = { ...baseContext, state: 'stopDelay', sinceTerm: 5_000 } as const
+    const context = { ...baseContext, state: 'stopDelay', msSinceSigterm: 5_000 } as const
     t.equal(actionForSignal('SIGTERM', context), 'nothing')
     t.equal(actionForSignal('SIGINT', context), 'quit')
   },

@@ -4,19 +4,19 @@ import childProcess, { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { test } from 'tap'
 import {
-  endsByUsr2,
+  describeSupervisorConflict,
+  isRestartedBySigusr2,
   readProcess,
-  supervisorConflict,
 } from '../../../src/features/service/supervisor.js'
 import { replaceProperties } from '../../harness/replace.js'
 import { fakeFiles } from '../../system/fakes.js'
 
 /** The upgrade conflict for a server that was started through `chain`, nearest process first. */
 function conflictFor(chain: readonly string[], env: NodeJS.ProcessEnv = {}): string | undefined {
-  const ancestors = chain.map((command, i) => ({ parent: 101 + i, words: command.split(' ') }))
-  return supervisorConflict({
+  const ancestors = chain.map((command, i) => ({ parentPid: 101 + i, argv: command.split(' ') }))
+  return describeSupervisorConflict({
     pid: 99,
-    startedBy: 100,
+    starterPid: 100,
     env,
     readProcess: (pid) => ancestors[pid - 100],
   })
@@ -69,7 +69,7 @@ test("readProcess: returns a process's parent and command line", async (t) => {
   // At the `spawn` event, the kernel may not have set the command line yet.
   kid.stdin.write('up')
   await once(kid.stdout, 'data')
-  t.same(readProcess(kid.pid as number), { parent: process.pid, words: ['cat', '-u'] })
+  t.same(readProcess(kid.pid as number), { parentPid: process.pid, argv: ['cat', '-u'] })
   kid.kill()
   await once(kid, 'exit')
   t.equal(readProcess(kid.pid as number), undefined)
@@ -82,8 +82,11 @@ test('supervisorConflict: searches eight ancestors, and stops at any other progr
     t.equal(conflictFor(chain), undefined, chain.join(' <- '))
   }
   t.match(conflictFor([], { PREFORKD_SUPERVISED: 'web', NOTIFY_SOCKET: '/n' }), /several servers/)
-  const readProcess = () => ({ parent: 1, words: ['tini'] })
-  t.equal(supervisorConflict({ pid: 9, startedBy: undefined, env: {}, readProcess }), undefined)
+  const readProcess = () => ({ parentPid: 1, argv: ['tini'] })
+  t.equal(
+    describeSupervisorConflict({ pid: 9, starterPid: undefined, env: {}, readProcess }),
+    undefined,
+  )
 })
 
 test('endsByUsr2: is true under nodemon only', async (t) => {
@@ -92,7 +95,7 @@ test('endsByUsr2: is true under nodemon only', async (t) => {
       [`/proc/${process.ppid}/stat`]: '1 (node) S 0',
       [`/proc/${process.ppid}/cmdline`]: `node\0/bin/${name}.js\0`,
     })
-    t.equal(endsByUsr2(), name === 'nodemon', name)
+    t.equal(isRestartedBySigusr2(), name === 'nodemon', name)
   }
 })
 
@@ -101,5 +104,5 @@ test('readProcess: uses ps outside Linux', async (t) => {
   const restore = replaceProperties(t, process, { platform: 'darwin' })
   const info = readProcess(13)
   restore()
-  t.strictSame(info, { parent: 12, words: ['npm', 'start'] })
+  t.strictSame(info, { parentPid: 12, argv: ['npm', 'start'] })
 })

@@ -8,7 +8,7 @@ import type { ServiceNotifier } from '../../../src/features/service/system/notif
 import { Upgrade } from '../../../src/features/service/upgrade.js'
 import { parseOptions } from '../../../src/options/parse.js'
 import type { Options } from '../../../src/options/registry.js'
-import { resolveOwnCommand } from '../../../src/system/processes/own-command.js'
+import { resolvePreforkdCommand } from '../../../src/system/processes/preforkd-command.js'
 import { FakeClock, pollUntil } from '../../harness/fake-clock.js'
 import { listOpenFds } from '../../harness/processes.js'
 import { replaceProperties } from '../../harness/replace.js'
@@ -23,7 +23,7 @@ useRealTimeScale()
 
 function startNewParent(t: Test) {
   const [clock, children] = [new FakeClock(t), fakeSpawn(t)]
-  const newParent = new NewParent(resolveOwnCommand(), [], {}, 1, 0)
+  const newParent = new NewParent(resolvePreforkdCommand(), [], {}, 1, 0)
   t.teardown(() => newParent.socket.destroy())
   return { clock, newParent, child: children[0] as FakeChild }
 }
@@ -130,7 +130,7 @@ test('NewParent: leaves no descriptor open, whether or not it could be started',
     () => replaceProperties(t, childProcess, { spawn: throwsErrno('EMFILE') }),
   ]) {
     const restore = fail()
-    t.throws(() => new NewParent(resolveOwnCommand(), [], {}, 1, 0), { code: 'EMFILE' })
+    t.throws(() => new NewParent(resolvePreforkdCommand(), [], {}, 1, 0), { code: 'EMFILE' })
     restore()
     t.strictSame(newFds(), [])
   }
@@ -142,15 +142,18 @@ function createUpgrade(t: Test, options: Partial<Options> = {}, env: NodeJS.Proc
   const [clock, children] = [new FakeClock(t), fakeSpawn(t)]
   const server = new ServiceServer({ upgrade: 'on', ...options }, { readyTimeout: 20_000 })
   const recorder = (name: string) => () => void server.record(name)
-  const pidFile = { handOver: recorder('rename pid file'), takeBack: recorder('restore pid file') }
-  const notifier = { mainPid: (pid: number) => server.record('MAINPID', pid) }
+  const pidFile = {
+    renameForUpgrade: recorder('rename pid file'),
+    restoreAfterFailedUpgrade: recorder('restore pid file'),
+  }
+  const notifier = { notifyMainPid: (pid: number) => server.record('MAINPID', pid) }
   /** Call this for the new parent, when it is about to start its kids. */
   const hooks = { beforeKids: async () => {} }
   const upgrade = new Upgrade(
     server.server,
     {
-      admin: { handoverListeners: [], handOver: recorder('hand over admin') },
-      schedule: { handover: undefined },
+      admin: { handoverListeners: [], stopAcceptingForHandover: recorder('hand over admin') },
+      schedule: { handoverState: undefined },
       messages: {
         async sendToNewParent(socket, beforeKids) {
           t.teardown(() => socket.destroy())
@@ -191,7 +194,7 @@ test('Upgrade: prepares, starts the new parent, and hands over only when that is
   child.answer('up\n')
   t.equal(await outcomeOf(done), 'resolved')
   t.strictSame(server.takeCalls(), [`MAINPID ${firstFakePid}`, 'hand over admin', 'handOver'])
-  void Promise.all([upgrade.end(false), upgrade.close()])
+  void Promise.all([upgrade.stopNewParent(false), upgrade.close()])
   t.strictSame([child.signals, clock.timerCount], [[], 0], 'the new parent is on its own now')
 })
 
@@ -209,7 +212,7 @@ test('Upgrade: is refused if the exit of this process would have consequences', 
   const { server, upgrade, run } = createUpgrade(t)
   const refusalWith = (value: Options['upgrade']) => {
     server.options = { ...server.options, upgrade: value }
-    return upgrade.refusal
+    return upgrade.refusalReason
   }
   const startedBy = (command: string) =>
     fakeFiles(t, {
@@ -221,7 +224,7 @@ test('Upgrade: is refused if the exit of this process would have consequences', 
   startedBy('runsv\0web')
   t.match(refusalWith('auto'), /^no upgrade: runsv would start a second server/)
   replaceProperties(t, process, { env: { ...process.env, PREFORKD_BEQUEST: '{}' } })
-  t.equal(createUpgrade(t, { upgrade: 'auto' }).upgrade.refusal, undefined, 'an upgraded one')
+  t.equal(createUpgrade(t, { upgrade: 'auto' }).upgrade.refusalReason, undefined, 'an upgraded one')
   t.equal(refusalWith('on'), undefined)
   t.equal(refusalWith('off'), 'no upgrade: the option upgrade is off')
   await t.rejects(run(), { message: 'no upgrade: the option upgrade is off' })
@@ -308,7 +311,7 @@ test('Upgrade: a new parent that comes up during a stop is stopped gracefully', 
 test('Upgrade: a quick stop and close kill the new parent, and wait for it', async (t) => {
   const { upgrade, begin } = createUpgrade(t)
   const { done, child } = await begin()
-  const waits = [upgrade.end(false), upgrade.close()].map(track)
+  const waits = [upgrade.stopNewParent(false), upgrade.close()].map(track)
   await waitSomeTurns()
   t.strictSame(child.signals, ['SIGKILL', 'SIGKILL'])
   t.match(waits, [{ outcome: 'pending' }, { outcome: 'pending' }])

@@ -1,7 +1,10 @@
 /** Which kids the parent examines, and when: before they are killed, and only a few at a time. */
 
 import t from 'tap'
-import { findSuspectedKids, suspectedFrom } from '../../../src/features/stacks/blocked-kids.js'
+import {
+  assumedBlockedAt,
+  findPossiblyBlockedKids,
+} from '../../../src/features/stacks/blocked-kids.js'
 import { Scenario } from '../../core/scenario.js'
 
 const fiveKids = { slots: 4, startKids: 5, minKids: 5, maxKids: 5 }
@@ -9,7 +12,7 @@ const never = Number.POSITIVE_INFINITY
 
 /** Returns the kids that are due to be examined now. */
 function dueKids(scene: Scenario, examined = new Map<number, number>()): readonly number[] {
-  return findSuspectedKids(scene.state.kids.values(), examined, scene.now).kids
+  return findPossiblyBlockedKids(scene.state.kids.values(), examined, scene.now).kids
 }
 
 t.test(
@@ -22,7 +25,7 @@ t.test(
     t.strictSame(dueKids(scene, new Map([[2, scene.now]])), [], 'a kid is examined only once')
     scene.receiveLine(2, 'pong')
     t.strictSame(dueKids(scene), [])
-    t.equal(suspectedFrom(scene.kid(2)), never)
+    t.equal(assumedBlockedAt(scene.kid(2)), never)
   },
 )
 
@@ -31,18 +34,18 @@ t.test('blocked kids: a kid is suspected by half of its timeout', async (t) => {
   for (let second = 0; second < 15 && scene.kid(1).ping === undefined; second++) {
     scene.advanceSeconds(1, 1)
   }
-  t.equal(suspectedFrom(scene.kid(1)) - (scene.kid(1).ping?.since ?? 0), 300)
+  t.equal(assumedBlockedAt(scene.kid(1)) - (scene.kid(1).ping?.timeoutStartedAt ?? 0), 300)
   const startingScene = new Scenario({ ...fiveKids, readyTimeout: 8_000 })
   startingScene.turn()
-  t.equal(suspectedFrom(startingScene.kid(1)) - startingScene.kid(1).since, 4_000)
-  const { kids, next } = findSuspectedKids(
+  t.equal(assumedBlockedAt(startingScene.kid(1)) - startingScene.kid(1).since, 4_000)
+  const { kids, next } = findPossiblyBlockedKids(
     startingScene.state.kids.values(),
     new Map(),
     startingScene.now,
   )
   t.strictSame(
     [kids, next],
-    [[], suspectedFrom(startingScene.kid(1))],
+    [[], assumedBlockedAt(startingScene.kid(1))],
     'the next check is scheduled for that time',
   )
 })
@@ -77,38 +80,38 @@ t.test(
 t.test('blocked kids: a roll call detects them immediately', async (t) => {
   const scene = Scenario.ready(fiveKids, ' pings')
   scene.advanceSeconds(3)
-  scene.dispatch({ type: 'rollCall' })
+  scene.dispatch({ type: 'pingAll' })
   t.equal(scene.kidState(1), 'idle')
   for (const kid of [2, 3, 4, 5]) scene.receiveLine(kid, 'pong')
   scene.now += 600
-  scene.dispatch({ type: 'rollCall' })
+  scene.dispatch({ type: 'pingAll' })
   t.strictSame(scene.states(), ['late', 'idle', 'idle', 'idle', 'idle'])
 })
 
 t.test('blocked kids: the earliest unanswered ping or order sets the time', async (t) => {
   const kid = Scenario.ready().kid(1)
-  const timeouts = { hangMs: 9_000, answerMs: 9_000, mayBlock: false }
-  const order = { at: 100, isStanding: false }
+  const timeouts = { hangTimeoutMs: 9_000, orderTimeoutMs: 9_000, mayMissOrderTimeout: false }
+  const order = { timeoutStartedAt: 100, isStanding: false }
   for (const [changes, expected] of [
     [{ order }, 600],
-    [{ order, ping: { since: 50 } }, 550],
-    [{ order, timeouts: { ...timeouts, answerMs: 200 } }, 200],
-    [{ order, timeouts: { ...timeouts, mayBlock: true } }, never],
+    [{ order, ping: { timeoutStartedAt: 50 } }, 550],
+    [{ order, timeouts: { ...timeouts, orderTimeoutMs: 200 } }, 200],
+    [{ order, timeouts: { ...timeouts, mayMissOrderTimeout: true } }, never],
     [{ order: { ...order, isStanding: true } }, never],
     [{ stage: 'leaving', since: 100, lastStatusAt: 300, deadline: 900 }, 600],
     [{ stage: 'leaving', since: 300, lastStatusAt: 100, deadline: 900 }, 600],
     [{ stage: 'killed', deadline: 900 }, never],
     [{ order, inspectedAt: 1 }, never],
   ] as const) {
-    t.equal(suspectedFrom({ ...kid, timeouts, ...changes } as never), expected)
+    t.equal(assumedBlockedAt({ ...kid, timeouts, ...changes } as never), expected)
   }
 })
 
 t.test('blocked kids: a kid that has responded since is examined again', async (t) => {
   const scene = Scenario.ready()
-  Object.assign(scene.kid(1), { ping: { since: 0 }, lastStatusAt: 900 })
+  Object.assign(scene.kid(1), { ping: { timeoutStartedAt: 0 }, lastStatusAt: 900 })
   t.strictSame(dueKids(scene, new Map([[1, 900]])), [1])
-  Object.assign(scene.kid(1), { ping: { since: 600 } })
-  Object.assign(scene.kid(2), { ping: { since: 700 } })
-  t.equal(findSuspectedKids(scene.state.kids.values(), new Map(), scene.now).next, 1_100)
+  Object.assign(scene.kid(1), { ping: { timeoutStartedAt: 600 } })
+  Object.assign(scene.kid(2), { ping: { timeoutStartedAt: 700 } })
+  t.equal(findPossiblyBlockedKids(scene.state.kids.values(), new Map(), scene.now).next, 1_100)
 })

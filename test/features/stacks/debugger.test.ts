@@ -19,7 +19,10 @@ function startKid(t: Test, port: number, isOpen: boolean) {
   replaceProperties(t, process, { stderr: { write } })
   const drain = new AbortController()
   const settings = { debugger: { host: '127.0.0.1', port } }
-  const feature = attach({ inheritance: { settings }, parts: drain } as unknown as KidProcess)
+  const feature = attach({
+    startupInfo: { settings },
+    handleDependencies: drain,
+  } as unknown as KidProcess)
   return { state, drain, feature }
 }
 

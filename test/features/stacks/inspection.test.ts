@@ -5,9 +5,9 @@ import { once } from 'node:events'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'tap'
-import { Inspection } from '../../../src/features/stacks/inspection.js'
+import { KidInspector } from '../../../src/features/stacks/inspection.js'
 import { InspectorNotices } from '../../../src/features/stacks/inspector-notices.js'
-import { takeStack } from '../../../src/features/stacks/take-stack.js'
+import { captureJsStack } from '../../../src/features/stacks/take-stack.js'
 import { findListenerUid } from '../../../src/system/sockets/listening-user.js'
 import { shortTempDirectory } from '../../harness/addresses.js'
 import { FakeClock, pollUntil } from '../../harness/fake-clock.js'
@@ -35,11 +35,14 @@ test('Inspection: takes a mapped stack, then resumes the kid and closes its insp
 
   // The parent normally opens the inspector with a signal. Here it has been open from the start.
   const notices = new InspectorNotices()
-  const openInspector = () => Boolean(setImmediate(() => notices.scan(Buffer.from(stderr))))
-  const inspection = new Inspection({ pid: kid.pid, openInspector }, notices)
-  const session = inspection.use((client) => takeStack(client, defaultTimeoutMs), defaultTimeoutMs)
-  void inspection.examine()
-  t.equal(inspection.examining, undefined, 'no examination begins during a session')
+  const openInspector = () => Boolean(setImmediate(() => notices.scanStderr(Buffer.from(stderr))))
+  const inspection = new KidInspector({ pid: kid.pid, openInspector }, notices)
+  const session = inspection.withInspector(
+    (client) => captureJsStack(client, defaultTimeoutMs),
+    defaultTimeoutMs,
+  )
+  void inspection.captureActivity()
+  t.equal(inspection.pendingCapture, undefined, 'no examination begins during a session')
   const frame = (await session)?.find(({ name }) => name === 'spin')
   t.strictSame(frame, { name: 'spin', file: `file://${directory}/app.ts`, line: 5, column: 3 })
   t.notOk(inspection.isBusy)
@@ -58,22 +61,22 @@ test('Inspection: says why an inspector did not open', async (t) => {
     wasSignaled = true
     return isAllowed
   }
-  const inspection = new Inspection({ pid: undefined, openInspector }, notices)
+  const inspection = new KidInspector({ pid: undefined, openInspector }, notices)
 
-  const examination = inspection.examine()
-  t.equal(inspection.examine(), examination, 'callers share one examination')
+  const examination = inspection.captureActivity()
+  t.equal(inspection.captureActivity(), examination, 'callers share one examination')
   await pollUntil(() => wasSignaled, 'the signal')
   clock.advance(2_000)
   await examination
-  t.strictSame(inspection.lastResult, { at: 1_000, stack: [], call: '' })
-  t.strictSame([inspection.whyClosed, inspection.examining], ['', undefined])
+  t.strictSame(inspection.lastResult, { capturedAt: 1_000, stack: [], call: '' })
+  t.strictSame([inspection.whyClosed, inspection.pendingCapture], ['', undefined])
 
   isAllowed = false
-  await inspection.examine()
+  await inspection.captureActivity()
   t.equal(inspection.whyClosed, 'Node.js does not allow it')
   // The first of these is taken for the late answer to the signal.
   for (const port of [9_228, 9_229])
-    notices.strip(`Debugger listening on ws://127.0.0.1:${port}/id`)
-  notices.strip('other output')
+    notices.stripMarkers(`Debugger listening on ws://127.0.0.1:${port}/id`)
+  notices.stripMarkers('other output')
   t.equal(inspection.whyClosed, 'it is already open at 127.0.0.1:9229')
 })

@@ -7,7 +7,7 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import t from 'tap'
-import { Inspection } from '../../../src/features/stacks/inspection.js'
+import { KidInspector } from '../../../src/features/stacks/inspection.js'
 import { InspectorNotices } from '../../../src/features/stacks/inspector-notices.js'
 
 const uuid = '0123abcd-89ef-4567-89ab-0123456789ab'
@@ -18,10 +18,10 @@ const validAddress = `ws://127.0.0.1:40123/${uuid}`
 function findAddress(...pieces: string[]): string | undefined {
   const notices = new InspectorNotices()
   let address: string | undefined
-  notices.expect((url) => {
+  notices.expectAddress((url) => {
     address = url
   })
-  for (const piece of pieces) notices.scan(Buffer.from(piece))
+  for (const piece of pieces) notices.scanStderr(Buffer.from(piece))
   return address
 }
 
@@ -50,12 +50,12 @@ t.test('InspectorNotices: accepts only a loopback address with a port and a UUID
 
 t.test('InspectorNotices: keeps app output and unexpected notices in the log', async (t) => {
   const notices = new InspectorNotices()
-  t.equal(notices.strip(listeningNotice(validAddress)), listeningNotice(validAddress))
-  notices.expect(() => {})
-  t.equal(notices.strip(`half a line${listeningNotice(validAddress).trim()}`), 'half a line')
-  t.equal(notices.strip('For help, see: https://nodejs.org/en/docs/inspector'), '')
+  t.equal(notices.stripMarkers(listeningNotice(validAddress)), listeningNotice(validAddress))
+  notices.expectAddress(() => {})
+  t.equal(notices.stripMarkers(`half a line${listeningNotice(validAddress).trim()}`), 'half a line')
+  t.equal(notices.stripMarkers('For help, see: https://nodejs.org/en/docs/inspector'), '')
   t.equal(
-    notices.strip('Debugger attached.'),
+    notices.stripMarkers('Debugger attached.'),
     'Debugger attached.',
     "a person's session is still logged",
   )
@@ -67,12 +67,12 @@ t.test('Inspection: an exiting process does not wait for the parent to disconnec
   const kid = spawn(process.execPath, ['--inspect=127.0.0.1:0', '-e', code])
   t.teardown(() => kid.kill('SIGKILL'))
   const notices = new InspectorNotices()
-  kid.stderr.on('data', (chunk) => notices.scan(chunk))
-  const inspection = new Inspection({ pid: kid.pid, openInspector: () => true }, notices)
+  kid.stderr.on('data', (chunk) => notices.scanStderr(chunk))
+  const inspection = new KidInspector({ pid: kid.pid, openInspector: () => true }, notices)
   const exit = once(kid, 'exit')
   const limit = 60_000
   const startedAt = performance.now()
-  await inspection.use(async (client) => {
+  await inspection.withInspector(async (client) => {
     kid.stdin.write('end\n')
     await client.closed
   }, limit)
@@ -85,40 +85,41 @@ t.test('InspectorNotices: hides each notice as often as it is expected', async (
   notices.expectClient()
   notices.expectClient()
   const attached = 'Debugger attached.'
-  const stripped = ['other', attached, attached, attached].map((line) => notices.strip(line))
+  const stripped = ['other', attached, attached, attached].map((line) => notices.stripMarkers(line))
   t.strictSame(stripped, ['other', '', '', attached])
 
   const foreign = new InspectorNotices()
-  foreign.strip(listeningNotice(validAddress))
-  t.equal(foreign.foreignAddress, '127.0.0.1:40123')
-  foreign.strip(`Debugger ending on ${validAddress}`)
-  t.equal(foreign.foreignAddress, undefined)
+  foreign.stripMarkers(listeningNotice(validAddress))
+  t.equal(foreign.externallyOpenedAddress, '127.0.0.1:40123')
+  foreign.stripMarkers(`Debugger ending on ${validAddress}`)
+  t.equal(foreign.externallyOpenedAddress, undefined)
 })
 
 t.test('InspectorNotices: an address goes to the process that was signaled last', async (t) => {
   const notices = new InspectorNotices()
   const [primary, worker] = [{}, {}]
   const receivers: string[] = []
-  notices.expect(() => receivers.push('replaced'), primary)
-  notices.expect(() => receivers.push('worker'), worker)
-  notices.expect(() => receivers.push('primary'), primary)
-  notices.scan(Buffer.from(listeningNotice(validAddress)))
-  notices.scan(Buffer.from('other output'))
+  notices.expectAddress(() => receivers.push('replaced'), primary)
+  notices.expectAddress(() => receivers.push('worker'), worker)
+  notices.expectAddress(() => receivers.push('primary'), primary)
+  notices.scanStderr(Buffer.from(listeningNotice(validAddress)))
+  notices.scanStderr(Buffer.from('other output'))
   t.strictSame(receivers, ['primary'])
-  for (let i = 0; i < 2; i++) notices.scan(Buffer.from(listeningNotice(validAddress)))
+  for (let i = 0; i < 2; i++) notices.scanStderr(Buffer.from(listeningNotice(validAddress)))
   t.strictSame(receivers, ['primary', 'worker'])
 })
 
 t.test('InspectorNotices: a waiting kid is reported once, and only during a session', async (t) => {
   const notices = new InspectorNotices()
   let calls = 0
-  const printWaiting = () => notices.scan(Buffer.from('Waiting for the debugger to disconnect...'))
+  const printWaiting = () =>
+    notices.scanStderr(Buffer.from('Waiting for the debugger to disconnect...'))
   notices.expectClient(() => calls++)
   notices.expectClient()
   printWaiting()
   printWaiting()
   notices.expectClient(() => calls++)
-  notices.endClient()
+  notices.onClientDisconnected()
   printWaiting()
   t.equal(calls, 1)
 })
@@ -126,11 +127,11 @@ t.test('InspectorNotices: a waiting kid is reported once, and only during a sess
 t.test('InspectorNotices: inspectors open one after another, also after a failure', async (t) => {
   const notices = new InspectorNotices()
   const steps: string[] = []
-  const first = notices.takeTurn(async () => {
+  const first = notices.runExclusively(async () => {
     await nextTurn()
     steps.push('first')
     throw new Error('failed')
   })
-  await Promise.allSettled([first, notices.takeTurn(async () => steps.push('second'))])
+  await Promise.allSettled([first, notices.runExclusively(async () => steps.push('second'))])
   t.strictSame(steps, ['first', 'second'])
 })

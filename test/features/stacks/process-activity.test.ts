@@ -8,7 +8,7 @@ import { join } from 'node:path'
 import type { Readable } from 'node:stream'
 import { type Test, test } from 'tap'
 import type { ReportedEffect } from '../../../src/core/events.js'
-import { processActivity } from '../../../src/features/stacks/process-activity.js'
+import { createProcessActivitySampler } from '../../../src/features/stacks/process-activity.js'
 import { readOrEmpty } from '../../../src/system/processes/proc.js'
 import { readProcessStat } from '../../../src/system/processes/stat.js'
 import { describeSyscall } from '../../../src/system/processes/system-call.js'
@@ -42,11 +42,11 @@ function setUp(t: Test, pid: number) {
   const clock = new FakeClock(t)
   const server = new ScriptedServer()
   server.pids.set(1, pid)
-  const activity = processActivity(server.view)
+  const activity = createProcessActivitySampler(server.view)
   const describeAfter = (ms: number) => {
     clock.advance(ms)
     activity.onTick?.()
-    return activity.getKidActivity?.(1)?.was
+    return activity.getKidActivity?.(1)?.processSummary
   }
   return { server, activity, describeAfter }
 }
@@ -60,9 +60,9 @@ test('processActivity: samples a kid only after 100 ms in a state other than idl
   t.equal(describeAfter(100), '')
   t.equal(describeAfter(1), 'stopped by a signal')
   activity.onEvent?.({ type: 'up', kid: 1 } as ReportedEffect)
-  t.not(activity.getKidActivity?.(1)?.was, '')
+  t.not(activity.getKidActivity?.(1)?.processSummary, '')
   activity.onEvent?.({ type: 'gone', kid: 1 } as ReportedEffect)
-  t.equal(activity.getKidActivity?.(1)?.was, '')
+  t.equal(activity.getKidActivity?.(1)?.processSummary, '')
 })
 
 test('processActivity: CPU usage needs two samples that are 0.1 to 3 s apart', async (t) => {

@@ -7,7 +7,7 @@ import {
   debuggerWarning,
   StackCapturer,
 } from '../../../src/features/stacks/in-parent.js'
-import type { Inspection } from '../../../src/features/stacks/inspection.js'
+import type { KidInspector } from '../../../src/features/stacks/inspection.js'
 import type { Options } from '../../../src/options/registry.js'
 import type { KidProcess } from '../../../src/parent/kids/kid-process.js'
 import type { KidSpec } from '../../../src/parent/kids/spawn/kid-spec.js'
@@ -24,13 +24,15 @@ function setUp(t: Test, options: Partial<Options> = {}) {
   const capturer = new StackCapturer(server.view)
   const examined: number[] = []
   const spawn = (number: number, workerOf?: number) => {
-    const spec = { options: server.options, numbers: { number, index: number - 1, workerOf } }
-    const part = capturer.forKid(spec as KidSpec, {} as KidProcess)
+    const spec = { options: server.options, identifiers: { number, index: number - 1, workerOf } }
+    const part = capturer.createKidResource(spec as KidSpec, {} as KidProcess)
     const inspection = capturer.inspections.get(number)
-    if (inspection !== undefined) inspection.examine = async () => void examined.push(number)
+    if (inspection !== undefined)
+      inspection.captureActivity = async () => void examined.push(number)
     return part
   }
-  const ping = (kid: number) => server.setKid(kid, { lastStatusAt: 0, ping: { since: clock.now } })
+  const ping = (kid: number) =>
+    server.setKid(kid, { lastStatusAt: 0, ping: { timeoutStartedAt: clock.now } })
   return { clock, server, capturer, examined, spawn, ping }
 }
 
@@ -77,29 +79,36 @@ test("StackCapturer: a result describes a kid only until the kid's next status",
   const { capturer, spawn } = setUp(t)
   t.equal(capturer.getKidActivity(1), undefined)
   spawn(1)
-  const activityAfter = (at: number, stack: string[]) => {
-    ;(capturer.inspections.get(1) as Inspection).lastResult = { at, stack, call: 'reading x' }
+  const activityAfter = (capturedAt: number, stack: string[]) => {
+    ;(capturer.inspections.get(1) as KidInspector).lastResult = {
+      capturedAt,
+      stack,
+      call: 'reading x',
+    }
     return capturer.getKidActivity(1)
   }
-  t.strictSame(activityAfter(1_000, ['f']), { missed: '; no stack trace is available' })
-  t.strictSame(activityAfter(1_001, ['f']), { stack: ['f'], where: 'in f' })
-  t.strictSame(activityAfter(1_001, []), { stack: [], where: 'reading x' })
+  t.strictSame(activityAfter(1_000, ['f']), { missingStackReason: '; no stack trace is available' })
+  t.strictSame(activityAfter(1_001, ['f']), { stack: ['f'], stackSummary: 'in f' })
+  t.strictSame(activityAfter(1_001, []), { stack: [], stackSummary: 'reading x' })
 })
 
 test("StackCapturer: a worker shares its primary's stderr, and a foreign kid is left alone", async (t) => {
   const { server, capturer, spawn } = setUp(t)
-  t.strictSame([spawn(1)?.flags, spawn(2, 1)?.flags], [inspectorFlags, inspectorFlags])
-  t.equal(capturer.inspections.get(2)?.notices, capturer.inspections.get(1)?.notices)
+  t.strictSame([spawn(1)?.nodeFlags, spawn(2, 1)?.nodeFlags], [inspectorFlags, inspectorFlags])
+  t.equal(
+    capturer.inspections.get(2)?.inspectorNotices,
+    capturer.inspections.get(1)?.inspectorNotices,
+  )
   server.options = { ...server.options, serves: { kind: 'server' } as Options['serves'] }
   t.equal(spawn(3), undefined)
 })
 
 test('inspectKids: each kid gets its own port, and the parent does not inspect it', async (t) => {
   const { server, capturer, spawn } = setUp(t, { inspectKids: { host: '0.0.0.0', port: 65_534 } })
-  t.strictSame(spawn(2)?.flags, ['--inspect=0.0.0.0:65535', '--inspect-publish-uid=http'])
+  t.strictSame(spawn(2)?.nodeFlags, ['--inspect=0.0.0.0:65535', '--inspect-publish-uid=http'])
   t.equal(debuggerAddress(server.options, 2), undefined, 'there is no port left')
   t.strictSame([spawn(3, 2), capturer.inspections.size], [undefined, 0])
-  capturer.ready()
+  capturer.onReady()
   t.match(server.lines, [/^warn: inspectKids opens debuggers on 0.0.0.0:65534/])
   for (const host of ['127.0.0.1', 'localhost', '[::1]']) {
     t.equal(debuggerWarning({ ...server.options, inspectKids: { host, port: 1 } }), undefined)

@@ -1,13 +1,19 @@
 /** When a draining kid stops serving its sessions, and which connections it reports as streams. */
 
 import t, { type Test } from 'tap'
-import { type Exchange, SessionDrain } from '../../../src/features/sticky/kid/drain.js'
+import { SessionDrain, type SessionRequest } from '../../../src/features/sticky/kid/drain.js'
 import type { KidProcess } from '../../../src/kid/lifecycle/kid-process.js'
 import type { Slot } from '../../../src/kid/runtime/contract.js'
 import { FakeClock } from '../../harness/fake-clock.js'
 
-const request = { isLongPoll: false, isStream: false, hasSlot: true, graceMs: 0, isLate: false }
-const lateRequest = { ...request, isLate: true }
+const request = {
+  isLongPoll: false,
+  isStream: false,
+  hasSlot: true,
+  graceMs: 0,
+  arrivedDuringDrain: false,
+}
+const lateRequest = { ...request, arrivedDuringDrain: true }
 const stream = { ...request, isStream: true, hasSlot: false }
 
 function setUp(t: Test) {
@@ -15,24 +21,26 @@ function setUp(t: Test) {
   clock.advance(60_000)
   const drainListeners = new Set<() => void>()
   const connections = {
-    sockets: new Set<object>(),
+    openConnections: new Set<object>(),
     parking: { onDrainPoll: (listener: () => void) => drainListeners.add(listener) },
     sessionStreamOf: (_: object): string | undefined => undefined,
   }
   const isFinished = ({ isIdle }: { isIdle?: boolean }) => isIdle === true
-  const kid = { connections, drain: { isFinished, times: { signalBy: Infinity } } }
+  const kid = { connections, drain: { isFinished, deadlines: { signalDeadline: Infinity } } }
   const tunnels = { closeCount: 0 }
   const drain = new SessionDrain(kid as unknown as KidProcess, () => tunnels.closeCount++)
-  const connect = (exchanges: readonly Exchange[], state: object = {}) => {
+  const connect = (exchanges: readonly SessionRequest[], state: object = {}) => {
     const connection = {
       isOpen: true,
       runningWork: exchanges.filter(({ hasSlot }) => hasSlot).length,
       waitingWork: [],
-      served: { destroy: (): unknown => Object.assign(connection, { isOpen: false }) },
+      servedConnection: { destroy: (): unknown => Object.assign(connection, { isOpen: false }) },
       ...state,
     }
-    connections.sockets.add(connection)
-    const ends = exchanges.map((each) => drain.track(connection as unknown as Slot, { ...each }))
+    connections.openConnections.add(connection)
+    const ends = exchanges.map((each) =>
+      drain.trackRequest(connection as unknown as Slot, { ...each }),
+    )
     return Object.assign(connection, { ends })
   }
   /** Polls once, and returns what each connection is. */
@@ -45,7 +53,7 @@ function setUp(t: Test) {
 
 const tunnel = { isAdopted: true }
 // biome-ignore format: one per line
-const rows: [name: string, exchanges: Exchange[], state: object, outcome: string][] = [
+const rows: [name: string, exchanges: SessionRequest[], state: object, outcome: string][] = [
   ['a stream', [stream], {}, 'stream'],
   ['a stream that holds a slot', [{ ...stream, hasSlot: true }], {}, 'stream'],
   ['a long poll', [{ ...stream, isLongPoll: true }], {}, 'long poll'],
@@ -84,7 +92,7 @@ t.test('session drain: when time is up, the tunnels close and requests go on', a
   const { clock, kid, tunnels, connect, poll } = setUp(t)
   const all = [connect([stream]), connect([request]), connect([stream])]
   all[2]?.ends[0]?.()
-  kid.drain.times.signalBy = clock.now
+  kid.drain.deadlines.signalDeadline = clock.now
   poll()
   t.strictSame([poll(...all), tunnels.closeCount], [['stream', undefined, undefined], 1])
 })

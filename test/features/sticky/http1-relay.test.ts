@@ -16,18 +16,18 @@ const head = (line: string, ...headers: string[]) =>
   [`${line} HTTP/1.1`, 'Host: a', ...headers, '', ''].join('\r\n')
 
 /** A path lists the owners to try, as in `/gone/1`. The local app echoes the body. */
-function setUp(t: Test, { isRepeatable = false } = {}) {
+function setUp(t: Test, { isSafeToRetry = false } = {}) {
   const { socket, peer: client } = connectPair(t)
   const tunnels: Peer[] = []
   const counts = { local: 0, eventStreams: 0 }
   const failures: string[] = []
   const targetOf = ({ url = '' }: IncomingMessage, serveHere: () => void): RelayTarget => ({
     source: { socket, kid: { listener: { address: 'web' } } as never, markStream() {} },
-    owners: url
+    ownerKids: url
       .split('/')
       .slice(1)
       .map((name) => ({ gone: -1, busy: -2 })[name] ?? Number(name)),
-    isRepeatable,
+    isSafeToRetry,
     connect(kid) {
       if (kid < 0) return kid === -1 ? 'gone' : 'busy'
       const [ours, theirs] = openSocketPair()
@@ -36,18 +36,18 @@ function setUp(t: Test, { isRepeatable = false } = {}) {
     },
     onEventStream: () => void counts.eventStreams++,
     onFailure: (level, reason) => void failures.push(`${level}: ${reason}`),
-    serveHere() {
+    serveLocally() {
       counts.local++
       serveHere()
     },
   })
   createServer({ keepAliveTimeout: 0 }, (request, response) => {
-    const body = BodyCopy.of(request)
+    const body = BodyCopy.forRequest(request)
     const target = targetOf(request, () => {
       body?.stop()
       request.pipe(response)
     })
-    new RequestRelay(response, body, target, TunnelPool.of(socket)).start()
+    new RequestRelay(response, body, target, TunnelPool.forClient(socket)).start()
   })
     .on('upgrade', (request, _, firstBytes) => {
       new UpgradeRelay(
@@ -125,7 +125,7 @@ t.test('HTTP/1 relay: an unacknowledged request goes to the next owner, then sta
 })
 
 // biome-ignore format: one per line
-const closes: [name: string, request: string, sent: string, received: RegExp, isRepeatable: boolean][] = [
+const closes: [name: string, request: string, sent: string, received: RegExp, isSafeToRetry: boolean][] = [
   ['an ordinary request is not repeated', head('GET /1'), ack, /^$/, false],
   ['a request with a body is not repeated', `${head('GET /1', 'Content-Length: 1')}a`, ack, /^$/, true],
   ['a started response is cut off', head('GET /1'), ack + done.slice(0, -1), /\r\ndon$/, true],
@@ -135,7 +135,7 @@ const closes: [name: string, request: string, sent: string, received: RegExp, is
 ]
 for (const [name, request, sent, received, isRepeatable] of closes) {
   t.test(`HTTP/1 relay: if the owner closes, ${name}`, async (t) => {
-    const { client, counts, send } = setUp(t, { isRepeatable })
+    const { client, counts, send } = setUp(t, { isSafeToRetry: isRepeatable })
     ;(await send(request)).end(sent)
     await pollUntil(() => client.closed || counts.local > 0)
     t.match(client.text, received)
@@ -230,10 +230,10 @@ t.test('tunnel pool: keeps the 4 most recently used tunnels, for 10 s', async (t
 })
 
 t.test('tunnel pool: all tunnels close with their client, and nothing is retried', async (t) => {
-  const { socket, tunnels, counts, send, exchange } = setUp(t, { isRepeatable: true })
-  t.notOk(TunnelPool.exists(socket))
+  const { socket, tunnels, counts, send, exchange } = setUp(t, { isSafeToRetry: true })
+  t.notOk(TunnelPool.existsForClient(socket))
   await exchange('/1')
-  t.ok(TunnelPool.exists(socket))
+  t.ok(TunnelPool.existsForClient(socket))
   await send(head('GET /2/3'))
   socket.destroy()
   await pollUntil(() => tunnels.every(({ closed }) => closed))

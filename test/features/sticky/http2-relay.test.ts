@@ -23,7 +23,7 @@ type Owner = ((stream: ServerHttp2Stream) => void) | 'gone' | 'busy' | 'missing'
 
 const { NGHTTP2_CANCEL, NGHTTP2_INTERNAL_ERROR, NGHTTP2_ENHANCE_YOUR_CALM } = constants
 
-function setUp(t: Test, owners: Owner[], isRepeatable = false) {
+function setUp(t: Test, owners: Owner[], isSafeToRetry = false) {
   const [ours, theirs] = openSocketPair()
   const socket = openSocket(t, ours)
   const tunnels: ServerHttp2Session[] = []
@@ -47,12 +47,12 @@ function setUp(t: Test, owners: Owner[], isRepeatable = false) {
     .on('stream', (stream: ServerHttp2Stream, headers) =>
       relayStream(stream, headers, {
         source: { socket, kid: { listener: { address: 'web' } } as never, markStream() {} },
-        owners: [...owners.keys()],
-        isRepeatable,
+        ownerKids: [...owners.keys()],
+        isSafeToRetry,
         connect: connectToOwner,
         onEventStream: () => void counts.eventStreams++,
         onFailure() {},
-        serveHere: () => stream.respond({ ':status': 404 }, { endStream: true }),
+        serveLocally: () => stream.respond({ ':status': 404 }, { endStream: true }),
       }),
     )
     .emit('connection', socket)

@@ -13,7 +13,7 @@ t.test(
   async (t) => {
     const start = createKids(t)
     const { sessions, directory } = start(1)
-    sessions.claim({ protocol: 'MCP', id: 'a' })
+    sessions.claimSession({ protocol: 'MCP', id: 'a' })
     const feature = attach(start(2).kid as never)
     const observe = serverHooks.pop()
     for (const isHttp of [true, false]) {
@@ -21,9 +21,9 @@ t.test(
       observe?.(server, isHttp)
       t.equal(routerOf(server) !== undefined, isHttp)
     }
-    feature.loaded?.()
+    feature.onHandlerLoaded?.()
     t.equal(readdirSync(directory).length, 2)
-    await feature.finish?.(0)
+    await feature.flushBeforeExit?.(0)
     t.equal(readdirSync(directory).length, 1)
   },
 )

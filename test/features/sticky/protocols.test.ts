@@ -6,9 +6,9 @@ import { brotliCompressSync, deflateSync, gzipSync } from 'node:zlib'
 import t from 'tap'
 import {
   findSessions,
+  isLongPollOrStream,
   mayOpenSession,
   type RequestHead,
-  waitsForEvents,
 } from '../../../src/features/sticky/kid/protocols.js'
 import { watchResponse } from '../../../src/features/sticky/kid/response-watch.js'
 import { stickyOptionDefinitions } from '../../../src/options/definitions/sticky.js'
@@ -104,7 +104,7 @@ t.test('watchResponse: finds a new session however the app writes it', async (t)
 })
 
 t.test('sticky: accepts its three forms, and names them otherwise', async (t) => {
-  const read = (input: unknown) => stickyOptionDefinitions.sticky.kind.read(input, 'sticky')
+  const read = (input: unknown) => stickyOptionDefinitions.sticky.kind.parse(input, 'sticky')
   t.strictSame(['AUTO', 'off', false, 'Cookie:Connect.sid'].map(read), [
     'auto',
     'off',
@@ -176,6 +176,6 @@ t.test('sticky protocols: which requests may open a session, and which only wait
   ]
   for (const [method, url, headers, ...expected] of rows) {
     const head = { method, url, headers } as RequestHead
-    t.strictSame([mayOpenSession(head), waitsForEvents(head)], expected, `${method} ${url}`)
+    t.strictSame([mayOpenSession(head), isLongPollOrStream(head)], expected, `${method} ${url}`)
   }
 })

@@ -14,8 +14,9 @@ function parse(parts: readonly string[], isHeadRequest = false): string {
   const parser = new ResponseParser(
     {
       onAck: () => record('<ack>'),
-      onInterim: (status) => record(`<${status}>`),
-      onHead: ({ status, text, isLast }) => record(`<${status}${isLast ? ' last' : ''}>${text}|`),
+      onInterimResponse: (status) => record(`<${status}>`),
+      onHead: ({ status, text, closesConnection }) =>
+        record(`<${status}${closesConnection ? ' last' : ''}>${text}|`),
       onBody: (chunk) => record(chunk.toString('latin1')),
       onEnd: () => record('<end>'),
     },

@@ -3,7 +3,7 @@
 import { EventEmitter } from 'node:events'
 import t from 'tap'
 import { SessionRouter } from '../../../src/features/sticky/kid/router.js'
-import { slotOfKid } from '../../../src/kid/runtime/handler/shared-symbols.js'
+import { slotKey } from '../../../src/kid/runtime/handler/shared-symbols.js'
 import { FakeClock, pollUntil } from '../../harness/fake-clock.js'
 import { createKids } from './test-kids.js'
 
@@ -93,7 +93,7 @@ t.test('sticky router: polls and event streams are streams, once and in their ow
     }
   }
   t.strictSame(other.seen.streams, [])
-  owner.kid.inheritance.isUnbounded = true
+  owner.kid.startupInfo.isUnbounded = true
   await owner.ask(poll)
   t.strictSame(owner.seen.streams, [false], 'without a limit on slots, a stream keeps its slot')
 })
@@ -146,9 +146,9 @@ t.test('sticky router: a draining kid reports the streams that it relays', async
   const call = other.send('POST /', session, 'X-Events: 1')
   await pollUntil(() => owner.seen.tunnels.length === 4 && call.text && webSocket.text)
   await pollUntil(() => streams[1]?.text)
-  other.kid.drain.times.signalBy = 0
+  other.kid.drain.deadlines.signalDeadline = 0
   other.pollDrain()
-  const { sockets, sessionStreamOf } = other.kid.connections
+  const { openConnections: sockets, sessionStreamOf } = other.kid.connections
   t.strictSame([...sockets].map(sessionStreamOf), ['long poll', 'stream', 'stream', undefined])
 })
 
@@ -171,7 +171,7 @@ t.test(
     for (const { seen } of [owner, poller]) t.strictSame(seen.statuses, [inUse(true), inUse(false)])
     t.strictSame([relay.seen.statuses, poster.seen.statuses], [[inUse(true)], []])
     owner.seen.tunnels.at(-1)?.destroy()
-    await pollUntil(() => relay.kid.connections.sockets.size === 0)
+    await pollUntil(() => relay.kid.connections.openConnections.size === 0)
     clock.advance(300_000)
     t.strictSame(relay.seen.statuses, [inUse(true), inUse(false)])
   },
@@ -179,9 +179,9 @@ t.test(
 
 t.test('sticky router: an HTTP/2 stream in a tunnel is acknowledged, or refused', async (t) => {
   const { kid, sessions } = createKids(t)(1)
-  sessions.claim({ protocol: 'MCP', id: 'm' })
+  sessions.claimSession({ protocol: 'MCP', id: 'm' })
   const router = new SessionRouter(kid as never, sessions)
-  const source = { kid: { [slotOfKid]: { isAdopted: true } } } as never
+  const source = { kid: { [slotKey]: { isAdopted: true } } } as never
   const route = (method: string) => {
     const events: string[] = []
     const stream = Object.assign(new EventEmitter(), {

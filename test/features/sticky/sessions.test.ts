@@ -13,10 +13,14 @@ import {
 import t, { type Test } from 'tap'
 import { stickySessions } from '../../../src/features/sticky/in-parent.js'
 import { maxClientInfoBytes } from '../../../src/features/sticky/kid/client-info.js'
+import {
+  SessionOwnerTable,
+  tableBytes,
+  unixSeconds,
+} from '../../../src/features/sticky/owner-table.js'
 import { SharedFiles } from '../../../src/features/sticky/parent/shared-files.js'
 import { relayDirectory } from '../../../src/features/sticky/relay-paths.js'
 import { RelaySockets } from '../../../src/features/sticky/system/relay-sockets.js'
-import { OwnerTable, tableBytes, unixSeconds } from '../../../src/features/sticky/table.js'
 import { close } from '../../../src/system/descriptors.js'
 import { shortTempDirectory } from '../../harness/addresses.js'
 import { FakeClock, pollUntil, runTurns } from '../../harness/fake-clock.js'
@@ -32,9 +36,9 @@ t.test('sticky in the parent: only HTTP kids get the table, in groups that may m
   const partFor = (options: object, numbers: object = {}) => {
     const spec = {
       options: { serves: { kind: 'app' }, sticky: 'auto', reloadStep: 1, ...options },
-      numbers: { number: 1, generation: 7, ...numbers },
+      identifiers: { number: 1, generation: 7, ...numbers },
     }
-    return feature.forKid?.(spec as never, undefined as never, undefined as never)
+    return feature.createKidResource?.(spec as never, undefined as never, undefined as never)
   }
   const rows: [options: object, group: number | undefined][] = [
     [{}, 0],
@@ -64,7 +68,11 @@ t.test('shared files: TMPDIR is used only if it is absolute and fits a socket pa
     const files = new SharedFiles()
     if (original === undefined) delete process.env.TMPDIR
     else process.env.TMPDIR = original
-    t.strictSame(relaySettingsOf(files.forKid(1, 0)).tempDirs, [...expected, '/tmp', '/dev/shm'])
+    t.strictSame(relaySettingsOf(files.createKidResource(1, 0)).tempDirs, [
+      ...expected,
+      '/tmp',
+      '/dev/shm',
+    ])
     files.close()
   }
 })
@@ -74,16 +82,16 @@ t.test('sessions: a new kid listens at once only if its server has sessions', as
   const [owner, early] = [start(1), start(2)]
   early.sessions.onLoaded()
   t.notOk(existsSync(owner.directory), 'nothing is created before the first session')
-  t.equal(owner.sessions.claim(session), true)
+  t.equal(owner.sessions.claimSession(session), true)
   const later = [start(3), start(4), start(5, { group: 7 })]
   for (const { sessions } of later) sessions.onLoaded()
   t.equal(readdirSync(owner.directory).length, 3)
-  t.strictSame([...owner.sessions.findPeers()].sort(), [3, 4])
+  t.strictSame([...owner.sessions.findPeerKids()].sort(), [3, 4])
   t.strictSame(early.sessions.findOwners([mcpSession, session]), [1])
-  t.strictSame(later[2]?.sessions.findPeers(), [], 'groups do not see each other')
+  t.strictSame(later[2]?.sessions.findPeerKids(), [], 'groups do not see each other')
   t.equal(later[2]?.sessions.connect(1), 'gone')
-  later[0]?.part?.reaped?.()
-  t.strictSame(owner.sessions.findPeers(), [4], 'the parent removes the socket of a dead kid')
+  later[0]?.part?.onReaped?.()
+  t.strictSame(owner.sessions.findPeerKids(), [4], 'the parent removes the socket of a dead kid')
 })
 
 t.test('sessions: a kid that others cannot reach says why, once', async (t) => {
@@ -97,18 +105,18 @@ t.test('sessions: a kid that others cannot reach says why, once', async (t) => {
   ]
   for (const [settings, warning] of rows) {
     const { sessions, seen } = start(1, { settings })
-    t.strictSame([sessions.claim(session), sessions.claim(session)], [false, false])
+    t.strictSame([sessions.claimSession(session), sessions.claimSession(session)], [false, false])
     t.equal(seen.warnings.length, 1)
     t.match(seen.warnings[0], warning)
     t.strictSame(
-      [sessions.findOwners([session]), sessions.findPeers(), seen.statuses],
+      [sessions.findOwners([session]), sessions.findPeerKids(), seen.statuses],
       [[], [], []],
     )
     t.equal(sessions.connect(2), 'gone')
   }
   const [mcp, alone] = [noTable, { ...noTable, maxKids: 1 }].map((settings) => {
     const { sessions, seen } = start(1, { settings })
-    sessions.claim(mcpSession)
+    sessions.claimSession(mcpSession)
     return seen.warnings.join()
   })
   t.match(mcp, /^sessions of MCP live in one kid/)
@@ -127,7 +135,7 @@ t.test(
     mkdirSync(open)
     chmodSync(open, 0o750)
     writeFileSync(file, '', { mode: 0o600 })
-    const table = new OwnerTable(new ArrayBuffer(tableBytes))
+    const table = new SessionOwnerTable(new ArrayBuffer(tableBytes))
     const sockets = new RelaySockets({ token: 'a', group: 0, tempDirs, isInUse: false }, table)
     const listen = (kid: number) => {
       const fd = sockets.listen(kid)
@@ -138,27 +146,33 @@ t.test(
     chmodSync(open, 0o700)
     listen(2)
     t.strictSame(sockets.listKids().sort(), [1, 2], 'later kids use the same directory')
-    t.strictSame([sockets.exists(1), sockets.exists(3), sockets.connect(3)], [true, false, 'gone'])
+    t.strictSame(
+      [sockets.socketExists(1), sockets.socketExists(3), sockets.connect(3)],
+      [true, false, 'gone'],
+    )
     t.throws(() => sockets.listen(1), { code: 'EADDRINUSE' })
 
     chmodSync(usable, 0o701)
-    t.strictSame([sockets.exists(1), sockets.connect(1), sockets.listKids()], [false, 'gone', []])
-    sockets.unlink(1)
+    t.strictSame(
+      [sockets.socketExists(1), sockets.connect(1), sockets.listKids()],
+      [false, 'gone', []],
+    )
+    sockets.unlinkSocket(1)
     chmodSync(usable, 0o700)
-    sockets.unlink(2)
+    sockets.unlinkSocket(2)
     t.strictSame(sockets.listKids(), [1])
     replaceProperties(t, process, { geteuid: () => statSync(usable).uid + 1 })
-    t.notOk(sockets.exists(1), "another user's directory is not used")
+    t.notOk(sockets.socketExists(1), "another user's directory is not used")
   },
 )
 
 t.test('relay sockets: only a live kid that has registered counts as missing', async (t) => {
-  const table = new OwnerTable(new ArrayBuffer(tableBytes))
+  const table = new SessionOwnerTable(new ArrayBuffer(tableBytes))
   const inGroup = (group: number) =>
     new RelaySockets({ token: 'a', group, tempDirs: [], isInUse: false }, table)
   const sockets = inGroup(0)
-  for (const kid of [1, 2]) sockets.register(kid, true)
-  sockets.register(2, false)
+  for (const kid of [1, 2]) sockets.registerListener(kid, true)
+  sockets.registerListener(2, false)
   const results = [
     sockets.connect(1),
     sockets.connect(2),
@@ -178,7 +192,7 @@ t.test('relay sockets: only a live kid that has registered counts as missing', a
 t.test('tunnel server: a deleted socket comes back within 2 s, until it is closed', async (t) => {
   const clock = new FakeClock(t, { timersOnly: true })
   const { sessions, directory, seen } = createKids(t)(1)
-  sessions.claim(session)
+  sessions.claimSession(session)
   const waiting = openTunnel(t, { sessions })
   waiting.write(clientInfo('web'))
   clock.advance(2_000)
@@ -189,7 +203,7 @@ t.test('tunnel server: a deleted socket comes back within 2 s, until it is close
   const timerCount = clock.timerCount
   sessions.tunnels?.close()
   t.equal(clock.timerCount, timerCount - 1)
-  sessions.claim(mcpSession)
+  sessions.claimSession(mcpSession)
   clock.advance(2_000)
   t.strictSame(readdirSync(directory), [])
 })
@@ -210,7 +224,7 @@ function clientInfo(listener: string, length = 0): Buffer {
 
 t.test('tunnel server: the first message may come in parts, up to its limit', async (t) => {
   const owner = createKids(t)(1)
-  owner.sessions.claim(session)
+  owner.sessions.claimSession(session)
   const tunnel = openTunnel(t, owner)
   const message = clientInfo('web', maxClientInfoBytes)
   for (const part of [message.subarray(0, 3), message.subarray(3, 9), message.subarray(9)]) {
@@ -232,7 +246,7 @@ t.test('tunnel server: the first message may come in parts, up to its limit', as
 
 t.test('tunnel server: closes a tunnel that is malformed, or that it cannot serve', async (t) => {
   const owner = createKids(t)(1)
-  owner.sessions.claim(session)
+  owner.sessions.claimSession(session)
   const rows: [name: string, bytes: Buffer, change?: () => unknown][] = [
     ['too long', frame('', maxClientInfoBytes + 1)],
     ['empty', frame('')],
@@ -242,11 +256,15 @@ t.test('tunnel server: closes a tunnel that is malformed, or that it cannot serv
     ['an unknown listener', clientInfo('other')],
     ['a listener without HTTP', clientInfo('tcp')],
     ['a kid that is not up', clientInfo('web'), () => Object.assign(owner.kid, { isUp: false })],
-    ['a unit', clientInfo('web'), () => Object.assign(owner.kid, { isUp: true, isInUnit: true })],
+    [
+      'a unit',
+      clientInfo('web'),
+      () => Object.assign(owner.kid, { isUp: true, isInClusterUnit: true }),
+    ],
     [
       'closed meanwhile',
       clientInfo('web'),
-      () => Object.assign(owner.kid, { isInUnit: false }) && owner.sessions.tunnels?.close(),
+      () => Object.assign(owner.kid, { isInClusterUnit: false }) && owner.sessions.tunnels?.close(),
     ],
   ]
   const truncated = openTunnel(t, owner).end(frame('{', 2))

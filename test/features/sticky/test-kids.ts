@@ -4,19 +4,19 @@ import { createServer, type IncomingMessage, type ServerResponse } from 'node:ht
 import type { Socket } from 'node:net'
 import type { Test } from 'tap'
 import { SessionRouter } from '../../../src/features/sticky/kid/router.js'
-import { Sessions } from '../../../src/features/sticky/kid/sessions.js'
+import { SessionRegistry } from '../../../src/features/sticky/kid/sessions.js'
 import { SharedFiles } from '../../../src/features/sticky/parent/shared-files.js'
 import { type RelaySettings, relayDirectory } from '../../../src/features/sticky/relay-paths.js'
 import type { KidProcess } from '../../../src/kid/lifecycle/kid-process.js'
-import { slotOfKid } from '../../../src/kid/runtime/handler/shared-symbols.js'
-import type { KidPart } from '../../../src/parent/kids/spawn/kid-part.js'
+import { slotKey } from '../../../src/kid/runtime/handler/shared-symbols.js'
+import type { KidResource } from '../../../src/parent/kids/spawn/kid-resource.js'
 import { openSocketPair } from '../../../src/system/descriptors.js'
 import { pollUntil } from '../../harness/fake-clock.js'
 import { openPeer, openSocket } from '../socket-pair.js'
 
 export const listener = { address: 'web' }
 
-export function relaySettingsOf(part: KidPart | undefined): RelaySettings {
+export function relaySettingsOf(part: KidResource | undefined): RelaySettings {
   return part?.settings?.((fd) => fd).relay as RelaySettings
 }
 
@@ -38,13 +38,13 @@ export type TestKid = ReturnType<ReturnType<typeof createKids>>
 /** Returns a function that starts a kid of a new server. */
 export function createKids(t: Test) {
   const files = new SharedFiles()
-  const allSessions: Sessions[] = []
+  const allSessions: SessionRegistry[] = []
   t.teardown(() => {
     for (const sessions of allSessions) sessions.tunnels?.close()
     files.close()
   })
   return (number: number, { group = 0, settings = {} } = {}) => {
-    const part = files.forKid(number, group)
+    const part = files.createKidResource(number, group)
     const relay = relaySettingsOf(part)
     /** What the kid has reported. `streams` has `releasesSlot` for each marked stream. */
     const seen = {
@@ -57,36 +57,43 @@ export function createKids(t: Test) {
     const connections = new Map<Socket, object>()
     const accept = (fd: number, isAdopted: boolean) => {
       const socket = openSocket(t, fd)
-      const served = { destroy: () => socket.destroy() }
-      const slot = { isAdopted, isOpen: true, runningWork: 0, waitingWork: [], queued: 0, served }
-      kid.connections.sockets.add(slot)
-      connections.set(socket, { listener, [slotOfKid]: slot })
-      socket.on('close', () => kid.connections.sockets.delete(slot))
+      const servedConnection = { destroy: () => socket.destroy() }
+      const slot = {
+        isAdopted,
+        isOpen: true,
+        runningWork: 0,
+        waitingWork: [],
+        queued: 0,
+        servedConnection,
+      }
+      kid.connections.openConnections.add(slot)
+      connections.set(socket, { listener, [slotKey]: slot })
+      socket.on('close', () => kid.connections.openConnections.delete(slot))
       server.emit('connection', socket)
       return socket
     }
     const kid = {
-      inheritance: {
+      startupInfo: {
         number,
         isUnbounded: false,
         listeners: [undefined, listener, { address: 'tcp' }],
         settings: { sticky: 'auto', maxKids: 4, relay, ...part?.fds, ...settings },
       },
       isUp: true,
-      isInUnit: false,
+      isInClusterUnit: false,
       drain: {
         hasStarted: false,
         isStopping: false,
-        times: { signalBy: Infinity },
+        deadlines: { signalDeadline: Infinity },
         isFinished: () => false,
       },
       handle: {
         log: { info() {}, warn: (_: object, message: string) => seen.warnings.push(message) },
       },
-      service: { httpKindAt: (at: object) => (at === listener ? 'plain' : undefined) },
+      service: { httpKindOfListener: (at: object) => (at === listener ? 'plain' : undefined) },
       sendStatus: (status: unknown) => seen.statuses.push(status),
       connections: {
-        sockets: new Set<object>(),
+        openConnections: new Set<object>(),
         parking: {
           listeners: new Set<() => void>(),
           onDrainPoll(listener: () => void) {
@@ -101,7 +108,7 @@ export function createKids(t: Test) {
         },
       },
     }
-    const sessions = new Sessions(kid as unknown as KidProcess)
+    const sessions = new SessionRegistry(kid as unknown as KidProcess)
     allSessions.push(sessions)
     const router = new SessionRouter(kid as unknown as KidProcess, sessions)
     const sourceOf = ({ socket }: IncomingMessage) => ({

@@ -11,15 +11,15 @@ import {
   applyClientInfo,
   decodeClientInfo,
   encodeClientInfo,
-  lengthBytes,
+  lengthPrefixBytes,
 } from '../../../src/features/sticky/kid/client-info.js'
 import { attach } from '../../../src/features/tls/in-kids.js'
-import { tlsCertificates } from '../../../src/features/tls/in-parent.js'
+import { createCertificatesFeature } from '../../../src/features/tls/in-parent.js'
 import { withTlsHandshake } from '../../../src/features/tls/kid/handshake.js'
 import { createTlsServers } from '../../../src/features/tls/kid/server.js'
 import { readCertificates } from '../../../src/features/tls/parent/certificates.js'
 import { createTicketSecret, ticketKeyLifetimeMs } from '../../../src/features/tls/ticket-secret.js'
-import { slotOfKid } from '../../../src/kid/runtime/handler/shared-symbols.js'
+import { slotKey } from '../../../src/kid/runtime/handler/shared-symbols.js'
 import { shortTempDirectory } from '../../harness/addresses.js'
 import { FakeClock, pollUntil, runTurns } from '../../harness/fake-clock.js'
 import { replaceProperties } from '../../harness/replace.js'
@@ -58,7 +58,7 @@ async function serve(t: Test, pair: CertificatePair, { parks = true, ca = '' } =
     debug: (_: object, line: string) => seen.log.push(line.replace('no TLS with a client: ', '')),
   }
   const { address, connections } = await startAccepting(t, anyPath(t), {
-    kid: () => ({ log, [slotOfKid]: slot }) as never,
+    kid: () => ({ log, [slotKey]: slot }) as never,
     handler: withTlsHandshake(servers, (s) => void seen.sockets.push(s as never), parks, 5_000),
     halfOpen: 'on',
     createEvents: () => ({ complete() {}, clientGone() {}, closed() {} }),
@@ -156,7 +156,7 @@ t.test("sticky tunnel: its socket shows the client's TLS connection", needsOpens
   const copyOf = (socket: object) => {
     const message = encodeClientInfo({ socket, kid: { listener: { address: 'web' } } } as never)
     const tunnel = new Socket()
-    applyClientInfo(tunnel, decodeClientInfo(message.subarray(lengthBytes)) as never)
+    applyClientInfo(tunnel, decodeClientInfo(message.subarray(lengthPrefixBytes)) as never)
     return tunnel as TLSSocket
   }
   const describe = (socket: TLSSocket) => {
@@ -190,13 +190,13 @@ t.test(
     const pairs = ['a,b', 'B,a', 'c'].map((n) =>
       makeCertificate(directory, { names: n.split(',') }),
     )
-    const { all, serverFor } = createServers(pairs)
-    const indexes = ['b', 'c', 'unknown', ''].map((name) => all.indexOf(serverFor(name)))
+    const { allServers, serverForName } = createServers(pairs)
+    const indexes = ['b', 'c', 'unknown', ''].map((name) => allServers.indexOf(serverForName(name)))
     t.strictSame(indexes, [0, 1, 0, 0])
     const keys = new Set<string>()
     const keyCounts = [999, 1, ticketKeyLifetimeMs - 1, 1].map((ms) => {
       clock.advance(ms)
-      for (const server of all) keys.add(server.getTicketKeys().toString('hex'))
+      for (const server of allServers) keys.add(server.getTicketKeys().toString('hex'))
       return keys.size
     })
     t.strictSame(keyCounts, [1, 2, 2, 3])
@@ -229,11 +229,11 @@ t.test(
   needsOpenssl,
   async (t) => {
     const pair = makeCertificate(shortTempDirectory(t))
-    const feature = tlsCertificates()
+    const feature = createCertificatesFeature()
     const listeners = [false, true].map((tls) => ({ address: { tls } }))
     const partFor = (options: object) => {
-      feature.check?.(options as never)
-      return feature.forKid?.(
+      feature.checkOptions?.(options as never)
+      return feature.createKidResource?.(
         { options, listeners } as never,
         undefined as never,
         undefined as never,
@@ -241,7 +241,7 @@ t.test(
     }
     t.equal(partFor({}), undefined)
     const options = { tlsCert: [pair.cert], tlsKey: [pair.key] }
-    for (const hook of ['start', 'abandon'] as const) {
+    for (const hook of ['start', 'onSpawnFailed'] as const) {
       const part = partFor(options)
       t.strictSame(part?.settings?.(Number), { tlsListeners: [1] })
       part?.[hook]?.()
@@ -262,7 +262,7 @@ t.test(
       writeFileSync(file, JSON.stringify({ own: [own], tickets: createTicketSecret(Date.now()) }))
       const certificatesFd = openSync(file, 'r')
       const settings = { certificatesFd, tlsListeners: [1], tlsClients: 'off' }
-      const feature = attach({ inheritance: { settings } } as never)
+      const feature = attach({ startupInfo: { settings } } as never)
       t.throws(() => fstatSync(certificatesFd), { code: 'EBADF' })
       return feature
     }

@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { type Test, test } from 'tap'
 import {
   FileWatcher,
-  isRemote,
+  isOnRemoteFileSystem,
   pollDirectory,
   symlinkChain,
   type WatchTargets,
@@ -33,10 +33,10 @@ function createWatcher(t: Test, targets: Partial<WatchTargets> = {}) {
   const allTargets = {
     directories: [pathOf('app')],
     files: [pathOf('c.mjs')],
-    except: [pathOf('app/l.log')],
+    ignoredFiles: [pathOf('app/l.log')],
   }
   const watcher = new FileWatcher((path) => changes.push(path))
-  watcher.begin({ ...allTargets, ...targets })
+  watcher.startWatching({ ...allTargets, ...targets })
   t.teardown(() => watcher.close())
   const writeFiles = (...names: string[]) => {
     for (const name of names) writeFileSync(pathOf(name), `${Math.random()}`)
@@ -60,7 +60,7 @@ test('FileWatcher: reports a change in a watched directory or a named file', asy
 test('FileWatcher: misses no change while the targets are replaced', async (t) => {
   const { at, it, write, next, changes } = createWatcher(t)
   write('app/h.js')
-  it.begin({ directories: [at('app')], files: [], except: [] })
+  it.startWatching({ directories: [at('app')], files: [], ignoredFiles: [] })
   t.strictSame(await next(), ['app/h.js'])
   const seen = watch(at('app'))
   write('app/h.js')
@@ -68,20 +68,20 @@ test('FileWatcher: misses no change while the targets are replaced', async (t) =
   await once(seen, 'change')
   seen.close()
   t.strictSame(changes, [])
-  it.begin({ directories: [], files: [], except: [] })
+  it.startWatching({ directories: [], files: [], ignoredFiles: [] })
   t.strictSame(await next(), ['app/h.js'])
 })
 
 test('FileWatcher: does not miss a directory that is created while the targets are replaced', async (t) => {
-  const targets = { directories: [], files: [], except: [] }
+  const targets = { directories: [], files: [], ignoredFiles: [] }
   const { at, it, write, next } = createWatcher(t, targets)
   const missingFiles = [at('new/n.js'), at('other.js')]
-  it.add(missingFiles)
+  it.addLoadedFiles(missingFiles)
   mkdirSync(at('new'))
   write('new/n.js')
-  it.begin(targets, [missingFiles])
+  it.startWatching(targets, [missingFiles])
   t.strictSame(await next(), ['new'])
-  it.begin(targets, [missingFiles])
+  it.startWatching(targets, [missingFiles])
   write('other.js')
   t.strictSame(await next(), ['other.js'], 'the new directory is reported only once')
 })
@@ -127,7 +127,7 @@ test("FileWatcher: reports a switched symlink anywhere on a file's path", async 
   const targets = { directories: [], files: [at('current/c.json'), at('config/c.json')] }
   const changes: string[] = []
   const watcher = new FileWatcher((path) => changes.push(path))
-  watcher.begin({ ...targets, except: [] })
+  watcher.startWatching({ ...targets, ignoredFiles: [] })
   t.teardown(() => watcher.close())
   for (const [link, target] of [
     ['current', 'two'],
@@ -155,7 +155,7 @@ test('FileWatcher: watches a new directory, and stops watching a deleted one', a
 
 test('FileWatcher: an added file counts when it is created or changed, and so do its missing directories', async (t) => {
   const { write, next, at, it } = createWatcher(t, { directories: [], files: [] })
-  it.add([at('app/lib/l.js'), at('new/deep/n.js'), at('other.js')])
+  it.addLoadedFiles([at('app/lib/l.js'), at('new/deep/n.js'), at('other.js')])
   write('app/lib/data', 'app/h.js', 'c.mjs')
   rmSync(at('other.js'))
   write('app/lib/l.js')
@@ -185,7 +185,7 @@ test('pollDirectory: detects changes without inotify', async (t) => {
   writeFileSync(join(cwd, 'last.js'), '')
   poller.pollNow()
   t.ok(changes.has('last.js'), 'pollNow() does not wait for the interval')
-  t.equal(isRemote(cwd), false)
+  t.equal(isOnRemoteFileSystem(cwd), false)
 })
 
 /** A watcher with scripted events and a fake clock. */
@@ -199,7 +199,11 @@ function createScriptedWatcher(t: Test) {
     (reason) => warnings.push(reason),
   )
   const begin = (directories: string[], files: string[] = []) =>
-    watcher.begin({ directories: directories.map(at), files: files.map(at), except: [] })
+    watcher.startWatching({
+      directories: directories.map(at),
+      files: files.map(at),
+      ignoredFiles: [],
+    })
   const changesAfter = (ms: number) => {
     clock.advance(ms)
     return changes.splice(0)
@@ -225,7 +229,7 @@ test('FileWatcher: each change restarts the delay, and close drops a pending one
 test('FileWatcher: has one watch per directory, and forgets old targets', async (t) => {
   const { at, inotify, watcher, begin, changesAfter } = createScriptedWatcher(t)
   begin(['app'], ['app/h.js'])
-  watcher.add([at('other/o.js'), at('other/new/n.js')])
+  watcher.addLoadedFiles([at('other/o.js'), at('other/new/n.js')])
   inotify.change(at('app/h.js'))
   t.strictSame(inotify.watched(), ['app', 'app/lib', 'other'].map(at))
   inotify.emit(at('app/lib'), 'error', new Error('EIO'))
@@ -242,8 +246,8 @@ test('FileWatcher: has one watch per directory, and forgets old targets', async 
 
 test('FileWatcher: a missing directory is reported when it appears, and only then', async (t) => {
   const { at, inotify, watcher, changesAfter } = createScriptedWatcher(t)
-  watcher.add([at(`other/${'a/'.repeat(20)}n.js`)])
-  watcher.add([at(`app/${'a/'.repeat(21)}n.js`)])
+  watcher.addLoadedFiles([at(`other/${'a/'.repeat(20)}n.js`)])
+  watcher.addLoadedFiles([at(`app/${'a/'.repeat(21)}n.js`)])
   t.strictSame(inotify.watched(), [at('app/a'), at('other')], '20 levels may be missing')
   inotify.change(at('other/a'))
   t.strictSame(changesAfter(100), [])
@@ -265,7 +269,7 @@ test('FileWatcher: watches at most 1000 directories', async (t) => {
   const restore = replaceProperties(t, fs, { readdirSync })
   begin(['app'])
   restore()
-  watcher.add([at('other/o.js')])
+  watcher.addLoadedFiles([at('other/o.js')])
   t.strictSame([watcher.directories, listings], [1_000, 1_000])
 })
 

@@ -27,12 +27,16 @@ function setUp(t: Test) {
   })
   const reloads: unknown[] = []
   server.service = {
-    files: () => [path('conf/c')],
+    configFiles: () => [path('conf/c')],
     reload: async (mode) => void reloads.push(mode),
   }
   const feature = watchFiles(server.view)
   const partFor = (options: Options, generation = 1) =>
-    feature.forKid?.({ options, numbers: { generation } } as never, undefined as never, openPipe)
+    feature.createKidResource?.(
+      { options, identifiers: { generation } } as never,
+      undefined as never,
+      openPipe,
+    )
   /** Has a kid send these lines and exit. Returns whether that causes a reload. */
   const report = async (generation: number, ...lines: string[]) => {
     const part = partFor(server.options, generation)
@@ -60,7 +64,7 @@ test('watch: follows the app, its configuration and added paths, but not our out
   const { path, clock, inotify, server, feature, reloads, watchedOf } = setUp(t)
   const outputs = ['extra/in', 'extra/out', 'extra/err']
   fakeFiles(t, Object.fromEntries(outputs.map((name, fd) => [`/proc/self/fd/${fd}`, path(name)])))
-  feature.ready?.()
+  feature.onReady?.()
   const followed = ['app/h.js', 'conf/c', 'extra/new', 'extra/in']
   const ignored = ['app/other', 'extra/pid', 'extra/pid.old', 'extra/out', 'extra/err']
   t.strictSame(watchedOf(...followed, ...ignored), followed)
@@ -80,7 +84,7 @@ test('watch: is active only in a running service that has the option', async (t)
   const { options, parent, service } = server
   const isWatchingWith = (changes: object) => {
     Object.assign(server, { options, parent, service, state: 'running' }, changes)
-    feature.ready?.()
+    feature.onReady?.()
     return inotify.watched().length > 0
   }
   for (const changes of [{ state: 'draining' }, { parent: undefined }, { service: undefined }]) {
@@ -98,7 +102,7 @@ test('watch: is active only in a running service that has the option', async (t)
 test('watch: follows the files of the serving generation and of the latest one', async (t) => {
   const { server, feature, report, lineFor, watchedOf } = setUp(t)
   const files = ['lib/1', 'lib/2', 'lib/3']
-  feature.ready?.()
+  feature.onReady?.()
   for (const generation of [1, 2, 3]) await report(generation, lineFor(`lib/${generation}`))
   t.strictSame(watchedOf(...files), files)
   Object.assign(server.scenario.state.generations, { current: 1, last: 3 })
@@ -108,7 +112,7 @@ test('watch: follows the files of the serving generation and of the latest one',
 
 test('watch: a file that changed after a kid read it causes one reload', async (t) => {
   const { path, feature, report, lineFor } = setUp(t)
-  feature.ready?.()
+  feature.onReady?.()
   const withoutVersion = formatLoadedFile({ path: path('lib/2'), version: undefined })
   const harmless = ['junk\n', lineFor('lib/1'), withoutVersion, lineFor('lib/deleted', '1-1')]
   t.equal(await report(1, ...harmless), false)
@@ -120,7 +124,7 @@ test('watch: follows at most 10000 files of a generation', async (t) => {
   const { feature, report, lineFor, watchedOf } = setUp(t)
   const lines = Array.from({ length: 9_999 }, (_, i) => `file:///no/${i}\n`)
   while (lines.length > 0) await report(1, ...lines.splice(0, 3_000))
-  feature.ready?.()
+  feature.onReady?.()
   await report(1, lineFor('lib/1'), lineFor('lib/2'))
   t.strictSame(watchedOf('lib/1', 'lib/2'), ['lib/1'])
 })
@@ -128,7 +132,7 @@ test('watch: follows at most 10000 files of a generation', async (t) => {
 test('watch: warns if it has to poll', async (t) => {
   const { server, feature } = setUp(t)
   replaceProperties(t, fs, { watch: throwsErrno('ENOSPC') })
-  feature.ready?.()
+  feature.onReady?.()
   t.match(server.takeLines().join('\n'), /^warn: --watch looks for changes only once a second: .*$/)
 })
 
@@ -145,7 +149,7 @@ test("watch: a kid reports each of the app's files once, and the app does not no
     import { attach } from '${modules}features/watch/in-kids.js'
     const seen = { closeOnExec: [] }
     binding.setCloseOnExec = (fd) => seen.closeOnExec.push(fd)
-    attach({ inheritance: { settings: { loadedFd: 3 } } })
+    attach({ startupInfo: { settings: { loadedFd: 3 } } })
     seen.send = typeof process.send
     process.send = () => (seen.sent = (seen.sent ?? 0) + 1)
     await import('./b.mjs')

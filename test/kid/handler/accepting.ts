@@ -14,7 +14,7 @@ import type { ListenAddress } from '../../../src/options/listen-address.js'
 import { accept } from '../../../src/system/descriptors.js'
 import { closeListener } from '../../../src/system/sockets/listeners.js'
 import { openListener } from '../../../src/system/sockets/open-listener.js'
-import { Watch } from '../../../src/system/watch.js'
+import { FdWatcher } from '../../../src/system/watch.js'
 
 export interface TestAcceptor {
   /** The listener's address. */
@@ -58,7 +58,7 @@ export async function startAccepting(
   const listener = await openListener(listenAddress, 64)
   const connections: SocketConnection[] = []
   const debugLog: string[] = []
-  const watch = new Watch(listener.fd, () => {
+  const watch = new FdWatcher(listener.fd, () => {
     const fd = accept(listener.fd)
     if (fd < 0) return
     const connection = new SocketConnection(fd, kid(fd), {

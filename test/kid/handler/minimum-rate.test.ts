@@ -11,7 +11,7 @@ import { connect as connectTls } from 'node:tls'
 import t, { type Test } from 'tap'
 import type { BlockingConnection } from '../../../src/features/blocking/connection.js'
 import { RequestInput } from '../../../src/features/blocking/scgi.js'
-import { httpLimits } from '../../../src/features/http/limits/limits.js'
+import { resolveHttpLimits } from '../../../src/features/http/limits/limits.js'
 import { attachServer } from '../../../src/features/http/server/attach.js'
 import { serveScgi } from '../../../src/features/scgi/handler.js'
 import { scgiLimits } from '../../../src/features/scgi/limits.js'
@@ -35,9 +35,9 @@ function respondAfterBody(request: IncomingMessage, response: ServerResponse): v
 }
 
 function httpHandler(server: unknown): Handler {
-  const limits = { ...httpLimits(), requestTimeout, leastRate: minRate }
+  const limits = { ...resolveHttpLimits(), requestTimeout, leastRate: minRate }
   const attachedServer = attachServer(server as Parameters<typeof attachServer>[0], limits, false)
-  return (socket, kid) => attachedServer.begin(socket, kid)
+  return (socket, kid) => attachedServer.serveConnection(socket, kid)
 }
 
 /**

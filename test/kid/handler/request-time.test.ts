@@ -1,7 +1,7 @@
 /** The minimum upload rate, as a pure function of bytes and time. */
 
 import { test } from 'tap'
-import { creditReceivedBytes } from '../../../src/kid/runtime/handler/request-time.js'
+import { extendTimeoutForBytes } from '../../../src/kid/runtime/handler/request-time.js'
 import { minRequestBytesPerSecond, requestLimits } from '../../../src/options/request-limits.js'
 import fc from '../../fast-check.js'
 
@@ -16,7 +16,7 @@ test('minimum rate: received bytes move the start time forward, but never past n
   ]
   for (const [since, bytes, now, rate, expected] of rows) {
     t.equal(
-      creditReceivedBytes(since, bytes, now, rate),
+      extendTimeoutForBytes(since, bytes, now, rate),
       expected,
       `${since} ${bytes} ${now} ${rate}`,
     )
@@ -38,7 +38,7 @@ function timeoutAt(pieces: readonly { pause: number; bytes: number }[]): number 
   for (const { pause, bytes } of pieces) {
     at += pause
     for (; nextTick <= at; nextTick += tickMs) {
-      since = creditReceivedBytes(since, newBytes, nextTick, minRequestBytesPerSecond)
+      since = extendTimeoutForBytes(since, newBytes, nextTick, minRequestBytesPerSecond)
       newBytes = 0
       if (nextTick - since >= requestTimeout) return nextTick
     }

@@ -4,10 +4,10 @@ import { once } from 'node:events'
 import { connect, type Socket } from 'node:net'
 import t, { type Test } from 'tap'
 import {
-  LINGER_BYTES,
-  LINGER_MS,
+  LINGER_TIMEOUT_MS,
+  MAX_LINGER_BYTES,
   MAX_LINGERING_SOCKETS,
-} from '../../../src/features/handlers/sockets/lingering.js'
+} from '../../../src/features/handlers/sockets/lingering-close.js'
 import type { HalfOpen } from '../../../src/features/handlers/sockets/socket-connection.js'
 import type { ConnectionEvents } from '../../../src/kid/runtime/contract.js'
 import type { Handler, Kid } from '../../../src/kid/runtime/handler/handler.js'
@@ -146,7 +146,10 @@ t.test('lingering close: times out if the client never closes', async (t) => {
   const startedAt = performance.now()
   await waitUntil(() => state.closed === 1, 'the connection to close')
   const elapsedMs = performance.now() - startedAt
-  t.ok(elapsedMs > LINGER_MS - 50 && elapsedMs < LINGER_MS + 10_000, `${elapsedMs.toFixed()} ms`)
+  t.ok(
+    elapsedMs > LINGER_TIMEOUT_MS - 50 && elapsedMs < LINGER_TIMEOUT_MS + 10_000,
+    `${elapsedMs.toFixed()} ms`,
+  )
   t.equal(client.text, 'bye')
 })
 
@@ -158,7 +161,7 @@ t.test('lingering close: reads a bounded amount from a client that keeps sending
   writeMore()
   await waitUntil(() => state.closed === 1, 'the connection to close')
   const bytesRead = state.connections[0]?.socket.bytesRead ?? Number.NaN
-  t.ok(bytesRead <= LINGER_BYTES + 1_000_000, `${bytesRead} bytes`)
+  t.ok(bytesRead <= MAX_LINGER_BYTES + 1_000_000, `${bytesRead} bytes`)
 })
 
 t.test(

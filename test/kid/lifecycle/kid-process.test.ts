@@ -21,7 +21,9 @@ t.test('kid commands: each one reaches the handler or its connections', async (t
           print(`${handle.waiting()} ${slot?.parking.isRebalancing} ${slot?.parking.isStopping}`)
         })
       }
-      kid.handle.onPressure(() => kid.connections.sockets.size === 0 && print(kid.handle.waiting()))
+      kid.handle.onPressure(
+        () => kid.connections.openConnections.size === 0 && print(kid.handle.waiting()),
+      )
     },
   })
   const client = await kid.connect()
@@ -83,7 +85,7 @@ t.test('kid drain: hurry shortens the deadline, and never extends it', async (t)
     kid.handle.onPressure(() => {
       // In units of 100 s, so that the speed of the machine does not matter.
       print(
-        `${Math.round((kid.drain.times.signalBy - performance.now()) / 100_000)} ${kid.drain.isStopping}`,
+        `${Math.round((kid.drain.deadlines.signalDeadline - performance.now()) / 100_000)} ${kid.drain.isStopping}`,
       )
     })
   for (const [leaveTimeout, before, after] of [
@@ -101,7 +103,7 @@ t.test('kid exit: reports finished connections even if the handler exits', async
     settings: { slots: 1 },
     script: ({ kid }) =>
       kid.handle.onPressure(() => {
-        kid.connections.sockets.first?.complete()
+        kid.connections.openConnections.first?.complete()
         process.exit(3)
       }),
   })
@@ -117,8 +119,8 @@ t.test('kid shutdown: logs each step that fails, and continues', async (t) => {
       const fail = () => Promise.reject(new Error('a bug'))
       Object.assign(service, { end: fail, pendingWork: () => ({ poll: fail }) })
       hooks.teardown = fail
-      kid.beforeEndSignal = fail
-      kid.parts.exitHooks.add(fail)
+      kid.beforeShutdownSignal = fail
+      kid.handleDependencies.exitHooks.add(fail)
       process.on('SIGTERM', () => JSON.parse('a bug'))
     },
   })
@@ -187,7 +189,7 @@ const signalCases: Record<string, [KidOptions, ...lines: string[]]> = {
   'a program that was written for pm2 gets SIGINT': [
     {
       script: ({ kid, print }) => {
-        kid.runsProgram = true
+        kid.runsApp = true
         process.on('SIGINT', print)
       },
     },
@@ -196,7 +198,7 @@ const signalCases: Record<string, [KidOptions, ...lines: string[]]> = {
   'a program that listens for both signals gets SIGTERM': [
     {
       script: ({ kid, print }) => {
-        kid.runsProgram = true
+        kid.runsApp = true
         process.on('SIGINT', print).on('SIGTERM', print)
       },
     },
@@ -235,7 +237,7 @@ t.test('shutdown signal: a job gets it at once, whatever work is pending', async
   const kid = await startKid(t, {
     settings: { hasClients: false },
     script: ({ kid, service, print }) => {
-      kid.runsProgram = true
+      kid.runsApp = true
       Object.assign(service, { pendingWork: () => ({ poll: async () => print('poll') }) })
       process.on('SIGTERM', () => setTimeout(print, 30, 'job is done'))
     },
@@ -258,7 +260,7 @@ t.test(
 /** A program whose connections are idle, busy or detached, as CONNECTIONS says. */
 function runProgram({ kid, handling, print }: ScriptContext): void {
   const { CONNECTIONS, HAS_NO_LISTENER } = process.env
-  kid.runsProgram = true
+  kid.runsApp = true
   if (CONNECTIONS === 'idle') kid.connections.sessionStreamOf = () => 'stream'
   handling.handler = (socket, handle) => {
     socket.resume()
@@ -307,7 +309,7 @@ t.test('program drain: its deadline does not run while requests are queued', asy
     settings: { leaveTimeout: 40 },
     script: ({ kid, print }) => {
       let polls = 0
-      kid.runsProgram = true
+      kid.runsApp = true
       Object.defineProperty(kid.loop.overload, 'hasQueue', { get: () => ++polls <= 3 })
       process.on('SIGTERM', () => print(`SIGTERM with an empty queue: ${polls > 3}`))
     },
@@ -321,8 +323,8 @@ t.test('program drain: a unit ends first, and then drops its detached connection
   const kid = await startKid(t, {
     settings: { serves: { kind: 'app' } as never, maxDetached: 0 },
     script: ({ kid, handling, step }) => {
-      kid.runsProgram = true
-      kid.beforeEndSignal = (hasHandler) => step(`unit ${hasHandler} ${kid.isInUnit}`)()
+      kid.runsApp = true
+      kid.beforeShutdownSignal = (hasHandler) => step(`unit ${hasHandler} ${kid.isInClusterUnit}`)()
       handling.handler = (socket, handle) =>
         handle.detach(socket, { status: () => '', terminate() {} })
     },

@@ -9,7 +9,7 @@ import { fileURLToPath } from 'node:url'
 import { buildSync } from 'esbuild'
 import type { Test } from 'tap'
 import { encodeKidSettings, type KidSettings } from '../../../src/protocol/kid-settings.js'
-import { FEATURES } from '../../../src/protocol/limits.js'
+import { PROTOCOL_FEATURES } from '../../../src/protocol/limits.js'
 import { shortTempDirectory } from '../../harness/addresses.js'
 import { waitUntil, withTimeout } from '../../harness/processes.js'
 import { connectQueued, openTestListener } from '../../system/sockets.js'
@@ -76,7 +76,7 @@ export async function spawnKid(t: Test, options: KidOptions = {}) {
     detached: true,
     env: {
       PREFORKD_PROTOCOL: '1',
-      PREFORKD_FEATURES: FEATURES.join(' '),
+      PREFORKD_FEATURES: PROTOCOL_FEATURES.join(' '),
       PREFORKD_KID: '2',
       PREFORKD_GENERATION: '1',
       PREFORKD_COMMAND_FD: `${fds.commands}`,

@@ -25,7 +25,9 @@ function print(event: unknown): void {
   writeSync(Number(PREFORKD_STATUS_FD), `${event}${suffix}\n`)
 }
 
-/** Takes only microtasks, so that no timer of the kid can fire meanwhile, even on a slow machine. */
+/**
+ * Takes only microtasks, so that no timer of the kid can fire meanwhile, even on a slow machine.
+ */
 async function pause(microtasks: number): Promise<void> {
   for (let i = 0; i < microtasks; i++) await undefined
 }
@@ -55,14 +57,14 @@ function createContext(kid: KidProcess) {
   const service: KidService = {
     serve: (fd, handle) => new SocketConnection(fd, handle, handling),
     hooks,
-    up: () => print('up'),
+    onKidUp: () => print('up'),
     end: step('end'),
   }
   const feature: KidFeature = {
     serve: () => step('serve')().then(() => service),
-    loaded: () => print('loaded'),
-    warm: step('warm'),
-    async finish(timeoutMs) {
+    onHandlerLoaded: () => print('loaded'),
+    warmUp: step('warm'),
+    async flushBeforeExit(timeoutMs) {
       print(`finish within ${timeoutMs}`)
       await pause(1_000)
       feature.close = (isQuickStop) => step(isQuickStop ? 'close quickly' : 'close')()
@@ -79,7 +81,7 @@ const compile = (source = '() => {}') => new Function(`return ${source}`)()
 
 function attach(kid: KidProcess): KidFeature {
   const context = createContext(kid)
-  kid.parts.exitHooks.add(step('exit hook'))
+  kid.handleDependencies.exitHooks.add(step('exit hook'))
   compile(KID_SCRIPT)(context)
   return context.feature
 }

@@ -32,7 +32,7 @@ for (const [title, isAppWorking, limitMs, expected] of table) {
     )
     if (limitMs !== undefined) work.endWithin(limitMs)
     world.advance(2_000)
-    work.check()
+    work.checkIfFinished()
     world.advance(60_000)
     t.equal(events.join(', '), expected)
   })

@@ -25,7 +25,7 @@ const handler = { handler: '/h.js' }
 
 function servingState(given: PreforkerOptions = handler): State {
   const state = newState(buildCoreSettings(parseOptions(given), []))
-  state.pool.everUp = true
+  state.pool.hasEverBeenUp = true
   return state
 }
 
@@ -66,7 +66,7 @@ test("reload mode: the caller's canary overrides the option, and force skips eve
 test('reload mode: a requested canary needs one serving release that can share its traffic', async (t) => {
   const [parked, neverUp, mixed] = [servingState(), servingState(), servingState()]
   parked.phase = 'parked'
-  neverUp.pool.everUp = false
+  neverUp.pool.hasEverBeenUp = false
   setRollout(mixed)
   const cases: [PreforkerOptions, State, RegExp][] = [
     [{ server: 'server' }, servingState(), /with server/],
@@ -80,13 +80,13 @@ test('reload mode: a requested canary needs one serving release that can share i
   }
 })
 
-const fresh = { ...responseCounts(40, 12), crashes: 2 }
+const candidate = { ...responseCounts(40, 12), crashes: 2 }
 const old = { ...responseCounts(90, 4), crashes: 1 }
 
 test('canary status: compares both releases, and has a start time once its kid is up', async (t) => {
   const state = servingState()
   t.equal(getCanaryStatus(state, 0), undefined)
-  const canary = Object.assign(setCanary(state, 500), { fresh, old })
+  const canary = Object.assign(setCanary(state, 500), { candidate, old })
   t.strictSame(getCanaryStatus(state, 1_000), {
     durationMs: 500,
     since: undefined,
@@ -108,7 +108,7 @@ test('canary log lines: distinguish the default check, a canary and a promotion'
     [500, false, 'has passed its canary'],
     [500, true, 'was promoted'],
   ] as const) {
-    const evidence = { fresh: { ...fresh, crashes: 0 }, old, countsResponses: true }
+    const evidence = { candidate: { ...candidate, crashes: 0 }, old, countsResponses: true }
     const effect = {
       type: 'canaryAccepted',
       generation: 2,
@@ -126,7 +126,7 @@ test('canary log lines: distinguish the default check, a canary and a promotion'
 test('describeCheck: "not checked" comes with its reason and the counts', async (t) => {
   const detailOf = (counts: ResponseCounts, countsResponses = true) => {
     const { verdict, detail } = describeCheck({
-      fresh: { ...counts, crashes: 0 },
+      candidate: { ...counts, crashes: 0 },
       old,
       countsResponses,
     })
@@ -135,19 +135,19 @@ test('describeCheck: "not checked" comes with its reason and the counts', async 
   }
   t.equal(detailOf(responseCounts(0)), 'no request reached the new release (old release: 90)')
   t.equal(
-    detailOf(responseCounts(6, 1, { good: 0, overdue: 1, timedOut: 1, neutral: 3 })),
+    detailOf(responseCounts(6, 1, { succeeded: 0, overdue: 1, timedOut: 1, intentional5xx: 3 })),
     'no good response; 1 of 6 requests failed, 2 got no response, 3 got 503 or similar (old release: 4 of 90)',
   )
   t.match(detailOf(responseCounts(4, 3)), /^too little evidence; 3 of 4 requests failed/)
   t.match(detailOf(responseCounts(7), false), /^only crashes .*: 7$/)
-  t.equal(describeCheck({ skipped: 'noTraffic' }, 'unused').detail, 'there was no traffic')
-  t.equal(describeCheck({ skipped: 'notRequested' }, 'forced').detail, 'forced')
+  t.equal(describeCheck({ skipReason: 'noTraffic' }, 'unused').detail, 'there was no traffic')
+  t.equal(describeCheck({ skipReason: 'notRequested' }, 'forced').detail, 'forced')
 })
 
 test('canary failure: gives the counts that decided it, and whatever explains them', async (t) => {
   const describe = (failure: string, failingPath = '', kid?: ExitedKid, lastError?: string) =>
     describeCanaryFailure(
-      { failure, fresh, old, failingPath } as ReportedEffectOf<'canaryFailed'>,
+      { failure, candidate, old, failingPath } as ReportedEffectOf<'canaryFailed'>,
       kid,
       lastError,
     )
@@ -163,7 +163,7 @@ test('canary failure: gives the counts that decided it, and whatever explains th
     ['SIGKILL', false, '', 'ended by SIGKILL'],
     ['SIGTERM', true, '', 'ended by SIGTERM'],
   ] as const) {
-    const kid = { kid: 5, pid: 50, end: { code: null, signal, wasRequested }, label }
+    const kid = { kid: 5, pid: 50, exit: { code: null, signal, wasRequested }, label }
     t.equal(describe('crashes', '', kid), `${crashes}; kid 5 ${text}`)
   }
 })

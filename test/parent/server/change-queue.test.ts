@@ -87,7 +87,7 @@ for (const [situation, steps, expected] of rows) {
       else if (word === 'park') queue.cancelReloads(new Error('parked'))
       else {
         const name = `${word}${++number}`
-        if (word === 'more') queue.afterReloads(() => events.push(name))
+        if (word === 'more') queue.runAfterQueuedReloads(() => events.push(name))
         else void queue.enqueue(word as 'reload' | 'rollback' | 'upgrade', createChange(name))
       }
       await flushMicrotasks()
@@ -168,7 +168,7 @@ t.test(
       for (const kind of kinds) void queue.enqueue(kind, () => new Promise(() => {}))
       const pending = [queue.isPending('reload'), queue.isPending('upgrade')]
       t.strictSame(
-        [queue.currentKind, ...pending, queue.hasWaiting, awaitedCount],
+        [queue.currentKind, ...pending, queue.hasQueuedChange, awaitedCount],
         expected,
         kinds.join(),
       )

@@ -16,7 +16,7 @@ function createReports() {
   } as unknown as Parent
   const reports = new ConnectionReports()
   const collect = (numbers: number[], timeoutMs: number) =>
-    reports.collect(parent, ({ number }) => numbers.includes(number), timeoutMs)
+    reports.collectReports(parent, ({ number }) => numbers.includes(number), timeoutMs)
   return { reports, askedKids, collect }
 }
 
@@ -27,10 +27,10 @@ test('ConnectionReports: asks each kid with something to report once, and waits 
   t.strictSame(askedKids, [1, 2])
   const client = { seq: 7, text: '127.0.0.1' }
   reports.pendingReportOf(1)?.clients.push(client)
-  reports.finish(1)
+  reports.completeReport(1)
   t.equal(reports.pendingReportOf(1), undefined)
   t.strictSame([await hasSettled(both), await hasSettled(concurrent)], [false, true])
-  reports.finish(2)
+  reports.completeReport(2)
   t.strictSame(
     (await both).map(({ clients }) => clients),
     [[client], []],
@@ -42,7 +42,7 @@ test('ConnectionReports: a timeout ends its own requests, but not a later one to
   const clock = new FakeClock(t)
   const { reports, collect } = createReports()
   const first = collect([1, 2], 100)
-  reports.finish(1)
+  reports.completeReport(1)
   const later = collect([1], 200)
   await clock.advanceAsync(100)
   t.equal((await first).length, 2)

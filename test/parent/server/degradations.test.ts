@@ -8,16 +8,16 @@ import {
   degradations,
   degradationWarnings,
   describeDegradations,
-  explainUnmet,
+  explainUnmetRequirements,
   type HostProbe,
-  type Requirement,
+  type HostRequirement,
 } from '../../../src/parent/server/degradations.js'
 import { binding } from '../../../src/system/binding.js'
 import { replaceProperties } from '../../harness/replace.js'
 import { firstFakePid } from '../fake-proc.js'
 
 const hostWithout =
-  (...missing: Requirement[]): HostProbe =>
+  (...missing: HostRequirement[]): HostProbe =>
   (requirement) =>
     !missing.includes(requirement)
 
@@ -43,7 +43,7 @@ test('degradation warnings: name only the options that the user has turned on', 
 })
 
 test('degradation warnings: probe only what is used, or what users can fix', async (t) => {
-  const probed: Requirement[] = []
+  const probed: HostRequirement[] = []
   degradationWarnings(optionsWith({ slowAfter: 5 }), (each) => probed.push(each) > 0)
   t.strictSame(probed, ['visibleKids', 'memfd'])
 })
@@ -53,15 +53,15 @@ test('degradations for --check: each cause with its cost, its options and its re
   const options = optionsWith({ maxRss: 5 })
   t.equal(describeDegradations(options, hostWithout()), '')
   t.strictSame(describeDegradations(options, hostWithout('ipv6', 'visibleKids')).split('\n'), [
-    `degraded on this host: ${ipv6.cause}: ${ipv6.cost}`,
-    `degraded on this host: ${visibleKids.cause}: ${visibleKids.cost}`,
+    `degraded on this host: ${ipv6.cause}: ${ipv6.consequence}`,
+    `degraded on this host: ${visibleKids.cause}: ${visibleKids.consequence}`,
     '  maxRss has no effect',
-    `  to fix this, ${visibleKids.remedy}`,
+    `  to fix this, ${visibleKids.fixHint}`,
     '',
   ])
-  t.equal(explainUnmet(['ipv6'], hostWithout('pidfd')), undefined)
+  t.equal(explainUnmetRequirements(['ipv6'], hostWithout('pidfd')), undefined)
   t.equal(
-    explainUnmet(['ipv6', 'memfd', 'pidfd'], hostWithout('ipv6', 'pidfd')),
+    explainUnmetRequirements(['ipv6', 'memfd', 'pidfd'], hostWithout('ipv6', 'pidfd')),
     'IPv6 is unavailable, and pidfd_open is unavailable',
   )
 })
@@ -75,16 +75,16 @@ test('DegradationLog: checks the first kid of each generation, and repeats no wa
     const parent = {
       state: { kids: new Map([[1, { generation }]]) },
       pidOf: () => pid,
-      optionsOf: () => optionsWith(given),
+      optionsOfGeneration: () => optionsWith(given),
     }
     log.onKidUp(parent as unknown as Parent, 1)
     return warnings.splice(0)
   }
-  const { cause, cost, remedy } = degradations.visibleKids
+  const { cause, consequence, fixHint } = degradations.visibleKids
   t.strictSame(warningsFor(1, process.pid), [])
   t.strictSame(warningsFor(1, firstFakePid), [])
   t.strictSame(warningsFor(2, undefined), [])
-  t.strictSame(warningsFor(2, firstFakePid), [`${cause}, so ${cost}: ${remedy}`])
+  t.strictSame(warningsFor(2, firstFakePid), [`${cause}, so ${consequence}: ${fixHint}`])
   t.strictSame(warningsFor(3, firstFakePid, { maxRss: 5 }), [
     `maxRss has no effect on this host: ${cause}`,
   ])

@@ -10,7 +10,7 @@ import { parseOptions } from '../../../src/options/parse.js'
 import type { PreforkerOptions } from '../../../src/options/registry.js'
 import type { KidOutput } from '../../../src/parent/kids/kid-output.js'
 import { KidPipes } from '../../../src/parent/kids/kid-pipes.js'
-import type { KidExit, LaunchEvents, Launcher } from '../../../src/parent/kids/kid-process.js'
+import type { KidExit, KidLauncher, LaunchEvents } from '../../../src/parent/kids/kid-process.js'
 import type { AppError } from '../../../src/parent/kids/last-error.js'
 import type { KidSpec } from '../../../src/parent/kids/spawn/kid-spec.js'
 import type { ParentFeature, ServerFeatures } from '../../../src/parent/loop/features.js'
@@ -18,7 +18,7 @@ import type { Parent } from '../../../src/parent/loop/parent.js'
 import { Server } from '../../../src/parent/server/server.js'
 import { binding } from '../../../src/system/binding.js'
 import { close, openPipe, read, writeText } from '../../../src/system/descriptors.js'
-import { Watch } from '../../../src/system/watch.js'
+import { FdWatcher } from '../../../src/system/watch.js'
 import { shortTempDirectory } from '../../harness/addresses.js'
 import { FakeClock, runTurns } from '../../harness/fake-clock.js'
 import { firstFakePid } from '../fake-proc.js'
@@ -46,21 +46,21 @@ export class FakeKid {
   readonly output = {
     lastError: undefined as AppError | undefined,
     recentLines: [] as string[],
-    heldLines: [] as string[],
-    release: () => {},
-    share: () => ({ end: () => this.#flushOutput() }),
+    withheldLines: [] as string[],
+    releaseWithheldLines: () => {},
+    shareWithWorker: () => ({ end: () => this.#flushOutput() }),
   }
   #lastWords: string | undefined
-  #running: { events: LaunchEvents; watch: Watch; statusFd: number } | undefined
+  #running: { events: LaunchEvents; watch: FdWatcher; statusFd: number } | undefined
 
   constructor(readonly spec: KidSpec) {}
 
   /** Returns a launcher that connects this kid, and then calls `onLaunch`. */
-  launcher(onLaunch: () => void): Launcher {
-    const launch: Launcher['launch'] = (_, parts, events) => {
+  launcher(onLaunch: () => void): KidLauncher {
+    const launch: KidLauncher['launch'] = (_, parts, events) => {
       const kidFds = parts.find((part) => part instanceof KidPipes)?.unnamedFds ?? []
       const [commandFd = -1, statusFd = -1] = kidFds.map((fd) => binding.duplicate(fd, 3))
-      const watch = new Watch(commandFd, () => this.#readCommands(commandFd))
+      const watch = new FdWatcher(commandFd, () => this.#readCommands(commandFd))
       watch.start()
       this.#running = { events, watch, statusFd }
       setImmediate(onLaunch)
@@ -69,7 +69,11 @@ export class FakeKid {
         this.exit({ signal: name })
         return true
       }
-      return { pid: firstFakePid + this.spec.numbers.number, signal, openInspector: () => false }
+      return {
+        pid: firstFakePid + this.spec.identifiers.number,
+        signal,
+        openInspector: () => false,
+      }
     }
     return { output: this.output as unknown as KidOutput, open: openPipe, launch }
   }
@@ -86,7 +90,7 @@ export class FakeKid {
     watch.close()
     setImmediate(() => {
       for (const fd of [watch.fd, statusFd]) close(fd)
-      events.ended({ code: null, signal: null, ...exit })
+      events.onExit({ code: null, signal: null, ...exit })
     })
   }
 
@@ -103,9 +107,9 @@ export class FakeKid {
   async #flushOutput(): Promise<void> {
     for (let turn = 0; turn < 3; turn++) await nextTurn()
     if (this.#lastWords === undefined) return
-    this.output.lastError = { kind: 'error', message: this.#lastWords, at: 0 }
+    this.output.lastError = { kind: 'error', message: this.#lastWords, readAt: 0 }
     this.output.recentLines = [this.#lastWords]
-    this.output.heldLines = ['at main', '']
+    this.output.withheldLines = ['at main', '']
   }
 }
 
@@ -143,15 +147,19 @@ export function createFakeServer(
   for (const name of ['ready', 'stop', 'reloadFailed', 'startFailed'] as const) {
     server.on(name, record(`event ${name}`))
   }
-  const hookNames = ['begin', 'ready', 'reloaded', 'close']
-  const recorder = Object.fromEntries(hookNames.map((name) => [name, record(name)]))
+  const recorder: ParentFeature = {
+    beforeFirstSpawn: record('begin'),
+    onReady: record('ready'),
+    onReloadEnded: record('reloaded'),
+    close: record('close'),
+  }
   const launcherFor = (spec: KidSpec) => {
     const kid = new FakeKid(spec)
     kids.push(kid)
     return kid.launcher(() => fake.newKid(kid))
   }
-  const programs = { launcherFor, onKidSpawned: () => {}, listenError: undefined }
-  server.setFeatures({ hooks: [recorder, hook], programs, ...features })
+  const apps = { launcherFor, onKidSpawned: () => {}, listenError: undefined }
+  server.setFeatures({ hooks: [recorder, hook], apps, ...features })
   t.teardown(() => server.stop({ graceful: false }).catch(() => {}))
   const fake = {
     server,

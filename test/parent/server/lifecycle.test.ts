@@ -18,7 +18,7 @@ test("lifecycle: calls and awaits the features' hooks in order, and leaves no ti
     fake.calls.push(name)
   }
   const warning = { event: 'tls.certificate_not_valid', message: 'careful' } as const
-  const hook = { check: () => [warning], open: slowly('opened'), close: slowly('closed') }
+  const hook = { checkOptions: () => [warning], open: slowly('opened'), close: slowly('closed') }
   const fake = createFakeServer(t, { kids: 2 }, { hook })
   const { server, lines, calls } = fake
   t.strictSame([server.state, server.url, server.status().phase], ['new', '', 'new'])
@@ -43,7 +43,10 @@ test("lifecycle: calls and awaits the features' hooks in order, and leaves no ti
 
 test('lifecycle: a server that never started stops at once', async (t) => {
   const { server, calls } = createFakeServer(t)
-  t.strictSame([await server.detached(), await server.connectionsOf(1, 1)], [[], undefined])
+  t.strictSame(
+    [await server.detached(), await server.requestConnectionReport(1, 1)],
+    [[], undefined],
+  )
   await server.parkAndWait()
   await server[Symbol.asyncDispose]()
   t.strictSame([server.state, calls], ['stopped', ['event stop', 'close']])
@@ -54,8 +57,8 @@ function fakeHandover() {
   const calls: string[] = []
   const handover = {
     firstKid: 7,
-    claim: () => [],
-    answer: () => calls.push('answer'),
+    claimListeners: () => [],
+    confirmTakeover: () => calls.push('answer'),
     discard: (why: string) => calls.push(why),
   }
   return { calls, takeHandover: () => handover as unknown as Handover }
@@ -173,7 +176,7 @@ test('stopDelay: Ctrl-C cuts it short, and reaches the kids', async (t) => {
   const fake = createFakeServer(t, { stopDelay: 60_000 })
   await fake.start()
   void fake.server.stop()
-  fake.server.interrupt()
+  fake.server.onInterrupt()
   t.equal(await outcomeOf(fake.server.stop()), 'resolved')
   t.strictSame(fake.kid(1).received, ['closing', 'interrupt', 'hurry', 'leave'])
   t.equal(fake.clock.timerCount, 0)
@@ -182,7 +185,7 @@ test('stopDelay: Ctrl-C cuts it short, and reaches the kids', async (t) => {
 test('lifecycle: the first fatal error stops the server without stopDelay, and is its result', async (t) => {
   const fake = createFakeServer(t, { stopDelay: 60_000 })
   await fake.start()
-  for (const message of ['first', 'second']) fake.server.fail(new KidError(message))
+  for (const message of ['first', 'second']) fake.server.stopWithError(new KidError(message))
   t.equal(await outcomeOf(fake.server.closed), 'first')
   t.strictSame([fake.lines[0], fake.lines.at(-1)], ['error: first', 'info: stopped'])
 })
@@ -193,7 +196,7 @@ for (const operation of ['stop', 'handOver'] as const) {
     const { server, lines } = fake
     await fake.start()
     fake.kid(1).isBusy = true
-    void server[operation]()
+    void (operation === 'stop' ? server.stop() : server.handOverListeners())
     t.strictSame([server.state, server.hasHandedOver], ['draining', operation === 'handOver'])
     await fake.advance(5_000)
     t.equal(lines.at(-1), 'info: waits for 1 kid to finish')
@@ -211,7 +214,7 @@ test('lifecycle: a stop fails if a process that was given up on is still alive',
   const fake = createFakeServer(t, { kids: 2 })
   await fake.start()
   for (const kid of fake.kids)
-    kid.exit({ unreaped: { tracer: 1, isAlive: () => kid === fake.kid(2) } })
+    kid.exit({ unreaped: { tracerPid: 1, isAlive: () => kid === fake.kid(2) } })
   await t.rejects(fake.server.stop(), /killing process \d+ \(kid 2\)[^,]*still alive/)
 })
 
@@ -235,7 +238,7 @@ test('lifecycle: a stop closes shed connections and the files that kids are star
   const files = fake.parent.files.map((fd) => `${fd} -> ${readlinkSync(`/proc/self/fd/${fd}`)}`)
   const client = await connectClient({ path: `${fake.directory}/s`, allowHalfOpen: true })
   t.teardown(() => client.destroy())
-  t.equal(fake.parent.shed(0), 1)
+  t.equal(fake.parent.shedConnections(0), 1)
   await fake.server.stop({ graceful: false })
   t.equal(fake.clock.timerCount, 0, 'no connection is left to time out')
   t.strictSame(
@@ -247,7 +250,7 @@ test('lifecycle: a stop closes shed connections and the files that kids are star
 test("lifecycle: kids in other languages do not get preforkd's own commands", async (t) => {
   const fake = createFakeServer(t, { handler: undefined, kid: 'kid' })
   await fake.start()
-  fake.server.interrupt()
+  fake.server.onInterrupt()
   await fake.server.stop()
   t.strictSame(fake.kid(1).received, ['leave'])
 })

@@ -10,7 +10,7 @@ import { formatListenAddress } from '../../../src/options/listen-address.js'
 import { parseOptions } from '../../../src/options/parse.js'
 import type { PreforkerOptions } from '../../../src/options/registry.js'
 import type { KeyedListener } from '../../../src/parent/loop/features.js'
-import { activatedKey, openListeners } from '../../../src/parent/server/open-listeners.js'
+import { activatedSocketsKey, openListeners } from '../../../src/parent/server/open-listeners.js'
 import { binding } from '../../../src/system/binding.js'
 import { closeListener, type Listener } from '../../../src/system/sockets/listeners.js'
 import { shortTempDirectory } from '../../harness/addresses.js'
@@ -144,7 +144,7 @@ for (const [from, to, expected, serves] of upgrades) {
     const handover = buildHandover(oldListeners)
     const reopenedListeners = await openListeners(optionsFor(to, port, serves), handover)
     t.strictSame(formatListeners(reopenedListeners, port), expected)
-    handover.answer()
+    handover.confirmTakeover()
     closeAll(reopenedListeners)
     closeAll(oldListeners)
   })
@@ -156,10 +156,10 @@ function fakeActivation(hasActivatedSockets: boolean) {
   const listener = { address: { kind: 'tcp', host: '127.0.0.1', port: 1 }, inherited: true }
   const adopted = {
     listeners: [listener as Listener],
-    keep: () => void calls.push('keep'),
+    takeOwnership: () => void calls.push('keep'),
     abandon: () => void calls.push('abandon'),
   }
-  return { calls, hasActivatedSockets, adopt: () => adopted }
+  return { calls, hasActivatedSockets, adoptSockets: () => adopted }
 }
 
 t.test(
@@ -169,7 +169,7 @@ t.test(
     // An app that chooses its own addresses has none in its options.
     const choosingApp = { ...appWith('off'), listen: [] }
     for (const [options, isActivated, keys] of [
-      [choosingApp, true, [activatedKey]],
+      [choosingApp, true, [activatedSocketsKey]],
       [choosingApp, false, []],
       [appWith('off'), true, []],
       [appWith('127.0.0.1:0'), true, ['127.0.0.1:0']],
@@ -181,7 +181,7 @@ t.test(
         keys,
         JSON.stringify([options.listen, isActivated]),
       )
-      t.strictSame(activation.calls, keys[0] === activatedKey ? ['keep'] : [])
+      t.strictSame(activation.calls, keys[0] === activatedSocketsKey ? ['keep'] : [])
       closeAll(listeners.filter(({ listener }) => !listener.inherited))
     }
   },
@@ -207,7 +207,7 @@ t.test('upgrade: an ephemeral port stays the same', async (t) => {
   const handover = buildHandover(oldListeners)
   const newListeners = await openListeners(options, handover)
   t.strictSame(formatListeners(newListeners, 0), formatListeners(oldListeners, 0))
-  handover.answer()
+  handover.confirmTakeover()
   closeAll([...newListeners, ...oldListeners])
 })
 

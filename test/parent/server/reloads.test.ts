@@ -42,17 +42,17 @@ async function startSite(t: Test, options: PreforkerOptions = {}, hook: ParentFe
 /** Reports traffic in which the newest generation fails every request, and the old one none. */
 async function failRequests({ parent, advance }: FakeServer): Promise<void> {
   await settle()
-  const fresh = responseCounts(99, 99)
+  const candidate = responseCounts(99, 99)
   const old = responseCounts(99)
   const generation = parent.state.generations.last
   parent.dispatch({
     type: 'responses',
     generation,
-    fresh,
+    candidate,
     old,
-    earlierFailureRate: 0,
+    baselineFailureRate: 0,
     failingPath: '',
-    busiestOld: 1,
+    busiestOldKid: 1,
   })
   await advance(1)
 }
@@ -61,7 +61,7 @@ const evidence = '99 of 99 requests failed (old release: 0 of 99)'
 
 test('reload: waits for the features, and then applies the options and a queued resize', async (t) => {
   const prepared = new Deferred()
-  const site = await startSite(t, {}, { prepare: () => prepared.promise })
+  const site = await startSite(t, {}, { prepareChange: () => prepared.promise })
   const { server } = site
   const reloaded = server.reload({ ...site.options, stopTimeout: 1_234 })
   server.resize(1)
@@ -83,7 +83,7 @@ test('reload: waits for the features, and then applies the options and a queued 
 
 test('reload: parking abandons it, even while the features prepare', async (t) => {
   const prepared = new Deferred()
-  const { server, kids, calls } = await startSite(t, {}, { prepare: () => prepared.promise })
+  const { server, kids, calls } = await startSite(t, {}, { prepareChange: () => prepared.promise })
   const reloaded = server.reload()
   server.park()
   t.equal(await outcomeOf(reloaded), 'the server was parked in the meantime')
@@ -95,11 +95,11 @@ test('reload: parking abandons it, even while the features prepare', async (t) =
 
 test('reload: is refused for a bad request, for code that is known to be broken, and after a stop', async (t) => {
   let checkError: Error | undefined
-  const check = () => {
+  const checkOptions = () => {
     if (checkError !== undefined) throw checkError
     return []
   }
-  const { server, options, calls } = await startSite(t, {}, { check })
+  const { server, options, calls } = await startSite(t, {}, { checkOptions })
   await t.rejects(server.reload(undefined, { force: true, canary: '1m' }), /cannot be combined/)
   await t.rejects(server.reload({ ...options, name: 'other' }), /a reload cannot change name/)
   const command = {
@@ -241,7 +241,7 @@ test('canary: a stop ends it at once, without reporting a failed reload', async 
 test("canary: failing requests fail the reload, with the canary's last error", async (t) => {
   const { site, server, reloaded } = await startCanary(t)
   for (const [index, { output }] of site.kids.entries()) {
-    output.lastError = { kind: 'error', message: `of kid ${index + 1}`, at: 0 }
+    output.lastError = { kind: 'error', message: `of kid ${index + 1}`, readAt: 0 }
   }
   await failRequests(site)
   t.equal(

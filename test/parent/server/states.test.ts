@@ -2,10 +2,10 @@
 
 import { test } from 'tap'
 import {
-  type Activity,
   advanceStage,
   isRunning,
   isStopping,
+  type ServerActivity,
   serverStateOf,
   serverStates,
 } from '../../../src/parent/server/states.js'
@@ -16,8 +16,8 @@ test('server states: the stage only moves forward', async (t) => {
 })
 
 test('server states: parking outranks a canary, which outranks a change, while serving', async (t) => {
-  const idle: Activity = { change: undefined, hasCanary: false, isParked: false }
-  const cases: [Partial<Activity>, string][] = [
+  const idle: ServerActivity = { change: undefined, hasCanary: false, isParked: false }
+  const cases: [Partial<ServerActivity>, string][] = [
     [{}, 'running'],
     [{ change: 'reload' }, 'reloading'],
     [{ change: 'rollback' }, 'reloading'],

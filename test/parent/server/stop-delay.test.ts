@@ -34,7 +34,7 @@ async function runDelay(t: Test, setup: Setup): Promise<string> {
     listeners: [{ address: { kind } }],
     state: { settings: { takesOrders } },
     options: { stopDelay },
-    notify: record,
+    sendCommand: record,
   }
   const cancel = delayStop(parent as unknown as Parent, pino({ enabled: false }), () =>
     record('stop'),

@@ -19,19 +19,19 @@ import { UsageError } from '../../../src/common/errors.js'
 import { writablePathsWarning } from '../../../src/features/service/writable-paths.js'
 import { parseOptions } from '../../../src/options/parse.js'
 import { assertNotKidWritable } from '../../../src/parent/server/writable-paths.js'
-import type { Identity } from '../../../src/system/processes/identity.js'
+import type { UserIdentity } from '../../../src/system/processes/identity.js'
 import { canWrite, findWritableAncestor } from '../../../src/system/processes/write-access.js'
 import { needsMissingFeature } from '../../options/missing-features.js'
 
 const [uid, gid] = [54_321, 54_322]
-const kidUser: Identity = {
+const kidUser: UserIdentity = {
   uid,
   gid,
   groups: [gid, 54_323],
   name: undefined,
-  home: '/',
+  homeDirectory: '/',
   shell: undefined,
-  changes: true,
+  differsFromParent: true,
 }
 const notAsRoot = process.geteuid?.() !== 0 && 'needs root'
 

@@ -30,7 +30,7 @@ test('env files: a later file wins, and only an optional file may be missing', a
   t.throws(() => read(true, 'missing'), { name: 'UsageError', message: /^envFile missing / })
   t.throws(() => read(false, '.'), { name: 'UsageError', message: /^envFile \. / })
   const variablesOf = (options: object) =>
-    pinRelease(parseOptions({ kid: 'kid', ...options })).fileVariables
+    pinRelease(parseOptions({ kid: 'kid', ...options })).envFileVariables
   t.strictSame(
     variablesOf({ envFile: `${dir}/a`, envFileIfExists: `${dir}/missing` }),
     { A: '1', B: '1' },

@@ -12,15 +12,21 @@ import {
   pinVariables,
 } from '../../../src/parent/kids/spawn/environment.js'
 import { pinRelease } from '../../../src/parent/kids/spawn/release.js'
-import type { Identity } from '../../../src/system/processes/identity.js'
+import type { UserIdentity } from '../../../src/system/processes/identity.js'
 import type { Listener } from '../../../src/system/sockets/listeners.js'
 import { replaceProperties } from '../../harness/replace.js'
 
 /** The environment of the kid with index 2. */
-function environment(options: PreforkerOptions, identity?: Identity): NodeJS.ProcessEnv {
+function environment(options: PreforkerOptions, identity?: UserIdentity): NodeJS.ProcessEnv {
   const kidNumbers = { number: 7, index: 2, generation: 1 }
   const release = pinRelease(parseOptions(options, 2))
-  const kid = { listeners: [], numbers: kidNumbers, files: [], options: release.options, release }
+  const kid = {
+    listeners: [],
+    identifiers: kidNumbers,
+    files: [],
+    options: release.options,
+    release,
+  }
   const part = { env: () => ({ NODE_APP_INSTANCE: '2' }) }
   return buildKidEnvironment(kid, [part], (fd) => fd, identity)
 }
@@ -36,31 +42,39 @@ test('env option: overrides other variables, and an empty string removes one', a
 })
 
 test('kid environment: HOME is replaced only if the kid runs as another user', async (t) => {
-  const user = { uid: 7, gid: 7, groups: [], name: 'shop', home: '/srv/shop', shell: '/bin/sh' }
-  const homeIf = (changes: boolean) => environment({ app: './s.js' }, { ...user, changes }).HOME
-  t.strictSame([homeIf(true), homeIf(false)], [user.home, process.env.HOME])
+  const user = {
+    uid: 7,
+    gid: 7,
+    groups: [],
+    name: 'shop',
+    homeDirectory: '/srv/shop',
+    shell: '/bin/sh',
+  }
+  const homeIf = (differsFromParent: boolean) =>
+    environment({ app: './s.js' }, { ...user, differsFromParent }).HOME
+  t.strictSame([homeIf(true), homeIf(false)], [user.homeDirectory, process.env.HOME])
 })
 
 test("kid environment: the parent's sockets are never inherited, and root's session not by another user", async (t) => {
   const inherited = { KEPT: '1', SSH_AUTH_SOCK: '1', LD_PRELOAD: '1', NOTIFY_SOCKET: '1' }
   replaceProperties(t, process, { env: inherited })
-  const user = { uid: 7, gid: 7, groups: [], name: 'shop', home: '/', shell: '/bin/sh' }
-  const namesIf = (changes: boolean) => {
-    const env = environment({ kid: 'kid' }, { ...user, changes })
+  const user = { uid: 7, gid: 7, groups: [], name: 'shop', homeDirectory: '/', shell: '/bin/sh' }
+  const namesIf = (differsFromParent: boolean) => {
+    const env = environment({ kid: 'kid' }, { ...user, differsFromParent })
     return Object.keys(inherited).filter((name) => name in env)
   }
   t.strictSame(namesIf(false), ['KEPT', 'SSH_AUTH_SOCK', 'LD_PRELOAD'])
   t.strictSame(namesIf(true), ['KEPT'])
 })
 
-const numbers = { number: 7, index: 2, generation: 3 }
+const identifiers = { number: 7, index: 2, generation: 3 }
 
 test('kid environment: a pinned variable keeps the value of its release, and others follow the parent', async (t) => {
   replaceProperties(t, process, { env: { PINNED_CHANGED: 'old', LIVE: 'old', PWD: '/elsewhere' } })
   const release = { ...pinRelease(parseOptions({ kid: 'kid' })), cwd: '/srv/1' }
   Object.assign(process.env, { PINNED_CHANGED: 'new', PINNED_ADDED: 'new', LIVE: 'new' })
   pinVariables(['PINNED_CHANGED', 'PINNED_ADDED'])
-  const kid = { listeners: [], numbers, files: [], options: release.options, release }
+  const kid = { listeners: [], identifiers, files: [], options: release.options, release }
   const env = buildKidEnvironment(kid, [], (fd) => fd, undefined)
   t.hasStrict(env, { PINNED_CHANGED: 'old', LIVE: 'new', PWD: '/elsewhere' })
   t.notOk('PINNED_ADDED' in env)
@@ -70,7 +84,7 @@ test('kid variables: have the listeners unless the command names one, and settin
   const listeners = [{ name: 'web' }, { name: '[::1]:80' }] as Listener[]
   const variablesFor = (options: PreforkerOptions) => {
     const release = pinRelease(parseOptions(options))
-    const kid = { listeners, numbers, files: [], options: release.options, release }
+    const kid = { listeners, identifiers, files: [], options: release.options, release }
     return kidVariables(kid, [], (fd) => fd)
   }
   const identity = { PREFORKD_KID: '7', PREFORKD_INDEX: '2', PREFORKD_GENERATION: '3' }

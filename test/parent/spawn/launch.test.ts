@@ -22,7 +22,7 @@ test('launchKid: only our own kid is executed from the open files, and each has 
     },
   })
   const listeners = [{ name: 'a', fd: 30, successor: { fd: 31 } }] as Listener[]
-  const numbers = { number: 1, index: 0, generation: 1 }
+  const identifiers = { number: 1, index: 0, generation: 1 }
   const stdio = ['ignore', 10, 11, 31, 20, 21]
   const openFiles = [40, 41, 42, 43]
   const openLauncher = `/proc/self/fd/${stdio.length + kidFileOffsets.launcher}`
@@ -33,9 +33,9 @@ test('launchKid: only our own kid is executed from the open files, and each has 
   ]
   for (const [given, files, launcher, flags] of cases) {
     const options = parseOptions(given)
-    const spec = { options, release: pinRelease(options), listeners, numbers, files }
+    const spec = { options, release: pinRelease(options), listeners, identifiers, files }
     const parts = [{ fds: { named: 20 }, unnamedFds: [21] }]
-    launchKid(spec, [10, 11], parts, { ended: () => {}, broke: () => {} })
+    launchKid(spec, [10, 11], parts, { onExit: () => {}, onViolation: () => {} })
     t.strictSame(launched, [launcher, flags, [...stdio, ...files], true], JSON.stringify(given))
   }
 })

@@ -46,8 +46,13 @@ test("Node.js flags of kids: the parent's without unsupported ones, followed by 
     'y',
     '--inspect',
   ]
-  const { words, modules } = resolveNodeArguments(inheritedFlags, ['--no-warnings'], '/a', '/a')
-  t.strictSame(words, [
+  const { args, preloadedModules } = resolveNodeArguments(
+    inheritedFlags,
+    ['--no-warnings'],
+    '/a',
+    '/a',
+  )
+  t.strictSame(args, [
     '--enable-source-maps',
     '--max_old_space_size=200',
     '--conditions',
@@ -56,20 +61,20 @@ test("Node.js flags of kids: the parent's without unsupported ones, followed by 
     'y',
     '--no-warnings',
   ])
-  t.strictSame(modules, [])
+  t.strictSame(preloadedModules, [])
 })
 
 test("Node.js flags of kids: a preload's path resolves to the same file in any directory", async (t) => {
   const projectDir = projectDirectory(t)
   const url = pathToFileURL(join(projectDir, 'load me.mjs')).href
   for (const targetDir of [projectDir, '/']) {
-    const { words, modules } = resolveNodeArguments(
+    const { args, preloadedModules } = resolveNodeArguments(
       ['--import', './load%20me.mjs?a=1', '-r', './pre', '--require=./pre.cjs'],
       ['--loader=./load%20me.mjs', '--import', 'data:text/javascript,', '--import=node:fs'],
       projectDir,
       targetDir,
     )
-    t.strictSame(words, [
+    t.strictSame(args, [
       '--import',
       `${url}?a=1`,
       '-r',
@@ -81,10 +86,10 @@ test("Node.js flags of kids: a preload's path resolves to the same file in any d
       '--import=node:fs',
     ])
     const files = ['load me.mjs', 'pre.cjs', 'load me.mjs'].map((file) => join(projectDir, file))
-    t.strictSame(modules, files, 'the files that can be checked before the kid starts')
+    t.strictSame(preloadedModules, files, 'the files that can be checked before the kid starts')
     const currentFlags = ['--require', join(projectDir, 'current.cjs')]
     t.strictSame(
-      resolveNodeArguments(currentFlags, [], projectDir, targetDir).words,
+      resolveNodeArguments(currentFlags, [], projectDir, targetDir).args,
       currentFlags,
       'a symlink is kept, because a deploy may change it',
     )
@@ -94,10 +99,10 @@ test("Node.js flags of kids: a preload's path resolves to the same file in any d
 test("Node.js flags of kids: a preloaded package resolves as in the parent's directory", async (t) => {
   const projectDir = projectDirectory(t)
   const flags = ['--import', 'both', '-r', 'both', '--import=nowhere', '--require', 'nowhere']
-  t.strictSame(resolveNodeArguments(flags, [], projectDir, projectDir).words, flags)
+  t.strictSame(resolveNodeArguments(flags, [], projectDir, projectDir).args, flags)
   const packageDir = join(projectDir, 'node_modules/both')
   const url = (file: string) => pathToFileURL(join(packageDir, file)).href
-  t.strictSame(resolveNodeArguments(flags, [], projectDir, '/').words, [
+  t.strictSame(resolveNodeArguments(flags, [], projectDir, '/').args, [
     '--import',
     url('b.mjs'),
     '-r',
@@ -106,7 +111,7 @@ test("Node.js flags of kids: a preloaded package resolves as in the parent's dir
     '--require',
     'nowhere',
   ])
-  t.strictSame(resolveNodeArguments(['-C', 'dev', '--import=both'], [], projectDir, '/').words, [
+  t.strictSame(resolveNodeArguments(['-C', 'dev', '--import=both'], [], projectDir, '/').args, [
     '-C',
     'dev',
     `--import=${url('dev.mjs')}`,
@@ -115,7 +120,7 @@ test("Node.js flags of kids: a preloaded package resolves as in the parent's dir
 
 test("Node.js flags of kids: other relative paths are resolved against the parent's directory", async (t) => {
   const flags = ['--cpu-prof', '--cpu-prof-dir=prof', '--icu-data-dir', '../icu']
-  t.strictSame(resolveNodeArguments(flags, ['--env-file=.env'], '/a/b', '/').words, [
+  t.strictSame(resolveNodeArguments(flags, ['--env-file=.env'], '/a/b', '/').args, [
     '--cpu-prof',
     '--cpu-prof-dir=/a/b/prof',
     '--icu-data-dir',

@@ -21,7 +21,7 @@ function createReleaseSymlink(t: Test) {
 }
 
 const pinnedRelease = (options: PreforkerOptions) =>
-  pinRelease(parseOptions(options), { env: {}, fileVariables: {} })
+  pinRelease(parseOptions(options), { env: {}, envFileVariables: {} })
 
 test('pinRelease: the entry file keeps its name, and its directory is resolved', async (t) => {
   const { link, real } = createReleaseSymlink(t)
@@ -37,11 +37,11 @@ test('pinRelease: with --preserve-symlinks the entry file stays as it was given'
 })
 
 test('pinRelease: the release of a global program is its linked working directory', async (t) => {
-  const { root, link, real } = createReleaseSymlink(t)
-  t.has(pinnedRelease({ handler: `${root}/h.js`, chdir: link }), {
+  const { root, link: symlinkPath, real } = createReleaseSymlink(t)
+  t.has(pinnedRelease({ handler: `${root}/h.js`, chdir: symlinkPath }), {
     directory: real,
     chdir: real,
-    link,
+    symlinkPath,
   })
 })
 
@@ -68,11 +68,11 @@ test('pinRelease: a command has its code pinned, and nothing else', async (t) =>
 
 test('pinNodeOptions: only preloads behind a symlink change', async (t) => {
   const { root, link, real } = createReleaseSymlink(t)
-  const { pin } = new PinnedPaths()
+  const { pinPath } = new PinnedPaths()
   const otherFlags = '--title="a b"  -r tracer --import file://elsewhere/x'
-  t.equal(pinNodeOptions(otherFlags, root, pin), otherFlags)
+  t.equal(pinNodeOptions(otherFlags, root, pinPath), otherFlags)
   t.equal(
-    pinNodeOptions(`--no-warnings -r ./current/s.js --import=file://${link}/s.js?a`, root, pin),
+    pinNodeOptions(`--no-warnings -r ./current/s.js --import=file://${link}/s.js?a`, root, pinPath),
     `--no-warnings -r "${real}/s.js" --import "file://${real.replace(' ', '%20')}/s.js?a"`,
   )
 })
@@ -80,15 +80,15 @@ test('pinNodeOptions: only preloads behind a symlink change', async (t) => {
 test('PinnedPaths: keeps its answers, and notices a moved link and a deleted target', async (t) => {
   const { root, link, real } = createReleaseSymlink(t)
   const paths = new PinnedPaths()
-  const observe = () => [paths.hasLinks, paths.hasMovedLink(), paths.hasDeletedTarget()]
-  t.equal(paths.pin(`${root}/plain.js`), `${root}/plain.js`)
+  const observe = () => [paths.hasSymlinks, paths.hasMovedSymlink(), paths.hasDeletedTarget()]
+  t.equal(paths.pinPath(`${root}/plain.js`), `${root}/plain.js`)
   t.strictSame(observe(), [false, false, false])
   // The second is an entry file without its extension.
-  for (const name of ['s.js', 'kid']) t.equal(paths.pin(`${link}/${name}`), `${real}/${name}`)
+  for (const name of ['s.js', 'kid']) t.equal(paths.pinPath(`${link}/${name}`), `${real}/${name}`)
   t.strictSame(observe(), [true, false, false])
   rmSync(link)
   symlinkSync(root, link)
-  t.equal(paths.pin(`${link}/s.js`), `${real}/s.js`)
+  t.equal(paths.pinPath(`${link}/s.js`), `${real}/s.js`)
   t.strictSame(observe(), [true, true, false])
   rmSync(`${real}/s.js`)
   t.strictSame(observe(), [true, true, true])
@@ -106,14 +106,14 @@ test('pinRelease: pins an executable without an extension, but no directory', as
 test('pinRelease: pins the preloads of NODE_OPTIONS when the release is created', async (t) => {
   const { root, link } = createReleaseSymlink(t)
   const env = { NODE_OPTIONS: `-r ${link}/s.js` }
-  t.ok(pinnedRelease({ handler: `${root}/h.js`, env }).paths.hasLinks)
+  t.ok(pinnedRelease({ handler: `${root}/h.js`, env }).pinnedPaths.hasSymlinks)
 })
 
 test('pinNodeOptions: leaves other flags, and paths without a symlink, as they were written', async (t) => {
   const { root, real } = createReleaseSymlink(t)
-  const { pin } = new PinnedPaths()
+  const { pinPath } = new PinnedPaths()
   const flags =
     '-r ./a.js  --import ./a.js --title ./current/s.js -r current/s.js --import current/s.js'
-  t.equal(pinNodeOptions(flags, root, pin), flags)
-  t.equal(pinNodeOptions('--env-file=current/.env', root, pin), `--env-file "${real}/.env"`)
+  t.equal(pinNodeOptions(flags, root, pinPath), flags)
+  t.equal(pinNodeOptions('--env-file=current/.env', root, pinPath), `--env-file "${real}/.env"`)
 })

@@ -24,7 +24,7 @@ function wrapFakeChild(t: Test, { hasPid = true } = {}) {
     unref: () => record('unref'),
   })
   const pidfd = {
-    condition: 'alive' as ChildState,
+    childState: 'alive' as ChildState,
     onDeath: () => {},
     reap: () => ({ code: 3, signal: null }),
     signal: (signal: string) => record(`pidfd ${signal}`),
@@ -34,12 +34,12 @@ function wrapFakeChild(t: Test, { hasPid = true } = {}) {
     open: (_: number, onDeath: () => void) => Object.assign(pidfd, { onDeath }),
   })
   const spawned = new SpawnedProcess(child as unknown as ChildProcess, {
-    ended: (exit) => void exits.push(exit),
-    broke: () => void record('broke'),
+    onExit: (exit) => void exits.push(exit),
+    onViolation: () => void record('broke'),
   })
   /** Node.js or the pidfd reports an exit, while the process is really in this state. */
   const report = (source: 'node' | 'pidfd', condition: ChildState) => {
-    pidfd.condition = condition
+    pidfd.childState = condition
     if (source === 'node') child.emit('exit', 0, null)
     else pidfd.onDeath()
   }
@@ -79,7 +79,7 @@ test('SpawnedProcess: a zombie that a tracer holds is reported once, with the tr
   const { calls, exits, report } = wrapFakeChild(t)
   report('pidfd', 'alive')
   report('node', 'alive')
-  t.strictSame(exits, [{ code: null, signal: null, unreaped: { tracer: 7 } }])
+  t.strictSame(exits, [{ code: null, signal: null, unreaped: { tracerPid: 7 } }])
   t.strictSame(calls, ['close', 'unref'])
 })
 
@@ -89,7 +89,7 @@ test('SpawnedProcess: gives up 5 s after SIGKILL, and still knows whether the pr
   await clock.advanceAsync(4_999)
   t.strictSame(exits, [])
   await clock.advanceAsync(1)
-  t.match(exits, [{ unreaped: { tracer: 7 } }])
+  t.match(exits, [{ unreaped: { tracerPid: 7 } }])
   const isAliveWith = (exitCode: number | null, signalCode: string | null) => {
     Object.assign(child, { exitCode, signalCode })
     return exits[0]?.unreaped?.isAlive?.()

@@ -3,7 +3,7 @@
  * of this interface; the names on the left label the lines in frozen.txt.
  */
 
-import type { EventReport, StackReport } from '../../../src/cli/ctl/reports.js'
+import type { EventReport, StackReport } from '../../../src/cli/ctl/format-reports.js'
 import type { createSlotV1 } from '../../../src/compat/kid/slot-v1.js'
 import type { SlotV2 } from '../../../src/compat/kid/slot-v2.js'
 import type { KidDetails, ServerReport } from '../../../src/features/admin/report/report.js'

@@ -23,7 +23,7 @@ export async function listNamesInBuild(): Promise<string[]> {
     ...(await listExitCodes(currentCheckout)),
     ...findNames('variable', /\b(PREFORKD_[A-Z_]*[A-Z])\b/g),
     ...findNames('symbol', /Symbol\.for\("(preforkd[^"]+)"\)/g),
-    ...findNames('message type', /= ?"(preforkd\.\w+)"/g),
+    ...findNames('message type', /=\s*"(preforkd\.\w+)"/g),
   ]
 }
 

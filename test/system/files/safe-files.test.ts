@@ -5,8 +5,8 @@ import fs, { closeSync, constants, existsSync, linkSync, symlinkSync, writeFileS
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
 import { UsageError } from '../../../src/common/errors.js'
-import { checkSafely, openSafely } from '../../../src/system/files/safe-files.js'
-import { whyUnreadable } from '../../../src/system/files/unreadable.js'
+import { assertCanOpenSafely, openSafely } from '../../../src/system/files/safe-files.js'
+import { explainUnreadableFile } from '../../../src/system/files/unreadable.js'
 import { shortTempDirectory } from '../../harness/addresses.js'
 import { listOpenFds } from '../../harness/processes.js'
 import { replaceProperties } from '../../harness/replace.js'
@@ -40,7 +40,7 @@ t.test('openSafely and checkSafely: refuse all but a regular file with one name'
     t.throws(() => openSafely(path(name), constants.O_WRONLY | constants.O_CREAT, 'log'), error)
     // Node.js 20 takes ENOTDIR for a missing file, and so gets a different errno from access().
     const checkError = name === 'plain/new' ? /^log cannot be used: / : error
-    t.throws(() => checkSafely(path(name), 'log'), checkError)
+    t.throws(() => assertCanOpenSafely(path(name), 'log'), checkError)
   }
   t.throws(() => openSafely(path('fifo'), constants.O_RDONLY, 'log'), /not a regular file/)
   closeSync(openSafely(path('plain'), constants.O_RDONLY, 'log'))
@@ -49,12 +49,12 @@ t.test('openSafely and checkSafely: refuse all but a regular file with one name'
 
 t.test('checkSafely: accepts a new or existing file, and creates and keeps nothing', async (t) => {
   const path = createFiles(t)
-  checkSafely(path('new'), 'log')
-  checkSafely(path('plain'), 'log')
+  assertCanOpenSafely(path('new'), 'log')
+  assertCanOpenSafely(path('plain'), 'log')
   t.notOk(existsSync(path('new')))
   t.strictSame(openFdsIn(path('.')), [])
   replaceProperties(t, fs, { accessSync: throwsErrno('EIO') })
-  t.throws(() => checkSafely(path('new'), 'log'), new UsageError('log cannot be used: EIO'))
+  t.throws(() => assertCanOpenSafely(path('new'), 'log'), new UsageError('log cannot be used: EIO'))
 })
 
 t.test('whyUnreadable: names the cause, and does not wait for a FIFO', async (t) => {
@@ -69,9 +69,9 @@ t.test('whyUnreadable: names the cause, and does not wait for a FIFO', async (t)
     ['loop', 'is a symbolic link loop'],
     ['x'.repeat(300), 'cannot be read: ENAMETOOLONG'],
   ] as const) {
-    t.equal(whyUnreadable(path(name)), expected)
+    t.equal(explainUnreadableFile(path(name)), expected)
   }
   // Root may read every real file.
   replaceProperties(t, fs, { accessSync: throwsErrno('EACCES') })
-  t.equal(whyUnreadable(path('plain')), 'cannot be read: permission denied')
+  t.equal(explainUnreadableFile(path('plain')), 'cannot be read: permission denied')
 })

@@ -7,9 +7,9 @@ import { fileURLToPath } from 'node:url'
 import { buildSync } from 'esbuild'
 import t from 'tap'
 import { UsageError } from '../../../src/common/errors.js'
-import { builtFile } from '../../../src/common/package.js'
+import { distFilePath } from '../../../src/common/package.js'
 import { hasFacility } from '../../../src/system/facilities.js'
-import { nativeFile } from '../../../src/system/native-files.js'
+import { nativeFilePath } from '../../../src/system/native-files.js'
 import {
   closeInheritedKidFiles,
   closeKidFiles,
@@ -25,11 +25,11 @@ t.test('openKidFiles: opens a sealed copy of the script, and the binaries', asyn
   const files = openKidFiles()
   const [script = '', ...binaries] = files.map(fdPath)
   t.match(readlinkSync(script), /^\/memfd:/)
-  t.ok(readFileSync(script).equals(readFileSync(builtFile('kid.cjs'))))
+  t.ok(readFileSync(script).equals(readFileSync(distFilePath('kid.cjs'))))
   t.throws(() => writeFileSync(script, 'changed'), { code: 'EPERM' })
   t.strictSame(
     binaries.map((path) => readlinkSync(path)),
-    [nativeFile('preforkd.node'), nativeFile('launch'), process.execPath].map((path) =>
+    [nativeFilePath('preforkd.node'), nativeFilePath('launch'), process.execPath].map((path) =>
       realpathSync(path),
     ),
   )

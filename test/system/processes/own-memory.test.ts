@@ -1,7 +1,7 @@
 /** How often free memory is returned to the system. */
 
 import t from 'tap'
-import { limitTimeShare } from '../../../src/system/processes/own-memory.js'
+import { throttleToTimeShare } from '../../../src/system/processes/own-memory.js'
 
 for (const [durationMs, expected] of [
   [0, [0, 1, 2, 3, 4, 5, 6]],
@@ -15,7 +15,7 @@ for (const [durationMs, expected] of [
       seconds.push(now / 1_000)
       now += durationMs
     }
-    const call = limitTimeShare(work, 0.002, () => now)
+    const call = throttleToTimeShare(work, 0.002, () => now)
     for (let second = 0; second <= 6; second++) {
       now = second * 1_000
       call()

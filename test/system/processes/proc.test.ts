@@ -9,8 +9,8 @@ import { CpuWait, cpuTimesOf } from '../../../src/system/processes/cpu-wait.js'
 import {
   listOrEmpty,
   openFilesOf,
-  readFigures,
   readOrEmpty,
+  readSmallProcFile,
 } from '../../../src/system/processes/proc.js'
 import {
   hasRunnableThread,
@@ -81,7 +81,7 @@ t.test('hasRunnableThread: checks the first 32 threads', async (t) => {
 
 t.test('/proc: what is missing reads as empty, and a closed descriptor is skipped', async (t) => {
   const path = '/no/such/path'
-  t.strictSame([readOrEmpty(path), readFigures(path), listOrEmpty(path)], ['', '', []])
+  t.strictSame([readOrEmpty(path), readSmallProcFile(path), listOrEmpty(path)], ['', '', []])
   fakeFiles(t, {
     '/proc/1/fd': ['3', '4'],
     '/proc/1/fd/3': errnoError('ENOENT'),
@@ -92,7 +92,7 @@ t.test('/proc: what is missing reads as empty, and a closed descriptor is skippe
 
 t.test('cpuTimesOf: converts schedstat to milliseconds, if it has both times', async (t) => {
   fakeFiles(t, { '/proc/1/schedstat': '5000000 2500000 9\n', '/proc/2/schedstat': '' })
-  t.strictSame([cpuTimesOf(1), cpuTimesOf(2)], [{ ran: 5, waited: 2.5 }, undefined])
+  t.strictSame([cpuTimesOf(1), cpuTimesOf(2)], [{ runMs: 5, waitMs: 2.5 }, undefined])
 })
 
 t.test('CpuWait: follows schedstat, and stays 0 once that has failed', async (t) => {
@@ -105,9 +105,9 @@ t.test('CpuWait: follows schedstat, and stays 0 once that has failed', async (t)
         return buffer.write(result)
       }
       const restore = replaceProperties(t, fs, { openSync, readSync })
-      const { total } = cpuWait
+      const { totalMs } = cpuWait
       restore()
-      return total
+      return totalMs
     })
   }
   const [opens, valid] = [() => 0, '1 2500000 3\n']

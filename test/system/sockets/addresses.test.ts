@@ -5,7 +5,7 @@ import t from 'tap'
 import { ListenError } from '../../../src/common/errors.js'
 import type { SocketName } from '../../../src/system/binding.js'
 import { describeClient } from '../../../src/system/sockets/client-name.js'
-import { cannotListen, listenFailure } from '../../../src/system/sockets/listen-failure.js'
+import { createListenError, toListenError } from '../../../src/system/sockets/listen-failure.js'
 import { findPreforkdOnPort } from '../../../src/system/sockets/port-holder.js'
 import { describeDescriptor } from '../../../src/system/sockets/socket-name.js'
 import { parseListeners, parseUdpPorts } from '../../../src/system/sockets/tcp-listeners.js'
@@ -54,10 +54,10 @@ t.test('/proc/net tables: yield the sockets in the wanted state, and skip bad ro
     socketRow('0100007F:1F40', '0A', ''),
   )
   t.strictSame(parseListeners(table), [
-    { inode: 11, address: '127.0.0.1:8000', depth: 26 },
-    { inode: 12, address: '[2001:db8::1]:80', depth: 26 },
+    { inode: 11, address: '127.0.0.1:8000', backlogLength: 26 },
+    { inode: 12, address: '[2001:db8::1]:80', backlogLength: 26 },
   ])
-  t.strictSame(parseUdpPorts(table), [{ inode: 14, address: '0.0.0.0:53', depth: 26 }])
+  t.strictSame(parseUdpPorts(table), [{ inode: 14, address: '0.0.0.0:53', backlogLength: 26 }])
 })
 
 /** Port 80 belongs to a parent and its kid, 81 to another server, and 82 to a parent on IPv6. */
@@ -107,14 +107,14 @@ t.test('listenFailure: explains each errno for the kind of address', async (t) =
     [unix, 'EIO', 'unix:/s: binding failed with EIO;'],
   ] as const) {
     const cause = errnoError(code)
-    const error = listenFailure(address, 'binding', cause)
+    const error = toListenError(address, 'binding', cause)
     t.match(error.message, `cannot listen on ${expected}`)
     t.equal(error.cause, cause)
   }
-  const explained = cannotListen(unix, 'no reason')
+  const explained = createListenError(unix, 'no reason')
   t.type(explained, ListenError)
   t.notOk('cause' in explained)
-  t.equal(listenFailure(tcp, 'binding', explained), explained, 'it is not wrapped again')
+  t.equal(toListenError(tcp, 'binding', explained), explained, 'it is not wrapped again')
 })
 
 t.test('listenFailure: a socket path has at most 103 bytes outside Linux', async (t) => {
@@ -124,6 +124,6 @@ t.test('listenFailure: a socket path has at most 103 bytes outside Linux', async
   const restore = replaceProperties(t, process, { platform: 'darwin' })
   const copy = await import(`${url}?darwin`).finally(restore)
   const address = { kind: 'unix', name: 'web', path: '/é' }
-  const { message } = copy.listenFailure(address, 'binding', errnoError('ENAMETOOLONG'))
+  const { message } = copy.toListenError(address, 'binding', errnoError('ENAMETOOLONG'))
   t.match(message, 'the path is 3 bytes long, but the limit for a socket is 103;')
 })

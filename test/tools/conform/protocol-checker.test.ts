@@ -12,7 +12,7 @@ function replay(...lines: string[]): string | undefined {
   const options = parseOptions({ kid: 'kid', kids: 1, lateAfter: 'never' })
   const checker = new ProtocolChecker({
     ...buildCoreSettings(options, []),
-    depthKnown: [true, true],
+    isBacklogLengthKnown: [true, true],
   })
   for (const line of lines) {
     const [, seq, listener, count] = /^> accept (\d+) (\d+) (\d+)$/.exec(line) ?? []

@@ -11,7 +11,12 @@ import { childPids, listOpenFds, waitUntil } from '../../harness/processes.js'
 import { fixture } from '../../harness/test-server.js'
 
 /** Generous timeouts, so that a busy machine does not fail a kid. */
-const generousLimits = { ready: 30_000, accept: 10_000, done: 20_000, send: 'conform\n' }
+const generousLimits = {
+  readyTimeoutMs: 30_000,
+  acceptTimeoutMs: 10_000,
+  doneTimeoutMs: 20_000,
+  requestText: 'conform\n',
+}
 /** A short timeout for cases in which the kid never replies or never exits. */
 const shortTimeoutMs = 300
 
@@ -65,12 +70,12 @@ const expectedFailures: Record<string, ExpectedFailure> = {
   },
   'never-answers': {
     title: 'order without a connection',
-    limits: { accept: shortTimeoutMs },
+    limits: { acceptTimeoutMs: shortTimeoutMs },
     remark: 'expected "accepted 1 0" within 300ms, but it sent nothing',
   },
   'ignores-pings': {
     title: 'ping',
-    limits: { accept: shortTimeoutMs },
+    limits: { acceptTimeoutMs: shortTimeoutMs },
     remark: 'expected "pong" within 300ms, but it sent nothing',
   },
   'takes-the-next-at-once': {
@@ -81,12 +86,12 @@ const expectedFailures: Record<string, ExpectedFailure> = {
   },
   'ignores-leave': {
     title: 'leave',
-    limits: { done: shortTimeoutMs },
+    limits: { doneTimeoutMs: shortTimeoutMs },
     remark: 'expected the kid to exit within 300ms, but it sent nothing',
   },
   'never-says-idle': {
     title: 'the first line is idle SLOTS',
-    limits: { ready: shortTimeoutMs },
+    limits: { readyTimeoutMs: shortTimeoutMs },
     remark:
       'expected "idle SLOTS" within 300ms, but it sent nothing; write it to the descriptor in PREFORKD_STATUS_FD, with a newline and unbuffered, or raise --ready-timeout if the kid is just slow',
   },

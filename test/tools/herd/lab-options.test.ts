@@ -7,10 +7,10 @@ import {
   type LabFlags,
   parseLabOptions,
 } from '../../../src/tools/herd/lab/lab-options.js'
-import { whyNoClusterReusePort } from '../../../src/tools/herd/machine.js'
+import { shapeNames } from '../../../src/tools/herd/load-shapes.js'
+import { explainMissingClusterReusePort } from '../../../src/tools/herd/machine.js'
 import { collectWarnings } from '../../../src/tools/herd/measure.js'
-import { shapeNames } from '../../../src/tools/herd/shapes.js'
-import { groupIntoCells } from '../../../src/tools/herd/show/aggregate.js'
+import { groupMeasurements } from '../../../src/tools/herd/show/aggregate.js'
 import { strategyNames } from '../../../src/tools/herd/strategies.js'
 import { formatTables, sparkline } from '../../../src/tools/herd/text-tables.js'
 import { usageErrorOf } from '../../options/usage-error.js'
@@ -85,8 +85,15 @@ t.test('herd: an invalid value is rejected with a message that names the flag', 
 })
 
 t.test('herd: too few file descriptors or ports are reported before the run starts', async (t) => {
-  const errorFor = (shapes: string, kids: string, descriptors: number, ports: number) =>
-    usageErrorOf(() => checkSystemLimits(parse({ shapes, kids }), { descriptors, ports }))
+  const errorFor = (
+    shapes: string,
+    kids: string,
+    maxDescriptors: number,
+    ephemeralPortCount: number,
+  ) =>
+    usageErrorOf(() =>
+      checkSystemLimits(parse({ shapes, kids }), { maxDescriptors, ephemeralPortCount }),
+    )
   t.equal(errorFor('trickle', '64', 448, 64), 'not refused')
   t.equal(
     errorFor('trickle', '64', 447, 64),
@@ -120,10 +127,10 @@ t.test('herd: has its own flags and help text', async (t) => {
 
 t.test('herd: cluster-reuseport needs a Node.js version with reusePort', async (t) => {
   for (const version of ['22.12.0', '23.1.0', '24.0.0', '22.20.1'])
-    t.equal(whyNoClusterReusePort(version), undefined, version)
+    t.equal(explainMissingClusterReusePort(version), undefined, version)
   for (const version of ['20.20.2', '22.11.0', '23.0.0'])
     t.match(
-      whyNoClusterReusePort(version),
+      explainMissingClusterReusePort(version),
       /^Node\.js \d+\.\d+\.\d+ does not support listen/,
       version,
     )
@@ -157,7 +164,7 @@ t.test(
       text,
       /^2 x AMD EPYC .*, Linux 6\.18\.44, Node\.js v20\.20\.2, preforkd .* at 0123abc\+$/m,
     )
-    const cells = groupIntoCells(lines)
+    const cells = groupMeasurements(lines)
     for (const { shape, kids } of cells) {
       const title = shape === 'sweep' ? 'sweep: ' : `${shape}, ${kids} kids: `
       t.match(text, `\n${title}`)
@@ -170,8 +177,8 @@ t.test(
 )
 
 t.test('herd sparkline: is blank only for a kid without any connection', async (t) => {
-  const [cell] = groupIntoCells(sampleRun()) as [ReturnType<typeof groupIntoCells>[0]]
-  const [round] = cell.rounds as [(typeof cell.rounds)[0]]
+  const [cell] = groupMeasurements(sampleRun()) as [ReturnType<typeof groupMeasurements>[0]]
+  const [round] = cell.measurements as [(typeof cell.measurements)[0]]
   const rounds = [{ ...round, kidsAccepted: [0, 1, 500, 1000] }]
-  t.equal(sparkline({ ...cell, rounds }), ' ▁▄█')
+  t.equal(sparkline({ ...cell, measurements: rounds }), ' ▁▄█')
 })

@@ -2,8 +2,8 @@
 
 import t from 'tap'
 import { loadForShape } from '../../../src/tools/herd/lab/lab-load.js'
+import { shapeNames, sweepKidCounts } from '../../../src/tools/herd/load-shapes.js'
 import { estimateDurationMs, estimateRemainingMs, planUnits } from '../../../src/tools/herd/plan.js'
-import { shapeNames, sweepKidCounts } from '../../../src/tools/herd/shapes.js'
 import { createArrivals } from '../../../src/tools/herd/statistics/arrivals.js'
 import { BurstRecorder } from '../../../src/tools/herd/statistics/bursts.js'
 import { measureFairness } from '../../../src/tools/herd/statistics/fairness.js'
@@ -67,18 +67,18 @@ t.test(
   'closed-loop arrivals: a client waits for the gap after a response, and at least 1 ms after a failure',
   async (t) => {
     const arrivals = createArrivals({ kind: 'loop', clients: 2, gapUs: 0 }, 100, 10_000, () => 0)
-    t.equal(arrivals.next(), 100)
-    t.equal(arrivals.take(150), 150)
-    arrivals.take(151)
-    t.equal(arrivals.next(), Number.POSITIVE_INFINITY, 'both clients are busy')
-    arrivals.ended(300, true)
-    t.equal(arrivals.next(), 300)
-    arrivals.take(300)
-    arrivals.ended(400, false)
-    t.equal(arrivals.next(), 1_400)
-    arrivals.take(1_400)
-    arrivals.ended(10_100, true)
-    t.equal(arrivals.next(), Number.POSITIVE_INFINITY, 'the load is over')
+    t.equal(arrivals.nextDueTime(), 100)
+    t.equal(arrivals.takeDueArrival(150), 150)
+    arrivals.takeDueArrival(151)
+    t.equal(arrivals.nextDueTime(), Number.POSITIVE_INFINITY, 'both clients are busy')
+    arrivals.onConnectionEnded(300, true)
+    t.equal(arrivals.nextDueTime(), 300)
+    arrivals.takeDueArrival(300)
+    arrivals.onConnectionEnded(400, false)
+    t.equal(arrivals.nextDueTime(), 1_400)
+    arrivals.takeDueArrival(1_400)
+    arrivals.onConnectionEnded(10_100, true)
+    t.equal(arrivals.nextDueTime(), Number.POSITIVE_INFINITY, 'the load is over')
   },
 )
 
@@ -94,8 +94,8 @@ t.test('Poisson arrivals: keep their rate regardless of responses', async (t) =>
   let last = 0
   let backwardSteps = 0
   // With a fixed clock every arrival is overdue, and `take` must still return its scheduled time.
-  while (arrivals.next() < Number.POSITIVE_INFINITY) {
-    const scheduledAt = arrivals.take(10 * usPerSecond)
+  while (arrivals.nextDueTime() < Number.POSITIVE_INFINITY) {
+    const scheduledAt = arrivals.takeDueArrival(10 * usPerSecond)
     if (scheduledAt < last) backwardSteps++
     last = scheduledAt
     count++
@@ -108,18 +108,18 @@ t.test('Poisson arrivals: keep their rate regardless of responses', async (t) =>
 t.test('burst arrivals: the next burst starts only when the previous one has ended', async (t) => {
   const plan = { kind: 'burst', size: 2, gapUs: 500 } as const
   const arrivals = createArrivals(plan, 0, 1_000, () => 0)
-  t.equal(arrivals.take(10), 10)
-  t.equal(arrivals.take(20), 10, 'all connections of a burst share its start time')
-  arrivals.ended(100, true)
-  t.equal(arrivals.next(), Number.POSITIVE_INFINITY)
-  arrivals.ended(200, false)
-  t.equal(arrivals.next(), 700)
-  arrivals.take(700)
-  t.ok(arrivals.next() <= 700, 'a started burst is completed')
-  arrivals.take(2_000)
-  arrivals.ended(2_000, true)
-  arrivals.ended(2_000, true)
-  t.equal(arrivals.next(), Number.POSITIVE_INFINITY, 'the load is over')
+  t.equal(arrivals.takeDueArrival(10), 10)
+  t.equal(arrivals.takeDueArrival(20), 10, 'all connections of a burst share its start time')
+  arrivals.onConnectionEnded(100, true)
+  t.equal(arrivals.nextDueTime(), Number.POSITIVE_INFINITY)
+  arrivals.onConnectionEnded(200, false)
+  t.equal(arrivals.nextDueTime(), 700)
+  arrivals.takeDueArrival(700)
+  t.ok(arrivals.nextDueTime() <= 700, 'a started burst is completed')
+  arrivals.takeDueArrival(2_000)
+  arrivals.onConnectionEnded(2_000, true)
+  arrivals.onConnectionEnded(2_000, true)
+  t.equal(arrivals.nextDueTime(), Number.POSITIVE_INFINITY, 'the load is over')
 })
 
 t.test('BurstRecorder: reports the median burst, and ignores incomplete ones', async (t) => {
@@ -132,7 +132,7 @@ t.test('BurstRecorder: reports the median burst, and ignores incomplete ones', a
   ] as [number, ...number[]][]) {
     for (const reply of replies) bursts.recordReply(start, reply)
   }
-  t.strictSame(bursts.drain, {
+  t.strictSame(bursts.medianBurstStats, {
     bursts: 3,
     lastReplyMs: { p50: 4, p90: 5, max: 5 },
     curve: [
@@ -140,8 +140,8 @@ t.test('BurstRecorder: reports the median burst, and ignores incomplete ones', a
       [4, 2],
     ],
   })
-  t.equal(new BurstRecorder(0).drain, null)
-  t.equal(new BurstRecorder(3).drain, null)
+  t.equal(new BurstRecorder(0).medianBurstStats, null)
+  t.equal(new BurstRecorder(3).medianBurstStats, null)
 })
 
 t.test('load shapes: each has a load, and a burst has one connection per kid', async (t) => {

@@ -13,23 +13,23 @@ import {
   lognormal,
 } from '../../../src/tools/simulate/sizing/distributions.js'
 import {
-  type Load,
   parseRate,
   poissonLoad,
   readRecordedLoad,
+  type SimulatedLoad,
 } from '../../../src/tools/simulate/sizing/load.js'
 import {
   findSmallestPool,
+  type PoolSizeVerdict,
   parseTarget,
-  type Verdict,
 } from '../../../src/tools/simulate/sizing/search.js'
 import {
   parseServiceModel,
   parseTime,
-  withBlocking,
+  withBlockingRequests,
 } from '../../../src/tools/simulate/sizing/service-time.js'
 
-const arrivalsOf = (load: Load) => {
+const arrivalsOf = (load: SimulatedLoad) => {
   const all = []
   for (
     let iterator = load.arrivals(), arrival = iterator.next();
@@ -74,13 +74,13 @@ t.test('simulate: parses --service and --block', async (t) => {
     { kind: 'wait', durationMs: 5 },
   ])
   t.strictSame(
-    withBlocking(parseServiceModel('1ms cpu'), '10%:50ms')(() => 0.05),
+    withBlockingRequests(parseServiceModel('1ms cpu'), '10%:50ms')(() => 0.05),
     [
       { kind: 'block', durationMs: 50 },
       { kind: 'compute', durationMs: 1 },
     ],
   )
-  t.equal(withBlocking(parseServiceModel('1ms cpu'), '10%:50ms')(() => 0.1).length, 1)
+  t.equal(withBlockingRequests(parseServiceModel('1ms cpu'), '10%:50ms')(() => 0.1).length, 1)
   t.strictSame(['1', '1ms', '1.5s', '2m', '-1ms', '1 ms', 'ms'].map(parseTime), [
     undefined,
     1,
@@ -102,7 +102,11 @@ t.test('simulate: parses --service and --block', async (t) => {
     t.throws(() => parseServiceModel(text), { message: pattern }, text)
   }
   for (const text of ['10%', '10:50ms', '101%:50ms', '10%:50']) {
-    t.throws(() => withBlocking(parseServiceModel('1ms cpu'), text), /--block must be/, text)
+    t.throws(
+      () => withBlockingRequests(parseServiceModel('1ms cpu'), text),
+      /--block must be/,
+      text,
+    )
   }
 })
 
@@ -112,9 +116,9 @@ t.test('simulate: arrivals have the requested rate and are reproducible', async 
     t.throws(() => parseRate(text), /--rate must be/, text)
   const cheapModel = parseServiceModel('exp 1ms cpu')
   const largeLoad = poissonLoad(0.3, cheapModel, 30_000, 1)
-  t.ok(Math.abs((arrivalsOf(largeLoad).at(-1)?.at ?? 0) / largeLoad.durationMs - 1) < 0.02)
+  t.ok(Math.abs((arrivalsOf(largeLoad).at(-1)?.offsetMs ?? 0) / largeLoad.durationMs - 1) < 0.02)
   const load = poissonLoad(0.3, cheapModel, 100, 1)
-  const timesOf = (each: Load) => arrivalsOf(each).map(({ at }) => at)
+  const timesOf = (each: SimulatedLoad) => arrivalsOf(each).map(({ offsetMs }) => offsetMs)
   t.strictSame(arrivalsOf(load), arrivalsOf(load))
   t.notSame(timesOf(poissonLoad(0.3, cheapModel, 100, 2)), timesOf(load))
   const expensiveLoad = poissonLoad(0.3, parseServiceModel('exp 9ms cpu + exp 1ms wait'), 100, 1)
@@ -134,10 +138,10 @@ t.test('simulate: reads a recorded load, or rejects an invalid file', async (t) 
   const load = readLoadText('preforkd-load 1\n1000.5 3 20\n1000 2 0\n')
   t.match(load, { count: 2, durationMs: 0.5 })
   t.strictSame(arrivalsOf(load), [
-    { at: 0, parts: [{ kind: 'compute', durationMs: 2 }] },
+    { offsetMs: 0, handlerPhases: [{ kind: 'compute', durationMs: 2 }] },
     {
-      at: 0.5,
-      parts: [
+      offsetMs: 0.5,
+      handlerPhases: [
         { kind: 'compute', durationMs: 3 },
         { kind: 'wait', durationMs: 20 },
       ],
@@ -163,17 +167,17 @@ t.test('simulate: finds the smallest pool in a logarithmic number of attempts', 
     t.equal(smallestPool, expected)
     t.ok(triedSizes.length <= 2 * Math.log2(expected) + 2, triedSizes.join(' '))
   }
-  const searchWithVerdict = (verdict: Verdict) => findSmallestPool(async () => verdict)
+  const searchWithVerdict = (verdict: PoolSizeVerdict) => findSmallestPool(async () => verdict)
   t.equal(await searchWithVerdict('too few'), undefined)
   t.equal(await searchWithVerdict('hopeless'), undefined)
 })
 
 t.test('simulate: --target checks a percentile of wait time or latency', async (t) => {
   const spreadTimes = (max: number) => Float64Array.from({ length: 100 }, (_, i) => (i * max) / 100)
-  const findings = { waits: spreadTimes(10), latencies: spreadTimes(100), unserved: 0 }
-  const otherFields = { arrived: 100, slots: 0, cores: 0, samples: [] }
-  const meetsTarget = (text: string, unserved = 0) =>
-    parseTarget(text)({ ...otherFields, ...findings, unserved })
+  const findings = { waitTimesMs: spreadTimes(10), latenciesMs: spreadTimes(100), unservedCount: 0 }
+  const otherFields = { arrivedCount: 100, slotUtilization: 0, cpuUtilization: 0, samples: [] }
+  const meetsTarget = (text: string, unservedCount = 0) =>
+    parseTarget(text)({ ...otherFields, ...findings, unservedCount })
   t.ok(meetsTarget('p99 wait < 10ms'))
   t.notOk(meetsTarget('p99 wait < 9ms'))
   t.ok(meetsTarget('p50 latency<51ms'))

@@ -2,7 +2,11 @@
 
 import t from 'tap'
 import { Clock, tickMs } from '../../../src/tools/simulate/clock.js'
-import { asleep, Machine, Process } from '../../../src/tools/simulate/machine.js'
+import {
+  nothingToRun,
+  SimulatedMachine,
+  SimulatedProcess,
+} from '../../../src/tools/simulate/machine.js'
 import { Random } from '../../explore/random.js'
 
 t.test('Clock: runs callbacks in time order, with ties in scheduling order', async (t) => {
@@ -11,7 +15,7 @@ t.test('Clock: runs callbacks in time order, with ties in scheduling order', asy
   const firedEvents: number[][] = []
   for (let entry = 0; entry < 1_000; entry++) {
     const at = random.upTo(50)
-    clock.after(at, () => firedEvents.push([at, entry]))
+    clock.schedule(at, () => firedEvents.push([at, entry]))
   }
   while (clock.runNext());
   const sorted = [...firedEvents].sort(([a = 0, x = 0], [b = 0, y = 0]) => a - b || x - y)
@@ -21,19 +25,19 @@ t.test('Clock: runs callbacks in time order, with ties in scheduling order', asy
 
 t.test('Clock: ignores an infinite delay, and rounds a tiny one up to one tick', async (t) => {
   const clock = new Clock()
-  clock.after(Number.POSITIVE_INFINITY, () => t.fail('the callback must never run'))
+  clock.schedule(Number.POSITIVE_INFINITY, () => t.fail('the callback must never run'))
   t.equal(clock.runNext(), false)
-  clock.after(tickMs / 3, () => {})
-  t.equal(clock.next, tickMs)
+  clock.schedule(tickMs / 3, () => {})
+  t.equal(clock.nextDueAt, tickMs)
 })
 
 /** A process that uses a given amount of CPU time and then sleeps. */
-class BusyProcess extends Process {
+class BusyProcess extends SimulatedProcess {
   doneAt = 0
   left: number
   constructor(
     readonly clock: Clock,
-    machine: Machine,
+    machine: SimulatedMachine,
     cpuMs: number,
   ) {
     super(machine)
@@ -45,7 +49,7 @@ class BusyProcess extends Process {
     this.left = 0
     if (cpuMs > 0) return cpuMs
     this.doneAt = Math.round(this.clock.now)
-    return asleep
+    return nothingToRun
   }
 }
 
@@ -56,7 +60,7 @@ function doneAt(
   during?: (all: BusyProcess[], clock: Clock) => void,
 ) {
   const clock = new Clock()
-  const machine = new Machine(clock, cores)
+  const machine = new SimulatedMachine(clock, cores)
   const processes = cpuMs.map((each) => new BusyProcess(clock, machine, each))
   for (const process of processes) machine.wake(process)
   during?.(processes, clock)
@@ -76,10 +80,10 @@ t.test('Machine: shares the CPUs among processes', async (t) => {
 
 t.test('Machine: a stopped, blocked or killed process gives up its CPU', async (t) => {
   const stopFirst = ([first]: BusyProcess[], clock: Clock) => {
-    clock.after(10, () => {
+    clock.schedule(10, () => {
       if (first) first.isStopped = true
     })
-    clock.after(500, () => first?.machine.continue(first))
+    clock.schedule(500, () => first?.machine.continueProcess(first))
   }
   const [stopped = 0, other = 0] = doneAt(1, [100, 100], stopFirst)
   t.ok(other < 115 && stopped > 580, `${other} and ${stopped}`)
@@ -88,7 +92,7 @@ t.test('Machine: a stopped, blocked or killed process gives up its CPU', async (
   }
   t.strictSame(doneAt(1, [10, 100], blockFirst), [74, 110], 'others run while it is blocked')
   const killFirst = ([first]: BusyProcess[], clock: Clock) => {
-    clock.after(10, () => {
+    clock.schedule(10, () => {
       if (first) first.state = 'gone'
     })
   }

@@ -1,12 +1,12 @@
 /** Simulates traffic spikes against the real parent and kid logic, and checks what clients get. */
 
 import t from 'tap'
-import { queuedInKids } from '../../../src/core/listeners/newest-first.js'
-import { step } from '../../../src/core/round.js'
+import { countQueuedInKids } from '../../../src/core/listeners/newest-first.js'
 import type { CoreSettings } from '../../../src/core/settings.js'
+import { step } from '../../../src/core/state-machine.js'
 import { seededRandom } from '../../../src/tools/herd/statistics/random.js'
-import type { HandlerPhase, Request } from '../../../src/tools/simulate/client.js'
-import { Server } from '../../../src/tools/simulate/server.js'
+import type { HandlerPhase, SimulatedRequest } from '../../../src/tools/simulate/client.js'
+import { SimulatedServer } from '../../../src/tools/simulate/server.js'
 import { stateViolations } from '../../core/invariants.js'
 import { settingsWith, staticPool } from '../../core/scenario.js'
 import fc from '../../fast-check.js'
@@ -23,7 +23,7 @@ interface Spike {
   /** The fraction of clients that wait forever. The others disconnect after 2 s. */
   readonly patient?: number
   readonly seed?: number
-  readonly meanwhile?: (server: Server) => void
+  readonly meanwhile?: (server: SimulatedServer) => void
 }
 
 const [spikeMs, afterMs, timeoutMs] = [20_000, 6_000, 2_000]
@@ -31,63 +31,70 @@ const [spikeMs, afterMs, timeoutMs] = [20_000, 6_000, 2_000]
 /** Simulates a spike, followed by 20 requests per second. */
 function simulateSpike({
   rate,
-  parts = pagePhases,
+  parts: handlerPhases = pagePhases,
   settings,
   patient = 0,
   seed = 1,
   meanwhile,
 }: Spike) {
   const random = seededRandom(seed)
-  const sentRequests = new Map<Request, { at: number; isPatient: boolean; latency?: number }>()
+  const sentRequests = new Map<
+    SimulatedRequest,
+    { at: number; isPatient: boolean; latency?: number }
+  >()
   const observations = { maxQueued: 0, switches: 0, faults: new Set<string>(), lost: 0 }
   const allSettings = {
     startKids: 2,
     maxKids: 2,
     ...staticPool(2),
     slots: 100,
-    pressure: true,
+    sendsPressureNotices: true,
     ...settings,
   }
-  const server: Server = new Server(settingsWith({ kidEndsConnections: true, ...allSettings }), {
-    cores: 4,
-    onRequestServed(request) {
-      const client = sentRequests.get(request)
-      if (client === undefined) return
-      const latency = server.now - client.at
-      if (client.isPatient || latency <= timeoutMs) client.latency = latency
-    },
-    ended(_, outcome) {
-      if (outcome === 'lost' || outcome === 'abandoned') observations.lost++
-    },
-    step(state, event, now) {
-      const effects = step(state, event, now)
-      for (const effect of effects) {
-        // Requests on connections that are already open are always read, so only orders are bounded.
-        if (effect.type === 'order' && effect.forQueue) {
-          const queuedCount = queuedInKids(state) + effect.count
-          observations.maxQueued = Math.max(observations.maxQueued, queuedCount)
+  const server: SimulatedServer = new SimulatedServer(
+    settingsWith({ kidEnforcesConnectionTimeout: true, ...allSettings }),
+    {
+      cores: 4,
+      onRequestServed(request) {
+        const client = sentRequests.get(request)
+        if (client === undefined) return
+        const latency = server.now - client.at
+        if (client.isPatient || latency <= timeoutMs) client.latency = latency
+      },
+      onConnectionEnded(_, outcome) {
+        if (outcome === 'lost' || outcome === 'abandoned') observations.lost++
+      },
+      step(state, event, now) {
+        const effects = step(state, event, now)
+        for (const effect of effects) {
+          // Requests on connections that are already open are always read, so only orders are
+          // bounded.
+          if (effect.type === 'order' && effect.forQueue) {
+            const queuedCount = countQueuedInKids(state) + effect.count
+            observations.maxQueued = Math.max(observations.maxQueued, queuedCount)
+          }
+          if (effect.type === 'newestFirst') observations.switches++
+          if (effect.type === 'kill' && effect.reason !== 'asked')
+            observations.faults.add(effect.detail)
         }
-        if (effect.type === 'newestFirst') observations.switches++
-        if (effect.type === 'kill' && effect.reason !== 'asked')
-          observations.faults.add(effect.detail)
-      }
-      if (event.type === 'reaped')
-        for (const fault of stateViolations(state)) observations.faults.add(fault)
-      return effects
+        if (event.type === 'reaped')
+          for (const fault of stateViolations(state)) observations.faults.add(fault)
+        return effects
+      },
     },
-  })
+  )
   server.run(1_000)
   const startedAt = server.now
   for (let at = 0; at < spikeMs + afterMs; ) {
-    server.clock.after(at, () => {
+    server.clock.schedule(at, () => {
       // A real parent admits no new clients once it is stopping.
       if (server.parent.state.phase !== 'running') return
-      const request = { after: 0, parts }
+      const request = { delayMs: 0, handlerPhases }
       const client = server.connect(0, [request])
       const isPatient = random() < patient
       if (client === undefined) return
       sentRequests.set(request, { at: server.now, isPatient })
-      if (!isPatient) server.clock.after(timeoutMs, () => server.hangUp(client))
+      if (!isPatient) server.clock.schedule(timeoutMs, () => server.disconnectClient(client))
     })
     at += (-Math.log(1 - random()) * 1_000) / (at < spikeMs ? rate : 20)
   }
@@ -122,7 +129,12 @@ t.test('simulated spike: goodput stays near capacity, and recovers at once', asy
     ['a page without a pause', { rate: 200, parts: [compute(20)] }, 100, 110],
     ['a slow database', { rate: 400, parts: [wait(200), compute(10)] }, 200, 850],
     ['one slot', { rate: 100, settings: { slots: 1 } }, 33, 260],
-    ['an unknown backlog length', { rate: 250, settings: { depthKnown: [false] } }, 50, 260],
+    [
+      'an unknown backlog length',
+      { rate: 250, settings: { isBacklogLengthKnown: [false] } },
+      50,
+      260,
+    ],
   ] as const
   for (const [title, spike, capacity, maxP50] of table) {
     const { goodput, p50, failedLater, faults, state, switches } = simulateSpike(spike)
@@ -178,9 +190,9 @@ t.test('simulated spike: every patient client is served, whatever else happens',
     events: fc.array(event, { maxLength: 3 }),
   })
   const property = fc.property(spike, ({ seed, rate, slots, backlog, events }) => {
-    const meanwhile = ({ clock, parent }: Server) => {
+    const meanwhile = ({ clock, parent }: SimulatedServer) => {
       for (const { at, what } of events) {
-        clock.after(at, () => {
+        clock.schedule(at, () => {
           const [kid] = parent.state.kids.keys()
           if (what === 'stop') parent.stop(true)
           else if (what === 'reload')

@@ -2,9 +2,9 @@
 
 import t from 'tap'
 import type { Effect } from '../../../src/core/events.js'
-import { step } from '../../../src/core/round.js'
+import { step } from '../../../src/core/state-machine.js'
 import type { HandlerPhase } from '../../../src/tools/simulate/client.js'
-import { Server } from '../../../src/tools/simulate/server.js'
+import { SimulatedServer } from '../../../src/tools/simulate/server.js'
 import { settingsWith } from '../../core/scenario.js'
 
 /**
@@ -14,7 +14,7 @@ import { settingsWith } from '../../core/scenario.js'
 function serve(phase: HandlerPhase, slots: number) {
   const effects: Effect[] = []
   const settings = settingsWith({ startKids: 1, maxKids: 1, slots, hangTimeout: 4_000 })
-  const server: Server = new Server(
+  const server: SimulatedServer = new SimulatedServer(
     { ...settings, hasExplicitHangTimeout: false },
     {
       step: (state, event, now) => {
@@ -25,7 +25,7 @@ function serve(phase: HandlerPhase, slots: number) {
     },
   )
   server.run(100)
-  server.connect(0, [{ after: 0, parts: [phase] }])
+  server.connect(0, [{ delayMs: 0, handlerPhases: [phase] }])
   server.run(20_000)
   const count = (type: Effect['type']) => effects.filter((effect) => effect.type === type).length
   const reasons = effects.flatMap((effect) => (effect.type === 'kill' ? [effect.reason] : []))
@@ -33,7 +33,7 @@ function serve(phase: HandlerPhase, slots: number) {
     pings: count('ping'),
     blocked: count('blocked'),
     reasons,
-    answered: server.service.answered,
+    answered: server.service.answeredCount,
   }
 }
 

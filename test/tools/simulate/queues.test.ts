@@ -5,7 +5,7 @@
 
 import t, { type Test } from 'tap'
 import { Clock } from '../../../src/tools/simulate/clock.js'
-import { Server } from '../../../src/tools/simulate/server.js'
+import { SimulatedServer } from '../../../src/tools/simulate/server.js'
 import { type BalanceAlgorithm, Balancer } from '../../../src/tools/simulate/sizing/balancer.js'
 import { poissonLoad } from '../../../src/tools/simulate/sizing/load.js'
 import {
@@ -30,24 +30,24 @@ function serve(
   service: string,
   {
     slots = 1,
-    hosts = 1,
-    balance,
+    hosts: hostCount = 1,
+    balance: balanceAlgorithm,
   }: { slots?: number; hosts?: number; balance?: BalanceAlgorithm } = {},
 ): SimulationResult {
   const load = poissonLoad(
-    (busy * kids * slots * hosts) / meanServiceMs,
+    (busy * kids * slots * hostCount) / meanServiceMs,
     parseServiceModel(service),
     clientCount,
     2,
   )
   const settings = settingsWith({ startKids: kids, maxKids: kids, slots })
-  const balanceOptions = { hosts, ...(balance !== undefined && { balance }) }
+  const balanceOptions = { hostCount, ...(balanceAlgorithm !== undefined && { balanceAlgorithm }) }
   return runScenario({
     settings,
     load,
     cores: 32,
     backlog: clientCount,
-    kidStarts: 30,
+    kidStartupCpuMs: 30,
     ...balanceOptions,
   })
 }
@@ -89,18 +89,18 @@ t.test('simulate M/M/k: wait times match Erlang C', async (t) => {
   ] as const) {
     const servers = kids * slots
     const {
-      waits,
-      unserved,
-      slots: taken,
+      waitTimesMs,
+      unservedCount,
+      slotUtilization: taken,
     } = serve(kids, busy, `exp ${meanServiceMs}ms wait`, { slots })
     const waitProbability = erlangC(servers, servers * busy)
     const drainRate = (servers * (1 - busy)) / meanServiceMs
     const label = `${kids} x ${slots}, ${busy} busy`
-    t.equal(unserved, 0)
-    assertNear(t, meanOf(waits), waitProbability / drainRate, 0.1, `${label}, mean`)
+    t.equal(unservedCount, 0)
+    assertNear(t, meanOf(waitTimesMs), waitProbability / drainRate, 0.1, `${label}, mean`)
     assertNear(
       t,
-      quantile(waits, 0.99),
+      quantile(waitTimesMs, 0.99),
       Math.log(100 * waitProbability) / drainRate,
       0.1,
       `${label}, p99`,
@@ -111,10 +111,10 @@ t.test('simulate M/M/k: wait times match Erlang C', async (t) => {
 
 t.test('simulate M/D/1: the mean wait matches Pollaczek-Khinchine', async (t) => {
   for (const utilization of [0.3, 0.7]) {
-    const { waits } = serve(1, utilization, `${meanServiceMs}ms cpu`)
+    const { waitTimesMs } = serve(1, utilization, `${meanServiceMs}ms cpu`)
     assertNear(
       t,
-      meanOf(waits),
+      meanOf(waitTimesMs),
       (utilization * meanServiceMs) / (2 * (1 - utilization)),
       0.1,
       `${utilization} busy`,
@@ -124,11 +124,11 @@ t.test('simulate M/D/1: the mean wait matches Pollaczek-Khinchine', async (t) =>
 
 t.test('simulate: with more kids than CPUs, the CPUs are the bottleneck', async (t) => {
   const load = poissonLoad(0.018, parseServiceModel('100ms cpu'), 10_000, 1)
-  const scene = { load, backlog: clientCount, kidStarts: 30 }
+  const scene = { load, backlog: clientCount, kidStartupCpuMs: 30 }
   const simulateWith = (kids: number, cores: number) =>
     runScenario({ ...scene, cores, settings: settingsWith({ startKids: kids, maxKids: kids }) })
   const [few, many, wide] = [simulateWith(2, 2), simulateWith(16, 2), simulateWith(16, 16)]
-  const medianLatency = ({ latencies }: SimulationResult) => quantile(latencies, 0.5)
+  const medianLatency = ({ latenciesMs }: SimulationResult) => quantile(latenciesMs, 0.5)
   t.ok(
     medianLatency(many) > 2 * medianLatency(wide),
     `${medianLatency(many)} ms, and ${medianLatency(wide)} with 16 cores`,
@@ -139,12 +139,17 @@ t.test('simulate: with more kids than CPUs, the CPUs are the bottleneck', async 
 t.test('simulate: with random balancing, each host is an independent M/M/1 queue', async (t) => {
   const utilization = 0.6
   const balanceOptions = { hosts: 3, balance: 'random' } as const
-  const { waits, unserved } = serve(1, utilization, `exp ${meanServiceMs}ms wait`, balanceOptions)
-  t.equal(unserved, 0)
-  assertNear(t, meanOf(waits), (meanServiceMs * utilization) / (1 - utilization), 0.1, 'mean')
+  const { waitTimesMs, unservedCount } = serve(
+    1,
+    utilization,
+    `exp ${meanServiceMs}ms wait`,
+    balanceOptions,
+  )
+  t.equal(unservedCount, 0)
+  assertNear(t, meanOf(waitTimesMs), (meanServiceMs * utilization) / (1 - utilization), 0.1, 'mean')
   assertNear(
     t,
-    quantile(waits, 0.99),
+    quantile(waitTimesMs, 0.99),
     (meanServiceMs * Math.log(100 * utilization)) / (1 - utilization),
     0.1,
     'p99',
@@ -153,8 +158,8 @@ t.test('simulate: with random balancing, each host is an independent M/M/1 queue
 
 t.test('simulate: least-connections beats round-robin, which beats random balancing', async (t) => {
   const simulateWith = (balance: BalanceAlgorithm) => {
-    const { waits } = serve(2, 0.7, `exp ${meanServiceMs}ms wait`, { hosts: 3, balance })
-    return meanOf(waits)
+    const { waitTimesMs } = serve(2, 0.7, `exp ${meanServiceMs}ms wait`, { hosts: 3, balance })
+    return meanOf(waitTimesMs)
   }
   const waits = (['random', 'round-robin', 'least-connections'] as const).map(simulateWith)
   const [random = 0, roundRobin = 0, leastConnections = 0] = waits
@@ -164,7 +169,7 @@ t.test('simulate: least-connections beats round-robin, which beats random balanc
   )
   const withAgent = simulateWith('agent')
   t.ok(withAgent < 1.1 * roundRobin, `the agent check does no harm: ${Math.round(withAgent)} ms`)
-  const singleHostWaitMs = meanOf(serve(6, 0.7, `exp ${meanServiceMs}ms wait`).waits)
+  const singleHostWaitMs = meanOf(serve(6, 0.7, `exp ${meanServiceMs}ms wait`).waitTimesMs)
   t.ok(
     leastConnections > singleHostWaitMs,
     `one host with all the kids has the shortest wait: ${Math.round(singleHostWaitMs)} ms`,
@@ -175,14 +180,14 @@ t.test('simulate: the agent check shifts load away from an overloaded host', asy
   const clock = new Clock()
   const hosts = [1, 4].map((kids) => {
     const settings = settingsWith({ startKids: kids, maxKids: kids })
-    return new Server(settings, { cores: 32 }, clock)
+    return new SimulatedServer(settings, { cores: 32 }, clock)
   })
   clock.run(1_000)
   const balancer = new Balancer(hosts, 'agent')
   for (let count = 0; count < 3_000; count++) {
     clock.run(clock.now + 10)
-    balancer.connect({ after: 0, parts: [{ kind: 'wait', durationMs: 20 }] })
+    balancer.connect({ delayMs: 0, handlerPhases: [{ kind: 'wait', durationMs: 20 }] })
   }
-  const [small = 0, large = 0] = hosts.map(({ clients }) => clients)
+  const [small = 0, large = 0] = hosts.map(({ connectedClientCount }) => connectedClientCount)
   t.ok(small > 0 && large > 1.5 * small, `${small} and ${large}`)
 })

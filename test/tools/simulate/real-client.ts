@@ -6,7 +6,7 @@
 import { close, connect, poll, read, writeText } from '../../../src/system/descriptors.js'
 import { negatedErrno } from '../../../src/system/errno.js'
 import { addToEpoll, openEpoll, waitOnEpoll } from '../../../src/tools/herd/lab/syscalls.js'
-import type { Load } from '../../../src/tools/simulate/sizing/load.js'
+import type { SimulatedLoad } from '../../../src/tools/simulate/sizing/load.js'
 
 const EAGAIN = negatedErrno('EAGAIN')
 /** How long to wait for the last responses after the load ends. */
@@ -28,7 +28,7 @@ function now(): number {
  * Blocks this process until every request has a response. The first tenth is not measured, as in a
  * simulation.
  */
-export function replayLoad(port: number, load: Load): RequestTiming[] {
+export function replayLoad(port: number, load: SimulatedLoad): RequestTiming[] {
   const epoll = openEpoll()
   const epolls = Int32Array.of(epoll)
   const buffer = Buffer.alloc(512)
@@ -39,11 +39,11 @@ export function replayLoad(port: number, load: Load): RequestTiming[] {
   let sentCount = 0
   let next = arrivals.next()
   while (!next.done || openRequests.size > 0) {
-    const dueInMs = next.done ? drainTimeoutMs : startedAt + next.value.at - now()
+    const dueInMs = next.done ? drainTimeoutMs : startedAt + next.value.offsetMs - now()
     if (!next.done && dueInMs <= 0 && openRequests.size < maxOpenConnections) {
       const sentAt = now()
       const fd = connect('127.0.0.1', port)
-      if (fd < 0 || writeText(fd, JSON.stringify(next.value.parts)) < 0) {
+      if (fd < 0 || writeText(fd, JSON.stringify(next.value.handlerPhases)) < 0) {
         throw new Error('a request could not be sent')
       }
       openRequests.set(fd, { sent: sentAt, counts: sentCount++ >= load.count * 0.1 })

@@ -9,9 +9,12 @@ import { alignColumns } from '../../../src/common/columns.js'
 import { cpuTimesOf } from '../../../src/system/processes/cpu-wait.js'
 import { formatNumber } from '../../../src/tools/herd/show/plots/scales.js'
 import { percentile } from '../../../src/tools/herd/statistics/statistics.js'
-import { type Load, poissonLoad } from '../../../src/tools/simulate/sizing/load.js'
+import { poissonLoad, type SimulatedLoad } from '../../../src/tools/simulate/sizing/load.js'
 import { quantile, runScenario } from '../../../src/tools/simulate/sizing/run-scenario.js'
-import { parseServiceModel, withBlocking } from '../../../src/tools/simulate/sizing/service-time.js'
+import {
+  parseServiceModel,
+  withBlockingRequests,
+} from '../../../src/tools/simulate/sizing/service-time.js'
 import { startPreforkd } from '../../compare/servers.js'
 import { settingsWith } from '../../core/scenario.js'
 import { replayLoad } from './real-client.js'
@@ -49,20 +52,31 @@ interface LatencyStats {
   readonly cpuWaitShare: number
 }
 
-function predict(kids: number, slots: number, load: Load): LatencyStats {
+function predict(kids: number, slots: number, load: SimulatedLoad): LatencyStats {
   const settings = settingsWith({ startKids: kids, maxKids: kids, slots })
-  const { latencies } = runScenario({ settings, load, cores, backlog: 2_048, kidStarts: 60 })
-  const rate = (latencies.length / load.durationMs / 0.9) * 1_000
-  return { p50: quantile(latencies, 0.5), p99: quantile(latencies, 0.99), rate, cpuWaitShare: 0 }
+  const { latenciesMs } = runScenario({
+    settings,
+    load,
+    cores,
+    backlog: 2_048,
+    kidStartupCpuMs: 60,
+  })
+  const rate = (latenciesMs.length / load.durationMs / 0.9) * 1_000
+  return {
+    p50: quantile(latenciesMs, 0.5),
+    p99: quantile(latenciesMs, 0.99),
+    rate,
+    cpuWaitShare: 0,
+  }
 }
 
-async function measure(kids: number, slots: number, load: Load): Promise<LatencyStats> {
+async function measure(kids: number, slots: number, load: SimulatedLoad): Promise<LatencyStats> {
   const handler = new URL('./handler.mjs', import.meta.url).pathname
   const flags = ['--handler', handler, '--listen', '127.0.0.1:0', '--kids', `${kids}`]
   const server = await startPreforkd('dist', [...flags, '--slots', `${slots}`])
   try {
     const pids = [server.pid, ...server.kids()]
-    const totalCpuWait = () => pids.reduce((sum, pid) => sum + (cpuTimesOf(pid)?.waited ?? 0), 0)
+    const totalCpuWait = () => pids.reduce((sum, pid) => sum + (cpuTimesOf(pid)?.waitMs ?? 0), 0)
     const [before, startedAt] = [totalCpuWait(), performance.now()]
     const latencies = replayLoad(server.port, load).map(({ latency }) => latency)
     const elapsedMs = performance.now() - startedAt
@@ -79,7 +93,7 @@ const selectedConfigurations = configurations
     const work =
       block === undefined
         ? parseServiceModel(service)
-        : withBlocking(parseServiceModel(service), block)
+        : withBlockingRequests(parseServiceModel(service), block)
     const title = `${kids} x ${slots}, ${rate}/s, ${service}${block === undefined ? '' : `, ${block}`}`
     const load = poissonLoad(rate / 1_000, work, (rate * loadDurationMs) / 1_000, 1)
     return { title, kids, slots, load, measured: [] as LatencyStats[] }

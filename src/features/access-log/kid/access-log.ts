@@ -19,15 +19,15 @@ export function createAccessLog(
     forwarded: new ForwardedHeaders(settings.trustedProxies),
     /** Logs a request that was answered, or whose client disconnected. */
     logRequest(completedRequest: CompletedRequest): void {
-      const { url, status, begun } = completedRequest
+      const { url, status, startedAt } = completedRequest
       // Failures are logged even for excluded paths, including clients that disconnected (499).
       if (exclusions.size > 0 && status < 400 && exclusions.has(url.split('?', 1)[0] as string))
         return
-      const duration = performance.now() - begun
+      const durationMs = performance.now() - startedAt
       write(
         formatAccessLine(
           completedRequest,
-          { at: Date.now() - duration, duration },
+          { startedAt: Date.now() - durationMs, durationMs },
           settings.accessLogFormat,
         ),
       )

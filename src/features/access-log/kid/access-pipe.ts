@@ -15,12 +15,12 @@ const retryDelayMs = 10
  * Lines from one event loop turn are written together, because a write costs more than formatting a
  * line. Each write is at most 4 KiB (PIPE_BUF), so it is atomic.
  */
-export class AccessPipe {
+export class AccessLogPipe {
   readonly #fd: number
   readonly #onDropped: (lines: number) => void
   readonly #buffer = Buffer.allocUnsafe(maxAtomicWriteBytes)
   /** Chunks of complete lines, each small enough for one write. */
-  readonly #queue: string[] = []
+  readonly #queuedChunks: string[] = []
   #queuedBytes = 0
   #droppedLines = 0
   #flushImmediate: NodeJS.Immediate | undefined
@@ -46,10 +46,10 @@ export class AccessPipe {
       return
     }
     this.#queuedBytes += line.length
-    const lastEntry = this.#queue.at(-1)
+    const lastEntry = this.#queuedChunks.at(-1)
     if (lastEntry === undefined || lastEntry.length + line.length > maxAtomicWriteBytes) {
-      this.#queue.push(line)
-    } else this.#queue[this.#queue.length - 1] = lastEntry + line
+      this.#queuedChunks.push(line)
+    } else this.#queuedChunks[this.#queuedChunks.length - 1] = lastEntry + line
     if (this.#retryTimer === undefined) this.#flushImmediate ??= setImmediate(this.flush)
   }
 
@@ -59,24 +59,28 @@ export class AccessPipe {
     this.#flushImmediate = undefined
     clearTimeout(this.#retryTimer)
     this.#retryTimer = undefined
-    for (let nextEntry = this.#queue[0]; nextEntry !== undefined; nextEntry = this.#queue[0]) {
+    for (
+      let nextEntry = this.#queuedChunks[0];
+      nextEntry !== undefined;
+      nextEntry = this.#queuedChunks[0]
+    ) {
       const result = write(this.#fd, this.#buffer, this.#buffer.write(nextEntry, 'latin1'))
       if (result < 0 && errnoName(result) === 'EAGAIN') {
         this.#retryTimer = setTimeout(this.flush, retryDelayMs).unref()
         return
       }
       // Any other error means that the parent is gone, and then the kid exits too.
-      this.#queue.shift()
+      this.#queuedChunks.shift()
       this.#queuedBytes -= nextEntry.length
     }
-    this.#reportDropped()
+    this.#reportDroppedLines()
   }
 
   /** Resolves when all lines are written, or after `timeoutMs`. */
   async waitUntilFlushed(timeoutMs: number): Promise<void> {
     const deadline = performance.now() + timeoutMs
     this.flush()
-    while (this.#queue.length > 0 && performance.now() < deadline) {
+    while (this.#queuedChunks.length > 0 && performance.now() < deadline) {
       await new Promise((resolve) => setTimeout(resolve, retryDelayMs))
       this.flush()
     }
@@ -85,11 +89,12 @@ export class AccessPipe {
   /** Called on process exit. Lines that the pipe does not accept immediately are dropped. */
   end(): void {
     this.flush()
-    for (const lines of this.#queue.splice(0)) this.#droppedLines += lines.split('\n').length - 1
-    this.#reportDropped()
+    for (const lines of this.#queuedChunks.splice(0))
+      this.#droppedLines += lines.split('\n').length - 1
+    this.#reportDroppedLines()
   }
 
-  #reportDropped(): void {
+  #reportDroppedLines(): void {
     if (this.#droppedLines === 0) return
     const droppedCount = this.#droppedLines
     this.#droppedLines = 0

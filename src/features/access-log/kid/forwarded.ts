@@ -3,7 +3,7 @@
 import type { IncomingHttpHeaders } from 'node:http'
 import { isIP } from 'node:net'
 import {
-  isTrusted,
+  isTrustedPeer,
   parseTrustedProxies,
   type TrustedProxies,
 } from '../../../options/trusted-networks.js'
@@ -29,7 +29,7 @@ export interface Peer {
   /** Empty for a Unix socket, and after a TCP client has reset the connection. */
   readonly address: string
   /** The address of the listener that accepted the connection. */
-  readonly listener: string
+  readonly listenerAddress: string
 }
 
 export class ForwardedHeaders {
@@ -51,7 +51,7 @@ export class ForwardedHeaders {
       const nextAddress = parseForwardedAddress(headerEntry.trim())
       if (isIP(nextAddress) === 0) break
       client = nextAddress
-      if (!isTrusted(this.#trustedProxies, { remoteAddress: nextAddress })) break
+      if (!isTrustedPeer(this.#trustedProxies, { remoteAddress: nextAddress })) break
     }
     return client
   }
@@ -71,8 +71,9 @@ export class ForwardedHeaders {
     return waitedMs > maxQueueTimeMs ? undefined : Math.max(0, Math.round(waitedMs))
   }
 
-  isTrustedPeer({ address, listener }: Peer): boolean {
-    if (address === '') return this.#trustedProxies.unix && listener.startsWith('unix:')
-    return isTrusted(this.#trustedProxies, { remoteAddress: address })
+  isTrustedPeer({ address, listenerAddress }: Peer): boolean {
+    if (address === '')
+      return this.#trustedProxies.trustsUnixPeers && listenerAddress.startsWith('unix:')
+    return isTrustedPeer(this.#trustedProxies, { remoteAddress: address })
   }
 }

@@ -7,21 +7,21 @@ import type { AccessLog } from './access-log.js'
 import type { Peer } from './forwarded.js'
 
 /** Per-connection totals. A property of the socket, because a WeakMap of sockets is slower. */
-const connectionTotals = Symbol('preforkd.past')
+const connectionTotalsKey = Symbol('preforkd.past')
 
 interface ConnectionTotals extends Peer {
-  requests: number
+  requestCount: number
   /** `bytesWritten` at the end of the previous response. */
-  sent: number
+  bytesSent: number
 }
 
 /** The values that must be read when a request starts. */
 interface RequestStart {
   readonly totals: ConnectionTotals
   readonly address: string
-  readonly waited: number | undefined
+  readonly queuedMs: number | undefined
   /** The position of the request on its connection. */
-  readonly position: number
+  readonly requestNumber: number
 }
 
 export class RequestLogger implements RequestObserver<RequestStart> {
@@ -34,33 +34,33 @@ export class RequestLogger implements RequestObserver<RequestStart> {
   onRequest(request: ObservedRequest): RequestStart {
     const { forwarded } = this.#log
     const { headers, reportedAddress } = request
-    const totals = totalsFor(request)
+    const totals = totalsOfConnection(request)
     const isReported = reportedAddress !== undefined && forwarded.isTrustedPeer(totals)
     return {
       totals,
       address: isReported ? reportedAddress : forwarded.clientAddress(totals, headers),
-      waited: forwarded.queueTimeMs(totals, headers) ?? request.waited,
-      position: ++totals.requests,
+      queuedMs: forwarded.queueTimeMs(totals, headers) ?? request.queuedMs,
+      requestNumber: ++totals.requestCount,
     }
   }
 
   onResponseEnd(start: RequestStart, request: ObservedRequest): void {
-    const { totals, address, waited, position } = start
-    const { begun, method, url, protocol, headers, status, kid, socket } = request
+    const { totals, address, queuedMs, requestNumber } = start
+    const { startedAt, method, url, protocol, headers, status, kid, socket } = request
     // With HTTP/2 the connection may already be closed.
-    const { bytesWritten = totals.sent } = socket as Partial<Socket>
-    const bytes = bytesWritten - totals.sent
-    totals.sent = bytesWritten
+    const { bytesWritten = totals.bytesSent } = socket as Partial<Socket>
+    const bytesSent = bytesWritten - totals.bytesSent
+    totals.bytesSent = bytesWritten
     this.#log.logRequest({
       address,
-      waited,
+      queuedMs,
       kid: kid.number,
-      request: position,
-      begun,
+      requestNumber,
+      startedAt,
       method,
       url,
       status,
-      bytes,
+      bytesSent,
       protocol,
       referer: headers.referer,
       userAgent: headers['user-agent'],
@@ -68,14 +68,14 @@ export class RequestLogger implements RequestObserver<RequestStart> {
   }
 }
 
-function totalsFor({ socket, kid }: ObservedRequest): ConnectionTotals {
-  const taggedSocket = socket as { [connectionTotals]?: ConnectionTotals }
+function totalsOfConnection({ socket, kid }: ObservedRequest): ConnectionTotals {
+  const taggedSocket = socket as { [connectionTotalsKey]?: ConnectionTotals }
   // Cache the address, because `remoteAddress` is undefined after the socket closes.
-  taggedSocket[connectionTotals] ??= {
+  taggedSocket[connectionTotalsKey] ??= {
     address: unmapIPv4(socket.remoteAddress ?? ''),
-    listener: kid.listener.address,
-    requests: 0,
-    sent: 0,
+    listenerAddress: kid.listener.address,
+    requestCount: 0,
+    bytesSent: 0,
   }
-  return taggedSocket[connectionTotals]
+  return taggedSocket[connectionTotalsKey]
 }

@@ -13,5 +13,5 @@ export function agentCheckReply(collector: StatusCollector): string {
   if (state.phase === 'parked') return 'maint\n'
   // With `drain`, connections that HAProxy has already opened are served to completion.
   if (state.phase !== 'running' || unreadyReason !== undefined) return 'drain\n'
-  return `up ready ${collector.weight.percent}%\n`
+  return `up ready ${collector.balancerWeight.weightPercent}%\n`
 }

@@ -4,7 +4,7 @@
  */
 
 import { isBlocked } from '../../../core/kids/kid-states.js'
-import type { KidView, StateView } from '../../../core/view.js'
+import type { KidView, StateView } from '../../../core/state-view.js'
 
 /** How often the weight is updated. */
 export const weightUpdateIntervalMs = 100
@@ -28,24 +28,24 @@ const overloadDecayExponent = 3
 const minWeight = 0.01
 
 export class BalancerWeight {
-  #weight = 1
+  #currentWeight = 1
 
   /** Updates the weight. `waiting` is the number of connections in the backlogs. */
   update({ kids, settings }: StateView, waitingCount: number): void {
     const slots = settings.maxKids * settings.slots
     if (waitingCount === 0 && countOccupiedSlots(kids.values()) < slots) {
-      this.#weight = Math.min(1, this.#weight + recoveryStep)
+      this.#currentWeight = Math.min(1, this.#currentWeight + recoveryStep)
       return
     }
     const excess = Math.max(0, waitingCount / slots - 1)
-    this.#weight = Math.max(
+    this.#currentWeight = Math.max(
       minWeight,
-      this.#weight * decayFactor ** (1 + overloadDecayExponent * excess),
+      this.#currentWeight * decayFactor ** (1 + overloadDecayExponent * excess),
     )
   }
 
-  get percent(): number {
-    return Math.round(100 * this.#weight)
+  get weightPercent(): number {
+    return Math.round(100 * this.#currentWeight)
   }
 }
 

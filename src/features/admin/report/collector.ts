@@ -4,7 +4,7 @@
  */
 
 import { performance } from 'node:perf_hooks'
-import { queuedInKids } from '../../../core/listeners/newest-first.js'
+import { countQueuedInKids } from '../../../core/listeners/newest-first.js'
 import type { ParentView } from '../../../parent/loop/parent-view.js'
 import type { ServerView } from '../../../parent/server/server-view.js'
 import { isRunning } from '../../../parent/server/states.js'
@@ -15,22 +15,22 @@ import { BalancerWeight } from './balancer-weight.js'
 import { CrashTracker } from './crashes.js'
 import { DrainCuts } from './drain-cuts.js'
 import { EventFeed } from './event-feed.js'
-import { isFailing } from './failing.js'
 import { IdleBackoff } from './idle-backoff.js'
 import { ProcessSampler } from './processes.js'
 import { SampleHistory, takeSample } from './samples.js'
+import { isPoolFailingToStart } from './start-failure.js'
 
 export class StatusCollector {
   readonly server: ServerView
   readonly inputs: AdminInputs
-  readonly clients: ClientCounts = { dropped: 0, refused: 0 }
-  readonly samples = new SampleHistory()
-  readonly processes = new ProcessSampler()
+  readonly adminClientCounts: ClientCounts = { dropped: 0, refused: 0 }
+  readonly sampleHistory = new SampleHistory()
+  readonly processSampler = new ProcessSampler()
   /** The weight that the agent-check reports. */
-  readonly weight = new BalancerWeight()
-  readonly crashes = new CrashTracker()
+  readonly balancerWeight = new BalancerWeight()
+  readonly crashTracker = new CrashTracker()
   readonly history: ServerHistory
-  readonly feed: EventFeed
+  readonly eventFeed: EventFeed
   readonly drainCuts: DrainCuts
   readonly #idleBackoff = new IdleBackoff()
   #overloadEpisode: LoggedOverload | undefined
@@ -41,7 +41,7 @@ export class StatusCollector {
     this.inputs = inputs
     this.history = new ServerHistory(server)
     this.drainCuts = new DrainCuts(server)
-    this.feed = new EventFeed(server, this.clients)
+    this.eventFeed = new EventFeed(server, this.adminClientCounts)
     // Find the projects early, because a deploy may delete their directories later.
     const findProjects = () => {
       this.#projects = this.#findProjects()
@@ -54,54 +54,55 @@ export class StatusCollector {
   }
 
   #findProjects(): readonly Project[] {
-    return findServerProjects(this.server.options, this.server.service?.files())
+    return findServerProjects(this.server.options, this.server.service?.configFiles())
   }
 
   /** Whether no kid is up and none can start, at the first start or later. */
-  get isFailing(): boolean {
+  get isFailingToStart(): boolean {
     const { parent, state } = this.server
     if (parent === undefined) return false
-    const { everUp, failedAttempts } = parent.state.pool
-    if (state === 'starting') return !everUp && failedAttempts > 0
+    const { hasEverBeenUp, failedAttempts } = parent.state.pool
+    if (state === 'starting') return !hasEverBeenUp && failedAttempts > 0
     if (!isRunning(state)) return false
-    return isFailing(parent.state, countWaitingConnections(parent), performance.now())
+    return isPoolFailingToStart(parent.state, countWaitingConnections(parent), performance.now())
   }
 
   /** Takes one sample of all figures. */
-  sample(): void {
-    const { server, processes } = this
-    const { requests } = this.inputs
+  takeSample(): void {
+    const { server, processSampler } = this
+    const { requestStatistics } = this.inputs
     const { parent } = server
     if (parent === undefined) return
     this.#checkOverload()
-    if (this.#idleBackoff.maySkipReading(parent.state, processes)) requests.repeatSample()
-    else this.#readKids(parent)
+    if (this.#idleBackoff.maySkipReading(parent.state, processSampler))
+      requestStatistics.repeatLastSample()
+    else this.#sampleKids(parent)
     const sample = takeSample(
       parent.state,
       countWaitingConnections(parent),
-      processes,
-      requests.requestsOver(1),
+      processSampler,
+      requestStatistics.requestStatsOver(1),
     )
-    this.samples.add(sample, (seconds) => requests.requestsOver(seconds))
+    this.sampleHistory.add(sample, (seconds) => requestStatistics.requestStatsOver(seconds))
   }
 
-  #readKids(parent: ParentView): void {
+  #sampleKids(parent: ParentView): void {
     const sampledAt = performance.now()
-    this.processes.sample(parent)
-    this.inputs.requests.sample((kid) => {
+    this.processSampler.sampleProcesses(parent)
+    this.inputs.requestStatistics.takeSample((kid) => {
       // In a large pool, only some kids have just had /proc read.
-      const usage = this.processes.usageOfKid(kid)
-      return usage !== undefined && usage.at >= sampledAt ? usage.mainCpu : undefined
+      const usage = this.processSampler.usageOfKid(kid)
+      return usage !== undefined && usage.sampledAt >= sampledAt ? usage.mainThreadCpuMs : undefined
     })
   }
 
   #checkOverload(): void {
     const previousEpisode = this.#overloadEpisode
-    this.#overloadEpisode = this.inputs.loggedOverload()
+    this.#overloadEpisode = this.inputs.currentOverload()
     const isOverloaded = this.#overloadEpisode !== undefined
-    const changedAt = this.#overloadEpisode?.since ?? previousEpisode?.last
+    const changedAt = this.#overloadEpisode?.beganAt ?? previousEpisode?.lastSeenAt
     if (isOverloaded === (previousEpisode !== undefined) || changedAt === undefined) return
-    this.feed.add('overload', {
+    this.eventFeed.add('overload', {
       at: Math.round(Date.now() - performance.now() + changedAt),
       on: isOverloaded,
     })
@@ -110,7 +111,8 @@ export class StatusCollector {
   /** Updates the balancer weight from the current load. */
   updateWeight(): void {
     const { parent } = this.server
-    if (parent !== undefined) this.weight.update(parent.state, countWaitingConnections(parent))
+    if (parent !== undefined)
+      this.balancerWeight.update(parent.state, countWaitingConnections(parent))
   }
 
   /** The reason why the server should get no new connections, or undefined if it is ready. */
@@ -120,10 +122,10 @@ export class StatusCollector {
     if (parent === undefined || state === 'starting') return 'is starting'
     if (parent.state.phase === 'parked') return 'is parked'
     if (!isRunning(state)) return 'is stopping'
-    if (this.isFailing) return 'has no kid, and none can start'
+    if (this.isFailingToStart) return 'has no kid, and none can start'
     const { unreadyAfter } = this.server.options
-    const { began } = parent.state.overload
-    const overloadMs = began === undefined ? 0 : performance.now() - began
+    const { beganAt } = parent.state.overload
+    const overloadMs = beganAt === undefined ? 0 : performance.now() - beganAt
     if (unreadyAfter === undefined || overloadMs < unreadyAfter) return undefined
     return `has been overloaded for ${Math.round(overloadMs / 100) / 10} s`
   }
@@ -132,8 +134,8 @@ export class StatusCollector {
 /** Counts the connections that wait in all backlogs and in the kids' queues. */
 function countWaitingConnections(parent: ParentView): number {
   return parent
-    .depths()
-    .reduce((sum, depth) => sum + Math.max(0, depth), queuedInKids(parent.state))
+    .backlogLengths()
+    .reduce((sum, depth) => sum + Math.max(0, depth), countQueuedInKids(parent.state))
 }
 
 /*

@@ -31,7 +31,7 @@ export interface Crash {
 
 export class CrashTracker {
   #count = 0
-  #afterStart = 0
+  #crashesAfterStart = 0
   #getLastCrash: (() => Crash) | undefined
 
   /**
@@ -42,7 +42,7 @@ export class CrashTracker {
     const isClean = end.code === 0 && mayExit
     if (end.wasRequested || isClean || end.code === exitCodes.doNotRestart) return
     this.#count++
-    if (mayExit) this.#afterStart++
+    if (mayExit) this.#crashesAfterStart++
     const crash = { at: Date.now(), kid, how: describeExit(end) }
     const cutoff = performance.now() - maxErrorAgeMs
     // V8 aborts after a fatal error. Other signals come without a message.
@@ -50,11 +50,14 @@ export class CrashTracker {
     // The kid's last output may still be in its pipes, so the error is read lazily.
     this.#getLastCrash = () => {
       const error = mayHaveErrorMessage ? output?.lastError : undefined
-      return { ...crash, message: error !== undefined && error.at >= cutoff ? error.message : '' }
+      return {
+        ...crash,
+        message: error !== undefined && error.readAt >= cutoff ? error.message : '',
+      }
     }
   }
 
   get report(): CrashReport {
-    return { count: this.#count, last: this.#getLastCrash?.(), afterStart: this.#afterStart }
+    return { count: this.#count, last: this.#getLastCrash?.(), afterStart: this.#crashesAfterStart }
   }
 }

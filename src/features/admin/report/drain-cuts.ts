@@ -1,15 +1,15 @@
 /** Remembers what draining kids have left unfinished, for `preforkd stop` and `reload`. */
 
 import { sanitizeLine } from '../../../parent/kids/sanitize.js'
-import type { KidPart } from '../../../parent/kids/spawn/kid-part.js'
+import type { KidResource } from '../../../parent/kids/spawn/kid-resource.js'
 import type { ServerView } from '../../../parent/server/server-view.js'
 
 /** A kid's output is untrusted, so both the list and each entry are bounded. */
-const maxCuts = 100
+const maxRecordedCuts = 100
 const maxLineLength = 2_000
 
-/** The lines of kid/lifecycle/cuts.ts. */
-const cutLinePattern =
+/** The lines of kid/lifecycle/unfinished-work.ts. */
+const cutLogLinePattern =
   /^\{"level":40,"event":"[\w.]+","cut":\d+,"drainStep":"[a-z ]+","msg":"((?:[^"\\]|\\")*)"\}$/
 
 export interface DrainCut {
@@ -34,27 +34,30 @@ export class DrainCuts {
     this.#server = server
     server.on('kill', ({ kid, reason, detail }) => {
       const wasUp = (server.parent?.state.kids.get(kid)?.slots ?? 0) > 0
-      if (reason === 'stop timeout' && wasUp) this.#add(kid, `was killed: it ${detail}`)
+      if (reason === 'stop timeout' && wasUp) this.#recordCut(kid, `was killed: it ${detail}`)
     })
   }
 
   /** Reads the kid's stderr, and leaves it unchanged. */
-  forKid(kid: number): KidPart {
+  createKidResource(kid: number): KidResource {
     return {
-      strip: (line) => {
-        const message = line.length < maxLineLength ? cutLinePattern.exec(line)?.[1] : undefined
+      stripMarkers: (line) => {
+        const message = line.length < maxLineLength ? cutLogLinePattern.exec(line)?.[1] : undefined
         if (message !== undefined)
-          this.#add(kid, sanitizeLine(message.replaceAll('\\"', '"'), 'strip'))
+          this.#recordCut(kid, sanitizeLine(message.replaceAll('\\"', '"'), 'strip'))
         return line
       },
     }
   }
 
   /** An app may call `process.exit()` in the middle of a response. */
-  onEnded(kid: number): void {
+  onKidExit(kid: number): void {
     const { stage, held = 0 } = this.#server.parent?.state.kids.get(kid) ?? {}
     if (stage === 'leaving' && this.#server.state !== 'quitting' && held > 0)
-      this.#add(kid, `exited with ${held} active ${held === 1 ? 'connection' : 'connections'}`)
+      this.#recordCut(
+        kid,
+        `exited with ${held} active ${held === 1 ? 'connection' : 'connections'}`,
+      )
   }
 
   report(since: number): DrainReport {
@@ -71,7 +74,7 @@ export class DrainCuts {
     }
   }
 
-  #add(kid: number, message: string): void {
-    if (this.#cuts.push({ at: Date.now(), kid, message }) > maxCuts) this.#cuts.shift()
+  #recordCut(kid: number, message: string): void {
+    if (this.#cuts.push({ at: Date.now(), kid, message }) > maxRecordedCuts) this.#cuts.shift()
   }
 }

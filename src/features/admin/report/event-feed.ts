@@ -4,13 +4,13 @@
  */
 
 import type { ServerResponse } from 'node:http'
-import { ThrottledCounter } from '../../../parent/kids/tally.js'
+import { ThrottledCounter } from '../../../parent/kids/throttled-counter.js'
 import type { ServerView } from '../../../parent/server/server-view.js'
 import type { ClientCounts } from '../acceptor.js'
 import { type AdminRequest, HttpError, type StreamResponse } from '../route.js'
 
 /** Events that are retained. None of them occurs per connection. */
-const lifecycleKinds = [
+const lifecycleEventKinds = [
   'ready',
   'spawn',
   'idle',
@@ -25,19 +25,19 @@ const lifecycleKinds = [
  * All retained kinds. Overloads are merged as in the log, not passed on as the library emits them:
  * see `StatusCollector`.
  */
-const retainedKinds: readonly string[] = [...lifecycleKinds, 'overload', 'shed']
+const retainedEventKinds: readonly string[] = [...lifecycleEventKinds, 'overload', 'shed']
 /**
  * These are sent only to subscribers that request them, and are not retained: the per-connection
  * events, and `slowStart`, which is for a command that is waiting.
  */
-const optInKinds = ['order', 'done', 'cut', 'skip', 'slowStart'] as const
-const allKinds: readonly string[] = [...retainedKinds, ...optInKinds]
+const optInEventKinds = ['order', 'done', 'cut', 'skip', 'slowStart'] as const
+const allEventKinds: readonly string[] = [...retainedEventKinds, ...optInEventKinds]
 
-const maxRetained = 512
+const maxRetainedEvents = 512
 /**
  * The newest events are retained whatever their kind, so reconnecting clients miss none of them.
  */
-const alwaysRetained = 256
+const minRetainedRecentEvents = 256
 /** A subscriber that leaves more than this unread is dropped. */
 const maxUnreadBytes = 1_048_576
 /** How often a subscriber gets a heartbeat, even if nothing happens. */
@@ -55,10 +55,10 @@ interface FeedEvent {
 
 interface Subscriber {
   readonly response: ServerResponse
-  readonly full: boolean
+  readonly isTrusted: boolean
   /** Filters by kind and by kid. Undefined means all retained kinds, or all kids. */
-  readonly kinds: readonly string[] | undefined
-  readonly kids: readonly number[] | undefined
+  readonly kindFilter: readonly string[] | undefined
+  readonly kidFilter: readonly number[] | undefined
 }
 
 export class EventFeed {
@@ -67,7 +67,7 @@ export class EventFeed {
   readonly #subscribers = new Set<Subscriber>()
   /** Listens to exactly those opt-in events that some subscriber currently wants. */
   readonly #updateListeners: () => void
-  readonly #shedTallies: ThrottledCounter[] = []
+  readonly #shedCounters: ThrottledCounter[] = []
   /**
    * A new server starts above its predecessor's ids, because a server uses less than one id per
    * microsecond.
@@ -76,23 +76,23 @@ export class EventFeed {
 
   constructor(server: Pick<ServerView, 'on' | 'off'>, counts: ClientCounts) {
     this.#clientCounts = counts
-    for (const kind of lifecycleKinds)
+    for (const kind of lifecycleEventKinds)
       server.on(kind, (payload: object = {}) => this.add(kind, payload))
     // Shed events may occur in every turn, so they are aggregated.
     server.on('shed', ({ listener, count }) => {
-      this.#shedTallies[listener] ??= new ThrottledCounter((sum) =>
+      this.#shedCounters[listener] ??= new ThrottledCounter((sum) =>
         this.add('shed', { listener, count: sum }),
       )
-      this.#shedTallies[listener].add(count)
+      this.#shedCounters[listener].add(count)
     })
-    const forwarders = optInKinds.map(
+    const forwarders = optInEventKinds.map(
       (kind) =>
         [kind, (payload: object) => this.#broadcast(this.#createEvent(kind, payload))] as const,
     )
     this.#updateListeners = () => {
       for (const [kind, forward] of forwarders) {
         server.off(kind, forward)
-        if ([...this.#subscribers].some(({ kinds }) => kinds?.includes(kind)))
+        if ([...this.#subscribers].some(({ kindFilter }) => kindFilter?.includes(kind)))
           server.on(kind, forward)
       }
     }
@@ -102,7 +102,7 @@ export class EventFeed {
   add(kind: string, payload: object): void {
     const entry = this.#createEvent(kind, payload)
     this.#retainedEvents.push(entry)
-    if (this.#retainedEvents.length > maxRetained) this.#evictOne()
+    if (this.#retainedEvents.length > maxRetainedEvents) this.#evictOneEvent()
     this.#broadcast(entry)
   }
 
@@ -110,32 +110,35 @@ export class EventFeed {
    * Evicts routine kid starts and exits first. There are many, and they would push out the
    * failures.
    */
-  #evictOne(): void {
-    const olderEvents = this.#retainedEvents.slice(0, -alwaysRetained)
-    this.#retainedEvents.splice(Math.max(0, olderEvents.findIndex(isRoutine)), 1)
+  #evictOneEvent(): void {
+    const olderEvents = this.#retainedEvents.slice(0, -minRetainedRecentEvents)
+    this.#retainedEvents.splice(Math.max(0, olderEvents.findIndex(isRoutineEvent)), 1)
   }
 
   /** Subscribes a client to all retained kinds, or to the kinds and kids in its query. */
-  subscribe({ query, full, lastEventId }: AdminRequest): StreamResponse {
-    const kinds = queryList(query, 'kind')
-    const unknownKind = kinds?.find((kind) => !allKinds.includes(kind))
+  subscribe({ query, isTrusted, lastEventId }: AdminRequest): StreamResponse {
+    const kindFilter = parseQueryList(query, 'kind')
+    const unknownKind = kindFilter?.find((kind) => !allEventKinds.includes(kind))
     if (unknownKind !== undefined) {
       throw new HttpError(
         400,
-        `unknown event kind ${unknownKind}; expected one of ${allKinds.join(', ')}`,
+        `unknown event kind ${unknownKind}; expected one of ${allEventKinds.join(', ')}`,
       )
     }
-    const kids = queryList(query, 'kid')?.map(Number)
+    const kidFilter = parseQueryList(query, 'kid')?.map(Number)
     // Browsers send Last-Event-ID by themselves; other clients may use ?after. With neither, only
     // new events are sent.
     const afterId = Number(lastEventId ?? query.get('after') ?? Number.NaN)
-    return { stream: (response) => this.#startStream({ response, full, kinds, kids }, afterId) }
+    return {
+      stream: (response) =>
+        this.#startStream({ response, isTrusted, kindFilter, kidFilter }, afterId),
+    }
   }
 
   /** Ends all streams. */
   close(): void {
     // The array has holes for listeners that have shed nothing.
-    for (const tally of this.#shedTallies) tally?.flush()
+    for (const tally of this.#shedCounters) tally?.flush()
     for (const { response } of this.#subscribers) response.end()
   }
 
@@ -149,7 +152,8 @@ export class EventFeed {
       'X-Content-Type-Options': 'nosniff',
     })
     response.write(': events of preforkd\n\n')
-    for (const entry of this.#retainedEvents) if (entry.id > afterId) this.#send(subscriber, entry)
+    for (const entry of this.#retainedEvents)
+      if (entry.id > afterId) this.#sendToSubscriber(subscriber, entry)
     this.#subscribers.add(subscriber)
     this.#updateListeners()
     const heartbeat = setInterval(() => response.write(':\n\n'), heartbeatIntervalMs).unref()
@@ -166,13 +170,19 @@ export class EventFeed {
   }
 
   #broadcast(entry: FeedEvent): void {
-    for (const subscriber of this.#subscribers) this.#send(subscriber, entry)
+    for (const subscriber of this.#subscribers) this.#sendToSubscriber(subscriber, entry)
   }
 
-  #send({ response, full, kinds = retainedKinds, kids }: Subscriber, entry: FeedEvent): void {
+  #sendToSubscriber(
+    { response, isTrusted, kindFilter = retainedEventKinds, kidFilter }: Subscriber,
+    entry: FeedEvent,
+  ): void {
     const { id, kind, payload } = entry
-    if (!kinds.includes(kind) || kids?.some((kid) => kid === payload.kid) === false) return
-    response.write(`id: ${id}\nevent: ${kind}\ndata: ${JSON.stringify(eventData(entry, full))}\n\n`)
+    if (!kindFilter.includes(kind) || kidFilter?.some((kid) => kid === payload.kid) === false)
+      return
+    response.write(
+      `id: ${id}\nevent: ${kind}\ndata: ${JSON.stringify(eventData(entry, isTrusted))}\n\n`,
+    )
     if (response.writableLength <= maxUnreadBytes) return
     this.#clientCounts.dropped++
     response.destroy()
@@ -180,7 +190,7 @@ export class EventFeed {
 }
 
 /** Whether the event is part of every kid's normal lifecycle. */
-function isRoutine({ kind, payload }: FeedEvent): boolean {
+function isRoutineEvent({ kind, payload }: FeedEvent): boolean {
   return kind === 'spawn' || kind === 'idle' || (kind === 'gone' && payload.code === 0)
 }
 
@@ -203,7 +213,7 @@ function eventData({ id, kind, payload }: FeedEvent, full: boolean): object {
 }
 
 /** The values of a query parameter that may be repeated or comma-separated. */
-function queryList(query: URLSearchParams, name: string): string[] | undefined {
+function parseQueryList(query: URLSearchParams, name: string): string[] | undefined {
   const values = query.getAll(name).flatMap((text) => text.split(','))
   return values.length === 0 ? undefined : values
 }

@@ -9,11 +9,11 @@ import type {
   RequestRecord,
   RequestRecords,
   RequestsReport,
-} from '../../../parent/reporting/figures.js'
+} from '../../../parent/reporting/feature-stats.js'
 import type { MachineReport } from './machine.js'
 
 /** One diagnosed problem. */
-export interface Finding {
+export interface HealthFinding {
   readonly kind: 'bad' | 'warn'
   readonly about: 'kids' | 'processors' | 'memory' | 'requests'
   /** A short headline; empty if the finding is too minor to be the headline. */
@@ -41,11 +41,11 @@ const cpuWaitThresholds = { warn: 0.2, bad: 0.5 }
 /** Above this fraction of the limit, memory may run out at any moment. */
 const memoryFullFraction = 0.95
 /** A server that uses this fraction of the CPUs has caused the shortage itself. */
-const ownCpuFraction = 0.7
+const ownCpuShareThreshold = 0.7
 /** Failures within this window count as current. */
 const recentWindowMs = 10_000
 
-const noKidCanStart: Finding = {
+const noKidCanStartFinding: HealthFinding = {
   kind: 'bad',
   about: 'kids',
   title: 'No kid can start',
@@ -53,10 +53,10 @@ const noKidCanStart: Finding = {
 }
 
 /** Returns the findings, worst first. */
-export function diagnose(input: DiagnosisInput): Finding[] {
+export function diagnoseProblems(input: DiagnosisInput): HealthFinding[] {
   const { now, machine, requests, failing, leak, timeScale = 1 } = input
   const findings = [
-    failing ? noKidCanStart : undefined,
+    failing ? noKidCanStartFinding : undefined,
     ...(requests === undefined ? [] : [diagnoseFailures(requests, now)]),
     leak && diagnoseLeak(leak, now),
     ...(machine === undefined ? [] : [diagnoseCpu(machine, timeScale), diagnoseMemory(machine)]),
@@ -64,12 +64,12 @@ export function diagnose(input: DiagnosisInput): Finding[] {
   return findings.sort((one, other) => Number(other.kind === 'bad') - Number(one.kind === 'bad'))
 }
 
-function diagnoseCpu(machine: MachineReport, timeScale: number): Finding | undefined {
+function diagnoseCpu(machine: MachineReport, timeScale: number): HealthFinding | undefined {
   const { cores, used, missed, loadAverage } = machine
   if (missed < cpuWaitThresholds.warn * timeScale || missed < used) return undefined
   const coresText = cores === 1 ? 'the only CPU core' : `the ${cores} CPU cores`
   const share = formatPercent(missed / (used + missed), 2)
-  const isSelfInflicted = used >= ownCpuFraction * cores
+  const isSelfInflicted = used >= ownCpuShareThreshold * cores
   const isBad = missed >= cpuWaitThresholds.bad * timeScale && !isSelfInflicted
   const cause = isSelfInflicted
     ? `it is saturating ${coresText} by itself`
@@ -82,7 +82,7 @@ function diagnoseCpu(machine: MachineReport, timeScale: number): Finding | undef
   }
 }
 
-function diagnoseMemory({ memory }: MachineReport): Finding | undefined {
+function diagnoseMemory({ memory }: MachineReport): HealthFinding | undefined {
   if (memory === undefined || memory.used < memoryFullFraction * memory.limit) return undefined
   const freeBytes = Math.max(0, memory.limit - memory.used)
   return {
@@ -93,7 +93,7 @@ function diagnoseMemory({ memory }: MachineReport): Finding | undefined {
   }
 }
 
-function diagnoseLeak({ at, kid, growth }: LeakReport, now: number): Finding {
+function diagnoseLeak({ at, kid, growth }: LeakReport, now: number): HealthFinding {
   const details = growth === undefined ? ': the log says why' : `; ${growth}`
   return {
     kind: 'warn',
@@ -106,7 +106,7 @@ function diagnoseLeak({ at, kid, growth }: LeakReport, now: number): Finding {
 function diagnoseFailures(
   { shareOf5xx, failed = [] }: NonNullable<DiagnosisInput['requests']>,
   now: number,
-): Finding | undefined {
+): HealthFinding | undefined {
   if (shareOf5xx < errorRateThresholds.warn) return undefined
   const isBad = shareOf5xx >= errorRateThresholds.bad
   const recentFailures = failed.filter(({ until }) => now - until <= recentWindowMs)

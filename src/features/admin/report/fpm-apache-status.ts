@@ -4,7 +4,7 @@
  */
 
 import type { Options } from '../../../options/registry.js'
-import type { ShownState } from '../../../parent/server/status.js'
+import type { DisplayedKidState } from '../../../parent/server/status.js'
 import type { KidReport, ServerReport } from './report.js'
 import type { SampleHistory } from './samples.js'
 
@@ -12,7 +12,7 @@ import type { SampleHistory } from './samples.js'
  * Each kid state as a PHP-FPM state and as an Apache scoreboard letter (starting, waiting, sending,
  * finishing gracefully, cleanup).
  */
-const stateNames: Readonly<Record<ShownState, readonly [fpm: string, apache: string]>> = {
+const stateNames: Readonly<Record<DisplayedKidState, readonly [fpm: string, apache: string]>> = {
   pending: ['Creating', 'S'],
   idle: ['Idle', '_'],
   ordered: ['Running', 'W'],
@@ -31,7 +31,7 @@ type StatusFields = Record<string, string | number | object>
 export function fpmStatus(
   report: ServerReport,
   { fixed, minSpare }: Options,
-  peaks: SampleHistory['peaks'],
+  peaks: SampleHistory['peakValues'],
   full: boolean,
 ): StatusFields {
   const { kids, counters, listeners, startedAt, now } = report

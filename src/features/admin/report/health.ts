@@ -5,13 +5,13 @@
  */
 
 import { loggedOverloadSince } from '../../../compat/server-status.js'
-import type { ScheduleReport } from '../../../parent/reporting/figures.js'
-import type { Finding } from './findings.js'
+import type { ScheduleReport } from '../../../parent/reporting/feature-stats.js'
+import type { HealthFinding } from './findings.js'
 
 export interface Health {
   /**
-   * The report's `phase`, except that a server without a working kid is `starting` or `failing`, and
-   * a job between two runs is `scheduled`.
+   * The report's `phase`, except that a server without a working kid is `starting` or `failing`,
+   * and a job between two runs is `scheduled`.
    */
   readonly phase: string
   readonly kind: 'good' | 'warn' | 'bad'
@@ -19,14 +19,16 @@ export interface Health {
   readonly title: string
 }
 
-/** The part of a server's report that decides its health. Older releases lack the optional fields. */
+/**
+ * The part of a server's report that decides its health. Older releases lack the optional fields.
+ */
 export interface HealthInput {
   readonly phase: string
   readonly reloading: boolean
   readonly failing?: boolean | undefined
   readonly kids: readonly { readonly state: string }[]
   readonly listeners: readonly unknown[]
-  readonly findings?: readonly Finding[]
+  readonly findings?: readonly HealthFinding[]
   readonly schedule?: ScheduleReport | undefined
   readonly overloadedSince: number
   readonly overloadToldSince?: number
@@ -40,14 +42,14 @@ const titlesByPhase = new Map([
   ['stopped', 'Stopped'],
 ])
 
-const statesOfKidsNotUp = ['pending', 'leaving', 'killed']
+const notUpKidStates = ['pending', 'leaving', 'killed']
 
 export function assessHealth(report: HealthInput): Health {
   const { phase, kids, findings = [] } = report
   if (phase !== 'running') return { phase, kind: 'warn', title: titlesByPhase.get(phase) ?? phase }
-  if (report.schedule !== undefined) return assessJob(report.schedule)
+  if (report.schedule !== undefined) return assessScheduledJob(report.schedule)
   if (report.failing) return { phase: 'failing', kind: 'bad', title: 'No kid can start' }
-  const isUp = kids.some(({ state }) => !statesOfKidsNotUp.includes(state))
+  const isUp = kids.some(({ state }) => !notUpKidStates.includes(state))
   if (!isUp && (report.reloading || kids.some(({ state }) => state === 'pending'))) {
     return { phase: 'starting', kind: 'warn', title: 'Starting: no kid is up yet' }
   }
@@ -61,7 +63,7 @@ export function assessHealth(report: HealthInput): Health {
   return { phase, kind: 'good', title: report.listeners.length > 0 ? 'Serving' : 'Running' }
 }
 
-function assessJob({ runningSince, lastRun }: ScheduleReport): Health {
+function assessScheduledJob({ runningSince, lastRun }: ScheduleReport): Health {
   if (runningSince !== undefined) return { phase: 'running', kind: 'good', title: 'Running' }
   const phase = 'scheduled'
   if (lastRun?.outcome === 'failed') return { phase, kind: 'bad', title: 'The last run failed' }

@@ -1,7 +1,7 @@
 /** A server's metrics in the Prometheus text format, defined as one table row per metric. */
 
 import type { KillReason } from '../../../core/events.js'
-import type { StatusSource } from '../../../parent/reporting/figures.js'
+import type { StatusSource } from '../../../parent/reporting/feature-stats.js'
 import { formatMetrics, type Metric, seriesByLabel } from '../../../parent/reporting/metric-rows.js'
 import type { CanaryReport, ReleaseReport } from './canary.js'
 import type { ServerReport } from './report.js'
@@ -13,7 +13,7 @@ export const metricsContentType = 'text/plain; version=0.0.4; charset=utf-8'
  * Prometheus detects an increase only in a series that it has seen before, so every reason starts
  * at 0.
  */
-const zeroKills: Readonly<Record<KillReason, 0>> = {
+const zeroKillsByReason: Readonly<Record<KillReason, 0>> = {
   'accept timeout': 0,
   'ready timeout': 0,
   'connection timeout': 0,
@@ -75,7 +75,7 @@ export function renderMetrics(
     ['counter', 'spawns_total', 'Kids that were spawned.', counters.spawns],
     ['counter', 'deaths_total', 'Kids that have exited.', counters.deaths],
     ['counter', 'crashes_total', 'Kids that have crashed or failed to start.', report.crashes?.count ?? 0],
-    ['counter', 'kills_total', 'Kids that were killed, by reason.', seriesByLabel('reason', Object.entries({ ...zeroKills, ...counters.kills }))],
+    ['counter', 'kills_total', 'Kids that were killed, by reason.', seriesByLabel('reason', Object.entries({ ...zeroKillsByReason, ...counters.kills }))],
     ['counter', 'meddled_total', 'Times a kid was found to have tampered with a listener.', counters.meddled],
     ['counter', 'admin_clients_unanswered_total', 'Clients of the admin interface that were dropped or refused.', seriesByLabel('why', Object.entries(report.clients))],
     ['counter', 'log_lines_dropped_total', 'Log lines that were lost.', counters.logDropped],

@@ -14,23 +14,23 @@ const maxKidsPerSample = 32
 /** A process's resource usage. */
 export interface ProcessUsage {
   /** Resident memory in bytes. */
-  readonly rss: number
+  readonly rssBytes: number
   /** CPU time since the process started, in milliseconds. */
-  readonly cpu: number
+  readonly cpuMs: number
   /** CPUs used since the previous sample: 0.5 is half a CPU, 2 is two. */
-  readonly load: number
+  readonly cpuLoad: number
   /** CPU time of the main thread in milliseconds; undefined if unavailable. */
-  readonly mainCpu: number | undefined
+  readonly mainThreadCpuMs: number | undefined
   /** Total milliseconds that the main thread has waited on the run queue; 0 if unavailable. */
-  readonly waited: number
+  readonly runQueueWaitMs: number
   /** The fraction of time since the previous sample that it spent on the run queue. */
-  readonly wait: number
-  readonly at: number
+  readonly runQueueShare: number
+  readonly sampledAt: number
 }
 
 export class ProcessSampler {
   /** The parent's own usage; undefined if unavailable. */
-  own: ProcessUsage | undefined
+  parentUsage: ProcessUsage | undefined
   /** The latest usage of each kid, least recently sampled first. */
   readonly #usageByKid = new Map<number, ProcessUsage | undefined>()
 
@@ -40,15 +40,15 @@ export class ProcessSampler {
   }
 
   /** The sums over all kids. */
-  total() {
-    const sum = (name: 'rss' | 'load' | 'wait') =>
+  totalKidUsage() {
+    const sum = (name: 'rssBytes' | 'cpuLoad' | 'runQueueShare') =>
       [...this.#usageByKid.values()].reduce((all, usage) => all + (usage?.[name] ?? 0), 0)
-    return { rss: sum('rss'), load: sum('load'), wait: sum('wait') }
+    return { rss: sum('rssBytes'), load: sum('cpuLoad'), wait: sum('runQueueShare') }
   }
 
   /** Samples the parent and the next batch of kids. */
-  sample(parent: ParentView): void {
-    this.own = readUsage('self', this.own)
+  sampleProcesses(parent: ParentView): void {
+    this.parentUsage = readUsage('self', this.parentUsage)
     const { kids } = parent.state
     for (const kid of this.#usageByKid.keys()) if (!kids.has(kid)) this.#usageByKid.delete(kid)
     for (const kid of kids.keys())
@@ -71,18 +71,18 @@ export class ProcessSampler {
 function readUsage(pid: number | 'self', previous?: ProcessUsage): ProcessUsage | undefined {
   const stat = pid === 'self' ? readOwnUsage() : readProcessStat(pid)
   if (stat === undefined) return undefined
-  const { rss, cpu } = stat
+  const { rss: rssBytes, cpu: cpuMs } = stat
   const sampledAt = performance.now()
-  const { ran: mainCpu, waited = 0 } = cpuTimesOf(pid) ?? {}
+  const { runMs: mainThreadCpuMs, waitMs = 0 } = cpuTimesOf(pid) ?? {}
   const computeRate = (now: number, then = now) =>
-    Math.max(0, now - then) / Math.max(1, sampledAt - (previous?.at ?? 0))
+    Math.max(0, now - then) / Math.max(1, sampledAt - (previous?.sampledAt ?? 0))
   return {
-    rss,
-    cpu,
-    mainCpu,
-    load: computeRate(cpu, previous?.cpu),
-    waited,
-    wait: computeRate(waited, previous?.waited),
-    at: sampledAt,
+    rssBytes,
+    cpuMs,
+    mainThreadCpuMs,
+    cpuLoad: computeRate(cpuMs, previous?.cpuMs),
+    runQueueWaitMs: waitMs,
+    runQueueShare: computeRate(waitMs, previous?.runQueueWaitMs),
+    sampledAt,
   }
 }

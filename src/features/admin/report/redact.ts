@@ -3,11 +3,14 @@
  * where it runs, or why things failed.
  */
 
-import type { DetailedRequestsReport, RequestsReport } from '../../../parent/reporting/figures.js'
+import type {
+  DetailedRequestsReport,
+  RequestsReport,
+} from '../../../parent/reporting/feature-stats.js'
 import type { ListenerStatus } from '../../../parent/server/status.js'
 import { readTimeScale } from '../../../system/time-scale.js'
 import type { CrashReport } from './crashes.js'
-import { diagnose } from './findings.js'
+import { diagnoseProblems } from './findings.js'
 import { assessHealth } from './health.js'
 import type { KidReport, ServerReport } from './report.js'
 
@@ -17,7 +20,14 @@ export function redactReport(report: ServerReport): object {
   const requests = report.requests && withoutPaths(report.requests)
   const { now, machine, failing } = report
   const leak = report.leak && { at: report.leak.at, kid: report.leak.kid }
-  const findings = diagnose({ now, machine, requests, leak, failing, timeScale: readTimeScale() })
+  const findings = diagnoseProblems({
+    now,
+    machine,
+    requests,
+    leak,
+    failing,
+    timeScale: readTimeScale(),
+  })
   return {
     ...rest,
     leak,

@@ -4,12 +4,12 @@
  */
 
 import { performance } from 'node:perf_hooks'
-import { version } from '../../../common/package.js'
-import { isForking } from '../../../core/units/members.js'
-import type { StateView } from '../../../core/view.js'
+import { packageVersion } from '../../../common/package.js'
+import type { StateView } from '../../../core/state-view.js'
+import { doesAppFork } from '../../../core/units/members.js'
 import {
-  defaultText,
-  getOptionRow,
+  formatDefaultValue,
+  getOptionDefinition,
   type Options,
   textOptionNames,
 } from '../../../options/registry.js'
@@ -21,7 +21,7 @@ import type { Project } from '../project.js'
 import { buildCanaryReport } from './canary.js'
 import type { StatusCollector } from './collector.js'
 import type { CrashReport } from './crashes.js'
-import { diagnose } from './findings.js'
+import { diagnoseProblems } from './findings.js'
 import { assessHealth } from './health.js'
 import { buildMachineReport } from './machine.js'
 
@@ -29,7 +29,7 @@ import { buildMachineReport } from './machine.js'
 const cacheTtlMs = 100
 
 /** The most connections that one response lists. */
-const maxConnections = 100
+const maxListedConnections = 100
 
 /** How long to wait for a kid to describe its connections. It may be blocked. */
 const kidQueryTimeoutMs = 500
@@ -43,13 +43,13 @@ export type KidDetails = Awaited<ReturnType<typeof fetchKidDetails>>
 export type OptionReport = ReturnType<typeof listEffectiveOptions>[number]
 
 /** Fields that servers of older releases do not report. */
-interface NewerFields {
+interface NewerReleaseFields {
   /** The projects that contain its configuration and code. */
   readonly projects?: readonly Project[]
   /** No kid is up, and none can start. `phase` is still `running`. */
   readonly failing?: boolean
   readonly crashes?: CrashReport
-  /** The program forks, so it decides the number of kids, and `maxKids` has no effect. */
+  /** The app forks, so it decides the number of kids, and `maxKids` has no effect. */
   readonly programForks?: boolean
 }
 
@@ -64,7 +64,7 @@ export class ReportCache {
   }
 
   /** Returns the current report, which may be cached for a moment. */
-  current(): ServerReport {
+  currentReport(): ServerReport {
     const now = performance.now()
     if (this.#lastReport === undefined || now - this.#builtAt >= cacheTtlMs) {
       this.#lastReport = buildServerReport(this.#collector)
@@ -79,7 +79,7 @@ export class ReportCache {
    * same one.
    */
   cachedText(name: string, render: (report: ServerReport) => string): string {
-    const report = this.current()
+    const report = this.currentReport()
     const text = this.#renderedTexts.get(name) ?? render(report)
     this.#renderedTexts.set(name, text)
     return text
@@ -93,7 +93,7 @@ export class ReportCache {
 
 /** Builds the server's report. Times are epoch milliseconds. */
 function buildServerReport(collector: StatusCollector) {
-  const { server, samples, history, inputs } = collector
+  const { server, sampleHistory, history, inputs } = collector
   const { kids: kidStatuses, canary, ...status } = server.status()
   const now = Date.now()
   const epoch = now - performance.now()
@@ -101,21 +101,22 @@ function buildServerReport(collector: StatusCollector) {
     time === undefined ? 0 : Math.round(epoch + time)
   const state = server.parent?.state
   const kids = kidStatuses.map((kid) => buildKidReport(collector, kid, epoch))
-  const machine = samples.last && buildMachineReport(samples, inputs.readMemoryLimit())
-  const figures = mergeFigures(inputs.sources.map((source) => source.serverFigures?.()))
-  const isFailing = collector.isFailing
-  const newerFields: NewerFields = {
+  const machine =
+    sampleHistory.latestSample && buildMachineReport(sampleHistory, inputs.readMemoryLimit())
+  const figures = mergeStats(inputs.statusSources.map((source) => source.serverStats?.()))
+  const isFailing = collector.isFailingToStart
+  const newerFields: NewerReleaseFields = {
     projects: collector.projects,
     failing: isFailing,
-    crashes: collector.crashes.report,
-    programForks: state !== undefined && isForking(state),
+    crashes: collector.crashTracker.report,
+    programForks: state !== undefined && doesAppFork(state),
   }
   const report = {
     /** The `name` option; empty if unset. */
     name: server.options.name ?? '',
     /** The pid of the parent. */
     pid: process.pid,
-    version: version(),
+    version: packageVersion(),
     /** The version of Node.js. */
     node: process.version,
     /** Where the server listens. */
@@ -130,17 +131,21 @@ function buildServerReport(collector: StatusCollector) {
      */
     reloading: isReloading(state),
     /** The new and the old release of the canary; null if none is running. */
-    canary: buildCanaryReport(inputs.requests, canary, kids),
+    canary: buildCanaryReport(inputs.requestStatistics, canary, kids),
     /** The current limit on the number of kids. */
     maxKids: state?.settings.maxKids ?? server.options.maxKids,
     /** Admin clients that got no response. */
-    clients: { ...collector.clients },
+    clients: { ...collector.adminClientCounts },
     ...figures,
     /** Rates per second, averaged over the last 1, 10 and 60 seconds. */
-    rates: { 1: samples.rates(1), 10: samples.rates(10), 60: samples.rates(60) },
+    rates: {
+      1: sampleHistory.ratesPerSecond(1),
+      10: sampleHistory.ratesPerSecond(10),
+      60: sampleHistory.ratesPerSecond(60),
+    },
     /** Undefined before the first sample. Older servers report neither this nor `findings`. */
     machine,
-    findings: diagnose({
+    findings: diagnoseProblems({
       timeScale: readTimeScale(),
       now,
       requests: figures.requests,
@@ -149,12 +154,12 @@ function buildServerReport(collector: StatusCollector) {
       failing: isFailing,
     }),
     /** When the current overload began; 0 if there is none. */
-    overloadedSince: toEpochMs(state?.overload.began),
+    overloadedSince: toEpochMs(state?.overload.beganAt),
     /** When the logged overload began, which is one that persists or recurs; 0 if there is none. */
-    overloadToldSince: toEpochMs(inputs.loggedOverload()?.since),
+    overloadToldSince: toEpochMs(inputs.currentOverload()?.beganAt),
     /** The parent's RSS in bytes, and its CPU usage as a fraction of one CPU. */
-    rss: samples.last?.rss ?? 0,
-    load: samples.last?.load ?? 0,
+    rss: sampleHistory.latestSample?.rss ?? 0,
+    load: sampleHistory.latestSample?.load ?? 0,
     ...status,
     kids,
   }
@@ -166,37 +171,37 @@ function isReloading(state: StateView | undefined): boolean {
 }
 
 function buildKidReport(collector: StatusCollector, kid: KidStatus, epoch: number) {
-  const { server, processes, inputs } = collector
+  const { server, processSampler, inputs } = collector
   const { number } = kid
-  const { rss = 0, cpu = 0, load = 0 } = processes.usageOfKid(number) ?? {}
-  const [hold] = holdsOf(server, number)
+  const { rssBytes = 0, cpuMs = 0, cpuLoad = 0 } = processSampler.usageOfKid(number) ?? {}
+  const [hold] = activeBatchesOf(server, number)
   return {
     ...kid,
     /** The spawn time in epoch milliseconds. */
     bornAt: Math.round(epoch + (server.parent?.processOf(number)?.spawnedAt ?? 0)),
     /** RSS in bytes; 0 if unknown. */
-    rss,
+    rss: rssBytes,
     /** CPU time since the kid started, in milliseconds. */
-    cpu,
+    cpu: cpuMs,
     /** CPU usage as a fraction of one CPU. It can exceed 1 with several threads. */
-    load: Math.round(1_000 * load) / 1_000,
+    load: Math.round(1_000 * cpuLoad) / 1_000,
     /**
      * When the kid accepted its oldest connection that holds a slot, in epoch milliseconds; 0 if
      * there is none.
      */
-    oldest: hold === undefined ? 0 : Math.round(epoch + hold.since),
-    ...mergeFigures(inputs.sources.map((source) => source.kidFigures?.(kid))),
+    oldest: hold === undefined ? 0 : Math.round(epoch + hold.startedAt),
+    ...mergeStats(inputs.statusSources.map((source) => source.kidStats?.(kid))),
   }
 }
 
-function mergeFigures<Figures>(parts: readonly (Figures | undefined)[]): Figures {
+function mergeStats<Figures>(parts: readonly (Figures | undefined)[]): Figures {
   return Object.assign({}, ...parts)
 }
 
 /** Extends a kid's report with details that are queried from the kid itself. */
 export async function fetchKidDetails({ server, inputs }: StatusCollector, kid: KidReport) {
   const { number } = kid
-  const reportedConnections = await server.connectionsOf(
+  const reportedConnections = await server.requestConnectionReport(
     number,
     kidQueryTimeoutMs * readTimeScale(),
   )
@@ -204,7 +209,7 @@ export async function fetchKidDetails({ server, inputs }: StatusCollector, kid: 
     ...kid,
     connections: listConnections(server, number, reportedConnections?.clients),
     detachedConnections: reportedConnections?.detached ?? [],
-    ...mergeFigures(inputs.sources.map((source) => source.kidDetails?.(kid))),
+    ...mergeStats(inputs.statusSources.map((source) => source.kidDetails?.(kid))),
   }
 }
 
@@ -213,11 +218,11 @@ export function oldestConnections(server: ServerView, { kids }: ServerReport) {
   const holdingKids = kids.filter(({ oldest }) => oldest > 0)
   holdingKids.sort((one, other) => one.oldest - other.oldest)
   // The remaining kids can only have younger connections.
-  const allConnections = holdingKids.slice(0, maxConnections).flatMap(({ number }) =>
+  const allConnections = holdingKids.slice(0, maxListedConnections).flatMap(({ number }) =>
     // Omit `clients`, which only the kid itself knows.
     listConnections(server, number).map(({ clients: _, ...each }) => ({ kid: number, ...each })),
   )
-  return allConnections.sort((one, other) => one.since - other.since).slice(0, maxConnections)
+  return allConnections.sort((one, other) => one.since - other.since).slice(0, maxListedConnections)
 }
 
 /** A kid's connections that hold slots, oldest first, grouped by the order that accepted them. */
@@ -227,10 +232,10 @@ function listConnections(
   reportedClients: ConnectionReport['clients'] = [],
 ) {
   const epoch = Date.now() - performance.now()
-  return holdsOf(server, number).map(({ seq, count, since, label }) => ({
+  return activeBatchesOf(server, number).map(({ seq, count, startedAt, label }) => ({
     count,
     /** Epoch milliseconds. */
-    since: Math.round(epoch + since),
+    since: Math.round(epoch + startedAt),
     /** The label that the kid has set; empty if there is none. */
     label: labelOrActivity(server.parent, number, label),
     /**
@@ -244,8 +249,8 @@ function listConnections(
   }))
 }
 
-function holdsOf({ parent }: ServerView, number: number) {
-  return parent?.state.kids.get(number)?.holds ?? []
+function activeBatchesOf({ parent }: ServerView, number: number) {
+  return parent?.state.kids.get(number)?.activeBatches ?? []
 }
 
 /** The effective options, in the order of the manual. */
@@ -254,11 +259,11 @@ export function listEffectiveOptions({ options, service }: ServerView) {
     .filter((name) => name in options)
     .map((name) => {
       const value: unknown = options[name as keyof Options]
-      const { kind } = getOptionRow(name)
-      const unsetText = kind.hasOff ? 'off' : defaultText(name) || 'none'
+      const { kind } = getOptionDefinition(name)
+      const unsetText = kind.canBeOff ? 'off' : formatDefaultValue(name) || 'none'
       return {
         name,
-        value: value === undefined || value === null ? unsetText : kind.write(value),
+        value: value === undefined || value === null ? unsetText : kind.format(value),
         /** A flag, the environment, a file or the default; empty if the server does not know. */
         origin: service?.originOf(name) ?? '',
       }

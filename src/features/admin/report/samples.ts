@@ -3,8 +3,8 @@
  * the last day. Rates are derived from them.
  */
 
-import type { StateView } from '../../../core/view.js'
-import type { RequestsReport } from '../../../parent/reporting/figures.js'
+import type { StateView } from '../../../core/state-view.js'
+import type { RequestsReport } from '../../../parent/reporting/feature-stats.js'
 import { countKidStates } from '../../../parent/server/status.js'
 import type { ProcessSampler } from './processes.js'
 
@@ -13,20 +13,20 @@ const maxSecondSamples = 600
 const maxMinuteSamples = 1_440
 const secondsPerMinute = 60
 
-export type Sample = ReturnType<typeof takeSample>
+export type StatusSample = ReturnType<typeof takeSample>
 
 export class SampleHistory {
-  readonly #secondSamples: Sample[] = []
-  readonly #minuteSamples: Sample[] = []
+  readonly #secondSamples: StatusSample[] = []
+  readonly #minuteSamples: StatusSample[] = []
   #secondsUntilMinute = secondsPerMinute
   /**
    * The highest sampled values since startup: waiting connections, and kids that were neither idle
    * nor starting.
    */
-  readonly peaks = { waiting: 0, active: 0 }
+  readonly peakValues = { waiting: 0, active: 0 }
 
   /** The newest sample. */
-  get last(): Sample | undefined {
+  get latestSample(): StatusSample | undefined {
     return this.#secondSamples.at(-1)
   }
 
@@ -34,13 +34,13 @@ export class SampleHistory {
    * Adds one second's sample. `requestsOver` returns the request figures for a window of that many
    * seconds.
    */
-  add(sample: Sample, requestsOver: (seconds: number) => Sample['requests']): void {
+  add(sample: StatusSample, requestsOver: (seconds: number) => StatusSample['requests']): void {
     this.#secondSamples.push(sample)
     if (this.#secondSamples.length > maxSecondSamples) this.#secondSamples.shift()
-    const { peaks } = this
+    const { peakValues } = this
     const { ordered, late, busy, leaving, killed } = sample.states
-    peaks.waiting = Math.max(peaks.waiting, sample.waiting)
-    peaks.active = Math.max(peaks.active, ordered + late + busy + leaving + killed)
+    peakValues.waiting = Math.max(peakValues.waiting, sample.waiting)
+    peakValues.active = Math.max(peakValues.active, ordered + late + busy + leaving + killed)
     if (--this.#secondsUntilMinute > 0) return
     this.#secondsUntilMinute = secondsPerMinute
     this.#minuteSamples.push({
@@ -51,24 +51,27 @@ export class SampleHistory {
   }
 
   /** The samples after `at` (epoch milliseconds), oldest first. */
-  since(at: number, per: string | null): Sample[] {
+  samplesSince(at: number, per: string | null): StatusSample[] {
     const allSamples = per === 'minute' ? this.#minuteSamples : this.#secondSamples
     return allSamples.filter((sample) => sample.at > at)
   }
 
   /** The mean of a sampled value over the last `seconds`. */
-  mean(seconds: number, select: (sample: Sample) => number): number {
+  mean(seconds: number, select: (sample: StatusSample) => number): number {
     return mean(this.#secondSamples.slice(-seconds), select)
   }
 
   /** Events per second, averaged over the last `seconds`, or since startup if that is shorter. */
-  rates(seconds: number) {
-    const { last } = this
+  ratesPerSecond(seconds: number) {
+    const { latestSample } = this
     const firstSample = this.#secondSamples.at(-1 - seconds) ?? this.#secondSamples[0]
     const computeRate = (name: 'accepted' | 'done' | 'shed' | 'lost') =>
-      last === undefined || firstSample === undefined || last.at <= firstSample.at
+      latestSample === undefined || firstSample === undefined || latestSample.at <= firstSample.at
         ? 0
-        : Math.round((10_000 * (last[name] - firstSample[name])) / (last.at - firstSample.at)) / 10
+        : Math.round(
+            (10_000 * (latestSample[name] - firstSample[name])) /
+              (latestSample.at - firstSample.at),
+          ) / 10
     return {
       accepted: computeRate('accepted'),
       done: computeRate('done'),
@@ -86,8 +89,8 @@ export function takeSample(
   requests: RequestsReport | undefined,
 ) {
   const { accepted, done, cut, skipped, shed, lost, gaveUp } = counters
-  const { rss = 0, load = 0, wait = 0 } = processes.own ?? {}
-  const kidTotals = processes.total()
+  const { rssBytes = 0, cpuLoad = 0, runQueueShare = 0 } = processes.parentUsage ?? {}
+  const kidTotals = processes.totalKidUsage()
   return {
     /** Epoch milliseconds. */
     at: Date.now(),
@@ -102,19 +105,19 @@ export function takeSample(
     /** Connections that wait in the backlogs or in the kids' queues. */
     waiting: waitingCount,
     /** RSS in bytes, of the parent and of all kids together. */
-    rss,
+    rss: rssBytes,
     kidsRss: kidTotals.rss,
     /** CPUs used in the last second, by the parent and by all kids together. */
-    load,
+    load: cpuLoad,
     kidsLoad: kidTotals.load,
     /** How many more CPUs they would have used if any had been free. */
-    missed: kidTotals.wait + wait,
+    missed: kidTotals.wait + runQueueShare,
     /** Request figures for the last second; undefined if no kid records requests. */
     requests,
   }
 }
 
-function mean(samples: readonly Sample[], select: (sample: Sample) => number): number {
+function mean(samples: readonly StatusSample[], select: (sample: StatusSample) => number): number {
   return samples.reduce((sum, sample) => sum + select(sample), 0) / samples.length
 }
 
@@ -122,11 +125,11 @@ function mean(samples: readonly Sample[], select: (sample: Sample) => number): n
  * Aggregates a minute: the last sample, with the peaks of `waiting` and `held` and the mean CPU
  * usage.
  */
-function aggregateMinute(samples: readonly Sample[]): Sample {
+function aggregateMinute(samples: readonly StatusSample[]): StatusSample {
   const findHighest = (name: 'waiting' | 'held') =>
     Math.max(...samples.map((sample) => sample[name]))
   return {
-    ...(samples.at(-1) as Sample),
+    ...(samples.at(-1) as StatusSample),
     waiting: findHighest('waiting'),
     held: findHighest('held'),
     load: mean(samples, ({ load }) => load),

@@ -1,11 +1,11 @@
 /**
- * A connection of a program that calls `listen()` itself. It releases its slot while it is idle.
+ * A connection of an app that calls `listen()` itself. It releases its slot while it is idle.
  */
 
 import { canPark } from '../../../kid/runtime/close-reason.js'
 import { type ConnectionEvents, type Slot, Work } from '../../../kid/runtime/contract.js'
 import { isIdleConnection } from '../../../kid/runtime/loop/idle-connections.js'
-import { tcpAges } from '../../../system/tcp-info.js'
+import { readTcpIdleTimes } from '../../../system/tcp-info.js'
 import { SocketConnection } from '../../handlers/sockets/socket-connection.js'
 
 /*
@@ -48,11 +48,11 @@ export class AppConnection extends SocketConnection {
   override onTick(): void {
     super.onTick()
     const { socket } = this
-    // If the program reads through a wrapper, such as a TLS socket, the next bytes would bypass
+    // If the app reads through a wrapper, such as a TLS socket, the next bytes would bypass
     // `push` and never resume the connection.
     if (this.#slot === undefined || socket.isSilent || socket.destroyed || !socket.isRead) return
     if (!canPark(this.#slot) || socket.writableLength > 0) return
-    if (!isIdleConnection(tcpAges(socket.fd), false)) return
+    if (!isIdleConnection(readTcpIdleTimes(socket.fd), false)) return
     socket.isSilent = true
     this.#slot.release(this.#work)
   }

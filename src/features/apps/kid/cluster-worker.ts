@@ -1,17 +1,17 @@
 /**
- * Makes a program look like a node:cluster worker, while Node.js still opens its private sockets
+ * Makes an app look like a node:cluster worker, while Node.js still opens its private sockets
  * locally.
  */
 
 import cluster, { Worker } from 'node:cluster'
 import { Socket as DatagramSocket } from 'node:dgram'
 import { syncBuiltinESMExports } from 'node:module'
-import { shareFixedUdpPorts } from './datagrams.js'
+import { shareFixedUdpPorts } from './shared-udp-ports.js'
 
 /**
- * Many programs fork one worker per CPU if they are the cluster primary, and serve only if they are
+ * Many apps fork one worker per CPU if they are the cluster primary, and serve only if they are
  * not. A kid must serve, so it poses as worker `id`, as under pm2. `send` implements `process.send`
- * and returns false on backpressure. `disconnect` is called when the program disconnects from the
+ * and returns false on backpressure. `disconnect` is called when the app disconnects from the
  * cluster.
  */
 export function emulateClusterWorker(

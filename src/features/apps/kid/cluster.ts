@@ -1,5 +1,5 @@
 /**
- * Emulates node:cluster for a program: all kids are members, and the first is the primary. One
+ * Emulates node:cluster for an app: all kids are members, and the first is the primary. One
  * instance per process.
  */
 
@@ -12,70 +12,75 @@ import { writeLogLine } from '../../../kid/runtime/handler/log.js'
 import type { Channel } from '../../messages/ipc/channel.js'
 import { ChannelError } from '../../messages/ipc/errors.js'
 import {
-  fromKidPrefix,
-  type MemberEvent,
-  type MemberRole,
+  type ClusterMemberEvent,
+  type ClusterMemberRole,
+  fromKidTypePrefix,
   memberEventType,
-  replaceKidType,
-  subscribeType,
-  toKidPrefix,
+  replaceKidMessageType,
+  subscribeMessageType,
+  toKidTypePrefix,
 } from '../cluster.js'
+import { ClusterMembers, onMessageListenerAdded } from './cluster-members.js'
 import { emulateClusterWorker } from './cluster-worker.js'
-import { ClusterMembers, onMessageListenerAdded } from './members.js'
 
 /** A kid's identity in the cluster, and its message channel. */
-export interface ClusterRole extends Pick<MemberRole, 'id' | 'isPrimary'> {
+export interface ClusterRole extends Pick<ClusterMemberRole, 'id' | 'isPrimary'> {
   /**
    * The channel to the parent. Undefined for parents of earlier releases, which relay no messages.
    */
   readonly channel?: Channel | undefined
 }
 
-/** Callbacks for the program's calls to the cluster API. */
+/** Callbacks for the app's calls to the cluster API. */
 export interface ClusterEvents {
-  /** The program has called `process.send('ready')`, as for pm2. */
-  ready(): void
-  /** The program has disconnected from the cluster. */
-  leave(): void
+  /** The app has called `process.send('ready')`, as for pm2. */
+  onReady(): void
+  /** The app has disconnected from the cluster. */
+  onDisconnect(): void
 }
 
-/** How many messages are buffered until the program adds a listener. */
+/** How many messages are buffered until the app adds a listener. */
 const maxBufferedMessages = 1_000
 
-export class ProgramCluster {
+export class EmulatedCluster {
   readonly #role: ClusterRole
   readonly #events: ClusterEvents
   readonly #members: ClusterMembers | undefined
   readonly #subscriptions = new Set<boolean>()
-  /** Messages that arrived before the program added a listener. */
+  /** Messages that arrived before the app added a listener. */
   readonly #bufferedMessages: unknown[] = []
   #hasForked = false
   #hasWarned = false
 
-  /** Call it before the program runs. */
+  /** Call it before the app runs. */
   constructor(role: ClusterRole, events: ClusterEvents) {
     this.#role = role
     this.#events = events
     const { id, isPrimary, channel } = role
-    emulateClusterWorker(id, isPrimary, (...args) => this.#processSend(args), events.leave)
+    emulateClusterWorker(
+      id,
+      isPrimary,
+      (...args) => this.#emulateProcessSend(args),
+      events.onDisconnect,
+    )
     if (channel === undefined) return
     channel.onAny((data, type) => this.#onMessage(type, data))
-    onMessageListenerAdded(process, () => this.#subscribe(false))
+    onMessageListenerAdded(process, () => this.#subscribeToMessages(false))
     const ownWorker = Reflect.get(cluster, 'worker') as EventEmitter
-    onMessageListenerAdded(ownWorker, () => this.#subscribe(false))
+    onMessageListenerAdded(ownWorker, () => this.#subscribeToMessages(false))
     if (!isPrimary) return
-    onMessageListenerAdded(cluster, () => this.#subscribe(true))
+    onMessageListenerAdded(cluster, () => this.#subscribeToMessages(true))
     this.#members = new ClusterMembers({
-      send: (to, args) => this.#send(`${toKidPrefix}${to}`, args),
-      dismiss: (kid) => this.#notifyParent(replaceKidType, kid),
-      listens: () => this.#subscribe(true),
+      send: (to, args) => this.#sendMessage(`${toKidTypePrefix}${to}`, args),
+      requestReplacement: (kid) => this.#notifyParent(replaceKidMessageType, kid),
+      onMessageListener: () => this.#subscribeToMessages(true),
     })
   }
 
   /**
-   * Ends the emulation when the program forks and so uses the real cluster. `process.send` stays.
+   * Ends the emulation when the app forks and so uses the real cluster. `process.send` stays.
    */
-  dissolve(): void {
+  endEmulation(): void {
     this.#hasForked = true
     this.#members?.clear()
     Reflect.deleteProperty(cluster, 'worker')
@@ -83,18 +88,18 @@ export class ProgramCluster {
 
   #onMessage(type: string, data: unknown): void {
     if (this.#hasForked) return
-    if (type === memberEventType) this.#members?.take(data as MemberEvent)
-    else if (type.startsWith(toKidPrefix)) this.#emit(data)
-    else if (type.startsWith(fromKidPrefix)) {
-      const senderId = Number(type.slice(fromKidPrefix.length))
+    if (type === memberEventType) this.#members?.handleMemberEvent(data as ClusterMemberEvent)
+    else if (type.startsWith(toKidTypePrefix)) this.#emitMessage(data)
+    else if (type.startsWith(fromKidTypePrefix)) {
+      const senderId = Number(type.slice(fromKidTypePrefix.length))
       this.#members?.receiveMessage(senderId, data)
       // pm2's 'ready' is emitted only on the primary's `cluster` object.
-      if (senderId !== this.#role.id && data !== 'ready') this.#emit(data)
+      if (senderId !== this.#role.id && data !== 'ready') this.#emitMessage(data)
     }
   }
 
   /** As in Node.js, a message is buffered until there is a listener. */
-  #emit(message: unknown): void {
+  #emitMessage(message: unknown): void {
     if (!this.#subscriptions.has(false)) {
       if (this.#bufferedMessages.length < maxBufferedMessages) this.#bufferedMessages.push(message)
       return
@@ -104,13 +109,13 @@ export class ProgramCluster {
   }
 
   /** Implements `process.send`. */
-  #processSend(args: readonly unknown[]): boolean {
-    if (args[0] === 'ready') this.#events.ready()
-    return this.#send(`${fromKidPrefix}${this.#role.id}`, args)
+  #emulateProcessSend(args: readonly unknown[]): boolean {
+    if (args[0] === 'ready') this.#events.onReady()
+    return this.#sendMessage(`${fromKidTypePrefix}${this.#role.id}`, args)
   }
 
   /** Sends the first argument. The last one may be a completion callback. */
-  #send(type: string, args: readonly unknown[]): boolean {
+  #sendMessage(type: string, args: readonly unknown[]): boolean {
     const [message, handle] = args
     const lastArg = args.at(-1)
     const callback = typeof lastArg === 'function' ? lastArg : undefined
@@ -142,14 +147,14 @@ export class ProgramCluster {
   }
 
   /** Subscribes at the parent, which relays messages only to kids that have a listener. */
-  #subscribe(asPrimary: boolean): void {
+  #subscribeToMessages(asPrimary: boolean): void {
     if (this.#subscriptions.has(asPrimary)) return
     this.#subscriptions.add(asPrimary)
-    this.#notifyParent(subscribeType, asPrimary)
+    this.#notifyParent(subscribeMessageType, asPrimary)
     // `newListener` fires before the listener is added, so flush the buffer in the next tick.
     if (!asPrimary) {
       process.nextTick(() => {
-        for (const message of this.#bufferedMessages.splice(0)) this.#emit(message)
+        for (const message of this.#bufferedMessages.splice(0)) this.#emitMessage(message)
       })
     }
   }

@@ -1,5 +1,5 @@
 /**
- * Asks the parent to open the addresses that a program listens on, for all kids. Used when the
+ * Asks the parent to open the addresses that an app listens on, for all kids. Used when the
  * option `listen` is empty.
  */
 
@@ -8,7 +8,7 @@ import { resolve } from 'node:path'
 import { canonicalHost } from '../../../common/ip-address.js'
 import { defaultMaxSharedAddresses } from '../../../compat/kid/older-parent.js'
 import { writeLogLine } from '../../../kid/runtime/handler/log.js'
-import type { Inheritance } from '../../../kid/runtime/loop/inheritance.js'
+import type { KidStartupInfo } from '../../../kid/runtime/loop/startup-info.js'
 import type { KidSettings } from '../../../protocol/kid-settings.js'
 import { setCloseOnExec } from '../../../system/descriptors.js'
 import { addressOfDescriptor, describeDescriptor } from '../../../system/sockets/socket-name.js'
@@ -19,34 +19,34 @@ import {
 } from '../listen-requests.js'
 import type { ListenRequest } from './listen-arguments.js'
 import type { ClaimResult, ListenerAddress, ListenerClaims } from './listener-claims.js'
-import { requestSync } from './request-channel.js'
+import { sendRequestSync } from './request-channel.js'
 
 /** Stands in for the reply of a dead parent. The kid is about to exit anyway. */
-const noReply: ListenerReply = { type: 'alone' }
+const deadParentReply: ListenerReply = { type: 'alone' }
 
 /** The port for an exported app if `PORT` is not set. */
 const defaultPort = 8_000
 
-function formatUnsharedWarning(address: string, max = defaultMaxSharedAddresses): string {
+function formatUnsharedListenerWarning(address: string, max = defaultMaxSharedAddresses): string {
   return `only this kid serves ${address}, because its program and others have opened too many places: the app listens on too many addresses; kids can share ${max} addresses of this family, including those that were closed since the server started; use fewer, or --kids 1`
 }
 
 type DynamicListenerSettings = NonNullable<KidSettings['places']>
-type InheritedListener = Inheritance['listeners'][number]
+type InheritedListener = KidStartupInfo['listeners'][number]
 
 export class DynamicListeners implements ListenerClaims {
-  readonly opensOnRequest = true
+  readonly opensListenersOnRequest = true
   readonly #settings: DynamicListenerSettings
   /** The listeners that this kid may get orders for, by number. */
   readonly #listeners: InheritedListener[]
   readonly #inheritedListeners: readonly InheritedListener[]
-  /** Listeners that other kids serve and this program has not claimed yet. */
+  /** Listeners that other kids serve and this app has not claimed yet. */
   readonly #expectedListeners: Set<number>
   /** Set only if other kids have already opened ports. */
   readonly #portProbes: PortProbes | undefined
-  #isForExport = false
+  #servesExportedApp = false
 
-  /** Empties `listeners`, and adds each one back when the program claims it. */
+  /** Empties `listeners`, and adds each one back when the app claims it. */
   constructor(settings: DynamicListenerSettings, listeners: InheritedListener[]) {
     this.#settings = settings
     this.#expectedListeners = new Set(settings.usual)
@@ -66,25 +66,25 @@ export class DynamicListeners implements ListenerClaims {
     }
   }
 
-  get isComplete(): boolean {
+  get hasClaimedAll(): boolean {
     return this.#settings.usual.length > 0 && this.#expectedListeners.size === 0
   }
 
-  /** The first kid cannot know whether its program will listen on more addresses. */
+  /** The first kid cannot know whether its app will listen on more addresses. */
   get nextListenTimeoutMs(): number {
     return this.#settings.usual.length > 0 ? 1_000 : 100
   }
 
-  claim(request: ListenRequest, server: Server): ClaimResult {
+  claimListeners(request: ListenRequest, server: Server): ClaimResult {
     // Such a server waits for a single client, like an FTP data port, or only probes whether the
     // port is free.
     if (server.maxConnections === 1) return 'alone'
-    const type = this.#isForExport ? 'export' : 'listen'
-    const probedPort = request.port === 0 ? this.#portProbes?.takePort() : undefined
+    const type = this.#servesExportedApp ? 'export' : 'listen'
+    const probedPort = request.port === 0 ? this.#portProbes?.takeProbedPort() : undefined
     const wantedRequest = probedPort === undefined ? request : { ...request, port: probedPort }
     // A bare port means loopback.
     const address =
-      this.#isForExport && request.host === undefined
+      this.#servesExportedApp && request.host === undefined
         ? `${request.port}`
         : formatAddress(wantedRequest)
     const reply = this.#sendRequest({ type, address })
@@ -93,7 +93,7 @@ export class DynamicListeners implements ListenerClaims {
         writeLogLine(
           'warn',
           'preforkd.listener.limit_reached',
-          formatUnsharedWarning(address, reply.max),
+          formatUnsharedListenerWarning(address, reply.max),
         )
       return 'alone'
     }
@@ -101,29 +101,30 @@ export class DynamicListeners implements ListenerClaims {
     return reply.places.map(({ listener, spare }) => {
       this.#expectedListeners.delete(listener)
       const inheritedListener =
-        this.#inheritedListeners[listener] ?? this.#listenerFromSpare(listener, spare as number)
+        this.#inheritedListeners[listener] ??
+        this.#listenerFromSpareSocket(listener, spare as number)
       this.#listeners[listener] = inheritedListener
       return { number: listener, ...addressOfDescriptor(inheritedListener.fd) }
     })
   }
 
-  addressForExport(): ListenOptions {
-    this.#isForExport = true
+  addressForExportedApp(): ListenOptions {
+    this.#servesExportedApp = true
     const { PORT = '' } = process.env
     return /^\s*\d{1,5}\s*$/.test(PORT) ? { port: Number(PORT), host: '::' } : { port: defaultPort }
   }
 
-  get missing(): string[] {
+  get missingAddresses(): string[] {
     return [...this.#expectedListeners].map(
       (number) => `${this.#inheritedListeners[number]?.address}`,
     )
   }
 
-  dropMissing(): void {
+  stopWaitingForMissing(): void {
     for (const listener of this.#expectedListeners) this.#sendRequest({ type: 'close', listener })
   }
 
-  release(claimedAddresses: readonly ListenerAddress[], immediately: boolean): void {
+  releaseListeners(claimedAddresses: readonly ListenerAddress[], immediately: boolean): void {
     const type = immediately && this.#settings.knowsFree ? 'free' : 'close'
     for (const { number } of claimedAddresses) {
       delete this.#listeners[number]
@@ -131,14 +132,14 @@ export class DynamicListeners implements ListenerClaims {
     }
   }
 
-  /** The inherited ports that the program has not claimed. */
+  /** The inherited ports that the app has not claimed. */
   #unclaimedPorts(): number[] {
     return this.#inheritedListeners
       .filter(({ number, address }) => !(number in this.#listeners || address.startsWith('unix:')))
       .map(({ address }) => Number(address.slice(address.lastIndexOf(':') + 1)))
   }
 
-  #listenerFromSpare(number: number, id: number): InheritedListener {
+  #listenerFromSpareSocket(number: number, id: number): InheritedListener {
     const fd = this.#settings.spares[id] as number
     const address = describeDescriptor(fd)
     return { number, name: address, fd, address }
@@ -150,7 +151,8 @@ export class DynamicListeners implements ListenerClaims {
    */
   #sendRequest(request: ListenerRequest): ListenerReply {
     return (
-      requestSync<ListenerReply>(this.#settings.pipes, formatListenerRequest(request)) ?? noReply
+      sendRequestSync<ListenerReply>(this.#settings.pipes, formatListenerRequest(request)) ??
+      deadParentReply
     )
   }
 }
@@ -174,20 +176,20 @@ function formatAddress({ path, host, port, fd, options = {} }: ListenRequest): s
 }
 
 /*
- * Detects a program that connects to one of the server's own ports to test whether it is in use.
+ * Detects an app that connects to one of the server's own ports to test whether it is in use.
  */
 
 /** A `listen(0)` this long after a probe is considered unrelated. */
 const maxProbeAgeMs = 2_000
 
 /*
- * Some programs, such as `serve`, connect to their port first, and listen on port 0 if that
+ * Some apps, such as `serve`, connect to their port first, and listen on port 0 if that
  * succeeds. It succeeds in every kid but the first, because the parent holds the port for the same
- * program.
+ * app.
  */
 export class PortProbes {
   #lastConnectAttempt:
-    | { readonly port: number; readonly socket: Socket; readonly at: number }
+    | { readonly port: number; readonly socket: Socket; readonly connectedAt: number }
     | undefined
 
   /** Wraps `connect()`: Node.js 20 publishes only the sockets of `net.connect()` on a channel. */
@@ -197,11 +199,11 @@ export class PortProbes {
       const { localAddress, remoteAddress = '', remotePort: port } = this
       const isLocal = remoteAddress === localAddress || /^(::ffff:)?127\./.test(remoteAddress)
       if (port === undefined || !isLocal || !unclaimedPorts().includes(port)) return
-      probes.#lastConnectAttempt = { port, socket: this, at: performance.now() }
+      probes.#lastConnectAttempt = { port, socket: this, connectedAt: performance.now() }
     }
     const { connect } = Socket.prototype
     Socket.prototype.connect = function (this: Socket, ...args: unknown[]) {
-      // Prepended, because the program's own listener may destroy the socket and call `listen()`.
+      // Prepended, because the app's own listener may destroy the socket and call `listen()`.
       this.off('connect', onConnect)
       if (unclaimedPorts().length > 0) this.prependOnceListener('connect', onConnect)
       return Reflect.apply(connect, this, args)
@@ -209,10 +211,12 @@ export class PortProbes {
   }
 
   /** Returns the port that was just probed, once. A connection that sent data is not a probe. */
-  takePort(): number | undefined {
+  takeProbedPort(): number | undefined {
     const lastAttempt = this.#lastConnectAttempt
     this.#lastConnectAttempt = undefined
     if (lastAttempt === undefined || lastAttempt.socket.bytesWritten > 0) return undefined
-    return performance.now() - lastAttempt.at < maxProbeAgeMs ? lastAttempt.port : undefined
+    return performance.now() - lastAttempt.connectedAt < maxProbeAgeMs
+      ? lastAttempt.port
+      : undefined
   }
 }

@@ -19,7 +19,7 @@ export interface ListenRequest {
 const maxPort = 65_535
 
 /**
- * Returns undefined for calls that Node.js must handle: a handle that the program opened itself, or
+ * Returns undefined for calls that Node.js must handle: a handle that the app opened itself, or
  * invalid arguments, for which Node.js throws the right error.
  */
 export function parseListenArguments(input: readonly unknown[]): ListenRequest | undefined {

@@ -1,4 +1,4 @@
-/** Decides which of the kid's listeners a program gets each time it calls `listen()`. */
+/** Decides which of the kid's listeners an app gets each time it calls `listen()`. */
 
 import type { ListenOptions, Server } from 'node:net'
 import { isSameHost } from '../../../common/ip-address.js'
@@ -16,34 +16,34 @@ export interface ListenerAddress {
 
 /** The result of a `listen()` call. */
 export type ClaimResult =
-  /** The listeners for this server. Empty if the program has already claimed them. */
+  /** The listeners for this server. Empty if the app has already claimed them. */
   | readonly ListenerAddress[]
   /** No shared listener fits, so Node.js opens a socket for this process only. */
   | 'alone'
   /** The address cannot be opened: the error code to emit. */
   | { readonly code: string }
 
-/** Assigns listeners to a program's servers. */
+/** Assigns listeners to an app's servers. */
 export interface ListenerClaims {
   /**
-   * True if the parent opens whatever the program requests; false if the option `listen` fixes the
+   * True if the parent opens whatever the app requests; false if the option `listen` fixes the
    * listeners.
    */
-  readonly opensOnRequest: boolean
-  claim(request: ListenRequest, server: Server): ClaimResult
-  /** The address for a program that exports an app instead of listening. */
-  addressForExport(): ListenOptions
+  readonly opensListenersOnRequest: boolean
+  claimListeners(request: ListenRequest, server: Server): ClaimResult
+  /** The address for an app that is exported instead of listening. */
+  addressForExportedApp(): ListenOptions
   /**
-   * Called when the program closes a server. `immediately`: Node.js is about to bind the same
+   * Called when the app closes a server. `immediately`: Node.js is about to bind the same
    * address.
    */
-  release(listeners: readonly ListenerAddress[], immediately: boolean): void
-  /** The addresses at which the program is still expected to listen. */
-  readonly missing: readonly string[]
+  releaseListeners(listeners: readonly ListenerAddress[], immediately: boolean): void
+  /** The addresses at which the app is still expected to listen. */
+  readonly missingAddresses: readonly string[]
   /** Stops waiting for the missing addresses. */
-  dropMissing(): void
-  /** Whether the program has claimed all expected listeners. */
-  readonly isComplete: boolean
+  stopWaitingForMissing(): void
+  /** Whether the app has claimed all expected listeners. */
+  readonly hasClaimedAll: boolean
   /**
    * How long to wait for the next `listen()` call before the kid reports ready without the rest.
    */
@@ -51,20 +51,20 @@ export interface ListenerClaims {
 }
 
 /** For a worker that is forked while its unit drains: its servers listen, and get no clients. */
-export const noClaims: ListenerClaims = {
-  opensOnRequest: true,
-  isComplete: true,
+export const noListenerClaims: ListenerClaims = {
+  opensListenersOnRequest: true,
+  hasClaimedAll: true,
   nextListenTimeoutMs: 0,
-  missing: [],
-  claim: () => [],
-  addressForExport: () => ({ port: 0 }),
-  release() {},
-  dropMissing() {},
+  missingAddresses: [],
+  claimListeners: () => [],
+  addressForExportedApp: () => ({ port: 0 }),
+  releaseListeners() {},
+  stopWaitingForMissing() {},
 }
 
 /** Assigns the listeners that the option `listen` has opened. */
 export class StaticListeners implements ListenerClaims {
-  readonly opensOnRequest = false
+  readonly opensListenersOnRequest = false
   readonly nextListenTimeoutMs = 1_000
   readonly #unclaimedListeners: Set<ListenerAddress>
   /** The claimed listeners, each with the request that claimed them. */
@@ -74,11 +74,11 @@ export class StaticListeners implements ListenerClaims {
     this.#unclaimedListeners = new Set(listeners)
   }
 
-  get isComplete(): boolean {
+  get hasClaimedAll(): boolean {
     return this.#unclaimedListeners.size === 0
   }
 
-  get missing(): string[] {
+  get missingAddresses(): string[] {
     const takenListeners = [...this.#claimedListeners.keys()].flat()
     return [...this.#unclaimedListeners]
       .filter((listener) => !takenListeners.some((other) => sharesPort(listener, other)))
@@ -86,13 +86,13 @@ export class StaticListeners implements ListenerClaims {
   }
 
   /** Nothing to do: the option `listen` keeps them open. */
-  dropMissing(): void {}
+  stopWaitingForMissing(): void {}
 
-  claim(request: ListenRequest): readonly ListenerAddress[] | 'alone' {
+  claimListeners(request: ListenRequest): readonly ListenerAddress[] | 'alone' {
     const freeListeners = [...this.#unclaimedListeners]
     const hasMatch = freeListeners.some((listener) => matchesAddress(request, listener))
-    // A program may listen on 127.0.0.1 and then on ::1, and its first call may have claimed both.
-    if (!hasMatch && this.#isTaken(request)) return []
+    // An app may listen on 127.0.0.1 and then on ::1, and its first call may have claimed both.
+    if (!hasMatch && this.#isAddressClaimed(request)) return []
     const listeners = selectListeners(request, freeListeners)
     if (listeners.length === 0) return 'alone'
     for (const listener of listeners) this.#unclaimedListeners.delete(listener)
@@ -100,16 +100,16 @@ export class StaticListeners implements ListenerClaims {
     return listeners
   }
 
-  addressForExport(): ListenOptions {
+  addressForExportedApp(): ListenOptions {
     return { port: 0 }
   }
 
-  release(listeners: readonly ListenerAddress[]): void {
+  releaseListeners(listeners: readonly ListenerAddress[]): void {
     this.#claimedListeners.delete(listeners)
     for (const listener of listeners) this.#unclaimedListeners.add(listener)
   }
 
-  #isTaken(request: ListenRequest): boolean {
+  #isAddressClaimed(request: ListenRequest): boolean {
     return [...this.#claimedListeners].some(
       ([listeners, earlier]) =>
         matchesAddress(request, earlier) ||
@@ -120,7 +120,7 @@ export class StaticListeners implements ListenerClaims {
 
 /**
  * Picks the listeners with the requested port or path, or else those of the first unclaimed port.
- * Several listeners may share a port, such as 127.0.0.1 and ::1. A program that listens once gets
+ * Several listeners may share a port, such as 127.0.0.1 and ::1. An app that listens once gets
  * all of them; one that names each host gets them one by one.
  */
 function selectListeners(

@@ -12,7 +12,7 @@ import {
 const pollTimeoutMs = 1_000
 
 /** Sends a line, and blocks until the reply has come. Returns undefined if the parent has died. */
-export function requestSync<Reply>(
+export function sendRequestSync<Reply>(
   [requestFd, replyFd]: readonly [number, number],
   line: string,
 ): Reply | undefined {

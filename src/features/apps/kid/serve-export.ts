@@ -1,4 +1,6 @@
-/** Serves a program that exports an app or a connection handler instead of calling `listen()`. */
+/**
+ * Serves an entry file that exports an app or a connection handler instead of calling `listen()`.
+ */
 
 import { createRequire } from 'node:module'
 import { Server } from 'node:net'
@@ -12,21 +14,21 @@ import { type detectProtocol, unwrapExports } from '../../handlers/load.js'
 import { resolveApp } from '../../http/server/apps.js'
 import type { ListenerClaims } from './listener-claims.js'
 
-/** Imports the running program to get its exports. Settles when its module has been evaluated. */
-export async function importProgram(path: string, load: ImportModule): Promise<LoadedModule> {
-  // Wait until Node.js has started the program; it cannot be imported before that.
+/** Imports the running app to get its exports. Settles when its module has been evaluated. */
+export async function importApp(path: string, load: ImportModule): Promise<LoadedModule> {
+  // Wait until Node.js has started the app; it cannot be imported before that.
   await new Promise(setImmediate)
   const mainModule = Reflect.has(process, Symbol.for(commonJsEntryMark))
     ? process.mainModule
     : undefined
   // An import would bypass the require hook that compiled the module, or rerun a failed module.
   const namespace =
-    mainModule === undefined ? await load(pathToFileURL(path).href) : toNamespace(mainModule)
+    mainModule === undefined ? await load(pathToFileURL(path).href) : toModuleNamespace(mainModule)
   return unwrapExports(namespace) as unknown as LoadedModule
 }
 
 /** Builds the parts of a CommonJS module's import namespace that a kid reads. */
-function toNamespace({ exports, filename, loaded }: NodeJS.Module): object {
+function toModuleNamespace({ exports, filename, loaded }: NodeJS.Module): object {
   if (!loaded) throw new KidError(`${filename} has thrown an error while it loaded`)
   // An app may have methods with these names, as those of Feathers do. They are not hooks.
   const isExported = (name: string) =>
@@ -37,14 +39,14 @@ function toNamespace({ exports, filename, loaded }: NodeJS.Module): object {
   return { ...Object.fromEntries(hooks.map((name) => [name, exports[name]])), default: exports }
 }
 
-/** Calls `listen()` on the program's behalf until each of the kid's listeners has a server. */
-export async function listenForExport(
+/** Calls `listen()` on the app's behalf until each of the kid's listeners has a server. */
+export async function listenForExportedApp(
   exported: unknown,
   protocol: ReturnType<typeof detectProtocol>,
   path: string,
   claims: ListenerClaims,
 ): Promise<void> {
-  const listenOptions = claims.addressForExport()
+  const listenOptions = claims.addressForExportedApp()
   do {
     const { server, ready } =
       protocol === 'tcp'
@@ -54,5 +56,5 @@ export async function listenForExport(
     if (server.listening) return
     await ready?.()
     server.listen(listenOptions)
-  } while (!claims.isComplete && !claims.opensOnRequest)
+  } while (!claims.hasClaimedAll && !claims.opensListenersOnRequest)
 }

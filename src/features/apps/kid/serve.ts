@@ -1,4 +1,4 @@
-/** Serves a kid's connections with the servers that the program creates itself (option `app`). */
+/** Serves a kid's connections with the servers that the app creates itself (option `app`). */
 
 import { EventEmitter, once } from 'node:events'
 import type { Server as HttpServer } from 'node:http'
@@ -15,11 +15,11 @@ import type {
 } from '../../../kid/runtime/handler/handler.js'
 import { writeLogLine } from '../../../kid/runtime/handler/log.js'
 import { requestLimits } from '../../../options/request-limits.js'
-import { exportDescriptions } from '../../../options/serves.js'
+import { exportDescriptions } from '../../../options/serve-target.js'
 import { detectProtocol } from '../../handlers/load.js'
 import type { ConnectionSocket } from '../../handlers/sockets/connection-socket.js'
 import { createDebugLogger, type HandlerConfig } from '../../handlers/sockets/socket-connection.js'
-import { type HttpLimits, httpLimits } from '../../http/limits/limits.js'
+import { type HttpLimits, resolveHttpLimits } from '../../http/limits/limits.js'
 import { attachServer } from '../../http/server/attach.js'
 import { serverHooks } from '../../http/server/server-hooks.js'
 import { httpKindOf, isHttpServer, isTlsServer } from '../../http/server/server-kinds.js'
@@ -27,92 +27,93 @@ import type { InheritedListener } from '../unit/kid/member.js'
 import { UnitPrimary } from '../unit/kid/primary.js'
 import { UnitWorker } from '../unit/kid/worker.js'
 import { AppConnection } from './app-connection.js'
-import { publishSocket } from './channels.js'
-import { type ClusterRole, ProgramCluster } from './cluster.js'
-import { shareFixedUdpPorts } from './datagrams.js'
-import { exitWhenIdle, watchConnects } from './job.js'
+import { exitWhenIdle, watchOutboundConnects } from './clientless-app.js'
+import { type ClusterRole, EmulatedCluster } from './cluster.js'
+import { publishSocketDiagnostics } from './diagnostics-channels.js'
 import type { ListenerClaims } from './listener-claims.js'
-import { PendingWork, untrackedWork } from './pending-work/work.js'
-import { importProgram, listenForExport } from './serve-export.js'
+import { PendingWork, untrackedAppWork } from './pending-work/work.js'
+import { importApp, listenForExportedApp } from './serve-export.js'
 import { type ListeningServer, type ServerEvents, ServerInterceptor } from './servers.js'
-import { shareTicketKeys } from './tickets.js'
+import { shareFixedUdpPorts } from './shared-udp-ports.js'
+import { shareTicketKeys } from './tls-ticket-keys.js'
 
-/** How long to wait for a first `listen()` after the program's module has been evaluated. */
+/** How long to wait for a first `listen()` after the app's module has been evaluated. */
 const firstListenTimeoutMs = 1_000
 
-/** How long to wait for a new `listen()` after the program closes a server. */
+/** How long to wait for a new `listen()` after the app closes a server. */
 const relistenTimeoutMs = 300
 
 /** Disables a timeout. */
 const noTimeout = Number.POSITIVE_INFINITY
 
 /**
- * The program whose servers get this kid's connections. One per process, created before the program
+ * The app whose servers get this kid's connections. One per process, created before the app
  * runs.
  */
-export class App {
+export class AppRuntime {
   /** The emulated node:cluster; undefined in a worker of the real one. */
-  readonly #cluster: ProgramCluster | undefined
+  readonly #cluster: EmulatedCluster | undefined
   readonly #primary: UnitPrimary | undefined
   readonly #worker: UnitWorker | undefined
   /**
-   * The program's progress. `complete`: it listens on all expected addresses, or the wait for them
+   * The app's progress. `complete`: it listens on all expected addresses, or the wait for them
    * has timed out.
    */
-  readonly #events = new EventEmitter<Record<'listens' | 'complete' | 'ready', []>>()
-  /** The program's exports, if they are served instead of its own server. */
+  readonly #startupEvents = new EventEmitter<Record<'listens' | 'complete' | 'ready', []>>()
+  /** The app's exports, if they are served instead of its own server. */
   #exportedModule: LoadedModule | undefined
   readonly #kid: KidProcess
-  readonly #claims: ListenerClaims
+  readonly #listenerClaims: ListenerClaims
   readonly #role: ClusterRole
   readonly #serverInterceptor: ServerInterceptor
   /** The server for each listener number. */
   readonly #serverByListener = new Map<number, ListeningServer>()
-  /** The ports on which the program has listened. */
-  readonly #ports = new Set<number>()
+  /** The ports on which the app has listened. */
+  readonly #listeningPorts = new Set<number>()
   readonly #attachedServers = new WeakMap<Server, ReturnType<typeof attachServer>>()
   /** Set once the kid's features are attached. */
   #handlerConfig: HandlerConfig | undefined
   readonly #pendingWork: PendingWork | undefined
   #isUp = false
   /** True after the first connection. */
-  #hasServed = false
+  #hasServedConnection = false
   #hasForked = false
   #hasWarnedAboutListen = false
-  readonly #ready = once(this.#events, 'ready')
+  readonly #readyEvent = once(this.#startupEvents, 'ready')
   /** Settles when all servers so far have the shared TLS ticket keys. */
   #ticketKeysShared: Promise<unknown> = Promise.resolve()
   #listenTimer: NodeJS.Timeout | undefined
-  /** Set only for a program without clients. */
+  /** Set only for an app without clients. */
   readonly #isConnectPending: (() => boolean) | undefined
 
   /** Patches `net.Server` for this process. */
   constructor(
     ownKid: KidProcess,
-    claims: ListenerClaims,
+    listenerClaims: ListenerClaims,
     role: ClusterRole,
     inheritedListeners: readonly InheritedListener[],
   ) {
     this.#kid = ownKid
-    this.#claims = claims
+    this.#listenerClaims = listenerClaims
     this.#role = role
     if (this.#settings.waitForWork !== 'off')
-      this.#pendingWork = new PendingWork(ownKid, this.#ports)
-    this.#isConnectPending = this.#hasClients || this.#isScheduled ? undefined : watchConnects()
+      this.#pendingWork = new PendingWork(ownKid, this.#listeningPorts)
+    this.#isConnectPending =
+      this.#hasClients || this.#isScheduled ? undefined : watchOutboundConnects()
     // Any number of connections may be waiting for the next `listen()`.
-    this.#events.setMaxListeners(0)
+    this.#startupEvents.setMaxListeners(0)
     const isWorker = this.#settings.primaryPid !== undefined
     const events: ServerEvents = {
-      listening: (listening) => this.#onListening(listening),
-      closed: (listening) => this.#onClosed(listening),
-      unshared: (address, server, request) => {
+      onListening: (listening) => this.#onListening(listening),
+      onClosed: (listening) => this.#onServerClosed(listening),
+      onUnsharedListen: (address, server, request) => {
         const worker = this.#worker
         // An exclusive server without a shared listener has no event, and nothing to drain.
         if (worker && !request.options?.exclusive)
           server.once('listening', () => worker.onListening(server, request))
         if (!this.#hasClients) return this.#warnAboutListen(address)
         // A port that is opened for a client, as in FTP, is meant to be private to this kid.
-        if (this.#hasServed || claims.opensOnRequest) return
+        if (this.#hasServedConnection || listenerClaims.opensListenersOnRequest) return
         const primaryHint = this.#hasForked
           ? '; a primary that forks gets a listener only if the port or path matches exactly, and is not up until it or a worker has one'
           : ''
@@ -123,28 +124,32 @@ export class App {
         )
       },
     }
-    this.#serverInterceptor = new ServerInterceptor(claims, events, isWorker)
+    this.#serverInterceptor = new ServerInterceptor(listenerClaims, events, isWorker)
     if (isWorker) {
       shareFixedUdpPorts()
-      this.#worker = new UnitWorker(ownKid, inheritedListeners, () => this.#serverInterceptor.all)
+      this.#worker = new UnitWorker(
+        ownKid,
+        inheritedListeners,
+        () => this.#serverInterceptor.sharedServers,
+      )
       // Record the local port of each connection that the primary sends, so that it is not mistaken
       // for an outbound connection that awaits a response.
-      this.#worker.onSentConnection((port) => this.#ports.add(port))
+      this.#worker.onSentConnection((port) => this.#listeningPorts.add(port))
       return
     }
-    this.#cluster = new ProgramCluster(role, {
-      ready: () => {
+    this.#cluster = new EmulatedCluster(role, {
+      onReady: () => {
         this.#primary?.onReady()
-        this.#events.emit('ready')
+        this.#startupEvents.emit('ready')
       },
-      leave: () => this.#drainIfUp(),
+      onDisconnect: () => this.#drainIfUp(),
     })
     if (this.#settings.unitPipes === undefined) return
     this.#primary = new UnitPrimary(ownKid, inheritedListeners, () => this.#onFirstFork())
   }
 
   /**
-   * Settles when the program listens on all expected addresses, or the wait for the rest times out.
+   * Settles when the app listens on all expected addresses, or the wait for the rest times out.
    * With `waitReady`, also waits for `process.send('ready')`.
    */
   async waitUntilListening(): Promise<KidService> {
@@ -153,50 +158,53 @@ export class App {
     let startJob = () => {}
     if (this.#worker !== undefined) {
       // The unit as a whole waits for the ports and for 'ready'.
-      await this.#worker.loaded(() => this.#serverByListener.size > 0)
-      this.#events.emit('ready')
+      await this.#worker.waitUntilLoaded(() => this.#serverByListener.size > 0)
+      this.#startupEvents.emit('ready')
     } else if (this.#isScheduled) {
       startJob = exitWhenIdle(this.#kid, false, () => false)
     } else if (!this.#hasClients) {
-      await importProgram(process.argv[1] ?? '', this.#kid.load)
+      await importApp(process.argv[1] ?? '', this.#kid.importModule)
       // Under plain node, the workers that a primary has forked would keep it alive.
       startJob = exitWhenIdle(this.#kid, this.#isConnectPending?.() === true, () => this.#hasForked)
-    } else if (this.#serverByListener.size === 0) this.#serveExport().catch(exitWithStartupError)
-    if (!this.#claims.isComplete && !this.#isInUnit) {
-      if (this.#serverByListener.size > 0) this.#awaitMoreListens()
-      await once(this.#events, 'complete')
+    } else if (this.#serverByListener.size === 0)
+      this.#serveExportedApp().catch(exitWithStartupError)
+    if (!this.#listenerClaims.hasClaimedAll && !this.#isInUnit) {
+      if (this.#serverByListener.size > 0) this.#waitForMoreListenCalls()
+      await once(this.#startupEvents, 'complete')
     }
     await this.#ticketKeysShared
-    if (this.#settings.waitReady === 'on') await this.#ready
+    if (this.#settings.waitReady === 'on') await this.#readyEvent
     const { setup, teardown } = this.#exportedModule ?? {}
     return {
       serve: (fd, kid) => this.#serveConnection(fd, kid),
-      httpKindAt: (listener) =>
-        httpKindOf(this.#serverFor(listener)?.server, listener, this.#settings),
+      httpKindOfListener: (listener) =>
+        httpKindOf(this.#serverForListener(listener)?.server, listener, this.#settings),
       hooks: { setup, teardown },
-      up: () => {
+      onKidUp: () => {
         this.#isUp = true
-        this.#pendingWork?.onUp()
+        this.#pendingWork?.onKidUp()
         startJob()
         this.#onServersChanged()
       },
       pendingWork: (isSignalled) => {
-        if (isSignalled) return this.#pendingWork ?? untrackedWork
+        if (isSignalled) return this.#pendingWork ?? untrackedAppWork
         // The timers of a primary without clients are not work that follows a response.
-        return this.#isUp && (this.#hasServed || !this.#hasForked) ? this.#pendingWork : undefined
+        return this.#isUp && (this.#hasServedConnection || !this.#hasForked)
+          ? this.#pendingWork
+          : undefined
       },
     }
   }
 
   get #settings() {
-    return this.#kid.inheritance.settings
+    return this.#kid.startupInfo.settings
   }
 
   get #isInUnit(): boolean {
     return this.#hasForked || this.#worker !== undefined
   }
 
-  /** A program without clients is up as soon as its module has been evaluated. */
+  /** An app without clients is up as soon as its module has been evaluated. */
   get #hasClients(): boolean {
     return this.#settings.hasClients !== false
   }
@@ -206,7 +214,7 @@ export class App {
     return this.#settings.schedule !== undefined
   }
 
-  /** Warns once that a program without clients listens after all. */
+  /** Warns once that an app without clients listens after all. */
   #warnAboutListen(address: string): void {
     if (this.#hasWarnedAboutListen) return
     this.#hasWarnedAboutListen = true
@@ -229,34 +237,35 @@ export class App {
   /** The real node:cluster takes over. The parent decides when the unit is up. */
   #onFirstFork(): void {
     this.#hasForked = true
-    this.#cluster?.dissolve()
+    this.#cluster?.endEmulation()
     clearTimeout(this.#listenTimer)
-    if (!this.#claims.opensOnRequest && !this.#settings.isTrial)
-      this.#serverInterceptor.claimExactly(!this.#isUp)
+    if (!this.#listenerClaims.opensListenersOnRequest && !this.#settings.isTrial)
+      this.#serverInterceptor.requireExactMatches(!this.#isUp)
     this.#onServersChanged()
-    this.#events.emit('complete')
-    this.#events.emit('ready')
+    this.#startupEvents.emit('complete')
+    this.#startupEvents.emit('ready')
   }
 
   /**
-   * If the program exports a connection handler or an app instead of listening, serves that export.
+   * If the entry file exports a connection handler or an app instead of listening, serves that
+   * export.
    */
-  async #serveExport(): Promise<void> {
+  async #serveExportedApp(): Promise<void> {
     const [, path = ''] = process.argv
-    // Node.js reports a failure of the program itself.
-    const module = await importProgram(path, this.#kid.load).catch(() => undefined)
+    // Node.js reports a failure of the app itself.
+    const module = await importApp(path, this.#kid.importModule).catch(() => undefined)
     const defaultExport = module?.default
     const protocol = detectProtocol(defaultExport)
     if (protocol === undefined || this.#serverByListener.size > 0) return
     await new Promise((resolve) => {
       const timer = setTimeout(resolve, firstListenTimeoutMs)
-      // Clear the timer, or it would count as pending work of the program.
-      this.#events.once('complete', () => resolve(clearTimeout(timer)))
+      // Clear the timer, or it would count as pending work of the app.
+      this.#startupEvents.once('complete', () => resolve(clearTimeout(timer)))
     })
     if (this.#serverByListener.size > 0 || this.#hasForked) return
     this.#exportedModule = module
     if (protocol === 'tcp') await this.#setHandler(defaultExport as Handler)
-    await listenForExport(defaultExport, protocol, path, this.#claims)
+    await listenForExportedApp(defaultExport, protocol, path, this.#listenerClaims)
     if (!this.#role.isPrimary) return
     process.stdout.write(
       `serves ${exportDescriptions[protocol]} that ${path} exports, because that does not call listen()\n`,
@@ -265,21 +274,21 @@ export class App {
 
   /** Wraps an accepted descriptor in a connection. */
   #serveConnection(fd: number, kid: Kid): ServedConnection {
-    if (!this.#hasServed) this.#pendingWork?.onFirstClient()
-    this.#hasServed = true
-    const server = this.#serverFor(kid.listener)?.server
+    if (!this.#hasServedConnection) this.#pendingWork?.onFirstClient()
+    this.#hasServedConnection = true
+    const server = this.#serverForListener(kid.listener)?.server
     return new AppConnection(fd, kid, this.#handlerConfig as HandlerConfig, server)
   }
 
   /**
-   * Passes a connection to its server. If there is none, waits briefly for the program to listen
+   * Passes a connection to its server. If there is none, waits briefly for the app to listen
    * again.
    */
   #passToServer(socket: ConnectionSocket, kid: Kid): unknown {
-    const listeningServer = this.#serverFor(kid.listener)
+    const listeningServer = this.#serverForListener(kid.listener)
     if (listeningServer !== undefined)
       return this.#emitConnection(socket, kid, listeningServer.server)
-    // The next server may be closed again at once, because many programs probe a port first.
+    // The next server may be closed again at once, because many apps probe a port first.
     return this.#waitForRelisten().then((isListening) => {
       if (isListening) return this.#passToServer(socket, kid)
       return void socket.destroy()
@@ -290,7 +299,7 @@ export class App {
    * Finds the server for a listener, falling back to another address with the same port. A bare
    * port opens 127.0.0.1 and ::1, and clients of `localhost` try both.
    */
-  #serverFor({ number, address }: KidListener): ListeningServer | undefined {
+  #serverForListener({ number, address }: KidListener): ListeningServer | undefined {
     const exactServer = this.#serverByListener.get(number)
     if (exactServer !== undefined || address.startsWith('unix:')) return exactServer
     const port = Number(address.slice(address.lastIndexOf(':') + 1))
@@ -299,9 +308,9 @@ export class App {
   }
 
   #emitConnection(socket: ConnectionSocket, kid: Kid, server: Server): void {
-    if (!this.#serverInterceptor.admit(server, socket)) return
+    if (!this.#serverInterceptor.admitConnection(server, socket)) return
     const attached = this.#attachedServers.get(server)
-    if (attached !== undefined) attached.begin(socket, kid)
+    if (attached !== undefined) attached.serveConnection(socket, kid)
     else {
       const slot = slotOf(kid)
       // With connectionTimeout, a connection keeps its slot so that the timeout applies.
@@ -309,7 +318,7 @@ export class App {
       if (slot !== undefined && allowParking) (socket.owner as AppConnection).allowParking(slot)
       server.emit('connection', socket)
     }
-    publishSocket(socket)
+    publishSocketDiagnostics(socket)
   }
 
   #onListening(listeningServer: ListeningServer): void {
@@ -323,41 +332,41 @@ export class App {
     }
     for (const { number, port } of listeners) {
       this.#serverByListener.set(number, listeningServer)
-      if (port !== undefined) this.#ports.add(port)
+      if (port !== undefined) this.#listeningPorts.add(port)
     }
     if (this.#handlerConfig !== undefined) this.#prepareServer(server)
     this.#onServersChanged()
     this.#worker?.onListening(server, request)
-    this.#events.emit('listens')
+    this.#startupEvents.emit('listens')
     clearTimeout(this.#listenTimer)
     if (this.#isInUnit) return
-    if (this.#claims.isComplete) this.#events.emit('complete')
-    else if (!this.#isUp) this.#awaitMoreListens()
+    if (this.#listenerClaims.hasClaimedAll) this.#startupEvents.emit('complete')
+    else if (!this.#isUp) this.#waitForMoreListenCalls()
   }
 
   /**
    * Waits for further `listen()` calls before the kid reports ready. In a reload the old kids keep
    * serving until then, so the wait for their ports can be long.
    */
-  #awaitMoreListens(): void {
-    const claims = this.#claims
-    const portWaitMs = claims.missing.length > 0 ? this.#portWaitMs : 0
-    const giveUp = () => {
-      // The program may have closed the port again after probing it.
+  #waitForMoreListenCalls(): void {
+    const claims = this.#listenerClaims
+    const portWaitMs = claims.missingAddresses.length > 0 ? this.#portWaitMs : 0
+    const stopWaiting = () => {
+      // The app may have closed the port again after probing it.
       if (this.#serverByListener.size === 0 || this.#hasForked) return
       if (portWaitMs > 0) {
         const waitText = `${Math.round(portWaitMs / 1_000)} s`
-        const missingList = claims.missing.join(', ')
+        const missingList = claims.missingAddresses.join(', ')
         this.#kid.handle.log.warn(
           { event: 'preforkd.listener.dropped' },
           `the new release does not listen on ${missingList} after ${waitText}: the reload continues without it`,
         )
-        claims.dropMissing()
+        claims.stopWaitingForMissing()
       }
-      this.#events.emit('complete')
+      this.#startupEvents.emit('complete')
     }
     clearTimeout(this.#listenTimer)
-    this.#listenTimer = setTimeout(giveUp, Math.max(claims.nextListenTimeoutMs, portWaitMs))
+    this.#listenTimer = setTimeout(stopWaiting, Math.max(claims.nextListenTimeoutMs, portWaitMs))
   }
 
   /**
@@ -370,11 +379,11 @@ export class App {
     return Math.min(portWaitMs, (readyTimeout - performance.now()) / 2)
   }
 
-  #onClosed({ listeners }: ListeningServer): void {
+  #onServerClosed({ listeners }: ListeningServer): void {
     for (const { number } of listeners) this.#serverByListener.delete(number)
     this.#onServersChanged()
     if (this.#serverByListener.size > 0 || !this.#isUp || this.#isInUnit) return
-    // Replace the kid if its program no longer listens anywhere.
+    // Replace the kid if its app no longer listens anywhere.
     void this.#waitForRelisten().then((isListening) => {
       if (!isListening && !this.#hasForked) this.#drainIfUp()
     })
@@ -382,33 +391,33 @@ export class App {
 
   #onServersChanged(): void {
     const member = this.#worker ?? this.#primary
-    member?.onServersChanged((listener) => this.#serverFor(listener) !== undefined)
-    if (!this.#isInUnit || this.#worker?.mustEnd) return
+    member?.onServersChanged((listener) => this.#serverForListener(listener) !== undefined)
+    if (!this.#isInUnit || this.#worker?.isExitRequested) return
     // As under `node`, a process of a unit exits when its event loop is empty. The IPC channel
     // keeps a worker alive. A job is kept alive so that it does not run again.
-    const { commands } = this.#kid.loop
+    const { commandWatcher } = this.#kid.loop
     const wouldRunAgain = !this.#hasClients && !this.#isScheduled
-    if (this.#hasForked && (this.#serverByListener.size > 0 || wouldRunAgain)) commands.ref()
-    else commands.unref()
+    if (this.#hasForked && (this.#serverByListener.size > 0 || wouldRunAgain)) commandWatcher.ref()
+    else commandWatcher.unref()
   }
 
   #drainIfUp(): void {
     if (this.#isUp) this.#kid.drainAfterServerClose()
   }
 
-  /** Resolves with true when the program listens again, or with false after a timeout. */
+  /** Resolves with true when the app listens again, or with false after a timeout. */
   #waitForRelisten(): Promise<boolean> {
     const signal = AbortSignal.timeout(relistenTimeoutMs)
-    return once(this.#events, 'listens', { signal }).then(
+    return once(this.#startupEvents, 'listens', { signal }).then(
       () => true,
       () => false,
     )
   }
 
-  /** Our timeouts are off, because Node.js enforces those of the program's own server. */
-  get #limits(): HttpLimits {
+  /** Our timeouts are off, because Node.js enforces those of the app's own server. */
+  get #httpLimits(): HttpLimits {
     return {
-      ...httpLimits({
+      ...resolveHttpLimits({
         headersTimeout: noTimeout,
         requestTimeout: noTimeout,
         sendTimeout: noTimeout,
@@ -423,7 +432,7 @@ export class App {
     if (isHttp) {
       this.#attachedServers.set(
         server,
-        attachServer(server, this.#limits, true, detachUpgradedSocket),
+        attachServer(server, this.#httpLimits, true, detachUpgradedSocket),
       )
     }
     for (const hook of serverHooks) hook(server as HttpServer, isHttp)
@@ -431,7 +440,7 @@ export class App {
 }
 
 /**
- * WebSockets and similar connections are long-lived, so they release their slot. The program closes
+ * WebSockets and similar connections are long-lived, so they release their slot. The app closes
  * them itself on SIGTERM.
  */
 function detachUpgradedSocket(socket: Socket, kid: Kid): void {

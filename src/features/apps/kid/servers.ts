@@ -1,5 +1,5 @@
 /**
- * Patches `net.Server`, so that a program's `listen()` claims one of the kid's listeners instead of
+ * Patches `net.Server`, so that an app's `listen()` claims one of the kid's listeners instead of
  * opening a socket.
  */
 
@@ -12,12 +12,12 @@ import { isSameHost } from '../../../common/ip-address.js'
 import type { ConnectionSocket } from '../../handlers/sockets/connection-socket.js'
 import { admitConnection } from '../../handlers/sockets/server-settings.js'
 import type { AppConnection } from './app-connection.js'
-import { publishListen } from './channels.js'
 import { runAsPrimary } from './cluster-worker.js'
+import { publishListenDiagnostics } from './diagnostics-channels.js'
 import { type ListenRequest, parseListenArguments } from './listen-arguments.js'
 import type { ClaimResult, ListenerAddress, ListenerClaims } from './listener-claims.js'
 
-/** A server on which the program has called `listen()`. */
+/** A server on which the app has called `listen()`. */
 export interface ListeningServer {
   readonly server: Server
   /** The listeners that feed this server. */
@@ -26,15 +26,15 @@ export interface ListeningServer {
   readonly request: ListenRequest
 }
 
-/** Callbacks for what the program does with its servers. */
+/** Callbacks for what the app does with its servers. */
 export interface ServerEvents {
-  listening(listening: ListeningServer): void
-  closed(listening: ListeningServer): void
+  onListening(listening: ListeningServer): void
+  onClosed(listening: ListeningServer): void
   /**
-   * The program listens on an address without a shared listener, so Node.js opens it separately in
+   * The app listens on an address without a shared listener, so Node.js opens it separately in
    * each kid.
    */
-  unshared(target: string, server: Server, request: ListenRequest): void
+  onUnsharedListen(target: string, server: Server, request: ListenRequest): void
 }
 
 /** The original methods, for servers that have no shared listener. */
@@ -46,24 +46,24 @@ const originalListeningGetter = Object.getOwnPropertyDescriptor(Server.prototype
  * the documented behavior, and calls the original for servers without a shared listener.
  */
 export class ServerInterceptor {
-  readonly #claims: ListenerClaims
+  readonly #listenerClaims: ListenerClaims
   readonly #events: ServerEvents
   /** Whether this is a worker of the real node:cluster. */
   readonly #isWorker: boolean
   readonly #listeningServers = new Map<Server, ListeningServer>()
   /** The entries whose server has emitted `listening`. */
-  readonly #announced = new WeakSet<ListeningServer>()
+  readonly #serversThatEmittedListening = new WeakSet<ListeningServer>()
   /** Open connections per server, which may have been closed or reopened since. */
   readonly #connectionCounts = new Map<Server, number>()
   /** The `listen()` calls that wait for DNS. `close()` and another `listen()` cancel them. */
   readonly #listensAwaitingDns = new Map<Server, ListenRequest>()
   /** Whether a server gets a listener only if the port or path matches exactly. */
-  #isExact = false
+  #requiresExactMatch = false
 
-  /** Patches the prototype for the whole process. Call it before the program runs. */
-  constructor(claims: ListenerClaims, events: ServerEvents, isWorker = false) {
+  /** Patches the prototype for the whole process. Call it before the app runs. */
+  constructor(listenerClaims: ListenerClaims, events: ServerEvents, isWorker = false) {
     this.#isWorker = isWorker
-    this.#claims = claims
+    this.#listenerClaims = listenerClaims
     this.#events = events
     const servers = this
     const methods = {
@@ -72,14 +72,14 @@ export class ServerInterceptor {
         servers.#listensAwaitingDns.delete(this)
         const request = this.listening ? undefined : parseListenArguments(args)
         // With dynamic listeners the fd may come from socket activation, which all kids share.
-        // Otherwise the program opened it itself.
-        const isProgramsFd = request?.fd !== undefined && !claims.opensOnRequest
+        // Otherwise the app opened it itself.
+        const isProgramsFd = request?.fd !== undefined && !listenerClaims.opensListenersOnRequest
         if (request === undefined || isProgramsFd) callOriginalListen(this, args)
         else {
           // As in Node.js, the callback stays registered after a failure and fires on a later
           // `listen()`.
           if (request.callback !== undefined) this.once('listening', request.callback)
-          servers.#listen(this, request)
+          servers.#interceptListen(this, request)
         }
         return this
       },
@@ -88,7 +88,7 @@ export class ServerInterceptor {
         const sharedServer = servers.#listeningServers.get(this)
         const hasSharedConnections = servers.#connectionCounts.has(this) && !this.listening
         if (sharedServer !== undefined || hasSharedConnections)
-          servers.#close(this, sharedServer, callback)
+          servers.#interceptClose(this, sharedServer, callback)
         else close.call(this, callback)
         return this
       },
@@ -96,7 +96,7 @@ export class ServerInterceptor {
         const sharedServer = servers.#listeningServers.get(this)
         return sharedServer === undefined
           ? address.call(this)
-          : serverAddress(sharedServer, claims.opensOnRequest)
+          : serverAddress(sharedServer, listenerClaims.opensListenersOnRequest)
       },
       getConnections(this: Server, callback: (error: Error | null, count: number) => void): Server {
         const sharedCount = servers.#connectionCounts.get(this) ?? 0
@@ -124,20 +124,20 @@ export class ServerInterceptor {
    * primary's private server would get its workers' clients. With `reopens`, this also applies to
    * servers that already listen.
    */
-  claimExactly(reopens: boolean): void {
-    this.#isExact = true
+  requireExactMatches(reopens: boolean): void {
+    this.#requiresExactMatch = true
     for (const listeningServer of reopens ? [...this.#listeningServers.values()] : []) {
       const { server, request, listeners } = listeningServer
-      if (matchesExactly(request, listeners)) continue
-      this.#release(listeningServer, true)
-      if (this.#announced.has(listeningServer)) skipNextListeningEvent(server)
-      this.#events.unshared(request.path ?? `port ${request.port}`, server, request)
+      if (matchesAddressExactly(request, listeners)) continue
+      this.#releaseListeners(listeningServer, true)
+      if (this.#serversThatEmittedListening.has(listeningServer)) skipNextListeningEvent(server)
+      this.#events.onUnsharedListen(request.path ?? `port ${request.port}`, server, request)
       listenExclusively(server, request)
     }
   }
 
   /** The servers that use the kid's shared listeners. */
-  get all(): Server[] {
+  get sharedServers(): Server[] {
     return [...this.#listeningServers.keys()]
   }
 
@@ -145,7 +145,7 @@ export class ServerInterceptor {
    * Prepares a socket for a server and returns true, or drops it if the server is at
    * `maxConnections`.
    */
-  admit(server: Server, socket: ConnectionSocket): boolean {
+  admitConnection(server: Server, socket: ConnectionSocket): boolean {
     const count = this.#connectionCounts.get(server) ?? 0
     if (!admitConnection(server, count, socket)) return false
     this.#connectionCounts.set(server, count + 1)
@@ -163,74 +163,83 @@ export class ServerInterceptor {
     }
   }
 
-  #listen(server: Server, request: ListenRequest): void {
+  #interceptListen(server: Server, request: ListenRequest): void {
     const { host = '', signal } = request
-    if (this.#claims.opensOnRequest && host !== '' && isIP(host) === 0) {
-      // Resolve the name first. Programs compare `server.address()` with its other addresses:
+    if (this.#listenerClaims.opensListenersOnRequest && host !== '' && isIP(host) === 0) {
+      // Resolve the name first. Apps compare `server.address()` with its other addresses:
       // Fastify listens on all those of `localhost`.
       this.#listensAwaitingDns.set(server, request)
-      const isWanted = () => this.#listensAwaitingDns.get(server) === request
-      onAbort(signal, () => isWanted() && server.close())
+      const isStillRequested = () => this.#listensAwaitingDns.get(server) === request
+      onAbort(signal, () => isStillRequested() && server.close())
       loadBuiltinModule('dns').lookup(host, (error, address) => {
-        if (!isWanted()) return
+        if (!isStillRequested()) return
         this.#listensAwaitingDns.delete(server)
         if (error) server.emit('error', error)
-        else this.#listen(server, { ...request, host: address })
+        else this.#interceptListen(server, { ...request, host: address })
       })
       return
     }
     const isTaken = [...this.#listeningServers.values()].some((other) =>
       isSameAddress(request, other.request),
     )
-    const listeners = isTaken ? { code: 'EADDRINUSE' } : this.#claim(request, server)
+    const listeners = isTaken ? { code: 'EADDRINUSE' } : this.#claimListeners(request, server)
     if (listeners === 'alone') {
-      this.#events.unshared(request.path ?? `port ${request.port}`, server, request)
+      this.#events.onUnsharedListen(request.path ?? `port ${request.port}`, server, request)
       listenExclusively(server, request)
       return
     }
     if ('code' in listeners) {
       const error = createListenError(request, listeners.code)
-      publishListen(server, request, error)
+      publishListenDiagnostics(server, request, error)
       process.nextTick(() => server.emit('error', error))
       return
     }
     const listeningServer = { server, listeners, request }
     this.#listeningServers.set(server, listeningServer)
-    publishListen(server, request)
+    publishListenDiagnostics(server, request)
     onAbort(signal, () => server.close())
     process.nextTick(() => {
       if (this.#listeningServers.get(server) !== listeningServer) return
-      this.#announced.add(listeningServer)
-      this.#events.listening(listeningServer)
+      this.#serversThatEmittedListening.add(listeningServer)
+      this.#events.onListening(listeningServer)
       server.emit('listening')
     })
   }
 
-  #claim(request: ListenRequest, server: Server): ClaimResult {
+  #claimListeners(request: ListenRequest, server: Server): ClaimResult {
     // This is how a cluster worker requests a private port.
     if (request.port === 0 && request.options?.exclusive && this.#isWorker) return 'alone'
-    const claim = this.#claims.claim(request, server)
-    if (!this.#isExact || claim === 'alone' || 'code' in claim || matchesExactly(request, claim))
+    const claim = this.#listenerClaims.claimListeners(request, server)
+    if (
+      !this.#requiresExactMatch ||
+      claim === 'alone' ||
+      'code' in claim ||
+      matchesAddressExactly(request, claim)
+    )
       return claim
-    this.#claims.release(claim, true)
+    this.#listenerClaims.releaseListeners(claim, true)
     return 'alone'
   }
 
-  #close(server: Server, sharedServer?: ListeningServer, callback?: (error?: Error) => void): void {
+  #interceptClose(
+    server: Server,
+    sharedServer?: ListeningServer,
+    callback?: (error?: Error) => void,
+  ): void {
     if (typeof callback === 'function') {
       server.once('close', () =>
         sharedServer === undefined ? callback(notRunningError()) : callback(),
       )
     }
     if (sharedServer === undefined) return
-    this.#release(sharedServer, false)
+    this.#releaseListeners(sharedServer, false)
     this.#emitCloseIfDone(server)
   }
 
-  #release(listeningServer: ListeningServer, immediately: boolean): void {
+  #releaseListeners(listeningServer: ListeningServer, immediately: boolean): void {
     this.#listeningServers.delete(listeningServer.server)
-    this.#claims.release(listeningServer.listeners, immediately)
-    this.#events.closed(listeningServer)
+    this.#listenerClaims.releaseListeners(listeningServer.listeners, immediately)
+    this.#events.onClosed(listeningServer)
   }
 
   #emitCloseIfDone(server: Server): void {
@@ -239,7 +248,7 @@ export class ServerInterceptor {
   }
 }
 
-function matchesExactly(
+function matchesAddressExactly(
   { path, port }: ListenRequest,
   listeners: readonly ListenerAddress[],
 ): boolean {
@@ -276,7 +285,7 @@ function callOriginalListen(server: Server, args: readonly unknown[]): void {
 }
 
 /**
- * A server without listeners reports the address that it requested; another server of the program
+ * A server without listeners reports the address that it requested; another server of the app
  * gets those connections.
  */
 function serverAddress(
@@ -299,7 +308,7 @@ function isSameAddress(request: ListenRequest, other: ListenRequest): boolean {
 }
 
 /**
- * Creates Node's error for an address that cannot be opened. Programs that search for a free port
+ * Creates Node's error for an address that cannot be opened. Apps that search for a free port
  * rely on it.
  */
 function createListenError({ path, host = '::', port }: ListenRequest, code: string): Error {

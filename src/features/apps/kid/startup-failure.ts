@@ -1,5 +1,5 @@
 /**
- * Explains in one sentence why a program failed before it listened. Node's own stack trace is
+ * Explains in one sentence why an app failed before it listened. Node's own stack trace is
  * mostly internals.
  */
 
@@ -14,24 +14,24 @@ const framePattern = /^ +at (?:.*\()?((?:file:\/\/)?\/.+?):(\d+):\d+\)?$/
 /** Matches stack frames of Node.js and preforkd, which the user cannot fix. */
 const internalFramePattern = /^ +at .*(node:internal\/|preforkd\/dist\/)/
 
-/** Reports startup failures of the program until the returned function is called. */
-export function reportStartupFailures(program: string): () => void {
+/** Reports startup failures of the app until the returned function is called. */
+export function reportStartupFailures(entryPath: string): () => void {
   const onError = (error: unknown) => {
-    // The program handles uncaught exceptions itself.
+    // The app handles uncaught exceptions itself.
     if (process.listenerCount('uncaughtException') > 0) return
     if (process.hasUncaughtExceptionCaptureCallback()) return
     const explanation = explainLoadError(error)
     // A stack trace would add nothing here.
     if (explanation !== undefined)
-      exitWithStartupError(new KidError(`${program} failed to load: ${explanation}`))
-    const reason = `${program} failed: ${summarizeError(error)}${errorLocation(error)}`
+      exitWithStartupError(new KidError(`${entryPath} failed to load: ${explanation}`))
+    const reason = `${entryPath} failed: ${summarizeError(error)}${errorLocation(error)}`
     process.stderr.write(`${startFailurePrefix}${reason}\n`)
   }
-  // The kid does not keep the event loop alive before the program listens, so `beforeExit` means
-  // that the program has finished.
+  // The kid does not keep the event loop alive before the app listens, so `beforeExit` means
+  // that the app has finished.
   const onEnd = () => {
     const reason = 'exited without calling listen(), and exports neither an app nor a function'
-    exitWithStartupError(new KidError(`${program} ${reason}`))
+    exitWithStartupError(new KidError(`${entryPath} ${reason}`))
   }
   process.on('uncaughtExceptionMonitor', onError)
   process.once('beforeExit', onEnd)

@@ -3,20 +3,20 @@
  */
 
 import { OutputPipe } from '../../../parent/kids/output-pipe.js'
-import type { KidPart } from '../../../parent/kids/spawn/kid-part.js'
+import type { KidResource } from '../../../parent/kids/spawn/kid-resource.js'
 import { type OpenPipe, openPipePair } from '../../../parent/kids/spawn/pipes.js'
 import { close, setNonBlocking, write } from '../../../system/descriptors.js'
 
 export interface RequestHandler<Request> {
   /** The name of such a request in log messages. */
-  readonly subject: string
+  readonly logName: string
   readonly maxBytes: number
   /** Returns undefined for an invalid line. */
   parse(line: string): Request | undefined
   /** Never rejects. The reply is written as JSON. */
   handle(request: Request): Promise<unknown>
   /** Called if the kid sends an invalid request. `detail` is the explanation for the log. */
-  broke(detail: string): void
+  onInvalidRequest(detail: string): void
 }
 
 /**
@@ -24,19 +24,19 @@ export interface RequestHandler<Request> {
  * replies.
  */
 export function openRequestPipes<Request>(openPipe: OpenPipe, handler: RequestHandler<Request>) {
-  const { down, up } = openPipePair(openPipe)
-  const replyFd = down.writeFd
+  const { toKid, toParent } = openPipePair(openPipe)
+  const replyFd = toKid.writeFd
   setNonBlocking(replyFd, true)
   let partial = ''
   let isClosed = false
-  const refuse = (fault: string) => {
+  const rejectRequest = (fault: string) => {
     requests.close()
-    handler.broke(`${handler.subject} ${fault}`)
+    handler.onInvalidRequest(`${handler.logName} ${fault}`)
   }
   const onLine = (line: string) => {
     const request = handler.parse(line)
     if (request === undefined) {
-      refuse('is malformed')
+      rejectRequest('is malformed')
       return
     }
     void handler.handle(request).then((reply) => {
@@ -44,13 +44,13 @@ export function openRequestPipes<Request>(openPipe: OpenPipe, handler: RequestHa
       if (!isClosed) write(replyFd, Buffer.from(`${JSON.stringify(reply)}\n`))
     })
   }
-  const bytes = (chunk: Buffer) => {
+  const onBytes = (chunk: Buffer) => {
     const lines = (partial + chunk.toString('latin1')).split('\n')
     partial = lines.pop() as string
-    if (partial.length > handler.maxBytes) refuse('is too long')
+    if (partial.length > handler.maxBytes) rejectRequest('is too long')
     else for (const line of lines) onLine(Buffer.from(line, 'latin1').toString())
   }
-  const requests = new OutputPipe({ bytes, isBulk: () => false }, () => up)
+  const requests = new OutputPipe({ onBytes, isBulkMode: () => false }, () => toParent)
   const end = () => {
     if (isClosed) return
     isClosed = true
@@ -58,16 +58,16 @@ export function openRequestPipes<Request>(openPipe: OpenPipe, handler: RequestHa
     close(replyFd)
   }
   return {
-    kidFds: [up.writeFd, down.readFd] as const,
+    kidFds: [toParent.writeFd, toKid.readFd] as const,
     start() {
-      close(down.readFd)
+      close(toKid.readFd)
       requests.start()
     },
-    abandon() {
-      close(down.readFd)
+    onSpawnFailed() {
+      close(toKid.readFd)
       requests.abandon()
       end()
     },
-    reaped: end,
-  } satisfies KidPart & { kidFds: readonly number[] }
+    onReaped: end,
+  } satisfies KidResource & { kidFds: readonly number[] }
 }

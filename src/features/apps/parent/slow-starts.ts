@@ -1,20 +1,20 @@
 /**
- * Warns about programs that are slow to call `listen()`, and lists the ports that they have opened
+ * Warns about apps that are slow to call `listen()`, and lists the ports that they have opened
  * in other ways.
  */
 
 import { performance } from 'node:perf_hooks'
-import type { KidNumber } from '../../../core/numbers.js'
-import type { KidView } from '../../../core/view.js'
+import type { KidNumber } from '../../../core/id-types.js'
+import type { KidView } from '../../../core/state-view.js'
 import { hasClients } from '../../../options/listen-address.js'
 import type { Options } from '../../../options/registry.js'
 import type { ParentFeature } from '../../../parent/loop/features.js'
+import type { ServerView } from '../../../parent/server/server-view.js'
 import {
-  describeAwaitedStep,
+  describePendingStartupStep,
   listenOffHint,
   slowStartMs,
-} from '../../../parent/server/early-deaths.js'
-import type { ServerView } from '../../../parent/server/server-view.js'
+} from '../../../parent/server/startup-exits.js'
 import { openFilesOf } from '../../../system/processes/proc.js'
 import {
   readTcpListeners,
@@ -22,7 +22,7 @@ import {
   type TcpListener,
 } from '../../../system/sockets/tcp-listeners.js'
 
-/** Does nothing unless the server runs a program. */
+/** Does nothing unless the server runs an app. */
 export function warnAboutSlowStarts(server: ServerView): ParentFeature {
   const warnedKids = new Set<KidNumber>()
   return {
@@ -36,19 +36,19 @@ export function warnAboutSlowStarts(server: ServerView): ParentFeature {
         // A kid that is ready only waits for the rest of its generation.
         const isReady = readySlots > 0 && unit?.hasStarted !== false
         if (isReady || workerOf !== undefined || warnedKids.has(number)) continue
-        const options = parent.optionsOf(generation)
+        const options = parent.optionsOfGeneration(generation)
         if (options.serves.kind !== 'app' || options.inspectBrk !== undefined) continue
         warnedKids.add(number)
-        warnAboutKid(server, kid, options)
+        warnAboutSlowKid(server, kid, options)
       }
     },
-    ended: (kid) => void warnedKids.delete(kid),
+    onKidExit: (kid) => void warnedKids.delete(kid),
   }
 }
 
-function warnAboutKid(
+function warnAboutSlowKid(
   server: ServerView,
-  { number: kid, unit, listensAt }: KidView,
+  { number: kid, unit, servedListeners }: KidView,
   options: Options,
 ): void {
   const { parent, log, reporter } = server
@@ -58,14 +58,14 @@ function warnAboutKid(
     unsharedPorts.length === 0
       ? ''
       : `; it has opened ${unsharedPorts.join(', ')} by native code or in a thread, where no other kid can serve`
-  const hasListened = listensAt !== undefined && listensAt.size > 0
+  const hasListened = servedListeners !== undefined && servedListeners.size > 0
   const awaitsOnlyListen = hasClients(options) && options.waitReady === 'off'
   const reason =
     unit !== undefined
       ? 'the workers that it has forked do not all listen'
       : awaitsOnlyListen
         ? `its program has not called listen()${portsNote}`
-        : `its program ${describeAwaitedStep(options, hasListened)}`
+        : `its program ${describePendingStartupStep(options, hasListened)}`
   const text = `kid ${kid} is not up yet, because ${reason}`
   log.warn({ event: 'kid.start_slow', kid }, `${text}: the app is still starting, or is stuck`)
   const needsHint = hasClients(options) && !hasListened && !isKnownToListen(server)
@@ -78,11 +78,11 @@ function warnAboutKid(
 }
 
 /** Whether another kid has listened. In an upgrade, only its listeners show that. */
-function isKnownToListen({ parent, options, activatedCount }: ServerView): boolean {
+function isKnownToListen({ parent, options, activatedListenerCount }: ServerView): boolean {
   if (parent === undefined) return false
   const hasProgramListeners =
-    options.listen.length === 0 && parent.listeners.length > activatedCount
-  return parent.state.pool.everUp || hasProgramListeners
+    options.listen.length === 0 && parent.listeners.length > activatedListenerCount
+  return parent.state.pool.hasEverBeenUp || hasProgramListeners
 }
 
 /**

@@ -7,30 +7,30 @@ import { performance } from 'node:perf_hooks'
 import { binding } from '../../../system/binding.js'
 import { pollPeerState } from '../../../system/descriptors.js'
 import { listFds } from '../../../system/processes/proc.js'
-import { connectionEnds } from '../../../system/sockets/connection-ends.js'
+import { readConnectionEndpoints } from '../../../system/sockets/connection-ends.js'
 
 /** Fields of TCP_INFO. Ages are in milliseconds, with a resolution of up to 10. */
 export interface TcpActivity {
   /** Time since data was last sent and last received. Both start at the connect. */
-  readonly sent: number
-  readonly received: number
+  readonly msSinceSent: number
+  readonly msSinceReceived: number
   /** Time since the peer's last ACK, with or without data. */
-  readonly acknowledged: number
+  readonly msSinceAck: number
   /** The number of unacknowledged segments. */
-  readonly inFlight: number
+  readonly unackedSegments: number
   /** The number of data segments sent and received. */
-  readonly sentCount: number
-  readonly receivedCount: number
+  readonly segmentsSent: number
+  readonly segmentsReceived: number
 }
 
 /** Offsets in `struct tcp_info`, in 32-bit words. Linux only ever appends fields. */
-const wordOffsets = {
-  inFlight: 6,
-  sent: 11,
-  received: 13,
-  acknowledged: 14,
-  receivedCount: 38,
-  sentCount: 39,
+const tcpInfoWordOffsets: Readonly<Record<keyof TcpActivity, number>> = {
+  unackedSegments: 6,
+  msSinceSent: 11,
+  msSinceReceived: 13,
+  msSinceAck: 14,
+  segmentsReceived: 38,
+  segmentsSent: 39,
 }
 const tcpInfoWords = 40
 
@@ -44,17 +44,24 @@ const minProbeDelayMs = 1_000
 
 /** Whether this process sent the last data on the connection. */
 export function isAwaitingResponse(activity: TcpActivity): boolean {
-  const { sent, received, acknowledged, inFlight, sentCount, receivedCount } = activity
-  if (inFlight > 0) return true
-  if (sent !== received) return sent < received
+  const {
+    msSinceSent,
+    msSinceReceived,
+    msSinceAck,
+    unackedSegments,
+    segmentsSent,
+    segmentsReceived,
+  } = activity
+  if (unackedSegments > 0) return true
+  if (msSinceSent !== msSinceReceived) return msSinceSent < msSinceReceived
   // The last send and the last receive fell within one tick of the kernel's clock.
-  if (receivedCount === 0) return sentCount > 0
+  if (segmentsReceived === 0) return segmentsSent > 0
   // A response acknowledges its request. A later ACK must be for the next request.
-  const ackDelayMs = received - acknowledged
+  const ackDelayMs = msSinceReceived - msSinceAck
   return ackDelayMs > 0 && ackDelayMs < minProbeDelayMs
 }
 
-export interface AwaitedConnection {
+export interface OutboundConnection {
   readonly localPort: number
   readonly remoteHost: string
   readonly remotePort: number
@@ -65,8 +72,10 @@ export interface AwaitedConnection {
  * `since` (on the `performance.now()` clock). Older unread data is assumed to be unwanted. Empty
  * except on Linux.
  */
-export function findAwaitedConnections(since = Number.POSITIVE_INFINITY): AwaitedConnection[] {
-  const awaitedConnections: AwaitedConnection[] = []
+export function findConnectionsAwaitingResponse(
+  since = Number.POSITIVE_INFINITY,
+): OutboundConnection[] {
+  const awaitedConnections: OutboundConnection[] = []
   for (const fd of listFds('self')) {
     // Most are the hundreds of unbound sockets that a kid inherits.
     if (typeof binding.getPeerName(fd) === 'number') continue
@@ -75,10 +84,10 @@ export function findAwaitedConnections(since = Number.POSITIVE_INFINITY): Awaite
     const isOpen = pollPeerState(fd) === 'open'
     const activity = readTcpActivity(fd)
     if (activity === undefined) continue
-    const isNew = activity.received <= performance.now() - since + maxClockTickMs
+    const isNew = activity.msSinceReceived <= performance.now() - since + maxClockTickMs
     const isUnread = isNew && binding.pollIn(fd) > 0
     if (!isUnread && !(isOpen && isAwaitingResponse(activity))) continue
-    const ends = connectionEnds(fd)
+    const ends = readConnectionEndpoints(fd)
     if (ends === 'gone' || ends.local.family === 'unix' || ends.remote.family === 'unix') continue
     const { host: remoteHost, port: remotePort } = ends.remote
     awaitedConnections.push({ localPort: ends.local.port, remoteHost, remotePort })
@@ -91,6 +100,6 @@ function readTcpActivity(fd: number): TcpActivity | undefined {
   const tcpInfo = new Uint32Array(tcpInfoWords)
   const size = binding.readOption(fd, 'TCP_INFO', new Uint8Array(tcpInfo.buffer))
   if (size < tcpInfo.byteLength) return undefined
-  const entries = Object.entries(wordOffsets).map(([name, word]) => [name, tcpInfo[word]])
+  const entries = Object.entries(tcpInfoWordOffsets).map(([name, word]) => [name, tcpInfo[word]])
   return Object.fromEntries(entries) as TcpActivity
 }

@@ -3,7 +3,7 @@
  */
 
 import { constants } from 'node:os'
-import { MAX_COUNT } from '../../../protocol/limits.js'
+import { MAX_CONNECTION_COUNT } from '../../../protocol/limits.js'
 
 /** A request names at most a few hundred listeners. */
 export const maxRequestBytes = 4_096
@@ -32,9 +32,9 @@ export type UnitRequest =
 export interface WorkerExit {
   readonly code: number | null
   readonly signal: NodeJS.Signals | null
-  /** The program did not request this exit. */
+  /** The app did not request this exit. */
   readonly isCrash: boolean
-  /** The program has forked again since the worker disconnected. */
+  /** The app has forked again since the worker disconnected. */
   readonly isReplaced: boolean
 }
 
@@ -78,7 +78,7 @@ export function socketPathOf(token: string): string {
 }
 
 const isCount = (value: unknown) =>
-  Number.isInteger(value) && Number(value) >= 0 && Number(value) <= MAX_COUNT
+  Number.isInteger(value) && Number(value) >= 0 && Number(value) <= MAX_CONNECTION_COUNT
 const isPositive = (value: unknown) => Number.isSafeInteger(value) && Number(value) > 0
 const isBoolean = (value: unknown) => typeof value === 'boolean'
 

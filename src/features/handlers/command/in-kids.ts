@@ -4,7 +4,7 @@ import type { KidFeature } from '../../../kid/lifecycle/feature.js'
 import type { KidProcess } from '../../../kid/lifecycle/kid-process.js'
 import { prepareProgram } from './program.js'
 
-export function attach({ inheritance }: KidProcess): KidFeature {
-  const { serves } = inheritance.settings
+export function attach({ startupInfo }: KidProcess): KidFeature {
+  const { serves } = startupInfo.settings
   return { serve: async () => prepareProgram('command' in serves ? serves.command : []) }
 }

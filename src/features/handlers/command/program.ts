@@ -4,7 +4,7 @@
  */
 
 import type { ChildProcess } from 'node:child_process'
-import { reasonOf } from '../../../common/errors.js'
+import { firstLineOfError } from '../../../common/errors.js'
 import type { KidService } from '../../../kid/lifecycle/feature.js'
 import type { Serve } from '../../../kid/runtime/contract.js'
 import { close, setNonBlocking } from '../../../system/descriptors.js'
@@ -20,7 +20,10 @@ import {
   printableSocketPath,
   unmapIPv4,
 } from '../../../system/sockets/client-name.js'
-import { type ConnectionEnds, connectionEnds } from '../../../system/sockets/connection-ends.js'
+import {
+  type ConnectionEndpoints,
+  readConnectionEndpoints,
+} from '../../../system/sockets/connection-ends.js'
 
 /** Time between SIGTERM and SIGKILL when a connection is dropped. */
 const killGraceMs = 500
@@ -36,7 +39,7 @@ export type ProgramCommand = string | readonly string[]
 
 /** A running program, including the rest of its process group. */
 interface RunningProgram {
-  readonly ended: Promise<void>
+  readonly exited: Promise<void>
   kill(): void
 }
 
@@ -53,14 +56,17 @@ export function prepareProgram(command: ProgramCommand): KidService {
     for (const program of runningPrograms) program.kill()
   })
   return {
-    serve: createProgramServer(command, runningPrograms),
+    serve: createProgramConnectionServer(command, runningPrograms),
     // After a quick stop the kid exits as soon as this settles, so wait until every program has
     // exited or been killed.
-    hooks: { teardown: () => Promise.all([...runningPrograms].map((program) => program.ended)) },
+    hooks: { teardown: () => Promise.all([...runningPrograms].map((program) => program.exited)) },
   }
 }
 
-function createProgramServer(command: ProgramCommand, runningPrograms: Set<RunningProgram>): Serve {
+function createProgramConnectionServer(
+  command: ProgramCommand,
+  runningPrograms: Set<RunningProgram>,
+): Serve {
   const env = commonEnvironment(process.env)
   const commandText = JSON.stringify(typeof command === 'string' ? command : command.join(' '))
   return (fd, kid) => {
@@ -99,12 +105,17 @@ function createProgramServer(command: ProgramCommand, runningPrograms: Set<Runni
     }
     /** Spawns the program synchronously. Settles when it has exited. */
     const runProgram = async () => {
-      const endpoints = connectionEnds(fd)
+      const endpoints = readConnectionEndpoints(fd)
       if (endpoints === 'gone') return
       client = describeClient(endpoints)
       // Programs expect blocking I/O. O_NONBLOCK is shared by all copies of the descriptor.
       setNonBlocking(fd, false)
-      const launchOptions = { descriptors: 3, umask: undefined, chdir: undefined, reads: [] }
+      const launchOptions = {
+        keptDescriptorCount: 3,
+        umask: undefined,
+        chdir: undefined,
+        filesToRead: [],
+      }
       const args = launchArguments(
         { ...launchOptions, identity: undefined },
         ...splitCommand(command),
@@ -129,11 +140,11 @@ function createProgramServer(command: ProgramCommand, runningPrograms: Set<Runni
 
     return {
       start(events) {
-        const endPromise = runProgram().catch((error) => logStartFailure(reasonOf(error)))
+        const endPromise = runProgram().catch((error) => logStartFailure(firstLineOfError(error)))
         // Only the program holds the socket from here on, so the connection closes when the program
         // exits.
         close(fd)
-        const program = { ended: endPromise, kill: killGroup }
+        const program = { exited: endPromise, kill: killGroup }
         runningPrograms.add(program)
         void endPromise.then(() => {
           clearTimeout(killTimer)
@@ -173,17 +184,19 @@ function signalGroup(pid: number | undefined, signal: NodeJS.Signals): void {
  * Variables that a program must not inherit: stale connection details, and those that the parent
  * sets for the kid.
  */
-const privateVariables = /^(PREFORKD_|LISTEN_|PROTO$|(TCP6?|UNIX)(LOCAL|REMOTE))/
+const withheldVariablePattern = /^(PREFORKD_|LISTEN_|PROTO$|(TCP6?|UNIX)(LOCAL|REMOTE))/
 
 /** The kid's own environment without those variables, shared by all its programs. */
 export function commonEnvironment(env: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
-  return Object.fromEntries(Object.entries(env).filter(([name]) => !privateVariables.test(name)))
+  return Object.fromEntries(
+    Object.entries(env).filter(([name]) => !withheldVariablePattern.test(name)),
+  )
 }
 
 /**
  * For TCP, the variables of tcpserver and s6 (UCSPI-TCP); for Unix sockets, those of ucspi-unix.
  */
-export function connectionEnvironment(ends: ConnectionEnds): Record<string, string> {
+export function connectionEnvironment(ends: ConnectionEndpoints): Record<string, string> {
   const { local, remote, credentials } = ends
   if (local.family !== 'unix') {
     return {

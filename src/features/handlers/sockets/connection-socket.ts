@@ -123,8 +123,8 @@ export class ConnectionSocket extends Socket {
   // Node.js streams pass an undocumented callback as the second argument.
   override destroy(...args: Parameters<Socket['destroy']>): this {
     const [error] = args
-    if (isReadReset(error) && this.holdsEnd?.(() => this.destroy(...args))) return this
-    if (isReadReset(error)) error.stack = String(error)
+    if (isResetWhileReading(error) && this.holdsEnd?.(() => this.destroy(...args))) return this
+    if (isResetWhileReading(error)) error.stack = String(error)
     // A failed system call means that the client has disconnected.
     if ((error as NodeJS.ErrnoException | undefined)?.syscall !== undefined)
       this.clientHasEnded = true
@@ -208,7 +208,7 @@ function noop(): void {}
  * Whether the error is Node's own ECONNRESET from a read, with no added properties and so no user
  * frames in its stack.
  */
-function isReadReset(
+function isResetWhileReading(
   error: NodeJS.ErrnoException | null | undefined,
 ): error is NodeJS.ErrnoException {
   return error?.code === 'ECONNRESET' && error.syscall === 'read' && Object.keys(error).length === 3

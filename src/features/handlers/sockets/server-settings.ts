@@ -10,12 +10,12 @@ import type { ConnectionSocket, SocketSettings } from './connection-socket.js'
  * Node.js stores the options of `net.createServer` as undocumented properties of the server, with
  * `keepAliveInitialDelay` in seconds.
  */
-type WithSettings = Server & Readonly<ServerOpts>
+type ServerWithSettings = Server & Readonly<ServerOpts>
 
 const defaultHighWaterMark = getDefaultHighWaterMark(false)
 
 /** The constructor options for a server's sockets; undefined if they are the defaults. */
-export function socketSettingsOf(server: WithSettings): SocketSettings | undefined {
+export function socketSettingsOf(server: ServerWithSettings): SocketSettings | undefined {
   const { pauseOnConnect = false, highWaterMark = defaultHighWaterMark } = server
   if (!pauseOnConnect && highWaterMark === defaultHighWaterMark) return undefined
   return { pauseOnCreate: pauseOnConnect, highWaterMark }
@@ -25,12 +25,12 @@ export function socketSettingsOf(server: WithSettings): SocketSettings | undefin
  * The server's TCP keep-alive delay in milliseconds: 0 for the system default, undefined if
  * keep-alive is off.
  */
-export function tcpKeepAliveDelayMs(server: WithSettings): number | undefined {
+export function tcpKeepAliveDelayMs(server: ServerWithSettings): number | undefined {
   const { keepAlive, keepAliveInitialDelay = 0 } = server
   return keepAlive ? keepAliveInitialDelay * 1_000 : undefined
 }
 
-function applySettings(server: WithSettings, socket: ConnectionSocket): void {
+function applyServerSettings(server: ServerWithSettings, socket: ConnectionSocket): void {
   const { allowHalfOpen = false, noDelay } = server
   socket.allowHalfOpen = allowHalfOpen
   socket.halfOpen = allowHalfOpen ? 'on' : 'off'
@@ -44,10 +44,10 @@ function applySettings(server: WithSettings, socket: ConnectionSocket): void {
  * Since Node.js 21, a server whose `maxConnections` is 0 drops every connection. Before, 0 meant no
  * limit.
  */
-const zeroDropsAll = Number.parseInt(process.versions.node, 10) >= 21
+const zeroMaxConnectionsDropsAll = Number.parseInt(process.versions.node, 10) >= 21
 
 /** Whether the client is on the server's `blockList`, which does not apply to Unix sockets. */
-function isBlocked({ blockList }: Server & { blockList?: BlockList }, socket: Socket): boolean {
+function isOnBlockList({ blockList }: Server & { blockList?: BlockList }, socket: Socket): boolean {
   if (!blockList || socket.localAddress === undefined) return false
   const { remoteAddress } = socket
   // After a reset the client has no address, but its data can still be read, so block it.
@@ -61,13 +61,13 @@ function isBlocked({ blockList }: Server & { blockList?: BlockList }, socket: So
  */
 export function admitConnection(server: Server, connections: number, socket: Socket): boolean {
   const { maxConnections: max } = server as { maxConnections?: number }
-  const limit = max || (max === 0 && zeroDropsAll) ? max : Number.POSITIVE_INFINITY
+  const limit = max || (max === 0 && zeroMaxConnectionsDropsAll) ? max : Number.POSITIVE_INFINITY
   if (connections < limit) {
-    if (isBlocked(server, socket)) {
+    if (isOnBlockList(server, socket)) {
       socket.destroy()
       return false
     }
-    applySettings(server, socket as ConnectionSocket)
+    applyServerSettings(server, socket as ConnectionSocket)
     return true
   }
   const { localAddress, localPort, localFamily } = socket

@@ -5,7 +5,7 @@
 
 import type { Server } from 'node:net'
 import { setInterval } from 'node:timers'
-import { reasonOf } from '../../../common/errors.js'
+import { firstLineOfError } from '../../../common/errors.js'
 import type { LogEvent } from '../../../common/log-events.js'
 import { olderSocketChangeKey } from '../../../compat/kid/socket-owner.js'
 import { AbandonedWork, leakTimeoutMs } from '../../../kid/runtime/abandoned-work.js'
@@ -17,7 +17,7 @@ import { formatHostPort } from '../../../system/sockets/client-name.js'
 import { isClientAbortError } from '../client-abort.js'
 import { isHttpHandler } from '../detect-http-handler.js'
 import { ConnectionSocket, type SocketChange, type SocketOwner } from './connection-socket.js'
-import { LINGER_BYTES, lingeringSockets } from './lingering.js'
+import { lingeringSockets, MAX_LINGER_BYTES } from './lingering-close.js'
 import { socketSettingsOf, tcpKeepAliveDelayMs } from './server-settings.js'
 
 /**
@@ -33,7 +33,7 @@ export type HalfOpen = 'auto' | 'on' | 'off'
 /** Idle timeout of a socket that still has a reader after our side has ended. */
 export const HALF_CLOSED_IDLE_MS = 30_000
 /** The leak timeout if the client never sent anything, like a health check that only connects. */
-export const emptyLeakTimeoutMs = 1_000
+export const silentLeakTimeoutMs = 1_000
 
 /** Log messages for connections that preforkd closes because nothing else would. */
 const leakMessages = {
@@ -43,7 +43,7 @@ const leakMessages = {
   silent: 'the client has said nothing and has ended its side: it sent FIN without any data',
 } as const
 
-const unsettledMessage =
+const unsettledHandlerMessage =
   'the connection has closed, and what the handler returned has not settled: its slot was released'
 
 /** Logs a message about a connection at debug level. */
@@ -70,8 +70,8 @@ export interface HandlerConfig {
  * 2. The socket has closed; or our side has ended, all data is flushed, and the socket has no
  *    reader.
  *
- * In the latter case the socket lingers (lingering.ts), which only the kid's exit waits for. So a
- * client that keeps sending, or never closes, does not hold a slot.
+ * In the latter case the socket lingers (lingering-close.ts), which only the kid's exit waits for.
+ * So a client that keeps sending, or never closes, does not hold a slot.
  */
 export class SocketConnection implements ServedConnection, SocketOwner {
   socket: ConnectionSocket
@@ -79,12 +79,12 @@ export class SocketConnection implements ServedConnection, SocketOwner {
   readonly #kid: Kid
   readonly #logDebug: LogDebug
   #events: ConnectionEvents | undefined
-  #handlerSettled = false
-  #closed = false
+  #hasHandlerSettled = false
+  #isClosed = false
   /** The handler has called `end()`. */
   #hasResponded = false
   /** A limit or a shutdown closed the connection, so the handler is not at fault. */
-  #dropped = false
+  #wasDropped = false
   /** The number of `close` listeners that Node.js added itself. */
   #builtinCloseListeners = 0
   #isClosing = false
@@ -134,12 +134,12 @@ export class SocketConnection implements ServedConnection, SocketOwner {
   }
 
   destroy(): void {
-    this.#dropped = true
+    this.#wasDropped = true
     this.socket.destroy()
   }
 
   onTick(): void {
-    if (this.#isHandlerAbandoned) this.#abandonedWork ??= this.#awaitHandler()
+    if (this.#isHandlerAbandoned) this.#abandonedWork ??= this.#waitForAbandonedHandler()
     const reason = this.#leakReason()
     if (reason === undefined) {
       this.#leakedSince = undefined
@@ -169,16 +169,16 @@ export class SocketConnection implements ServedConnection, SocketOwner {
         // way.
         if (socket.listenerCount('unpipe') > 0) socket.allowHalfOpen = true
         // A finished async iterator listens for `close` too, but removes its listener in this turn.
-        else if (!this.#handlerSettled) setImmediate(() => this.#endIfCloseIsAwaited())
+        else if (!this.#hasHandlerSettled) setImmediate(() => this.#endIfHandlerAwaitsClose())
         return
       case 'closed':
-        this.#closed = true
+        this.#isClosed = true
         if (!this.#hasResponded || !socket.writableFinished) this.#events?.clientGone()
         lingeringSockets.remove(socket)
         clearInterval(this.#idleTimer)
         break
     }
-    if (this.#handlerSettled) this.#finishIfDone()
+    if (this.#hasHandlerSettled) this.#finishIfDone()
   }
 
   [olderSocketChangeKey](change: SocketChange): void {
@@ -189,7 +189,7 @@ export class SocketConnection implements ServedConnection, SocketOwner {
     this.#logDebug(
       this.#kid,
       'preforkd.connection.failed',
-      `the connection failed: ${reasonOf(error)}`,
+      `the connection failed: ${firstLineOfError(error)}`,
     )
   }
 
@@ -199,10 +199,10 @@ export class SocketConnection implements ServedConnection, SocketOwner {
   }
 
   #onHandlerSettled(): void {
-    this.#handlerSettled = true
-    this.#abandonedWork?.check()
+    this.#hasHandlerSettled = true
+    this.#abandonedWork?.checkIfFinished()
     const { socket } = this
-    if (socket.halfOpen === 'auto' && !this.#closed) {
+    if (socket.halfOpen === 'auto' && !this.#isClosed) {
       socket.allowHalfOpen = false
       if (socket.readableEnded && !socket.writableEnded) socket.end()
     }
@@ -210,9 +210,9 @@ export class SocketConnection implements ServedConnection, SocketOwner {
   }
 
   /** Ends our side if the handler is waiting for `close`, which would otherwise never fire. */
-  #endIfCloseIsAwaited(): void {
+  #endIfHandlerAwaitsClose(): void {
     const { socket } = this
-    if (this.#handlerSettled || socket.writableEnded) return
+    if (this.#hasHandlerSettled || socket.writableEnded) return
     const pipeCount = socket.listenerCount('unpipe')
     if (socket.listenerCount('close') > pipeCount + this.#builtinCloseListeners) {
       socket.allowHalfOpen = false
@@ -226,7 +226,7 @@ export class SocketConnection implements ServedConnection, SocketOwner {
    */
   #finishIfDone(): void {
     const { socket } = this
-    if (this.#closed) {
+    if (this.#isClosed) {
       this.#events?.closed()
       return
     }
@@ -237,7 +237,7 @@ export class SocketConnection implements ServedConnection, SocketOwner {
     if (!this.#isClosing && !socket.readableEnded) {
       if (socket.isRead) this.#startIdleTimer()
       else {
-        socket.dropRest(LINGER_BYTES)
+        socket.dropRest(MAX_LINGER_BYTES)
         lingeringSockets.add(socket)
       }
     }
@@ -273,12 +273,12 @@ export class SocketConnection implements ServedConnection, SocketOwner {
     if (end === 'gone' && !socket.writableEnded) {
       this.#events?.clientGone()
       if (!socket.isRead || socket.readableEnded) return 'gone'
-      return socket.isPaused() && this.#handlerSettled ? 'paused' : undefined
+      return socket.isPaused() && this.#hasHandlerSettled ? 'paused' : undefined
     }
     const clientHasEnded = end === 'ended' || socket.clientHasEnded
     if (!clientHasEnded || socket.writableEnded || socket.halfOpen === 'on') return undefined
     if (socket.writableLength > 0) return undefined
-    if (this.#handlerSettled) return socket.isRead ? undefined : 'returned'
+    if (this.#hasHandlerSettled) return socket.isRead ? undefined : 'returned'
     return this.#hasReceivedNothing && socket.isRead && socket.bytesWritten === 0
       ? 'silent'
       : undefined
@@ -287,13 +287,13 @@ export class SocketConnection implements ServedConnection, SocketOwner {
   /** Whether the client or a limit has closed the socket, and the handler's promise is pending. */
   get #isHandlerAbandoned(): boolean {
     // A handler that has responded, or destroyed the socket itself, is still running on purpose.
-    if (!this.#closed || this.#handlerSettled || this.#hasResponded) return false
-    return this.socket.clientHasEnded || this.#dropped
+    if (!this.#isClosed || this.#hasHandlerSettled || this.#hasResponded) return false
+    return this.socket.clientHasEnded || this.#wasDropped
   }
 
-  #awaitHandler(): AbandonedWork {
+  #waitForAbandonedHandler(): AbandonedWork {
     const onLeak = () => {
-      this.#logDebug(this.#kid, 'preforkd.connection.abandoned', unsettledMessage)
+      this.#logDebug(this.#kid, 'preforkd.connection.abandoned', unsettledHandlerMessage)
       this.#events?.closed()
     }
     const task = { isAppWorking: () => this.#isHandlerAbandoned, onLeak }
@@ -301,7 +301,7 @@ export class SocketConnection implements ServedConnection, SocketOwner {
   }
 
   get #leakTimeoutMs(): number {
-    return this.#hasReceivedNothing ? emptyLeakTimeoutMs : leakTimeoutMs
+    return this.#hasReceivedNothing ? silentLeakTimeoutMs : leakTimeoutMs
   }
 
   get #hasReceivedNothing(): boolean {

@@ -2,13 +2,13 @@
 
 import type { IncomingMessage } from 'node:http'
 import type { Socket } from 'node:net'
-import { creditReceivedBytes } from '../../../kid/runtime/handler/request-time.js'
+import { extendTimeoutForBytes } from '../../../kid/runtime/handler/request-time.js'
 import type { HttpLimits } from './limits.js'
 import { proxyKeepAliveMs } from './proxy-keep-alive.js'
 import { SendTimeout } from './send-timeout.js'
 
 /*
- * Node.js enforces headersTimeout and requestTimeout for servers that listen, and a program that
+ * Node.js enforces headersTimeout and requestTimeout for servers that listen, and an app that
  * calls `listen()` keeps that behavior. For other apps, Node's versions would do harm. They count
  * from the connect, although load balancers connect in advance. They cut off clients whose data
  * arrived while the event loop was blocked. And they count time in which the app does not read.
@@ -24,7 +24,7 @@ import { SendTimeout } from './send-timeout.js'
 export type HttpPhase = 'idle' | 'head' | 'busy' | 'over' | 'upgraded'
 
 /** A new connection counts as silent if it has sent nothing for this long. */
-export const silentAfterMs = 1_000
+export const silentClientAfterMs = 1_000
 
 export class ClientProgress {
   phase: HttpPhase
@@ -40,15 +40,15 @@ export class ClientProgress {
    */
   #phaseStartedAt = performance.now()
   /** `bytesRead` when the connection was last idle, or at the last check of the body. */
-  #bytesAtMark: number
+  #bytesReadAtRequestEnd: number
   #sendTimeout: SendTimeout | undefined
 
   constructor(socket: Socket, limits: HttpLimits) {
     this.socket = socket
     this.#limits = limits
-    this.#bytesAtMark = socket.bytesRead
+    this.#bytesReadAtRequestEnd = socket.bytesRead
     // The start of a request may have been read along with the PROXY header.
-    this.phase = this.#bytesAtMark === 0 ? 'idle' : 'head'
+    this.phase = this.#bytesReadAtRequestEnd === 0 ? 'idle' : 'head'
   }
 
   /** Whether the client connected a while ago and has sent nothing. */
@@ -58,18 +58,20 @@ export class ClientProgress {
       this.phase === 'idle' &&
       bytesRead === 0 &&
       !destroyed &&
-      now - this.#phaseStartedAt >= silentAfterMs
+      now - this.#phaseStartedAt >= silentClientAfterMs
     )
   }
 
   /** When the last response ended; undefined before the first one and during a request. */
   get idleSince(): number | undefined {
-    return this.phase === 'idle' && this.#bytesAtMark > 0 ? this.#phaseStartedAt : undefined
+    return this.phase === 'idle' && this.#bytesReadAtRequestEnd > 0
+      ? this.#phaseStartedAt
+      : undefined
   }
 
   /** Whether the connection is idle and no bytes have arrived since. */
   get isStillIdle(): boolean {
-    return this.phase === 'idle' && this.socket.bytesRead === this.#bytesAtMark
+    return this.phase === 'idle' && this.socket.bytesRead === this.#bytesReadAtRequestEnd
   }
 
   /** Milliseconds since the current phase started. */
@@ -82,7 +84,9 @@ export class ClientProgress {
    * is unknown.
    */
   requestEndOffset(length: number): number {
-    return this.phase === 'idle' || this.phase === 'head' ? this.#bytesAtMark + length : Number.NaN
+    return this.phase === 'idle' || this.phase === 'head'
+      ? this.#bytesReadAtRequestEnd + length
+      : Number.NaN
   }
 
   /** Enters the phase `busy`. The request's timeout counts from its first byte. */
@@ -92,10 +96,10 @@ export class ClientProgress {
   }
 
   /** Waits for the next request. Pass `head` if part of it has already arrived. */
-  awaitNext(phase: 'idle' | 'head', now: number): void {
+  waitForNextRequest(phase: 'idle' | 'head', now: number): void {
     this.phase = phase
     this.#phaseStartedAt = now
-    this.#bytesAtMark = this.socket.bytesRead
+    this.#bytesReadAtRequestEnd = this.socket.bytesRead
   }
 
   /** Switches to another protocol, which ends the HTTP timeouts. */
@@ -105,7 +109,7 @@ export class ClientProgress {
   }
 
   /** Leaves time that the request has spent waiting for a slot out of its timeout. */
-  excludeWait(waitedMs: number): void {
+  excludeSlotWait(waitedMs: number): void {
     this.#phaseStartedAt += waitedMs
   }
 
@@ -139,16 +143,16 @@ export class ClientProgress {
       this.#phaseStartedAt = now
     }
     const isReceivingBody = this.phase === 'busy' && request?.complete === false
-    if (isReceivingBody) this.#creditBody(request, now, tickMs)
+    if (isReceivingBody) this.#extendTimeoutForBody(request, now, tickMs)
     return now - this.#phaseStartedAt >= this.#timeoutMs(isReceivingBody, tickMs)
   }
 
-  #creditBody(request: IncomingMessage, now: number, tickMs: number): void {
+  #extendTimeoutForBody(request: IncomingMessage, now: number, tickMs: number): void {
     // The app has left data unread, so the delay is not the client's fault.
     if (request.readableLength > 0) this.#phaseStartedAt += tickMs
-    const newBytes = this.socket.bytesRead - this.#bytesAtMark
-    this.#bytesAtMark += newBytes
-    this.#phaseStartedAt = creditReceivedBytes(
+    const newBytes = this.socket.bytesRead - this.#bytesReadAtRequestEnd
+    this.#bytesReadAtRequestEnd += newBytes
+    this.#phaseStartedAt = extendTimeoutForBytes(
       this.#phaseStartedAt,
       newBytes,
       now,
@@ -163,9 +167,9 @@ export class ClientProgress {
     if (this.phase === 'head') return headersTimeout
     if (isReceivingBody) return requestTimeout
     if (this.phase !== 'idle') return Infinity
-    if (this.#bytesAtMark > 0 && this.hasProxyKeepAlive) return proxyKeepAliveMs
+    if (this.#bytesReadAtRequestEnd > 0 && this.hasProxyKeepAlive) return proxyKeepAliveMs
     // Node.js closes the connection at the same time, unless the app listens for `timeout`.
-    if (this.#bytesAtMark > 0) return keepAliveTimeout + keepAliveBufferMs
+    if (this.#bytesReadAtRequestEnd > 0) return keepAliveTimeout + keepAliveBufferMs
     // The kid's firstByteTimeout covers a silent client, but not one that has completed a TLS
     // handshake.
     return 'encrypted' in this.socket ? headersTimeout : Infinity

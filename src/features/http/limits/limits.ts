@@ -59,7 +59,7 @@ const maxTickMs = 1_000
 const minTickMs = 10
 
 /** Fills in the defaults. Throws a UsageError that names any invalid option. */
-export function httpLimits(options: HttpOptions = {}): HttpLimits {
+export function resolveHttpLimits(options: HttpOptions = {}): HttpLimits {
   for (const name of Object.keys(options)) {
     if (!optionNames.includes(name)) throw new UsageError(`http has no option ${name}`)
   }

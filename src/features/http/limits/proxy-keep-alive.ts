@@ -1,6 +1,7 @@
 /**
  * The keep-alive timeout for reverse proxies. A proxy must be the one to close an idle connection,
- * or a POST that it sends at that moment gets a 502. docs/proxies.md lists the proxies' timeouts.
+ * or a POST that it sends at that moment gets a 502. docs/reference/load-balancers.md lists the
+ * proxies' timeouts.
  */
 
 import type { IncomingHttpHeaders } from 'node:http'

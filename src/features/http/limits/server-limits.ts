@@ -21,7 +21,7 @@ function nodeDefaultKeepAliveMs(): number {
 
 /**
  * Returns limits that fall back to the server's own settings unless they were set explicitly. The
- * getters read the server each time, as Node.js does, because programs often change timeouts after
+ * getters read the server each time, as Node.js does, because apps often change timeouts after
  * `listen()`. A headersTimeout or requestTimeout of 0 or Node's default is ignored: Node.js
  * enforces neither on a server that does not listen, and a kid must not wait forever.
  */

@@ -19,7 +19,7 @@ const expectedAppDescription =
   'a (req, res) function, a node:http or node:http2 server, or an Express, Fastify, Koa or Hono app'
 
 /** The optional package that serves fetch-style apps (Request in, Response out). */
-const fetchPackage = '@hono/node-server'
+const fetchAdapterPackage = '@hono/node-server'
 
 /**
  * Normalizes the export of any supported framework. Throws a KidError that starts with `where` if
@@ -32,7 +32,7 @@ export function resolveApp(
 ): App {
   if (isServer(value)) return { server: value, hasOwnServer: true }
   // Express and Connect apps are functions too.
-  if (typeof value === 'function') return wrapListener(value as RequestListener)
+  if (typeof value === 'function') return wrapRequestListener(value as RequestListener)
   if (typeof value === 'object' && value !== null) {
     if ('server' in value && isServer(value.server) && hasMethod(value, 'ready')) {
       const app = { server: value.server, hasOwnServer: true, ready: () => value.ready() }
@@ -40,11 +40,12 @@ export function resolveApp(
     }
     // Polka keeps its request listener in `handler`.
     if (hasMethod(value, 'handler') && hasMethod(value, 'listen')) {
-      return wrapListener((...args) => void value.handler(...args))
+      return wrapRequestListener((...args) => void value.handler(...args))
     }
-    if (hasMethod(value, 'callback')) return wrapListener(value.callback() as RequestListener)
+    if (hasMethod(value, 'callback'))
+      return wrapRequestListener(value.callback() as RequestListener)
     if (hasMethod(value, 'fetch'))
-      return wrapListener(createFetchListener(value, appDescription, load))
+      return wrapRequestListener(createFetchListener(value, appDescription, load))
   }
   throw new KidError(
     `${appDescription} is not an app: it is ${describeValue(value)}, but must be ${expectedAppDescription}`,
@@ -70,7 +71,7 @@ function isServer(value: unknown): value is Server {
   return value instanceof Server || (isObject && isHttp2Server(value))
 }
 
-function wrapListener(listener: RequestListener): App {
+function wrapRequestListener(listener: RequestListener): App {
   return { server: createServer(listener), hasOwnServer: false }
 }
 
@@ -81,10 +82,10 @@ function createFetchListener(
 ): RequestListener {
   let adapter: unknown
   try {
-    adapter = load(fetchPackage)
+    adapter = load(fetchAdapterPackage)
   } catch (cause) {
     throw new KidError(
-      `${appDescription} has a fetch() method, like a Hono app, which requires the package ${fetchPackage}: npm install ${fetchPackage}`,
+      `${appDescription} has a fetch() method, like a Hono app, which requires the package ${fetchAdapterPackage}: npm install ${fetchAdapterPackage}`,
       { cause },
     )
   }

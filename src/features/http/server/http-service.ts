@@ -9,9 +9,9 @@ import { join } from 'node:path'
 import { KidError } from '../../../common/errors.js'
 import { assertCompatibleService, httpServiceVersion } from '../../../compat/kid/http-service.js'
 import type { Handler } from '../../../kid/runtime/handler/handler.js'
-import { serviceOfHandler } from '../../../kid/runtime/handler/shared-symbols.js'
+import { httpServiceKey } from '../../../kid/runtime/handler/shared-symbols.js'
 import { admitConnection } from '../../handlers/sockets/server-settings.js'
-import { type HttpLimits, type HttpOptions, httpLimits } from '../limits/limits.js'
+import { type HttpLimits, type HttpOptions, resolveHttpLimits } from '../limits/limits.js'
 import { addUpgradeListener, type Upgrade } from '../upgrades.js'
 import { type App, assertNotListening, resolveApp } from './apps.js'
 import { attachServer } from './attach.js'
@@ -42,8 +42,8 @@ export function http(app: unknown, options?: HttpOptions): Handler {
   const appDescription = 'the app given to http()'
   const resolvedApp = resolveApp(app, appDescription, loadModule)
   if (resolvedApp.hasOwnServer) assertNotListening(resolvedApp, appDescription)
-  const service = serveApp(resolvedApp, appDescription, httpLimits(options))
-  return Object.assign(service.handler, { [serviceOfHandler]: service })
+  const service = serveApp(resolvedApp, appDescription, resolveHttpLimits(options))
+  return Object.assign(service.handler, { [httpServiceKey]: service })
 }
 
 /** Prepares a module's app for `protocol: 'http'`. Throws a KidError that names the module. */
@@ -60,9 +60,9 @@ export async function prepareHttp(
       `handler ${path} exports upgrade, but it is not a function: ${typeof upgrade}`,
     )
   }
-  if (typeof resolvedExport === 'function' && serviceOfHandler in resolvedExport) {
+  if (typeof resolvedExport === 'function' && httpServiceKey in resolvedExport) {
     if (upgrade === undefined) {
-      const service = resolvedExport[serviceOfHandler] as HttpService
+      const service = resolvedExport[httpServiceKey] as HttpService
       assertCompatibleService(service, path)
       return service
     }
@@ -107,7 +107,7 @@ function serveApp(
   }
   const handler: Handler = (socket, kid) => {
     if (connections === undefined) return readyOnce().then(() => handler(socket, kid))
-    if (admitConnection(server, connections.count, socket)) connections.begin(socket, kid)
+    if (admitConnection(server, connections.count, socket)) connections.serveConnection(socket, kid)
     return undefined
   }
   const end = async () => {

@@ -9,7 +9,7 @@ import type { IncomingHttpHeaders, ServerHttp2Session, ServerHttp2Stream } from 
 import type { Socket } from 'node:net'
 import type { TLSSocket } from 'node:tls'
 import type { Kid } from '../../../kid/runtime/handler/handler.js'
-import { connectionOf } from '../connection.js'
+import { httpConnectionOf } from '../connection.js'
 import type { HttpConnections } from '../connections.js'
 import type { Http2Connection } from '../http2-connection.js'
 import { recordHttp2Response } from '../http2-request.js'
@@ -51,7 +51,7 @@ export function interceptServerEvents(
     request,
     response,
   ) => {
-    const connection = connectionOf(request.socket)
+    const connection = httpConnectionOf(request.socket)
     if (connection !== undefined) connection.handleRequest(request, response, dispatch)
     // An HTTP/2 request already has its slot.
     else if (isPreforkdRequest(request)) {
@@ -73,7 +73,7 @@ export function interceptServerEvents(
       handleUpgrade(server, 'connect', args, dispatch, onUpgraded),
     timeout: onTimeout,
     clientError: onClientError,
-    // Only for servers that have these events: a program may use the same names for its own.
+    // Only for servers that have these events: an app may use the same names for its own.
     ...(isTlsServer(server) && {
       secureConnection: (dispatch: Dispatch, socket: TLSSocket) => {
         connections.switchToTls(socket)
@@ -89,24 +89,25 @@ export function interceptServerEvents(
  * loop was blocked, and proxies get a longer timeout.
  */
 function onTimeout(dispatch: Dispatch, socket: Socket): boolean {
-  const connection = connectionOf(socket)
+  const connection = httpConnectionOf(socket)
   // Waiting for a slot is not the app's fault. The timeout restarts when the request does.
   if (connection?.queue.state === 'waits') return true
   // The kid that serves the request has its own timer, which its app may have changed.
   if (connection?.isRelaying) return true
   if (connection?.idleSince === undefined) return dispatch()
-  if (!connection.progress.hasProxyKeepAlive) connection.endIfIdle()
+  if (!connection.clientProgress.hasProxyKeepAlive) connection.endIfIdle()
   return true
 }
 
 /**
- * Node.js enforces a program's `requestTimeout`, but does not know that the request waited for a
+ * Node.js enforces an app's `requestTimeout`, but does not know that the request waited for a
  * slot.
  */
 function onClientError(dispatch: Dispatch, error: NodeJS.ErrnoException, socket: Socket): boolean {
   const isTimeout = error.code === 'ERR_HTTP_REQUEST_TIMEOUT'
   return (
-    (isTimeout && connectionOf(socket)?.queue.wait?.postponeTimeout(dispatch) === true) ||
+    (isTimeout &&
+      httpConnectionOf(socket)?.queue.requestWait?.postponeTimeout(dispatch) === true) ||
     dispatch()
   )
 }

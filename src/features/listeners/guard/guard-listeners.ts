@@ -5,7 +5,7 @@
 import { SystemError } from '../../../common/errors.js'
 import type { ListenerTampering, TamperReport } from '../../../core/events.js'
 import { formatListenAddress } from '../../../options/listen-address.js'
-import { kidTraits } from '../../../options/serves.js'
+import { kidTraitsOf } from '../../../options/serve-target.js'
 import type { ListenerWatcher, ParentFeature } from '../../../parent/loop/features.js'
 import type { LogLine } from '../../../parent/reporting/log-lines.js'
 import type { ServerView } from '../../../parent/server/server-view.js'
@@ -14,12 +14,12 @@ import { ListenerGuard } from './guard.js'
 export function guardListeners(server: ServerView): ParentFeature & ListenerWatcher {
   let guard: ListenerGuard | undefined
   return {
-    begin() {
-      const { sockets, options } = server
-      const { takesOrders } = kidTraits(options.serves)
-      guard = new ListenerGuard(sockets, { commanded: takesOrders, backlog: options.backlog })
+    beforeFirstSpawn() {
+      const { allListeners, options } = server
+      const { takesOrders } = kidTraitsOf(options.serves)
+      guard = new ListenerGuard(allListeners, { takesOrders, backlog: options.backlog })
     },
-    watchListener: (number, listener) => guard?.opened(number, listener),
+    watchListener: (number, listener) => guard?.recordOpenedListener(number, listener),
     onTick() {
       const { parent } = server
       const tamperings = guard?.checkAndRepair(
@@ -29,13 +29,13 @@ export function guardListeners(server: ServerView): ParentFeature & ListenerWatc
     },
     onEvent(event) {
       if (event.type !== 'meddled') return
-      const listener = server.sockets[event.listener]
+      const listener = server.allListeners[event.listener]
       const address = listener === undefined ? '' : formatListenAddress(listener.address)
       server.reporter.write(tamperingLogLine(event, address))
       if (event.code === undefined) return
       // The listener cannot be repaired, so stop the server. A restart opens a new one.
       const detail = 'a kid shut it down, so the server is stopping'
-      server.fail(new SystemError(`listening again at ${address}`, event.code, detail))
+      server.stopWithError(new SystemError(`listening again at ${address}`, event.code, detail))
     },
   }
 }

@@ -11,12 +11,12 @@ import { readListenerState, repairListener } from './system/repair.js'
 /** A listener and its expected state. */
 interface GuardedListener {
   readonly listener: Listener
-  expected: ListenerSnapshot
+  expectedState: ListenerSnapshot
 }
 
 interface GuardSettings {
   /** False for servers that accept without orders. Then only a shutdown is repaired. */
-  readonly commanded: boolean
+  readonly takesOrders: boolean
   /** The `backlog` option, used if the kernel does not report the real value. */
   readonly backlog: number
 }
@@ -32,16 +32,17 @@ export class ListenerGuard {
   /** Create this before any kid has the listeners. */
   constructor(listeners: readonly Listener[], settings: GuardSettings) {
     this.#settings = settings
-    for (const [number, listener] of listeners.entries()) this.opened(number, listener)
+    for (const [number, listener] of listeners.entries())
+      this.recordOpenedListener(number, listener)
   }
 
   /** Records the expected state of a listener that was opened or reopened. */
-  opened(number: number, listener: Listener): void {
-    const expected = {
+  recordOpenedListener(number: number, listener: Listener): void {
+    const expectedState = {
       ...readListenerState(listener),
       backlog: effectiveBacklog(listener, this.#settings.backlog),
     }
-    this.#guardedListeners[number] = { listener, expected }
+    this.#guardedListeners[number] = { listener, expectedState }
   }
 
   /**
@@ -49,25 +50,28 @@ export class ListenerGuard {
    * listener.
    */
   checkAndRepair(isOpen: (listener: number) => boolean): TamperReport[] {
-    const { commanded } = this.#settings
+    const { takesOrders } = this.#settings
     return this.#guardedListeners.flatMap((guarded, number) => {
       if (!isOpen(number)) return []
-      const { listener, expected } = guarded
+      const { listener, expectedState } = guarded
       const actual = readListenerState(listener)
-      const changes = detectTampering(actual, expected, commanded)
+      const changes = detectTampering(actual, expectedState, takesOrders)
       if (changes.length === 0) {
         // If the backlog cannot be read, set it again on every check, but only on sockets that we
         // opened.
-        const isBacklogUnreadable = commanded && actual.backlog < 0 && listener.file !== undefined
-        if (isBacklogUnreadable) repairListener(listener, 'backlog', expected)
+        const isBacklogUnreadable = takesOrders && actual.backlog < 0 && listener.file !== undefined
+        if (isBacklogUnreadable) repairListener(listener, 'backlog', expectedState)
         return []
       }
-      const codes = changes.map((change) => repairListener(listener, change, expected))
+      const codes = changes.map((change) => repairListener(listener, change, expectedState))
       const code = codes.find((each) => each !== undefined)
       if (code !== undefined) delete this.#guardedListeners[number]
       // The system limit may have dropped since startup. Accept the new value, or it would be
       // reported every second.
-      guarded.expected = { ...expected, backlog: effectiveBacklog(listener, expected.backlog) }
+      guarded.expectedState = {
+        ...expectedState,
+        backlog: effectiveBacklog(listener, expectedState.backlog),
+      }
       return [{ listener: number, done: changes, code }]
     })
   }

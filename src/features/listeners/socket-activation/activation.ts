@@ -12,5 +12,6 @@ export const socketActivation = (sockets?: readonly InheritedSocket[]): SocketAc
   get hasActivatedSockets() {
     return parseInheritedSockets(process.env, process.pid).length > 0
   },
-  adopt: (addresses) => adoptSockets(addresses, sockets ?? takeInheritedSockets(process.env)),
+  adoptSockets: (addresses) =>
+    adoptSockets(addresses, sockets ?? takeInheritedSockets(process.env)),
 })

@@ -12,7 +12,7 @@ export interface InheritedSocket {
   /** The socket's name; '' if it has none. */
   readonly name: string
   /** Where it was named: an environment variable, or an address in the options. */
-  readonly source: string
+  readonly declaredBy: string
 }
 
 /**
@@ -25,11 +25,11 @@ const maxValueLength = 300 * maxSockets
 /** The first descriptor of LISTEN_FDS (SD_LISTEN_FDS_START). */
 const firstSocketFd = 3
 /** The name that systemd gives to an unnamed socket. */
-const unknownName = 'unknown'
+const unnamedSocketName = 'unknown'
 
 const PID_PATTERN = /^\d{1,10}$/
 /** The socket names that systemd allows. An empty name means unnamed. */
-const FD_NAME = /^[ -9;-~]{0,255}$/
+const FD_NAME_PATTERN = /^[ -9;-~]{0,255}$/
 /**
  * Variables that list descriptors. A path may contain `=` too, so the last `=` is the separator.
  */
@@ -85,17 +85,17 @@ type Environment = Readonly<Record<string, string | undefined>>
  */
 export function parseInheritedSockets(env: Environment, pid: number): InheritedSocket[] {
   const sockets = [
-    ...fromSystemd(env, pid),
-    ...fdListVariables.flatMap((list) => fromList(env, list)),
+    ...parseSystemdSockets(env, pid),
+    ...fdListVariables.flatMap((list) => parseFdList(env, list)),
   ]
   const socketsByFd = new Map<number, InheritedSocket>()
   for (const socket of sockets) {
     const first = socketsByFd.get(socket.fd)
     if (first !== undefined) {
       const where =
-        first.source === socket.source
-          ? `twice in ${socket.source}`
-          : `both in ${first.source} and in ${socket.source}`
+        first.declaredBy === socket.declaredBy
+          ? `twice in ${socket.declaredBy}`
+          : `both in ${first.declaredBy} and in ${socket.declaredBy}`
       throw new UsageError(`descriptor ${socket.fd} is listed ${where}: pass each socket only once`)
     }
     socketsByFd.set(socket.fd, socket)
@@ -103,19 +103,24 @@ export function parseInheritedSockets(env: Environment, pid: number): InheritedS
   return sockets
 }
 
-function fromSystemd(env: Environment, pid: number): InheritedSocket[] {
+function parseSystemdSockets(env: Environment, pid: number): InheritedSocket[] {
   const listenPid = readVariable(env, 'LISTEN_PID')
   if (listenPid === undefined) return []
-  if (!PID_PATTERN.test(listenPid)) throwInvalid('LISTEN_PID', 'be a process ID', listenPid)
+  if (!PID_PATTERN.test(listenPid)) throwInvalidVariable('LISTEN_PID', 'be a process ID', listenPid)
   if (Number(listenPid) !== pid) return []
   const text = readVariable(env, 'LISTEN_FDS')
   if (text === undefined) return []
   const count = /^\d{1,4}$/.test(text) ? Number(text) : maxSockets + 1
-  if (count > maxSockets) throwInvalid('LISTEN_FDS', `be a number from 0 to ${maxSockets}`, text)
+  if (count > maxSockets)
+    throwInvalidVariable('LISTEN_FDS', `be a number from 0 to ${maxSockets}`, text)
   const names = parseFdNames(env, count)
   return Array.from({ length: count }, (_, i) => {
     const name = names[i] ?? ''
-    return { fd: firstSocketFd + i, name: name === unknownName ? '' : name, source: 'LISTEN_FDS' }
+    return {
+      fd: firstSocketFd + i,
+      name: name === unnamedSocketName ? '' : name,
+      declaredBy: 'LISTEN_FDS',
+    }
   })
 }
 
@@ -125,38 +130,47 @@ function parseFdNames(env: Environment, count: number): string[] {
   if (text === undefined || (text === '' && count === 0)) return []
   const names = text.split(':')
   if (names.length !== count) {
-    throwInvalid('LISTEN_FDNAMES', `have as many names as LISTEN_FDS has sockets, ${count}`, text)
+    throwInvalidVariable(
+      'LISTEN_FDNAMES',
+      `have as many names as LISTEN_FDS has sockets, ${count}`,
+      text,
+    )
   }
-  if (!names.every((name) => FD_NAME.test(name))) {
-    throwInvalid('LISTEN_FDNAMES', 'have printable ASCII names of at most 255 characters', text)
+  if (!names.every((name) => FD_NAME_PATTERN.test(name))) {
+    throwInvalidVariable(
+      'LISTEN_FDNAMES',
+      'have printable ASCII names of at most 255 characters',
+      text,
+    )
   }
   return names
 }
 
-function fromList(
+function parseFdList(
   env: Environment,
-  { source, separator, form, must }: (typeof fdListVariables)[number],
+  { source: declaredBy, separator, form, must }: (typeof fdListVariables)[number],
 ): InheritedSocket[] {
-  const text = readVariable(env, source) ?? ''
+  const text = readVariable(env, declaredBy) ?? ''
   // Allow a trailing separator.
   const parts = text.split(separator).filter((part) => part !== '')
-  if (parts.length > maxSockets) throwInvalid(source, `have at most ${maxSockets} sockets`, text)
+  if (parts.length > maxSockets)
+    throwInvalidVariable(declaredBy, `have at most ${maxSockets} sockets`, text)
   return parts.map((part) => {
     const { name = '', fd = MAX_FD + 1 } = form.exec(part)?.groups ?? {}
-    if (Number(fd) > MAX_FD) throwInvalid(source, must, text)
-    return { fd: Number(fd), name, source }
+    if (Number(fd) > MAX_FD) throwInvalidVariable(declaredBy, must, text)
+    return { fd: Number(fd), name, declaredBy }
   })
 }
 
 function readVariable(env: Environment, name: string): string | undefined {
   const text = env[name]
   if (text !== undefined && text.length > maxValueLength) {
-    throwInvalid(name, `have at most ${maxValueLength} characters`, text)
+    throwInvalidVariable(name, `have at most ${maxValueLength} characters`, text)
   }
   return text
 }
 
-function throwInvalid(name: string, must: string, text: string): never {
+function throwInvalidVariable(name: string, must: string, text: string): never {
   const shownText = text.length > 80 ? `${text.slice(0, 80)}...` : text
   throw new UsageError(`${name} must ${must}, not ${JSON.stringify(shownText)}`)
 }

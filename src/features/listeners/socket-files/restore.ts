@@ -3,7 +3,7 @@
  */
 
 import { setTimeout as delay } from 'node:timers/promises'
-import { reasonOf } from '../../../common/errors.js'
+import { firstLineOfError } from '../../../common/errors.js'
 import { formatListenAddress } from '../../../options/listen-address.js'
 import type { Options } from '../../../options/registry.js'
 import type { ParentFeature } from '../../../parent/loop/features.js'
@@ -11,7 +11,7 @@ import type { ServerView } from '../../../parent/server/server-view.js'
 import { backlogLength, closeListener, type Listener } from '../../../system/sockets/listeners.js'
 import { openListener } from '../../../system/sockets/open-listener.js'
 import { isSameFileAtPath, restoreFromBackupLink } from '../../../system/sockets/socket-file.js'
-import { switchToSuccessor } from './system/successor.js'
+import { switchToReplacementSocket } from './system/replacement-socket.js'
 
 /** How often to check whether an old socket's backlog is empty. */
 const pollIntervalMs = 20
@@ -27,7 +27,7 @@ export function restoreSocketFiles(server: ServerView): ParentFeature {
 
   /** The open listeners whose file is missing. A closed listener has no file and needs none. */
   const listenersWithoutFile = () =>
-    server.sockets.filter(
+    server.allListeners.filter(
       ({ file }, number) =>
         file !== undefined &&
         server.parent?.state.listeners[number]?.open &&
@@ -45,35 +45,35 @@ export function restoreSocketFiles(server: ServerView): ParentFeature {
   }
 
   /** Opens new sockets for the kids that the reload will start. Failures are logged. */
-  const openSuccessors = async ({ backlog }: Options) => {
+  const openReplacementSockets = async ({ backlog }: Options) => {
     for (const listener of listenersWithoutFile()) {
       try {
         listener.successor = await openListener(listener.address, backlog)
       } catch (error) {
-        server.log.error({ event: 'listener.reopen_failed' }, reasonOf(error))
+        server.log.error({ event: 'listener.reopen_failed' }, firstLineOfError(error))
       }
     }
   }
 
   const close = () => {
-    for (const listener of server.sockets) {
+    for (const listener of server.allListeners) {
       if (listener.successor !== undefined) closeListener(listener.successor)
       listener.successor = undefined
     }
   }
 
   return {
-    prepare(operation, options) {
+    prepareChange(operation, options) {
       if (listenersWithoutFile().length === 0) return undefined
       return operation === 'upgrade'
         ? waitForEmptyBacklogs(options)
-        : waitForEmptyBacklogs(options).then(() => openSuccessors(options))
+        : waitForEmptyBacklogs(options).then(() => openReplacementSockets(options))
     },
     /** Switches to the new sockets, or closes them if the reload failed. */
-    reloaded(hasSucceeded) {
-      for (const [number, listener] of hasSucceeded ? server.sockets.entries() : []) {
+    onReloadEnded(hasSucceeded) {
+      for (const [number, listener] of hasSucceeded ? server.allListeners.entries() : []) {
         if (listener.successor === undefined) continue
-        server.parent?.whileUnwatched(number, () => switchToSuccessor(listener))
+        server.parent?.whileUnwatched(number, () => switchToReplacementSocket(listener))
         // The new file may be deleted too, even before the next check.
         missCounts.delete(listener)
         server.log.info(
@@ -83,8 +83,8 @@ export function restoreSocketFiles(server: ServerView): ParentFeature {
       }
       close()
     },
-    /** A kid's program may have deleted its socket file on exit. */
-    ended() {
+    /** A kid's app may have deleted its socket file on exit. */
+    onKidExit() {
       for (const { file } of listenersWithoutFile())
         if (file !== undefined) restoreFromBackupLink(file)
     },

@@ -13,8 +13,8 @@ const episodeGapMs = 10_000
 
 export interface OverloadEpisode {
   /** When connections began to wait, and when they were last seen waiting, in milliseconds. */
-  readonly since: number
-  readonly last: number
+  readonly beganAt: number
+  readonly lastSeenAt: number
   readonly isLogged: boolean
 }
 
@@ -24,34 +24,38 @@ interface OverloadSample {
    * The core's current overload: when it began, and when connections were last seen waiting.
    * Undefined if there is none.
    */
-  readonly reported: { readonly since: number; readonly last: number } | undefined
+  readonly currentOverload: { readonly beganAt: number; readonly lastSeenAt: number } | undefined
   /**
    * Whether clients were shed during the episode or are giving up. Then it is logged, however short
    * it was.
    */
-  readonly sheds: boolean
+  readonly isLosingClients: boolean
 }
 
 /** Advances the episode by one sample. Returns undefined if there is none, or if it is over. */
 export function advanceEpisode(
   episode: OverloadEpisode | undefined,
-  { reported, sheds }: OverloadSample,
+  { currentOverload, isLosingClients }: OverloadSample,
   now: number,
   timeScale = 1,
 ): OverloadEpisode | undefined {
-  const previousEpisode = episode ?? (reported && { ...reported, isLogged: false })
+  const previousEpisode = episode ?? (currentOverload && { ...currentOverload, isLogged: false })
   // After a long gap between samples, end this episode. The next sample starts a new one.
   if (
     previousEpisode === undefined ||
-    (reported?.since ?? now) - previousEpisode.last >= episodeGapMs
+    (currentOverload?.beganAt ?? now) - previousEpisode.lastSeenAt >= episodeGapMs
   )
     return undefined
-  const { since, last } = reported ?? previousEpisode
-  const hasRecurred = since > previousEpisode.last
+  const { beganAt, lastSeenAt } = currentOverload ?? previousEpisode
+  const hasRecurred = beganAt > previousEpisode.lastSeenAt
   const isLogged =
     previousEpisode.isLogged ||
-    sheds ||
+    isLosingClients ||
     hasRecurred ||
-    last - since >= minLoggedDurationMs * timeScale
-  return { since: previousEpisode.since, last: Math.max(previousEpisode.last, last), isLogged }
+    lastSeenAt - beganAt >= minLoggedDurationMs * timeScale
+  return {
+    beganAt: previousEpisode.beganAt,
+    lastSeenAt: Math.max(previousEpisode.lastSeenAt, lastSeenAt),
+    isLogged,
+  }
 }

@@ -1,11 +1,11 @@
 /** Formats the log lines for the start of an overload and for its summary. Pure. */
 
-import type { HeldConnection } from '../../../core/events.js'
+import type { OldConnection } from '../../../core/events.js'
 import type { LogLine } from '../../../parent/reporting/log-lines.js'
 import { countsLongerThan, percentile } from '../../metrics/histogram.js'
 
 /** The line for the start of an overload, with the connections that have been held the longest. */
-export function overloadStartLine(held: readonly HeldConnection[]): LogLine {
+export function overloadStartLine(held: readonly OldConnection[]): LogLine {
   const oldestConnections = held.map(({ kid, age, label }) => ({
     kid,
     age: Math.round(age),
@@ -20,14 +20,14 @@ export function overloadStartLine(held: readonly HeldConnection[]): LogLine {
 }
 
 /** Logged once per overload, when kids start to serve the newest requests first. */
-export const givingUpLine: LogLine = [
+export const clientsGivingUpLine: LogLine = [
   'warn',
   { event: 'overload.clients_giving_up' },
   'overload goes on: clients are giving up, so the newest requests are served first',
 ]
 
 /** Logged once per overload, if it consists of requests that may not be reordered. */
-export const writesLine: LogLine = [
+export const writeOverloadLine: LogLine = [
   'warn',
   { event: 'overload.writes_abandoned' },
   "overload goes on: clients are giving up on POST or other unsafe requests, which run in arrival order; if yours only read, as in GraphQL or RPC, set queueOrder to 'adaptive-all'",
@@ -36,43 +36,49 @@ export const writesLine: LogLine = [
 /** The summary of a finished overload. */
 export interface OverloadSummary {
   /** The duration in milliseconds. */
-  readonly lasted: number
+  readonly durationMs: number
   /** A histogram of the waiting times of connections and requests. */
-  readonly waits: readonly number[]
+  readonly waitHistogram: readonly number[]
   /** How often each request name was sampled in the kids. */
-  readonly seen: ReadonlyMap<string, number>
+  readonly sampleCountByRequest: ReadonlyMap<string, number>
   /** How many requests their clients abandoned. */
-  readonly gaveUp?: number
+  readonly abandonedCount?: number
 }
 
 /** Shorter times in the backlog are normal and do not count as waiting. */
-const minWaitMs = 10
+const minReportedWaitMs = 10
 /** The summary names at most this many requests, each with at least this share of the samples. */
-const maxNamedRequests = 3
-const minNamedShare = 0.1
+const maxListedRequests = 3
+const minShareToListRequest = 0.1
 
 /** The line that summarizes a finished overload. */
-export function overloadEndLine({ lasted, waits, seen, gaveUp = 0 }: OverloadSummary): LogLine {
-  const longWaits = countsLongerThan(waits, minWaitMs)
+export function overloadEndLine({
+  durationMs,
+  waitHistogram,
+  sampleCountByRequest,
+  abandonedCount = 0,
+}: OverloadSummary): LogLine {
+  const longWaits = countsLongerThan(waitHistogram, minReportedWaitMs)
   const longWaitCount = sum(longWaits)
   const p99 = percentile(0.99, longWaits)
   const percentileText = p99 === undefined ? '' : `, 99 % of them for at most ${p99} ms`
   const waitText = longWaitCount === 0 ? '' : `: ${longWaitCount} waited${percentileText}`
-  const sampleCount = sum([...seen.values()])
-  const activities = [...seen]
+  const sampleCount = sum([...sampleCountByRequest.values()])
+  const activities = [...sampleCountByRequest]
     .map(([text, count]) => ({ text, share: Math.round((100 * count) / sampleCount) / 100 }))
-    .filter(({ share }) => share >= minNamedShare)
+    .filter(({ share }) => share >= minShareToListRequest)
     .sort((one, other) => other.share - one.share)
-    .slice(0, maxNamedRequests)
+    .slice(0, maxListedRequests)
   const parts = activities.map(({ text, share }) => `${Math.round(100 * share)} % on ${text}`)
   const timeSpentText = parts.length === 0 ? '' : `; kids spent ${parts.join(', ')}`
-  const abandonedText = gaveUp === 0 ? '' : `; clients gave up on ${gaveUp} of their requests`
+  const abandonedText =
+    abandonedCount === 0 ? '' : `; clients gave up on ${abandonedCount} of their requests`
   const fields = {
-    lasted: Math.round(lasted),
+    lasted: Math.round(durationMs),
     waited: longWaitCount,
     p99,
     doing: activities,
-    ...(gaveUp > 0 && { gaveUp }),
+    ...(abandonedCount > 0 && { gaveUp: abandonedCount }),
   }
   return [
     'warn',

@@ -1,38 +1,43 @@
 /** Logs the start and the end of overload episodes. */
 
 import { performance } from 'node:perf_hooks'
-import type { HeldConnection, ReportedEffect } from '../../../core/events.js'
+import type { OldConnection, ReportedEffect } from '../../../core/events.js'
 import { isOverloadedByWrites } from '../../../core/listeners/newest-first.js'
 import { oldestConnections } from '../../../core/listeners/overload.js'
-import { escapeInvisible } from '../../../parent/kids/kid-output.js'
+import { escapeInvisibleCharacters } from '../../../parent/kids/kid-output.js'
 import type { ParentFeature } from '../../../parent/loop/features.js'
 import type { ParentView } from '../../../parent/loop/parent-view.js'
 import type { LogLine } from '../../../parent/reporting/log-lines.js'
 import type { ServerView } from '../../../parent/server/server-view.js'
 import { withActivityLabels } from '../../../parent/server/status.js'
 import { advanceEpisode, type OverloadEpisode } from './episode.js'
-import { givingUpLine, overloadEndLine, overloadStartLine, writesLine } from './overload-lines.js'
+import {
+  clientsGivingUpLine,
+  overloadEndLine,
+  overloadStartLine,
+  writeOverloadLine,
+} from './overload-lines.js'
 
 /** The most distinct request names to count. They are bounded because clients choose them. */
 const maxRequestNames = 1_000
 
 export class OverloadLog implements ParentFeature {
   readonly #server: ServerView
-  readonly #allWaits: () => number[]
+  readonly #readWaitHistogram: () => number[]
   #episode: OverloadEpisode | undefined
   /** The counters at the start of the episode. */
   #baselineCounters = { shed: 0, gaveUp: 0, waits: [] as readonly number[] }
   /** The lines about clients that give up which this episode has logged. */
   readonly #loggedLines = new Set<LogLine>()
   /** The oldest held connections, as of the last time that connections were waiting. */
-  #oldestHeldConnections: readonly HeldConnection[] = []
+  #oldestConnections: readonly OldConnection[] = []
   /** How often each request name was sampled in the kids while connections were waiting. */
-  readonly #activityCounts = new Map<string, number>()
+  readonly #sampleCountByRequest = new Map<string, number>()
 
-  /** `allWaits` returns the histogram of all waiting times since startup. */
-  constructor(server: ServerView, allWaits: () => number[]) {
+  /** `readWaitHistogram` returns the histogram of all waiting times since startup. */
+  constructor(server: ServerView, readWaitHistogram: () => number[]) {
     this.#server = server
-    this.#allWaits = allWaits
+    this.#readWaitHistogram = readWaitHistogram
   }
 
   /** The current episode if it has been logged, or else undefined. */
@@ -49,39 +54,39 @@ export class OverloadLog implements ParentFeature {
     if (parent === undefined) return
     const { state } = parent
     const { overload, counters } = state
-    const { announced: since } = overload
+    const { reportedSince: beganAt } = overload
     const now = performance.now()
     const previousEpisode = this.#episode
     if (previousEpisode === undefined) {
-      if (since === undefined) return
+      if (beganAt === undefined) return
       this.#baselineCounters = {
         shed: counters.shed,
         gaveUp: counters.gaveUp,
-        waits: this.#allWaits(),
+        waits: this.#readWaitHistogram(),
       }
       this.#loggedLines.clear()
-      this.#activityCounts.clear()
+      this.#sampleCountByRequest.clear()
     }
-    const isWaiting = overload.began !== undefined
+    const isWaiting = overload.beganAt !== undefined
     if (isWaiting) {
-      this.#oldestHeldConnections = withActivityLabels(parent, oldestConnections(state, now))
+      this.#oldestConnections = withActivityLabels(parent, oldestConnections(state, now))
       this.#sampleActivity(parent)
     }
-    const lastSeenAt = isWaiting && state.phase === 'running' ? now : overload.lastSeen
-    const reportedEpisode = since === undefined ? undefined : { since, last: lastSeenAt }
+    const lastSeenAt = isWaiting && state.phase === 'running' ? now : overload.lastSeenAt
+    const reportedEpisode = beganAt === undefined ? undefined : { beganAt, lastSeenAt }
     const lines = [
-      ...(state.isNewestFirst ? [givingUpLine] : []),
-      ...(isOverloadedByWrites(state) ? [writesLine] : []),
+      ...(state.isNewestFirst ? [clientsGivingUpLine] : []),
+      ...(isOverloadedByWrites(state) ? [writeOverloadLine] : []),
     ]
     const isShedding = counters.shed > this.#baselineCounters.shed || lines.length > 0
     this.#episode = advanceEpisode(
       previousEpisode,
-      { reported: reportedEpisode, sheds: isShedding },
+      { currentOverload: reportedEpisode, isLosingClients: isShedding },
       now,
       state.settings.timeScale,
     )
     if (this.#episode?.isLogged && !previousEpisode?.isLogged) {
-      this.#server.reporter.write(overloadStartLine(this.#oldestHeldConnections))
+      this.#server.reporter.write(overloadStartLine(this.#oldestConnections))
     }
     for (const line of lines) {
       if (this.#episode === undefined || this.#loggedLines.has(line)) continue
@@ -101,27 +106,36 @@ export class OverloadLog implements ParentFeature {
   }
 
   #sampleActivity(parent: ParentView): void {
-    for (const { number, held, holds } of parent.state.kids.values()) {
+    for (const { number, held, activeBatches } of parent.state.kids.values()) {
       if (held === 0) continue
       const { tasks = [] } = parent.getKidActivity(number)
-      const texts = tasks.map(({ text }) => escapeInvisible(text))
-      for (const text of texts.length > 0 ? texts : holds.map(({ label }) => label)) {
+      const texts = tasks.map(({ text }) => escapeInvisibleCharacters(text))
+      for (const text of texts.length > 0 ? texts : activeBatches.map(({ label }) => label)) {
         // Ignore the query string, so that requests for one page count together.
         const [name = ''] = text.split('?', 1)
-        const count = this.#activityCounts.get(name)
-        if (name !== '' && (count !== undefined || this.#activityCounts.size < maxRequestNames))
-          this.#activityCounts.set(name, (count ?? 0) + 1)
+        const count = this.#sampleCountByRequest.get(name)
+        if (
+          name !== '' &&
+          (count !== undefined || this.#sampleCountByRequest.size < maxRequestNames)
+        )
+          this.#sampleCountByRequest.set(name, (count ?? 0) + 1)
       }
     }
   }
 
-  #logSummary({ since, last }: OverloadEpisode): void {
-    const waits = this.#allWaits().map(
+  #logSummary({ beganAt, lastSeenAt }: OverloadEpisode): void {
+    const waitHistogram = this.#readWaitHistogram().map(
       (count, bucket) => count - (this.#baselineCounters.waits[bucket] ?? 0),
     )
-    const gaveUp = (this.#server.parent?.state.counters.gaveUp ?? 0) - this.#baselineCounters.gaveUp
+    const abandonedCount =
+      (this.#server.parent?.state.counters.gaveUp ?? 0) - this.#baselineCounters.gaveUp
     this.#server.reporter.write(
-      overloadEndLine({ lasted: last - since, waits, seen: this.#activityCounts, gaveUp }),
+      overloadEndLine({
+        durationMs: lastSeenAt - beganAt,
+        waitHistogram,
+        sampleCountByRequest: this.#sampleCountByRequest,
+        abandonedCount,
+      }),
     )
   }
 }

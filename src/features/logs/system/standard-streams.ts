@@ -5,7 +5,7 @@
 
 import { fstatSync } from 'node:fs'
 import { binding } from '../../../system/binding.js'
-import { orThrow } from '../../../system/errno.js'
+import { throwIfErrno } from '../../../system/errno.js'
 
 const outputFds = [1, 2]
 
@@ -15,7 +15,7 @@ export function redirectOutput(fd: number): void {
 }
 
 /** Moves each of stdout and stderr to `newFd` if it writes to the same file as `oldFd`. */
-export function moveOutput(oldFd: number, newFd: number): void {
+export function moveStdioToNewFile(oldFd: number, newFd: number): void {
   const oldFile = fstatSync(oldFd, { bigint: true })
   for (const outputFd of outputFds) {
     const { dev, ino } = fstatSync(outputFd, { bigint: true })
@@ -24,6 +24,6 @@ export function moveOutput(oldFd: number, newFd: number): void {
 }
 
 function replaceFd(fd: number, source: number): void {
-  orThrow(binding.replace(fd, source), 'dup3', `descriptor ${fd}`)
+  throwIfErrno(binding.replace(fd, source), 'dup3', `descriptor ${fd}`)
   binding.keepOnExec(fd)
 }

@@ -1,14 +1,16 @@
 /** Sums a sampling heap profile by the app's function that made each allocation. Pure. */
 
 import type { HeapProfiler } from 'node:inspector'
-import { describeAppFrame, type Frame } from '../../stacks/stack-frames.js'
-import { type AllocationSite, maxSites } from '../protocol.js'
+import { describeAppFrame, type StackFrame } from '../../stacks/stack-frames.js'
+import { type AllocationSite, maxAllocationSites } from '../protocol.js'
 
 /** Returns the sites that hold the most, largest first. */
-export function findLargestSites(root: HeapProfiler.SamplingHeapProfileNode): AllocationSite[] {
+export function findLargestAllocationSites(
+  root: HeapProfiler.SamplingHeapProfileNode,
+): AllocationSite[] {
   const bytesByFrame = new Map<string, number>()
   /** Outermost first. V8 records at most 128 frames. */
-  const stack: Frame[] = []
+  const stack: StackFrame[] = []
   const visit = ({ callFrame, selfSize, children }: HeapProfiler.SamplingHeapProfileNode) => {
     const { functionName: name, url: file, lineNumber, columnNumber } = callFrame
     stack.push({ name, file, line: lineNumber + 1, column: columnNumber + 1 })
@@ -23,5 +25,5 @@ export function findLargestSites(root: HeapProfiler.SamplingHeapProfileNode): Al
   return [...bytesByFrame]
     .map(([frame, bytes]) => ({ bytes, frame }))
     .sort((a, b) => b.bytes - a.bytes)
-    .slice(0, maxSites)
+    .slice(0, maxAllocationSites)
 }

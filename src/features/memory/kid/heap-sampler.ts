@@ -4,51 +4,52 @@ import type { HeapProfiler, Session } from 'node:inspector'
 import { setTimeout as delay } from 'node:timers/promises'
 import { loadBuiltinModule } from '../../../common/builtins.js'
 import type { HeapProfile, HeapReading } from '../protocol.js'
-import { findLargestSites } from './allocation-sites.js'
+import { findLargestAllocationSites } from './allocation-sites.js'
 
 /** The interval grows with the heap, so that the profile stays small and sampling cheap. */
 const samplesPerHeap = 512
-const minIntervalBytes = 32_768
+const minSamplingIntervalBytes = 32_768
 /** V8 frees the memory of dead Buffers on another thread, after the collection. */
-const bufferSweepMs = 20
+const bufferSweepDelayMs = 20
 /** V8's page pool and remembered sets look like native memory: 40 MB beside 150 on Node.js 24. */
 const uncountedHeapShare = 0.3
 
 export class HeapSampler {
   readonly #startedAt = performance.now()
-  readonly #atStart = measureMemory()
+  readonly #memoryAtStart = measureMemory()
   /** The smallest live heap since the start, which may have been at a spike. */
-  #minAlive: number
+  #minLiveBytes: number
   /** Undefined if the profiler is not available. It runs in this process and opens no port. */
   readonly #session: Session | undefined
 
   /** Starts sampling. `aliveBytes` is the heap after the last major collection. */
   constructor(aliveBytes: number) {
-    this.#minAlive = aliveBytes
-    this.#session = startSampling(Math.max(minIntervalBytes, aliveBytes / samplesPerHeap))
+    this.#minLiveBytes = aliveBytes
+    this.#session = startSampling(Math.max(minSamplingIntervalBytes, aliveBytes / samplesPerHeap))
   }
 
-  recordCollection(aliveBytes: number): void {
-    this.#minAlive = Math.min(this.#minAlive, aliveBytes)
+  recordGarbageCollection(aliveBytes: number): void {
+    this.#minLiveBytes = Math.min(this.#minLiveBytes, aliveBytes)
   }
 
   /** Forces a major collection, which blocks the event loop. Sampling goes on. */
-  async profile(readHeap: () => HeapReading): Promise<HeapProfile> {
+  async takeProfile(readHeap: () => HeapReading): Promise<HeapProfile> {
     // Before the collection: the pages that it frees stay resident for a while.
     const before = measureMemory()
-    const native = before.rest - this.#atStart.rest - uncountedHeapShare * before.heap
+    const native =
+      before.otherBytes - this.#memoryAtStart.otherBytes - uncountedHeapShare * before.heapBytes
     const profile = this.#session && getProfile(this.#session)
     const reading = readHeap()
     const durationMs = Math.round(performance.now() - this.#startedAt)
-    await delay(bufferSweepMs, undefined, { ref: false })
+    await delay(bufferSweepDelayMs, undefined, { ref: false })
     return {
       type: 'profile',
       reading,
       durationMs,
-      heap: Math.max(0, reading.used - this.#minAlive),
-      buffers: Math.max(0, measureMemory().buffers - this.#atStart.buffers),
+      heap: Math.max(0, reading.used - this.#minLiveBytes),
+      buffers: Math.max(0, measureMemory().bufferBytes - this.#memoryAtStart.bufferBytes),
       native: Math.max(0, Math.round(native)),
-      sites: profile === undefined ? null : findLargestSites(profile.head),
+      sites: profile === undefined ? null : findLargestAllocationSites(profile.head),
     }
   }
 
@@ -58,11 +59,11 @@ export class HeapSampler {
 }
 
 /** Splits the RSS. `heapTotal` would not do, because it includes pages that were never touched. */
-function measureMemory(): { heap: number; buffers: number; rest: number } {
+function measureMemory(): { heapBytes: number; bufferBytes: number; otherBytes: number } {
   const v8 = loadBuiltinModule('v8')
-  const heap = v8.getHeapStatistics().total_physical_size
-  const { rss, arrayBuffers: buffers } = process.memoryUsage()
-  return { heap, buffers, rest: rss - heap - buffers }
+  const heapBytes = v8.getHeapStatistics().total_physical_size
+  const { rss, arrayBuffers: bufferBytes } = process.memoryUsage()
+  return { heapBytes, bufferBytes, otherBytes: rss - heapBytes - bufferBytes }
 }
 
 function startSampling(samplingInterval: number): Session | undefined {

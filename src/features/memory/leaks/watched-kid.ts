@@ -2,10 +2,10 @@
 
 import type { HeapCommand } from '../../../protocol/commands.js'
 import { type HeapProfile, type HeapReading, MessageJoiner } from '../protocol.js'
-import { Peak } from './rules.js'
+import { PeakTracker } from './rules.js'
 
 /** What a kid can run out of: its heap, the memory of its cgroup or machine, or `maxRss`. */
-export type Resource = 'heap' | 'memory' | 'maxRss'
+export type MemoryResource = 'heap' | 'memory' | 'maxRss'
 
 /** Sampling ends if a kid has not grown for as long as it had lived before, but at least this. */
 const minSamplingMs = 60_000
@@ -17,13 +17,13 @@ export class WatchedKid {
   /** Its anonymous memory when it came up; undefined if that cannot be read. */
   readonly initialBytes: number | undefined
   /** Set once a leak is confirmed: the kid waits for its turn to be replaced. */
-  verdict: { readonly resource: Resource; readonly reason: string } | undefined
+  confirmedLeak: { readonly resource: MemoryResource; readonly reason: string } | undefined
   recycleAttempts = 0
   /** The kid was near a limit, and only the backoff has kept it. */
-  wasSpared = false
+  wasExemptByBackoff = false
   readonly #send: (command: HeapCommand) => void
-  readonly #joiner = new MessageJoiner()
-  readonly #peaks: Partial<Record<Resource, Peak>> = {}
+  readonly #messageJoiner = new MessageJoiner()
+  readonly #peaks: Partial<Record<MemoryResource, PeakTracker>> = {}
   #samplingUntil: number | undefined
   readonly #profileCallbacks: ((profile: HeapProfile | undefined) => void)[] = []
 
@@ -46,19 +46,19 @@ export class WatchedKid {
    * Records a high reading, and samples the kid while the readings rise. Returns whether it has
    * risen while it was sampled, so that a profile can explain the growth.
    */
-  record(
-    resource: Resource,
+  recordHighReading(
+    resource: MemoryResource,
     { used, limit, initial }: Pick<HeapReading, 'used' | 'limit' | 'initial'>,
     now: number,
   ): boolean {
-    this.#peaks[resource] ??= new Peak(initial)
-    if (!this.#peaks[resource].record(used, limit)) return false
+    this.#peaks[resource] ??= new PeakTracker(initial)
+    if (!this.#peaks[resource].recordReading(used, limit)) return false
     const wasSampling = this.isSampling
-    this.sampleUntil(now + Math.max(minSamplingMs, now - this.upAt))
+    this.keepSamplingUntil(now + Math.max(minSamplingMs, now - this.upAt))
     return wasSampling
   }
 
-  sampleUntil(time: number): void {
+  keepSamplingUntil(time: number): void {
     if (!this.isSampling) this.#send('sample')
     this.#samplingUntil = Math.max(time, this.#samplingUntil ?? 0)
   }
@@ -67,25 +67,25 @@ export class WatchedKid {
     if (this.#samplingUntil === undefined || now < this.#samplingUntil) return
     this.#samplingUntil = undefined
     this.#send('unsample')
-    this.settleProfile(undefined)
+    this.resolveProfileRequests(undefined)
   }
 
   /** `callback` gets undefined if the kid exits or its sampling ends before it has answered. */
   requestProfile(callback: (profile: HeapProfile | undefined) => void): void {
     this.#profileCallbacks.push(callback)
     if (this.isSampling) this.#send('profile')
-    else this.settleProfile(undefined)
+    else this.resolveProfileRequests(undefined)
   }
 
-  settleProfile(profile: HeapProfile | undefined): void {
+  resolveProfileRequests(profile: HeapProfile | undefined): void {
     for (const callback of this.#profileCallbacks.splice(0)) callback(profile)
   }
 
   /** Handles a `heap` status. Returns the reading that it completes, if any. */
-  receive(text: string): HeapReading | undefined {
-    const message = this.#joiner.add(text)
+  receiveHeapStatus(text: string): HeapReading | undefined {
+    const message = this.#messageJoiner.addFragment(text)
     if (message?.type !== 'profile') return message
-    this.settleProfile(message)
+    this.resolveProfileRequests(message)
     return undefined
   }
 }

@@ -7,14 +7,14 @@ import { performance } from 'node:perf_hooks'
 import { PassThrough, type Readable, type Writable } from 'node:stream'
 import { finished } from 'node:stream/promises'
 import { setImmediate as nextTurn } from 'node:timers/promises'
-import { enableCrossCopyInstanceof } from '../../../common/every-copy.js'
+import { enableCrossCopyInstanceof } from '../../../common/cross-copy-instanceof.js'
 import type {
   Answerer,
   ChannelTraffic,
   Data,
   MessageListener,
 } from '../../../protocol/messaging.js'
-import { type ChannelEnds, openEnds } from './ends.js'
+import { type ChannelEnds, openEnds } from './channel-ends.js'
 import { ChannelError } from './errors.js'
 import { encodeFrame, type Frame, FrameReader } from './frames.js'
 import { Outbox } from './outbox.js'
@@ -38,7 +38,7 @@ export interface ChannelOptions {
 export type Listener = MessageListener
 
 /** `maxMessage` must leave room for a refusal. */
-const minMaxMessageBytes = 8_192
+const lowestMaxMessageBytes = 8_192
 /**
  * The bytes to deliver before yielding to other channels. Each message is charged a fixed overhead.
  */
@@ -76,8 +76,10 @@ export class Channel {
    */
   constructor(ends: ChannelEnds, options: ChannelOptions = {}) {
     const { maxMessage = 1_048_576, maxWaiting = 16_777_216 } = options
-    if (maxMessage < minMaxMessageBytes) {
-      throw new RangeError(`maxMessage must be at least ${minMaxMessageBytes}, not ${maxMessage}`)
+    if (maxMessage < lowestMaxMessageBytes) {
+      throw new RangeError(
+        `maxMessage must be at least ${lowestMaxMessageBytes}, not ${maxMessage}`,
+      )
     }
     const { in: input, out } = openEnds(ends)
     this.#input = input
@@ -85,7 +87,7 @@ export class Channel {
     this.#outbox = new Outbox(out, { maxMessage, maxWaiting })
     const reader = new FrameReader(maxMessage)
     input.on('data', (chunk: Buffer) => {
-      if (!this.#isClosed) this.#deliveryResult = this.#deliver(reader, chunk)
+      if (!this.#isClosed) this.#deliveryResult = this.#deliverChunk(reader, chunk)
     })
     this.closed = this.#waitForEnd(reader).finally(() => this.destroy())
     // Avoid an unhandled rejection if nobody awaits `closed`.
@@ -153,9 +155,9 @@ export class Channel {
   ask(type: string, data?: Data, { timeout = 5_000 } = {}): Promise<Data> {
     return this.#outgoingQuestions.ask(type, timeout, (id) => {
       if (this.#isClosed) throw closedError()
-      const { dropped } = this.#outbox
+      const { droppedMessages } = this.#outbox
       this.sendFrame(encodeFrame('question', type, id, data))
-      if (this.#outbox.dropped > dropped) {
+      if (this.#outbox.droppedMessages > droppedMessages) {
         throw new ChannelError('FULL', 'the other side is not reading, and the send buffer is full')
       }
     })
@@ -182,13 +184,18 @@ export class Channel {
 
   /** Counts messages that the other side dropped because this side did not read them. @internal */
   addDropped(count: number): void {
-    this.#outbox.dropped += count
+    this.#outbox.droppedMessages += count
   }
 
   /** The channel's traffic so far. */
   get traffic(): ChannelTraffic {
-    const { messages, bytes, waiting, dropped } = this.#outbox
-    return { received: { ...this.#receivedTotals }, sent: { messages, bytes }, waiting, dropped }
+    const { sentMessages, sentBytes, bufferedBytes, droppedMessages } = this.#outbox
+    return {
+      received: { ...this.#receivedTotals },
+      sent: { messages: sentMessages, bytes: sentBytes },
+      waiting: bufferedBytes,
+      dropped: droppedMessages,
+    }
   }
 
   /** Lets the process exit while the channel is open. Only for sockets and descriptors. */
@@ -214,7 +221,7 @@ export class Channel {
     this.#output.destroy()
   }
 
-  async #deliver(reader: FrameReader, chunk: Buffer): Promise<ChannelError | undefined> {
+  async #deliverChunk(reader: FrameReader, chunk: Buffer): Promise<ChannelError | undefined> {
     const readNextFrame = () => (this.#isClosed ? undefined : reader.next())
     let budgetBytes = deliveryBudgetBytes
     reader.feed(chunk)
@@ -222,9 +229,9 @@ export class Channel {
     try {
       for (let frame = readNextFrame(); frame !== undefined; frame = readNextFrame()) {
         this.#receivedTotals.messages++
-        this.#receivedTotals.bytes += frame.size
-        budgetBytes -= frame.size + messageOverheadBytes
-        if (this.#dispatch(frame) && (budgetBytes > 0 || mayContinueDelivery())) continue
+        this.#receivedTotals.bytes += frame.sizeBytes
+        budgetBytes -= frame.sizeBytes + messageOverheadBytes
+        if (this.#dispatchFrame(frame) && (budgetBytes > 0 || mayContinueDelivery())) continue
         await this.#yieldTurn()
         budgetBytes = deliveryBudgetBytes
       }
@@ -262,11 +269,12 @@ export class Channel {
    * Returns false if a listener throws. The error is rethrown as an uncaught exception, and if the
    * process survives, delivery continues.
    */
-  #dispatch(frame: Frame): boolean {
+  #dispatchFrame(frame: Frame): boolean {
     const { kind, type, data } = frame
     try {
-      if (kind === 'question') void this.#incomingQuestions.handle(frame)
-      else if (kind === 'answer' || kind === 'refusal') this.#outgoingQuestions.settle(frame)
+      if (kind === 'question') void this.#incomingQuestions.answerQuestion(frame)
+      else if (kind === 'answer' || kind === 'refusal')
+        this.#outgoingQuestions.settleQuestion(frame)
       else if (kind === 'relay' && this.relay !== undefined) this.relay(frame)
       else {
         for (const listener of this.#listeners.get(type) ?? []) listener(data, type)
@@ -310,35 +318,35 @@ enableCrossCopyInstanceof({ Channel })
 const timeSliceMs = 1
 
 /** When the current time slice ends. */
-let sliceEndsAt = 0
+let timeSliceEndsAt = 0
 /** Resolves when the last waiting channel gets its turn. Each channel gets a separate turn. */
-let queueTail: Promise<void> | undefined
+let deliveryQueueTail: Promise<void> | undefined
 
 /**
  * Whether a channel that has just received data may deliver it now, or must queue behind other
  * channels.
  */
 export function mayStartDelivery(): boolean {
-  if (queueTail !== undefined) return false
+  if (deliveryQueueTail !== undefined) return false
   const now = performance.now()
-  if (now >= sliceEndsAt) sliceEndsAt = now + timeSliceMs
+  if (now >= timeSliceEndsAt) timeSliceEndsAt = now + timeSliceMs
   return true
 }
 
 /** Whether the current time slice has time left. */
 export function mayContinueDelivery(): boolean {
-  return performance.now() < sliceEndsAt
+  return performance.now() < timeSliceEndsAt
 }
 
 /** Resolves when this channel may deliver again, after all channels that are already waiting. */
 export async function waitForDeliveryTurn(): Promise<void> {
-  const previousTurn = queueTail
+  const previousTurn = deliveryQueueTail
   const turn = (async () => {
     await previousTurn
     await nextTurn()
-    sliceEndsAt = performance.now() + timeSliceMs
+    timeSliceEndsAt = performance.now() + timeSliceMs
   })()
-  queueTail = turn
+  deliveryQueueTail = turn
   await turn
-  if (queueTail === turn) queueTail = undefined
+  if (deliveryQueueTail === turn) deliveryQueueTail = undefined
 }

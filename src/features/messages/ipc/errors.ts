@@ -1,6 +1,6 @@
 /** The error that a channel throws if a message cannot be sent or no answer arrives. */
 
-import { enableCrossCopyInstanceof } from '../../../common/every-copy.js'
+import { enableCrossCopyInstanceof } from '../../../common/cross-copy-instanceof.js'
 
 /** Why a message or a question failed. */
 export type ChannelErrorCode =

@@ -1,5 +1,5 @@
 /**
- * Encodes and decodes a channel's frames. docs/messages.md specifies the format for other
+ * Encodes and decodes a channel's frames. docs/reference/messages.md specifies the format for other
  * implementations.
  */
 
@@ -18,7 +18,7 @@ const frameKinds = ['message', 'question', 'answer', 'refusal', 'relay'] as cons
 export type FrameKind = (typeof frameKinds)[number]
 
 /** The data encodings, with their numbers on the wire. */
-const encodings = { none: 0, json: 1, bytes: 2 } as const
+const dataEncodings = { none: 0, json: 1, bytes: 2 } as const
 
 /** A decoded frame. */
 export interface Frame {
@@ -29,9 +29,9 @@ export interface Frame {
   readonly id: number
   readonly data: Data
   /** The length of the whole frame, in bytes. */
-  readonly size: number
+  readonly sizeBytes: number
   /** Only for a relay: the frame re-encoded as a plain message, ready to forward. */
-  readonly forwarded: Buffer | undefined
+  readonly forwardableBytes: Buffer | undefined
 }
 
 const validTypePattern = /^[\x20-\x7e]{1,255}$/
@@ -50,8 +50,12 @@ export function encodeFrame(kind: FrameKind, type: string, id: number, data: Dat
   }
   const bytes = data instanceof Uint8Array ? data : undefined
   const encoding =
-    bytes !== undefined ? encodings.bytes : data === undefined ? encodings.none : encodings.json
-  const text = encoding === encodings.json ? (JSON.stringify(data) as string | undefined) : ''
+    bytes !== undefined
+      ? dataEncodings.bytes
+      : data === undefined
+        ? dataEncodings.none
+        : dataEncodings.json
+  const text = encoding === dataEncodings.json ? (JSON.stringify(data) as string | undefined) : ''
   if (text === undefined) throw new TypeError(`a ${typeof data} cannot be serialized as JSON`)
   const textLength = Buffer.byteLength(text)
   const head = Buffer.allocUnsafe(headerLength + type.length + textLength)
@@ -69,7 +73,7 @@ export function encodeFrame(kind: FrameKind, type: string, id: number, data: Dat
 
 /** Decodes frames from the chunks of a stream. Buffers at most one incomplete frame. */
 export class FrameReader {
-  readonly #maxMessage: number
+  readonly #maxMessageBytes: number
   #chunk: Buffer = Buffer.alloc(0)
   #offset = 0
   /** An incomplete frame or header. The buffer is allocated at its final length. */
@@ -77,8 +81,8 @@ export class FrameReader {
   #filledBytes = 0
 
   /** `maxMessage` limits a frame's type and data together, in bytes. */
-  constructor(maxMessage: number) {
-    this.#maxMessage = maxMessage
+  constructor(maxMessageBytes: number) {
+    this.#maxMessageBytes = maxMessageBytes
   }
 
   /** Whether the input so far ends in the middle of a frame. */
@@ -101,14 +105,14 @@ export class FrameReader {
    * malformed
    */
   next(): Frame | undefined {
-    if (this.#partialFrame !== undefined) return this.#fillPartial(this.#partialFrame)
+    if (this.#partialFrame !== undefined) return this.#fillPartialFrame(this.#partialFrame)
     const availableBytes = this.#chunk.length - this.#offset
     if (availableBytes === 0) return undefined
     const size =
       availableBytes < headerLength ? headerLength : this.#readFrameSize(this.#chunk, this.#offset)
     if (availableBytes < size) {
       this.#filledBytes = 0
-      return this.#fillPartial(Buffer.allocUnsafe(size))
+      return this.#fillPartialFrame(Buffer.allocUnsafe(size))
     }
     const offset = this.#offset
     this.#offset += size
@@ -119,7 +123,7 @@ export class FrameReader {
    * Copies new input into the partial frame, so that many small chunks use no more memory than one
    * large one.
    */
-  #fillPartial(partial: Buffer): Frame | undefined {
+  #fillPartialFrame(partial: Buffer): Frame | undefined {
     const copiedBytes = this.#chunk.copy(partial, this.#filledBytes, this.#offset)
     this.#offset += copiedBytes
     this.#filledBytes += copiedBytes
@@ -129,7 +133,7 @@ export class FrameReader {
     if (size > partial.length) {
       const wholeFrame = Buffer.allocUnsafe(size)
       partial.copy(wholeFrame)
-      return this.#fillPartial(wholeFrame)
+      return this.#fillPartialFrame(wholeFrame)
     }
     this.#partialFrame = undefined
     return decodeFrame(partial, 0, size)
@@ -138,8 +142,10 @@ export class FrameReader {
   /** Validates the header at `offset` and returns the size of its frame. */
   #readFrameSize(bytes: Buffer, offset: number): number {
     const length = bytes.readUInt32BE(offset)
-    if (length > this.#maxMessage) {
-      throw malformedError(`a message of ${length} bytes, but the limit is ${this.#maxMessage}`)
+    if (length > this.#maxMessageBytes) {
+      throw malformedError(
+        `a message of ${length} bytes, but the limit is ${this.#maxMessageBytes}`,
+      )
     }
     const typeLength = bytes[offset + 10] as number
     if (typeLength > length) throw malformedError('a type that is longer than its message')
@@ -148,18 +154,18 @@ export class FrameReader {
     if (kind === undefined) throw malformedError(`a message of kind ${bytes[offset + 8]}`)
     const isReply = kind === 'answer' || kind === 'refusal'
     if (isReply !== (typeLength === 0)) {
-      throw malformedError(`${withArticle(kind)} ${isReply ? 'with' : 'without'} a type`)
+      throw malformedError(`${withIndefiniteArticle(kind)} ${isReply ? 'with' : 'without'} a type`)
     }
     const hasId = bytes.readUInt32BE(offset + 4) !== 0
     if (hasId !== (isReply || kind === 'question')) {
-      throw malformedError(`${withArticle(kind)} ${hasId ? 'with' : 'without'} an ID`)
+      throw malformedError(`${withIndefiniteArticle(kind)} ${hasId ? 'with' : 'without'} an ID`)
     }
     return headerLength + length
   }
 }
 
 /** Decodes the complete frame at `offset`, whose header was already validated. */
-function decodeFrame(bytes: Buffer, offset: number, size: number): Frame {
+function decodeFrame(bytes: Buffer, offset: number, sizeBytes: number): Frame {
   const typeOffset = offset + headerLength
   const dataOffset = typeOffset + (bytes[offset + 10] as number)
   for (let i = typeOffset; i < dataOffset; i++) {
@@ -171,9 +177,12 @@ function decodeFrame(bytes: Buffer, offset: number, size: number): Frame {
     kind,
     type: bytes.toString('latin1', typeOffset, dataOffset),
     id: bytes.readUInt32BE(offset + 4),
-    data: decodeData(bytes, dataOffset, offset + size, bytes[offset + 9] as number),
-    size,
-    forwarded: kind === 'relay' ? relayToMessage(bytes.subarray(offset, offset + size)) : undefined,
+    data: decodeData(bytes, dataOffset, offset + sizeBytes, bytes[offset + 9] as number),
+    sizeBytes,
+    forwardableBytes:
+      kind === 'relay'
+        ? convertRelayToMessage(bytes.subarray(offset, offset + sizeBytes))
+        : undefined,
   }
 }
 
@@ -181,27 +190,27 @@ function decodeFrame(bytes: Buffer, offset: number, size: number): Frame {
  * Copies the frame, because it may stay queued for other channels and would keep its whole chunk
  * alive.
  */
-function relayToMessage(relay: Buffer): Buffer {
+function convertRelayToMessage(relay: Buffer): Buffer {
   const message = Buffer.from(relay)
   message[8] = frameKinds.indexOf('message')
   return message
 }
 
 function decodeData(bytes: Buffer, from: number, to: number, encoding: number): Data {
-  if (encoding === encodings.bytes) return bytes.subarray(from, to)
-  if (encoding === encodings.json) {
+  if (encoding === dataEncodings.bytes) return bytes.subarray(from, to)
+  if (encoding === dataEncodings.json) {
     try {
       return JSON.parse(bytes.toString('utf8', from, to))
     } catch {
       throw malformedError('data that is not JSON')
     }
   }
-  if (encoding !== encodings.none) throw malformedError(`data in unknown format ${encoding}`)
+  if (encoding !== dataEncodings.none) throw malformedError(`data in unknown format ${encoding}`)
   if (to > from) throw malformedError('data without a format')
   return undefined
 }
 
-function withArticle(kind: FrameKind): string {
+function withIndefiniteArticle(kind: FrameKind): string {
   return kind === 'answer' ? 'an answer' : `a ${kind}`
 }
 

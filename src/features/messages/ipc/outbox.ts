@@ -9,10 +9,10 @@ import { headerLength } from './frames.js'
 
 export class Outbox {
   /** The number of frames and bytes sent. */
-  messages = 0
-  bytes = 0
+  sentMessages = 0
+  sentBytes = 0
   /** Frames dropped because the buffer was full. */
-  dropped = 0
+  droppedMessages = 0
   /** Called for each dropped frame. */
   onDropped: () => void = () => {}
   readonly #stream: Writable
@@ -27,7 +27,7 @@ export class Outbox {
   }
 
   /** Bytes buffered for the other side. */
-  get waiting(): number {
+  get bufferedBytes(): number {
     return this.#stream.writableLength
   }
 
@@ -44,12 +44,12 @@ export class Outbox {
     const stream = this.#stream
     if (!stream.writable) return false
     if (stream.writableLength + size > maxWaiting) {
-      this.dropped++
+      this.droppedMessages++
       this.onDropped()
       return false
     }
-    this.messages++
-    this.bytes += size
+    this.sentMessages++
+    this.sentBytes += size
     // Cork, so that everything sent in this tick goes out in one system call.
     if (stream.writableCorked === 0) {
       stream.cork()

@@ -9,8 +9,8 @@ import { ChannelError } from './errors.js'
 import { encodeFrame, type Frame } from './frames.js'
 
 interface PendingQuestion {
-  readonly answer: (data: Data) => void
-  readonly fail: (error: Error) => void
+  readonly resolve: (data: Data) => void
+  readonly reject: (error: Error) => void
   /** Undefined if the question has no timeout. */
   readonly timer: NodeJS.Timeout | undefined
 }
@@ -19,7 +19,7 @@ interface PendingQuestion {
 const maxQuestionId = 2 ** 32 - 1
 
 export class OutgoingQuestions {
-  readonly #pending = new Map<number, PendingQuestion>()
+  readonly #pendingQuestions = new Map<number, PendingQuestion>()
   #lastId = 0
 
   /** Sends a question with `send` and waits for its answer. Rejects with ChannelError. */
@@ -28,44 +28,45 @@ export class OutgoingQuestions {
     // p-timeout is not used, because it creates an Error up front for each call, which costs more
     // than everything else here.
     const onTimeout = () => {
-      this.#takePending(id)?.fail(
+      this.#takePendingQuestion(id)?.reject(
         new ChannelError('TIMEOUT', `no answer to "${type}" within ${timeout} ms`),
       )
     }
-    const answerPromise = new Promise<Data>((answer, fail) => {
+    const answerPromise = new Promise<Data>((resolve, reject) => {
       const timer = timeout === Infinity ? undefined : setTimeout(onTimeout, timeout)
-      this.#pending.set(id, { answer, fail, timer })
+      this.#pendingQuestions.set(id, { resolve, reject, timer })
     })
     try {
       send(id)
     } catch (error) {
-      this.#takePending(id)?.fail(error as Error)
+      this.#takePendingQuestion(id)?.reject(error as Error)
     }
     return answerPromise
   }
 
   /** Handles an answer or a refusal. One that arrives after the timeout is ignored. */
-  settle({ kind, id, data }: Frame): void {
-    const question = this.#takePending(id)
-    if (kind === 'answer') question?.answer(data)
-    else question?.fail(new ChannelError('REFUSED', String(data)))
+  settleQuestion({ kind, id, data }: Frame): void {
+    const question = this.#takePendingQuestion(id)
+    if (kind === 'answer') question?.resolve(data)
+    else question?.reject(new ChannelError('REFUSED', String(data)))
   }
 
   /** Rejects all pending questions, because no more answers will arrive. */
   failAll(error: ChannelError): void {
-    for (const id of [...this.#pending.keys()]) this.#takePending(id)?.fail(error)
+    for (const id of [...this.#pendingQuestions.keys()])
+      this.#takePendingQuestion(id)?.reject(error)
   }
 
-  #takePending(id: number): PendingQuestion | undefined {
-    const question = this.#pending.get(id)
+  #takePendingQuestion(id: number): PendingQuestion | undefined {
+    const question = this.#pendingQuestions.get(id)
     clearTimeout(question?.timer)
-    this.#pending.delete(id)
+    this.#pendingQuestions.delete(id)
     return question
   }
 
   #newId(): number {
     do this.#lastId = this.#lastId === maxQuestionId ? 1 : this.#lastId + 1
-    while (this.#pending.has(this.#lastId))
+    while (this.#pendingQuestions.has(this.#lastId))
     return this.#lastId
   }
 }
@@ -79,19 +80,20 @@ export class IncomingQuestions {
   /** The answerer for each question type. */
   readonly answerers = new Map<string, Answerer>()
   readonly #sendFrame: (frame: Buffer[]) => void
-  #pending = 0
+  #pendingAnswerCount = 0
 
   constructor(send: (frame: Buffer[]) => void) {
     this.#sendFrame = send
   }
 
   /** Sends the answer to a question, or a refusal. Never rejects. */
-  async handle({ type, id, data }: Frame): Promise<void> {
-    this.#pending++
+  async answerQuestion({ type, id, data }: Frame): Promise<void> {
+    this.#pendingAnswerCount++
     try {
       const answerer = this.answerers.get(type)
       if (answerer === undefined) throw new Error(`no handler is registered for "${type}"`)
-      if (this.#pending > maxPendingAnswers) throw new Error('too many concurrent requests')
+      if (this.#pendingAnswerCount > maxPendingAnswers)
+        throw new Error('too many concurrent requests')
       const answer = answerer(data, type)
       // Most answerers are synchronous, so avoid an await and reply immediately.
       const settledAnswer = isPromise(answer) ? await answer : answer
@@ -100,7 +102,7 @@ export class IncomingQuestions {
       const reason = error instanceof Error ? error.message : String(error)
       this.#sendFrame(encodeFrame('refusal', '', id, reason.slice(0, maxReasonLength)))
     } finally {
-      this.#pending--
+      this.#pendingAnswerCount--
     }
   }
 }

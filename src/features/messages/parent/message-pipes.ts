@@ -2,7 +2,7 @@
 
 import pTimeout from 'p-timeout'
 import { eofTimeoutMs } from '../../../parent/kids/output-pipe.js'
-import type { KidPart } from '../../../parent/kids/spawn/kid-part.js'
+import type { KidResource } from '../../../parent/kids/spawn/kid-resource.js'
 import { type OpenPipe, openPipePair } from '../../../parent/kids/spawn/pipes.js'
 import { environmentNames as names } from '../../../protocol/limits.js'
 import { close, setNonBlocking } from '../../../system/descriptors.js'
@@ -22,20 +22,20 @@ export function openMessagePipes(
   openPipe: OpenPipe,
   onConnect: (channel: Channel) => void,
   onMalformed: (detail: string) => void,
-): KidPart {
-  const { down, up } = openPipePair(openPipe)
-  const kidFds = [down.readFd, up.writeFd]
-  const parentFds = { in: up.readFd, out: down.writeFd }
+): KidResource {
+  const { toKid, toParent } = openPipePair(openPipe)
+  const kidFds = [toKid.readFd, toParent.writeFd]
+  const parentFds = { in: toParent.readFd, out: toKid.writeFd }
   // A kid must never block on its parent.
   for (const fd of kidFds) setNonBlocking(fd, true)
   let channel: Channel | undefined
   let hasExited = false
   return {
-    fds: { messagesInFd: down.readFd, messagesOutFd: up.writeFd },
+    fds: { messagesInFd: toKid.readFd, messagesOutFd: toParent.writeFd },
     // Kids in other languages learn the descriptors only from these variables.
     env: (toKidFd) => ({
-      [names.messagesInFd]: String(toKidFd(down.readFd)),
-      [names.messagesOutFd]: String(toKidFd(up.writeFd)),
+      [names.messagesInFd]: String(toKidFd(toKid.readFd)),
+      [names.messagesOutFd]: String(toKidFd(toParent.writeFd)),
     }),
     start() {
       for (const fd of kidFds) close(fd)
@@ -46,10 +46,10 @@ export function openMessagePipes(
       })
       onConnect(channel)
     },
-    abandon() {
+    onSpawnFailed() {
       for (const fd of [...kidFds, parentFds.in, parentFds.out]) close(fd)
     },
-    ignore: () => channel?.destroy(),
+    stopReading: () => channel?.destroy(),
     /** Resolves when the kid's last messages have been read, or no more arrive. Never rejects. */
     async end() {
       hasExited = true

@@ -7,7 +7,7 @@ import { pipeline } from 'node:stream/promises'
 import type { Store } from './store.js'
 
 /** The line with which the new parent requests the store's contents. */
-const storeRequest = 'store\n'
+const storeRequestLine = 'store\n'
 
 /**
  * Sends all values once the new parent has requested them and `beforeSend` has resolved. The new
@@ -24,7 +24,7 @@ export async function sendStoreToNewParent(
     await beforeSend?.()
     // Streamed at the pace of the reader, so that a large store does not block the event loop.
     await pipeline(function* () {
-      for (const question of store.questions()) yield `${JSON.stringify(question)}\n`
+      for (const question of store.toSetRequests()) yield `${JSON.stringify(question)}\n`
     }, socket)
   } catch {
     // The new parent has died. Its exit is reported elsewhere.
@@ -42,7 +42,7 @@ export async function inheritStore(store: Store, fd: number): Promise<number> {
   let socket: Socket | undefined
   try {
     socket = new Socket({ fd, allowHalfOpen: true }).setEncoding('utf8')
-    socket.write(storeRequest)
+    socket.write(storeRequestLine)
     for await (const chunk of socket) text += chunk
   } catch {
     // A socket may report the other side's death as an error, and an older parent may not have
@@ -54,7 +54,7 @@ export async function inheritStore(store: Store, fd: number): Promise<number> {
   let lostCount = 0
   for (const line of text.split('\n').slice(0, -1)) {
     try {
-      store.answer(JSON.parse(line))
+      store.executeRequest(JSON.parse(line))
     } catch {
       lostCount++
     }

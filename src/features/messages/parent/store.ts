@@ -5,8 +5,8 @@ import { isDeepStrictEqual } from 'node:util'
 import type { Data, Expiry, ServerStore, StoreLimits } from '../../../protocol/messaging.js'
 import type { StoreQuestion } from '../protocol.js'
 
-interface Entry {
-  readonly text: string
+interface StoreEntry {
+  readonly json: string
   /** The expiry time on the `performance.now` clock. */
   readonly expiresAt: number
 }
@@ -20,7 +20,7 @@ const maxKeyLength = 1_024
  */
 export class Store implements ServerStore {
   readonly #limits: StoreLimits
-  readonly #entries = new Map<string, Entry>()
+  readonly #entries = new Map<string, StoreEntry>()
   #totalBytes = 0
   #nextSweepAt = 0
 
@@ -34,36 +34,36 @@ export class Store implements ServerStore {
 
   get(key: string): Data {
     const entry = this.#getUnexpired(key)
-    return entry === undefined ? undefined : JSON.parse(entry.text)
+    return entry === undefined ? undefined : JSON.parse(entry.json)
   }
 
   set(key: string, value: Data, { expires }: Expiry = {}): void {
     if (expires !== undefined && !(expires > 0)) {
       throw new TypeError(`expires must be a number of milliseconds, not ${expires}`)
     }
-    this.#write(key, value, expires === undefined ? Infinity : performance.now() + expires)
+    this.#writeEntry(key, value, expires === undefined ? Infinity : performance.now() + expires)
   }
 
   delete(key: string): boolean {
     const hasExisted = this.#getUnexpired(key) !== undefined
-    this.#remove(key)
+    this.#removeEntry(key)
     return hasExisted
   }
 
   increment(key: string, by = 1, expiry: Expiry = {}): number {
     const entry = this.#getUnexpired(key)
-    const currentValue: unknown = entry === undefined ? 0 : JSON.parse(entry.text)
+    const currentValue: unknown = entry === undefined ? 0 : JSON.parse(entry.json)
     if (typeof currentValue !== 'number' || !Number.isFinite(by)) {
       throw new TypeError(`${JSON.stringify(key)} cannot be incremented: its value is not a number`)
     }
     const sum = currentValue + by
     if (entry === undefined) this.set(key, sum, expiry)
-    else this.#write(key, sum, entry.expiresAt)
+    else this.#writeEntry(key, sum, entry.expiresAt)
     return sum
   }
 
   compareAndSet(key: string, expected: Data, value: Data, expiry: Expiry = {}): boolean {
-    if (!isDeepStrictEqual(this.get(key), roundTrip(expected))) return false
+    if (!isDeepStrictEqual(this.get(key), cloneThroughJson(expected))) return false
     this.set(key, value, expiry)
     return true
   }
@@ -72,7 +72,7 @@ export class Store implements ServerStore {
    * Executes a kid's request. Each method validates its own arguments. @throws TypeError for an
    * unknown operation
    */
-  answer(question: Partial<StoreQuestion> | undefined): Data {
+  executeRequest(question: Partial<StoreQuestion> | undefined): Data {
     const { key = '', value, expected, by, expires } = (question ?? {}) as StoreQuestion
     switch (question?.do) {
       case 'get':
@@ -91,51 +91,51 @@ export class Store implements ServerStore {
   }
 
   /** Yields the `set` requests that copy the current contents into another store. */
-  *questions(): Generator<StoreQuestion> {
-    for (const [key, { text, expiresAt }] of [...this.#entries]) {
+  *toSetRequests(): Generator<StoreQuestion> {
+    for (const [key, { json, expiresAt }] of [...this.#entries]) {
       const remainingMs = expiresAt - performance.now()
       const expiry = remainingMs === Infinity ? {} : { expires: remainingMs }
-      if (remainingMs > 0) yield { do: 'set', key, value: JSON.parse(text), ...expiry }
+      if (remainingMs > 0) yield { do: 'set', key, value: JSON.parse(json), ...expiry }
     }
   }
 
-  #getUnexpired(key: string): Entry | undefined {
+  #getUnexpired(key: string): StoreEntry | undefined {
     const entry = this.#entries.get(key)
     if (entry === undefined || entry.expiresAt > performance.now()) return entry
-    this.#remove(key)
+    this.#removeEntry(key)
     return undefined
   }
 
-  #write(key: string, value: Data, expiresAt: number): void {
+  #writeEntry(key: string, value: Data, expiresAt: number): void {
     if (typeof key !== 'string' || key.length > maxKeyLength) {
       throw new TypeError(`a key must be a string of at most ${maxKeyLength} characters`)
     }
-    const text = serialize(value)
-    if (text === undefined) throw new TypeError('a value must be serializable as JSON')
-    const size = entrySize(key, text)
-    if (!this.#hasRoom(key, size)) this.#removeExpired()
-    if (!this.#hasRoom(key, size)) throw new Error('the store is full')
-    this.#remove(key)
-    this.#entries.set(key, { text, expiresAt })
+    const json = serialize(value)
+    if (json === undefined) throw new TypeError('a value must be serializable as JSON')
+    const size = entrySize(key, json)
+    if (!this.#hasCapacityFor(key, size)) this.#removeExpired()
+    if (!this.#hasCapacityFor(key, size)) throw new Error('the store is full')
+    this.#removeEntry(key)
+    this.#entries.set(key, { json, expiresAt })
     this.#totalBytes += size
   }
 
   /** Whether a value of `size` fits, given that it replaces the key's current value. */
-  #hasRoom(key: string, size: number): boolean {
+  #hasCapacityFor(key: string, size: number): boolean {
     const { entries, bytes } = this.#limits
     const oldEntry = this.#entries.get(key)
-    const freedBytes = oldEntry === undefined ? 0 : entrySize(key, oldEntry.text)
+    const freedBytes = oldEntry === undefined ? 0 : entrySize(key, oldEntry.json)
     return (
       (oldEntry !== undefined || this.#entries.size < entries) &&
       this.#totalBytes - freedBytes + size <= bytes
     )
   }
 
-  #remove(key: string): void {
+  #removeEntry(key: string): void {
     const entry = this.#entries.get(key)
     if (entry === undefined) return
     this.#entries.delete(key)
-    this.#totalBytes -= entrySize(key, entry.text)
+    this.#totalBytes -= entrySize(key, entry.json)
   }
 
   /** A full scan takes milliseconds, so a store that stays full runs it at most once per second. */
@@ -143,7 +143,7 @@ export class Store implements ServerStore {
     const now = performance.now()
     if (now < this.#nextSweepAt) return
     this.#nextSweepAt = now + 1_000
-    for (const [key, { expiresAt }] of this.#entries) if (expiresAt <= now) this.#remove(key)
+    for (const [key, { expiresAt }] of this.#entries) if (expiresAt <= now) this.#removeEntry(key)
   }
 }
 
@@ -153,7 +153,7 @@ function serialize(value: Data): string | undefined {
 }
 
 /** A value as the store would return it: without prototypes and anything else that JSON omits. */
-function roundTrip(value: Data): Data {
+function cloneThroughJson(value: Data): Data {
   const text = serialize(value)
   return text === undefined ? value : JSON.parse(text)
 }

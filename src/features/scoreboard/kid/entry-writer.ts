@@ -7,59 +7,72 @@ import { countStatusForOlderParent } from '../../../compat/kid/older-parent.js'
 import type { ObservedRequest, RequestObserver } from '../../../kid/runtime/requests.js'
 import type { EventLoopRecorder } from '../../../system/event-loop.js'
 import {
-  entrySize,
+  entryFieldIndex,
+  entrySizeBytes,
   entryVersion,
-  failedLayout,
-  fieldIndex,
+  failedRequestsLayout,
   maxRequestTextLength,
-  runningLayout,
+  runningRequestsLayout,
   subBucketIndex,
 } from '../entry.js'
 
 /** The record that requests share when all others are in use. It shows only the latest of them. */
-const overflowIndex = runningLayout.count - 1
+const overflowRecordIndex = runningRequestsLayout.count - 1
 
 const questionMark = 0x3f
 
 /** Faster requests are never recorded as the slowest. */
-const minSlowMs = 100
+const slowRequestThresholdMs = 100
 /** How long the slowest request is protected from faster ones. The parent reads once per second. */
-const keepSlowestMs = 2_000
+const slowestRequestRetentionMs = 2_000
 
-type FinishedRequest = Pick<ObservedRequest, 'begun' | 'ended' | 'status' | 'method' | 'url'>
+type FinishedRequest = Pick<ObservedRequest, 'startedAt' | 'endedAt' | 'status' | 'method' | 'url'>
 
 export class EntryWriter implements RequestObserver<number> {
   /** Whether to measure how long requests waited before they started. It costs a system call. */
-  readonly #measuresWaits: boolean
+  readonly #measuresWaitTimes: boolean
   readonly #eventLoop: EventLoopRecorder | undefined
-  readonly #fields: Float64Array
-  readonly #bytes: Uint8Array
+  readonly #numericFields: Float64Array
+  readonly #entryBytes: Uint8Array
   #slowestSavedAt = 0
-  readonly #freeIndexes = Array.from({ length: overflowIndex }, (_, at) => overflowIndex - 1 - at)
+  readonly #freeRecordIndexes = Array.from(
+    { length: overflowRecordIndex },
+    (_, at) => overflowRecordIndex - 1 - at,
+  )
 
   /** `memory` is a zero-filled entry. An older parent's entry is shorter. */
-  constructor(memory: ArrayBuffer, measuresWaits = false, eventLoop?: EventLoopRecorder) {
+  constructor(memory: ArrayBuffer, measuresWaitTimes = false, eventLoop?: EventLoopRecorder) {
     this.#eventLoop = eventLoop
-    this.#measuresWaits = measuresWaits
-    this.#fields = new Float64Array(memory)
-    this.#bytes = new Uint8Array(memory)
-    this.#fields[fieldIndex.epoch] = performance.timeOrigin
-    this.#fields[fieldIndex.version] = entryVersion
+    this.#measuresWaitTimes = measuresWaitTimes
+    this.#numericFields = new Float64Array(memory)
+    this.#entryBytes = new Uint8Array(memory)
+    this.#numericFields[entryFieldIndex.epoch] = performance.timeOrigin
+    this.#numericFields[entryFieldIndex.version] = entryVersion
   }
 
   /**
    * Records the start of a request, and returns its record index for `onResponseEnd`. Strings are
    * as the client sent them, one character per byte.
    */
-  begin(now: number, method: string, url: string, id: string | undefined, waited = 0): number {
-    this.#eventLoop?.noteBusy(now)
-    const recordIndex = this.#freeIndexes.pop() ?? overflowIndex
-    const offset = runningLayout.first + recordIndex * runningLayout.size
+  beginRequest(
+    now: number,
+    method: string,
+    url: string,
+    id: string | undefined,
+    waited = 0,
+  ): number {
+    this.#eventLoop?.markBusy(now)
+    const recordIndex = this.#freeRecordIndexes.pop() ?? overflowRecordIndex
+    const offset = runningRequestsLayout.first + recordIndex * runningRequestsLayout.size
     const length = this.#writeRequestLine(offset, method, url)
     if (id !== undefined)
-      this.#bytes[offset + runningLayout.length] = this.#appendText(offset, length, ` (${id})`)
-    this.#fields[(offset + runningLayout.waited) / 8] = waited
-    this.#fields[offset / 8] = now
+      this.#entryBytes[offset + runningRequestsLayout.length] = this.#appendText(
+        offset,
+        length,
+        ` (${id})`,
+      )
+    this.#numericFields[(offset + runningRequestsLayout.waited) / 8] = waited
+    this.#numericFields[offset / 8] = now
     return recordIndex
   }
 
@@ -70,7 +83,7 @@ export class EntryWriter implements RequestObserver<number> {
       this.#appendText(offset, this.#appendText(offset, 0, method), ' '),
       url,
     )
-    this.#bytes[offset + runningLayout.length] = length
+    this.#entryBytes[offset + runningRequestsLayout.length] = length
     return length
   }
 
@@ -84,7 +97,7 @@ export class EntryWriter implements RequestObserver<number> {
     for (; read < maxLength; read++) {
       const code = text.charCodeAt(read)
       if (code === questionMark) break
-      this.#bytes[offset + runningLayout.text + length + read] = code
+      this.#entryBytes[offset + runningRequestsLayout.text + length + read] = code
     }
     return length + read
   }
@@ -93,18 +106,18 @@ export class EntryWriter implements RequestObserver<number> {
   #saveIfSlowest(
     recordIndex: number,
     duration: number,
-    { ended: now, status }: FinishedRequest,
+    { endedAt: now, status }: FinishedRequest,
   ): void {
-    const isSlowest = duration > (this.#fields[fieldIndex.slowest] as number)
-    if (!isSlowest && now - this.#slowestSavedAt < keepSlowestMs) return
-    const offset = runningLayout.first + recordIndex * runningLayout.size
-    this.#bytes.copyWithin(
-      runningLayout.first + runningLayout.count * runningLayout.size,
+    const isSlowest = duration > (this.#numericFields[entryFieldIndex.slowest] as number)
+    if (!isSlowest && now - this.#slowestSavedAt < slowestRequestRetentionMs) return
+    const offset = runningRequestsLayout.first + recordIndex * runningRequestsLayout.size
+    this.#entryBytes.copyWithin(
+      runningRequestsLayout.first + runningRequestsLayout.count * runningRequestsLayout.size,
       offset,
-      offset + runningLayout.size,
+      offset + runningRequestsLayout.size,
     )
-    this.#fields[fieldIndex.slowest] = duration
-    this.#fields[fieldIndex.slowestStatus] = status
+    this.#numericFields[entryFieldIndex.slowest] = duration
+    this.#numericFields[entryFieldIndex.slowestStatus] = status
     this.#slowestSavedAt = now
   }
 
@@ -112,62 +125,73 @@ export class EntryWriter implements RequestObserver<number> {
    * Saves a failed request. If another request has overwritten its record, the text is written
    * again.
    */
-  #saveFailed(recordIndex: number, { begun, ended, status, method, url }: FinishedRequest): void {
-    if (this.#bytes.length < entrySize) return
-    const fields = this.#fields
-    const failures = fields[fieldIndex.failures] as number
-    const ringIndex = failures % failedLayout.count
-    const targetIndex = failedLayout.first + ringIndex * runningLayout.size
-    const offset = runningLayout.first + recordIndex * runningLayout.size
-    if (fields[offset / 8] === begun)
-      this.#bytes.copyWithin(targetIndex, offset, offset + runningLayout.size)
+  #saveFailedRequest(
+    recordIndex: number,
+    { startedAt, endedAt, status, method, url }: FinishedRequest,
+  ): void {
+    if (this.#entryBytes.length < entrySizeBytes) return
+    const fields = this.#numericFields
+    const failures = fields[entryFieldIndex.failures] as number
+    const ringIndex = failures % failedRequestsLayout.count
+    const targetIndex = failedRequestsLayout.first + ringIndex * runningRequestsLayout.size
+    const offset = runningRequestsLayout.first + recordIndex * runningRequestsLayout.size
+    if (fields[offset / 8] === startedAt)
+      this.#entryBytes.copyWithin(targetIndex, offset, offset + runningRequestsLayout.size)
     else {
       this.#writeRequestLine(targetIndex, method, url)
-      fields[(targetIndex + runningLayout.waited) / 8] = 0
-      fields[targetIndex / 8] = begun
+      fields[(targetIndex + runningRequestsLayout.waited) / 8] = 0
+      fields[targetIndex / 8] = startedAt
     }
-    fields[fieldIndex.failureTimes + ringIndex] = ended - begun
-    fields[fieldIndex.failureStatuses + ringIndex] = status
-    fields[fieldIndex.failures] = failures + 1
+    fields[entryFieldIndex.failureTimes + ringIndex] = endedAt - startedAt
+    fields[entryFieldIndex.failureStatuses + ringIndex] = status
+    fields[entryFieldIndex.failures] = failures + 1
   }
 
   onRequest(request: ObservedRequest): number {
-    const { begun, method, url, id } = request
-    return this.begin(begun, method, url, id, this.#measuresWaits ? request.waited : undefined)
+    const { startedAt, method, url, id } = request
+    return this.beginRequest(
+      startedAt,
+      method,
+      url,
+      id,
+      this.#measuresWaitTimes ? request.queuedMs : undefined,
+    )
   }
 
   /**
    * Marks the request that started at `begun` as the one on whose connection an uncaught error
    * occurred.
    */
-  blame(begun: number): void {
-    this.#fields[fieldIndex.culprit] = begun
+  markCrashedRequest(begun: number): void {
+    this.#numericFields[entryFieldIndex.culprit] = begun
   }
 
-  /** Records the end of a request. `request.begun` is the `now` that was passed to `begin`. */
+  /**
+   * Records the end of a request. `request.begun` is the `now` that was passed to `beginRequest`.
+   */
   onResponseEnd(recordIndex: number, request: FinishedRequest): void {
-    const { begun, ended, status } = request
-    const fields = this.#fields
-    const startField = (runningLayout.first + recordIndex * runningLayout.size) / 8
-    const duration = ended - begun
-    if (status >= failedLayout.from) this.#saveFailed(recordIndex, request)
-    if (recordIndex !== overflowIndex) this.#freeIndexes.push(recordIndex)
-    if (fields[startField] === begun) {
-      if (duration >= minSlowMs) this.#saveIfSlowest(recordIndex, duration, request)
+    const { startedAt, endedAt, status } = request
+    const fields = this.#numericFields
+    const startField = (runningRequestsLayout.first + recordIndex * runningRequestsLayout.size) / 8
+    const duration = endedAt - startedAt
+    if (status >= failedRequestsLayout.from) this.#saveFailedRequest(recordIndex, request)
+    if (recordIndex !== overflowRecordIndex) this.#freeRecordIndexes.push(recordIndex)
+    if (fields[startField] === startedAt) {
+      if (duration >= slowRequestThresholdMs) this.#saveIfSlowest(recordIndex, duration, request)
       fields[startField] = 0
     }
     // An app may respond with any status from 100 to 999.
-    const answersIndex = fieldIndex.answers + Math.min(5, Math.floor(status / 100)) - 1
-    const durationsIndex = fieldIndex.durations + subBucketIndex(duration)
+    const answersIndex = entryFieldIndex.answers + Math.min(5, Math.floor(status / 100)) - 1
+    const durationsIndex = entryFieldIndex.durations + subBucketIndex(duration)
     fields[answersIndex] = (fields[answersIndex] as number) + 1
     fields[durationsIndex] = (fields[durationsIndex] as number) + 1
-    fields[fieldIndex.sum] = (fields[fieldIndex.sum] as number) + duration
-    fields[fieldIndex.lastEnded] = ended
-    countStatusForOlderParent(fields, fieldIndex, status)
+    fields[entryFieldIndex.sum] = (fields[entryFieldIndex.sum] as number) + duration
+    fields[entryFieldIndex.lastEnded] = endedAt
+    countStatusForOlderParent(fields, entryFieldIndex, status)
   }
 }
 
 /** Resets the request counts and durations. */
 export function resetRequestCounts(memory: ArrayBuffer): void {
-  new Float64Array(memory).fill(0, fieldIndex.sum, fieldIndex.history + 1)
+  new Float64Array(memory).fill(0, entryFieldIndex.sum, entryFieldIndex.history + 1)
 }

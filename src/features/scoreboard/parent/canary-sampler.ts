@@ -4,17 +4,17 @@
  */
 
 import type { ReportedEffect } from '../../../core/events.js'
-import type { KidNumber } from '../../../core/numbers.js'
-import { isSideBySide } from '../../../core/rollout/rollout-record.js'
+import type { KidNumber } from '../../../core/id-types.js'
+import { isSideBySideCheck } from '../../../core/rollout/rollout-record.js'
 import { minStalledMs, overdueAfterMs, type ResponseCounts } from '../../../core/rollout/verdict.js'
-import { escapeInvisible } from '../../../parent/kids/kid-output.js'
+import { escapeInvisibleCharacters } from '../../../parent/kids/kid-output.js'
 import type { ParentFeature } from '../../../parent/loop/features.js'
 import type { ParentView } from '../../../parent/loop/parent-view.js'
-import { guard } from '../../../parent/reporting/guard.js'
+import { withErrorLogging } from '../../../parent/reporting/error-logging.js'
 import type { ServerView } from '../../../parent/server/server-view.js'
-import type { Entry } from '../entry.js'
-import { countWaits, historyLength, type Outcomes } from '../outcomes.js'
-import { countResponses, percentile, RequestSums } from './request-sums.js'
+import type { ScoreboardEntry } from '../entry.js'
+import { countWaitsLongerThan, type OutcomeRecord, responseHistoryLength } from '../outcomes.js'
+import { countResponses, percentile, RequestTotals } from './request-totals.js'
 
 /**
  * At 200 requests per second, a broken release gets at most 5 more requests before the next sample.
@@ -26,15 +26,15 @@ const canaryIntervalMs = 100
  */
 const maxHistoryAgeMs = 10_000
 
-type Reading = Entry & { readonly outcomes: Outcomes }
+type KidReading = ScoreboardEntry & { readonly outcomes: OutcomeRecord }
 
 /** A kid may write anything, but the sums must only grow. */
-function growth(now: number, then = 0): number {
+function counterIncrease(now: number, then = 0): number {
   return Math.max(0, now - then)
 }
 
-function growths(now: readonly number[], then: readonly number[] = []): number[] {
-  return now.map((count, index) => growth(count, then[index]))
+function counterIncreases(now: readonly number[], then: readonly number[] = []): number[] {
+  return now.map((count, index) => counterIncrease(count, then[index]))
 }
 
 function addHistograms(one: readonly number[], other: readonly number[]): number[] {
@@ -42,99 +42,106 @@ function addHistograms(one: readonly number[], other: readonly number[]): number
 }
 
 /** The requests of one release since the canary began. */
-export class ReleaseSums extends RequestSums {
-  readonly #counts = { received: 0, good: 0, failed: 0, neutral: 0 }
+export class ReleaseTotals extends RequestTotals {
+  readonly #requestCounts = { received: 0, good: 0, failed: 0, neutral: 0 }
   #answeredWaits: number[] = []
   #abandonedWaits: number[] = []
 
   /** Adds the requests between two readings of a kid. */
-  addChange(entry: Reading, previous: Reading | undefined): void {
+  addReadingDelta(entry: KidReading, previous: KidReading | undefined): void {
     this.add({
-      answers: growths(entry.answers, previous?.answers),
-      durations: growths(entry.durations, previous?.durations),
-      sum: growth(entry.sum, previous?.sum),
+      countsByStatusClass: counterIncreases(
+        entry.countsByStatusClass,
+        previous?.countsByStatusClass,
+      ),
+      durationHistogram: counterIncreases(entry.durationHistogram, previous?.durationHistogram),
+      totalDurationMs: counterIncrease(entry.totalDurationMs, previous?.totalDurationMs),
     })
     const [now, then] = [entry.outcomes, previous?.outcomes]
     for (const name of ['received', 'good', 'failed', 'neutral'] as const)
-      this.#counts[name] += growth(now[name], then?.[name])
-    this.#answeredWaits = addHistograms(this.#answeredWaits, growths(now.answered, then?.answered))
+      this.#requestCounts[name] += counterIncrease(now[name], then?.[name])
+    this.#answeredWaits = addHistograms(
+      this.#answeredWaits,
+      counterIncreases(now.answered, then?.answered),
+    )
     this.#abandonedWaits = addHistograms(
       this.#abandonedWaits,
-      growths(now.abandoned, then?.abandoned),
+      counterIncreases(now.abandoned, then?.abandoned),
     )
   }
 
   /** Adds a kid's last responses from before the canary began. */
-  addHistory({ good, failed, neutral, recentlyFailed }: Outcomes): void {
-    const count = Math.min(historyLength, good + failed + neutral)
+  addEarlierResponses({ good, failed, neutral, recentlyFailed }: OutcomeRecord): void {
+    const count = Math.min(responseHistoryLength, good + failed + neutral)
     const failedCount = Math.min(count, recentlyFailed)
-    this.#counts.received += count
-    this.#counts.failed += failedCount
+    this.#requestCounts.received += count
+    this.#requestCounts.failed += failedCount
     // The history records only whether each request failed.
-    this.#counts.good += count - failedCount
+    this.#requestCounts.good += count - failedCount
   }
 
   /** `kids` are the current readings, which have the requests that are still waiting. */
-  responses(kids: readonly Reading[], overdueMs: number): ResponseCounts {
-    const { received, good, failed, neutral } = this.#counts
+  toResponseCounts(kids: readonly KidReading[], overdueMs: number): ResponseCounts {
+    const { received, good: succeeded, failed, neutral: intentional5xx } = this.#requestCounts
     const waiting = kids.map(({ outcomes }) => outcomes.waiting).reduce(addHistograms, [])
-    const timedOut = countWaits(this.#abandonedWaits, overdueMs)
-    const overdue = countWaits(waiting, overdueMs)
+    const timedOut = countWaitsLongerThan(this.#abandonedWaits, overdueMs)
+    const overdue = countWaitsLongerThan(waiting, overdueMs)
     return {
       // Some of them may have arrived before the canary began.
-      requests: Math.max(received, good + failed + neutral + timedOut + overdue),
-      good,
+      requests: Math.max(received, succeeded + failed + intentional5xx + timedOut + overdue),
+      succeeded,
       failed,
-      neutral,
-      late: countWaits(this.#answeredWaits, overdueMs),
+      intentional5xx,
+      answeredLate: countWaitsLongerThan(this.#answeredWaits, overdueMs),
       timedOut,
       overdue,
-      stalled: countWaits(waiting, Math.max(overdueMs, minStalledMs)),
+      stalled: countWaitsLongerThan(waiting, Math.max(overdueMs, minStalledMs)),
     }
   }
 }
 
 export class CanarySampler implements ParentFeature {
   /** Undefined unless a canary is running. */
-  sums: { readonly fresh: ReleaseSums; readonly old: ReleaseSums } | undefined
+  releaseTotals: { readonly candidate: ReleaseTotals; readonly old: ReleaseTotals } | undefined
   readonly #server: ServerView
-  readonly #readEntry: (kid: KidNumber) => Reading | undefined
+  readonly #readEntry: (kid: KidNumber) => KidReading | undefined
   /** The last reading of each kid's entry. */
-  readonly #entries = new Map<KidNumber, Reading>()
+  readonly #lastReadings = new Map<KidNumber, KidReading>()
   #isCounting = false
   /** Requests of the new release that went wrong. */
-  #examples = { failed: '', waiting: '' }
+  #exampleRequests = { failed: '', waiting: '' }
   /** The old kids' median response time before the canary, for use until they respond again. */
-  #earlierMedianMs = 0
-  #earlierFailureRate = 0
-  #timer: NodeJS.Timeout | undefined
+  #baselineMedianMs = 0
+  #baselineFailureRate = 0
+  #sampleTimer: NodeJS.Timeout | undefined
 
-  constructor(server: ServerView, read: (kid: KidNumber) => Reading | undefined) {
+  constructor(server: ServerView, read: (kid: KidNumber) => KidReading | undefined) {
     this.#server = server
     this.#readEntry = read
   }
 
   /** Reports recent traffic, which determines whether the reload gets a check. */
-  prepare(operation: 'reload' | 'upgrade'): undefined {
+  prepareChange(operation: 'reload' | 'upgrade'): undefined {
     const { parent } = this.#server
-    if (operation === 'reload' && parent !== undefined) reportTraffic(parent, this.#readAll(parent))
+    if (operation === 'reload' && parent !== undefined)
+      reportTraffic(parent, this.#readAllKids(parent))
   }
 
   onEvent(event: ReportedEffect): void {
     if (event.type === 'canaryBegan') this.#startSampling()
-    else if (event.type === 'up') this.#sample()
-    else if (event.type === 'gone') this.#entries.delete(event.kid)
+    else if (event.type === 'up') this.#takeSample()
+    else if (event.type === 'gone') this.#lastReadings.delete(event.kid)
   }
 
   /** Takes a last sample while the dead kid's entry still exists. */
-  ended(): void {
-    this.#sample()
+  onKidExit(): void {
+    this.#takeSample()
   }
 
   close(): void {
-    clearInterval(this.#timer)
-    this.sums = undefined
-    this.#entries.clear()
+    clearInterval(this.#sampleTimer)
+    this.releaseTotals = undefined
+    this.#lastReadings.clear()
   }
 
   #startSampling(): void {
@@ -142,78 +149,83 @@ export class CanarySampler implements ParentFeature {
     const { parent } = this.#server
     const canary = parent?.state.rollout?.canary
     if (parent === undefined || canary === undefined) return
-    this.sums = { fresh: new ReleaseSums(), old: new ReleaseSums() }
+    this.releaseTotals = { candidate: new ReleaseTotals(), old: new ReleaseTotals() }
     this.#isCounting = false
-    this.#examples = { failed: '', waiting: '' }
-    this.#earlierFailureRate = 0
-    const earlier = new RequestSums()
-    for (const [kid, entry] of this.#readAll(parent)) {
-      this.#entries.set(kid, entry)
+    this.#exampleRequests = { failed: '', waiting: '' }
+    this.#baselineFailureRate = 0
+    const earlier = new RequestTotals()
+    for (const [kid, entry] of this.#readAllKids(parent)) {
+      this.#lastReadings.set(kid, entry)
       earlier.add(entry)
       const isRecent =
         performance.timeOrigin + performance.now() - entry.lastEndedAt < maxHistoryAgeMs
       if (!isRecent) continue
-      const failureRate = entry.outcomes.recentlyFailed / historyLength
-      this.#earlierFailureRate = Math.max(this.#earlierFailureRate, failureRate)
+      const failureRate = entry.outcomes.recentlyFailed / responseHistoryLength
+      this.#baselineFailureRate = Math.max(this.#baselineFailureRate, failureRate)
       // If the old kids drain first, they may send no more responses to compare with.
-      if (!isSideBySide(parent.state)) this.sums.old.addHistory(entry.outcomes)
+      if (!isSideBySideCheck(parent.state))
+        this.releaseTotals.old.addEarlierResponses(entry.outcomes)
     }
-    this.#earlierMedianMs = percentile(0.5, earlier) ?? 0
+    this.#baselineMedianMs = percentile(0.5, earlier) ?? 0
     const intervalMs = canary.durationMs === 0 ? checkIntervalMs : canaryIntervalMs
-    const sample = guard(this.#server.log, 'sampling the canary', () => this.#sample())
-    this.#timer = setInterval(sample, intervalMs).unref()
+    const sample = withErrorLogging(this.#server.log, 'sampling the canary', () =>
+      this.#takeSample(),
+    )
+    this.#sampleTimer = setInterval(sample, intervalMs).unref()
   }
 
-  #sample(): void {
+  #takeSample(): void {
     const { parent } = this.#server
-    const { sums } = this
-    if (sums === undefined) return
+    const { releaseTotals } = this
+    if (releaseTotals === undefined) return
     const { canary, generation } = parent?.state.rollout ?? {}
     if (parent === undefined || canary === undefined || generation === undefined) {
       this.close()
       return
     }
-    const entries = this.#readAll(parent, generation)
-    const readings = { fresh: [] as Reading[], old: [] as Reading[] }
+    const entries = this.#readAllKids(parent, generation)
+    const readings = { candidate: [] as KidReading[], old: [] as KidReading[] }
     let busiest = { kid: undefined as KidNumber | undefined, count: 0 }
     for (const [kid, entry] of entries) {
-      const previous = this.#entries.get(kid)
-      this.#entries.set(kid, entry)
-      const release = parent.state.kids.get(kid)?.generation === generation ? 'fresh' : 'old'
+      const previous = this.#lastReadings.get(kid)
+      this.#lastReadings.set(kid, entry)
+      const release = parent.state.kids.get(kid)?.generation === generation ? 'candidate' : 'old'
       const count = countResponses(entry) - (previous === undefined ? 0 : countResponses(previous))
-      sums[release].addChange(entry, previous)
+      releaseTotals[release].addReadingDelta(entry, previous)
       readings[release].push(entry)
-      if (release === 'fresh') this.#recordNewRelease(entry)
+      if (release === 'candidate') this.#recordNewRelease(entry)
       else if (count > busiest.count) busiest = { kid, count }
     }
     reportTraffic(parent, entries)
     if (!this.#isCounting) return
     const overdueMs = overdueAfterMs(
-      percentile(0.5, sums.old) ?? this.#earlierMedianMs,
+      percentile(0.5, releaseTotals.old) ?? this.#baselineMedianMs,
       parent.state.settings.timeScale,
     )
-    const fresh = sums.fresh.responses(readings.fresh, overdueMs)
-    const isMostlyWaiting = fresh.timedOut + fresh.overdue > fresh.failed
+    const candidate = releaseTotals.candidate.toResponseCounts(readings.candidate, overdueMs)
+    const isMostlyWaiting = candidate.timedOut + candidate.overdue > candidate.failed
     parent.dispatch({
       type: 'responses',
       generation,
-      fresh,
-      old: sums.old.responses(readings.old, overdueMs),
-      earlierFailureRate: this.#earlierFailureRate,
-      failingPath: escapeInvisible(this.#examples[isMostlyWaiting ? 'waiting' : 'failed']),
-      busiestOld: busiest.kid,
+      candidate,
+      old: releaseTotals.old.toResponseCounts(readings.old, overdueMs),
+      baselineFailureRate: this.#baselineFailureRate,
+      failingPath: escapeInvisibleCharacters(
+        this.#exampleRequests[isMostlyWaiting ? 'waiting' : 'failed'],
+      ),
+      busiestOldKid: busiest.kid,
     })
   }
 
-  #recordNewRelease({ outcomes }: Reading): void {
+  #recordNewRelease({ outcomes }: KidReading): void {
     this.#isCounting = true
-    this.#examples.failed = outcomes.lastFailed || this.#examples.failed
-    this.#examples.waiting = outcomes.lastWaiting || this.#examples.waiting
+    this.#exampleRequests.failed = outcomes.lastFailed || this.#exampleRequests.failed
+    this.#exampleRequests.waiting = outcomes.lastWaiting || this.#exampleRequests.waiting
   }
 
   /** Skips kids that are still warming up, and draining kids of an earlier canary. */
-  #readAll({ state }: ParentView, checkedGeneration?: number): Map<KidNumber, Reading> {
-    const entries = new Map<KidNumber, Reading>()
+  #readAllKids({ state }: ParentView, checkedGeneration?: number): Map<KidNumber, KidReading> {
+    const entries = new Map<KidNumber, KidReading>()
     for (const { number, slots, isCanary, generation } of state.kids.values()) {
       if (slots === 0 || (isCanary && generation !== checkedGeneration)) continue
       const entry = this.#readEntry(number)
@@ -223,7 +235,7 @@ export class CanarySampler implements ParentFeature {
   }
 }
 
-function reportTraffic(parent: ParentView, entries: ReadonlyMap<KidNumber, Reading>): void {
+function reportTraffic(parent: ParentView, entries: ReadonlyMap<KidNumber, KidReading>): void {
   let lastEndedAt = 0
   let responses = 0
   for (const entry of entries.values()) {

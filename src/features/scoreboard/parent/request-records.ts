@@ -2,22 +2,22 @@
  * Remembers failed and slow requests, grouped by path, with one full example of each group. Pure.
  */
 
-import { escapeInvisible } from '../../../parent/kids/kid-output.js'
-import type { RequestRecord, RequestRecords } from '../../../parent/reporting/figures.js'
-import type { EndedRequest, Entry } from '../entry.js'
+import { escapeInvisibleCharacters } from '../../../parent/kids/kid-output.js'
+import type { RequestRecord, RequestRecords } from '../../../parent/reporting/feature-stats.js'
+import type { EndedRequest, ScoreboardEntry } from '../entry.js'
 
 /** The most paths to remember, separately for failed and for slow requests. */
-const maxPaths = 50
+const maxRememberedPaths = 50
 /** After this long without a matching request, a group starts over. */
 const groupExpiryMs = 600_000
 /** Faster requests never count as slow. */
-const minSlowMs = 100
+const slowRequestThresholdMs = 100
 
-type Records = Map<string, RequestRecord>
+type RecordsByKey = Map<string, RequestRecord>
 
-export class NotableRequests {
-  readonly #failedRecords: Records = new Map()
-  readonly #slowRecords: Records = new Map()
+export class FailedAndSlowRequests {
+  readonly #failedRecords: RecordsByKey = new Map()
+  readonly #slowRecords: RecordsByKey = new Map()
   /**
    * For each kid, how many failures were already recorded, and the start time of its slowest
    * request.
@@ -25,9 +25,9 @@ export class NotableRequests {
   readonly #recordedByKid = new Map<number, { failures: number; slowest: number }>()
 
   /** Records the new failed and slow requests in a kid's entry. */
-  read(kid: number, { failures, failed, slowest }: Entry, now: number): void {
+  readEntry(kid: number, { failures, failed, slowest }: ScoreboardEntry, now: number): void {
     const recordedSoFar = this.#recordedByKid.get(kid) ?? { failures: 0, slowest: 0 }
-    this.#recordedByKid.set(kid, { failures, slowest: slowest?.since ?? 0 })
+    this.#recordedByKid.set(kid, { failures, slowest: slowest?.startedAt ?? 0 })
     const newFailures = Math.max(0, failures - recordedSoFar.failures)
     const newFailedRequests = newFailures === 0 ? [] : failed.slice(-newFailures)
     for (const request of newFailedRequests) {
@@ -37,20 +37,20 @@ export class NotableRequests {
         () => true,
       )
     }
-    if (slowest === undefined || slowest.since === recordedSoFar.slowest) return
-    if (slowest.lasted < minSlowMs) return
+    if (slowest === undefined || slowest.startedAt === recordedSoFar.slowest) return
+    if (slowest.durationMs < slowRequestThresholdMs) return
     mergeRecord(this.#slowRecords, createRecord(kid, slowest, 1, now), (one, previous) => {
       return one.lasted >= previous.lasted || one.at - previous.at > groupExpiryMs
     })
   }
 
   /** Forgets a kid that has exited. */
-  forget(kid: number): void {
+  removeKid(kid: number): void {
     this.#recordedByKid.delete(kid)
   }
 
   get records(): RequestRecords {
-    const listRecords = (records: Records) =>
+    const listRecords = (records: RecordsByKey) =>
       [...records.values()].map((record) => ({ ...record, count: Math.round(record.count) }))
     return {
       failed: listRecords(this.#failedRecords).sort((one, other) => other.until - one.until),
@@ -61,15 +61,25 @@ export class NotableRequests {
 
 function createRecord(
   kid: number,
-  { text, since, lasted, status }: EndedRequest,
+  { text, startedAt, durationMs, status }: EndedRequest,
   count: number,
   now: number,
 ): RequestRecord {
   // The kid's times cannot be trusted, so clamp them.
-  const at = Math.round(Math.min(now, since + lasted))
-  const escapedText = escapeInvisible(text)
+  const at = Math.round(Math.min(now, startedAt + durationMs))
+  const escapedText = escapeInvisibleCharacters(text)
   const path = normalizePath(escapedText)
-  return { path, status, count, since: at, until: at, at, lasted, kid, text: escapedText }
+  return {
+    path,
+    status,
+    count,
+    since: at,
+    until: at,
+    at,
+    lasted: durationMs,
+    kid,
+    text: escapedText,
+  }
 }
 
 /**
@@ -77,7 +87,7 @@ function createRecord(
  * example.
  */
 function mergeRecord(
-  records: Records,
+  records: RecordsByKey,
   record: RequestRecord,
   isBetterExample: (one: RequestRecord, previous: RequestRecord) => boolean,
 ): void {
@@ -97,7 +107,7 @@ function mergeRecord(
     })
   }
   const [oldest] = records.keys()
-  if (records.size > maxPaths && oldest !== undefined) records.delete(oldest)
+  if (records.size > maxRememberedPaths && oldest !== undefined) records.delete(oldest)
 }
 
 /** Path segments that vary between requests: numbers, UUIDs, hashes, tokens. */

@@ -1,8 +1,11 @@
 /** A server's request rate and latency over the last seconds, from one sample per second. */
 
-import type { DetailedRequestsReport, RequestsReport } from '../../../parent/reporting/figures.js'
-import type { NotableRequests } from './request-records.js'
-import { countResponses, percentile, RequestSums } from './request-sums.js'
+import type {
+  DetailedRequestsReport,
+  RequestsReport,
+} from '../../../parent/reporting/feature-stats.js'
+import type { FailedAndSlowRequests } from './request-records.js'
+import { countResponses, percentile, RequestTotals } from './request-totals.js'
 import type { Scoreboard } from './scoreboard.js'
 
 /** The default and the longest window for rates and latencies. */
@@ -11,26 +14,26 @@ const maxWindowSeconds = 60
 
 export class RequestSampler {
   /** The first sample is a zero baseline from before the first request. */
-  readonly #samples = [{ at: Date.now(), sums: new RequestSums() }]
+  readonly #samples = [{ at: Date.now(), sums: new RequestTotals() }]
   /** Each kid's total requests, and its rate in the last second. */
-  #byKid = new Map<number, { total: number; perSecond: number }>()
-  #requestLog: NotableRequests | undefined
+  #countsByKid = new Map<number, { total: number; perSecond: number }>()
+  #requestLog: FailedAndSlowRequests | undefined
 
   /** Takes a sample. */
-  sample(scoreboard: Scoreboard): void {
-    const currentSums = scoreboard.sums()
+  takeSample(scoreboard: Scoreboard): void {
+    const currentSums = scoreboard.readTotals()
     // No kid records requests.
     if (currentSums === undefined) return
     const { sums } = currentSums
-    this.#requestLog = scoreboard.notableRequests
+    this.#requestLog = scoreboard.failedAndSlowRequests
     const timestamp = Date.now()
     const elapsedSeconds = (timestamp - (this.#samples.at(-1)?.at ?? timestamp)) / 1_000
     this.#addSample(timestamp, sums)
-    const previousByKid = this.#byKid
-    this.#byKid = new Map()
+    const previousByKid = this.#countsByKid
+    this.#countsByKid = new Map()
     for (const [kid, total] of currentSums.countByKid) {
       const count = total - (previousByKid.get(kid)?.total ?? 0)
-      this.#byKid.set(kid, {
+      this.#countsByKid.set(kid, {
         total,
         perSecond: elapsedSeconds > 0 ? roundToTenths(count / elapsedSeconds) : 0,
       })
@@ -38,22 +41,22 @@ export class RequestSampler {
   }
 
   /** Takes the sample for a second in which there was no request, without reading the kids. */
-  repeatSample(): void {
-    if (this.sums !== undefined) this.#addSample(Date.now(), this.sums)
+  repeatLastSample(): void {
+    if (this.latestTotals !== undefined) this.#addSample(Date.now(), this.latestTotals)
   }
 
-  #addSample(at: number, sums: RequestSums): void {
+  #addSample(at: number, sums: RequestTotals): void {
     this.#samples.push({ at, sums })
     if (this.#samples.length > maxWindowSeconds + 1) this.#samples.shift()
   }
 
   /** A kid's request counts; undefined if it does not record requests. */
   countsOfKid(kid: number) {
-    return this.#byKid.get(kid)
+    return this.#countsByKid.get(kid)
   }
 
   /** The latest totals; undefined if no kid records requests. */
-  get sums(): RequestSums | undefined {
+  get latestTotals(): RequestTotals | undefined {
     return this.#samples.length > 1 ? this.#samples.at(-1)?.sums : undefined
   }
 
@@ -69,7 +72,8 @@ export class RequestSampler {
     const { sums } = lastSample
     const total = countResponses(sums)
     const count = total - countResponses(firstSample.sums)
-    const errors = (sums.answers[4] ?? 0) - (firstSample.sums.answers[4] ?? 0)
+    const errors =
+      (sums.countsByStatusClass[4] ?? 0) - (firstSample.sums.countsByStatusClass[4] ?? 0)
     const elapsedSeconds = (lastSample.at - firstSample.at) / 1_000
     const latencyAt = (fraction: number) => {
       if (count === 0) return null
@@ -81,7 +85,7 @@ export class RequestSampler {
       perSecond: elapsedSeconds > 0 ? roundToTenths(count / elapsedSeconds) : 0,
       p50: latencyAt(0.5),
       p99: latencyAt(0.99),
-      errors5xx: sums.answers[4] ?? 0,
+      errors5xx: sums.countsByStatusClass[4] ?? 0,
       shareOf5xx: count > 0 ? Math.round((1_000 * errors) / count) / 1_000 : 0,
     }
   }

@@ -2,23 +2,23 @@
 
 import { closeSync, ftruncateSync, readSync, writeSync } from 'node:fs'
 import type { ReportedEffect } from '../../../core/events.js'
-import type { KidNumber } from '../../../core/numbers.js'
-import { usesOwnKid } from '../../../options/serves.js'
-import type { KidPart } from '../../../parent/kids/spawn/kid-part.js'
+import type { KidNumber } from '../../../core/id-types.js'
+import { usesBuiltinKid } from '../../../options/serve-target.js'
+import type { KidResource } from '../../../parent/kids/spawn/kid-resource.js'
 import type { KidSpec } from '../../../parent/kids/spawn/kid-spec.js'
 import type { KidActivity, ParentFeature } from '../../../parent/loop/features.js'
 import type { ServerView } from '../../../parent/server/server-view.js'
 import { openMemoryFile } from '../../../system/descriptors.js'
-import { type Entry, entryFileSize, entrySize, readEntry } from '../entry.js'
-import { type Outcomes, outcomesOffset, outcomesSize, readOutcomes } from '../outcomes.js'
-import { describeOccupation } from './occupation.js'
-import { NotableRequests } from './request-records.js'
-import { countResponses, RequestSums } from './request-sums.js'
-import { createSlowLog } from './slow-requests.js'
+import { entryFileSize, entrySizeBytes, readEntry, type ScoreboardEntry } from '../entry.js'
+import { type OutcomeRecord, outcomesOffset, outcomesSizeBytes, readOutcomes } from '../outcomes.js'
+import { FailedAndSlowRequests } from './request-records.js'
+import { countResponses, RequestTotals } from './request-totals.js'
+import { describeRunningRequests } from './running-requests.js'
+import { createSlowRequestLog } from './slow-requests.js'
 
-const readBuffer = Buffer.allocUnsafe(entrySize)
+const readBuffer = Buffer.allocUnsafe(entrySizeBytes)
 /** mmap(2) needs a multiple of the page size, which is at most this. The gaps take no memory. */
-const entryStride = 65_536
+const entryStrideBytes = 65_536
 
 /**
  * Reads entries with pread rather than mapping them, so that a kid cannot crash the parent by
@@ -27,55 +27,56 @@ const entryStride = 65_536
 export class Scoreboard implements ParentFeature {
   /** Called once per second. */
   readonly onTick: () => void
-  /** The failed and slow requests, as of the last call of `sums`. */
-  readonly notableRequests = new NotableRequests()
+  /** The failed and slow requests, as of the last call of `readTotals`. */
+  readonly failedAndSlowRequests = new FailedAndSlowRequests()
   /**
    * The file and offset of each kid's entry. Workers share their primary's file, at higher offsets.
    */
-  readonly #files = new Map<KidNumber, { readonly fd: number; readonly offset: number }>()
+  readonly #entryFileByKid = new Map<KidNumber, { readonly fd: number; readonly offset: number }>()
   /** The totals of kids that have exited. */
-  readonly #exitedTotals = new RequestSums()
+  readonly #exitedTotals = new RequestTotals()
 
   constructor(server: ServerView) {
-    this.onTick = createSlowLog(server, (kid) => this.read(kid))
+    this.onTick = createSlowRequestLog(server, (kid) => this.readEntry(kid))
   }
 
-  forKid({ options, numbers }: KidSpec): KidPart | undefined {
-    if (numbers.workerOf !== undefined) return this.#forWorker(numbers.number, numbers.workerOf)
-    const fd = usesOwnKid(options.serves) ? openMemoryFile() : undefined
+  createKidResource({ options, identifiers }: KidSpec): KidResource | undefined {
+    if (identifiers.workerOf !== undefined)
+      return this.#createWorkerResource(identifiers.number, identifiers.workerOf)
+    const fd = usesBuiltinKid(options.serves) ? openMemoryFile() : undefined
     // Some systems have no memory-backed files.
     if (fd === undefined) return undefined
     ftruncateSync(fd, entryFileSize)
-    this.#files.set(numbers.number, { fd, offset: 0 })
-    const shared = numbers.isPrimary && { settings: () => ({ sharedWithWorkers: ['cardFd'] }) }
+    this.#entryFileByKid.set(identifiers.number, { fd, offset: 0 })
+    const shared = identifiers.isPrimary && { settings: () => ({ sharedWithWorkers: ['cardFd'] }) }
     return { fds: { cardFd: fd }, ...shared }
   }
 
-  #forWorker(kid: KidNumber, primary: KidNumber): KidPart | undefined {
-    const { fd } = this.#files.get(primary) ?? {}
+  #createWorkerResource(kid: KidNumber, primary: KidNumber): KidResource | undefined {
+    const { fd } = this.#entryFileByKid.get(primary) ?? {}
     if (fd === undefined) return undefined
-    const takenFiles = [...this.#files.values()].filter((file) => file.fd === fd)
-    let offset = entryStride
-    while (takenFiles.some((file) => file.offset === offset)) offset += entryStride
+    const takenFiles = [...this.#entryFileByKid.values()].filter((file) => file.fd === fd)
+    let offset = entryStrideBytes
+    while (takenFiles.some((file) => file.offset === offset)) offset += entryStrideBytes
     // This extends the file, or clears the entry of an earlier worker.
     writeSync(fd, Buffer.alloc(entryFileSize), 0, entryFileSize, offset)
-    this.#files.set(kid, { fd, offset })
+    this.#entryFileByKid.set(kid, { fd, offset })
     return { settings: () => ({ cardOffset: offset }) }
   }
 
   getKidActivity(kid: KidNumber): KidActivity | undefined {
-    const entry = this.read(kid)
-    return entry && describeOccupation(entry)
+    const entry = this.readEntry(kid)
+    return entry && describeRunningRequests(entry)
   }
 
   onEvent(event: ReportedEffect): void {
     if (event.type !== 'gone') return
     // The entry is no longer needed, so keep only its totals.
     this.#addEntryTo(event.kid, this.#exitedTotals)
-    this.notableRequests.forget(event.kid)
-    const { fd } = this.#files.get(event.kid) ?? {}
-    this.#files.delete(event.kid)
-    const isShared = [...this.#files.values()].some((file) => file.fd === fd)
+    this.failedAndSlowRequests.removeKid(event.kid)
+    const { fd } = this.#entryFileByKid.get(event.kid) ?? {}
+    this.#entryFileByKid.delete(event.kid)
+    const isShared = [...this.#entryFileByKid.values()].some((file) => file.fd === fd)
     if (fd !== undefined && !isShared) closeSync(fd)
   }
 
@@ -83,10 +84,10 @@ export class Scoreboard implements ParentFeature {
    * The totals of all kids since startup, and each live kid's request count; undefined if no kid
    * records requests.
    */
-  sums() {
-    const sums = new RequestSums().add(this.#exitedTotals).addCloses(this.#exitedTotals)
+  readTotals() {
+    const sums = new RequestTotals().add(this.#exitedTotals).addKeepAliveCloses(this.#exitedTotals)
     const countByKid = new Map<KidNumber, number>()
-    for (const kid of this.#files.keys()) {
+    for (const kid of this.#entryFileByKid.keys()) {
       const entry = this.#addEntryTo(kid, sums)
       if (entry !== undefined) countByKid.set(kid, countResponses(entry))
     }
@@ -98,18 +99,18 @@ export class Scoreboard implements ParentFeature {
    * or the file is too short. The next read overwrites the returned buffer.
    */
   readBytes(kid: KidNumber, from: number, size: number): Buffer | undefined {
-    const file = this.#files.get(kid)
+    const file = this.#entryFileByKid.get(kid)
     const count = file && readSync(file.fd, readBuffer, 0, size, file.offset + from)
     return count === size ? readBuffer.subarray(0, size) : undefined
   }
 
-  #addEntryTo(kid: KidNumber, sums: RequestSums): Entry | undefined {
-    const entry = this.read(kid)
+  #addEntryTo(kid: KidNumber, sums: RequestTotals): ScoreboardEntry | undefined {
+    const entry = this.readEntry(kid)
     if (entry === undefined) return undefined
     sums.add(entry)
     const outcomes = this.#readOutcomes(kid)
-    if (outcomes !== undefined) sums.addCloses(outcomes)
-    this.notableRequests.read(kid, entry, Date.now())
+    if (outcomes !== undefined) sums.addKeepAliveCloses(outcomes)
+    this.failedAndSlowRequests.readEntry(kid, entry, Date.now())
     return entry
   }
 
@@ -117,20 +118,22 @@ export class Scoreboard implements ParentFeature {
    * Reads a kid's entry, which still works just after it died; undefined if it does not record
    * requests.
    */
-  read(kid: KidNumber): Entry | undefined {
-    const bytes = this.readBytes(kid, 0, entrySize)
+  readEntry(kid: KidNumber): ScoreboardEntry | undefined {
+    const bytes = this.readBytes(kid, 0, entrySizeBytes)
     return bytes && readEntry(bytes)
   }
 
   /** Reads a kid's entry together with its outcome record. */
-  readWithOutcomes(kid: KidNumber): (Entry & { readonly outcomes: Outcomes }) | undefined {
-    const entry = this.read(kid)
+  readWithOutcomes(
+    kid: KidNumber,
+  ): (ScoreboardEntry & { readonly outcomes: OutcomeRecord }) | undefined {
+    const entry = this.readEntry(kid)
     const outcomes = entry && this.#readOutcomes(kid)
     return outcomes && { ...entry, outcomes }
   }
 
-  #readOutcomes(kid: KidNumber): Outcomes | undefined {
-    const bytes = this.readBytes(kid, outcomesOffset, outcomesSize)
+  #readOutcomes(kid: KidNumber): OutcomeRecord | undefined {
+    const bytes = this.readBytes(kid, outcomesOffset, outcomesSizeBytes)
     return bytes && readOutcomes(bytes)
   }
 }

@@ -5,8 +5,8 @@
 
 import { performance } from 'node:perf_hooks'
 import { formatDuration } from '../../../common/format.js'
-import type { KidView } from '../../../core/view.js'
-import { escapeInvisible } from '../../../parent/kids/kid-output.js'
+import type { KidView } from '../../../core/state-view.js'
+import { escapeInvisibleCharacters } from '../../../parent/kids/kid-output.js'
 import {
   describeActivity,
   type KidLogInfo,
@@ -16,10 +16,10 @@ import {
 import type { ServerView } from '../../../parent/server/server-view.js'
 import { getKidLogInfo } from '../../../parent/server/status.js'
 import { readTimeScale } from '../../../system/time-scale.js'
-import type { EndedRequest, Entry } from '../entry.js'
+import type { EndedRequest, ScoreboardEntry } from '../entry.js'
 
 /** A line that a kid sends this long after a request began comes from a later event loop turn. */
-const laterTurnAfterMs = 100
+const laterTurnThresholdMs = 100
 /**
  * A kid that leaves a ping unanswered for this long is blocked. By then its stack has been taken,
  * if possible.
@@ -36,16 +36,16 @@ interface SlowRequest extends Omit<EndedRequest, 'status'> {
  * Returns the function to call once per second. It logs at most one line, which counts the other
  * slow requests.
  */
-export function createSlowLog(
+export function createSlowRequestLog(
   server: ServerView,
-  readKidEntry: (kid: number) => Entry | undefined,
+  readKidEntry: (kid: number) => ScoreboardEntry | undefined,
 ): () => void {
   /** The slow requests that were already logged or counted. */
   let loggedKeys: ReadonlySet<string> = new Set()
   const isBlocked = ({ number, ping }: KidView) => {
     if (ping === undefined) return false
-    const isOld = performance.now() - ping.since > blockedAfterMs * readTimeScale()
-    return isOld || server.parent?.getKidActivity(number).where !== undefined
+    const isOld = performance.now() - ping.timeoutStartedAt > blockedAfterMs * readTimeScale()
+    return isOld || server.parent?.getKidActivity(number).stackSummary !== undefined
   }
   return () => {
     const { parent, options } = server
@@ -57,21 +57,21 @@ export function createSlowLog(
     for (const kid of parent.state.kids.values()) {
       const { running = [], slowest } = readKidEntry(kid.number) ?? {}
       for (const request of running) {
-        const durationMs = now - request.since
+        const durationMs = now - request.startedAt
         // Log nothing until it is known whether the kid's event loop is free or blocked.
-        const isFree = epoch + kid.lastStatusAt - request.since > laterTurnAfterMs
+        const isFree = epoch + kid.lastStatusAt - request.startedAt > laterTurnThresholdMs
         if (durationMs >= slowAfter && (isFree || isBlocked(kid))) {
-          slowRequests.push({ ...request, kid: kid.number, lasted: durationMs, hasEnded: false })
+          slowRequests.push({ ...request, kid: kid.number, durationMs, hasEnded: false })
         }
       }
-      if (slowest !== undefined && slowest.lasted >= slowAfter) {
+      if (slowest !== undefined && slowest.durationMs >= slowAfter) {
         slowRequests.push({ ...slowest, kid: kid.number, hasEnded: true })
       }
     }
-    const keyOf = ({ kid, since, text }: SlowRequest) => `${kid} ${since} ${text}`
+    const keyOf = ({ kid, startedAt, text }: SlowRequest) => `${kid} ${startedAt} ${text}`
     const unloggedRequests = slowRequests.filter((request) => !loggedKeys.has(keyOf(request)))
     loggedKeys = new Set(slowRequests.map(keyOf))
-    const [first] = unloggedRequests.sort((one, other) => one.since - other.since)
+    const [first] = unloggedRequests.sort((one, other) => one.startedAt - other.startedAt)
     if (first === undefined) return
     const kid = parent.state.kids.get(first.kid) as KidView
     const kidInfo = !first.hasEnded && isBlocked(kid) ? getKidLogInfo(parent, first.kid) : undefined
@@ -88,14 +88,14 @@ const minReportedWaitMs = 50
  * ended.
  */
 export function slowRequestLine(
-  { kid, text, lasted, waited, hasEnded }: Omit<SlowRequest, 'since'>,
+  { kid, text, durationMs, queuedMs, hasEnded }: Omit<SlowRequest, 'startedAt'>,
   others: number,
   kidInfo: KidLogInfo | undefined,
 ): LogLine {
-  const request = escapeInvisible(text)
+  const request = escapeInvisibleCharacters(text)
   const waitText =
-    waited >= minReportedWaitMs
-      ? `, after it had waited for ${formatDuration(waited, 'seconds')}`
+    queuedMs >= minReportedWaitMs
+      ? `, after it had waited for ${formatDuration(queuedMs, 'seconds')}`
       : ''
   const othersSuffix = others === 0 ? '' : `; ${others} more are slow too`
   const activity =
@@ -103,10 +103,16 @@ export function slowRequestLine(
       ? '; it waits, the event loop is free'
       : describeActivity(kidInfo) || '; it is blocked'
   const outcome = hasEnded ? ', and has answered it' : activity
-  const fields = { kid, request, lasted: Math.round(lasted), waited: Math.round(waited), others }
+  const fields = {
+    kid,
+    request,
+    lasted: Math.round(durationMs),
+    waited: Math.round(queuedMs),
+    others,
+  }
   return [
     'warn',
     { event: 'request.slow', ...fields, ...(kidInfo && stackField(kidInfo)) },
-    `kid ${kid} has served ${request} for ${formatDuration(lasted, 'seconds')}${waitText}${outcome}${othersSuffix}`,
+    `kid ${kid} has served ${request} for ${formatDuration(durationMs, 'seconds')}${waitText}${outcome}${othersSuffix}`,
   ]
 }

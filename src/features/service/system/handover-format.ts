@@ -4,7 +4,7 @@
  */
 
 import { UsageError } from '../../../common/errors.js'
-import { upgradeHandover } from '../../../compat/handover.js'
+import { normalizeHandover } from '../../../compat/handover.js'
 import { formatNamedAddress } from '../../../options/listen-address.js'
 import type { KeyedListener } from '../../../parent/loop/features.js'
 import { inodeOf } from '../../../system/descriptors.js'
@@ -45,11 +45,11 @@ interface EncodedHandover {
 /** The decoded handover. */
 interface DecodedHandover {
   readonly left: readonly KeyedListener[]
-  readonly answerFd: number
+  readonly replyFd: number
   /** The socket that carries the shared store, if the old parent has one. */
   readonly socketFd?: number | undefined
-  /** Why this release cannot take over. If set, only `answerFd` is valid. */
-  readonly refusal?: string
+  /** Why this release cannot take over. If set, only `replyFd` is valid. */
+  readonly refusalReason?: string
   readonly firstKid?: number | undefined
   readonly workers?: number
   readonly fileTrust?: FileTrustRecord | undefined
@@ -94,22 +94,22 @@ export function decodeHandover(text: string): DecodedHandover {
     const parsed = JSON.parse(text, (_, value: { bigint?: string } | null) =>
       typeof value === 'object' && value?.bigint !== undefined ? BigInt(value.bigint) : value,
     )
-    const { hasStoreSocket, ...fields } = upgradeHandover(parsed, firstInheritedFd)
+    const { hasStoreSocket, ...fields } = normalizeHandover(parsed, firstInheritedFd)
     const handover = fields as EncodedHandover
     const { version: senderVersion, inodes, left, firstKid, workers } = handover
-    const answerFd = firstInheritedFd + inodes.length - 1
+    const replyFd = firstInheritedFd + inodes.length - 1
     if (matchesInodes(inodes)) {
       if (senderVersion > handoverVersion) {
-        const refusal = `the running server is a later release, and this one cannot take over its listeners (handover version ${senderVersion}, not ${handoverVersion}): stop it, then start this release`
-        return { left: [], answerFd, refusal }
+        const refusalReason = `the running server is a later release, and this one cannot take over its listeners (handover version ${senderVersion}, not ${handoverVersion}): stop it, then start this release`
+        return { left: [], replyFd, refusalReason }
       }
-      if (answerFd === firstInheritedFd + left.length) {
+      if (replyFd === firstInheritedFd + left.length) {
         const listeners = left.map(({ key, ...listener }, i) => {
           return { key, listener: { ...listener, fd: firstInheritedFd + i } }
         })
-        const socketFd = hasStoreSocket ? answerFd + 1 : undefined
+        const socketFd = hasStoreSocket ? replyFd + 1 : undefined
         const { fileTrust, schedule } = handover
-        return { left: listeners, answerFd, socketFd, firstKid, workers, fileTrust, schedule }
+        return { left: listeners, replyFd, socketFd, firstKid, workers, fileTrust, schedule }
       }
     }
   } catch {

@@ -4,7 +4,7 @@
  */
 
 import { UsageError } from '../../../common/errors.js'
-import { sendsLossReports } from '../../../compat/handover.js'
+import { sendsLostLineReports } from '../../../compat/handover.js'
 import { formatListenAddress } from '../../../options/listen-address.js'
 import type { KeyedListener, Handover as Left } from '../../../parent/loop/features.js'
 import { binding } from '../../../system/binding.js'
@@ -20,9 +20,9 @@ export const newParentUpLine = 'up\n'
 export class Handover implements Left {
   /** The number for this parent's first kid. */
   readonly firstKid: number
-  readonly workers: number
+  readonly listeningWorkerCount: number
   readonly schedule: object | undefined
-  readonly #answerFd: number
+  readonly #replyFd: number
   #socketFd: number | undefined
   #unclaimedListeners: readonly KeyedListener[]
   /**
@@ -31,20 +31,20 @@ export class Handover implements Left {
    */
   readonly #ownershipCallbacks: (() => void)[] = []
 
-  /** Use `take`, which creates one from this process's environment. */
+  /** Use `takeFromEnvironment`, which creates one from this process's environment. */
   constructor(
     left: readonly KeyedListener[],
-    answerFd: number,
+    replyFd: number,
     socketFd?: number,
     firstKid = 1,
-    workers = 0,
+    listeningWorkerCount = 0,
     schedule?: object,
   ) {
     this.schedule = schedule
-    this.workers = workers
+    this.listeningWorkerCount = listeningWorkerCount
     this.firstKid = firstKid
     this.#unclaimedListeners = left
-    this.#answerFd = answerFd
+    this.#replyFd = replyFd
     this.#socketFd = socketFd
   }
 
@@ -54,18 +54,19 @@ export class Handover implements Left {
    * @throws UsageError if the variable does not match this process's descriptors, or if a later
    * release wrote it, which is also reported to the old parent; no descriptor is changed
    */
-  static take(env: NodeJS.ProcessEnv): Handover | undefined {
+  static takeFromEnvironment(env: NodeJS.ProcessEnv): Handover | undefined {
     const text = env[handoverVariable]
     delete env[handoverVariable]
     if (text === undefined) return undefined
-    const { left, answerFd, socketFd, refusal, firstKid, workers, schedule } = decodeHandover(text)
-    if (refusal !== undefined) {
-      write(answerFd, Buffer.from(refusal))
-      throw new UsageError(refusal)
+    const { left, replyFd, socketFd, refusalReason, firstKid, workers, schedule } =
+      decodeHandover(text)
+    if (refusalReason !== undefined) {
+      write(replyFd, Buffer.from(refusalReason))
+      throw new UsageError(refusalReason)
     }
-    const fds = [...left.map(({ listener }) => listener.fd), answerFd, socketFd ?? answerFd]
+    const fds = [...left.map(({ listener }) => listener.fd), replyFd, socketFd ?? replyFd]
     for (const fd of fds) setCloseOnExec(fd)
-    return new Handover(left, answerFd, socketFd, firstKid, workers, schedule)
+    return new Handover(left, replyFd, socketFd, firstKid, workers, schedule)
   }
 
   /**
@@ -74,10 +75,10 @@ export class Handover implements Left {
    * Each listener is returned only once, and not if its socket file is gone, since no client could
    * reach it. `name` renames them.
    *
-   * Until `answer`, the listeners are only borrowed: if this parent fails, it must not shut them
-   * down or unlink them.
+   * Until `confirmTakeover`, the listeners are only borrowed: if this parent fails, it must not
+   * shut them down or unlink them.
    */
-  claim(key: string, name?: string): Listener[] {
+  claimListeners(key: string, name?: string): Listener[] {
     const isClaimed = ({ key: listenerKey, listener: { address, file } }: KeyedListener) =>
       (listenerKey === key || formatListenAddress(address) === key) &&
       (file === undefined || isSameFileAtPath(file))
@@ -96,12 +97,14 @@ export class Handover implements Left {
   }
 
   /**
-   * Claims all remaining listeners, because the kids' programs reveal only later which ones they
+   * Claims all remaining listeners, because the kids' apps reveal only later which ones they
    * need.
    */
-  claimAll(): KeyedListener[] {
+  claimAllListeners(): KeyedListener[] {
     const keys = new Set(this.#unclaimedListeners.map(({ key }) => key))
-    return [...keys].flatMap((key) => this.claim(key).map((listener) => ({ key, listener })))
+    return [...keys].flatMap((key) =>
+      this.claimListeners(key).map((listener) => ({ key, listener })),
+    )
   }
 
   /**
@@ -115,9 +118,9 @@ export class Handover implements Left {
   }
 
   /** Returns a descriptor on which the old parent reports its lost log lines, if it does. */
-  openLossReports(): number | undefined {
-    if (!sendsLossReports(this.#answerFd)) return undefined
-    const fd = binding.duplicate(this.#answerFd, firstInheritedFd)
+  openLostLineReports(): number | undefined {
+    if (!sendsLostLineReports(this.#replyFd)) return undefined
+    const fd = binding.duplicate(this.#replyFd, firstInheritedFd)
     return fd < 0 ? undefined : fd
   }
 
@@ -125,10 +128,10 @@ export class Handover implements Left {
    * Reports that this parent is up, takes ownership of the claimed listeners, and closes the
    * others.
    */
-  answer(): void {
+  confirmTakeover(): void {
     for (const takeOwnership of this.#ownershipCallbacks) takeOwnership()
     // If the old parent has died, the write fails harmlessly.
-    writeText(this.#answerFd, newParentUpLine)
+    writeText(this.#replyFd, newParentUpLine)
     this.discard()
   }
 
@@ -138,8 +141,8 @@ export class Handover implements Left {
    */
   discard(reason?: string): void {
     // A pipe write of up to 4 KiB is atomic. If the old parent is gone, the error is irrelevant.
-    if (reason !== undefined) write(this.#answerFd, Buffer.from(reason.slice(0, 1_000)))
-    close(this.#answerFd)
+    if (reason !== undefined) write(this.#replyFd, Buffer.from(reason.slice(0, 1_000)))
+    close(this.#replyFd)
     const socketFd = this.takeSocket()
     if (socketFd !== undefined) close(socketFd)
     for (const { listener } of this.#unclaimedListeners) close(listener.fd)

@@ -1,6 +1,6 @@
 /** Sends notifications to the service manager (sd_notify), if it has set NOTIFY_SOCKET. */
 
-import { rejectValue } from '../../../options/kinds.js'
+import { throwInvalidValue } from '../../../options/option-kinds.js'
 import { binding } from '../../../system/binding.js'
 import { close } from '../../../system/descriptors.js'
 import { errnoName } from '../../../system/errno.js'
@@ -16,20 +16,20 @@ const maxTimerMs = 2_147_483_647
 /** Each method sends one message and returns whether it was accepted. None blocks or throws. */
 export class ServiceNotifier {
   /**
-   * How often to call `watchdog`: half of the service manager's timeout. Undefined if the watchdog
-   * is not enabled for this process.
+   * How often to call `notifyWatchdog`: half of the service manager's timeout. Undefined if the
+   * watchdog is not enabled for this process.
    */
   readonly watchdogIntervalMs: number | undefined
   /** An abstract socket name begins with a NUL byte. */
   readonly #path: string
   /** Negative until the first message opens the socket. */
   #fd = -1
-  #closed = false
+  #isClosed = false
   #watchdogTimer: NodeJS.Timeout | undefined
   #statusTimer: NodeJS.Timeout | undefined
   #retryTimer: NodeJS.Timeout | undefined
   /** The errno name of the last failed send, such as ENOENT. */
-  lastFailure = ''
+  lastErrno = ''
 
   /**
    * Use `fromEnvironment`. `socket` begins with / or @; `watchdogUsec` is a number of microseconds.
@@ -67,66 +67,66 @@ export class ServiceNotifier {
       return undefined
     }
     if (!/^(\/|@.)[^\0]*$/s.test(socket) || Buffer.byteLength(socket) > 107) {
-      rejectValue('NOTIFY_SOCKET', 'an absolute path or @NAME, of at most 107 bytes', socket)
+      throwInvalidValue('NOTIFY_SOCKET', 'an absolute path or @NAME, of at most 107 bytes', socket)
     }
     if (watchdogPid !== undefined && !/^\d{1,10}$/.test(watchdogPid)) {
-      rejectValue('WATCHDOG_PID', 'a process ID', watchdogPid)
+      throwInvalidValue('WATCHDOG_PID', 'a process ID', watchdogPid)
     }
     const forUs = watchdogPid === undefined || Number(watchdogPid) === pid
     if (usec === undefined || !forUs) return new ServiceNotifier(socket)
     if (!/^(?=.*[1-9])\d{1,16}$/.test(usec)) {
-      rejectValue('WATCHDOG_USEC', 'a positive number of microseconds', usec)
+      throwInvalidValue('WATCHDOG_USEC', 'a positive number of microseconds', usec)
     }
     return new ServiceNotifier(socket, usec)
   }
 
   /**
-   * Reports that the server is ready, at startup and again after `reloading`. With Type=notify,
-   * systemd kills a service whose message is lost. So it is retried until it is accepted or the
-   * server's state changes.
+   * Reports that the server is ready, at startup and again after `notifyReloading`. With
+   * Type=notify, systemd kills a service whose message is lost. So it is retried until it is
+   * accepted or the server's state changes.
    */
-  ready(status?: string): boolean {
+  notifyReady(status?: string): boolean {
     clearTimeout(this.#retryTimer)
-    const isAccepted = this.#send('READY=1', ...statusLine(status))
-    if (!isAccepted && !this.#closed) {
-      this.#retryTimer = setTimeout(() => this.ready(status), retryDelayMs).unref()
+    const isAccepted = this.#sendDatagram('READY=1', ...statusLine(status))
+    if (!isAccepted && !this.#isClosed) {
+      this.#retryTimer = setTimeout(() => this.notifyReady(status), retryDelayMs).unref()
     }
     return isAccepted
   }
 
-  /** Reports that a reload has begun. `ready` must follow, even if the reload fails. */
-  reloading(): boolean {
+  /** Reports that a reload has begun. `notifyReady` must follow, even if the reload fails. */
+  notifyReloading(): boolean {
     clearTimeout(this.#retryTimer)
     // The service manager accepts only a READY=1 that is later than this monotonic time.
-    return this.#send('RELOADING=1', `MONOTONIC_USEC=${process.hrtime.bigint() / 1000n}`)
+    return this.#sendDatagram('RELOADING=1', `MONOTONIC_USEC=${process.hrtime.bigint() / 1000n}`)
   }
 
   /** Reports that the server is stopping. */
-  stopping(): boolean {
+  notifyStopping(): boolean {
     clearTimeout(this.#retryTimer)
-    return this.#send('STOPPING=1')
+    return this.#sendDatagram('STOPPING=1')
   }
 
   /**
    * Sends a one-line status for people. Long text is truncated, and control characters become
    * spaces.
    */
-  status(text: string): boolean {
-    return this.#send(...statusLine(text))
+  notifyStatus(text: string): boolean {
+    return this.#sendDatagram(...statusLine(text))
   }
 
   /**
    * Reports that `pid` is now the main process. The service manager then listens only to that
    * process.
    */
-  mainPid(pid: number): boolean {
+  notifyMainPid(pid: number): boolean {
     clearTimeout(this.#retryTimer)
-    return this.#send(`MAINPID=${pid}`)
+    return this.#sendDatagram(`MAINPID=${pid}`)
   }
 
   /** Reports that the event loop is alive. */
-  watchdog(): boolean {
-    return this.#send('WATCHDOG=1')
+  notifyWatchdog(): boolean {
+    return this.#sendDatagram('WATCHDOG=1')
   }
 
   /**
@@ -135,18 +135,18 @@ export class ServiceNotifier {
    */
   startWatchdog(): void {
     if (this.watchdogIntervalMs === undefined) return
-    this.#watchdogTimer = setInterval(() => this.watchdog(), this.watchdogIntervalMs).unref()
+    this.#watchdogTimer = setInterval(() => this.notifyWatchdog(), this.watchdogIntervalMs).unref()
   }
 
   /** Starts the watchdog pings and periodic status updates. */
   startStatusUpdates(status: () => string): void {
-    this.#statusTimer = setInterval(() => this.status(status()), statusIntervalMs)
+    this.#statusTimer = setInterval(() => this.notifyStatus(status()), statusIntervalMs)
     this.startWatchdog()
   }
 
   /** Stops all messages. Idempotent. */
   close(): void {
-    this.#closed = true
+    this.#isClosed = true
     clearInterval(this.#watchdogTimer)
     clearInterval(this.#statusTimer)
     clearTimeout(this.#retryTimer)
@@ -154,13 +154,13 @@ export class ServiceNotifier {
     this.#fd = -1
   }
 
-  #send(...lines: string[]): boolean {
-    if (this.#closed) return false
+  #sendDatagram(...lines: string[]): boolean {
+    if (this.#isClosed) return false
     // If no descriptor is free, the next message tries again.
     if (this.#fd < 0) this.#fd = binding.datagramSocket()
     const bytes = Buffer.from(lines.join('\n'))
     const result = this.#fd < 0 ? this.#fd : binding.sendTo(this.#fd, this.#path, bytes)
-    if (result < 0) this.lastFailure = errnoName(result)
+    if (result < 0) this.lastErrno = errnoName(result)
     return result >= 0
   }
 }

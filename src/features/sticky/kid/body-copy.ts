@@ -5,12 +5,14 @@
 
 import type { IncomingMessage, Server } from 'node:http'
 
-const lineEnd = Buffer.from('\r\n')
+const crlf = Buffer.from('\r\n')
 /** The limit of Node.js if `server.maxHeadersCount` is not set. */
 const defaultMaxHeaders = 1_000
 
-/** Node.js 20 obeys the headers beyond `maxHeadersCount`, but drops them. Later releases send 431. */
-function mayHaveLostHeaders({ rawHeaders, socket }: IncomingMessage): boolean {
+/**
+ * Node.js 20 obeys the headers beyond `maxHeadersCount`, but drops them. Later releases send 431.
+ */
+function mayHaveDroppedHeaders({ rawHeaders, socket }: IncomingMessage): boolean {
   const maxHeaders = (socket as { server?: Server }).server?.maxHeadersCount ?? defaultMaxHeaders
   return maxHeaders > 0 && rawHeaders.length >= 2 * maxHeaders
 }
@@ -20,18 +22,18 @@ export class BodyCopy {
    * The body so far, framed for the tunnel. Node.js stops reading at the request's high-water mark,
    * which bounds it.
    */
-  readonly parts: Buffer[] = []
-  /** Whether `parts` is the whole body. */
+  readonly chunks: Buffer[] = []
+  /** Whether `chunks` is the whole body. */
   isComplete = false
   /** Node.js may have dropped the header with the length. There may also be no body at all. */
   readonly hasHiddenLength: boolean
   /** Called for each new part. */
-  onPart: (part: Buffer) => void = () => {}
+  onChunk: (part: Buffer) => void = () => {}
   readonly #request: IncomingMessage
   readonly #isChunked: boolean
 
   /** Undefined if the request has no body. Call it before any of the body is parsed. */
-  static of(request: IncomingMessage): BodyCopy | undefined {
+  static forRequest(request: IncomingMessage): BodyCopy | undefined {
     const { rawHeaders } = request
     for (let i = 0; i < rawHeaders.length; i += 2) {
       // Node's parser rejects a request that has both.
@@ -40,7 +42,7 @@ export class BodyCopy {
       if (name === 'content-length')
         return Number(rawHeaders[i + 1]) > 0 ? new BodyCopy(request, false) : undefined
     }
-    return mayHaveLostHeaders(request) ? new BodyCopy(request, true, true) : undefined
+    return mayHaveDroppedHeaders(request) ? new BodyCopy(request, true, true) : undefined
   }
 
   private constructor(request: IncomingMessage, isChunked: boolean, hasHiddenLength = false) {
@@ -49,10 +51,10 @@ export class BodyCopy {
     this.#isChunked = isChunked
     const { push } = request
     request.push = (chunk: Buffer | null) => {
-      const part = this.frame(chunk)
+      const part = this.frameChunk(chunk)
       this.isComplete = chunk === null
-      this.parts.push(part)
-      this.onPart(part)
+      this.chunks.push(part)
+      this.onChunk(part)
       return push.call(request, chunk)
     }
   }
@@ -60,14 +62,14 @@ export class BodyCopy {
   /** Stops copying. */
   stop(): void {
     Reflect.deleteProperty(this.#request, 'push')
-    this.parts.length = 0
+    this.chunks.length = 0
   }
 
   /** Frames a chunk of the body, or with null its end. */
-  frame(chunk: Buffer | null): Buffer {
+  frameChunk(chunk: Buffer | null): Buffer {
     if (!this.#isChunked) return chunk ?? Buffer.alloc(0)
     if (chunk !== null)
-      return Buffer.concat([Buffer.from(`${chunk.length.toString(16)}\r\n`), chunk, lineEnd])
+      return Buffer.concat([Buffer.from(`${chunk.length.toString(16)}\r\n`), chunk, crlf])
     const { rawTrailers } = this.#request
     let text = '0\r\n'
     for (let i = 0; i < rawTrailers.length; i += 2)

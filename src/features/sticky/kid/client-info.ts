@@ -9,11 +9,11 @@ import type { DetailedPeerCertificate, TLSSocket } from 'node:tls'
 import { loadBuiltinModule } from '../../../common/builtins.js'
 import type { RequestSource } from '../../http/request-router.js'
 
-export const lengthBytes = 4
+export const lengthPrefixBytes = 4
 /** Room for a long chain of client certificates. */
 export const maxClientInfoBytes = 262_144
 
-const addressNames = [
+const addressPropertyNames = [
   'remoteAddress',
   'remotePort',
   'remoteFamily',
@@ -21,7 +21,7 @@ const addressNames = [
   'localPort',
   'localFamily',
 ] as const
-const tlsNames = [
+const tlsPropertyNames = [
   'encrypted',
   'authorized',
   'authorizationError',
@@ -46,15 +46,16 @@ export interface ClientInfo {
 /** Encodes the message for a client's connection. */
 export function encodeClientInfo({ kid, socket }: RequestSource): Buffer {
   const tlsSocket = 'encrypted' in socket ? (socket as TLSSocket) : undefined
-  const names = tlsSocket === undefined ? addressNames : [...addressNames, ...tlsNames]
+  const names =
+    tlsSocket === undefined ? addressPropertyNames : [...addressPropertyNames, ...tlsPropertyNames]
   const info: ClientInfo = {
     listener: kid.listener.address,
     properties: Object.fromEntries(names.map((name) => [name, Reflect.get(socket, name)])),
     ...(tlsSocket && { tls: describeTls(tlsSocket) }),
   }
   const json = JSON.stringify(info)
-  const message = Buffer.allocUnsafe(lengthBytes + Buffer.byteLength(json))
-  message.writeUInt32BE(message.write(json, lengthBytes))
+  const message = Buffer.allocUnsafe(lengthPrefixBytes + Buffer.byteLength(json))
+  message.writeUInt32BE(message.write(json, lengthPrefixBytes))
   return message
 }
 
@@ -81,8 +82,8 @@ export function decodeClientInfo(json: Buffer): ClientInfo | undefined {
     const { listener, properties, tls } = info
     const isValid =
       typeof listener === 'string' &&
-      addressNames.every((name) => isAddressPart(properties[name])) &&
-      tlsNames.every((name) => !(properties[name] instanceof Object)) &&
+      addressPropertyNames.every((name) => isAddressValue(properties[name])) &&
+      tlsPropertyNames.every((name) => !(properties[name] instanceof Object)) &&
       (tls === undefined || tls.certificates.every((der: unknown) => typeof der === 'string'))
     return isValid ? info : undefined
   } catch {
@@ -92,7 +93,7 @@ export function decodeClientInfo(json: Buffer): ClientInfo | undefined {
 }
 
 /** Addresses end up in log lines, so they must be printable. */
-function isAddressPart(value: unknown): boolean {
+function isAddressValue(value: unknown): boolean {
   if (typeof value === 'string') return /^[ -~]*$/.test(value)
   return value === undefined || typeof value === 'number'
 }
@@ -101,13 +102,13 @@ function isAddressPart(value: unknown): boolean {
 export function applyClientInfo(socket: Socket, { properties, tls }: ClientInfo): void {
   const define = (name: string, value: unknown) =>
     Object.defineProperty(socket, name, { value, configurable: true, writable: true })
-  for (const name of addressNames) define(name, properties[name])
+  for (const name of addressPropertyNames) define(name, properties[name])
   const { localAddress: address, localFamily: family, localPort: port } = properties
   if (address !== undefined) define('address', () => ({ address, family, port }))
   // Node.js throws if the socket is not TCP.
   define('resetAndDestroy', () => socket.destroy())
   if (tls === undefined) return
-  for (const name of tlsNames) define(name, properties[name])
+  for (const name of tlsPropertyNames) define(name, properties[name])
   define('getProtocol', () => tls.protocol)
   define('getCipher', () => tls.cipher)
   define('getPeerX509Certificate', () => parseCertificates(tls.certificates)[0])

@@ -10,7 +10,7 @@ import type { Connection } from '../../../kid/runtime/loop/connection.js'
  */
 
 /** A request in progress that belongs to a session, or that arrived in a tunnel. */
-export interface Exchange {
+export interface SessionRequest {
   /** Whether it is a long poll, which ends by itself. */
   readonly isLongPoll: boolean
   /** Whether it only waits for events: a long poll, an event stream or a relayed WebSocket. */
@@ -20,14 +20,14 @@ export interface Exchange {
   /** A stream counts as an ordinary request for this long after draining has begun. */
   graceMs: number
   /** Whether it arrived after draining had begun. */
-  readonly isLate: boolean
+  readonly arrivedDuringDrain: boolean
 }
 
 export class SessionDrain {
   readonly #kid: KidProcess
   readonly #closeTunnelServer: () => void
   /** Weak, because a pipelined response emits no `close` if its client leaves before its turn. */
-  readonly #exchanges = new WeakMap<Slot, Set<Exchange>>()
+  readonly #requestsBySlot = new WeakMap<Slot, Set<SessionRequest>>()
   #drainingSince: number | undefined
   #isClosed = false
 
@@ -38,16 +38,19 @@ export class SessionDrain {
     kid.connections.parking.onDrainPoll(() => this.#onPoll())
     kid.connections.sessionStreamOf = (connection) => {
       if (!this.#isClosed || !this.#hasOnlyStreams(connection)) return undefined
-      return this.#hasOnly(connection, (each) => !each.isLongPoll) ? 'stream' : 'long poll'
+      return this.#hasOnlyMatchingRequests(connection, (each) => !each.isLongPoll)
+        ? 'stream'
+        : 'long poll'
     }
   }
 
   /** Tracks an exchange on a connection until the returned function is called. */
-  track(connection: Slot, exchange: Exchange): () => void {
-    const exchanges = this.#exchanges.get(connection) ?? new Set()
-    this.#exchanges.set(connection, exchanges.add(exchange))
+  trackRequest(connection: Slot, exchange: SessionRequest): () => void {
+    const exchanges = this.#requestsBySlot.get(connection) ?? new Set()
+    this.#requestsBySlot.set(connection, exchanges.add(exchange))
     return () => {
-      if (exchanges.delete(exchange) && exchanges.size === 0) this.#exchanges.delete(connection)
+      if (exchanges.delete(exchange) && exchanges.size === 0)
+        this.#requestsBySlot.delete(connection)
     }
   }
 
@@ -55,45 +58,55 @@ export class SessionDrain {
     const { connections, drain } = this.#kid
     const now = performance.now()
     this.#drainingSince ??= now
-    const all = [...connections.sockets].filter(({ isOpen }) => isOpen)
+    const all = [...connections.openConnections].filter(({ isOpen }) => isOpen)
     if (!this.#isClosed) {
-      const isFinished = all.every((each) => this.#mayBeCutShort(each) || drain.isFinished(each))
-      if (!isFinished && now < drain.times.signalBy) return
+      const isFinished = all.every((each) => this.#mayBeEndedEarly(each) || drain.isFinished(each))
+      if (!isFinished && now < drain.deadlines.signalDeadline) return
       this.#isClosed = true
       this.#closeTunnelServer()
     }
     for (const connection of all)
-      if (connection.isAdopted && this.#isBetweenRequests(connection)) connection.served?.destroy()
+      if (connection.isAdopted && this.#isBetweenRequests(connection))
+        connection.servedConnection?.destroy()
   }
 
   /** Whether the connection is no reason to take more requests from other kids. */
-  #mayBeCutShort(connection: Connection): boolean {
+  #mayBeEndedEarly(connection: Connection): boolean {
     if (!connection.isAdopted) return this.#hasOnlyStreams(connection)
-    return this.#hasOnly(connection, (each) => this.#isStream(each) || each.isLate)
+    return this.#hasOnlyMatchingRequests(
+      connection,
+      (each) => this.#isStream(each) || each.arrivedDuringDrain,
+    )
   }
 
   #hasOnlyStreams(connection: Connection): boolean {
-    return this.#exchanges.has(connection) && this.#hasOnly(connection, this.#isStream)
+    return (
+      this.#requestsBySlot.has(connection) &&
+      this.#hasOnlyMatchingRequests(connection, this.#isStream)
+    )
   }
 
   #isBetweenRequests(connection: Connection): boolean {
-    return this.#hasOnly(connection, () => false)
+    return this.#hasOnlyMatchingRequests(connection, () => false)
   }
 
   /** Whether all work of a connection is tracked here and passes the test. */
-  #hasOnly(connection: Connection, test: (exchange: Exchange) => boolean): boolean {
+  #hasOnlyMatchingRequests(
+    connection: Connection,
+    test: (exchange: SessionRequest) => boolean,
+  ): boolean {
     let untrackedCount = connection.runningWork + connection.waitingWork.length
-    for (const exchange of this.#exchangesOf(connection)) {
+    for (const exchange of this.#requestsOf(connection)) {
       if (!test(exchange)) return false
       if (exchange.hasSlot) untrackedCount--
     }
     return untrackedCount <= 0
   }
 
-  readonly #isStream = ({ isStream, graceMs }: Exchange): boolean =>
+  readonly #isStream = ({ isStream, graceMs }: SessionRequest): boolean =>
     isStream && performance.now() - (this.#drainingSince ?? 0) >= graceMs
 
-  #exchangesOf(connection: Connection): Iterable<Exchange> {
-    return this.#exchanges.get(connection) ?? []
+  #requestsOf(connection: Connection): Iterable<SessionRequest> {
+    return this.#requestsBySlot.get(connection) ?? []
   }
 }

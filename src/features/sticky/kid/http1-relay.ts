@@ -3,7 +3,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
 import type { Readable, Writable } from 'node:stream'
-import { reasonOf } from '../../../common/errors.js'
+import { firstLineOfError } from '../../../common/errors.js'
 import { retryAfterSeconds } from '../../../protocol/retry-after.js'
 import { writeText } from '../../../system/descriptors.js'
 import { sendServiceUnavailable } from '../../http/error-responses.js'
@@ -13,12 +13,12 @@ import { isEventStream } from './protocols.js'
 import { type ResponseEvents, type ResponseHead, ResponseParser } from './response-parser.js'
 import {
   ackByte,
-  missingRetryMs,
+  missingSocketRetryMs,
   noResponseReason,
   type RelayTarget,
   type Tunnel,
+  type TunnelListener,
   TunnelPool,
-  type TunnelUser,
 } from './tunnels.js'
 
 /**
@@ -31,14 +31,14 @@ export function acknowledgeRequest(tunnel: Socket): boolean {
 }
 
 /** Sends the head of a request to one owner after another, until one takes it. */
-abstract class Http1Relay implements TunnelUser {
+abstract class Http1Relay implements TunnelListener {
   protected readonly request: IncomingMessage
   protected readonly target: RelayTarget
   protected readonly pool: TunnelPool
   /** Set by `start`, unless the request is served here. */
   protected tunnel!: Tunnel
   /** Whether the owner has acknowledged the request. */
-  isTaken = false
+  isAcknowledged = false
   #ownerIndex = 0
 
   constructor(request: IncomingMessage, target: RelayTarget, pool: TunnelPool) {
@@ -51,24 +51,29 @@ abstract class Http1Relay implements TunnelUser {
   /** The tunnel has closed after the owner took the request. */
   protected abstract onOwnerClose(): void
   /** Responds with 503, because the owner cannot be reached right now. */
-  protected abstract refuse(): void
+  protected abstract respondUnavailable(): void
 
   start(): void {
     const { request, target } = this
     if (target.source.socket.destroyed) return
     const head = serializeHead(request, this.rawHeaders)
-    for (; this.#ownerIndex < target.owners.length; this.#ownerIndex++) {
-      const tunnel = this.pool.send(target, target.owners[this.#ownerIndex] as number, head, this)
+    for (; this.#ownerIndex < target.ownerKids.length; this.#ownerIndex++) {
+      const tunnel = this.pool.send(
+        target,
+        target.ownerKids[this.#ownerIndex] as number,
+        head,
+        this,
+      )
       if (tunnel === 'gone') continue
-      if (tunnel === 'busy') this.refuse()
-      else if (tunnel === 'missing') setTimeout(() => this.start(), missingRetryMs).unref()
+      if (tunnel === 'busy') this.respondUnavailable()
+      else if (tunnel === 'missing') setTimeout(() => this.start(), missingSocketRetryMs).unref()
       else {
         this.tunnel = tunnel
         this.flush(tunnel.socket)
       }
       return
     }
-    target.serveHere()
+    target.serveLocally()
   }
 
   protected get rawHeaders(): readonly string[] {
@@ -82,7 +87,7 @@ abstract class Http1Relay implements TunnelUser {
 
   onClose(): void {
     if (this.target.source.socket.destroyed) return
-    if (this.isTaken) this.onOwnerClose()
+    if (this.isAcknowledged) this.onOwnerClose()
     else {
       // An idle tunnel may have been closed by an owner that is still there.
       if (!this.tunnel.isReused) this.#ownerIndex++
@@ -98,7 +103,7 @@ export class RequestRelay extends Http1Relay implements ResponseEvents {
   readonly #body: BodyCopy | undefined
   readonly #parser: ResponseParser
   /** Whether all of the request has been sent to the owner. */
-  #isSent = false
+  #isRequestSent = false
   #isLastResponse = false
   #hasUnsentHead = false
   #hasFailed = false
@@ -127,13 +132,13 @@ export class RequestRelay extends Http1Relay implements ResponseEvents {
   protected override flush(socket: Socket): void {
     if (this.#body === undefined) socket.uncork()
     else {
-      this.#body.onPart = (part) => part.length > 0 && socket.writable && socket.write(part)
-      for (const part of this.#body.parts) this.#body.onPart(part)
+      this.#body.onChunk = (part) => part.length > 0 && socket.writable && socket.write(part)
+      for (const part of this.#body.chunks) this.#body.onChunk(part)
       setImmediate(() => socket.uncork())
     }
   }
 
-  protected refuse(): void {
+  protected respondUnavailable(): void {
     this.#response.writeHead(503, { 'Content-Length': 0, 'Retry-After': retryAfterSeconds }).end()
   }
 
@@ -142,9 +147,12 @@ export class RequestRelay extends Http1Relay implements ResponseEvents {
       this.#parser.feed(chunk)
     } catch (error) {
       // The app has written to its socket directly, or sent more than its Content-Length.
-      this.target.onFailure('warn', `the app's response is not valid HTTP: ${reasonOf(error)}`)
+      this.target.onFailure(
+        'warn',
+        `the app's response is not valid HTTP: ${firstLineOfError(error)}`,
+      )
       this.#hasFailed = true
-      this.isTaken = true
+      this.isAcknowledged = true
       this.tunnel.socket.destroy()
       return
     }
@@ -157,43 +165,43 @@ export class RequestRelay extends Http1Relay implements ResponseEvents {
     const { request } = this
     const { socket } = this.tunnel
     const body = this.#body
-    this.isTaken = true
-    this.#isSent = body === undefined || body.isComplete
+    this.isAcknowledged = true
+    this.#isRequestSent = body === undefined || body.isComplete
     if (body === undefined) return
     body.stop()
     // Discard what the owner already has.
     while (request.read() !== null);
-    if (this.#isSent) return
+    if (this.#isRequestSent) return
     request.on('data', (chunk: Buffer) => {
-      if (socket.writable) writeOrPause(request, socket, body.frame(chunk))
+      if (socket.writable) writeOrPause(request, socket, body.frameChunk(chunk))
     })
     request.on('end', () => {
-      if (socket.writable) socket.write(body.frame(null))
-      this.#isSent = true
+      if (socket.writable) socket.write(body.frameChunk(null))
+      this.#isRequestSent = true
       this.#releaseIfDone()
     })
   }
 
-  onInterim(status: number, text: string): void {
+  onInterimResponse(status: number, text: string): void {
     // Before the acknowledgement it is Node's automatic 100, which this kid has sent too.
-    if (!this.isTaken) return
+    if (!this.isAcknowledged) return
     if (status === 100) this.#response.writeContinue()
     else this.#response.socket?.write(text, 'latin1')
   }
 
-  onHead({ status, text, isLast, contentType }: ResponseHead): void {
+  onHead({ status, text, closesConnection, contentType }: ResponseHead): void {
     const response = this.#response
     // Node.js itself may have responded, without the app.
-    this.isTaken = true
-    this.#isLastResponse = isLast
+    this.isAcknowledged = true
+    this.#isLastResponse = closesConnection
     this.#hasUnsentHead = true
-    if (isLast) response.shouldKeepAlive = false
+    if (closesConnection) response.shouldKeepAlive = false
     if (isEventStream(contentType)) this.target.onEventStream()
     response.sendDate = false
     // writeHead() would reorder, re-encode or reject some headers, so it only decides whether the
     // client's connection stays open. The length keeps it from framing the body a second time.
     response.writeHead(status, ['Content-Length', '0'])
-    response._header = withOwnConnectionHeaders(text, response._header ?? '', isLast)
+    response._header = replaceConnectionHeaders(text, response._header ?? '', closesConnection)
   }
 
   onBody(chunk: Buffer): void {
@@ -211,7 +219,7 @@ export class RequestRelay extends Http1Relay implements ResponseEvents {
 
   /** An app may respond first and read the body later. */
   #releaseIfDone(): void {
-    if (!this.#isSent || !this.#response.writableEnded) return
+    if (!this.#isRequestSent || !this.#response.writableEnded) return
     if (this.#isLastResponse) this.tunnel.socket.destroySoon()
     else this.pool.release(this.tunnel)
   }
@@ -222,8 +230,8 @@ export class RequestRelay extends Http1Relay implements ResponseEvents {
     this.#parser.end()
     this.#body?.stop()
     if (response.writableEnded) request.resume()
-    else if (!response.headersSent && target.isRepeatable && this.#body === undefined)
-      target.serveHere()
+    else if (!response.headersSent && target.isSafeToRetry && this.#body === undefined)
+      target.serveLocally()
     else {
       if (!response.headersSent && !this.#hasFailed) target.onFailure('info', noResponseReason)
       // The client gets what it would have got from the owner: the data so far, and then EOF.
@@ -238,20 +246,20 @@ export class UpgradeRelay extends Http1Relay {
   readonly #firstBytes: Buffer
 
   constructor(request: IncomingMessage, firstBytes: Buffer, target: RelayTarget) {
-    super(request, target, TunnelPool.of(target.source.socket))
+    super(request, target, TunnelPool.forClient(target.source.socket))
     this.#firstBytes = firstBytes
   }
 
-  protected refuse(): void {
+  protected respondUnavailable(): void {
     sendServiceUnavailable(this.target.source.socket)
   }
 
   onData(chunk: Buffer): void {
     const { socket } = this.tunnel
     const client = this.target.source.socket
-    const bytes = !this.isTaken && chunk[0] === ackByte ? chunk.subarray(1) : chunk
-    if (!this.isTaken) {
-      this.isTaken = true
+    const bytes = !this.isAcknowledged && chunk[0] === ackByte ? chunk.subarray(1) : chunk
+    if (!this.isAcknowledged) {
+      this.isAcknowledged = true
       if (this.#firstBytes.length > 0) socket.write(this.#firstBytes)
       client.pipe(socket)
     }
@@ -271,7 +279,7 @@ const keepAlivePattern =
  * Corrects what the owner's head says about the connection, because this kid decides when that
  * closes. `ownHead` is what this kid would have sent.
  */
-function withOwnConnectionHeaders(head: string, ownHead: string, isLast: boolean): string {
+function replaceConnectionHeaders(head: string, ownHead: string, isLast: boolean): string {
   if (isLast) return head
   const [keepAlive] = keepAlivePattern.exec(ownHead) ?? []
   if (keepAlive !== undefined)

@@ -14,17 +14,17 @@ import type { ConnectFailure } from '../system/relay-sockets.js'
 import { isEventStream } from './protocols.js'
 import {
   ackStatus,
-  missingRetryMs,
+  missingSocketRetryMs,
   noResponseReason,
   openTunnel,
   type RelayTarget,
-  tunnelIdleMs,
+  tunnelIdleTimeoutMs,
 } from './tunnels.js'
 
 /** Error codes of RST_STREAM (RFC 9113, 7). */
-const internalError = 2
-const refusedStream = 7
-const cancel = 8
+const internalErrorCode = 2
+const refusedStreamCode = 7
+const cancelCode = 8
 
 /** Only the client and the app's server may limit headers. Node's default is 128 of them. */
 const maxHeadBytes = 1_048_576
@@ -39,7 +39,7 @@ export function acknowledgeStream(stream: ServerHttp2Stream): void {
 
 /** In the owner: refuses a stream, so that the other kid serves it. */
 export function refuseStream(stream: ServerHttp2Stream): void {
-  stream.on('error', ignoreError).close(refusedStream)
+  stream.on('error', ignoreError).close(refusedStreamCode)
 }
 
 /** Sends a stream to one owner after another, until one takes it. */
@@ -48,13 +48,13 @@ export function relayStream(
   headers: IncomingHttpHeaders,
   target: RelayTarget,
 ): void {
-  const [owner, ...otherOwners] = target.owners
+  const [owner, ...otherOwners] = target.ownerKids
   if (owner === undefined) {
-    target.serveHere()
+    target.serveLocally()
     return
   }
-  const tryNext = () => relayStream(stream, headers, { ...target, owners: otherOwners })
-  const openSession = tunnelsOf(target.source.socket).get(owner)
+  const tryNext = () => relayStream(stream, headers, { ...target, ownerKids: otherOwners })
+  const openSession = tunnelsOfClient(target.source.socket).get(owner)
   const isReused = openSession?.closed === false && !openSession.destroyed
   const session = isReused ? openSession : connectSession(target, owner)
   if (session === 'gone') tryNext()
@@ -62,7 +62,7 @@ export function relayStream(
     const retry = () => stream.closed || stream.destroyed || relayStream(stream, headers, target)
     // No other listener handles a reset by the client in the meantime.
     stream.off('error', ignoreError).on('error', ignoreError)
-    setTimeout(retry, missingRetryMs).unref()
+    setTimeout(retry, missingSocketRetryMs).unref()
   } else if (session === 'busy') {
     stream.on('error', ignoreError)
     stream.respond({ ':status': 503, 'retry-after': `${retryAfterSeconds}` }, { endStream: true })
@@ -75,7 +75,7 @@ export function relayStream(
   }
 }
 
-function tunnelsOf(client: Socket): Map<number, ClientHttp2Session> {
+function tunnelsOfClient(client: Socket): Map<number, ClientHttp2Session> {
   const known = tunnelsByClient.get(client)
   if (known !== undefined) return known
   const tunnels = new Map<number, ClientHttp2Session>()
@@ -97,10 +97,10 @@ function connectSession(target: RelayTarget, owner: number): ClientHttp2Session 
     maxHeaderListPairs: maxHeadBytes,
     maxSendHeaderBlockLength: maxHeadBytes,
   })
-  const tunnels = tunnelsOf(target.source.socket)
+  const tunnels = tunnelsOfClient(target.source.socket)
   tunnels.set(owner, session)
   // Open streams continue after `close()`.
-  session.setTimeout(tunnelIdleMs, () => session.close())
+  session.setTimeout(tunnelIdleTimeoutMs, () => session.close())
   session.on('error', ignoreError).on('close', () => {
     if (tunnels.get(owner) === session) tunnels.delete(owner)
   })
@@ -126,13 +126,13 @@ function sendStream(
       'warn',
       `Node.js cannot send its headers (${(error as { code?: string }).code})`,
     )
-    target.serveHere()
+    target.serveLocally()
     return
   }
   let isTaken = false
-  const onClientClose = () => upstream.close(cancel)
+  const onClientClose = () => upstream.close(cancelCode)
   const isOpen = () => !stream.closed && !stream.destroyed
-  const sendRequestBody = hasBody ? prepareCopy(stream, upstream) : undefined
+  const sendRequestBody = hasBody ? prepareStreamCopy(stream, upstream) : undefined
   stream.on('error', ignoreError).on('close', onClientClose)
   upstream.on('error', ignoreError)
   upstream.on('headers', (interim) => {
@@ -151,7 +151,7 @@ function sendStream(
     // Otherwise Node.js adds a date to a response that has none.
     const options = { endStream, waitForTrailers: !endStream, sendDate: false }
     stream.respond(responseHeaders, options)
-    if (stream.writable) prepareCopy(upstream, stream)()
+    if (stream.writable) prepareStreamCopy(upstream, stream)()
     else upstream.resume()
   })
   upstream.on('close', () => {
@@ -159,16 +159,18 @@ function sendStream(
     if (!isOpen()) return
     if (stream.writableEnded) stream.resume()
     else if (!isTaken) onRefused()
-    else if (!stream.headersSent && target.isRepeatable && !hasBody) target.serveHere()
+    else if (!stream.headersSent && target.isSafeToRetry && !hasBody) target.serveLocally()
     else {
       if (!stream.headersSent) target.onFailure('info', noResponseReason)
-      reset(stream, upstream.rstCode || internalError)
+      resetStream(stream, upstream.rstCode || internalErrorCode)
     }
   })
 }
 
-/** Starts collecting trailers, which may arrive at once. Returns a function that copies the body. */
-function prepareCopy(source: Http2Stream, destination: Http2Stream): () => void {
+/**
+ * Starts collecting trailers, which may arrive at once. Returns a function that copies the body.
+ */
+function prepareStreamCopy(source: Http2Stream, destination: Http2Stream): () => void {
   let trailers = {}
   source.once('trailers', (received) => {
     trailers = received
@@ -185,7 +187,7 @@ function prepareCopy(source: Http2Stream, destination: Http2Stream): () => void 
 }
 
 /** `close()` would end the body first, so the client could take it for complete. */
-function reset(stream: ServerHttp2Stream, code: number): void {
+function resetStream(stream: ServerHttp2Stream, code: number): void {
   if (stream.headersSent) stream.destroy(new Error('the owner of the session has reset the stream'))
   else stream.close(code)
 }

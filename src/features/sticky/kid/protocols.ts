@@ -4,10 +4,10 @@ import type { IncomingHttpHeaders } from 'node:http'
 import { isSubscription } from '../../http/response-kind.js'
 
 /** `MCP` is the Streamable HTTP transport, and `MCP over SSE` the one that it replaced. */
-export type Protocol = 'Socket.IO' | 'MCP' | 'MCP over SSE' | 'cookie'
+export type SessionProtocol = 'Socket.IO' | 'MCP' | 'MCP over SSE' | 'cookie'
 
 export interface Session {
-  readonly protocol: Protocol
+  readonly protocol: SessionProtocol
   readonly id: string
 }
 
@@ -19,7 +19,7 @@ export interface RequestHead {
 }
 
 /** The header of MCP's Streamable HTTP, in both directions. */
-export const mcpHeader = 'mcp-session-id'
+export const mcpSessionHeader = 'mcp-session-id'
 
 const noSessions: readonly Session[] = []
 
@@ -35,16 +35,21 @@ export function findSessions(head: RequestHead, cookie: string | undefined): rea
   const { url = '', headers } = head
   let sessions = noSessions
   if (url.includes('?')) {
-    if (isEngineIo(head)) sessions = add(sessions, 'Socket.IO', readParameter(url, sidPattern))
-    sessions = add(sessions, 'MCP over SSE', readParameter(url, sessionIdPattern))
+    if (isEngineIo(head))
+      sessions = appendSession(sessions, 'Socket.IO', readParameter(url, sidPattern))
+    sessions = appendSession(sessions, 'MCP over SSE', readParameter(url, sessionIdPattern))
   }
-  sessions = add(sessions, 'MCP', headers[mcpHeader])
+  sessions = appendSession(sessions, 'MCP', headers[mcpSessionHeader])
   return cookie === undefined
     ? sessions
-    : add(sessions, 'cookie', readCookie(headers.cookie ?? '', cookie))
+    : appendSession(sessions, 'cookie', readCookie(headers.cookie ?? '', cookie))
 }
 
-function add(sessions: readonly Session[], protocol: Protocol, id: unknown): readonly Session[] {
+function appendSession(
+  sessions: readonly Session[],
+  protocol: SessionProtocol,
+  id: unknown,
+): readonly Session[] {
   return typeof id === 'string' && id !== '' ? [...sessions, { protocol, id }] : sessions
 }
 
@@ -88,13 +93,13 @@ export function isEngineIoHandshake(head: RequestHead): boolean {
 }
 
 /** Whether a request may start MCP's SSE transport. Without `Accept`, as from curl, by its path. */
-export function mayOpenSse({ method, url = '', headers }: RequestHead): boolean {
+export function mayOpenSseSession({ method, url = '', headers }: RequestHead): boolean {
   return method === 'GET' && (isEventStream(headers.accept) || url.endsWith('/sse'))
 }
 
 /** Whether the response to a request may create a session, other than with a cookie. */
 export function mayOpenSession(head: RequestHead): boolean {
-  return head.method === 'POST' || mayOpenSse(head) || isEngineIoHandshake(head)
+  return head.method === 'POST' || mayOpenSseSession(head) || isEngineIoHandshake(head)
 }
 
 /** Whether an `Accept` or `Content-Type` header names server-sent events. */
@@ -103,7 +108,7 @@ export function isEventStream(header: unknown): boolean {
 }
 
 /** Whether a request of a session only waits for events: a long poll or an event stream. */
-export function waitsForEvents(head: RequestHead): boolean {
+export function isLongPollOrStream(head: RequestHead): boolean {
   if (head.method !== 'GET') return isSubscription(head)
   return isEngineIo(head) ? !isEngineIoHandshake(head) : isEventStream(head.headers.accept)
 }

@@ -11,7 +11,7 @@ export interface ResponseHead {
   /** The status line and the headers, including the empty line. */
   readonly text: string
   /** Whether the owner closes the tunnel after this response. */
-  readonly isLast: boolean
+  readonly closesConnection: boolean
   readonly contentType: string | undefined
 }
 
@@ -19,7 +19,7 @@ export interface ResponseEvents {
   /** The owner has taken the request. */
   onAck(): void
   /** A response with a status below 200. `text` is all of it. */
-  onInterim(status: number, text: string): void
+  onInterimResponse(status: number, text: string): void
   onHead(head: ResponseHead): void
   /** Bytes after the head, including chunk sizes and trailers. */
   onBody(chunk: Buffer): void
@@ -28,16 +28,16 @@ export interface ResponseEvents {
 
 /** Far more than any client accepts. */
 const maxHeadBytes = 1_048_576
-const noBytes = Buffer.alloc(0)
+const emptyBuffer = Buffer.alloc(0)
 
-type State = 'head' | 'body' | 'body until EOF' | 'size' | 'chunk' | 'trailers' | 'done'
+type ParserState = 'head' | 'body' | 'body until EOF' | 'size' | 'chunk' | 'trailers' | 'done'
 
 export class ResponseParser {
   readonly #events: ResponseEvents
   readonly #isHeadRequest: boolean
-  #state: State = 'head'
+  #state: ParserState = 'head'
   /** The start of a head or a line whose end has not arrived. */
-  #pending: Buffer = noBytes
+  #incompleteBytes: Buffer = emptyBuffer
   #remainingBytes = 0
 
   constructor(events: ResponseEvents, isHeadRequest: boolean) {
@@ -47,24 +47,26 @@ export class ResponseParser {
 
   /** @throws Error if the response is malformed, or if more data follows it */
   feed(chunk: Buffer): void {
-    const data = this.#pending.length === 0 ? chunk : Buffer.concat([this.#pending, chunk])
+    const data =
+      this.#incompleteBytes.length === 0 ? chunk : Buffer.concat([this.#incompleteBytes, chunk])
     let offset = 0
     while (offset < data.length) {
-      const nextOffset = this.#parse(data, offset)
+      const nextOffset = this.#parseNext(data, offset)
       if (nextOffset === undefined) break
       offset = nextOffset
     }
-    this.#pending = offset === data.length ? noBytes : data.subarray(offset)
-    if (this.#pending.length > maxHeadBytes) throw new Error('the response head is too long')
+    this.#incompleteBytes = offset === data.length ? emptyBuffer : data.subarray(offset)
+    if (this.#incompleteBytes.length > maxHeadBytes)
+      throw new Error('the response head is too long')
   }
 
   /** Handles the end of the tunnel, which completes a response without a length. */
   end(): void {
-    if (this.#state === 'body until EOF') this.#finish()
+    if (this.#state === 'body until EOF') this.#finishResponse()
   }
 
   /** Parses one element. Returns the offset after it, or undefined if it is incomplete. */
-  #parse(data: Buffer, offset: number): number | undefined {
+  #parseNext(data: Buffer, offset: number): number | undefined {
     switch (this.#state) {
       case 'head': {
         if (data[offset] === ackByte) {
@@ -84,7 +86,7 @@ export class ResponseParser {
         this.#events.onBody(data.subarray(offset, end))
         if (this.#remainingBytes > 0) return end
         if (this.#state === 'chunk') this.#state = 'size'
-        else this.#finish()
+        else this.#finishResponse()
         return end
       }
       case 'size':
@@ -105,7 +107,7 @@ export class ResponseParser {
     if (code === undefined) throw new Error('the response has no status line')
     const status = Number(code)
     if (status < 200) {
-      this.#events.onInterim(status, text)
+      this.#events.onInterimResponse(status, text)
       return
     }
     let length = Number.POSITIVE_INFINITY
@@ -113,7 +115,7 @@ export class ResponseParser {
     let isLast = false
     let contentType: string | undefined
     for (const line of text.split('\r\n').slice(1, -2)) {
-      const [name, value] = splitField(line)
+      const [name, value] = splitHeaderField(line)
       const key = name.toLowerCase()
       if (key === 'connection') isLast ||= /\bclose\b/i.test(value)
       else if (key === 'content-length') length = parseSize(value, 10)
@@ -122,16 +124,16 @@ export class ResponseParser {
     }
     const hasBody = !this.#isHeadRequest && status !== 204 && status !== 304
     const endsAtEof = hasBody && !isChunked && !Number.isFinite(length)
-    this.#events.onHead({ status, text, isLast: isLast || endsAtEof, contentType })
+    this.#events.onHead({ status, text, closesConnection: isLast || endsAtEof, contentType })
     this.#remainingBytes = length
     if (hasBody && isChunked) this.#state = 'size'
-    else if (!hasBody || length === 0) this.#finish()
+    else if (!hasBody || length === 0) this.#finishResponse()
     else this.#state = endsAtEof ? 'body until EOF' : 'body'
   }
 
   #parseLine(line: string): void {
     if (this.#state === 'trailers') {
-      if (line === '') this.#finish()
+      if (line === '') this.#finishResponse()
     } else if (line !== '') {
       // An empty line is the end of the previous chunk.
       this.#remainingBytes = parseSize(line, 16)
@@ -139,13 +141,13 @@ export class ResponseParser {
     }
   }
 
-  #finish(): void {
+  #finishResponse(): void {
     this.#state = 'done'
     this.#events.onEnd()
   }
 }
 
-function splitField(line: string): [name: string, value: string] {
+function splitHeaderField(line: string): [name: string, value: string] {
   const colonAt = line.indexOf(':')
   if (colonAt < 1) throw new Error('a header has no name')
   return [line.slice(0, colonAt), line.slice(colonAt + (line[colonAt + 1] === ' ' ? 2 : 1))]

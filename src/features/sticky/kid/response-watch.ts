@@ -8,8 +8,8 @@ import {
   findSseSession,
   isEngineIoHandshake,
   isEventStream,
-  mayOpenSse,
-  mcpHeader,
+  mayOpenSseSession,
+  mcpSessionHeader,
   type RequestHead,
   readSetCookie,
   type Session,
@@ -42,12 +42,14 @@ export function watchResponse<Context>(
   const { method } = head
   const findInBody = isEngineIoHandshake(head)
     ? findEngineIoSession
-    : mayOpenSse(head) && findSseSession
+    : mayOpenSseSession(head) && findSseSession
   const scan =
     findInBody &&
-    scanBody(response, findInBody, (session) => observer.onSession(context, response, session))
-  beforeHeaders(response, (headers) => {
-    const id = method === 'POST' ? readHeader(response, headers, mcpHeader)[0] : undefined
+    scanBodyForSession(response, findInBody, (session) =>
+      observer.onSession(context, response, session),
+    )
+  observeHeaders(response, (headers) => {
+    const id = method === 'POST' ? readHeader(response, headers, mcpSessionHeader)[0] : undefined
     if (id) observer.onSession(context, response, { protocol: 'MCP', id })
     if (method === 'GET' && readHeader(response, headers, 'content-type').some(isEventStream))
       observer.onEventStream(context, response)
@@ -61,10 +63,10 @@ export function watchResponse<Context>(
 }
 
 /** Calls `observe` with the headers that the app passes to `writeHead()` or `respond()`, if any. */
-function beforeHeaders(response: Response, observe: (headers: unknown) => void): void {
-  if (!('req' in response)) before(response, 'respond', observe)
+function observeHeaders(response: Response, observe: (headers: unknown) => void): void {
+  if (!('req' in response)) observeMethodCalls(response, 'respond', observe)
   else if (Object.hasOwn(response, 'writeHead'))
-    before(response, 'writeHead', (_, reason, headers) => observe(headers ?? reason))
+    observeMethodCalls(response, 'writeHead', (_, reason, headers) => observe(headers ?? reason))
   else {
     // The same, for every POST of every app: with a fixed name, V8 can inline the property access.
     const writeHead = function (this: ServerResponse, ...args: unknown[]) {
@@ -81,13 +83,13 @@ interface BodyScan {
 }
 
 /** Searches the start of a response's body for a session. */
-function scanBody(
+function scanBodyForSession(
   response: Response,
   findSession: (body: string) => Session | undefined,
   onSession: (session: Session) => void,
 ): BodyScan {
   const scan: BodyScan = { encoding: undefined }
-  let body = noBytes
+  let body = emptyBuffer
   let chunksLeft = maxScannedChunks
   const onChunk = (chunk: unknown) => {
     if (chunksLeft === 0) return
@@ -97,21 +99,21 @@ function scanBody(
     const encoding = scan.encoding ?? readHeader(response, undefined, 'content-encoding')[0]
     const session = findSession(decodeBody(body, encoding))
     chunksLeft = session !== undefined || body.length === maxScannedBytes ? 0 : chunksLeft - 1
-    if (chunksLeft === 0) body = noBytes
+    if (chunksLeft === 0) body = emptyBuffer
     if (session !== undefined) onSession(session)
   }
-  before(response, 'write', onChunk)
-  before(response, 'end', onChunk)
+  observeMethodCalls(response, 'write', onChunk)
+  observeMethodCalls(response, 'end', onChunk)
   return scan
 }
 
-const noBytes: Buffer = Buffer.alloc(0)
+const emptyBuffer: Buffer = Buffer.alloc(0)
 
-type Method = (...args: unknown[]) => unknown
+type AnyMethod = (...args: unknown[]) => unknown
 
 /** Makes a method of one object call `observe` first. */
-function before(target: object, name: string, observe: Method): void {
-  const methods = target as Record<string, Method>
+function observeMethodCalls(target: object, name: string, observe: AnyMethod): void {
+  const methods = target as Record<string, AnyMethod>
   const ownMethod = Object.hasOwn(target, name) ? methods[name] : undefined
   const observedMethod = function (this: unknown, ...args: unknown[]) {
     observe(...args)
@@ -121,31 +123,31 @@ function before(target: object, name: string, observe: Method): void {
   methods[name] = observedMethod
 }
 
-const noValues: readonly string[] = []
+const noHeaderValues: readonly string[] = []
 
 /**
  * The values of a header, from `headers` or else from `setHeader()`. `headers` may be an object, a
  * flat list, or a list of pairs.
  */
 function readHeader(response: object, headers: unknown, name: string): readonly string[] {
-  let values = noValues
+  let values = noHeaderValues
   if (Array.isArray(headers)) {
     const list: unknown[] = Array.isArray(headers[0]) ? headers.flat() : headers
     for (let i = 0; i < list.length; i += 2)
-      if (isName(list[i], name)) values = addValues(values, list[i + 1])
+      if (isHeaderNamed(list[i], name)) values = appendHeaderValues(values, list[i + 1])
   } else if (typeof headers === 'object') {
     for (const key in headers)
-      if (isName(key, name)) values = addValues(values, Reflect.get(headers, key))
+      if (isHeaderNamed(key, name)) values = appendHeaderValues(values, Reflect.get(headers, key))
   }
-  if (values !== noValues) return values
-  return addValues(values, (response as Partial<ServerResponse>).getHeader?.(name))
+  if (values !== noHeaderValues) return values
+  return appendHeaderValues(values, (response as Partial<ServerResponse>).getHeader?.(name))
 }
 
-function isName(key: unknown, name: string): boolean {
+function isHeaderNamed(key: unknown, name: string): boolean {
   return typeof key === 'string' && key.length === name.length && key.toLowerCase() === name
 }
 
-function addValues(values: readonly string[], value: unknown): readonly string[] {
+function appendHeaderValues(values: readonly string[], value: unknown): readonly string[] {
   if (value === undefined) return values
   return Array.isArray(value) ? [...values, ...value.map(String)] : [...values, String(value)]
 }

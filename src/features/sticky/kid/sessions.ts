@@ -1,41 +1,43 @@
 /** A kid's view of the server's sessions: who owns each, and which ones this kid has created. */
 
-import { reasonOf } from '../../../common/errors.js'
+import { firstLineOfError } from '../../../common/errors.js'
 import type { KidProcess } from '../../../kid/lifecycle/kid-process.js'
 import { mapFile } from '../../../system/descriptors.js'
+import { SessionOwnerTable, tableBytes, unixSeconds } from '../owner-table.js'
 import { type ConnectFailure, RelaySockets } from '../system/relay-sockets.js'
-import { OwnerTable, tableBytes, unixSeconds } from '../table.js'
-import type { Protocol, Session } from './protocols.js'
-import { RecentUse } from './recent-use.js'
+import type { Session, SessionProtocol } from './protocols.js'
+import { SessionUsageTracker } from './session-usage.js'
 import { TunnelServer } from './tunnel-server.js'
 
 /** The kids to try for a request, in order. If there is none, this kid serves the request. */
-export type Owners = readonly number[]
+export type OwnerKids = readonly number[]
 
 /** Shared, so that requests without a session allocate nothing. */
-export const noOwners: Owners = []
+export const noOwners: OwnerKids = []
 
 interface SharedState {
-  readonly table: OwnerTable
+  readonly table: SessionOwnerTable
   readonly sockets: RelaySockets
   readonly tunnels: TunnelServer
 }
 
-export class Sessions {
-  readonly recentUse: RecentUse
+export class SessionRegistry {
+  readonly usageTracker: SessionUsageTracker
   readonly #kid: KidProcess
   /** Undefined until it is first needed; null if the table is not available. */
-  #shared: SharedState | null | undefined
+  #sharedState: SharedState | null | undefined
   #hasWarned = false
 
   constructor(kid: KidProcess) {
     this.#kid = kid
-    this.recentUse = new RecentUse((isInUse) => kid.sendStatus({ type: 'sessions', isInUse }))
+    this.usageTracker = new SessionUsageTracker((isInUse) =>
+      kid.sendStatus({ type: 'sessions', isInUse }),
+    )
   }
 
   /** Undefined until this kid has seen a session. */
   get tunnels(): TunnelServer | undefined {
-    return this.#shared?.tunnels
+    return this.#sharedState?.tunnels
   }
 
   /**
@@ -43,21 +45,21 @@ export class Sessions {
    * Not in a group of one generation: those kids may be ready before the parent lets them serve.
    */
   onLoaded(): void {
-    const { relay } = this.#kid.inheritance.settings
-    if (relay?.isInUse && relay.group === 0) this.#listen()
+    const { relay } = this.#kid.startupInfo.settings
+    if (relay?.isInUse && relay.group === 0) this.#listenForTunnels()
   }
 
   /** Finds the kids that own these sessions. If this kid is one, the list ends with it. */
-  findOwners(sessions: readonly Session[]): Owners {
-    const table = this.#open()?.table
+  findOwners(sessions: readonly Session[]): OwnerKids {
+    const table = this.#openSharedState()?.table
     if (table?.tempDirIndex === undefined) return noOwners
-    const { number } = this.#kid.inheritance
+    const { number } = this.#kid.startupInfo
     const owners: number[] = []
     for (const session of sessions) {
-      const owner = table.findOwner(keyOf(session), number, unixSeconds())
+      const owner = table.findOwner(sessionKeyOf(session), number, unixSeconds())
       if (owner !== undefined) owners.push(owner)
       if (owner === number) {
-        this.recentUse.touch()
+        this.usageTracker.recordRequest()
         break
       }
     }
@@ -65,35 +67,41 @@ export class Sessions {
   }
 
   /** The other kids that take tunnels, in random order. */
-  findPeers(): Owners {
-    const { number } = this.#kid.inheritance
-    const peers = (this.#open()?.sockets.listKids() ?? []).filter((kid) => kid !== number)
+  findPeerKids(): OwnerKids {
+    const { number } = this.#kid.startupInfo
+    const peers = (this.#openSharedState()?.sockets.listKids() ?? []).filter(
+      (kid) => kid !== number,
+    )
     const start = Math.floor(Math.random() * peers.length)
     return [...peers.slice(start), ...peers.slice(0, start)]
   }
 
   /** Makes this kid the owner of a session. Returns whether the other kids now know that. */
-  claim(session: Session): boolean {
-    const problem = this.#listen()
+  claimSession(session: Session): boolean {
+    const problem = this.#listenForTunnels()
     if (problem !== undefined) {
       this.#warnOnce(session.protocol, problem)
       return false
     }
-    this.#shared?.table.setOwner(keyOf(session), this.#kid.inheritance.number, unixSeconds())
-    this.recentUse.add()
+    this.#sharedState?.table.setOwner(
+      sessionKeyOf(session),
+      this.#kid.startupInfo.number,
+      unixSeconds(),
+    )
+    this.usageTracker.recordNewSession()
     return true
   }
 
   /** Connects to another kid. */
   connect(kid: number): number | ConnectFailure {
-    return this.#open()?.sockets.connect(kid) ?? 'gone'
+    return this.#openSharedState()?.sockets.connect(kid) ?? 'gone'
   }
 
   /** Returns the reason if other kids cannot reach this one. */
-  #listen(): string | undefined {
-    const shared = this.#open()
+  #listenForTunnels(): string | undefined {
+    const shared = this.#openSharedState()
     if (shared === null) {
-      return this.#kid.inheritance.settings.sticky === undefined
+      return this.#kid.startupInfo.settings.sticky === undefined
         ? 'the parent is from an earlier release, so upgrade or restart the server'
         : 'the table of owners could not be created in shared memory'
     }
@@ -101,24 +109,24 @@ export class Sessions {
       shared.tunnels.listen()
       return undefined
     } catch (error) {
-      return `cannot open a socket for the other kids (set TMPDIR): ${reasonOf(error)}`
+      return `cannot open a socket for the other kids (set TMPDIR): ${firstLineOfError(error)}`
     }
   }
 
-  #open(): SharedState | null {
-    if (this.#shared !== undefined) return this.#shared
-    const { sessionsFd, relay } = this.#kid.inheritance.settings
+  #openSharedState(): SharedState | null {
+    if (this.#sharedState !== undefined) return this.#sharedState
+    const { sessionsFd, relay } = this.#kid.startupInfo.settings
     const memory = sessionsFd === undefined ? undefined : mapFile(sessionsFd, tableBytes)
-    this.#shared = null
+    this.#sharedState = null
     if (memory === undefined || relay === undefined) return null
-    const table = new OwnerTable(memory)
+    const table = new SessionOwnerTable(memory)
     const sockets = new RelaySockets(relay, table)
-    this.#shared = { table, sockets, tunnels: new TunnelServer(this.#kid, sockets) }
-    return this.#shared
+    this.#sharedState = { table, sockets, tunnels: new TunnelServer(this.#kid, sockets) }
+    return this.#sharedState
   }
 
-  #warnOnce(protocol: Protocol, problem: string): void {
-    if (this.#hasWarned || this.#kid.inheritance.settings.maxKids === 1) return
+  #warnOnce(protocol: SessionProtocol, problem: string): void {
+    if (this.#hasWarned || this.#kid.startupInfo.settings.maxKids === 1) return
     this.#hasWarned = true
     const { log } = this.#kid.handle
     if (protocol.startsWith('MCP'))
@@ -131,6 +139,6 @@ export class Sessions {
   }
 }
 
-function keyOf({ protocol, id }: Session): string {
+function sessionKeyOf({ protocol, id }: Session): string {
   return `${protocol} ${id}`
 }

@@ -5,13 +5,13 @@
 
 import type { KidProcess } from '../../../kid/lifecycle/kid-process.js'
 import { accept, close, read, shouldRetryRead } from '../../../system/descriptors.js'
-import { Watch } from '../../../system/watch.js'
+import { FdWatcher } from '../../../system/watch.js'
 import type { RelaySockets } from '../system/relay-sockets.js'
 import {
   applyClientInfo,
   type ClientInfo,
   decodeClientInfo,
-  lengthBytes,
+  lengthPrefixBytes,
   maxClientInfoBytes,
 } from './client-info.js'
 
@@ -27,7 +27,7 @@ export class TunnelServer {
   isClosed = false
   readonly #kid: KidProcess
   readonly #sockets: RelaySockets
-  #listener: Watch | undefined
+  #listener: FdWatcher | undefined
   #fileCheckTimer: NodeJS.Timeout | undefined
 
   constructor(kid: KidProcess, sockets: RelaySockets) {
@@ -38,18 +38,21 @@ export class TunnelServer {
   /** Makes sure that other kids can connect. @throws if the socket cannot be opened */
   listen(): void {
     if (this.isClosed || this.#listener !== undefined) return
-    const fd = this.#sockets.listen(this.#kid.inheritance.number)
-    const listener = new Watch(fd, () => this.#acceptTunnels(listener))
+    const fd = this.#sockets.listen(this.#kid.startupInfo.number)
+    const listener = new FdWatcher(fd, () => this.#acceptTunnels(listener))
     this.#listener = listener
     listener.unref().start()
-    this.#register(true)
-    this.#fileCheckTimer ??= setInterval(() => this.#restoreFile(), fileCheckIntervalMs).unref()
+    this.#registerInTable(true)
+    this.#fileCheckTimer ??= setInterval(
+      () => this.#restoreSocketFile(),
+      fileCheckIntervalMs,
+    ).unref()
   }
 
-  #restoreFile(): void {
+  #restoreSocketFile(): void {
     const listener = this.#listener
-    if (listener !== undefined && this.#sockets.exists(this.#kid.inheritance.number)) {
-      this.#register(true)
+    if (listener !== undefined && this.#sockets.socketExists(this.#kid.startupInfo.number)) {
+      this.#registerInTable(true)
       return
     }
     // Closing the listener would reset the tunnels in its backlog.
@@ -59,12 +62,12 @@ export class TunnelServer {
       this.listen()
     } catch {
       // The next check tries again, and the next new session logs the reason.
-      this.#register(false)
+      this.#registerInTable(false)
     }
   }
 
-  #register(isListening: boolean): void {
-    this.#sockets.register(this.#kid.inheritance.number, isListening)
+  #registerInTable(isListening: boolean): void {
+    this.#sockets.registerListener(this.#kid.startupInfo.number, isListening)
   }
 
   /** From now on, other kids serve the requests for this kid's sessions themselves. */
@@ -72,8 +75,8 @@ export class TunnelServer {
     this.isClosed = true
     clearInterval(this.#fileCheckTimer)
     if (this.#listener === undefined) return
-    this.#register(false)
-    this.#sockets.unlink(this.#kid.inheritance.number)
+    this.#registerInTable(false)
+    this.#sockets.unlinkSocket(this.#kid.startupInfo.number)
     this.#closeListener()
   }
 
@@ -84,10 +87,10 @@ export class TunnelServer {
     this.#listener = undefined
   }
 
-  #acceptTunnels(listener: Watch, maxCount = maxAcceptsPerTurn): void {
+  #acceptTunnels(listener: FdWatcher, maxCount = maxAcceptsPerTurn): void {
     for (let count = 0; count < maxCount && listener === this.#listener; count++) {
       const fd = accept(listener.fd)
-      if (fd >= 0) receiveClientInfo(fd, (info) => this.#adopt(fd, info))
+      if (fd >= 0) receiveClientInfo(fd, (info) => this.#adoptTunnel(fd, info))
       else if (shouldRetryRead(fd)) return
       else {
         listener.stop()
@@ -97,12 +100,12 @@ export class TunnelServer {
     }
   }
 
-  #adopt(fd: number, info: ClientInfo | undefined): void {
-    const { inheritance, service, connections, isUp, isInUnit } = this.#kid
+  #adoptTunnel(fd: number, info: ClientInfo | undefined): void {
+    const { startupInfo, service, connections, isUp, isInClusterUnit } = this.#kid
     // The array may be sparse.
-    const listener = inheritance.listeners.find((each) => each?.address === info?.listener)
-    const isServed = listener !== undefined && service?.httpKindAt?.(listener) !== undefined
-    if (info === undefined || !isServed || !isUp || isInUnit || this.isClosed) close(fd)
+    const listener = startupInfo.listeners.find((each) => each?.address === info?.listener)
+    const isServed = listener !== undefined && service?.httpKindOfListener?.(listener) !== undefined
+    if (info === undefined || !isServed || !isUp || isInClusterUnit || this.isClosed) close(fd)
     else connections.adopt(fd, listener, (socket) => applyClientInfo(socket, info))
   }
 }
@@ -112,10 +115,10 @@ export class TunnelServer {
  * malformed or cut off.
  */
 function receiveClientInfo(fd: number, onEnd: (info: ClientInfo | undefined) => void): void {
-  let buffer = Buffer.allocUnsafe(lengthBytes)
+  let buffer = Buffer.allocUnsafe(lengthPrefixBytes)
   let filledBytes = 0
   let hasLength = false
-  let watch: Watch | undefined
+  let watch: FdWatcher | undefined
   const end = (info?: ClientInfo) => {
     watch?.close()
     onEnd(info)
@@ -123,7 +126,7 @@ function receiveClientInfo(fd: number, onEnd: (info: ClientInfo | undefined) => 
   const readMore = (): void => {
     const bytes = read(fd, buffer.subarray(filledBytes))
     if (shouldRetryRead(bytes)) {
-      watch ??= new Watch(fd, readMore).unref()
+      watch ??= new FdWatcher(fd, readMore).unref()
       watch.start()
       return
     }

@@ -21,34 +21,34 @@ export const ackByte = 0x06
 export const ackStatus = 199
 
 /** How long an unused tunnel stays open. */
-export const tunnelIdleMs = 10_000
+export const tunnelIdleTimeoutMs = 10_000
 /** Per client connection. A proxy's connection may carry the sessions of every kid in turn. */
 const maxIdleTunnels = 4
 
 /** How often to try an owner whose socket file is missing. */
-export const missingRetryMs = 50
+export const missingSocketRetryMs = 50
 
 /** The failure of a relay whose owner has taken the request. */
 export const noResponseReason =
   'the owner of the session has exited, or its app has closed the connection without a response'
 
 /** Connects to a kid, and returns the descriptor. */
-export type Connect = (kid: number) => number | ConnectFailure
+export type ConnectToKid = (kid: number) => number | ConnectFailure
 
 /** Where to relay a request. */
 export interface RelayTarget {
   readonly source: RequestSource
   /** The kids to try, in order. */
-  readonly owners: readonly number[]
-  readonly connect: Connect
+  readonly ownerKids: readonly number[]
+  readonly connect: ConnectToKid
   /** Whether the request may be served locally after an owner has taken it and not responded. */
-  readonly isRepeatable: boolean
+  readonly isSafeToRetry: boolean
   /** Called if the response turns out to be an event stream. */
   onEventStream(): void
   /** Logs why the client does not get the app's response. `reason` must not quote the request. */
   onFailure(level: 'info' | 'warn', reason: string): void
   /** Called if no owner takes the request. */
-  serveHere(): void
+  serveLocally(): void
 }
 
 /** Opens a tunnel. It is corked, so that the client's address leaves with the first request. */
@@ -67,9 +67,9 @@ export function openTunnel(target: RelayTarget, kid: number): Socket | ConnectFa
 }
 
 /** Receives the events of a tunnel during one request. */
-export interface TunnelUser {
+export interface TunnelListener {
   /** Whether the owner has acknowledged the request. */
-  readonly isTaken: boolean
+  readonly isAcknowledged: boolean
   onData(chunk: Buffer): void
   onClose(): void
 }
@@ -77,12 +77,12 @@ export interface TunnelUser {
 /** A tunnel for HTTP/1, which carries one request at a time. */
 export interface Tunnel {
   readonly socket: Socket
-  readonly owner: number
-  user: TunnelUser | undefined
+  readonly ownerKid: number
+  listener: TunnelListener | undefined
   isReused: boolean
 }
 
-const poolOfSocket = Symbol('preforkd.tunnels')
+const tunnelPoolKey = Symbol('preforkd.tunnels')
 
 /** The HTTP/1 tunnels of one client connection. */
 export class TunnelPool {
@@ -91,14 +91,14 @@ export class TunnelPool {
   #idleTimer: NodeJS.Timeout | undefined
 
   /** The pool of a client's socket, created on first use. */
-  static of(client: Socket & { [poolOfSocket]?: TunnelPool }): TunnelPool {
-    client[poolOfSocket] ??= new TunnelPool(client)
-    return client[poolOfSocket]
+  static forClient(client: Socket & { [tunnelPoolKey]?: TunnelPool }): TunnelPool {
+    client[tunnelPoolKey] ??= new TunnelPool(client)
+    return client[tunnelPoolKey]
   }
 
   /** Whether a client's socket has ever had a request relayed. */
-  static exists(client: Socket): boolean {
-    return poolOfSocket in client
+  static existsForClient(client: Socket): boolean {
+    return tunnelPoolKey in client
   }
 
   private constructor(client: Socket) {
@@ -107,9 +107,9 @@ export class TunnelPool {
       for (const tunnel of this.#tunnels) {
         // A client may close right after its request, like a beacon. The owner must still be able
         // to acknowledge it. Any data from the owner then destroys the tunnel.
-        if (tunnel.user?.isTaken === false) tunnel.socket.end()
+        if (tunnel.listener?.isAcknowledged === false) tunnel.socket.end()
         else tunnel.socket.resume().destroySoon()
-        tunnel.user = undefined
+        tunnel.listener = undefined
       }
     })
   }
@@ -119,12 +119,12 @@ export class TunnelPool {
     target: RelayTarget,
     owner: number,
     head: string,
-    user: TunnelUser,
+    user: TunnelListener,
   ): Tunnel | ConnectFailure {
     const tunnel =
-      this.#idleTunnels.find((each) => each.owner === owner) ?? this.#open(target, owner)
+      this.#idleTunnels.find((each) => each.ownerKid === owner) ?? this.#openTunnel(target, owner)
     if (typeof tunnel === 'string') return tunnel
-    tunnel.user = user
+    tunnel.listener = user
     if (tunnel.isReused) tunnel.socket.cork()
     tunnel.socket.write(head, 'latin1')
     return tunnel
@@ -132,35 +132,37 @@ export class TunnelPool {
 
   /** Takes back a tunnel whose request and response are complete. */
   release(tunnel: Tunnel): void {
-    tunnel.user = undefined
+    tunnel.listener = undefined
     tunnel.isReused = true
     tunnel.socket.resume()
     if (this.#tunnels.delete(tunnel)) this.#tunnels.add(tunnel)
-    if (this.#tunnels.size > maxIdleTunnels) this.#closeIdle(maxIdleTunnels)
-    this.#idleTimer ??= setTimeout(() => this.#closeIdle(0), tunnelIdleMs).unref()
+    if (this.#tunnels.size > maxIdleTunnels) this.#closeIdleTunnels(maxIdleTunnels)
+    this.#idleTimer ??= setTimeout(() => this.#closeIdleTunnels(0), tunnelIdleTimeoutMs).unref()
     this.#idleTimer.refresh()
   }
 
   get #idleTunnels(): Tunnel[] {
-    return [...this.#tunnels].filter(({ user, socket }) => user === undefined && socket.writable)
+    return [...this.#tunnels].filter(
+      ({ listener, socket }) => listener === undefined && socket.writable,
+    )
   }
 
-  #closeIdle(keptCount: number): void {
+  #closeIdleTunnels(keptCount: number): void {
     for (const { socket } of this.#idleTunnels.reverse().slice(keptCount)) socket.destroy()
   }
 
-  #open(target: RelayTarget, owner: number): Tunnel | ConnectFailure {
-    const socket = openTunnel(target, owner)
+  #openTunnel(target: RelayTarget, ownerKid: number): Tunnel | ConnectFailure {
+    const socket = openTunnel(target, ownerKid)
     if (typeof socket === 'string') return socket
-    const tunnel: Tunnel = { socket, owner, user: undefined, isReused: false }
+    const tunnel: Tunnel = { socket, ownerKid, listener: undefined, isReused: false }
     this.#tunnels.add(tunnel)
     socket.on('data', (chunk: Buffer) => {
-      if (tunnel.user === undefined) socket.destroy()
-      else tunnel.user.onData(chunk)
+      if (tunnel.listener === undefined) socket.destroy()
+      else tunnel.listener.onData(chunk)
     })
     socket.on('close', () => {
       this.#tunnels.delete(tunnel)
-      tunnel.user?.onClose()
+      tunnel.listener?.onClose()
     })
     return tunnel
   }

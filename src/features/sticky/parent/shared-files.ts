@@ -4,10 +4,10 @@ import { randomBytes } from 'node:crypto'
 import { closeSync, ftruncateSync, openSync, readSync, rmdirSync, unlinkSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { isAbsolute } from 'node:path'
-import type { KidPart } from '../../../parent/kids/spawn/kid-part.js'
+import type { KidResource } from '../../../parent/kids/spawn/kid-resource.js'
 import { openMemoryFile } from '../../../system/descriptors.js'
+import { SessionOwnerTable, tableBytes } from '../owner-table.js'
 import { maxTempDirBytes, relayDirectory, socketNamePrefix } from '../relay-paths.js'
-import { OwnerTable, tableBytes } from '../table.js'
 
 export class SharedFiles {
   readonly #token = randomBytes(8).toString('hex')
@@ -19,26 +19,27 @@ export class SharedFiles {
   #tableFd: number | undefined
 
   /** What a kid of this group needs; undefined if the table cannot be created. */
-  forKid(kid: number, group: number): KidPart | undefined {
+  createKidResource(kid: number, group: number): KidResource | undefined {
     this.#tableFd ??= this.#openTable()
     if (this.#tableFd === undefined) return undefined
     const relay = {
       token: this.#token,
       tempDirs: this.#tempDirs,
       group,
-      isInUse: this.#directory !== undefined,
+      isInUse: this.#relayDirectory !== undefined,
     }
     return {
       fds: { sessionsFd: this.#tableFd },
       settings: () => ({ relay }),
       // A kid that was killed could not remove its socket.
-      reaped: () => this.#remove((path) => unlinkSync(`${path}/${socketNamePrefix(relay)}${kid}`)),
+      onReaped: () =>
+        this.#removeRelayFiles((path) => unlinkSync(`${path}/${socketNamePrefix(relay)}${kid}`)),
     }
   }
 
   /** Call it when all kids have exited. */
   close(): void {
-    this.#remove(rmdirSync)
+    this.#removeRelayFiles(rmdirSync)
     if (this.#tableFd !== undefined) closeSync(this.#tableFd)
     this.#tableFd = undefined
   }
@@ -72,17 +73,17 @@ export class SharedFiles {
   }
 
   /** Undefined until a kid has created it. Uses pread, because kids could truncate a mapping. */
-  get #directory(): string | undefined {
+  get #relayDirectory(): string | undefined {
     if (this.#tableFd === undefined) return undefined
     const header = new Uint32Array(1)
     readSync(this.#tableFd, header, 0, header.byteLength, 0)
-    const tempDir = this.#tempDirs[new OwnerTable(header.buffer).tempDirIndex ?? -1]
+    const tempDir = this.#tempDirs[new SessionOwnerTable(header.buffer).tempDirIndex ?? -1]
     return tempDir === undefined ? undefined : relayDirectory(tempDir, this.#token)
   }
 
-  #remove(removeAt: (directory: string) => void): void {
+  #removeRelayFiles(removeAt: (directory: string) => void): void {
     try {
-      const directory = this.#directory
+      const directory = this.#relayDirectory
       if (directory !== undefined) removeAt(directory)
     } catch {
       // Usually ENOENT. Anything else leaves an unused file in a temporary directory.

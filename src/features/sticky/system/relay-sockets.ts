@@ -7,16 +7,16 @@ import { existsSync, lstatSync, mkdirSync, readdirSync, rmSync } from 'node:fs'
 import { SystemError } from '../../../common/errors.js'
 import { binding } from '../../../system/binding.js'
 import { close } from '../../../system/descriptors.js'
-import { errnoName, orThrow } from '../../../system/errno.js'
+import { errnoName, throwIfErrno } from '../../../system/errno.js'
 import { sessionOf } from '../../../system/processes/process.js'
+import { type SessionOwnerTable, unixSeconds } from '../owner-table.js'
 import { type RelaySettings, relayDirectory, socketNamePrefix } from '../relay-paths.js'
-import { type OwnerTable, unixSeconds } from '../table.js'
 
 const unixFamily = 1
 /** The kernel lowers this to net.core.somaxconn. */
 const backlog = 65_535
 /** After these errors of connect(2), the other kid is still there. */
-const shortageCodes = ['EAGAIN', 'ENOBUFS', 'ENOMEM', 'EMFILE', 'ENFILE']
+const temporaryErrorCodes = ['EAGAIN', 'ENOBUFS', 'ENOMEM', 'EMFILE', 'ENFILE']
 
 /**
  * - `gone`: the kid has exited, takes no more requests, or is in another group.
@@ -28,24 +28,24 @@ export type ConnectFailure = 'gone' | 'busy' | 'missing'
 /** A kid renews its registration unless it is blocked. After a crash, its pid may be reused. */
 const registrationExpirySeconds = 30
 /** A lookup must not renew a registration. */
-const noReader = -1
+const noReaderKid = -1
 
 export class RelaySockets {
   readonly #settings: RelaySettings
-  readonly #table: OwnerTable
+  readonly #table: SessionOwnerTable
 
-  constructor(settings: RelaySettings, table: OwnerTable) {
+  constructor(settings: RelaySettings, table: SessionOwnerTable) {
     this.#settings = settings
     this.#table = table
   }
 
   /** Opens the listener of a kid. @throws an error of the file system, or SystemError */
   listen(kid: number): number {
-    const path = this.#pathIn(this.#createDirectory(), kid)
-    const fd = orThrow(binding.socket(unixFamily), 'socket')
+    const path = this.#socketPathIn(this.#createDirectory(), kid)
+    const fd = throwIfErrno(binding.socket(unixFamily), 'socket')
     try {
-      orThrow(binding.bindUnix(fd, path), 'bind', path)
-      orThrow(binding.listen(fd, backlog), 'listen', path)
+      throwIfErrno(binding.bindUnix(fd, path), 'bind', path)
+      throwIfErrno(binding.listen(fd, backlog), 'listen', path)
       return fd
     } catch (error) {
       close(fd)
@@ -57,21 +57,21 @@ export class RelaySockets {
    * Records in the table whether this process wants to be reached as this kid. Without that, a
    * deleted socket would look like that of a kid that has exited.
    */
-  register(kid: number, isListening: boolean): void {
-    this.#table.setOwner(this.#nameOf(kid), isListening ? process.pid : 0, unixSeconds())
+  registerListener(kid: number, isListening: boolean): void {
+    this.#table.setOwner(this.#socketNameOf(kid), isListening ? process.pid : 0, unixSeconds())
   }
 
   /** Whether the socket file of a kid exists. */
-  exists(kid: number): boolean {
+  socketExists(kid: number): boolean {
     const directory = this.#findDirectory()
-    return directory !== undefined && existsSync(this.#pathIn(directory, kid))
+    return directory !== undefined && existsSync(this.#socketPathIn(directory, kid))
   }
 
   /** Removes the socket file of a kid. */
-  unlink(kid: number): void {
+  unlinkSocket(kid: number): void {
     const directory = this.#findDirectory()
     try {
-      if (directory !== undefined) rmSync(this.#pathIn(directory, kid), { force: true })
+      if (directory !== undefined) rmSync(this.#socketPathIn(directory, kid), { force: true })
     } catch {
       // The parent tries again when the kid has exited.
     }
@@ -80,18 +80,20 @@ export class RelaySockets {
   /** Returns a non-blocking connection to a kid. Never blocks or throws. */
   connect(kid: number): number | ConnectFailure {
     const directory = this.#findDirectory()
-    if (directory === undefined) return this.#explainAbsence(kid)
+    if (directory === undefined) return this.#classifyMissingSocket(kid)
     const fd = binding.socket(unixFamily)
     if (fd < 0) return 'busy'
-    const result = binding.connectUnix(fd, this.#pathIn(directory, kid))
+    const result = binding.connectUnix(fd, this.#socketPathIn(directory, kid))
     if (result === 0) return fd
     close(fd)
-    return shortageCodes.includes(errnoName(result)) ? 'busy' : this.#explainAbsence(kid)
+    return temporaryErrorCodes.includes(errnoName(result))
+      ? 'busy'
+      : this.#classifyMissingSocket(kid)
   }
 
-  #explainAbsence(kid: number): ConnectFailure {
-    const name = this.#nameOf(kid)
-    const pid = this.#table.findOwner(name, noReader, unixSeconds(), registrationExpirySeconds)
+  #classifyMissingSocket(kid: number): ConnectFailure {
+    const name = this.#socketNameOf(kid)
+    const pid = this.#table.findOwner(name, noReaderKid, unixSeconds(), registrationExpirySeconds)
     const isAlive = pid !== undefined && pid !== 0 && sessionOf(pid) !== undefined
     return isAlive ? 'missing' : 'gone'
   }
@@ -111,11 +113,11 @@ export class RelaySockets {
     }
   }
 
-  #pathIn(directory: string, kid: number): string {
-    return `${directory}/${this.#nameOf(kid)}`
+  #socketPathIn(directory: string, kid: number): string {
+    return `${directory}/${this.#socketNameOf(kid)}`
   }
 
-  #nameOf(kid: number): string {
+  #socketNameOf(kid: number): string {
     return `${socketNamePrefix(this.#settings)}${kid}`
   }
 

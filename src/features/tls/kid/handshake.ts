@@ -10,7 +10,7 @@ import type { TlsServers } from './server.js'
 import { readServerName } from './sni.js'
 
 /** When idle connections must close, a new client still gets this long to send its first byte. */
-const silentAfterMs = 1_000
+const silentClientAfterMs = 1_000
 
 /** `reason` is OpenSSL's message without its source locations. */
 type HandshakeError = NodeJS.ErrnoException & { readonly reason?: string }
@@ -28,15 +28,15 @@ interface Handshake {
  * none. `timeoutMs` limits the whole handshake.
  */
 export function withTlsHandshake(
-  { all, serverFor }: TlsServers,
+  { allServers, serverForName }: TlsServers,
   handler: Handler,
   parks: boolean,
   timeoutMs: number,
 ): Handler {
   const handshakes = new Set<ConnectionSocket>()
   // With a single server, the SNI name is not needed.
-  const singleServer = all.length === 1 ? all[0] : undefined
-  for (const server of all) {
+  const singleServer = allServers.length === 1 ? allServers[0] : undefined
+  for (const server of allServers) {
     server.on('secureConnection', function (this: unknown, secure: TLSSocket) {
       const { socket, settle } = this as Handshake
       settle(adoptTlsSocket(secure, socket))
@@ -51,14 +51,14 @@ export function withTlsHandshake(
     })
   }
   /** Drops the oldest handshakes. */
-  const dropOldest = (excess: number) => {
+  const dropOldestHandshakes = (excess: number) => {
     for (const socket of [...handshakes].slice(0, excess)) socket.destroy()
   }
-  const dropSilent = () => {
+  const dropSilentClients = () => {
     for (const socket of handshakes) if (socket.bytesRead === 0) socket.destroy()
   }
   // Delayed, because a client that has just connected is not idle yet.
-  const dropSilentLater = () => void setTimeout(dropSilent, silentAfterMs).unref()
+  const dropSilentLater = () => void setTimeout(dropSilentClients, silentClientAfterMs).unref()
   return async (plain, kid) => {
     const socket = plain as ConnectionSocket
     // Any client can cause this, so log it at debug level only.
@@ -68,7 +68,7 @@ export function withTlsHandshake(
     const slot = slotOf(kid)
     if (parks) {
       slot?.release()
-      slot?.parking.onExcess(dropOldest)
+      slot?.parking.onExcess(dropOldestHandshakes)
       slot?.parking.onUnpark(dropSilentLater)
     }
     handshakes.add(socket)
@@ -85,7 +85,7 @@ export function withTlsHandshake(
       // Not every Node.js version emits `tlsClientError` for a client that disconnects at once.
       // Deferred, because for a rejected certificate that event comes after `close`.
       socket.once('close', () => setImmediate(() => settle(new Error(disconnectedMessage))))
-      const begin = (server: Server) => {
+      const beginHandshake = (server: Server) => {
         // The server emits a connection's events on the object that received it, so use one object
         // per connection.
         const serverForSocket: Handshake & Server = Object.assign(Object.create(server), {
@@ -94,8 +94,8 @@ export function withTlsHandshake(
         })
         serverForSocket.emit('connection', socket)
       }
-      if (singleServer !== undefined) begin(singleServer)
-      else readServerName(socket, (name) => begin(serverFor(name)))
+      if (singleServer !== undefined) beginHandshake(singleServer)
+      else readServerName(socket, (name) => beginHandshake(serverForName(name)))
     })
     cancelTimeout()
     handshakes.delete(socket)

@@ -2,7 +2,7 @@
 
 import { constants, X509Certificate } from 'node:crypto'
 import { createServer, type Server, type TlsOptions } from 'node:tls'
-import { KidError, reasonOf } from '../../../common/errors.js'
+import { firstLineOfError, KidError } from '../../../common/errors.js'
 import type { KidSettings } from '../../../protocol/kid-settings.js'
 import type { Certificate, Certificates } from '../certificates.js'
 import {
@@ -21,7 +21,7 @@ const ciphers = ['AES128-GCM-SHA256', 'AES256-GCM-SHA384', 'CHACHA20-POLY1305']
 
 /** Certificates for the same names, one per key type. */
 interface CertificateGroup {
-  readonly first: X509Certificate
+  readonly firstCertificate: X509Certificate
   readonly byKeyType: Map<string | undefined, Certificate>
 }
 
@@ -29,9 +29,9 @@ interface CertificateGroup {
  * One server per set of names. OpenSSL picks the certificate whose key type the client supports.
  */
 export interface TlsServers {
-  readonly all: readonly Server[]
+  readonly allServers: readonly Server[]
   /** Returns the server for an SNI name, which is '' if the client sent none. */
-  readonly serverFor: (name: string) => Server
+  readonly serverForName: (name: string) => Server
 }
 
 /**
@@ -60,29 +60,29 @@ export function createTlsServers(
     // Must be the same in all kids, so that each can resume the others' sessions.
     sessionIdContext: 'preforkd',
   }
-  const groups = groupByNames(own)
+  const groups = groupCertificatesByNames(own)
   try {
-    const all = groups.map(({ byKeyType }) => {
+    const allServers = groups.map(({ byKeyType }) => {
       const pairs = [...byKeyType.values()]
       const [cert, key] = [pairs.map(({ cert }) => cert), pairs.map(({ key }) => key)]
       return createServer({ ...options, cert, key })
     })
     // Tickets issued under other client certificate settings must not be accepted.
-    renewTicketKeys(all, tickets, `${tlsClients} ${ca}`)
-    const serverFor = (name: string) => {
-      const index = groups.findIndex(({ first }) => first.checkHost(name))
-      return all[Math.max(index, 0)] as Server
+    renewTicketKeys(allServers, tickets, `${tlsClients} ${ca}`)
+    const serverForName = (name: string) => {
+      const index = groups.findIndex(({ firstCertificate }) => firstCertificate.checkHost(name))
+      return allServers[Math.max(index, 0)] as Server
     }
-    return { all, serverFor }
+    return { allServers, serverForName }
   } catch (cause) {
-    throw new KidError(`Node.js rejected the certificates: ${reasonOf(cause)}`, {
+    throw new KidError(`Node.js rejected the certificates: ${firstLineOfError(cause)}`, {
       cause,
     })
   }
 }
 
 /** If several certificates have the same names and key type, the first wins. */
-function groupByNames(certificates: readonly Certificate[]): CertificateGroup[] {
+function groupCertificatesByNames(certificates: readonly Certificate[]): CertificateGroup[] {
   const groups = new Map<string, CertificateGroup>()
   for (const certificate of certificates) {
     const leafCertificate = new X509Certificate(certificate.cert)
@@ -91,7 +91,7 @@ function groupByNames(certificates: readonly Certificate[]): CertificateGroup[] 
       .split(', ')
       .sort()
       .join()
-    const group = groups.get(names) ?? { first: leafCertificate, byKeyType: new Map() }
+    const group = groups.get(names) ?? { firstCertificate: leafCertificate, byKeyType: new Map() }
     groups.set(names, group)
     const keyType = leafCertificate.publicKey.asymmetricKeyType
     if (!group.byKeyType.has(keyType)) group.byKeyType.set(keyType, certificate)

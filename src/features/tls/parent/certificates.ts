@@ -25,7 +25,9 @@ export function readCertificates(options: Options): string[] {
   const { tlsCert, tlsKey = tlsCert, tlsCa } = options
   if (tlsCert === undefined) return []
   const warnings: string[] = []
-  const ownPairs = tlsCert.map((file, i) => readPair(file, tlsKey?.[i] ?? file, warnings))
+  const ownPairs = tlsCert.map((file, i) =>
+    readCertificateAndKey(file, tlsKey?.[i] ?? file, warnings),
+  )
   const ca = tlsCa === undefined ? undefined : readFile('tlsCa', tlsCa)
   if (ca !== undefined) parseCertificate('tlsCa', tlsCa as string, ca)
   filesByOptions.set(options, { own: ownPairs, ca })
@@ -42,7 +44,7 @@ export function serializeCertificates(options: Options): string | undefined {
   return JSON.stringify(certificates)
 }
 
-function readPair(certFile: string, keyFile: string, warnings: string[]): Certificate {
+function readCertificateAndKey(certFile: string, keyFile: string, warnings: string[]): Certificate {
   const cert = readFile('tlsCert', certFile)
   const certificate = parseCertificate('tlsCert', certFile, cert)
   const key = keyFile === certFile ? cert : readFile('tlsKey', keyFile)

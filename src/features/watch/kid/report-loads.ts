@@ -17,10 +17,10 @@ type ResolveHook = (specifier: string, context: unknown, next: ResolveHook) => {
 
 /**
  * Uses the mechanism of Node's own `--watch`: the loader reads an environment variable and then
- * calls `process.send`. Both are visible only to the loader. Otherwise programs would think that
+ * calls `process.send`. Both are visible only to the loader. Otherwise apps would think that
  * they have an IPC parent, and would pass the variable to their children.
  */
-export function reportLoads(fd: number): void {
+export function reportLoadedFiles(fd: number): void {
   const reported = new Set<string>()
   const reportFile = (file: unknown) => {
     const path = toFilePath(file)
@@ -32,7 +32,7 @@ export function reportLoads(fd: number): void {
   const report: SendToParent = (message) => {
     for (const files of Object.values(message)) if (Array.isArray(files)) files.forEach(reportFile)
   }
-  exposeToLoaderOnly(report)
+  exposeToModuleLoaderOnly(report)
   // Node.js 22 does not report a module that has a syntax error.
   if (process.version.startsWith('v22.')) {
     const resolve: ResolveHook = (specifier, context, next) => {
@@ -57,7 +57,7 @@ function toFilePath(file: unknown): string | undefined {
   }
 }
 
-function exposeToLoaderOnly(report: SendToParent): void {
+function exposeToModuleLoaderOnly(report: SendToParent): void {
   delete process.env[reportDependenciesVariable]
   // Define it on the prototype of `process.env`, so that child processes do not inherit it.
   const variable = {

@@ -7,7 +7,7 @@
  * Runs the callback after the next poll phase of the event loop, which always lies between two
  * immediates.
  */
-export function afterNextPoll(callback: () => void): void {
+export function afterNextPollPhase(callback: () => void): void {
   setImmediate(() => setImmediate(callback))
 }
 
@@ -21,7 +21,7 @@ export function setReadTimeout(onTimeout: () => void, timeoutMs: number): () => 
     if (!isCancelled) onTimeout()
   }
   const timer = Number.isFinite(timeoutMs)
-    ? setTimeout(afterNextPoll, timeoutMs, expire)
+    ? setTimeout(afterNextPollPhase, timeoutMs, expire)
     : undefined
   return () => {
     isCancelled = true

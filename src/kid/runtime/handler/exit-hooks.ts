@@ -3,12 +3,12 @@
  * parent.
  */
 
-import { exitHooksOfKid } from './shared-symbols.js'
+import { exitHooksKey } from './shared-symbols.js'
 
 /** Functions that are awaited after `teardown`, while messages can still be sent. */
 export type ExitHooks = Set<() => unknown>
 
 /** Registers an exit hook on a kid. */
 export function addExitHook(kid: object, hook: () => unknown): void {
-  ;(kid as { [exitHooksOfKid]?: ExitHooks })[exitHooksOfKid]?.add(hook)
+  ;(kid as { [exitHooksKey]?: ExitHooks })[exitHooksKey]?.add(hook)
 }

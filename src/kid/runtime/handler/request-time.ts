@@ -5,7 +5,7 @@
  * but never past `now`. So a client that keeps up the rate never times out, and a burst earns no
  * credit for the future. Times are in milliseconds.
  */
-export function creditReceivedBytes(
+export function extendTimeoutForBytes(
   startedAt: number,
   bytes: number,
   now: number,

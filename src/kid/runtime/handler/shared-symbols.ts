@@ -10,17 +10,17 @@
  */
 
 /** On a socket: the `Kid` that serves it. */
-export const kidOfSocket = Symbol.for('preforkd.kid')
+export const socketKidKey = Symbol.for('preforkd.kid')
 /** On a kid: the `Slot` of its connection. Any other version falls back to src/compat/kid. */
-export const slotOfKid = Symbol.for('preforkd.slot.3')
+export const slotKey = Symbol.for('preforkd.slot.3')
 /** On a kid: its `ExitHooks`. */
-export const exitHooksOfKid = Symbol.for('preforkd.lastWords')
+export const exitHooksKey = Symbol.for('preforkd.lastWords')
 /**
- * On `process`, in a program that calls `listen()`: a promise of the `Kid`, which settles when it
+ * On `process`, in an app that calls `listen()`: a promise of the `Kid`, which settles when it
  * can send messages.
  */
-export const kidOfProgram = Symbol.for('preforkd.program')
+export const appKidKey = Symbol.for('preforkd.program')
 /** On an HTTP server: its `RequestRouter`. */
-export const routerOfServer = Symbol.for('preforkd.router')
+export const serverRouterKey = Symbol.for('preforkd.router')
 /** On a handler made by `http`: its `HttpService`. */
-export const serviceOfHandler = Symbol.for('preforkd.http')
+export const httpServiceKey = Symbol.for('preforkd.http')

@@ -19,11 +19,11 @@ import type { ArraySet } from '../handler/array-set.js'
 import type { KidListener } from '../handler/handler.js'
 import { returnSlot } from '../scheduler/scheduler.js'
 import type * as scheduler from '../scheduler/types.js'
-import type { Inheritance } from './inheritance.js'
-import type { Overload } from './overload.js'
+import type { KidIo } from './kid-io.js'
+import type { OverloadControl } from './overload.js'
 import type { ParkedConnections } from './parked-connections.js'
 import type { QueueDelay } from './queue-delay.js'
-import type { World } from './world.js'
+import type { KidStartupInfo } from './startup-info.js'
 
 /** How often to check whether the app has finished its work for a client that has disconnected. */
 const workPollIntervalMs = 10
@@ -37,21 +37,21 @@ const killDeadlineShare = 0.9
 export interface ConnectionOwner {
   readonly loop: {
     readonly scheduler: scheduler.Scheduler
-    readonly overload: Overload
+    readonly overload: OverloadControl
     dispatch(event: scheduler.Event): void
     requestSlot(connection: Connection, work: Work): void
   }
-  readonly world: World
-  readonly settings: Inheritance['settings']
-  readonly delays: QueueDelay
+  readonly io: KidIo
+  readonly settings: KidStartupInfo['settings']
+  readonly queueDelay: QueueDelay
   readonly parking: ParkedConnections
   /** Whether the parent supports parking. If not, each connection holds its slot until it ends. */
   readonly supportsParking: boolean
   /** Whether the parent supports the statuses `cut` and `skip`. */
   readonly supportsEndReasons: boolean
   /** All connections that are not detached, plus completed ones whose sockets are still open. */
-  readonly sockets: ArraySet<Connection>
-  /** Called whenever `sockets` becomes empty. */
+  readonly openConnections: ArraySet<Connection>
+  /** Called whenever `openConnections` becomes empty. */
   readonly onEmpty: () => void
 }
 
@@ -61,15 +61,15 @@ export class Connection implements scheduler.ConnectionRecord, Slot, ConnectionE
   runningWork = 1
   readonly waitingWork: Work[] = []
   reportedState: scheduler.ConnectionRecord['reportedState'] = 'slot'
-  isLabelled = false
-  isRenewed = false
-  isChanged = false
+  hasReportedLabel = false
+  hasStartedNewWork = false
+  isInChangedList = false
 
   readonly listener: KidListener
   /** The connection's descriptor, valid while the connection is open. */
   readonly fd: number | undefined
   /** The protocol's side of the connection. Set by `start`. */
-  served: ServedConnection | undefined
+  servedConnection: ServedConnection | undefined
   /** False once the connection is complete or detached. */
   isOpen = true
   /** Set by the first periodic check, so that the next one knows that the connection is not new. */
@@ -97,7 +97,7 @@ export class Connection implements scheduler.ConnectionRecord, Slot, ConnectionE
   /** The socket closed while completion was waiting for the app. */
   #hasClosed = false
   #clientGoneController: AbortController | undefined
-  #isGone = false
+  #isClientGone = false
 
   constructor(owner: ConnectionOwner, seq: number, listener: KidListener, fd: number | undefined) {
     this.#owner = owner
@@ -118,15 +118,15 @@ export class Connection implements scheduler.ConnectionRecord, Slot, ConnectionE
 
   /** Starts the timeouts and the protocol. */
   start(servedConnection: ServedConnection): void {
-    this.served = servedConnection
-    const { settings, world } = this.#owner
+    this.servedConnection = servedConnection
+    const { settings, io } = this.#owner
     const { connectionTimeout, firstByteTimeout } = settings
     this.#resetAppDeadline()
     if (connectionTimeout !== undefined && this.#isInitialWork) {
-      this.#connectionTimer = world.setTimeout(() => this.#cutOffOnTimeout(), connectionTimeout)
+      this.#connectionTimer = io.setTimeout(() => this.#closeOnTimeout(), connectionTimeout)
     }
     if (firstByteTimeout !== undefined && servedConnection.socket !== undefined) {
-      this.#firstByteTimer = world.setTimeout(() => this.#cutIfSilent(), firstByteTimeout)
+      this.#firstByteTimer = io.setTimeout(() => this.#closeIfSilent(), firstByteTimeout)
     }
     // Start last, because the handler may detach the connection at once.
     this.#isStarting = true
@@ -137,7 +137,7 @@ export class Connection implements scheduler.ConnectionRecord, Slot, ConnectionE
   // Called by the protocol.
 
   acquire(work: Work): void {
-    const { supportsParking, loop, settings, world } = this.#owner
+    const { supportsParking, loop, settings, io } = this.#owner
     if (!this.isOpen || !supportsParking) {
       work.begin()
       return
@@ -148,7 +148,7 @@ export class Connection implements scheduler.ConnectionRecord, Slot, ConnectionE
     const { shedAfter } = settings
     if (work.state !== 'waits' || shedAfter === undefined) return
     // The parent sheds connections in the backlog after the same time.
-    work.timer = world
+    work.timer = io
       .setTimeout(() => {
         this.release(work)
         work.refuse(false)
@@ -158,8 +158,8 @@ export class Connection implements scheduler.ConnectionRecord, Slot, ConnectionE
 
   /** Called by the loop when the work has been assigned a slot. */
   beginWork(work: Work): void {
-    const { settings, world, loop } = this.#owner
-    if (work.timer !== undefined) world.clearTimeout(work.timer)
+    const { settings, io, loop } = this.#owner
+    if (work.timer !== undefined) io.clearTimeout(work.timer)
     work.state = 'runs'
     loop.overload.onStart(work)
     this.lastWork = work
@@ -179,7 +179,7 @@ export class Connection implements scheduler.ConnectionRecord, Slot, ConnectionE
     this.reportRunning()
     const { connectionTimeout } = settings
     if (connectionTimeout === undefined) return
-    work.timer = world.setTimeout(() => this.#cutOffOnTimeout(work), connectionTimeout)
+    work.timer = io.setTimeout(() => this.#closeOnTimeout(work), connectionTimeout)
   }
 
   /** Reports the current work to the parent, unless that has been done. */
@@ -190,14 +190,14 @@ export class Connection implements scheduler.ConnectionRecord, Slot, ConnectionE
   }
 
   release(work?: Work): void {
-    const { supportsParking, loop, parking, world } = this.#owner
+    const { supportsParking, loop, parking, io } = this.#owner
     const state = work === undefined ? 'runs' : work.state
     if (work === undefined) {
       if (!this.#isInitialWork || !supportsParking) return
       this.#isInitialWork = false
-      world.clearTimeout(this.#connectionTimer)
+      io.clearTimeout(this.#connectionTimer)
     } else {
-      if (work.timer !== undefined) world.clearTimeout(work.timer)
+      if (work.timer !== undefined) io.clearTimeout(work.timer)
       work.state = 'over'
     }
     if (!this.isOpen || state === 'over') return
@@ -210,7 +210,7 @@ export class Connection implements scheduler.ConnectionRecord, Slot, ConnectionE
     const wasSynchronous = this.#isUnreported
     this.#isUnreported = false
     if (!returnSlot(loop.scheduler, this)) {
-      loop.dispatch({ type: 'end', connection: this, isBrief: this.#isStarting })
+      loop.dispatch({ type: 'end', connection: this, wasSynchronous: this.#isStarting })
       if (!wasSynchronous) parking.checkLimit()
     }
   }
@@ -236,7 +236,7 @@ export class Connection implements scheduler.ConnectionRecord, Slot, ConnectionE
   /** Closes the connection, because its client no longer waits for the queued request. */
   skip(): void {
     this.#endStatus = 'skip'
-    this.served?.destroy()
+    this.servedConnection?.destroy()
   }
 
   checkClient(work: Work, now: number): void {
@@ -255,14 +255,16 @@ export class Connection implements scheduler.ConnectionRecord, Slot, ConnectionE
    * Whether the client has reset the connection, or closed it a while after sending its request.
    */
   get hasGivenUp(): boolean {
-    return this.isOpen && this.fd !== undefined && this.#owner.world.isClientGone(this.fd, true)
+    return this.isOpen && this.fd !== undefined && this.#owner.io.isClientGone(this.fd, true)
   }
 
   measureWaitMs(now: number): number {
-    const { delays, loop } = this.#owner
-    const waitedMs = this.fd === undefined || !this.isOpen ? 0 : delays.measureMs(this.fd, now)
-    if (waitedMs > 0 && delays.mayAsk(now)) loop.dispatch({ type: 'waited', connection: this })
-    return waitedMs > 0 && delays.othersHaveRoom ? waitedMs : 0
+    const { queueDelay, loop } = this.#owner
+    const waitedMs =
+      this.fd === undefined || !this.isOpen ? 0 : queueDelay.measureWaitMs(this.fd, now)
+    if (waitedMs > 0 && queueDelay.mayReportWait(now))
+      loop.dispatch({ type: 'waited', connection: this })
+    return waitedMs > 0 && queueDelay.othersHaveFreeSlots ? waitedMs : 0
   }
 
   get parking(): Parking {
@@ -278,15 +280,15 @@ export class Connection implements scheduler.ConnectionRecord, Slot, ConnectionE
   }
 
   get peerKind(): PeerKind {
-    const { settings, world } = this.#owner
+    const { settings, io } = this.#owner
     if (settings.proxyProtocol !== 'off') return 'proxyProtocol'
-    return this.fd !== undefined && this.isOpen && world.isNear(this.fd) ? 'local' : 'remote'
+    return this.fd !== undefined && this.isOpen && io.isNear(this.fd) ? 'local' : 'remote'
   }
 
   /** Implements `kid.gone`. */
   get gone(): AbortSignal {
     this.#clientGoneController ??= new AbortController()
-    if (this.#isGone) this.#clientGoneController.abort()
+    if (this.#isClientGone) this.#clientGoneController.abort()
     return this.#clientGoneController.signal
   }
 
@@ -297,19 +299,19 @@ export class Connection implements scheduler.ConnectionRecord, Slot, ConnectionE
   // ConnectionEvents, called by the protocol.
 
   clientGone(): void {
-    this.#isGone = true
+    this.#isClientGone = true
     this.#clientGoneController?.abort()
   }
 
   complete(): void {
     if (this.#isComplete || this.#abandonedWork?.hasEnded === false) return
     if (this.#abandonedWork === undefined && this.activity?.isAppWorking(false)) {
-      this.#awaitApp(this.activity)
+      this.#waitForAppWork(this.activity)
       return
     }
     this.#isComplete = true
     if (this.#onEnd !== undefined) {
-      this.#owner.sockets.add(this)
+      this.#owner.openConnections.add(this)
       this.#onEnd()
       return
     }
@@ -324,32 +326,32 @@ export class Connection implements scheduler.ConnectionRecord, Slot, ConnectionE
       this.#hasClosed = true
       return
     }
-    if (!this.#owner.sockets.delete(this)) return
+    if (!this.#owner.openConnections.delete(this)) return
     // In Node.js 24, streams create a closure that V8 retains until the next major GC, along with
     // the socket and everything it references. So drop these references.
     this.activity = undefined
     this.#abandonedWork = undefined
-    this.served = undefined
+    this.servedConnection = undefined
     this.lastWork = undefined
-    if (this.#owner.sockets.size === 0) this.#owner.onEmpty()
+    if (this.#owner.openConnections.size === 0) this.#owner.onEmpty()
   }
 
   /**
    * Completes the connection when the app has finished, or its time is up. Polls, because the end
    * of a response has no event once its socket is closed.
    */
-  #awaitApp(activity: ConnectionActivity): void {
-    const { world } = this.#owner
+  #waitForAppWork(activity: ConnectionActivity): void {
+    const { io } = this.#owner
     const onEnd = () => (this.#hasClosed ? this.closed() : this.complete())
-    const work = new AbandonedWork(activity, { onEnd, timers: world })
+    const work = new AbandonedWork(activity, { onEnd, timers: io })
     this.#abandonedWork = work
     if (Number.isFinite(this.#appDeadline))
-      work.endWithin(Math.max(0, this.#appDeadline - world.now()))
+      work.endWithin(Math.max(0, this.#appDeadline - io.now()))
     const poll = () => {
-      work.check()
-      if (!work.hasEnded) world.setTimeout(poll, workPollIntervalMs)
+      work.checkIfFinished()
+      if (!work.hasEnded) io.setTimeout(poll, workPollIntervalMs)
     }
-    world.setTimeout(poll, workPollIntervalMs)
+    io.setTimeout(poll, workPollIntervalMs)
   }
 
   /**
@@ -357,18 +359,18 @@ export class Connection implements scheduler.ConnectionRecord, Slot, ConnectionE
    * long.
    */
   #resetAppDeadline(): void {
-    const { settings, world } = this.#owner
+    const { settings, io } = this.#owner
     const { killedAfter } = settings
-    if (killedAfter !== undefined) this.#appDeadline = world.now() + killedAfter * killDeadlineShare
+    if (killedAfter !== undefined) this.#appDeadline = io.now() + killedAfter * killDeadlineShare
   }
 
   /** Clears the connection's timers. Its socket may still be open. */
   #clearTimers(): void {
-    const { world, loop } = this.#owner
+    const { io, loop } = this.#owner
     loop.overload.onEnd(this.lastWork?.state === 'runs' ? this.lastWork : undefined)
-    world.clearTimeout(this.#firstByteTimer)
-    world.clearTimeout(this.#connectionTimer)
-    world.clearTimeout(this.lastWork?.timer)
+    io.clearTimeout(this.#firstByteTimer)
+    io.clearTimeout(this.#connectionTimer)
+    io.clearTimeout(this.lastWork?.timer)
     this.isOpen = false
   }
 
@@ -376,25 +378,25 @@ export class Connection implements scheduler.ConnectionRecord, Slot, ConnectionE
    * Cuts off a connection that has timed out. With `work`, sends the client an error first if that
    * is still possible.
    */
-  #cutOffOnTimeout(work?: Work): void {
+  #closeOnTimeout(work?: Work): void {
     if (!this.isOpen) return
     // The client has already disconnected.
     if (this.#abandonedWork !== undefined) {
       this.#abandonedWork.endWithin(stopGraceMs)
       return
     }
-    this.#appDeadline = Math.min(this.#appDeadline, this.#owner.world.now() + stopGraceMs)
+    this.#appDeadline = Math.min(this.#appDeadline, this.#owner.io.now() + stopGraceMs)
     this.markCut()
-    if (work?.refuse(true) !== true) this.served?.destroy()
+    if (work?.refuse(true) !== true) this.servedConnection?.destroy()
   }
 
   /** Enforces firstByteTimeout. */
-  #cutIfSilent(): void {
+  #closeIfSilent(): void {
     // Use the current socket: with TLS it has been replaced by one that counts only decrypted
     // bytes.
-    const socket: Socket | undefined = this.served?.socket
+    const socket: Socket | undefined = this.servedConnection?.socket
     // If the event loop was blocked, bytes may have arrived unread.
     if (socket === undefined || socket.bytesRead > 0 || socket.destroyed) return
-    if (this.fd === undefined || !this.#owner.world.isReadable(this.fd)) this.#cutOffOnTimeout()
+    if (this.fd === undefined || !this.#owner.io.isReadable(this.fd)) this.#closeOnTimeout()
   }
 }

@@ -3,85 +3,92 @@
 import type { Socket } from 'node:net'
 import { acceptedSocketOf } from '../../../compat/kid/older-app.js'
 import type { OrderCommand } from '../../../protocol/commands.js'
-import { ADOPTED_SEQ, MAX_REPORTED } from '../../../protocol/limits.js'
-import { connectionsThatFit, parkedThatFit } from '../../../system/processes/descriptor-limits.js'
+import { ADOPTED_SEQ, MAX_REPORTED_CONNECTIONS } from '../../../protocol/limits.js'
+import {
+  maxConnectionsPerKid,
+  maxParkedPerKid,
+} from '../../../system/processes/descriptor-limits.js'
 import type { Serve, ServedConnection } from '../contract.js'
 import { ArraySet } from '../handler/array-set.js'
 import type { Detached, KidListener } from '../handler/handler.js'
 import { Connection, type ConnectionOwner } from './connection.js'
 import type { DetachedConnections } from './detached.js'
-import { isIdleConnection, isQuiet } from './idle-connections.js'
-import { type HandleParts, KidHandle } from './kid-handle.js'
+import { hasNoRecentTraffic, isIdleConnection } from './idle-connections.js'
+import { KidHandle, type KidHandleDependencies } from './kid-handle.js'
+import type { KidIo } from './kid-io.js'
 import type { Loop } from './loop.js'
 import { ParkedConnections } from './parked-connections.js'
 import { QueueDelay } from './queue-delay.js'
-import type { World } from './world.js'
 
 /** How often to check for disconnects that no socket event has reported. */
 const pollIntervalMs = 1_000
 
 export class Connections implements ConnectionOwner {
   readonly loop: Loop
-  readonly world: World
-  readonly settings: HandleParts['inheritance']['settings']
-  readonly delays: QueueDelay
+  readonly io: KidIo
+  readonly settings: KidHandleDependencies['startupInfo']['settings']
+  readonly queueDelay: QueueDelay
   readonly parking: ParkedConnections
   readonly supportsParking: boolean
   readonly supportsEndReasons: boolean
-  readonly sockets = new ArraySet<Connection>()
+  readonly openConnections = new ArraySet<Connection>()
   readonly onEmpty: () => void
   /** Set once the handler has loaded. */
   serve: Serve | undefined
   /** Set by sticky sessions: whether a connection only waits for the events of a session. */
   sessionStreamOf: (connection: Connection) => 'long poll' | 'stream' | undefined = () => undefined
-  readonly #handleParts: HandleParts
+  readonly #handleDependencies: KidHandleDependencies
   readonly #detachedConnections: DetachedConnections
   /** How many connections fit within the descriptor limit. */
   readonly #maxConnections: number
   #pollTimer: object | undefined
 
   constructor(
-    parts: HandleParts,
+    parts: KidHandleDependencies,
     loop: Loop,
     detachedConnections: DetachedConnections,
     onEmpty: () => void,
   ) {
-    this.#handleParts = parts
+    this.#handleDependencies = parts
     this.loop = loop
-    const { world } = loop
-    this.world = world
-    this.delays = new QueueDelay(world)
-    loop.server = this
+    const { io } = loop
+    this.io = io
+    this.queueDelay = new QueueDelay(io)
+    loop.connectionSink = this
     this.#detachedConnections = detachedConnections
     this.onEmpty = onEmpty
-    const { features, settings, listeners, isUnbounded } = parts.inheritance
+    const { features, settings, listeners, isUnbounded } = parts.startupInfo
     this.settings = settings
     this.supportsParking = features.has('parking')
     this.supportsEndReasons = features.has('ends')
     const { maxParked, slots } = settings
-    const limit = world.descriptorLimit()
-    this.#maxConnections = connectionsThatFit(listeners.length, limit)
-    const parkedLimit = parkedThatFit(maxParked, { slots, listeners: listeners.length }, limit)
+    const limit = io.descriptorLimit()
+    this.#maxConnections = maxConnectionsPerKid(listeners.length, limit)
+    const parkedLimit = maxParkedPerKid(maxParked, { slots, listeners: listeners.length }, limit)
     // Active connections take precedence over parked ones.
     const spareDescriptors = () =>
-      this.#maxConnections - slots - loop.scheduler.working - detachedConnections.count
+      this.#maxConnections -
+      slots -
+      loop.scheduler.activeConnectionCount -
+      detachedConnections.count
     this.parking = new ParkedConnections({
-      world,
+      io,
       scheduler: loop.scheduler,
-      delays: this.delays,
+      queueDelay: this.queueDelay,
       signal: parts.signal,
       maxKids: settings.maxKids,
-      getLimit: isUnbounded ? spareDescriptors : () => parkedLimit,
+      getParkedLimit: isUnbounded ? spareDescriptors : () => parkedLimit,
     })
   }
 
   get freeDescriptors(): number {
-    return this.#maxConnections - this.sockets.size - this.#detachedConnections.count
+    return this.#maxConnections - this.openConnections.size - this.#detachedConnections.count
   }
 
   /** Whether all connections are open and pass a test. A complete one is about to close. */
-  every(test: (connection: Connection) => boolean): boolean {
-    for (const connection of this.sockets) if (!connection.isOpen || !test(connection)) return false
+  everyConnection(test: (connection: Connection) => boolean): boolean {
+    for (const connection of this.openConnections)
+      if (!connection.isOpen || !test(connection)) return false
     return true
   }
 
@@ -93,36 +100,36 @@ export class Connections implements ConnectionOwner {
 
   /** Whether a connection is long-lived and its client is not waiting for a response. */
   isIdle(connection: Connection): boolean {
-    return this.isStream(connection) || isIdle(connection, this.world)
+    return this.isStream(connection) || isIdle(connection, this.io)
   }
 
   /** The connections that are known to only wait for events. */
-  streams(withLongPolls: boolean): ServedConnection[] {
-    return this.#select(
+  eventStreams(withLongPolls: boolean): ServedConnection[] {
+    return this.#selectConnections(
       (each) =>
         this.isStream(each) && (withLongPolls || this.sessionStreamOf(each) !== 'long poll'),
     )
   }
 
   /** The connections that can be closed without cutting off a response that would end. */
-  longLived(): ServedConnection[] {
-    return this.#select((each) => {
+  longLivedConnections(): ServedConnection[] {
+    return this.#selectConnections((each) => {
       if (this.isStream(each)) return true
       const kind = each.activity?.responseKind()
-      return kind === undefined ? isIdle(each, this.world) : kind === 'events'
+      return kind === undefined ? isIdle(each, this.io) : kind === 'events'
     })
   }
 
   /** How many clients are waiting for a response. Those of server-sent events reconnect. */
-  countUnanswered(): number {
+  countUnansweredClients(): number {
     const isWaiting = (each: Connection) =>
       !this.isIdle(each) && each.activity?.responseKind() !== 'events'
-    return this.#select((each) => each.runningWork > 0 && isWaiting(each)).length
+    return this.#selectConnections((each) => each.runningWork > 0 && isWaiting(each)).length
   }
 
-  #select(test: (connection: Connection) => boolean): ServedConnection[] {
-    return [...this.sockets].flatMap((each) =>
-      each.isOpen && test(each) ? (each.served ?? []) : [],
+  #selectConnections(test: (connection: Connection) => boolean): ServedConnection[] {
+    return [...this.openConnections].flatMap((each) =>
+      each.isOpen && test(each) ? (each.servedConnection ?? []) : [],
     )
   }
 
@@ -131,15 +138,15 @@ export class Connections implements ConnectionOwner {
    * for a `queue` order. With `isGone`, the client has already disconnected and the descriptor is
    * just closed.
    */
-  begin(fd: number, order: OrderCommand, listener: KidListener, isGone: boolean): void {
+  serveAccepted(fd: number, order: OrderCommand, listener: KidListener, isGone: boolean): void {
     const connection = new Connection(this, order.seq, listener, isGone ? undefined : fd)
     if (order.type === 'queue') connection.beginParked()
     if (isGone) {
-      this.world.close(fd)
+      this.io.close(fd)
       this.loop.dispatch({ type: 'over', connection, outcome: 'skip' })
       return
     }
-    connection.start(this.#add(connection, fd))
+    connection.start(this.#addConnection(connection, fd))
   }
 
   /**
@@ -150,24 +157,24 @@ export class Connections implements ConnectionOwner {
     const connection = new Connection(this, ADOPTED_SEQ, listener, fd)
     connection.beginParked()
     this.loop.dispatch({ type: 'adopt' })
-    const served = this.#add(connection, fd)
+    const served = this.#addConnection(connection, fd)
     if (served.socket !== undefined) prepare(served.socket)
     connection.start(served)
   }
 
-  #add(connection: Connection, fd: number): ServedConnection {
-    this.sockets.add(connection)
+  #addConnection(connection: Connection, fd: number): ServedConnection {
+    this.openConnections.add(connection)
     // The new connection may leave too few descriptors for the parked ones.
-    if (this.loop.scheduler.rules.isUnbounded || this.loop.scheduler.parked > 0)
+    if (this.loop.scheduler.rules.isUnbounded || this.loop.scheduler.parkedCount > 0)
       this.parking.checkLimit()
-    this.#pollTimer ??= this.world.setTimeout(this.#pollConnections, pollIntervalMs).unref()
-    return (this.serve as Serve)(fd, new KidHandle(this.#handleParts, connection))
+    this.#pollTimer ??= this.io.setTimeout(this.#pollConnections, pollIntervalMs).unref()
+    return (this.serve as Serve)(fd, new KidHandle(this.#handleDependencies, connection))
   }
 
   /** Implements `Kid.detach`, including its errors. */
   detach(socket: Socket, detached: Detached): void {
-    const connection = this.#find(socket)
-    const servedConnection = connection?.served
+    const connection = this.#findBySocket(socket)
+    const servedConnection = connection?.servedConnection
     if (
       connection === undefined ||
       connection.runningWork === 0 ||
@@ -179,16 +186,17 @@ export class Connections implements ConnectionOwner {
       )
     }
     const onEnd = this.#detachedConnections.add(servedConnection, detached)
-    this.sockets.delete(connection)
+    this.openConnections.delete(connection)
     connection.detach(onEnd)
     // A draining kid may be waiting for this connection. Deferred, because its handler is running.
-    if (this.sockets.size === 0) this.world.setImmediate(this.onEmpty)
+    if (this.openConnections.size === 0) this.io.setImmediate(this.onEmpty)
   }
 
-  #find(socket: Socket): Connection | undefined {
+  #findBySocket(socket: Socket): Connection | undefined {
     const acceptedSocket = acceptedSocketOf(socket)
-    for (const connection of this.sockets) {
-      if (connection.isOpen && connection.served?.socket === acceptedSocket) return connection
+    for (const connection of this.openConnections) {
+      if (connection.isOpen && connection.servedConnection?.socket === acceptedSocket)
+        return connection
     }
     return undefined
   }
@@ -198,12 +206,12 @@ export class Connections implements ConnectionOwner {
    * sent.
    */
   reportClients(): number {
-    if (!this.#handleParts.inheritance.features.has('clients')) return 0
+    if (!this.#handleDependencies.startupInfo.features.has('clients')) return 0
     let reported = 0
-    for (const { isOpen, served, runningWork, seq } of this.sockets) {
-      const text = isOpen && runningWork > 0 ? served?.client : undefined
+    for (const { isOpen, servedConnection, runningWork, seq } of this.openConnections) {
+      const text = isOpen && runningWork > 0 ? servedConnection?.client : undefined
       if (text === undefined || text === '') continue
-      if (reported === MAX_REPORTED) break
+      if (reported === MAX_REPORTED_CONNECTIONS) break
       reported++
       this.loop.dispatch({ type: 'sendStatus', status: { type: 'client', seq, text } })
     }
@@ -211,7 +219,7 @@ export class Connections implements ConnectionOwner {
   }
 
   destroyAll(): void {
-    for (const { served } of this.sockets) served?.destroy()
+    for (const { servedConnection } of this.openConnections) servedConnection?.destroy()
   }
 
   /**
@@ -220,32 +228,33 @@ export class Connections implements ConnectionOwner {
    */
   readonly #pollConnections = (): void => {
     this.#pollTimer = undefined
-    for (const connection of this.sockets) {
+    for (const connection of this.openConnections) {
       const { isOpen, wasChecked, runningWork, waitingWork } = connection
       if (isOpen && wasChecked && (runningWork > 0 || waitingWork.length > 0))
-        connection.served?.onTick?.()
+        connection.servedConnection?.onTick?.()
       connection.wasChecked = true
     }
     // Here, because this timer runs only while the kid works, and once more afterwards. A
     // drain would take the CPU time for a computation of the app.
-    if (this.loop.scheduler.takesOrders) this.world.releaseFreeMemory?.()
+    if (this.loop.scheduler.takesOrders) this.io.releaseFreeMemory?.()
     // No timer runs without connections, so an idle kid can sleep.
-    if (this.sockets.size > 0)
-      this.#pollTimer = this.world.setTimeout(this.#pollConnections, pollIntervalMs).unref()
+    if (this.openConnections.size > 0)
+      this.#pollTimer = this.io.setTimeout(this.#pollConnections, pollIntervalMs).unref()
   }
 }
 
 /** Whether the connection is idle, with no client waiting for a response. False if unknown. */
-function isIdle(connection: Connection, world: World): boolean {
-  const { fd, served, runningWork, lastWork, activity } = connection
-  if (served?.isSilent) return true
+function isIdle(connection: Connection, io: KidIo): boolean {
+  const { fd, servedConnection, runningWork, lastWork, activity } = connection
+  if (servedConnection?.isSilent) return true
   if (fd === undefined || runningWork === 0) return false
   // The client is not reading its output.
-  if (served?.socket === undefined || served.socket.writableLength > 0) return false
+  if (servedConnection?.socket === undefined || servedConnection.socket.writableLength > 0)
+    return false
   const kind = activity?.responseKind()
-  if (kind !== undefined) return kind !== 'result' && isQuiet(world.tcpAgesOf(fd))
+  if (kind !== undefined) return kind !== 'result' && hasNoRecentTraffic(io.tcpAgesOf(fd))
   const isSequential = activity?.isSequential === true
   // Where units of work may overlap, the last data sent says nothing about the others.
   if (lastWork !== undefined && !isSequential) return false
-  return isIdleConnection(world.tcpAgesOf(fd), isSequential)
+  return isIdleConnection(io.tcpAgesOf(fd), isSequential)
 }

@@ -4,21 +4,21 @@
  */
 
 import type { LogEvent } from '../../../common/log-events.js'
-import { MAX_COUNT, MAX_REPORTED } from '../../../protocol/limits.js'
+import { MAX_CONNECTION_COUNT, MAX_REPORTED_CONNECTIONS } from '../../../protocol/limits.js'
 import type { Status } from '../../../protocol/statuses.js'
 import type { ServedConnection } from '../contract.js'
 import type { Detached } from '../handler/handler.js'
-import type { World } from './world.js'
+import type { KidIo } from './kid-io.js'
 
 /**
  * The interval between two closes, shortened if there are many. Disconnected clients reconnect at
  * once, and all of them together could overwhelm a database.
  */
-const maxGapMs = 100
+const maxCloseIntervalMs = 100
 
 interface DetachedEntry {
-  readonly served: ServedConnection
-  readonly detached: Detached
+  readonly connection: ServedConnection
+  readonly callbacks: Detached
 }
 
 export class DetachedConnections {
@@ -26,27 +26,27 @@ export class DetachedConnections {
   readonly #maxCount: number
   readonly #onEmpty: () => void
   readonly #onError: (event: LogEvent, message: string, error: unknown) => void
-  readonly #world: World
+  readonly #io: KidIo
   readonly #entries = new Map<number, DetachedEntry>()
   #lastId = 0
   /** Closes one connection; undefined until draining starts. */
   #closeConnection: ((id: number) => void) | undefined
   /** The connections that have not been asked to close yet. */
   #idsToClose = new Set<number>()
-  #timer: object | undefined
+  #closeTimer: object | undefined
 
   /**
    * `onEmpty` is called whenever the last connection ends. `onError` gets errors thrown by the
    * handler's callbacks.
    */
   constructor(
-    world: World,
+    io: KidIo,
     sendStatus: (status: Status) => void,
     maxCount: number,
     onEmpty: () => void,
     onError: (event: LogEvent, message: string, error: unknown) => void,
   ) {
-    this.#world = world
+    this.#io = io
     this.#sendStatus = sendStatus
     this.#maxCount = maxCount
     this.#onEmpty = onEmpty
@@ -57,25 +57,25 @@ export class DetachedConnections {
     return this.#entries.size
   }
 
-  get all(): ServedConnection[] {
-    return [...this.#entries.values()].map(({ served }) => served)
+  get allConnections(): ServedConnection[] {
+    return [...this.#entries.values()].map(({ connection }) => connection)
   }
 
   /**
    * Registers a connection, and returns the function to call when it is complete. Throws if the
    * limit is reached.
    */
-  add(servedConnection: ServedConnection, detached: Detached): () => void {
+  add(servedConnection: ServedConnection, callbacks: Detached): () => void {
     if (this.#entries.size >= this.#maxCount) {
       throw new Error(
         `detach: this kid already has ${this.#maxCount} detached connections, the limit set by maxDetached`,
       )
     }
     const id = ++this.#lastId
-    this.#entries.set(id, { served: servedConnection, detached })
+    this.#entries.set(id, { connection: servedConnection, callbacks })
     // Deferred, because the handler that has just detached the connection may still be using it.
     const end = this.#closeConnection
-    if (end !== undefined) this.#world.setImmediate(() => end(id))
+    if (end !== undefined) this.#io.setImmediate(() => end(id))
     return () => {
       this.#entries.delete(id)
       this.#idsToClose.delete(id)
@@ -87,13 +87,13 @@ export class DetachedConnections {
   /**
    * Sends the status of each connection and ends the report, which already has `reported` lines.
    */
-  report(reported: number): void {
+  reportStatuses(reported: number): void {
     let lines = reported
-    for (const [id, { detached }] of this.#entries) {
-      if (++lines > MAX_REPORTED) break
+    for (const [id, { callbacks }] of this.#entries) {
+      if (++lines > MAX_REPORTED_CONNECTIONS) break
       let text = ''
       try {
-        text = detached.status()
+        text = callbacks.status()
       } catch (error) {
         this.#onError(
           'preforkd.detached.status_failed',
@@ -103,7 +103,10 @@ export class DetachedConnections {
       }
       this.#sendStatus({ type: 'detached', id, text })
     }
-    this.#sendStatus({ type: 'reported', count: Math.min(MAX_COUNT, this.#entries.size) })
+    this.#sendStatus({
+      type: 'reported',
+      count: Math.min(MAX_CONNECTION_COUNT, this.#entries.size),
+    })
   }
 
   /**
@@ -112,48 +115,48 @@ export class DetachedConnections {
    */
   terminateAll(reason: string, withinMs: number): void {
     if (this.#closeConnection === undefined) this.#idsToClose = new Set(this.#entries.keys())
-    this.#endStaggered((id) => this.#terminate(id, reason), withinMs)
+    this.#closeStaggered((id) => this.#terminateConnection(id, reason), withinMs)
   }
 
   /** Destroys all connections immediately. */
   destroyAll(): void {
-    for (const { served } of this.#entries.values()) served.destroy()
+    for (const { connection } of this.#entries.values()) connection.destroy()
   }
 
-  #endStaggered(end: (id: number) => void, withinMs: number): void {
+  #closeStaggered(end: (id: number) => void, withinMs: number): void {
     this.#closeConnection = end
-    this.#world.clearTimeout(this.#timer)
+    this.#io.clearTimeout(this.#closeTimer)
     const remainingIds = this.#idsToClose
-    const gapMs = Math.min(maxGapMs, Math.max(0, withinMs) / remainingIds.size)
-    const startedAt = this.#world.now()
+    const gapMs = Math.min(maxCloseIntervalMs, Math.max(0, withinMs) / remainingIds.size)
+    const startedAt = this.#io.now()
     let endedCount = 0
     const next = () => {
       // Catch up, because timers can be late and have a resolution of 1 ms.
       const dueCount =
-        gapMs === 0 ? remainingIds.size : 1 + Math.floor((this.#world.now() - startedAt) / gapMs)
+        gapMs === 0 ? remainingIds.size : 1 + Math.floor((this.#io.now() - startedAt) / gapMs)
       for (const id of remainingIds) {
         if (endedCount >= dueCount) break
         endedCount++
         remainingIds.delete(id)
         end(id)
       }
-      if (remainingIds.size > 0) this.#timer = this.#world.setTimeout(next, gapMs).unref()
+      if (remainingIds.size > 0) this.#closeTimer = this.#io.setTimeout(next, gapMs).unref()
     }
     next()
   }
 
-  #terminate(id: number, reason: string): void {
+  #terminateConnection(id: number, reason: string): void {
     const entry = this.#entries.get(id)
     if (entry === undefined) return
     try {
-      entry.detached.terminate(reason)
+      entry.callbacks.terminate(reason)
     } catch (error) {
       this.#onError(
         'preforkd.detached.terminate_failed',
         'terminate of a detached connection failed; it is closed',
         error,
       )
-      entry.served.destroy()
+      entry.connection.destroy()
     }
   }
 }

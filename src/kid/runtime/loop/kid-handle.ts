@@ -3,17 +3,17 @@
 import type { Socket } from 'node:net'
 import type { Logger } from 'pino'
 import { SlotV2Adapter } from '../../../compat/kid/older-app.js'
-import { createSlotV1, slotV1OfKid } from '../../../compat/kid/slot-v1.js'
-import { slotV2OfKid } from '../../../compat/kid/slot-v2.js'
+import { createSlotV1, slotV1Key } from '../../../compat/kid/slot-v1.js'
+import { slotV2Key } from '../../../compat/kid/slot-v2.js'
 import type { Answerer, Data, MessageListener, SharedStore } from '../../../protocol/messaging.js'
-import { tcpAges } from '../../../system/tcp-info.js'
+import { readTcpIdleTimes } from '../../../system/tcp-info.js'
 import type { Slot } from '../contract.js'
 import type { ExitHooks } from '../handler/exit-hooks.js'
 import type { Detached, Kid, KidListener } from '../handler/handler.js'
 import { openLog } from '../handler/log.js'
-import { exitHooksOfKid, slotOfKid } from '../handler/shared-symbols.js'
+import { exitHooksKey, slotKey } from '../handler/shared-symbols.js'
 import type { Connection } from './connection.js'
-import type { Inheritance } from './inheritance.js'
+import type { KidStartupInfo } from './startup-info.js'
 
 /** A kid's channel to the parent. Implemented in features/messages. */
 export interface KidMessaging {
@@ -26,55 +26,55 @@ type KidChannel = Pick<Kid, 'send' | 'drained' | 'on' | 'ask' | 'answer'> & {
 }
 
 /** The parts of the kid that `KidHandle` delegates to. */
-export interface HandleParts {
-  readonly inheritance: Inheritance
+export interface KidHandleDependencies {
+  readonly startupInfo: KidStartupInfo
   readonly shutdown: (graceful: boolean) => void
   readonly signal: AbortSignal
   readonly recycle: () => void
-  readonly waiting: () => boolean
+  readonly hasWaitingConnections: () => boolean
   readonly pressureListeners: Set<() => void>
   readonly detach: (socket: Socket, detached: Detached) => void
   readonly exitHooks: ExitHooks
   /** Throws during warm-up, when an action must not affect other processes. */
-  readonly refuseIfWarmed?: (action: string) => void
+  readonly throwDuringWarmUp?: (action: string) => void
   /** Set by the feature `messages`. */
   messaging?: KidMessaging
 }
 
-const messagesDisabled = 'messages are disabled: start the server with messages on'
+const messagesDisabledText = 'messages are disabled: start the server with messages on'
 
 export class KidHandle implements Kid {
-  readonly #handleParts: HandleParts
+  readonly #dependencies: KidHandleDependencies
   readonly #connection: Connection | undefined
 
-  constructor(parts: HandleParts, connection?: Connection) {
-    this.#handleParts = parts
+  constructor(parts: KidHandleDependencies, connection?: Connection) {
+    this.#dependencies = parts
     this.#connection = connection
   }
 
   get number(): number {
-    return this.#handleParts.inheritance.number
+    return this.#dependencies.startupInfo.number
   }
 
   get index(): number {
-    return this.#handleParts.inheritance.index
+    return this.#dependencies.startupInfo.index
   }
 
   get generation(): number {
-    return this.#handleParts.inheritance.generation
+    return this.#dependencies.startupInfo.generation
   }
 
   get log(): Logger {
-    return openLog(this.#handleParts.inheritance.settings.logLevel)
+    return openLog(this.#dependencies.startupInfo.settings.logLevel)
   }
 
   get listener(): KidListener {
-    const listener = this.#connection?.listener ?? this.#handleParts.inheritance.listeners[0]
+    const listener = this.#connection?.listener ?? this.#dependencies.startupInfo.listeners[0]
     return listener as KidListener
   }
 
   get signal(): AbortSignal {
-    return this.#handleParts.signal
+    return this.#dependencies.signal
   }
 
   get gone(): AbortSignal {
@@ -83,32 +83,32 @@ export class KidHandle implements Kid {
 
   get waited(): number | undefined {
     const fd = this.#connection?.isOpen ? this.#connection.fd : undefined
-    const ageMs = fd === undefined ? -1 : tcpAges(fd).received
+    const ageMs = fd === undefined ? -1 : readTcpIdleTimes(fd).msSinceReceived
     return ageMs < 0 ? undefined : ageMs
   }
 
   /** For this package's protocols. See contract.ts. */
-  get [slotOfKid](): Slot | undefined {
+  get [slotKey](): Slot | undefined {
     return this.#connection
   }
 
   /** The same for other releases. Cached as own properties, so that no other connection pays. */
-  get [slotV2OfKid](): SlotV2Adapter | undefined {
+  get [slotV2Key](): SlotV2Adapter | undefined {
     const value = this.#connection && new SlotV2Adapter(this.#connection)
-    Object.defineProperty(this, slotV2OfKid, { value })
+    Object.defineProperty(this, slotV2Key, { value })
     return value
   }
 
-  get [slotV1OfKid](): object | undefined {
-    const slot = this[slotV2OfKid]
-    const value = slot && createSlotV1(slot, this.#handleParts.inheritance.settings.shedAfter)
-    Object.defineProperty(this, slotV1OfKid, { value })
+  get [slotV1Key](): object | undefined {
+    const slot = this[slotV2Key]
+    const value = slot && createSlotV1(slot, this.#dependencies.startupInfo.settings.shedAfter)
+    Object.defineProperty(this, slotV1Key, { value })
     return value
   }
 
   /** For this package's features. See handler/exit-hooks.ts. */
-  get [exitHooksOfKid](): ExitHooks {
-    return this.#handleParts.exitHooks
+  get [exitHooksKey](): ExitHooks {
+    return this.#dependencies.exitHooks
   }
 
   label(text: string): void {
@@ -117,27 +117,27 @@ export class KidHandle implements Kid {
   }
 
   shutdown({ now = false } = {}): void {
-    this.#handleParts.shutdown(!now)
+    this.#dependencies.shutdown(!now)
   }
 
   recycle(): void {
-    this.#handleParts.recycle()
+    this.#dependencies.recycle()
   }
 
   waiting(): boolean {
-    return this.#handleParts.waiting()
+    return this.#dependencies.hasWaitingConnections()
   }
 
   onPressure(listener: () => void): () => void {
     // Wrap the listener, so that adding the same function twice makes two independent
     // subscriptions.
     const wrapper = () => listener()
-    this.#handleParts.pressureListeners.add(wrapper)
-    return () => void this.#handleParts.pressureListeners.delete(wrapper)
+    this.#dependencies.pressureListeners.add(wrapper)
+    return () => void this.#dependencies.pressureListeners.delete(wrapper)
   }
 
   detach(socket: Socket, detached: Detached): void {
-    this.#handleParts.detach(socket, detached)
+    this.#dependencies.detach(socket, detached)
   }
 
   send(type: string, data?: Data): boolean {
@@ -165,16 +165,16 @@ export class KidHandle implements Kid {
   }
 
   get store(): SharedStore {
-    const { messaging } = this.#handleParts
-    if (messaging === undefined) throw new Error(messagesDisabled)
+    const { messaging } = this.#dependencies
+    if (messaging === undefined) throw new Error(messagesDisabledText)
     return messaging.createStore(this)
   }
 
   /** Throws if the kid has no channel, or may not use it yet. */
   #requireChannel(): KidChannel {
-    this.#handleParts.refuseIfWarmed?.('use messages')
-    const channel = this.#handleParts.messaging?.channel
-    if (channel === undefined) throw new Error(messagesDisabled)
+    this.#dependencies.throwDuringWarmUp?.('use messages')
+    const channel = this.#dependencies.messaging?.channel
+    if (channel === undefined) throw new Error(messagesDisabledText)
     return channel
   }
 }

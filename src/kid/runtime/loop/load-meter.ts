@@ -3,18 +3,18 @@
  * are divided by the time scale, which scales every threshold that they are compared with.
  */
 
-import { busyUtilization, type Load, longTurnMs } from '../scheduler/admission.js'
-import type { World } from './world.js'
+import { type LoadSample, longTurnMs, minBusyUtilization } from '../scheduler/admission.js'
+import type { KidIo } from './kid-io.js'
 
 /** The time constant of the moving averages. */
-const averageMs = 1_000
+const movingAverageMs = 1_000
 /** The shares of hang-ups and writes cover at least about this many requests. */
-const minShareRequests = 40
+const minRequestsForShare = 40
 /**
  * After a long turn, the loop is behind until it has been idle for this share of the turn, or for
  * at most `longTurnMs`. It may be idle for a moment only because all its requests wait for I/O.
  */
-const behindShare = 1 / 8
+const catchUpIdleShare = 1 / 8
 /**
  * Without a slot limit, a shorter wait does not count: a few long turns cause it, even in a kid
  * that keeps up with all its requests.
@@ -24,7 +24,7 @@ const longWaitMs = 500
 /** The meter's view of the queues. */
 export interface Queues {
   /** When the oldest request in the kid's queue arrived; undefined if there is none. */
-  oldestSince(): number | undefined
+  oldestQueuedAt(): number | undefined
   countWrites(): number
   countRunning(): number
   hasBacklog(): boolean
@@ -37,22 +37,22 @@ export class LoadMeter {
   /**
    * Events since the last sample. `started` and `finished` leave out writes, which are not paced.
    */
-  counts = { ...zeroCounts }
+  eventCounts = { ...zeroCounts }
   /** Whether the caller should sample every few milliseconds. If not, turns are not measured. */
-  isWatching = false
+  needsFrequentSamples = false
   sampledAt: number
   acceptedSinceLongTurn = 0
-  deadInARow = 0
+  consecutiveDeadClients = 0
   /** How long the last connection that was checked had waited in the backlog. */
   backlogWaitMs = 0
   /** The hang-ups since the last sample at which no request was waiting. */
-  hangUps = 0
-  readonly #world: World
+  hangUpCount = 0
+  readonly #io: KidIo
   readonly #queues: Queues
   /** Moving averages, per millisecond. */
-  readonly #rates = { started: 0, finished: 0, busyMs: 0, cpuWaitMs: 0 }
+  readonly #averageRates = { started: 0, finished: 0, busyMs: 0, cpuWaitMs: 0 }
   /** Sums in which older requests count less and less. */
-  readonly #recent = { requests: 0, writes: 0, hangUps: 0 }
+  readonly #decayingSums = { requests: 0, writes: 0, hangUps: 0 }
   #idleMs: number
   #cpuWaitMs: number
   #cpuWaitReadAt: number
@@ -61,47 +61,47 @@ export class LoadMeter {
   #lastLongTurn = { durationMs: 0, endedAt: 0, idleMs: 0 }
   #peakTurnMs = 0
   /** Averages of those averages, which lag by another second. */
-  readonly #earlier = { started: 0, busyMs: 0 }
-  #longTurns = 0
+  readonly #laggingAverages = { started: 0, busyMs: 0 }
+  #consecutiveLongTurns = 0
   /** The moving average of the running requests while the kid keeps up. */
-  #usualRunning = 0
-  #standingSince: number | undefined
+  #averageRunningCount = 0
+  #queueNonEmptySince: number | undefined
   #queuedWrites = 0
 
-  constructor(world: World, queues: Queues) {
-    this.#world = world
+  constructor(io: KidIo, queues: Queues) {
+    this.#io = io
     this.#queues = queues
-    this.sampledAt = world.now()
-    this.#idleMs = world.idleTime()
-    this.#cpuWaitMs = world.cpuWaitMs()
+    this.sampledAt = io.now()
+    this.#idleMs = io.idleTimeMs()
+    this.#cpuWaitMs = io.cpuWaitMs()
     this.#cpuWaitReadAt = this.sampledAt
   }
 
   /** As of the last sample: how much longer the loop is behind if it stays idle. */
   get behindForMs(): number {
     const { durationMs, endedAt, idleMs } = this.#lastLongTurn
-    const missingIdleMs = durationMs * behindShare - (this.#idleMs - idleMs)
+    const missingIdleMs = durationMs * catchUpIdleShare - (this.#idleMs - idleMs)
     return Math.max(0, Math.min(endedAt + longTurnMs - this.sampledAt, missingIdleMs))
   }
 
   countHangUp(): void {
-    this.counts.hangUps++
-    this.hangUps++
+    this.eventCounts.hangUps++
+    this.hangUpCount++
   }
 
   /** Leaves the time since the last sample out of the turn, because the kid chose to spend it. */
   restartTurn(): void {
-    this.#turnStartedAt = this.#world.now()
+    this.#turnStartedAt = this.#io.now()
   }
 
   /** Ends the current turn. `isHolding`: the kid is in newest-first mode. */
-  sample(isHolding: boolean): void {
-    const [world, queues] = [this.#world, this.#queues]
-    const [now, totalIdleMs] = [world.now(), world.idleTime()]
+  takeSample(isHolding: boolean): void {
+    const [io, queues] = [this.#io, this.#queues]
+    const [now, totalIdleMs] = [io.now(), io.idleTimeMs()]
     const elapsedMs = now - this.sampledAt
     const idleMs = Math.min(elapsedMs, totalIdleMs - this.#idleMs)
     const turnMs = Math.max(0, now - this.#turnStartedAt - idleMs)
-    this.#turnMs = this.isWatching ? turnMs / world.timeScale : 0
+    this.#turnMs = this.needsFrequentSamples ? turnMs / io.timeScale : 0
     this.sampledAt = now
     this.#turnStartedAt = now
     this.#idleMs = totalIdleMs
@@ -110,84 +110,87 @@ export class LoadMeter {
       this.acceptedSinceLongTurn = 0
     }
     const isBehind = this.behindForMs > 0
-    this.#longTurns = isHolding && this.#turnMs >= longTurnMs ? this.#longTurns + 1 : 0
+    this.#consecutiveLongTurns =
+      isHolding && this.#turnMs >= longTurnMs ? this.#consecutiveLongTurns + 1 : 0
     this.#updateAverages(elapsedMs, elapsedMs - idleMs)
     this.#queuedWrites = queues.countWrites()
 
     // Polling the backlog is a system call, so it comes last.
     const isAnyWaiting =
-      queues.oldestSince() !== undefined ||
+      queues.oldestQueuedAt() !== undefined ||
       (isBehind && this.#lastLongTurn.durationMs >= longWaitMs) ||
-      ((this.backlogWaitMs >= longWaitMs || (queues.hasSlotLimit && this.hangUps > 0)) &&
+      ((this.backlogWaitMs >= longWaitMs || (queues.hasSlotLimit && this.hangUpCount > 0)) &&
         queues.hasBacklog())
-    if (isAnyWaiting) this.#standingSince ??= now
+    if (isAnyWaiting) this.#queueNonEmptySince ??= now
     else {
-      this.#standingSince = undefined
-      this.hangUps = 0
-      this.deadInARow = 0
+      this.#queueNonEmptySince = undefined
+      this.hangUpCount = 0
+      this.consecutiveDeadClients = 0
       this.backlogWaitMs = 0
     }
     const isBusy =
-      this.#rates.busyMs >= busyUtilization || elapsedMs - idleMs >= elapsedMs * busyUtilization
-    this.isWatching = isHolding || isBusy || isBehind || isAnyWaiting
+      this.#averageRates.busyMs >= minBusyUtilization ||
+      elapsedMs - idleMs >= elapsedMs * minBusyUtilization
+    this.needsFrequentSamples = isHolding || isBusy || isBehind || isAnyWaiting
   }
 
   /** The load as of the last sample, plus the waits and the requests since. */
-  read(): Load {
-    const now = this.#world.now()
-    const { timeScale } = this.#world
-    const rates = this.#rates
-    const [counts, recent] = [this.counts, this.#recent]
+  readLoad(): LoadSample {
+    const now = this.#io.now()
+    const { timeScale } = this.#io
+    const rates = this.#averageRates
+    const [counts, recent] = [this.eventCounts, this.#decayingSums]
     // Streams start but do not finish. A recent rise in starts may not have shown its cost yet.
-    const lastingStarts = Math.min(rates.started, this.#earlier.started)
+    const lastingStarts = Math.min(rates.started, this.#laggingAverages.started)
     const requests = Math.max(1, recent.requests + counts.requests)
     return {
       now,
       hasSlotLimit: this.#queues.hasSlotLimit,
       utilization: rates.busyMs,
-      earlierUtilization: this.#earlier.busyMs,
+      earlierUtilization: this.#laggingAverages.busyMs,
       cpuWaitShare: rates.cpuWaitMs,
-      costMs: rates.busyMs / Math.max(1 / averageMs, rates.finished, lastingStarts),
+      busyMsPerRequest: rates.busyMs / Math.max(1 / movingAverageMs, rates.finished, lastingStarts),
       turnMs: this.#turnMs,
       peakTurnMs: this.#peakTurnMs,
       sinceLongTurnMs: now - this.#lastLongTurn.endedAt,
-      isBehind: this.behindForMs > 0,
+      isCatchingUp: this.behindForMs > 0,
       acceptedSinceLongTurn: this.acceptedSinceLongTurn,
-      extraRunning: this.#queues.countRunning() - this.#usualRunning,
-      longTurns: this.#longTurns,
-      queueWaitMs: (now - (this.#queues.oldestSince() ?? now)) / timeScale,
+      runningAboveAverage: this.#queues.countRunning() - this.#averageRunningCount,
+      consecutiveLongTurns: this.#consecutiveLongTurns,
+      queueWaitMs: (now - (this.#queues.oldestQueuedAt() ?? now)) / timeScale,
       queuedWrites: this.#queuedWrites,
-      standingMs: (now - (this.#standingSince ?? now)) / timeScale,
-      hangUps: this.hangUps,
-      deadInARow: this.deadInARow,
+      queueNonEmptyMs: (now - (this.#queueNonEmptySince ?? now)) / timeScale,
+      hangUpCount: this.hangUpCount,
+      consecutiveDeadClients: this.consecutiveDeadClients,
       hangUpShare: (recent.hangUps + counts.hangUps) / requests,
       writeShare: (recent.writes + counts.writes) / requests,
     }
   }
 
   #updateAverages(elapsedMs: number, busyMs: number): void {
-    const [rates, counts] = [this.#rates, this.counts]
-    const decay = Math.exp(-elapsedMs / averageMs)
-    const weight = elapsedMs > 0 ? (1 - decay) / elapsedMs : 1 / averageMs
+    const [rates, counts] = [this.#averageRates, this.eventCounts]
+    const decay = Math.exp(-elapsedMs / movingAverageMs)
+    const weight = elapsedMs > 0 ? (1 - decay) / elapsedMs : 1 / movingAverageMs
     const increments = { ...counts, busyMs, cpuWaitMs: this.#takeCpuWaitMs() }
     for (const name of Object.keys(rates) as (keyof typeof rates)[])
       rates[name] = rates[name] * decay + increments[name] * weight
-    const shareDecay = Math.max(decay, Math.exp(-counts.requests / minShareRequests))
+    const shareDecay = Math.max(decay, Math.exp(-counts.requests / minRequestsForShare))
     for (const name of ['requests', 'writes', 'hangUps'] as const)
-      this.#recent[name] = this.#recent[name] * shareDecay + counts[name]
-    this.counts = { ...zeroCounts }
+      this.#decayingSums[name] = this.#decayingSums[name] * shareDecay + counts[name]
+    this.eventCounts = { ...zeroCounts }
     for (const name of ['started', 'busyMs'] as const)
-      this.#earlier[name] = this.#earlier[name] * decay + rates[name] * (1 - decay)
+      this.#laggingAverages[name] = this.#laggingAverages[name] * decay + rates[name] * (1 - decay)
     this.#peakTurnMs = Math.max(this.#turnMs, this.#peakTurnMs * decay)
-    if (this.behindForMs === 0 && this.#standingSince === undefined)
-      this.#usualRunning = this.#usualRunning * decay + this.#queues.countRunning() * (1 - decay)
+    if (this.behindForMs === 0 && this.#queueNonEmptySince === undefined)
+      this.#averageRunningCount =
+        this.#averageRunningCount * decay + this.#queues.countRunning() * (1 - decay)
   }
 
   /** Reads a file in /proc, so not in every turn. */
   #takeCpuWaitMs(): number {
     if (this.sampledAt - this.#cpuWaitReadAt < longTurnMs) return 0
     const previousMs = this.#cpuWaitMs
-    this.#cpuWaitMs = this.#world.cpuWaitMs()
+    this.#cpuWaitMs = this.#io.cpuWaitMs()
     this.#cpuWaitReadAt = this.sampledAt
     return this.#cpuWaitMs - previousMs
   }

@@ -20,10 +20,10 @@ import type { KidListener } from '../handler/handler.js'
 import { createScheduler, isStandingOrderDue, step, takeSlot } from '../scheduler/scheduler.js'
 import type { Event, Scheduler } from '../scheduler/types.js'
 import type { Connection } from './connection.js'
-import type { Inheritance } from './inheritance.js'
-import { Overload } from './overload.js'
+import type { KidIo, WatchControl } from './kid-io.js'
+import { OverloadControl } from './overload.js'
+import type { KidStartupInfo } from './startup-info.js'
 import { StatusWriter } from './status-writer.js'
-import type { WatchControl, World } from './world.js'
 
 /**
  * How many per-connection accept errors one order tolerates. After that the kid answers, so that
@@ -53,7 +53,7 @@ export interface ConnectionSink {
    */
   readonly freeDescriptors: number
   /** Serves an accepted descriptor. `isGone`: the client has already disconnected. */
-  begin(fd: number, order: OrderCommand, listener: KidListener, isGone: boolean): void
+  serveAccepted(fd: number, order: OrderCommand, listener: KidListener, isGone: boolean): void
 }
 
 /**
@@ -72,26 +72,26 @@ interface ReadyWork {
 
 export class Loop {
   readonly scheduler: Scheduler
-  readonly world: World
-  readonly reports: StatusWriter
-  readonly overload: Overload
+  readonly io: KidIo
+  readonly statusWriter: StatusWriter
+  readonly overload: OverloadControl
   /**
    * The watch on the command pipe. Once started, it keeps the process alive unless it is unref'd.
    */
-  readonly commands: WatchControl
+  readonly commandWatcher: WatchControl
   /** The time and result of the last poll of the listeners. */
   backlogPolledAt = 0
   hadBacklog = false
   /** Set before the first order. */
-  server: ConnectionSink | undefined
-  readonly #inheritance: Inheritance
+  connectionSink: ConnectionSink | undefined
+  readonly #startupInfo: KidStartupInfo
   readonly #handlers: CommandHandlers
   /**
    * Whether to skip connections whose client has disconnected, and whether a half-close counts as a
    * disconnect.
    */
-  readonly #skipsGone: boolean
-  readonly #halfCloseIsGone: boolean
+  readonly #skipsDisconnectedClients: boolean
+  readonly #treatsHalfCloseAsGone: boolean
   readonly #lineSplitter: LineSplitter
   readonly #buffer = Buffer.allocUnsafe(4096)
   readonly #readyWork: ReadyWork[] = []
@@ -102,30 +102,37 @@ export class Loop {
   /** Set while a title update is pending. */
   #titleTimer: object | undefined
 
-  constructor(world: World, inheritance: Inheritance, handlers: CommandHandlers) {
-    this.world = world
-    const { settings, features, commandFd, statusFd, isUnbounded } = inheritance
-    const { skipGone, serves, blocking, slots, renews, lateAfter } = settings
+  constructor(io: KidIo, startupInfo: KidStartupInfo, handlers: CommandHandlers) {
+    this.io = io
+    const { settings, features, commandFd, statusFd, isUnbounded } = startupInfo
+    const {
+      skipGone,
+      serves,
+      blocking,
+      slots,
+      renews: restartsTimeoutPerRequest,
+      lateAfter,
+    } = settings
     const isSequential = blocking === 'on'
     this.scheduler = createScheduler({
       slots,
       isUnbounded,
-      renews,
+      restartsTimeoutPerRequest,
       isSequential,
       reservationMs: lateAfter,
       reordersAllMethods: settings.queueOrder === 'adaptive-all',
     })
     this.#handlers = handlers
-    world.setTitle(formatKidTitle(inheritance))
-    this.#inheritance = inheritance
-    this.#skipsGone = skipGone === 'on' && features.has('ends')
-    this.#halfCloseIsGone = serves.kind === 'handler' && serves.protocol !== 'tcp'
+    io.setTitle(formatKidTitle(startupInfo))
+    this.#startupInfo = startupInfo
+    this.#skipsDisconnectedClients = skipGone === 'on' && features.has('ends')
+    this.#treatsHalfCloseAsGone = serves.kind === 'handler' && serves.protocol !== 'tcp'
     // The parent never sends an overlong line. If one arrives, the sender is not our parent, so
     // drain.
     this.#lineSplitter = new LineSplitter(this.#handleCommand, handlers.leave)
-    this.commands = world.watch(commandFd, this.#readCommands)
-    this.reports = new StatusWriter(world, statusFd, this)
-    this.overload = new Overload(this, inheritance)
+    this.commandWatcher = io.watch(commandFd, this.#readCommands)
+    this.statusWriter = new StatusWriter(io, statusFd, this)
+    this.overload = new OverloadControl(this, startupInfo)
   }
 
   /**
@@ -136,11 +143,11 @@ export class Loop {
     for (const action of step(this.scheduler, event)) {
       switch (action.type) {
         case 'writeStatuses':
-          this.reports.write(action.statuses.map(formatStatus))
-          this.#titleTimer ??= this.world.setTimeout(this.#updateTitle, titleIntervalMs).unref()
+          this.statusWriter.write(action.statuses.map(formatStatus))
+          this.#titleTimer ??= this.io.setTimeout(this.#updateTitle, titleIntervalMs).unref()
           break
         case 'reportSoon':
-          this.reports.scheduleReport(action.when)
+          this.statusWriter.scheduleReport(action.when)
           break
         case 'accept':
           this.#acceptOrPostpone(action.order, action.count)
@@ -152,11 +159,11 @@ export class Loop {
           break
         case 'pollBacklog': {
           const hasBacklog = this.#needsSlotForBacklog(action.isUrgent)
-          this.dispatch({ type: 'backlogPolled', hasBacklog, now: this.world.now() })
+          this.dispatch({ type: 'backlogPolled', hasBacklog, now: this.io.now() })
           break
         }
         case 'wake':
-          this.#wakeAt(action.at)
+          this.#scheduleWake(action.at)
           break
         default:
           action satisfies never
@@ -169,7 +176,7 @@ export class Loop {
   requestSlot(connection: Connection, work: Work): void {
     const mustQueue = this.#isStartingWork || this.#readyWork.length > 0
     if (mustQueue || !takeSlot(this.scheduler, connection)) {
-      this.dispatch({ type: 'ask', connection, work, now: this.world.now() })
+      this.dispatch({ type: 'ask', connection, work, now: this.io.now() })
       return
     }
     this.#startReadyWork({ connection, work })
@@ -182,31 +189,31 @@ export class Loop {
   stopAccepting(): void {
     if (!this.scheduler.takesOrders) return
     // The array may be sparse; `forEach` skips the holes.
-    this.#inheritance.listeners.forEach(({ fd }) => {
+    this.#startupInfo.listeners.forEach(({ fd }) => {
       try {
-        this.world.close(fd)
+        this.io.close(fd)
       } catch {
         // The handler has closed this descriptor by mistake. The kid still finishes its
         // connections.
       }
     })
     this.dispatch({ type: 'leave' })
-    this.#declinePostponed()
+    this.#declinePostponedOrder()
   }
 
   /** Whether any listener has connections in its backlog. */
   get isBacklogReadable(): boolean {
-    const { listeners } = this.#inheritance
-    return this.scheduler.takesOrders && listeners.some(({ fd }) => this.world.isReadable(fd))
+    const { listeners } = this.#startupInfo
+    return this.scheduler.takesOrders && listeners.some(({ fd }) => this.io.isReadable(fd))
   }
 
   /** In newest-first mode, HTTP connections are accepted without a slot. */
   #needsSlotForBacklog(isUrgent: boolean): boolean {
     if (!this.scheduler.isNewestFirst)
       return isUrgent ? this.isBacklogReadable : this.isBacklogReadableCached()
-    return this.#inheritance.listeners.some(
+    return this.#startupInfo.listeners.some(
       (listener) =>
-        this.overload.httpKindAt(listener) === undefined && this.world.isReadable(listener.fd),
+        this.overload.httpKindAt(listener) === undefined && this.io.isReadable(listener.fd),
     )
   }
 
@@ -226,21 +233,21 @@ export class Loop {
     }
   }
 
-  #wakeAt(time: number): void {
-    const { world } = this
-    world.clearTimeout(this.#wakeTimer)
+  #scheduleWake(time: number): void {
+    const { io } = this
+    io.clearTimeout(this.#wakeTimer)
     // Round up: Node.js would truncate the delay and wake the kid twice.
-    this.#wakeTimer = world.setTimeout(this.#onWake, Math.ceil(time - world.now()))
+    this.#wakeTimer = io.setTimeout(this.#onWake, Math.ceil(time - io.now()))
   }
 
-  readonly #onWake = (): void => this.dispatch({ type: 'wake', now: this.world.now() })
+  readonly #onWake = (): void => this.dispatch({ type: 'wake', now: this.io.now() })
 
   /**
    * Like `isBacklogReadable`, but cached for a millisecond, because it is called whenever a slot
    * becomes free.
    */
   isBacklogReadableCached(): boolean {
-    const now = this.world.now()
+    const now = this.io.now()
     if (now - this.backlogPolledAt >= 1) {
       this.backlogPolledAt = now
       this.hadBacklog = this.isBacklogReadable
@@ -250,11 +257,11 @@ export class Loop {
 
   readonly #updateTitle = (): void => {
     this.#titleTimer = undefined
-    this.world.setTitle(formatKidTitle(this.#inheritance, this.scheduler.working))
+    this.io.setTitle(formatKidTitle(this.#startupInfo, this.scheduler.activeConnectionCount))
   }
 
   readonly #readCommands = (): void => {
-    const bytes = this.world.read(this.#inheritance.commandFd, this.#buffer)
+    const bytes = this.io.read(this.#startupInfo.commandFd, this.#buffer)
     if (bytes > 0) {
       this.#lineSplitter.feed(this.#buffer, bytes)
       if (this.scheduler.rules.isSequential) this.#serveNextOrders()
@@ -262,7 +269,7 @@ export class Loop {
     }
     if (shouldRetryRead(bytes)) return
     // EOF or a read error: either way the parent is gone.
-    this.commands.stop()
+    this.commandWatcher.stop()
     this.#handlers.leave()
   }
 
@@ -272,28 +279,28 @@ export class Loop {
    * and logging are delayed by at most `maxTurnMs`.
    */
   #serveNextOrders(): void {
-    const { scheduler, world } = this
-    const { commandFd } = this.#inheritance
-    const deadline = world.now() + maxTurnMs
-    while (scheduler.working === 0 && scheduler.takesOrders && world.now() < deadline) {
+    const { scheduler, io } = this
+    const { commandFd } = this.#startupInfo
+    const deadline = io.now() + maxTurnMs
+    while (scheduler.activeConnectionCount === 0 && scheduler.takesOrders && io.now() < deadline) {
       if (scheduler.standingOrder !== undefined) {
         this.dispatch({ type: 'report' })
         continue
       }
-      let bytes = world.read(commandFd, this.#buffer)
+      let bytes = io.read(commandFd, this.#buffer)
       if (bytes < 0) {
         // No order arrived while the kid was busy. Report the finished connection, then wait for
         // one.
         this.dispatch({ type: 'report' })
-        if (world.waitUntil(commandFd, 'readable', nextOrderTimeoutMs) !== 'ready') break
-        bytes = world.read(commandFd, this.#buffer)
+        if (io.waitUntil(commandFd, 'readable', nextOrderTimeoutMs) !== 'ready') break
+        bytes = io.read(commandFd, this.#buffer)
       }
       if (bytes <= 0) break
       this.#lineSplitter.feed(this.#buffer, bytes)
     }
     // A standing order may have arrived just before the deadline, and nothing else would trigger
     // it.
-    if (isStandingOrderDue(scheduler)) this.reports.scheduleReport('now')
+    if (isStandingOrderDue(scheduler)) this.statusWriter.scheduleReport('now')
   }
 
   readonly #handleCommand = (line: string): void => {
@@ -305,7 +312,7 @@ export class Loop {
         this.dispatch(command)
         return
       case 'lifo':
-        this.#declinePostponed()
+        this.#declinePostponedOrder()
         this.overload.onLifo()
         return
       case 'fifo':
@@ -313,7 +320,7 @@ export class Loop {
         return
       case 'ping':
         // Bypass the scheduler: nothing has changed, so neither a report nor a title update is due.
-        this.world.writeText(this.#inheritance.statusFd, formatStatus({ type: 'pong' }))
+        this.io.writeText(this.#startupInfo.statusFd, formatStatus({ type: 'pong' }))
         return
       case 'sample':
       case 'profile':
@@ -333,8 +340,8 @@ export class Loop {
    * kids meanwhile.
    */
   #acceptOrPostpone(order: OrderCommand, count: number): void {
-    const { world, overload } = this
-    const listener = this.#inheritance.listeners[order.listener]
+    const { io, overload } = this
+    const listener = this.#startupInfo.listeners[order.listener]
     const allowedCount =
       count === 0 || order.type === 'queue' ? count : overload.limitAccepts(listener, count)
     if (allowedCount > 0 || count === 0) {
@@ -346,26 +353,26 @@ export class Loop {
       // Keep-alive requests may have taken slots meanwhile, so the scheduler must count again.
       this.dispatch(order)
     }
-    const timer = world.setTimeout(retry, overload.acceptRetryMs)
+    const timer = io.setTimeout(retry, overload.acceptRetryMs)
     this.#postponedOrder = { order, timer }
   }
 
-  #declinePostponed(): void {
+  #declinePostponedOrder(): void {
     const postponedOrder = this.#postponedOrder
     if (postponedOrder === undefined) return
     this.#postponedOrder = undefined
-    this.world.clearTimeout(postponedOrder.timer)
+    this.io.clearTimeout(postponedOrder.timer)
     this.#accept(postponedOrder.order, 0)
   }
 
   #accept(order: OrderCommand, maxCount: number): void {
-    const { world } = this
-    const listener = this.#inheritance.listeners[order.listener]
+    const { io } = this
+    const listener = this.#startupInfo.listeners[order.listener]
     const acceptedFds: number[] = []
     const isForQueue = order.type === 'queue'
     const capacity =
-      (this.scheduler.rules.isUnbounded || isForQueue) && this.server
-        ? this.server.freeDescriptors
+      (this.scheduler.rules.isUnbounded || isForQueue) && this.connectionSink
+        ? this.connectionSink.freeDescriptors
         : maxCount
     let code = ''
     for (
@@ -376,7 +383,7 @@ export class Loop {
         code = 'EMFILE'
         break
       }
-      const fd = world.accept(listener.fd)
+      const fd = io.accept(listener.fd)
       if (fd >= 0) {
         acceptedFds.push(fd)
         continue
@@ -389,12 +396,19 @@ export class Loop {
       if (error !== 'EAGAIN') code = error
       break
     }
-    if (isForQueue && acceptedFds.length > 0) this.overload.expect(acceptedFds.length)
-    this.dispatch({ type: 'accepted', order, tried: maxCount, count: acceptedFds.length, code })
+    if (isForQueue && acceptedFds.length > 0) this.overload.expectRequests(acceptedFds.length)
+    this.dispatch({
+      type: 'accepted',
+      order,
+      attemptedCount: maxCount,
+      count: acceptedFds.length,
+      code,
+    })
     for (const fd of acceptedFds) {
-      const isGone = this.#skipsGone && world.isClientGone(fd, this.#halfCloseIsGone)
+      const isGone =
+        this.#skipsDisconnectedClients && io.isClientGone(fd, this.#treatsHalfCloseAsGone)
       const shouldSkip = this.overload.onAccepted(fd, listener as KidListener, isGone)
-      this.server?.begin(fd, order, listener as KidListener, shouldSkip)
+      this.connectionSink?.serveAccepted(fd, order, listener as KidListener, shouldSkip)
       // Report now: the timeout of the next connection in the batch starts when the parent learns
       // that this one has ended.
       if (this.scheduler.rules.isSequential && acceptedFds.length > 1)
@@ -406,7 +420,10 @@ export class Loop {
 /* The kid's process title, which shows its number and how many connections it is serving. */
 
 /** `working` is the number of active connections, or undefined while the kid is starting. */
-export function formatKidTitle({ number, settings }: Inheritance, workingCount?: number): string {
+export function formatKidTitle(
+  { number, settings }: KidStartupInfo,
+  workingCount?: number,
+): string {
   const state =
     workingCount === undefined ? 'pending' : workingCount === 0 ? 'idle' : `busy ${workingCount}`
   return `${processTitlePrefix(settings.name)}: kid ${number} ${state}`

@@ -1,25 +1,28 @@
 /** Overload protection in a kid: feeds the load meter, and carries out the admission decision. */
 
-import { acceptsAbandonedStatus, reportableLevel } from '../../../compat/kid/older-parent.js'
+import {
+  acceptsAbandonedStatus,
+  reportableOverloadLevel,
+} from '../../../compat/kid/older-parent.js'
 import { canReorderQueue } from '../../../core/listeners/queue-order.js'
-import { MAX_COUNT } from '../../../protocol/limits.js'
+import { MAX_CONNECTION_COUNT } from '../../../protocol/limits.js'
 import type { OverloadLevel, Status } from '../../../protocol/statuses.js'
 import type { HttpKind, Work } from '../contract.js'
 import type { KidListener } from '../handler/handler.js'
-import { decideAdmission, longTurnMs, openAdmission } from '../scheduler/admission.js'
+import { decideAdmission, longTurnMs, unrestrictedAdmission } from '../scheduler/admission.js'
 import {
   averageTimeoutMs,
-  chooseNewest,
-  isWrite,
-  type Patience,
+  type ClientTimeoutStats,
+  chooseNewestRequest,
+  isWriteRequest,
   type SkipRule,
-  shouldSkip,
+  shouldSkipRequest,
 } from '../scheduler/request-queue.js'
 import { hasFreeSlot } from '../scheduler/scheduler.js'
 import type { ConnectionRecord, Event, QueuedWork, Scheduler } from '../scheduler/types.js'
-import type { Inheritance } from './inheritance.js'
+import type { KidIo } from './kid-io.js'
 import { LoadMeter } from './load-meter.js'
-import type { World } from './world.js'
+import type { KidStartupInfo } from './startup-info.js'
 
 /*
  * 1. While the kid is busy or clients hang up, it samples its load (load-meter.ts) in the check
@@ -49,54 +52,57 @@ export interface Connection extends ConnectionRecord {
 /** The part of the kid's loop that overload protection uses. */
 interface Loop {
   readonly scheduler: Scheduler
-  readonly world: World
+  readonly io: KidIo
   dispatch(event: Event): void
   isBacklogReadableCached(): boolean
 }
 
-export class Overload {
-  /** Which listeners have HTTP clients. Set once the handler or the program is loaded. */
+export class OverloadControl {
+  /** Which listeners have HTTP clients. Set once the handler or the app is loaded. */
   httpKindAt: (listener: KidListener) => HttpKind = () => undefined
   readonly #loop: Loop
-  readonly #world: World
+  readonly #io: KidIo
   readonly #scheduler: Scheduler
-  readonly #listeners: Inheritance['listeners']
-  readonly #settings: Inheritance['settings']
-  readonly #mayReorder: boolean
+  readonly #listeners: KidStartupInfo['listeners']
+  readonly #settings: KidStartupInfo['settings']
+  readonly #mayReorderQueue: boolean
   readonly #skipRule: SkipRule
-  readonly #meter: LoadMeter
-  readonly #patience: Patience = { clientTimeoutMs: 0, newestStarts: 0 }
-  #admission = openAdmission
+  readonly #loadMeter: LoadMeter
+  readonly #clientTimeoutStats: ClientTimeoutStats = { clientTimeoutMs: 0, startsSinceOldest: 0 }
+  #admission = unrestrictedAdmission
   #isLifoRequested = false
   /** When the pace allows the next start. */
   #nextStartAt = Number.NEGATIVE_INFINITY
   /** When a client was last polled for a disconnect. */
-  readonly #checkedAt = { accept: Number.NEGATIVE_INFINITY, request: Number.NEGATIVE_INFINITY }
+  readonly #clientCheckedAt = {
+    accept: Number.NEGATIVE_INFINITY,
+    request: Number.NEGATIVE_INFINITY,
+  }
   /** How many connections were accepted for the queue, and how many have delivered a request. */
   #expectedRequestCount = 0
   #arrivedRequestCount = 0
-  #timer: object | undefined
+  #sampleTimer: object | undefined
   #isScheduled = false
 
   #reportedLevel: OverloadLevel = 'off'
-  #reportedLength = 0
+  #reportedQueueLength = 0
   #unreportedHangUps = 0
 
-  constructor(loop: Loop, { settings, listeners }: Inheritance) {
-    const { world, scheduler } = loop
+  constructor(loop: Loop, { settings, listeners }: KidStartupInfo) {
+    const { io, scheduler } = loop
     this.#loop = loop
-    this.#world = world
+    this.#io = io
     this.#scheduler = scheduler
     this.#listeners = listeners
     this.#settings = settings
     const { queueOrder, overload, maxOrders } = settings
-    this.#mayReorder = canReorderQueue({ queueOrder, overload, maxOrders })
+    this.#mayReorderQueue = canReorderQueue({ queueOrder, overload, maxOrders })
     this.#skipRule = skipRuleOf(settings)
-    this.#meter = new LoadMeter(world, {
-      oldestSince: () => scheduler.queue[0]?.since,
+    this.#loadMeter = new LoadMeter(io, {
+      oldestQueuedAt: () => scheduler.queue[0]?.queuedAt,
       countWrites: () =>
         scheduler.queue.reduce((sum, { work }) => sum + Number(this.#isWrite(work)), 0),
-      countRunning: () => scheduler.working,
+      countRunning: () => scheduler.activeConnectionCount,
       hasSlotLimit: !scheduler.rules.isUnbounded,
       hasBacklog: () => loop.isBacklogReadableCached(),
     })
@@ -108,13 +114,13 @@ export class Overload {
   }
 
   #isWrite(work: QueuedWork['work']): boolean {
-    return isWrite(this.#scheduler.rules, work)
+    return isWriteRequest(this.#scheduler.rules, work)
   }
 
   // The parent's commands.
 
   onLifo(): void {
-    // Sent again on each `lifo`, because a program may have opened another port.
+    // Sent again on each `lifo`, because an app may have opened another port.
     this.#listeners.forEach((listener) => {
       if (this.httpKindAt(listener) !== undefined) {
         this.#sendStatus({ type: 'queues', listener: listener.number })
@@ -125,12 +131,12 @@ export class Overload {
     this.#loop.dispatch({ type: 'decline' })
     this.#isLifoRequested = true
     this.#loop.dispatch({ type: 'reorder', isNewestFirst: true })
-    this.#schedule()
+    this.#scheduleSample()
   }
 
   onFifo(): void {
     this.#isLifoRequested = false
-    this.#schedule()
+    this.#scheduleSample()
   }
 
   // Accepting.
@@ -142,15 +148,15 @@ export class Overload {
   limitAccepts(listener: KidListener | undefined, count: number): number {
     const isHttp = listener !== undefined && this.httpKindAt(listener) !== undefined
     if (!isHttp || this.#settings.given.includes('acceptTimeout')) return count
-    const meter = this.#meter
-    const now = this.#world.now()
+    const meter = this.#loadMeter
+    const now = this.#io.now()
     if (now - meter.sampledAt >= longTurnMs || Number.isFinite(this.#admission.acceptCount))
-      this.#sample()
+      this.#sampleLoad()
     return Math.min(count, this.#admission.acceptCount)
   }
 
   get acceptRetryMs(): number {
-    return Math.ceil(this.#meter.behindForMs)
+    return Math.ceil(this.#loadMeter.behindForMs)
   }
 
   /**
@@ -161,20 +167,20 @@ export class Overload {
   onAccepted(fd: number, listener: KidListener, isGone: boolean): boolean {
     const kind = this.httpKindAt(listener)
     if (kind === undefined) return isGone
-    const [world, meter] = [this.#world, this.#meter]
+    const [io, meter] = [this.#io, this.#loadMeter]
     meter.acceptedSinceLongTurn++
     const skipsTls = kind === 'tls' && this.#scheduler.isNewestFirst && this.#skipRule !== 'none'
-    const isSkipped = isGone || (skipsTls && world.pollPeerState(fd) !== 'open')
-    if (!isSkipped && !this.#isCheckDue('accept', world.now())) return false
+    const isSkipped = isGone || (skipsTls && io.pollPeerState(fd) !== 'open')
+    if (!isSkipped && !this.#isCheckDue('accept', io.now())) return false
     // A health check connects and closes without sending anything, so it does not count.
-    const hasGivenUp = (isSkipped || world.isClientGone(fd, true)) && world.hasUnreadBytes(fd)
-    meter.deadInARow = hasGivenUp ? meter.deadInARow + 1 : 0
+    const hasGivenUp = (isSkipped || io.isClientGone(fd, true)) && io.hasUnreadBytes(fd)
+    meter.consecutiveDeadClients = hasGivenUp ? meter.consecutiveDeadClients + 1 : 0
     // A Unix socket does not know its age, but a client that has given up has waited too long.
-    if (meter.isWatching)
-      meter.backlogWaitMs = hasGivenUp ? Number.POSITIVE_INFINITY : world.tcpAgesOf(fd).received
+    if (meter.needsFrequentSamples)
+      meter.backlogWaitMs = hasGivenUp ? Number.POSITIVE_INFINITY : io.tcpAgesOf(fd).msSinceReceived
     // Other hang-ups are counted when their request is read.
     if (hasGivenUp && (isSkipped || kind === 'tls')) {
-      meter.counts.requests++
+      meter.eventCounts.requests++
       this.#countHangUp()
     }
     return isSkipped
@@ -184,16 +190,16 @@ export class Overload {
    * Counts connections that were accepted for the queue right away, so that the parent never orders
    * more than `backlog` allows. Their requests are read in the next poll phase.
    */
-  expect(count: number): void {
-    const world = this.#world
+  expectRequests(count: number): void {
+    const io = this.#io
     this.#expectedRequestCount += count
     const expected = this.#expectedRequestCount
-    this.#reportLength()
-    world.setImmediate(() =>
-      world.setImmediate(() => {
+    this.#reportQueueLength()
+    io.setImmediate(() =>
+      io.setImmediate(() => {
         // The rest have sent nothing yet, or are in a TLS handshake.
         this.#arrivedRequestCount = Math.max(this.#arrivedRequestCount, expected)
-        this.#schedule()
+        this.#scheduleSample()
       }),
     )
   }
@@ -206,32 +212,35 @@ export class Overload {
   }
 
   #isCheckDue(kind: 'accept' | 'request', now: number): boolean {
-    if (this.#meter.hangUps === 0 && now - this.#checkedAt[kind] < sampleIntervalMs) return false
-    this.#checkedAt[kind] = now
+    if (this.#loadMeter.hangUpCount === 0 && now - this.#clientCheckedAt[kind] < sampleIntervalMs)
+      return false
+    this.#clientCheckedAt[kind] = now
     return true
   }
 
   onRequest(connection: Connection, work: Work): void {
-    const meter = this.#meter
-    if (!meter.isWatching && this.#world.now() - meter.sampledAt >= longTurnMs) this.#sample()
-    meter.counts.requests++
-    if (this.#isWrite(work)) meter.counts.writes++
+    const meter = this.#loadMeter
+    if (!meter.needsFrequentSamples && this.#io.now() - meter.sampledAt >= longTurnMs)
+      this.#sampleLoad()
+    meter.eventCounts.requests++
+    if (this.#isWrite(work)) meter.eventCounts.writes++
     if (!this.#scheduler.isNewestFirst) return
     if (connection.lastWork === undefined && this.#arrivedRequestCount < this.#expectedRequestCount)
       this.#arrivedRequestCount++
-    this.#schedule()
+    this.#scheduleSample()
   }
 
   onStart(work: Work): void {
-    if (!this.#isWrite(work)) this.#meter.counts.started++
+    if (!this.#isWrite(work)) this.#loadMeter.eventCounts.started++
   }
 
   /**
    * Called when a request or its connection ends. `finishedWork`: the request, if it had started.
    */
   onEnd(finishedWork?: Work): void {
-    if (finishedWork !== undefined && !this.#isWrite(finishedWork)) this.#meter.counts.finished++
-    if (this.#scheduler.isNewestFirst) this.#schedule()
+    if (finishedWork !== undefined && !this.#isWrite(finishedWork))
+      this.#loadMeter.eventCounts.finished++
+    if (this.#scheduler.isNewestFirst) this.#scheduleSample()
   }
 
   /** Counts a client that hung up before it was served, once per request. */
@@ -242,11 +251,11 @@ export class Overload {
   }
 
   #countHangUp(): void {
-    this.#meter.countHangUp()
+    this.#loadMeter.countHangUp()
     this.#unreportedHangUps++
     // Decide at once: this event loop turn may take seconds and start many more requests.
-    if (!this.#scheduler.isNewestFirst) this.#decide()
-    this.#schedule()
+    if (!this.#scheduler.isNewestFirst) this.#updateAdmission()
+    this.#scheduleSample()
   }
 
   /** Called when the client of a waiting request closes its side. Returns whether it will run. */
@@ -258,12 +267,15 @@ export class Overload {
     if (request === undefined) return false
     if (request.isDeferred) return true
     const isWrite = this.#isWrite(work)
-    const isSkipped = shouldSkip(this.#skipRule, { isWrite, hasGivenUp })
+    const isSkipped = shouldSkipRequest(this.#skipRule, { isWrite, hasGivenUp })
     // Node.js aborts the request, as it would if the app had it.
     if (!isNewestFirst && (isSkipped || !isWrite)) return false
-    const patience = this.#patience
-    const waitedMs = this.#world.now() - request.since
-    patience.clientTimeoutMs = averageTimeoutMs(patience.clientTimeoutMs, waitedMs)
+    const clientTimeoutStats = this.#clientTimeoutStats
+    const waitedMs = this.#io.now() - request.queuedAt
+    clientTimeoutStats.clientTimeoutMs = averageTimeoutMs(
+      clientTimeoutStats.clientTimeoutMs,
+      waitedMs,
+    )
     request.isDeferred = !isSkipped
     if (request.isDeferred) return true
     this.onAbandoned(work)
@@ -275,101 +287,105 @@ export class Overload {
 
   // Sampling, starting and reporting.
 
-  #schedule(): void {
+  #scheduleSample(): void {
     if (this.#isScheduled) return
     this.#isScheduled = true
-    this.#world.setImmediate(this.#inCheckPhase)
+    this.#io.setImmediate(this.#inCheckPhase)
   }
 
   readonly #inCheckPhase = (): void => {
     this.#isScheduled = false
-    this.#sample()
+    this.#sampleLoad()
     if (this.#scheduler.isNewestFirst) this.#startRequests()
-    this.#reportLength()
-    const count = Math.min(MAX_COUNT, this.#unreportedHangUps)
+    this.#reportQueueLength()
+    const count = Math.min(MAX_CONNECTION_COUNT, this.#unreportedHangUps)
     this.#unreportedHangUps -= count
     if (count > 0 && acceptsAbandonedStatus(this.#settings))
       this.#sendStatus({ type: 'abandoned', count })
   }
 
-  #sample(): void {
-    const meter = this.#meter
-    meter.sample(this.#scheduler.isNewestFirst)
-    this.#decide()
+  #sampleLoad(): void {
+    const meter = this.#loadMeter
+    meter.takeSample(this.#scheduler.isNewestFirst)
+    this.#updateAdmission()
     // No timer runs under a light load, so an idle kid stays idle.
-    const needsTimer = meter.isWatching || this.#admission.level !== 'off'
-    if (!needsTimer || this.#timer !== undefined) return
-    const timer = this.#world.setTimeout(this.#onTimer, sampleIntervalMs)
+    const needsTimer = meter.needsFrequentSamples || this.#admission.level !== 'off'
+    if (!needsTimer || this.#sampleTimer !== undefined) return
+    const timer = this.#io.setTimeout(this.#onTimer, sampleIntervalMs)
     // A deferred request has no socket that would keep the process alive.
-    this.#timer = this.hasQueue ? timer : timer.unref()
+    this.#sampleTimer = this.hasQueue ? timer : timer.unref()
   }
 
-  #decide(): void {
-    if (!this.#mayReorder) return
-    this.#admission = decideAdmission(this.#meter.read(), this.#admission, this.#isLifoRequested)
+  #updateAdmission(): void {
+    if (!this.#mayReorderQueue) return
+    this.#admission = decideAdmission(
+      this.#loadMeter.readLoad(),
+      this.#admission,
+      this.#isLifoRequested,
+    )
     const { level, isNewestFirst } = this.#admission
-    this.#reportLevel(reportableLevel(level, this.#settings))
+    this.#reportOverloadLevel(reportableOverloadLevel(level, this.#settings))
     if (isNewestFirst === this.#scheduler.isNewestFirst) return
     this.#loop.dispatch({ type: 'reorder', isNewestFirst })
-    this.#schedule()
+    this.#scheduleSample()
   }
 
   readonly #onTimer = (): void => {
-    this.#timer = undefined
-    this.#schedule()
+    this.#sampleTimer = undefined
+    this.#scheduleSample()
   }
 
   #startRequests(): void {
-    const [world, scheduler, patience] = [this.#world, this.#scheduler, this.#patience]
+    const [io, scheduler, clientTimeoutStats] = [
+      this.#io,
+      this.#scheduler,
+      this.#clientTimeoutStats,
+    ]
     const { startIntervalMs } = this.#admission
     if (startIntervalMs === Number.POSITIVE_INFINITY) return
-    const startedAt = world.now()
+    const startedAt = io.now()
     // Time that was not used is saved up only briefly, and a shorter interval applies at once.
     const earliestAt = Math.max(this.#nextStartAt, startedAt - longTurnMs)
     this.#nextStartAt = Math.min(earliestAt, startedAt + startIntervalMs)
-    for (
-      let now = startedAt;
-      now >= this.#nextStartAt && hasFreeSlot(scheduler);
-      now = world.now()
-    ) {
-      const request = chooseNewest(scheduler.queue, patience, now)
+    for (let now = startedAt; now >= this.#nextStartAt && hasFreeSlot(scheduler); now = io.now()) {
+      const request = chooseNewestRequest(scheduler.queue, clientTimeoutStats, now)
       if (request === undefined) break
       // Poll for newer requests before starting older ones.
       if (now - startedAt >= sampleIntervalMs && startIntervalMs > 0) {
-        this.#schedule()
+        this.#scheduleSample()
         break
       }
-      if (this.#hasClosed(request)) continue
+      if (this.#hasClientClosed(request)) continue
       this.#loop.dispatch({ type: 'admit', request })
-      const hasStarted = scheduler.admitted === undefined
-      scheduler.admitted = undefined
+      const hasStarted = scheduler.admittedWork === undefined
+      scheduler.admittedWork = undefined
       if (!hasStarted) break
-      patience.newestStarts++
+      clientTimeoutStats.startsSinceOldest++
       this.#nextStartAt += startIntervalMs
     }
-    this.#meter.restartTurn()
+    this.#loadMeter.restartTurn()
   }
 
   /** Node.js would read a FIN that followed the request only in the next turn. */
-  #hasClosed({ connection, work, isDeferred }: QueuedWork): boolean {
+  #hasClientClosed({ connection, work, isDeferred }: QueuedWork): boolean {
     const { fd } = connection as Connection
-    if (isDeferred || this.#world.pollPeerState(fd as number) === 'open') return false
+    if (isDeferred || this.#io.pollPeerState(fd as number) === 'open') return false
     this.onClientClosed(connection as Connection, work as Work)
     return true
   }
 
-  #reportLevel(level: OverloadLevel): void {
+  #reportOverloadLevel(level: OverloadLevel): void {
     if (level === this.#reportedLevel) return
     this.#reportedLevel = level
     this.#sendStatus({ type: 'overload', level })
   }
 
-  #reportLength(): void {
+  #reportQueueLength(): void {
     const { isNewestFirst, queue } = this.#scheduler
     const unreadCount = this.#expectedRequestCount - this.#arrivedRequestCount
-    const count = Math.min(MAX_COUNT, (isNewestFirst ? queue.length : 0) + unreadCount)
-    if (count === this.#reportedLength) return
-    this.#reportedLength = count
+    const count = Math.min(MAX_CONNECTION_COUNT, (isNewestFirst ? queue.length : 0) + unreadCount)
+    if (count === this.#reportedQueueLength) return
+    this.#reportedQueueLength = count
     this.#sendStatus({ type: 'queued', count })
   }
 
@@ -378,8 +394,8 @@ export class Overload {
   }
 }
 
-function skipRuleOf({ serves, skipGone, given }: Inheritance['settings']): SkipRule {
+function skipRuleOf({ serves, skipGone, given }: KidStartupInfo['settings']): SkipRule {
   if (serves.kind !== 'app') return skipGone === 'on' ? 'given up' : 'none'
-  // For a program the default is `off`, but that is meant only for the time outside an overload.
+  // For an app the default is `off`, but that is meant only for the time outside an overload.
   return skipGone === 'off' && given.includes('skipGone') ? 'none' : 'reads'
 }

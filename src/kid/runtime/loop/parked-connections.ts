@@ -6,29 +6,32 @@
 import type { CloseReason } from '../../../protocol/close-reasons.js'
 import type { Parking } from '../contract.js'
 import type { Scheduler } from '../scheduler/types.js'
+import type { KidIo } from './kid-io.js'
 import type { QueueDelay } from './queue-delay.js'
-import type { World } from './world.js'
 
 /** Delay before the excess is closed, in which a new connection may send its first request. */
 const trimDelayMs = 10
 /** Above this share of the limit, responses close their connections. */
-const softLimitShare = 0.9
+const softLimitFraction = 0.9
 /**
  * How many connections one `rebalance` closes. A proxy opens a new one only when its pool is empty.
  */
 const closesPerRebalance = 8
-/** How many idle connections `trim` keeps. A proxy is most likely to use the latest ones next. */
-const keptAfterTrim = 2
+/**
+ * How many idle connections `closeMostIdle` keeps. A proxy is most likely to use the latest ones
+ * next.
+ */
+const connectionsKeptAfterTrim = 2
 
-interface ParkingParts {
-  readonly world: World
+interface ParkingDependencies {
+  readonly io: KidIo
   readonly scheduler: Scheduler
-  readonly delays: QueueDelay
+  readonly queueDelay: QueueDelay
   /** Aborted when the kid starts to drain. */
   readonly signal: AbortSignal
   readonly maxKids: number
   /** How many connections may be parked now. */
-  readonly getLimit: () => number
+  readonly getParkedLimit: () => number
 }
 
 export class ParkedConnections implements Parking {
@@ -41,23 +44,23 @@ export class ParkedConnections implements Parking {
   readonly #excessListeners = new Set<(excess: number) => void>()
   readonly #drainPollListeners = new Set<() => void>()
   readonly #scheduler: Scheduler
-  readonly #delays: QueueDelay
+  readonly #queueDelay: QueueDelay
   readonly #signal: AbortSignal
-  readonly #getLimit: () => number
-  readonly #world: World
-  #timer: object | undefined
-  #toRebalance = 0
+  readonly #getParkedLimit: () => number
+  readonly #io: KidIo
+  #trimTimer: object | undefined
+  #remainingRebalanceCloses = 0
   /** Cached, because every response reads it. */
   #softLimit: number
 
-  constructor({ world, scheduler, delays, signal, maxKids, getLimit }: ParkingParts) {
+  constructor({ io, scheduler, queueDelay, signal, maxKids, getParkedLimit }: ParkingDependencies) {
     this.maxKids = maxKids
-    this.#world = world
+    this.#io = io
     this.#scheduler = scheduler
-    this.#delays = delays
+    this.#queueDelay = queueDelay
     this.#signal = signal
-    this.#getLimit = getLimit
-    this.#softLimit = getLimit() * softLimitShare
+    this.#getParkedLimit = getParkedLimit
+    this.#softLimit = getParkedLimit() * softLimitFraction
   }
 
   // Called by protocols.
@@ -67,20 +70,24 @@ export class ParkedConnections implements Parking {
   }
 
   get isRebalancing(): boolean {
-    return this.#toRebalance > 0
+    return this.#remainingRebalanceCloses > 0
   }
 
   get isNearParkedLimit(): boolean {
-    return this.#scheduler.parked >= this.#softLimit
+    return this.#scheduler.parkedCount >= this.#softLimit
   }
 
   get isOverfull(): boolean {
-    const { rules, working } = this.#scheduler
-    return rules.isUnbounded && working > rules.slots && this.#delays.othersHaveRoom
+    const { rules, activeConnectionCount } = this.#scheduler
+    return (
+      rules.isUnbounded &&
+      activeConnectionCount > rules.slots &&
+      this.#queueDelay.othersHaveFreeSlots
+    )
   }
 
   onRebalanced(): void {
-    this.#toRebalance--
+    this.#remainingRebalanceCloses--
   }
 
   onUnpark(listener: () => void): void {
@@ -98,12 +105,12 @@ export class ParkedConnections implements Parking {
   // Called by the kid.
 
   /** Stops further parking, because the server is about to stop. */
-  close(): void {
+  stopParking(): void {
     this.isStopping = true
   }
 
   /** Closes all parked connections. */
-  unpark(): void {
+  closeAllParked(): void {
     for (const listener of [...this.#unparkListeners]) listener()
   }
 
@@ -114,30 +121,30 @@ export class ParkedConnections implements Parking {
 
   /** The parent wants some clients to move to other kids. Repeated requests do not add up. */
   rebalance(): void {
-    this.#toRebalance = closesPerRebalance
+    this.#remainingRebalanceCloses = closesPerRebalance
   }
 
   /** Closes most idle connections, so that a proxy has to open a new one soon. */
-  trim(): void {
-    this.#closeBeyond(keptAfterTrim)
+  closeMostIdle(): void {
+    this.#closeAboveLimit(connectionsKeptAfterTrim)
   }
 
   /** Call this when a connection is parked or accepted. */
   checkLimit(): void {
-    const limit = this.#getLimit()
-    this.#softLimit = limit * softLimitShare
-    if (this.#scheduler.parked > limit) {
-      this.#timer ??= this.#world.setTimeout(this.#notifyOfExcess, trimDelayMs)
+    const limit = this.#getParkedLimit()
+    this.#softLimit = limit * softLimitFraction
+    if (this.#scheduler.parkedCount > limit) {
+      this.#trimTimer ??= this.#io.setTimeout(this.#notifyOfExcess, trimDelayMs)
     }
   }
 
   readonly #notifyOfExcess = (): void => {
-    this.#timer = undefined
-    this.#closeBeyond(this.#getLimit())
+    this.#trimTimer = undefined
+    this.#closeAboveLimit(this.#getParkedLimit())
   }
 
-  #closeBeyond(limit: number): void {
-    const excess = this.#scheduler.parked - this.#scheduler.waiting - limit
+  #closeAboveLimit(limit: number): void {
+    const excess = this.#scheduler.parkedCount - this.#scheduler.waitingCount - limit
     if (excess > 0) for (const listener of this.#excessListeners) listener(excess)
   }
 }

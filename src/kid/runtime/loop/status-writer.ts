@@ -2,9 +2,9 @@
  * The kid's end of the status pipe. Writes answers immediately, and batches changes that can wait.
  */
 
-import type { ReportWhen, Scheduler } from '../scheduler/types.js'
+import type { ReportUrgency, Scheduler } from '../scheduler/types.js'
 import { hasUnreportedChanges } from '../scheduler/unreported.js'
-import type { World } from './world.js'
+import type { KidIo } from './kid-io.js'
 
 /** Up to this size, `writeText` needs no Buffer. It is also far below PIPE_BUF. */
 const maxWriteBytes = 448
@@ -30,34 +30,34 @@ export interface StatusSource {
  */
 export class StatusWriter {
   /** Whether to report at the end of this event loop turn. */
-  isUrgent = false
-  readonly #world: World
+  isReportUrgent = false
+  readonly #io: KidIo
   readonly #fd: number
   readonly #loop: StatusSource
   /** Whether `#onTurnEnd` is scheduled. */
   #isScheduled = false
   #batchTimer: object | undefined
 
-  constructor(world: World, fd: number, loop: StatusSource) {
-    this.#world = world
+  constructor(io: KidIo, fd: number, loop: StatusSource) {
+    this.#io = io
     this.#fd = fd
     this.#loop = loop
   }
 
   /** Writes lines immediately, and cancels any pending report. */
   write(lines: readonly string[]): void {
-    if (this.#batchTimer !== undefined) this.#world.clearTimeout(this.#batchTimer)
+    if (this.#batchTimer !== undefined) this.#io.clearTimeout(this.#batchTimer)
     this.#batchTimer = undefined
-    this.isUrgent = false
+    this.isReportUrgent = false
     let text = ''
     for (const line of lines) {
       if (text.length + line.length > maxWriteBytes) {
-        this.#world.writeText(this.#fd, text)
+        this.#io.writeText(this.#fd, text)
         text = ''
       }
       text += line
     }
-    if (text !== '') this.#world.writeText(this.#fd, text)
+    if (text !== '') this.#io.writeText(this.#fd, text)
   }
 
   /**
@@ -65,19 +65,19 @@ export class StatusWriter {
    * Most requests start and end within one turn and leave nothing to report, so the timer, which
    * costs a wakeup, is set only at the end of the turn.
    */
-  scheduleReport(when: ReportWhen): void {
-    this.isUrgent ||=
+  scheduleReport(when: ReportUrgency): void {
+    this.isReportUrgent ||=
       when === 'now' || (when === 'ifAwaited' && this.#loop.isBacklogReadableCached())
-    if (this.#isScheduled || (this.#batchTimer !== undefined && !this.isUrgent)) return
+    if (this.#isScheduled || (this.#batchTimer !== undefined && !this.isReportUrgent)) return
     this.#isScheduled = true
-    this.#world.setImmediate(this.#onTurnEnd)
+    this.#io.setImmediate(this.#onTurnEnd)
   }
 
   readonly #onTurnEnd = (): void => {
     this.#isScheduled = false
-    if (this.isUrgent) this.#loop.dispatch({ type: 'report' })
+    if (this.isReportUrgent) this.#loop.dispatch({ type: 'report' })
     else if (hasUnreportedChanges(this.#loop.scheduler)) {
-      this.#batchTimer ??= this.#world.setTimeout(() => {
+      this.#batchTimer ??= this.#io.setTimeout(() => {
         this.#batchTimer = undefined
         this.#loop.dispatch({ type: 'report' })
       }, batchDelayMs)

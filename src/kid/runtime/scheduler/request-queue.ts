@@ -14,41 +14,41 @@ import type { QueuedWork, Scheduler, SchedulerRules, Work } from './types.js'
  */
 
 /** Every Nth start goes to the oldest request, if its client has proved patient. */
-const patientTurn = 4
+const oldestRequestEveryNthStart = 4
 /** A client counts as patient after twice the average client timeout, and at least this long. */
-const minPatientWaitMs = 1_000
+const minWaitForOldestStartMs = 1_000
 /** The weight of one hang-up in the moving average of the clients' timeouts. */
-const timeoutWeight = 0.1
+const timeoutAverageWeight = 0.1
 
 /** Whether a request must keep its place among the other writes, and is never paced. */
-export function isWrite({ reordersAllMethods }: SchedulerRules, { isSafe }: Work): boolean {
+export function isWriteRequest({ reordersAllMethods }: SchedulerRules, { isSafe }: Work): boolean {
   return isSafe !== true && !reordersAllMethods
 }
 
 /** The request that gets the next free slot, if any may start. */
-export function nextToStart(scheduler: Scheduler): QueuedWork | undefined {
-  const { queue, rules, isNewestFirst, admitted } = scheduler
+export function nextRequestToStart(scheduler: Scheduler): QueuedWork | undefined {
+  const { queue, rules, isNewestFirst, admittedWork } = scheduler
   if (!isNewestFirst) return queue[0]
-  return queue.find(({ work }) => isWrite(rules, work)) ?? admitted
+  return queue.find(({ work }) => isWriteRequest(rules, work)) ?? admittedWork
 }
 
-export interface Patience {
+export interface ClientTimeoutStats {
   /** Moving average of how long clients wait in the queue before they hang up. */
   clientTimeoutMs: number
   /** The number of starts since the oldest request last got one. */
-  newestStarts: number
+  startsSinceOldest: number
 }
 
 /** Chooses the request to admit in newest-first mode, when no write is waiting. */
-export function chooseNewest(
+export function chooseNewestRequest(
   queue: readonly QueuedWork[],
-  { clientTimeoutMs, newestStarts }: Patience,
+  { clientTimeoutMs, startsSinceOldest }: ClientTimeoutStats,
   now: number,
 ): QueuedWork | undefined {
   const oldest = queue.find(({ isDeferred }) => !isDeferred)
   if (oldest === undefined) return queue[0]
-  const isPatient = now - oldest.since >= Math.max(minPatientWaitMs, 2 * clientTimeoutMs)
-  if (isPatient && (newestStarts + 1) % patientTurn === 0) return oldest
+  const isPatient = now - oldest.queuedAt >= Math.max(minWaitForOldestStartMs, 2 * clientTimeoutMs)
+  if (isPatient && (startsSinceOldest + 1) % oldestRequestEveryNthStart === 0) return oldest
   let index = queue.length - 1
   while (queue[index]?.isDeferred) index--
   return queue[index]
@@ -57,8 +57,8 @@ export function chooseNewest(
 /** Updates the average with a client that has hung up after `waitedMs` in the queue. */
 export function averageTimeoutMs(averageMs: number, waitedMs: number): number {
   // A client that was gone when its request was read says nothing about timeouts.
-  if (waitedMs < minPatientWaitMs / 4) return averageMs
-  return averageMs === 0 ? waitedMs : averageMs + (waitedMs - averageMs) * timeoutWeight
+  if (waitedMs < minWaitForOldestStartMs / 4) return averageMs
+  return averageMs === 0 ? waitedMs : averageMs + (waitedMs - averageMs) * timeoutAverageWeight
 }
 
 /**
@@ -74,6 +74,6 @@ export interface ClosedRequest {
   readonly hasGivenUp: boolean
 }
 
-export function shouldSkip(rule: SkipRule, { isWrite, hasGivenUp }: ClosedRequest): boolean {
+export function shouldSkipRequest(rule: SkipRule, { isWrite, hasGivenUp }: ClosedRequest): boolean {
   return (rule === 'reads' && !isWrite) || (rule === 'given up' && hasGivenUp)
 }

@@ -6,13 +6,13 @@
 import type { OrderCommand } from '../../../protocol/commands.js'
 import { PARKED_SEQ } from '../../../protocol/limits.js'
 import type { Status } from '../../../protocol/statuses.js'
-import { isWrite, nextToStart } from './request-queue.js'
+import { isWriteRequest, nextRequestToStart } from './request-queue.js'
 import type {
   Action,
   ConnectionRecord,
   Event,
   QueuedWork,
-  ReportWhen,
+  ReportUrgency,
   Scheduler,
   SchedulerRules,
 } from './types.js'
@@ -45,34 +45,38 @@ export function createScheduler(rules: SchedulerRules): Scheduler {
   return {
     rules,
     maxRunning: rules.isUnbounded ? Number.POSITIVE_INFINITY : rules.slots,
-    working: 0,
+    activeConnectionCount: 0,
     extraSlots: 0,
-    parked: 0,
-    waiting: 0,
+    parkedCount: 0,
+    waitingCount: 0,
     queue: [],
     isNewestFirst: false,
-    admitted: undefined,
+    admittedWork: undefined,
     takesOrders: true,
     standingOrder: undefined,
     reservedUntil: undefined,
-    isOwedToBacklog: false,
+    isSlotOwedToBacklog: false,
     isBacklogsTurn: false,
-    reportedWorking: 0,
-    reportedWaiting: 0,
-    changed: [],
-    ended: [],
+    reportedActiveCount: 0,
+    reportedWaitingCount: 0,
+    changedConnections: [],
+    unreportedEnds: [],
   }
 }
 
 /** Whether there is a slot for a new connection. */
-export function canAccept({ rules, working }: Scheduler): boolean {
-  return rules.isUnbounded || working < (rules.isSequential ? 1 : rules.slots)
+export function canAccept({ rules, activeConnectionCount }: Scheduler): boolean {
+  return rules.isUnbounded || activeConnectionCount < (rules.isSequential ? 1 : rules.slots)
 }
 
 /** Whether the parent knows of a free slot, and so expects an answer to the standing order. */
-export function isStandingOrderDue({ standingOrder, reportedWorking, rules }: Scheduler): boolean {
+export function isStandingOrderDue({
+  standingOrder,
+  reportedActiveCount,
+  rules,
+}: Scheduler): boolean {
   if (standingOrder === undefined) return false
-  return rules.isUnbounded || reportedWorking < (rules.isSequential ? 1 : rules.slots)
+  return rules.isUnbounded || reportedActiveCount < (rules.isSequential ? 1 : rules.slots)
 }
 
 /** Handles one event. Returns the actions to perform, in order. */
@@ -89,33 +93,34 @@ export function step(scheduler: Scheduler, event: Event): Action[] {
         ? [acceptAction(scheduler, event)]
         : noActions
     case 'accepted':
-      return answerOrder(scheduler, event)
+      return replyToOrder(scheduler, event)
     case 'adopt':
-      scheduler.parked++
+      scheduler.parkedCount++
       return sendStatuses(scheduler, { type: 'adopted', count: 1 })
     case 'ask': {
       const { connection, work, now } = event
       if (takeSlot(scheduler, connection)) return [{ type: 'begin', connection, work }]
-      scheduler.queue.push({ connection, work, since: now, isDeferred: false })
+      scheduler.queue.push({ connection, work, queuedAt: now, isDeferred: false })
       if (connection.waitingWork.push(work) === 1 && connection.runningWork === 0)
-        scheduler.waiting++
+        scheduler.waitingCount++
       return [...assignFreeSlots(scheduler), ...reportIfChanged(scheduler)]
     }
     case 'reorder':
       scheduler.isNewestFirst = event.isNewestFirst
       return [...assignFreeSlots(scheduler), ...reportIfChanged(scheduler)]
     case 'admit':
-      scheduler.admitted = event.request
+      scheduler.admittedWork = event.request
       return assignFreeSlots(scheduler)
     case 'stays': {
       const { connection } = event
-      connection.isRenewed ||= scheduler.rules.renews || connection.isLabelled
-      connection.isLabelled = false
+      connection.hasStartedNewWork ||=
+        scheduler.rules.restartsTimeoutPerRequest || connection.hasReportedLabel
+      connection.hasReportedLabel = false
       markChanged(scheduler, connection)
       return reportIfChanged(scheduler)
     }
     case 'end':
-      return endWork(scheduler, event.connection, event.isBrief)
+      return endWork(scheduler, event.connection, event.wasSynchronous)
     case 'withdraw': {
       const request = scheduler.queue.find(({ work }) => work === event.work)
       if (request !== undefined) dequeue(scheduler, request)
@@ -124,7 +129,7 @@ export function step(scheduler: Scheduler, event: Event): Action[] {
     case 'over': {
       const { connection, outcome } = event
       const seq = connection.reportedState === 'parked' ? PARKED_SEQ : connection.seq
-      scheduler.ended.push({ type: outcome, seq, count: 1 })
+      scheduler.unreportedEnds.push({ type: outcome, seq, count: 1 })
       removeConnection(scheduler, connection)
       const startActions = scheduler.queue.length === 0 ? noActions : assignFreeSlots(scheduler)
       return [...startActions, { type: 'reportSoon', when: reportUrgency(scheduler, 'now') }]
@@ -134,7 +139,7 @@ export function step(scheduler: Scheduler, event: Event): Action[] {
       const { seq } = connection
       markChanged(scheduler, connection)
       const statusActions = sendStatuses(scheduler, { type: 'detach', seq, count: 1 })
-      scheduler.reportedWorking--
+      scheduler.reportedActiveCount--
       removeConnection(scheduler, connection)
       return [...statusActions, ...assignFreeSlots(scheduler), ...reportIfOrderDue(scheduler)]
     }
@@ -142,11 +147,11 @@ export function step(scheduler: Scheduler, event: Event): Action[] {
       const { connection, text } = event
       markChanged(scheduler, connection)
       const statusActions = sendStatuses(scheduler, { type: 'label', seq: connection.seq, text })
-      connection.isLabelled = true
+      connection.hasReportedLabel = true
       return statusActions
     }
     case 'backlogPolled':
-      scheduler.isOwedToBacklog = false
+      scheduler.isSlotOwedToBacklog = false
       if (!event.hasBacklog) return assignFreeSlots(scheduler, true)
       scheduler.isBacklogsTurn = false
       scheduler.reservedUntil = event.now + scheduler.rules.reservationMs
@@ -156,7 +161,7 @@ export function step(scheduler: Scheduler, event: Event): Action[] {
         ...assignFreeSlots(scheduler),
       ]
     case 'waited':
-      return reportPastWait(scheduler, event.connection)
+      return reportEarlierWait(scheduler, event.connection)
     case 'decline': {
       const { standingOrder: order } = scheduler
       scheduler.standingOrder = undefined
@@ -165,7 +170,7 @@ export function step(scheduler: Scheduler, event: Event): Action[] {
     case 'leave': {
       const { standingOrder } = scheduler
       scheduler.takesOrders = false
-      scheduler.isOwedToBacklog = false
+      scheduler.isSlotOwedToBacklog = false
       scheduler.reservedUntil = undefined
       return [
         ...(standingOrder === undefined ? noActions : [acceptAction(scheduler, standingOrder)]),
@@ -193,36 +198,36 @@ export function step(scheduler: Scheduler, event: Event): Action[] {
 
 function acceptAction(scheduler: Scheduler, order: OrderCommand): Action {
   scheduler.standingOrder = undefined
-  const { rules, working, takesOrders } = scheduler
+  const { rules, activeConnectionCount, takesOrders } = scheduler
   // Beyond its slots, a kid accepts one connection per event loop turn, and so none while it is
   // computing.
-  const freeSlots = Math.max(rules.isUnbounded ? 1 : 0, rules.slots - working)
+  const freeSlots = Math.max(rules.isUnbounded ? 1 : 0, rules.slots - activeConnectionCount)
   const count = order.type === 'queue' ? order.count : Math.min(order.count, freeSlots)
   return { type: 'accept', order, count: takesOrders ? count : 0 }
 }
 
-function answerOrder(
+function replyToOrder(
   scheduler: Scheduler,
-  { order, tried, count, code }: Extract<Event, { type: 'accepted' }>,
+  { order, attemptedCount, count, code }: Extract<Event, { type: 'accepted' }>,
 ): Action[] {
   const { seq } = order
   const remaining = order.count - count
   // A standing order stays open for further slots, unless the backlog is empty.
   const staysOpen = order.type === 'next' && count > 0 && remaining > 0 && code === ''
-  const isBacklogDrained = count < tried
+  const isBacklogDrained = count < attemptedCount
   const statusActions = sendStatuses(
     scheduler,
     code === '' ? { type: 'accepted', seq, count } : { type: 'failed', seq, count, code },
     ...(staysOpen && isBacklogDrained ? [{ type: 'accepted', seq, count: 0 } as const] : []),
   )
   if (order.type === 'queue') {
-    scheduler.parked += count
+    scheduler.parkedCount += count
     return statusActions
   }
   if (staysOpen && !isBacklogDrained) scheduler.standingOrder = { ...order, count: remaining }
-  scheduler.working += count
-  scheduler.reportedWorking += count
-  scheduler.isOwedToBacklog = tried === 0 && scheduler.takesOrders
+  scheduler.activeConnectionCount += count
+  scheduler.reportedActiveCount += count
+  scheduler.isSlotOwedToBacklog = attemptedCount === 0 && scheduler.takesOrders
   scheduler.reservedUntil = undefined
   if (scheduler.queue.length === 0 && scheduler.standingOrder === undefined) return statusActions
   return [...statusActions, ...assignFreeSlots(scheduler), ...reportIfOrderDue(scheduler)]
@@ -232,22 +237,22 @@ function answerOrder(
 function assignFreeSlots(scheduler: Scheduler, isBacklogEmpty = false): Action[] {
   const actions: Action[] = []
   const isFull = () =>
-    scheduler.maxRunning - scheduler.working - scheduler.extraSlots <=
+    scheduler.maxRunning - scheduler.activeConnectionCount - scheduler.extraSlots <=
     Number(scheduler.reservedUntil !== undefined)
   while (!isFull()) {
-    const request = nextToStart(scheduler)
+    const request = nextRequestToStart(scheduler)
     if (request === undefined) break
     const isForBacklog =
       scheduler.reservedUntil === undefined &&
-      (scheduler.isOwedToBacklog || scheduler.isBacklogsTurn)
+      (scheduler.isSlotOwedToBacklog || scheduler.isBacklogsTurn)
     if (isForBacklog && scheduler.takesOrders && !isBacklogEmpty) {
-      actions.push({ type: 'pollBacklog', isUrgent: scheduler.isOwedToBacklog })
+      actions.push({ type: 'pollBacklog', isUrgent: scheduler.isSlotOwedToBacklog })
       break
     }
     const { connection, work } = request
     dequeue(scheduler, request)
     // A connection with running work does not count as waiting, even if more of its work does.
-    if (connection.waitingWork.length > 0 && connection.runningWork === 0) scheduler.waiting--
+    if (connection.waitingWork.length > 0 && connection.runningWork === 0) scheduler.waitingCount--
     occupySlot(scheduler, connection)
     actions.push({ type: 'begin', connection, work })
     if (connection.waitingWork.length > 0 && !scheduler.isNewestFirst)
@@ -260,8 +265,12 @@ function assignFreeSlots(scheduler: Scheduler, isBacklogEmpty = false): Action[]
 /** Round robin, so that the streams of one HTTP/2 connection cannot starve the other clients. */
 function moveReadsToBack(scheduler: Scheduler, owner: ConnectionRecord): void {
   const { queue, rules } = scheduler
-  const moves = ({ connection, work }: QueuedWork) => connection === owner && !isWrite(rules, work)
-  scheduler.queue = [...queue.filter((request) => !moves(request)), ...queue.filter(moves)]
+  const shouldMove = ({ connection, work }: QueuedWork) =>
+    connection === owner && !isWriteRequest(rules, work)
+  scheduler.queue = [
+    ...queue.filter((request) => !shouldMove(request)),
+    ...queue.filter(shouldMove),
+  ]
 }
 
 /**
@@ -277,17 +286,17 @@ export function takeSlot(scheduler: Scheduler, connection: ConnectionRecord): bo
 /** Whether new work would start immediately. */
 export function canTakeSlot(scheduler: Scheduler): boolean {
   const reservedSlots =
-    Number(scheduler.reservedUntil !== undefined) + Number(scheduler.isOwedToBacklog)
+    Number(scheduler.reservedUntil !== undefined) + Number(scheduler.isSlotOwedToBacklog)
   return (
     scheduler.queue.length === 0 &&
     !scheduler.isNewestFirst &&
-    scheduler.maxRunning - scheduler.working - scheduler.extraSlots > reservedSlots
+    scheduler.maxRunning - scheduler.activeConnectionCount - scheduler.extraSlots > reservedSlots
   )
 }
 
 /** Whether a slot is free, even if it is reserved for the backlog. */
 export function hasFreeSlot(scheduler: Scheduler): boolean {
-  return scheduler.working + scheduler.extraSlots < scheduler.maxRunning
+  return scheduler.activeConnectionCount + scheduler.extraSlots < scheduler.maxRunning
 }
 
 /**
@@ -295,12 +304,16 @@ export function hasFreeSlot(scheduler: Scheduler): boolean {
  * On false, dispatch `end` instead.
  */
 export function returnSlot(scheduler: Scheduler, connection: ConnectionRecord): boolean {
-  if (connection.runningWork > 1 || connection.reportedState !== 'parked' || connection.isChanged)
+  if (
+    connection.runningWork > 1 ||
+    connection.reportedState !== 'parked' ||
+    connection.isInChangedList
+  )
     return false
   if (scheduler.queue.length > 0 || scheduler.standingOrder !== undefined) return false
   connection.runningWork = 0
-  scheduler.working--
-  scheduler.parked++
+  scheduler.activeConnectionCount--
+  scheduler.parkedCount++
   return true
 }
 
@@ -308,8 +321,8 @@ export function returnSlot(scheduler: Scheduler, connection: ConnectionRecord): 
 function occupySlot(scheduler: Scheduler, connection: ConnectionRecord): void {
   if (connection.runningWork++ > 0) scheduler.extraSlots++
   else {
-    scheduler.parked--
-    scheduler.working++
+    scheduler.parkedCount--
+    scheduler.activeConnectionCount++
   }
 }
 
@@ -317,14 +330,14 @@ function endWork(scheduler: Scheduler, connection: ConnectionRecord, isBrief: bo
   if (returnSlot(scheduler, connection)) return noActions
   if (--connection.runningWork > 0) scheduler.extraSlots--
   else {
-    scheduler.working--
-    scheduler.parked++
-    if (connection.waitingWork.length > 0) scheduler.waiting++
+    scheduler.activeConnectionCount--
+    scheduler.parkedCount++
+    if (connection.waitingWork.length > 0) scheduler.waitingCount++
   }
   if (connection.reportedState === 'slot' && connection.runningWork === 0)
     markChanged(scheduler, connection)
   const startActions = scheduler.queue.length === 0 ? noActions : assignFreeSlots(scheduler)
-  if (!connection.isChanged) {
+  if (!connection.isInChangedList) {
     return scheduler.standingOrder === undefined
       ? startActions
       : [...startActions, ...reportIfOrderDue(scheduler)]
@@ -341,14 +354,14 @@ function endWork(scheduler: Scheduler, connection: ConnectionRecord, isBrief: bo
  * Briefly reports a request that has just started as waiting, so that the parent replies whether
  * other kids have room.
  */
-function reportPastWait(scheduler: Scheduler, connection: ConnectionRecord): Action[] {
+function reportEarlierWait(scheduler: Scheduler, connection: ConnectionRecord): Action[] {
   // The parent counts connections, and this one has other work in a slot.
   if (connection.runningWork > 1) return noActions
   connection.runningWork = 0
-  scheduler.waiting++
+  scheduler.waitingCount++
   markChanged(scheduler, connection)
   const statusActions = sendStatuses(scheduler)
-  scheduler.waiting--
+  scheduler.waitingCount--
   connection.runningWork = 1
   markChanged(scheduler, connection)
   return [...statusActions, ...reportIfChanged(scheduler)]
@@ -361,9 +374,9 @@ function removeConnection(scheduler: Scheduler, connection: ConnectionRecord): v
     for (const request of scheduler.queue.filter((each) => each.connection === connection))
       dequeue(scheduler, request)
   }
-  if (connection.runningWork === 0) scheduler.parked--
+  if (connection.runningWork === 0) scheduler.parkedCount--
   else {
-    scheduler.working--
+    scheduler.activeConnectionCount--
     scheduler.extraSlots -= connection.runningWork - 1
     connection.runningWork = 0
   }
@@ -372,9 +385,9 @@ function removeConnection(scheduler: Scheduler, connection: ConnectionRecord): v
 function dequeue(scheduler: Scheduler, request: QueuedWork): void {
   const { connection, work } = request
   scheduler.queue.splice(scheduler.queue.indexOf(request), 1)
-  if (request === scheduler.admitted) scheduler.admitted = undefined
+  if (request === scheduler.admittedWork) scheduler.admittedWork = undefined
   connection.waitingWork.splice(connection.waitingWork.indexOf(work), 1)
-  if (connection.waitingWork.length === 0 && connection.runningWork === 0) scheduler.waiting--
+  if (connection.waitingWork.length === 0 && connection.runningWork === 0) scheduler.waitingCount--
 }
 
 /** Sends statuses to the parent, preceded by all unreported changes. */
@@ -400,10 +413,10 @@ function reportIfChanged(scheduler: Scheduler): Action[] {
  * A report is urgent if the parent expects the answer to an order, if the kid has become idle, or
  * if the parent thinks that the kid is full while half of its slots are free.
  */
-function reportUrgency(scheduler: Scheduler, whenUrgent: ReportWhen): ReportWhen {
-  const { rules, reportedWorking, working } = scheduler
+function reportUrgency(scheduler: Scheduler, whenUrgent: ReportUrgency): ReportUrgency {
+  const { rules, reportedActiveCount, activeConnectionCount } = scheduler
   if (scheduler.standingOrder !== undefined && isStandingOrderDue(scheduler)) return 'now'
-  const unreportedFree = reportedWorking - working
-  const wasFull = reportedWorking >= rules.slots && unreportedFree * 2 >= rules.slots
-  return unreportedFree > 0 && (working === 0 || wasFull) ? whenUrgent : 'later'
+  const unreportedFree = reportedActiveCount - activeConnectionCount
+  const wasFull = reportedActiveCount >= rules.slots && unreportedFree * 2 >= rules.slots
+  return unreportedFree > 0 && (activeConnectionCount === 0 || wasFull) ? whenUrgent : 'later'
 }

@@ -12,7 +12,7 @@ export interface Work {
 export interface QueuedWork {
   readonly connection: ConnectionRecord
   readonly work: Work
-  readonly since: number
+  readonly queuedAt: number
   /** Its client has closed, but it runs anyway. */
   isDeferred: boolean
 }
@@ -27,11 +27,11 @@ export interface ConnectionRecord {
   /** The state last reported to the parent; undefined once the connection is removed. */
   reportedState: 'slot' | 'parked' | undefined
   /** A label was reported for its current work. */
-  isLabelled: boolean
+  hasReportedLabel: boolean
   /** New work has started since the last report, so the parent must reset its timer and label. */
-  isRenewed: boolean
-  /** Whether it is in the scheduler's `changed` list. */
-  isChanged: boolean
+  hasStartedNewWork: boolean
+  /** Whether it is in the scheduler's `changedConnections` list. */
+  isInChangedList: boolean
 }
 
 export interface SchedulerRules {
@@ -41,7 +41,7 @@ export interface SchedulerRules {
   /** The handler is blocking, so the kid serves one connection at a time. */
   readonly isSequential: boolean
   /** The connection's timeout restarts with each unit of work. */
-  readonly renews: boolean
+  readonly restartsTimeoutPerRequest: boolean
   /** How long a free slot is reserved for an order. */
   readonly reservationMs: number
   /** Requests with unsafe methods are treated like GET. */
@@ -55,16 +55,16 @@ export interface Scheduler {
   /**
    * Connections with work in a slot, and the additional slots that those connections hold (HTTP/2).
    */
-  working: number
+  activeConnectionCount: number
   extraSlots: number
   /** Connections without work in a slot, and how many of those have waiting work. */
-  parked: number
-  waiting: number
+  parkedCount: number
+  waitingCount: number
   /** The waiting work, oldest first. */
   queue: QueuedWork[]
   /** In newest-first mode only writes start by themselves, and others once they are admitted. */
   isNewestFirst: boolean
-  admitted: QueuedWork | undefined
+  admittedWork: QueuedWork | undefined
   /** Whether the kid still takes orders, and the standing order for its next free slots. */
   takesOrders: boolean
   standingOrder: OrderCommand | undefined
@@ -74,16 +74,16 @@ export interface Scheduler {
    * The next free slot goes to the backlog, either because an order found none or because it is its
    * turn.
    */
-  isOwedToBacklog: boolean
+  isSlotOwedToBacklog: boolean
   isBacklogsTurn: boolean
-  /** The values of `working` and `waiting` as the parent knows them. */
-  reportedWorking: number
-  reportedWaiting: number
+  /** The values of `activeConnectionCount` and `waitingCount` as the parent knows them. */
+  reportedActiveCount: number
+  reportedWaitingCount: number
   /**
    * Connections that may have changed since the last report, and unreported ends of connections.
    */
-  changed: ConnectionRecord[]
-  ended: EndStatus[]
+  changedConnections: ConnectionRecord[]
+  unreportedEnds: EndStatus[]
 }
 
 export type EndStatus = Extract<Status, { type: 'done' | 'cut' | 'skip' }>
@@ -91,19 +91,19 @@ export type EndStatus = Extract<Status, { type: 'done' | 'cut' | 'skip' }>
 export type Event =
   | OrderCommand
   /** The result of an `accept` action. `code` is the errno that ended it early, or empty. */
-  | { type: 'accepted'; order: OrderCommand; tried: number; count: number; code: string }
+  | { type: 'accepted'; order: OrderCommand; attemptedCount: number; count: number; code: string }
   /** The kid has a new parked connection that no order accepted. */
   | { type: 'adopt' }
   /** A connection requests a slot for a unit of work. */
   | { type: 'ask'; connection: ConnectionRecord; work: Work; now: number }
   /** The order of the queue changes. */
   | { type: 'reorder'; isNewestFirst: boolean }
-  /** A request in the queue may start. It remains `admitted` if it gets no slot. */
+  /** A request in the queue may start. It remains `admittedWork` if it gets no slot. */
   | { type: 'admit'; request: QueuedWork }
   /** A unit of work did not finish synchronously, so it must be reported. */
   | { type: 'stays'; connection: ConnectionRecord }
-  /** A unit of work that held a slot has ended. `isBrief`: it finished synchronously. */
-  | { type: 'end'; connection: ConnectionRecord; isBrief: boolean }
+  /** A unit of work that held a slot has ended. `wasSynchronous`: it finished synchronously. */
+  | { type: 'end'; connection: ConnectionRecord; wasSynchronous: boolean }
   /** A waiting unit of work is cancelled. */
   | { type: 'withdraw'; connection: ConnectionRecord; work: Work }
   /** A connection and all its work are complete. */
@@ -137,11 +137,11 @@ export type Action =
   /** Poll the listeners for waiting connections, then dispatch `backlogPolled`. */
   | { type: 'pollBacklog'; isUrgent: boolean }
   | { type: 'writeStatuses'; statuses: Status[] }
-  | { type: 'reportSoon'; when: ReportWhen }
+  | { type: 'reportSoon'; when: ReportUrgency }
   | { type: 'wake'; at: number }
 
 /**
  * When to dispatch `report`: in this event loop turn, in this turn only if the backlog is not
  * empty, or within a few milliseconds.
  */
-export type ReportWhen = 'now' | 'ifAwaited' | 'later'
+export type ReportUrgency = 'now' | 'ifAwaited' | 'later'

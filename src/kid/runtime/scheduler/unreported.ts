@@ -10,58 +10,58 @@ import type { ConnectionRecord, Scheduler } from './types.js'
 type ConnectionCountStatus = Extract<Status, { type: 'done' | 'cut' | 'skip' | 'park' | 'resume' }>
 
 /** Lines that free slots are sent before those that take them. */
-const lineOrder = ['done', 'cut', 'skip', 'park', 'resume'] as const
+const statusLineOrder = ['done', 'cut', 'skip', 'park', 'resume'] as const
 
 /** Marks a connection whose state may differ from what was last reported. */
 export function markChanged(scheduler: Scheduler, connection: ConnectionRecord): void {
-  if (connection.isChanged) return
-  connection.isChanged = true
-  scheduler.changed.push(connection)
+  if (connection.isInChangedList) return
+  connection.isInChangedList = true
+  scheduler.changedConnections.push(connection)
 }
 
 /** Whether there is anything to report. Discards changes that have cancelled out. */
 export function hasUnreportedChanges(scheduler: Scheduler): boolean {
   if (
-    scheduler.ended.length > 0 ||
+    scheduler.unreportedEnds.length > 0 ||
     waitingCountToReport(scheduler) !== undefined ||
-    scheduler.changed.some(isUnreported)
+    scheduler.changedConnections.some(isUnreported)
   )
     return true
-  for (const connection of scheduler.changed) connection.isChanged = false
-  scheduler.changed = []
+  for (const connection of scheduler.changedConnections) connection.isInChangedList = false
+  scheduler.changedConnections = []
   return false
 }
 
 /** Returns all unreported changes, and marks them as reported. */
 export function takeUnreportedChanges(scheduler: Scheduler): Status[] {
-  const lines: ConnectionCountStatus[] = scheduler.ended
-  scheduler.ended = []
-  for (const connection of scheduler.changed) {
-    connection.isChanged = false
+  const lines: ConnectionCountStatus[] = scheduler.unreportedEnds
+  scheduler.unreportedEnds = []
+  for (const connection of scheduler.changedConnections) {
+    connection.isInChangedList = false
     if (!isUnreported(connection)) continue
     const { seq } = connection
     if (connection.reportedState === 'slot') lines.push({ type: 'park', seq, count: 1 })
     if (connection.runningWork > 0) lines.push({ type: 'resume', seq, count: 1 })
     connection.reportedState = connection.runningWork > 0 ? 'slot' : 'parked'
-    connection.isRenewed = false
+    connection.hasStartedNewWork = false
   }
-  scheduler.changed = []
+  scheduler.changedConnections = []
   for (const { type, seq } of lines) {
-    if (type === 'resume') scheduler.reportedWorking++
-    else if (seq !== PARKED_SEQ) scheduler.reportedWorking--
+    if (type === 'resume') scheduler.reportedActiveCount++
+    else if (seq !== PARKED_SEQ) scheduler.reportedActiveCount--
   }
   const statuses: Status[] = lines.length > 1 ? mergeLines(lines) : lines
-  const isAnyWaiting = scheduler.waiting > 0 || scheduler.reportedWaiting > 0
+  const isAnyWaiting = scheduler.waitingCount > 0 || scheduler.reportedWaitingCount > 0
   const count = isAnyWaiting ? waitingCountToReport(scheduler) : undefined
   if (count === undefined) return statuses
-  scheduler.reportedWaiting = count
+  scheduler.reportedWaitingCount = count
   return [...statuses, { type: 'waiting', count }]
 }
 
 /** Merges lines with the same type and order number into one. */
 function mergeLines(lines: readonly ConnectionCountStatus[]): ConnectionCountStatus[] {
   const countStatuses: ConnectionCountStatus[] = []
-  for (const type of lineOrder) {
+  for (const type of statusLineOrder) {
     // Created only for types that occur: most reports have one or two.
     let counts: Map<number, number> | undefined
     for (const line of lines) {
@@ -79,9 +79,13 @@ function mergeLines(lines: readonly ConnectionCountStatus[]): ConnectionCountSta
 /**
  * Whether the connection's state differs from the reported one, or it has started new work since.
  */
-function isUnreported({ reportedState, runningWork, isRenewed }: ConnectionRecord): boolean {
+function isUnreported({
+  reportedState,
+  runningWork,
+  hasStartedNewWork,
+}: ConnectionRecord): boolean {
   if (reportedState === undefined) return false
-  return reportedState === 'slot' ? runningWork === 0 || isRenewed : runningWork > 0
+  return reportedState === 'slot' ? runningWork === 0 || hasStartedNewWork : runningWork > 0
 }
 
 /**
@@ -90,8 +94,8 @@ function isUnreported({ reportedState, runningWork, isRenewed }: ConnectionRecor
  */
 function waitingCountToReport(scheduler: Scheduler): number | undefined {
   // In newest-first mode, the status `queued` reports them instead.
-  const current = scheduler.isNewestFirst ? 0 : scheduler.waiting
-  const reported = scheduler.reportedWaiting
+  const current = scheduler.isNewestFirst ? 0 : scheduler.waitingCount
+  const reported = scheduler.reportedWaitingCount
   const isSignificant =
     (reported === 0) !== (current === 0) || current > reported * 2 || current * 2 < reported
   return isSignificant ? current : undefined

@@ -15,7 +15,7 @@ import { bundleParameters, codeCacheMarker } from '../../../system/processes/cod
  * `process.argv` for the user's own preloads, and `--eval` would break `util.parseArgs()`.
  *
  * But `--import` makes Node.js load the entry with the ESM loader, which ignores require hooks
- * (ts-node, Babel) and leaves `module.parent` undefined. So `loadCommonJsEntry` undoes that.
+ * (ts-node, Babel) and leaves `module.parent` undefined. So `loadCommonJsEntrySource` undoes that.
  */
 
 /** An `import` would call every getter of node:fs, and so load modules that few apps need. */
@@ -32,7 +32,7 @@ const loaderImportsSource = `
   const isKid = isMainThread && (isWorker || process.env.LISTEN_PID === String(process.pid))`
 
 /** Whether plain `node` would use the ESM loader too. One `--import` is this module. */
-const usesEsmLoader = `
+const usesEsmLoaderSource = `
   function usesEsmLoader() {
     if (count(/^--(import|(experimental-)?loader|entry-url)(=|$)/) > 1) return true
     if (count(/^--experimental-(default-type|(default-)?config-file)/) > 0) return true
@@ -56,10 +56,10 @@ const usesEsmLoader = `
  * syntax: Node.js then unsets `process.mainModule`, and waits for this module.
  *
  * When the event loop is empty, Node.js would exit with code 13 because of the unsettled `await`.
- * The two `exit` listeners, the first and the last, preserve the program's own exit code. They are
+ * The two `exit` listeners, the first and the last, preserve the app's own exit code. They are
  * removed again if the event loop continues.
  */
-const loadCommonJsEntry = `
+const loadCommonJsEntrySource = `
   function loadCommonJsEntry() {
     const keepCode = () => { process.exitCode ??= 0 }
     const exit = () => process.exit()
@@ -78,12 +78,12 @@ const loadCommonJsEntry = `
   }`
 
 /** Threads inherit the flag. They need the CommonJS loader only for a require hook. */
-const loadEntry = `
+const loadEntrySource = `
   const isHookedThread = !isMainThread && isAbsolute(entry) && count(/^(-r|--require)(=|$)/) > 0
   if ((isKid || isHookedThread) && !usesEsmLoader()) await loadCommonJsEntry()`
 
 /** A function of its own, because a module that awaits keeps its variables, and so the buffers. */
-const compileBundle = `
+const compileBundleSource = `
   function compileBundle(filename) {
     const file = readFileSync(filename)
     const marker = ${JSON.stringify(codeCacheMarker)}
@@ -97,16 +97,16 @@ const compileBundle = `
  * The loader for a kid that inherits its bundle as a descriptor. `program` is its /proc/self/fd
  * path.
  */
-export function descriptorLoaderUrl(program: string): string {
+export function descriptorLoaderUrl(bundlePath: string): string {
   const deniedMessage = `${startFailurePrefix}a kid must read its own code, which the permission model forbids: add --allow-fs-read=/proc/self/fd\n`
   return buildLoaderUrl(`
-    if (process.permission?.has('fs.read', '${program}') === false) {
+    if (process.permission?.has('fs.read', '${bundlePath}') === false) {
       process.stderr.write(${JSON.stringify(deniedMessage)})
       process.exit(${exitCodes.kidsCannotStart})
     }
-    ${compileBundle}
+    ${compileBundleSource}
     const module = { exports: {} }
-    compileBundle('${program}')(module, module.exports, require, '${program}')
+    compileBundle('${bundlePath}')(module, module.exports, require, '${bundlePath}')
     await module.exports.app((url) => import(url))`)
 }
 
@@ -121,10 +121,10 @@ export function fileLoaderUrl(url: string): string {
 function buildLoaderUrl(startKid: string): string {
   const parts = [
     loaderImportsSource,
-    usesEsmLoader,
-    loadCommonJsEntry,
+    usesEsmLoaderSource,
+    loadCommonJsEntrySource,
     `if (isKid) {${startKid}}`,
-    loadEntry,
+    loadEntrySource,
   ]
   // Otherwise the whole URL would be a line of the app's stack traces.
   const name = '//# sourceURL=preforkd/dist/app-loader'

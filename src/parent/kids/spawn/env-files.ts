@@ -39,7 +39,7 @@ export function readEnvFiles(
   const variables: Record<string, string> = {}
   for (const { name, isRequired } of files) {
     const path = resolve(cwd, name)
-    if (!trust.admit(path, label)) {
+    if (!trust.checkBeforeLoading(path, label)) {
       if (!isRequired) continue
       throw new UsageError(`${label} ${name} ${describeReadError('ENOENT')}`)
     }
@@ -89,7 +89,9 @@ export function parseVariables(
   return variables
 }
 
-/** In a malformed file, what Node.js takes for a name may be part of a value, so it is not shown. */
+/**
+ * In a malformed file, what Node.js takes for a name may be part of a value, so it is not shown.
+ */
 function describeName(name: string): string {
   // UTF-16 that was appended to UTF-8 has a byte order mark, and a NUL after each letter.
   const letters = name.replace(/^\ufffd\ufffd|\0/g, '')

@@ -1,36 +1,36 @@
 /** Builds a kid's environment: a filtered copy of the parent's, plus the protocol variables. */
 
-import { linkedDirectory } from '../../../common/directory.js'
-import { usesOwnKid } from '../../../options/serves.js'
+import { symlinkedWorkingDirectory } from '../../../common/directory.js'
+import { usesBuiltinKid } from '../../../options/serve-target.js'
 import { encodeKidSettings, kidSettingsEnvName } from '../../../protocol/kid-settings.js'
 import { environmentNames as names } from '../../../protocol/limits.js'
-import type { Identity } from '../../../system/processes/identity.js'
-import type { KidPart, ToKidFd } from './kid-part.js'
+import type { UserIdentity } from '../../../system/processes/identity.js'
+import type { KidResource, ParentToKidFd } from './kid-resource.js'
+import { buildKidSettings } from './kid-settings.js'
 import type { KidSpec } from './kid-spec.js'
 import { pinNodeOptions } from './node-arguments.js'
-import { buildKidSettings } from './own-settings.js'
-import { kidsDirectory, type Release } from './release.js'
+import { kidWorkingDirectory, type Release } from './release.js'
 import { hasSocketPlaceholder } from './server-command.js'
 
 /** Variables that any version of the configuration file has set in `process.env`. */
-const pinnedNames = new Set<string>()
+const pinnedVariableNames = new Set<string>()
 
 /**
  * Pins these variables: kids get the values from when their generation began. The values belong to
  * a release, so those of a rejected release must not reach the kids of the serving one.
  */
 export function pinVariables(names: Iterable<string>): void {
-  for (const name of names) pinnedNames.add(name)
+  for (const name of names) pinnedVariableNames.add(name)
 }
 
 /** The parent's current environment, with the release's values for the pinned variables. */
 function parentEnvironment(release: Release): NodeJS.ProcessEnv {
   const env = { ...process.env }
-  for (const name of pinnedNames) {
+  for (const name of pinnedVariableNames) {
     if (name in release.env) env[name] = release.env[name]
     else delete env[name]
   }
-  if (release.cwd !== undefined && env.PWD === linkedDirectory()) env.PWD = release.cwd
+  if (release.cwd !== undefined && env.PWD === symlinkedWorkingDirectory()) env.PWD = release.cwd
   return env
 }
 
@@ -40,13 +40,13 @@ function parentEnvironment(release: Release): NodeJS.ProcessEnv {
  */
 export function buildKidEnvironment(
   spec: KidSpec,
-  parts: readonly KidPart[],
-  toKidFd: ToKidFd,
-  identity: Identity | undefined,
+  parts: readonly KidResource[],
+  toKidFd: ParentToKidFd,
+  identity: UserIdentity | undefined,
 ): NodeJS.ProcessEnv {
   const { options, release } = spec
   const env: NodeJS.ProcessEnv = {
-    ...release.fileVariables,
+    ...release.envFileVariables,
     ...inheritedEnvironment(parentEnvironment(release), identity),
   }
   for (const part of parts) Object.assign(env, part.env?.(toKidFd))
@@ -56,7 +56,11 @@ export function buildKidEnvironment(
     else env[name] = value
   }
   if (env.NODE_OPTIONS !== undefined) {
-    env.NODE_OPTIONS = pinNodeOptions(env.NODE_OPTIONS, kidsDirectory(release), release.paths.pin)
+    env.NODE_OPTIONS = pinNodeOptions(
+      env.NODE_OPTIONS,
+      kidWorkingDirectory(release),
+      release.pinnedPaths.pinPath,
+    )
   }
   return { ...env, ...kidVariables(spec, parts, toKidFd) }
 }
@@ -64,22 +68,22 @@ export function buildKidEnvironment(
 /** The variables for a kid's identity, its inherited descriptors and its settings. */
 export function kidVariables(
   spec: KidSpec,
-  parts: readonly KidPart[],
-  toKidFd: ToKidFd,
+  parts: readonly KidResource[],
+  toKidFd: ParentToKidFd,
 ): Record<string, string> {
-  const { listeners, numbers } = spec
+  const { listeners, identifiers } = spec
   const { serves } = spec.release
   const env: Record<string, string> = {}
-  env[names.kid] = String(numbers.number)
-  env[names.index] = String(numbers.index)
-  env[names.generation] = String(numbers.generation)
+  env[names.kid] = String(identifiers.number)
+  env[names.index] = String(identifiers.index)
+  env[names.generation] = String(identifiers.generation)
   // Omit LISTEN_FDS if the command already names a listener: gunicorn, for example, would open it
   // twice.
   if (serves.kind !== 'server' || !hasSocketPlaceholder(serves.command)) {
     env[names.listenFds] = String(listeners.length)
     env[names.listenFdNames] = listeners.map(({ name }) => name.replaceAll(':', ';')).join(':')
   }
-  if (usesOwnKid(serves)) {
+  if (usesBuiltinKid(serves)) {
     const settings: Record<string, unknown> = { ...buildKidSettings(spec, serves) }
     for (const { fds = {}, settings: more } of parts) {
       for (const [name, fd] of Object.entries(fds)) settings[name] = toKidFd(fd)
@@ -92,27 +96,27 @@ export function kidVariables(
 
 /** Variables that kids do not inherit. `others`: only if they run as another user. */
 // biome-ignore format: one row a line
-const withheldVariables: readonly { readonly name: RegExp; readonly from: 'all' | 'others' }[] = [
+const withheldVariables: readonly { readonly name: RegExp; readonly withheldFrom: 'all' | 'others' }[] = [
   // The parent's own sockets from systemd, upstart or Server::Starter. A kid has other fd numbers.
-  { name: /^LISTEN_/, from: 'all' },
-  { name: /^UPSTART_FDS$/, from: 'all' },
-  { name: /^SERVER_STARTER_PORT$/, from: 'all' },
+  { name: /^LISTEN_/, withheldFrom: 'all' },
+  { name: /^UPSTART_FDS$/, withheldFrom: 'all' },
+  { name: /^SERVER_STARTER_PORT$/, withheldFrom: 'all' },
   // A kid must not notify the service manager on behalf of the server.
-  { name: /^NOTIFY_SOCKET$/, from: 'all' },
-  { name: /^WATCHDOG_/, from: 'all' },
+  { name: /^NOTIFY_SOCKET$/, withheldFrom: 'all' },
+  { name: /^WATCHDOG_/, withheldFrom: 'all' },
   // If Node.js forked the parent, these refer to an IPC channel that kids do not have.
-  { name: /^NODE_CHANNEL_/, from: 'all' },
-  { name: /^NODE_UNIQUE_ID$/, from: 'all' },
+  { name: /^NODE_CHANNEL_/, withheldFrom: 'all' },
+  { name: /^NODE_UNIQUE_ID$/, withheldFrom: 'all' },
   // Set if this parent was itself started by a handler of another preforkd.
-  { name: new RegExp(`^${kidSettingsEnvName}$`), from: 'all' },
+  { name: new RegExp(`^${kidSettingsEnvName}$`), withheldFrom: 'all' },
   // Code that root preloads into its own programs, often from paths that other users cannot read.
-  { name: /^NODE_OPTIONS$/, from: 'others' },
-  { name: /^LD_/, from: 'others' },
+  { name: /^NODE_OPTIONS$/, withheldFrom: 'others' },
+  { name: /^LD_/, withheldFrom: 'others' },
   // Root's session: agents, buses and directories that kids must not use, and the name of the sudo
   // user.
-  { name: /^(SSH|SUDO|XDG|DBUS)_/, from: 'others' },
+  { name: /^(SSH|SUDO|XDG|DBUS)_/, withheldFrom: 'others' },
   // Root's values. `inheritedEnvironment` replaces them with those of the kid's user.
-  { name: /^(HOME|USER|LOGNAME|SHELL)$/, from: 'others' },
+  { name: /^(HOME|USER|LOGNAME|SHELL)$/, withheldFrom: 'others' },
 ]
 
 /**
@@ -121,15 +125,15 @@ const withheldVariables: readonly { readonly name: RegExp; readonly from: 'all' 
  */
 function inheritedEnvironment(
   parentEnv: NodeJS.ProcessEnv,
-  identity: Identity | undefined,
+  identity: UserIdentity | undefined,
 ): NodeJS.ProcessEnv {
-  const isOtherUser = identity?.changes === true
-  const rows = withheldVariables.filter(({ from }) => isOtherUser || from === 'all')
+  const isOtherUser = identity?.differsFromParent === true
+  const rows = withheldVariables.filter(({ withheldFrom }) => isOtherUser || withheldFrom === 'all')
   const inheritedEntries = Object.entries(parentEnv).filter(
     ([name]) => !rows.some((row) => row.name.test(name)),
   )
   const env = Object.fromEntries(inheritedEntries)
   if (identity === undefined || !isOtherUser) return env
-  const { name, home, shell } = identity
-  return { ...env, HOME: home, USER: name, LOGNAME: name, SHELL: shell }
+  const { name, homeDirectory, shell } = identity
+  return { ...env, HOME: homeDirectory, USER: name, LOGNAME: name, SHELL: shell }
 }

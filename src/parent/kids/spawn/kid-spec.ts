@@ -6,11 +6,11 @@ import type { Listener } from '../../../system/sockets/listeners.js'
 import type { Release } from './release.js'
 
 /** The numbers that identify a kid. */
-export interface KidNumbers {
+export interface KidIdentifiers {
   readonly number: number
   readonly index: number
   readonly generation: number
-  /** Whether the kid's program should see itself as the node:cluster primary. */
+  /** Whether the kid's app should see itself as the node:cluster primary. */
   readonly isPrimary?: boolean
   /** For a cluster worker: the number of its primary. */
   readonly workerOf?: number
@@ -22,7 +22,7 @@ export interface KidSpec {
   /** The release of the kid's generation. */
   readonly release: Release
   readonly listeners: readonly Listener[]
-  readonly numbers: KidNumbers
+  readonly identifiers: KidIdentifiers
   /** The open files that the kid is started from. If empty, it is started from disk. */
   readonly files: KidFiles
 }

@@ -1,6 +1,6 @@
 /** Spawns a kid through the native launcher, which then executes the kid's program. */
 
-import { usesOwnKid } from '../../../options/serves.js'
+import { usesBuiltinKid } from '../../../options/serve-target.js'
 import { identityOf } from '../../../system/processes/identity.js'
 import { kidFileOffsets } from '../../../system/processes/kid-files.js'
 import {
@@ -11,9 +11,9 @@ import {
 import { fdPath } from '../../../system/processes/proc.js'
 import { startProcess } from '../../../system/processes/start-process.js'
 import { buildKidEnvironment } from './environment.js'
-import type { KidPart, ToKidFd } from './kid-part.js'
+import { buildKidCommand } from './kid-command.js'
+import type { KidResource, ParentToKidFd } from './kid-resource.js'
 import type { KidSpec } from './kid-spec.js'
-import { buildKidCommand } from './program.js'
 import { type ProcessEvents, SpawnedProcess } from './spawned-process.js'
 
 /**
@@ -27,7 +27,7 @@ import { type ProcessEvents, SpawnedProcess } from './spawned-process.js'
 export function launchKid(
   spec: KidSpec,
   outputFds: readonly number[],
-  parts: readonly KidPart[],
+  resources: readonly KidResource[],
   on: ProcessEvents,
 ): SpawnedProcess {
   const { options, listeners, files, release } = spec
@@ -35,30 +35,34 @@ export function launchKid(
     'ignore' as const,
     ...outputFds,
     ...listeners.map(({ fd, successor }) => successor?.fd ?? fd),
-    ...parts.flatMap(({ fds = {}, unnamedFds = [] }) => [...Object.values(fds), ...unnamedFds]),
+    ...resources.flatMap(({ fds = {}, unnamedFds = [] }) => [...Object.values(fds), ...unnamedFds]),
   ]
-  const toKidFd: ToKidFd = (fd) => descriptors.indexOf(fd)
+  const toKidFd: ParentToKidFd = (fd) => descriptors.indexOf(fd)
   const identity = identityOf(options)
   const hasOpenFiles = files.length > 0
   const firstFileFd = descriptors.length
-  const { program, args, reads } = buildKidCommand(
+  const {
+    program,
+    args,
+    reads: filesToRead,
+  } = buildKidCommand(
     spec,
-    parts.flatMap(({ flags = [] }) => flags),
+    resources.flatMap(({ nodeFlags = [] }) => nodeFlags),
     hasOpenFiles ? firstFileFd : undefined,
   )
   const launcher = hasOpenFiles ? fdPath(firstFileFd + kidFileOffsets.launcher) : findLauncher()
-  const isOpen = hasOpenFiles && usesOwnKid(options.serves)
+  const isExecutableOpen = hasOpenFiles && usesBuiltinKid(options.serves)
   const launch = {
-    descriptors: isOpen ? firstFileFd + kidFileOffsets.node : firstFileFd,
-    isOpen,
+    keptDescriptorCount: isExecutableOpen ? firstFileFd + kidFileOffsets.node : firstFileFd,
+    isExecutableOpen,
     umask: options.umask,
     chdir: release.chdir,
-    reads,
+    filesToRead,
     identity,
     seccomp: options.seccomp === 'on',
   }
   const child = startProcess(launcher, launchArguments(launch, program, args), {
-    env: launchEnvironment(buildKidEnvironment(spec, parts, toKidFd, identity)),
+    env: launchEnvironment(buildKidEnvironment(spec, resources, toKidFd, identity)),
     cwd: release.cwd,
     stdio: [...descriptors, ...files],
     // Give the kid its own session, so that it has no terminal to read, write or inject input into,

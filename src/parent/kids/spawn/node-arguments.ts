@@ -6,7 +6,7 @@ import { execFileSync } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { isAbsolute, join, resolve } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
-import { resolveDirectories, workingDirectory } from '../../../common/directory.js'
+import { resolveDirectorySymlinks, workingDirectory } from '../../../common/directory.js'
 import {
   type NodeFlag,
   parseNodeFlags,
@@ -33,18 +33,18 @@ const envFileFlags = new Set(['--env-file', '--env-file-if-exists'])
 
 export interface NodeArguments {
   /** The command-line arguments before the script. */
-  readonly words: readonly string[]
+  readonly args: readonly string[]
   /** The paths of the modules that these flags preload. */
-  readonly modules: readonly string[]
+  readonly preloadedModules: readonly string[]
 }
 
 /** The flags for kids with these options, with their paths unresolved. */
-export function nodeFlags({ nodeArgs }: Options): NodeFlag[] {
+export function collectNodeFlags({ nodeArgs }: Options): NodeFlag[] {
   return mergeFlags(process.execArgv, nodeArgs)
 }
 
 /** The flags for kids that start in `cwd`, with their paths resolved. */
-export function nodeArguments(
+export function buildNodeArguments(
   { nodeArgs }: Options,
   cwd: string,
   pin: PinnedPathResolver,
@@ -52,7 +52,7 @@ export function nodeArguments(
   return resolveNodeArguments(
     process.execArgv,
     nodeArgs,
-    resolveDirectories(startupDirectory),
+    resolveDirectorySymlinks(startupDirectory),
     cwd,
     pin,
   )
@@ -78,19 +78,19 @@ export function resolveNodeArguments(
 ): NodeArguments {
   const flags = mergeFlags(inheritedFlags, explicit)
   const conditions = flags.filter(({ name }) => name === '-C' || name === '--conditions')
-  const words = flags.flatMap((flag) => {
-    const value = pinValue(
+  const args = flags.flatMap((flag) => {
+    const value = pinFlagValue(
       { ...flag, value: resolveFlagValue(flag, from, to, conditions) },
       from,
       pin,
     )
-    if (value === undefined || value === flag.value) return flag.words
-    const [first = ''] = flag.words
-    return flag.words.length === 2 ? [first, value] : [`${first.split('=', 1)[0]}=${value}`]
+    if (value === undefined || value === flag.value) return flag.originalArgs
+    const [first = ''] = flag.originalArgs
+    return flag.originalArgs.length === 2 ? [first, value] : [`${first.split('=', 1)[0]}=${value}`]
   })
   return {
-    words,
-    modules: parseNodeFlags(words)
+    args,
+    preloadedModules: parseNodeFlags(args)
       .flatMap(preloadedFile)
       .filter((file) => existsSync(file)),
   }
@@ -100,7 +100,7 @@ export function resolveNodeArguments(
 export function pinNodeOptions(nodeOptions: string, cwd: string, pin: PinnedPathResolver): string {
   let hasChanged = false
   const texts = parseNodeOptions(nodeOptions).map((flag) => {
-    const value = pinValue(flag, cwd, pin)
+    const value = pinFlagValue(flag, cwd, pin)
     if (value === undefined || value === flag.value) return flag.text
     hasChanged = true
     return `${flag.name} "${value.replace(/["\\]/g, '\\$&')}"`
@@ -109,7 +109,7 @@ export function pinNodeOptions(nodeOptions: string, cwd: string, pin: PinnedPath
 }
 
 /** A flag's value, with the path of a preload or an env file pinned. */
-function pinValue(
+function pinFlagValue(
   { name, value }: NodeFlag,
   cwd: string,
   pin: PinnedPathResolver,
@@ -168,12 +168,12 @@ function resolvePackage(
   conditions: readonly NodeFlag[],
 ): string {
   const [type, resolver] = isImported ? ['module', 'import.meta'] : ['commonjs', 'require']
-  const program = `process.stdout.write(${resolver}.resolve(process.argv[1]))`
-  const flags = conditions.flatMap(({ words }) => words)
+  const script = `process.stdout.write(${resolver}.resolve(process.argv[1]))`
+  const flags = conditions.flatMap(({ originalArgs }) => originalArgs)
   const { NODE_OPTIONS: _, ...env } = process.env
   return execFileSync(
     nodeExecutable(),
-    [...flags, `--input-type=${type}`, '--eval', program, '--', name],
+    [...flags, `--input-type=${type}`, '--eval', script, '--', name],
     { cwd: from, env, encoding: 'utf8', stdio: ['ignore', 'pipe', 'ignore'], timeout: 5_000 },
   )
 }

@@ -2,7 +2,7 @@
 
 import { existsSync } from 'node:fs'
 import { dirname } from 'node:path'
-import { resolveDirectories } from '../../../common/directory.js'
+import { resolveDirectorySymlinks } from '../../../common/directory.js'
 
 /** Maps an absolute path to the resolved path that kids use. */
 export type PinnedPathResolver = (path: string) => string
@@ -12,10 +12,10 @@ export class PinnedPaths {
   /** The files and directories that were reached through a symlink. */
   readonly #symlinkTargets: string[] = []
 
-  readonly pin: PinnedPathResolver = (path) => {
+  readonly pinPath: PinnedPathResolver = (path) => {
     const cachedPath = this.#resolvedPaths.get(path)
     if (cachedPath !== undefined) return cachedPath
-    const resolvedPath = resolveDirectories(path)
+    const resolvedPath = resolveDirectorySymlinks(path)
     this.#resolvedPaths.set(path, resolvedPath)
     // An entry file may be given without its extension.
     if (resolvedPath !== path)
@@ -24,14 +24,14 @@ export class PinnedPaths {
   }
 
   /** Whether any path went through a symlink. */
-  get hasLinks(): boolean {
+  get hasSymlinks(): boolean {
     return this.#symlinkTargets.length > 0
   }
 
   /** Whether any symlink now points somewhere else. */
-  hasMovedLink(): boolean {
+  hasMovedSymlink(): boolean {
     return [...this.#resolvedPaths].some(
-      ([path, resolved]) => resolveDirectories(path) !== resolved,
+      ([path, resolved]) => resolveDirectorySymlinks(path) !== resolved,
     )
   }
 

@@ -9,13 +9,13 @@ import { close, type Pipe } from '../../../system/descriptors.js'
 export type OpenPipe = (parentEnd: keyof Pipe) => Pipe
 
 /**
- * Opens a pipe to the kid (`down`) and one from it (`up`), or neither. @throws SystemError (EMFILE,
- * ENFILE)
+ * Opens a pipe to the kid (`toKid`) and one from it (`toParent`), or neither. @throws SystemError
+ * (EMFILE, ENFILE)
  */
-export function openPipePair(openPipe: OpenPipe): { down: Pipe; up: Pipe } {
+export function openPipePair(openPipe: OpenPipe): { toKid: Pipe; toParent: Pipe } {
   const downPipe = openPipe('writeFd')
   try {
-    return { down: downPipe, up: openPipe('readFd') }
+    return { toKid: downPipe, toParent: openPipe('readFd') }
   } catch (error) {
     close(downPipe.readFd)
     close(downPipe.writeFd)

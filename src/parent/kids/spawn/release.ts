@@ -2,17 +2,22 @@
 
 import { dirname, resolve } from 'node:path'
 import {
-  linkedDirectory,
-  resolveDirectories,
+  resolveDirectorySymlinks,
+  symlinkedWorkingDirectory,
   tryStat,
   workingDirectory,
 } from '../../../common/directory.js'
 import { reservedEnvPattern } from '../../../options/definitions/processes.js'
 import type { Options } from '../../../options/registry.js'
-import type { Command, Serves } from '../../../options/serves.js'
+import type { Command, ServeTarget } from '../../../options/serve-target.js'
 import type { FileTrust } from '../../../system/processes/file-trust.js'
 import { readEnvFiles } from './env-files.js'
-import { type NodeArguments, nodeArguments, nodeFlags, pinNodeOptions } from './node-arguments.js'
+import {
+  buildNodeArguments,
+  collectNodeFlags,
+  type NodeArguments,
+  pinNodeOptions,
+} from './node-arguments.js'
 import { type PinnedPathResolver, PinnedPaths } from './pinned-paths.js'
 
 export interface Release {
@@ -21,10 +26,10 @@ export interface Release {
   /** The code directory with symlinks resolved. It identifies the release. */
   readonly directory: string
   /** The same directory as the user named it, which may be a symlink. */
-  readonly link: string
-  readonly paths: PinnedPaths
+  readonly symlinkPath: string
+  readonly pinnedPaths: PinnedPaths
   /** What serves the connections, with the entry file resolved. */
-  readonly serves: Serves
+  readonly serves: ServeTarget
   /** The directory in which kids are spawned, before `chdir`. Undefined for the parent's own. */
   readonly cwd: string | undefined
   /** The `chdir` option, resolved. */
@@ -33,7 +38,7 @@ export interface Release {
   /** The parent's environment when the generation began. */
   readonly env: Readonly<NodeJS.ProcessEnv>
   /** The variables that `envFile` and `envFileIfExists` had then. */
-  readonly fileVariables: Readonly<Record<string, string>>
+  readonly envFileVariables: Readonly<Record<string, string>>
 }
 
 /**
@@ -42,25 +47,25 @@ export interface Release {
  */
 export function pinRelease(
   options: Options,
-  { env, fileVariables }: Pick<Release, 'env' | 'fileVariables'> = readEnvironment(options),
+  { env, envFileVariables }: Pick<Release, 'env' | 'envFileVariables'> = readEnvironment(options),
 ): Release {
-  const paths = new PinnedPaths()
-  const { pin } = paths
-  const linked = linkedDirectory()
-  const cwd = linked && pin(linked)
-  const chdir = options.chdir && pin(options.chdir)
-  const kidsCwd = kidsDirectory({ cwd, chdir })
+  const pinnedPaths = new PinnedPaths()
+  const { pinPath } = pinnedPaths
+  const linked = symlinkedWorkingDirectory()
+  const cwd = linked && pinPath(linked)
+  const chdir = options.chdir && pinPath(options.chdir)
+  const kidsCwd = kidWorkingDirectory({ cwd, chdir })
   const nodeOptions =
-    options.env.NODE_OPTIONS ?? env.NODE_OPTIONS ?? fileVariables.NODE_OPTIONS ?? ''
-  pinNodeOptions(nodeOptions, kidsCwd, pin)
+    options.env.NODE_OPTIONS ?? env.NODE_OPTIONS ?? envFileVariables.NODE_OPTIONS ?? ''
+  pinNodeOptions(nodeOptions, kidsCwd, pinPath)
 
-  // With these flags, a program expects to be loaded through its symlinks.
-  const preservesLinks = [nodeOptions, ...nodeFlags(options).map(({ name }) => name)].some((text) =>
-    text.includes('--preserve-symlinks'),
+  // With these flags, an app expects to be loaded through its symlinks.
+  const preservesLinks = [nodeOptions, ...collectNodeFlags(options).map(({ name }) => name)].some(
+    (text) => text.includes('--preserve-symlinks'),
   )
-  const pinEntry: PinnedPathResolver = preservesLinks ? (path) => path : pin
+  const pinEntry: PinnedPathResolver = preservesLinks ? (path) => path : pinPath
   const entries: string[] = []
-  const serves = pinServes(options.serves, kidsCwd, (path) => {
+  const serves = pinServeTarget(options.serves, kidsCwd, (path) => {
     entries.push(path)
     return pinEntry(path)
   })
@@ -68,21 +73,21 @@ export function pinRelease(
   // Search from the end, because a command's script comes after its interpreter.
   const entryDirectories = entries.reverse().map(directoryOfEntry)
   const namedCwd = options.chdir ?? workingDirectory() ?? '/'
-  const link =
-    [...entryDirectories, namedCwd].find((each) => resolveDirectories(each) !== each) ??
+  const symlinkPath =
+    [...entryDirectories, namedCwd].find((each) => resolveDirectorySymlinks(each) !== each) ??
     entryDirectories[0] ??
     namedCwd
   return {
     options,
-    directory: pinEntry(link),
-    link,
-    paths,
+    directory: pinEntry(symlinkPath),
+    symlinkPath,
+    pinnedPaths,
     serves,
     cwd,
     chdir,
-    nodeArguments: nodeArguments(options, kidsCwd, pin),
+    nodeArguments: buildNodeArguments(options, kidsCwd, pinPath),
     env,
-    fileVariables,
+    envFileVariables,
   }
 }
 
@@ -90,7 +95,7 @@ export function pinRelease(
 export function readEnvironment(
   options: Options,
   trust?: FileTrust,
-): Pick<Release, 'env' | 'fileVariables'> {
+): Pick<Release, 'env' | 'envFileVariables'> {
   const { envFile = [], envFileIfExists = [] } = options
   const files = [
     ...envFile.map((name) => ({ name, isRequired: true })),
@@ -98,16 +103,16 @@ export function readEnvironment(
   ]
   const { variables } = readEnvFiles(files, '/', 'envFile', trust)
   const forKids = Object.entries(variables).filter(([name]) => !reservedEnvPattern.test(name))
-  return { env: { ...process.env }, fileVariables: Object.fromEntries(forKids) }
+  return { env: { ...process.env }, envFileVariables: Object.fromEntries(forKids) }
 }
 
 /** The working directory of the kids. */
-export function kidsDirectory({ cwd, chdir }: Pick<Release, 'cwd' | 'chdir'>): string {
-  return chdir ?? cwd ?? resolveDirectories(workingDirectory() ?? '/')
+export function kidWorkingDirectory({ cwd, chdir }: Pick<Release, 'cwd' | 'chdir'>): string {
+  return chdir ?? cwd ?? resolveDirectorySymlinks(workingDirectory() ?? '/')
 }
 
 /** Returns a copy of `serves` with each entry file mapped through `pin`. */
-function pinServes(serves: Serves, cwd: string, pin: PinnedPathResolver): Serves {
+function pinServeTarget(serves: ServeTarget, cwd: string, pin: PinnedPathResolver): ServeTarget {
   if ('path' in serves) return { ...serves, path: pin(serves.path) }
   return { ...serves, command: pinCommand(serves.command, cwd, pin) }
 }
@@ -125,12 +130,12 @@ function directoryOfEntry(path: string): string {
 /* Pins the paths of executables and scripts in a `program`, `kid` or `server` command. */
 
 /** A word of a shell command, with its quotes. */
-const shellWord = /(?:'[^']*'|"(?:\\.|[^"\\])*"|\\.|[^\s'"\\])+/gs
+const shellWordPattern = /(?:'[^']*'|"(?:\\.|[^"\\])*"|\\.|[^\s'"\\])+/gs
 /** A word that the shell does not expand. One of the capture groups holds its text. */
-const literalWord = /^(?:([\w./@+-]+)|'([^']*)'|"([^"$`\\]*)")$/
+const literalWordPattern = /^(?:([\w./@+-]+)|'([^']*)'|"([^"$`\\]*)")$/
 /** System symlinks, which a deploy never switches. */
-const systemPath = /^\/(s?bin|proc|dev)\//
-const scriptName = /\.([cm]?[jt]s|py|rb|pl|php|lua|sh|jar)$/
+const systemPathPattern = /^\/(s?bin|proc|dev)\//
+const scriptNamePattern = /\.([cm]?[jt]s|py|rb|pl|php|lua|sh|jar)$/
 
 /**
  * Pins the words that name an executable or a script. Other paths may be data, and are left alone.
@@ -140,18 +145,18 @@ export function pinCommand(command: Command, cwd: string, pin: PinnedPathResolve
   const pinWord = (word: string): string => {
     if (!(changesDirectory ? word.startsWith('/') : word.includes('/'))) return word
     const path = resolve(cwd, word)
-    const pinnedPath = isCode(path) ? pin(path) : path
+    const pinnedPath = isExecutableOrScript(path) ? pin(path) : path
     return pinnedPath === path ? word : pinnedPath
   }
   if (typeof command !== 'string') return command.map(pinWord)
-  return command.replace(shellWord, (word) => {
-    const text = literalWord.exec(word)?.slice(1).join('') ?? ''
+  return command.replace(shellWordPattern, (word) => {
+    const text = literalWordPattern.exec(word)?.slice(1).join('') ?? ''
     const pinnedText = pinWord(text)
     return pinnedText === text ? word : `'${pinnedText.replaceAll("'", "'\\''")}'`
   })
 }
 
-function isCode(path: string): boolean {
-  const stats = systemPath.test(path) ? undefined : tryStat(path)
-  return stats?.isFile() === true && ((stats.mode & 0o111) !== 0 || scriptName.test(path))
+function isExecutableOrScript(path: string): boolean {
+  const stats = systemPathPattern.test(path) ? undefined : tryStat(path)
+  return stats?.isFile() === true && ((stats.mode & 0o111) !== 0 || scriptNamePattern.test(path))
 }

@@ -2,7 +2,7 @@
 
 import { UsageError } from '../../../common/errors.js'
 import type { Options } from '../../../options/registry.js'
-import type { Command } from '../../../options/serves.js'
+import type { Command } from '../../../options/serve-target.js'
 import type { Listener } from '../../../system/sockets/listeners.js'
 
 /**
@@ -12,7 +12,8 @@ import type { Listener } from '../../../system/sockets/listeners.js'
 export const firstListenerFd = 3
 
 /** `$(preforkd.sockets.web)` or `((preforkd.sockets.web))`, case-insensitive, as in Circus. */
-const socketPlaceholder = /\$\(preforkd\.sockets\.([^()]*)\)|\(\(preforkd\.sockets\.([^()]*)\)\)/gi
+const socketPlaceholderPattern =
+  /\$\(preforkd\.sockets\.([^()]*)\)|\(\(preforkd\.sockets\.([^()]*)\)\)/gi
 
 /**
  * Throws UsageError if the command names an unknown listener. Call this before anything is started.
@@ -23,7 +24,7 @@ export function checkServerCommand({ serves }: Options, listeners: readonly List
 
 /** Whether a command contains a listener placeholder. */
 export function hasSocketPlaceholder(command: Command): boolean {
-  return [command].flat().some((text) => text.search(socketPlaceholder) >= 0)
+  return [command].flat().some((text) => text.search(socketPlaceholderPattern) >= 0)
 }
 
 /**
@@ -36,7 +37,7 @@ export function expandSocketPlaceholders(
 ): Command {
   const replace = (text: string) =>
     text.replace(
-      socketPlaceholder,
+      socketPlaceholderPattern,
       (written, name: string | undefined, inner: string | undefined) => {
         const wantedName = (name ?? inner ?? '').toLowerCase()
         const listenerIndex = listeners.findIndex(

@@ -22,7 +22,7 @@ export interface ProcessExit {
 /** A process that could not be reaped. */
 export interface UnreapedProcess {
   /** The pid of the tracer that keeps the process from being reaped; undefined if there is none. */
-  readonly tracer: number | undefined
+  readonly tracerPid: number | undefined
   /**
    * Set if the process survived SIGKILL: returns whether it is still alive. Undefined for a zombie.
    */
@@ -35,9 +35,9 @@ export interface ProcessEvents {
    * Called once, asynchronously, when the process was reaped or could not be spawned. After SIGKILL
    * it is called within a few seconds, even if the process cannot be reaped.
    */
-  ended(end: ProcessExit): void
+  onExit(end: ProcessExit): void
   /** The kid tried to hide whether it is alive, and must be killed. */
-  broke(detail: string): void
+  onViolation(detail: string): void
 }
 
 /** How long to wait for a process to die after SIGKILL before giving up on it. */
@@ -93,7 +93,7 @@ export class SpawnedProcess {
     if (name === 'SIGKILL' && this.pid !== undefined) {
       // Defer past the poll phase: after a pause of the parent, the timer fires before the exit
       // event.
-      this.#killTimer ??= setTimeout(() => setImmediate(() => this.#giveUp()), killTimeoutMs)
+      this.#killTimer ??= setTimeout(() => setImmediate(() => this.#giveUpReaping()), killTimeoutMs)
     }
     return sent
   }
@@ -111,14 +111,14 @@ export class SpawnedProcess {
   /** Handles the `exit` event of the ChildProcess, which ptrace can fake. */
   #onExit(end: ProcessExit): void {
     if (this.#hasEnded) return
-    const condition = this.#handle?.condition ?? 'reaped'
+    const condition = this.#handle?.childState ?? 'reaped'
     if (condition === 'reaped') {
       this.#reportExit(end)
       return
     }
     this.#mustReap = true
     if (condition === 'dead') this.#onDeath()
-    else this.#callbacks.broke('stopped after making the parent its tracer (ptrace)')
+    else this.#callbacks.onViolation('stopped after making the parent its tracer (ptrace)')
   }
 
   /** The process is dead. If Node.js is still waiting for it, the `exit` event follows shortly. */
@@ -126,18 +126,18 @@ export class SpawnedProcess {
     if (this.#hasEnded) return
     if (this.#mustReap) {
       this.#reportExit(this.#handle?.reap() ?? { code: null, signal: null })
-    } else if (this.#handle?.condition === 'alive') {
-      const tracer = tracerOf(this.#child.pid as number)
-      this.#reportExit({ code: null, signal: null, unreaped: { tracer } })
+    } else if (this.#handle?.childState === 'alive') {
+      const tracerPid = tracerOf(this.#child.pid as number)
+      this.#reportExit({ code: null, signal: null, unreaped: { tracerPid } })
     }
   }
 
-  #giveUp(): void {
-    const tracer = tracerOf(this.#child.pid as number)
+  #giveUpReaping(): void {
+    const tracerPid = tracerOf(this.#child.pid as number)
     this.#reportExit({
       code: null,
       signal: null,
-      unreaped: { tracer, isAlive: () => this.#isAlive },
+      unreaped: { tracerPid, isAlive: () => this.#isAlive },
     })
   }
 
@@ -153,6 +153,6 @@ export class SpawnedProcess {
     this.#handle?.close()
     // An unreaped kid must not keep the parent from exiting.
     if (end.unreaped !== undefined) this.#child.unref()
-    this.#callbacks.ended(end)
+    this.#callbacks.onExit(end)
   }
 }

@@ -7,7 +7,7 @@ import { once } from 'node:events'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import pTimeout from 'p-timeout'
 import { InternalError } from '../../../common/errors.js'
-import { builtFile } from '../../../common/package.js'
+import { distFilePath } from '../../../common/package.js'
 import { connectionTimeoutMs, type LabLoad, type LabLoadResult } from './lab-load.js'
 
 /** The load client has exited or timed out, so no further measurement is possible. */
@@ -74,12 +74,12 @@ export class RpcProcess {
 /** The lab's load client. It opens a new connection for each request, at little CPU cost. */
 export class ClientProcess extends RpcProcess {
   constructor() {
-    super(pathToFileURL(builtFile('herd/lab-client.js')))
+    super(pathToFileURL(distFilePath('herd/lab-client.js')))
   }
 
   /** Generates one load at a time. @throws LoadClientError, or the signal's abort reason */
   generateLoad(load: LabLoad, signal?: AbortSignal): Promise<LabLoadResult> {
-    const timeoutMs = load.milliseconds + 2 * connectionTimeoutMs
+    const timeoutMs = load.durationMs + 2 * connectionTimeoutMs
     return this.request(load, timeoutMs, signal) as Promise<LabLoadResult>
   }
 }

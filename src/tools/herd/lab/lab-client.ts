@@ -7,7 +7,7 @@ import { performance } from 'node:perf_hooks'
 import { close, connect, poll, read, resetOnClose, writeText } from '../../../system/descriptors.js'
 import { negatedErrno } from '../../../system/errno.js'
 import { setParentDeathSignal } from '../../../system/processes/process.js'
-import { type Arrivals, createArrivals } from '../statistics/arrivals.js'
+import { type ArrivalSchedule, createArrivals } from '../statistics/arrivals.js'
 import { BurstRecorder } from '../statistics/bursts.js'
 import { LatencyHistogram } from '../statistics/histogram.js'
 import { seededRandom } from '../statistics/random.js'
@@ -31,8 +31,8 @@ interface Connection {
   readonly scheduledAt: number
   readonly startedAt: number
   readonly isHeavy: boolean
-  sent: boolean
-  answered: boolean
+  isSent: boolean
+  isAnswered: boolean
 }
 
 /** Generates the load. Blocks the whole process until it is done. */
@@ -45,10 +45,10 @@ export function generateLoad(load: LabLoad): LabLoadResult {
   const latencies = new LatencyHistogram()
   const cpu = process.cpuUsage()
   const startedAt = nowUs()
-  const arrivals: Arrivals = createArrivals(
+  const arrivals: ArrivalSchedule = createArrivals(
     load.arrivals,
     startedAt,
-    load.milliseconds * 1000,
+    load.durationMs * 1000,
     random,
   )
   const bursts = new BurstRecorder(load.arrivals.kind === 'burst' ? load.arrivals.size : 0)
@@ -58,25 +58,32 @@ export function generateLoad(load: LabLoad): LabLoadResult {
   let lastCheckAt = startedAt
 
   const openConnection = (now: number) => {
-    const scheduledAt = arrivals.take(now)
+    const scheduledAt = arrivals.takeDueArrival(now)
     const isHeavy = load.heavyFraction > 0 && random() < load.heavyFraction
     const fd = connect(loopback, load.port)
     if (fd < 0) {
       failedCount++
-      arrivals.ended(now, false)
+      arrivals.onConnectionEnded(now, false)
       return
     }
     resetOnClose(fd)
-    const connection = { fd, scheduledAt, startedAt: now, isHeavy, sent: false, answered: false }
+    const connection = {
+      fd,
+      scheduledAt,
+      startedAt: now,
+      isHeavy,
+      isSent: false,
+      isAnswered: false,
+    }
     openConnections.set(fd, connection)
     sendRequest(connection)
   }
 
   const sendRequest = (connection: Connection) => {
-    const request = connection.isHeavy ? load.requests.heavy : load.requests.light
+    const request = connection.isHeavy ? load.requests.heavyRequest : load.requests.lightRequest
     const writeResult = writeText(connection.fd, request)
     if (writeResult === request.length) {
-      connection.sent = true
+      connection.isSent = true
       unsentConnections.delete(connection)
       if (addToEpoll(epoll, connection.fd, false) < 0) end(connection, false)
     } else if (writeResult === EAGAIN) {
@@ -93,21 +100,21 @@ export function generateLoad(load: LabLoad): LabLoadResult {
     close(connection.fd)
     if (ok) answeredCount++
     else failedCount++
-    arrivals.ended(nowUs(), ok)
+    arrivals.onConnectionEnded(nowUs(), ok)
   }
 
   const onReadable = (connection: Connection) => {
     const bytes = read(connection.fd, buffer)
     if (bytes > 0) {
-      if (connection.answered) return
-      connection.answered = true
+      if (connection.isAnswered) return
+      connection.isAnswered = true
       const now = nowUs()
       if (!connection.isHeavy || load.heavyFraction === 1)
         latencies.add(now - connection.scheduledAt)
       bursts.recordReply(connection.scheduledAt, now)
-    } else if (bytes === 0) end(connection, connection.answered)
+    } else if (bytes === 0) end(connection, connection.isAnswered)
     // Some servers close with an RST after the response, which is not a failure.
-    else if (bytes !== EAGAIN) end(connection, connection.answered)
+    else if (bytes !== EAGAIN) end(connection, connection.isAnswered)
   }
 
   const checkTimeouts = (now: number) => {
@@ -122,7 +129,7 @@ export function generateLoad(load: LabLoad): LabLoadResult {
     const now = nowUs()
     if (now - lastCheckAt >= (unsentConnections.size > 0 ? sendRetryUs : maxWaitUs))
       checkTimeouts(now)
-    if (openConnections.size < MAX_OPEN_CONNECTIONS && arrivals.next() <= now) {
+    if (openConnections.size < MAX_OPEN_CONNECTIONS && arrivals.nextDueTime() <= now) {
       openConnection(now)
       continue
     }
@@ -132,9 +139,9 @@ export function generateLoad(load: LabLoad): LabLoadResult {
       if (connection !== undefined) onReadable(connection)
       continue
     }
-    if (openConnections.size === 0 && arrivals.next() === Number.POSITIVE_INFINITY) break
+    if (openConnections.size === 0 && arrivals.nextDueTime() === Number.POSITIVE_INFINITY) break
     const untilDueUs =
-      openConnections.size < MAX_OPEN_CONNECTIONS ? arrivals.next() - now : maxWaitUs
+      openConnections.size < MAX_OPEN_CONNECTIONS ? arrivals.nextDueTime() - now : maxWaitUs
     poll(
       epolls,
       Math.max(0, Math.min(untilDueUs, unsentConnections.size > 0 ? sendRetryUs : maxWaitUs)),
@@ -144,14 +151,14 @@ export function generateLoad(load: LabLoad): LabLoadResult {
   const elapsedUs = nowUs() - startedAt
   const { user, system } = process.cpuUsage(cpu)
   return {
-    answered: answeredCount,
-    failed: failedCount,
+    answeredCount: answeredCount,
+    failedCount,
     seconds: elapsedUs / 1e6,
     latencyUs: latencies.percentiles,
     histogram: latencies.histogram,
-    drain: bursts.drain,
+    drain: bursts.medianBurstStats,
     cpuUs: user + system,
-    busy: (user + system) / elapsedUs,
+    cpuFraction: (user + system) / elapsedUs,
   }
 }
 

@@ -8,7 +8,7 @@ import { counterOffsets, openCounters } from './shared-counters.js'
 import { sleep } from './syscalls.js'
 
 const sharedCounters = openCounters(process.env.HERD_MEMORY ?? '')
-const kidNumber = sharedCounters.claim()
+const kidNumber = sharedCounters.claimKidNumber()
 const slotOffset = sharedCounters.slotOffset(kidNumber)
 
 /** Marks this kid as ready in shared memory. */

@@ -113,7 +113,7 @@ function sendStatus(status: number): void {
 }
 
 /** Serves one connection. Its first byte is the number of milliseconds of simulated work. */
-function serve(fd: number): void {
+function serveConnection(fd: number): void {
   // These calls fail if the client has disconnected, which is safe to ignore.
   if (read(fd, buffer) === 1) {
     const workMs = buffer[0] as number
@@ -131,7 +131,7 @@ for (;;) {
   const fd = acceptOne()
   if (fd >= 0) {
     increment(counterOffsets.accepted)
-    serve(fd)
+    serveConnection(fd)
     if (hasParent) sendStatus(statusCodes.idle)
   } else if (fd === EAGAIN) {
     increment(counterOffsets.empty)

@@ -2,8 +2,8 @@
  * Describes a load for the load client and its result, and defines the load of each shape. Pure.
  */
 
+import type { ShapeName } from '../load-shapes.js'
 import type { BurstDrainStats, Percentiles } from '../results.js'
-import type { ShapeName } from '../shapes.js'
 import type { Histogram } from '../statistics/histogram.js'
 
 /** Determines when connections start. */
@@ -22,8 +22,8 @@ export type ArrivalPlan =
  * the connection.
  */
 export interface RequestPayloads {
-  readonly light: string
-  readonly heavy: string
+  readonly lightRequest: string
+  readonly heavyRequest: string
 }
 
 /** A load for the client. It is bounded in time and connections, and always targets loopback. */
@@ -34,14 +34,14 @@ export interface LabLoad {
   /** The fraction (0 to 1) of connections that send the heavy request. */
   readonly heavyFraction: number
   /** The duration of the load. No connection starts after it. */
-  readonly milliseconds: number
+  readonly durationMs: number
   readonly seed: number
 }
 
 /** What the load client measured. */
 export interface LabLoadResult {
-  readonly answered: number
-  readonly failed: number
+  readonly answeredCount: number
+  readonly failedCount: number
   readonly seconds: number
   /** Latencies of the light connections, or of all connections if all are heavy. */
   readonly latencyUs: Percentiles
@@ -50,7 +50,7 @@ export interface LabLoadResult {
   /** The client's CPU time. */
   readonly cpuUs: number
   /** The client's CPU usage as a fraction of one CPU. */
-  readonly busy: number
+  readonly cpuFraction: number
 }
 
 /** A connection that takes longer than this counts as failed. */
@@ -90,5 +90,5 @@ export function loadForShape(
 
 /** Builds the lab's requests: one byte that holds the milliseconds of work (0 to 255). */
 function buildRequests(milliseconds: number): RequestPayloads {
-  return { light: '\0', heavy: String.fromCharCode(milliseconds) }
+  return { lightRequest: '\0', heavyRequest: String.fromCharCode(milliseconds) }
 }

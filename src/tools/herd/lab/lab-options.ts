@@ -3,8 +3,8 @@
 import { UsageError } from '../../../common/errors.js'
 import { descriptorLimit } from '../../../system/processes/descriptor-limits.js'
 import { countEphemeralPorts } from '../../../system/sockets/network-namespace.js'
+import { MAX_LAB_KIDS, shapeNames, sweepKidCounts } from '../load-shapes.js'
 import type { RunLine } from '../results.js'
-import { MAX_LAB_KIDS, shapeNames, sweepKidCounts } from '../shapes.js'
 import { strategyNames } from '../strategies.js'
 import { MAX_OPEN_CONNECTIONS } from './lab-load.js'
 
@@ -134,13 +134,13 @@ function parseDecimal(flag: string, text: string, min: number, max: number): num
 /** The resource limits of this system. */
 export interface SystemLimits {
   /** The limit on open file descriptors per process. */
-  readonly descriptors: number
+  readonly maxDescriptors: number
   /** The number of ephemeral ports. */
-  readonly ports: number
+  readonly ephemeralPortCount: number
 }
 
 /** File descriptors reserved for the lab process itself, including short-lived ones. */
-const ownDescriptors = 64
+const reservedDescriptors = 64
 /** Two pipes, a listener and the kid's stderr. */
 const descriptorsPerKid = 6
 /** For each open connection, the port of an earlier one may still be closing. */
@@ -158,16 +158,16 @@ export function checkSystemLimits(
   const maxConnections = shapes.some((shape) => shape === 'open' || shape === 'stall')
     ? MAX_OPEN_CONNECTIONS
     : clients
-  const descriptors = ownDescriptors + Math.max(maxKids * descriptorsPerKid, maxConnections)
-  if (limits.descriptors < descriptors) {
+  const descriptors = reservedDescriptors + Math.max(maxKids * descriptorsPerKid, maxConnections)
+  if (limits.maxDescriptors < descriptors) {
     throw new UsageError(
-      `herd needs ${descriptors} descriptors for ${maxKids} kids and ${maxConnections} connections, but the limit is ${limits.descriptors}: raise it (ulimit -n)`,
+      `herd needs ${descriptors} descriptors for ${maxKids} kids and ${maxConnections} connections, but the limit is ${limits.maxDescriptors}: raise it (ulimit -n)`,
     )
   }
   const ports = maxConnections * portsPerConnection
-  if (limits.ports < ports) {
+  if (limits.ephemeralPortCount < ports) {
     throw new UsageError(
-      `herd needs ${ports} local ports for ${maxConnections} connections, but there are ${limits.ports}: widen net.ipv4.ip_local_port_range`,
+      `herd needs ${ports} local ports for ${maxConnections} connections, but there are ${limits.ephemeralPortCount}: widen net.ipv4.ip_local_port_range`,
     )
   }
 }
@@ -175,7 +175,7 @@ export function checkSystemLimits(
 function readSystemLimits(): SystemLimits {
   // If the number of ports is unknown and they run out, the failed connections are counted.
   return {
-    descriptors: descriptorLimit(),
-    ports: countEphemeralPorts() ?? Number.POSITIVE_INFINITY,
+    maxDescriptors: descriptorLimit(),
+    ephemeralPortCount: countEphemeralPorts() ?? Number.POSITIVE_INFINITY,
   }
 }

@@ -18,8 +18,8 @@ const idleKids: number[] = []
 /** The number of orders that have no reply yet. */
 let openOrders = 0
 
-const statusesAndListener = Int32Array.of(statuses, listener)
-const onlyStatuses = Int32Array.of(statuses)
+const statusAndListenerPollFds = Int32Array.of(statuses, listener)
+const statusPollFds = Int32Array.of(statuses)
 
 function checkResult(result: number, call: string): number {
   if (result < 0) throw new Error(`${call} failed with ${errnoName(result)}`)
@@ -42,7 +42,7 @@ function readStatuses(): void {
 
 for (;;) {
   const readyCount = checkResult(
-    poll(idleKids.length > 0 ? statusesAndListener : onlyStatuses, -1),
+    poll(idleKids.length > 0 ? statusAndListenerPollFds : statusPollFds, -1),
     'poll',
   )
   if ((readyCount & 1) !== 0) readStatuses()

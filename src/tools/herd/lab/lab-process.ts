@@ -5,7 +5,7 @@
 
 import { type ChildProcess, spawn } from 'node:child_process'
 import { KidError } from '../../../common/errors.js'
-import { builtFile } from '../../../common/package.js'
+import { distFilePath } from '../../../common/package.js'
 import {
   findLauncher,
   launchArguments,
@@ -20,9 +20,9 @@ export class LabProcess {
   readonly #process: ChildProcess
   readonly #name: string
   #stderr = ''
-  #exited = false
+  #hasExited = false
   /** Resolves when the process has been reaped. */
-  readonly ended: Promise<void>
+  readonly reaped: Promise<void>
 
   /**
    * `fds` become the child's file descriptors, starting at 3. It gets only PATH and `env`, so that
@@ -36,13 +36,13 @@ export class LabProcess {
   ) {
     this.#name = file
     const launch = {
-      descriptors: 3 + fds.length,
+      keptDescriptorCount: 3 + fds.length,
       umask: undefined,
       chdir: undefined,
-      reads: [],
+      filesToRead: [],
       identity: undefined,
     }
-    const program = builtFile(file)
+    const program = distFilePath(file)
     const launcherArgs = launchArguments(launch, process.execPath, [program, ...args])
     this.#process = spawn(findLauncher(), launcherArgs, {
       env: launchEnvironment({ PATH: process.env.PATH, ...env }),
@@ -53,9 +53,9 @@ export class LabProcess {
     this.#process.stderr?.setEncoding('utf8').on('data', (text: string) => {
       this.#stderr = (this.#stderr + text).slice(-maxStderrChars)
     })
-    this.ended = new Promise((resolve) => {
+    this.reaped = new Promise((resolve) => {
       const end = () => {
-        this.#exited = true
+        this.#hasExited = true
         resolve()
       }
       this.#process.once('close', end)
@@ -75,8 +75,8 @@ export class LabProcess {
    * Throws if the process has exited, because none should exit on its own.
    * @throws KidError whose cause is the error line from the process's stderr
    */
-  check(): void {
-    if (!this.#exited) return
+  assertRunning(): void {
+    if (!this.#hasExited) return
     const { exitCode, signalCode } = this.#process
     const exitStatus = signalCode === null ? `code ${exitCode}` : signalCode
     const error = new KidError(`the lab process ${this.#name} exited with ${exitStatus}`)
@@ -85,7 +85,7 @@ export class LabProcess {
   }
 
   kill(signal: NodeJS.Signals): void {
-    if (!this.#exited) this.#process.kill(signal)
+    if (!this.#hasExited) this.#process.kill(signal)
   }
 }
 

@@ -6,7 +6,7 @@
 import { closeSync, ftruncateSync, openSync } from 'node:fs'
 import { close } from '../../../system/descriptors.js'
 import { fdPathOf } from '../../../system/processes/proc.js'
-import { MAX_LAB_KIDS } from '../shapes.js'
+import { MAX_LAB_KIDS } from '../load-shapes.js'
 import { createMemfd, mapShared } from './syscalls.js'
 
 /** Each slot fills a cache line, to avoid false sharing between kids. */
@@ -62,7 +62,7 @@ export class SharedCounters {
    * Claims the next free kid number, for a kid that was not assigned one. Returns the last number
    * if none is left.
    */
-  claim(): number {
+  claimKidNumber(): number {
     return Math.min(Atomics.add(this.#cells, counterOffsets.claimed, 1), MAX_LAB_KIDS - 1)
   }
 
@@ -76,7 +76,7 @@ export class SharedCounters {
 
 /** The shared memory of a new herd, as seen by the process that owns it. */
 export interface OwnedCounters {
-  readonly counts: SharedCounters
+  readonly sharedCounters: SharedCounters
   /** The /proc path by which kids open the memory. Valid until `close`. */
   readonly path: string
   close(): void
@@ -90,8 +90,8 @@ export function createCounters(): OwnedCounters {
   const fd = createMemfd()
   try {
     ftruncateSync(fd, sizeBytes)
-    const counts = new SharedCounters(fd)
-    return { counts, path: fdPathOf(process.pid, fd), close: () => close(fd) }
+    const sharedCounters = new SharedCounters(fd)
+    return { sharedCounters, path: fdPathOf(process.pid, fd), close: () => close(fd) }
   } catch (error) {
     close(fd)
     throw error

@@ -5,7 +5,7 @@
 
 import { loadAddon } from '../../../system/addon.js'
 import { close } from '../../../system/descriptors.js'
-import { errnoName, orThrow } from '../../../system/errno.js'
+import { errnoName, throwIfErrno } from '../../../system/errno.js'
 
 /** A return value or a negated errno. Blocking calls block the whole process. */
 type SyscallResult = number
@@ -36,7 +36,7 @@ export function acceptBlocking(listenerFd: number): number {
 
 /** Creates a close-on-exec epoll instance. @throws SystemError (EMFILE) */
 export function openEpoll(): number {
-  return orThrow(addon.epollCreate(), 'epoll_create1')
+  return throwIfErrno(addon.epollCreate(), 'epoll_create1')
 }
 
 /**
@@ -75,17 +75,17 @@ export function sleep(microseconds: number): number {
 
 /** Sets the timer slack of this thread (50,000 ns by default). @throws SystemError */
 export function setTimerSlack(nanoseconds: number): void {
-  orThrow(addon.timerSlack(nanoseconds), 'prctl')
+  throwIfErrno(addon.timerSlack(nanoseconds), 'prctl')
 }
 
 /** Creates an empty, close-on-exec memfd. @throws SystemError, also if the addon fails to load */
 export function createMemfd(): number {
-  return orThrow(addon.memoryFile(), 'memfd_create')
+  return throwIfErrno(addon.memoryFile(), 'memfd_create')
 }
 
 /** Maps the first `size` bytes of a file as shared memory. @throws SystemError */
 export function mapShared(fd: number, size: number): ArrayBuffer {
-  return orThrow(addon.mapShared(fd, size), 'mmap')
+  return throwIfErrno(addon.mapShared(fd, size), 'mmap')
 }
 
 /** Returns why EPOLLEXCLUSIVE is unavailable, or undefined if it works. @throws SystemError */

@@ -3,8 +3,8 @@
  * tables, the plots and the verdict.
  */
 
+import { type ShapeName, shapeNames } from '../load-shapes.js'
 import type { MeasurementLine, ResultLine } from '../results.js'
-import { type ShapeName, shapeNames } from '../shapes.js'
 import { type Summary, summarize } from '../statistics/statistics.js'
 import {
   baselineStrategy,
@@ -20,11 +20,11 @@ export interface MeasurementGroup {
   readonly kind: Strategy['kind']
   readonly shape: ShapeName
   readonly kids: number
-  readonly rounds: readonly MeasurementLine[]
+  readonly measurements: readonly MeasurementLine[]
 }
 
 /** Extracts one value from a measurement; null if it is unknown. */
-export type Metric = (line: MeasurementLine) => number | null
+export type MetricExtractor = (line: MeasurementLine) => number | null
 
 /** A ratio to the baseline, computed for each round. */
 export interface BaselineRatio extends Summary {
@@ -39,16 +39,22 @@ const minRounds = 3
 const serverBaselines: readonly StrategyName[] = ['cluster-rr', 'cluster-none', 'cluster-reuseport']
 
 /** Groups measurements into cells, sorted by shape, kid count and strategy. */
-export function groupIntoCells(lines: readonly ResultLine[]): MeasurementGroup[] {
-  const cells = new Map<string, MeasurementGroup & { rounds: MeasurementLine[] }>()
+export function groupMeasurements(lines: readonly ResultLine[]): MeasurementGroup[] {
+  const cells = new Map<string, MeasurementGroup & { measurements: MeasurementLine[] }>()
   for (const line of lines) {
     if (line.type !== 'measurement') continue
     const { strategy, shape, kids } = line
     const key = `${strategy} ${shape} ${kids}`
     const existingCell = cells.get(key)
-    if (existingCell !== undefined) existingCell.rounds.push(line)
+    if (existingCell !== undefined) existingCell.measurements.push(line)
     else
-      cells.set(key, { strategy, kind: strategyByName(strategy).kind, shape, kids, rounds: [line] })
+      cells.set(key, {
+        strategy,
+        kind: strategyByName(strategy).kind,
+        shape,
+        kids,
+        measurements: [line],
+      })
   }
   const strategyIndex = ({ strategy }: MeasurementGroup) =>
     strategies.findIndex(({ name }) => name === strategy)
@@ -61,8 +67,8 @@ export function groupIntoCells(lines: readonly ResultLine[]): MeasurementGroup[]
 }
 
 /** Summarizes a metric over the rounds that have a value for it; null if none has. */
-export function summarizeMetric(cell: MeasurementGroup, metric: Metric): Summary | null {
-  const values = cell.rounds.map(metric).filter((value) => value !== null)
+export function summarizeMetric(cell: MeasurementGroup, metric: MetricExtractor): Summary | null {
+  const values = cell.measurements.map(metric).filter((value) => value !== null)
   return values.length === 0 ? null : summarize(values)
 }
 
@@ -92,11 +98,11 @@ export function findBaseline(
 export function ratioToBaseline(
   cell: MeasurementGroup,
   base: MeasurementGroup,
-  metric: Metric,
+  metric: MetricExtractor,
 ): BaselineRatio | null {
   const values: number[] = []
-  for (const line of cell.rounds) {
-    const baselineRound = base.rounds.find(({ round }) => round === line.round)
+  for (const line of cell.measurements) {
+    const baselineRound = base.measurements.find(({ round }) => round === line.round)
     const [value, baseValue] = [
       metric(line),
       baselineRound === undefined ? null : metric(baselineRound),
@@ -115,7 +121,7 @@ const kidSwitches = ({ perConnection: each }: MeasurementLine) => each.kidSwitch
 const parentSwitches = ({ perConnection: each }: MeasurementLine) => each.parentSwitchesVoluntary
 
 /** Metrics that several modules use. CPU time, delay and latency are in microseconds. */
-export const metrics = {
+export const commonMetrics = {
   kidSwitches,
   parentSwitches,
   switches: (line) => kidSwitches(line) + parentSwitches(line),
@@ -130,4 +136,4 @@ export const metrics = {
   /** The peak backlog; null if it was not measured. */
   peakBacklog: ({ queueDepth }) =>
     queueDepth.reduce<number | null>((max, [, depth]) => Math.max(max ?? 0, depth), null),
-} satisfies Record<string, Metric>
+} satisfies Record<string, MetricExtractor>

@@ -4,16 +4,19 @@
  */
 
 import type { ResultLine, RunLine } from '../results.js'
-import { groupIntoCells } from './aggregate.js'
+import { groupMeasurements } from './aggregate.js'
 
 /** Returns sentences for the tables and the report; empty if nothing is missing. */
-export function describeMissing({ options }: RunLine, lines: readonly ResultLine[]): string[] {
-  const cells = groupIntoCells(lines)
+export function describeMissingMeasurements(
+  { options }: RunLine,
+  lines: readonly ResultLine[],
+): string[] {
+  const cells = groupMeasurements(lines)
   if (cells.length === 0) return ['This run was interrupted before anything was measured.']
   const roundCounts = (strategy: string) =>
     cells
       .filter((cell) => cell.strategy === strategy)
-      .map(({ rounds }) => new Set(rounds.map(({ round }) => round)).size)
+      .map(({ measurements }) => new Set(measurements.map(({ round }) => round)).size)
   // Unavailable strategies are reported separately.
   const unavailableStrategies = lines
     .filter((line) => line.type === 'unavailable')

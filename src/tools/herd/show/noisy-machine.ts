@@ -4,7 +4,7 @@ import type { ResultLine } from '../results.js'
 import { summarize } from '../statistics/statistics.js'
 
 /** Results are unreliable if other programs used more than this fraction of all CPUs. */
-export const maxForeignCpuShare = 0.15
+export const maxOtherProcessesCpuShare = 0.15
 
 /**
  * Returns a warning if the machine was too busy during most measurements, in which case a verdict
@@ -16,7 +16,7 @@ export function noisyMachineWarning(lines: readonly ResultLine[]): string | unde
   )
   if (otherCpuShares.length === 0) return undefined
   const { median } = summarize(otherCpuShares)
-  if (median <= maxForeignCpuShare) return undefined
+  if (median <= maxOtherProcessesCpuShare) return undefined
   const share = Math.round(100 * median)
   return `The machine was too busy to measure: other programs used ${share} % of its cores. Run this again when it is idle.`
 }

@@ -3,6 +3,7 @@
 import { readFileSync, statSync } from 'node:fs'
 import * as z from 'zod'
 import { UsageError } from '../../../common/errors.js'
+import { shapeNames } from '../load-shapes.js'
 import {
   formatVersion,
   type MeasurementLine,
@@ -11,7 +12,6 @@ import {
   type TimelineLine,
   type UnavailableLine,
 } from '../results.js'
-import { shapeNames } from '../shapes.js'
 import { strategyNames } from '../strategies.js'
 
 /** A full run writes a few megabytes, so a file this large cannot be a results file. */

@@ -1,49 +1,49 @@
 /** Renders the lines of results.jsonl as a self-contained HTML report. */
 
+import { loadShapes } from '../load-shapes.js'
 import type { ResultLine, RunLine } from '../results.js'
-import { shapes } from '../shapes.js'
 import { baselineStrategy, strategies } from '../strategies.js'
-import { groupIntoCells, type MeasurementGroup } from './aggregate.js'
-import { describeMissing } from './missing-measurements.js'
+import { groupMeasurements, type MeasurementGroup } from './aggregate.js'
+import { describeMissingMeasurements } from './missing-measurements.js'
 import { renderSvg } from './plots/plot.js'
 import { buildPlots, type PlotGroup } from './plots/plots.js'
 import { formatNumber } from './plots/scales.js'
-import { element, escapeXml } from './plots/svg.js'
+import { escapeXml, renderElement } from './plots/svg.js'
 import { reportCss } from './report-style.js'
+import { buildSummarySentence } from './summary-sentence.js'
 import { renderTable, tableId } from './table.js'
-import { buildVerdict } from './verdict.js'
 
 /** Renders the whole page. */
 export function renderReport([run, ...rest]: readonly [RunLine, ...ResultLine[]]): string {
-  const cells = groupIntoCells(rest)
+  const cells = groupMeasurements(rest)
   const tables = renderTables(cells)
   const body = [
-    element('h1', {}, 'Thundering herd: who wakes for a connection'),
+    renderElement('h1', {}, 'Thundering herd: who wakes for a connection'),
     renderMachineInfo(run),
-    element('p', { class: 'verdict' }, escapeXml(buildVerdict(rest))),
+    renderElement('p', { class: 'verdict' }, escapeXml(buildSummarySentence(rest))),
     renderIncompleteWarning(run, rest),
     ...buildPlots(rest).map((group) => renderPlotGroup(group, cells)),
-    element('h2', {}, 'Figures'),
+    renderElement('h2', {}, 'Figures'),
     paragraph(
       `Each figure is the median of all rounds. Below it are the range, unless it is too small to show, and the ratio to ${baselineStrategy} in the same round (for servers, to cluster-rr). "Not resolved" means that the rounds disagree, or that there are fewer than three. The first column reveals the herd: kids that wake needlessly have more context switches. They have hardly any more empty accepts, because poll and epoll recheck inside the kernel and go back to sleep.`,
     ),
     ...tables,
     ...renderMethodology(run, rest),
   ]
-  const head = element(
+  const head = renderElement(
     'head',
     {},
-    element('meta', { charset: 'utf-8' }),
-    element('meta', { name: 'viewport', content: 'width=device-width, initial-scale=1' }),
-    element('title', {}, escapeXml(`Thundering herd, ${run.startedAt}`)),
-    element('style', {}, reportCss),
+    renderElement('meta', { charset: 'utf-8' }),
+    renderElement('meta', { name: 'viewport', content: 'width=device-width, initial-scale=1' }),
+    renderElement('title', {}, escapeXml(`Thundering herd, ${run.startedAt}`)),
+    renderElement('style', {}, reportCss),
   )
-  const main = element('body', {}, element('main', {}, ...body))
-  return `<!DOCTYPE html>\n${element('html', { lang: 'en' }, head, '\n', main)}\n`
+  const main = renderElement('body', {}, renderElement('main', {}, ...body))
+  return `<!DOCTYPE html>\n${renderElement('html', { lang: 'en' }, head, '\n', main)}\n`
 }
 
 function paragraph(text: string, attributes: { class?: string } = {}): string {
-  return element('p', attributes, escapeXml(text))
+  return renderElement('p', attributes, escapeXml(text))
 }
 
 function renderMachineInfo({
@@ -66,14 +66,19 @@ function renderMachineInfo({
     ['kids', options.kids.join(', ')],
   ]
   const rows = facts.map(([name, value]) =>
-    element('div', {}, element('dt', {}, name), element('dd', {}, escapeXml(value))),
+    renderElement(
+      'div',
+      {},
+      renderElement('dt', {}, name),
+      renderElement('dd', {}, escapeXml(value)),
+    ),
   )
-  return element('dl', { class: 'machine' }, ...rows)
+  return renderElement('dl', { class: 'machine' }, ...rows)
 }
 
 /** Renders a warning if the run is incomplete. */
 function renderIncompleteWarning(run: RunLine, lines: readonly ResultLine[]): string {
-  const missingNotes = describeMissing(run, lines)
+  const missingNotes = describeMissingMeasurements(run, lines)
   return missingNotes.length === 0 ? '' : paragraph(missingNotes.join(' '), { class: 'care' })
 }
 
@@ -91,10 +96,10 @@ function renderTables(cells: readonly MeasurementGroup[]): string[] {
       first.kids < Math.max(...sweepKidCounts)
     )
       return []
-    const description = shapes.find(({ name }) => name === first.shape)?.description ?? ''
+    const description = loadShapes.find(({ name }) => name === first.shape)?.description ?? ''
     const kids = `${first.kids} ${first.kids === 1 ? 'kid' : 'kids'}`
     return [
-      element('h3', { id }, escapeXml(`${first.shape}, ${kids}`)),
+      renderElement('h3', { id }, escapeXml(`${first.shape}, ${kids}`)),
       paragraph(`${description[0]?.toUpperCase()}${description.slice(1)}.`, { class: 'soft' }),
       renderTable(tableCells),
       renderWarnings(tableCells, `care-${id}`),
@@ -111,8 +116,8 @@ const maxWarnings = 8
  */
 function renderWarnings(cells: readonly MeasurementGroup[], id?: string): string {
   const groups = new Map<string, { first: string; roundsByStrategy: Map<string, number> }>()
-  for (const { strategy, rounds } of cells) {
-    for (const warning of rounds.flatMap(({ warnings }) => warnings)) {
+  for (const { strategy, measurements } of cells) {
+    for (const warning of measurements.flatMap(({ warnings }) => warnings)) {
       const key = warning.replaceAll(/\d+/g, '')
       const group = groups.get(key) ?? {
         first: warning,
@@ -127,7 +132,7 @@ function renderWarnings(cells: readonly MeasurementGroup[], id?: string): string
     const affectedStrategies = [...roundsByStrategy].map(([strategy, rounds]) =>
       rounds === 1 ? strategy : `${strategy} (${rounds} rounds)`,
     )
-    return element(
+    return renderElement(
       'li',
       {},
       escapeXml(`${first} Similar warnings apply to: ${affectedStrategies.join(', ')}.`),
@@ -135,12 +140,12 @@ function renderWarnings(cells: readonly MeasurementGroup[], id?: string): string
   })
   const omittedCount = groups.size - items.length
   if (omittedCount > 0)
-    items.push(element('li', {}, `And ${omittedCount} more warnings: see results.jsonl.`))
-  return element(
+    items.push(renderElement('li', {}, `And ${omittedCount} more warnings: see results.jsonl.`))
+  return renderElement(
     'div',
     { class: 'care', id },
     '\u26a0 Interpret with care:',
-    element('ul', {}, ...items),
+    renderElement('ul', {}, ...items),
   )
 }
 
@@ -149,7 +154,7 @@ function renderPlotGroup(
   cells: readonly MeasurementGroup[],
 ): string {
   const unreliableLabels = cells
-    .filter(({ shape, rounds }) => shapes.includes(shape) && rounds.some(isUnreliable))
+    .filter(({ shape, measurements }) => shapes.includes(shape) && measurements.some(isUnreliable))
     .map(({ shape, strategy, kids }) => `${strategy} under ${shape} with ${kids} kids`)
   const warningHtml =
     unreliableLabels.length === 0
@@ -159,13 +164,13 @@ function renderPlotGroup(
           { class: 'care' },
         )
   return [
-    element('h2', {}, escapeXml(heading)),
+    renderElement('h2', {}, escapeXml(heading)),
     paragraph(caption),
     warningHtml,
-    element(
+    renderElement(
       'div',
       { class: 'plots' },
-      ...plots.map(([, plot]) => element('figure', {}, renderSvg(plot, false))),
+      ...plots.map(([, plot]) => renderElement('figure', {}, renderSvg(plot, false))),
     ),
   ].join('')
 }
@@ -180,18 +185,18 @@ function isUnreliable({
   overflows,
   drops,
   failed,
-}: MeasurementGroup['rounds'][number]): boolean {
+}: MeasurementGroup['measurements'][number]): boolean {
   return client.saturated || overflows > 0 || drops > 0 || failed > 0
 }
 
 function renderMethodology({ options }: RunLine, rest: readonly ResultLine[]): string[] {
   const unavailableLines = rest.filter((line) => line.type === 'unavailable')
   const unavailableItems = unavailableLines.map(({ strategy, reason }) =>
-    element('li', {}, element('b', {}, escapeXml(strategy)), escapeXml(`: ${reason}`)),
+    renderElement('li', {}, renderElement('b', {}, escapeXml(strategy)), escapeXml(`: ${reason}`)),
   )
   return [
-    element('h2', {}, 'Method'),
-    element(
+    renderElement('h2', {}, 'Method'),
+    renderElement(
       'ul',
       {},
       ...[
@@ -200,10 +205,10 @@ function renderMethodology({ options }: RunLine, rest: readonly ResultLine[]): s
         `The load client runs in a separate process, ends its connections with a reset, and reports how busy it was. The saturate shape runs ${options.clients} clients in a closed loop. The open and stall shapes have ${formatNumber(options.rate)} arrivals per second, and measure latency from the time when a connection should have started.`,
         "Counters are read from /proc before and after each measurement, following a warm-up. Context switches are the kernel's own count of wakeups, including those that never reach the program. All threads are counted for servers, but only the main thread for the lab's kids.",
         'Jain\'s index is 1 if all kids received the same number of connections. "If random" is the index that the same number of connections would give if they were assigned at random.',
-      ].map((text) => element('li', {}, escapeXml(text))),
+      ].map((text) => renderElement('li', {}, escapeXml(text))),
     ),
-    element('h2', {}, 'Limits'),
-    element(
+    renderElement('h2', {}, 'Limits'),
+    renderElement(
       'ul',
       {},
       ...[
@@ -211,21 +216,22 @@ function renderMethodology({ options }: RunLine, rest: readonly ResultLine[]): s
         'Every strategy has one extra switch per connection, because a kid waits for the byte of its client. The sweep begins with one kid; its switches are not caused by a herd.',
         'Accept mutexes other than a file lock, io_uring, and kid selection with BPF are not measured.',
         'Overflows and drops are counted for the whole machine during a measurement.',
-      ].map((text) => element('li', {}, escapeXml(text))),
+      ].map((text) => renderElement('li', {}, escapeXml(text))),
     ),
     unavailableItems.length === 0
       ? ''
-      : element('h2', {}, 'Left out') + element('ul', {}, ...unavailableItems),
-    element('h2', {}, 'Words'),
-    element(
+      : renderElement('h2', {}, 'Left out') + renderElement('ul', {}, ...unavailableItems),
+    renderElement('h2', {}, 'Words'),
+    renderElement(
       'dl',
       { class: 'words' },
-      ...[...strategies, ...shapes].map(
+      ...[...strategies, ...loadShapes].map(
         ({ name, description }) =>
-          element('dt', {}, escapeXml(name)) + element('dd', {}, escapeXml(description)),
+          renderElement('dt', {}, escapeXml(name)) +
+          renderElement('dd', {}, escapeXml(description)),
       ),
     ),
-    element(
+    renderElement(
       'footer',
       {},
       'All numbers are in results.jsonl; preforkd herd report regenerates this page from that file.',

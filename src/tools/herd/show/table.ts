@@ -4,30 +4,30 @@
  */
 
 import { formatPercent } from '../../../common/format.js'
+import type { ShapeName } from '../load-shapes.js'
 import type { MeasurementLine } from '../results.js'
-import type { ShapeName } from '../shapes.js'
 import {
+  commonMetrics,
   findBaseline,
   type MeasurementGroup,
-  type Metric,
-  metrics,
+  type MetricExtractor,
   ratioToBaseline,
   summarizeMetric,
 } from './aggregate.js'
 import { formatMicroseconds, formatNumber } from './plots/scales.js'
-import { element, escapeXml } from './plots/svg.js'
+import { escapeXml, renderElement } from './plots/svg.js'
 
 interface Column {
-  readonly head: string
+  readonly heading: string
   /** The tooltip of the column header. */
   readonly tooltip: string
-  readonly metric: Metric
+  readonly metric: MetricExtractor
   readonly format: (value: number) => string
   /**
    * Whether to show the range and the ratio to the baseline below the value. Otherwise the range is
    * in a tooltip.
    */
-  readonly ratio?: boolean
+  readonly showsRatio?: boolean
   /** Whether the column is meaningful for a shape. By default it is shown for all shapes. */
   readonly appliesTo?: (shape: ShapeName) => boolean
 }
@@ -35,7 +35,7 @@ interface Column {
 type PerConnectionKey = keyof MeasurementLine['perConnection']
 
 const perConnectionMetric =
-  (name: PerConnectionKey): Metric =>
+  (name: PerConnectionKey): MetricExtractor =>
   ({ perConnection }) =>
     perConnection[name]
 
@@ -43,24 +43,24 @@ const hasMeaningfulLatency = (shape: ShapeName) => shape !== 'saturate' && shape
 
 // biome-ignore format: one column per line
 const columns: readonly Column[] = [
-  { head: 'switches, kids', tooltip: 'context switches of all kids per connection', metric: metrics.kidSwitches, format: formatNumber, ratio: true },
-  { head: 'switches, parent', tooltip: 'context switches of the parent per connection', metric: metrics.parentSwitches, format: formatNumber },
-  { head: 'waits returned', tooltip: 'times that the wait call returned, per connection', metric: perConnectionMetric('waits'), format: formatNumber },
-  { head: 'empty accepts', tooltip: 'accepts that found nothing, per connection', metric: perConnectionMetric('emptyAccepts'), format: formatNumber },
-  { head: 'CPU, kids', tooltip: 'CPU of all kids per connection', metric: perConnectionMetric('kidCpuUs'), format: formatMicroseconds, ratio: true },
-  { head: 'CPU, parent', tooltip: 'CPU of the parent per connection', metric: perConnectionMetric('parentCpuUs'), format: formatMicroseconds },
-  { head: 'run queue delay', tooltip: 'how long kids and parent waited for a core, per connection', metric: metrics.delay, format: formatMicroseconds },
-  { head: 'p50', tooltip: 'median latency', metric: metrics.p50, format: formatMicroseconds, appliesTo: hasMeaningfulLatency },
-  { head: 'p99', tooltip: '99th percentile of latency', metric: metrics.p99, format: formatMicroseconds, ratio: true, appliesTo: hasMeaningfulLatency },
-  { head: 'p99.9', tooltip: '99.9th percentile of latency', metric: ({ latencyUs }) => latencyUs.p999, format: formatMicroseconds, appliesTo: hasMeaningfulLatency },
-  { head: 'last reply', tooltip: 'from the start of a burst to its last reply, median of all bursts', metric: metrics.lastReply, format: (ms) => formatMicroseconds(ms * 1000), ratio: true, appliesTo: (shape) => shape === 'burst' },
-  { head: 'connections/s', tooltip: 'connections answered per second', metric: ({ perSecond }) => perSecond, format: formatNumber, ratio: true, appliesTo: (shape) => shape === 'saturate' },
-  { head: 'Jain', tooltip: "Jain's index of the spread over kids: 1 is even", metric: ({ jain }) => jain, format: formatNumber },
-  { head: 'if random', tooltip: "Jain's index that a fair random split would have", metric: ({ jainExpected }) => jainExpected, format: formatNumber },
-  { head: 'largest share', tooltip: 'the largest share of connections that went to one kid', metric: ({ largestShare }) => largestShare, format: (share) => formatPercent(share, 3) },
-  { head: 'never used', tooltip: 'kids that got no connection', metric: ({ neverUsed }) => neverUsed, format: formatNumber },
-  { head: 'longest queue', tooltip: 'the maximum number of waiting connections', metric: metrics.peakBacklog, format: formatNumber },
-  { head: 'client busy', tooltip: "the load client's CPU usage, relative to one core", metric: ({ client }) => client.busy, format: (share) => formatPercent(share, 3) },
+  { heading: 'switches, kids', tooltip: 'context switches of all kids per connection', metric: commonMetrics.kidSwitches, format: formatNumber, showsRatio: true },
+  { heading: 'switches, parent', tooltip: 'context switches of the parent per connection', metric: commonMetrics.parentSwitches, format: formatNumber },
+  { heading: 'waits returned', tooltip: 'times that the wait call returned, per connection', metric: perConnectionMetric('waits'), format: formatNumber },
+  { heading: 'empty accepts', tooltip: 'accepts that found nothing, per connection', metric: perConnectionMetric('emptyAccepts'), format: formatNumber },
+  { heading: 'CPU, kids', tooltip: 'CPU of all kids per connection', metric: perConnectionMetric('kidCpuUs'), format: formatMicroseconds, showsRatio: true },
+  { heading: 'CPU, parent', tooltip: 'CPU of the parent per connection', metric: perConnectionMetric('parentCpuUs'), format: formatMicroseconds },
+  { heading: 'run queue delay', tooltip: 'how long kids and parent waited for a core, per connection', metric: commonMetrics.delay, format: formatMicroseconds },
+  { heading: 'p50', tooltip: 'median latency', metric: commonMetrics.p50, format: formatMicroseconds, appliesTo: hasMeaningfulLatency },
+  { heading: 'p99', tooltip: '99th percentile of latency', metric: commonMetrics.p99, format: formatMicroseconds, showsRatio: true, appliesTo: hasMeaningfulLatency },
+  { heading: 'p99.9', tooltip: '99.9th percentile of latency', metric: ({ latencyUs }) => latencyUs.p999, format: formatMicroseconds, appliesTo: hasMeaningfulLatency },
+  { heading: 'last reply', tooltip: 'from the start of a burst to its last reply, median of all bursts', metric: commonMetrics.lastReply, format: (ms) => formatMicroseconds(ms * 1000), showsRatio: true, appliesTo: (shape) => shape === 'burst' },
+  { heading: 'connections/s', tooltip: 'connections answered per second', metric: ({ perSecond }) => perSecond, format: formatNumber, showsRatio: true, appliesTo: (shape) => shape === 'saturate' },
+  { heading: 'Jain', tooltip: "Jain's index of the spread over kids: 1 is even", metric: ({ jain }) => jain, format: formatNumber },
+  { heading: 'if random', tooltip: "Jain's index that a fair random split would have", metric: ({ jainExpected }) => jainExpected, format: formatNumber },
+  { heading: 'largest share', tooltip: 'the largest share of connections that went to one kid', metric: ({ largestShare }) => largestShare, format: (share) => formatPercent(share, 3) },
+  { heading: 'never used', tooltip: 'kids that got no connection', metric: ({ neverUsed }) => neverUsed, format: formatNumber },
+  { heading: 'longest queue', tooltip: 'the maximum number of waiting connections', metric: commonMetrics.peakBacklog, format: formatNumber },
+  { heading: 'client busy', tooltip: "the load client's CPU usage, relative to one core", metric: ({ client }) => client.busy, format: (share) => formatPercent(share, 3) },
 ]
 
 /** Renders the table for the cells of one shape and kid count. */
@@ -72,13 +72,13 @@ export function renderTable(cells: readonly MeasurementGroup[]): string {
       (appliesTo?.(first.shape) ?? true) &&
       cells.some((cell) => summarizeMetric(cell, metric) !== null),
   )
-  const head = shownColumns.map(({ head, tooltip }) =>
-    element('th', { scope: 'col', title: tooltip }, escapeXml(head)),
+  const head = shownColumns.map(({ heading, tooltip }) =>
+    renderElement('th', { scope: 'col', title: tooltip }, escapeXml(heading)),
   )
   const renderRow = (cell: MeasurementGroup) => {
-    const hasWarnings = cell.rounds.some(({ warnings }) => warnings.length > 0)
+    const hasWarnings = cell.measurements.some(({ warnings }) => warnings.length > 0)
     const mark = hasWarnings
-      ? element(
+      ? renderElement(
           'a',
           {
             class: 'mark',
@@ -88,8 +88,13 @@ export function renderTable(cells: readonly MeasurementGroup[]): string {
           '\u26a0',
         )
       : ''
-    const name = element('th', { scope: 'row' }, escapeXml(cell.strategy), mark)
-    return element('tr', {}, name, ...shownColumns.map((column) => renderCell(column, cell, cells)))
+    const name = renderElement('th', { scope: 'row' }, escapeXml(cell.strategy), mark)
+    return renderElement(
+      'tr',
+      {},
+      name,
+      ...shownColumns.map((column) => renderCell(column, cell, cells)),
+    )
   }
   const groups = (['lab', 'server'] as const).flatMap((kind) => {
     const kindCells = cells.filter((cell) => cell.kind === kind)
@@ -101,16 +106,21 @@ export function renderTable(cells: readonly MeasurementGroup[]): string {
       baselineCell === undefined ? '' : `; ratios are relative to ${baselineCell.strategy}`
     const title =
       kind === 'lab' ? `The lab's kids${baselineNote}` : `Full Node.js servers${baselineNote}`
-    const heading = element(
+    const heading = renderElement(
       'th',
       { colspan: shownColumns.length + 1, scope: 'colgroup' },
       escapeXml(title),
     )
     return [
-      element('tbody', {}, element('tr', { class: 'kind' }, heading), ...kindCells.map(renderRow)),
+      renderElement(
+        'tbody',
+        {},
+        renderElement('tr', { class: 'kind' }, heading),
+        ...kindCells.map(renderRow),
+      ),
     ]
   })
-  return element(
+  return renderElement(
     'div',
     {
       class: 'wide',
@@ -118,10 +128,14 @@ export function renderTable(cells: readonly MeasurementGroup[]): string {
       role: 'region',
       'aria-label': `${first.shape}, ${first.kids} kids`,
     },
-    element(
+    renderElement(
       'table',
       {},
-      element('thead', {}, element('tr', {}, element('th', { scope: 'col' }, 'strategy'), ...head)),
+      renderElement(
+        'thead',
+        {},
+        renderElement('tr', {}, renderElement('th', { scope: 'col' }, 'strategy'), ...head),
+      ),
       ...groups,
     ),
   )
@@ -133,21 +147,21 @@ export function tableId({ shape, kids }: Pick<MeasurementGroup, 'shape' | 'kids'
 }
 
 function renderCell(
-  { metric, format, ratio }: Column,
+  { metric, format, showsRatio }: Column,
   cell: MeasurementGroup,
   cells: readonly MeasurementGroup[],
 ): string {
   const summary = summarizeMetric(cell, metric)
-  if (summary === null) return element('td', { class: 'none', title: 'unknown' }, '\u2013')
+  if (summary === null) return renderElement('td', { class: 'none', title: 'unknown' }, '\u2013')
   const { median, min, max } = summary
-  const value = element('b', {}, escapeXml(format(median)))
+  const value = renderElement('b', {}, escapeXml(format(median)))
   const isRange = format(min) !== format(max)
-  if (ratio !== true) {
+  if (showsRatio !== true) {
     const title = isRange ? `${format(min)} to ${format(max)}` : undefined
-    return element('td', { title }, value)
+    return renderElement('td', { title }, value)
   }
-  const range = isRange ? element('small', {}, formatRange(format(min), format(max))) : ''
-  return element('td', {}, value, range, renderRatio(cell, cells, metric))
+  const range = isRange ? renderElement('small', {}, formatRange(format(min), format(max))) : ''
+  return renderElement('td', {}, value, range, renderRatio(cell, cells, metric))
 }
 
 /** Formats a range. If both ends have the same unit, it appears only once. */
@@ -160,13 +174,13 @@ function formatRange(min: string, max: string): string {
 function renderRatio(
   cell: MeasurementGroup,
   cells: readonly MeasurementGroup[],
-  metric: Metric,
+  metric: MetricExtractor,
 ): string {
   const baselineCell = findBaseline(cell, cells)
   const ratio = baselineCell === undefined ? null : ratioToBaseline(cell, baselineCell, metric)
   if (ratio === null) return ''
   const { median, isSignificant, min, max } = ratio
   const title = `to ${baselineCell?.strategy}, round by round: ${formatNumber(min)} to ${formatNumber(max)}`
-  if (!isSignificant) return element('i', { class: 'open', title }, 'not resolved')
-  return element('i', { title }, escapeXml(`\u00d7 ${formatNumber(median)}`))
+  if (!isSignificant) return renderElement('i', { class: 'open', title }, 'not resolved')
+  return renderElement('i', { title }, escapeXml(`\u00d7 ${formatNumber(median)}`))
 }

@@ -6,15 +6,15 @@
 import type { ArrivalPlan } from '../lab/lab-load.js'
 
 /** A schedule that the client polls in every iteration of its loop. */
-export interface Arrivals {
+export interface ArrivalSchedule {
   /**
    * When the next connection is due. Infinity if another must end first, or if the load is over.
    */
-  next(): number
+  nextDueTime(): number
   /** Consumes the connection that is due, and returns its scheduled start time. */
-  take(now: number): number
+  takeDueArrival(now: number): number
   /** Reports that a connection has ended. */
-  ended(now: number, ok: boolean): void
+  onConnectionEnded(now: number, ok: boolean): void
 }
 
 /** Delay after a failure, so that a refused client does not retry in a tight loop. */
@@ -26,7 +26,7 @@ export function createArrivals(
   start: number,
   duration: number,
   random: () => number,
-): Arrivals {
+): ArrivalSchedule {
   const end = start + duration
   switch (plan.kind) {
     case 'loop':
@@ -38,7 +38,7 @@ export function createArrivals(
   }
 }
 
-class ClosedLoopArrivals implements Arrivals {
+class ClosedLoopArrivals implements ArrivalSchedule {
   /**
    * When each idle client reconnects, earliest first. All wait equally long, except after failures.
    */
@@ -52,23 +52,23 @@ class ClosedLoopArrivals implements Arrivals {
     this.#endTime = end
   }
 
-  next(): number {
+  nextDueTime(): number {
     const dueTime = this.#burstDueTime[0]
     return dueTime === undefined || dueTime >= this.#endTime ? Number.POSITIVE_INFINITY : dueTime
   }
 
-  take(now: number): number {
+  takeDueArrival(now: number): number {
     this.#burstDueTime.shift()
     // A closed loop has no fixed schedule, so a connection is never behind.
     return now
   }
 
-  ended(now: number, ok: boolean): void {
+  onConnectionEnded(now: number, ok: boolean): void {
     this.#burstDueTime.push(now + (ok ? this.#gapUs : Math.max(this.#gapUs, failureDelayUs)))
   }
 }
 
-class PoissonArrivals implements Arrivals {
+class PoissonArrivals implements ArrivalSchedule {
   readonly #ratePerSecond: number
   readonly #endTime: number
   readonly #random: () => number
@@ -85,20 +85,20 @@ class PoissonArrivals implements Arrivals {
     return (-Math.log(1 - this.#random()) / this.#ratePerSecond) * 1e6
   }
 
-  next(): number {
+  nextDueTime(): number {
     return this.#burstDueTime >= this.#endTime ? Number.POSITIVE_INFINITY : this.#burstDueTime
   }
 
-  take(): number {
+  takeDueArrival(): number {
     const dueTime = this.#burstDueTime
     this.#burstDueTime += this.#gapUs()
     return dueTime
   }
 
-  ended(): void {}
+  onConnectionEnded(): void {}
 }
 
-class BurstArrivals implements Arrivals {
+class BurstArrivals implements ArrivalSchedule {
   readonly #burstSize: number
   readonly #gapUs: number
   readonly #endTime: number
@@ -116,7 +116,7 @@ class BurstArrivals implements Arrivals {
     this.#remainingInBurst = size
   }
 
-  next(): number {
+  nextDueTime(): number {
     // Always complete a burst that has started, even after the end of the load.
     if (this.#remainingInBurst > 0 && this.#remainingInBurst < this.#burstSize)
       return this.#burstDueTime
@@ -125,14 +125,14 @@ class BurstArrivals implements Arrivals {
     return this.#burstDueTime
   }
 
-  take(now: number): number {
+  takeDueArrival(now: number): number {
     if (this.#remainingInBurst === this.#burstSize) this.#startedAt = now
     this.#remainingInBurst--
     this.#openConnectionCount++
     return this.#startedAt
   }
 
-  ended(now: number): void {
+  onConnectionEnded(now: number): void {
     this.#openConnectionCount--
     if (this.#openConnectionCount > 0 || this.#remainingInBurst > 0) return
     this.#remainingInBurst = this.#burstSize

@@ -25,7 +25,7 @@ export class BurstRecorder {
   }
 
   /** The median burst; null if no burst was served completely. */
-  get drain(): BurstDrainStats | null {
+  get medianBurstStats(): BurstDrainStats | null {
     const completeBursts = [...this.#replyTimesByBurst.values()].filter(
       ({ length }) => length === this.#burstSize,
     )
@@ -33,20 +33,20 @@ export class BurstRecorder {
     const lastReplyTimes = completeBursts.map((replies) => Math.max(...replies))
     const curve = Array.from({ length: this.#burstSize }, (_, i) => {
       const times = completeBursts.map((replies) => replies[i] as number)
-      return [round(percentile(times, 0.5)), i + 1] as const
+      return [roundMs(percentile(times, 0.5)), i + 1] as const
     })
     return {
       bursts: completeBursts.length,
       lastReplyMs: {
-        p50: round(percentile(lastReplyTimes, 0.5)),
-        p90: round(percentile(lastReplyTimes, 0.9)),
-        max: round(Math.max(...lastReplyTimes)),
+        p50: roundMs(percentile(lastReplyTimes, 0.5)),
+        p90: roundMs(percentile(lastReplyTimes, 0.9)),
+        max: roundMs(Math.max(...lastReplyTimes)),
       },
       curve,
     }
   }
 }
 
-function round(milliseconds: number): number {
+function roundMs(milliseconds: number): number {
   return Math.round(milliseconds * 1000) / 1000
 }

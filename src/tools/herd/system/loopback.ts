@@ -1,10 +1,10 @@
 /** Opens loopback sockets for the lab, and reads their backlog. */
 
-import { binding, ensureLoaded } from '../../../system/binding.js'
+import { assertAddonLoaded, binding } from '../../../system/binding.js'
 import { close } from '../../../system/descriptors.js'
-import { orThrow } from '../../../system/errno.js'
+import { throwIfErrno } from '../../../system/errno.js'
 
-const loopback = '127.0.0.1'
+const loopbackHost = '127.0.0.1'
 
 /** A TCP socket on loopback, and its port. */
 export interface LoopbackSocket {
@@ -22,7 +22,7 @@ export function listenOnLoopback(
   backlog: number,
   { reusePort }: { readonly reusePort: boolean },
 ): LoopbackSocket {
-  return bindSocket(port, reusePort, (fd) => orThrow(binding.listen(fd, backlog), 'listen'))
+  return bindSocket(port, reusePort, (fd) => throwIfErrno(binding.listen(fd, backlog), 'listen'))
 }
 
 /**
@@ -38,13 +38,13 @@ function bindSocket(
   reusePort: boolean,
   afterBind: (fd: number) => void,
 ): LoopbackSocket {
-  ensureLoaded()
-  const fd = orThrow(binding.socket(4), 'socket')
+  assertAddonLoaded()
+  const fd = throwIfErrno(binding.socket(4), 'socket')
   try {
-    if (reusePort) orThrow(binding.setOption(fd, 'SO_REUSEPORT', 1), 'setting SO_REUSEPORT')
-    orThrow(binding.bindTcp(fd, loopback, port), 'binding a socket on loopback')
+    if (reusePort) throwIfErrno(binding.setOption(fd, 'SO_REUSEPORT', 1), 'setting SO_REUSEPORT')
+    throwIfErrno(binding.bindTcp(fd, loopbackHost, port), 'binding a socket on loopback')
     afterBind(fd)
-    return { fd, port: orThrow(binding.getSocketName(fd), 'getsockname').port }
+    return { fd, port: throwIfErrno(binding.getSocketName(fd), 'getsockname').port }
   } catch (error) {
     close(fd)
     throw error

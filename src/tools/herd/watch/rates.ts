@@ -1,51 +1,59 @@
 /** Computes per-second rates from two samples of a server, and formats them as text. Pure. */
 
-import { costBetween, type SchedulingCost } from '../../../system/processes/scheduling-counters.js'
+import {
+  type SchedulingCost,
+  schedulingCostBetween,
+} from '../../../system/processes/scheduling-counters.js'
 import { formatNumber } from '../show/plots/scales.js'
 import type { Sample } from './sample.js'
 
 /**
  * The rates of one process, or of several combined. null if the kernel does not report the value.
  */
-export interface Rates {
+export interface SchedulingRates {
   /** Context switches per second. */
-  readonly voluntary: number
-  readonly involuntary: number
+  readonly voluntarySwitchRate: number
+  readonly involuntarySwitchRate: number
   /** Percent of one CPU. */
   readonly cpuPercent: number | null
   /** Run queue delay: milliseconds per second spent runnable but waiting for a CPU. */
-  readonly delayMs: number | null
+  readonly runQueueDelayMs: number | null
 }
 
 /** The rates of a process between two samples; undefined if it is not in both. */
-export function computeRates(pid: number, before: Sample, after: Sample): Rates | undefined {
-  const [previous, current] = [before.costs.get(pid), after.costs.get(pid)]
-  const seconds = (after.at - before.at) / 1000
+export function computeRates(
+  pid: number,
+  before: Sample,
+  after: Sample,
+): SchedulingRates | undefined {
+  const [previous, current] = [before.costsByPid.get(pid), after.costsByPid.get(pid)]
+  const seconds = (after.takenAt - before.takenAt) / 1000
   if (previous === undefined || current === undefined || !(seconds > 0)) return undefined
-  const cost = costBetween(previous, current)
+  const cost = schedulingCostBetween(previous, current)
   // The counters of a thread vanish when it exits, so the difference can be negative.
   const perSecond = (value: number) => Math.max(0, value) / seconds
   return {
-    voluntary: perSecond(cost.voluntary),
-    involuntary: perSecond(cost.involuntary),
+    voluntarySwitchRate: perSecond(cost.voluntarySwitches),
+    involuntarySwitchRate: perSecond(cost.involuntarySwitches),
     cpuPercent: cost.cpuNs === null ? null : perSecond(cost.cpuNs) / 1e7,
-    delayMs: cost.delayNs === null ? null : perSecond(cost.delayNs) / 1e6,
+    runQueueDelayMs: cost.runQueueDelayNs === null ? null : perSecond(cost.runQueueDelayNs) / 1e6,
   }
 }
 
-export function sumRates(allRates: readonly Rates[]): Rates {
+export function sumRates(allRates: readonly SchedulingRates[]): SchedulingRates {
   const sum = (values: readonly (number | null)[]) =>
     values.some((value) => value === null) ? null : values.reduce<number>((a, b) => a + (b ?? 0), 0)
   return {
-    voluntary: sum(allRates.map(({ voluntary }) => voluntary)) ?? 0,
-    involuntary: sum(allRates.map(({ involuntary }) => involuntary)) ?? 0,
+    voluntarySwitchRate: sum(allRates.map(({ voluntarySwitchRate }) => voluntarySwitchRate)) ?? 0,
+    involuntarySwitchRate:
+      sum(allRates.map(({ involuntarySwitchRate }) => involuntarySwitchRate)) ?? 0,
     cpuPercent: sum(allRates.map(({ cpuPercent }) => cpuPercent)),
-    delayMs: sum(allRates.map(({ delayMs }) => delayMs)),
+    runQueueDelayMs: sum(allRates.map(({ runQueueDelayMs }) => runQueueDelayMs)),
   }
 }
 
 /** The header row. */
-export const heading = formatRow('', 'pid', 'vol/s', 'invol/s', 'CPU %', 'delay ms/s')
+export const headerRow = formatRow('', 'pid', 'vol/s', 'invol/s', 'CPU %', 'delay ms/s')
 
 /**
  * Formats one interval: parent, kids, total and backlogs. Shows only the `maxKids` kids that woke
@@ -56,29 +64,38 @@ export function formatInterval(
   after: Sample,
   maxKids = Number.POSITIVE_INFINITY,
 ): string[] {
-  const kids = after.kids.map((pid) => ({ pid, rates: computeRates(pid, before, after) }))
+  const kids = after.kidPids.map((pid) => ({ pid, rates: computeRates(pid, before, after) }))
   const knownRates = kids.flatMap(({ rates }) => (rates === undefined ? [] : [rates]))
-  const sortKey = ({ rates }: (typeof kids)[number]) => -(rates?.voluntary ?? 0)
+  const sortKey = ({ rates }: (typeof kids)[number]) => -(rates?.voluntarySwitchRate ?? 0)
   const shownKids =
     kids.length <= maxKids
       ? kids
       : [...kids].sort((a, b) => sortKey(a) - sortKey(b)).slice(0, maxKids)
   const omittedCount = kids.length - shownKids.length
   return [
-    formatRates('parent', `${after.parent}`, computeRates(after.parent, before, after)),
+    formatRates('parent', `${after.parentPid}`, computeRates(after.parentPid, before, after)),
     ...shownKids.map(({ pid, rates }) => formatRates('kid', `${pid}`, rates)),
     ...(omittedCount === 0 ? [] : [`... and ${omittedCount} more kids`]),
     formatRates('kids', `${kids.length}`, sumRates(knownRates)),
-    ...after.listeners.map(({ address, depth }) => `queue ${address}: ${depth} waiting`),
+    ...after.listeners.map(
+      ({ address, backlogLength }) => `queue ${address}: ${backlogLength} waiting`,
+    ),
     ...describeChanges(before, after),
   ]
 }
 
-function formatRates(role: string, pid: string, rates: Rates | undefined): string {
+function formatRates(role: string, pid: string, rates: SchedulingRates | undefined): string {
   if (rates === undefined) return formatRow(role, pid, '-', '-', '-', '-')
-  const { voluntary, involuntary, cpuPercent, delayMs } = rates
+  const { voluntarySwitchRate, involuntarySwitchRate, cpuPercent, runQueueDelayMs } = rates
   const text = (value: number | null) => (value === null ? '-' : formatNumber(value))
-  return formatRow(role, pid, text(voluntary), text(involuntary), text(cpuPercent), text(delayMs))
+  return formatRow(
+    role,
+    pid,
+    text(voluntarySwitchRate),
+    text(involuntarySwitchRate),
+    text(cpuPercent),
+    text(runQueueDelayMs),
+  )
 }
 
 function formatRow(role: string, ...values: string[]): string {
@@ -88,11 +105,11 @@ function formatRow(role: string, ...values: string[]): string {
 /** Describes rare events: kids that started or exited, and listen queue overflows. */
 function describeChanges(before: Sample, after: Sample): string[] {
   const [started, exited] = [
-    after.kids.filter((pid) => !before.kids.includes(pid)).length,
-    before.kids.filter((pid) => !after.kids.includes(pid)).length,
+    after.kidPids.filter((pid) => !before.kidPids.includes(pid)).length,
+    before.kidPids.filter((pid) => !after.kidPids.includes(pid)).length,
   ]
-  const overflows = after.overflows - before.overflows
-  const drops = after.drops - before.drops
+  const overflows = after.listenOverflows - before.listenOverflows
+  const drops = after.listenDrops - before.listenDrops
   return [
     ...(started + exited > 0 ? [`kids: ${started} started, ${exited} exited`] : []),
     ...(overflows + drops > 0
@@ -102,17 +119,23 @@ function describeChanges(before: Sample, after: Sample): string[] {
 }
 
 /** Explains which information about a server is unavailable. */
-export function describeLimitations({ parent, kids, listeners, hidden, costs }: Sample): string[] {
-  const noSchedstat = [...costs.values()].some(({ cpuNs }: SchedulingCost) => cpuNs === null)
+export function describeLimitations({
+  parentPid,
+  kidPids,
+  listeners,
+  unreadablePids,
+  costsByPid,
+}: Sample): string[] {
+  const noSchedstat = [...costsByPid.values()].some(({ cpuNs }: SchedulingCost) => cpuNs === null)
   return [
-    ...(kids.length === 0 ? [`process ${parent} has no kids`] : []),
+    ...(kidPids.length === 0 ? [`process ${parentPid} has no kids`] : []),
     ...(noSchedstat ? ['this kernel has no schedstat: CPU and delay are unknown'] : []),
-    ...(hidden.length > 0
+    ...(unreadablePids.length > 0
       ? [
-          `cannot read the descriptors of ${hidden.length} processes (such as ${hidden[0]}): run as their user or as root to see all queues`,
+          `cannot read the descriptors of ${unreadablePids.length} processes (such as ${unreadablePids[0]}): run as their user or as root to see all queues`,
         ]
       : []),
-    ...(hidden.length === 0 && listeners.length === 0
+    ...(unreadablePids.length === 0 && listeners.length === 0
       ? ['it has no TCP listener: /proc does not show the queue of a Unix socket']
       : []),
   ]

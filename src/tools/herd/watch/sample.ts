@@ -2,7 +2,10 @@
 
 import { childPids } from '../../../system/processes/proc.js'
 import { readSocketInodes } from '../../../system/processes/process-info.js'
-import { type SchedulingCost, totalCost } from '../../../system/processes/scheduling-counters.js'
+import {
+  readTotalCost,
+  type SchedulingCost,
+} from '../../../system/processes/scheduling-counters.js'
 import { readProcessStat } from '../../../system/processes/stat.js'
 import { readListenDrops } from '../../../system/sockets/network-namespace.js'
 import { readTcpListeners, type TcpListener } from '../../../system/sockets/tcp-listeners.js'
@@ -10,18 +13,18 @@ import { readTcpListeners, type TcpListener } from '../../../system/sockets/tcp-
 /** The state of a server at one moment. */
 export interface Sample {
   /** Monotonic time in milliseconds. */
-  readonly at: number
+  readonly takenAt: number
   /** The process whose children are the kids. */
-  readonly parent: number
-  readonly kids: readonly number[]
+  readonly parentPid: number
+  readonly kidPids: readonly number[]
   /** The cumulative cost of all threads of each process, by pid. */
-  readonly costs: ReadonlyMap<number, SchedulingCost>
+  readonly costsByPid: ReadonlyMap<number, SchedulingCost>
   readonly listeners: readonly TcpListener[]
   /** Counted for the server's network namespace, which may be the whole machine. */
-  readonly overflows: number
-  readonly drops: number
+  readonly listenOverflows: number
+  readonly listenDrops: number
   /** Processes whose file descriptors we have no permission to read. */
-  readonly hidden: readonly number[]
+  readonly unreadablePids: readonly number[]
 }
 
 /**
@@ -31,18 +34,20 @@ export interface Sample {
 export function takeSample(pid: number, startedAt = processStartTime(pid)): Sample | undefined {
   const now = processStartTime(pid)
   if (now === undefined || now !== startedAt) return undefined
-  const { parent, kids } = findParentAndKids(pid)
-  const allPids = [...new Set([pid, parent, ...kids])]
+  const { parentPid, kidPids } = findParentAndKids(pid)
+  const allPids = [...new Set([pid, parentPid, ...kidPids])]
   const inodesPerPid = allPids.map((each) => readSocketInodes(each, maxFdsScanned))
   const inodes = new Set(inodesPerPid.flat())
   return {
-    at: performance.now(),
-    parent,
-    kids,
-    costs: new Map([parent, ...kids].map((each) => [each, totalCost([each], 'all')])),
+    takenAt: performance.now(),
+    parentPid,
+    kidPids,
+    costsByPid: new Map(
+      [parentPid, ...kidPids].map((each) => [each, readTotalCost([each], 'all')]),
+    ),
     listeners: readTcpListeners(pid).filter(({ inode }) => inodes.has(inode)),
     ...readListenDrops(pid),
-    hidden: allPids.filter((_, i) => inodesPerPid[i] === undefined),
+    unreadablePids: allPids.filter((_, i) => inodesPerPid[i] === undefined),
   }
 }
 
@@ -50,14 +55,14 @@ export function takeSample(pid: number, startedAt = processStartTime(pid)): Samp
  * The kids are the children of the process. If its only child has children of its own, those are
  * the kids, because npx or a shell may wrap the server.
  */
-function findParentAndKids(pid: number): { parent: number; kids: number[] } {
+function findParentAndKids(pid: number): { parentPid: number; kidPids: number[] } {
   const children = childPids(pid)
   const [onlyChild] = children
-  if (children.length !== 1 || onlyChild === undefined) return { parent: pid, kids: children }
+  if (children.length !== 1 || onlyChild === undefined) return { parentPid: pid, kidPids: children }
   const grandchildren = childPids(onlyChild)
   return grandchildren.length === 0
-    ? { parent: pid, kids: children }
-    : { parent: onlyChild, kids: grandchildren }
+    ? { parentPid: pid, kidPids: children }
+    : { parentPid: onlyChild, kidPids: grandchildren }
 }
 
 /** The start time of a process in clock ticks since boot; undefined if it is not running. */

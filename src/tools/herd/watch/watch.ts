@@ -4,7 +4,7 @@
 
 import { setTimeout as pause } from 'node:timers/promises'
 import { UsageError } from '../../../common/errors.js'
-import { describeLimitations, formatInterval, heading } from './rates.js'
+import { describeLimitations, formatInterval, headerRow } from './rates.js'
 import { processStartTime, type Sample, takeSample } from './sample.js'
 
 export interface WatchOptions {
@@ -33,13 +33,13 @@ const reservedLines = 8
  * exits, which is reported.
  * @throws UsageError if the process does not exist
  */
-export async function watch(pid: number, options: WatchOptions): Promise<void> {
+export async function watchProcess(pid: number, options: WatchOptions): Promise<void> {
   const { seconds, write, signal, rows, intervalMs = 1000 } = options
   const startedAt = processStartTime(pid)
   let before = takeSample(pid, startedAt)
   if (before === undefined) throw new UsageError(`there is no process ${pid}`)
   let lastRemarks = ''
-  if (rows === undefined) write(`${'time'.padEnd(9)}${heading}\n`)
+  if (rows === undefined) write(`${'time'.padEnd(9)}${headerRow}\n`)
   let next = performance.now()
   for (let i = 0; i < seconds && !signal.aborted; i++) {
     next = Math.max(next + intervalMs, performance.now())
@@ -79,5 +79,5 @@ function renderScreen(
   rows: number,
 ): string {
   const maxKids = Math.max(1, rows - reservedLines - after.listeners.length - remarks.length)
-  return `${clearScreen}${[heading, ...formatInterval(before, after, maxKids), ...remarks].join('\n')}\n`
+  return `${clearScreen}${[headerRow, ...formatInterval(before, after, maxKids), ...remarks].join('\n')}\n`
 }

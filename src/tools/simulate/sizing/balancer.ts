@@ -1,13 +1,13 @@
 /** A simulated load balancer that distributes clients over several simulated servers. */
 
-import { queuedInKids } from '../../../core/listeners/newest-first.js'
+import { countQueuedInKids } from '../../../core/listeners/newest-first.js'
 import {
   BalancerWeight,
   weightUpdateIntervalMs,
 } from '../../../features/admin/report/balancer-weight.js'
 import { seededRandom } from '../../herd/statistics/random.js'
-import type { Request } from '../client.js'
-import type { Server } from '../server.js'
+import type { SimulatedRequest } from '../client.js'
+import type { SimulatedServer } from '../server.js'
 
 /**
  * The balancing algorithms. `agent` is weighted round-robin, in which an overloaded server lowers
@@ -20,11 +20,11 @@ export type BalanceAlgorithm = (typeof balanceAlgorithms)[number]
 const agentIntervalMs = 500
 
 interface Host {
-  readonly server: Server
-  readonly share: BalancerWeight
+  readonly server: SimulatedServer
+  readonly balancerWeight: BalancerWeight
   weight: number
   /** The current weight in smooth weighted round-robin. The credits of all hosts sum to 0. */
-  credit: number
+  roundRobinCredit: number
 }
 
 export class Balancer {
@@ -32,16 +32,16 @@ export class Balancer {
   readonly #algorithm: BalanceAlgorithm
   readonly #random = seededRandom(1)
 
-  constructor(servers: readonly Server[], balance: BalanceAlgorithm) {
+  constructor(servers: readonly SimulatedServer[], balance: BalanceAlgorithm) {
     this.#hosts = servers.map((server) => ({
       server,
       weight: 1,
-      credit: 0,
-      share: new BalancerWeight(),
+      roundRobinCredit: 0,
+      balancerWeight: new BalancerWeight(),
     }))
     this.#algorithm = balance
     if (balance !== 'agent') return
-    this.#updateShares()
+    this.#updateWeights()
     this.#pollWeights()
   }
 
@@ -49,10 +49,10 @@ export class Balancer {
    * Routes a new client. Returns a function that disconnects it, or undefined if the server refuses
    * it.
    */
-  connect(request: Request): (() => void) | undefined {
+  connect(request: SimulatedRequest): (() => void) | undefined {
     const { server } = this.#pickHost()
     const client = server.connect(0, [request])
-    return client && (() => server.hangUp(client))
+    return client && (() => server.disconnectClient(client))
   }
 
   #pickHost(): Host {
@@ -61,30 +61,32 @@ export class Balancer {
       return hosts[Math.floor(this.#random() * hosts.length)] as Host
     }
     const totalWeight = hosts.reduce((sum, { weight }) => sum + weight, 0)
-    for (const host of hosts) host.credit += host.weight
-    const candidates = this.#algorithm === 'least-connections' ? leastBusy(hosts) : hosts
-    const nextHost = candidates.reduce((first, host) => (host.credit > first.credit ? host : first))
-    nextHost.credit -= totalWeight
+    for (const host of hosts) host.roundRobinCredit += host.weight
+    const candidates = this.#algorithm === 'least-connections' ? leastBusyHosts(hosts) : hosts
+    const nextHost = candidates.reduce((first, host) =>
+      host.roundRobinCredit > first.roundRobinCredit ? host : first,
+    )
+    nextHost.roundRobinCredit -= totalWeight
     return nextHost
   }
 
   #pollWeights(): void {
-    for (const host of this.#hosts) host.weight = host.share.percent
-    this.#hosts[0]?.server.clock.after(agentIntervalMs, () => this.#pollWeights())
+    for (const host of this.#hosts) host.weight = host.balancerWeight.weightPercent
+    this.#hosts[0]?.server.clock.schedule(agentIntervalMs, () => this.#pollWeights())
   }
 
   /** Updates each server's weight, as its parent would. */
-  #updateShares(): void {
-    for (const { server, share } of this.#hosts) {
+  #updateWeights(): void {
+    for (const { server, balancerWeight } of this.#hosts) {
       const { state } = server.parent
-      share.update(state, server.waiting + queuedInKids(state))
+      balancerWeight.update(state, server.totalBacklogLength + countQueuedInKids(state))
     }
-    this.#hosts[0]?.server.clock.after(weightUpdateIntervalMs, () => this.#updateShares())
+    this.#hosts[0]?.server.clock.schedule(weightUpdateIntervalMs, () => this.#updateWeights())
   }
 }
 
 /** The hosts with the fewest connections. */
-function leastBusy(hosts: readonly Host[]): readonly Host[] {
+function leastBusyHosts(hosts: readonly Host[]): readonly Host[] {
   const openCounts = hosts.map(countConnections)
   const minOpenCount = Math.min(...openCounts)
   return hosts.filter((_, i) => openCounts[i] === minOpenCount)
@@ -92,7 +94,7 @@ function leastBusy(hosts: readonly Host[]): readonly Host[] {
 
 /** The number of connections that a server has, including its backlog. */
 function countConnections({ server }: Host): number {
-  let openCount = server.waiting
+  let openCount = server.totalBacklogLength
   for (const { connections } of server.kids.values()) openCount += connections.size
   return openCount
 }

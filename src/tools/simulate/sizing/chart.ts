@@ -3,7 +3,7 @@
  * time.
  */
 
-import { linePlot } from '../../herd/show/plots/line-plot.js'
+import { drawLinePlot } from '../../herd/show/plots/line-plot.js'
 import { percentileScale } from '../../herd/show/plots/percentiles-plot.js'
 import { type Plot, renderSvg } from '../../herd/show/plots/plot.js'
 import {
@@ -12,8 +12,8 @@ import {
   linearScale,
   logScale,
 } from '../../herd/show/plots/scales.js'
-import { element, label } from '../../herd/show/plots/svg.js'
-import type { Row } from './table.js'
+import { renderElement, renderLabel } from '../../herd/show/plots/svg.js'
+import type { ResultRow } from './table.js'
 
 /** The number of theme colors to cycle through. */
 const colorCount = 8
@@ -22,13 +22,13 @@ const segmentsPerCurve = 90
 const labelLayout = { begin: 334, letter: 7 }
 
 /** Returns the content of the SVG file. */
-export function renderChart(rows: readonly Row[]): string {
-  const plots = [waitTimePlot(rows), kidsPlot(rows)]
+export function renderChart(rows: readonly ResultRow[]): string {
+  const plots = [drawWaitTimePlot(rows), drawKidCountPlot(rows)]
   const [first, second] = plots as [Plot, Plot]
-  const lowerPlot = element(
+  const lowerPlot = renderElement(
     'g',
     { transform: `translate(0 ${first.height})` },
-    label(10, 20, second.title, { class: 'title' }),
+    renderLabel(10, 20, second.title, { class: 'title' }),
     second.body,
   )
   const combinedPlot = {
@@ -44,23 +44,23 @@ export function renderChart(rows: readonly Row[]): string {
   return renderSvg(combinedPlot, true)
 }
 
-function waitTimePlot(rows: readonly Row[]): Plot {
-  return linePlot({
+function drawWaitTimePlot(rows: readonly ResultRow[]): Plot {
+  return drawLinePlot({
     title: 'How long clients waited',
     description: 'Time until the handler started, by percentile.',
-    names: { x: 'percentile of clients', y: 'waiting' },
+    axisTitles: { x: 'percentile of clients', y: 'waiting' },
     series: rows.map(({ name, result }, i) => ({
       name,
-      colour: i % colorCount,
-      points: byPercentile(result.waits),
+      colorIndex: i % colorCount,
+      points: toPercentilePoints(result.waitTimesMs),
     })),
-    x: percentileScale,
-    y: (values, ends) => logScale(values, ends, formatMicroseconds),
+    createXScale: percentileScale,
+    createYScale: (values, ends) => logScale(values, ends, formatMicroseconds),
   })
 }
 
 /** Returns points of [1 / (1 - p), microseconds]. */
-function byPercentile(sortedValues: Float64Array): [number, number][] {
+function toPercentilePoints(sortedValues: Float64Array): [number, number][] {
   return Array.from({ length: sortedValues.length === 0 ? 0 : segmentsPerCurve + 1 }, (_, i) => {
     const oneIn = sortedValues.length ** (i / segmentsPerCurve)
     const rank = Math.max(1, Math.ceil(sortedValues.length * (1 - 1 / oneIn)))
@@ -68,18 +68,18 @@ function byPercentile(sortedValues: Float64Array): [number, number][] {
   })
 }
 
-function kidsPlot(rows: readonly Row[]): Plot {
-  return linePlot({
+function drawKidCountPlot(rows: readonly ResultRow[]): Plot {
+  return drawLinePlot({
     title: 'Kids',
     description: 'Running kids over time.',
-    names: { x: 'seconds', y: 'kids' },
+    axisTitles: { x: 'seconds', y: 'kids' },
     series: rows.map(({ name, result }, i) => ({
       name,
-      colour: i % colorCount,
-      points: result.samples.map(({ at, kids }) => [at, kids] as const),
+      colorIndex: i % colorCount,
+      points: result.samples.map(({ atSeconds, kidsUp }) => [atSeconds, kidsUp] as const),
     })),
-    steps: true,
-    x: (values, ends) => linearScale(values, ends, formatNumber),
-    y: (values, ends) => linearScale(values, ends, formatNumber),
+    isStepChart: true,
+    createXScale: (values, ends) => linearScale(values, ends, formatNumber),
+    createYScale: (values, ends) => linearScale(values, ends, formatNumber),
   })
 }

@@ -50,7 +50,7 @@ export function lognormal(median: number, p99: number): Distribution {
 }
 
 /** Picks one of the durations uniformly at random. */
-export function oneOf(times: readonly number[]): Distribution {
+export function pickUniformly(times: readonly number[]): Distribution {
   return (random) => times[Math.floor(random() * times.length)] as number
 }
 

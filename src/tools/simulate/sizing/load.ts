@@ -10,11 +10,11 @@ import type { ServiceModel } from './service-time.js'
 
 export interface Arrival {
   /** Milliseconds since the start of the load. */
-  readonly at: number
-  readonly parts: readonly HandlerPhase[]
+  readonly offsetMs: number
+  readonly handlerPhases: readonly HandlerPhase[]
 }
 
-export interface Load {
+export interface SimulatedLoad {
   readonly count: number
   /** The approximate duration of the load. */
   readonly durationMs: number
@@ -33,7 +33,12 @@ export function parseRate(text: string): number {
 }
 
 /** Poisson arrivals with an average of `rate` per millisecond. */
-export function poissonLoad(rate: number, work: ServiceModel, count: number, seed: number): Load {
+export function poissonLoad(
+  rate: number,
+  work: ServiceModel,
+  count: number,
+  seed: number,
+): SimulatedLoad {
   const gap = exponential(1 / rate)
   return {
     count,
@@ -42,11 +47,11 @@ export function poissonLoad(rate: number, work: ServiceModel, count: number, see
       // Use separate generators, so that the arrival times do not depend on the service times.
       const [arrivalRandom, serviceRandom] = [seededRandom(seed), seededRandom(seed + 1_000_003)]
       for (
-        let [left, at] = [count, gap(arrivalRandom)];
+        let [left, offsetMs] = [count, gap(arrivalRandom)];
         left > 0;
-        left--, at += gap(arrivalRandom)
+        left--, offsetMs += gap(arrivalRandom)
       ) {
-        yield { at, parts: work(serviceRandom) }
+        yield { offsetMs, handlerPhases: work(serviceRandom) }
       }
     },
   }
@@ -56,7 +61,7 @@ export function poissonLoad(rate: number, work: ServiceModel, count: number, see
  * Reads a recorded load. Each line after the header has a request's arrival time, CPU time and wait
  * time, in milliseconds. Throws UsageError.
  */
-export function readRecordedLoad(file: string): Load {
+export function readRecordedLoad(file: string): SimulatedLoad {
   let text: string
   try {
     text = readFileSync(file, 'utf8')
@@ -74,14 +79,17 @@ export function readRecordedLoad(file: string): Load {
   const sortedArrivals = lines.map(
     (line, at): Arrival => parseArrival(line, `line ${at + 2} of ${file}`),
   )
-  sortedArrivals.sort((a, b) => a.at - b.at)
+  sortedArrivals.sort((a, b) => a.offsetMs - b.offsetMs)
   const [begin, end] = [sortedArrivals[0], sortedArrivals.at(-1)]
   if (begin === undefined || end === undefined)
     throw new UsageError(`--from ${file} has no requests`)
-  const rebasedArrivals = sortedArrivals.map(({ at, parts }) => ({ at: at - begin.at, parts }))
+  const rebasedArrivals = sortedArrivals.map(({ offsetMs, handlerPhases }) => ({
+    offsetMs: offsetMs - begin.offsetMs,
+    handlerPhases,
+  }))
   return {
     count: rebasedArrivals.length,
-    durationMs: end.at - begin.at,
+    durationMs: end.offsetMs - begin.offsetMs,
     arrivals: () => rebasedArrivals.values(),
   }
 }
@@ -93,10 +101,10 @@ function parseArrival(line: string, location: string): Arrival {
       `${location} must contain three numbers in milliseconds (arrival time, CPU time and wait time), not ${JSON.stringify(line.slice(0, 60))}`,
     )
   }
-  const [at = 0, cpu = 0, wait = 0] = words.map(Number)
+  const [offsetMs = 0, cpu = 0, wait = 0] = words.map(Number)
   const computePhase: HandlerPhase = { kind: 'compute', durationMs: cpu }
   return {
-    at,
-    parts: wait === 0 ? [computePhase] : [computePhase, { kind: 'wait', durationMs: wait }],
+    offsetMs,
+    handlerPhases: wait === 0 ? [computePhase] : [computePhase, { kind: 'wait', durationMs: wait }],
   }
 }

@@ -1,53 +1,54 @@
 /** Runs a load against simulated servers, and measures what clients and the operator would see. */
 
-import { queuedInKids } from '../../../core/listeners/newest-first.js'
+import { countQueuedInKids } from '../../../core/listeners/newest-first.js'
 import type { CoreSettings } from '../../../core/settings.js'
-import type { HandlerPhase, Request } from '../client.js'
+import type { HandlerPhase, SimulatedRequest } from '../client.js'
 import { Clock } from '../clock.js'
-import { type Environment, Server } from '../server.js'
+import { SimulatedServer, type SimulationEnvironment } from '../server.js'
 import { type BalanceAlgorithm, Balancer } from './balancer.js'
-import type { Arrival, Load } from './load.js'
+import type { Arrival, SimulatedLoad } from './load.js'
 
 const never = Number.POSITIVE_INFINITY
 
 export interface Scenario {
   readonly settings: CoreSettings
-  readonly load: Load
+  readonly load: SimulatedLoad
   readonly cores: number
   /** The maximum length of the backlog. */
   readonly backlog: number
   /** The CPU time in milliseconds that a kid needs to start. */
-  readonly kidStarts: number
+  readonly kidStartupCpuMs: number
   /** The number of identical servers behind the load balancer. */
-  readonly hosts?: number
-  readonly balance?: BalanceAlgorithm
+  readonly hostCount?: number
+  readonly balanceAlgorithm?: BalanceAlgorithm
   /** The client timeout in milliseconds; undefined if clients never give up. */
-  readonly timeout?: number | undefined
+  readonly clientTimeoutMs?: number | undefined
 }
 
 /** A snapshot of the kids that are up, the slots in use and the waiting connections. */
 export interface Sample {
   /** Seconds since the start of the load. */
-  readonly at: number
-  readonly kids: number
-  readonly taken: number
-  readonly waiting: number
+  readonly atSeconds: number
+  readonly kidsUp: number
+  readonly usedSlots: number
+  readonly waitingCount: number
 }
 
 export interface SimulationResult {
-  /** The number of requests after the warm-up. `unserved` of them got no response. */
-  readonly arrived: number
-  readonly unserved: number
+  /** The number of requests after the warm-up. `unservedCount` of them got no response. */
+  readonly arrivedCount: number
+  readonly unservedCount: number
   /** Responses per second that reached a client before its timeout; undefined without a timeout. */
   readonly goodput?: number | undefined
   /**
-   * Sorted milliseconds until the handler started (`waits`) and until it finished (`latencies`).
+   * Sorted milliseconds until the handler started (`waitTimesMs`) and until it finished
+   * (`latenciesMs`).
    */
-  readonly waits: Float64Array
-  readonly latencies: Float64Array
+  readonly waitTimesMs: Float64Array
+  readonly latenciesMs: Float64Array
   /** The utilization (0 to 1) of the slots and of the CPUs. */
-  readonly slots: number
-  readonly cores: number
+  readonly slotUtilization: number
+  readonly cpuUtilization: number
   readonly samples: readonly Sample[]
 }
 
@@ -62,26 +63,34 @@ const retryDelaysMs = [1_000, 2_000, 4_000, 8_000, 16_000, 32_000]
 const drainLimitMs = 3_600_000
 
 /** A request of the load, with its timestamps. */
-class TrackedRequest implements Request {
-  readonly after = 0
+class TrackedRequest implements SimulatedRequest {
+  readonly delayMs = 0
   startedAt = never
   isServed = false
   constructor(
     readonly arrivedAt: number,
-    readonly parts: readonly HandlerPhase[],
+    readonly handlerPhases: readonly HandlerPhase[],
     readonly isMeasured: boolean,
   ) {}
 }
 
 export function runScenario(scenario: Scenario): SimulationResult {
-  const { settings, load, cores, backlog, kidStarts, hosts = 1, balance = 'round-robin' } = scenario
-  const { timeout = never } = scenario
-  const [waits, latencies]: number[][] = [[], []]
-  const clock = new Clock()
-  const environment: Partial<Environment> = {
+  const {
+    settings,
+    load,
     cores,
     backlog,
-    startupCpuMs: () => kidStarts,
+    kidStartupCpuMs,
+    hostCount = 1,
+    balanceAlgorithm = 'round-robin',
+  } = scenario
+  const { clientTimeoutMs = never } = scenario
+  const [waits, latencies]: number[][] = [[], []]
+  const clock = new Clock()
+  const environment: Partial<SimulationEnvironment> = {
+    cores,
+    backlog,
+    startupCpuMs: () => kidStartupCpuMs,
     onRequestStart(request) {
       const trackedRequest = request as TrackedRequest
       trackedRequest.startedAt = Math.min(trackedRequest.startedAt, clock.now)
@@ -90,24 +99,28 @@ export function runScenario(scenario: Scenario): SimulationResult {
       const trackedRequest = request as TrackedRequest
       const { isMeasured, arrivedAt, startedAt } = trackedRequest
       trackedRequest.isServed = true
-      if (!isMeasured || clock.now - arrivedAt > timeout) return
+      if (!isMeasured || clock.now - arrivedAt > clientTimeoutMs) return
       waits?.push(startedAt - arrivedAt)
       latencies?.push(clock.now - arrivedAt)
     },
   }
-  const servers = Array.from({ length: hosts }, () => new Server(settings, environment, clock))
+  const servers = Array.from(
+    { length: hostCount },
+    () => new SimulatedServer(settings, environment, clock),
+  )
   const kidsUp = () =>
     servers.flatMap(({ kids }) => [...kids.values()].filter((kid) => kid.isUp && kid.isAlive))
-  while (kidsUp().length < settings.startKids * hosts) clock.run(clock.now + kidStarts + 1)
+  while (kidsUp().length < settings.startKids * hostCount)
+    clock.run(clock.now + kidStartupCpuMs + 1)
 
   const startTime = clock.now
   const warmUpCount = Math.floor(load.count * warmUpFraction)
   const generator = new LoadGenerator(
     clock,
-    new Balancer(servers, balance),
+    new Balancer(servers, balanceAlgorithm),
     load,
     warmUpCount,
-    timeout,
+    clientTimeoutMs,
   )
   const snapshots: Sample[] = []
   const sampleIntervalMs = Math.max(1, load.durationMs / sampleCount)
@@ -119,36 +132,40 @@ export function runScenario(scenario: Scenario): SimulationResult {
   ) {
     clock.run(until)
     const runningKids = kidsUp()
-    const takenSlots = sumOf(runningKids, ({ book }) => book.working)
+    const takenSlots = sumOf(runningKids, ({ scheduler }) => scheduler.activeConnectionCount)
     const waitingCount = sumOf(
       servers,
-      (server) => server.waiting + queuedInKids(server.parent.state),
+      (server) => server.totalBacklogLength + countQueuedInKids(server.parent.state),
     )
     const usedNow = sumOf(servers, ({ machine }) => machine.usedCpuMs)
-    if (generator.arrived <= warmUpCount) [usedBefore, measuredFrom] = [usedNow, until]
-    if (!generator.isOver) {
+    if (generator.arrivedCount <= warmUpCount) [usedBefore, measuredFrom] = [usedNow, until]
+    if (!generator.isFinished) {
       snapshots.push({
-        at: (until - startTime) / 1_000,
-        kids: runningKids.length,
-        taken: takenSlots,
-        waiting: waitingCount,
+        atSeconds: (until - startTime) / 1_000,
+        kidsUp: runningKids.length,
+        usedSlots: takenSlots,
+        waitingCount: waitingCount,
       })
       ;[used, end] = [usedNow, until]
-    } else if (takenSlots + waitingCount + generator.retrying === 0) break
+    } else if (takenSlots + waitingCount + generator.retryingCount === 0) break
   }
-  const countedSnapshots = snapshots.filter(({ at }) => at * 1_000 + startTime > measuredFrom)
-  const totalSlots = sumOf(countedSnapshots, ({ kids }) => kids * settings.slots)
+  const countedSnapshots = snapshots.filter(
+    ({ atSeconds }) => atSeconds * 1_000 + startTime > measuredFrom,
+  )
+  const totalSlots = sumOf(countedSnapshots, ({ kidsUp }) => kidsUp * settings.slots)
   return {
-    arrived: load.count - warmUpCount,
-    unserved: load.count - warmUpCount - (waits?.length ?? 0),
+    arrivedCount: load.count - warmUpCount,
+    unservedCount: load.count - warmUpCount - (waits?.length ?? 0),
     goodput:
-      timeout === never
+      clientTimeoutMs === never
         ? undefined
         : (1_000 * (waits?.length ?? 0)) / Math.max(1, end - measuredFrom),
-    waits: Float64Array.from(waits ?? []).sort(),
-    latencies: Float64Array.from(latencies ?? []).sort(),
-    slots: totalSlots === 0 ? 0 : sumOf(countedSnapshots, ({ taken }) => taken) / totalSlots,
-    cores: end > measuredFrom ? (used - usedBefore) / (end - measuredFrom) / (cores * hosts) : 0,
+    waitTimesMs: Float64Array.from(waits ?? []).sort(),
+    latenciesMs: Float64Array.from(latencies ?? []).sort(),
+    slotUtilization:
+      totalSlots === 0 ? 0 : sumOf(countedSnapshots, ({ usedSlots }) => usedSlots) / totalSlots,
+    cpuUtilization:
+      end > measuredFrom ? (used - usedBefore) / (end - measuredFrom) / (cores * hostCount) : 0,
     samples: snapshots,
   }
 }
@@ -159,19 +176,19 @@ function sumOf<Item>(items: readonly Item[], value: (item: Item) => number): num
 
 /** Connects the clients of a load at their arrival times. */
 class LoadGenerator {
-  arrived = 0
-  isOver = false
+  arrivedCount = 0
+  isFinished = false
   /** The number of clients that found the backlog full and will retry. */
-  retrying = 0
+  retryingCount = 0
   readonly #arrivals: Iterator<Arrival>
   readonly #startTime: number
 
   constructor(
     readonly clock: Clock,
     readonly balancer: Balancer,
-    load: Load,
+    load: SimulatedLoad,
     readonly warmUpCount: number,
-    readonly timeout: number,
+    readonly clientTimeoutMs: number,
   ) {
     this.#startTime = clock.now
     this.#arrivals = load.arrivals()
@@ -181,33 +198,36 @@ class LoadGenerator {
   #scheduleNextArrival(): void {
     const { done, value } = this.#arrivals.next()
     if (done) {
-      this.isOver = true
+      this.isFinished = true
       return
     }
     const { clock } = this
-    const { at, parts } = value as Arrival
+    const { offsetMs, handlerPhases } = value as Arrival
     // Compute the delay from the start of the load, because rounding up each gap would add up.
-    clock.after(Math.max(0, this.#startTime + at - clock.now), () => {
-      this.arrived++
-      this.#connect(new TrackedRequest(clock.now, parts, this.arrived > this.warmUpCount), 0)
+    clock.schedule(Math.max(0, this.#startTime + offsetMs - clock.now), () => {
+      this.arrivedCount++
+      this.#connect(
+        new TrackedRequest(clock.now, handlerPhases, this.arrivedCount > this.warmUpCount),
+        0,
+      )
       this.#scheduleNextArrival()
     })
   }
 
   #connect(trackedRequest: TrackedRequest, attempts: number): void {
-    const remainingMs = trackedRequest.arrivedAt + this.timeout - this.clock.now
+    const remainingMs = trackedRequest.arrivedAt + this.clientTimeoutMs - this.clock.now
     if (remainingMs <= 0) return
     const hangUp = this.balancer.connect(trackedRequest)
     if (hangUp !== undefined) {
       if (remainingMs !== never)
-        this.clock.after(remainingMs, () => void (trackedRequest.isServed || hangUp()))
+        this.clock.schedule(remainingMs, () => void (trackedRequest.isServed || hangUp()))
       return
     }
     const retryDelayMs = retryDelaysMs[attempts]
     if (retryDelayMs === undefined) return
-    this.retrying++
-    this.clock.after(retryDelayMs, () => {
-      this.retrying--
+    this.retryingCount++
+    this.clock.schedule(retryDelayMs, () => {
+      this.retryingCount--
       this.#connect(trackedRequest, attempts + 1)
     })
   }

@@ -20,20 +20,20 @@ export function parseTarget(text: string): LatencyTarget {
       `--target must look like 'p99 wait < 50ms' or 'p50 latency < 1s', not ${JSON.stringify(text)}`,
     )
   }
-  return ({ waits, latencies, unserved }) =>
-    unserved === 0 &&
-    quantile(metric === 'wait' ? waits : latencies, Number(percent) / 100) < limitMs
+  return ({ waitTimesMs, latenciesMs, unservedCount }) =>
+    unservedCount === 0 &&
+    quantile(metric === 'wait' ? waitTimesMs : latenciesMs, Number(percent) / 100) < limitMs
 }
 
 /** The outcome for one pool size. `hopeless` means that more kids would not help. */
-export type Verdict = 'enough' | 'too few' | 'hopeless'
+export type PoolSizeVerdict = 'enough' | 'too few' | 'hopeless'
 
 /**
  * Finds the smallest number of kids that is enough, assuming that every larger number is too;
  * undefined if there is none. Doubles and then bisects, because each attempt is a whole simulation.
  */
 export async function findSmallestPool(
-  tryWith: (kids: number) => Promise<Verdict>,
+  tryWith: (kids: number) => Promise<PoolSizeVerdict>,
 ): Promise<number | undefined> {
   let [tooFew, enough] = [0, 1]
   for (;;) {

@@ -6,7 +6,13 @@
 import { readFileSync } from 'node:fs'
 import { UsageError } from '../../../common/errors.js'
 import type { HandlerPhase } from '../client.js'
-import { type Distribution, exponential, lognormal, oneOf, type Random } from './distributions.js'
+import {
+  type Distribution,
+  exponential,
+  lognormal,
+  pickUniformly,
+  type Random,
+} from './distributions.js'
 
 /** Draws the handler phases of the next request. */
 export type ServiceModel = (random: Random) => HandlerPhase[]
@@ -53,7 +59,7 @@ function parseDistribution(words: readonly string[], text: string): Distribution
   if (isValid && times.length === 2 && first === 'lognormal' && one > 0 && other >= one) {
     return lognormal(one, other)
   }
-  if (words.length === 1) return oneOf(readSamples(first))
+  if (words.length === 1) return pickUniformly(readSamples(first))
   throw new UsageError(
     `--service must be ${expectedSyntax}, not ${JSON.stringify(text)}: a time is 3ms, exp MEAN, lognormal MEDIAN P99 or a FILE`,
   )
@@ -82,7 +88,7 @@ function readSamples(file: string): number[] {
  * Parses the value of `--block`, and makes that percentage of the requests start with a blocking
  * phase. Throws UsageError.
  */
-export function withBlocking(work: ServiceModel, text: string): ServiceModel {
+export function withBlockingRequests(work: ServiceModel, text: string): ServiceModel {
   const [, percent, time = ''] = /^(\d{1,3}(?:\.\d+)?)%:(.+)$/.exec(text.trim()) ?? []
   const durationMs = parseTime(time)
   if (durationMs === undefined || Number(percent) > 100) {

@@ -1,12 +1,12 @@
 /** Formats simulation results as a table of at most 80 columns. */
 
-import { type Column, formatTable, sparklineBar } from '../../../common/columns.js'
+import { type Column, formatTable, sparklineBarFor } from '../../../common/columns.js'
 import { formatDuration } from '../../../common/format.js'
 import { formatNumber } from '../../herd/show/plots/scales.js'
 import { quantile, type SimulationResult } from './run-scenario.js'
 
 /** One variant of the options, and its result. */
-export interface Row {
+export interface ResultRow {
   /** The values that distinguish this variant; empty if it is the only one. */
   readonly name: string
   readonly result: SimulationResult
@@ -20,34 +20,34 @@ export const saturationThreshold = 0.98
 const percentiles = Object.entries({ p50: 0.5, p99: 0.99, 'p99.9': 0.999 })
 
 /** Their units are in the line of group titles. */
-const resultColumns: readonly Omit<Column<Row>, 'right'>[] = [
-  ...(['waits', 'latencies'] as const).flatMap((times) =>
+const resultColumns: readonly Omit<Column<ResultRow>, 'isRightAligned'>[] = [
+  ...(['waitTimesMs', 'latenciesMs'] as const).flatMap((times) =>
     percentiles.map(([title, fraction]) => ({
       title,
-      text: ({ result }: Row) => percentileText(result[times], fraction),
+      text: ({ result }: ResultRow) => percentileText(result[times], fraction),
     })),
   ),
-  { title: 'slots', text: ({ result }) => `${Math.round(100 * result.slots)}` },
-  { title: 'cores', text: ({ result }) => `${Math.round(100 * result.cores)}` },
+  { title: 'slots', text: ({ result }) => `${Math.round(100 * result.slotUtilization)}` },
+  { title: 'cores', text: ({ result }) => `${Math.round(100 * result.cpuUtilization)}` },
   { title: 'kids', text: ({ result }) => [...new Set(kidCountRange(result.samples))].join('-') },
-  { title: 'shed', text: ({ result }) => `${result.unserved}` },
+  { title: 'shed', text: ({ result }) => `${result.unservedCount}` },
 ]
 
-export function formatResults(rows: readonly Row[]): string {
+export function formatResults(rows: readonly ResultRow[]): string {
   const namedLines = formatLines(rows, ({ name }) => name)
   if (namedLines.every(({ length }) => length <= maxLineLength)) return namedLines.join('\n')
   const numbers = new Map(rows.map((row, i) => [row, `(${i + 1})`]))
-  const getRowNumber = (row: Row) => numbers.get(row) as string
+  const getRowNumber = (row: ResultRow) => numbers.get(row) as string
   return [
     ...formatLines(rows, getRowNumber),
     ...rows.map((row) => `${getRowNumber(row)} ${row.name}`),
   ].join('\n')
 }
 
-function formatLines(rows: readonly Row[], nameOf: (row: Row) => string): string[] {
+function formatLines(rows: readonly ResultRow[], nameOf: (row: ResultRow) => string): string[] {
   const columns = [
     { title: '', text: nameOf },
-    ...resultColumns.map((column) => ({ ...column, right: true })),
+    ...resultColumns.map((column) => ({ ...column, isRightAligned: true })),
   ]
   const [head = '', ...lines] = formatTable(columns, rows).trimEnd().split('\n')
   const remarks = rows.flatMap((row) => formatRemarks(nameOf(row), row.result))
@@ -64,24 +64,24 @@ function formatGroupTitles(head: string): string {
 }
 
 /** In milliseconds, or with a unit if that number would not fit the column. */
-function percentileText(sortedMs: SimulationResult['waits'], fraction: number): string {
+function percentileText(sortedMs: SimulationResult['waitTimesMs'], fraction: number): string {
   if (sortedMs.length === 0) return '-'
   const ms = quantile(sortedMs, fraction)
   return ms < 9_999.5 ? formatNumber(ms) : formatDuration(ms, 'short')
 }
 
 export function kidCountRange(samples: SimulationResult['samples']): [least: number, most: number] {
-  const counts = samples.map(({ kids }) => kids)
+  const counts = samples.map(({ kidsUp }) => kidsUp)
   return [Math.min(...counts), Math.max(...counts)]
 }
 
 /** Remarks that interpret the numbers: goodput, pool size over time, and the bottleneck. */
 function formatRemarks(name: string, result: SimulationResult): string[] {
-  const { slots, cores, samples, goodput, arrived, unserved } = result
+  const { slotUtilization, cpuUtilization, samples, goodput, arrivedCount, unservedCount } = result
   const remarks: string[] = []
   const prefix = name === '' ? '' : `${name}: `
   if (goodput !== undefined) {
-    const share = Math.round(100 * (1 - unserved / arrived))
+    const share = Math.round(100 * (1 - unservedCount / arrivedCount))
     remarks.push(
       `${prefix}goodput ${formatNumber(goodput)}/s: ${share} % of clients got their response`,
     )
@@ -89,14 +89,14 @@ function formatRemarks(name: string, result: SimulationResult): string[] {
   const [min, max] = kidCountRange(samples)
   if (min !== max) {
     const parts = Array.from({ length: 30 }, (_, i) => {
-      const { kids = 0 } = samples[Math.floor((i * samples.length) / 30)] ?? {}
-      return sparklineBar(kids / max)
+      const { kidsUp = 0 } = samples[Math.floor((i * samples.length) / 30)] ?? {}
+      return sparklineBarFor(kidsUp / max)
     })
     remarks.push(`${prefix}kids over time ${parts.join('')}`)
   }
-  if (cores >= saturationThreshold) {
+  if (cpuUtilization >= saturationThreshold) {
     remarks.push(`${prefix}too few cores: more kids would not help`)
-  } else if (slots >= saturationThreshold && goodput === undefined) {
+  } else if (slotUtilization >= saturationThreshold && goodput === undefined) {
     remarks.push(`${prefix}too few slots: waiting times keep growing`)
   }
   return remarks

@@ -1,6 +1,6 @@
 /** Generates the admin reports of a fake server, with any number of kids, healthy or in trouble. */
 
-import { diagnose } from '../../../../src/features/admin/report/findings.js'
+import { diagnoseProblems } from '../../../../src/features/admin/report/findings.js'
 import { assessHealth } from '../../../../src/features/admin/report/health.js'
 import type { MachineReport } from '../../../../src/features/admin/report/machine.js'
 import type {
@@ -9,8 +9,11 @@ import type {
   oldestConnections,
   ServerReport,
 } from '../../../../src/features/admin/report/report.js'
-import type { Sample } from '../../../../src/features/admin/report/samples.js'
-import type { RequestRecords, RequestsReport } from '../../../../src/parent/reporting/figures.js'
+import type { StatusSample } from '../../../../src/features/admin/report/samples.js'
+import type {
+  RequestRecords,
+  RequestsReport,
+} from '../../../../src/parent/reporting/feature-stats.js'
 
 /** The situations that the fake server can be in. */
 export const scenes = ['empty', 'busy', 'trouble', 'stopping', 'errors', 'machine'] as const
@@ -60,7 +63,7 @@ export class FakeServer {
     const { scene, requests = false } = this.#spec
     const kids = this.#kidReports(now)
     const samples = this.samples(now)
-    const lastSample = samples.at(-1) as Sample
+    const lastSample = samples.at(-1) as StatusSample
     const isInTrouble = scene === 'trouble'
     const isFailing = isInTrouble || scene === 'errors'
     const figures = requests
@@ -148,7 +151,7 @@ export class FakeServer {
       ],
       requests: figures,
       machine,
-      findings: diagnose({ now, machine, requests: figures }),
+      findings: diagnoseProblems({ now, machine, requests: figures }),
     }
     return { ...report, health: assessHealth(report) } as ServerReport & {
       options: readonly OptionReport[]
@@ -168,7 +171,7 @@ export class FakeServer {
   }
 
   /** One sample per second for the last 10 minutes, or one per minute for the last day. */
-  samples(now: number, after = 0, step = second): Sample[] {
+  samples(now: number, after = 0, step = second): StatusSample[] {
     const { scene, requests } = this.#spec
     const lastStepAt = Math.floor(now / step) * step
     const length = step === second ? 600 : 1_440

@@ -30,8 +30,8 @@ export async function servePage(spec: FakeServerSpec, path?: string): Promise<Fa
     const sendJson = (body: object) =>
       response.writeHead(200, { 'Content-Type': 'application/json' }).end(JSON.stringify(body))
     if (pathname === '/') {
-      const { type = '', headers, body } = readPage()
-      response.writeHead(200, { 'Content-Type': type, ...headers }).end(body)
+      const { contentType = '', headers, body } = readPage()
+      response.writeHead(200, { 'Content-Type': contentType, ...headers }).end(body)
     } else if (pathname === '/status') sendJson(fakeServer.status(now))
     else if (pathname === '/samples') {
       sendJson(

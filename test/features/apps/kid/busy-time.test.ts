@@ -4,7 +4,7 @@ import fs from 'node:fs'
 import { syncBuiltinESMExports } from 'node:module'
 import t, { type Test } from 'tap'
 import { hasFacility } from '../../../../src/system/facilities.js'
-import { measureCpuUse } from '../../../../src/system/processes/busy-time.js'
+import { measureCpuUsage } from '../../../../src/system/processes/busy-time.js'
 import { shortTempDirectory } from '../../../harness/addresses.js'
 import { listOpenFds } from '../../../harness/processes.js'
 import { writeFiles } from '../write-files.js'
@@ -13,7 +13,7 @@ import { restoreProperties } from './restore-globals.js'
 const needsSchedstat = { skip: !hasFacility('schedstat') && 'needs schedstat' }
 const mainThread = process.pid
 const measureBusyShare = async (pause: () => Promise<unknown>) =>
-  (await measureCpuUse(pause)).busyShare
+  (await measureCpuUsage(pause)).busyShare
 
 /** Replaces /proc/self/task and the clock. Returns the clock, and a function to set a thread. */
 function simulateThreads(t: Test) {
@@ -61,7 +61,7 @@ t.test(
     const pause = async () => (clock.now += 100)
     t.equal(await measureBusyShare(pause), 0)
     setThread(helper, { state: 'R' })
-    t.strictSame(await measureCpuUse(pause), { busyShare: 0, hasRunnableThread: true })
+    t.strictSame(await measureCpuUsage(pause), { busyShare: 0, hasRunnableThread: true })
     t.equal(listOpenFds().length, fdCount)
   },
 )

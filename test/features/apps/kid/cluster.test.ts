@@ -7,9 +7,12 @@ import { Socket } from 'node:net'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import t, { type Test } from 'tap'
 import * as types from '../../../../src/features/apps/cluster.js'
-import { ProgramCluster } from '../../../../src/features/apps/kid/cluster.js'
+import { EmulatedCluster } from '../../../../src/features/apps/kid/cluster.js'
 import { runAsPrimary } from '../../../../src/features/apps/kid/cluster-worker.js'
-import { getUdpState, shareFixedUdpPorts } from '../../../../src/features/apps/kid/datagrams.js'
+import {
+  getUdpState,
+  shareFixedUdpPorts,
+} from '../../../../src/features/apps/kid/shared-udp-ports.js'
 import type { Channel } from '../../../../src/features/messages/ipc/channel.js'
 import { ChannelError } from '../../../../src/features/messages/ipc/errors.js'
 import { restoreListeners, restoreProperties } from './restore-globals.js'
@@ -35,8 +38,8 @@ function joinCluster(t: Test, isPrimary: boolean) {
       sent.push([type, JSON.parse(JSON.stringify(data))])
     },
   } as unknown as Channel
-  const events = { ready: () => sent.push('ready'), leave: () => sent.push('leave') }
-  const emulation = new ProgramCluster({ id: 1, isPrimary, channel }, events)
+  const events = { onReady: () => sent.push('ready'), onDisconnect: () => sent.push('leave') }
+  const emulation = new EmulatedCluster({ id: 1, isPrimary, channel }, events)
   const receive = (type: string, data: unknown) => onMessage(data, type)
   return { emulation, sent, receive }
 }
@@ -76,12 +79,12 @@ t.test('emulated cluster: a kid is a connected worker, except while it listens',
 
 t.test('emulated cluster: up to 1,000 messages wait for the first listener', async (t) => {
   const { sent, receive } = joinCluster(t, false)
-  for (let message = 0; message <= 1_000; message++) receive(`${types.toKidPrefix}1`, message)
+  for (let message = 0; message <= 1_000; message++) receive(`${types.toKidTypePrefix}1`, message)
   const worker = cluster.worker as Worker
   worker.on('other', () => {})
   t.strictSame(sent, [])
   const atWorker = recordMessages(worker)
-  t.strictSame(sent, [[types.subscribeType, false]])
+  t.strictSame(sent, [[types.subscribeMessageType, false]])
   const atProcess = recordMessages(process)
   await nextTurn()
   t.strictSame([atProcess.length, atProcess.at(-1), atWorker.length], [1_000, 999, 1_000])
@@ -93,13 +96,13 @@ t.test("emulated cluster: a kid gets neither its own messages nor 'ready'", asyn
   const atProcess = recordMessages(process)
   const atCluster: unknown[] = []
   cluster.on('message', ({ id }, message) => atCluster.push([id, message]))
-  receive(`${types.fromKidPrefix}1`, 'own')
-  receive(`${types.fromKidPrefix}2`, 'ready')
-  receive(`${types.fromKidPrefix}2`, 'other')
+  receive(`${types.fromKidTypePrefix}1`, 'own')
+  receive(`${types.fromKidTypePrefix}2`, 'ready')
+  receive(`${types.fromKidTypePrefix}2`, 'other')
   receive('unrelated', 'ignored')
   receive(types.memberEventType, { is: 'online', id: 2, pid: 102 })
-  emulation.dissolve()
-  receive(`${types.fromKidPrefix}2`, 'after the fork')
+  emulation.endEmulation()
+  receive(`${types.fromKidTypePrefix}2`, 'after the fork')
   t.strictSame(atProcess, ['other'])
   t.strictSame(atCluster, [
     [1, 'own'],
@@ -122,7 +125,7 @@ t.test('emulated cluster: process.send reports each failure, and warns once', as
   await nextTurn()
   t.match(outcomes, [null, /is lost: .*too long/, /^no socket can be sent/])
   t.match(stderr.args(), { length: 1, 0: [/is lost/] })
-  const type = `${types.fromKidPrefix}1`
+  const type = `${types.fromKidTypePrefix}1`
   t.strictSame(sent, ['ready', [type, 'ready'], [type, 'a']])
 })
 
@@ -140,7 +143,7 @@ t.test('emulated cluster: cluster.workers follows the life of the other kids', a
   const messages = [worker, worker.process].map(recordMessages)
   const exits = [worker, worker.process].map((emitter) => once(emitter, 'exit'))
   notify({ is: 'listening', address: { port: 1 } })
-  receive(`${types.fromKidPrefix}2`, 'a')
+  receive(`${types.fromKidTypePrefix}2`, 'a')
   notify({ is: 'exit', code: 3 })
   t.strictSame(events, [
     ['online'],
@@ -170,10 +173,10 @@ t.test("emulated cluster: a worker's methods become requests to the parent", asy
   t.strictSame([worker.process.kill(0), worker.exitedAfterDisconnect], [true, undefined])
   t.strictSame([worker.process.kill(), worker.exitedAfterDisconnect], [true, true])
   t.equal(worker.disconnect(), worker)
-  const replace = [types.replaceKidType, 2]
+  const replace = [types.replaceKidMessageType, 2]
   t.strictSame(sent, [
-    [types.subscribeType, true],
-    [`${types.toKidPrefix}2`, 'a'],
+    [types.subscribeMessageType, true],
+    [`${types.toKidTypePrefix}2`, 'a'],
     replace,
     replace,
   ])

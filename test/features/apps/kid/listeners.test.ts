@@ -6,7 +6,7 @@ import { type AddressInfo, connect, Server, Socket } from 'node:net'
 import { resolve } from 'node:path'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import t, { type Test } from 'tap'
-import { publishSocket } from '../../../../src/features/apps/kid/channels.js'
+import { publishSocketDiagnostics } from '../../../../src/features/apps/kid/diagnostics-channels.js'
 import {
   DynamicListeners,
   PortProbes,
@@ -15,7 +15,7 @@ import { parseListenArguments } from '../../../../src/features/apps/kid/listen-a
 import {
   type ListenerAddress,
   type ListenerClaims,
-  noClaims,
+  noListenerClaims,
   StaticListeners,
 } from '../../../../src/features/apps/kid/listener-claims.js'
 import { ServerInterceptor } from '../../../../src/features/apps/kid/servers.js'
@@ -65,11 +65,11 @@ t.test('StaticListeners: an address is missing until its port or path is claimed
     { number: 2, path: '/a' },
     { number: 3, path: '/b' },
   ])
-  const claimed = claims.claim({ port: 80, host }) as ListenerAddress[]
-  claims.claim({ path: '/b' })
-  t.strictSame(claims.missing, ['/a'])
-  claims.release(claimed)
-  t.strictSame(claims.missing.sort(), ['/a', 'port 80', 'port 80'])
+  const claimed = claims.claimListeners({ port: 80, host }) as ListenerAddress[]
+  claims.claimListeners({ path: '/b' })
+  t.strictSame(claims.missingAddresses, ['/a'])
+  claims.releaseListeners(claimed)
+  t.strictSame(claims.missingAddresses.sort(), ['/a', 'port 80', 'port 80'])
 })
 
 /** `DynamicListeners` with listener 0 inherited and a spare for listener 1. */
@@ -108,7 +108,7 @@ async function createDynamic(t: Test, changes: object = {}) {
     return { result, line: buffer.toString('utf8', 0, read(requests.readFd, buffer) - 1) }
   }
   const claim = (request: object, reply?: ListenerReply) =>
-    exchange(() => claims.claim(request, new Server()), reply)
+    exchange(() => claims.claimListeners(request, new Server()), reply)
   const [port, sparePort] = [inherited, spare].map((each) => Reflect.get(each.address, 'port'))
   return { claims, listeners, exchange, claim, port, sparePort }
 }
@@ -135,15 +135,15 @@ t.test('DynamicListeners: each form of listen() becomes an address for the paren
     ['none', '8000'],
   ]) {
     process.env.PORT = text
-    t.equal(claim(claims.addressForExport()).line, `export ${address}`)
+    t.equal(claim(claims.addressForExportedApp()).line, `export ${address}`)
   }
 })
 
 t.test('DynamicListeners: a kid serves a listener from its claim to its release', async (t) => {
   const { claims, listeners, exchange, claim, port, sparePort } = await createDynamic(t)
-  const progress = () => [Object.keys(listeners), claims.missing, claims.isComplete]
+  const progress = () => [Object.keys(listeners), claims.missingAddresses, claims.hasClaimedAll]
   t.strictSame(progress(), [[], [`${host}:${port}`], false])
-  t.equal(exchange(() => claims.dropMissing()).line, 'close 0')
+  t.equal(exchange(() => claims.stopWaitingForMissing()).line, 'close 0')
   const { result } = claim(
     { port: 1 },
     { type: 'at', places: [{ listener: 0 }, { listener: 1, spare: 7 }] },
@@ -153,8 +153,8 @@ t.test('DynamicListeners: a kid serves a listener from its claim to its release'
     { number: 1, port: sparePort },
   ])
   t.strictSame(progress(), [['0', '1'], [], true])
-  t.equal(exchange(() => claims.release([{ number: 0 }], false)).line, 'close 0')
-  t.equal(exchange(() => claims.release([{ number: 1 }], true)).line, 'free 1')
+  t.equal(exchange(() => claims.releaseListeners([{ number: 0 }], false)).line, 'close 0')
+  t.equal(exchange(() => claims.releaseListeners([{ number: 1 }], true)).line, 'free 1')
   t.strictSame(Object.keys(listeners), [])
   t.strictSame([claims.nextListenTimeoutMs, process.env.LISTEN_FDS], [1_000, undefined])
 })
@@ -165,10 +165,10 @@ t.test('DynamicListeners: the first kid of an older parent with socket activatio
     handed: 1,
     knowsFree: false,
   })
-  t.strictSame([claims.isComplete, claims.nextListenTimeoutMs], [false, 100])
+  t.strictSame([claims.hasClaimedAll, claims.nextListenTimeoutMs], [false, 100])
   const { LISTEN_FDS, LISTEN_PID, LISTEN_FDNAMES } = process.env
   t.strictSame([LISTEN_FDS, LISTEN_PID, LISTEN_FDNAMES], ['1', `${process.pid}`, 'a;b'])
-  t.equal(exchange(() => claims.release([{ number: 0 }], true)).line, 'close 0')
+  t.equal(exchange(() => claims.releaseListeners([{ number: 0 }], true)).line, 'close 0')
   const stderr = t.capture(process.stderr, 'write')
   const results = [false, true].map(
     (isFull) => claim({ port: 1 }, { type: 'alone', isFull }).result,
@@ -200,15 +200,15 @@ t.test('PortProbes: a connect to an unclaimed port counts once, if it sent nothi
   t.capture(performance, 'now', () => now)
   await probe()
   now += 1_999
-  t.strictSame([probes.takePort(), probes.takePort()], [port, undefined])
+  t.strictSame([probes.takeProbedPort(), probes.takeProbedPort()], [port, undefined])
   await probe()
   now += 2_000
-  t.equal(probes.takePort(), undefined, 'too old')
+  t.equal(probes.takeProbedPort(), undefined, 'too old')
   await probe('data')
-  t.equal(probes.takePort(), undefined, 'a real client')
+  t.equal(probes.takeProbedPort(), undefined, 'a real client')
   unclaimedPorts = [port + 1]
   await probe()
-  t.equal(probes.takePort(), undefined, 'another port')
+  t.equal(probes.takeProbedPort(), undefined, 'another port')
 })
 
 const twoListeners = () =>
@@ -223,9 +223,9 @@ function intercept(t: Test, claims: ListenerClaims = twoListeners(), isWorker = 
   const interceptor = new ServerInterceptor(
     claims,
     {
-      listening: () => events.push('shared'),
-      closed: () => events.push('released'),
-      unshared: (target) => events.push(`unshared ${target}`),
+      onListening: () => events.push('shared'),
+      onClosed: () => events.push('released'),
+      onUnsharedListen: (target) => events.push(`unshared ${target}`),
     },
     isWorker,
   )
@@ -253,7 +253,7 @@ t.test('shared server: reports its address, and closes after its last connection
   t.strictSame(await takeEvents(), ['shared', 'listening', 'callback', 'shared', 'listening'])
   const owners = [1, 2].map(() => ({ onClosed() {} }))
   for (const owner of owners)
-    t.ok(interceptor.admit(server, Object.assign(new Socket(), { owner }) as never))
+    t.ok(interceptor.admitConnection(server, Object.assign(new Socket(), { owner }) as never))
   t.equal(await new Promise((resolve) => server.getConnections((_, count) => resolve(count))), 2)
   for (const _ of [1, 2]) server.close((error) => events.push(`closed: ${error?.message}`))
   owners[0]?.onClosed()
@@ -279,11 +279,11 @@ t.test('shared server: close(), a signal and asyncDispose release its listener',
   const server = createServer().listen(80)
   await takeEvents()
   for (const _ of [1, 2]) await server[Symbol.asyncDispose]()
-  t.strictSame([await takeEvents(), interceptor.all.length], [['released', 'close'], 0])
+  t.strictSame([await takeEvents(), interceptor.sharedServers.length], [['released', 'close'], 0])
 })
 
 t.test('shared server: a second server at the same address fails as under node', async (t) => {
-  const { createServer, takeEvents } = intercept(t, noClaims)
+  const { createServer, takeEvents } = intercept(t, noListenerClaims)
   for (const [first, second, isTaken] of [
     [{ port: 1 }, { port: 1 }, true],
     [{ port: 2 }, { port: 2, host }, false],
@@ -312,7 +312,7 @@ t.test('shared server: a second server at the same address fails as under node',
 })
 
 t.test('shared server: publishes the diagnostics of net.Server', async (t) => {
-  const { createServer } = intercept(t, noClaims)
+  const { createServer } = intercept(t, noListenerClaims)
   const messages: string[] = []
   const names = ['asyncStart', 'asyncEnd', 'error'].map(
     (step) => `tracing:net.server.listen:${step}`,
@@ -324,7 +324,7 @@ t.test('shared server: publishes the diagnostics of net.Server', async (t) => {
     t.teardown(() => unsubscribe(name, record))
   }
   for (const _ of [1, 2]) createServer().listen(1)
-  publishSocket(new Socket())
+  publishSocketDiagnostics(new Socket())
   t.strictSame(messages, [
     'asyncStart server,options',
     'asyncEnd server',
@@ -335,12 +335,15 @@ t.test('shared server: publishes the diagnostics of net.Server', async (t) => {
 })
 
 t.test("shared server: only a real worker's exclusive port 0 is private", async (t) => {
-  const { interceptor, createServer, takeEvents } = intercept(t, noClaims, true)
+  const { interceptor, createServer, takeEvents } = intercept(t, noListenerClaims, true)
   for (const options of [{ port: 0 }, { port: 1, exclusive: true }]) createServer().listen(options)
   await takeEvents()
   const server = createServer().listen({ port: 0, host, exclusive: true })
   await once(server, 'listening')
-  t.strictSame([await takeEvents(), interceptor.all.length], [['unshared port 0', 'listening'], 2])
+  t.strictSame(
+    [await takeEvents(), interceptor.sharedServers.length],
+    [['unshared port 0', 'listening'], 2],
+  )
   t.ok(server.listening && (server.address() as AddressInfo).port > 0)
 })
 
@@ -350,13 +353,13 @@ t.test('shared server: after a fork, a primary keeps only exact matches', async 
   const server = createServer().listen(0, host)
   createServer().listen('/a')
   await takeEvents()
-  interceptor.claimExactly(false)
+  interceptor.requireExactMatches(false)
   t.strictSame(await takeEvents(), [])
-  interceptor.claimExactly(true)
+  interceptor.requireExactMatches(true)
   await once(server, 'listening')
   t.strictSame(await takeEvents(), ['released', 'unshared port 0'], 'no second `listening`')
   await once(server.close(), 'close')
   await once(server.listen(0, host), 'listening')
   t.strictSame(await takeEvents(), ['close', 'unshared port 0', 'listening'])
-  t.strictSame(claims.missing, ['port 80'])
+  t.strictSame(claims.missingAddresses, ['port 80'])
 })

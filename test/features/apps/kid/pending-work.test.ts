@@ -13,13 +13,16 @@ import timerPromises, { setImmediate as nextTurn, setTimeout as sleep } from 'no
 import { promisify } from 'node:util'
 import { Server } from 'socket.io'
 import t, { type Test } from 'tap'
-import { watchConnects } from '../../../../src/features/apps/kid/job.js'
+import { watchOutboundConnects } from '../../../../src/features/apps/kid/clientless-app.js'
 import { ChildProcesses } from '../../../../src/features/apps/kid/pending-work/child-processes.js'
-import { isUnreferenced, watchRefs } from '../../../../src/features/apps/kid/pending-work/refs.js'
+import {
+  isUnreferenced,
+  trackRefCalls,
+} from '../../../../src/features/apps/kid/pending-work/ref-tracking.js'
 import { OutboundRequests } from '../../../../src/features/apps/kid/pending-work/requests.js'
 import { OutboundSockets } from '../../../../src/features/apps/kid/pending-work/sockets.js'
 import { PendingTimers } from '../../../../src/features/apps/kid/pending-work/timers.js'
-import { findAwaitedConnections } from '../../../../src/features/apps/system/awaited-responses.js'
+import { findConnectionsAwaitingResponse } from '../../../../src/features/apps/system/awaited-responses.js'
 import { hasFacility } from '../../../../src/system/facilities.js'
 import { shortTempDirectory } from '../../../harness/addresses.js'
 import { FakeClock } from '../../../harness/fake-clock.js'
@@ -27,7 +30,7 @@ import { waitUntil } from '../../../harness/processes.js'
 import { restoreProperties, restoreSubscriptions } from './restore-globals.js'
 
 const never = Number.POSITIVE_INFINITY
-const anyTime = { timersBy: never, startedSince: 0, includesBackground: false }
+const anyTime = { timersDeadline: never, childrenStartedSince: 0, includesBackground: false }
 const afterSignal = { ...anyTime, includesBackground: true }
 /** No other timer of this process has such a delay, and no test lasts that long. */
 const hourMs = 3_600_001
@@ -45,7 +48,7 @@ function watchTimers(t: Test) {
   })
   const keep = (timer: NodeJS.Timeout) => started[started.push(timer) - 1] as NodeJS.Timeout
   const pending = new PendingTimers()
-  const count = (scope = anyTime) => pending.pending(scope)[0]?.count ?? 0
+  const count = (scope = anyTime) => pending.listPending(scope)[0]?.count ?? 0
   return { pending, keep, count, signal: controller.signal }
 }
 
@@ -55,13 +58,13 @@ t.test("PendingTimers: counts ref'd one-shot timers, and tells which are too lat
   keep(setTimeout(() => {}, hourMs)).unref()
   clearTimeout(setTimeout(() => {}, hourMs))
   keep(setInterval(() => {}, hourMs))
-  const scope = { ...anyTime, timersBy: performance.now() + 2 * hourMs }
-  t.strictSame(pending.pending(scope), [
+  const scope = { ...anyTime, timersDeadline: performance.now() + 2 * hourMs }
+  t.strictSame(pending.listPending(scope), [
     { description: '2 timers', count: 2 },
-    { description: 'a timer', count: 1, isTooLate: true },
+    { description: 'a timer', count: 1, isDueAfterDeadline: true },
   ])
   for (let i = 0; i < 1_000; i++) keep(setTimeout(() => {}, hourMs))
-  t.strictSame(pending.pending(anyTime), [{ description: '1000 or more timers', count: 1_000 }])
+  t.strictSame(pending.listPending(anyTime), [{ description: '1000 or more timers', count: 1_000 }])
 })
 
 t.test('PendingTimers: finds every form of timer, among many expired delays', async (t) => {
@@ -81,7 +84,7 @@ t.test('PendingTimers: ignores as many timers of a background loop as it had', a
   const renew = (delayMs: number) => keep(setTimeout(() => 'poll', delayMs))
   const tick = () => {}
   const first = [renew(hourMs), keep(setTimeout(tick, hourMs))]
-  pending.markBackground()
+  pending.markAsBackgroundWork()
   first.forEach(clearTimeout)
   const counts = [
     () => renew(2 * hourMs),
@@ -99,7 +102,7 @@ t.test('PendingTimers: tells the callers of a sleep() helper apart', async (t) =
   const nap = () => new Promise((resolve) => (last = keep(setTimeout(resolve, hourMs))))
   const loop = () => void nap()
   loop()
-  pending.markBackground()
+  pending.markAsBackgroundWork()
   clearTimeout(last)
   loop()
   t.equal(count(), 0)
@@ -115,7 +118,7 @@ t.test('PendingTimers: a timer that is refreshed by other code is work', async (
     const timer: NodeJS.Timeout = keep(setTimeout(() => resolve(timer), 3))
   })
   await nextTurn()
-  pending.markBackground()
+  pending.markAsBackgroundWork()
   const counts = [count(), debounce.refresh() && count(), fired.refresh() && count()]
   t.strictSame(counts, [0, 1, 2])
   await waitUntil(() => count() === 1, 'the refreshed timer to fire')
@@ -146,7 +149,7 @@ t.test("PendingTimers: ignores the real Socket.IO's timers, but not its app's", 
 
 t.test('watchRefs: follows the last call, and still calls the original', async (t) => {
   const handle = { ref: () => 'ref', unref: () => 'unref' }
-  watchRefs(handle)
+  trackRefCalls(handle)
   t.equal(isUnreferenced(handle), false)
   t.strictSame([handle.unref(), isUnreferenced(handle)], ['unref', true])
   t.strictSame([handle.ref(), isUnreferenced(handle)], ['ref', false])
@@ -176,12 +179,13 @@ const sendTo = (socket: Socket) => new Promise((resolve) => socket.write('a', re
 t.test('OutboundSockets: a Unix socket is awaited from a write until its response', async (t) => {
   restoreProperties(t, Socket.prototype)
   const sockets = new OutboundSockets()
-  const awaitedPaths = () => sockets.awaited(false).flatMap((each) => sockets.pathOf(each) ?? [])
+  const awaitedPaths = () =>
+    sockets.socketsAwaitingResponse(false).flatMap((each) => sockets.pathOf(each) ?? [])
   const path = `${shortTempDirectory(t)}/s`
   const open = await listen(t, { path })
   const [{ client, peer }, subscription] = [await open(), await open()]
   await sendTo(subscription.client.resume())
-  sockets.markBackground()
+  sockets.markAsBackgroundWork()
   await sendTo(client)
   t.strictSame(awaitedPaths(), [], 'a socket without a reader expects nothing')
   client.resume()
@@ -196,7 +200,7 @@ t.test('OutboundSockets: a Unix socket is awaited from a write until its respons
   client.ref().destroy()
   t.strictSame(awaitedPaths(), [])
   await once(client.unref(), 'close')
-  t.equal(sockets.all.length, 1)
+  t.equal(sockets.allSockets.length, 1)
   const tcp = await (await listen(t, { port: 0, host: '127.0.0.1' }))()
   await sendTo(tcp.client.resume())
   t.strictSame(awaitedPaths(), [])
@@ -208,7 +212,7 @@ t.test('OutboundSockets: a TCP socket is awaited for 3 s after an unanswered wri
   const { client, peer } = await (await listen(t, { port: 0, host: '127.0.0.1' }))()
   const clock = new FakeClock(t)
   const counts: number[] = []
-  const count = () => counts.push(sockets.awaited(false).length)
+  const count = () => counts.push(sockets.socketsAwaitingResponse(false).length)
   await sendTo(client.resume())
   count()
   await Promise.all([sendTo(peer), once(client, 'data')])
@@ -224,7 +228,7 @@ t.test('OutboundSockets: a TCP socket is awaited for 3 s after an unanswered wri
   await once(client.destroy(), 'close')
   await once(client.connect(remotePort as number, '127.0.0.1'), 'connect')
   await sendTo(client.resume())
-  t.equal(sockets.awaited(false).length, 1, 'also after a reconnect')
+  t.equal(sockets.socketsAwaitingResponse(false).length, 1, 'also after a reconnect')
   t.equal(client._write, _write, 'which adds no further wrapper')
 })
 
@@ -235,7 +239,7 @@ t.test(
     const { client, peer } = await (await listen(t, { port: 0, host: '127.0.0.1' }))()
     const { localPort, remotePort } = client
     const find = (port: number | undefined) =>
-      findAwaitedConnections().filter((each) => each.localPort === port)
+      findConnectionsAwaitingResponse().filter((each) => each.localPort === port)
     client.write('a')
     t.strictSame(find(localPort), [{ localPort, remoteHost: '127.0.0.1', remotePort }])
     peer.resume().end()
@@ -260,24 +264,31 @@ t.test('OutboundRequests: a request is awaited until its end, error or close', a
     [undici, 'undici:request:error'],
   ] as const) {
     const request = start(first)
-    t.strictSame(requests.awaited([], false), [socket], first)
+    t.strictSame(requests.socketsAwaitingResponse([], false), [socket], first)
     if (last === 'close') request.emit('close')
     else channel(last).publish({ request })
-    t.strictSame(requests.awaited([], false), [], last)
+    t.strictSame(requests.socketsAwaitingResponse([], false), [], last)
   }
   start(http, { socket: null })
   start(undici, { upgrade: 'websocket' })
   t.strictSame(
-    requests.awaited([], false),
+    requests.socketsAwaitingResponse([], false),
     [],
     'upgrades and requests without a socket do not count',
   )
   start(undici, { socket: { readableLength: 1 } })
   start(http, { res: { complete: true } })
-  t.strictSame(requests.awaited([], false), [], 'nor do responses that nobody reads')
+  t.strictSame(
+    requests.socketsAwaitingResponse([], false),
+    [],
+    'nor do responses that nobody reads',
+  )
   start(undici)
-  requests.markBackground([])
-  t.strictSame([requests.awaited([], false), requests.awaited([], true)], [[], [socket]])
+  requests.markAsBackgroundWork([])
+  t.strictSame(
+    [requests.socketsAwaitingResponse([], false), requests.socketsAwaitingResponse([], true)],
+    [[], [socket]],
+  )
 })
 
 t.test('OutboundRequests: an HTTP/2 request is awaited until its response has ended', async (t) => {
@@ -288,7 +299,7 @@ t.test('OutboundRequests: an HTTP/2 request is awaited until its response has en
   const session = connectHttp2(`http://127.0.0.1:${(server.address() as AddressInfo).port}`)
   t.teardown(() => void server.close(void session.destroy()))
   const [, socket] = await once(session, 'connect')
-  const count = () => requests.awaited([socket], false).length
+  const count = () => requests.socketsAwaitingResponse([socket], false).length
   const counts = [count()]
   const request = session.request().resume()
   const [, response] = await once(server, 'request')
@@ -316,21 +327,25 @@ t.test("ChildProcesses: lists running, ref'd children, but no cluster workers", 
   }
   start()
   await nextTurn()
-  children.markBackground()
+  children.markAsBackgroundWork()
   Reflect.set(cluster, 'workers', { 1: { process: start() } })
   start().unref()
   spawn('/nonexistent').on('error', () => {})
   const child = start()
   await new Promise((resolve) => process.nextTick(resolve))
-  t.match(children.pending(anyTime), [{ description: 'the child process cat', isTooLate: false }])
-  t.match(children.pending({ ...anyTime, startedSince: never }), [{ isTooLate: true }])
+  t.match(children.listPending(anyTime), [
+    { description: 'the child process cat', isDueAfterDeadline: false },
+  ])
+  t.match(children.listPending({ ...anyTime, childrenStartedSince: never }), [
+    { isDueAfterDeadline: true },
+  ])
   t.strictSame(
-    [anyTime, afterSignal].map((scope) => children.pending(scope).length),
+    [anyTime, afterSignal].map((scope) => children.listPending(scope).length),
     [1, 2],
   )
   child.stdin.end()
   await once(child, 'close')
-  t.strictSame(children.pending(anyTime), [])
+  t.strictSame(children.listPending(anyTime), [])
 })
 
 t.test('ChildProcesses: forgets a child that has exited while its output stays open', async (t) => {
@@ -340,18 +355,18 @@ t.test('ChildProcesses: forgets a child that has exited while its output stays o
   channel('child_process').publish({ process: child })
   await nextTurn()
   child.emit('exit')
-  t.equal(children.pending(anyTime).length, 1, 'its output may still arrive')
-  await waitUntil(() => children.pending(anyTime).length === 0, 'the end of the grace period')
+  t.equal(children.listPending(anyTime).length, 1, 'its output may still arrive')
+  await waitUntil(() => children.listPending(anyTime).length === 0, 'the end of the grace period')
 })
 
 t.test('watchConnects: reports a connection that is pending or has failed', async (t) => {
   const directory = shortTempDirectory(t)
   const open = await listen(t, { path: `${directory}/s` })
-  const afterFailure = watchConnects()
+  const afterFailure = watchOutboundConnects()
   await once(connect(`${directory}/missing`), 'error')
   await nextTurn()
   t.equal(afterFailure(), true)
-  const [whilePending, afterSuccess] = [watchConnects(), watchConnects()]
+  const [whilePending, afterSuccess] = [watchOutboundConnects(), watchOutboundConnects()]
   const connecting = open()
   t.equal(whilePending(), true)
   await connecting

@@ -4,13 +4,16 @@ import { createServer } from 'node:http'
 import { Server } from 'node:net'
 import { createServer as createTlsServer, type TlsOptions } from 'node:tls'
 import t, { type Test } from 'tap'
-import { exitWhenIdle } from '../../../../src/features/apps/kid/job.js'
-import { noClaims, StaticListeners } from '../../../../src/features/apps/kid/listener-claims.js'
-import { importProgram, listenForExport } from '../../../../src/features/apps/kid/serve-export.js'
+import { exitWhenIdle } from '../../../../src/features/apps/kid/clientless-app.js'
+import {
+  noListenerClaims,
+  StaticListeners,
+} from '../../../../src/features/apps/kid/listener-claims.js'
+import { importApp, listenForExportedApp } from '../../../../src/features/apps/kid/serve-export.js'
 import { ServerInterceptor } from '../../../../src/features/apps/kid/servers.js'
 import { reportStartupFailures } from '../../../../src/features/apps/kid/startup-failure.js'
-import { shareTicketKeys } from '../../../../src/features/apps/kid/tickets.js'
-import { TicketKeys } from '../../../../src/features/apps/parent/tickets.js'
+import { shareTicketKeys } from '../../../../src/features/apps/kid/tls-ticket-keys.js'
+import { TicketKeys } from '../../../../src/features/apps/parent/tls-ticket-keys.js'
 import type { Channel } from '../../../../src/features/messages/ipc/channel.js'
 import { commonJsEntryMark, startFailurePrefix } from '../../../../src/protocol/kid-settings.js'
 import { shortTempDirectory } from '../../../harness/addresses.js'
@@ -74,9 +77,9 @@ function startJob(
   const calls: string[] = []
   const controller = new AbortController()
   const kid = {
-    loop: { commands: { ref: () => calls.push('ref'), unref: () => calls.push('unref') } },
-    parts: { signal: controller.signal },
-    inheritance: { settings: { autoRestart } },
+    loop: { commandWatcher: { ref: () => calls.push('ref'), unref: () => calls.push('unref') } },
+    handleDependencies: { signal: controller.signal },
+    startupInfo: { settings: { autoRestart } },
     handle: { log: { info: () => calls.push('log') } },
   }
   const nodeTiming = { idleTime: 0 }
@@ -112,13 +115,13 @@ t.test('job: a draining kid is kept alive for its shutdown', async (t) => {
 
 t.test('importProgram: reads a CommonJS entry without running it again', async (t) => {
   const load = async (url: string) => ({ default: url })
-  t.strictSame(await importProgram('/a b.js', load), { default: 'file:///a%20b.js' })
+  t.strictSame(await importApp('/a b.js', load), { default: 'file:///a%20b.js' })
   const mark = Symbol.for(commonJsEntryMark)
   restoreProperties(t, process, ['mainModule', mark])
   const directory = shortTempDirectory(t)
   writeFiles(directory, { 'app.js': 'module.exports.teardown = teardown' })
   const importEntry = (exports: unknown, loaded = true) => {
-    const result = importProgram('', load)
+    const result = importApp('', load)
     // Node.js starts the program after the kid is set up.
     const mainModule = { exports, loaded, filename: `${directory}/app.js` }
     Object.assign(process, { [mark]: true, mainModule })
@@ -134,25 +137,26 @@ t.test('importProgram: reads a CommonJS entry without running it again', async (
 
 t.test('listenForExport: each fixed port gets a server, unless the app is one', async (t) => {
   restoreProperties(t, Server.prototype)
-  const events = { listening() {}, closed() {}, unshared() {} }
+  const events = { onListening() {}, onClosed() {}, onUnsharedListen() {} }
   const fixed = () => new StaticListeners([0, 1].map((number) => ({ number, port: 80 + number })))
   for (const [exported, protocol, claims, count] of [
     [() => {}, 'tcp', fixed(), 2],
-    [() => {}, 'tcp', { ...noClaims, isComplete: false }, 1],
+    [() => {}, 'tcp', { ...noListenerClaims, hasClaimedAll: false }, 1],
     [createServer(), 'http', fixed(), 1],
   ] as const) {
     const interceptor = new ServerInterceptor(claims, events)
-    await listenForExport(exported, protocol, '/app.js', claims)
-    t.equal(interceptor.all.length, count, protocol)
-    if (protocol === 'tcp') t.equal(Reflect.get(interceptor.all[0] ?? {}, 'allowHalfOpen'), true)
-    for (const server of interceptor.all) server.close()
+    await listenForExportedApp(exported, protocol, '/app.js', claims)
+    t.equal(interceptor.sharedServers.length, count, protocol)
+    if (protocol === 'tcp')
+      t.equal(Reflect.get(interceptor.sharedServers[0] ?? {}, 'allowHalfOpen'), true)
+    for (const server of interceptor.sharedServers) server.close()
   }
 })
 
 t.test('shareTicketKeys: only servers with the same address and client rules share', async (t) => {
   const store = new TicketKeys()
   const parent = {
-    ask: async (_: string, data: unknown) => store.resolveKey(1, data),
+    ask: async (_: string, data: unknown) => store.resolveSharedKey(1, data),
   } as unknown as Channel
   const keysOf = async (request: object, options: TlsOptions = {}, channel = parent) => {
     const server = createTlsServer(options)

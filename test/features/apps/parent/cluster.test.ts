@@ -3,8 +3,8 @@
 import t from 'tap'
 import * as types from '../../../../src/features/apps/cluster.js'
 import { ClusterRelay } from '../../../../src/features/apps/parent/cluster.js'
-import { hasPrimary } from '../../../../src/features/apps/parent/primary.js'
-import { TicketKeys } from '../../../../src/features/apps/parent/tickets.js'
+import { emulatesClusterPrimary } from '../../../../src/features/apps/parent/primary.js'
+import { TicketKeys } from '../../../../src/features/apps/parent/tls-ticket-keys.js'
 import type { ServerMessages } from '../../../../src/features/messages/in-parent.js'
 import type { Frame } from '../../../../src/features/messages/ipc/frames.js'
 import { parseOptions } from '../../../../src/options/parse.js'
@@ -17,44 +17,44 @@ const hashOf = (fill: number) => Buffer.alloc(32, fill).toString('base64')
 function createCluster() {
   const server = new SimulatedServer().bringUp(1, 2, 3)
   const channels = new Map<number, unknown>()
-  const messages = { channels, onConnected: [] } as unknown as ServerMessages
+  const messages = { channels, onChannelOpened: [] } as unknown as ServerMessages
   const relay = new ClusterRelay(server.view, messages)
   const answerers = new Map<string, (data: unknown) => unknown>()
   const recipients: number[] = []
-  const notifications: [primary: number, event: types.MemberEvent][] = []
+  const notifications: [primary: number, event: types.ClusterMemberEvent][] = []
   const connect = (kid: number) => {
     const channel = {
       answer: (type: string, answerer: () => unknown) => answerers.set(`${kid} ${type}`, answerer),
       sendFrame: () => recipients.push(kid),
-      send: (_: string, event: types.MemberEvent) => notifications.push([kid, event]),
+      send: (_: string, event: types.ClusterMemberEvent) => notifications.push([kid, event]),
     }
     channels.set(kid, channel)
-    for (const listener of messages.onConnected) listener(kid, channel as never)
+    for (const listener of messages.onChannelOpened) listener(kid, channel as never)
   }
   for (const kid of [1, 2, 3]) connect(kid)
   const ask = (kid: number, type: string, data: unknown) => answerers.get(`${kid} ${type}`)?.(data)
   /** Returns the recipients, or false if the message is left to the ordinary broadcast. */
-  const send = (kid: number, data: unknown, type = `${types.fromKidPrefix}${kid}`) =>
-    messages.relay(kid, { type, data } as Frame) && recipients.splice(0)
+  const send = (kid: number, data: unknown, type = `${types.fromKidTypePrefix}${kid}`) =>
+    messages.relayFrame(kid, { type, data } as Frame) && recipients.splice(0)
   return { server, relay, connect, ask, send, notifications }
 }
 
 t.test('cluster relay: process.send reaches only the kids that listen', async (t) => {
   const { relay, ask, send } = createCluster()
-  ask(2, types.subscribeType, true)
+  ask(2, types.subscribeMessageType, true)
   t.strictSame(send(3, 'a'), [], 'only the primary can subscribe as the primary')
-  ask(1, types.subscribeType, true)
+  ask(1, types.subscribeMessageType, true)
   t.strictSame([send(3, 'a'), send(1, 'a')], [[1], [1]])
-  for (const kid of [2, 3]) ask(kid, types.subscribeType, false)
+  for (const kid of [2, 3]) ask(kid, types.subscribeMessageType, false)
   t.strictSame(send(3, 'a'), [1, 2], 'the sender gets no copy')
   t.strictSame(send(3, 'ready'), [1], "only the primary gets 'ready'")
-  for (const kid of [1, 2]) relay.ended(kid, { code: 0, signal: null })
+  for (const kid of [1, 2]) relay.onKidExit(kid, { code: 0, signal: null })
   t.strictSame(send(3, 'a'), [])
 })
 
 t.test('cluster relay: only the primary can address a kid, of its own generation', async (t) => {
   const { server, connect, send } = createCluster()
-  const sendTo = (from: number, to: number) => send(from, 'a', `${types.toKidPrefix}${to}`)
+  const sendTo = (from: number, to: number) => send(from, 'a', `${types.toKidTypePrefix}${to}`)
   connect(server.reload())
   t.strictSame(sendTo(1, 2), [2])
   t.strictSame([sendTo(2, 3), sendTo(1, 1), sendTo(1, 4), sendTo(1, 9)], [[], [], [], []])
@@ -64,22 +64,27 @@ t.test('cluster relay: only the primary can address a kid, of its own generation
 t.test('cluster relay: ignores other frames, and the kids of a handler', async (t) => {
   const { server, relay, connect, ask, send } = createCluster()
   t.equal(send(2, 'a', 'chat'), false)
-  t.equal(send(2, 'a', `${types.fromKidPrefix}3`), false, 'a kid cannot pose as another')
+  t.equal(send(2, 'a', `${types.fromKidTypePrefix}3`), false, 'a kid cannot pose as another')
   const handlerOptions = parseOptions({ handler: 'h.js' })
-  server.parent.optionsOf = () => handlerOptions
+  server.parent.optionsOfGeneration = () => handlerOptions
   t.equal(send(2, 'a'), false)
   connect(server.reload())
-  t.equal(ask(4, types.ticketsType, [hashOf(1), keyOf(1)]), undefined)
-  t.equal(relay.forKid({ ...server.specOf(1), options: handlerOptions }), undefined)
+  t.equal(ask(4, types.ticketKeysMessageType, [hashOf(1), keyOf(1)]), undefined)
+  t.equal(relay.createKidResource({ ...server.specOf(1), options: handlerOptions }), undefined)
 })
 
 t.test('cluster relay: drops the messages of a primary that has forked', async (t) => {
   const { server, relay, ask, send } = createCluster()
-  ask(2, types.subscribeType, false)
-  const rules = { hasClients: true, awaitsReady: false, isTrial: false, oldWorkers: 0 }
+  ask(2, types.subscribeMessageType, false)
+  const rules = {
+    hasClients: true,
+    awaitsReadyMessage: false,
+    isTrialRun: false,
+    oldParentWorkerCount: 0,
+  }
   server.dispatch({ type: 'fork', kid: 1, index: 0, listeners: [], rules })
   t.strictSame(send(1, 'a'), [])
-  t.equal(relay.forKid(server.specOf(4)), undefined, 'its workers get no emulated role')
+  t.equal(relay.createKidResource(server.specOf(4)), undefined, 'its workers get no emulated role')
 })
 
 t.test('cluster relay: warns once about a message without recipients', async (t) => {
@@ -89,7 +94,7 @@ t.test('cluster relay: warns once about a message without recipients', async (t)
     [59, `"${'x'.repeat(59)}...`],
   ] as const) {
     const { server, ask, send } = createCluster()
-    ask(2, types.subscribeType, false)
+    ask(2, types.subscribeMessageType, false)
     send(3, 'delivered')
     for (const data of ['ready', 'x'.repeat(length), 'second']) send(2, data)
     t.strictSame(server.logged, [warning + excerpt])
@@ -98,15 +103,15 @@ t.test('cluster relay: warns once about a message without recipients', async (t)
 
 t.test('cluster relay: only a primary that stays can have another kid replaced', async (t) => {
   const { server, ask } = createCluster()
-  ask(2, types.replaceKidType, 3)
-  ask(1, types.replaceKidType, 1)
-  ask(1, types.replaceKidType, 2)
+  ask(2, types.replaceKidMessageType, 3)
+  ask(1, types.replaceKidMessageType, 1)
+  ask(1, types.replaceKidMessageType, 2)
   server.dispatch({ type: 'recycle', kid: 1 })
-  ask(1, types.replaceKidType, 3)
+  ask(1, types.replaceKidMessageType, 3)
   t.strictSame(server.events, [{ type: 'recycle', kid: 2 }])
   const draining = createCluster()
   draining.server.receiveLine(1, 'leaving SIGTERM')
-  draining.ask(1, types.replaceKidType, 2)
+  draining.ask(1, types.replaceKidMessageType, 2)
   t.strictSame(draining.server.events, [])
 })
 
@@ -114,10 +119,10 @@ t.test("cluster relay: the primary gets node:cluster's events of the other kids"
   const { relay, notifications } = createCluster()
   for (const kid of [1, 2, 3]) relay.onKidSpawned(kid, 100 + kid)
   relay.onEvent({ type: 'done', kid: 2, count: 1 })
-  relay.ended(3, { code: 1, signal: null })
+  relay.onKidExit(3, { code: 1, signal: null })
   // A primary that comes up gets the kids that are already running.
   relay.onEvent({ type: 'up', kid: 1 })
-  relay.ended(2, { code: null, signal: 'SIGTERM', wasRequested: true })
+  relay.onKidExit(2, { code: null, signal: 'SIGTERM', wasRequested: true })
   t.strictSame(notifications, [
     [1, { is: 'online', id: 2, pid: 102 }],
     [1, { is: 'online', id: 3, pid: 103 }],
@@ -153,10 +158,12 @@ t.test("cluster relay: `listening` has the address in node:cluster's format", as
 t.test("cluster relay: a kid's environment has its instance number and role", async (t) => {
   const { server, relay } = createCluster()
   const envOf = (kid: number, changes = {}) =>
-    relay.forKid({ ...server.specOf(kid), options: programOptions(changes) })?.env?.(Number)
+    relay
+      .createKidResource({ ...server.specOf(kid), options: programOptions(changes) })
+      ?.env?.(Number)
   const expected = (id: number, isPrimary: boolean) => ({
     NODE_APP_INSTANCE: String(id - 1),
-    [types.memberEnvName]: JSON.stringify({ id, isPrimary }),
+    [types.clusterRoleEnvName]: JSON.stringify({ id, isPrimary }),
   })
   t.strictSame([envOf(1), envOf(2)], [expected(1, true), expected(2, false)])
   t.strictSame(envOf(1, { clusterPrimary: 'off' }), expected(1, false))
@@ -168,7 +175,7 @@ t.test('hasPrimary: needs a program, clusterPrimary and messages', async (t) => 
   const { serves } = parseOptions({ handler: 'h.js' })
   const changes = [{}, { serves }, { clusterPrimary: 'off' }, { messages: 'off' }] as const
   t.strictSame(
-    changes.map((change) => hasPrimary({ ...options, ...change })),
+    changes.map((change) => emulatesClusterPrimary({ ...options, ...change })),
     [true, false, false, false],
   )
 })
@@ -185,17 +192,21 @@ t.test("ticket keys: a server's first key is shared within its generation only",
     [2, 2, 7, 7, 'and does not pass it to new kids'],
     [2, 1, 8, 4, 'the new key is shared'],
   ] as const) {
-    t.equal(keys.resolveKey(generation, [hashOf(server), keyOf(offered)]), keyOf(expected), title)
+    t.equal(
+      keys.resolveSharedKey(generation, [hashOf(server), keyOf(offered)]),
+      keyOf(expected),
+      title,
+    )
   }
 })
 
 t.test('ticket keys: are validated, and stored for at most 100 servers', async (t) => {
   const { ask } = createCluster()
   for (const message of [null, [], [hashOf(1), 'short'], ['short', keyOf(1)]]) {
-    t.throws(() => ask(1, types.ticketsType, message), TypeError)
+    t.throws(() => ask(1, types.ticketKeysMessageType, message), TypeError)
   }
   const offer = (server: number, key: number) =>
-    ask(key, types.ticketsType, [hashOf(server), keyOf(key)])
+    ask(key, types.ticketKeysMessageType, [hashOf(server), keyOf(key)])
   for (let server = 1; server <= 101; server++) offer(server, 1)
   t.strictSame([offer(100, 2), offer(101, 2)], [keyOf(1), keyOf(2)])
 })

@@ -1,7 +1,7 @@
 /** The pipes on which a program's kid sends requests to the parent. */
 
 import t, { type Test } from 'tap'
-import { requestSync } from '../../../../src/features/apps/kid/request-channel.js'
+import { sendRequestSync } from '../../../../src/features/apps/kid/request-channel.js'
 import { parseListenerRequest } from '../../../../src/features/apps/listen-requests.js'
 import { openRequestPipes } from '../../../../src/features/apps/parent/request-pipes.js'
 import { close, isNonBlocking, openPipe, read, write } from '../../../../src/system/descriptors.js'
@@ -18,11 +18,11 @@ function openEchoPipes(handle = async (line: string): Promise<unknown> => line) 
     return pipe
   }
   const pipes = openRequestPipes(recordPipe, {
-    subject: 'request',
+    logName: 'request',
     maxBytes: 8,
     parse: (line) => (line === 'bad' ? undefined : line),
     handle,
-    broke: (detail) => faults.push(detail),
+    onInvalidRequest: (detail) => faults.push(detail),
   })
   return { pipes, fds, faults }
 }
@@ -55,26 +55,26 @@ for (const [data, fault] of [
 
 t.test('request pipes: every descriptor is closed, whether or not the kid started', async (t) => {
   const abandoned = openEchoPipes()
-  abandoned.pipes.abandon()
+  abandoned.pipes.onSpawnFailed()
   t.strictSame(abandoned.fds.filter(isOpen), [])
   const { pipes, fds } = openEchoPipes()
   pipes.start()
   t.strictSame(pipes.kidFds.filter(isOpen), [])
   t.ok(isNonBlocking(fds[1] as number), 'a kid that reads no replies cannot block the parent')
-  pipes.reaped()
+  pipes.onReaped()
   t.strictSame(fds.filter(isOpen), [])
   const reused = Object.values(openPipe())
-  pipes.reaped()
+  pipes.onReaped()
   t.ok(reused.every(isOpen), 'a second call closes nothing')
   for (const fd of reused) close(fd)
 })
 
-/** Calls `requestSync` with a reply that is already in the pipe. The parent then exits. */
+/** Calls `sendRequestSync` with a reply that is already in the pipe. The parent then exits. */
 function requestWithReply(t: Test, reply: string): unknown {
   const [requests, replies] = [openPipe(), openPipe()]
   write(replies.writeFd, Buffer.from(reply))
   close(replies.writeFd)
-  const result = requestSync([requests.writeFd, replies.readFd], 'hello\n')
+  const result = sendRequestSync([requests.writeFd, replies.readFd], 'hello\n')
   close(requests.writeFd)
   const buffer = Buffer.alloc(16)
   t.equal(buffer.toString('utf8', 0, read(requests.readFd, buffer)), 'hello\n')

@@ -8,12 +8,17 @@ import type { Readable } from 'node:stream'
 import t, { type Test } from 'tap'
 import { warnAboutSlowStarts } from '../../../../src/features/apps/parent/slow-starts.js'
 import { parseOptions } from '../../../../src/options/parse.js'
-import { listenOffHint, slowStartMs } from '../../../../src/parent/server/early-deaths.js'
+import { listenOffHint, slowStartMs } from '../../../../src/parent/server/startup-exits.js'
 import { listenAt } from '../../../core/listen-at.js'
 import { withTimeout } from '../../../harness/processes.js'
 import { SimulatedServer } from '../simulated-server.js'
 
-const rules = { hasClients: true, awaitsReady: false, isTrial: false, oldWorkers: 0 }
+const rules = {
+  hasClients: true,
+  awaitsReadyMessage: false,
+  isTrialRun: false,
+  oldParentWorkerCount: 0,
+}
 const fork = (server: SimulatedServer) =>
   server.dispatch({ type: 'fork', kid: 1, index: 0, listeners: [], rules })
 

@@ -8,7 +8,7 @@ import { promisify } from 'node:util'
 import t from 'tap'
 import {
   type InheritedListener,
-  internalCmd,
+  internalMessageCmd,
   onInternalMessage,
   UnitMember,
 } from '../../../../src/features/apps/unit/kid/member.js'
@@ -64,21 +64,21 @@ t.test("onInternalMessage: skips node:cluster's own messages", async (t) => {
   const emitter = new EventEmitter()
   const acts: string[] = []
   onInternalMessage(emitter, ({ act }) => acts.push(act))
-  for (const cmd of ['NODE_CLUSTER', internalCmd])
+  for (const cmd of ['NODE_CLUSTER', internalMessageCmd])
     emitter.emit('internalMessage', { cmd, act: cmd })
-  t.strictSame(acts, [internalCmd])
+  t.strictSame(acts, [internalMessageCmd])
 })
 
 class RecordingMember extends UnitMember {
   readonly requests: UnitRequest[] = []
 
-  protected override request(request: UnitRequest) {
+  protected override requestFromParent(request: UnitRequest) {
     this.requests.push(request)
     return {}
   }
 
   serve(...numbers: number[]): UnitRequest[] {
-    this.reportServed(({ number }) => numbers.includes(number))
+    this.reportServedListeners(({ number }) => numbers.includes(number))
     return this.requests.splice(0)
   }
 }
@@ -89,7 +89,7 @@ t.test('UnitMember: reports each change of its fixed listeners, until it drains'
   const controller = new AbortController()
   const createMember = (settings: object) =>
     new RecordingMember(
-      { inheritance: { listeners, settings }, parts: controller } as never,
+      { startupInfo: { listeners, settings }, handleDependencies: controller } as never,
       inherited,
     )
   const member = createMember({})

@@ -2,13 +2,13 @@
 
 import t from 'tap'
 import { parseUnitRequest } from '../../../../src/features/apps/unit/protocol.js'
-import { MAX_COUNT } from '../../../../src/protocol/limits.js'
+import { MAX_CONNECTION_COUNT } from '../../../../src/protocol/limits.js'
 
 type Values = readonly [valid: unknown[], invalid: unknown[]]
 
 const count: Values = [
-  [0, MAX_COUNT],
-  [-1, MAX_COUNT + 1, 0.5, '1', null],
+  [0, MAX_CONNECTION_COUNT],
+  [-1, MAX_CONNECTION_COUNT + 1, 0.5, '1', null],
 ]
 const kid: Values = [[1], [0, 1.5, '1']]
 const flag: Values = [

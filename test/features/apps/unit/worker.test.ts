@@ -5,7 +5,7 @@ import { EventEmitter } from 'node:events'
 import { Socket } from 'node:net'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import t, { type Test } from 'tap'
-import { internalCmd } from '../../../../src/features/apps/unit/kid/member.js'
+import { internalMessageCmd } from '../../../../src/features/apps/unit/kid/member.js'
 import { UnitWorker } from '../../../../src/features/apps/unit/kid/worker.js'
 import { primaryPidEnvName } from '../../../../src/protocol/kid-settings.js'
 import { waitUntil } from '../../../harness/processes.js'
@@ -36,16 +36,16 @@ function becomeWorker(t: Test) {
   const listeners = [{ number: 0 }]
   const settings = { workerExecArgv: ['--own'], primaryPid: process.ppid }
   const kid = {
-    inheritance: { listeners: [...listeners], settings },
-    parts: new AbortController(),
-    loop: { commands: { ref: () => calls.push('ref'), unref: () => calls.push('unref') } },
-    sayLastWords: () => nextTurn().then(() => calls.push('flushed')),
+    startupInfo: { listeners: [...listeners], settings },
+    handleDependencies: new AbortController(),
+    loop: { commandWatcher: { ref: () => calls.push('ref'), unref: () => calls.push('unref') } },
+    runExitHooks: () => nextTurn().then(() => calls.push('flushed')),
     drain: {
-      until: (isDone: () => boolean) => waitUntil(isDone, 'the end of the step'),
-      wake() {},
+      waitUntil: (isDone: () => boolean) => waitUntil(isDone, 'the end of the step'),
+      pollNow() {},
       onSignal: () => calls.push('closes streams'),
     },
-    beforeEndSignal: async (_hasHandler: boolean) => {},
+    beforeShutdownSignal: async (_hasHandler: boolean) => {},
   }
   const closeCallbacks: (() => void)[] = []
   const server = {
@@ -65,9 +65,9 @@ t.test('UnitWorker: hides our flags, and serves only what its program listens on
     [calls, process.execArgv, process.env[primaryPidEnvName]],
     [['attached'], ['--own'], undefined],
   )
-  t.strictSame(Object.keys(kid.inheritance.listeners), [])
+  t.strictSame(Object.keys(kid.startupInfo.listeners), [])
   worker.onServersChanged(() => true)
-  t.strictSame(Object.keys(kid.inheritance.listeners), ['0'])
+  t.strictSame(Object.keys(kid.startupInfo.listeners), ['0'])
 })
 
 t.test("UnitWorker: reports a server's address as node:cluster does", async (t) => {
@@ -107,7 +107,7 @@ const disconnects: [string, (setup: Setup) => unknown, string[]][] = [
   ['a graceful one waits for the servers', () => {}, ['close', 'closed', 'disconnect']],
   [
     'a draining worker does not wait',
-    ({ kid }) => kid.parts.abort(),
+    ({ kid }) => kid.handleDependencies.abort(),
     ['close', 'disconnect', 'closed'],
   ],
   [
@@ -142,15 +142,15 @@ for (const [title, prepare, expected] of disconnects) {
 
 t.test('UnitWorker: after its drain, it waits until the primary asks it to exit', async (t) => {
   const { worker, kid, calls } = becomeWorker(t)
-  void kid.beforeEndSignal(true).then(() => calls.push('may exit'))
+  void kid.beforeShutdownSignal(true).then(() => calls.push('may exit'))
   await waitUntil(() => calls.includes('drained'), 'the message')
-  processEvents.emit('internalMessage', { cmd: internalCmd, act: 'other' })
-  processEvents.emit('internalMessage', { cmd: internalCmd, act: 'signalled' })
+  processEvents.emit('internalMessage', { cmd: internalMessageCmd, act: 'other' })
+  processEvents.emit('internalMessage', { cmd: internalMessageCmd, act: 'signalled' })
   Reflect.set(process, 'connected', false)
   await nextTurn()
   t.strictSame(calls.splice(0), ['attached', 'flushed', 'drained', 'closes streams'])
-  t.equal(worker.mustEnd, false)
-  processEvents.emit('internalMessage', { cmd: internalCmd, act: 'end' })
+  t.equal(worker.isExitRequested, false)
+  processEvents.emit('internalMessage', { cmd: internalMessageCmd, act: 'end' })
   await waitUntil(() => calls.includes('may exit'), 'the end of the wait')
   t.strictSame(calls, ['ref', 'may exit'])
 })

@@ -14,16 +14,16 @@ import {
 } from '../../../../src/features/apps/unit/parent/worker-process.js'
 import { socketNameOf, socketPathOf } from '../../../../src/features/apps/unit/protocol.js'
 import {
-  acceptFrom,
+  acceptFromProcess,
   assertNoOtherClient,
-  connectTo,
   connectToFile,
-  listenAt,
+  connectToName,
   listenAtFile,
+  listenAtName,
   removeSocketFile,
-} from '../../../../src/features/apps/unit/system/rendezvous.js'
+} from '../../../../src/features/apps/unit/system/worker-sockets.js'
 import type { KidExit, LaunchEvents } from '../../../../src/parent/kids/kid-process.js'
-import type { KidPart } from '../../../../src/parent/kids/spawn/kid-part.js'
+import type { KidResource } from '../../../../src/parent/kids/spawn/kid-resource.js'
 import { binding } from '../../../../src/system/binding.js'
 import {
   close,
@@ -55,13 +55,13 @@ function spawnWorker(t: Test) {
 function recordLaunch() {
   const reports: (number | KidExit)[] = []
   const record = (report: number | KidExit) => void reports.push(report)
-  return { reports, events: { spawned: record, ended: record } as unknown as LaunchEvents }
+  return { reports, events: { onSpawned: record, onExit: record } as unknown as LaunchEvents }
 }
 
 function listenAsPrimary(t: Test) {
   const socket = randomUUID()
   const name = socketNameOf(socket)
-  const listener = listenAt(name)
+  const listener = listenAtName(name)
   t.teardown(() => close(listener))
   return { socket, name, listener }
 }
@@ -70,12 +70,13 @@ t.test('rendezvous: both sides check their peer, and leak nothing', needsCredent
   const { name, listener } = listenAsPrimary(t)
   const fdCount = listOpenFds().length
   const otherPid = process.pid + 1
-  t.throws(() => listenAt(name), { code: 'EADDRINUSE' })
-  t.throws(() => connectTo(socketNameOf(randomUUID()), process.pid), { code: 'ECONNREFUSED' })
-  t.throws(() => connectTo(name, otherPid), { code: 'EACCES' })
+  t.throws(() => listenAtName(name), { code: 'EADDRINUSE' })
+  t.throws(() => connectToName(socketNameOf(randomUUID()), process.pid), { code: 'ECONNREFUSED' })
+  t.throws(() => connectToName(name, otherPid), { code: 'EACCES' })
   t.doesNotThrow(() => assertNoOtherClient(listener), 'checked peers need not be counted')
-  t.throws(() => acceptFrom(listener, otherPid), { code: 'EAGAIN' })
-  for (const fd of [connectTo(name, process.pid), acceptFrom(listener, process.pid)]) close(fd)
+  t.throws(() => acceptFromProcess(listener, otherPid), { code: 'EAGAIN' })
+  for (const fd of [connectToName(name, process.pid), acceptFromProcess(listener, process.pid)])
+    close(fd)
   t.equal(listOpenFds().length, fdCount)
 })
 
@@ -87,7 +88,10 @@ t.test("WorkerLauncher: the plan has the worker's pipes in the order of connecti
   t.teardown(() => [up, down].flatMap(Object.values).forEach(close))
   t.strictSame([up.readFd, down.writeFd].map(isNonBlocking), [true, true])
   setNonBlocking(down.readFd, true)
-  const part: KidPart = { flags: ['--a'], env: (toKidFd) => ({ FD: `${toKidFd(down.readFd)}` }) }
+  const part: KidResource = {
+    nodeFlags: ['--a'],
+    env: (toKidFd) => ({ FD: `${toKidFd(down.readFd)}` }),
+  }
   const spec = new SimulatedServer().specOf(1)
   const worker = launcher.launch(spec, [part, {}], recordLaunch().events)
   t.equal(launcher.process, worker)
@@ -111,7 +115,7 @@ t.test(
     t.teardown(() => removeSocketFile(path))
     t.equal(statSync(path).mode & 0o777, 0o600, 'other users cannot connect to the file')
     const flood = () => {
-      for (let i = 0; i < 1_000; i++) close(connectTo(name, process.pid))
+      for (let i = 0; i < 1_000; i++) close(connectToName(name, process.pid))
     }
     t.throws(flood, { code: 'EAGAIN' })
     const request = { type: 'fork', socket, firstFd: 4, index: 0, listeners: [] } as const
@@ -119,7 +123,7 @@ t.test(
     const pipe = launcher.open('readFd')
     launcher.launch(new SimulatedServer().specOf(1), [], recordLaunch().events)
     t.strictSame(launcher.reply.plan?.pipes, [{ fd: 4, isNonBlocking: false, usesFile: true }])
-    for (const fd of [acceptFrom(listener, process.pid), listener, ...Object.values(pipe)])
+    for (const fd of [acceptFromProcess(listener, process.pid), listener, ...Object.values(pipe)])
       close(fd)
   },
 )
@@ -134,7 +138,7 @@ t.test('rendezvous: the parent does not connect through a link to another socket
     t.equal(connectToFile(link, process.pid), undefined)
     removeSocketFile(link)
   }
-  t.throws(() => acceptFrom(listener, process.pid), { code: 'EAGAIN' })
+  t.throws(() => acceptFromProcess(listener, process.pid), { code: 'EAGAIN' })
   t.equal(listOpenFds().length, fdCount)
   removeSocketFile(path)
   close(listener)
@@ -161,11 +165,17 @@ t.test('WorkerProcess: attaches once, to a child of its primary, and ends once',
   const worker = new WorkerProcess(events)
   const fdCount = listOpenFds().length
   t.strictSame([worker.signal(0), worker.openInspector()], [false, false])
-  t.strictSame([worker.attach(pid, stranger.pid), worker.attach(pid, pid)], [false, false])
-  t.strictSame([worker.attach(pid, process.pid), worker.attach(pid, process.pid)], [true, false])
+  t.strictSame(
+    [worker.attachToPid(pid, stranger.pid), worker.attachToPid(pid, pid)],
+    [false, false],
+  )
+  t.strictSame(
+    [worker.attachToPid(pid, process.pid), worker.attachToPid(pid, process.pid)],
+    [true, false],
+  )
   t.strictSame([worker.pid, worker.openInspector()], [pid, false])
   t.strictSame([worker.signal('SIGTERM'), worker.wasKilled], [true, false])
-  for (const code of [1, 2]) worker.end({ code, signal: null })
+  for (const code of [1, 2]) worker.reportExit({ code, signal: null })
   t.equal(listOpenFds().length, fdCount)
   t.strictSame([worker.signal('SIGKILL'), worker.wasKilled], [false, false])
   t.strictSame(reports, [pid, { code: 1, signal: null }])
@@ -192,23 +202,23 @@ t.test('WorkerProcess: an orphan ends as soon as it is dead', needsPidfd, async 
     new WorkerProcess(early.events),
     new WorkerProcess(late.events),
   ]
-  for (const worker of [lateOrphan, earlyOrphan]) worker.attach(pid, process.pid)
-  earlyOrphan.orphan()
+  for (const worker of [lateOrphan, earlyOrphan]) worker.attachToPid(pid, process.pid)
+  earlyOrphan.markOrphaned()
   t.strictSame(early.reports, [pid])
   child.stdin.end()
   await waitUntil(() => early.reports.length > 1, 'the exit')
   t.strictSame(early.reports, [pid, orphanExit])
   t.strictSame(late.reports, [pid], 'a living primary reports the exit itself')
-  lateOrphan.orphan()
+  lateOrphan.markOrphaned()
   await waitUntil(() => late.reports.length > 1, 'the exit')
   t.strictSame(late.reports, [pid, orphanExit])
-  new WorkerProcess(unspawned.events).orphan()
+  new WorkerProcess(unspawned.events).markOrphaned()
   t.strictSame(unspawned.reports, [orphanExit])
 })
 
 /** A registry whose primary is kid 1. Its workers get the numbers from 2. */
 function startUnit(t: Test, options: object = {}, isTrial = false) {
-  const server = new SimulatedServer(options, { depthKnown: [true] })
+  const server = new SimulatedServer(options, { isBacklogLengthKnown: [true] })
   const registry = new UnitRegistry(server.view, isTrial)
   const { reports, events } = recordLaunch()
   const workers: WorkerProcess[] = []
@@ -217,10 +227,11 @@ function startUnit(t: Test, options: object = {}, isTrial = false) {
     const spec = server.specOf(effect.kid)
     workers.push(registry.launcherFor(spec)?.launch(spec, [], events) as WorkerProcess)
   }
-  t.teardown(() => workers.forEach((worker) => void worker.end(orphanExit)))
-  const partFor = (kid: number) => registry.forKid(server.specOf(kid), {} as never, openPipe)
+  t.teardown(() => workers.forEach((worker) => void worker.reportExit(orphanExit)))
+  const partFor = (kid: number) =>
+    registry.createKidResource(server.specOf(kid), {} as never, openPipe)
   const connect = (number: number) => {
-    const part = partFor(number) as KidPart
+    const part = partFor(number) as KidResource
     const kid = connectKid(t, part)
     const ask = (request: object) => kid.ask(JSON.stringify(request))
     const fork = () => ask({ type: 'fork', socket: 'a', firstFd: 4, index: 0, listeners: [0, 1] })
@@ -245,8 +256,8 @@ t.test('UnitRegistry: only a primary may fork, and only it may report its worker
   for (const listener of [0, 1]) await worker.ask({ type: 'listens', listener, on: true })
   await primary.ask({ type: 'spawned', kid: 2, pid: process.pid })
   t.strictSame(server.events, [
-    { type: 'programReady', kid: 1 },
-    { type: 'programReady', kid: 2 },
+    { type: 'appReady', kid: 1 },
+    { type: 'appReady', kid: 2 },
     { type: 'listens', kid: 2, listener: 0, on: true },
     { type: 'broke', kid: 1, detail: 'named a worker that is not its child' },
   ])
@@ -272,24 +283,29 @@ t.test(
     t.hasStrict(server.events.slice(4), [{ isCrash: false }, { isCrash: true }, { isCrash: true }])
     const crash = { code: 1, signal: null }
     t.strictSame(reports.splice(0), [{ ...crash, wasRequested: true }, crash, crash])
-    registry.onEvent({ type: 'gone', kid: 4, early: false })
+    registry.onEvent({ type: 'gone', kid: 4, diedBeforeUp: false })
     await primary.ask({ ...exit, kid: 4 })
     t.strictSame([server.events.length, reports], [7, []], 'a worker that is gone is forgotten')
-    registry.onEvent({ type: 'gone', kid: 1, early: false })
+    registry.onEvent({ type: 'gone', kid: 1, diedBeforeUp: false })
     t.strictSame(reports, [orphanExit], 'the last worker is an orphan once its primary is gone')
   },
 )
 
 t.test('UnitRegistry: only the first unit of a check or an upgrade is on trial', async (t) => {
-  const usual = { hasClients: true, awaitsReady: false, isTrial: false, oldWorkers: 0 }
+  const usual = {
+    hasClients: true,
+    awaitsReadyMessage: false,
+    isTrialRun: false,
+    oldParentWorkerCount: 0,
+  }
   for (const [mode, isUp, rules] of [
     ['start', false, usual],
-    ['check', false, { ...usual, isTrial: true }],
-    ['upgrade', false, { ...usual, isTrial: true, oldWorkers: 4 }],
+    ['check', false, { ...usual, isTrialRun: true }],
+    ['upgrade', false, { ...usual, isTrialRun: true, oldParentWorkerCount: 4 }],
     ['upgrade', true, usual],
   ] as const) {
     const { server, registry, primary } = startUnit(t, {}, mode === 'check')
-    await registry.open(mode === 'upgrade' ? ({ workers: 4 } as never) : undefined)
+    await registry.open(mode === 'upgrade' ? ({ listeningWorkerCount: 4 } as never) : undefined)
     if (isUp) server.bringUp(1)
     await primary.fork()
     t.strictSame(server.kid(1).unit?.rules, rules, mode)
@@ -330,7 +346,7 @@ t.test(
     // Probe first, so that the failure below is not cached as a missing facility.
     hasFacility('pidfd')
     const pidfdOpen = t.capture(binding, 'pidfdOpen', () => -1)
-    for (const each of [worker, unreachable]) each.attach(pid, process.pid)
+    for (const each of [worker, unreachable]) each.attachToPid(pid, process.pid)
     pidfdOpen.restore()
     const kill = t.capture(process, 'kill', () => {
       throw new Error('ESRCH')
@@ -338,7 +354,7 @@ t.test(
     t.equal(unreachable.signal('SIGTERM'), false)
     kill.restore()
     t.equal(worker.signal('SIGTERM'), true)
-    worker.orphan()
+    worker.markOrphaned()
     t.strictSame(
       [reports, await exited],
       [
@@ -356,11 +372,11 @@ t.test("UnitRegistry: kills a unit's process group when its last process is gone
   const sessionOf = t.capture(binding, 'sessionOf', () => negatedErrno('ESRCH'))
   const killsAfter = (kid: number) => {
     server.reap(kid)
-    registry.onEvent({ type: 'gone', kid, early: false })
+    registry.onEvent({ type: 'gone', kid, diedBeforeUp: false })
     return kill.args()
   }
   const kills = [2, 1, 3].map(killsAfter)
-  registry.onEvent({ type: 'gone', kid: 1, early: false })
+  registry.onEvent({ type: 'gone', kid: 1, diedBeforeUp: false })
   sessionOf.restore()
   // The pid now belongs to another process.
   killProcessGroup(process.pid)

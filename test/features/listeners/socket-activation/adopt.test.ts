@@ -25,8 +25,8 @@ import { binding } from '../../../../src/system/binding.js'
 import { accept, close, openPipe, setNonBlocking } from '../../../../src/system/descriptors.js'
 import {
   closeListener,
+  closeListenerForAllProcesses,
   type Listener,
-  retireListener,
 } from '../../../../src/system/sockets/listeners.js'
 import { shortTempDirectory } from '../../../harness/addresses.js'
 import { listOpenFds } from '../../../harness/processes.js'
@@ -46,7 +46,7 @@ const assertNoLeakedFds = createDescriptorLeakCheck()
 
 /** Describes the sockets as if systemd had passed them. */
 function inheritedSockets(...sockets: (readonly [fd: number, name?: string])[]): InheritedSocket[] {
-  return sockets.map(([fd, name = '']) => ({ fd, name, source: 'LISTEN_FDS' }))
+  return sockets.map(([fd, name = '']) => ({ fd, name, declaredBy: 'LISTEN_FDS' }))
 }
 
 /** Opens a blocking TCP listener, as another program would. */
@@ -248,7 +248,7 @@ t.test(
 
 t.test('socket activation: an inherited socket is never unlinked or shut down', async (t) => {
   const path = join(shortTempDirectory(t), 's')
-  for (const end of [closeListener, retireListener]) {
+  for (const end of [closeListener, closeListenerForAllProcesses]) {
     for (const openListener of [() => openTcpListener(), () => openUnixListener(path)]) {
       // Two descriptors for one listener, as with the process that passed it in.
       const theirFd = openListener()
@@ -377,7 +377,7 @@ t.test('socket activation: hasActivatedSockets does not consume the variables', 
   replaceProperties(t, process, { env: { LISTEN_PID: `${process.pid}`, LISTEN_FDS: '1' } })
   const activation = socketActivation()
   t.strictSame([activation.hasActivatedSockets, activation.hasActivatedSockets], [true, true])
-  activation.adopt([])
+  activation.adoptSockets([])
   t.equal(activation.hasActivatedSockets, false)
 })
 
@@ -444,8 +444,8 @@ t.test(
       [900, 902, 3],
     )
     t.strictSame(actionsOf(adopted.abandon), ['close 900', 'close 902'])
-    t.strictSame(actionsOf(adopted.keep), ['close 0', 'open /dev/null'])
-    t.strictSame(actionsOf(adoptFds('fd:2').keep), [])
+    t.strictSame(actionsOf(adopted.takeOwnership), ['close 0', 'open /dev/null'])
+    t.strictSame(actionsOf(adoptFds('fd:2').takeOwnership), [])
     t.throws(() => adoptFds('fd:0', 'fd:1'), /descriptor 1 cannot be duplicated: EMFILE/)
     t.strictSame(actions, ['close 900'])
   },

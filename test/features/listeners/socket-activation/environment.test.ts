@@ -12,9 +12,13 @@ import { usageErrorOf } from '../../../options/usage-error.js'
 const pid = 4711
 const ownListenPid = { LISTEN_PID: '4711' }
 
-const systemdSocket = (fd: number, name = '') => ({ fd, name, source: 'LISTEN_FDS' })
-const upstartSocket = (fd: number) => ({ fd, name: '', source: 'UPSTART_FDS' })
-const starterSocket = (fd: number, name: string) => ({ fd, name, source: 'SERVER_STARTER_PORT' })
+const systemdSocket = (fd: number, name = '') => ({ fd, name, declaredBy: 'LISTEN_FDS' })
+const upstartSocket = (fd: number) => ({ fd, name: '', declaredBy: 'UPSTART_FDS' })
+const starterSocket = (fd: number, name: string) => ({
+  fd,
+  name,
+  declaredBy: 'SERVER_STARTER_PORT',
+})
 
 t.test(
   'parseInheritedSockets: reads systemd, upstart and Server::Starter variables, in that order',

@@ -51,7 +51,7 @@ t.test('slot: only a request that outlasts its call is reported', async (t) => {
   t.equal(kid.takeAfter(), '', 'the initial work ends only once')
   repeat(2, () => connection.slot.release(work))
   t.equal(kid.takeAfter(), 'park 1 1')
-  t.hasStrict(kid.loop.scheduler, { working: 0, parked: 1, extraSlots: 0 })
+  t.hasStrict(kid.loop.scheduler, { activeConnectionCount: 0, parkedCount: 1, extraSlots: 0 })
 })
 
 t.test('slot: a park is urgent if clients wait, unless the first request may follow', async (t) => {
@@ -81,7 +81,10 @@ t.test('slot: work needs none without parking, or once the connection is detache
   kid.accept()
   stream.slot.release()
   stream.slot.release(stream.request('late'))
-  t.strictSame([kid.log, kid.takeAfter(), kid.loop.scheduler.working], [['late'], '', 1])
+  t.strictSame(
+    [kid.log, kid.takeAfter(), kid.loop.scheduler.activeConnectionCount],
+    [['late'], '', 1],
+  )
 })
 
 t.test('slot: work that is cancelled, or whose connection ends, never starts', async (t) => {
@@ -121,9 +124,9 @@ t.test('shedAfter: limits only the wait for a slot', async (t) => {
   second.request('second')
   third.request('third')
   third.slot.release(third.request('cancelled'))
-  kid.world.advance(99)
+  kid.io.advance(99)
   first.slot.release(work)
-  kid.world.advance(1)
+  kid.io.advance(1)
   t.strictSame(kid.log, ['first', 'second', 'third is shed'])
 })
 
@@ -139,11 +142,11 @@ t.test('connectionTimeout: applies to each request, which gets an error if it ca
     const kid = new TestKid({ connectionTimeout: 100 })
     const [connection, queued] = [kid.park(), kid.queue()]
     connection.slot.release(connection.request('fast'))
-    kid.world.advance(500)
+    kid.io.advance(500)
     connection.request('slow', canRespond ? {} : { refuse: () => false })
-    kid.world.advance(99)
+    kid.io.advance(99)
     t.notOk(connection.socket.destroyed || queued.socket.destroyed, 'parked time is not limited')
-    kid.world.advance(1)
+    kid.io.advance(1)
     t.strictSame(kid.log, ['fast', 'slow', ...(canRespond ? ['slow times out'] : [])])
     t.equal(connection.socket.destroyed, !canRespond)
     connection.destroy()
@@ -177,8 +180,8 @@ t.test('timeouts: none is left once a connection is complete or detached', async
     starting.request('starting', { begin: () => end(starting) })
     end(fresh)
     end(running)
-    kid.world.advance(2)
-    t.notOk(kid.world.hasRefTimer, title)
+    kid.io.advance(2)
+    t.notOk(kid.io.hasRefTimer, title)
   }
 })
 
@@ -194,11 +197,11 @@ t.test('disconnect: the slot is held while the app works on, up to a deadline', 
       const kid = new TestKid(options)
       const connection = isRequest ? kid.park() : kid.accept()
       if (isRequest) {
-        kid.world.advance(5_000)
+        kid.io.advance(5_000)
         connection.request('request')
       }
-      const doneAt = kid.world.now() + workMs
-      connection.setActivity({ isAppWorking: () => kid.world.now() < doneAt })
+      const doneAt = kid.io.now() + workMs
+      connection.setActivity({ isAppWorking: () => kid.io.now() < doneAt })
       repeat(2, () => connection.events.closed())
       t.strictSame(
         [kid.takeAfter(heldMs - 1, 'done'), kid.emptyCount, kid.takeAfter(1), kid.emptyCount],
@@ -260,10 +263,10 @@ t.test(
     const kid = new TestKid()
     const connection = kid.park()
     connection.request('request')
-    const measure = (received: number) => {
+    const measure = (msSinceReceived: number) => {
       kid.takeAfter(100)
-      connection.peer.ages = { sent: 0, received }
-      return [connection.slot.measureWaitMs(kid.world.now()), kid.takeAfter()]
+      connection.peer.ages = { msSinceSent: 0, msSinceReceived }
+      return [connection.slot.measureWaitMs(kid.io.now()), kid.takeAfter()]
     }
     t.strictSame(measure(0), [0, ''])
     t.strictSame(measure(40), [0, 'park 1 1, waiting 1, resume 1 1, waiting 0'])
@@ -280,8 +283,8 @@ t.test('isOverfull: an app above its slots sheds clients if others have room', a
   kid.send('room')
   t.notOk(slot.parking.isOverfull, 'within its slots')
   kid.accept()
-  kid.world.advance(999)
+  kid.io.advance(999)
   t.ok(slot.parking.isOverfull)
-  kid.world.advance(1)
+  kid.io.advance(1)
   t.notOk(slot.parking.isOverfull, 'the command has expired')
 })

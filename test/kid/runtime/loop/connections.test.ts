@@ -4,7 +4,7 @@ import type { Socket } from 'node:net'
 import t from 'tap'
 import { canPark } from '../../../../src/kid/runtime/close-reason.js'
 import type { ResponseKind } from '../../../../src/kid/runtime/contract.js'
-import { MAX_REPORTED } from '../../../../src/protocol/limits.js'
+import { MAX_REPORTED_CONNECTIONS } from '../../../../src/protocol/limits.js'
 import { firstListenerFd, repeat, type TestConnection, TestKid } from './test-kid.js'
 
 const detached = { status: () => '', terminate: () => {} }
@@ -18,17 +18,17 @@ t.test('connections: those with work are polled once per second, from their seco
   kid.accept()
   waiting.request('waiting')
   const ticksAfter = (durationMs: number) => {
-    kid.world.advance(durationMs)
+    kid.io.advance(durationMs)
     return [working, waiting, parked, complete].map(({ ticks }) => ticks)
   }
   t.strictSame(ticksAfter(1_999), [0, 0, 0, 0])
   t.strictSame(ticksAfter(1_001), [2, 2, 0, 0])
   kid.connections.destroyAll()
   t.ok(kid.served.every(({ socket }) => socket.destroyed))
-  kid.world.advance(1_000)
-  t.equal(kid.world.timers.size, 0, 'a kid without connections sleeps')
+  kid.io.advance(1_000)
+  t.equal(kid.io.timers.size, 0, 'a kid without connections sleeps')
   const next = kid.accept()
-  kid.world.advance(2_000)
+  kid.io.advance(2_000)
   t.equal(next.ticks, 1, 'polling resumes with the next connection')
 })
 
@@ -39,8 +39,8 @@ t.test('reportClients: lists the known clients that hold a slot, up to the limit
   complete.events.complete()
   t.equal(kid.connections.reportClients(), 1)
   t.equal(kid.take('client'), `client 4 ${working.fd}`)
-  repeat(MAX_REPORTED, () => Object.assign(kid.accept(), { client: 'another' }))
-  t.equal(kid.connections.reportClients(), MAX_REPORTED)
+  repeat(MAX_REPORTED_CONNECTIONS, () => Object.assign(kid.accept(), { client: 'another' }))
+  t.equal(kid.connections.reportClients(), MAX_REPORTED_CONNECTIONS)
 
   const oldKid = new TestKid({ features: [] })
   oldKid.accept().client = 'known'
@@ -51,13 +51,13 @@ t.test('adopt: the connection is prepared before it starts, and begins parked', 
   const kid = new TestKid({ connectionTimeout: 100 })
   kid.onStart = () => kid.log.push('start')
   const listener = { number: 1, name: 'tls', address: 'tls' }
-  kid.connections.adopt(kid.world.connect(firstListenerFd), listener, () => kid.log.push('prepare'))
+  kid.connections.adopt(kid.io.connect(firstListenerFd), listener, () => kid.log.push('prepare'))
   t.strictSame([kid.log, kid.takeAfter(200)], [['prepare', 'start'], 'adopted 1'])
   const [connection] = kid.served as [TestConnection]
   t.strictSame([connection.slot.isAdopted, connection.handle.listener], [true, listener])
   connection.destroy()
   t.equal(kid.takeAfter(), 'done 0 1')
-  t.hasStrict(kid.loop.scheduler, { working: 0, parked: 0 })
+  t.hasStrict(kid.loop.scheduler, { activeConnectionCount: 0, parkedCount: 0 })
 })
 
 t.test('detach: frees the slot, and the connection counts until its socket closes', async (t) => {
@@ -93,15 +93,15 @@ t.test('detach: throws for a socket that holds no slot of this kid', async (t) =
     const { socket } = connection
     act(connection)
     t.throws(() => connection.handle.detach(socket, detached), /^detach: this socket/, title)
-    kid.world.advance(0)
+    kid.io.advance(0)
     t.equal(kid.emptyCount, 0)
   }
 })
 
 t.test('isIdle: true only if no client can be waiting for a response', async (t) => {
-  const streaming = { sent: 6_000, received: 7_000 }
-  const simultaneous = { sent: 6_000, received: 6_000 }
-  const fresh = { sent: 0, received: 0 }
+  const streaming = { msSinceSent: 6_000, msSinceReceived: 7_000 }
+  const simultaneous = { msSinceSent: 6_000, msSinceReceived: 6_000 }
+  const fresh = { msSinceSent: 0, msSinceReceived: 0 }
   const serveHttp = (each: TestConnection) => each.setActivity()
   const respond = (kind: ResponseKind) => (each: TestConnection) =>
     each.setActivity({ responseKind: () => kind })
@@ -134,7 +134,7 @@ t.test('isIdle: true only if no client can be waiting for a response', async (t)
     ['perhaps a new request in HTTP', simultaneous, serveHttp, false],
     ['an HTTP stream', streaming, (each) => [serveHttp(each), each.request('request')], true],
     ['work that may overlap', streaming, (each) => each.request('request'), false],
-    ['a quiet download', { sent: 7_000, received: 6_000 }, respond('download'), true],
+    ['a quiet download', { msSinceSent: 7_000, msSinceReceived: 6_000 }, respond('download'), true],
     ['quiet events', streaming, respond('events'), true],
     ['busy events', fresh, respond('events'), false],
     ['a paused response to a POST', streaming, respond('result'), false],
@@ -144,7 +144,7 @@ t.test('isIdle: true only if no client can be waiting for a response', async (t)
     const kid = new TestKid({ slots: 2 })
     act(kid.accept({ ages }), kid)
     t.equal(
-      kid.connections.every((each) => kid.connections.isIdle(each)),
+      kid.connections.everyConnection((each) => kid.connections.isIdle(each)),
       isIdle,
       title,
     )

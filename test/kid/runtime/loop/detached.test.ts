@@ -4,7 +4,7 @@ import t from 'tap'
 import type { ServedConnection } from '../../../../src/kid/runtime/contract.js'
 import type { Detached } from '../../../../src/kid/runtime/handler/handler.js'
 import { DetachedConnections } from '../../../../src/kid/runtime/loop/detached.js'
-import { MAX_REPORTED } from '../../../../src/protocol/limits.js'
+import { MAX_REPORTED_CONNECTIONS } from '../../../../src/protocol/limits.js'
 import { formatStatus } from '../../../../src/protocol/statuses.js'
 import { FakeWorld } from './fake-world.js'
 import { repeat } from './test-kid.js'
@@ -32,7 +32,7 @@ function createConnections(count: number, maxCount = 10_000) {
     world.advance(durationMs)
     return log.splice(0)
   }
-  return { world, all, add, log, logAfter, ends: repeat(count, add) }
+  return { io: world, all, add, log, logAfter, ends: repeat(count, add) }
 }
 
 function fail(): never {
@@ -50,9 +50,9 @@ t.test('detached: maxDetached limits the open connections, and each end is repor
 t.test('report: lists the statuses that fit, and survives one that throws', async (t) => {
   const { all, add, logAfter } = createConnections(2)
   add('broken', { status: fail })
-  all.report(MAX_REPORTED - 2)
+  all.reportStatuses(MAX_REPORTED_CONNECTIONS - 2)
   t.strictSame(logAfter(0), ['detached 1 status 0', 'detached 2 status 1', 'reported 3'])
-  all.report(0)
+  all.reportStatuses(0)
   t.match(logAfter(0).slice(2), [/^status .* failed: a bug$/, /^detached 3/, 'reported 3'])
 })
 
@@ -64,7 +64,7 @@ t.test('terminateAll: spreads the connections over its time, at most 100 ms apar
     [0, 0],
     [-5, 0],
   ] as const) {
-    const { world, all, logAfter } = createConnections(4)
+    const { io: world, all, logAfter } = createConnections(4)
     all.terminateAll('drain', withinMs)
     const expected = repeat(4, (index) => `drain ${index} at ${index * gapMs}`)
     t.strictSame([logAfter(3 * gapMs), world.timers.size], [expected, 0], `within ${withinMs} ms`)
@@ -72,7 +72,7 @@ t.test('terminateAll: spreads the connections over its time, at most 100 ms apar
 })
 
 t.test('terminateAll: catches up after a late timer, and skips ended connections', async (t) => {
-  const { world, all, ends, logAfter } = createConnections(5)
+  const { io: world, all, ends, logAfter } = createConnections(5)
   all.terminateAll('drain', 60_000)
   ends[1]?.()
   world.block(250)

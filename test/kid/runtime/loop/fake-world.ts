@@ -1,6 +1,6 @@
-/** A `World` whose clock, timers, pipes and clients are controlled by the test. */
+/** A `KidIo` whose clock, timers, pipes and clients are controlled by the test. */
 
-import type { World } from '../../../../src/kid/runtime/loop/world.js'
+import type { KidIo } from '../../../../src/kid/runtime/loop/kid-io.js'
 import type { PeerState } from '../../../../src/system/descriptors.js'
 import { negatedErrno } from '../../../../src/system/errno.js'
 
@@ -12,7 +12,7 @@ export interface FakeClient {
   hasClosedLate: boolean
   hasUnreadBytes: boolean
   isNear: boolean
-  ages: { sent: number; received: number }
+  ages: { msSinceSent: number; msSinceReceived: number }
 }
 
 interface FakeTimer {
@@ -22,7 +22,7 @@ interface FakeTimer {
   unref(): FakeTimer
 }
 
-export class FakeWorld implements World {
+export class FakeWorld implements KidIo {
   timeScale = 1
   nowMs = 1_000_000
   idleMs = 0
@@ -58,7 +58,7 @@ export class FakeWorld implements World {
       hasClosedLate: true,
       hasUnreadBytes: false,
       isNear: false,
-      ages: { sent: 0, received: 0 },
+      ages: { msSinceSent: 0, msSinceReceived: 0 },
       ...client,
     })
     this.backlogOf(listenerFd).push(fd)
@@ -108,7 +108,7 @@ export class FakeWorld implements World {
   }
 
   now = () => this.nowMs
-  idleTime = () => this.idleMs
+  idleTimeMs = () => this.idleMs
   cpuWaitMs = () => this.cpuWaitedMs
   descriptorLimit = () => this.maxDescriptors
   setImmediate = (callback: () => void) => void this.#immediates.push(callback)
@@ -122,7 +122,7 @@ export class FakeWorld implements World {
   setTitle = (title: string) => {
     this.title = title
   }
-  watch: World['watch'] = (_, onReadable) => {
+  watch: KidIo['watch'] = (_, onReadable) => {
     this.onReadable = onReadable as () => void
     const setWatching = (isWatching: boolean) => () => {
       this.isWatching = isWatching
@@ -133,7 +133,7 @@ export class FakeWorld implements World {
     const next = this.input.shift() ?? negatedErrno('EAGAIN')
     return typeof next === 'string' ? buffer.write(next) : next
   }
-  waitUntil: World['waitUntil'] = () => {
+  waitUntil: KidIo['waitUntil'] = () => {
     const next = this.lateInput.shift()
     if (next === undefined) return 'late'
     this.input.push(next)

@@ -13,8 +13,8 @@ t.test('isIdleConnection: true if the program sent the last data at least 5 s ag
     [9_000, 10, false, false, 'the client has just sent a request'],
     [-95, -95, false, false, 'the ages are unknown'],
   ]
-  for (const [sent, received, plain, http, what] of table) {
-    t.equal(isIdleConnection({ sent, received }, false), plain, what)
-    t.equal(isIdleConnection({ sent, received }, true), http, `${what}, over HTTP`)
+  for (const [msSinceSent, msSinceReceived, plain, http, what] of table) {
+    t.equal(isIdleConnection({ msSinceSent, msSinceReceived }, false), plain, what)
+    t.equal(isIdleConnection({ msSinceSent, msSinceReceived }, true), http, `${what}, over HTTP`)
   }
 })

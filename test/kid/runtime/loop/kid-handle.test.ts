@@ -1,8 +1,8 @@
 /** The `kid` object that handlers get. */
 
 import t from 'tap'
-import { slotV1OfKid } from '../../../../src/compat/kid/slot-v1.js'
-import { slotV2OfKid } from '../../../../src/compat/kid/slot-v2.js'
+import { slotV1Key } from '../../../../src/compat/kid/slot-v1.js'
+import { slotV2Key } from '../../../../src/compat/kid/slot-v2.js'
 import { slotOf } from '../../../../src/kid/runtime/contract.js'
 import { addExitHook } from '../../../../src/kid/runtime/handler/exit-hooks.js'
 import type { Kid } from '../../../../src/kid/runtime/handler/handler.js'
@@ -76,9 +76,9 @@ t.test(
   async (t) => {
     const kid = new TestKid({ shedAfter: 900 })
     const { handle } = kid.accept()
-    t.equal(Reflect.get(handle, slotV1OfKid).patience, 900)
-    t.equal(Reflect.get(handle, slotV2OfKid).mostKids, 4)
-    for (const key of [slotV1OfKid, slotV2OfKid]) {
+    t.equal(Reflect.get(handle, slotV1Key).patience, 900)
+    t.equal(Reflect.get(handle, slotV2Key).mostKids, 4)
+    for (const key of [slotV1Key, slotV2Key]) {
       t.equal(Reflect.get(handle, key), Reflect.get(handle, key))
       t.equal(Reflect.get(new KidHandle(kid.parts), key), undefined)
     }
@@ -98,12 +98,15 @@ t.test('kid: messages need their option, and are refused during warm-up', async 
     (...args: unknown[]) => received.push([name, ...args]),
   ])
   parts.messaging = { channel: Object.fromEntries(methods) } as KidMessaging
-  const refuseIfWarmed = (action: string) => {
+  const throwDuringWarmUp = (action: string) => {
     throw new Error(`cannot ${action}`)
   }
   for (const call of Object.values(messageCalls)) {
     await call(handle)
-    await t.rejects(async () => call(new KidHandle({ ...parts, refuseIfWarmed })), /use messages/)
+    await t.rejects(
+      async () => call(new KidHandle({ ...parts, throwDuringWarmUp })),
+      /use messages/,
+    )
   }
   t.strictSame(received, [
     ['send', 'type', 1],

@@ -1,9 +1,9 @@
 /** How a kid's loop handles orders, tested without a parent. */
 
 import t from 'tap'
-import type { Inheritance } from '../../../../src/kid/runtime/loop/inheritance.js'
+import { systemIo } from '../../../../src/kid/runtime/loop/kid-io.js'
 import { formatKidTitle, Loop } from '../../../../src/kid/runtime/loop/loop.js'
-import { realWorld } from '../../../../src/kid/runtime/loop/world.js'
+import type { KidStartupInfo } from '../../../../src/kid/runtime/loop/startup-info.js'
 import {
   close,
   openPipe,
@@ -27,7 +27,7 @@ const noopEvents = {
 }
 
 t.test('process title: shows pending, idle or the number of connections', async (t) => {
-  const inheritance = { number: 3, settings: {} } as unknown as Inheritance
+  const inheritance = { number: 3, settings: {} } as unknown as KidStartupInfo
   const titles = [undefined, 0, 2].map((working) => formatKidTitle(inheritance, working))
   t.strictSame(
     titles,
@@ -40,7 +40,7 @@ t.test('blocking kid: does not forget an order that arrives at the end of its tu
   setNonBlocking(statuses.readFd, true)
   const { title } = process
   let skippedMs = 0
-  const world = { ...realWorld, now: () => realWorld.now() + skippedMs }
+  const world = { ...systemIo, now: () => systemIo.now() + skippedMs }
   t.teardown(() => {
     process.title = title
     for (const fd of [commands.writeFd, statuses.readFd, statuses.writeFd]) close(fd)
@@ -53,7 +53,7 @@ t.test('blocking kid: does not forget an order that arrives at the end of its tu
     statusFd: statuses.writeFd,
     settings: { skipGone: 'off', serves: { kind: 'handler' }, blocking: 'on', slots: 1 },
   }
-  const loop = new Loop(world, inheritance as unknown as Inheritance, noopEvents)
+  const loop = new Loop(world, inheritance as unknown as KidStartupInfo, noopEvents)
   const dispatch = loop.dispatch.bind(loop)
   // The kid has just found no next order. Now one arrives, but the turn has already lasted too
   // long.
@@ -63,7 +63,7 @@ t.test('blocking kid: does not forget an order that arrives at the end of its tu
     writeText(commands.writeFd, 'next 2 0 1\n')
     skippedMs = 60_000
   }
-  loop.commands.start()
+  loop.commandWatcher.start()
   writeText(commands.writeFd, 'accept 1 0 1\n')
   const buffer = Buffer.alloc(100)
   let output = ''

@@ -18,7 +18,7 @@ t.test(
     kid.send('ping\nfrom a newer release\npressure\nhurry')
     t.equal(kid.take(), 'pong')
     t.strictSame(kid.commands, ['pressure', 'hurry'])
-    t.equal(kid.world.timers.size, 0, 'a ping does not wake the kid a second time')
+    t.equal(kid.io.timers.size, 0, 'a ping does not wake the kid a second time')
   },
 )
 
@@ -31,9 +31,9 @@ t.test('command pipe: the kid drains if it ends, fails or carries an overlong li
   ] as const
   for (const [title, input, commands, isWatching] of table) {
     const kid = new TestKid()
-    kid.world.input.push(input)
-    kid.world.onReadable()
-    t.strictSame([kid.commands, kid.world.isWatching], [commands, isWatching], title)
+    kid.io.input.push(input)
+    kid.io.onReadable()
+    t.strictSame([kid.commands, kid.io.isWatching], [commands, isWatching], title)
   }
 })
 
@@ -51,7 +51,7 @@ t.test('order: errors of one connection are retried, and others are reported', a
     const kid = new TestKid({ slots: 2 })
     for (const result of results) {
       if (result === 'client') kid.connect()
-      else kid.world.backlogOf(firstListenerFd).push(negatedErrno(result))
+      else kid.io.backlogOf(firstListenerFd).push(negatedErrno(result))
     }
     kid.order('accept', 3)
     t.equal(kid.take(), answer, `${results.length} results, the first is ${results[0]}`)
@@ -93,7 +93,7 @@ t.test('skipGone: closes a connection unserved only if its client cannot be wait
     kid.connect(1, { state }, listenerNumbers.tcp)
     kid.order('accept', 1, listenerNumbers.tcp)
     t.strictSame(
-      [kid.takeAfter(), kid.served.length, kid.world.closedFds.length],
+      [kid.takeAfter(), kid.served.length, kid.io.closedFds.length],
       isSkipped ? ['accepted 1 1, skip 1 1', 0, 1] : ['accepted 1 1', 1, 0],
       title,
     )
@@ -107,44 +107,44 @@ t.test('stopAccepting: closes the listeners once, and answers all orders with 0'
   kid.order('next')
   t.ok(kid.loop.isBacklogReadable)
   // The handler has closed this one by mistake.
-  kid.world.close(firstListenerFd)
+  kid.io.close(firstListenerFd)
   kid.loop.stopAccepting()
-  t.strictSame(kid.world.closedFds.splice(0), [3, 4, 5])
+  t.strictSame(kid.io.closedFds.splice(0), [3, 4, 5])
   t.notOk(kid.loop.isBacklogReadable)
   kid.order('next')
   kid.order('queue')
   t.equal(kid.take(), 'accepted 2 0, accepted 3 0, accepted 4 0')
   kid.loop.stopAccepting()
-  t.strictSame(kid.world.closedFds, [], 'the numbers may belong to other files by now')
+  t.strictSame(kid.io.closedFds, [], 'the numbers may belong to other files by now')
 })
 
 t.test('backlog: the result of a poll is reused for one millisecond', async (t) => {
   const kid = new TestKid()
   t.notOk(kid.loop.isBacklogReadableCached())
   kid.connect(1, {}, listenerNumbers.tcp)
-  kid.world.block(0.5)
+  kid.io.block(0.5)
   t.notOk(kid.loop.isBacklogReadableCached())
-  kid.world.block(0.5)
+  kid.io.block(0.5)
   t.ok(kid.loop.isBacklogReadableCached())
 })
 
 t.test('process title: follows the connections, twice per second at most', async (t) => {
   const kid = new TestKid({ name: 'shop' })
   const connection = kid.accept()
-  kid.world.advance(499)
-  t.equal(kid.world.title, 'preforkd shop: kid 7 pending')
-  kid.world.advance(1)
-  t.equal(kid.world.title, 'preforkd shop: kid 7 busy 1')
+  kid.io.advance(499)
+  t.equal(kid.io.title, 'preforkd shop: kid 7 pending')
+  kid.io.advance(1)
+  t.equal(kid.io.title, 'preforkd shop: kid 7 busy 1')
   connection.destroy()
-  kid.world.advance(500)
-  t.equal(kid.world.title, 'preforkd shop: kid 7 idle')
+  kid.io.advance(500)
+  t.equal(kid.io.title, 'preforkd shop: kid 7 idle')
 })
 
 /** A blocking kid with three clients in its backlog. Each takes `durationMs`. */
 function createBlockingKid(durationMs: number, slots = 1): TestKid {
   const kid = new TestKid({ blocking: 'on', slots })
   kid.onStart = ({ events }) => {
-    kid.world.block(durationMs)
+    kid.io.block(durationMs)
     events.closed()
   }
   kid.connect(3)
@@ -160,9 +160,9 @@ t.test(
       [50, 2],
     ] as const) {
       const kid = createBlockingKid(durationMs)
-      kid.world.input.push('accept 1 0 1\n', 'next 2 0 1\n')
-      kid.world.lateInput.push('accept 3 0 1\n')
-      kid.world.onReadable()
+      kid.io.input.push('accept 1 0 1\n', 'next 2 0 1\n')
+      kid.io.lateInput.push('accept 3 0 1\n')
+      kid.io.onReadable()
       t.equal(kid.served.length, servedCount, `with connections of ${durationMs} ms`)
     }
   },
@@ -186,15 +186,19 @@ t.test('only an idle blocking kid that takes orders reads ahead', async (t) => {
   busyKid.connect()
   const drainingKid = createBlockingKid(1)
   drainingKid.loop.stopAccepting()
-  for (const [title, { world }] of Object.entries({ busyKid, drainingKid, other: new TestKid() })) {
+  for (const [title, { io: world }] of Object.entries({
+    busyKid,
+    drainingKid,
+    other: new TestKid(),
+  })) {
     world.input.push('accept 1 0 1\n', 'ping\n')
     world.onReadable()
     t.strictSame(world.input, ['ping\n'], title)
   }
   const kid = createBlockingKid(1)
-  kid.world.input.push('accept 1 0 1\n', 0, 'ping\n')
-  kid.world.lateInput.push('ping\n')
-  kid.world.onReadable()
+  kid.io.input.push('accept 1 0 1\n', 0, 'ping\n')
+  kid.io.lateInput.push('ping\n')
+  kid.io.onReadable()
   t.equal(kid.takeAfter(), 'accepted 1 1, done 1 1', 'it stops reading at EOF')
 })
 
@@ -202,9 +206,9 @@ t.test('only an idle blocking kid that takes orders reads ahead', async (t) => {
 function createSaturatedKid(options: TestKidOptions = {}): TestKid {
   const kid = new TestKid({ ...appSettings, slots: 8, ...options })
   const connection = kid.park()
-  kid.world.block(100)
+  kid.io.block(100)
   connection.slot.release(connection.request('starts the meter'))
-  kid.world.block(5_000)
+  kid.io.block(5_000)
   kid.take()
   return kid
 }

@@ -2,7 +2,7 @@
 
 import t from 'tap'
 import type { Work } from '../../../../src/kid/runtime/contract.js'
-import { MAX_COUNT } from '../../../../src/protocol/limits.js'
+import { MAX_CONNECTION_COUNT } from '../../../../src/protocol/limits.js'
 import fc from '../../../fast-check.js'
 import type { FakeClient } from './fake-world.js'
 import {
@@ -26,7 +26,7 @@ function createQueue(names: string, options: TestKidOptions = {}, fields: Partia
   })
   const requestOf = (name: string) => requests[names.indexOf(name)] as (typeof requests)[number]
   const started = (durationMs = 0) => {
-    kid.world.advance(durationMs)
+    kid.io.advance(durationMs)
     return kid.log.join('')
   }
   return { kid, requestOf, started }
@@ -49,10 +49,10 @@ t.test('lifo: the kid declines its standing order, and names its HTTP listeners'
   kid.send('lifo')
   t.equal(kid.take(), 'queues 0, queues 1')
   kid.send('fifo')
-  kid.world.advance(1_000)
+  kid.io.advance(1_000)
   kid.served[0]?.destroy()
-  kid.world.advance(2_000)
-  t.equal(kid.world.timers.size, 0, 'no timer is left after the overload')
+  kid.io.advance(2_000)
+  t.equal(kid.io.timers.size, 0, 'no timer is left after the overload')
 })
 
 t.test('lifo: the newest request starts first, as soon as a slot is free', async (t) => {
@@ -82,7 +82,7 @@ t.test('lifo: writes start first and in order, also those that were waiting', as
   for (const name of 'yd') request(name)
   for (const name of kid.log) {
     works.get(name)?.()
-    kid.world.advance(0)
+    kid.io.advance(0)
   }
   t.equal(kid.log.join(''), 'axydcb')
 })
@@ -106,7 +106,7 @@ t.test('lifo: a client that has waited for a second gets every fourth start', as
   started(1_000)
   for (const name of 'feda') {
     requestOf(name).end()
-    kid.world.advance(0)
+    kid.io.advance(0)
   }
   t.equal(started(), 'fedac')
 })
@@ -169,7 +169,7 @@ t.test('lifo: a slot that is owed to an empty backlog goes to the queue', async 
   kid.send('lifo')
   waiting.request('a')
   working.destroy()
-  kid.world.advance(0)
+  kid.io.advance(0)
   t.strictSame(kid.log, ['a'])
 })
 
@@ -201,17 +201,17 @@ t.test('an app starts every write in arrival order, whatever else happens', asyn
           waiting.connection.peer.state = 'gone'
           if (!waiting.connection.slot.clientClosed(waiting.work)) return false
         } else if (move === 'end') endOne()
-        else if (move === 'turn') kid.world.advance(10)
-        else if (move === 'block') kid.world.block(600)
+        else if (move === 'turn') kid.io.advance(10)
+        else if (move === 'block') kid.io.block(600)
         else kid.send(move)
       }
       for (const _ of requests) {
-        kid.world.advance(1_000)
+        kid.io.advance(1_000)
         endOne()
       }
       const started = kid.log.filter((name) => name !== 'read')
       return (
-        kid.loop.scheduler.waiting === 0 &&
+        kid.loop.scheduler.waitingCount === 0 &&
         started.join() === writes.join() &&
         kid.log.length === requests.length
       )
@@ -225,8 +225,8 @@ function createBusyApp() {
   const kid = new TestKid(appSettings)
   const connection = kid.park()
   const compute = (durationMs: number) => {
-    kid.world.block(durationMs)
-    kid.world.advance(0)
+    kid.io.block(durationMs)
+    kid.io.advance(0)
   }
   repeat(150, () => {
     connection.slot.release(connection.request('earlier'))
@@ -250,16 +250,16 @@ t.test('lifo: a busy loop starts as many requests as it can finish, and every wr
 t.test('lifo: a loop with room holds no request back', async (t) => {
   t.equal(createQueue('abcde', appSettings).started(), 'edcba')
   const { kid } = createBusyApp()
-  kid.world.advance(1_700)
+  kid.io.advance(1_700)
   t.equal(kid.log.length, 200, 'once it has been idle for a while')
 })
 
 t.test('lifo: long turns pause the starts, unless the pause does not end them', async (t) => {
   const { kid, connection } = createBusyApp()
   const runLongTurn = () => {
-    kid.world.block(150)
+    kid.io.block(150)
     connection.request('new')
-    kid.world.endTurn()
+    kid.io.endTurn()
   }
   repeat(23, runLongTurn)
   t.equal(kid.log.length, 0)
@@ -279,9 +279,9 @@ t.test('overload: without a slot limit, hang-ups need a long wait that lasts', a
     const connection = kid.park()
     kid.connect()
     for (const turnMs of turns) {
-      kid.world.block(turnMs)
+      kid.io.block(turnMs)
       repeat(5, () => connection.slot.countAbandoned(connection.request('abandoned')))
-      kid.world.advance(turnMs === 0 ? 100 : 0)
+      kid.io.advance(turnMs === 0 ? 100 : 0)
     }
     t.equal(kid.take('overload').split(',')[0], level, title)
   }
@@ -298,7 +298,7 @@ t.test('overload: writes are reported as such, unless the parent is older', asyn
     const connection = kid.park()
     repeat(9, () => {
       connection.slot.countAbandoned(connection.request('write', { isSafe: false }))
-      kid.world.advance(50)
+      kid.io.advance(50)
     })
     t.equal(kid.take('overload'), level, JSON.stringify(options))
   }
@@ -307,10 +307,10 @@ t.test('overload: writes are reported as such, unless the parent is older', asyn
 t.test('lifo: only queued requests keep the process alive', async (t) => {
   const { kid, requestOf, started } = createQueue('ab')
   started(15)
-  t.ok(kid.world.hasRefTimer)
+  t.ok(kid.io.hasRefTimer)
   requestOf('b').end()
   started(20)
-  t.notOk(kid.world.hasRefTimer)
+  t.notOk(kid.io.hasRefTimer)
 })
 
 t.test('queued: counts accepted connections until their requests arrive', async (t) => {
@@ -324,13 +324,13 @@ t.test('queued: counts accepted connections until their requests arrive', async 
   t.equal(kid.take('queued'), 'queued 3')
   kid.served[1]?.request('first')
   keptAlive.request('pipelined')
-  kid.world.endTurn()
+  kid.io.endTurn()
   t.equal(kid.take('queued'), 'queued 4', 'only a first request was expected')
   t.equal(kid.takeAfter(0, 'queued'), 'queued 2', 'silent connections count for two turns')
   kid.served[2]?.request('late')
   t.equal(kid.takeAfter(0, 'queued'), 'queued 3')
-  kid.loop.overload.expect(MAX_COUNT)
-  t.equal(kid.take('queued'), `queued ${MAX_COUNT}`)
+  kid.loop.overload.expectRequests(MAX_CONNECTION_COUNT)
+  t.equal(kid.take('queued'), `queued ${MAX_CONNECTION_COUNT}`)
 })
 
 t.test('overload: lasts from a 200 ms old queue until a second after it is gone', async (t) => {
@@ -338,7 +338,7 @@ t.test('overload: lasts from a 200 ms old queue until a second after it is gone'
   t.equal(kid.takeAfter(199, 'overload'), '')
   t.equal(kid.takeAfter(1, 'overload'), 'overload grow', 'it has not waited for a CPU')
   kid.send('fifo')
-  kid.world.cpuWaitedMs += 200
+  kid.io.cpuWaitedMs += 200
   t.equal(kid.takeAfter(100, 'overload'), 'overload on', 'it has')
   t.ok(kid.loop.overload.hasQueue, 'its own overload outlasts fifo')
   t.equal(kid.takeAfter(1_000, 'overload'), 'overload grow')
@@ -360,7 +360,7 @@ t.test('overload: five hang-ups in a standing queue start it, if the options all
     kid.accept()
     for (const connection of others) {
       hangUp(connection)
-      kid.world.advance(50)
+      kid.io.advance(50)
     }
     t.equal(kid.take('overload'), '')
     const work = last.request('last')
@@ -380,7 +380,7 @@ t.test('abandoned: counts each request whose client has given up once', async (t
     const connection = kid.park()
     const work = connection.request('request')
     const checkTwice = () => {
-      repeat(2, () => check(connection, work, kid.world.now()))
+      repeat(2, () => check(connection, work, kid.io.now()))
       return kid.takeAfter(10, 'abandoned')
     }
     t.equal(checkTwice(), '', title)
@@ -424,9 +424,9 @@ t.test('overload: five dead connections in a row from a standing backlog start i
     const kid = new TestKid(appSettings)
     kid.connect(backlogLength, { state: 'ended', hasUnreadBytes: true })
     repeat(7, () => {
-      kid.world.block(200)
+      kid.io.block(200)
       kid.order('accept')
-      kid.world.advance(0)
+      kid.io.advance(0)
     })
     t.equal(kid.take('overload'), level, `${backlogLength} were waiting`)
   }

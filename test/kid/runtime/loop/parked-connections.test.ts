@@ -28,14 +28,14 @@ t.test('parked limit: responses close their connections from 90 % of it on', asy
 t.test('parked limit: the excess is closed 10 ms after each time it appears', async (t) => {
   const kid = new TestKid({ maxParked: 2 })
   const { excesses } = parkConnections(kid, 2)
-  kid.world.advance(5)
+  kid.io.advance(5)
   repeat(2, () => kid.park())
-  kid.world.advance(9)
+  kid.io.advance(9)
   t.strictSame(excesses, [], 'a new connection gets time for its first request')
-  kid.world.advance(1)
+  kid.io.advance(1)
   t.strictSame(excesses, [2])
   kid.queue()
-  kid.world.advance(10)
+  kid.io.advance(10)
   t.strictSame(excesses, [2, 3])
 })
 
@@ -43,7 +43,7 @@ t.test('parked limit: connections whose requests wait for a slot are no excess',
   const kid = new TestKid({ maxParked: 2 })
   const { excesses } = parkConnections(kid, 4)
   for (const connection of kid.served.slice(0, 2)) connection.request('request')
-  kid.world.advance(10)
+  kid.io.advance(10)
   t.strictSame(excesses, [])
 })
 
@@ -51,7 +51,7 @@ t.test('parked limit: shrinks with the descriptors that are left', async (t) => 
   // 60 descriptors leave room for ten connections, of which the slot takes one.
   const handlerKid = new TestKid({ maxDescriptors: 60 })
   const handler = parkConnections(handlerKid, 11)
-  handlerKid.world.advance(10)
+  handlerKid.io.advance(10)
   t.strictSame(handler.excesses, [2])
 
   const appKid = new TestKid({ ...appSettings, maxDescriptors: 60, maxParked: 1 })
@@ -59,7 +59,7 @@ t.test('parked limit: shrinks with the descriptors that are left', async (t) => 
   t.notOk(app.slot.parking.isNearParkedLimit, 'an app has no other limit')
   repeat(3, () => appKid.accept())
   t.ok(app.slot.parking.isNearParkedLimit)
-  appKid.world.advance(10)
+  appKid.io.advance(10)
   t.strictSame(app.excesses, [1], 'its active connections take precedence')
 })
 

@@ -4,8 +4,8 @@ import { existsSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
 import { Worker } from 'node:worker_threads'
 import t from 'tap'
+import { type KidIo, systemIo } from '../../../../src/kid/runtime/loop/kid-io.js'
 import { QueueDelay } from '../../../../src/kid/runtime/loop/queue-delay.js'
-import { realWorld, type World } from '../../../../src/kid/runtime/loop/world.js'
 import { CpuWait } from '../../../../src/system/processes/cpu-wait.js'
 
 /** How long to keep trying to provoke a wait for a CPU. */
@@ -14,19 +14,19 @@ const timeoutMs = 20_000
 /** A QueueDelay whose sockets received their data `received()` ms ago. */
 function createQueueDelay(
   received: () => number,
-  world: Partial<World> = { now: () => 0, cpuWaitMs: () => 0, timeScale: 1 },
+  world: Partial<KidIo> = { now: () => 0, cpuWaitMs: () => 0, timeScale: 1 },
 ): QueueDelay {
   return new QueueDelay({
-    ...realWorld,
+    ...systemIo,
     ...world,
-    tcpAgesOf: () => ({ sent: 0, received: received() }),
+    tcpAgesOf: () => ({ msSinceSent: 0, msSinceReceived: received() }),
   })
 }
 
 t.test('QueueDelay: a request has waited if its data arrived a while ago', async (t) => {
   let age = 0
   const queueDelay = createQueueDelay(() => age)
-  queueDelay.measureMs(0, 0)
+  queueDelay.measureWaitMs(0, 0)
   for (const [now, ageMs, hasWaited] of [
     [10, 3, false],
     [20, 40, true],
@@ -35,18 +35,18 @@ t.test('QueueDelay: a request has waited if its data arrived a while ago', async
     [30, 1, false],
   ] as const) {
     age = ageMs
-    t.equal(queueDelay.measureMs(0, now) > 0, hasWaited, `at ${now} ms, after ${ageMs} ms`)
+    t.equal(queueDelay.measureWaitMs(0, now) > 0, hasWaited, `at ${now} ms, after ${ageMs} ms`)
   }
 })
 
 t.test('QueueDelay: prompts the parent at intervals until it sends room', async (t) => {
   const queueDelay = createQueueDelay(() => 0)
-  t.ok(queueDelay.mayAsk(0))
-  t.notOk(queueDelay.mayAsk(50))
-  t.ok(queueDelay.mayAsk(150))
-  queueDelay.onRoom()
-  t.ok(queueDelay.othersHaveRoom)
-  t.notOk(queueDelay.mayAsk(1_000))
+  t.ok(queueDelay.mayReportWait(0))
+  t.notOk(queueDelay.mayReportWait(50))
+  t.ok(queueDelay.mayReportWait(150))
+  queueDelay.onFreeSlotNotice()
+  t.ok(queueDelay.othersHaveFreeSlots)
+  t.notOk(queueDelay.mayReportWait(1_000))
 })
 
 const skipReason = existsSync('/proc/self/schedstat')
@@ -68,15 +68,15 @@ t.test(
     while (longCalls < 5 && performance.now() < end) {
       let tookMs = 0
       const queueDelay = createQueueDelay(() => tookMs, { timeScale: 1 })
-      queueDelay.measureMs(0, performance.now())
+      queueDelay.measureWaitMs(0, performance.now())
       // Read between QueueDelay's two samples, so that it never sees less CPU wait than this test.
-      const waitedBefore = cpuWaitMs.total
+      const waitedBefore = cpuWaitMs.totalMs
       const startedAt = performance.now()
       // Spin for slightly longer than the measurement interval.
       while (performance.now() - startedAt < 1.5);
       tookMs = performance.now() - startedAt
-      const waitedMs = cpuWaitMs.total - waitedBefore
-      const delayMs = queueDelay.measureMs(0, performance.now())
+      const waitedMs = cpuWaitMs.totalMs - waitedBefore
+      const delayMs = queueDelay.measureWaitMs(0, performance.now())
       // A hypervisor may also stall this thread, which is not under test.
       if (tookMs < 12 || tookMs - waitedMs > 3) continue
       longCalls++

@@ -5,14 +5,14 @@
 
 import t from 'tap'
 import type { Connection } from '../../../../src/kid/runtime/loop/connection.js'
-import type { Inheritance } from '../../../../src/kid/runtime/loop/inheritance.js'
+import { systemIo } from '../../../../src/kid/runtime/loop/kid-io.js'
 import { type CommandHandlers, Loop } from '../../../../src/kid/runtime/loop/loop.js'
-import { realWorld } from '../../../../src/kid/runtime/loop/world.js'
+import type { KidStartupInfo } from '../../../../src/kid/runtime/loop/startup-info.js'
 import { newConnection } from '../scheduler/scheduler-harness.js'
 
 t.test('Loop: an app that throws does not lose other requests', async (t) => {
   const watch = { start: () => {} }
-  const world = { ...realWorld, setTitle: () => {}, setImmediate: () => {}, watch: () => watch }
+  const world = { ...systemIo, setTitle: () => {}, setImmediate: () => {}, watch: () => watch }
   const inheritance = {
     number: 1,
     listeners: [],
@@ -20,8 +20,8 @@ t.test('Loop: an app that throws does not lose other requests', async (t) => {
     settings: { skipGone: 'off', serves: { kind: 'handler' }, slots: 8 },
   }
   const loop = new Loop(
-    world as unknown as typeof realWorld,
-    inheritance as unknown as Inheritance,
+    world as unknown as typeof systemIo,
+    inheritance as unknown as KidStartupInfo,
     {} as CommandHandlers,
   )
   const started: string[] = []
@@ -32,7 +32,7 @@ t.test('Loop: an app that throws does not lose other requests', async (t) => {
       begin()
     }
     const connection = { ...newConnection(1), runningWork: 0, reportedState: 'parked', beginWork }
-    loop.scheduler.parked++
+    loop.scheduler.parkedCount++
     loop.requestSlot(connection as unknown as Connection, {} as Parameters<Loop['requestSlot']>[1])
   }
   t.throws(

@@ -2,7 +2,7 @@
 
 import t from 'tap'
 import { StatusWriter } from '../../../../src/kid/runtime/loop/status-writer.js'
-import type { ReportWhen } from '../../../../src/kid/runtime/scheduler/types.js'
+import type { ReportUrgency } from '../../../../src/kid/runtime/scheduler/types.js'
 import { SchedulerHarness } from '../scheduler/scheduler-harness.js'
 import { FakeWorld } from './fake-world.js'
 import { repeat } from './test-kid.js'
@@ -20,7 +20,7 @@ function createWriter({ hasChanges = true, hasBacklog = false } = {}) {
     isBacklogReadableCached: () => hasBacklog,
     dispatch: () => reportTimes.push(world.now() - createdAt),
   })
-  return { world, writer, reportTimes }
+  return { io: world, writer, reportTimes }
 }
 
 t.test('StatusWriter: joins whole lines into writes of at most 448 bytes', async (t) => {
@@ -30,7 +30,7 @@ t.test('StatusWriter: joins whole lines into writes of at most 448 bytes', async
     [8, [448, 64]],
     [15, [448, 448, 64]],
   ] as const) {
-    const { world, writer } = createWriter()
+    const { io: world, writer } = createWriter()
     writer.write(repeat(lineCount, () => `${'x'.repeat(63)}\n`))
     t.strictSame(
       world.writes.map(({ length }) => length),
@@ -40,7 +40,7 @@ t.test('StatusWriter: joins whole lines into writes of at most 448 bytes', async
 })
 
 t.test('StatusWriter: reports once, in this turn if urgent and otherwise 2 ms later', async (t) => {
-  const table: [ReportWhen[], Parameters<typeof createWriter>[0], number[]][] = [
+  const table: [ReportUrgency[], Parameters<typeof createWriter>[0], number[]][] = [
     [['now'], {}, [0]],
     [['now', 'now', 'later'], {}, [0]],
     [['later', 'now'], {}, [0]],
@@ -50,7 +50,7 @@ t.test('StatusWriter: reports once, in this turn if urgent and otherwise 2 ms la
     [['ifAwaited'], {}, [2]],
   ]
   for (const [requests, facts, expected] of table) {
-    const { world, writer, reportTimes } = createWriter(facts)
+    const { io: world, writer, reportTimes } = createWriter(facts)
     for (const when of requests) writer.scheduleReport(when)
     world.advance(10)
     t.strictSame(reportTimes, expected, `${requests} with ${JSON.stringify(facts)}`)
@@ -59,7 +59,7 @@ t.test('StatusWriter: reports once, in this turn if urgent and otherwise 2 ms la
 
 t.test('StatusWriter: a write replaces pending reports, and later ones still go out', async (t) => {
   // Each step takes one millisecond.
-  const table: [(ReportWhen | 'write' | 'pause')[], number[]][] = [
+  const table: [(ReportUrgency | 'write' | 'pause')[], number[]][] = [
     [['later', 'write'], []],
     [['later', 'later'], [2]],
     [['later', 'write', 'later'], [4]],
@@ -77,7 +77,7 @@ t.test('StatusWriter: a write replaces pending reports, and later ones still go 
     ],
   ]
   for (const [steps, expected] of table) {
-    const { world, writer, reportTimes } = createWriter()
+    const { io: world, writer, reportTimes } = createWriter()
     for (const step of steps) {
       if (step === 'write') writer.write([])
       else if (step !== 'pause') writer.scheduleReport(step)

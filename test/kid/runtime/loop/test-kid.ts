@@ -12,11 +12,11 @@ import {
 import type { Kid } from '../../../../src/kid/runtime/handler/handler.js'
 import { Connections } from '../../../../src/kid/runtime/loop/connections.js'
 import { DetachedConnections } from '../../../../src/kid/runtime/loop/detached.js'
-import type { Inheritance } from '../../../../src/kid/runtime/loop/inheritance.js'
-import type { HandleParts } from '../../../../src/kid/runtime/loop/kid-handle.js'
+import type { KidHandleDependencies } from '../../../../src/kid/runtime/loop/kid-handle.js'
 import { Loop } from '../../../../src/kid/runtime/loop/loop.js'
+import type { KidStartupInfo } from '../../../../src/kid/runtime/loop/startup-info.js'
 import type { KidSettings } from '../../../../src/protocol/kid-settings.js'
-import { FEATURES } from '../../../../src/protocol/limits.js'
+import { PROTOCOL_FEATURES } from '../../../../src/protocol/limits.js'
 import { type FakeClient, FakeWorld } from './fake-world.js'
 
 export type TestKidOptions = { [Name in keyof KidSettings]?: KidSettings[Name] | undefined } & {
@@ -63,7 +63,7 @@ export class TestConnection implements ServedConnection {
     this.fd = fd
     this.handle = handle
     this.slot = slotOf(handle) as Slot
-    this.peer = kid.world.clientOf(fd)
+    this.peer = kid.io.clientOf(fd)
   }
 
   start(events: ConnectionEvents): void {
@@ -103,9 +103,9 @@ export class TestConnection implements ServedConnection {
 }
 
 export class TestKid {
-  readonly world = new FakeWorld()
+  readonly io = new FakeWorld()
   readonly loop: Loop
-  readonly parts: HandleParts
+  readonly parts: KidHandleDependencies
   readonly connections: Connections
   /** The connections that reached the protocol, oldest first. */
   readonly served: TestConnection[] = []
@@ -120,13 +120,18 @@ export class TestKid {
   #lastSeq = 0
 
   constructor(options: TestKidOptions = {}) {
-    const { features = FEATURES, isUnbounded = false, maxDescriptors, ...settings } = options
-    const { world } = this
+    const {
+      features = PROTOCOL_FEATURES,
+      isUnbounded = false,
+      maxDescriptors,
+      ...settings
+    } = options
+    const { io: world } = this
     if (maxDescriptors !== undefined) world.maxDescriptors = maxDescriptors
     const listeners = Object.entries(listenerNumbers).map(([name, number]) => {
       return { number, name, address: name, fd: firstListenerFd + number }
     })
-    const inheritance: Inheritance = {
+    const startupInfo: KidStartupInfo = {
       number: 7,
       index: 2,
       generation: 3,
@@ -138,25 +143,25 @@ export class TestKid {
       settings: { ...defaultSettings, ...settings } as KidSettings,
     }
     const record = (command: string) => () => void this.commands.push(command)
-    this.loop = new Loop(world, inheritance, {
+    this.loop = new Loop(world, startupInfo, {
       leave: record('leave'),
       pressure: record('pressure'),
       report: record('report'),
       unpark: record('unpark'),
       interrupt: record('interrupt'),
       hurry: record('hurry'),
-      room: () => this.connections.delays.onRoom(),
-      closing: () => this.connections.parking.close(),
+      room: () => this.connections.queueDelay.onFreeSlotNotice(),
+      closing: () => this.connections.parking.stopParking(),
       rebalance: () => this.connections.parking.rebalance(),
-      trim: () => this.connections.parking.trim(),
+      trim: () => this.connections.parking.closeMostIdle(),
     })
     this.loop.overload.httpKindAt = ({ number }) => (['plain', 'tls'] as const)[number]
     this.parts = {
-      inheritance,
+      startupInfo,
       shutdown: (graceful) => this.log.push(graceful ? 'shutdown' : 'shutdown now'),
       signal: new AbortController().signal,
       recycle: () => this.log.push('recycle'),
-      waiting: () => this.loop.isBacklogReadable,
+      hasWaitingConnections: () => this.loop.isBacklogReadable,
       pressureListeners: new Set(),
       detach: (socket, detached) => this.connections.detach(socket, detached),
       exitHooks: new Set(),
@@ -175,18 +180,18 @@ export class TestKid {
       this.served.push(connection)
       return connection
     }
-    this.loop.commands.start()
+    this.loop.commandWatcher.start()
   }
 
   /** Sends a command as the parent. */
   send(line: string): void {
-    this.world.input.push(`${line}\n`)
-    this.world.onReadable()
+    this.io.input.push(`${line}\n`)
+    this.io.onReadable()
   }
 
   /** Adds clients to a listener's backlog. */
   connect(count = 1, client: Partial<FakeClient> = {}, listener = 0): void {
-    for (let i = 0; i < count; i++) this.world.connect(firstListenerFd + listener, client)
+    for (let i = 0; i < count; i++) this.io.connect(firstListenerFd + listener, client)
   }
 
   /** Sends an order with the next sequence number. */
@@ -225,13 +230,13 @@ export class TestKid {
 
   /** The status lines since the last call, or only those with a prefix, separated by commas. */
   take(prefix = ''): string {
-    const lines = this.world.writes.splice(0).join('').split('\n').slice(0, -1)
+    const lines = this.io.writes.splice(0).join('').split('\n').slice(0, -1)
     return lines.filter((line) => line.startsWith(prefix)).join(', ')
   }
 
   /** Like `take`, after the event loop has run for a while. By default, until a batch is sent. */
   takeAfter(durationMs = 2, prefix = ''): string {
-    this.world.advance(durationMs)
+    this.io.advance(durationMs)
     return this.take(prefix)
   }
 }

@@ -1,4 +1,6 @@
-/** The arithmetic of QueueDelay, with a fake clock. queue-delay.test.ts uses real CPU contention. */
+/**
+ * The arithmetic of QueueDelay, with a fake clock. queue-delay.test.ts uses real CPU contention.
+ */
 
 import t from 'tap'
 import { QueueDelay } from '../../../../src/kid/runtime/loop/queue-delay.js'
@@ -11,10 +13,10 @@ function measureLast(measurements: Measurement[]): number | undefined {
   const world = new FakeWorld()
   const startedAt = world.now()
   const queueDelay = new QueueDelay(world)
-  const results = measurements.map(([atMs, received, cpuWaitMs]) => {
+  const results = measurements.map(([atMs, msSinceReceived, cpuWaitMs]) => {
     world.cpuWaitedMs = cpuWaitMs
-    const fd = world.connect(3, { ages: { sent: 0, received } })
-    return queueDelay.measureMs(fd, startedAt + atMs)
+    const fd = world.connect(3, { ages: { msSinceSent: 0, msSinceReceived } })
+    return queueDelay.measureWaitMs(fd, startedAt + atMs)
   })
   return results.pop()
 }
@@ -44,9 +46,9 @@ t.test('QueueDelay: prompts the parent every 100 ms, except for a second after r
   const queueDelay = new QueueDelay(world)
   const mayAskAfter = (durationMs: number) => {
     world.advance(durationMs)
-    return queueDelay.mayAsk(world.now())
+    return queueDelay.mayReportWait(world.now())
   }
   t.strictSame([0, 99, 1].map(mayAskAfter), [true, false, true])
-  queueDelay.onRoom()
+  queueDelay.onFreeSlotNotice()
   t.strictSame([999, 1].map(mayAskAfter), [false, true])
 })

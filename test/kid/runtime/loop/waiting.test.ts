@@ -5,9 +5,9 @@
 import t from 'tap'
 import { Work } from '../../../../src/kid/runtime/contract.js'
 import { Connection, type ConnectionOwner } from '../../../../src/kid/runtime/loop/connection.js'
-import type { Inheritance } from '../../../../src/kid/runtime/loop/inheritance.js'
+import type { KidIo } from '../../../../src/kid/runtime/loop/kid-io.js'
 import { type CommandHandlers, Loop } from '../../../../src/kid/runtime/loop/loop.js'
-import type { World } from '../../../../src/kid/runtime/loop/world.js'
+import type { KidStartupInfo } from '../../../../src/kid/runtime/loop/startup-info.js'
 
 const noop = () => {}
 
@@ -21,7 +21,7 @@ function createKid(shedAfter?: number) {
     watch: noop,
     isReadable: () => true,
     now: () => now,
-    idleTime: () => 0,
+    idleTimeMs: () => 0,
     cpuWaitMs: () => 0,
     timeScale: 1,
     setTimeout(call: () => void, time: number) {
@@ -30,14 +30,14 @@ function createKid(shedAfter?: number) {
       return timer
     },
     clearTimeout: timers.delete.bind(timers),
-  } as unknown as World
+  } as unknown as KidIo
   const settings = { serves: { kind: 'handler' }, slots: 1, lateAfter: 5, shedAfter }
   const inheritance = { number: 1, listeners: [{ fd: 3 }], features: new Set(), settings }
-  const loop = new Loop(world, inheritance as unknown as Inheritance, {} as CommandHandlers)
+  const loop = new Loop(world, inheritance as unknown as KidStartupInfo, {} as CommandHandlers)
   const owner = {
     loop,
-    world,
-    sockets: [],
+    io: world,
+    openConnections: [],
     settings,
     supportsParking: true,
     parking: { checkLimit: noop },
@@ -52,7 +52,7 @@ function createKid(shedAfter?: number) {
       undefined,
     )
     Object.assign(connection, { runningWork: 0, reportedState: 'parked' })
-    loop.scheduler.parked++
+    loop.scheduler.parkedCount++
     const work = new Work(
       () => events.push(`${name} begins`),
       () => events.push(`${name} is refused`) > 0,

@@ -3,8 +3,8 @@
 import t from 'tap'
 import {
   averageTimeoutMs,
-  chooseNewest,
-  shouldSkip,
+  chooseNewestRequest,
+  shouldSkipRequest,
 } from '../../../../src/kid/runtime/scheduler/request-queue.js'
 import type { QueuedWork } from '../../../../src/kid/runtime/scheduler/types.js'
 
@@ -23,9 +23,11 @@ t.test(
       ['abc', 3, 2_000, 3_999, 'c'],
       ['abc', 3, 2_000, 4_000, 'a'],
     ]
-    for (const [names, newestStarts, clientTimeoutMs, now, expected] of table) {
-      const queue = [...names].map((name) => ({ since: 0, isDeferred: name < 'a' }) as QueuedWork)
-      const request = chooseNewest(queue, { newestStarts, clientTimeoutMs }, now)
+    for (const [names, startsSinceOldest, clientTimeoutMs, now, expected] of table) {
+      const queue = [...names].map(
+        (name) => ({ queuedAt: 0, isDeferred: name < 'a' }) as QueuedWork,
+      )
+      const request = chooseNewestRequest(queue, { startsSinceOldest, clientTimeoutMs }, now)
       t.equal(request && names[queue.indexOf(request)], expected, `${names} after ${now} ms`)
     }
   },
@@ -43,7 +45,7 @@ t.test('averageTimeoutMs: follows the waits of 250 ms or more', async (t) => {
 t.test('shouldSkip: an app skips no write, and a handler every client that gave up', async (t) => {
   const skips = (['reads', 'given up', 'none'] as const).map((rule) =>
     [false, true].flatMap((isWrite) =>
-      [true, false].map((hasGivenUp) => Number(shouldSkip(rule, { isWrite, hasGivenUp }))),
+      [true, false].map((hasGivenUp) => Number(shouldSkipRequest(rule, { isWrite, hasGivenUp }))),
     ),
   )
   t.strictSame(

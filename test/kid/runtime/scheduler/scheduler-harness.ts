@@ -17,9 +17,9 @@ export function newConnection(seq: number): ConnectionRecord {
     runningWork: 1,
     waitingWork: [],
     reportedState: 'slot',
-    isLabelled: false,
-    isRenewed: false,
-    isChanged: false,
+    hasReportedLabel: false,
+    hasStartedNewWork: false,
+    isInChangedList: false,
   }
 }
 
@@ -44,7 +44,7 @@ export class SchedulerHarness {
       slots: 1,
       isUnbounded: false,
       isSequential: false,
-      renews: false,
+      restartsTimeoutPerRequest: false,
       reservationMs: 5,
     }
     this.scheduler = createScheduler({ ...defaults, ...rules })
@@ -57,10 +57,10 @@ export class SchedulerHarness {
   #perform(action: Action): void {
     switch (action.type) {
       case 'accept': {
-        const { order, count: tried } = action
-        const count = Math.min(tried, this.backlog)
+        const { order, count: attemptedCount } = action
+        const count = Math.min(attemptedCount, this.backlog)
         this.backlog -= count
-        this.dispatch({ type: 'accepted', order, tried, count, code: '' })
+        this.dispatch({ type: 'accepted', order, attemptedCount, count, code: '' })
         for (let i = 0; i < count; i++) {
           this.connections.set(`${order.seq}.${i}`, newConnection(order.seq))
         }
@@ -102,7 +102,7 @@ export class SchedulerHarness {
       reportedState: 'parked' as const,
     }
     this.connections.set(name, connection)
-    this.scheduler.parked++
+    this.scheduler.parkedCount++
     return connection
   }
 
@@ -121,7 +121,7 @@ export class SchedulerHarness {
 
   /** Ends one unit of a connection's work. */
   end(name: string): void {
-    this.dispatch({ type: 'end', connection: this.connection(name), isBrief: false })
+    this.dispatch({ type: 'end', connection: this.connection(name), wasSynchronous: false })
   }
 
   complete(name: string, outcome: 'done' | 'cut' | 'skip' = 'done'): void {

@@ -7,7 +7,7 @@ import t from 'tap'
 import type { CoreSettings } from '../../../../src/core/settings.js'
 import type { Kid as Handle } from '../../../../src/kid/runtime/handler/handler.js'
 import { canTakeSlot } from '../../../../src/kid/runtime/scheduler/scheduler.js'
-import type { Kid } from '../../../../src/tools/simulate/kid.js'
+import type { SimulatedKid } from '../../../../src/tools/simulate/kid.js'
 import { settingsWith } from '../../../core/scenario.js'
 import { type FakeConnection, World } from '../../../explore/world.js'
 import { SchedulerHarness } from './scheduler-harness.js'
@@ -17,7 +17,7 @@ class ScriptedKid extends World {
   readonly guests: FakeConnection[] = []
   #seq = 0
 
-  override serve(kid: Kid, fd: number, handle: Handle): FakeConnection {
+  override serve(kid: SimulatedKid, fd: number, handle: Handle): FakeConnection {
     const connection = super.serve(kid, fd, handle)
     this.guests.push(connection)
     return connection
@@ -28,13 +28,13 @@ class ScriptedKid extends World {
    * and the requests that started.
    */
   perform(action: string, count: number): string {
-    const kid = this.kids.get(1) as Kid
-    const { world } = kid
+    const kid = this.kids.get(1) as SimulatedKid
+    const { io } = kid
     const connection = this.guests[count - 1] as FakeConnection
     const before = this.guests.map(({ begun }) => begun)
     const order = (type: 'accept' | 'next') => {
-      world.orders.text += `${type} ${++this.#seq} 0 ${count}\n`
-      world.onCommandsReadable?.()
+      io.commandPipe.bufferedText += `${type} ${++this.#seq} 0 ${count}\n`
+      io.onCommandsReadable?.()
     }
     const actions: Record<string, () => void> = {
       come: () => {
@@ -53,12 +53,12 @@ class ScriptedKid extends World {
         const connection = [...kid.connections][count - 1]
         if (connection !== undefined) kid.loop.dispatch({ type: 'waited', connection })
       },
-      leave: () => kid.leave(),
-      pass: () => this.#advanceTime(world, count),
+      leave: () => kid.drain(),
+      pass: () => this.#advanceTime(io, count),
     }
     actions[action]?.()
-    const statuses = world.statuses.text.trimEnd().split('\n').filter(Boolean)
-    world.statuses.text = ''
+    const statuses = io.statusPipe.bufferedText.trimEnd().split('\n').filter(Boolean)
+    io.statusPipe.bufferedText = ''
     const beginEvents = this.guests.flatMap(({ begun }, at) => {
       return begun > (before[at] ?? 0) ? [`${at + 1} begins`] : []
     })
@@ -66,7 +66,7 @@ class ScriptedKid extends World {
   }
 
   /** Ends the event loop turn, then advances the clock. */
-  #advanceTime(world: Kid['world'], milliseconds: number): void {
+  #advanceTime(world: SimulatedKid['io'], milliseconds: number): void {
     const end = () => {
       const immediates = world.immediates
       world.immediates = []

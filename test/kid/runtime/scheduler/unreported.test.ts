@@ -26,19 +26,19 @@ function resume(harness: SchedulerHarness, name: string): void {
 
 t.test('reports: nothing is sent without changes', async (t) => {
   const harness = withConnections('a', 'b', 'c')
-  t.equal(harness.scheduler.reportedWorking, 3)
+  t.equal(harness.scheduler.reportedActiveCount, 3)
   t.equal(harness.report(), '')
 })
 
 t.test('reports: park and resume are each sent once', async (t) => {
   const harness = withConnections('a', 'b', 'c')
   for (const name of ['a', 'b', 'c']) harness.end(name)
-  t.equal(harness.scheduler.reportedWorking, 3, 'unchanged until the report')
+  t.equal(harness.scheduler.reportedActiveCount, 3, 'unchanged until the report')
   t.equal(harness.report(), 'park 1 1\npark 2 1\npark 3 1\n')
-  t.equal(harness.scheduler.reportedWorking, 0)
+  t.equal(harness.scheduler.reportedActiveCount, 0)
   for (const name of ['b', 'c']) resume(harness, name)
   t.equal(harness.report(), 'resume 2 1\nresume 3 1\n')
-  t.equal(harness.scheduler.reportedWorking, 2)
+  t.equal(harness.scheduler.reportedActiveCount, 2)
   t.equal(harness.report(), '', 'a second report is empty')
 })
 
@@ -60,13 +60,13 @@ t.test('reports: a park and a resume between two reports cancel out', async (t) 
     resume(harness, 'a')
   }
   t.equal(harness.report(), '')
-  t.equal(harness.scheduler.reportedWorking, 1)
+  t.equal(harness.scheduler.reportedActiveCount, 1)
   harness.end('a')
   t.equal(harness.report(), 'park 1 1\n')
   resume(harness, 'a')
   harness.end('a')
   t.equal(harness.report(), '')
-  t.equal(harness.scheduler.reportedWorking, 0)
+  t.equal(harness.scheduler.reportedActiveCount, 0)
 })
 
 t.test('reports: a synchronous request is not reported', async (t) => {
@@ -76,7 +76,10 @@ t.test('reports: a synchronous request is not reported', async (t) => {
   harness.urgent = 0
   harness.request('a')
   harness.end('a')
-  t.strictSame([harness.scheduler.changed.length, harness.urgent, harness.report()], [0, 0, ''])
+  t.strictSame(
+    [harness.scheduler.changedConnections.length, harness.urgent, harness.report()],
+    [0, 0, ''],
+  )
 })
 
 t.test('reports: a new request is reported if its timer or label must be reset', async (t) => {
@@ -86,11 +89,11 @@ t.test('reports: a new request is reported if its timer or label must be reset',
   harness.end('a')
   resume(harness, 'a')
   t.equal(harness.report(), 'park 1 1\nresume 1 1\n')
-  t.equal(harness.scheduler.reportedWorking, 1)
+  t.equal(harness.scheduler.reportedActiveCount, 1)
   harness.end('a')
   resume(harness, 'a')
   t.equal(harness.report(), '', 'only once')
-  const renewingHarness = new SchedulerHarness({ slots: 1, renews: true })
+  const renewingHarness = new SchedulerHarness({ slots: 1, restartsTimeoutPerRequest: true })
   renewingHarness.backlog = 1
   renewingHarness.order()
   renewingHarness.take()
@@ -103,9 +106,9 @@ for (const outcome of ['done', 'cut', 'skip'] as const) {
   t.test(`reports: ${outcome} of a connection in a slot names its order`, async (t) => {
     const harness = withConnections('a', 'b')
     harness.complete('b', outcome)
-    t.equal(harness.scheduler.reportedWorking, 2)
+    t.equal(harness.scheduler.reportedActiveCount, 2)
     t.equal(harness.report(), `${outcome} 2 1\n`)
-    t.equal(harness.scheduler.reportedWorking, 1)
+    t.equal(harness.scheduler.reportedActiveCount, 1)
   })
 }
 
@@ -117,7 +120,7 @@ t.test('reports: the end of a connection reported as parked has order 0', async 
   harness.complete('b')
   harness.complete('c', 'cut')
   t.equal(harness.report(), 'done 0 2\ncut 0 1\n')
-  t.equal(harness.scheduler.reportedWorking, 0)
+  t.equal(harness.scheduler.reportedActiveCount, 0)
 })
 
 t.test('reports: the order number of an end follows the last reported state', async (t) => {
@@ -132,7 +135,7 @@ t.test('reports: the order number of an end follows the last reported state', as
   resume(harness, 'b')
   harness.complete('b')
   t.equal(harness.report(), 'done 0 1\n')
-  t.equal(harness.scheduler.reportedWorking, 0)
+  t.equal(harness.scheduler.reportedActiveCount, 0)
 })
 
 t.test('reports: freed slots come first, then taken slots, then the waiting count', async (t) => {
@@ -147,7 +150,7 @@ t.test('reports: freed slots come first, then taken slots, then the waiting coun
   harness.request('g')
   harness.dispatch({ type: 'waited', connection: harness.connection('g') })
   t.equal(harness.take(), 'done 6 1\ncut 5 1\nskip 4 1\npark 3 1\nresume 1 1\nwaiting 1\n')
-  t.equal(harness.scheduler.reportedWorking, 1)
+  t.equal(harness.scheduler.reportedActiveCount, 1)
 })
 
 t.test(
@@ -158,9 +161,10 @@ t.test(
     harness.order()
     harness.take()
     const setWaitingCount = (count: number) => {
-      while (harness.scheduler.waiting < count) harness.request(`r${harness.scheduler.waiting}`)
-      while (harness.scheduler.waiting > count) {
-        const connection = harness.connection(`r${harness.scheduler.waiting - 1}`)
+      while (harness.scheduler.waitingCount < count)
+        harness.request(`r${harness.scheduler.waitingCount}`)
+      while (harness.scheduler.waitingCount > count) {
+        const connection = harness.connection(`r${harness.scheduler.waitingCount - 1}`)
         harness.dispatch({
           type: 'withdraw',
           connection,
@@ -193,8 +197,8 @@ t.test('reports: a detached connection gets a detach line', async (t) => {
   resume(harness, 'a')
   harness.dispatch({ type: 'detach', connection: harness.connection('a') })
   t.equal(harness.take(), 'resume 1 1\ndetach 1 1\n')
-  t.equal(harness.scheduler.reportedWorking, 1)
-  t.match(harness.scheduler, { working: 1, parked: 0 })
+  t.equal(harness.scheduler.reportedActiveCount, 1)
+  t.match(harness.scheduler, { activeConnectionCount: 1, parkedCount: 0 })
 })
 
 t.test('reports: pending changes precede the answer to an order', async (t) => {
@@ -314,11 +318,11 @@ t.test(
   async (t) => {
     const harness = withConnections('a')
     const [{ scheduler }, connection] = [harness, harness.connection('a')]
-    harness.dispatch({ type: 'end', connection, isBrief: false })
+    harness.dispatch({ type: 'end', connection, wasSynchronous: false })
     harness.report()
     t.ok(takeSlot(scheduler, connection) && takeSlot(scheduler, connection))
     if (!returnSlot(scheduler, connection))
-      harness.dispatch({ type: 'end', connection, isBrief: false })
-    t.match(scheduler, { working: 1, extraSlots: 0, parked: 0 })
+      harness.dispatch({ type: 'end', connection, wasSynchronous: false })
+    t.match(scheduler, { activeConnectionCount: 1, extraSlots: 0, parkedCount: 0 })
   },
 )

@@ -4,21 +4,24 @@
  */
 
 import t from 'tap'
+import { sweepKidCounts } from '../../../../src/tools/herd/load-shapes.js'
 import {
   downsample,
   MAX_SAMPLES,
   type QueueSample,
 } from '../../../../src/tools/herd/queue-samples.js'
 import type { MeasurementLine } from '../../../../src/tools/herd/results.js'
-import { sweepKidCounts } from '../../../../src/tools/herd/shapes.js'
-import { groupIntoCells, type MeasurementGroup } from '../../../../src/tools/herd/show/aggregate.js'
-import { drainPlot } from '../../../../src/tools/herd/show/plots/drain-plot.js'
-import { linePlot } from '../../../../src/tools/herd/show/plots/line-plot.js'
-import { paretoPlot } from '../../../../src/tools/herd/show/plots/pareto-plot.js'
-import { percentilesPlot } from '../../../../src/tools/herd/show/plots/percentiles-plot.js'
+import {
+  groupMeasurements,
+  type MeasurementGroup,
+} from '../../../../src/tools/herd/show/aggregate.js'
+import { drawBurstDrainPlot } from '../../../../src/tools/herd/show/plots/drain-plot.js'
+import { drawLinePlot } from '../../../../src/tools/herd/show/plots/line-plot.js'
+import { drawParetoPlot } from '../../../../src/tools/herd/show/plots/pareto-plot.js'
+import { drawPercentilesPlot } from '../../../../src/tools/herd/show/plots/percentiles-plot.js'
 import { layOutLabels, type Plot, renderSvg } from '../../../../src/tools/herd/show/plots/plot.js'
 import { buildPlots } from '../../../../src/tools/herd/show/plots/plots.js'
-import { queuePlot } from '../../../../src/tools/herd/show/plots/queue-plot.js'
+import { drawBacklogPlot } from '../../../../src/tools/herd/show/plots/queue-plot.js'
 import {
   formatMicroseconds,
   formatNumber,
@@ -27,12 +30,15 @@ import {
 } from '../../../../src/tools/herd/show/plots/scales.js'
 import {
   connectionShares,
-  lorenzPlot,
-  sharesPlot,
+  drawConnectionSharesPlot,
+  drawLorenzPlot,
 } from '../../../../src/tools/herd/show/plots/shares-plot.js'
-import { switchesPlot } from '../../../../src/tools/herd/show/plots/switches-plot.js'
+import { drawContextSwitchPlot } from '../../../../src/tools/herd/show/plots/switches-plot.js'
 import { formatTimelines } from '../../../../src/tools/herd/show/plots/text-timelines.js'
-import { timelinePlot, timelineText } from '../../../../src/tools/herd/show/plots/timeline-plot.js'
+import {
+  drawTimelinePlot,
+  timelineText,
+} from '../../../../src/tools/herd/show/plots/timeline-plot.js'
 import fc from '../../../fast-check.js'
 import { sampleMeasurement, sampleRun, sampleTimeline } from './sample.js'
 import { findElements, parseXml, type XmlNode } from './xml.js'
@@ -54,19 +60,19 @@ function textLabels(node: XmlNode): string[] {
 }
 
 function cells(...lines: MeasurementLine[]): MeasurementGroup[] {
-  return groupIntoCells(lines)
+  return groupMeasurements(lines)
 }
 
 const plotters: Readonly<
   Record<string, (cells: readonly MeasurementGroup[], title: string) => Plot>
 > = {
-  switchesPlot,
-  percentilesPlot,
-  drainPlot,
-  sharesPlot,
-  lorenzPlot,
-  paretoPlot,
-  queuePlot,
+  switchesPlot: drawContextSwitchPlot,
+  percentilesPlot: drawPercentilesPlot,
+  drainPlot: drawBurstDrainPlot,
+  sharesPlot: drawConnectionSharesPlot,
+  lorenzPlot: drawLorenzPlot,
+  paretoPlot: drawParetoPlot,
+  queuePlot: drawBacklogPlot,
 }
 
 t.test('plots: every plot of a run is well-formed and has a unique file name', async (t) => {
@@ -137,7 +143,7 @@ t.test('switches plot: has a dot per kid count, error bars, and a label per line
       sweepKidCounts.map((kids) => sampleMeasurement(name, 'sweep', kids, round)),
     ),
   )
-  const svg = draw(switchesPlot(cells(...lines), 'sweep'))
+  const svg = draw(drawContextSwitchPlot(cells(...lines), 'sweep'))
   t.equal(findElements(svg, { class: 'curve' }).length, 2)
   t.equal(findElements(svg, { class: 'dot' }).length, 2 * sweepKidCounts.length)
   t.equal(findElements(svg, { class: 'range' }).length, 2 * sweepKidCounts.length)
@@ -162,7 +168,7 @@ t.test(
       [0.25, 0.25, 0.25, 0.25],
       [1, 0, 0, 0],
     ])
-    const svg = draw(sharesPlot(cells(evenShares, oneKidShares), 'shares'))
+    const svg = draw(drawConnectionSharesPlot(cells(evenShares, oneKidShares), 'shares'))
     const bars = findElements(svg, { class: 'bar' }).map(({ attributes }) =>
       Number(attributes.height),
     )
@@ -191,7 +197,7 @@ t.test('queue plot: has one row per strategy, all from one round and on one scal
     // An interrupted round, which not every strategy has.
     buildMeasurement('accept', 4, [2, 2, 2]),
   ]
-  const svg = draw(queuePlot(cells(...lines), 'stall'))
+  const svg = draw(drawBacklogPlot(cells(...lines), 'stall'))
   const texts = textLabels(svg)
   for (const text of ['accept', 'reuseport', 'max 1', 'max 4', 'rounds: 0 \u2013 9'])
     t.ok(texts.includes(text), text)
@@ -243,7 +249,7 @@ t.test('Pareto plot: the dashed line joins the strategies on the Pareto front', 
       latencyUs: { p50: p99, p90: p99, p99, p999: p99, max: p99 },
     })
   const svg = draw(
-    paretoPlot(
+    drawParetoPlot(
       cells(
         buildMeasurement('accept', 10, 900),
         buildMeasurement('poll', 20, 100),
@@ -264,11 +270,11 @@ t.test('Pareto plot: the dashed line joins the strategies on the Pareto front', 
 })
 
 t.test('timeline plot: has a mark per wakeup, filled if the kid got the connection', async (t) => {
-  const svg = draw(timelinePlot(sampleTimeline('epoll', 8, 10), 'epoll'))
+  const svg = draw(drawTimelinePlot(sampleTimeline('epoll', 8, 10), 'epoll'))
   t.equal(findElements(svg, { class: 'dot' }).length, 10)
   t.equal(findElements(svg, { class: 'hollow' }).length, 70)
   t.match(textLabels(svg)[1], '80 wakeups for 10 connections, 70 for nothing')
-  const longSvg = draw(timelinePlot(sampleTimeline('accept', 64, 500), 'accept'))
+  const longSvg = draw(drawTimelinePlot(sampleTimeline('accept', 64, 500), 'accept'))
   t.equal(findElements(longSvg, { class: 'dot' }).length, 40, 'only the first are shown')
   t.strictSame(timelineText(sampleTimeline('epoll', 3, 4)), [
     ' 1 \u25cf\u25cb\u25cb\u25cf',
@@ -295,13 +301,13 @@ t.test('text timelines: are printed side by side, unless they have too many kids
 t.test('plots: markup and invalid characters in names are escaped', async (t) => {
   const name = `</text><script>alert('1')</script>&amp;"\u0000\ud800`
   const svg = draw(
-    linePlot({
+    drawLinePlot({
       title: name,
       description: name,
-      names: { x: name, y: name },
+      axisTitles: { x: name, y: name },
       series: [{ name, points: [[1, 1]] }],
-      x: (values, ends) => linearScale(values, ends, formatNumber),
-      y: (values, ends) => logScale(values, ends, formatMicroseconds),
+      createXScale: (values, ends) => linearScale(values, ends, formatNumber),
+      createYScale: (values, ends) => logScale(values, ends, formatMicroseconds),
     }),
   )
   t.equal(findElements(svg, { name: 'script' }).length, 0)
@@ -315,10 +321,12 @@ t.test('scales: ticks are in range, ascending and few enough, for any values', a
   fc.assert(
     fc.property(values, fc.boolean(), (values, isLog) => {
       const scale = (isLog ? logScale : linearScale)(values, [50, 300], formatNumber)
-      const positions = scale.ticks.map(({ value }) => scale.at(value))
+      const positions = scale.ticks.map(({ value }) => scale.toPixel(value))
       const isOrdered = positions.every((at, i) => i === 0 || at > (positions[i - 1] as number))
       const labelCount = scale.ticks.filter(({ label }) => label !== '').length
-      const isInRange = [...positions, ...values.map(scale.at)].every((at) => at >= 50 && at <= 300)
+      const isInRange = [...positions, ...values.map(scale.toPixel)].every(
+        (at) => at >= 50 && at <= 300,
+      )
       return isOrdered && isInRange && labelCount >= 1 && labelCount <= 11
     }),
   )

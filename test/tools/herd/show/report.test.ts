@@ -9,16 +9,16 @@ import t from 'tap'
 import { PreforkdError, UsageError } from '../../../../src/common/errors.js'
 import type { ResultLine, RunLine } from '../../../../src/tools/herd/results.js'
 import {
+  commonMetrics,
   findBaseline,
-  groupIntoCells,
-  metrics,
+  groupMeasurements,
   ratioToBaseline,
 } from '../../../../src/tools/herd/show/aggregate.js'
-import { describeMissing } from '../../../../src/tools/herd/show/missing-measurements.js'
+import { describeMissingMeasurements } from '../../../../src/tools/herd/show/missing-measurements.js'
 import { colorClass, themeCss } from '../../../../src/tools/herd/show/plots/theme.js'
 import { parseResults, readResults } from '../../../../src/tools/herd/show/read-results.js'
 import { renderReport } from '../../../../src/tools/herd/show/report.js'
-import { buildVerdict } from '../../../../src/tools/herd/show/verdict.js'
+import { buildSummarySentence } from '../../../../src/tools/herd/show/summary-sentence.js'
 import { writeReport } from '../../../../src/tools/herd/show/write-report.js'
 import { strategyNames } from '../../../../src/tools/herd/strategies.js'
 import { formatTables } from '../../../../src/tools/herd/text-tables.js'
@@ -92,22 +92,22 @@ t.test('herd report: shows ratios, or "not resolved" if the rounds disagree', as
   const firstColumn = rows.map((row) => findElements(row, { name: 'td' })[0]?.text)
   t.strictSame(firstColumn, ['2', '109 \u2013 11\u00d7 5', '21 \u2013 3not resolved'])
 
-  const cells = groupIntoCells(lines)
+  const cells = groupMeasurements(lines)
   const [accept, poll] = cells
   if (accept === undefined || poll === undefined) throw new Error('no cells')
   t.equal(findBaseline(poll, cells), accept)
   t.equal(findBaseline(accept, cells), undefined)
-  t.strictSame(ratioToBaseline(poll, accept, metrics.switches), {
+  t.strictSame(ratioToBaseline(poll, accept, commonMetrics.switches), {
     median: 5,
     min: 4.5,
     max: 5.5,
     isSignificant: true,
   })
-  const twoRoundCells = groupIntoCells(lines.filter(({ round }) => round < 3))
+  const twoRoundCells = groupMeasurements(lines.filter(({ round }) => round < 3))
   const fewRoundsRatio = ratioToBaseline(
     twoRoundCells[1] as (typeof twoRoundCells)[number],
     twoRoundCells[0] as (typeof twoRoundCells)[number],
-    metrics.switches,
+    commonMetrics.switches,
   )
   t.equal(fewRoundsRatio?.isSignificant, false, 'two rounds are too few')
 })
@@ -119,20 +119,20 @@ t.test('herd report: a busy machine gets a warning instead of a verdict', async 
     )
   const busyWarning =
     'The machine was too busy to measure: other programs used 60 % of its cores. Run this again when it is idle.'
-  t.equal(buildVerdict(lines(0.6)), busyWarning)
+  t.equal(buildSummarySentence(lines(0.6)), busyWarning)
   t.ok(formatTables(lines(0.6)).startsWith(busyWarning))
-  t.notMatch(`${buildVerdict(lines(0.1))} ${formatTables(lines(0.1))}`, /too busy/)
+  t.notMatch(`${buildSummarySentence(lines(0.1))} ${formatTables(lines(0.1))}`, /too busy/)
 })
 
 t.test('herd report: involuntary context switches do not count as wakeups', async (t) => {
   const line = sampleMeasurement('accept', 'trickle', 8, 1)
-  const switches = metrics.switches(line)
+  const switches = commonMetrics.switches(line)
   const perConnection = {
     ...line.perConnection,
     kidSwitchesInvoluntary: 7,
     parentSwitchesInvoluntary: 7,
   }
-  t.equal(metrics.switches({ ...line, perConnection }), switches)
+  t.equal(commonMetrics.switches({ ...line, perConnection }), switches)
 })
 
 t.test('herd report: warnings appear next to the affected table and plots', async (t) => {
@@ -175,7 +175,7 @@ t.test('herd report: an interrupted run shows its partial results', async (t) =>
     formatTables([sampleRunLine, sampleMeasurement('epoll', 'trickle')]),
     /interrupted: accept, poll, .*preforkd/,
   )
-  t.strictSame(describeMissing(sampleRunLine, sampleRun()), [])
+  t.strictSame(describeMissingMeasurements(sampleRunLine, sampleRun()), [])
 })
 
 t.test(
@@ -197,7 +197,7 @@ t.test('herd report: the verdict is derived from the measurements', async (t) =>
   const [, ...lines] = sampleRun()
   const number = String.raw`\d+(\.\d+)?`
   t.match(
-    buildVerdict(lines),
+    buildSummarySentence(lines),
     new RegExp(
       `^Poll and epoll have a herd, ${number} to ${number} context switches per connection with 64 kids waiting; ` +
         `flock lies in between, with ${number}; accept, epollexclusive, reuseport, command and queue need ${number} to ${number} regardless of the number of waiting kids; ` +
@@ -206,12 +206,15 @@ t.test('herd report: the verdict is derived from the measurements', async (t) =>
     ),
   )
   const trickle = lines.filter((line) => line.type === 'measurement' && line.shape === 'trickle')
-  t.match(buildVerdict(trickle), /^Poll and epoll have a herd, .* with 8 kids waiting; accept, /)
   t.match(
-    buildVerdict([sampleMeasurement('epoll', 'trickle', 4)]),
+    buildSummarySentence(trickle),
+    /^Poll and epoll have a herd, .* with 8 kids waiting; accept, /,
+  )
+  t.match(
+    buildSummarySentence([sampleMeasurement('epoll', 'trickle', 4)]),
     /^This run is too small for a verdict/,
   )
-  t.match(buildVerdict([]), /^This run is too small/)
+  t.match(buildSummarySentence([]), /^This run is too small/)
 })
 
 const toJsonLines = (lines: readonly object[]) =>
@@ -307,7 +310,7 @@ t.test('herd report: reads a results file and writes the report next to it', asy
   const file = join(directory, 'results.jsonl')
   writeFileSync(file, toJsonLines(sampleRun(1)))
   const stdoutWrites = t.capture(process.stdout, 'write')
-  const shown = runViewCommand({ show: 'report', file })
+  const shown = runViewCommand({ subcommand: 'report', file })
   stdoutWrites.restore()
   t.equal(await shown, 0)
   t.strictSame(stdoutWrites.args(), [[`${join(directory, 'report.html')}\n`]])
@@ -316,5 +319,5 @@ t.test('herd report: reads a results file and writes the report next to it', asy
     errorMessageOf(() => readResults(join(directory, 'none'))),
     `cannot read ${join(directory, 'none')}: ENOENT`,
   )
-  await t.rejects(runViewCommand({ show: 'report', file: directory }), UsageError)
+  await t.rejects(runViewCommand({ subcommand: 'report', file: directory }), UsageError)
 })

@@ -1,12 +1,16 @@
 /** Synthetic but realistic results.jsonl records, for testing the plots and the report. */
 
+import {
+  type ShapeName,
+  shapeNames,
+  sweepKidCounts,
+} from '../../../../src/tools/herd/load-shapes.js'
 import type {
   MeasurementLine,
   ResultLine,
   RunLine,
   TimelineLine,
 } from '../../../../src/tools/herd/results.js'
-import { type ShapeName, shapeNames, sweepKidCounts } from '../../../../src/tools/herd/shapes.js'
 import {
   type StrategyName,
   strategyByName,

@@ -21,7 +21,7 @@ import {
   type Sample,
   takeSample,
 } from '../../../../src/tools/herd/watch/sample.js'
-import { watch } from '../../../../src/tools/herd/watch/watch.js'
+import { watchProcess } from '../../../../src/tools/herd/watch/watch.js'
 import {
   childPids,
   isAlive,
@@ -75,7 +75,12 @@ t.test(
     await withTimeout(once(client, 'connect'), 'the connection')
     const texts: string[] = []
     const signal = new AbortController().signal
-    await watch(pid, { seconds: 2, write: (text) => texts.push(text), signal, intervalMs: 300 })
+    await watchProcess(pid, {
+      seconds: 2,
+      write: (text) => texts.push(text),
+      signal,
+      intervalMs: 300,
+    })
     t.equal(texts.length, 3, 'one write for the header, and one per sample')
     t.match(texts[0], /^time +pid +vol\/s +invol\/s +CPU % +delay ms\/s\n$/)
     const lines = (texts[2] ?? '')
@@ -97,13 +102,16 @@ t.test(
     const countSwitches = () => {
       const after = takeSample(pid)
       if (before === undefined || after === undefined) throw new Error('it has gone')
-      return after.kids.map((kid) => computeRates(kid, before, after)?.voluntary ?? 0)
+      return after.kidPids.map((kid) => computeRates(kid, before, after)?.voluntarySwitchRate ?? 0)
     }
     await waitUntil(() => countSwitches().every((each) => each > 0), 'both kids to wake')
-    await waitUntil(() => takeSample(pid)?.listeners[0]?.depth === 0, 'the queue to be empty')
+    await waitUntil(
+      () => takeSample(pid)?.listeners[0]?.backlogLength === 0,
+      'the queue to be empty',
+    )
 
     const screens: string[] = []
-    await watch(pid, {
+    await watchProcess(pid, {
       seconds: 1,
       write: (text) => screens.push(text),
       signal,
@@ -122,15 +130,15 @@ t.test(
     const { pid } = await start(t, true)
     const sample = takeSample(pid)
     const [parent] = childPids(pid)
-    t.equal(sample?.parent, parent)
-    t.strictSame([...(sample?.kids ?? [])].sort(), childPids(parent as number).sort())
+    t.equal(sample?.parentPid, parent)
+    t.strictSame([...(sample?.kidPids ?? [])].sort(), childPids(parent as number).sort())
     t.equal(sample?.listeners.length, 1, "the child's listener is found")
   },
 )
 
 t.test('herd watch: stops at once on abort, and reports when the server exits', async (t) => {
   const controller = new AbortController()
-  const watching = watch(process.pid, {
+  const watching = watchProcess(process.pid, {
     seconds: Infinity,
     write: () => {},
     signal: controller.signal,
@@ -143,7 +151,7 @@ t.test('herd watch: stops at once on abort, and reports when the server exits', 
   const pid = sleeper.pid as number
   const texts: string[] = []
   const signal = new AbortController().signal
-  const otherWatch = watch(pid, {
+  const otherWatch = watchProcess(pid, {
     seconds: 1000,
     write: (text) => texts.push(text),
     signal,
@@ -154,39 +162,53 @@ t.test('herd watch: stops at once on abort, and reports when the server exits', 
   t.equal(texts.at(-1), `process ${pid} has exited\n`)
   t.notOk(isAlive(pid))
   await t.rejects(
-    watch(pid, { seconds: 1, write: () => {}, signal }),
+    watchProcess(pid, { seconds: 1, write: () => {}, signal }),
     new UsageError(`there is no process ${pid}`),
   )
 })
 
-const noCost: SchedulingCost = { voluntary: 0, involuntary: 0, cpuNs: 0, delayNs: 0 }
+const noCost: SchedulingCost = {
+  voluntarySwitches: 0,
+  involuntarySwitches: 0,
+  cpuNs: 0,
+  runQueueDelayNs: 0,
+}
 
 function sample(changes: Partial<Sample>): Sample {
-  const otherFields = { listeners: [], overflows: 0, drops: 0, hidden: [] }
-  return { at: 0, parent: 1, kids: [2, 3], costs: new Map(), ...otherFields, ...changes }
+  const otherFields = { listeners: [], listenOverflows: 0, listenDrops: 0, unreadablePids: [] }
+  return {
+    takenAt: 0,
+    parentPid: 1,
+    kidPids: [2, 3],
+    costsByPid: new Map(),
+    ...otherFields,
+    ...changes,
+  }
 }
 
 t.test('herd watch: rates are per second, never negative, and unknown for a new kid', async (t) => {
-  const cost = { voluntary: 30, involuntary: 3, cpuNs: 15e6, delayNs: 3e6 }
+  const cost = { voluntarySwitches: 30, involuntarySwitches: 3, cpuNs: 15e6, runQueueDelayNs: 3e6 }
   // Assigns the costs to pids 1, 2 and so on.
   const buildCosts = (...all: SchedulingCost[]) => new Map(all.map((each, at) => [at + 1, each]))
-  const before = sample({ costs: buildCosts(cost, noCost) })
+  const before = sample({ costsByPid: buildCosts(cost, noCost) })
   const after = sample({
-    at: 1500,
-    costs: buildCosts(noCost, cost, cost),
-    overflows: 2,
-    drops: 3,
-    listeners: [{ inode: 1, address: '[::1]:80', depth: 7 }],
+    takenAt: 1500,
+    costsByPid: buildCosts(noCost, cost, cost),
+    listenOverflows: 2,
+    listenDrops: 3,
+    listeners: [{ inode: 1, address: '[::1]:80', backlogLength: 7 }],
   })
   t.strictSame(computeRates(2, before, after), {
-    voluntary: 20,
-    involuntary: 2,
+    voluntarySwitchRate: 20,
+    involuntarySwitchRate: 2,
     cpuPercent: 1,
-    delayMs: 2,
+    runQueueDelayMs: 2,
   })
-  t.match(computeRates(1, before, after), { voluntary: 0, cpuPercent: 0 })
+  t.match(computeRates(1, before, after), { voluntarySwitchRate: 0, cpuPercent: 0 })
   t.strictSame(
-    formatInterval({ ...before, kids: [2, 4] }, after).map((line) => line.replaceAll(/ +/g, ' ')),
+    formatInterval({ ...before, kidPids: [2, 4] }, after).map((line) =>
+      line.replaceAll(/ +/g, ' '),
+    ),
     [
       'parent 1 0 0 0 0',
       'kid 2 20 2 1 2',
@@ -202,7 +224,11 @@ t.test('herd watch: rates are per second, never negative, and unknown for a new 
 t.test('herd watch: explains which information is unavailable', async (t) => {
   t.strictSame(
     describeLimitations(
-      sample({ kids: [], hidden: [7, 8], costs: new Map([[7, { ...noCost, cpuNs: null }]]) }),
+      sample({
+        kidPids: [],
+        unreadablePids: [7, 8],
+        costsByPid: new Map([[7, { ...noCost, cpuNs: null }]]),
+      }),
     ),
     [
       'process 1 has no kids',
@@ -223,8 +249,8 @@ t.test('parseListeners: reads listeners from /proc/net/tcp and tcp6', async (t) 
    3: 0100007F:XXXX 00000000:0000 0A 00000000:00000000 00:00000000 00000000     0        0 4714 1 0000
 `
   t.strictSame(parseListeners(table), [
-    { inode: 4711, address: '127.0.0.1:8000', depth: 10 },
-    { inode: 4713, address: '[::1]:80', depth: 0 },
+    { inode: 4711, address: '127.0.0.1:8000', backlogLength: 10 },
+    { inode: 4713, address: '[::1]:80', backlogLength: 0 },
   ])
   t.strictSame(parseListeners(''), [])
 })

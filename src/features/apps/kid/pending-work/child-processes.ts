@@ -1,11 +1,11 @@
-/** Tracks the child processes that a program starts for its requests. */
+/** Tracks the child processes that an app starts for its requests. */
 
 import type { ChildProcess } from 'node:child_process'
 import cluster from 'node:cluster'
 import { subscribe } from 'node:diagnostics_channel'
-import type { Pending } from '../../../../kid/lifecycle/cuts.js'
-import type { WorkScope } from '../../../../kid/lifecycle/feature.js'
-import { isUnreferenced, watchRefs } from './refs.js'
+import type { PendingWorkScope } from '../../../../kid/lifecycle/feature.js'
+import type { PendingItem } from '../../../../kid/lifecycle/unfinished-work.js'
+import { isUnreferenced, trackRefCalls } from './ref-tracking.js'
 
 /** How long after its exit a child's output may take to arrive. A grandchild may hold the pipe. */
 const outputGraceMs = 100
@@ -15,35 +15,35 @@ export class ChildProcesses {
   readonly #startTimeByChild = new Map<ChildProcess, number>()
 
   /** The children that were started earlier are long-lived, and belong to no request. */
-  #backgroundUntil = 0
+  #backgroundStartedBefore = 0
 
   /** Tracks every child that is spawned from now on. */
   constructor() {
     subscribe('child_process', (message) => {
       const { process: child } = message as { process: ChildProcess }
-      watchRefs(child)
+      trackRefCalls(child)
       // Node.js publishes the object before it spawns, which may fail.
-      process.nextTick(() => this.#track(child))
+      process.nextTick(() => this.#trackChild(child))
     })
   }
 
-  markBackground(): void {
-    this.#backgroundUntil = performance.now()
+  markAsBackgroundWork(): void {
+    this.#backgroundStartedBefore = performance.now()
   }
 
   /** The ref'd children. After the signal any of them may be running a job. */
-  pending({ startedSince, includesBackground }: WorkScope): Pending[] {
+  listPending({ childrenStartedSince, includesBackground }: PendingWorkScope): PendingItem[] {
     return [...this.#startTimeByChild]
       .filter(([child]) => !isUnreferenced(child))
-      .filter(([, startedAt]) => includesBackground || startedAt > this.#backgroundUntil)
+      .filter(([, startedAt]) => includesBackground || startedAt > this.#backgroundStartedBefore)
       .map(([child, startedAt]) => ({
         description: `the child process ${child.spawnfile}`,
         count: 1,
-        isTooLate: !includesBackground && startedAt < startedSince,
+        isDueAfterDeadline: !includesBackground && startedAt < childrenStartedSince,
       }))
   }
 
-  #track(child: ChildProcess): void {
+  #trackChild(child: ChildProcess): void {
     // Skip cluster workers: they exit only after their primary has finished its work.
     const isWorker = Object.values(cluster.workers ?? {}).some((each) => each?.process === child)
     if (child.pid === undefined || isWorker) return

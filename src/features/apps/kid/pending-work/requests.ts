@@ -18,44 +18,46 @@ interface UndiciMessage {
  */
 export class OutboundRequests {
   /** The socket of each pending HTTP/1 request. */
-  readonly #sockets = new Map<object, Socket>()
+  readonly #socketByRequest = new Map<object, Socket>()
   /** The requests that were pending at startup, such as subscriptions. */
-  #background = new WeakSet<object>()
+  #backgroundRequests = new WeakSet<object>()
 
   /** Subscribes to the diagnostics channels of node:http and undici. */
   constructor() {
     subscribe('http.client.request.start', (message) => {
       const { request } = message as { request: ClientRequest }
       if (request.socket === null) return
-      this.#sockets.set(request, request.socket)
-      request.once('close', () => this.#sockets.delete(request))
+      this.#socketByRequest.set(request, request.socket)
+      request.once('close', () => this.#socketByRequest.delete(request))
     })
     subscribe('undici:client:sendHeaders', (message) => {
       const { request, socket } = message as UndiciMessage
       // undici publishes no message for the response to a WebSocket upgrade.
-      if (!request.upgrade) this.#sockets.set(request, socket)
+      if (!request.upgrade) this.#socketByRequest.set(request, socket)
     })
     const onEnd = (message: unknown) =>
-      void this.#sockets.delete((message as UndiciMessage).request)
+      void this.#socketByRequest.delete((message as UndiciMessage).request)
     subscribe('undici:request:trailers', onEnd)
     subscribe('undici:request:error', onEnd)
   }
 
   /** `sockets` are all outbound sockets, any of which may carry HTTP/2. */
-  markBackground(sockets: readonly Socket[]): void {
-    this.#background = new WeakSet(this.#pending(sockets).map(([request]) => request))
+  markAsBackgroundWork(sockets: readonly Socket[]): void {
+    this.#backgroundRequests = new WeakSet(
+      this.#pendingRequests(sockets).map(([request]) => request),
+    )
   }
 
   /** The sockets on which a response is awaited or arriving. */
-  awaited(sockets: readonly Socket[], includesBackground: boolean): Socket[] {
-    return this.#pending(sockets)
-      .filter(([request]) => includesBackground || !this.#background.has(request))
+  socketsAwaitingResponse(sockets: readonly Socket[], includesBackground: boolean): Socket[] {
+    return this.#pendingRequests(sockets)
+      .filter(([request]) => includesBackground || !this.#backgroundRequests.has(request))
       .map(([, socket]) => socket)
   }
 
   /** Leaves out the responses that cannot finish, because the app does not read them. */
-  #pending(sockets: readonly Socket[]): (readonly [request: object, socket: Socket])[] {
-    const http1 = [...this.#sockets].filter(([request, socket]) => {
+  #pendingRequests(sockets: readonly Socket[]): (readonly [request: object, socket: Socket])[] {
+    const http1 = [...this.#socketByRequest].filter(([request, socket]) => {
       const { res } = request as { res?: { readonly complete: boolean } | null }
       return res?.complete !== true && !socket.readableLength
     })
@@ -71,12 +73,14 @@ export class OutboundRequests {
 /** Node.js 20 has no diagnostics channel for HTTP/2, and a session does not list its streams. */
 function http2StreamsOf(socket: Socket): Readable[] {
   // Found by its class, because Node.js stores it under a symbol that it forgot to define.
-  const session = ownValues(socket).find((each) => each?.constructor?.name === 'ClientHttp2Session')
-  const state = ownValues(session ?? {}).find((each) => types.isMap(each?.streams))
+  const session = ownPropertyValues(socket).find(
+    (each) => each?.constructor?.name === 'ClientHttp2Session',
+  )
+  const state = ownPropertyValues(session ?? {}).find((each) => types.isMap(each?.streams))
   return [...(state?.streams?.values() ?? [])]
 }
 
 /** Includes those with a symbol as their key, and calls no getter. */
-function ownValues(owner: object): ({ streams?: Map<number, Readable> } | undefined)[] {
+function ownPropertyValues(owner: object): ({ streams?: Map<number, Readable> } | undefined)[] {
   return Reflect.ownKeys(owner).map((key) => Object.getOwnPropertyDescriptor(owner, key)?.value)
 }

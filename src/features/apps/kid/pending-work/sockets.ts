@@ -1,11 +1,11 @@
 /**
- * Tracks a program's outbound sockets where TCP_INFO does not help: Unix sockets, unref'd sockets,
+ * Tracks an app's outbound sockets where TCP_INFO does not help: Unix sockets, unref'd sockets,
  * and requests that follow a response at once.
  */
 
 import { Socket } from 'node:net'
 import { performance } from 'node:perf_hooks'
-import { isUnreferenced, watchRefs } from './refs.js'
+import { isUnreferenced, trackRefCalls } from './ref-tracking.js'
 
 /**
  * TCP_INFO cannot order a read and a write within one tick of the kernel's clock. Such a write may
@@ -18,19 +18,20 @@ interface OutboundSocketState {
   /** Set for a Unix socket. */
   readonly path: string | undefined
   /** `bytesRead` at the last write, and the time of that write. */
-  readAtWrite: number | undefined
-  wroteAt: number
+  bytesReadAtLastWrite: number | undefined
+  lastWriteAt: number
 }
 
 export class OutboundSockets {
   readonly #sockets = new Map<Socket, OutboundSocketState>()
   readonly #subscriptionSockets = new WeakSet<Socket>()
 
-  /** Wraps `connect()`. Call it before the program runs: database pools connect at startup. */
+  /** Wraps `connect()`. Call it before the app runs: database pools connect at startup. */
   constructor() {
-    watchRefs(Socket.prototype)
+    trackRefCalls(Socket.prototype)
     const { connect } = Socket.prototype
-    const trackSocket = (socket: Socket, args: unknown[]) => this.#track(socket, socketPathOf(args))
+    const trackSocket = (socket: Socket, args: unknown[]) =>
+      this.#trackSocket(socket, socketPathOf(args))
     Socket.prototype.connect = function (this: Socket, ...args: unknown[]) {
       const result = Reflect.apply(connect, this, args)
       trackSocket(this, args)
@@ -42,23 +43,23 @@ export class OutboundSockets {
    * Sockets that are already waiting before the first client are subscriptions, so draining ignores
    * them.
    */
-  markBackground(): void {
+  markAsBackgroundWork(): void {
     for (const [socket, outbound] of this.#sockets) {
       if (isAwaitingResponse(socket, outbound)) this.#subscriptionSockets.add(socket)
     }
   }
 
-  get all(): Socket[] {
+  get allSockets(): Socket[] {
     return [...this.#sockets.keys()]
   }
 
   /** The sockets that have received nothing since the app's last write, if that still counts. */
-  awaited(includesBackground: boolean): Socket[] {
+  socketsAwaitingResponse(includesBackground: boolean): Socket[] {
     const since = performance.now() - recentWriteMs
     return [...this.#sockets]
       .filter(([socket]) => includesBackground || !this.#subscriptionSockets.has(socket))
       .filter(([socket, outbound]) => isAwaitingResponse(socket, outbound))
-      .filter(([, { path, wroteAt }]) => path !== undefined || wroteAt > since)
+      .filter(([, { path, lastWriteAt }]) => path !== undefined || lastWriteAt > since)
       .map(([socket]) => socket)
   }
 
@@ -67,9 +68,9 @@ export class OutboundSockets {
     return this.#sockets.get(socket)?.path
   }
 
-  #track(socket: Socket, path: string | undefined): void {
+  #trackSocket(socket: Socket, path: string | undefined): void {
     if (this.#sockets.has(socket)) return
-    this.#sockets.set(socket, { path, readAtWrite: undefined, wroteAt: 0 })
+    this.#sockets.set(socket, { path, bytesReadAtLastWrite: undefined, lastWriteAt: 0 })
     socket.once('close', () => this.#sockets.delete(socket))
     for (const name of ['_write', '_writev'] as const) {
       const write = socket[name]
@@ -86,16 +87,21 @@ export class OutboundSockets {
   #recordWrite(socket: Socket): void {
     const outbound = this.#sockets.get(socket)
     if (outbound === undefined) return
-    outbound.readAtWrite = socket.bytesRead
-    outbound.wroteAt = performance.now()
+    outbound.bytesReadAtLastWrite = socket.bytesRead
+    outbound.lastWriteAt = performance.now()
   }
 }
 
 /** A socket without a reader, such as one to a log collector, expects no response. */
-function isAwaitingResponse(socket: Socket, { readAtWrite }: OutboundSocketState): boolean {
-  if (readAtWrite === undefined || socket.destroyed || isUnreferenced(socket)) return false
+function isAwaitingResponse(
+  socket: Socket,
+  { bytesReadAtLastWrite }: OutboundSocketState,
+): boolean {
+  if (bytesReadAtLastWrite === undefined || socket.destroyed || isUnreferenced(socket)) return false
   if (socket.writableLength > 0) return true
-  return socket.readable && socket.readableFlowing !== null && socket.bytesRead === readAtWrite
+  return (
+    socket.readable && socket.readableFlowing !== null && socket.bytesRead === bytesReadAtLastWrite
+  )
 }
 
 /** The path in the arguments of `connect()`. `net.connect()` passes them as one array. */

@@ -13,13 +13,13 @@ const socketIoFilePattern = /\/node_modules\/(engine|socket)\.io\//
 const socketIoMethods = ['schedulePing', 'resetPingTimeout']
 
 /** A promise's executor, `new Promise`, the `sleep()` helper, and its caller. */
-const maxFrames = 4
+const maxStackFrames = 4
 
 /** Separates a `sleep()` helper from its caller in an origin. */
 const callerSeparator = ' < '
 
 /** The origin of the timer that the caller of `wrapper` is setting. */
-export function findOrigin(wrapper: AnyFunction, isPromise: boolean): string | undefined {
+export function findTimerOrigin(wrapper: AnyFunction, isPromise: boolean): string | undefined {
   const frames = captureFrames(wrapper)
   const [first, second] = frames
   if (first === undefined) return undefined
@@ -28,21 +28,24 @@ export function findOrigin(wrapper: AnyFunction, isPromise: boolean): string | u
     socketIoMethods.includes(first.getFunctionName() ?? '')
   if (isSocketIo) return heartbeatOrigin
   const isInExecutor = second?.isConstructor() === true && second.getFunctionName() === 'Promise'
-  if (!isInExecutor && !isPromise) return locate(first)
+  if (!isInExecutor && !isPromise) return formatFrameLocation(first)
   // Loops and requests share a `sleep()` helper, so only its caller tells them apart.
   const callers = isInExecutor ? frames.slice(2) : frames.slice(0, 2)
-  return callers.filter(isCallInApp).map(locate).join(callerSeparator) || locate(first)
+  return (
+    callers.filter(isCallInApp).map(formatFrameLocation).join(callerSeparator) ||
+    formatFrameLocation(first)
+  )
 }
 
 /** The origin that an async function has after its first `await`, when it has no caller. */
-export function withoutCaller(origin: string): string {
+export function originWithoutCaller(origin: string): string {
   return origin.split(callerSeparator, 1)[0] as string
 }
 
 export type AnyFunction = (...args: unknown[]) => unknown
 
 /** A library often starts a loop in one method and renews it in another, so its file is enough. */
-function locate(frame: NodeJS.CallSite): string {
+function formatFrameLocation(frame: NodeJS.CallSite): string {
   const file = frame.getFileName() ?? ''
   if (file.includes('/node_modules/')) return file
   return `${file}:${frame.getLineNumber()}:${frame.getColumnNumber()}`
@@ -57,7 +60,7 @@ function captureFrames(below: AnyFunction): NodeJS.CallSite[] {
   const { stackTraceLimit, prepareStackTrace } = Error
   const holder: { stack?: unknown } = {}
   // `Reflect.set` does not throw under --frozen-intrinsics.
-  Reflect.set(Error, 'stackTraceLimit', maxFrames)
+  Reflect.set(Error, 'stackTraceLimit', maxStackFrames)
   Reflect.set(Error, 'prepareStackTrace', (_: Error, frames: NodeJS.CallSite[]) => frames)
   try {
     Error.captureStackTrace(holder, below)

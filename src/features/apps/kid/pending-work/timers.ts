@@ -1,11 +1,19 @@
-/** Finds the pending one-shot timers of a program. Node.js itself only reports how many exist. */
+/** Finds the pending one-shot timers of an app. Node.js itself only reports how many exist. */
 
 import { syncBuiltinESMExports } from 'node:module'
 import timers from 'node:timers'
 import timerPromises from 'node:timers/promises'
-import { countOf, type Pending } from '../../../../kid/lifecycle/cuts.js'
-import type { WorkScope } from '../../../../kid/lifecycle/feature.js'
-import { type AnyFunction, findOrigin, heartbeatOrigin, withoutCaller } from './timer-origin.js'
+import type { PendingWorkScope } from '../../../../kid/lifecycle/feature.js'
+import {
+  describePendingCount,
+  type PendingItem,
+} from '../../../../kid/lifecycle/unfinished-work.js'
+import {
+  type AnyFunction,
+  findTimerOrigin,
+  heartbeatOrigin,
+  originWithoutCaller,
+} from './timer-origin.js'
 
 /*
  * Node.js keeps all timers with the same delay in one circular list, and a new timer links to the
@@ -35,7 +43,7 @@ const noop = () => {}
 /** Node.js replaces a longer delay with 1 ms. */
 const maxDelayMs = 2 ** 31 - 1
 /** Empty lists are pruned when the set reaches twice its last pruned size plus this. */
-const pruneSlack = 256
+const pruneMargin = 256
 
 /** Counting stops here, so that a million cache timers do not stall the event loop. */
 const maxCountedTimers = 1_000
@@ -43,33 +51,34 @@ const maxCountedTimers = 1_000
  * A stack trace costs 20 us, so only this many are taken in a second, for one delay and in total.
  * A timer without an origin counts as work. A loop has its origin again once the kid drains.
  */
-const maxTracesPerDelay = 32
-const maxTraces = 256
+const maxStackTracesPerDelay = 32
+const maxStackTraces = 256
 
 export class PendingTimers {
   readonly #timerLists = new Set<TimerListNode>()
-  #pruneAt = pruneSlack
+  #pruneThreshold = pruneMargin
   readonly #originByTimer = new WeakMap<Timer, string>()
   /** A loop may pass one callback from two places. The first one is its origin. */
   readonly #originByCallback = new WeakMap<object, string>()
   /** How many timers of each origin belong to the app's background loops. */
-  #backgroundCounts = new Map<string, number>()
+  #backgroundCountByOrigin = new Map<string, number>()
   /** The stack traces that were taken in the current second. */
-  #traces = { second: 0, total: 0, byDelay: new Map<number, number>() }
+  #stackTraceCounts = { second: 0, total: 0, byDelay: new Map<number, number>() }
 
-  /** Wraps every form of setTimeout, and `refresh()`. Call it before the program runs. */
+  /** Wraps every form of setTimeout, and `refresh()`. Call it before the app runs. */
   constructor() {
     const isSame = globalThis.setTimeout === timers.setTimeout
-    const onTimer: After = (wrapper, timer) => this.#track(timer as Timer, wrapper, 'callback')
+    const onTimer: AfterCallHook = (wrapper, timer) =>
+      this.#trackTimer(timer as Timer, wrapper, 'callback')
     wrapMethod(timers, 'setTimeout', onTimer)
     if (isSame) Reflect.set(globalThis, 'setTimeout', timers.setTimeout)
     else wrapMethod(globalThis, 'setTimeout', onTimer)
     // A promise hides its timer, but the next timer with the same delay is linked to it.
-    const onPromise: After = (wrapper, _, [delay]) => {
+    const onPromise: AfterCallHook = (wrapper, _, [delay]) => {
       const probe = nativeSetTimeout(noop, typeof delay === 'number' ? clampDelay(delay) : 1)
       const { _idleNext: timer, _idlePrev: list } = probe as unknown as Timer
       clearTimeout(probe)
-      if (timer !== list) this.#track(timer as Timer, wrapper, 'promise')
+      if (timer !== list) this.#trackTimer(timer as Timer, wrapper, 'promise')
     }
     wrapMethod(timerPromises, 'setTimeout', onPromise)
     wrapMethod(Object.getPrototypeOf(timerPromises.scheduler), 'wait', onPromise)
@@ -81,25 +90,25 @@ export class PendingTimers {
    * The timers that are pending now belong to no request. Cron libraries and polling loops keep
    * renewing theirs, so the same number of timers with the same origin is ignored from now on.
    */
-  markBackground(): void {
+  markAsBackgroundWork(): void {
     const counts = new Map<string, number>()
     for (const timer of this.#pendingTimers()) {
       const origin = this.#originByTimer.get(timer)
       if (origin === undefined || !timer._onTimeout) continue
       this.#originByCallback.set(timer._onTimeout, origin)
-      for (const key of new Set([origin, withoutCaller(origin)]))
+      for (const key of new Set([origin, originWithoutCaller(origin)]))
         counts.set(key, (counts.get(key) ?? 0) + 1)
     }
-    this.#backgroundCounts = counts
+    this.#backgroundCountByOrigin = counts
   }
 
   /** The timers that are due in time, and those that are not. Heartbeats never count. */
-  pending({ timersBy, includesBackground }: WorkScope): Pending[] {
-    const dueBy = loopTime() + timersBy - performance.now()
-    const backgroundCounts = new Map(this.#backgroundCounts)
+  listPending({ timersDeadline, includesBackground }: PendingWorkScope): PendingItem[] {
+    const dueBy = eventLoopTimeMs() + timersDeadline - performance.now()
+    const backgroundCounts = new Map(this.#backgroundCountByOrigin)
     const counts = { due: 0, late: 0 }
     for (const list of this.#timerLists) {
-      for (const timer of timersOf(list)) {
+      for (const timer of timersInList(list)) {
         const kind = timer._idleStart + timer._idleTimeout > dueBy ? 'late' : 'due'
         // The rest of the list is due even later.
         if (counts[kind] === maxCountedTimers) break
@@ -110,12 +119,12 @@ export class PendingTimers {
         else counts[kind]++
       }
     }
-    const late = describe(counts.late).map((each) => ({ ...each, isTooLate: true }))
-    return [...describe(counts.due), ...late]
+    const late = describeTimers(counts.late).map((each) => ({ ...each, isDueAfterDeadline: true }))
+    return [...describeTimers(counts.due), ...late]
   }
 
   *#pendingTimers(): Generator<Timer> {
-    for (const list of this.#timerLists) yield* timersOf(list)
+    for (const list of this.#timerLists) yield* timersInList(list)
   }
 
   /** A debounce restarts its timer with `refresh()`, which may put it into a new list. */
@@ -133,29 +142,34 @@ export class PendingTimers {
       original.call(this)
       if (isRunning || pending.#originByTimer.get(this) === heartbeatOrigin)
         pending.#rememberTimerList(this)
-      else pending.#track(this, refresh as AnyFunction, 'refresh')
+      else pending.#trackTimer(this, refresh as AnyFunction, 'refresh')
       return this
     }
   }
 
-  #track(timer: Timer | undefined, wrapper: AnyFunction, how: 'callback' | 'promise' | 'refresh') {
+  #trackTimer(
+    timer: Timer | undefined,
+    wrapper: AnyFunction,
+    how: 'callback' | 'promise' | 'refresh',
+  ) {
     // A preloaded module may have replaced setTimeout with something else.
     if (!timer?._idlePrev || !timer._onTimeout) return
     this.#rememberTimerList(timer)
     if (how === 'refresh') this.#originByTimer.delete(timer)
     const known = how === 'callback' ? this.#originByCallback.get(timer._onTimeout) : undefined
-    const origin = known ?? this.#trace(timer, wrapper, how === 'promise')
+    const origin = known ?? this.#captureOrigin(timer, wrapper, how === 'promise')
     if (origin !== undefined) this.#originByTimer.set(timer, origin)
   }
 
-  #trace(timer: Timer, wrapper: AnyFunction, isPromise: boolean): string | undefined {
+  #captureOrigin(timer: Timer, wrapper: AnyFunction, isPromise: boolean): string | undefined {
     const { _idleStart: now, _idleTimeout: delayMs, _onTimeout: callback } = timer
     const second = Math.floor(now / 1_000)
-    if (second !== this.#traces.second) this.#traces = { second, total: 0, byDelay: new Map() }
-    const traces = this.#traces
+    if (second !== this.#stackTraceCounts.second)
+      this.#stackTraceCounts = { second, total: 0, byDelay: new Map() }
+    const traces = this.#stackTraceCounts
     const count = traces.byDelay.get(delayMs) ?? 0
-    if (count === maxTracesPerDelay || traces.total === maxTraces) return undefined
-    const origin = findOrigin(wrapper, isPromise)
+    if (count === maxStackTracesPerDelay || traces.total === maxStackTraces) return undefined
+    const origin = findTimerOrigin(wrapper, isPromise)
     // A heartbeat is set once and then refreshed, so it must not miss its trace.
     if (origin === heartbeatOrigin || origin === undefined) return origin
     traces.byDelay.set(delayMs, count + 1)
@@ -168,29 +182,35 @@ export class PendingTimers {
     // The newest timer links to the head of its list.
     if (list === null) return
     this.#timerLists.add(list)
-    if (this.#timerLists.size < this.#pruneAt) return
+    if (this.#timerLists.size < this.#pruneThreshold) return
     for (const timerList of this.#timerLists)
       if (timerList._idleNext === timerList) this.#timerLists.delete(timerList)
-    this.#pruneAt = 2 * this.#timerLists.size + pruneSlack
+    this.#pruneThreshold = 2 * this.#timerLists.size + pruneMargin
   }
 }
 
-/** The ref'd one-shot timers of a list, from the oldest to the newest: the order of their expiry. */
-function* timersOf(list: TimerListNode): Generator<Timer> {
+/**
+ * The ref'd one-shot timers of a list, from the oldest to the newest: the order of their expiry.
+ */
+function* timersInList(list: TimerListNode): Generator<Timer> {
   for (let link = list._idlePrev; link !== null && link !== list; link = link._idlePrev) {
     const timer = link as Timer
     if (timer._repeat === null && timer._onTimeout && timer.hasRef()) yield timer
   }
 }
 
-function describe(count: number): Pending[] {
-  return countOf(count, 'a timer', count === maxCountedTimers ? 'or more timers' : 'timers')
+function describeTimers(count: number): PendingItem[] {
+  return describePendingCount(
+    count,
+    'a timer',
+    count === maxCountedTimers ? 'or more timers' : 'timers',
+  )
 }
 
-type After = (wrapper: AnyFunction, result: unknown, args: unknown[]) => void
+type AfterCallHook = (wrapper: AnyFunction, result: unknown, args: unknown[]) => void
 
 /** Wraps a method so that it also calls `after`. Keeps its name and `promisify.custom`. */
-function wrapMethod(owner: object, name: string, after: After): void {
+function wrapMethod(owner: object, name: string, after: AfterCallHook): void {
   const originalFunction = Reflect.get(owner, name) as AnyFunction
   function wrapper(this: unknown, ...args: unknown[]): unknown {
     const result = Reflect.apply(originalFunction, this, args)
@@ -205,7 +225,7 @@ function clampDelay(delayMs: number): number {
   return delayMs >= 1 && delayMs <= maxDelayMs ? delayMs : 1
 }
 
-function loopTime(): number {
+function eventLoopTimeMs(): number {
   const probe = nativeSetTimeout(noop, 1)
   clearTimeout(probe)
   return (probe as unknown as Timer)._idleStart

@@ -2,16 +2,16 @@
 
 import type { Address } from 'node:cluster'
 import type { KidProcess } from '../../../../kid/lifecycle/kid-process.js'
-import type { Inheritance } from '../../../../kid/runtime/loop/inheritance.js'
+import type { KidStartupInfo } from '../../../../kid/runtime/loop/startup-info.js'
 import { setCloseOnExec } from '../../../../system/descriptors.js'
-import { requestSync } from '../../kid/request-channel.js'
+import { sendRequestSync } from '../../kid/request-channel.js'
 import type { UnitReply, UnitRequest } from '../protocol.js'
 
 /**
- * Node.js hides a message whose `cmd` starts with NODE_ from the program, and emits it as
+ * Node.js hides a message whose `cmd` starts with NODE_ from the app, and emits it as
  * `internalMessage`.
  */
-export const internalCmd = 'NODE_PREFORKD'
+export const internalMessageCmd = 'NODE_PREFORKD'
 
 /** Our messages on the IPC channel between a primary and a worker. */
 export type InternalMessage =
@@ -30,48 +30,51 @@ export function onInternalMessage(
   emitter: NodeJS.EventEmitter,
   listener: (message: InternalMessage) => void,
 ): void {
-  emitter.on('internalMessage', (message) => message?.cmd === internalCmd && listener(message))
+  emitter.on(
+    'internalMessage',
+    (message) => message?.cmd === internalMessageCmd && listener(message),
+  )
 }
 
-export type InheritedListener = Inheritance['listeners'][number]
+export type InheritedListener = KidStartupInfo['listeners'][number]
 
 export class UnitMember {
   protected readonly kid: KidProcess
   /** The listeners that the kid was started with. */
-  protected readonly inherited: readonly InheritedListener[]
+  protected readonly inheritedListeners: readonly InheritedListener[]
   /**
    * The listeners that this kid takes orders for. Tracked here only if the option `listen` is set.
    */
-  protected served: readonly number[] = []
+  protected servedListeners: readonly number[] = []
 
   constructor(kid: KidProcess, inheritedListeners: readonly InheritedListener[]) {
-    const { settings } = kid.inheritance
+    const { settings } = kid.startupInfo
     this.kid = kid
-    this.inherited = inheritedListeners
+    this.inheritedListeners = inheritedListeners
     for (const fd of settings.unitPipes ?? []) setCloseOnExec(fd)
   }
 
-  protected request(request: UnitRequest): UnitReply {
-    const pipes = this.kid.inheritance.settings.unitPipes
-    return (pipes && requestSync<UnitReply>(pipes, `${JSON.stringify(request)}\n`)) ?? {}
+  protected requestFromParent(request: UnitRequest): UnitReply {
+    const pipes = this.kid.startupInfo.settings.unitPipes
+    return (pipes && sendRequestSync<UnitReply>(pipes, `${JSON.stringify(request)}\n`)) ?? {}
   }
 
   /**
    * Reports which listeners this process serves, because each process of a unit serves only those
    * that it has claimed. Not needed if the parent opened them on request.
    */
-  protected reportServed(isServed: (listener: InheritedListener) => boolean): void {
-    const { listeners, settings } = this.kid.inheritance
-    if (settings.places !== undefined || this.kid.parts.signal.aborted) return
-    const before = this.served
-    this.served = this.inherited.filter(isServed).map(({ number }) => number)
-    for (const listener of this.inherited) {
-      const isServed = this.served.includes(listener.number)
+  protected reportServedListeners(isServed: (listener: InheritedListener) => boolean): void {
+    const { listeners, settings } = this.kid.startupInfo
+    if (settings.places !== undefined || this.kid.handleDependencies.signal.aborted) return
+    const before = this.servedListeners
+    this.servedListeners = this.inheritedListeners.filter(isServed).map(({ number }) => number)
+    for (const listener of this.inheritedListeners) {
+      const isServed = this.servedListeners.includes(listener.number)
       // After the removal, an order that is already in flight accepts nothing.
       if (isServed) listeners[listener.number] = listener
       else delete listeners[listener.number]
       if (isServed !== before.includes(listener.number)) {
-        this.request({ type: 'listens', listener: listener.number, on: isServed })
+        this.requestFromParent({ type: 'listens', listener: listener.number, on: isServed })
       }
     }
   }

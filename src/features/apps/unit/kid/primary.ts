@@ -1,4 +1,4 @@
-/** The first kid of a program. From its first `cluster.fork()` on, it is the primary of a unit. */
+/** The first kid of an app. From its first `cluster.fork()` on, it is the primary of a unit. */
 
 import type { ChildProcess } from 'node:child_process'
 import cluster, { type Worker } from 'node:cluster'
@@ -6,21 +6,26 @@ import { syncBuiltinESMExports } from 'node:module'
 import { constants } from 'node:os'
 import { loadBuiltinModule } from '../../../../common/builtins.js'
 import { KidError } from '../../../../common/errors.js'
-import { countOf } from '../../../../kid/lifecycle/cuts.js'
 import type { KidProcess } from '../../../../kid/lifecycle/kid-process.js'
+import { describePendingCount } from '../../../../kid/lifecycle/unfinished-work.js'
 import type { KidListener } from '../../../../kid/runtime/handler/handler.js'
 import { close, setNonBlocking } from '../../../../system/descriptors.js'
 import { ConnectionSocket } from '../../../handlers/sockets/connection-socket.js'
 import { socketNameOf, socketPathOf, type WorkerExit, type WorkerPlan } from '../protocol.js'
 import {
-  acceptFrom,
+  acceptFromProcess,
   assertNoOtherClient,
   duplicateFd,
-  listenAt,
   listenAtFile,
+  listenAtName,
   removeSocketFile,
-} from '../system/rendezvous.js'
-import { type InheritedListener, internalCmd, onInternalMessage, UnitMember } from './member.js'
+} from '../system/worker-sockets.js'
+import {
+  type InheritedListener,
+  internalMessageCmd,
+  onInternalMessage,
+  UnitMember,
+} from './member.js'
 import { protectSocketFiles } from './socket-files.js'
 import { type InheritedFds, spawnWorker, workerStdio } from './worker-spawn.js'
 
@@ -30,14 +35,14 @@ const terminatingSignals = ['SIGTERM', 'SIGKILL', 'SIGINT', 'SIGQUIT'] as const
 /** The state of a worker that has not been reaped yet. */
 interface WorkerState {
   /** Its NODE_APP_INSTANCE. */
-  readonly instance: string
-  /** The numbers of the signals that the program has sent to it with `kill()`. */
-  readonly signals: ReadonlySet<number>
+  readonly appInstance: string
+  /** The numbers of the signals that the app has sent to it with `kill()`. */
+  readonly sentSignals: ReadonlySet<number>
   isAttached: boolean
   hasListened: boolean
   isDrained: boolean
   /** Whether the app has sent it a message since its SIGTERM listener was called. */
-  wasWrittenTo: boolean
+  hasMessageSinceSigterm: boolean
 }
 
 export class UnitPrimary extends UnitMember {
@@ -45,11 +50,11 @@ export class UnitPrimary extends UnitMember {
   readonly #onFirstFork: () => void
   readonly #workers = new Map<Worker, WorkerState>()
   readonly #sharedFds: Readonly<Record<string, number>>
-  #isServed: (listener: KidListener) => boolean = () => false
+  #isListenerServed: (listener: KidListener) => boolean = () => false
   #forkCount = 0
   #hasSentReady = false
 
-  /** Call it before the program runs, and before other features close their descriptors. */
+  /** Call it before the app runs, and before other features close their descriptors. */
   constructor(
     kid: KidProcess,
     inheritedListeners: readonly InheritedListener[],
@@ -57,32 +62,32 @@ export class UnitPrimary extends UnitMember {
   ) {
     super(kid, inheritedListeners)
     this.#onFirstFork = onFirstFork
-    const { settings } = kid.inheritance
+    const { settings } = kid.startupInfo
     const { sharedWithWorkers = [] } = settings
     this.#sharedFds = Object.fromEntries(
       sharedWithWorkers.map((name) => [name, duplicateFd(Reflect.get(settings, name))]),
     )
-    protectSocketFiles(this.inherited)
-    Reflect.set(cluster, 'fork', (env?: object) => this.#fork(env))
+    protectSocketFiles(this.inheritedListeners)
+    Reflect.set(cluster, 'fork', (env?: object) => this.#forkWorker(env))
     syncBuiltinESMExports()
   }
 
-  /** The program has opened or closed a server. */
+  /** The app has opened or closed a server. */
   onServersChanged(isServed: (listener: KidListener) => boolean): void {
-    this.#isServed = isServed
-    if (this.hasForked) this.reportServed(isServed)
+    this.#isListenerServed = isServed
+    if (this.hasForked) this.reportServedListeners(isServed)
   }
 
-  /** The program has called `process.send('ready')`. */
+  /** The app has called `process.send('ready')`. */
   onReady(): void {
     this.#hasSentReady = true
-    if (this.hasForked) this.request({ type: 'ready', kid: this.kid.inheritance.number })
+    if (this.hasForked) this.requestFromParent({ type: 'ready', kid: this.kid.startupInfo.number })
   }
 
-  #fork(env: object | undefined): Worker {
+  #forkWorker(env: object | undefined): Worker {
     const isFirst = !this.hasForked
     if (isFirst) this.#becomePrimary()
-    const index = this.#freeIndex()
+    const index = this.#lowestFreeIndex()
     const { plan, pipes } = this.#connectWorker(index)
     if (isFirst && this.#hasSentReady) this.onReady()
     const variables = { NODE_APP_INSTANCE: String(index), ...env }
@@ -103,46 +108,54 @@ export class UnitPrimary extends UnitMember {
   #becomePrimary(): void {
     this.#onFirstFork()
     this.hasForked = true
-    this.kid.beforeEndSignal = (hasHandler) => this.#stopWorkers(hasHandler)
+    this.kid.beforeShutdownSignal = (hasHandler) => this.#stopWorkers(hasHandler)
     process.on('exit', () => {
       // A worker that is still starting would crash with EPIPE, and hide the real error in the log.
       for (const [worker, { isAttached }] of this.#workers) if (!isAttached) worker.kill('SIGKILL')
     })
-    this.served = this.inherited.filter(this.#isServed).map(({ number }) => number)
-    this.reportServed(this.#isServed)
+    this.servedListeners = this.inheritedListeners
+      .filter(this.#isListenerServed)
+      .map(({ number }) => number)
+    this.reportServedListeners(this.#isListenerServed)
   }
 
   /**
    * The lowest unused worker index. A long canary starts at its own index, so it has no instance 0.
    */
-  #freeIndex(): number {
-    // Programs fork a replacement as soon as a worker has disconnected.
+  #lowestFreeIndex(): number {
+    // Apps fork a replacement as soon as a worker has disconnected.
     const stayingWorkers = [...this.#workers].filter(
       ([worker, state]) =>
         worker.isConnected() && !worker.exitedAfterDisconnect && !isTerminating(state),
     )
-    let { index } = this.kid.inheritance
-    while (stayingWorkers.some(([, { instance }]) => instance === String(index))) index++
+    let { index } = this.kid.startupInfo
+    while (stayingWorkers.some(([, { appInstance }]) => appInstance === String(index))) index++
     return index
   }
 
   /** Registers a worker with the parent, and accepts its pipes. @throws KidError, SystemError */
   #connectWorker(index: number): { plan: WorkerPlan; pipes: number[] } {
     const socket = loadBuiltinModule('crypto').randomUUID()
-    const listener = listenAt(socketNameOf(socket))
+    const listener = listenAtName(socketNameOf(socket))
     const firstFd = workerStdio().length
     const pipes: number[] = []
     let fileListener: number | undefined
     let plan: WorkerPlan | undefined
     try {
       fileListener = listenAtFile(socketPathOf(socket))
-      const reply = this.request({ type: 'fork', socket, firstFd, index, listeners: this.served })
+      const reply = this.requestFromParent({
+        type: 'fork',
+        socket,
+        firstFd,
+        index,
+        listeners: this.servedListeners,
+      })
       plan = reply.plan
       if (plan === undefined)
         throw new KidError(`cannot fork a worker: ${reply.error ?? 'the server has stopped'}`)
       for (const { fd, isNonBlocking, usesFile } of plan.pipes) {
         const source = usesFile ? (fileListener as number) : listener
-        const pipe = acceptFrom(source, this.kid.inheritance.settings.parent)
+        const pipe = acceptFromProcess(source, this.kid.startupInfo.settings.parent)
         pipes[fd - firstFd] = pipe
         setNonBlocking(pipe, isNonBlocking)
       }
@@ -150,7 +163,7 @@ export class UnitPrimary extends UnitMember {
       return { plan, pipes }
     } catch (error) {
       for (const fd of Object.values(pipes)) close(fd)
-      if (plan !== undefined) this.#reportExit(plan.kid, notSpawned)
+      if (plan !== undefined) this.#reportExit(plan.kid, spawnFailureExit)
       throw error
     } finally {
       close(listener)
@@ -164,33 +177,36 @@ export class UnitPrimary extends UnitMember {
   #inheritedFds(): InheritedFds {
     const sharedFds = this.#sharedFds
     // A draining kid has closed its listeners.
-    if (this.kid.parts.signal.aborted)
-      return { listeners: undefined, spares: {}, shared: sharedFds }
-    const spares = this.kid.inheritance.settings.places?.spares ?? {}
-    return { listeners: this.inherited, spares, shared: sharedFds }
+    if (this.kid.handleDependencies.signal.aborted)
+      return { listeners: undefined, spareSocketFds: {}, featureFds: sharedFds }
+    const spareSocketFds = this.kid.startupInfo.settings.places?.spares ?? {}
+    return { listeners: this.inheritedListeners, spareSocketFds, featureFds: sharedFds }
   }
 
-  #watchWorker(worker: Worker, kid: number, instance: string): void {
+  #watchWorker(worker: Worker, kid: number, appInstance: string): void {
     const child = worker.process
     if (child.pid === undefined) {
-      this.#reportExit(kid, notSpawned)
+      this.#reportExit(kid, spawnFailureExit)
       return
     }
-    this.request({ type: 'spawned', kid, pid: child.pid })
-    const signals = recordSignals(child)
+    this.requestFromParent({ type: 'spawned', kid, pid: child.pid })
+    const sentSignals = recordSentSignals(child)
     const state = {
-      instance,
-      signals,
+      appInstance,
+      sentSignals,
       isAttached: false,
       hasListened: false,
       isDrained: false,
-      wasWrittenTo: false,
+      hasMessageSinceSigterm: false,
     }
     this.#workers.set(worker, state)
-    watchSends(child, () => {
-      state.wasWrittenTo = true
+    interceptSends(child, () => {
+      state.hasMessageSinceSigterm = true
     })
-    child.on('message', (message) => message === 'ready' && this.request({ type: 'ready', kid }))
+    child.on(
+      'message',
+      (message) => message === 'ready' && this.requestFromParent({ type: 'ready', kid }),
+    )
     onInternalMessage(child, (message) => {
       if (message.act === 'attached') state.isAttached = true
       if (message.act === 'drained') state.isDrained = true
@@ -201,69 +217,70 @@ export class UnitPrimary extends UnitMember {
       worker.emit('listening', message.address)
       cluster.emit('listening', worker, message.address)
     })
-    // Both are prepended, because the program's own listeners may fork again or exit.
+    // Both are prepended, because the app's own listeners may fork again or exit.
     let forksAtDisconnect: number | undefined
     child.prependOnceListener('disconnect', () => {
       forksAtDisconnect = this.#forkCount
     })
     child.prependOnceListener('exit', (code, signal) => {
       this.#workers.delete(worker)
-      this.kid.drain.wake()
+      this.kid.drain.pollNow()
       const hasFailed = code !== 0 || (state.hasListened && !worker.exitedAfterDisconnect)
       const isReplaced = this.#forkCount > (forksAtDisconnect ?? this.#forkCount)
       const wasKilled =
-        isTerminating(state) || (signal !== null && signals.has(constants.signals[signal]))
+        isTerminating(state) || (signal !== null && sentSignals.has(constants.signals[signal]))
       this.#reportExit(kid, { code, signal, isCrash: hasFailed && !wasKilled, isReplaced })
     })
   }
 
   #reportExit(kid: number, exit: WorkerExit): void {
-    this.request({ type: 'exit', kid, ...exit })
+    this.requestFromParent({ type: 'exit', kid, ...exit })
   }
 
   /**
-   * Waits until the workers have drained. Then stops them, unless the program has its own handler.
+   * Waits until the workers have drained. Then stops them, unless the app has its own handler.
    */
   async #stopWorkers(hasHandler: boolean): Promise<void> {
     const isServing = ([worker, { hasListened, isDrained }]: [Worker, WorkerState]) =>
       hasListened && !isDrained && worker.isConnected()
     const { drain } = this.kid
-    await drain.until(
-      () => ![...this.#workers].some(isServing) || performance.now() >= drain.times.signalBy,
+    await drain.waitUntil(
+      () =>
+        ![...this.#workers].some(isServing) || performance.now() >= drain.deadlines.signalDeadline,
     )
-    if (hasHandler) return this.#followListener()
+    if (hasHandler) return this.#trackSignalledWorkers()
     // Workers that are forked after this point die with the primary.
     const workers = [...this.#workers.keys()]
     for (const worker of workers) {
-      if (worker.isConnected()) worker.send({ cmd: internalCmd, act: 'end' }, () => {})
+      if (worker.isConnected()) worker.send({ cmd: internalMessageCmd, act: 'end' }, () => {})
       // If the worker exits meanwhile, `disconnect()` fails with EPIPE.
       worker.on('error', () => {})
     }
     cluster.disconnect()
     // The last worker's exit must not empty the event loop before teardown.
-    this.kid.loop.commands.ref()
-    await drain.until(() => !workers.some((worker) => this.#workers.has(worker)))
+    this.kid.loop.commandWatcher.ref()
+    await drain.waitUntil(() => !workers.some((worker) => this.#workers.has(worker)))
   }
 
   /** The app's listener is not done while a worker that it has signalled or written to runs. */
-  #followListener(): void {
+  #trackSignalledWorkers(): void {
     for (const [worker, state] of this.#workers) {
-      if (worker.isConnected()) worker.send({ cmd: internalCmd, act: 'signalled' }, () => {})
-      state.wasWrittenTo = false
+      if (worker.isConnected()) worker.send({ cmd: internalMessageCmd, act: 'signalled' }, () => {})
+      state.hasMessageSinceSigterm = false
     }
     this.kid.pendingWorkers = () => {
       const stopping = [...this.#workers.values()].filter(
-        (state) => state.wasWrittenTo || state.signals.size > 0,
+        (state) => state.hasMessageSinceSigterm || state.sentSignals.size > 0,
       )
-      return countOf(stopping.length, 'a worker', 'workers')
+      return describePendingCount(stopping.length, 'a worker', 'workers')
     }
   }
 }
 
-const notSpawned: WorkerExit = { code: null, signal: null, isCrash: true, isReplaced: false }
+const spawnFailureExit: WorkerExit = { code: null, signal: null, isCrash: true, isReplaced: false }
 
 /** Records what `kill()` sends. `child.killed` does not help: any signal sets it permanently. */
-function recordSignals(child: ChildProcess): ReadonlySet<number> {
+function recordSentSignals(child: ChildProcess): ReadonlySet<number> {
   const signals = new Set<number>()
   const { kill } = child
   child.kill = function (this: ChildProcess, signal = 'SIGTERM') {
@@ -276,15 +293,15 @@ function recordSignals(child: ChildProcess): ReadonlySet<number> {
   return signals
 }
 
-function isTerminating({ signals }: WorkerState): boolean {
-  return terminatingSignals.some((name) => signals.has(constants.signals[name]))
+function isTerminating({ sentSignals }: WorkerState): boolean {
+  return terminatingSignals.some((name) => sentSignals.has(constants.signals[name]))
 }
 
 /**
  * Calls `onSend` for each message, and destroys sockets after they are sent. Node.js takes their
  * descriptor but never closes them, so they would keep their slots.
  */
-function watchSends(child: ChildProcess, onSend: () => void): void {
+function interceptSends(child: ChildProcess, onSend: () => void): void {
   const { send } = child
   child.send = function (this: ChildProcess, ...args: unknown[]) {
     onSend()

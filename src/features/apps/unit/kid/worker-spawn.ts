@@ -7,11 +7,11 @@ import {
   primaryPidEnvName,
 } from '../../../../protocol/kid-settings.js'
 import { environmentNames as names } from '../../../../protocol/limits.js'
-import { programFd } from '../../../../system/native-files.js'
+import { bundleFd } from '../../../../system/native-files.js'
 import { kidFileOffsets } from '../../../../system/processes/kid-files.js'
 import type { WorkerPlan } from '../protocol.js'
 
-/** Saved before the program or a library can replace it. */
+/** Saved before the app or a library can replace it. */
 const { fork } = cluster
 
 /** The descriptors of the primary that a worker gets, besides its pipes. */
@@ -19,9 +19,9 @@ export interface InheritedFds {
   /** Undefined if the primary has closed its listeners. */
   readonly listeners: readonly { readonly fd: number; readonly name: string }[] | undefined
   /** Unbound sockets that may become listeners, by their ids. */
-  readonly spares: Readonly<Record<string, number>>
+  readonly spareSocketFds: Readonly<Record<string, number>>
   /** Descriptors of features, keyed by their names in the kid settings. */
-  readonly shared: Readonly<Record<string, number>>
+  readonly featureFds: Readonly<Record<string, number>>
 }
 
 /** The `stdio` that Node.js would give a worker. Our descriptors follow it. */
@@ -32,7 +32,7 @@ export function workerStdio(): unknown[] {
 }
 
 /**
- * `pipes` are the worker's ends of the plan's pipes. `env` is the program's argument to `fork()`.
+ * `pipes` are the worker's ends of the plan's pipes. `env` is the app's argument to `fork()`.
  */
 export function spawnWorker(
   plan: WorkerPlan,
@@ -44,9 +44,9 @@ export function spawnWorker(
   const inheritFd = (fd: number) => stdio.push(fd) - 1
   const inheritAll = (fds: Readonly<Record<string, number>>) =>
     Object.fromEntries(Object.entries(fds).map(([name, fd]) => [name, inheritFd(fd)]))
-  if (plan.programFd !== undefined && programFd !== undefined) {
+  if (plan.programFd !== undefined && bundleFd !== undefined) {
     for (const offset of [kidFileOffsets.program, kidFileOffsets.addon, kidFileOffsets.launcher])
-      inheritFd(programFd + offset)
+      inheritFd(bundleFd + offset)
   }
   const { listeners = [] } = inheritedFds
   const firstListenerFd = inheritedFds.listeners && stdio.length
@@ -56,9 +56,9 @@ export function spawnWorker(
   const plannedSettings: KidSettings = JSON.parse(plan.env[kidSettingsEnvName] as string)
   const settings: KidSettings = {
     ...plannedSettings,
-    ...inheritAll(inheritedFds.shared),
+    ...inheritAll(inheritedFds.featureFds),
     ...(plannedSettings.places && {
-      places: { ...plannedSettings.places, spares: inheritAll(inheritedFds.spares) },
+      places: { ...plannedSettings.places, spares: inheritAll(inheritedFds.spareSocketFds) },
     }),
     firstListenerFd,
     workerExecArgv: execArgv,
@@ -71,7 +71,7 @@ export function spawnWorker(
     // Otherwise Node.js would give each worker a fixed port.
     ...(inspectorFlags.length > 0 && { inspectPort: 0 }),
   }
-  return forkWith(overrides, {
+  return forkWithSettings(overrides, {
     ...env,
     ...plan.env,
     [names.listenFds]: String(listeners.length),
@@ -93,8 +93,8 @@ function keepInspectorsClosed(): void {
   }
 }
 
-/** Forks with temporary `cluster.settings`, which the program never sees. */
-function forkWith(overrides: ClusterSettings, env: object): Worker {
+/** Forks with temporary `cluster.settings`, which the app never sees. */
+function forkWithSettings(overrides: ClusterSettings, env: object): Worker {
   const originalSettings = { execArgv: process.execArgv, ...cluster.settings }
   Reflect.set(cluster, 'settings', { ...originalSettings, ...overrides })
   try {

@@ -12,64 +12,64 @@ import type { ListenRequest } from '../../kid/listen-arguments.js'
 import {
   type InheritedListener,
   type InternalMessage,
-  internalCmd,
+  internalMessageCmd,
   onInternalMessage,
   UnitMember,
 } from './member.js'
 
 const pollIntervalMs = 50
-/** A program counts as loaded once its event loop has been idle for this long in total. */
+/** An app counts as loaded once its event loop has been idle for this long in total. */
 const loadedAfterIdleMs = 200
 /** The maximum wait for that, because the event loop may never be idle. */
-const maxLoadMs = 5_000
-/** How long `disconnect` listeners may take if the program has no SIGTERM handler. */
+const maxLoadTimeMs = 5_000
+/** How long `disconnect` listeners may take if the app has no SIGTERM handler. */
 const disconnectGraceMs = 1_000
 
 export class UnitWorker extends UnitMember {
-  /** Saved before the program can replace it. */
+  /** Saved before the app can replace it. */
   readonly #send = process.send?.bind(process)
   /** The primary has asked the worker to exit like any kid. */
-  mustEnd = false
+  isExitRequested = false
 
-  /** Call it before the program runs. `servers` returns the servers that use shared listeners. */
+  /** Call it before the app runs. `servers` returns the servers that use shared listeners. */
   constructor(
     kid: KidProcess,
     inheritedListeners: readonly InheritedListener[],
     servers: () => readonly Server[],
   ) {
     super(kid, inheritedListeners)
-    const { workerExecArgv = [] } = kid.inheritance.settings
+    const { workerExecArgv = [] } = kid.startupInfo.settings
     process.execArgv.splice(0, process.execArgv.length, ...workerExecArgv)
     delete process.env[primaryPidEnvName]
-    kid.beforeEndSignal = (hasHandler) => this.#waitForExitRequest(hasHandler)
+    kid.beforeShutdownSignal = (hasHandler) => this.#waitForExitRequest(hasHandler)
     // Once it drains, the worker may outlive its primary, as under `node`. The parent enforces the
     // deadline.
-    kid.parts.signal.addEventListener('abort', clearParentDeathSignal)
+    kid.handleDependencies.signal.addEventListener('abort', clearParentDeathSignal)
     onInternalMessage(process, ({ act }) => {
       if (act === 'signalled') kid.drain.onSignal()
       if (act !== 'end') return
-      this.mustEnd = true
+      this.isExitRequested = true
       // Otherwise the process could exit before its SIGTERM handler has run.
-      kid.loop.commands.ref()
+      kid.loop.commandWatcher.ref()
     })
-    process.once('disconnect', () => kid.drain.wake())
+    process.once('disconnect', () => kid.drain.pollNow())
     this.#closeOnDisconnect(servers)
-    this.reportServed(() => false)
+    this.reportServedListeners(() => false)
     this.#sendToPrimary({ act: 'attached' })
   }
 
-  /** Settles when the program listens, or seems to have loaded. Its unit waits for that. */
-  async loaded(listens: () => boolean): Promise<void> {
+  /** Settles when the app listens, or seems to have loaded. Its unit waits for that. */
+  async waitUntilLoaded(listens: () => boolean): Promise<void> {
     const idleBefore = performance.nodeTiming.idleTime
-    const loadDeadline = performance.now() + maxLoadMs
+    const loadDeadline = performance.now() + maxLoadTimeMs
     const isIdle = () => performance.nodeTiming.idleTime - idleBefore >= loadedAfterIdleMs
     do await sleep(pollIntervalMs, undefined, { ref: false })
     while (!listens() && !isIdle() && performance.now() < loadDeadline)
   }
 
-  /** The program has opened or closed a server. */
+  /** The app has opened or closed a server. */
   onServersChanged(isServed: (listener: KidListener) => boolean): void {
-    this.reportServed(isServed)
+    this.reportServedListeners(isServed)
   }
 
   /** Calls `listener` with the local port of each TCP connection that the primary sends. */
@@ -101,7 +101,7 @@ export class UnitWorker extends UnitMember {
 
   #sendToPrimary(message: InternalMessage): void {
     // The callback prevents an `error` event if the primary has just died.
-    if (process.connected) this.#send?.({ cmd: internalCmd, ...message }, () => {})
+    if (process.connected) this.#send?.({ cmd: internalMessageCmd, ...message }, () => {})
   }
 
   /**
@@ -118,7 +118,8 @@ export class UnitWorker extends UnitMember {
         (server) => new Promise((resolve) => server.close(resolve)),
       )
       // After a drain, the remaining connections may never close, so do not wait for them.
-      if (closePromises.length === 0 || this.kid.parts.signal.aborted) disconnect?.call(process)
+      if (closePromises.length === 0 || this.kid.handleDependencies.signal.aborted)
+        disconnect?.call(process)
       else
         void Promise.all(closePromises).then(() => process.connected && disconnect?.call(process))
     }
@@ -129,12 +130,12 @@ export class UnitWorker extends UnitMember {
     // From now on, the primary may kill this worker at any time.
     await this.kid.runExitHooks()
     this.#sendToPrimary({ act: 'drained' })
-    const { primaryPid } = this.kid.inheritance.settings
-    await this.kid.drain.until(
-      () => !process.connected && (this.mustEnd || process.ppid !== primaryPid),
+    const { primaryPid } = this.kid.startupInfo.settings
+    await this.kid.drain.waitUntil(
+      () => !process.connected && (this.isExitRequested || process.ppid !== primaryPid),
     )
     if (hasHandler) return
-    this.kid.loop.commands.unref()
+    this.kid.loop.commandWatcher.unref()
     await Promise.race([waitForEmptyLoop(), sleep(disconnectGraceMs, undefined, { ref: false })])
   }
 }

@@ -4,19 +4,19 @@
  */
 
 import type { ReportedEffect } from '../../../../core/events.js'
-import type { KidNumber } from '../../../../core/numbers.js'
-import { leaderOf, workersOf } from '../../../../core/units/members.js'
-import type { KidView } from '../../../../core/view.js'
+import type { KidNumber } from '../../../../core/id-types.js'
+import type { KidView } from '../../../../core/state-view.js'
+import { primaryOrSelf, workersOf } from '../../../../core/units/members.js'
 import { hasClients } from '../../../../options/listen-address.js'
-import type { KidProcess, Launcher } from '../../../../parent/kids/kid-process.js'
-import type { KidPart } from '../../../../parent/kids/spawn/kid-part.js'
+import type { KidLauncher, KidProcess } from '../../../../parent/kids/kid-process.js'
+import type { KidResource } from '../../../../parent/kids/spawn/kid-resource.js'
 import type { KidSpec } from '../../../../parent/kids/spawn/kid-spec.js'
 import type { OpenPipe } from '../../../../parent/kids/spawn/pipes.js'
 import type { Handover, ParentFeature } from '../../../../parent/loop/features.js'
 import type { ParentView } from '../../../../parent/loop/parent-view.js'
 import type { ServerView } from '../../../../parent/server/server-view.js'
 import { restoreFromBackupLink } from '../../../../system/sockets/socket-file.js'
-import { hasPrimary } from '../../parent/primary.js'
+import { emulatesClusterPrimary } from '../../parent/primary.js'
 import { openRequestPipes } from '../../parent/request-pipes.js'
 import { maxRequestBytes, parseUnitRequest, type UnitReply, type UnitRequest } from '../protocol.js'
 import { WorkerLauncher } from './worker-launcher.js'
@@ -37,56 +37,60 @@ export class UnitRegistry implements ParentFeature {
   readonly #units = new Map<KidNumber, UnitProcesses>()
   /** Set while the core handles a `fork` event. */
   #launcher: WorkerLauncher | undefined
-  readonly #isTrial: boolean
+  readonly #isTrialRun: boolean
   #isUpgrade = false
-  #oldWorkers = 0
-  #announcedGeneration = 0
+  #oldParentWorkerCount = 0
+  #lastLoggedGeneration = 0
 
-  constructor(server: ServerView, isTrial: boolean) {
+  constructor(server: ServerView, isTrialRun: boolean) {
     this.#server = server
-    this.#isTrial = isTrial
+    this.#isTrialRun = isTrialRun
   }
 
   async open(handover: Handover | undefined): Promise<void> {
     this.#isUpgrade = handover !== undefined
-    this.#oldWorkers = handover?.workers ?? 0
+    this.#oldParentWorkerCount = handover?.listeningWorkerCount ?? 0
   }
 
-  launcherFor({ numbers }: KidSpec): Launcher | undefined {
-    return numbers.workerOf === undefined ? undefined : this.#launcher
+  launcherFor({ identifiers }: KidSpec): KidLauncher | undefined {
+    return identifiers.workerOf === undefined ? undefined : this.#launcher
   }
 
-  forKid({ options, numbers }: KidSpec, _: KidProcess, openPipe: OpenPipe): KidPart | undefined {
-    const { number: kid, isPrimary, workerOf } = numbers
-    if (workerOf === undefined && !(isPrimary && hasPrimary(options))) return undefined
+  createKidResource(
+    { options, identifiers }: KidSpec,
+    _: KidProcess,
+    openPipe: OpenPipe,
+  ): KidResource | undefined {
+    const { number: kid, isPrimary, workerOf } = identifiers
+    if (workerOf === undefined && !(isPrimary && emulatesClusterPrimary(options))) return undefined
     const { kidFds, ...pipes } = openRequestPipes(openPipe, {
-      subject: 'a request about its cluster',
+      logName: 'a request about its cluster',
       maxBytes: maxRequestBytes,
       parse: parseUnitRequest,
       handle: async (request) => this.#handleRequest(kid, request),
-      broke: (detail) => this.#server.parent?.dispatch({ type: 'broke', kid, detail }),
+      onInvalidRequest: (detail) => this.#server.parent?.dispatch({ type: 'broke', kid, detail }),
     })
     return {
       ...pipes,
       unnamedFds: kidFds,
       settings: (toKidFd) => ({
         unitPipes: [toKidFd(kidFds[0]), toKidFd(kidFds[1])],
-        isTrial: this.#isTrial,
+        isTrial: this.#isTrialRun,
         primaryPid: workerOf === undefined ? undefined : this.#units.get(workerOf)?.primaryPid,
       }),
     }
   }
 
   onEvent(event: ReportedEffect): void {
-    if (event.type === 'up') this.#logProgramControlsWorkers(event.kid)
-    else if (event.type === 'gone') this.#forget(event.kid)
+    if (event.type === 'up') this.#logAppControlsWorkers(event.kid)
+    else if (event.type === 'gone') this.#removeKid(event.kid)
   }
 
   #handleRequest(sender: KidNumber, request: UnitRequest): UnitReply {
     const { parent } = this.#server
     const kid = parent?.state.kids.get(sender)
     if (parent === undefined || kid === undefined) return {}
-    if (request.type === 'fork') return this.#fork(parent, kid, request)
+    if (request.type === 'fork') return this.#handleFork(parent, kid, request)
     if (request.type === 'listens') {
       const { listener, on } = request
       if (listener < parent.state.listeners.length) parent.setKidListening(sender, listener, on)
@@ -95,11 +99,11 @@ export class UnitRegistry implements ParentFeature {
     const unit = this.#units.get(sender)
     const worker = unit?.workers.get(request.kid)
     if (request.type === 'ready' && (worker !== undefined || request.kid === sender)) {
-      parent.dispatch({ type: 'programReady', kid: request.kid })
+      parent.dispatch({ type: 'appReady', kid: request.kid })
     }
     // The parent may already have given up on the worker.
     if (unit === undefined || worker === undefined) return {}
-    if (request.type === 'spawned' && !worker.attach(request.pid, unit.primaryPid)) {
+    if (request.type === 'spawned' && !worker.attachToPid(request.pid, unit.primaryPid)) {
       parent.dispatch({
         type: 'broke',
         kid: sender,
@@ -109,12 +113,12 @@ export class UnitRegistry implements ParentFeature {
       const { code, signal, isReplaced } = request
       const isCrash = request.isCrash || worker.wasKilled
       parent.dispatch({ type: 'workerExit', kid: request.kid, isCrash, isReplaced })
-      worker.end(isCrash ? { code, signal } : { code, signal, wasRequested: true })
+      worker.reportExit(isCrash ? { code, signal } : { code, signal, wasRequested: true })
     }
     return {}
   }
 
-  #fork(
+  #handleFork(
     parent: ParentView,
     kid: KidView,
     request: Extract<UnitRequest, { type: 'fork' }>,
@@ -131,7 +135,7 @@ export class UnitRegistry implements ParentFeature {
     for (const [number, { file }] of parent.listeners.entries()) {
       if (file !== undefined && state.listeners[number]?.open) restoreFromBackupLink(file)
     }
-    const options = parent.optionsOf(kid.generation)
+    const options = parent.optionsOfGeneration(kid.generation)
     const launcher = new WorkerLauncher(request, pid, output)
     this.#launcher = launcher
     parent.dispatch({
@@ -141,9 +145,9 @@ export class UnitRegistry implements ParentFeature {
       listeners: request.listeners.filter((number) => number < state.listeners.length),
       rules: {
         hasClients: hasClients(options),
-        awaitsReady: options.waitReady === 'on',
-        isTrial: (this.#isTrial || this.#isUpgrade) && !state.pool.everUp,
-        oldWorkers: state.pool.everUp ? 0 : this.#oldWorkers,
+        awaitsReadyMessage: options.waitReady === 'on',
+        isTrialRun: (this.#isTrialRun || this.#isUpgrade) && !state.pool.hasEverBeenUp,
+        oldParentWorkerCount: state.pool.hasEverBeenUp ? 0 : this.#oldParentWorkerCount,
       },
     })
     this.#launcher = undefined
@@ -152,32 +156,32 @@ export class UnitRegistry implements ParentFeature {
     return reply
   }
 
-  #forget(kid: KidNumber): void {
+  #removeKid(kid: KidNumber): void {
     for (const [primary, { primaryPid, workers }] of this.#units) {
       if (primary !== kid && !workers.delete(kid)) continue
-      if (primary === kid) for (const worker of [...workers.values()]) worker.orphan()
+      if (primary === kid) for (const worker of [...workers.values()]) worker.markOrphaned()
       if (workers.size > 0 || this.#server.parent?.state.kids.has(primary)) continue
       this.#units.delete(primary)
       killProcessGroup(primaryPid)
     }
   }
 
-  /** Logs once for each generation that the program decides how many workers there are. */
-  #logProgramControlsWorkers(number: KidNumber): void {
+  /** Logs once for each generation that the app decides how many workers there are. */
+  #logAppControlsWorkers(number: KidNumber): void {
     const { parent, log } = this.#server
     const kid = parent?.state.kids.get(number)
-    const primary = parent && kid && leaderOf(parent.state, kid)
+    const primary = parent && kid && primaryOrSelf(parent.state, kid)
     if (parent === undefined || primary?.unit === undefined) return
     const { generation } = primary
-    if (generation <= this.#announcedGeneration) return
-    this.#announcedGeneration = generation
+    if (generation <= this.#lastLoggedGeneration) return
+    this.#lastLoggedGeneration = generation
     const workers = workersOf(parent.state, primary).length
     const count = `${workers} ${workers === 1 ? 'worker' : 'workers'}`
     log.info(
       { event: 'cluster.detected', kid: primary.number, workers },
       `the program forks ${count} with node:cluster, so the app decides their number and is replaced as a whole; for a pool of kids that preforkd sizes and replaces one by one, set clusterPrimary to off`,
     )
-    const { given, maxKids } = parent.optionsOf(generation)
+    const { given, maxKids } = parent.optionsOfGeneration(generation)
     const option = ['kids', 'maxKids'].find((name) => given.includes(name as never))
     if (option !== undefined && maxKids !== workers) {
       log.warn(

@@ -35,7 +35,7 @@ export class WorkerProcess implements RunningProcess {
   }
 
   /** Called after the primary has spawned the worker. Returns false if `pid` is not its child. */
-  attach(pid: number, primaryPid: number): boolean {
+  attachToPid(pid: number, primaryPid: number): boolean {
     if (this.pid !== undefined) return false
     // Open the pidfd first, so that the pid cannot be reused after the check.
     const handle = ProcessHandle.open(pid, () => this.#onDeath())
@@ -45,21 +45,24 @@ export class WorkerProcess implements RunningProcess {
     }
     this.pid = pid
     this.#handle = handle
-    this.#launchEvents.spawned(pid)
+    this.#launchEvents.onSpawned(pid)
     return true
   }
 
   /** The primary is dead, so no exit will be reported any more. */
-  orphan(): void {
+  markOrphaned(): void {
     this.#isOrphan = true
-    if (this.#isDead || this.#handle === undefined) this.end(orphanExit)
+    if (this.#isDead || this.#handle === undefined) this.reportExit(orphanExit)
   }
 
   signal(name: NodeJS.Signals | number): boolean {
     if (this.#hasEnded) return false
     if (name === 'SIGKILL') {
       this.wasKilled ||= !this.#isDead
-      this.#killTimer ??= setTimeout(() => this.end({ code: null, signal: name }), killTimeoutMs)
+      this.#killTimer ??= setTimeout(
+        () => this.reportExit({ code: null, signal: name }),
+        killTimeoutMs,
+      )
     }
     if (this.#handle !== undefined) return this.#handle.signal(name)
     return this.pid !== undefined && signalByPid(this.pid, name)
@@ -71,17 +74,17 @@ export class WorkerProcess implements RunningProcess {
     )
   }
 
-  end(end: KidExit): void {
+  reportExit(end: KidExit): void {
     if (this.#hasEnded) return
     this.#hasEnded = true
     clearTimeout(this.#killTimer)
     this.#handle?.close()
-    this.#launchEvents.ended(end)
+    this.#launchEvents.onExit(end)
   }
 
   #onDeath(): void {
     this.#isDead = true
-    if (this.#isOrphan) this.end(orphanExit)
+    if (this.#isOrphan) this.reportExit(orphanExit)
   }
 }
 

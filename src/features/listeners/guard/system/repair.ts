@@ -11,7 +11,7 @@ import { backlogLength, type Listener } from '../../../../system/sockets/listene
 
 const EINVAL = negatedErrno('EINVAL')
 
-interface Repair {
+interface ListenerPropertyRepair {
   /** Returns the current value, or a negated errno if the system does not report it. */
   read(listener: Listener): number
   /** Restores the expected value. */
@@ -26,7 +26,7 @@ interface Repair {
  * SO_RCVTIMEO is not used, although it would end a blocked accept: on Linux accepted connections
  * inherit it, and reads in programs and in kids in other languages would fail with EAGAIN.
  */
-const repairs: Readonly<Record<ListenerTampering, Repair>> = {
+const repairsByProperty: Readonly<Record<ListenerTampering, ListenerPropertyRepair>> = {
   shut: {
     read: (listener) => Number(backlogLength(listener) < 0 || !hasSameAddress(listener)),
     restore: listenAgain,
@@ -46,7 +46,7 @@ const repairs: Readonly<Record<ListenerTampering, Repair>> = {
     restore: ({ fd }, { backlog }) => binding.listen(fd, backlog),
   },
   SO_LINGER: {
-    read: readLinger,
+    read: readLingerSeconds,
     restore: ({ fd }, expected) => binding.setLinger(fd, expected.SO_LINGER),
   },
   TCP_DEFER_ACCEPT: {
@@ -58,7 +58,7 @@ const repairs: Readonly<Record<ListenerTampering, Repair>> = {
 
 /** Reads the current state of a listener. Never throws. */
 export function readListenerState(listener: Listener): ListenerSnapshot {
-  const values = Object.entries(repairs).map(([name, { read }]) => [name, read(listener)])
+  const values = Object.entries(repairsByProperty).map(([name, { read }]) => [name, read(listener)])
   return Object.fromEntries(values)
 }
 
@@ -68,7 +68,7 @@ export function repairListener(
   change: ListenerTampering,
   expected: ListenerSnapshot,
 ): string | undefined {
-  const result = repairs[change].restore(listener, expected)
+  const result = repairsByProperty[change].restore(listener, expected)
   return result < 0 ? errnoName(result) : undefined
 }
 
@@ -86,7 +86,7 @@ function hasSameAddress({ fd, address }: Listener): boolean {
 }
 
 /** The SO_LINGER timeout in seconds, or -1 if it is off. */
-function readLinger({ fd }: Listener): number {
+function readLingerSeconds({ fd }: Listener): number {
   // struct linger: l_onoff and l_linger.
   const linger = new Int32Array(2)
   const length = binding.readOption(fd, 'SO_LINGER', new Uint8Array(linger.buffer))
@@ -113,5 +113,5 @@ function listenAgain(listener: Listener, { backlog }: ListenerSnapshot): Syscall
   }
   const result = binding.listen(fd, backlog)
   if (result < 0) return result
-  return repairs.shut.read(listener) === 0 ? 0 : EINVAL
+  return repairsByProperty.shut.read(listener) === 0 ? 0 : EINVAL
 }

@@ -9,8 +9,8 @@ import { formatListenAddress, type SocketAddress } from '../../../../options/lis
 import type { ActivatedAddress, AdoptedListeners } from '../../../../parent/loop/features.js'
 import { binding } from '../../../../system/binding.js'
 import { close, setCloseOnExec, setNonBlocking } from '../../../../system/descriptors.js'
-import { errnoName, orThrow } from '../../../../system/errno.js'
-import { cannotListen } from '../../../../system/sockets/listen-failure.js'
+import { errnoName, throwIfErrno } from '../../../../system/errno.js'
+import { createListenError } from '../../../../system/sockets/listen-failure.js'
 import { canReadBacklogLength, type Listener } from '../../../../system/sockets/listeners.js'
 import type { InheritedSocket } from '../environment.js'
 
@@ -32,43 +32,43 @@ export function adoptSockets(
   addresses: readonly ActivatedAddress[],
   inheritedSockets: readonly InheritedSocket[],
 ): AdoptedListeners {
-  const claims = resolveClaims(addresses, inheritedSockets)
+  const claims = resolveClaimedSockets(addresses, inheritedSockets)
   const adoptedSockets: { listener: Listener; fd: number }[] = []
-  const undo = () => {
+  const undoAdoption = () => {
     // Close only our duplicates. The original descriptors stay open for their owner.
     for (const { listener, fd } of adoptedSockets) if (listener.fd !== fd) close(listener.fd)
   }
   try {
     for (const claim of claims) adoptedSockets.push({ listener: adoptSocket(claim), fd: claim.fd })
   } catch (error) {
-    undo()
+    undoAdoption()
     throw error
   }
   return {
     listeners: adoptedSockets.map(({ listener }) => listener),
-    keep: () => {
+    takeOwnership: () => {
       if (!adoptedSockets.some(({ fd }) => fd === 0)) return
       // The socket on stdin was duplicated, and nothing may read from it any more.
       closeSync(0)
       openSync('/dev/null', 'r')
     },
-    abandon: undo,
+    abandon: undoAdoption,
   }
 }
 
 /** Resolves all descriptors before any is modified. Two addresses must not select the same one. */
-function resolveClaims(
+function resolveClaimedSockets(
   addresses: readonly ActivatedAddress[],
   inheritedSockets: readonly InheritedSocket[],
 ): readonly ClaimedSocket[] {
   const claims = new Map<number, ClaimedSocket>()
   for (const address of addresses) {
-    for (const socket of socketsFor(address, inheritedSockets)) {
+    for (const socket of selectSockets(address, inheritedSockets)) {
       const { fd } = socket
       const first = claims.get(fd)
       if (first !== undefined) {
         const otherAddress = formatListenAddress(first.address)
-        throw cannotListen(address, `descriptor ${fd} is already in use by ${otherAddress}`)
+        throw createListenError(address, `descriptor ${fd} is already in use by ${otherAddress}`)
       }
       claims.set(fd, { ...socket, address })
     }
@@ -80,13 +80,15 @@ function resolveClaims(
  * Returns the sockets that `address` selects, at least one, without validating them.
  * @throws ListenError if no socket was inherited, or none has that name
  */
-function socketsFor(
+function selectSockets(
   address: ActivatedAddress,
   inheritedSockets: readonly InheritedSocket[],
 ): readonly InheritedSocket[] {
   if (address.kind === 'fd') {
     const inheritedSocket = inheritedSockets.find(({ fd }) => fd === address.fd)
-    return [inheritedSocket ?? { fd: address.fd, name: '', source: formatListenAddress(address) }]
+    return [
+      inheritedSocket ?? { fd: address.fd, name: '', declaredBy: formatListenAddress(address) },
+    ]
   }
   const { wanted } = address
   const matchingSockets =
@@ -94,15 +96,15 @@ function socketsFor(
       ? inheritedSockets
       : inheritedSockets.filter(({ name }) => name === wanted.name)
   if (matchingSockets.length > 0) return matchingSockets
-  throw cannotListen(
+  throw createListenError(
     address,
     inheritedSockets.length === 0
       ? 'no socket was passed in; have systemd start preforkd directly (not through npm or a shell), or specify an address'
-      : `no socket with that name was passed in, only ${listNames(inheritedSockets)}; correct the name or the socket unit`,
+      : `no socket with that name was passed in, only ${formatSocketNames(inheritedSockets)}; correct the name or the socket unit`,
   )
 }
 
-function listNames(inheritedSockets: readonly InheritedSocket[]): string {
+function formatSocketNames(inheritedSockets: readonly InheritedSocket[]): string {
   const shown = inheritedSockets
     .slice(0, 8)
     .map(({ fd, name }) => (name === '' ? `descriptor ${fd} without a name` : JSON.stringify(name)))
@@ -157,7 +159,9 @@ function validateSocket(claim: ClaimedSocket): SocketAddress {
     const family = domain < 0 ? 'another address family' : `address family ${domain}`
     throw descriptorError(claim, `is of ${family}; pass an IPv4, IPv6 or Unix socket`)
   }
-  if (orThrow(binding.getOption(fd, 'SO_ACCEPTCONN'), 'getsockopt', `descriptor ${fd}`) !== 1) {
+  if (
+    throwIfErrno(binding.getOption(fd, 'SO_ACCEPTCONN'), 'getsockopt', `descriptor ${fd}`) !== 1
+  ) {
     throw descriptorError(claim, describeNonListener(fd))
   }
   return boundAddress
@@ -195,7 +199,7 @@ function readSocketAddress(fd: number): SocketAddress | undefined {
   return { kind: 'tcp', name: '', host, port, ...(ipv6Only && { ipv6Only }) }
 }
 
-function descriptorError({ address, fd, source }: ClaimedSocket, problem: string): ListenError {
-  const sourceSuffix = source.startsWith('fd:') ? '' : ` from ${source}`
-  return cannotListen(address, `descriptor ${fd}${sourceSuffix} ${problem}`)
+function descriptorError({ address, fd, declaredBy }: ClaimedSocket, problem: string): ListenError {
+  const sourceSuffix = declaredBy.startsWith('fd:') ? '' : ` from ${declaredBy}`
+  return createListenError(address, `descriptor ${fd}${sourceSuffix} ${problem}`)
 }

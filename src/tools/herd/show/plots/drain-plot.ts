@@ -1,22 +1,22 @@
 /** Plots how quickly the connections of a burst are served, for the `burst` shape. */
 
 import { percentile } from '../../statistics/statistics.js'
-import { type MeasurementGroup, metrics, summarizeMetric } from '../aggregate.js'
-import { linePlot, type Series } from './line-plot.js'
+import { commonMetrics, type MeasurementGroup, summarizeMetric } from '../aggregate.js'
+import { drawLinePlot, type Series } from './line-plot.js'
 import type { Plot } from './plot.js'
 import { formatNumber, linearScale } from './scales.js'
 
 /** Draws the `burst` cells of one kid count. */
-export function drainPlot(cells: readonly MeasurementGroup[], title: string): Plot {
+export function drawBurstDrainPlot(cells: readonly MeasurementGroup[], title: string): Plot {
   const series = cells.map((cell): Series => {
     const points = responsesOverTime(cell)
-    const lastReply = summarizeMetric(cell, metrics.lastReply)
+    const lastReply = summarizeMetric(cell, commonMetrics.lastReply)
     const top = points.at(-1)?.[1] ?? 0
     const hasRange = lastReply !== null && lastReply.min < lastReply.max && points.length > 0
     return {
       name: cell.strategy,
       points,
-      ranges: hasRange
+      errorRanges: hasRange
         ? [
             [
               [lastReply.min, top],
@@ -26,25 +26,25 @@ export function drainPlot(cells: readonly MeasurementGroup[], title: string): Pl
         : [],
     }
   })
-  return linePlot({
+  return drawLinePlot({
     title,
     description:
       'Median number of connections answered over time since the start of the burst; bars show the range of the time to the last reply across rounds.',
-    names: { x: 'milliseconds since the burst began', y: 'connections answered' },
+    axisTitles: { x: 'milliseconds since the burst began', y: 'connections answered' },
     series,
-    steps: true,
+    isStepChart: true,
     endsAtSameHeight: true,
-    x: (values, ends) => linearScale(values, ends, formatNumber),
-    y: (values, ends) => linearScale(values, ends, formatNumber),
+    createXScale: (values, ends) => linearScale(values, ends, formatNumber),
+    createYScale: (values, ends) => linearScale(values, ends, formatNumber),
   })
 }
 
 /**
  * For each number of served connections, the median time over all rounds at which it was reached.
  */
-function responsesOverTime({ rounds }: MeasurementGroup): [number, number][] {
+function responsesOverTime({ measurements }: MeasurementGroup): [number, number][] {
   const times = new Map<number, number[]>()
-  for (const { drain } of rounds) {
+  for (const { drain } of measurements) {
     for (const [ms, answered] of drain?.curve ?? []) {
       const reachedTimes = times.get(answered)
       if (reachedTimes === undefined) times.set(answered, [ms])

@@ -13,7 +13,7 @@ import {
   plotWidth,
 } from './plot.js'
 import type { Scale } from './scales.js'
-import { element, label, path } from './svg.js'
+import { renderElement, renderLabel, renderPath } from './svg.js'
 import { colorClass } from './theme.js'
 
 type Point = readonly [x: number, y: number]
@@ -22,25 +22,25 @@ type Point = readonly [x: number, y: number]
 export interface Series {
   readonly name: string
   /** The index of a theme color. By default the color is looked up by name. */
-  readonly colour?: number
+  readonly colorIndex?: number
   readonly points: readonly Point[]
   /** Error bars for the range over all rounds. Each runs between two points, along either axis. */
-  readonly ranges?: readonly (readonly [from: Point, to: Point])[]
+  readonly errorRanges?: readonly (readonly [from: Point, to: Point])[]
 }
 
 /** The data and options of a line chart. */
 export interface LinePlot {
   readonly title: string
   readonly description: string
-  readonly names: AxisTitles
+  readonly axisTitles: AxisTitles
   readonly series: readonly Series[]
   /** Creates the scale of an axis from all its values and its first and last pixel. */
-  readonly x: (values: readonly number[], ends: readonly [number, number]) => Scale
-  readonly y: (values: readonly number[], ends: readonly [number, number]) => Scale
+  readonly createXScale: (values: readonly number[], ends: readonly [number, number]) => Scale
+  readonly createYScale: (values: readonly number[], ends: readonly [number, number]) => Scale
   /** Whether to draw a marker at each point. */
-  readonly dots?: boolean
+  readonly hasMarkers?: boolean
   /** Whether to draw a step chart, in which each value holds until the next one. */
-  readonly steps?: boolean
+  readonly isStepChart?: boolean
   /**
    * Set if all lines end at the same height. The labels are then sorted by where the lines end, and
    * each gets a color swatch.
@@ -53,17 +53,17 @@ export interface LinePlot {
 }
 
 export const plotArea: PlotArea = { left: 52, right: 318, top: 50, bottom: 290 }
-const height = 334
+const plotHeight = 334
 const labelX = plotArea.right + 16
 
 /** Draws the chart, skipping series without points. */
-export function linePlot(plot: LinePlot): Plot {
+export function drawLinePlot(plot: LinePlot): Plot {
   const {
     title,
     description,
-    names,
-    dots = false,
-    steps = false,
+    axisTitles,
+    hasMarkers = false,
+    isStepChart = false,
     endsAtSameHeight = false,
     barOffsetPx = 0,
   } = plot
@@ -71,16 +71,19 @@ export function linePlot(plot: LinePlot): Plot {
     .map((each) => ({ ...each, points: each.points.filter(isDrawable) }))
     .filter(({ points }) => points.length > 0)
   if (series.length === 0) return emptyPlot(title, description)
-  const allPoints = series.flatMap(({ points, ranges = [] }) => [...points, ...ranges.flat()])
-  const x = plot.x(
+  const allPoints = series.flatMap(({ points, errorRanges = [] }) => [
+    ...points,
+    ...errorRanges.flat(),
+  ])
+  const x = plot.createXScale(
     allPoints.map(([x]) => x),
     [plotArea.left, plotArea.right],
   )
-  const y = plot.y(
+  const y = plot.createYScale(
     allPoints.map(([, y]) => y),
     [plotArea.bottom, plotArea.top],
   )
-  const toPixels = ([px, py]: Point): [number, number] => [x.at(px), y.at(py)]
+  const toPixels = ([px, py]: Point): [number, number] => [x.toPixel(px), y.toPixel(py)]
   const ends = series.map(({ points }) => toPixels(points.at(-1) as Point))
   const heights = layOutLabels(
     // Dividing by 1000 barely changes the height, but sorts the labels by x.
@@ -89,28 +92,28 @@ export function linePlot(plot: LinePlot): Plot {
     plotArea.top + 4,
     plotArea.bottom,
   )
-  const seriesElements = series.map(({ name, colour, points, ranges = [] }, i) => {
+  const seriesElements = series.map(({ name, colorIndex, points, errorRanges = [] }, i) => {
     const pixels = points.map(toPixels)
     const offsetPx = (i - (series.length - 1) / 2) * barOffsetPx
     const [endX, endY] = ends[i] as [number, number]
-    return element(
+    return renderElement(
       'g',
-      { class: colour === undefined ? colorClass(name) : `c${colour}` },
-      path(steps ? toSteps(pixels) : pixels, { class: 'curve' }),
-      ...ranges.map(([from, to]) => errorBar(toPixels(from), toPixels(to), offsetPx)),
-      ...(dots || pixels.length === 1 ? pixels.map(drawDot) : []),
+      { class: colorIndex === undefined ? colorClass(name) : `c${colorIndex}` },
+      renderPath(isStepChart ? toSteps(pixels) : pixels, { class: 'curve' }),
+      ...errorRanges.map(([from, to]) => drawErrorBar(toPixels(from), toPixels(to), offsetPx)),
+      ...(hasMarkers || pixels.length === 1 ? pixels.map(drawDot) : []),
       endsAtSameHeight
         ? drawSwatch(heights[i] as number)
         : drawLeaderLine(endX, endY, heights[i] as number),
-      label(labelX, (heights[i] as number) + 4, name),
+      renderLabel(labelX, (heights[i] as number) + 4, name),
     )
   })
   return {
     title,
     description,
     width: plotWidth,
-    height,
-    body: drawAxes(plotArea, x, y, names) + seriesElements.join(''),
+    height: plotHeight,
+    body: drawAxes(plotArea, x, y, axisTitles) + seriesElements.join(''),
   }
 }
 
@@ -119,23 +122,23 @@ function isDrawable([x, y]: Point): boolean {
 }
 
 function drawDot([cx, cy]: readonly [number, number]): string {
-  return element('circle', { class: 'dot', cx, cy, r: 3 })
+  return renderElement('circle', { class: 'dot', cx, cy, r: 3 })
 }
 
 /** Draws the leader line from the end of a curve to its label. */
 function drawLeaderLine(x: number, y: number, labelY: number): string {
   const points = [[x, y] as const, [plotArea.right + 3, y] as const, [labelX - 3, labelY] as const]
-  return path(points, { class: 'leader' })
+  return renderPath(points, { class: 'leader' })
 }
 
 /** Draws a short sample of the line next to its label. */
 function drawSwatch(y: number): string {
-  return path([[labelX - 13, y] as const, [labelX - 4, y] as const], { class: 'curve' })
+  return renderPath([[labelX - 13, y] as const, [labelX - 4, y] as const], { class: 'curve' })
 }
 
 /** Draws an error bar from the minimum to the maximum over all rounds. */
-export function errorBar([x1, y1]: Point, [x2, y2]: Point, offsetPx = 0): string {
-  return element('line', { class: 'range', x1: x1 + offsetPx, y1, x2: x2 + offsetPx, y2 })
+export function drawErrorBar([x1, y1]: Point, [x2, y2]: Point, offsetPx = 0): string {
+  return renderElement('line', { class: 'range', x1: x1 + offsetPx, y1, x2: x2 + offsetPx, y2 })
 }
 
 /** Inserts corner points so that each value holds until the next one. */

@@ -1,18 +1,21 @@
 /** Plots CPU time per connection against p99 latency. Lower left is better. */
 
-import { type MeasurementGroup, metrics, summarizeMetric } from '../aggregate.js'
-import { errorBar, plotArea } from './line-plot.js'
+import { commonMetrics, type MeasurementGroup, summarizeMetric } from '../aggregate.js'
+import { drawErrorBar, plotArea } from './line-plot.js'
 import { drawAxes, emptyPlot, layOutLabels, type Plot, plotWidth } from './plot.js'
 import { formatMicroseconds, logScale } from './scales.js'
-import { element, label, path } from './svg.js'
+import { renderElement, renderLabel, renderPath } from './svg.js'
 import { colorClass } from './theme.js'
 
 /** Draws the cells of one shape and kid count. */
-export function paretoPlot(cells: readonly MeasurementGroup[], title: string): Plot {
+export function drawParetoPlot(cells: readonly MeasurementGroup[], title: string): Plot {
   const description =
     'CPU time of kids and parent per connection versus p99 latency; crosses show the range across rounds. The dashed line joins the strategies that no other beats on both.'
   const points = cells.flatMap((cell) => {
-    const [cpu, p99] = [summarizeMetric(cell, metrics.cpu), summarizeMetric(cell, metrics.p99)]
+    const [cpu, p99] = [
+      summarizeMetric(cell, commonMetrics.cpu),
+      summarizeMetric(cell, commonMetrics.p99),
+    ]
     return cpu === null || p99 === null ? [] : [{ name: cell.strategy, cpu, p99 }]
   })
   if (points.length === 0) return emptyPlot(title, description)
@@ -28,8 +31,8 @@ export function paretoPlot(cells: readonly MeasurementGroup[], title: string): P
     formatMicroseconds,
   )
   const positions = points.map(({ cpu, p99 }): [number, number] => [
-    x.at(cpu.median),
-    y.at(p99.median),
+    x.toPixel(cpu.median),
+    y.toPixel(p99.median),
   ])
   const heights = layOutLabels(
     positions.map(([, y]) => y),
@@ -40,12 +43,12 @@ export function paretoPlot(cells: readonly MeasurementGroup[], title: string): P
   const pointElements = points.map(({ name, cpu, p99 }, i) => {
     const [cx, cy] = positions[i] as [number, number]
     const labelY = heights[i] as number
-    return element(
+    return renderElement(
       'g',
       { class: colorClass(name) },
-      errorBar([x.at(cpu.min), cy], [x.at(cpu.max), cy]),
-      errorBar([cx, y.at(p99.min)], [cx, y.at(p99.max)]),
-      path(
+      drawErrorBar([x.toPixel(cpu.min), cy], [x.toPixel(cpu.max), cy]),
+      drawErrorBar([cx, y.toPixel(p99.min)], [cx, y.toPixel(p99.max)]),
+      renderPath(
         [
           [cx, cy],
           [plotArea.right + 3, labelY],
@@ -53,12 +56,12 @@ export function paretoPlot(cells: readonly MeasurementGroup[], title: string): P
         ],
         { class: 'leader' },
       ),
-      element('circle', { class: 'dot', cx, cy, r: 4.5 }),
-      label(plotArea.right + 16, labelY + 4, name),
+      renderElement('circle', { class: 'dot', cx, cy, r: 4.5 }),
+      renderLabel(plotArea.right + 16, labelY + 4, name),
     )
   })
   const frame = drawAxes(plotArea, x, y, { x: 'CPU per connection', y: 'p99 latency' })
-  const frontPath = path(paretoFront(positions), { class: 'front' })
+  const frontPath = renderPath(paretoFront(positions), { class: 'front' })
   return {
     title,
     description,

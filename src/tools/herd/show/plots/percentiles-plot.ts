@@ -1,19 +1,19 @@
 /** Plots latency by percentile. Like HdrHistogram, it stretches the axis toward the tail. */
 
 import type { MeasurementLine } from '../../results.js'
-import { type MeasurementGroup, metrics, summarizeMetric } from '../aggregate.js'
-import { linePlot, type Series } from './line-plot.js'
+import { commonMetrics, type MeasurementGroup, summarizeMetric } from '../aggregate.js'
+import { drawLinePlot, type Series } from './line-plot.js'
 import type { Plot } from './plot.js'
 import { formatMicroseconds, logScale, type Scale } from './scales.js'
 
 /** Draws the cells of one shape and kid count. */
-export function percentilesPlot(cells: readonly MeasurementGroup[], title: string): Plot {
+export function drawPercentilesPlot(cells: readonly MeasurementGroup[], title: string): Plot {
   const series = cells.map((cell): Series => {
-    const p99 = summarizeMetric(cell, metrics.p99)
+    const p99 = summarizeMetric(cell, commonMetrics.p99)
     return {
       name: cell.strategy,
-      points: latencyByPercentile(cell.rounds),
-      ranges:
+      points: latencyByPercentile(cell.measurements),
+      errorRanges:
         p99 === null
           ? []
           : [
@@ -24,15 +24,15 @@ export function percentilesPlot(cells: readonly MeasurementGroup[], title: strin
             ],
     }
   })
-  return linePlot({
+  return drawLinePlot({
     title,
     description:
       'Latency by percentile, all rounds together; bars at 99 % are the range of the rounds.',
-    names: { x: 'percentile of connections', y: 'latency' },
+    axisTitles: { x: 'percentile of connections', y: 'latency' },
     series,
     barOffsetPx: 4,
-    x: percentileScale,
-    y: (values, ends) => logScale(values, ends, formatMicroseconds),
+    createXScale: percentileScale,
+    createYScale: (values, ends) => logScale(values, ends, formatMicroseconds),
   })
 }
 

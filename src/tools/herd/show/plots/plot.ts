@@ -1,7 +1,7 @@
 /** What all plots share: the SVG frame, the title, the axes and label placement. */
 
 import type { Scale } from './scales.js'
-import { element, escapeXml, label } from './svg.js'
+import { escapeXml, renderElement, renderLabel } from './svg.js'
 import { plotCss, themeCss } from './theme.js'
 
 /** A rendered plot. */
@@ -30,8 +30,8 @@ export interface PlotArea {
  */
 export function renderSvg(plot: Plot, standalone: boolean): string {
   const { title, description, height, body } = plot
-  const style = standalone ? element('style', {}, `${themeCss('svg')}${plotCss}`) : ''
-  return element(
+  const style = standalone ? renderElement('style', {}, `${themeCss('svg')}${plotCss}`) : ''
+  return renderElement(
     'svg',
     {
       ...(standalone ? { xmlns: 'http://www.w3.org/2000/svg' } : {}),
@@ -40,18 +40,18 @@ export function renderSvg(plot: Plot, standalone: boolean): string {
       ...(standalone ? { width: plot.width * 2, height: height * 2 } : {}),
       role: 'img',
     },
-    element('title', {}, escapeXml(title)),
-    element('desc', {}, escapeXml(description)),
+    renderElement('title', {}, escapeXml(title)),
+    renderElement('desc', {}, escapeXml(description)),
     style,
-    element('rect', { class: 'paper', width: plot.width, height }),
-    label(10, 20, title, { class: 'title' }),
+    renderElement('rect', { class: 'paper', width: plot.width, height }),
+    renderLabel(10, 20, title, { class: 'title' }),
     body,
   )
 }
 
 /** A placeholder for a plot without data. */
 export function emptyPlot(title: string, description: string): Plot {
-  const body = label(plotWidth / 2, 62, 'nothing was measured', { class: 'soft middle' })
+  const body = renderLabel(plotWidth / 2, 62, 'nothing was measured', { class: 'soft middle' })
   return { title, description, width: plotWidth, height: 100, body }
 }
 
@@ -66,18 +66,19 @@ export function drawAxes(box: PlotArea, x: Scale, y: Scale, names: AxisTitles): 
   const { left, right, top, bottom } = box
   const parts: string[] = []
   for (const { value, label: text } of y.ticks) {
-    const tickY = y.at(value)
-    parts.push(element('line', { class: 'grid', x1: left, x2: right, y1: tickY, y2: tickY }))
-    if (text !== '') parts.push(label(left - 6, tickY + 4, text, { class: 'soft end small' }))
+    const tickY = y.toPixel(value)
+    parts.push(renderElement('line', { class: 'grid', x1: left, x2: right, y1: tickY, y2: tickY }))
+    if (text !== '') parts.push(renderLabel(left - 6, tickY + 4, text, { class: 'soft end small' }))
   }
   for (const { value, label: text } of x.ticks) {
-    const tickX = x.at(value)
-    parts.push(element('line', { class: 'grid', x1: tickX, x2: tickX, y1: top, y2: bottom }))
-    if (text !== '') parts.push(label(tickX, bottom + 15, text, { class: 'soft middle small' }))
+    const tickX = x.toPixel(value)
+    parts.push(renderElement('line', { class: 'grid', x1: tickX, x2: tickX, y1: top, y2: bottom }))
+    if (text !== '')
+      parts.push(renderLabel(tickX, bottom + 15, text, { class: 'soft middle small' }))
   }
-  parts.push(element('path', { class: 'axis', d: `M${left} ${top}V${bottom}H${right}` }))
-  parts.push(label((left + right) / 2, bottom + 32, names.x, { class: 'soft middle small' }))
-  parts.push(label(10, top - 11, names.y, { class: 'soft small' }))
+  parts.push(renderElement('path', { class: 'axis', d: `M${left} ${top}V${bottom}H${right}` }))
+  parts.push(renderLabel((left + right) / 2, bottom + 32, names.x, { class: 'soft middle small' }))
+  parts.push(renderLabel(10, top - 11, names.y, { class: 'soft small' }))
   return parts.join('')
 }
 

@@ -1,17 +1,17 @@
 /** Selects the plots for a run, and gives each a file name, a section and a caption. */
 
+import type { ShapeName } from '../../load-shapes.js'
 import type { ResultLine, TimelineLine } from '../../results.js'
-import type { ShapeName } from '../../shapes.js'
 import { strategyNames } from '../../strategies.js'
-import { groupIntoCells, type MeasurementGroup } from '../aggregate.js'
-import { drainPlot } from './drain-plot.js'
-import { paretoPlot } from './pareto-plot.js'
-import { percentilesPlot } from './percentiles-plot.js'
+import { groupMeasurements, type MeasurementGroup } from '../aggregate.js'
+import { drawBurstDrainPlot } from './drain-plot.js'
+import { drawParetoPlot } from './pareto-plot.js'
+import { drawPercentilesPlot } from './percentiles-plot.js'
 import type { Plot } from './plot.js'
-import { queuePlot } from './queue-plot.js'
-import { lorenzPlot, sharesPlot } from './shares-plot.js'
-import { switchesPlot } from './switches-plot.js'
-import { timelinePlot } from './timeline-plot.js'
+import { drawBacklogPlot } from './queue-plot.js'
+import { drawConnectionSharesPlot, drawLorenzPlot } from './shares-plot.js'
+import { drawContextSwitchPlot } from './switches-plot.js'
+import { drawTimelinePlot } from './timeline-plot.js'
 
 /** Plots that share a heading and a caption. */
 export interface PlotGroup {
@@ -32,15 +32,15 @@ const kindLabels = { lab: 'the lab', server: 'servers' } as const
  * `saturate` whether clients wait for kids at all. A burst ends between two samples, so it gets a
  * drain plot instead. The other shapes have almost no backlog.
  */
-const queueShapes: readonly ShapeName[] = ['stall', 'saturate']
+const shapesWithBacklogPlot: readonly ShapeName[] = ['stall', 'saturate']
 
-function hasQueue({ rounds }: MeasurementGroup): boolean {
-  return rounds.some(({ queueDepth }) => queueDepth.length > 0)
+function hasBacklogSamples({ measurements }: MeasurementGroup): boolean {
+  return measurements.some(({ queueDepth }) => queueDepth.length > 0)
 }
 
 /** Returns all plots for which there is data. */
 export function buildPlots(lines: readonly ResultLine[]): PlotGroup[] {
-  const cells = groupIntoCells(lines)
+  const cells = groupMeasurements(lines)
   const groups: PlotGroup[] = [
     {
       heading: 'Context switches by number of kids',
@@ -61,42 +61,52 @@ export function buildPlots(lines: readonly ResultLine[]): PlotGroup[] {
       caption:
         'The right side shows the slowest connections: the time within which 99 or 99.9 % of all connections were answered. The bars at 99 % show the range across rounds. If two bars overlap, the difference may be noise.',
       shapes: ['open', 'stall', 'trickle'],
-      plots: plotsByShape(cells, ['open', 'stall', 'trickle'], 'latency', percentilesPlot),
+      plots: plotsByShape(cells, ['open', 'stall', 'trickle'], 'latency', drawPercentilesPlot),
     },
     {
       heading: 'CPU cost versus tail latency',
       caption:
         'Cheap strategies are on the left, and fast ones are at the bottom. The dashed line joins the strategies that no other strategy beats on both. The crosses show the range across rounds.',
       shapes: ['open', 'stall'],
-      plots: plotsByShape(cells, ['open', 'stall'], 'cost', paretoPlot),
+      plots: plotsByShape(cells, ['open', 'stall'], 'cost', drawParetoPlot),
     },
     {
       heading: 'How a burst drains',
       caption:
         'One connection per kid arrives at the same moment. A steep line means fast replies. A line ends when the last client has its reply.',
       shapes: ['burst'],
-      plots: plotsByShape(cells, ['burst'], 'drain', drainPlot),
+      plots: plotsByShape(cells, ['burst'], 'drain', drawBurstDrainPlot),
     },
     {
       heading: 'Queue depth over time',
       caption:
         'The height is the number of connections waiting to be accepted; all rows of a plot use the same scale. Under stall, a queue that lasts 50 ms is stuck behind a busy kid while other kids are idle. Under saturate, a full row means that clients are waiting for the server, and an empty row means that the server is waiting for clients. Connections that have been accepted but are not being served yet are not included (cluster-rr has such connections).',
-      shapes: queueShapes,
-      plots: plotsByShape(cells.filter(hasQueue), queueShapes, 'queue-depth', queuePlot),
+      shapes: shapesWithBacklogPlot,
+      plots: plotsByShape(
+        cells.filter(hasBacklogSamples),
+        shapesWithBacklogPlot,
+        'queue-depth',
+        drawBacklogPlot,
+      ),
     },
     {
       heading: 'Who gets the connections',
       caption:
         'Each bar is a kid, the busiest first. The dashed line marks an equal share. A few tall bars are not a problem in themselves, because busy kids have warm caches. Nor does an even distribution mean that no connection waits, as the stall plots show.',
       shapes: ['trickle', 'open', 'saturate'],
-      plots: plotsByShape(cells, ['trickle', 'open', 'saturate'], 'shares', sharesPlot),
+      plots: plotsByShape(
+        cells,
+        ['trickle', 'open', 'saturate'],
+        'shares',
+        drawConnectionSharesPlot,
+      ),
     },
     {
       heading: 'Lorenz curves',
       caption:
         'The cumulative share of the load, starting with the least busy kids. The diagonal is an equal distribution. The lower the line, the more of the work is done by a few kids.',
       shapes: ['open'],
-      plots: plotsByShape(cells, ['open'], 'lorenz', lorenzPlot),
+      plots: plotsByShape(cells, ['open'], 'lorenz', drawLorenzPlot),
     },
   ]
   return groups.filter(({ plots }) => plots.length > 0)
@@ -129,7 +139,7 @@ function sweepPlots(cells: readonly MeasurementGroup[]): [string, Plot][] {
   const sweep = cells.filter(({ shape }) => shape === 'sweep')
   return groupByKind(sweep).map(([kind, group]) => [
     `switches-${kind}`,
-    switchesPlot(group, `sweep: ${kindLabels[kind]}`),
+    drawContextSwitchPlot(group, `sweep: ${kindLabels[kind]}`),
   ])
 }
 
@@ -150,5 +160,5 @@ function timelinePlots(lines: readonly ResultLine[]): [string, Plot][] {
   return lines
     .filter((line) => line.type === 'timeline')
     .sort((a, b) => strategyIndex(a) - strategyIndex(b))
-    .map((line) => [`timeline-${line.strategy}`, timelinePlot(line, line.strategy)])
+    .map((line) => [`timeline-${line.strategy}`, drawTimelinePlot(line, line.strategy)])
 }

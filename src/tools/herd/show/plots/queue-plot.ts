@@ -5,10 +5,10 @@
 
 import { downsample, type QueueSample } from '../../queue-samples.js'
 import type { MeasurementLine } from '../../results.js'
-import { type MeasurementGroup, metrics, summarizeMetric } from '../aggregate.js'
+import { commonMetrics, type MeasurementGroup, summarizeMetric } from '../aggregate.js'
 import { emptyPlot, type Plot, plotWidth } from './plot.js'
 import { formatNumber, linearScale } from './scales.js'
-import { element, label, path } from './svg.js'
+import { renderElement, renderLabel, renderPath } from './svg.js'
 import { colorClass } from './theme.js'
 
 const rowLayout = { height: 46, plotHeight: 32, left: 122, right: 322, top: 46 }
@@ -17,12 +17,14 @@ const rowLayout = { height: 46, plotHeight: 32, left: 122, right: 322, top: 46 }
  * Draws the cells of one shape and kid count. It shows a single round, because an average over
  * rounds would not show anything that really happened.
  */
-export function queuePlot(cells: readonly MeasurementGroup[], title: string): Plot {
+export function drawBacklogPlot(cells: readonly MeasurementGroup[], title: string): Plot {
   const round = medianRound(cells)
   const description =
     'Connections waiting to be accepted during one measurement. One row per strategy, all from the same round and on the same scale.'
   const rows = cells.flatMap((cell) => {
-    const line = cell.rounds.find((line) => line.round === round && line.queueDepth.length > 0)
+    const line = cell.measurements.find(
+      (line) => line.round === round && line.queueDepth.length > 0,
+    )
     return line === undefined ? [] : [{ cell, samples: downsample(line.queueDepth) }]
   })
   if (rows.length === 0) return emptyPlot(title, description)
@@ -39,38 +41,38 @@ export function queuePlot(cells: readonly MeasurementGroup[], title: string): Pl
   const y = linearScale(depths, [0, rowLayout.plotHeight], formatNumber)
   const top = y.ticks.at(-1)
   const grid = x.ticks.flatMap(({ value, label: text }) => [
-    element('line', {
+    renderElement('line', {
       class: 'grid',
-      x1: x.at(value),
-      x2: x.at(value),
+      x1: x.toPixel(value),
+      x2: x.toPixel(value),
       y1: rowLayout.top,
       y2: bottom,
     }),
-    label(x.at(value), bottom + 15, text, { class: 'soft middle small' }),
+    renderLabel(x.toPixel(value), bottom + 15, text, { class: 'soft middle small' }),
   ])
   const rowElements = rows.map(({ cell, samples }, i) => {
     const base = rowLayout.top + (i + 1) * rowLayout.height - 4
     const peak = Math.max(...samples.map(([, depth]) => depth))
     const height = base - rowLayout.plotHeight
     const line = { x1: rowLayout.left, x2: rowLayout.right }
-    return element(
+    return renderElement(
       'g',
       { class: colorClass(cell.strategy) },
-      label(rowLayout.left - 8, base - 4, cell.strategy, { class: 'end' }),
-      label(rowLayout.left - 8, height + 4, top?.label ?? '', { class: 'soft end small' }),
-      element('line', { class: 'grid', ...line, y1: height, y2: height }),
-      path(
-        areaOutline(samples, x.at, (depth) => base - y.at(depth), base),
+      renderLabel(rowLayout.left - 8, base - 4, cell.strategy, { class: 'end' }),
+      renderLabel(rowLayout.left - 8, height + 4, top?.label ?? '', { class: 'soft end small' }),
+      renderElement('line', { class: 'grid', ...line, y1: height, y2: height }),
+      renderPath(
+        areaOutline(samples, x.toPixel, (depth) => base - y.toPixel(depth), base),
         { class: 'bar' },
       ),
-      element('line', { class: 'axis', ...line, y1: base, y2: base }),
-      label(rowLayout.right + 8, base - 17, `max ${formatNumber(peak)}`, { class: 'small' }),
-      label(rowLayout.right + 8, base - 3, describePeakRange(cell), { class: 'small soft' }),
+      renderElement('line', { class: 'axis', ...line, y1: base, y2: base }),
+      renderLabel(rowLayout.right + 8, base - 17, `max ${formatNumber(peak)}`, { class: 'small' }),
+      renderLabel(rowLayout.right + 8, base - 3, describePeakRange(cell), { class: 'small soft' }),
     )
   })
   const names = [
-    label(10, rowLayout.top - 8, 'waiting connections', { class: 'soft small' }),
-    label(
+    renderLabel(10, rowLayout.top - 8, 'waiting connections', { class: 'soft small' }),
+    renderLabel(
       (rowLayout.left + rowLayout.right) / 2,
       bottom + 32,
       `milliseconds since the load began, round ${round}`,
@@ -89,7 +91,7 @@ export function queuePlot(cells: readonly MeasurementGroup[], title: string): Pl
  */
 function medianRound(cells: readonly MeasurementGroup[]): number | undefined {
   const rounds = new Map<number, MeasurementLine[]>()
-  for (const line of cells.flatMap((cell) => cell.rounds)) {
+  for (const line of cells.flatMap((cell) => cell.measurements)) {
     if (line.queueDepth.length === 0) continue
     rounds.set(line.round, [...(rounds.get(line.round) ?? []), line])
   }
@@ -126,8 +128,8 @@ function areaOutline(
 
 /** Describes the range of the peak backlog over all rounds. */
 function describePeakRange(cell: MeasurementGroup): string {
-  const peaks = summarizeMetric(cell, metrics.peakBacklog)
-  if (peaks === null || cell.rounds.length < 2) return ''
+  const peaks = summarizeMetric(cell, commonMetrics.peakBacklog)
+  if (peaks === null || cell.measurements.length < 2) return ''
   if (peaks.min === peaks.max) return 'in every round'
   return `rounds: ${formatNumber(peaks.min)} \u2013 ${formatNumber(peaks.max)}`
 }

@@ -8,7 +8,7 @@ export type AxisFormatter = (value: number) => string
 /** Maps the values of an axis to pixels. */
 export interface Scale {
   /** Converts a value to a pixel position, clamped to the ends of the axis. */
-  at(value: number): number
+  toPixel(value: number): number
   readonly ticks: readonly Tick[]
 }
 
@@ -27,17 +27,17 @@ export function linearScale(
   format: AxisFormatter,
 ): Scale {
   const max = Math.max(0, ...values.filter(Number.isFinite))
-  const step = niceStep(max === 0 ? 1 : max)
+  const step = roundTickStep(max === 0 ? 1 : max)
   const end = Math.max(1, Math.ceil(max / step)) * step
   const ticks: Tick[] = []
   for (let i = 0; i * step <= end * 1.000001; i++) {
     ticks.push({ value: i * step, label: format(i * step) })
   }
-  return { ticks, at: (value) => from + ((to - from) * clamp(value, 0, end)) / end }
+  return { ticks, toPixel: (value) => from + ((to - from) * clamp(value, 0, end)) / end }
 }
 
 /** A step that gives three to six ticks: 1, 2 or 5 times a power of ten. */
-function niceStep(max: number): number {
+function roundTickStep(max: number): number {
   const roughStep = max / 5
   const power = 10 ** Math.floor(Math.log10(roughStep))
   const multiplier =
@@ -70,16 +70,16 @@ export function logScale(
   return {
     ticks:
       (tickValues ?? []).length > 0
-        ? ticksAt(tickValues ?? [], low, high, format)
+        ? createTicks(tickValues ?? [], low, high, format)
         : logTicks(low, high, format),
-    at: (value) => {
+    toPixel: (value) => {
       const logValue = value > 0 ? clamp(Math.log(value), bottom, top) : bottom
       return from + ((to - from) * (logValue - bottom)) / (top - bottom)
     },
   }
 }
 
-function ticksAt(
+function createTicks(
   tickValues: readonly number[],
   low: number,
   high: number,

@@ -5,20 +5,20 @@
 
 import { formatPercent } from '../../../../common/format.js'
 import { type MeasurementGroup, summarizeMetric } from '../aggregate.js'
-import { linePlot } from './line-plot.js'
+import { drawLinePlot } from './line-plot.js'
 import { emptyPlot, type Plot, plotWidth } from './plot.js'
 import { formatNumber, linearScale } from './scales.js'
-import { element, label } from './svg.js'
+import { renderElement, renderLabel } from './svg.js'
 import { colorClass } from './theme.js'
 
 /**
  * Each kid's fraction of all connections, largest first, averaged over all rounds. Kids are matched
  * across rounds by rank, not by number.
  */
-export function connectionShares({ rounds, kids }: MeasurementGroup): number[] {
+export function connectionShares({ measurements, kids }: MeasurementGroup): number[] {
   const sums = new Array<number>(kids).fill(0)
   let countedRounds = 0
-  for (const { kidsAccepted } of rounds) {
+  for (const { kidsAccepted } of measurements) {
     const total = kidsAccepted.reduce((a, b) => a + b, 0)
     if (total === 0) continue
     countedRounds++
@@ -33,7 +33,7 @@ export function connectionShares({ rounds, kids }: MeasurementGroup): number[] {
 const rowLayout = { height: 46, bars: 30, left: 122, right: 322, top: 44 }
 
 /** Draws the cells of one shape and kid count, with one row per strategy and one bar per kid. */
-export function sharesPlot(cells: readonly MeasurementGroup[], title: string): Plot {
+export function drawConnectionSharesPlot(cells: readonly MeasurementGroup[], title: string): Plot {
   const description =
     "Each kid's share of all connections, the busiest kid first, one row for each strategy; the dashed line is the fair share."
   const rows = cells
@@ -49,7 +49,7 @@ export function sharesPlot(cells: readonly MeasurementGroup[], title: string): P
     const slot = (rowLayout.right - rowLayout.left) / shares.length
     const gap = Math.min(2, slot / 4)
     const bars = shares.map((share, kid) =>
-      element('rect', {
+      renderElement('rect', {
         class: 'bar',
         x: rowLayout.left + kid * slot + gap / 2,
         y: base - barHeight(share),
@@ -58,36 +58,36 @@ export function sharesPlot(cells: readonly MeasurementGroup[], title: string): P
       }),
     )
     const line = base - barHeight(fairShare)
-    return element(
+    return renderElement(
       'g',
       { class: colorClass(cell.strategy) },
-      label(rowLayout.left - 8, base - 8, cell.strategy, { class: 'end' }),
+      renderLabel(rowLayout.left - 8, base - 8, cell.strategy, { class: 'end' }),
       ...bars,
-      element('line', {
+      renderElement('line', {
         class: 'axis',
         x1: rowLayout.left,
         x2: rowLayout.right,
         y1: base,
         y2: base,
       }),
-      element('line', {
+      renderElement('line', {
         class: 'fair',
         x1: rowLayout.left - 2,
         x2: rowLayout.right + 2,
         y1: line,
         y2: line,
       }),
-      label(rowLayout.right + 8, base - 17, `max ${formatPercent(maxShare, 3)}`, {
+      renderLabel(rowLayout.right + 8, base - 17, `max ${formatPercent(maxShare, 3)}`, {
         class: 'small',
       }),
-      label(rowLayout.right + 8, base - 3, formatJainIndex(cell), { class: 'small soft' }),
+      renderLabel(rowLayout.right + 8, base - 3, formatJainIndex(cell), { class: 'small soft' }),
     )
   })
   const fairShares = [...new Set(rows.map(({ cell }) => formatPercent(1 / cell.kids, 3)))].join(
     ', ',
   )
   const bottom = rowLayout.top + rows.length * rowLayout.height
-  const note = label(rowLayout.left, bottom + 8, `- - -  fair share: ${fairShares}`, {
+  const note = renderLabel(rowLayout.left, bottom + 8, `- - -  fair share: ${fairShares}`, {
     class: 'soft small',
   })
   return {
@@ -106,7 +106,7 @@ function formatJainIndex(cell: MeasurementGroup): string {
 }
 
 /** Draws Lorenz curves: the cumulative share of connections, starting with the least busy kid. */
-export function lorenzPlot(cells: readonly MeasurementGroup[], title: string): Plot {
+export function drawLorenzPlot(cells: readonly MeasurementGroup[], title: string): Plot {
   const series = cells.map((cell) => {
     const shares = connectionShares(cell).reverse()
     let sum = 0
@@ -116,19 +116,23 @@ export function lorenzPlot(cells: readonly MeasurementGroup[], title: string): P
     })
     return { name: cell.strategy, points: points.length === 0 ? [] : [[0, 0] as const, ...points] }
   })
-  return linePlot({
+  return drawLinePlot({
     title,
     description:
       'The cumulative share of connections, starting with the least busy kids: the diagonal is an equal distribution, and a line along the bottom means that one kid got everything.',
-    names: { x: '% of the kids, the least busy first', y: '% of the connections' },
-    series: series.sort((a, b) => evenness(b) - evenness(a)),
+    axisTitles: { x: '% of the kids, the least busy first', y: '% of the connections' },
+    series: series.sort((a, b) => areaUnderCurve(b) - areaUnderCurve(a)),
     endsAtSameHeight: true,
-    x: (values, ends) => linearScale(values, ends, formatNumber),
-    y: (values, ends) => linearScale(values, ends, formatNumber),
+    createXScale: (values, ends) => linearScale(values, ends, formatNumber),
+    createYScale: (values, ends) => linearScale(values, ends, formatNumber),
   })
 }
 
 /** Proportional to the area under the curve, which is larger for a more even distribution. */
-function evenness({ points }: { readonly points: readonly (readonly [number, number])[] }): number {
+function areaUnderCurve({
+  points,
+}: {
+  readonly points: readonly (readonly [number, number])[]
+}): number {
   return points.reduce((sum, [, y]) => sum + y, 0)
 }

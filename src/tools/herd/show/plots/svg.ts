@@ -20,7 +20,7 @@ export function escapeXml(text: string): string {
 }
 
 /** Builds an element. `content` must already be escaped. Undefined attributes are omitted. */
-export function element(name: string, attributes: Attributes, ...content: string[]): string {
+export function renderElement(name: string, attributes: Attributes, ...content: string[]): string {
   const attributeText = Object.entries(attributes)
     .filter(([, value]) => value !== undefined)
     .map(
@@ -34,12 +34,17 @@ export function element(name: string, attributes: Attributes, ...content: string
 }
 
 /** Builds an SVG `text` element. */
-export function label(x: number, y: number, text: string, attributes: Attributes = {}): string {
-  return element('text', { x, y, ...attributes }, escapeXml(text))
+export function renderLabel(
+  x: number,
+  y: number,
+  text: string,
+  attributes: Attributes = {},
+): string {
+  return renderElement('text', { x, y, ...attributes }, escapeXml(text))
 }
 
 /** Builds an SVG path through the points; an empty string if there are none. */
-export function path(
+export function renderPath(
   points: readonly (readonly [number, number])[],
   attributes: Attributes,
 ): string {
@@ -47,7 +52,7 @@ export function path(
   const pathCommands = points.map(
     ([x, y], i) => `${i === 0 ? 'M' : 'L'}${formatCoordinate(x)} ${formatCoordinate(y)}`,
   )
-  return element('path', { d: pathCommands.join(''), ...attributes })
+  return renderElement('path', { d: pathCommands.join(''), ...attributes })
 }
 
 /**

@@ -3,13 +3,13 @@
  * thundering herd.
  */
 
-import { type MeasurementGroup, metrics, summarizeMetric } from '../aggregate.js'
-import { linePlot, type Series } from './line-plot.js'
+import { commonMetrics, type MeasurementGroup, summarizeMetric } from '../aggregate.js'
+import { drawLinePlot, type Series } from './line-plot.js'
 import type { Plot } from './plot.js'
 import { formatNumber, logScale } from './scales.js'
 
 /** Draws the cells of the `sweep` shape. */
-export function switchesPlot(cells: readonly MeasurementGroup[], title: string): Plot {
+export function drawContextSwitchPlot(cells: readonly MeasurementGroup[], title: string): Plot {
   const kids = [...new Set(cells.map(({ kids }) => kids))].sort((a, b) => a - b)
   const names = [...new Set(cells.map(({ strategy }) => strategy))]
   const series = names.map((name): Series => {
@@ -17,26 +17,26 @@ export function switchesPlot(cells: readonly MeasurementGroup[], title: string):
       .filter(({ strategy }) => strategy === name)
       .sort((a, b) => a.kids - b.kids)
       .flatMap((cell) => {
-        const summary = summarizeMetric(cell, metrics.switches)
+        const summary = summarizeMetric(cell, commonMetrics.switches)
         return summary === null ? [] : [{ kids: cell.kids, ...summary }]
       })
     return {
       name,
       points: summaries.map(({ kids, median }) => [kids, median]),
-      ranges: summaries.map(({ kids, min, max }) => [
+      errorRanges: summaries.map(({ kids, min, max }) => [
         [kids, min],
         [kids, max],
       ]),
     }
   })
-  return linePlot({
+  return drawLinePlot({
     title,
     description:
       'Context switches of kids and parent per connection versus the number of waiting kids; bars show the range across rounds.',
-    names: { x: 'kids', y: 'switches per connection' },
+    axisTitles: { x: 'kids', y: 'switches per connection' },
     series,
-    dots: true,
-    x: (values, ends) => logScale(values, ends, formatNumber, kids),
-    y: (values, ends) => logScale(values, ends, formatNumber),
+    hasMarkers: true,
+    createXScale: (values, ends) => logScale(values, ends, formatNumber, kids),
+    createYScale: (values, ends) => logScale(values, ends, formatNumber),
   })
 }

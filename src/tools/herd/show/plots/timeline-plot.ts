@@ -5,7 +5,7 @@
 
 import type { TimelineLine } from '../../results.js'
 import { emptyPlot, type Plot, plotWidth } from './plot.js'
-import { element, label } from './svg.js'
+import { renderElement, renderLabel } from './svg.js'
 import { colorClass } from './theme.js'
 
 /** With more connections than this, the marks would overlap. */
@@ -33,7 +33,7 @@ const plotRight = plotWidth - 14
 const plotTop = 46
 
 /** Draws the timeline of one strategy, with one column per connection. */
-export function timelinePlot(line: TimelineLine, title: string): Plot {
+export function drawTimelinePlot(line: TimelineLine, title: string): Plot {
   const description =
     'One row for each kid, one column for each connection: filled if the kid woke and got it, hollow if it woke for nothing.'
   const connections = wakeupsByConnection(line)
@@ -42,18 +42,19 @@ export function timelinePlot(line: TimelineLine, title: string): Plot {
   const columnWidth = (plotRight - plotLeft) / Math.max(20, connections.length)
   const radius = Math.min(rowHeight, columnWidth) / 2 - 0.9
   const bottom = plotTop + line.kids * rowHeight
-  const y = (kid: number) => plotTop + (kid + 0.5) * rowHeight
+  const kidRowY = (kid: number) => plotTop + (kid + 0.5) * rowHeight
   const rows = Array.from({ length: line.kids }, (_, kid) => {
-    const rule = element('line', {
+    const rule = renderElement('line', {
       class: 'grid',
       x1: plotLeft,
       x2: plotRight,
-      y1: y(kid),
-      y2: y(kid),
+      y1: kidRowY(kid),
+      y2: kidRowY(kid),
     })
     const isLabeled = kid === 0 || (kid + 1) % (line.kids <= 8 ? 1 : 8) === 0
     return isLabeled
-      ? rule + label(plotLeft - 6, y(kid) + 4, `${kid + 1}`, { class: 'soft end small' })
+      ? rule +
+          renderLabel(plotLeft - 6, kidRowY(kid) + 4, `${kid + 1}`, { class: 'soft end small' })
       : rule
   })
   let [wakes, got] = [0, 0]
@@ -62,10 +63,10 @@ export function timelinePlot(line: TimelineLine, title: string): Plot {
       wakes++
       got += accepted
       const cx = plotLeft + (i + 0.5) * columnWidth
-      return element('circle', {
+      return renderElement('circle', {
         class: accepted === 1 ? 'dot' : 'hollow',
         cx,
-        cy: y(kid),
+        cy: kidRowY(kid),
         r: radius,
       })
     }),
@@ -77,12 +78,12 @@ export function timelinePlot(line: TimelineLine, title: string): Plot {
     width: plotWidth,
     height: bottom + 26,
     body: [
-      label(10, plotTop - 10, caption, { class: 'soft small' }),
+      renderLabel(10, plotTop - 10, caption, { class: 'soft small' }),
       ...rows,
-      label((plotLeft + plotRight) / 2, bottom + 16, 'connections, one after another', {
+      renderLabel((plotLeft + plotRight) / 2, bottom + 16, 'connections, one after another', {
         class: 'soft middle small',
       }),
-      element('g', { class: colorClass(line.strategy) }, ...marks),
+      renderElement('g', { class: colorClass(line.strategy) }, ...marks),
     ].join(''),
   }
 }

@@ -1,0 +1,157 @@
+/**
+ * The servers of one configuration file, and the changes that signals and commands make to them.
+ */
+
+import { exitCodes, UsageError } from '../../common/errors.js'
+import type { EventLogger } from '../../common/log-events.js'
+import type { ListChanges, ListReport } from '../../features/admin/list-report.js'
+import { updatableVariables, type Variables } from '../../features/service/environment-update.js'
+import { readServerNames } from '../configuration-file.js'
+import { ServerProcess } from './server-process.js'
+
+/** Where a list comes from, and how to run one of its servers. */
+export interface ListSource {
+  readonly file: string
+  /** The names in the file at startup. */
+  readonly serverNames: readonly string[]
+  /** The arguments for preforkd. */
+  argsForServer(name: string): readonly string[]
+}
+
+export class ServerList {
+  isStopping = false
+  readonly #source: ListSource
+  readonly #log: EventLogger
+  readonly #onChange: () => void
+  readonly #servers = new Map<string, ServerProcess>()
+  /** The names in the file when it was last read. */
+  #configuredNames: readonly string[]
+  /** Variables from `restart --update-env`, for servers that are added later. */
+  #updatedVariables: Variables = {}
+
+  /** Starts no server. `onChange` is called after any server has changed state. */
+  constructor(source: ListSource, log: EventLogger, onChange: () => void) {
+    this.#source = source
+    this.#log = log
+    this.#onChange = onChange
+    this.#configuredNames = source.serverNames
+    for (const name of source.serverNames) this.#addServer(name)
+  }
+
+  /** A server that is no longer in the file belongs to the list until it has exited. */
+  get servers(): ServerProcess[] {
+    return [...this.#servers.values()].filter(
+      ({ name, state }) => this.#configuredNames.includes(name) || state !== 'ended',
+    )
+  }
+
+  report(): ListReport {
+    return {
+      pid: process.pid,
+      file: this.#source.file,
+      isStopping: this.isStopping,
+      servers: this.servers.map(({ name, state, pid, restartCount }) => ({
+        name,
+        state,
+        pid,
+        restarts: restartCount,
+      })),
+    }
+  }
+
+  /** @throws UsageError if the list has no such server */
+  get(name: string): ServerProcess {
+    const server = this.#servers.get(name)
+    if (server !== undefined) return server
+    throw this.#unknownServerError(name)
+  }
+
+  /** Starts one server, which may be new in the file. @throws UsageError */
+  async start(name: string): Promise<void> {
+    const names = await this.#readNames()
+    if (!names.includes(name)) throw this.#unknownServerError(name)
+    this.#configuredNames = [...new Set([...this.#configuredNames, name])]
+    const server = this.#servers.get(name) ?? this.#addServer(name)
+    server.start()
+  }
+
+  /**
+   * For `preforkd reload`: starts the servers that are new in the file or have failed. It stops
+   * none, and a stopped one stays stopped. @throws UsageError
+   */
+  async applyConfiguration(): Promise<ListChanges> {
+    const { removed, added } = this.#applyServerNames(await this.#readNames())
+    for (const server of removed) if (!server.isRunning) this.#retireServer(server)
+    const started = this.servers.filter(
+      (server) => !server.isRunning && (added.includes(server) || server.state !== 'ended'),
+    )
+    for (const server of started) server.start()
+    return { started: started.map(({ name }) => name), removed: removed.map(({ name }) => name) }
+  }
+
+  /**
+   * For SIGHUP: stops the servers that are no longer in the file, reloads those that are running,
+   * and starts all others. @throws UsageError
+   */
+  async reloadAll(): Promise<void> {
+    const { removed } = this.#applyServerNames(await this.#readNames())
+    for (const server of removed) this.#retireServer(server)
+    for (const server of this.#configuredNames.map((name) => this.get(name))) {
+      if (server.isRunning) server.signal('SIGHUP')
+      else server.start()
+    }
+  }
+
+  stopAll(signal: NodeJS.Signals): void {
+    this.isStopping = true
+    for (const server of this.servers) void server.stop(signal, { isLogged: false })
+  }
+
+  /**
+   * Sets variables for the next starts of one server. Without a name, it applies to the servers
+   * that are not running or will be added; the others first have to reload with them.
+   */
+  updateEnvironment(variables: Variables, name: string | undefined): void {
+    const accepted = updatableVariables(variables)
+    if (name === undefined) this.#updatedVariables = { ...this.#updatedVariables, ...accepted }
+    const servers =
+      name === undefined
+        ? [...this.#servers.values()].filter(({ isRunning }) => !isRunning)
+        : [this.get(name)]
+    for (const server of servers)
+      server.updatedVariables = { ...server.updatedVariables, ...accepted }
+  }
+
+  async #readNames(): Promise<readonly string[]> {
+    const names = await readServerNames(this.#source.file)
+    if (this.isStopping) throw new UsageError('the servers are stopping')
+    return names
+  }
+
+  /** Takes over the file's names, and returns the servers that were added and removed. */
+  #applyServerNames(names: readonly string[]) {
+    const added = names
+      .filter((name) => !this.#configuredNames.includes(name))
+      .map((name) => this.#servers.get(name) ?? this.#addServer(name))
+    this.#configuredNames = names
+    return { added, removed: this.servers.filter(({ name }) => !names.includes(name)) }
+  }
+
+  #retireServer(server: ServerProcess): void {
+    void server.stop()
+    // Earlier failures of a removed server no longer affect the exit code.
+    server.lastExitCode = exitCodes.stopped
+  }
+
+  #addServer(name: string): ServerProcess {
+    const args = this.#source.argsForServer(name)
+    const server = new ServerProcess(name, args, this.#log, this.#onChange)
+    server.updatedVariables = this.#updatedVariables
+    this.#servers.set(name, server)
+    return server
+  }
+
+  #unknownServerError(name: string): UsageError {
+    return new UsageError(`${this.#source.file} has no server ${JSON.stringify(name)}`)
+  }
+}

@@ -1,0 +1,175 @@
+/** Supervises one of several servers: runs it as a child process and restarts it when it fails. */
+
+import type { ChildProcess } from 'node:child_process'
+import { symlinkedWorkingDirectory } from '../../common/directory.js'
+import { exitCodes, firstLineOfError } from '../../common/errors.js'
+import type { EventLogger } from '../../common/log-events.js'
+import { newRestartBudget, recordEarlyDeath, resetBudget } from '../../core/kids/restart-budget.js'
+import type { ServerState } from '../../features/admin/list-report.js'
+import type { Variables } from '../../features/service/environment-update.js'
+import { type StartResult, supervisedVariable } from '../../features/service/supervised.js'
+import { resolvePreforkdCommand } from '../../system/processes/preforkd-command.js'
+import { onSpawnError, signalProcess, startProcess } from '../../system/processes/start-process.js'
+import { originalEnvironment } from '../configuration-environment.js'
+
+/** After these exit codes, starting the server again would not help. */
+const finalExitCodes: readonly number[] = [exitCodes.usage, exitCodes.doNotRestart]
+
+export class ServerProcess {
+  readonly name: string
+  state: ServerState = 'ended'
+  /** Whether the server has come up or failed at least once, or was never started. */
+  hasStartResult = true
+  /** The most recent exit code. */
+  lastExitCode: number = exitCodes.stopped
+  /** Variables from `restart --update-env`, for its next starts. */
+  updatedVariables: Variables = {}
+  /** The result of the latest start: undefined if it succeeded, or else why it did not. */
+  startFailure: Promise<string | undefined> = Promise.resolve(undefined)
+  readonly #args: readonly string[]
+  readonly #log: EventLogger
+  readonly #onChange: () => void
+  readonly #restartBudget = newRestartBudget()
+  #child: ChildProcess | undefined
+  #exited: Promise<void> = Promise.resolve()
+  #restartTimer: NodeJS.Timeout | undefined
+  #startCount = 0
+  /** Whether the server was asked to stop. */
+  #isStopping = false
+  /** False if the whole list is stopping. */
+  #shouldLogStop = true
+
+  /** `start` runs preforkd with `args`. `onChange` is called after each state change. */
+  constructor(name: string, args: readonly string[], log: EventLogger, onChange: () => void) {
+    this.name = name
+    this.#args = args
+    this.#log = log
+    this.#onChange = onChange
+  }
+
+  get isRunning(): boolean {
+    return this.#child !== undefined
+  }
+
+  get pid(): number | undefined {
+    return this.#child?.pid
+  }
+
+  get restartCount(): number {
+    return Math.max(0, this.#startCount - 1)
+  }
+
+  /** Does nothing if the server is running. */
+  start(): void {
+    if (this.isRunning) return
+    clearTimeout(this.#restartTimer)
+    this.#isStopping = false
+    if (this.#startCount++ === 0) this.hasStartResult = false
+    const { nodePath, scriptPath } = resolvePreforkdCommand()
+    const child = startProcess(nodePath, [...process.execArgv, scriptPath, ...this.#args], {
+      cwd: symlinkedWorkingDirectory(),
+      // Each server loads the configuration file itself.
+      env: { ...originalEnvironment(), ...this.updatedVariables, [supervisedVariable]: this.name },
+      // Over the IPC channel the server reports that it is up, and notices when this process is
+      // gone.
+      stdio: ['inherit', 'inherit', 'inherit', 'ipc'],
+    })
+    this.#child = child
+    this.#setState('starting')
+    let settleStart: (failure: string | undefined) => void
+    this.startFailure = new Promise((resolve) => {
+      settleStart = resolve
+    })
+    child.on('message', (result: StartResult) => {
+      if (this.#child !== child || this.state === 'up') return
+      const isRetrying = result === 'retrying'
+      this.hasStartResult = true
+      if (!isRetrying) resetBudget(this.#restartBudget)
+      this.#setState(isRetrying ? 'starting' : 'up')
+      if (isRetrying) settleStart('has failed to start, and keeps trying')
+      else {
+        settleStart(undefined)
+        this.startFailure = Promise.resolve(undefined)
+      }
+    })
+    this.#exited = new Promise((resolve) => {
+      const onExit = (code: number, outcome: string) => {
+        // A failed spawn emits no 'exit' event and is reported separately, so handle only the first
+        // report.
+        if (this.#child !== child) return
+        // A one-off job may finish before it counts as up.
+        settleStart(code === exitCodes.stopped ? undefined : `has ${outcome}`)
+        this.#onExit(code, outcome)
+        resolve()
+      }
+      onSpawnError(child, (error) =>
+        onExit(exitCodes.failed, `not started: ${firstLineOfError(error)}`),
+      )
+      child.once('exit', (code, signal) => {
+        onExit(code ?? exitCodes.failed, `ended by ${signal ?? `exit code ${code}`}`)
+      })
+    })
+  }
+
+  /** Forwards a signal, if the server is running. */
+  signal(signal: NodeJS.Signals): void {
+    if (this.#child !== undefined) signalProcess(this.#child, signal)
+  }
+
+  /**
+   * Stops the server with `signal`, and resolves when it has exited. Without a signal it stops
+   * gracefully by a disconnect, so that a later SIGTERM to all servers still counts as its first.
+   */
+  stop(signal?: NodeJS.Signals, { isLogged = true } = {}): Promise<void> {
+    const child = this.#child
+    this.#isStopping = true
+    this.#shouldLogStop = isLogged
+    clearTimeout(this.#restartTimer)
+    if (child === undefined) this.#onStopped()
+    else if (signal !== undefined) signalProcess(child, signal)
+    else if (child.connected) child.disconnect()
+    return this.#exited
+  }
+
+  #setState(state: ServerState): void {
+    this.state = state
+    this.#onChange()
+  }
+
+  /** This line is how the log shows that a server will not be restarted. */
+  #onStopped(): void {
+    if (this.#shouldLogStop && this.state !== 'ended')
+      this.#log.info({ event: 'supervisor.server_stopped' }, `${this.name} was stopped`)
+    this.#setState('ended')
+  }
+
+  #onExit(code: number, outcome: string): void {
+    const { name } = this
+    this.#child = undefined
+    this.hasStartResult = true
+    this.lastExitCode = code
+    if (this.#isStopping || code === exitCodes.stopped) {
+      this.#onStopped()
+      return
+    }
+    if (finalExitCodes.includes(code)) {
+      this.#log.error(
+        { event: 'supervisor.server_failed' },
+        `${name} has ${outcome}: a reload will start it again`,
+      )
+      this.#setState('failed')
+      return
+    }
+    const now = performance.now()
+    recordEarlyDeath(this.#restartBudget, now)
+    // The backoff may be over already, or a reload may have started the server during it.
+    const delayMs = Math.max(0, this.#restartBudget.backoffUntil - now)
+    const delayText = delayMs === 0 ? 'immediately' : `in ${Math.ceil(delayMs / 1_000)} s`
+    this.#log.error(
+      { event: 'supervisor.server_restarting' },
+      `${name} has ${outcome}: restarting it ${delayText}`,
+    )
+    this.#restartTimer = setTimeout(() => this.start(), delayMs)
+    this.#setState('resting')
+  }
+}

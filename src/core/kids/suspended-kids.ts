@@ -1,0 +1,25 @@
+/** Handles kids that are paused by SIGSTOP or a debugger while they owe an answer. */
+
+import type { Step } from '../step.js'
+import type { Kid } from './kid-record.js'
+import { killKid } from './termination.js'
+
+/**
+ * A stopped kid is not blocked, and may be continued at any moment, so `hangTimeout` is paused. But
+ * unless a debugger is attached, the kid is killed if clients are waiting that no other kid can
+ * take.
+ */
+export function onKidSuspended(step: Step, kid: Kid, isDebugged: boolean): void {
+  const { state, now } = step
+  const { ping, order, timeouts } = kid
+  if (ping !== undefined) ping.timeoutStartedAt = now
+  if (isDebugged || kid.stage !== 'up' || kid.inspectedAt !== undefined) return
+  const orderedAt = order === undefined || order.isStanding ? now : order.timeoutStartedAt
+  const unansweredMs = now - Math.min(orderedAt, ping?.sentAt ?? now)
+  const clientWaitMs = now - (state.overload.unattendedSince ?? now)
+  // Clients need to wait only half the timeout, because other kids were ordered first. With less, a
+  // short burst would trigger the kill.
+  if (unansweredMs < timeouts.orderTimeoutMs || clientWaitMs < timeouts.orderTimeoutMs / 2) return
+  const detail = `did not answer within ${timeouts.orderTimeoutMs} ms, and no other kid can accept connections`
+  killKid(step, kid, 'accept timeout', detail)
+}

@@ -1,0 +1,86 @@
+/**
+ * The kid runtime's interface to clocks, timers and descriptors. Simulations substitute their own.
+ */
+
+import {
+  accept,
+  close,
+  isClientGone,
+  isReadable,
+  peek,
+  pollPeerState,
+  read,
+  waitForDescriptor,
+  writeText,
+} from '../../../system/descriptors.js'
+import { CpuWait } from '../../../system/processes/cpu-wait.js'
+import { descriptorLimit } from '../../../system/processes/descriptor-limits.js'
+import { releaseFreeMemory } from '../../../system/processes/own-memory.js'
+import { isLocalPeer, readTcpIdleTimes } from '../../../system/tcp-info.js'
+import { readTimeScale } from '../../../system/time-scale.js'
+import { FdWatcher, type OnReadable } from '../../../system/watch.js'
+
+/** The methods of `FdWatcher` that the runtime uses. */
+export type WatchControl = Record<'start' | 'stop' | 'ref' | 'unref', () => void>
+
+const systemFunctions = {
+  accept,
+  writeText,
+  close,
+  isReadable,
+  waitUntil: waitForDescriptor,
+  isClientGone,
+  isNear: isLocalPeer,
+  tcpAgesOf: readTcpIdleTimes,
+  read: read as (fd: number, buffer: Buffer) => number,
+  descriptorLimit,
+  pollPeerState,
+}
+
+/** Members behave like the functions of the same name in Node.js and src/system. */
+export type KidIo = typeof systemFunctions & {
+  /** The factor on the thresholds for a slow machine: see system/time-scale.ts. */
+  readonly timeScale: number
+  /** A monotonic clock, in milliseconds. */
+  now(): number
+  /**
+   * The timer may fire up to 2 ms early, or any amount late. `unref` lets the process exit without
+   * it.
+   */
+  setTimeout(callback: () => void, milliseconds: number): { unref(): object }
+  clearTimeout(timer: object | undefined): void
+  /** Runs the callback in the check phase, after pending I/O has been handled. */
+  setImmediate(callback: () => void): void
+  watch(fd: number, onReadable: OnReadable): WatchControl
+  /** Total time that this process was runnable but waiting for a CPU. */
+  cpuWaitMs(): number
+  /** Total idle time of the event loop, in milliseconds. */
+  idleTimeMs(): number
+  /** Whether the socket's receive buffer has data. */
+  hasUnreadBytes(fd: number): boolean
+  /** Sets `process.title`. */
+  setTitle(title: string): void
+  /** A simulation has no memory to release. */
+  releaseFreeMemory?(): void
+}
+
+const cpuWaitMs = new CpuWait()
+const oneByte = new Uint8Array(1)
+
+/** The implementation for real kids. */
+export const systemIo: KidIo = {
+  ...systemFunctions,
+  timeScale: readTimeScale(),
+  now: () => performance.now(),
+  setTimeout,
+  clearTimeout: clearTimeout as KidIo['clearTimeout'],
+  setImmediate,
+  watch: (fd, onReadable) => new FdWatcher(fd, onReadable),
+  cpuWaitMs: () => cpuWaitMs.totalMs,
+  idleTimeMs: () => performance.nodeTiming.idleTime,
+  hasUnreadBytes: (fd) => peek(fd, oneByte) > 0,
+  setTitle: (title) => {
+    process.title = title
+  },
+  releaseFreeMemory,
+}

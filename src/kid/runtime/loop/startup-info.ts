@@ -1,0 +1,91 @@
+/**
+ * Reads the descriptors and environment variables that a kid inherits from the parent. Runs once,
+ * at startup.
+ */
+
+import { InternalError } from '../../../common/errors.js'
+import { decodeKidSettings } from '../../../compat/kid-settings.js'
+import {
+  type KidSettings,
+  kidSettingsEnvName,
+  listenPidEnvName,
+} from '../../../protocol/kid-settings.js'
+import { environmentNames as names, PROTOCOL_VERSION } from '../../../protocol/limits.js'
+import { setCloseOnExec } from '../../../system/descriptors.js'
+import { describeDescriptor } from '../../../system/sockets/socket-name.js'
+
+/** SD_LISTEN_FDS_START: the descriptor of the first inherited listener. */
+const defaultFirstListenerFd = 3
+
+export type KidStartupInfo = Readonly<ReturnType<typeof takeStartupInfo>>
+
+/**
+ * Reads the kid's variables and removes them, and marks its descriptors close-on-exec, so that
+ * child processes inherit neither. Throws InternalError if anything is missing, because only the
+ * parent starts this program.
+ */
+export function takeStartupInfo(env: NodeJS.ProcessEnv) {
+  const version = takeVariable(env, names.protocol)
+  if (version !== PROTOCOL_VERSION) {
+    throw new InternalError(
+      `this kid uses protocol version ${PROTOCOL_VERSION}, but its parent uses ${version}`,
+    )
+  }
+  const count = Number(takeVariable(env, names.listenFds))
+  const listenerNames = takeVariable(env, names.listenFdNames).split(':')
+  const settings = decodeKidSettings(takeVariable(env, kidSettingsEnvName), env)
+  const { firstListenerFd = defaultFirstListenerFd } = settings
+  const number = Number(takeVariable(env, names.kid))
+  const statusFd = Number(takeVariable(env, names.statusFd))
+  // These are only for kids written in other languages.
+  for (const name of [names.messagesInFd, names.messagesOutFd]) delete env[name]
+  const features = new Set(takeVariable(env, names.features, '').split(' '))
+  const startupInfo = {
+    number,
+    index: Number(takeVariable(env, names.index, `${number - 1}`)),
+    generation: Number(takeVariable(env, names.generation)),
+    commandFd: Number(takeVariable(env, names.commandFd)),
+    statusFd,
+    /** The protocol extensions that the parent supports. */
+    features,
+    /**
+     * Indexed by listener number. For an app that chooses its own addresses, only those it has
+     * claimed.
+     */
+    listeners: Array.from({ length: count }, (_, number) => ({
+      number,
+      // LISTEN_FDNAMES is colon-separated, so the parent has replaced the colons in addresses with
+      // semicolons.
+      name: listenerNames[number]?.replaceAll(';', ':') ?? '',
+      fd: firstListenerFd + number,
+      address: describeDescriptor(firstListenerFd + number),
+    })),
+    settings,
+    /**
+     * Whether only the descriptor limit bounds the connections, and slots merely decide which kid
+     * is ordered first. True for apps that call `listen()`, which have no limit under plain
+     * node either.
+     */
+    isUnbounded: features.has('more') && hasNoSlotLimit(settings),
+  }
+  delete env[listenPidEnvName]
+  for (const { fd } of startupInfo.listeners) setCloseOnExec(fd)
+  setCloseOnExec(startupInfo.commandFd)
+  setCloseOnExec(statusFd)
+  return startupInfo
+}
+
+/** An `overload` mode that closes connections implies that the slots are meant as a limit. */
+function hasNoSlotLimit({ serves, given, overload }: KidSettings): boolean {
+  return serves.kind === 'app' && !given.includes('slots') && overload === 'graceful'
+}
+
+/** Reads and deletes a variable. `fallback` applies if an older parent does not set it. */
+function takeVariable(env: NodeJS.ProcessEnv, name: string, fallback?: string): string {
+  const value = env[name] ?? fallback
+  if (value === undefined) {
+    throw new InternalError(`${name} is not set: kids must be started by preforkd, not by hand`)
+  }
+  delete env[name]
+  return value
+}

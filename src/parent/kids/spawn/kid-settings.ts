@@ -1,0 +1,56 @@
+/** Builds the settings that preforkd's own kids get in addition to the public protocol. */
+
+import { hasClients } from '../../../options/listen-address.js'
+import { type Options, pickOptionsForConsumer } from '../../../options/registry.js'
+import { type BuiltinKidTarget, usesBuiltinKid } from '../../../options/serve-target.js'
+import type { KidSettings } from '../../../protocol/kid-settings.js'
+import { readTimeScale } from '../../../system/time-scale.js'
+import type { KidSpec } from './kid-spec.js'
+
+/** How long a kid reserves a slot for an order if `lateAfter` is `never`. */
+const slotReservationMs = 5
+
+/**
+ * Whether the kid, rather than the parent, enforces `connectionTimeout`. That is the case with
+ * several slots, and for `program`, because only the kid can kill the programs' process groups.
+ */
+export function kidEnforcesConnectionTimeout({ serves, slots, blocking }: Options): boolean {
+  if (blocking === 'on') return false
+  return serves.kind === 'program' || (usesBuiltinKid(serves) && slots > 1)
+}
+
+/**
+ * Undefined for `never`. Only the default is scaled, and only while `acceptTimeout`, which must be
+ * longer, has its default too.
+ */
+export function scaledLateAfter(
+  { lateAfter, given }: Options,
+  timeScale: number,
+): number | undefined {
+  if (lateAfter === 'never') return undefined
+  const isGiven = given.includes('lateAfter') || given.includes('acceptTimeout')
+  return isGiven ? lateAfter : lateAfter * timeScale
+}
+
+export function buildKidSettings(
+  { options }: Pick<KidSpec, 'options'>,
+  serves: BuiltinKidTarget,
+): KidSettings {
+  const endsConnections = kidEnforcesConnectionTimeout(options)
+  return {
+    ...pickOptionsForConsumer('kid', options),
+    blocking: options.blocking,
+    proxyProtocol: options.proxyProtocol,
+    serves,
+    given: options.given,
+    hasClients: hasClients(options),
+    reportsWrites: true,
+    keepAliveGiven: options.keepAliveGiven,
+    connectionTimeout: endsConnections ? options.connectionTimeout : undefined,
+    killedAfter: endsConnections ? undefined : options.connectionTimeout,
+    renews: options.connectionTimeout !== undefined,
+    lateAfter: scaledLateAfter(options, readTimeScale()) ?? slotReservationMs,
+    undumpable: options.user !== undefined,
+    parent: process.pid,
+  }
+}

@@ -1,0 +1,79 @@
+/** Advice for apps that cannot run as several copies, or that would lose data if they did. */
+
+import type { StateView } from '../../core/state-view.js'
+import { doesAppFork } from '../../core/units/members.js'
+import { singleFlagHint } from '../../options/definitions/pool.js'
+import { hasClients } from '../../options/listen-address.js'
+import type { OptionName, Options } from '../../options/registry.js'
+import { type DeadKid, describeStartFailure } from './startup-exits.js'
+
+/** What the user should read once the server is ready. */
+export interface StartNotice {
+  readonly text: string
+  /** The server serves, but some of its kids cannot start. */
+  readonly isFailure: boolean
+}
+
+/** A user who has set one of these has decided how many copies run. */
+const poolSizeOptions: readonly OptionName[] = [
+  'single',
+  'kids',
+  'startKids',
+  'minSpare',
+  'maxSpare',
+  'maxKids',
+]
+
+/** Kids that start together and die together are one attempt: they may only have raced. */
+const maxFailedAttempts = 3
+
+/** Undefined unless the app runs as several copies without anyone having asked for that. */
+export function describeMultipleInstances(options: Options, state: StateView): string | undefined {
+  const isRequested = poolSizeOptions.some((name) => options.given.includes(name))
+  if (isRequested || !runsMultipleAppInstances(options, state)) return undefined
+  return `several copies of the app run, depending on the load, and they share no memory: if it keeps its data in memory or in a local file, use ${singleFlagHint}`
+}
+
+function runsMultipleAppInstances(options: Options, state: StateView): boolean {
+  return options.serves.kind === 'app' && hasClients(options) && !doesAppFork(state)
+}
+
+/** Notices that some kids of an app are up, and that no further kid can start. */
+export class PartialStartDetector {
+  /** Set once two kids have been up at the same time, and once the advice was given. */
+  #isDoneAdvising = false
+  #failedAttempts = 0
+  /** The kids from this number on were spawned after the last failed attempt. */
+  #firstKidOfAttempt = 0
+  #firstDeath: DeadKid | undefined
+
+  /** Whether it is pointless to wait for more kids. */
+  get isFailurePersistent(): boolean {
+    return this.#failedAttempts >= maxFailedAttempts
+  }
+
+  onKidUp(state: StateView): void {
+    this.#isDoneAdvising ||= listKidsThatAreUp(state).length > 1
+    this.#failedAttempts = 0
+    this.#firstDeath = undefined
+  }
+
+  /** Call it while the dead kid is still in the state. Advises `--single` at most once. */
+  onEarlyDeath(dead: DeadKid, options: Options, state: StateView): string | undefined {
+    if (state.phase !== 'running' || !runsMultipleAppInstances(options, state)) return
+    if (dead.kid < this.#firstKidOfAttempt || dead.exit.spawnError !== undefined) return
+    const [upKid] = listKidsThatAreUp(state)
+    if (upKid === undefined || upKid.generation !== state.kids.get(dead.kid)?.generation) return
+    this.#firstKidOfAttempt = state.numbers.nextKid
+    // The output of the latest kid may not have been read yet.
+    this.#firstDeath ??= dead
+    this.#failedAttempts++
+    if (!this.isFailurePersistent || this.#isDoneAdvising) return
+    this.#isDoneAdvising = true
+    return `only kid ${upKid.number} is up, and the others keep dying at their start (${describeStartFailure(this.#firstDeath)}): if the app cannot run twice, for example because it locks its data, use ${singleFlagHint}`
+  }
+}
+
+function listKidsThatAreUp({ kids }: StateView) {
+  return [...kids.values()].filter(({ stage }) => stage === 'up')
+}

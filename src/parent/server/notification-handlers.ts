@@ -1,0 +1,342 @@
+/** Turns the parent's notifications into public events, log lines and lifecycle changes. */
+
+import type { ReportedEffect } from '../../core/events.js'
+import { formatListenAddress } from '../../options/listen-address.js'
+import { ThrottledCounter } from '../kids/throttled-counter.js'
+import type { ParentEvents } from '../loop/parent-events.js'
+import { createErrorLog } from '../reporting/error-logging.js'
+import type { PublicEvent } from '../reporting/events.js'
+import {
+  blockedLogLine,
+  exitLogLine,
+  formatConnections,
+  killLogLine,
+  type LogLine,
+  lostConnectionsLogLine,
+  pauseLogLine,
+  type ReportedEffectOf,
+} from '../reporting/log-lines.js'
+import { canaryAcceptedLogLine, canaryUpLogLine } from './canary-lines.js'
+import type { ConnectionReports } from './connection-reports.js'
+import { DegradationLog } from './degradations.js'
+import type { ServerLifecycle } from './lifecycle.js'
+import type { ReloadController } from './reloads.js'
+import { logStartRetry, stopAfterLastKid } from './restarts.js'
+import { getKidLogInfo, labelOrActivity } from './status.js'
+
+/** The server components that react to notifications. */
+interface ServerComponents {
+  readonly lifecycle: ServerLifecycle
+  readonly reloads: ReloadController
+  readonly connectionReports: ConnectionReports
+  readonly degradations: DegradationLog
+  /** These connections are logged only as totals. */
+  readonly shedCounter: ThrottledCounter
+  readonly cutCounter: ThrottledCounter
+}
+
+/** The reaction to one type of notification. The members are applied in this order. */
+interface NotificationHandler<Payload> {
+  /**
+   * The public event: its name if the payload is the same, or else the whole event or a function
+   * that builds it.
+   */
+  event?:
+    | PublicEvent[0]
+    | PublicEvent
+    | ((notification: Payload, lifecycle: ServerLifecycle) => PublicEvent)
+  /** The log line. Per-connection notifications have none. */
+  log?(notification: Payload, lifecycle: ServerLifecycle): LogLine | undefined
+  apply?(notification: Payload, components: ServerComponents): void
+}
+
+const notificationHandlers: {
+  readonly [Type in ReportedEffect['type']]: NotificationHandler<ReportedEffectOf<Type>>
+} = {
+  order: { event: 'order' },
+  done: { event: 'done' },
+  skip: { event: 'skip' },
+  newestFirst: {
+    log: ({ on }) => [
+      'debug',
+      { event: 'overload.queue_order_changed', on },
+      `kids serve the ${on ? 'newest' : 'oldest'} request first`,
+    ],
+  },
+  cut: { event: 'cut', apply: ({ count }, { cutCounter }) => cutCounter.add(count) },
+  shed: { event: 'shed', apply: ({ count }, { shedCounter }) => shedCounter.add(count) },
+  up: {
+    event: 'idle',
+    log: ({ kid }) => ['debug', { event: 'kid.up', kid }, `kid ${kid} is up`],
+    apply: ({ kid }, { lifecycle, degradations }) => {
+      for (const end of lifecycle.startupExits.onKidUp()) lifecycle.reporter.write(exitLogLine(end))
+      if (lifecycle.parent !== undefined) degradations.onKidUp(lifecycle.parent, kid)
+      lifecycle.onKidUp(kid)
+    },
+  },
+  leaving: {
+    log: ({ kid, reason }) => [
+      'info',
+      { event: 'kid.draining', kid },
+      `kid ${kid} leaves: ${reason}; it drains its connections and exits`,
+    ],
+  },
+  tooSlow: {
+    log: ({ kid, detail }) => [
+      'warn',
+      { event: 'kid.start_timed_out', kid },
+      `kid ${kid} ${detail}, so it is asked to end`,
+    ],
+    apply: ({ kid }, { lifecycle }) => lifecycle.startupExits.onReadyTimeout(kid),
+  },
+  unitFailed: {
+    log: ({ kid, worker }) => {
+      const subject = worker === undefined ? 'all its workers have' : `its worker kid ${worker} has`
+      return [
+        'warn',
+        { event: 'cluster.start_failed', kid },
+        `kid ${kid} is asked to end: ${subject} crashed during the start`,
+      ]
+    },
+    apply: ({ worker }, { lifecycle }) => lifecycle.startupExits.blameWorker(worker),
+  },
+  unserved: {
+    log: ({ listener }, lifecycle) => {
+      const address = listenerAddress(lifecycle, listener)
+      return lifecycle.listeners[listener]?.inherited
+        ? [
+            'warn',
+            { event: 'listener.activation_unused' },
+            `nobody serves ${address}, which was handed in: it comes from socket activation, but the app does not use LISTEN_FDS`,
+          ]
+        : [
+            'debug',
+            { event: 'listener.unused' },
+            `no program listens at ${address} any more: the app has closed its server`,
+          ]
+    },
+  },
+  blocked: {
+    log: (blocked, { parent }) => blockedLogLine(blocked, getKidLogInfo(parent, blocked.kid)),
+  },
+  unpark: {
+    log: ({ kid, reason }) => {
+      if (reason === 'stop') return undefined
+      const why = 'too many draining kids hold only idle connections'
+      return [
+        'info',
+        { event: 'kid.idle_connections_closed', kid },
+        `kid ${kid} ends its idle connections before their grace is over: ${why}`,
+      ]
+    },
+  },
+  kill: {
+    event: ({ kid, reason, detail }, { parent }) => {
+      const { stack = [] } = parent?.getKidActivity(kid) ?? {}
+      return ['kill', { kid, reason, detail, stack }]
+    },
+    log: (kill, { parent }) => killLogLine(kill, getKidLogInfo(parent, kill.kid)),
+    apply: ({ kid, reason }, { lifecycle, connectionReports }) => {
+      if (reason === 'ready timeout') lifecycle.startupExits.onReadyTimeout(kid)
+      connectionReports.completeReport(kid)
+    },
+  },
+  lost: {
+    event: 'lost',
+    // The last kid's death completes the stop in the same step, so check for `stopped` too.
+    log: (lost, { parent }) =>
+      lostConnectionsLogLine(lost, ['leaving', 'stopped'].includes(parent?.state.phase ?? '')),
+  },
+  gone: { apply: ({ kid }, { connectionReports }) => connectionReports.completeReport(kid) },
+  detached: {
+    apply: ({ kid, id, text }, { connectionReports }) =>
+      connectionReports.pendingReportOf(kid)?.detached.push({ kid, id, status: text }),
+  },
+  client: {
+    apply: ({ kid, seq, text }, { connectionReports }) =>
+      connectionReports.pendingReportOf(kid)?.clients.push({ seq, text }),
+  },
+  heap: {},
+  reported: { apply: ({ kid }, { connectionReports }) => connectionReports.completeReport(kid) },
+  shutdownAsked: {},
+  overloadBegan: { event: ['overload', { on: true }] },
+  overloadEnded: { event: ['overload', { on: false }] },
+  listenerBackoff: {
+    log: ({ listener, code }, lifecycle) => {
+      const address = listenerAddress(lifecycle, listener)
+      const message =
+        code === 'EAGAIN'
+          ? `connections wait at ${address}, but no kid finds one to accept`
+          : `accepting at ${address} fails with ${code}: pausing it for 100 ms at a time`
+      return [
+        'warn',
+        { event: code === 'EAGAIN' ? 'listener.contended' : 'listener.accept_failed', code },
+        message,
+      ]
+    },
+  },
+  distrustDepth: {
+    log: ({ listener }, lifecycle) => [
+      'warn',
+      { event: 'listener.backlog_unreliable' },
+      `ignoring the backlog length of ${listenerAddress(lifecycle, listener)}: the kernel reports 0 while connections wait, so they are accepted one at a time`,
+    ],
+  },
+  meddled: {},
+  spawnBackoff: {
+    log: ({ diedBeforeUp, backoffMs }) => {
+      const message = diedBeforeUp
+        ? 'die before they are up'
+        : 'misbehave or die as soon as they are up'
+      return [
+        'error',
+        { event: diedBeforeUp ? 'pool.start_failures' : 'pool.crash_loop' },
+        `kids ${message}: pausing spawns for ${backoffMs / 1000} s`,
+      ]
+    },
+  },
+  startFailed: {
+    apply: ({ retryInMs }, { lifecycle }) => void logStartRetry(lifecycle, retryInMs),
+  },
+  finished: {
+    apply: ({ failureCount }, { lifecycle }) => stopAfterLastKid(lifecycle, failureCount),
+  },
+  poolFull: {
+    log: ({ kids }) => [
+      'warn',
+      { event: 'pool.full', kids },
+      `all ${kids} kids of maxKids are there, and connections wait: the pool has reached its maximum size`,
+    ],
+  },
+  // No more initial kids will be spawned, so stop waiting for them.
+  memoryShort: { apply: (_, { lifecycle }) => lifecycle.ready.settle() },
+  resized: {
+    log: ({ maxKids }) => [
+      'info',
+      { event: 'pool.resized', maxKids },
+      `resized: at most ${maxKids} kids from now on`,
+    ],
+  },
+  reloaded: {
+    event: ({ generation }) => ['reload', { generation }],
+    apply: (notification, { reloads }) => reloads.onReloaded(notification),
+  },
+  reloadFailed: { apply: ({ kid }, { reloads }) => void reloads.onReloadFailed(kid) },
+  reloadStuck: { apply: ({ kid }, { reloads }) => void reloads.onReloadFailed(kid) },
+  thawed: {
+    log: ({ kid }) => [
+      'info',
+      { event: 'pool.unfrozen', kid },
+      `the pool is no longer frozen: kid ${kid} has started`,
+    ],
+    apply: (_, { lifecycle: { parent } }) => parent?.releases.clearRejection(parent.state),
+  },
+  canaryBegan: {},
+  canaryUp: { event: 'canary', log: canaryUpLogLine },
+  canaryAccepted: { log: canaryAcceptedLogLine },
+  canaryFailed: { apply: (notification, { reloads }) => void reloads.onCanaryFailed(notification) },
+  canaryAborted: { apply: (notification, { reloads }) => reloads.onCanaryAborted(notification) },
+  parked: {
+    log: () => [
+      'info',
+      { event: 'server.parked' },
+      'parked: draining all kids; connections wait until the next reload',
+    ],
+  },
+  stopped: {
+    apply: (_, { lifecycle, reloads, shedCounter, cutCounter }) => {
+      shedCounter.flush()
+      cutCounter.flush()
+      reloads.rejectAllReloads('the server has stopped')
+      void lifecycle.onStopped()
+    },
+  },
+}
+
+/** Creates the callbacks that the parent reports to. */
+export function createParentEvents(
+  lifecycle: ServerLifecycle,
+  reloads: ReloadController,
+  connectionReports: ConnectionReports,
+): ParentEvents {
+  const { reporter, startupExits } = lifecycle
+  const { hooks, apps, memory } = lifecycle.features
+  const shedCounter = new ThrottledCounter((shedCounter) =>
+    reporter.write([
+      'warn',
+      { event: 'connections.shed', shed: shedCounter },
+      `shed ${formatConnections(shedCounter)}, because every slot was taken`,
+    ]),
+  )
+  const cutCounter = new ThrottledCounter((cutCounter) =>
+    reporter.write([
+      'info',
+      { event: 'connections.cut', cut: cutCounter },
+      `limits have ended ${formatConnections(cutCounter)}: closed for exceeding a timeout or another limit`,
+    ]),
+  )
+  const degradations = new DegradationLog((warning) =>
+    reporter.logger.warn({ event: 'host.degraded' }, warning),
+  )
+  const components = {
+    lifecycle,
+    reloads,
+    connectionReports,
+    degradations,
+    shedCounter,
+    cutCounter,
+  }
+  // Collect the hooks once: there is a notification for each connection, and most features ignore
+  // them.
+  const eventHooks = hooks.flatMap((each) => each.onEvent?.bind(each) ?? [])
+  return {
+    onEffect: (effect) => {
+      // If the handler has not labeled its connections, use the kid's activity to describe what was
+      // lost.
+      const notification =
+        effect.type === 'lost'
+          ? { ...effect, label: labelOrActivity(lifecycle.parent, effect.kid, effect.label) }
+          : effect
+      const { event, log, apply } = notificationHandlers[
+        notification.type
+      ] as NotificationHandler<ReportedEffect>
+      if (typeof event === 'string') reporter.emit(...([event, notification] as PublicEvent))
+      else if (typeof event === 'function') reporter.emit(...event(notification, lifecycle))
+      else if (event !== undefined) reporter.emit(...event)
+      const line = log?.(notification, lifecycle)
+      if (line !== undefined) reporter.write(line)
+      apply?.(notification, components)
+      for (const onEvent of eventHooks) onEvent(notification)
+    },
+    onKidSpawned: (kid, pid) => {
+      apps?.onKidSpawned(kid, pid)
+      reporter.emit('spawn', { kid, pid })
+    },
+    onKidExit: (kid, pid, exit) => {
+      const isKilled = exit.signal === 'SIGKILL' && !exit.wasRequested && pid !== undefined
+      const outOfMemory = isKilled && memory?.wasOutOfMemory(pid) === true
+      const end = { ...exit, outOfMemory }
+      const { label, wasUp } = getKidLogInfo(lifecycle.parent, kid)
+      for (const feature of hooks) feature.onKidExit?.(kid, end)
+      if (end.unreaped?.isAlive !== undefined)
+        lifecycle.unkillableProcesses.set(`process ${pid} (kid ${kid})`, end.unreaped.isAlive)
+      const output = lifecycle.parent?.actions.processOf(kid)?.output
+      const isWorker = lifecycle.parent?.state.kids.get(kid)?.workerOf !== undefined
+      const deadKid = { kid, pid, exit: end, label, output, isWorker }
+      reloads.onKidEnded(deadKid)
+      for (const exitedKid of startupExits.recordExit(deadKid, wasUp))
+        reporter.write(exitLogLine(exitedKid))
+      if (!wasUp) lifecycle.onEarlyDeath(deadKid)
+      reporter.emit('gone', { kid, pid, code: end.code, signal: end.signal })
+    },
+    onKidOutput: (kid, line) => reporter.writeOutput(kid, line, lifecycle.options.name),
+    onOutputError: createErrorLog(reporter.logger, "logging a kid's output"),
+    onResumedFromPause: (pause) => reporter.write(pauseLogLine(pause)),
+    onTurnEnd: () => reporter.emit('round'),
+  }
+}
+
+function listenerAddress({ listeners }: ServerLifecycle, listener: number): string {
+  const address = listeners[listener]?.address
+  return address === undefined ? '' : formatListenAddress(address)
+}

@@ -1,0 +1,208 @@
+/** Explains a failed start or reload, from the exits of kids that died before they were up. */
+
+import {
+  firstLineOfError,
+  KidError,
+  NoRestartError,
+  type PreforkdError,
+} from '../../common/errors.js'
+import { replacesInPlace } from '../../core/rollout/strategies.js'
+import { singleFlagHint } from '../../options/definitions/pool.js'
+import { hasClients } from '../../options/listen-address.js'
+import type { Options } from '../../options/registry.js'
+import { startFailurePrefix } from '../../protocol/kid-settings.js'
+import type { OutputSummary } from '../kids/kid-output.js'
+import { describeExit, type ExitedKid } from '../reporting/log-lines.js'
+
+/** A kid that has exited, with its output. The last lines may not have been read yet. */
+export interface DeadKid extends ExitedKid {
+  readonly output?: OutputSummary | undefined
+  /** A cluster worker. Its exit explains a failure only if it was passed to `blameWorker`. */
+  readonly isWorker?: boolean
+}
+
+/** The placeholder if no kid has exited. */
+const placeholderDeadKid: DeadKid = { kid: 0, pid: undefined, exit: { code: null, signal: null } }
+
+export class StartupExitTracker {
+  /** The exits from before the first kid was up. */
+  readonly #unloggedExits: DeadKid[] = []
+  #lastEarlyDeath = placeholderDeadKid
+  #hasAnyKidBeenUp = false
+  /** The worker whose crash failed its unit's startup, and its exit. */
+  #blamedWorkerNumber: number | undefined
+  #blamedWorkerDeath: DeadKid | undefined
+  /** Kids that missed `readyTimeout`. */
+  readonly #timedOutKids = new Set<number>()
+
+  /** Records a kid's exit. Returns the exits to log now: none until the first kid has been up. */
+  recordExit(dead: DeadKid, wasUp: boolean): ExitedKid[] {
+    if (!wasUp && !dead.isWorker) this.#lastEarlyDeath = dead
+    if (dead.kid === this.#blamedWorkerNumber) this.#blamedWorkerDeath = dead
+    if (this.#hasAnyKidBeenUp) return [dead]
+    this.#unloggedExits.push(dead)
+    return []
+  }
+
+  /** A kid is up, so the start has not failed. Returns the held exits, which can now be logged. */
+  onKidUp(): ExitedKid[] {
+    this.#hasAnyKidBeenUp = true
+    return this.#unloggedExits.splice(0)
+  }
+
+  /**
+   * Marks the worker that is about to exit as the cause. It explains the failure better than its
+   * primary, which exits next.
+   */
+  blameWorker(worker: number | undefined): void {
+    this.#blamedWorkerNumber = worker
+  }
+
+  /** Records that a kid missed `readyTimeout`. */
+  onReadyTimeout(kid: number): void {
+    this.#timedOutKids.add(kid)
+  }
+
+  /**
+   * Whether the last kid that failed to start could not even be spawned, so that its code never
+   * ran.
+   */
+  get wasNotSpawned(): boolean {
+    return this.#lastEarlyDeath.exit.spawnError !== undefined
+  }
+
+  /** Discards the stored output when a reload begins, because it cannot explain that reload. */
+  beginReload(): void {
+    this.#lastEarlyDeath = { ...this.#lastEarlyDeath, output: undefined }
+    this.#blamedWorkerDeath = undefined
+  }
+
+  /**
+   * The error for a failed start. Its `cause` has the kid's last lines; with `isOutputShown`, only
+   * those that have not been logged.
+   */
+  createStartError(options: Options, isOutputShown = false): PreforkdError {
+    return this.#captureStartFailure(options)(isOutputShown)
+  }
+
+  /**
+   * Forgets the exits of a failed attempt, because another one follows. Returns a function that
+   * creates its error, once the last output of its kids has been read.
+   */
+  endStartAttempt(options: Options): () => PreforkdError {
+    const createError = this.#captureStartFailure(options)
+    this.#unloggedExits.length = 0
+    this.#blamedWorkerDeath = undefined
+    this.#timedOutKids.clear()
+    return () => createError(true)
+  }
+
+  #captureStartFailure(options: Options): (isOutputShown: boolean) => PreforkdError {
+    const deadKid =
+      this.#blamedWorkerDeath ??
+      this.#unloggedExits.find(({ isWorker }) => !isWorker) ??
+      placeholderDeadKid
+    const timeoutText =
+      this.#timedOutKids.size > 0 ? describeReadyTimeout(options, this.#hasAnyKidBeenUp) : undefined
+    const StartError = options.autoRestart === 'off' ? NoRestartError : KidError
+    return (isOutputShown) => {
+      const sentence = describeStartFailure(deadKid, timeoutText)
+      const lines =
+        (isOutputShown ? deadKid.output?.withheldLines : deadKid.output?.recentLines) ?? []
+      return new StartError(`no kid can start: ${sentence}${addressInUseHint(sentence, options)}`, {
+        cause: lines.filter((text) => !text.startsWith(startFailurePrefix)).join('\n'),
+      })
+    }
+  }
+
+  /**
+   * Call this as soon as the exit of `kid` has failed a reload, because the other new kids are
+   * killed next. Returns a function that creates the error, once the kid's last output has been
+   * read. `servingText` describes what is serving now.
+   */
+  captureReloadFailure(kid: number, servingText: string, options: Options): () => KidError {
+    const deadKid = this.#lastEarlyDeath
+    const timeoutText = this.#timedOutKids.has(kid)
+      ? describeReadyTimeout(options, this.#hasAnyKidBeenUp)
+      : undefined
+    return () => {
+      const isLocked = deadKid.output?.recentLines.some((text) => lockErrorPattern.test(text))
+      const hint =
+        isLocked && !replacesInPlace(options)
+          ? `; if the app must run as a single instance, use ${singleFlagHint}, so that the old kid exits first`
+          : ''
+      return new KidError(
+        `reload failed: ${describeStartFailure(this.#blamedWorkerDeath ?? deadKid, timeoutText)}${hint}; ${servingText}`,
+      )
+    }
+  }
+}
+
+/** Matches an app's error about a locked database, port or file. */
+const lockErrorPattern = /(\b|_)lock(ed)?\b/i
+
+/**
+ * The hint for a handler module that calls listen() itself, and gets EADDRINUSE on its own server's
+ * port.
+ */
+function addressInUseHint(sentence: string, { serves, listen }: Options): string {
+  const port = /\bEADDRINUSE\b.*:(\d+)$/.exec(sentence)?.[1]
+  const isOwnPort = listen.some((address) => 'port' in address && `${address.port}` === port)
+  return isOwnPort && serves.kind === 'handler'
+    ? ', and preforkd itself is using it: only export the app, and let preforkd call listen()'
+    : ''
+}
+
+/** Describes a kid that missed `readyTimeout`. If another kid was up, the app does listen. */
+function describeReadyTimeout(options: Options, wasAnyUp: boolean): string {
+  const { readyTimeout, serves } = options
+  const hint = hasClients(options) && !wasAnyUp ? `: ${listenOffHint}` : ''
+  const reason =
+    serves.kind === 'app'
+      ? `${serves.path} ${describePendingStartupStep(options)}, or is still busy${hint}`
+      : 'its setup may never finish'
+  return `did not start within readyTimeout (${readyTimeout} ms); ${reason}`
+}
+
+/** What an app has to do before its kid is up, as a phrase that follows the app's name. */
+export function describePendingStartupStep(options: Options, hasListened = false): string {
+  const waitsForReady = options.waitReady === 'on'
+  if (!hasClients(options) || (hasListened && waitsForReady)) {
+    return waitsForReady ? "has not called process.send('ready')" : 'has not finished loading'
+  }
+  return `has not called listen()${waitsForReady ? " and process.send('ready')" : ''}`
+}
+
+/** The advice for an app that is expected to listen, and has not. */
+export const listenOffHint = "if it never listens, like a queue worker or a bot, set listen: 'off'"
+
+/** After this long, the log and the waiting command say what a start is waiting for. */
+export const slowStartMs = 10_000
+
+/**
+ * The dynamic linker's error. Kids run the same Node.js binary as the parent, but a system upgrade
+ * may have removed its shared libraries.
+ */
+const missingLibraryPattern = /: error while loading shared libraries: ([^:]+): cannot open/
+
+/** One sentence on why a kid did not come up. `timeoutText` is set if it missed `readyTimeout`. */
+export function describeStartFailure({ kid, exit, output }: DeadKid, timeoutText?: string): string {
+  if (exit.spawnError !== undefined) {
+    return `kid ${kid} could not be spawned: ${firstLineOfError(exit.spawnError)}`
+  }
+  const { kind, message } = output?.lastError ?? {}
+  if (timeoutText !== undefined && kind !== 'reported') {
+    return `kid ${kid} ${timeoutText}${kind === 'error' ? `; its last error: ${message}` : ''}`
+  }
+  const exitText = `kid ${kid} ended ${describeExit(exit)} before it was up`
+  if (message === undefined) {
+    return `${exitText}, and ${output?.recentLines.length ? 'printed no error' : 'said nothing'}`
+  }
+  const [, library] = missingLibraryPattern.exec(message) ?? []
+  if (library !== undefined) {
+    return `${library}, which this Node.js needs, has been removed: restart the server`
+  }
+  // If the kid got SIGKILL from outside, that is the cause, whatever it printed.
+  const wasKilled = exit.signal === 'SIGKILL' && kind !== 'reported'
+  return wasKilled ? `${exitText}; it last printed: ${message}` : message
+}

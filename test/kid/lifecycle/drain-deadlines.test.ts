@@ -1,0 +1,56 @@
+/** When the steps of a drain end, and how fast its streams are closed. */
+
+import t from 'tap'
+import {
+  computeDrainDeadlines,
+  type DrainInputs,
+} from '../../../src/kid/lifecycle/drain-deadlines.js'
+import { StreamCloser } from '../../../src/kid/lifecycle/stream-closer.js'
+import { FakeClock } from '../../harness/fake-clock.js'
+
+const reload: DrainInputs = {
+  startedAt: 0,
+  lastResponseAt: 1_000,
+  killDeadline: 30_000,
+  timeoutMs: 30_000,
+  isExitUrgent: false,
+  waitForWork: 'on',
+}
+
+// biome-ignore format: one per line
+const rows: [title: string, facts: Partial<DrainInputs>, workTimersPollsSignalExit: number[]][] = [
+  ['a reload', {}, [16_000, 25_000, 5_000, 25_000, 29_500]],
+  ['a stop', { isExitUrgent: true }, [4_000, 4_000, 0, 25_000, 29_500]],
+  ['a duration in a reload', { waitForWork: 8_000 }, [9_000, 25_000, 5_000, 25_000, 29_500]],
+  ['a duration in a stop', { waitForWork: 8_000, isExitUrgent: true }, [9_000, 9_000, 0, 25_000, 29_500]],
+  ['a duration beyond the timeout', { waitForWork: 60_000 }, [25_000, 25_000, 5_000, 25_000, 29_500]],
+  ['a late response', { lastResponseAt: 24_000, isExitUrgent: true }, [25_000, 25_000, 0, 25_000, 29_500]],
+  ['a short timeout', { killDeadline: 4_000, timeoutMs: 4_000 }, [2_000, 2_000, 2_000, 2_000, 3_600]],
+]
+for (const [title, facts, expected] of rows) {
+  t.test(`drainTimes: ${title}`, async (t) => {
+    t.strictSame(Object.values(computeDrainDeadlines({ ...reload, ...facts })), expected)
+  })
+}
+
+for (const [count, lastAt, maxPerPoll] of [
+  [1, 0, 1],
+  [5, 400, 1],
+  [3_000, 5_000, 30],
+] as const) {
+  t.test(`StreamCloser: closes ${count} streams once each, within half of the time`, async (t) => {
+    const clock = new FakeClock(t)
+    const [closer, startedAt, closedAt] = [new StreamCloser(), clock.now, [] as number[]]
+    const destroy = () => closedAt.push(clock.now - startedAt)
+    const streams = Array.from({ length: count }, () => ({ destroy }))
+    let most = 0
+    for (let poll = 0; poll < 200; poll++) {
+      const before = closedAt.length
+      closer.closeDueConnections(streams as never, startedAt + 10_000)
+      most = Math.max(most, closedAt.length - before)
+      clock.advance(50)
+    }
+    t.strictSame([closedAt.length, closedAt.at(-1)], [count, lastAt])
+    t.ok(most <= maxPerPoll + 1, `at most ${most} in one poll`)
+  })
+}
