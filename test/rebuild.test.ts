@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { test } from 'tap'
 import { findNeededSteps, runIfStale } from './rebuild.mjs'
 
-test('rebuild: a test gets only the build steps whose results it can reach', async (t) => {
+test('rebuild: runs only the build steps whose output a test file uses', async (t) => {
   const file = 'test/a.test.ts'
   const build = ['addons', 'bundles']
   for (const [path, code, steps] of [

@@ -26,7 +26,7 @@ const allowedRootChecks: Readonly<Record<string, string>> = {
 /** Matches a skip reason, or a switch from root to an ordinary user. */
 const harmlessPattern = /needs root|\? \{ uid: /
 
-test('skipped tests: a test that does more as root is skipped for other users', async (t) => {
+test('skipped tests: no test checks for root by itself, instead of declaring a skip', async (t) => {
   const rootCheckPattern =
     /gete?uid(\?\.|!)?\(\) [!=]== 0|(noOtherUser|notAsRoot) [!=]==|\bif \(!?(noOtherUser|notAsRoot)/
   const testFiles = readdirSync(join(root, 'test'), { recursive: true, encoding: 'utf8' })

@@ -57,7 +57,7 @@ test('listen(0): a private server of a new release does not get the public port'
   await server.run.stop(t)
 })
 
-test('listen(0): a port that a kid has found is free, also in reloads', async (t) => {
+test('listen(0): a port that an app probes and then closes is really free, also after reloads', async (t) => {
   const server = await start(t, 'findsFree')
   await server.reload()
   await server.reload()
@@ -66,7 +66,7 @@ test('listen(0): a port that a kid has found is free, also in reloads', async (t
   await server.run.stop(t)
 })
 
-test('listen(0): a program can listen on the port that it has found', async (t) => {
+test('listen(0): an app can listen on the free port that it has just probed', async (t) => {
   const server = await start(t, 'usesFree')
   await server.run.logged(/^has the found port/, 2)
   t.strictSame(server.run.lines(/^has the found/), new Array(2).fill('has the found port: true'))
@@ -75,7 +75,7 @@ test('listen(0): a program can listen on the port that it has found', async (t) 
   await server.run.stop(t)
 })
 
-test('listen(0): a kid that has found the public port in use gets that port', async (t) => {
+test('listen(0): an app that probes the public port first keeps it across a reload and an upgrade', async (t) => {
   const server = await start(t, 'probes')
   await server.reload()
   await server.upgrade()
@@ -92,7 +92,7 @@ async function startWithLimit(t: Test, limit: number, count: number, kids: numbe
   return run
 }
 
-test('two kids share 32 listeners under a limit of 1024 descriptors', async (t) => {
+test('shared listeners: two kids can share 32 under a limit of 1024 descriptors', async (t) => {
   const run = await startWithLimit(t, 1_024, 32, 2)
   const { addresses, kids } = await run.ready()
   t.strictSame([addresses.length, kids], [32, 2])
@@ -100,7 +100,7 @@ test('two kids share 32 listeners under a limit of 1024 descriptors', async (t) 
   t.strictSame(run.lines(/only this kid|EADDRINUSE/), [])
 })
 
-test('the log names the limit of shared listeners when a program exceeds it', async (t) => {
+test('shared listeners: the log states the limit when an app opens too many', async (t) => {
   const run = await startWithLimit(t, 1_024, 33, 1)
   const { msg } = await run.logged(/^only this kid serves/)
   t.match(msg, /127\.0\.1\.33:\d+, .* can share 32 addresses/)

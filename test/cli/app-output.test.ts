@@ -3,7 +3,7 @@
 import { execFileSync } from 'node:child_process'
 import { appendFileSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import t, { type Test } from 'tap'
+import { type Test, test } from 'tap'
 import { shortTempDirectory } from '../harness/addresses.js'
 import { waitUntil, withTimeout } from '../harness/processes.js'
 import { CliRun, runForStdout } from '../harness/run.js'
@@ -26,28 +26,25 @@ async function post(address: unknown, body: string): Promise<string> {
   return (await fetch(`http://${address}/`, { method: 'POST', body, headers })).text()
 }
 
-t.test(
-  'an app that prints request bodies: each is answered, and is one line of the kid',
-  async (t) => {
-    const { run } = startIn(t, { 'app.cjs': printingApp }, [])
-    const { addresses } = await run.ready()
-    const bodies = [
-      '{"level":{"toString":1}}',
-      '{"level":30,"err":{"message":"a","stack":{"toString":1},"cause":{"message":"b"}}}',
-      '{"level":30,"constructor":"1}\\n{\\"level\\":60,\\"msg\\":\\"forged\\",\\"a\\":1"}',
-      '{"level":30,"__proto__":1,"method":"GET","headers":{},"socket":1}',
-      '{"severity":"ERROR","message":"last","id":9007199254740993}',
-    ]
-    for (const body of bodies) t.equal(await post(addresses[0], body), 'ok')
-    t.has(await run.logged(/^last$/), { level: 50, severity: 'ERROR' })
-    t.match(run.stderr, '"id":9007199254740993,')
-    const lines = run.stderr.trimEnd().split('\n').slice(-bodies.length)
-    for (const line of lines) t.has(JSON.parse(line), { kid: 1, stream: 'stdout' })
-    await run.stop(t)
-  },
-)
+test('kid output: an app that prints crafted JSON keeps serving, and each print is one log record', async (t) => {
+  const { run } = startIn(t, { 'app.cjs': printingApp }, [])
+  const { addresses } = await run.ready()
+  const bodies = [
+    '{"level":{"toString":1}}',
+    '{"level":30,"err":{"message":"a","stack":{"toString":1},"cause":{"message":"b"}}}',
+    '{"level":30,"constructor":"1}\\n{\\"level\\":60,\\"msg\\":\\"forged\\",\\"a\\":1"}',
+    '{"level":30,"__proto__":1,"method":"GET","headers":{},"socket":1}',
+    '{"severity":"ERROR","message":"last","id":9007199254740993}',
+  ]
+  for (const body of bodies) t.equal(await post(addresses[0], body), 'ok')
+  t.has(await run.logged(/^last$/), { level: 50, severity: 'ERROR' })
+  t.match(run.stderr, '"id":9007199254740993,')
+  const lines = run.stderr.trimEnd().split('\n').slice(-bodies.length)
+  for (const line of lines) t.has(JSON.parse(line), { kid: 1, stream: 'stdout' })
+  await run.stop(t)
+})
 
-t.test('kidOutput raw: stdout and stderr have the same bytes as under node', async (t) => {
+test('kidOutput raw: stdout and stderr have the same bytes as under node', async (t) => {
   const job = `
     process.stdout.write('{"a": 1.0}\\r\\n\\n\\x1b[2J\\x1b[31m' + 'x'.repeat(2_500_000) + '\\n')
     process.stdout.write(Buffer.from([0xff, 0, 10]))
@@ -69,7 +66,7 @@ t.test('kidOutput raw: stdout and stderr have the same bytes as under node', asy
   t.ok(logged.replace('oh\n', '') === expected.toString('latin1'), 'also in a log file')
 })
 
-t.test('errors that a hook leaves unhandled are logged, and others stay fatal', async (t) => {
+test('hooks: an error that a hook leaves unhandled is logged, and any other crashes the parent', async (t) => {
   const configuration = `
     import { connect } from 'node:net'
     process.on('SIGURG', () => { throw new Error('not from a hook') })
@@ -91,15 +88,13 @@ t.test('errors that a hook leaves unhandled are logged, and others stay fatal', 
   t.match(run.stderr, 'Error: not from a hook')
 })
 
-t.test(
-  'the library: installs no handler, and an exception in the core is fatal even in a listener',
-  async (t) => {
-    const cwd = shortTempDirectory(t)
-    const program = join(cwd, 'main.mjs')
-    writeFileSync(join(cwd, 'app.cjs'), printingApp)
-    writeFileSync(
-      program,
-      `import { createPreforker } from '${import.meta.resolve('preforkd')}'
+test('library: installs no process error handlers, and an exception in the core crashes the process', async (t) => {
+  const cwd = shortTempDirectory(t)
+  const program = join(cwd, 'main.mjs')
+  writeFileSync(join(cwd, 'app.cjs'), printingApp)
+  writeFileSync(
+    program,
+    `import { createPreforker } from '${import.meta.resolve('preforkd')}'
     const server = createPreforker({ app: 'app.cjs', kids: 1 })
     server.on('ready', () => {
       const names = ['unhandledRejection', 'uncaughtException', 'uncaughtExceptionMonitor']
@@ -112,56 +107,50 @@ t.test(
       server.park()
     })
     await server.start()`,
-    )
-    const run = new CliRun(t, [], { cwd, program })
-    t.equal(await withTimeout(run.ended, 'the crash'), 1)
-    t.match(run, { stdout: 'handlers 0\n', stderr: /^Error: broken core/m })
-  },
-)
+  )
+  const run = new CliRun(t, [], { cwd, program })
+  t.equal(await withTimeout(run.ended, 'the crash'), 1)
+  t.match(run, { stdout: 'handlers 0\n', stderr: /^Error: broken core/m })
+})
 
-t.test(
-  'a log file: is back after a reload, and lost lines are counted across an upgrade',
-  async (t) => {
-    const args = [
-      '--log-file',
-      'a.log',
-      '--control',
-      'control',
-      '--upgrade',
-      'on',
-      '--pid-file',
-      'pid',
-    ]
-    const { cwd, run } = startIn(t, { 'app.cjs': printingApp, 'a.log': '' }, args)
-    const path = join(cwd, 'a.log')
-    const readLog = () => readFileSync(path, 'utf8')
-    const command = (...args: string[]) =>
-      runForStdout(t, [...args, '--control', 'control'], { cwd })
-    const readPid = () => readFileSync(join(cwd, 'pid'), 'utf8').trim()
-    const limitFileSize = (bytes: number | string) =>
-      execFileSync('prlimit', ['--pid', readPid(), `--fsize=${bytes}:`])
-    await waitUntil(() => readLog().includes('"ready: '), 'the start')
-    const [, address] = /"addresses":\["(.+?)"/.exec(readLog()) ?? []
-    rmSync(path)
-    await command('reload')
-    t.match(readLog(), 'reloads: starting generation 2')
+test('log file: a reload recreates a deleted one, and the count of lost lines survives an upgrade', async (t) => {
+  const args = [
+    '--log-file',
+    'a.log',
+    '--control',
+    'control',
+    '--upgrade',
+    'on',
+    '--pid-file',
+    'pid',
+  ]
+  const { cwd, run } = startIn(t, { 'app.cjs': printingApp, 'a.log': '' }, args)
+  const path = join(cwd, 'a.log')
+  const readLog = () => readFileSync(path, 'utf8')
+  const command = (...args: string[]) => runForStdout(t, [...args, '--control', 'control'], { cwd })
+  const readPid = () => readFileSync(join(cwd, 'pid'), 'utf8').trim()
+  const limitFileSize = (bytes: number | string) =>
+    execFileSync('prlimit', ['--pid', readPid(), `--fsize=${bytes}:`])
+  await waitUntil(() => readLog().includes('"ready: '), 'the start')
+  const [, address] = /"addresses":\["(.+?)"/.exec(readLog()) ?? []
+  rmSync(path)
+  await command('reload')
+  t.match(readLog(), 'reloads: starting generation 2')
 
-    // As on a full disk, the next write ends within a line. The limit must exceed a kid's scoreboard.
-    appendFileSync(path, '\n'.repeat(1_000_000))
-    limitFileSize(statSync(path).size + 10)
-    await post(address, Array(100).fill('order').join('\n'))
-    const countLost = async () =>
-      Number(/^log +(\d+) lines lost/m.exec(await command('status'))?.[1])
-    for (let tries = 0; tries < 50 && !((await countLost()) >= 100); tries++);
-    await command('ctl', 'upgrade')
-    await waitUntil(() => run.exit !== undefined, 'the old parent to exit')
-    const lostCount = await countLost()
-    t.ok(lostCount > 100, `the new parent shows ${lostCount} lost lines`)
-    limitFileSize('unlimited')
-    await post(address, 'first line')
-    await waitUntil(() => readLog().includes('were lost'), 'the report')
-    t.match(readLog(), /\n\{"level":30,"time":\d+,[^\n]*"first line"\}\n/)
-    t.match(readLog(), `${lostCount} were lost (EFBIG)`)
-    await command('stop')
-  },
-)
+  // As on a full disk, the next write ends within a line. The limit must exceed a kid's scoreboard.
+  appendFileSync(path, '\n'.repeat(1_000_000))
+  limitFileSize(statSync(path).size + 10)
+  await post(address, Array(100).fill('order').join('\n'))
+  const countLost = async () => Number(/^log +(\d+) lines lost/m.exec(await command('status'))?.[1])
+  for (let tries = 0; tries < 50 && !((await countLost()) >= 100); tries++);
+  await command('ctl', 'upgrade')
+  await waitUntil(() => run.exit !== undefined, 'the old parent to exit')
+  const lostCount = await countLost()
+  t.ok(lostCount > 100, `the new parent shows ${lostCount} lost lines`)
+  limitFileSize('unlimited')
+  await post(address, 'first line')
+  await waitUntil(() => readLog().includes('were lost'), 'the report')
+  t.match(readLog(), /\n\{"level":30,"time":\d+,[^\n]*"first line"\}\n/)
+  t.match(readLog(), `${lostCount} were lost (EFBIG)`)
+  await command('stop')
+})

@@ -15,7 +15,7 @@ async function fetchBody(target: Target, path = '/'): Promise<string> {
   return failed ?? text
 }
 
-test('app ports: a port shared by all kids, one per kid, and one that is opened later', async (t) => {
+test('app ports: kids can share a port, each listen on their own, and open or close one later', async (t) => {
   const port = await freePorts(4)
   const env = { PORT: `${port}`, OWN: `${port + 1}` }
   const run = new CliRun(t, ['--kids', '2', fixture('listening/as-told.cjs')], { env })

@@ -32,7 +32,7 @@ const programs: Readonly<Record<string, string>> = {
     "import { createServer } from 'node:http'\nprocess.on('uncaughtException', () => createServer((q, s) => s.end('by itself')).listen(process.env.PORT))\nthrow 1",
 }
 
-test('app: a program gets the addresses that it opens, its arguments and its child processes', async (t) => {
+test('app: listens on the addresses that it opens, and keeps its arguments and child processes', async (t) => {
   const directory = shortTempDirectory(t)
   mkdirSync(join(directory, 'folder'))
   for (const [name, text] of Object.entries(programs)) writeFileSync(join(directory, name), text)
@@ -71,7 +71,7 @@ test('app: a program gets the addresses that it opens, its arguments and its chi
   }
 })
 
-test('app: a program that ignores SIGTERM or loops forever is stopped within stopTimeout', async (t) => {
+test('app: is stopped within stopTimeout even if it ignores SIGTERM or loops forever', async (t) => {
   const port = `${await freePorts()}`
   for (const path of ['/', '/busy']) {
     const args = ['--kids', '1', '--stop-timeout', '500ms', fixture('listening/stubborn.cjs')]

@@ -38,7 +38,7 @@ async function start(t: Test, flags: readonly string[] = []) {
   return { site, run, control: controlFlags, canary, kids }
 }
 
-test('canary: is shown next to the old release, outlives its command, and can be promoted', async (t) => {
+test('canary: appears in status and metrics, survives Ctrl-C of the CLI, and can be promoted', async (t) => {
   const port = await freePorts(1)
   const { site, run, control, canary, kids } = await start(t, ['--status', `127.0.0.1:${port}`])
   const traffic = new Traffic(run, { keepAlive: true })
@@ -86,7 +86,7 @@ test('canary: is shown next to the old release, outlives its command, and can be
   await run.stop(t)
 })
 
-test('canary: is aborted early at 5 % errors', async (t) => {
+test('canary: is aborted early if 5 % of its requests fail', async (t) => {
   const { run, canary, kids } = await start(t)
   const command = await canary('two', 20)
   const traffic = new Traffic(run)

@@ -55,7 +55,7 @@ test('JSON configuration: a value in Latin-1 gets a warning', async (t) => {
   t.match(warnings.args(), [[/has invalid characters: save it as UTF-8$/]])
 })
 
-test('configuration file: a fallback name is used only if no default name exists', async (t) => {
+test('configuration file: preforkd.config.cjs is used only if preforkd.config.json does not exist', async (t) => {
   const commonJs = `module.exports = { handler: './h.js', kids: 2 }`
   t.match(await readOptions(t.testdir({ 'preforkd.config.cjs': commonJs })), {
     options: { maxKids: 2 },

@@ -159,7 +159,7 @@ test('configuration: flags override variables, and variables override WEB_CONCUR
   )
 })
 
-test('single: means kids 1 and reloadStep 0, and overrides weaker sources', async (t) => {
+test('--single: implies kids 1 and reloadStep 0, and overrides sources of lower precedence', async (t) => {
   const single = { startKids: 1, maxKids: 1, reloadStep: 0 }
   const file = (options: object) => ({ 'preforkd.config.json': JSON.stringify(options) })
   const rows: [ConfigSources, object | string][] = [

@@ -4,7 +4,7 @@
  */
 
 import { readFileSync } from 'node:fs'
-import t, { type Test } from 'tap'
+import { type Test, test } from 'tap'
 import { parseFlags } from '../../src/cli/flags.js'
 import { UsageError } from '../../src/common/errors.js'
 import { caseTitles, selectCases } from '../../src/tools/conform/run.js'
@@ -23,7 +23,7 @@ async function conform(t: Test, args: readonly string[]) {
   return { code, lines: run.stdout.trimEnd().split('\n') }
 }
 
-t.test('conform: the built-in kid passes every case', async (t) => {
+test('conform command: the built-in kid passes every case', async (t) => {
   const handler = fixture('../../examples/echo/handler.js')
   const { code, lines } = await conform(t, ['--handler', handler, '--slots', '2', ...longTimeouts])
   t.match(lines[0], /^ok {3}the first line is idle SLOTS \(2 slots, after \d+ ms\)$/)
@@ -38,7 +38,7 @@ t.test('conform: the built-in kid passes every case', async (t) => {
   t.equal(code, 0)
 })
 
-t.test('conform: stops after a kid fails to come up, and shows its output', async (t) => {
+test('conform command: stops after a kid fails to come up, and shows its output', async (t) => {
   const kid = `${process.execPath} ${fixture('kids/exits-on-boot.js')}`
   const { code, lines } = await conform(t, ['--kid', kid])
   t.strictSame(lines, [
@@ -49,7 +49,7 @@ t.test('conform: stops after a kid fails to come up, and shows its output', asyn
   t.equal(code, 1)
 })
 
-t.test('conform --only: a title of an earlier release selects the reworded case', async (t) => {
+test('conform --only: a case can still be selected by its title from an earlier release', async (t) => {
   const handler = fixture('../../examples/echo/handler.js')
   const only = ['--only', 'a command in pieces']
   t.strictSame(await conform(t, ['--handler', handler, ...only, ...longTimeouts]), {
@@ -71,7 +71,7 @@ async function usageError(...argv: string[]): Promise<string> {
   }
 }
 
-t.test('conform: has its own flags, and reports misuse in one sentence', async (t) => {
+test('conform command: has its own flags, and reports misuse in one sentence', async (t) => {
   const kid = ['--kid', 'true']
   t.equal(parseFlags(['conform', ...kid, '--send', 'x']).action, 'run')
   const help = parseFlags(['conform', '--help'])
@@ -107,7 +107,7 @@ t.test('conform: has its own flags, and reports misuse in one sentence', async (
   }
 })
 
-t.test('conform: every flag in docs/reference/protocol.md exists', async (t) => {
+test('conform command: every flag in docs/reference/protocol.md exists', async (t) => {
   const help = parseFlags(['conform', '--help'])
   const page = readFileSync(fixture('../../docs/reference/protocol.md'), 'utf8')
   const helpText = help.action === 'print' ? help.text : ''

@@ -1,12 +1,12 @@
 /** What the commands say about apps that run as several copies, cannot, or fork their own. */
 
-import t from 'tap'
+import { test } from 'tap'
 import { fetchBody } from '../clients/http.js'
 import { Account, appSource } from './account.js'
 
 const portIn = (summary: string) => Number(/:(\d+),/.exec(summary)?.[1])
 
-t.test('--daemon: says that several copies run, unless the user has decided', async (t) => {
+test('--daemon: notes that several copies of the app run, unless --single is set', async (t) => {
   const account = new Account(t, { 'server.js': appSource })
   const notice = /several copies of the app run.* share no memory.* use --single \(--kids 1/
   t.match(await account.run(['-d', 'server.js']), {
@@ -23,7 +23,7 @@ t.test('--daemon: says that several copies run, unless the user has decided', as
   await account.waitUntilEmpty()
 })
 
-t.test('--daemon: an app with a lock gets advice and code 3, and keeps serving', async (t) => {
+test('--daemon: if a lock lets only one kid start, suggests --single and exits with 3, but serves', async (t) => {
   const lock = "require('node:fs').mkdirSync('LOCK');"
   const account = new Account(t, { 'server.js': lock + appSource })
   const { exit, stdout, stderr } = await account.run(['-d', '--start-kids', '2', 'server.js'])
@@ -35,7 +35,7 @@ t.test('--daemon: an app with a lock gets advice and code 3, and keeps serving',
   t.equal(account.readLog('shop').match(/--single/g)?.length, 1)
 })
 
-t.test('--daemon: returns if only two of three initial kids can start', async (t) => {
+test('--daemon: exits with 0 if only two of three initial kids can start', async (t) => {
   const limit = `const fs = require('node:fs')
     try { fs.mkdirSync('A') } catch { fs.mkdirSync('B') };`
   const account = new Account(t, { 'server.js': limit + appSource })
@@ -45,7 +45,7 @@ t.test('--daemon: returns if only two of three initial kids can start', async (t
   t.match(account.readLog('shop'), 'ready: 2 kids')
 })
 
-t.test('a program that forks: status and upgrade say so, and resize is refused', async (t) => {
+test('app with cluster.fork(): status and upgrade note that it sizes the pool, and resize fails', async (t) => {
   const source = `const cluster = require('node:cluster')
     if (cluster.isPrimary) cluster.fork()
     else { ${appSource} }`
@@ -58,7 +58,7 @@ t.test('a program that forks: status and upgrade say so, and resize is refused',
   await account.waitUntilEmpty()
 })
 
-t.test('an app with maxConnections 0 or null becomes ready', async (t) => {
+test('an app with maxConnections 0 or null becomes ready', async (t) => {
   for (const limit of [0, null]) {
     const source = appSource.replace(
       /require\('node:http'\)(.*)\.listen/,

@@ -132,7 +132,7 @@ test('ctl: detects a socket that is unresponsive or is not a control socket', as
 /** The servers and this process must use the same control socket directory. */
 const env = { XDG_RUNTIME_DIR: process.env.XDG_RUNTIME_DIR }
 
-test("list: finds this user's server in the default socket directory", async (t) => {
+test("list command: finds this user's server in the default socket directory", async (t) => {
   const run = new CliRun(t, [...withoutKids, '--name', 'found'], { env })
   await run.ready()
   const list = JSON.parse(await runForStdout(t, ['list', '--json'], { env }))
@@ -144,7 +144,7 @@ test("list: finds this user's server in the default socket directory", async (t)
   t.notOk((await findServers()).responsiveServers.some(({ report }) => report.pid === run.pid))
 })
 
-test('ctl: a slow server is reported as slow, and its namesake is not selected instead', async (t) => {
+test('ctl: an unresponsive server is reported, and another with the same name is not selected', async (t) => {
   const name = `slow-${process.pid}`
   const flags = [...withoutKids, '--name', name]
   const slow = new CliRun(t, flags, { env })

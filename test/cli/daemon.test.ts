@@ -10,7 +10,7 @@ import {
   statSync,
 } from 'node:fs'
 import { join } from 'node:path'
-import t from 'tap'
+import { test } from 'tap'
 import { openFilesOf, readOrEmpty } from '../../src/system/processes/proc.js'
 import { isAlive, signal, waitUntil } from '../harness/processes.js'
 import { Account, appSource, pidIn } from './account.js'
@@ -23,7 +23,7 @@ async function fetchFrom(summary: string): Promise<string> {
   return (await fetch(url, { headers: { connection: 'close' } })).text()
 }
 
-t.test('--daemon: the server detaches, and survives a reload and an upgrade', async (t) => {
+test('--daemon: the server detaches, and survives a reload and an upgrade', async (t) => {
   const account = new Account(t, { 'server.js': appSource })
   const summary = await account.output(['start', '-d', ...oneKid, 'server.js', '-d'])
   t.match(summary, /^ready on 127\.0\.0\.1:\d+, pid \d+, log \S+\/logs\/shop-\w{8}\.log\n$/)
@@ -54,7 +54,7 @@ t.test('--daemon: the server detaches, and survives a reload and an upgrade', as
   t.match(unit, /^ExecStart=.*main\.js --kids 1 server\.js -d$/m, 'startup repeats the command')
 })
 
-t.test('startup: the configuration file wins over a side server that has stopped', async (t) => {
+test('startup command: uses the configuration file once a --no-config server has stopped', async (t) => {
   const config = JSON.stringify({ app: 'server.js' })
   const account = new Account(t, { 'server.js': appSource, 'preforkd.config.json': config })
   await account.output(['-d', '--no-config', '--name', 'side', ...oneKid, 'server.js'])
@@ -64,7 +64,7 @@ t.test('startup: the configuration file wins over a side server that has stopped
   t.match(await account.output(['startup']), /^ExecStart=.*main\.js$/m)
 })
 
-t.test('--daemon: a failed start prints the error, and has the usual exit code', async (t) => {
+test('--daemon: a failed start prints the error, and has the usual exit code', async (t) => {
   const account = new Account(t, { 'bad.js': "throw new Error('boom')", 'server.js': appSource })
   const crashed = await account.run(['-d', ...oneKid, 'bad.js'])
   t.match(crashed, { exit: 3, stderr: /bad\.js:1:7\)\n.*preforkd: no kid can start: .*boom/s })
@@ -77,20 +77,17 @@ t.test('--daemon: a failed start prints the error, and has the usual exit code',
   await account.waitUntilEmpty()
 })
 
-t.test(
-  '--daemon: with retryStart, it prints the first failure and leaves the server',
-  async (t) => {
-    const account = new Account(t, { 'server.js': "throw new Error('no database')" })
-    const run = await account.run(['-d', '--retry-start', 'on', ...oneKid, 'server.js'])
-    t.match(run, { exit: 3, stderr: /no kid can start: .*no database.*\n.*retries continue/ })
-    account.write('server.js', appSource)
-    await waitUntil(() => account.readLog('shop').includes('"ready: '), 'a later try to succeed')
-    await account.output(['stop'])
-    await account.waitUntilEmpty()
-  },
-)
+test('--daemon: with retryStart, prints the first failure and exits while the server keeps retrying', async (t) => {
+  const account = new Account(t, { 'server.js': "throw new Error('no database')" })
+  const run = await account.run(['-d', '--retry-start', 'on', ...oneKid, 'server.js'])
+  t.match(run, { exit: 3, stderr: /no kid can start: .*no database.*\n.*retries continue/ })
+  account.write('server.js', appSource)
+  await waitUntil(() => account.readLog('shop').includes('"ready: '), 'a later try to succeed')
+  await account.output(['stop'])
+  await account.waitUntilEmpty()
+})
 
-t.test('--daemon: it says what a slow start waits for, and SIGINT ends the start', async (t) => {
+test('--daemon: prints what a slow start waits for, and SIGINT aborts the start', async (t) => {
   const account = new Account(t, { 'job.js': 'setInterval(() => {}, 1000)' })
   const run = account.start(['-d', ...oneKid, 'job.js'], { timeoutMs: 60_000 })
   await run.waitForOutput("listen: 'off'")
@@ -99,7 +96,7 @@ t.test('--daemon: it says what a slow start waits for, and SIGINT ends the start
   await account.waitUntilEmpty()
 })
 
-t.test('--daemon: a crash of the parent reaches the log, also after a rotation', async (t) => {
+test('--daemon: a crash of the parent reaches the log, also after a rotation', async (t) => {
   const account = new Account(t, {
     'server.js': `
       require('node:http').createServer((_, response) => {
@@ -129,7 +126,7 @@ t.test('--daemon: a crash of the parent reaches the log, also after a rotation',
   t.notMatch(text, 'last line')
 })
 
-t.test('--daemon: a list has one log per server, and reports a server that fails', async (t) => {
+test('--daemon: a server list has one log per server, and reports a server that fails', async (t) => {
   const servers = (names: string[]) =>
     JSON.stringify(names.map((name) => ({ name, app: `${name}.js`, kids: 1 })))
   const account = new Account(t, {
@@ -160,7 +157,7 @@ t.test('--daemon: a list has one log per server, and reports a server that fails
   await account.waitUntilEmpty()
 })
 
-t.test('logs: for a server that logs to a pipe, it says where to look', async (t) => {
+test('logs command: for a server that logs to a pipe, explains where to find the log', async (t) => {
   const account = new Account(t, { 'server.js': appSource })
   const server = account.start([...oneKid, 'server.js'])
   await server.ready()
@@ -173,7 +170,7 @@ t.test('logs: for a server that logs to a pipe, it says where to look', async (t
   t.match(await account.run(['logs']), { exit: 3, stderr: /no server is running or has left/ })
 })
 
-t.test('--daemon: the server keeps only the descriptors that its arguments name', async (t) => {
+test('--daemon: the server keeps only the descriptors that its arguments name', async (t) => {
   const account = new Account(t, { 'server.js': appSource, 'deploy.lock': '', vars: 'A=1' })
   const [lockPath, varsPath] = ['deploy.lock', 'vars'].map((name) => join(account.project, name))
   const inherits = { 200: openSync(`${lockPath}`, 'r'), 63: openSync(`${varsPath}`, 'r') }

@@ -96,7 +96,7 @@ for (const manager of ['npm', 'pnpm'] as const) {
   })
 }
 
-test('npm start: a reload names what it does not take from the new script', async (t) => {
+test('npm start: a reload warns about changes to the start script that it cannot apply', async (t) => {
   const site = new Site(t)
   writeKitRelease(site, 1, 'npm')
   const run = await site.start(['--kids', '1', 'npm', 'start'], site.inside)
@@ -111,7 +111,7 @@ test('npm start: a reload names what it does not take from the new script', asyn
   await run.stop(t)
 })
 
-test("npm start: an upgrade drops the old script's variables", async (t) => {
+test('npm start: an upgrade drops the variables that only the old start script set', async (t) => {
   const site = new Site(t)
   const files = (start: string) => ({
     'package.json': JSON.stringify({ scripts: { start } }),
@@ -126,7 +126,7 @@ test("npm start: an upgrade drops the old script's variables", async (t) => {
   await stop(t, site, run)
 })
 
-test("startup: the unit's own lines follow the symlink at a reload", async (t) => {
+test("startup command: the systemd unit's ExecStart and ExecReload follow the release symlink", async (t) => {
   const site = new Site(t)
   site.link('r1', { 'a.js': appSource('1') })
   const flags = ['--kids', '1', '--listen', '127.0.0.1:0', '--control', site.path('control')]
@@ -152,7 +152,7 @@ test("startup: the unit's own lines follow the symlink at a reload", async (t) =
   await run.stop(t)
 })
 
-test('reload: typed in a release that is not served, it says so', async (t) => {
+test('reload command: warns if it is run in a release directory that the server does not serve', async (t) => {
   const site = new Site(t)
   for (const n of [1, 2]) site.write(`releases/${n}`, { 'a.js': appSource(`${n}`) })
   const run = await site.start(['--kids', '1', 'a.js'], { cwd: site.path('releases/1') })
@@ -164,7 +164,7 @@ test('reload: typed in a release that is not served, it says so', async (t) => {
   await run.stop(t)
 })
 
-test('upgrade: it runs the version of preforkd that pnpm has installed since', async (t) => {
+test('upgrade: switches to the version of preforkd that pnpm has installed since the start', async (t) => {
   const site = new Site(t)
   const install = (version: string) => {
     const directory = site.path(`node_modules/.pnpm/preforkd@${version}/node_modules/preforkd`)
@@ -200,7 +200,7 @@ test('upgrade: Node.js follows its symlink, and the server survives its removal'
   await stop(t, site, run)
 })
 
-test('upgrade --update-env: it switches to the Node.js and the preforkd of nvm', async (t) => {
+test('upgrade --update-env: switches to the Node.js and preforkd of the calling shell, as with nvm', async (t) => {
   const site = new Site(t)
   site.write('.', { 'a.js': appSource('[process.execPath, process.env.FLAG]') })
   const install = (version: string) => {
@@ -225,7 +225,9 @@ test('upgrade --update-env: it switches to the Node.js and the preforkd of nvm',
   await stop(t, site, run)
 })
 
-test("upgrade: root does not move to another user's Node.js", { skip: needsRoot }, async (t) => {
+test('upgrade: a server run by root does not switch to a Node.js that another user could replace', {
+  skip: needsRoot,
+}, async (t) => {
   const site = new Site(t)
   site.write('.', { 'a.js': appSource('process.execPath') })
   const node = site.path('bin/node')
@@ -243,7 +245,7 @@ test("upgrade: root does not move to another user's Node.js", { skip: needsRoot 
   await stop(t, site, run)
 })
 
-test('list: commands find it after a reinstall, and it logs a stopped server', async (t) => {
+test('server list: commands still reach it after preforkd is reinstalled, and it logs a stopped server', async (t) => {
   const servers = ['a', 'b'].map((name) => ({ name, app: 'a.cjs', kids: 1 }))
   const user = new UserSession(t, { 'a.cjs': appSource('1'), 'preforkd.config.json': servers })
   const directory = user.path('node_modules/preforkd')

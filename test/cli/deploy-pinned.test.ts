@@ -26,7 +26,7 @@ test('pinRelease: after a failed reload, replacement kids start from the old rel
   await run.stop(t)
 })
 
-test('pinRelease: SIGHUP logs why it rejects a release that lacks the program', async (t) => {
+test('pinRelease: SIGHUP logs why it rejects a release that lacks the app', async (t) => {
   const site = new Site(t)
   site.link('one', releaseFiles('one'))
   const run = new CliRun(t, ['--control', site.path('control'), ...oneKid], { cwd: site.root })

@@ -29,7 +29,7 @@ test('discovery: a server is found from cron and after a logout, and its sockets
   for (const directory of directories) t.strictSame(readdirSync(directory), [])
 })
 
-test("discovery: the session's only server is chosen although cron has started another", async (t) => {
+test("discovery: ctl selects the login session's only server, although cron has started another", async (t) => {
   const user = new UserSession(t)
   const own = user.start(`${withoutKids} --name own`)
   // This directory is too long for a socket path.
@@ -66,7 +66,7 @@ test('discovery: neither a server nor a command uses a directory that is not pri
   for (const run of [decoy, server]) await run.stop(t)
 })
 
-test('discovery: a deleted custom control socket comes back, and an upgrade takes it over', async (t) => {
+test('discovery: a deleted custom control socket is recreated, and survives an upgrade', async (t) => {
   const user = new UserSession(t)
   const control = `--control ${user.path('control')}`
   const server = user.start(`${withoutKids} ${control}`)

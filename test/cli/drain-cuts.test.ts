@@ -7,7 +7,7 @@ import { fixture, runForStdout, startServer } from '../harness/run.js'
 
 const app = fixture('listening/shuts-down.js')
 
-test('reload and stop: print the step, the pending work and the option', async (t) => {
+test('reload and stop commands: print which work a drain cut off, and the option that extends it', async (t) => {
   const timeouts = ['--leave-timeout', '8s', '--stop-timeout', '10m', '--wait-for-work', '200ms']
   const options = { env: { XDG_RUNTIME_DIR: shortTempDirectory(t) } }
   const run = await startServer(t, [...timeouts, app, 'exits'], options)
@@ -25,7 +25,7 @@ test('reload and stop: print the step, the pending work and the option', async (
   await run.end(t)
 })
 
-test('stop: prints a listener that has run out of time', async (t) => {
+test("stop command: prints that an app's signal listener has exceeded stopTimeout", async (t) => {
   const options = { env: { XDG_RUNTIME_DIR: shortTempDirectory(t) } }
   const run = await startServer(t, ['--stop-timeout', '6s', app, 'endless'], options)
   t.match(

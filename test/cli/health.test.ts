@@ -43,7 +43,7 @@ async function start(t: Test, ...flags: string[]) {
   }
 }
 
-test('health: ctl shows a crash with its error, which the status address hides', async (t) => {
+test('health: ctl status shows a crash with its error, and the public status address hides the error', async (t) => {
   const { run, control, request, admin } = await start(t)
   await ctlOutput(control, 'reload')
   t.match(

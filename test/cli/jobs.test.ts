@@ -74,7 +74,7 @@ test('listen off: each job is done exactly once across reloads, recycling and an
   t.notOk(existsSync(deploy.path('lock')))
 })
 
-test('listen off: --check does not run the program', async (t) => {
+test('listen off: --check does not run the app', async (t) => {
   const deploy = new DeployDirectory(t, workerSource)
   createJobs(deploy, 1)
   const checkArgs = ['--check', '--listen', 'off', deploy.handler]
@@ -126,7 +126,7 @@ test('listen off: --check finds missing files and directories', async (t) => {
   }
 })
 
-test('listen off: a program that listens after all gets one warning', async (t) => {
+test('listen off: an app that calls listen() anyway causes one warning', async (t) => {
   const deploy = new DeployDirectory(
     t,
     `import { createServer } from 'node:net'

@@ -64,7 +64,7 @@ for (const variant of ['by the program', 'by --listen', 'with reloadStep 0']) {
   })
 }
 
-test('app ports: clients wait for the successor of a program that closes its server and exits', async (t) => {
+test('app ports: clients wait for the successor of an app that closes its server and exits', async (t) => {
   const port = await freePorts(1)
   const body = `await new Promise((resolve) => setTimeout(resolve, 500))
   const server = open(${port})
@@ -74,7 +74,7 @@ test('app ports: clients wait for the successor of a program that closes its ser
   await run.stop(t)
 })
 
-test("app ports: an on-demand pool opens the program's port and keeps it without kids", async (t) => {
+test("app ports: an on-demand pool opens the app's port and keeps it without kids", async (t) => {
   const port = await freePorts(1)
   const { run } = await start(t, `open(${port})`, '--min-spare', '0', '--idle-timeout', '100ms')
   await run.logged(/^kid 1 leaves: retire/)
@@ -83,7 +83,7 @@ test("app ports: an on-demand pool opens the program's port and keeps it without
   await run.stop(t)
 })
 
-test('app ports: a running program can move its server to another address on the same port', async (t) => {
+test('app ports: a running app can move its server to another address on the same port', async (t) => {
   const port = await freePorts(1)
   const body = `const server = open(${port}, '0.0.0.0')
   server.once('request', () => { server.close(); open(${port}) })`

@@ -21,7 +21,7 @@ async function startLeaking(t: Test, args: string[]) {
 const failuresOf = ({ texts }: Traffic) => texts.filter((text) => !/^\d+$/.test(text))
 const namesLeak = String.raw`still alive: [\d.]+ MB from rememberVisit \(/.*/leaks\.cjs:4:\d+\)`
 
-test('leakGuard: a kid is replaced before its heap is full, and the leak is named', async (t) => {
+test('leakGuard: a kid is replaced before its heap is full, and the log names the leaking code', async (t) => {
   const { run, traffic, ctl } = await startLeaking(t, ['--node-args=--max-old-space-size=64'])
   await waitUntil(() => new Set(traffic.texts).size > 1, 'an answer of the second kid')
   await traffic.stop()
@@ -53,7 +53,7 @@ test('ctl leaks: samples a kid whose heap is far from its limit', async (t) => {
   await t.rejects(control.post('/leaks?seconds=x'), { message: /^seconds must be/ })
 })
 
-test("ctl leaks: leaves the app's own sampling heap profiler alone", async (t) => {
+test('ctl leaks: does not take over a sampling heap profiler that the app already uses', async (t) => {
   const flags = ['--node-args=--heap-prof', `--node-args=--heap-prof-dir=${t.testdir()}`]
   const { traffic, ctl } = await startLeaking(t, flags)
   t.match(await ctl('leaks'), /MB in the heap, whose profiler was not available/)

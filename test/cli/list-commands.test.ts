@@ -9,7 +9,7 @@ const file = 'preforkd.config.json'
 const job = (name: string, more = {}) => ({ name, app: './job.cjs', listen: 'off', ...more })
 const jobFile = { 'job.cjs': 'setInterval(() => {}, 1000)' }
 
-test('extractServerName: a word after the command is a name, except for now after stop', async (t) => {
+test('extractServerName: the word after the command is the server\'s name, except in "stop now"', async (t) => {
   for (const [line, flags, name, args] of [
     ['reload api', {}, 'api', 'reload'],
     ['stop now', {}, undefined, 'stop now'],
@@ -31,7 +31,7 @@ test('extractServerName: a word after the command is a name, except for now afte
   })
 })
 
-test('list commands: a server is stopped, shown and started again by its name', async (t) => {
+test('server list: a server can be stopped, shown and started again by its name', async (t) => {
   // A file named like a server must not keep `start` from bringing that server back.
   const user = new UserSession(t, { ...jobFile, 'b.js': '', [file]: [job('a'), job('b')] })
   const list = user.start('')
@@ -62,7 +62,7 @@ test('list commands: a server is stopped, shown and started again by its name', 
   await onlyA.stop(t)
 })
 
-test('list commands: reload starts added servers, names removed ones, and reports failures', async (t) => {
+test('server list: reload starts added servers, and reports removed and failed ones', async (t) => {
   const user = new UserSession(t, { ...jobFile, [file]: [job('a'), job('old')] })
   const list = user.start('')
   await list.logged(/^up: a, old$/)
@@ -85,7 +85,7 @@ test('list commands: reload starts added servers, names removed ones, and report
   await list.stop(t)
 })
 
-test('list commands: stop also ends a server that keeps failing to start', async (t) => {
+test('server list: stop also ends a server that keeps failing to start', async (t) => {
   const servers = [job('a'), job('loop', { listen: 'unix:/nonexistent/socket' })]
   const user = new UserSession(t, { ...jobFile, [file]: servers })
   const list = user.start('')
@@ -95,7 +95,7 @@ test('list commands: stop also ends a server that keeps failing to start', async
   await list.end(t)
 })
 
-test('list commands: beside another server, only a clear command selects the list', async (t) => {
+test('server list: next to another server, an ambiguous command fails and suggests --pid', async (t) => {
   const user = new UserSession(t, { ...jobFile, [file]: [job('a'), job('b')] })
   const list = user.start('')
   await list.logged(/^up: a, b$/)
@@ -116,7 +116,7 @@ test('list commands: beside another server, only a clear command selects the lis
   await neighbor.stop(t)
 })
 
-test('second start: of two simultaneous starts of a list, one says that it is running', async (t) => {
+test('server list: of two simultaneous starts, one reports that the servers are already running', async (t) => {
   const user = new UserSession(t, { ...jobFile, [file]: [job('a'), job('b')] })
   const runs = [user.start(''), user.start('')]
   const second = await Promise.race(runs.map((run) => run.ended.then(() => run)))
@@ -129,7 +129,7 @@ test('second start: of two simultaneous starts of a list, one says that it is ru
   await first?.stop(t)
 })
 
-test('second start: a server from --only reloads and upgrades alone, and its list skips it', async (t) => {
+test('server list: a server started with --only reloads and upgrades, and is not started twice', async (t) => {
   const user = new UserSession(t, { ...jobFile, [file]: [job('a'), job('b')] })
   const single = user.start('--only a')
   await single.ready()
@@ -145,7 +145,7 @@ test('second start: a server from --only reloads and upgrades alone, and its lis
   await list.stop(t)
 })
 
-test('start NAME: a single server is already running, or starts by its configuration', async (t) => {
+test('start NAME: starts a single server from its configuration, or reports that it already runs', async (t) => {
   const user = new UserSession(t, { ...jobFile, [file]: job('shop') })
   const server = user.start('start shop')
   await server.logged(/^ready: /)

@@ -4,7 +4,7 @@ import { appendFileSync, renameSync, rmSync, truncateSync, writeFileSync } from 
 import { hostname } from 'node:os'
 import { join } from 'node:path'
 import { gzipSync } from 'node:zlib'
-import t from 'tap'
+import { test } from 'tap'
 import { formatHumanReadable, parseEntry } from '../../src/cli/logs/entries.js'
 import { parseLogsFlags } from '../../src/cli/logs/flags.js'
 import { maxLineBytes } from '../../src/cli/logs/line-reader.js'
@@ -25,7 +25,7 @@ const projectAt = (path: string) => ({
   hasConfiguration: true,
 })
 
-t.test('logs: lines are formatted for people', async (t) => {
+test('logs command: lines are formatted for people', async (t) => {
   const kid = { kid: 2, stream: 'stderr' }
   const rows: [fields: object, expected: string][] = [
     [{ level: 30, msg: 'ready', kids: 2 }, 'info  ready'],
@@ -52,7 +52,7 @@ t.test('logs: lines are formatted for people', async (t) => {
   )
 })
 
-t.test('logs: --since takes durations and local times, and bad flags are named', async (t) => {
+test('logs command: --since accepts durations and local times, and an invalid flag gets an error', async (t) => {
   const hour = 3_600_000
   const rows = { '2h': 2, '1 day ago': 24, '9:00': 3, '13:00': 23, '2026-01-31': 12 }
   for (const [text, hours] of Object.entries({ ...rows, '2026-01-31 11:00': 1 })) {
@@ -81,7 +81,7 @@ async function readOldLines(path: string, { sinceEpochMs = 0, minCount = Infinit
   return { lines: lines.slice(Math.max(0, count - minCount)), notes }
 }
 
-t.test('LogReader: finds the last lines in plain and compressed files of any layout', async (t) => {
+test('LogReader: finds the last lines in plain and compressed files of any layout', async (t) => {
   // These lengths put line ends at the borders of chunks and segments, and next to them.
   const length = fc.oneof(fc.nat(300), fc.constantFrom(65_535, 65_536, 262_143, 262_144, 600_000))
   const file = fc.record({
@@ -118,36 +118,30 @@ t.test('LogReader: finds the last lines in plain and compressed files of any lay
   await t.resolves(fc.assert(property, { numRuns: 40 }))
 })
 
-t.test(
-  'LogReader: skips a hole, truncates an endless line, and names a damaged file',
-  async (t) => {
-    const path = join(shortTempDirectory(t), 'a.log')
-    writeFileSync(`${path}.2.gz`, gzipSync('oldest\n'))
-    writeFileSync(`${path}.1.gz`, 'not compressed')
-    writeFileSync(path, '')
-    truncateSync(path, 1_000_000)
-    appendFileSync(path, `after the hole\n${'x'.repeat(maxLineBytes + 5)}\nhal`)
-    const { lines, notes } = await readOldLines(path)
-    const shortLines = lines.map((line) => line.replace(/x+/, 'x'))
-    t.strictSame(shortLines, ['oldest', 'after the hole', 'x (truncated: 5 more bytes)', 'hal'])
-    t.strictSame(notes, [`the rest of ${path}.1.gz is not shown: incorrect header check`])
-  },
-)
+test('LogReader: skips a hole, truncates an endless line, and names a damaged file', async (t) => {
+  const path = join(shortTempDirectory(t), 'a.log')
+  writeFileSync(`${path}.2.gz`, gzipSync('oldest\n'))
+  writeFileSync(`${path}.1.gz`, 'not compressed')
+  writeFileSync(path, '')
+  truncateSync(path, 1_000_000)
+  appendFileSync(path, `after the hole\n${'x'.repeat(maxLineBytes + 5)}\nhal`)
+  const { lines, notes } = await readOldLines(path)
+  const shortLines = lines.map((line) => line.replace(/x+/, 'x'))
+  t.strictSame(shortLines, ['oldest', 'after the hole', 'x (truncated: 5 more bytes)', 'hal'])
+  t.strictSame(notes, [`the rest of ${path}.1.gz is not shown: incorrect header check`])
+})
 
-t.test(
-  'LogReader: plain text has the time of the next record, or of the last change',
-  async (t) => {
-    const path = join(shortTempDirectory(t), 'a.log')
-    const record = (time: number) => `{"level":30,"time":${time}}`
-    const crash = Array.from({ length: 30_000 }, (_, i) => `at frame ${i}`)
-    writeFileSync(path, `${['old', record(1), ...crash, record(5), 'last'].join('\n')}\n`)
-    const { lines } = await readOldLines(path, { sinceEpochMs: 5 })
-    t.ok(lines.join() === [...crash, record(5), 'last'].join())
-    t.strictSame((await readOldLines(path, { sinceEpochMs: 6 })).lines, ['last'])
-  },
-)
+test("LogReader: a plain-text line gets the time of the next JSON record, or else the file's mtime", async (t) => {
+  const path = join(shortTempDirectory(t), 'a.log')
+  const record = (time: number) => `{"level":30,"time":${time}}`
+  const crash = Array.from({ length: 30_000 }, (_, i) => `at frame ${i}`)
+  writeFileSync(path, `${['old', record(1), ...crash, record(5), 'last'].join('\n')}\n`)
+  const { lines } = await readOldLines(path, { sinceEpochMs: 5 })
+  t.ok(lines.join() === [...crash, record(5), 'last'].join())
+  t.strictSame((await readOldLines(path, { sinceEpochMs: 6 })).lines, ['last'])
+})
 
-t.test('mergeByTime: orders logs by time, and keeps the order within each', async (t) => {
+test('mergeByTime: orders logs by time, and keeps the order within each', async (t) => {
   const toLog = (batches: number[][]) => batches.map((times) => times.map((time) => ({ time })))
   const logs = [[[1, 5], [], [2, 9]], [], [[3], [4, 6, 7]]].map((each) => toLog(each).values())
   const times: number[] = []
@@ -155,7 +149,7 @@ t.test('mergeByTime: orders logs by time, and keeps the order within each', asyn
   t.strictSame(times, [1, 3, 4, 5, 2, 6, 7, 9])
 })
 
-t.test('LogReader: each new line is read once, whatever happens to the file', async (t) => {
+test('LogReader: each new line is read once, whatever happens to the file', async (t) => {
   const path = join(shortTempDirectory(t), 'a.log')
   const reader = new LogReader(path, t.fail)
   const readLines = () => [...reader.readNewEntries()].flat().map(({ line }) => line)
@@ -183,7 +177,7 @@ t.test('LogReader: each new line is read once, whatever happens to the file', as
   t.strictSame(readLines(), ['f'], 'a compression')
 })
 
-t.test('selectSources: the own project and the latest run of each server win', async (t) => {
+test('selectSources: prefers the logs of the current project, and the latest run of each server', async (t) => {
   const source = (path: string, name: string, project: string, more = {}): LogSource => ({
     name,
     isSupervisor: false,
@@ -212,7 +206,7 @@ t.test('selectSources: the own project and the latest run of each server win', a
   }
 })
 
-t.test('parseUnit: finds system units and user units in both cgroup versions', async (t) => {
+test('parseUnit: finds system units and user units in both cgroup versions', async (t) => {
   const userPath = '/user.slice/user-1000.slice/user@1000.service/app.slice/a.service'
   t.has(parseUnit(`1:name=systemd:/\n0::${userPath}\n`), { unit: 'a.service', isUserUnit: true })
   const version1 = '3:cpu:/\n1:name=systemd:/system.slice/b.service\n'
@@ -220,7 +214,7 @@ t.test('parseUnit: finds system units and user units in both cgroup versions', a
   t.equal(parseUnit('0::/\n'), undefined)
 })
 
-t.test('logs: filters apply to a stopped server, and unusable records are skipped', async (t) => {
+test('logs command: filters apply to a stopped server, and unusable records are skipped', async (t) => {
   const line = (time: number, level: number, msg: string) => JSON.stringify({ level, time, msg })
   const lines = [line(1e12, 50, 'old'), line(2e12, 50, 'bad'), line(2e12, 30, 'fine'), 'crash']
   const account = new Account(t, { 'a.log': `${lines.join('\n')}\n` })
@@ -244,7 +238,7 @@ t.test('logs: filters apply to a stopped server, and unusable records are skippe
   t.match(hint, { exit: 1, stderr: 'run journalctl -u shop.service\n' })
 })
 
-t.test('logs: memory does not depend on the size of the log', async (t) => {
+test('logs command: its memory use does not depend on the size of the log', async (t) => {
   const line = `${JSON.stringify({ level: 30, time: 2e12, msg: 'x'.repeat(2_000) })}\n`
   const account = new Account(t, { 'a.log': line.repeat(15_000) })
   const log = { kind: 'file', path: join(account.project, 'a.log') }
@@ -256,7 +250,7 @@ t.test('logs: memory does not depend on the size of the log', async (t) => {
   t.equal(text.length, 15_000 * line.length)
 })
 
-t.test('logs and startup yield to an app of that name, except after ctl', async (t) => {
+test('CLI: an app named logs or startup takes precedence over that command, except after ctl', async (t) => {
   const account = new Account(t, { 'logs/a.log': '', 'startup.js': '' })
   t.match(await account.output(['logs', '--help']), /^Usage: preforkd logs /, 'a plain directory')
   t.match(await account.output(['ctl', 'startup', '--help']), /^Usage: preforkd startup /)

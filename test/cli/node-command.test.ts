@@ -38,7 +38,7 @@ function normalize(typed: string, cwd: string): string {
   return args.join(' ').replaceAll(cwd, '~')
 }
 
-test('expandCommand: a command becomes the Node.js program that it runs', async (t) => {
+test('expandCommand: a command becomes the Node.js app that it runs', async (t) => {
   const cwd = t.testdir(project)
   const start = '--node-args=--enable-source-maps ~/server.js --a'
   for (const [typed, expected] of [
@@ -139,14 +139,14 @@ test("expandCommand: reads Yarn's Plug'n'Play files, and runs none of them", asy
   }
 })
 
-test('expandCommand: a program keeps its meaning, even if it is named like a command', async (t) => {
+test("expandCommand: an app's file is run as it is, even if it is named like a command", async (t) => {
   const cwd = t.testdir({ ...project, 'npm.js': '', next: { 'index.js': '' }, 'start.js': '' })
   for (const typed of ['npm start', 'next start', '--kids 2 npm start', 'start']) {
     t.equal(normalize(typed, cwd), typed)
   }
 })
 
-test('expandCommand: what cannot be run gets the reason, and what to type', async (t) => {
+test('expandCommand: a command that cannot be run gets an error with the reason and an alternative', async (t) => {
   const cwd = t.testdir(project)
   for (const [typed, message] of [
     ['npm run piped', /runs a shell command: node server.js \| tee log; .* preforkd server.js$/],

@@ -25,7 +25,7 @@ test('normalizeArgs: each option without a value behaves as its placeholder spec
   }
 })
 
-test('normalizeArgs: commands and flags of other process managers keep their meaning', async (t) => {
+test('normalizeArgs: translates the commands and flags of other process managers', async (t) => {
   for (const [typed, expected] of [
     ['status', 'ctl status'],
     ['reload', 'ctl reload'],
@@ -55,7 +55,7 @@ test('normalizeArgs: commands and flags of other process managers keep their mea
 })
 
 for (const word of ['rollback', 'promote']) {
-  test(`normalizeArgs: ${word} is a command only if no program has that name`, async (t) => {
+  test(`normalizeArgs: ${word} is a command only if no app has that name`, async (t) => {
     t.strictSame(normalizeArgs([word, '--pid', '1'], cwd), ['ctl', word, '--pid', '1'])
     for (const files of [{ [word]: '' }, { [`${word}.js`]: '' }, { [word]: { 'index.js': '' } }]) {
       t.strictSame(normalizeArgs([word], t.testdir(files)), [word])
@@ -90,7 +90,7 @@ test('normalizeArgs: a command wins over a file of the same name, and a file ove
   }
 })
 
-test('normalizeArgs: an optional value does not swallow the program', async (t) => {
+test('normalizeArgs: an optional value does not swallow the app', async (t) => {
   const directory = t.testdir({ 'server.js': '' })
   for (const flag of ['--inspect-kids', '--preload', '--upgrade']) {
     t.strictSame(normalizeArgs([flag, 'server.js'], directory), [`${flag}=on`, 'server.js'])

@@ -90,7 +90,7 @@ test('every option: the file and the environment accept what the flag accepts', 
   }
 })
 
-test('kids: max is one kid per core, from every source', async (t) => {
+test("kids option: 'max' means one kid per core, as a flag, a variable or in the file", async (t) => {
   const cwd = t.testdir({ 'max.json': '{ "kids": "max" }' })
   for (const [args, env] of [
     [['--kids=max'], {}],
@@ -104,7 +104,7 @@ test('kids: max is one kid per core, from every source', async (t) => {
   }
 })
 
-test('--watch: turns on retryStart, unless the user has ruled that out', async (t) => {
+test('--watch: turns on retryStart, except with retryStart off, autoRestart off or a schedule', async (t) => {
   for (const [args, expected] of [
     [[], 'on'],
     [['--retry-start=off'], 'off'],

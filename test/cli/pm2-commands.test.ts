@@ -22,7 +22,7 @@ test('pm2 commands: those with an equivalent run it', async (t) => {
   }
 })
 
-test('pm2 commands and flags: the others say in one line what to type', async (t) => {
+test('pm2 commands: an unsupported command or flag gets a one-line error with what to type instead', async (t) => {
   for (const [typed, advice] of [
     ['save', 'preforkd startup --install'],
     ['resurrect', 'preforkd start NAME'],
@@ -45,21 +45,21 @@ test('pm2 commands and flags: the others say in one line what to type', async (t
   }
 })
 
-test('pm2 commands: a program or an installed command of that name still runs', async (t) => {
+test('pm2 commands: an app or an installed command of that name still runs', async (t) => {
   const directory = t.testdir({ 'save.js': '', kill: { 'index.js': '' } })
   for (const word of ['save', 'kill']) t.strictSame(normalizeArgs([word], directory), [word])
   const expand = () => ({ nodeFlags: [], appAndArgs: ['/bin/show.js'] })
   t.strictSame(normalizeArgs(['show'], cwd, expand), ['/bin/show.js'])
 })
 
-test('pm2 commands: start npm with flags before -- gets the command line to type', async (t) => {
+test('pm2 commands: "start npm --name api -- run start" gets an error with the equivalent command', async (t) => {
   const directory = t.testdir({ 'package.json': '{ "scripts": { "start": "node a.js" } }' })
   await t.rejects(resolveArgs('start npm --name api -- run start'.split(' '), directory), {
     message: /: type preforkd --daemon --name api npm run start$/,
   })
 })
 
-test('pm2 commands: start of an ecosystem file never advises to overwrite a configuration', async (t) => {
+test('pm2 commands: starting an ecosystem file never advises overwriting an existing configuration', async (t) => {
   const pm2Files = { 'ecosystem.config.js': "module.exports = { apps: [{ script: 'a.js' }] }" }
   const directory = t.testdir({
     fresh: pm2Files,
@@ -71,7 +71,7 @@ test('pm2 commands: start of an ecosystem file never advises to overwrite a conf
   await t.rejects(start('migrated'), { message: /^[^>]*reads preforkd.config.mjs instead[^>]*$/ })
 })
 
-test('describeMisplacedFlags: names the flags of a process manager before any --', async (t) => {
+test("describeMisplacedFlags: warns about pm2-style flags among the app's arguments, up to --", async (t) => {
   for (const [args, expected] of [
     ['--name api -i 1', '--name and -i'],
     ['--port 1 --instances=2', '--instances'],

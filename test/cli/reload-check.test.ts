@@ -223,7 +223,7 @@ test('reloadCheck: shows its progress, and rejects a release that never answers'
   await clients.stop()
 })
 
-test('freeze: thaws after a failed start, but not after a failed check', async (t) => {
+test('frozen pool: unfreezes when a kid starts after a failed start, but not after a failed check', async (t) => {
   const { site, run, traffic, stop } = await start(t)
   const { 'server.js': source } = goodRelease('one')
   site.write('one', { 'server.js': `throw new Error('ECONNREFUSED')` })

@@ -1,6 +1,6 @@
 /** A user of pm2 starts servers twice, stops and starts them by name, and addresses them all. */
 
-import t from 'tap'
+import { test } from 'tap'
 import { freePort } from '../harness/addresses.js'
 import { Account, pidIn } from './account.js'
 
@@ -11,7 +11,7 @@ const jobSource = 'setInterval(() => {}, 1000)'
 
 const namesIn = (json: string) => (JSON.parse(json) as { name: string }[]).map(({ name }) => name)
 
-t.test('a named daemon runs once for each port, and start NAME brings it back', async (t) => {
+test('--daemon --name: a second start on the same port does nothing, and start NAME restarts it', async (t) => {
   const account = new Account(t, { 'web.js': webSource })
   const [port, otherPort] = [await freePort(), await freePort()]
   const env = { PORT: `${port}`, NODE_ENV: 'first' }
@@ -39,7 +39,7 @@ t.test('a named daemon runs once for each port, and start NAME brings it back', 
   t.match(await account.run(['start', 'all']), { exit: 2, stderr: /start NAME \(recent: web\)/ })
 })
 
-t.test('all means every server of the user, unless one has that name', async (t) => {
+test('CLI: the name "all" selects every server of the user, unless a server has that name', async (t) => {
   const job = (name: string) => ({ name, app: 'job.js', listen: 'off' })
   const account = new Account(t, {
     'job.js': jobSource,

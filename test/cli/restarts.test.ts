@@ -25,13 +25,13 @@ function runApp(t: Test, source: string, flags: readonly string[], hasDatabase =
 
 const retryFlags = ['--retry-start', 'on', '--retry-delay', '50ms']
 
-test('an app with one kid is tried three times, and then the server exits with 3', async (t) => {
+test('failed start: an app with one kid is tried three times, and then the server exits with 3', async (t) => {
   const { run, countRuns } = runApp(t, needsDatabase, [])
   t.equal(await run.end(t), 3)
   t.equal(countRuns(), 3)
 })
 
-test('retryStart: logs each failure with its stack, and comes up after the database', async (t) => {
+test('retryStart: logs each failure with its stack, and starts once the database is available', async (t) => {
   const { deploy, run } = runApp(t, needsDatabase, retryFlags)
   await run.logged(/^no kid can start: .*the database refuses.*; retrying in 50ms$/, 4)
   t.ok(run.lines(/^ +at .*handler\.mjs:4/).length >= 4, 'the stack')
@@ -63,7 +63,7 @@ test('retryStart: --check tries once, and exits with 3', async (t) => {
   t.equal(countRuns(), 1)
 })
 
-test('retryStart: the new parent of an upgrade gives up, and the old one serves', async (t) => {
+test('retryStart: does not apply to an upgrade, which fails while the old parent keeps serving', async (t) => {
   const { deploy, run } = runApp(t, needsDatabase, retryFlags, true)
   await run.ready()
   rmSync(deploy.path('database'))

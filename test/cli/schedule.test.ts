@@ -28,7 +28,7 @@ function readRuns(user: UserSession): string {
   return existsSync(user.path('runs')) ? readFileSync(user.path('runs'), 'utf8') : ''
 }
 
-test('schedule: runs never overlap, and neither a reload nor an upgrade cuts one', async (t) => {
+test('schedule: runs never overlap, and neither a reload nor an upgrade interrupts one', async (t) => {
   const user = new UserSession(t, {
     'job.cjs': waitingJob('a'),
     [file]: job('* * * * * *', { pidFile: 'pid' }),
@@ -49,7 +49,7 @@ test('schedule: runs never overlap, and neither a reload nor an upgrade cuts one
   await server.end(t)
 })
 
-test('schedule: start runs the job now, and list shows how it ended, as under node', async (t) => {
+test('schedule: the start command runs the job now, and list shows its exit code or signal', async (t) => {
   const user = new UserSession(t, {
     'job.js': 'throw 1',
     'job.cjs': '',
@@ -114,7 +114,7 @@ test('schedule: a run starts from the current release, and a stop interrupts it'
   t.equal(server.lines(/^run was interrupted/).length, 1)
 })
 
-test('schedule: a wall clock that jumps over the time starts the run', async (t) => {
+test('schedule: the job runs once if the wall clock jumps past its scheduled time', async (t) => {
   // Node.js has no way to set the clock of one process, and its timers do not follow Date.
   const config = `const { now } = Date
     Date.now = () => now() + (require('node:fs').existsSync('jump') ? 3000 * 86400000 : 0)

@@ -67,42 +67,45 @@ type SignalPair = readonly [Signal, Signal]
 async function runPairs(t: Test, remainingPairs: SignalPair[]): Promise<void> {
   for (let pair = remainingPairs.shift(); pair !== undefined; pair = remainingPairs.shift()) {
     const [first, second] = pair
-    await t.test(`signals: ${first} followed by ${second}`, async (t) => {
-      const server = new ServerUnderLoad(t, [
-        '--kid',
-        kidCommand,
-        '--kids',
-        '2',
-        '--stop-timeout',
-        '20s',
-      ])
-      await server.waitForLog(/^ready: 2 kids/)
-      const oldParent = server.parent
-      server.signal(first)
-      // The kernel delivers pending signals in numeric order and merges duplicates, so wait for the
-      // first.
-      await waitUntil(() => !isPending(oldParent), `${first} to be delivered`)
-      if (isAlive(oldParent)) server.signal(second)
-      const { state, kids, upgraded } = documentedOutcome([first, second])
-      if (state === 'draining' || state === 'quitting') {
-        t.equal(await server.run.end(t), 0, 'the server exits cleanly')
-        return
-      }
-      if (upgraded) {
-        await server.waitForLog(/^ready: 2 kids/, 2)
-        await waitUntil(() => !isAlive(oldParent), 'the old parent to end')
-      }
-      if (state === 'parked') await server.waitForLog(/^parked/)
-      if ([first, second].includes('SIGHUP') && !upgraded && state === 'running') {
-        await server.waitForLog(/^(reloaded: |no reload: )/)
-      }
-      const hasExpectedProcesses = () =>
-        server.kids.length === kids && server.run.livePids().length === kids + 1
-      await waitUntil(hasExpectedProcesses, `${kids} kids and no other process`)
-      t.same(server.lines(/defect|debugger/i), [])
-      t.notMatch(server.run.stderr, /Debugger listening/)
-      await server.end(t)
-    })
+    await t.test(
+      `signals: ${first} followed by ${second} ends in the documented state`,
+      async (t) => {
+        const server = new ServerUnderLoad(t, [
+          '--kid',
+          kidCommand,
+          '--kids',
+          '2',
+          '--stop-timeout',
+          '20s',
+        ])
+        await server.waitForLog(/^ready: 2 kids/)
+        const oldParent = server.parent
+        server.signal(first)
+        // The kernel delivers pending signals in numeric order and merges duplicates, so wait for the
+        // first.
+        await waitUntil(() => !isPending(oldParent), `${first} to be delivered`)
+        if (isAlive(oldParent)) server.signal(second)
+        const { state, kids, upgraded } = documentedOutcome([first, second])
+        if (state === 'draining' || state === 'quitting') {
+          t.equal(await server.run.end(t), 0, 'the server exits cleanly')
+          return
+        }
+        if (upgraded) {
+          await server.waitForLog(/^ready: 2 kids/, 2)
+          await waitUntil(() => !isAlive(oldParent), 'the old parent to end')
+        }
+        if (state === 'parked') await server.waitForLog(/^parked/)
+        if ([first, second].includes('SIGHUP') && !upgraded && state === 'running') {
+          await server.waitForLog(/^(reloaded: |no reload: )/)
+        }
+        const hasExpectedProcesses = () =>
+          server.kids.length === kids && server.run.livePids().length === kids + 1
+        await waitUntil(hasExpectedProcesses, `${kids} kids and no other process`)
+        t.same(server.lines(/defect|debugger/i), [])
+        t.notMatch(server.run.stderr, /Debugger listening/)
+        await server.end(t)
+      },
+    )
   }
 }
 

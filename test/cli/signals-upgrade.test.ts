@@ -111,7 +111,7 @@ test('SIGUSR2: a new parent takes over, or the old one continues, and no client 
 })
 
 for (const name of ['SIGTERM', 'SIGINT'] as const) {
-  test(`upgrade: ${name} in the middle stops both parents`, async (t) => {
+  test(`upgrade: ${name} during it stops both the old and the new parent`, async (t) => {
     const deploy = new DeployDirectory(t)
     const server = new ServerUnderLoad(t, flags(deploy))
     await server.waitForLog(/^ready: 2 kids/)
@@ -137,7 +137,7 @@ export default (socket) => {
   setTimeout(() => socket.end('to its end'), 1_000)
 }\n`
 
-test('upgrade: a stop lets a new parent that is not up yet finish its connections', async (t) => {
+test('upgrade: on SIGTERM, a new parent that is still starting finishes its connections', async (t) => {
   const deploy = new DeployDirectory(t)
   const server = new ServerUnderLoad(t, flags(deploy))
   await server.waitForLog(/^ready: 2 kids/)

@@ -8,7 +8,7 @@ import { assertCliFails, CliRun, runForStdout } from '../harness/run.js'
 
 const loadFlags = ['--rate', '100/s', '--service', '3ms cpu + 20ms wait', '--clients', '2000']
 
-test('simulate: --compare prints one row per combination, and --out draws a chart', async (t) => {
+test('simulate command: --compare prints one row per combination, and --out draws a chart', async (t) => {
   const cwd = shortTempDirectory(t)
   const compareFlags = ['--compare', 'kids=2,4', '--compare', 'slots=1,8', '--out', 'a.svg']
   const table = await runForStdout(t, ['simulate', ...loadFlags, '--cores', '2', ...compareFlags], {
@@ -24,7 +24,7 @@ test('simulate: --compare prints one row per combination, and --out draws a char
   t.match(svg, /^<svg .*How long clients waited.*kids 4, slots 8.*<\/svg>$/s)
 })
 
-test('simulate: --target finds the smallest pool and its memory', async (t) => {
+test('simulate: --target finds the smallest pool that meets it, and estimates its memory', async (t) => {
   const cwd = shortTempDirectory(t)
   writeFileSync(join(cwd, 'c.json'), '{ "handler": "h.js", "slots": 8, "maxAge": "1h" }')
   const target = ['--target', 'p99 wait < 5ms']
@@ -52,7 +52,7 @@ test('simulate: --target finds the smallest pool and its memory', async (t) => {
   t.match(unreachableRun.stdout, /too few cores: more kids would not help/)
 })
 
-test('simulate: invalid input gets a one-sentence error', async (t) => {
+test('simulate command: invalid input gets a one-sentence error', async (t) => {
   for (const [argv, message] of [
     [[], "simulate requires a load: --rate 300/s --service '3ms cpu + 20ms wait', or --from FILE"],
     [

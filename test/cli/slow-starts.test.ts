@@ -20,7 +20,7 @@ function runLateApp(t: Test, flags: readonly string[]) {
   return { deploy, run: new CliRun(t, ['--kids', '1', ...flags, deploy.handler], options) }
 }
 
-test("after 10 s the log and --check name listen: 'off', and keep waiting", async (t) => {
+test("slow start: after 10 s the server and --check suggest listen: 'off', and keep waiting", async (t) => {
   // Side by side, so that the test waits only once.
   const server = runLateApp(t, [])
   const check = runLateApp(t, ['--check'])
@@ -35,13 +35,13 @@ test("after 10 s the log and --check name listen: 'off', and keep waiting", asyn
   t.equal(check.run.stdout, 'configuration and handler are valid\n')
 })
 
-test("--check ends after readyTimeout, and names listen: 'off'", async (t) => {
+test("slow start: --check fails after readyTimeout, and suggests listen: 'off'", async (t) => {
   const { run } = runLateApp(t, ['--check', '--ready-timeout', '500ms'])
   t.equal(await run.end(t), 3)
   t.match(run.stderr, /did not start within readyTimeout \(500 ms\); .* set listen: 'off'/)
 })
 
-test('--check names --protocol http for a TCP handler that takes (req, res)', async (t) => {
+test('--check: suggests --protocol http for a TCP handler that takes (req, res)', async (t) => {
   const deploy = new DeployDirectory(t, 'export default (req, res) => res.end()')
   const run = new CliRun(t, ['--check', '--handler', deploy.handler])
   t.equal(await run.end(t), 0)

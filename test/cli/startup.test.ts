@@ -3,7 +3,7 @@
  */
 
 import { dirname } from 'node:path'
-import t from 'tap'
+import { test } from 'tap'
 import { removeDaemonFlag } from '../../src/cli/flags.js'
 import { renderUnit, type SystemdUnitPlan } from '../../src/cli/startup/unit.js'
 import { parseOptions } from '../../src/options/parse.js'
@@ -25,7 +25,7 @@ function settingOf(unit: string, name: string): string | undefined {
   return new RegExp(`^${name}=(.*)$`, 'm').exec(unit)?.[1]
 }
 
-t.test('renderUnit: the settings follow the user, the command and the options', async (t) => {
+test('renderUnit: derives the systemd settings from the user, the command and the options', async (t) => {
   const servers = (...list: object[]) => ({
     serverOptions: list.map((options) =>
       parseOptions({ handler: '/h.js', control: 'on', ...options }),
@@ -64,7 +64,7 @@ t.test('renderUnit: the settings follow the user, the command and the options', 
   t.throws(() => renderUnit({ ...plan, directory: '/a\nb' }), /cannot use the directory/)
 })
 
-t.test('renderUnit: text in any field is refused, or adds no line and no specifier', async (t) => {
+test('renderUnit: no field can inject a line or a % specifier into the systemd unit', async (t) => {
   const lineCount = renderUnit({ ...plan, user: 'www' }).split('\n').length + 1
   for (const text of ['\nUser=root', '\r', '\\', '%h', '"', "'", ' ', '\x1b', '\x85', '\uffff']) {
     const fields: Partial<SystemdUnitPlan>[] = [
@@ -89,7 +89,7 @@ t.test('renderUnit: text in any field is refused, or adds no line and no specifi
   }
 })
 
-t.test("removeDaemonFlag: keeps an option's value and the arguments of the app", async (t) => {
+test("removeDaemonFlag: keeps an option's value and the arguments of the app", async (t) => {
   const rows = {
     '-d': '',
     'start -d': '',
@@ -104,7 +104,7 @@ t.test("removeDaemonFlag: keeps an option's value and the arguments of the app",
   }
 })
 
-t.test('startup: prints a unit for a list, with this Node.js and no secrets', async (t) => {
+test('startup command: prints a unit for a list, with this Node.js and no secrets', async (t) => {
   const servers = ['api', 'web'].map((name) => ({ name, app: 'a.js' }))
   const account = new Account(t, { 'a.js': '', 'preforkd.config.json': JSON.stringify(servers) })
   const env = { NODE_ENV: 'production', DATABASE_URL: 'secret' }
@@ -116,7 +116,7 @@ t.test('startup: prints a unit for a list, with this Node.js and no secrets', as
   t.notMatch(unit, 'secret')
 })
 
-t.test('startup: mistakes are reported before a unit is written', async (t) => {
+test('startup command: mistakes are reported before a unit is written', async (t) => {
   const account = new Account(t, { 'a.js': '' })
   const rows: [args: string, exit: number, stderr: RegExp][] = [
     ['', 2, /has no configuration file: name the app/],

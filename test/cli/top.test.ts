@@ -22,7 +22,7 @@ function screenData(kids: readonly KidReport[]): ScreenData {
   return { report, samples: [], events: Array.from({ length: 9 }, () => event) }
 }
 
-t.test('top: the screen fits every terminal size, with and without colour', async (t) => {
+t.test('top: the screen fits every terminal size, with and without color', async (t) => {
   const manyKids = Array.from({ length: 99 }, (_, i) =>
     kidReport(i + 1, { label: 'x'.repeat(200) }),
   )

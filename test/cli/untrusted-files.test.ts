@@ -64,7 +64,9 @@ async function change(run: CliRun, pid: number, name: 'SIGHUP' | 'SIGUSR2'): Pro
   return results()[count] as string
 }
 
-test('user: a new configuration file is refused, also after an upgrade', { skip }, async (t) => {
+test('user option: a new configuration file that kids could write is refused, also after an upgrade', {
+  skip,
+}, async (t) => {
   const { app, marker, start, code } = setUp(t)
   const run = await start()
   await run.waitForOutput(
@@ -82,7 +84,7 @@ test('user: a new configuration file is refused, also after an upgrade', { skip 
   await run.end(t)
 })
 
-test('user: a new --env-file is refused, and Node.js does not read it either', {
+test('user option: a new --env-file that kids could write is read by neither preforkd nor Node.js', {
   skip,
 }, async (t) => {
   const { app, marker, start, code } = setUp(t)
@@ -97,7 +99,9 @@ test('user: a new --env-file is refused, and Node.js does not read it either', {
   await run.stop(t)
 })
 
-test("user: envFileIfExists cannot be linked to one of root's files", { skip }, async (t) => {
+test('user option: an envFileIfExists that becomes a symlink to a file of root is refused', {
+  skip,
+}, async (t) => {
   const { root, app, start } = setUp(t)
   const config = join(root, 'config.json')
   writeFileSync(config, JSON.stringify({ envFileIfExists: [join(app, '.env'), 'late.env'] }))
@@ -120,7 +124,7 @@ test("user: envFileIfExists cannot be linked to one of root's files", { skip }, 
   await run.stop(t)
 })
 
-test('user: a path from startup is loaded again, wherever its symlink points', {
+test('user option: a configuration path from startup is reloaded, wherever its symlink points', {
   skip,
 }, async (t) => {
   const { app, start } = setUp(t)
@@ -145,7 +149,9 @@ test('user: a path from startup is loaded again, wherever its symlink points', {
   await run.end(t)
 })
 
-test('user: the startup warning covers the package.json of npm start', { skip }, async (t) => {
+test('user option: warns at startup if kids can write the package.json behind npm start', {
+  skip,
+}, async (t) => {
   const { root } = setUp(t)
   const file = join(root, 'package.json')
   writeFileSync(file, '{ "scripts": { "start": "node app/app.cjs" } }')

@@ -58,7 +58,7 @@ test('restart --update-env: it overrides a default that the configuration file s
   await run.stop(t)
 })
 
-test('reload --update-env: it names a variable that the env option overrides', async (t) => {
+test('reload --update-env: warns about a variable that the env option overrides', async (t) => {
   const config = { ...server, env: { FLAG: 'option' } }
   const user = new UserSession(t, { 'handler.mjs': handler, 'preforkd.config.json': config })
   const run = user.start('')
@@ -85,7 +85,7 @@ test('restart --update-env: a server of a list keeps its variables when it is st
   await list.stop(t)
 })
 
-test('reload: it names an edited variable that an exported copy overrides', async (t) => {
+test("reload: warns if a variable changed in an env file is overridden by the server's environment", async (t) => {
   const cases = [
     ['--env-file', '--env-file my.env', {}, 'my.env'],
     ['envFile', '', { envFile: 'my.env' }, 'my.env'],

@@ -135,7 +135,7 @@ test('--watch: reloads for files that kids loaded, for named paths, and for the 
   await server.run.stop(t)
 })
 
-test('--watch: a program that listens by itself keeps its own process.send', async (t) => {
+test('--watch: an app that listens by itself keeps its own process.send', async (t) => {
   const program = `const { word } = require('./word.cjs')
     require('node:net').createServer((socket) => socket.end(word + ${probeExpression})).listen(0)`
   const files = { 's.cjs': program, 'word.cjs': exportsWord('one') }

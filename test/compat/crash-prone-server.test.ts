@@ -38,7 +38,7 @@ function createRelease(t: Test) {
   return { folder, addon, adminModule, start }
 }
 
-test('crashesOnConnect: only an old parent whose release is incomplete does', async (t) => {
+test('wouldCrashOnConnect: is true only for an old parent whose installed files are missing', async (t) => {
   const { addon, adminModule, start } = createRelease(t)
   const addonFd = openSync(addon, 'r')
   const pids = [await start(), await start([addonFd]), await start([], { PREFORKD_KID: '1' })]
@@ -52,7 +52,7 @@ test('crashesOnConnect: only an old parent whose release is incomplete does', as
   t.strictSame(verdicts(), [true, false, false], 'another release was installed in its place')
 })
 
-test('findCrashProneOwner: recognizes the socket file of such a parent', async (t) => {
+test('findServerThatWouldCrash: finds the 0.1.0 parent with missing files that owns a socket file', async (t) => {
   const { folder, adminModule, start } = createRelease(t)
   const listenAt = async (path: string) => {
     const listener = await openListener(controlAddress(path), 8)

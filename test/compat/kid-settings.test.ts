@@ -71,14 +71,14 @@ test('kid settings: those of the first release get a value for every current key
 
 const timeoutNames = ['headersTimeout', 'requestTimeout', 'sendTimeout']
 
-test('kid settings: without `given`, all request limits count as explicitly set', async (t) => {
+test('kid settings: if an older parent omits `given`, all request limits count as explicitly set', async (t) => {
   const decodeGiven = (settings: object) =>
     decodeKidSettings(JSON.stringify({ serves: { kind: 'handler' }, ...settings })).given
   t.strictSame(decodeGiven({ keepAliveGiven: false }), timeoutNames)
   t.strictSame(decodeGiven({ keepAliveGiven: true }), [...timeoutNames, 'keepAliveTimeout'])
 })
 
-test('kid settings: the format of November 2026 is converted', async (t) => {
+test('kid settings: the legacy format of November 2026 is converted to the current one', async (t) => {
   const commonSettings = {
     protocol: 'http',
     slots: 2,
@@ -139,7 +139,7 @@ test('kid settings: those from a later release are rejected', async (t) => {
   })
 })
 
-test('kid settings: what an earlier parent omits keeps the behavior of its release', async (t) => {
+test('kid settings: keys that an older parent omits default to the behavior of its release', async (t) => {
   const decode = (settings: object) =>
     decodeKidSettings(JSON.stringify(settings), { PREFORKD_STATUS_FD: '5' })
   t.hasStrict(decode(firstReleaseSettings), {

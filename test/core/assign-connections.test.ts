@@ -1,6 +1,6 @@
 /** Tests how waiting connections are assigned to kids. */
 
-import t from 'tap'
+import { test } from 'tap'
 import { newKid, type Order } from '../../src/core/kids/kid-record.js'
 import type { KidState } from '../../src/core/kids/kid-states.js'
 import { assignConnections } from '../../src/core/orders/assign-connections.js'
@@ -94,80 +94,80 @@ const assignmentCases: [string, KidSketch[], Partial<CoreSettings>, number, stri
     '1x1 2x1',
   ],
   [
-    'assignment: connections beyond the free slots stay in the backlog',
+    'choosing kids: connections beyond the free slots stay in the backlog',
     threeIdle,
     {},
     9,
     '3x1 2x1 1x1',
   ],
   [
-    'assignment: the least loaded kid comes before the most recently idle one',
+    'choosing kids: the least loaded kid comes before the most recently idle one',
     unevenlyLoaded,
     {},
     1,
     '2x1',
   ],
   [
-    'assignment: every idle kid gets one connection before any gets two',
+    'choosing kids: every idle kid gets one connection before any gets two',
     unevenlyLoaded,
     {},
     3,
     '2x1 3x1 1x1',
   ],
   [
-    'assignment: an extra connection goes to the least loaded kid',
+    'choosing kids: an extra connection goes to the least loaded kid',
     unevenlyLoaded,
     {},
     4,
     '2x2 3x1 1x1',
   ],
   [
-    'assignment: further connections fill the kids level by level',
+    'choosing kids: further connections fill the kids level by level',
     unevenlyLoaded,
     {},
     6,
     '2x3 3x2 1x1',
   ],
-  ['assignment: no kid gets more than its free slots', unevenlyLoaded, {}, 99, '2x4 3x3 1x2'],
+  ['choosing kids: no kid gets more than its free slots', unevenlyLoaded, {}, 99, '2x4 3x3 1x2'],
   [
-    'assignment: kids with different slot counts are filled to the same level',
+    'choosing kids: kids with different slot counts are filled to the same level',
     [{ slots: 2 }, { slots: 8 }],
     {},
     6,
     '2x4 1x2',
   ],
   [
-    'pick warm: a suspected kid comes first among equally loaded kids',
+    'pick warm: a kid suspected of empty answers is tried first among equally loaded kids',
     [{ suspect: true }, {}, {}],
     {},
     1,
     '1x1',
   ],
   [
-    'pick fair: a suspected kid comes first among equally loaded kids',
+    'pick fair: a kid suspected of empty answers is tried first among equally loaded kids',
     twoIdleAnd({ suspect: true }),
     { pick: 'fair' },
     1,
     '3x1',
   ],
   [
-    'assignment: a suspected kid does not come before a less loaded one',
+    'choosing kids: a suspected kid does not come before a less loaded one',
     [{ slots: 2, held: 1, suspect: true }, {}],
     {},
     1,
     '2x1',
   ],
   [
-    'assignment: a kid that answered 0 in this attempt is skipped',
+    'choosing kids: a kid that answered 0 in this attempt is skipped',
     twoIdleAnd({ empty: true }),
     {},
     3,
     '2x1 1x1',
   ],
-  ['assignment: no kid is ordered if all have answered 0', [{ empty: true }], {}, 1, ''],
-  ['assignment: no kid is ordered if the backlog is empty', threeIdle, {}, 0, ''],
+  ['choosing kids: no kid is ordered if all have answered 0', [{ empty: true }], {}, 1, ''],
+  ['choosing kids: no kid is ordered if the backlog is empty', threeIdle, {}, 0, ''],
   [
-    'assignment: no kid is ordered if none is idle',
+    'choosing kids: no kid is ordered if none is idle',
     twoIdleAnd({ state: 'busy' }).slice(2),
     {},
     1,
@@ -175,53 +175,50 @@ const assignmentCases: [string, KidSketch[], Partial<CoreSettings>, number, stri
   ],
 ]
 for (const [title, sketches, changes, waiting, expected] of assignmentCases) {
-  t.test(title, async (t) => {
+  test(title, async (t) => {
     t.equal(assignments(stateWith(sketches, changes), waiting), expected)
   })
 }
 
-t.test(
-  'assignment: among equals, fewer parked connections come first, in steps of 20%',
-  async (t) => {
-    const order = (...parked: number[]) =>
-      assignments(stateWith(parked.map((n) => ({ parked: n }))), 9)
-    t.equal(order(0, 1, 2), '1x1 2x1 3x1', '0 parked comes before 1, and 1 before 2')
-    t.equal(order(3, 2, 1), '3x1 2x1 1x1')
-    t.equal(
-      order(16, 17, 15),
-      '3x1 2x1 1x1',
-      '16 and 17 are in the same bucket, so the warmer kid wins',
-    )
-    t.equal(order(128, 150, 127), '3x1 2x1 1x1', '128 and 150 are in the same bucket')
-    t.equal(order(128, 153), '1x1 2x1')
-    const longLivedKids: KidSketch[] = [
-      { detached: 2 },
-      { parked: 99, detached: 1 },
-      { slots: 2, held: 1 },
-    ]
-    t.equal(
-      assignments(stateWith(longLivedKids), 9),
-      '2x1 1x1 3x1',
-      'detached connections count before parked ones',
-    )
-    const loadedKids: KidSketch[] = [{ slots: 2, held: 1 }, { parked: 99 }]
-    t.equal(assignments(stateWith(loadedKids), 1), '2x1', 'connections in slots count first')
-    const suspectKids: KidSketch[] = [{ suspect: true, parked: 1 }, {}]
-    t.equal(
-      assignments(stateWith(suspectKids), 1),
-      '2x1',
-      'suspicion counts after parked connections',
-    )
-  },
-)
+test('choosing kids: at equal load, fewer parked connections come first, in steps of 20%', async (t) => {
+  const order = (...parked: number[]) =>
+    assignments(stateWith(parked.map((n) => ({ parked: n }))), 9)
+  t.equal(order(0, 1, 2), '1x1 2x1 3x1', '0 parked comes before 1, and 1 before 2')
+  t.equal(order(3, 2, 1), '3x1 2x1 1x1')
+  t.equal(
+    order(16, 17, 15),
+    '3x1 2x1 1x1',
+    '16 and 17 are in the same bucket, so the warmer kid wins',
+  )
+  t.equal(order(128, 150, 127), '3x1 2x1 1x1', '128 and 150 are in the same bucket')
+  t.equal(order(128, 153), '1x1 2x1')
+  const longLivedKids: KidSketch[] = [
+    { detached: 2 },
+    { parked: 99, detached: 1 },
+    { slots: 2, held: 1 },
+  ]
+  t.equal(
+    assignments(stateWith(longLivedKids), 9),
+    '2x1 1x1 3x1',
+    'detached connections count before parked ones',
+  )
+  const loadedKids: KidSketch[] = [{ slots: 2, held: 1 }, { parked: 99 }]
+  t.equal(assignments(stateWith(loadedKids), 1), '2x1', 'connections in slots count first')
+  const suspectKids: KidSketch[] = [{ suspect: true, parked: 1 }, {}]
+  t.equal(
+    assignments(stateWith(suspectKids), 1),
+    '2x1',
+    'suspicion counts after parked connections',
+  )
+})
 
 for (const state of ['pending', 'ordered', 'late', 'busy', 'leaving', 'killed'] as const) {
-  t.test(`assignment: a kid that is ${state} is never chosen`, async (t) => {
+  test(`choosing kids: a kid that is ${state} is never chosen`, async (t) => {
     t.equal(assignments(stateWith([{ state, slots: 9 }, {}]), 5), '2x1')
   })
 }
 
-t.test('assignment: kids take turns at sessions, unless the user has set pick', async (t) => {
+test('choosing kids: new sticky sessions are spread evenly, unless the pick option is set', async (t) => {
   const ownersWith = (changes: Partial<CoreSettings>) => {
     const scenario = Scenario.ready({ startKids: 4, maxKids: 4, ...changes })
     const serveConnection = () => {
@@ -245,7 +242,7 @@ t.test('assignment: kids take turns at sessions, unless the user has set pick', 
   t.equal(new Set(ownersWith({ pick: 'warm' })).size, 1)
 })
 
-t.test('assignment: after late orders, more kids are ordered than connections wait', async (t) => {
+test('choosing kids: after late orders, more kids get an order than there are waiting connections', async (t) => {
   t.equal(assignments(stateWith(threeIdle), 1, 2), '3x1 2x1')
   t.equal(
     assignments(stateWith(threeIdle), 1, 8),
@@ -254,27 +251,24 @@ t.test('assignment: after late orders, more kids are ordered than connections wa
   )
 })
 
-t.test('assignment: while an order is late, no kid gets more than one connection', async (t) => {
+test('choosing kids: while an order is late, no kid gets more than one connection', async (t) => {
   const lateKid: KidSketch = { state: 'late', slots: 8 }
   t.equal(assignments(stateWith([lateKid, { slots: 8 }, { slots: 8 }]), 9), '3x1 2x1')
 })
 
-t.test('assignment: no more kids are ordered than maxOrders allows', async (t) => {
+test('choosing kids: no more kids are ordered than maxOrders allows', async (t) => {
   t.equal(assignments(stateWith(threeIdle), 3, 0, 2), '3x1 2x1')
   t.equal(assignments(stateWith(threeIdle), 3, 0, 1), '3x1')
   t.equal(assignments(stateWith(threeIdle), 3, 0, 0), '')
 })
 
-t.test(
-  'assignment: with maxOrders, no kid gets two connections while another is idle',
-  async (t) => {
-    const sketches: KidSketch[] = [{ slots: 4 }, { slots: 4 }, { slots: 4 }, { slots: 4 }]
-    t.equal(assignments(stateWith(sketches), 4, 0, 2), '4x1 3x1')
-    t.equal(assignments(stateWith(sketches), 8, 0, 2), '4x2 3x2')
-  },
-)
+test('choosing kids: with maxOrders, no kid gets two connections while another is idle', async (t) => {
+  const sketches: KidSketch[] = [{ slots: 4 }, { slots: 4 }, { slots: 4 }, { slots: 4 }]
+  t.equal(assignments(stateWith(sketches), 4, 0, 2), '4x1 3x1')
+  t.equal(assignments(stateWith(sketches), 8, 0, 2), '4x2 3x2')
+})
 
-t.test('assignment: for any pool, counts fit the slots, spread first and stay level', async (t) => {
+test('choosing kids: in any pool, connections are spread evenly and never exceed the slots', async (t) => {
   const kid = fc
     .record({
       slots: fc.integer({ min: 1, max: 6 }),

@@ -34,7 +34,7 @@ testScripts({
     pool(1),
     'reload; turn: spawn 2; 2 dies: gone 2, reloadFailed 2; turn; pass 5000; kids: idle',
   ],
-  'autoRestart off: a job that exits with 0 while it loads has started and finished': [
+  'autoRestart off: a job that exits with 0 while loading counts as started and finished': [
     job(1),
     'begin; turn: watch, spawn 1; 1 succeeded: up 1; 1 dies: gone 1; turn: finished 0',
   ],
@@ -46,7 +46,7 @@ testScripts({
   ],
 })
 
-t.test('autoRestart off: each index of a job runs once', async (t) => {
+t.test('autoRestart off: a job runs exactly once for each kid index', async (t) => {
   const scenario = new Scenario(job(3))
   const indexes: number[] = []
   for (let turn = 0; turn < 6; turn++) {
@@ -64,13 +64,13 @@ testScripts({
     pool(1),
     '1 kill: kill 1 for asked; turn: spawn 2',
   ],
-  'autoRestart off: a job that was asked to exit for being slow has not come up': [
+  'autoRestart off: a job that exits with 0 after readyTimeout does not count as started': [
     { ...job(1), drainsOnReadyTimeout: true },
     'begin; turn: watch, spawn 1; pass 10000: leave 1, tooSlow 1; 1 succeeded',
   ],
 })
 
-t.test('autoRestart off: a kid whose program has closed its server is not replaced', async (t) => {
+t.test('autoRestart off: a kid whose app has closed its server is not replaced', async (t) => {
   const scenario = Scenario.ready(pool(1))
   scenario.receiveLine(1, `leaving ${STOPPED_LISTENING}`)
   t.strictSame(scenario.turn(), [])
@@ -81,7 +81,7 @@ testScripts({
     pool(1),
     'reload; turn: spawn 2; 2 dies: gone 2, reloadFailed 2; 1 recycle; turn: spawn 3',
   ],
-  'autoRestart off: a kid that fails to start outside a reload does': [
+  'autoRestart off: a kid that fails to start outside a reload shrinks the pool': [
     pool(1),
     '1 kill: kill 1 for asked; turn: spawn 2; 1 dies: gone 1; 2 dies: gone 2; turn: finished 1',
   ],

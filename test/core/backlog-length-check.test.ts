@@ -1,6 +1,6 @@
 /** Tests that the core stops trusting a backlog length that is always 0. */
 
-import t from 'tap'
+import { test } from 'tap'
 import { maxEmptyWakeups } from '../../src/core/listeners/backlog-length-check.js'
 import { step } from '../../src/core/state-machine.js'
 import { ofType, Scenario } from './scenario.js'
@@ -14,14 +14,14 @@ function wakeUpForNothing({ state, now }: Scenario, times: number): number {
   return ofType(effects.flat(), 'distrustDepth').length
 }
 
-t.test('backlog length: it is distrusted once, after many empty wakeups in a row', async (t) => {
+test('backlog length: is reported once as unreliable if it reads 0 at many wakeups in a row', async (t) => {
   const scenario = Scenario.ready({ startKids: 1, maxKids: 1 })
   t.equal(wakeUpForNothing(scenario, maxEmptyWakeups), 0)
   t.equal(wakeUpForNothing(scenario, 3 * maxEmptyWakeups), 1)
   t.equal(scenario.listener().depthKnown, false)
 })
 
-t.test('backlog length: one reading above 0 restores the trust in it', async (t) => {
+test('backlog length: one reading above 0 resets the count of empty wakeups', async (t) => {
   const scenario = Scenario.ready({ startKids: 1, maxKids: 1 })
   wakeUpForNothing(scenario, maxEmptyWakeups - 1)
   scenario.arriveAndTurn()

@@ -3,7 +3,7 @@
  * them.
  */
 
-import t from 'tap'
+import { test } from 'tap'
 import type { CoreSettings } from '../../src/core/settings.js'
 import { describeOrders, effectTypes, ofType, Scenario } from './scenario.js'
 import { testScripts } from './scripts.js'
@@ -30,60 +30,51 @@ function describeKills(effects: ReturnType<Scenario['turn']>): string[] {
   return ofType(effects, 'kill').map(({ kid, reason }) => `${kid}: ${reason}`)
 }
 
-t.test(
-  'ping: a silent kid is pinged every other second, and one that sends statuses is not',
-  async (t) => {
-    const scenario = busyPool()
-    scenario.advanceSeconds(1)
-    t.strictSame(pingedKids(scenario.advanceSeconds(4)), [1, 2, 1, 2])
-    for (let second = 0; second < 9; second++) {
-      const seq = scenario.kid(2).activeBatches[0]?.seq
-      scenario.receiveLine(2, `label ${seq} at ${second}`)
-      t.notOk(pingedKids(scenario.advanceSeconds(1)).includes(2))
-    }
-    t.strictSame(scenario.states(), ['idle', 'idle'])
-  },
-)
+test('ping: a silent kid is pinged every other second, and one that sends statuses is not', async (t) => {
+  const scenario = busyPool()
+  scenario.advanceSeconds(1)
+  t.strictSame(pingedKids(scenario.advanceSeconds(4)), [1, 2, 1, 2])
+  for (let second = 0; second < 9; second++) {
+    const seq = scenario.kid(2).activeBatches[0]?.seq
+    scenario.receiveLine(2, `label ${seq} at ${second}`)
+    t.notOk(pingedKids(scenario.advanceSeconds(1)).includes(2))
+  }
+  t.strictSame(scenario.states(), ['idle', 'idle'])
+})
 
-t.test(
-  'ping: a kid without connections is pinged only rarely, unless its order is late',
-  async (t) => {
-    const scenario = Scenario.ready({ ...severalSlots, hangTimeout: 5_000 }, ' pings')
-    t.equal(pingedKids(scenario.advanceSeconds(60)).length, 2 * 5)
-    scenario.arriveAndTurn()
-    scenario.advance(10)
-    scenario.answerOrder(1, 1)
-    t.ok(pingedKids(scenario.advanceSeconds(2, 2)).includes(2))
-    t.strictSame(describeKills(scenario.advanceSeconds(9, 2)), ['2: hangs'])
-  },
-)
+test('ping: a kid without connections is pinged only rarely, unless its order is late', async (t) => {
+  const scenario = Scenario.ready({ ...severalSlots, hangTimeout: 5_000 }, ' pings')
+  t.equal(pingedKids(scenario.advanceSeconds(60)).length, 2 * 5)
+  scenario.arriveAndTurn()
+  scenario.advance(10)
+  scenario.answerOrder(1, 1)
+  t.ok(pingedKids(scenario.advanceSeconds(2, 2)).includes(2))
+  t.strictSame(describeKills(scenario.advanceSeconds(9, 2)), ['2: hangs'])
+})
 
-t.test(
-  'blocked kid: gets no orders, does not count as capacity, and loses no connections',
-  async (t) => {
-    const scenario = busyPool()
-    scenario.advanceSeconds(4, 1)
-    t.equal(scenario.kidState(1), 'late')
-    t.match(scenario.poolSnapshot, {
-      stayingCount: 2,
-      idleCount: 1,
-      lateCount: 0,
-      lateFreeSlots: 0,
-    })
-    t.strictSame(
-      describeOrders(scenario.arriveAndTurn(6)),
-      ['2 x 3'],
-      'the other kid is ordered for its free slots',
-    )
-    scenario.answerOrder(2, 3)
-    t.strictSame(describeOrders(scenario.turn()), [])
-    const wakeEffects = [...scenario.receiveLine(1, 'pong'), ...scenario.turn()]
-    t.strictSame(describeOrders(wakeEffects), ['1 x 3'])
-    t.match(scenario.counters, { kills: {}, lost: 0 })
-  },
-)
+test('blocked kid: gets no orders, does not count as capacity, and loses no connections', async (t) => {
+  const scenario = busyPool()
+  scenario.advanceSeconds(4, 1)
+  t.equal(scenario.kidState(1), 'late')
+  t.match(scenario.poolSnapshot, {
+    stayingCount: 2,
+    idleCount: 1,
+    lateCount: 0,
+    lateFreeSlots: 0,
+  })
+  t.strictSame(
+    describeOrders(scenario.arriveAndTurn(6)),
+    ['2 x 3'],
+    'the other kid is ordered for its free slots',
+  )
+  scenario.answerOrder(2, 3)
+  t.strictSame(describeOrders(scenario.turn()), [])
+  const wakeEffects = [...scenario.receiveLine(1, 'pong'), ...scenario.turn()]
+  t.strictSame(describeOrders(wakeEffects), ['1 x 3'])
+  t.match(scenario.counters, { kills: {}, lost: 0 })
+})
 
-t.test('blocked kid: its free slots do not prevent an overload', async (t) => {
+test('blocked kid: its free slots do not prevent an overload', async (t) => {
   const scenario = busyPool({ startKids: 1, minKids: 1, maxKids: 1 })
   scenario.arriveAndTurn()
   scenario.advance(10)
@@ -93,33 +84,30 @@ t.test('blocked kid: its free slots do not prevent an overload', async (t) => {
   t.ok(scenario.state.overload.reportedSince !== undefined, 'the overload is reported')
 })
 
-t.test(
-  'blocked kid: an elastic pool spawns an extra kid, and retires one after recovery',
-  async (t) => {
-    const elasticSettings = { minKids: 0, minSpare: 1, maxSpare: 1, startKids: 1, maxKids: 2 }
-    const scenario = Scenario.ready(elasticSettings, ' pings')
-    t.match(scenario.poolSnapshot, { idleCount: 1, stayingCount: 1 })
-    t.match(ofType(scenario.advanceSeconds(14, 1), 'spawn'), [{ kid: 2, index: 1 }])
-    scenario.receiveLine(2, 'idle 1 pings')
-    t.strictSame(ofType(scenario.advanceSeconds(20, 1), 'spawn'), [], 'never more than maxKids')
-    scenario.receiveLine(1, 'pong')
-    t.match(ofType(scenario.advanceSeconds(60), 'leaving'), [{ reason: 'retire' }])
-    t.match(scenario.counters, { kills: {}, spawns: 2 })
-  },
-)
+test('blocked kid: an elastic pool spawns an extra kid, and retires one after recovery', async (t) => {
+  const elasticSettings = { minKids: 0, minSpare: 1, maxSpare: 1, startKids: 1, maxKids: 2 }
+  const scenario = Scenario.ready(elasticSettings, ' pings')
+  t.match(scenario.poolSnapshot, { idleCount: 1, stayingCount: 1 })
+  t.match(ofType(scenario.advanceSeconds(14, 1), 'spawn'), [{ kid: 2, index: 1 }])
+  scenario.receiveLine(2, 'idle 1 pings')
+  t.strictSame(ofType(scenario.advanceSeconds(20, 1), 'spawn'), [], 'never more than maxKids')
+  scenario.receiveLine(1, 'pong')
+  t.match(ofType(scenario.advanceSeconds(60), 'leaving'), [{ reason: 'retire' }])
+  t.match(scenario.counters, { kills: {}, spawns: 2 })
+})
 
-t.test('blocked kid: a fixed pool spawns no extra kid', async (t) => {
+test('blocked kid: a fixed pool spawns no extra kid', async (t) => {
   const scenario = busyPool()
   t.strictSame(ofType(scenario.advanceSeconds(20, 1, 2), 'spawn'), [])
 })
 
-t.test('blocked kid: is not chosen for retirement', async (t) => {
+test('blocked kid: is not chosen for retirement', async (t) => {
   const scenario = busyPool({ startKids: 3, maxKids: 3, minKids: 0, minSpare: 1, maxSpare: 1 })
   scenario.advanceSeconds(28, 2)
   t.strictSame(scenario.kidsInState('leaving'), [3], 'although kid 2 has been idle for longer')
 })
 
-t.test('hangTimeout: a blocked kid is killed, whether or not clients are waiting', async (t) => {
+test('hangTimeout: a blocked kid is killed, whether or not clients are waiting', async (t) => {
   const scenario = busyPool({ hangTimeout: 5_000 })
   scenario.advanceSeconds(3)
   t.strictSame(pingedKids(scenario.advanceSeconds(1, 2)), [1, 2])
@@ -128,7 +116,7 @@ t.test('hangTimeout: a blocked kid is killed, whether or not clients are waiting
   t.match(ofType(scenario.advanceSeconds(1, 2), 'kill'), [{ kid: 2, reason: 'hangs', detail }])
 })
 
-t.test('hangTimeout: any status line restarts it', async (t) => {
+test('hangTimeout: any status line restarts it', async (t) => {
   const scenario = busyPool({ hangTimeout: 5_000 })
   for (let second = 0; second < 60; second++) {
     if (second % 4 === 0)
@@ -138,7 +126,7 @@ t.test('hangTimeout: any status line restarts it', async (t) => {
   t.strictSame(describeKills(scenario.advanceSeconds(5, 1)), ['1: hangs'])
 })
 
-t.test('hangTimeout: a one-slot kid is logged once per blockage, not killed', async (t) => {
+test('hangTimeout: a one-slot kid is logged once per blockage, not killed', async (t) => {
   const scenario = busyPool(oneSlot)
   const loggedKids = (seconds: number) =>
     ofType(scenario.advanceSeconds(seconds, 1), 'blocked').map(({ kid }) => kid)
@@ -151,7 +139,7 @@ t.test('hangTimeout: a one-slot kid is logged once per blockage, not killed', as
 })
 
 for (const why of ['starved', 'stopped'] as const) {
-  t.test(`hangTimeout: a ${why} kid is not killed`, async (t) => {
+  test(`hangTimeout: a ${why} kid is not killed`, async (t) => {
     const scenario = busyPool({ hangTimeout: 10_000 })
     for (let second = 0; second < 50; second++) {
       if (scenario.kid(1).ping !== undefined)
@@ -161,7 +149,7 @@ for (const why of ['starved', 'stopped'] as const) {
   })
 }
 
-t.test('hangTimeout: a kid that was suspended with its parent is not killed', async (t) => {
+test('hangTimeout: a kid that was suspended with its parent is not killed', async (t) => {
   const scenario = busyPool({ hangTimeout: 5_000 })
   scenario.advanceSeconds(4, 1)
   scenario.now += 3_600_000
@@ -182,17 +170,14 @@ for (const [kind, pool] of Object.entries({ one: oneSlot, several: severalSlots 
       ...describeKills(scenario.dispatch({ type: 'stopped', kid: 1, bySignal })),
     ])
   }
-  t.test(
-    `stopped kid (${kind}): is killed only for a client that no other kid can take`,
-    async (t) => {
-      t.strictSame(killsWhenStopped(1, [1, 2], true), ['1: accept timeout'])
-      t.strictSame(killsWhenStopped(0, [1, 2], true), [], 'no client waits')
-      t.strictSame(killsWhenStopped(1, [1, 2], false), [], 'a debugger is attached')
-    },
-  )
+  test(`stopped kid (${kind}): is killed only for a client that no other kid can take`, async (t) => {
+    t.strictSame(killsWhenStopped(1, [1, 2], true), ['1: accept timeout'])
+    t.strictSame(killsWhenStopped(0, [1, 2], true), [], 'no client waits')
+    t.strictSame(killsWhenStopped(1, [1, 2], false), [], 'a debugger is attached')
+  })
 }
 
-t.test('stopped kid: is not killed while another kid takes the clients', async (t) => {
+test('stopped kid: is not killed while another kid takes the clients', async (t) => {
   const scenario = Scenario.ready(severalSlots, ' pings')
   scenario.advanceSeconds(15, 1)
   scenario.arriveAndTurn()
@@ -201,46 +186,40 @@ t.test('stopped kid: is not killed while another kid takes the clients', async (
   t.strictSame(describeKills(scenario.dispatch({ type: 'stopped', kid: 1, bySignal: true })), [])
 })
 
-t.test(
-  'hangTimeout: time that is both a suspension and starvation is credited only once',
-  async (t) => {
-    const scenario = busyPool({ hangTimeout: 5_000 })
-    scenario.advanceSeconds(4, 1)
-    scenario.now += 3_600_000
-    scenario.dispatch({ type: 'starved', kid: 1, cpuWaitMs: 3_600_000 })
-    t.strictSame(describeKills(scenario.advanceSeconds(7, 1)), ['1: hangs'])
-  },
-)
+test('hangTimeout: time that counts as both suspension and CPU starvation extends it only once', async (t) => {
+  const scenario = busyPool({ hangTimeout: 5_000 })
+  scenario.advanceSeconds(4, 1)
+  scenario.now += 3_600_000
+  scenario.dispatch({ type: 'starved', kid: 1, cpuWaitMs: 3_600_000 })
+  t.strictSame(describeKills(scenario.advanceSeconds(7, 1)), ['1: hangs'])
+})
 
 for (const [slots, hangs] of [
   [1, []],
   [4, ['1: hangs']],
 ] as const) {
-  t.test(
-    `acceptTimeout: a blocked kid with ${slots} slot(s) is not killed for its open order`,
-    async (t) => {
-      const scenario = Scenario.ready({ slots, startKids: 1, minKids: 1, maxKids: 1 }, ' pings')
-      scenario.arriveAndTurn()
-      t.strictSame(describeKills(scenario.advanceSeconds(29, 1)), [])
-      t.strictSame(describeKills(scenario.advanceSeconds(9, 1)), hangs)
-    },
-  )
+  test(`acceptTimeout: a blocked kid with ${slots} slot(s) is not killed for its open order`, async (t) => {
+    const scenario = Scenario.ready({ slots, startKids: 1, minKids: 1, maxKids: 1 }, ' pings')
+    scenario.arriveAndTurn()
+    t.strictSame(describeKills(scenario.advanceSeconds(29, 1)), [])
+    t.strictSame(describeKills(scenario.advanceSeconds(9, 1)), hangs)
+  })
 }
 
-t.test('acceptTimeout: a kid that answers pings but not its order is killed', async (t) => {
+test('acceptTimeout: a kid that answers pings but not its order is killed', async (t) => {
   const scenario = Scenario.ready(oneSlot, ' pings')
   scenario.arriveAndTurn()
   t.match(describeKills(scenario.advanceSeconds(4)), [/accept timeout/])
 })
 
-t.test('acceptTimeout: if it is set explicitly, it also applies to blocked kids', async (t) => {
+test('acceptTimeout: if it is set explicitly, it also applies to blocked kids', async (t) => {
   const scenario = busyPool({ acceptTimeout: 2_000 })
   scenario.arriveAndTurn()
   t.strictSame(describeKills(scenario.advance(1_999)), [])
   t.match(describeKills(scenario.advance(1)), [/accept timeout/])
 })
 
-t.test('hangTimeout: does not apply to starting or draining kids', async (t) => {
+test('hangTimeout: does not apply to starting or draining kids', async (t) => {
   const scenario = busyPool({ readyTimeout: never, stopTimeout: 60_000, startKids: 1 })
   scenario.receiveLine(1, 'leaving tired')
   t.strictSame(describeKills(scenario.advanceSeconds(59, 1, 2)), [])
@@ -248,7 +227,7 @@ t.test('hangTimeout: does not apply to starting or draining kids', async (t) => 
   t.equal(scenario.kidState(2), 'pending')
 })
 
-t.test('ping: an unsolicited pong is a protocol violation', async (t) => {
+test('ping: an unsolicited pong is a protocol violation', async (t) => {
   t.match(describeKills(busyPool().receiveLine(1, 'pong')), ['1: protocol'])
   const scenario = Scenario.ready(severalSlots)
   t.match(describeKills(scenario.receiveLine(1, 'pong')), ['1: protocol'])
@@ -268,7 +247,7 @@ function poolWithoutPings(
   return scenario
 }
 
-t.test('no ping support: the kid is probed with `report` during an overload', async (t) => {
+test('kid without ping support: is probed with `report` during an overload, and killed if it hangs', async (t) => {
   const scenario = poolWithoutPings()
   t.match(effectTypes(scenario.advanceSeconds(3, 2)), [
     'overloadBegan',
@@ -279,7 +258,7 @@ t.test('no ping support: the kid is probed with `report` during an overload', as
   t.strictSame(describeKills(scenario.advanceSeconds(32, 2)), ['2: hangs'])
 })
 
-t.test('no ping support: a blocked kid is not killed once the overload is over', async (t) => {
+test('kid without ping support: is not killed for being blocked once the overload is over', async (t) => {
   const scenario = poolWithoutPings()
   scenario.advanceSeconds(10, 1, 2)
   scenario.finishConnection(2)
@@ -293,7 +272,7 @@ for (const [who, changes, capabilities] of [
   ['a kid that cannot list its clients', {}, ' next'],
   ['a one-slot kid', { slots: 1 }, ' clients'],
 ] as const) {
-  t.test(`no ping support: ${who} is not probed`, async (t) => {
+  test(`kid without ping support: ${who} is not probed`, async (t) => {
     const effects = poolWithoutPings(changes, capabilities).advanceSeconds(100, 1, 2)
     t.strictSame(effectTypes(effects), ['overloadBegan'])
   })

@@ -57,7 +57,7 @@ test('reload check: the result says why there was no check', async (t) => {
   ])
 })
 
-test('reload check: two clients that take turns both reach both releases', async (t) => {
+test('reload check: two alternating clients each reach both the old and the new release', async (t) => {
   const server = new CanarySimulation({ startKids: 1 })
   server.reload('good', minuteMs)
   server.request(80)
@@ -268,7 +268,7 @@ test('canary: the old generation still replaces and adds kids while it runs', as
   t.same([server.results, server.serving], [['reloaded'], ['2/0', '2/1', '2/2']])
 })
 
-test('canary: is not the primary of a program that does not fork', async (t) => {
+test('canary: is not the cluster primary of an app that does not fork', async (t) => {
   const server = new CanarySimulation({ startsFirstKidAlone: true })
   server.reload('good', minuteMs)
   t.equal(server.kid('new')?.isPrimary, false)
@@ -289,7 +289,7 @@ test('canary: a queued reload aborts it immediately, even while its kid is start
   }
 })
 
-test('canary: keep-alive connections are moved away from the release that is ahead', async (t) => {
+test('canary: keep-alive connections are moved away from the release that has more than its share', async (t) => {
   const server = new CanarySimulation({ sendsPressureNotices: true })
   server.reload('good', minuteMs)
   const { scenario } = server

@@ -1,6 +1,6 @@
 /** Tests the timeouts of kids, orders and connections. */
 
-import t from 'tap'
+import { test } from 'tap'
 import { ofType, Scenario } from './scenario.js'
 import { testScripts } from './scripts.js'
 
@@ -13,13 +13,13 @@ function withOpenOrder(changes = {}): Scenario {
   return scenario
 }
 
-t.test('deadlines: an idle server has none', async (t) => {
+test('deadlines: an idle server has none', async (t) => {
   const scenario = Scenario.ready()
   scenario.advance(20_000)
   t.equal(scenario.state.nextTurnAt, never)
 })
 
-t.test('deadlines: an order that is answered in time leaves no wakeup behind', async (t) => {
+test('deadlines: an order that is answered in time leaves no wakeup behind', async (t) => {
   const scenario = Scenario.ready({ startKids: 1, maxKids: 1, connectionTimeout: 60_000 })
   scenario.advance(2_000)
   scenario.arriveAndTurn()
@@ -36,19 +36,16 @@ t.test('deadlines: an order that is answered in time leaves no wakeup behind', a
   )
 })
 
-t.test(
-  'deadlines: overdue kids are listed before they are killed, so that their pipes can be read',
-  async (t) => {
-    const scenario = withOpenOrder()
-    scenario.now += 1_000
-    t.strictSame(scenario.overdue(), [1])
-    scenario.answerOrder(1, 1)
-    t.strictSame(scenario.overdue(), [])
-    t.strictSame(ofType(scenario.turn(), 'kill'), [], 'a pending answer saves the kid')
-  },
-)
+test('deadlines: overdue kids are listed before they are killed, so that their pipes can be read', async (t) => {
+  const scenario = withOpenOrder()
+  scenario.now += 1_000
+  t.strictSame(scenario.overdue(), [1])
+  scenario.answerOrder(1, 1)
+  t.strictSame(scenario.overdue(), [])
+  t.strictSame(ofType(scenario.turn(), 'kill'), [], 'a pending answer saves the kid')
+})
 
-t.test('deadlines: a killed kid is no longer overdue', async (t) => {
+test('deadlines: a killed kid is no longer overdue', async (t) => {
   const scenario = withOpenOrder()
   scenario.receiveLine(1, 'nonsense')
   scenario.now += 60_000
@@ -97,11 +94,9 @@ testScripts({
       1 takes; 1 says leaving tired: leaving 1 tired; pass 29999: watch, spawn 2;
       pass 1: kill 1 for stop timeout`,
   ],
-  'hangup: a kid that closed its pipe but keeps running is killed after acceptTimeout': [
-    { startKids: 1 },
-    '1 hangup; 1 hangup; pass 999: spawn 2; pass 1: kill 1 for closed its pipe',
-  ],
-  'lateAfter: orders that become late in the same turn count as one escalation': [
+  'closed status pipe: a kid that closed its pipe but keeps running is killed after acceptTimeout':
+    [{ startKids: 1 }, '1 hangup; 1 hangup; pass 999: spawn 2; pass 1: kill 1 for closed its pipe'],
+  'lateAfter: orders that become late in the same turn double the extra orders only once': [
     { startKids: 4 },
     `
       come 2: unwatch, order 4 x 1, order 3 x 1; pass 5: order 2 x 1, order 1 x 1;
@@ -113,41 +108,41 @@ const program = { startKids: 1, maxKids: 1, drainsOnReadyTimeout: true }
 const unlimited = { ...program, readyTimeout: never }
 
 testScripts({
-  'readyTimeout: a program is asked to exit, and is killed 5 s later': [
+  'readyTimeout: an app that exceeds it is asked to exit, and is killed 5 s later': [
     program,
     `
       begin; turn: watch, spawn 1; pass 9999; pass 1: leave 1, tooSlow 1; pass 4999;
       pass 1: kill 1 for ready timeout`,
   ],
-  'readyTimeout: a program that has closed its pipe is killed without being asked': [
+  'readyTimeout: an app that has closed its pipe is killed without being asked to exit': [
     program,
     'begin; turn: watch, spawn 1; 1 hangup; pass 1000: kill 1 for closed its pipe',
   ],
-  'leaveTimeout: a draining program is killed without being asked again': [
+  'leaveTimeout: a draining app is killed when it expires, without a second `leave`': [
     program,
     'park: leave 1, unwatch, parked; turn; pass 30000: kill 1 for stop timeout',
   ],
-  'hurry: a start without a timeout gets 10 s from its spawn': [
+  'hurried start: a kid without readyTimeout gets 10 s from its spawn': [
     unlimited,
     'begin; turn: watch, spawn 1; pass 4000; hurry; pass 5999; pass 1: leave 1, tooSlow 1',
   ],
-  'hurry: leaves an explicit readyTimeout alone': [
+  'hurried start: an explicit readyTimeout is not shortened': [
     { ...program, readyTimeout: 20_000 },
     'begin; turn: watch, spawn 1; hurry; pass 19999; pass 1: leave 1, tooSlow 1',
   ],
-  'connectionTimeout: a sequential kid gets it anew for each connection of its batch': [
+  "connectionTimeout: restarts for each connection of a sequential kid's batch": [
     { startKids: 1, maxKids: 1, slots: 2, isSequential: true, connectionTimeout: 100 },
     `
       come 2: unwatch, order 1 x 2; 1 accepts 2; pass 60: watch; 1 finishes: done 1 1; kids: busy;
       pass 99; pass 1: kill 1 for connection timeout, spawn 2`,
   ],
-  'connectionTimeout: a kid that ends connections itself gets 1 s more': [
+  'connectionTimeout: a kid that enforces it itself is killed only 1 s later': [
     { startKids: 1, maxKids: 1, kidEnforcesConnectionTimeout: true, connectionTimeout: 100 },
     '1 serves; pass 1099; pass 1: kill 1 for connection timeout, spawn 2',
   ],
 })
 
-t.test('hurry: a start that has already taken too long ends in the next turn', async (t) => {
+test('hurried start: a kid that has already been starting for too long times out in the next turn', async (t) => {
   const scenario = new Scenario(unlimited)
   scenario.turn()
   scenario.advance(20_000)
@@ -156,7 +151,7 @@ t.test('hurry: a start that has already taken too long ends in the next turn', a
   t.match(ofType(scenario.turn(), 'tooSlow'), [{ detail: 'did not start within 20000 ms' }])
 })
 
-t.test('overdueKids: has a kid from the exact time of its deadline', async (t) => {
+test('findOverdueKids: includes a kid from the exact time of its deadline', async (t) => {
   const scenario = withOpenOrder({ lateAfter: never })
   scenario.now += 999
   t.strictSame(scenario.overdue(), [])

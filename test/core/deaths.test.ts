@@ -4,7 +4,7 @@ import t from 'tap'
 import { ofType, Scenario } from './scenario.js'
 import { testScripts } from './scripts.js'
 
-t.test('restart: kids that die after accepting are always replaced immediately', async (t) => {
+t.test('kid restart: kids that die after accepting are always replaced immediately', async (t) => {
   const scenario = Scenario.ready({ startKids: 1, maxKids: 1 })
   for (let kid = 1; kid <= 20; kid++) {
     scenario.arriveAndTurn()
@@ -120,33 +120,33 @@ t.test('restart backoff: is not triggered by kids that are killed for being slow
 })
 
 testScripts({
-  "death: a kid's connections count as lost, and its open order as unanswered": [
+  "kid death: a kid's connections count as lost, and its open order as unanswered": [
     { startKids: 1, maxKids: 1, slots: 8 },
     `
       come 3: unwatch, order 1 x 3; 1 accepts 3; turn: watch; 1 finishes: done 1 1;
       come 2: unwatch, order 1 x 2; 1 dies: lost 2 and 2 of 1, gone 1;
       count accepted done lost unanswered deaths: 3, 1, 2, 2, 1`,
   ],
-  'death: a killed kid is counted only when it is reaped': [
+  'kid death: a killed kid is counted only when it is reaped': [
     { startKids: 1, maxKids: 1 },
     `
       1 takes; 1 says nonsense: kill 1 for protocol; count lost deaths: 0, 0;
       1 dies: lost 1 and 0 of 1, gone 1; count lost deaths: 1, 1`,
   ],
-  'death: an idle kid loses no connections': [{}, '1 dies: gone 1'],
-  'death: the connection of an unanswered order is ordered again': [
+  'kid death: an idle kid loses no connections': [{}, '1 dies: gone 1'],
+  'kid death: another kid is ordered for the connection of its unanswered order': [
     { startKids: 2 },
     `
       come 1: unwatch, order 2 x 1; 2 dies: lost 0 and 1 of 2, gone 2;
       turn: order 1 x 1, spawn 3`,
   ],
-  "death: a killed kid's order reserves its connection until the kid is reaped": [
+  "kid death: a killed kid's order reserves its connection until the kid is reaped": [
     { startKids: 2, maxKids: 2 },
     `
       come 1: unwatch, order 2 x 1; 2 says nonsense: kill 2 for protocol; turn: spawn 3;
       come 1: order 1 x 1 (but no more than that)`,
   ],
-  'restart: a killed kid is replaced before it is reaped': [
+  'kid restart: a killed kid is replaced before it is reaped': [
     { startKids: 1, maxKids: 1 },
     '1 says nonsense: kill 1 for protocol; turn: spawn 2; kids: killed, pending',
   ],
@@ -175,7 +175,7 @@ testScripts({
       begin; turn: watch, spawn 1; turn: spawn 2; 1 dies: gone 1; 2 says idle 1: up 2;
       turn: spawn 3`,
   ],
-  'restart: a pending kid that misses readyTimeout is killed and replaced': [
+  'kid restart: a pending kid that misses readyTimeout is killed and replaced': [
     { startKids: 1, maxKids: 2 },
     '1 takes; come 1: spawn 2; kids: busy, pending; pass 10000: kill 2 for ready timeout, spawn 3',
   ],
@@ -198,24 +198,23 @@ testScripts({
       pass 1500 (the rest is two seconds long); 1 dies: gone 1;
       turn: spawn 8 (but not with nobody there); 8 says idle 1: up 8; 8 dies: gone 8; pass 499`,
   ],
-  'restart backoff: a kid that hangs up before it is up is not replaced until its death is counted':
-    [
-      { startKids: 1, maxKids: 1 },
-      `
+  'restart backoff: a starting kid that closes its pipe is not replaced until it has exited': [
+    { startKids: 1, maxKids: 1 },
+    `
       1 dies: gone 1; turn: spawn 2; 2 hangup; turn (so that it cannot cheat the budget);
       2 dies: gone 2; turn: spawn 3; 3 hangup; turn (so that it cannot cheat the budget);
       3 dies: gone 3; turn: spawn 4; 4 hangup; turn (so that it cannot cheat the budget);
       4 dies: gone 4; turn: spawn 5; 5 hangup; turn (so that it cannot cheat the budget);
       5 dies: gone 5; turn: spawn 6; 6 hangup; turn (so that it cannot cheat the budget);
       6 dies: gone 6, spawnBackoff 1000; turn`,
-    ],
-  'hangup: a pending kid that keeps running is killed after acceptTimeout': [
+  ],
+  'closed status pipe: a pending kid that keeps running is killed after acceptTimeout': [
     { startKids: 1, maxKids: 1 },
     `
       1 dies: gone 1; turn: spawn 2; 2 hangup; pass 999;
       pass 1: kill 2 for closed its pipe, spawn 3`,
   ],
-  'hangup: a kid that closed its pipe before it was up is ordered at most once': [
+  'closed status pipe: a kid that closed its pipe before it was up is ordered at most once': [
     { maxKids: 1 },
     `
       begin; turn: watch, spawn 1; 1 hangup; 1 says idle 1: up 1; turn;

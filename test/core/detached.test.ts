@@ -3,7 +3,7 @@
  * retiring.
  */
 
-import t from 'tap'
+import { test } from 'tap'
 import { MAX_REPORTED_CONNECTIONS } from '../../src/protocol/limits.js'
 import { effectTypes, Scenario } from './scenario.js'
 import { testScripts } from './scripts.js'
@@ -25,13 +25,13 @@ for (const [line, detail] of [
   ['detached 1 chat', 'sent detached without a report request'],
   ['reported 1', 'sent reported without a report request'],
 ] as const) {
-  t.test(`detached connections: the line "${line}" is a protocol violation`, async (t) => {
+  test(`detached connections: the line "${line}" is a protocol violation`, async (t) => {
     const scenario = withDetachedConnection()
     t.match(scenario.receiveLine(1, line), [{ type: 'kill', kid: 1, reason: 'protocol', detail }])
   })
 }
 
-t.test('report: a kid that supports `clients` is asked only while it has clients', async (t) => {
+test('`report` command: a kid that can list its clients gets it only while it has clients', async (t) => {
   const scenario = Scenario.ready({ startKids: 1, maxKids: 1 }, ' clients')
   t.strictSame(
     effectTypes(scenario.dispatch({ type: 'ask', kid: 1 })),
@@ -55,7 +55,7 @@ t.test('report: a kid that supports `clients` is asked only while it has clients
   )
 })
 
-t.test('report: a kid that lists more than MAX_REPORTED connections is killed', async (t) => {
+test('`report` command: a kid that lists more than MAX_REPORTED connections is killed', async (t) => {
   const scenario = withDetachedConnection()
   scenario.dispatch({ type: 'ask', kid: 1 })
   for (let i = 0; i < MAX_REPORTED_CONNECTIONS; i++)
@@ -76,7 +76,7 @@ testScripts({
       1 serves; 1 says detach 1 1; 1 dies: lost 1 and 0 of 1, gone 1;
       count accepted done lost: 1, 0, 1`,
   ],
-  'report: is requested one at a time, and only from a kid with detached connections': [
+  '`report` command: is requested one at a time, and only from a kid with detached connections': [
     { startKids: 1, maxKids: 1 },
     `
       1 serves; 1 says detach 1 1; 1 ask: report 1; 1 ask;

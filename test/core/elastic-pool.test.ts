@@ -1,6 +1,6 @@
 /** Tests how an elastic pool grows, shrinks, starts kids on demand and is resized. */
 
-import t from 'tap'
+import { test } from 'tap'
 import type { CoreSettings } from '../../src/core/settings.js'
 import { countPoolMembers } from './invariants.js'
 import { ofType, Scenario } from './scenario.js'
@@ -31,25 +31,22 @@ function reapExitingKids(scenario: Scenario): void {
     scenario.reap(number)
 }
 
-t.test(
-  'minSpare: while spares are missing, the pool grows by 1, 2, 4 ... kids per second',
-  async (t) => {
-    const scenario = Scenario.ready(elasticSettings({ startKids: 1, minSpare: 20, maxSpare: 20 }))
-    // The first spare was spawned right after the initial kid.
-    const growthSteps = [startPendingKids(scenario)]
-    for (let second = 0; second < 5; second++) {
-      const before = scenario.counters.spawns
-      scenario.now = Math.max(scenario.now + 1, scenario.state.pool.spawnRate.endsAt)
-      while (scenario.turn().some(({ type }) => type === 'again'));
-      startPendingKids(scenario)
-      growthSteps.push(scenario.counters.spawns - before)
-    }
-    t.same(growthSteps, [1, 2, 4, 8, 4, 0])
-    t.equal(scenario.poolSnapshot.idleCount, 20, 'the pool stops growing at minSpare')
-  },
-)
+test('minSpare: while spares are missing, the pool grows by 1, 2, 4 ... kids per second', async (t) => {
+  const scenario = Scenario.ready(elasticSettings({ startKids: 1, minSpare: 20, maxSpare: 20 }))
+  // The first spare was spawned right after the initial kid.
+  const growthSteps = [startPendingKids(scenario)]
+  for (let second = 0; second < 5; second++) {
+    const before = scenario.counters.spawns
+    scenario.now = Math.max(scenario.now + 1, scenario.state.pool.spawnRate.endsAt)
+    while (scenario.turn().some(({ type }) => type === 'again'));
+    startPendingKids(scenario)
+    growthSteps.push(scenario.counters.spawns - before)
+  }
+  t.same(growthSteps, [1, 2, 4, 8, 4, 0])
+  t.equal(scenario.poolSnapshot.idleCount, 20, 'the pool stops growing at minSpare')
+})
 
-t.test('minSpare: a spare that is used within an interval is replaced at its end', async (t) => {
+test('minSpare: a spare kid that becomes busy is replaced within a second, without another event', async (t) => {
   const scenario = Scenario.ready(elasticSettings({ startKids: 1 }))
   scenario.advance(2_000)
   t.equal(scenario.poolSnapshot.idleCount, 1)
@@ -66,7 +63,7 @@ t.test('minSpare: a spare that is used within an interval is replaced at its end
   )
 })
 
-t.test('maxSpare: surplus kids retire one per second, the longest idle first', async (t) => {
+test('maxSpare: surplus kids retire one per second, the longest idle first', async (t) => {
   const scenario = Scenario.ready(elasticSettings({ startKids: 8, maxSpare: 4 }))
   t.equal(poolSize(scenario), 8)
   const retiredKids: number[] = []
@@ -79,7 +76,7 @@ t.test('maxSpare: surplus kids retire one per second, the longest idle first', a
   t.equal(scenario.state.nextTurnAt, never, 'no further wakeup is scheduled')
 })
 
-t.test('maxSpare: kids that become idle are retired without any further event', async (t) => {
+test('maxSpare: kids that become idle are retired without any further event', async (t) => {
   const scenario = Scenario.ready(elasticSettings({ startKids: 6, maxSpare: 2 }))
   scenario.arriveAndTurn(6)
   for (let kid = 1; kid <= 6; kid++) scenario.answerOrder(kid, 1)
@@ -95,14 +92,14 @@ t.test('maxSpare: kids that become idle are retired without any further event', 
   t.ok(ofType(effects, 'leave').length > 0, 'a kid retires without any other event')
 })
 
-t.test('resize: a fixed pool that is enlarged spawns a kid immediately', async (t) => {
+test('resize: a fixed pool that is enlarged spawns a kid immediately', async (t) => {
   const scenario = Scenario.ready({ startKids: 2, maxKids: 2, minKids: 2 })
   scenario.dispatch({ type: 'resize', by: 1 })
   t.equal(ofType(scenario.turn(), 'spawn').length, 1)
   t.equal(scenario.state.settings.minKids, 3)
 })
 
-t.test('resize: a fixed pool that is shrunk retires a kid within a second', async (t) => {
+test('resize: a fixed pool that is shrunk retires a kid within a second', async (t) => {
   const scenario = Scenario.ready({ startKids: 3, maxKids: 3, minKids: 3 })
   scenario.advance(3_000)
   scenario.turn()
@@ -130,13 +127,13 @@ testScripts({
       come 1: spawn 4; turn; turn; turn; turn; turn;
       kids: busy, busy, pending, pending (for the fifth there is another)`,
   ],
-  'on demand: no kid is spawned until a client connects': [
+  'on-demand pool: no kid is spawned until a client connects': [
     { startKids: 0, minKids: 0, minSpare: 0, maxKids: 4, idleTimeout: 60000 },
     `
       begin; turn: watch; pass 10000; come 1: unwatch, spawn 1; 1 says idle 1: up 1;
       turn: order 1 x 1; 1 accepts 1; 1 finishes: done 1 1; turn: watch; kids: idle`,
   ],
-  'on demand: a kid retires after idleTimeout': [
+  'on-demand pool: a kid retires after idleTimeout': [
     { startKids: 0, minKids: 0, minSpare: 0, maxKids: 4, idleTimeout: 60000 },
     `
       begin; come 1: spawn 1; turn; 1 says idle 1: up 1; turn: order 1 x 1; 1 accepts 1;
@@ -144,7 +141,7 @@ testScripts({
       pass 2000: leaving 1 retire, leave 1; 1 dies: gone 1; kids;
       come 1: unwatch, spawn 2 (and the next connection starts another)`,
   ],
-  'on demand: the server does not give up when its first kid fails to start': [
+  'on-demand pool: the server does not give up when its first kid fails to start': [
     { startKids: 0, minKids: 0, minSpare: 0, maxKids: 4, idleTimeout: 60000 },
     `
       begin; turn: watch; come 1: unwatch, spawn 1; 1 dies: gone 1; turn: spawn 2;
@@ -152,7 +149,7 @@ testScripts({
       turn: spawn 5; 5 dies: gone 5, spawnBackoff 1000; turn;
       pass 999: overloadBegan (after five there is rest); pass 2: spawn 6`,
   ],
-  'poolFull: is reported once, and only together with an overload': [
+  'poolFull event: is reported once, and only together with an overload': [
     { minKids: 0, minSpare: 1, maxSpare: 2, maxKids: 2, startKids: 2 },
     `
       come 2: unwatch, order 2 x 1, order 1 x 1; 1 accepts 1; 2 accepts 1;

@@ -6,7 +6,7 @@ import t from 'tap'
 import { describeOrders, effectTypes, ofType, Scenario } from './scenario.js'
 import { testScripts } from './scripts.js'
 
-t.test('empty answers: a kid that accepts in between is not killed', async (t) => {
+t.test('empty answers to orders: a kid that accepts in between is not killed', async (t) => {
   const scenario = Scenario.ready({ startKids: 2, maxKids: 2 })
   for (let round = 1; round <= 9; round++) {
     scenario.arriveAndTurn()
@@ -22,7 +22,7 @@ t.test('empty answers: a kid that accepts in between is not killed', async (t) =
 })
 
 t.test(
-  'empty answers: a kid whose accepts only fail with ECONNABORTED is not killed',
+  'empty answers to orders: a kid whose accepts only fail with ECONNABORTED is not killed',
   async (t) => {
     const scenario = Scenario.ready({ startKids: 2, maxKids: 2 })
     for (let round = 1; round <= 9; round++) {
@@ -40,7 +40,7 @@ t.test(
 )
 
 t.test(
-  'empty answers: if all kids answer 0, the listener backs off from 1 to 100 ms, and no kid is killed',
+  'empty answers to orders: if all kids give one, the listener backs off and no kid is killed',
   async (t) => {
     const scenario = Scenario.ready({ startKids: 2, maxKids: 2 })
     scenario.arriveAndTurn(2)
@@ -63,7 +63,7 @@ t.test(
 )
 
 t.test(
-  'empty answers: do not count against a kid if the backlog has emptied meanwhile',
+  'empty answers to orders: do not count against a kid if the backlog has emptied meanwhile',
   async (t) => {
     const scenario = Scenario.ready({ startKids: 2 })
     scenario.arriveAndTurn()
@@ -109,7 +109,7 @@ for (const code of ['EBADF', 'ENOTSOCK']) {
 }
 
 t.test(
-  'backoff: a listener whose backlog length is unreadable is paused, then retried',
+  'listener backoff: a listener whose backlog length is unreadable is paused, then retried',
   async (t) => {
     const scenario = Scenario.ready()
     scenario.arrive()
@@ -120,13 +120,13 @@ t.test(
 )
 
 testScripts({
-  'empty answers: a kid that answered 0 is skipped until another has accepted': [
+  'empty answers to orders: a kid that answered 0 is skipped until another has accepted': [
     { startKids: 3 },
     `
       come 1: unwatch, order 3 x 1; 3 accepts 0; turn: order 2 x 1; 2 accepts 1;
       come 1: order 3 x 1 (and is asked again once somebody has accepted)`,
   ],
-  'empty answers: a kid that answers 0 three times while others accept is killed': [
+  'empty answers to orders: a kid that answers 0 three times while others accept is killed': [
     { startKids: 2, maxKids: 2 },
     `
       come 1: unwatch, order 2 x 1; kids: idle, ordered (the suspect is asked first);
@@ -137,7 +137,7 @@ testScripts({
       2 accepts 0; turn: kill 2 for accepts nothing, order 1 x 1, spawn 3; 1 accepts 1;
       1 finishes: done 1 1; turn: watch (and every connection was served)`,
   ],
-  'backoff: a kid that becomes idle during a retry delay is ordered immediately': [
+  'listener backoff: a kid that becomes idle during a retry delay is ordered immediately': [
     { startKids: 2, maxKids: 2 },
     `
       2 takes; come 1: order 1 x 1; 1 accepts 0; turn; 2 finishes: done 2 1; turn: order 2 x 1;
@@ -163,7 +163,7 @@ testScripts({
       come 1: unwatch, order 2 x 1; 2 fails ECONNABORTED; count failed empty: 1, 1;
       turn: order 1 x 1`,
   ],
-  'empty answers: a resource shortage does not count against a kid': [
+  'empty answers to orders: a resource shortage does not count against a kid': [
     { startKids: 2, maxKids: 2 },
     `
       come 1: unwatch, order 2 x 1; 2 fails ENFILE: listenerBackoff ENFILE; pass 100: order 1 x 1;
@@ -171,19 +171,20 @@ testScripts({
       1 finishes: done 1 1; pass 100; 1 takes; pass 100: watch; 1 finishes: done 1 1; pass 100;
       1 takes; pass 100: watch; 1 finishes: done 1 1; pass 100`,
   ],
-  'empty answers: a kid that starts draining while an order is in transit is not killed': [
-    { startKids: 2, maxKids: 2 },
-    `
+  'empty answers to orders: a kid that starts draining while an order is in transit is not killed':
+    [
+      { startKids: 2, maxKids: 2 },
+      `
       come 1: unwatch, order 2 x 1; kids: idle, ordered; 2 accepts 0; turn: order 1 x 1;
       1 accepts 1; 1 finishes: done 1 1; come 1: order 2 x 1; kids: idle, ordered;
       2 accepts 0; turn: order 1 x 1; 1 accepts 1; 1 finishes: done 1 1; come 1: order 2 x 1;
       kids: idle, ordered; 2 says leaving tired: leaving 2 tired; 2 accepts 0;
       turn: order 1 x 1, spawn 3; 1 accepts 1; 1 finishes: done 1 1`,
-  ],
+    ],
 })
 
 testScripts({
-  'empty answers: the answer to a late order clears the suspicion against other kids': [
+  'empty answers to orders: are not held against a kid if a late order took the connection': [
     { startKids: 2, maxKids: 2 },
     `
       come 2: unwatch, order 2 x 1, order 1 x 1; 1 accepts 0; turn; pass 5; 2 accepts 1; 2 finishes: done 2 1;

@@ -13,7 +13,7 @@ testScripts({
       begin; turn: watch, spawn 1; 1 dies: gone 1; turn: spawn 2; 2 dies: gone 2; turn: spawn 3;
       3 dies: gone 3; turn: unwatch, closeListener, stopped`,
   ],
-  'first start: a failed attempt does not use up a kid of an autoscaling pool': [
+  'first start: after a failed attempt, an autoscaling pool still starts all of startKids': [
     { startKids: 2, minKids: 0, startsFirstKidAlone: true },
     `
       begin; turn: watch, spawn 1; 1 dies: gone 1; turn: spawn 2; 2 says idle 1: up 2;
@@ -61,7 +61,7 @@ t.test('retryStart: the pauses double from 1 s to 30 s, and never end', async (t
   t.same(pausesMs, [1_000, 2_000, 4_000, 8_000, 16_000, 30_000, 30_000, 30_000])
 })
 
-t.test('retryStart: a tiny retryDelay rises to 1 s after 15 attempts', async (t) => {
+t.test('retryStart: a retryDelay of 10 ms rises to 1 s after 15 attempts', async (t) => {
   const scenario = new Scenario({ ...oneApp, retriesStart: true, retryDelay: 10 })
   const pausesMs: number[] = []
   scenario.turn()

@@ -1,6 +1,6 @@
 /** Tests that a pool keeps its current kids after the code on disk was rejected. */
 
-import t from 'tap'
+import { test } from 'tap'
 import type { Effect } from '../../src/core/events.js'
 import type { CoreSettings } from '../../src/core/settings.js'
 import { effectTypes, Scenario } from './scenario.js'
@@ -55,13 +55,13 @@ const causes: [string, Partial<CoreSettings>, (scenario: Scenario) => Effect[]][
 ]
 
 for (const [cause, settings, trigger] of causes) {
-  t.test(`freeze: ${cause} changes a normal pool, but not a frozen one`, async (t) => {
+  test(`frozen pool: ${cause} changes a normal pool, but not a frozen one`, async (t) => {
     t.notSame(poolChanges(trigger(Scenario.ready(settings))), [])
     t.same(poolChanges(trigger(frozenPool(settings))), [])
   })
 }
 
-t.test('freeze: a kid near maxConnections keeps serving beyond the limit', async (t) => {
+test('frozen pool: a kid near maxConnections keeps serving beyond the limit', async (t) => {
   const scenario = Scenario.ready({ startKids: 1, maxConnections: 10 })
   serve(scenario, 9)
   scenario.reap(2)
@@ -70,13 +70,13 @@ t.test('freeze: a kid near maxConnections keeps serving beyond the limit', async
   t.equal(scenario.kid(1).acceptedCount, 14)
 })
 
-t.test('freeze: with maxConnections 1, no kid serves a second connection', async (t) => {
+test('frozen pool: with maxConnections 1, no kid serves a second connection', async (t) => {
   const scenario = frozenPool({ maxConnections: 1 })
   serve(scenario, 2)
   t.same(scenario.kidsInState('leaving'), [1, 2])
 })
 
-t.test('freeze: ends when the last kid dies, and the whole pool starts again', async (t) => {
+test('frozen pool: ends when the last kid dies, and the whole pool starts again', async (t) => {
   const scenario = frozenPool()
   scenario.reap(1)
   scenario.reap(2)
@@ -86,7 +86,7 @@ t.test('freeze: ends when the last kid dies, and the whole pool starts again', a
   t.same(scenario.kidsInState('pending'), [4])
 })
 
-t.test('freeze: a reload replaces the frozen kids, and the new kids can be recycled', async (t) => {
+test('frozen pool: a reload replaces the frozen kids, and the new kids can be recycled', async (t) => {
   const scenario = frozenPool({ startKids: 1 })
   scenario.dispatch({ type: 'reload', settings: scenario.state.settings })
   scenario.turn()
@@ -101,7 +101,7 @@ function frozenAfterFailedStart(changes: Partial<CoreSettings> = {}): Scenario {
   return scenario
 }
 
-t.test('thaw: tries one kid with a backoff, and fills the pool once it has started', async (t) => {
+test('frozen pool after a failed start: retries one kid with backoff, and refills once it is up', async (t) => {
   const scenario = frozenAfterFailedStart({ startKids: 4, maxKids: 4 })
   t.same(poolChanges(scenario.advanceSeconds(5)), [], 'no attempt while no kid is needed')
   for (const kid of [2, 3, 4]) scenario.reap(kid)
@@ -122,7 +122,7 @@ t.test('thaw: tries one kid with a backoff, and fills the pool once it has start
 })
 
 for (const [cause, settings, trigger] of causes.slice(0, 3)) {
-  t.test(`thaw: a kid that reaches ${cause} stays until its successor has started`, async (t) => {
+  test(`frozen pool after a failed start: a kid that reaches ${cause} serves until its successor is up`, async (t) => {
     const scenario = frozenAfterFailedStart({ startKids: 1, ...settings })
     scenario.advanceSeconds(1)
     t.same(poolChanges(trigger(scenario)), ['spawn'])
@@ -130,7 +130,7 @@ for (const [cause, settings, trigger] of causes.slice(0, 3)) {
   })
 }
 
-t.test('thaw: with reloadStep 0, no running kid is given up for an attempt', async (t) => {
+test('frozen pool after a failed start: with reloadStep 0, no running kid is drained for a retry', async (t) => {
   const scenario = frozenAfterFailedStart({ reloadStep: 0, maxKids: 2, maxAge: 2_000 })
   t.same(poolChanges(scenario.advanceSeconds(10)), [])
   scenario.reap(1)

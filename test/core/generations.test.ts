@@ -1,6 +1,6 @@
 /** Tests rolling reloads, failed reloads, parking, resizing and handover. */
 
-import t from 'tap'
+import { test } from 'tap'
 import { getKidState } from '../../src/core/kids/kid-states.js'
 import type { CoreSettings } from '../../src/core/settings.js'
 import { ofType, Scenario } from './scenario.js'
@@ -39,73 +39,64 @@ function settle(scenario: Scenario, seconds = 20): void {
   }
 }
 
-t.test(
-  'reload: is stuck if no further kid comes up, and the next reload replaces both generations',
-  async (t) => {
-    const scenario = fixedPool(3, { reloadStep: 1 })
-    reload(scenario)
+test('reload: is reported as stuck if new kids keep dying, and the next one replaces all kids', async (t) => {
+  const scenario = fixedPool(3, { reloadStep: 1 })
+  reload(scenario)
+  runTurns(scenario)
+  scenario.receiveLine(4, 'idle 1')
+  const stuckReports: number[] = []
+  for (let deaths = 1; deaths <= 4; deaths++) {
     runTurns(scenario)
-    scenario.receiveLine(4, 'idle 1')
-    const stuckReports: number[] = []
-    for (let deaths = 1; deaths <= 4; deaths++) {
-      runTurns(scenario)
-      const [kid = 0] = scenario.kidsInState('pending')
-      for (const effect of ofType(scenario.reap(kid), 'reloadStuck'))
-        stuckReports.push(deaths, effect.kid)
-    }
-    t.same(stuckReports, [3, 7])
-    t.same(scenario.kidsInState('idle'), [2, 3, 4], 'old and new kids serve')
+    const [kid = 0] = scenario.kidsInState('pending')
+    for (const effect of ofType(scenario.reap(kid), 'reloadStuck'))
+      stuckReports.push(deaths, effect.kid)
+  }
+  t.same(stuckReports, [3, 7])
+  t.same(scenario.kidsInState('idle'), [2, 3, 4], 'old and new kids serve')
 
-    reload(scenario)
-    runTurns(scenario)
-    t.equal(
-      ofType(scenario.reap(scenario.kidsInState('pending')[0] ?? 0), 'reloadFailed').length,
-      1,
-    )
-    t.equal(scenario.state.generations.current, 2)
-    t.same(scenario.kidsInState('idle'), [2, 3, 4], 'a failed reload changes nothing')
+  reload(scenario)
+  runTurns(scenario)
+  t.equal(ofType(scenario.reap(scenario.kidsInState('pending')[0] ?? 0), 'reloadFailed').length, 1)
+  t.equal(scenario.state.generations.current, 2)
+  t.same(scenario.kidsInState('idle'), [2, 3, 4], 'a failed reload changes nothing')
 
-    reload(scenario)
-    settle(scenario)
-    t.equal(scenario.state.rollout, undefined)
-    t.ok([...scenario.state.kids.values()].every(({ generation }) => generation === 4))
-    t.equal(countServingKids(scenario), 3)
-  },
-)
+  reload(scenario)
+  settle(scenario)
+  t.equal(scenario.state.rollout, undefined)
+  t.ok([...scenario.state.kids.values()].every(({ generation }) => generation === 4))
+  t.equal(countServingKids(scenario), 3)
+})
 
-t.test(
-  'reload: if a new kid dies before any is up, the old generation keeps serving',
-  async (t) => {
-    const scenario = fixedPool(3)
-    const before = scenario.state.settings
-    reload(scenario, { stopTimeout: 5 })
-    runTurns(scenario)
-    const effects = scenario.reap(5)
-    t.same(
-      ofType(effects, 'reloadFailed').map(({ generation, kid }) => [generation, kid]),
-      [[2, 5]],
-    )
-    t.same(
-      ofType(effects, 'kill').map(({ kid, reason }) => [kid, reason]),
-      [
-        [4, 'failed reload'],
-        [6, 'failed reload'],
-      ],
-      'the remaining new kids are killed',
-    )
-    t.equal(scenario.state.generations.current, 1)
-    t.equal(scenario.state.settings, before, 'the old settings are restored')
-    for (const kid of [4, 6]) scenario.reap(kid)
-    t.same(scenario.kidsInState('idle'), [1, 2, 3])
-    t.equal(ofType(scenario.arriveAndTurn(3), 'order').length, 3, 'all old kids take orders')
-    for (const kid of [1, 2, 3]) scenario.answerOrder(kid, 1)
-    for (const kid of [1, 2, 3]) scenario.finishConnection(kid)
-    t.same(ofType(scenario.advance(30_000), 'leave'), [], 'no old kid is drained')
-    t.same(ofType(scenario.advance(30_000), 'spawn'), [])
-  },
-)
+test('reload: if a new kid dies before any is up, the old generation keeps serving', async (t) => {
+  const scenario = fixedPool(3)
+  const before = scenario.state.settings
+  reload(scenario, { stopTimeout: 5 })
+  runTurns(scenario)
+  const effects = scenario.reap(5)
+  t.same(
+    ofType(effects, 'reloadFailed').map(({ generation, kid }) => [generation, kid]),
+    [[2, 5]],
+  )
+  t.same(
+    ofType(effects, 'kill').map(({ kid, reason }) => [kid, reason]),
+    [
+      [4, 'failed reload'],
+      [6, 'failed reload'],
+    ],
+    'the remaining new kids are killed',
+  )
+  t.equal(scenario.state.generations.current, 1)
+  t.equal(scenario.state.settings, before, 'the old settings are restored')
+  for (const kid of [4, 6]) scenario.reap(kid)
+  t.same(scenario.kidsInState('idle'), [1, 2, 3])
+  t.equal(ofType(scenario.arriveAndTurn(3), 'order').length, 3, 'all old kids take orders')
+  for (const kid of [1, 2, 3]) scenario.answerOrder(kid, 1)
+  for (const kid of [1, 2, 3]) scenario.finishConnection(kid)
+  t.same(ofType(scenario.advance(30_000), 'leave'), [], 'no old kid is drained')
+  t.same(ofType(scenario.advance(30_000), 'spawn'), [])
+})
 
-t.test('reload: a new kid that misses readyTimeout fails the reload', async (t) => {
+test('reload: a new kid that misses readyTimeout fails the reload', async (t) => {
   const scenario = fixedPool(1)
   reload(scenario, { readyTimeout: 1_000 })
   runTurns(scenario)
@@ -116,7 +107,7 @@ t.test('reload: a new kid that misses readyTimeout fails the reload', async (t) 
   t.equal(ofType(scenario.reap(2), 'reloadFailed').length, 1)
 })
 
-t.test('reload: a second reload is ignored while the first has no kid up', async (t) => {
+test('reload: a second reload is ignored while the first has no kid up', async (t) => {
   const scenario = fixedPool(2)
   reload(scenario)
   runTurns(scenario)
@@ -125,7 +116,7 @@ t.test('reload: a second reload is ignored while the first has no kid up', async
   t.not(scenario.state.settings.acceptTimeout, 7)
 })
 
-t.test('reload: a busy elastic pool is replaced at its current size', async (t) => {
+test('reload: a busy elastic pool is replaced at its current size', async (t) => {
   const scenario = Scenario.ready({
     startKids: 5,
     minKids: 0,
@@ -148,7 +139,7 @@ t.test('reload: a busy elastic pool is replaced at its current size', async (t) 
   t.equal(scenario.counters.done, 5)
 })
 
-t.test('reload: finishes even if the pool is shrunk meanwhile', async (t) => {
+test('reload: finishes even if the pool is shrunk meanwhile', async (t) => {
   const scenario = fixedPool(3)
   reload(scenario)
   scenario.turn()
@@ -158,7 +149,7 @@ t.test('reload: finishes even if the pool is shrunk meanwhile', async (t) => {
   t.same(scenario.kidsInState('idle').length, 1)
 })
 
-t.test('reload: to a smaller pool retires the surplus old kids one per second', async (t) => {
+test('reload: to a smaller pool retires the surplus old kids one per second', async (t) => {
   const scenario = fixedPool(4)
   reload(scenario, { startKids: 2, maxKids: 2, minKids: 2 })
   settle(scenario)
@@ -172,7 +163,7 @@ t.test('reload: to a smaller pool retires the surplus old kids one per second', 
   )
 })
 
-t.test('reload: works normally after the server was parked during the previous one', async (t) => {
+test('reload: works normally after the server was parked during the previous one', async (t) => {
   const scenario = fixedPool(2)
   reload(scenario, { stopTimeout: 7 })
   runTurns(scenario)
@@ -192,20 +183,17 @@ t.test('reload: works normally after the server was parked during the previous o
 })
 
 for (const graceful of [true, false]) {
-  t.test(
-    `reload: ends without a result in a ${graceful ? 'graceful' : 'quick'} stop`,
-    async (t) => {
-      const scenario = fixedPool(2)
-      reload(scenario)
-      runTurns(scenario)
-      scenario.stop(graceful)
-      const effects = scenario.turn()
-      for (const kid of [...scenario.state.kids.keys()]) effects.push(...scenario.reap(kid))
-      t.same(ofType(effects, 'reloaded'), [])
-      t.same(ofType(effects, 'reloadFailed'), [])
-      t.equal(scenario.state.phase, 'stopped')
-    },
-  )
+  test(`reload: ends without a result in a ${graceful ? 'graceful' : 'quick'} stop`, async (t) => {
+    const scenario = fixedPool(2)
+    reload(scenario)
+    runTurns(scenario)
+    scenario.stop(graceful)
+    const effects = scenario.turn()
+    for (const kid of [...scenario.state.kids.keys()]) effects.push(...scenario.reap(kid))
+    t.same(ofType(effects, 'reloaded'), [])
+    t.same(ofType(effects, 'reloadFailed'), [])
+    t.equal(scenario.state.phase, 'stopped')
+  })
 }
 
 testScripts({
@@ -221,7 +209,7 @@ testScripts({
       6 says idle 1: up 6, leaving 3 reload, leave 3, reloaded;
       kids: leaving, leaving, leaving, idle, idle, idle (never fewer than before)`,
   ],
-  'reload: finishes even if some kid is always pending': [
+  'reload: finishes even while a replacement kid is still starting': [
     { startKids: 2, maxKids: 2, minKids: 2, reloadStep: 2 },
     `
       reload; turn: spawn 3; turn: spawn 4; 3 says idle 1: up 3, leaving 1 reload, leave 1;
@@ -248,7 +236,7 @@ testScripts({
       reload; turn: spawn 2; 2 dies: gone 2, reloadFailed 2; reload; turn: spawn 3;
       3 says idle 1: up 3, leaving 1 reload, leave 1, reloaded`,
   ],
-  'reload: once a new kid has been up, deaths no longer roll it back': [
+  'reload: once a new kid has been up, further kid deaths no longer roll it back': [
     { startKids: 2, maxKids: 2, minKids: 2, reloadStep: 2 },
     `
       reload; turn: spawn 3; turn: spawn 4; 3 says idle 1: up 3, leaving 1 reload, leave 1;
@@ -260,20 +248,20 @@ testScripts({
     { startKids: 0, minKids: 0, minSpare: 0, idleTimeout: 60000 },
     'begin; turn: watch; reload; turn: spawn 1; 1 dies: gone 1, reloadFailed 1',
   ],
-  'park: drains all kids but keeps the listeners, and a reload serves the backlog': [
+  'parked server: drains all kids but keeps the listeners, and a reload serves the backlog': [
     { startKids: 2, maxKids: 2, minKids: 2, reloadStep: 2 },
     `
       park: leave 1, leave 2, unwatch, parked; 1 dies: gone 1; 2 dies: gone 2;
       arrive 3 (nobody looks); pass 60000; reload; turn: spawn 3; turn: spawn 4;
       3 says idle 1: up 3, reloaded; turn: order 3 x 1`,
   ],
-  'handover: leaves the backlog alone, and counts no connection as abandoned': [
+  'upgrade handover: the old parent leaves the backlog alone, and counts nothing as abandoned': [
     { startKids: 1, maxKids: 1, minKids: 1, reloadStep: 1 },
     `
       1 takes; arrive 5; handOver: leave 1, closeListener; 1 finishes: done 1 1;
       1 dies: gone 1, stopped`,
   ],
-  'handover: a parked server stops immediately': [
+  'upgrade handover: a parked server stops immediately': [
     { startKids: 1, maxKids: 1, minKids: 1, reloadStep: 1 },
     'park: leave 1, unwatch, parked; 1 dies: gone 1; handOver: closeListener, stopped',
   ],
@@ -286,7 +274,7 @@ testScripts({
   ],
 })
 
-t.test('reload: a park keeps the new generation once one of its kids has been up', async (t) => {
+test('reload: parking the server keeps the new generation only if one of its kids has been up', async (t) => {
   for (const isUp of [false, true]) {
     const scenario = Scenario.ready()
     scenario.dispatch({ type: 'reload', settings: scenario.state.settings })

@@ -1,6 +1,6 @@
 /** Tests kids that are paused: by an inspection, or by a signal. */
 
-import t from 'tap'
+import { test } from 'tap'
 import { ofType, Scenario } from './scenario.js'
 import { testScripts } from './scripts.js'
 
@@ -8,23 +8,24 @@ const single = { startKids: 1, maxKids: 1 }
 const strict = { ...single, acceptTimeout: 1_000 }
 
 testScripts({
-  'inspection: the kid gets no order until it is over': [
+  'kid inspection: a kid gets no order while its inspector is in use': [
     single,
     `
       1 inspected on; kids: late; come: unwatch; 1 inspected off; turn: order 1 x 1;
       9 inspected on (already gone)`,
   ],
-  'inspection: the kid is not pinged, and an open ping is dropped': [
-    single,
-    `
+  'kid inspection: a kid is not pinged while its inspector is in use, and an open ping is dropped':
+    [
+      single,
+      `
       up pings; pass 10001; tick: ping 1; 1 inspected on; pass 1000; tick; 1 inspected off;
       tick: ping 1`,
-  ],
-  'pingAll: pings an idle kid at once, unless it has just sent a status': [
+    ],
+  'pingAll event: pings an idle kid at once, unless it has just sent a status': [
     single,
     'up pings; tick; pass 1000; pingAll; tick; pass 1; pingAll: ping 1',
   ],
-  'pingAll: a kid counts as blocked 500 ms after the ping': [
+  'pingAll event: a kid counts as blocked 500 ms after the ping': [
     single,
     'up pings; pass 1001; pingAll: ping 1; pass 499; pingAll; kids: idle; pass 1; pingAll; kids: late',
   ],
@@ -46,7 +47,7 @@ testScripts({
       up pings; come 2: unwatch, order 1 x 1; pass 1000: overloadBegan, ping 1;
       1 says leaving tired: leaving 1 tired; 1 stopped`,
   ],
-  'stopped kid: a standing order is not an overdue answer': [
+  'stopped kid: is not killed for an unanswered standing order': [
     strict,
     `
       up next; come 3: unwatch, order 1 x 1; 1 accepts 1; turn: next 1 x 1;
@@ -54,7 +55,7 @@ testScripts({
   ],
 })
 
-t.test('inspection: pauses the timeouts of orders and connections', async (t) => {
+test("inspector: a kid's accept and connection timeouts pause while it is being inspected", async (t) => {
   for (const isAccepted of [false, true]) {
     const scenario = Scenario.ready({ ...strict, connectionTimeout: 1_000 })
     scenario.arriveAndTurn()

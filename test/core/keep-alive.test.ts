@@ -3,7 +3,7 @@
  * overload.
  */
 
-import t from 'tap'
+import { test } from 'tap'
 import { effectTypes, ofType, Scenario } from './scenario.js'
 import { testScripts } from './scripts.js'
 
@@ -39,16 +39,13 @@ function fullBesideIdle(startKids = 2, changes = {}): Scenario {
   return scenario
 }
 
-t.test(
-  'room: is sent to a full kid after another has been idle for 5 ms, not before',
-  async (t) => {
-    const scenario = fullBesideIdle()
-    t.strictSame(roomNotices(scenario.advance(4)), [])
-    t.strictSame(roomNotices(scenario.advance(1)), [2])
-  },
-)
+test('keep-alive `room` notice: is sent to a full kid after another has been idle for 5 ms, not before', async (t) => {
+  const scenario = fullBesideIdle()
+  t.strictSame(roomNotices(scenario.advance(4)), [])
+  t.strictSame(roomNotices(scenario.advance(1)), [2])
+})
 
-t.test('room: is repeated every 100 ms while the imbalance lasts', async (t) => {
+test('keep-alive `room` notice: is repeated every 100 ms while the imbalance lasts', async (t) => {
   const scenario = fullBesideIdle()
   t.strictSame(roomNotices(scenario.advance(5)), [2])
   t.strictSame(roomNotices(scenario.advance(99)), [])
@@ -56,14 +53,14 @@ t.test('room: is repeated every 100 ms while the imbalance lasts', async (t) => 
   t.strictSame(roomNotices(scenario.advance(1_000)), new Array(10).fill(2))
 })
 
-t.test('room: a silent kid gets at most 100 notices', async (t) => {
+test('keep-alive `room` notice: a silent kid gets at most 100 notices', async (t) => {
   const scenario = fullBesideIdle()
   t.equal(roomNotices(scenario.advance(600_000)).length, 100, 'more notices would fill its pipe')
   scenario.receiveLine(2, 'label 1 at work')
   t.strictSame(roomNotices(scenario.turn()), [2], 'any status line resets the limit')
 })
 
-t.test('room: is repeated after 100 ms even if the kid was briefly idle in between', async (t) => {
+test('keep-alive `room` notice: is repeated after 100 ms even if the kid was briefly idle in between', async (t) => {
   const scenario = fullBesideIdle()
   scenario.advance(5)
   for (let i = 1; i <= 9; i++) {
@@ -76,7 +73,7 @@ t.test('room: is repeated after 100 ms even if the kid was briefly idle in betwe
   t.strictSame(roomNotices(scenario.advance(1)), [2])
 })
 
-t.test('room: is not sent while the other kid has been idle for less than 5 ms', async (t) => {
+test('keep-alive `room` notice: is not sent while the other kid has been idle for less than 5 ms', async (t) => {
   const scenario = fullBesideIdle()
   for (let i = 1; i <= 9; i++) {
     scenario.arriveAndTurn()
@@ -89,7 +86,7 @@ t.test('room: is not sent while the other kid has been idle for less than 5 ms',
   t.strictSame(roomNotices(scenario.advance(1)), [2])
 })
 
-t.test('room: is not sent while no kid is idle', async (t) => {
+test('keep-alive `room` notice: is not sent while no kid is idle', async (t) => {
   const scenario = fullBesideIdle()
   scenario.arriveAndTurn()
   scenario.answerOrder(1, 1)
@@ -100,7 +97,7 @@ t.test('room: is not sent while no kid is idle', async (t) => {
   t.strictSame(roomNotices(scenario.advance(5)), [2])
 })
 
-t.test('room: is not sent if the only idle kid is marked for replacement', async (t) => {
+test('keep-alive `room` notice: is not sent if the only idle kid is marked for replacement', async (t) => {
   const scenario = fullBesideIdle()
   scenario.dispatch({ type: 'recycle', kid: 1, reason: 'maxRss: 300 MB' })
   scenario.turn()
@@ -109,29 +106,26 @@ t.test('room: is not sent if the only idle kid is marked for replacement', async
   t.strictSame(roomNotices(scenario.advance(50)), [])
 })
 
-t.test('room: is not sent to a kid without parked connections', async (t) => {
+test('keep-alive `room` notice: is not sent to a kid without parked connections', async (t) => {
   const scenario = fullBesideIdle()
   scenario.receiveLine(2, 'done 0 1')
   t.strictSame(roomNotices(scenario.advance(1_000)), [])
 })
 
-t.test(
-  'room: is sent immediately on `waiting` if another kid has been idle for 5 ms',
-  async (t) => {
-    const scenario = fullBesideIdle()
-    t.strictSame(roomNotices(scenario.turn()), [])
-    scenario.receiveLine(2, 'waiting 1')
-    t.strictSame(roomNotices(scenario.turn()), [2])
-  },
-)
+test('keep-alive `room` notice: is sent immediately on `waiting` if another kid has been idle for 5 ms', async (t) => {
+  const scenario = fullBesideIdle()
+  t.strictSame(roomNotices(scenario.turn()), [])
+  scenario.receiveLine(2, 'waiting 1')
+  t.strictSame(roomNotices(scenario.turn()), [2])
+})
 
-t.test('room: is not sent during a stop', async (t) => {
+test('keep-alive `room` notice: is not sent during a stop', async (t) => {
   const scenario = fullBesideIdle()
   scenario.stop()
   t.strictSame(roomNotices(scenario.advance(1_000)), [])
 })
 
-t.test('room: each full kid has its own schedule of notices', async (t) => {
+test('keep-alive `room` notice: each full kid has its own schedule of notices', async (t) => {
   const scenario = Scenario.ready({ startKids: 3, maxKids: 3, pick: 'fair' })
   for (const kid of [1, 2]) {
     park(scenario, kid)
@@ -161,31 +155,25 @@ function leavingWithParked(count: number, maxKids: number): Scenario {
 
 const unparkedKids = (effects: Effects) => ofType(effects, 'unpark').map(({ kid }) => kid)
 
-t.test('drain grace: up to maxKids draining kids may keep parked connections', async (t) => {
+test('drain grace: up to maxKids draining kids may keep parked connections', async (t) => {
   t.strictSame(unparkedKids(leavingWithParked(3, 3).advance(1_000)), [])
 })
 
-t.test(
-  'drain grace: beyond maxKids, the oldest draining kids are sent `unpark` once',
-  async (t) => {
-    const scenario = leavingWithParked(5, 2)
-    t.strictSame(unparkedKids(scenario.turn()), [1, 2, 3])
-    t.strictSame(unparkedKids(scenario.advance(1_000)), [])
-  },
-)
+test('drain grace: beyond maxKids, the oldest draining kids are sent `unpark` once', async (t) => {
+  const scenario = leavingWithParked(5, 2)
+  t.strictSame(unparkedKids(scenario.turn()), [1, 2, 3])
+  t.strictSame(unparkedKids(scenario.advance(1_000)), [])
+})
 
-t.test(
-  'drain grace: a draining kid counts toward the limit only once it has no work',
-  async (t) => {
-    const scenario = leavingWithParked(3, 2)
-    scenario.receiveLine(1, 'waiting 1')
-    t.strictSame(unparkedKids(scenario.turn()), [], 'a request is waiting in the kid')
-    scenario.receiveLine(1, 'resume 1 1')
-    t.strictSame(unparkedKids(scenario.turn()), [], 'the request is being served')
-    scenario.receiveLine(1, 'park 1 1')
-    t.strictSame(unparkedKids(scenario.turn()), [1])
-  },
-)
+test("drain grace: a draining kid's parked connections are not closed while it has requests", async (t) => {
+  const scenario = leavingWithParked(3, 2)
+  scenario.receiveLine(1, 'waiting 1')
+  t.strictSame(unparkedKids(scenario.turn()), [], 'a request is waiting in the kid')
+  scenario.receiveLine(1, 'resume 1 1')
+  t.strictSame(unparkedKids(scenario.turn()), [], 'the request is being served')
+  scenario.receiveLine(1, 'park 1 1')
+  t.strictSame(unparkedKids(scenario.turn()), [1])
+})
 
 /** One full one-slot kid, with `waiting` requests queued in it. */
 function withWaitingRequests(waitingCount: number, changes = {}): Scenario {
@@ -196,39 +184,33 @@ function withWaitingRequests(waitingCount: number, changes = {}): Scenario {
   return scenario
 }
 
-t.test(
-  'waiting requests: abrupt overload sheds no extra connections because of them',
-  async (t) => {
-    const scenario = withWaitingRequests(5, { overload: 'abrupt' })
-    t.strictSame(effectTypes(scenario.turn()), ['overloadBegan'])
-    t.strictSame(ofType(scenario.arriveAndTurn(1), 'shedConnections'), [
-      { type: 'shedConnections', listener: 0, count: 1 },
-    ])
-  },
-)
+test('waiting requests: abrupt overload sheds no extra connections because of them', async (t) => {
+  const scenario = withWaitingRequests(5, { overload: 'abrupt' })
+  t.strictSame(effectTypes(scenario.turn()), ['overloadBegan'])
+  t.strictSame(ofType(scenario.arriveAndTurn(1), 'shedConnections'), [
+    { type: 'shedConnections', listener: 0, count: 1 },
+  ])
+})
 
-t.test(
-  'room: is not sent to a kid with a free slot, even if it has a standing order',
-  async (t) => {
-    const scenario = Scenario.ready({ startKids: 2, maxKids: 2 }, ' next')
-    park(scenario, 2)
-    t.match(ofType(scenario.arriveAndTurn(8), 'order'), [{ kid: 1 }, { kid: 2, isStanding: true }])
-    scenario.answerOrder(1, 1)
-    scenario.finishConnection(1)
-    // The remaining clients disconnect.
-    scenario.backlogs[0] = 0
-    t.strictSame(roomNotices(scenario.advance(5)), [])
-  },
-)
+test('keep-alive `room` notice: is not sent to a kid with a free slot, even if it has a standing order', async (t) => {
+  const scenario = Scenario.ready({ startKids: 2, maxKids: 2 }, ' next')
+  park(scenario, 2)
+  t.match(ofType(scenario.arriveAndTurn(8), 'order'), [{ kid: 1 }, { kid: 2, isStanding: true }])
+  scenario.answerOrder(1, 1)
+  scenario.finishConnection(1)
+  // The remaining clients disconnect.
+  scenario.backlogs[0] = 0
+  t.strictSame(roomNotices(scenario.advance(5)), [])
+})
 
 testScripts({
-  'room: is sent to a kid with a free slot whose requests waited while it was blocked': [
+  'keep-alive `room` notice: goes to a kid whose requests waited while it was blocked': [
     { startKids: 2, maxKids: 2 },
     `
       2 parks 1; pass 1000; 2 says waiting 1; kids: idle, idle; turn: room 2; 2 says waiting 0;
       pass 1000`,
   ],
-  'room: is not sent while requests are waiting in the other kids too': [
+  'keep-alive `room` notice: is not sent while requests are waiting in the other kids too': [
     { startKids: 2, maxKids: 2 },
     '2 parks 1; 1 parks 2; pass 1000; 1 says waiting 1; 2 says waiting 1; pass 1000',
   ],
@@ -247,7 +229,7 @@ testScripts({
       pass 999; pass 1: kill 4 for stop timeout, unpark 2 stop; 3 says park 3 1;
       turn: unpark 3 stop (also one that becomes idle later); pass 1000 (and once)`,
   ],
-  'drain grace: a handover does not shorten it': [
+  'drain grace: an upgrade handover does not shorten it': [
     { startKids: 3, maxKids: 3, pick: 'fair' },
     `
       1 parks 1; 2 parks 2; 1 says leaving tired: leaving 1 tired; pass 1000: spawn 4;
@@ -284,21 +266,22 @@ testScripts({
       pass 1: overloadBegan; 1 says done 1 1: done 1 1; 1 says resume 2 1; turn;
       pass 1000 (but every slot is taken); 1 says done 2 1: done 1 1; turn: overloadEnded 100`,
   ],
-  'pressure: is also sent to kids that have only parked connections': [
+  '`pressure` notice: is also sent to kids that have only parked connections': [
     { startKids: 2, maxKids: 2, sendsPressureNotices: true },
     `
       2 parks 1; come 2: unwatch, order 1 x 1, order 2 x 1; 1 accepts 1; 2 says resume 1 1;
       2 accepts 0; 2 says leaving tired: leaving 2 tired; resize -1: resized 1; 2 says park 1 1;
       turn: pressure 1, pressure 2`,
   ],
-  'retire: a kid without parked connections is preferred to one that has been idle longer': [
-    { startKids: 3, maxKids: 4, minKids: 0, minSpare: 1, maxSpare: 2 },
-    '3 parks 1; 2 takes; 2 finishes: done 2 1; pass 21000: watch, leaving 2 retire, leave 2',
-  ],
+  'shrinking pool: a kid without parked connections is preferred to one that has been idle longer':
+    [
+      { startKids: 3, maxKids: 4, minKids: 0, minSpare: 1, maxSpare: 2 },
+      '3 parks 1; 2 takes; 2 finishes: done 2 1; pass 21000: watch, leaving 2 retire, leave 2',
+    ],
 })
 
 testScripts({
-  'room: a kid with waiting requests gets none while its order is open': [
+  'keep-alive `room` notice: is not sent to a kid with waiting requests while its order is open': [
     { startKids: 2, maxKids: 2, lateAfter: 20 },
     `
       1 says adopted 2; 2 says adopted 1; come: unwatch, order 2 x 1; 2 says waiting 1; pass 19;
@@ -311,7 +294,7 @@ testScripts({
     { startKids: 1, maxKids: 1, hasExplicitDrainGrace: true },
     '1 says adopted 1; stop: unwatch; turn: leave 1, closeListener; pass 5000',
   ],
-  'reloadStep 0: the idle connections of a kid that stays are not closed': [
+  'reloadStep 0: does not close the idle connections of a kid that is not being replaced': [
     { startKids: 1, maxKids: 1, reloadStep: 0 },
     '1 says adopted 1; pass 5000',
   ],

@@ -1,6 +1,6 @@
 /** Tests the pure questions that the core asks about kids' records. */
 
-import t from 'tap'
+import { test } from 'tap'
 import { InternalError } from '../../src/common/errors.js'
 import type { Kid } from '../../src/core/kids/kid-record.js'
 import { compareLoad } from '../../src/core/kids/load-comparison.js'
@@ -20,7 +20,7 @@ import { newStep } from '../../src/core/step.js'
 import { kidWith, stateWith } from './records.js'
 import { setCanary } from './rollouts.js'
 
-t.test('primaryOf: is the newest primary that has been up', async (t) => {
+test('findPrimaryKid: returns the newest cluster primary that has been up', async (t) => {
   for (const [second, expected] of [
     [{}, 2],
     [{ isPrimary: false }, 1],
@@ -36,7 +36,7 @@ t.test('primaryOf: is the newest primary that has been up', async (t) => {
   }
 })
 
-t.test('needsPrimary: is true unless a primary stays in the pool', async (t) => {
+test('needsPrimaryKid: is true unless the pool has a cluster primary that is not being replaced', async (t) => {
   const kids = [{ isPrimary: true }, {}, { isPrimary: true, replaceReason: 'reload' }]
   t.strictSame(
     kids.map((kid) => needsPrimaryKid(stateWith(kid))),
@@ -44,14 +44,14 @@ t.test('needsPrimary: is true unless a primary stays in the pool', async (t) => 
   )
 })
 
-t.test('lowestFreeIndex: only a long canary that stays keeps its index', async (t) => {
+test("lowestFreeIndex: skips a canary's index only if that is its own and it is not draining", async (t) => {
   const canary = { isCanary: true, index: 4 }
   t.equal(lowestFreeIndex([kidWith(canary)], 4), 5)
   t.equal(lowestFreeIndex([kidWith({ ...canary, stage: 'leaving' })], 4), 4)
   t.equal(lowestFreeIndex([kidWith({ ...canary, index: 0 })]), 0)
 })
 
-t.test('compareLoad: active, then detached, then parked connections decide', async (t) => {
+test('compareLoad: sorts kids by active, then detached, then parked connections', async (t) => {
   const ascending = [
     {},
     { parked: 1 },
@@ -71,7 +71,7 @@ t.test('compareLoad: active, then detached, then parked connections decide', asy
   t.equal(compareLoad(kidWith(), kidWith()), 0)
 })
 
-t.test('recycling: the first reason stays, except for maxConnections', async (t) => {
+test('markForReplacement: keeps the first reason, unless that is maxConnections', async (t) => {
   const kid = kidWith({ slots: 4, held: 1, connectionLimit: 10 })
   const reasons = ['maxConnections', 'maxAge', 'reload'].map((reason) => {
     markForReplacement(kid, reason)
@@ -81,7 +81,7 @@ t.test('recycling: the first reason stays, except for maxConnections', async (t)
   t.strictSame([kid, { ...kid, acceptedCount: 8 }].map(remainingCapacity), [3, 2])
 })
 
-t.test('canRequestReport: needs something to report, and a reachable kid', async (t) => {
+test('canRequestReport: is true only for a reachable kid with connections that it can list', async (t) => {
   const reportable = [{ detached: 1 }, { held: 1, reportsClients: true }]
   const others = [
     { held: 1 },
@@ -95,7 +95,7 @@ t.test('canRequestReport: needs something to report, and a reachable kid', async
   )
 })
 
-t.test('state: unknown numbers are bugs, and listeners stay closed after a stop', async (t) => {
+test('core state: an unknown kid or listener throws, and listeners count as closed late in a stop', async (t) => {
   t.throws(() => getKid(stateWith(), 1), InternalError)
   t.throws(() => getListener(stateWith(), 1), InternalError)
   const phases = ['running', 'parked', 'draining', 'leaving', 'stopped'] as const
@@ -120,7 +120,7 @@ function queueShares(state: State, waiting: number, minKids = 0, maxKids = 9): s
   return shares.map(({ kid, count }) => `${kid.number} x ${count}`)
 }
 
-t.test('assignToQueues: orders as many kids as needed, within minKids and maxKids', async (t) => {
+test('assignToKidQueues: orders as many kids as the backlog needs, within the given bounds', async (t) => {
   const state = stateWith({ ...queueing, queued: 1 }, queueing, { ...queueing, queued: 2 })
   const kidCounts = [
     queueShares(state, 64),
@@ -131,7 +131,7 @@ t.test('assignToQueues: orders as many kids as needed, within minKids and maxKid
   t.strictSame(kidCounts, [['2 x 64'], ['2 x 64', '1 x 64'], ['2 x 64', '1 x 64'], ['2 x 64']])
 })
 
-t.test('assignToQueues: a kid gets a batch only if its queue can take it now', async (t) => {
+test('assignToKidQueues: a kid gets a batch of connections only if it can queue them now', async (t) => {
   const cases: [string, Partial<Kid>, string | undefined][] = [
     ['not sent lifo', { lifoSentFor: undefined }, '2 x 1'],
     ['no queue', { queueingListeners: [] }, '2 x 1'],
@@ -147,26 +147,20 @@ t.test('assignToQueues: a kid gets a batch only if its queue can take it now', a
   }
 })
 
-t.test(
-  'assignToQueues: a canary that is behind its share comes before shorter queues',
-  async (t) => {
-    const state = stateWith(queueing, { ...queueing, queued: 5, generation: 2 })
-    const canary = setCanary(state)
-    t.strictSame(queueShares(state, 1), ['2 x 64'])
-    canary.needsMoreTraffic = false
-    t.strictSame(queueShares(state, 1), ['1 x 64'])
-  },
-)
+test('assignToKidQueues: a canary with too little traffic is preferred to kids with shorter queues', async (t) => {
+  const state = stateWith(queueing, { ...queueing, queued: 5, generation: 2 })
+  const canary = setCanary(state)
+  t.strictSame(queueShares(state, 1), ['2 x 64'])
+  canary.needsMoreTraffic = false
+  t.strictSame(queueShares(state, 1), ['1 x 64'])
+})
 
-t.test(
-  "recordTraffic: counts connections for the kid's release, unless responses are counted",
-  async (t) => {
-    const state = stateWith()
-    const canary = setCanary(state)
-    recordTraffic(state, kidWith(), 1, 10)
-    recordTraffic(state, kidWith({ generation: 2 }), 2, 20)
-    canary.hasResponseCounts = true
-    recordTraffic(state, kidWith(), 4, 30)
-    t.strictSame([canary.old.requests, canary.candidate.requests, state.traffic.lastAt], [1, 2, 30])
-  },
-)
+test("recordTraffic: counts connections for the kid's release, unless responses are counted", async (t) => {
+  const state = stateWith()
+  const canary = setCanary(state)
+  recordTraffic(state, kidWith(), 1, 10)
+  recordTraffic(state, kidWith({ generation: 2 }), 2, 20)
+  canary.hasResponseCounts = true
+  recordTraffic(state, kidWith(), 4, 30)
+  t.strictSame([canary.old.requests, canary.candidate.requests, state.traffic.lastAt], [1, 2, 30])
+})

@@ -3,14 +3,14 @@
 import { testScripts } from './scripts.js'
 
 testScripts({
-  'late orders: 1, 2, 4 ... other kids are ordered': [
+  'late orders: each further delay doubles the number of other kids that are ordered': [
     { startKids: 9 },
     `
       come 1: unwatch, order 9 x 1; pass 5: order 8 x 1; pass 5: order 7 x 1, order 6 x 1;
       pass 5: order 5 x 1, order 4 x 1, order 3 x 1, order 2 x 1;
       pass 5: order 1 x 1 (as far as there are kids)`,
   ],
-  'late orders: one answer resets the doubling': [
+  'late orders: one answer resets the number of extra orders to one': [
     { startKids: 9 },
     `
       come 1: unwatch, order 9 x 1; pass 5: order 8 x 1; pass 5: order 7 x 1, order 6 x 1;
@@ -33,7 +33,7 @@ testScripts({
       come 1: unwatch, order 2 x 1; pass 5: order 1 x 1; 2 accepts 1; 1 accepts 0;
       count late accepted empty: 1, 1, 1; turn: watch`,
   ],
-  'late orders: an empty listener is watched while a late order is open': [
+  'late orders: a listener with an empty backlog is watched again while a late order is open': [
     { startKids: 2 },
     `
       come 1: unwatch, order 2 x 1; pass 5: order 1 x 1; 1 accepts 1; turn: watch;

@@ -39,14 +39,14 @@ const fitCases: [string, MemoryReading, fits: number, more: number][] = [
 ]
 
 for (const [title, reading, fits, more] of fitCases) {
-  t.test(`memory: ${title}`, async (t) => {
+  t.test(`kidsThatFit: ${title}`, async (t) => {
     t.equal(kidsThatFit(reading), fits)
     t.equal(extraKidsThatFit(reading, 1), more)
   })
 }
 
 t.test(
-  'memory: the kids that fit stay below the limit, after growth or with one extra kid',
+  'kidsThatFit: the pool stays below the memory limit, even after growth or with one extra kid',
   async () => {
     const megabytes = fc.integer({ min: 1, max: 100_000 })
     fc.assert(
@@ -168,7 +168,7 @@ t.test('memory: a reload without any free memory replaces one kid at a time', as
   t.equal(ofType(effects, 'reloaded').length, 1)
 })
 
-t.test('oldSpaceThatFits: sets no limit if the heaps fit exactly', async (t) => {
+t.test('maxOldSpaceBytesPerKid: sets no limit if the heaps fit exactly', async (t) => {
   t.equal(maxOldSpaceBytesPerKid(memoryReading(2_100, 50), 2, 1_000e6), undefined)
 })
 

@@ -3,7 +3,7 @@
  * limits.
  */
 
-import t from 'tap'
+import { test } from 'tap'
 import type { CoreSettings } from '../../src/core/settings.js'
 import { classicRoundSettings, describeOrders, effectTypes, ofType, Scenario } from './scenario.js'
 import { testScripts } from './scripts.js'
@@ -25,7 +25,7 @@ function acceptIntoQueue(scenario: Scenario, kid: number, count: number): void {
   scenario.answerOrder(kid, count)
 }
 
-t.test('newest first: one overloaded kid switches all, until the last has drained', async (t) => {
+test('newest-first mode: one overloaded kid switches all kids to LIFO, until none is overloaded', async (t) => {
   const scenario = Scenario.ready()
   scenario.receiveLine(1, 'overload on')
   t.strictSame(effectTypes(scenario.turn()), ['newestFirst', 'lifo', 'lifo'])
@@ -37,13 +37,13 @@ t.test('newest first: one overloaded kid switches all, until the last has draine
   t.strictSame(effectTypes(scenario.turn()), ['newestFirst', 'fifo', 'fifo'])
 })
 
-t.test('newest first: ends if the only overloaded kid dies', async (t) => {
+test('newest-first mode: ends if the only overloaded kid dies', async (t) => {
   const scenario = overloadedPool()
   scenario.reap(1)
   t.match(ofType(scenario.turn(), 'fifo'), [{ kid: 2 }])
 })
 
-t.test('newest first: a kid that is overloaded by writes leaves them in the backlog', async (t) => {
+test('newest-first mode: a kid that is overloaded by write requests gets no more connections', async (t) => {
   const scenario = overloadedPool()
   scenario.receiveLine(1, 'queued 9')
   scenario.receiveLine(2, 'overload writes')
@@ -52,7 +52,7 @@ t.test('newest first: a kid that is overloaded by writes leaves them in the back
   t.match(ofType(scenario.turn(), 'newestFirst'), [{ on: false }])
 })
 
-t.test('newest first: never begins with fifo, abrupt overload or the classic round', async (t) => {
+test('newest-first mode: never starts with queueOrder fifo, abrupt overload or one order at a time', async (t) => {
   for (const changes of [
     { queueOrder: 'fifo' },
     { overload: 'abrupt' },
@@ -64,7 +64,7 @@ t.test('newest first: never begins with fifo, abrupt overload or the classic rou
   }
 })
 
-t.test('newest first: busy kids get orders, and their connections begin parked', async (t) => {
+test('newest-first mode: busy kids accept into their queues, and those connections start parked', async (t) => {
   const scenario = overloadedPool()
   scenario.receiveLine(1, 'queued 3')
   const effects = scenario.arriveAndTurn(5)
@@ -77,7 +77,7 @@ t.test('newest first: busy kids get orders, and their connections begin parked',
   t.match(scenario.counters, { accepted: 7, skipped: 2, gaveUp: 2 })
 })
 
-t.test('newest first: a listener without HTTP clients waits for a free slot', async (t) => {
+test('newest-first mode: connections of a non-HTTP listener still wait for a free slot', async (t) => {
   const scenario = overloadedPool({ isBacklogLengthKnown: [true, true] })
   t.strictSame(describeOrders(scenario.arriveAndTurn(5, 1)), [])
   scenario.finishConnection(1)
@@ -86,7 +86,7 @@ t.test('newest first: a listener without HTTP clients waits for a free slot', as
   ])
 })
 
-t.test('newest first: a kid whose slots are held by long requests gets no more', async (t) => {
+test('newest-first mode: a kid whose slots are held by long requests gets no more connections', async (t) => {
   const scenario = overloadedPool()
   scenario.finishConnection(2)
   t.strictSame(
@@ -104,7 +104,7 @@ t.test('newest first: a kid whose slots are held by long requests gets no more',
   t.strictSame(describeOrders(scenario.advance(10)), [], 'even though its order is late')
 })
 
-t.test('newest first: a kid that ignores lifo is ordered for its free slots', async (t) => {
+test('newest-first mode: a kid that ignores `lifo` gets orders only for its free slots', async (t) => {
   const scenario = Scenario.ready()
   scenario.receiveLine(1, 'overload on')
   scenario.turn()
@@ -115,7 +115,7 @@ t.test('newest first: a kid that ignores lifo is ordered for its free slots', as
   ])
 })
 
-t.test('newest first: all queues together stay within backlog', async (t) => {
+test('newest-first mode: the queues of all kids together never exceed the backlog option', async (t) => {
   const scenario = overloadedPool({ backlog: 10 })
   t.strictSame(describeOrders(scenario.arriveAndTurn(50)), ['1 x 5', '2 x 5'])
   for (const kid of [1, 2]) acceptIntoQueue(scenario, kid, 5)
@@ -130,7 +130,7 @@ t.test('newest first: all queues together stay within backlog', async (t) => {
   )
 })
 
-t.test('newest first: kids that find nothing are retried with backoff, not killed', async (t) => {
+test('newest-first mode: kids that accept nothing are retried with backoff, not killed', async (t) => {
   const scenario = overloadedPool()
   scenario.arriveAndTurn(1)
   for (let round = 0; round < 400; round++) {
@@ -144,20 +144,20 @@ t.test('newest first: kids that find nothing are retried with backoff, not kille
   t.strictSame(scenario.counters.kills, {})
 })
 
-t.test('newest first: a kid that blocks with an order for its queue is not killed', async (t) => {
+test('newest-first mode: a kid that blocks with an open order is not killed by acceptTimeout', async (t) => {
   const scenario = overloadedPool({ acceptTimeout: 1_000 })
   scenario.arriveAndTurn(1)
   t.strictSame(ofType(scenario.advanceSeconds(3, 1, 2), 'kill'), [])
 })
 
-t.test('newest first: queued requests are an overload, also with an empty backlog', async (t) => {
+test('newest-first mode: queued requests count as an overload, even with an empty backlog', async (t) => {
   const scenario = overloadedPool({ slots: 100 })
   scenario.receiveLine(1, 'queued 7')
   scenario.turn()
   t.equal(ofType(scenario.advance(100), 'overloadBegan').length, 1)
 })
 
-t.test('newest first: the pool grows by one kid at a time, while there is CPU', async (t) => {
+test('newest-first mode: the pool grows by one kid at a time, and only if a kid reports spare CPU', async (t) => {
   const scenario = overloadedPool({ slots: 100, maxKids: 8 })
   scenario.receiveLine(1, 'queued 500')
   t.strictSame(ofType(scenario.advance(3_000), 'spawn'), [])
@@ -167,7 +167,7 @@ t.test('newest first: the pool grows by one kid at a time, while there is CPU', 
   t.match(ofType(scenario.turn(), 'lifo'), [{ kid: 3 }], 'the new kid is sent lifo too')
 })
 
-t.test('newest first: limits recycle no kid while it is on, but an operator can', async (t) => {
+test('newest-first mode: maxAge, maxConnections and maxRss recycle no kid, but an operator can', async (t) => {
   const scenario = overloadedPool({ maxAge: 5_000, maxConnections: 20 })
   scenario.arriveAndTurn(60)
   acceptIntoQueue(scenario, 1, 60)
@@ -180,7 +180,7 @@ t.test('newest first: limits recycle no kid while it is on, but an operator can'
   t.equal(scenario.kid(1).replaceReason, 'maxAge')
 })
 
-t.test('newest first: a draining kid gets more time while its queue shrinks', async (t) => {
+test('newest-first mode: a draining kid gets more time while its queue shrinks', async (t) => {
   const scenario = overloadedPool({ stopTimeout: 1_000 })
   scenario.arriveAndTurn(5)
   acceptIntoQueue(scenario, 1, 5)
@@ -193,7 +193,7 @@ t.test('newest first: a draining kid gets more time while its queue shrinks', as
   t.match(ofType(scenario.reap(1), 'lost'), [{ lost: 6, idle: 3 }], 'queued requests are not idle')
 })
 
-t.test('newest first: a kid that names an unknown listener is killed', async (t) => {
+test('newest-first mode: a kid that reports a queue for an unknown listener is killed', async (t) => {
   t.match(ofType(Scenario.ready().receiveLine(1, 'queues 1'), 'kill'), [{ reason: 'protocol' }])
 })
 
@@ -201,37 +201,37 @@ const pair = { startKids: 2, maxKids: 2 }
 const overloaded = '1 says overload on; turn: newestFirst, lifo 1, lifo 2'
 
 testScripts({
-  'newest first: a killed kid does not keep it on, and is not notified': [
+  'newest-first mode: ends when the overloaded kid is killed, which is not notified': [
     pair,
     `${overloaded}; 1 kill: kill 1 for asked; turn: newestFirst, fifo 2, spawn 3`,
   ],
-  'newest first: a kid that has closed its pipe is not notified': [
+  'newest-first mode: a kid that has closed its pipe is not notified': [
     pair,
     `${overloaded}; 2 hangup; 1 says overload off; turn: newestFirst, fifo 1, spawn 3`,
   ],
-  'newest first: maxAge waits for its end, even if another deadline comes': [
+  'newest-first mode: maxAge recycling waits until it ends, even if another deadline fires': [
     { ...pair, maxAge: 1_000 },
     `
       ${overloaded}; pass 2000; come: unwatch, order 2 x 1; pass 5: order 1 x 1;
       1 says overload off; turn: newestFirst, fifo 1, fifo 2, spawn 3`,
   ],
-  'newest first: a queue that does not shrink gives a draining kid no more time': [
+  'newest-first mode: a queue that does not shrink gives a draining kid no more time': [
     { ...pair, leaveTimeout: 1_000 },
     `
       1 says queued 2; 1 says leaving tired: leaving 1 tired; pass 999: spawn 3; 1 says queued 2;
       1 says queued 3; pass 1: kill 1 for stop timeout`,
   ],
-  'newest first: neither does the shrinking queue of a kid that has closed its pipe': [
+  'newest-first mode: a kid that has closed its pipe gets no more time while its queue shrinks': [
     pair,
     '1 says queued 2; 1 hangup; turn: spawn 3; pass 500; 1 says queued 1; pass 500: kill 1 for closed its pipe',
   ],
-  'newest first: shedAfter still applies to the backlog': [
+  'newest-first mode: shedAfter still applies to the backlog': [
     { ...pair, shedAfter: 100, backlog: 1 },
     `
       ${overloaded}; 1 says queues 0; 2 says queues 0; 1 says adopted 1; 1 says queued 1;
       come: unwatch; pass 100: overloadBegan, shedConnections 1`,
   ],
-  'newest first: a queueing kid that runs out of descriptors keeps running': [
+  'newest-first mode: a queueing kid that runs out of descriptors keeps running': [
     pair,
     `${overloaded}; 1 says queues 0; come: unwatch, order 1 x 64; 1 fails EMFILE: listenerBackoff EMFILE`,
   ],

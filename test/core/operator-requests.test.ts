@@ -3,14 +3,14 @@
 import { testScripts } from './scripts.js'
 
 testScripts({
-  'recycle: the kid drains only when its successor is up': [
+  'ctl recycle: the kid drains only when its successor is up': [
     { startKids: 2, maxKids: 2, minKids: 2 },
     `
       1 recycle; turn: spawn 3; kids: idle, idle, pending (it serves until then);
       3 says idle 1: up 3, leaving 1 asked, leave 1; 1 dies: gone 1;
       1 recycle (it has gone meanwhile)`,
   ],
-  'kill: the kid is killed immediately, only once, and replaced': [
+  'ctl kill: the kid is killed immediately, only once, and replaced': [
     { startKids: 2, maxKids: 2, minKids: 2 },
     `
       2 takes; 2 kill: kill 2 for asked; 2 kill; 2 dies: lost 1 and 0 of 2, gone 2;

@@ -3,7 +3,7 @@
  * overload.
  */
 
-import t from 'tap'
+import { test } from 'tap'
 import type { CoreSettings } from '../../src/core/settings.js'
 import { describeOrders, effectTypes, ofType, Scenario } from './scenario.js'
 import { testScripts } from './scripts.js'
@@ -17,7 +17,7 @@ function fullPool(changes: Partial<CoreSettings> = {}): Scenario {
   return scenario
 }
 
-t.test('overcommit: is not an overload, but causes a spawn', async (t) => {
+test('overcommit: a kid with more connections than slots causes a spawn, but no overload', async (t) => {
   const scenario = fullPool({ minKids: 0, maxKids: 3 })
   scenario.arriveAndTurn(1)
   scenario.answerOrder(2, 1)

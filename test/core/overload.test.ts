@@ -28,7 +28,7 @@ t.test('graceful overload: the listener is not watched, and no kid is ordered', 
 })
 
 t.test(
-  'pressure: a silent kid gets at most 100 notices, and more after its next status',
+  '`pressure` notice: a silent kid gets at most 100, and more after its next status',
   async (t) => {
     const scenario = Scenario.ready({ startKids: 2, maxKids: 2, sendsPressureNotices: true })
     scenario.arriveAndTurn(2)
@@ -61,7 +61,7 @@ t.test(
   },
 )
 
-t.test('overload: one that recurs within a second is reported as the same', async (t) => {
+t.test('overload: if it recurs within a second, it is not reported again', async (t) => {
   const scenario = saturatedPool(1)
   scenario.advance(100)
   scenario.finishConnection(1)
@@ -84,7 +84,7 @@ testScripts({
       1 serves; come 1: unwatch; 1 says label 1 GET /slow; pass 99; pass 1: overloadBegan;
       pass 10000 (once)`,
   ],
-  'pressure: is sent immediately, once per overload period': [
+  '`pressure` notice: is sent immediately, once per overload period': [
     { startKids: 2, maxKids: 2, slots: 2, sendsPressureNotices: true },
     `
       come 4: unwatch, order 2 x 2, order 1 x 2; 1 accepts 2; 2 accepts 2; turn: watch;
@@ -94,7 +94,7 @@ testScripts({
       1 finishes: done 1 1; turn: order 1 x 1; 1 accepts 1; turn: watch;
       come 1: unwatch (but not within a moment); pass 10: pressure 1, pressure 2`,
   ],
-  'pressure: is not sent to kids that cannot park connections': [
+  '`pressure` notice: is not sent to kids that cannot park connections': [
     { startKids: 1, maxKids: 1 },
     '1 serves; come 1: unwatch; pass 1000: overloadBegan',
   ],
@@ -116,7 +116,7 @@ testScripts({
       1 takes; come 1: overloadBegan, shedConnections 1; shed 1: shed 1; turn: watch; pass 10000;
       1 finishes: done 1 1; turn: overloadEnded 0 (but once one is free)`,
   ],
-  'overload: is reported with the oldest of many connections': [
+  'overload: is reported when all five kids hold a connection and another one waits': [
     { startKids: 5, maxKids: 5 },
     `
       come 1: unwatch, order 5 x 1; pass 1; 5 accepts 1; pass 1: watch;
@@ -149,7 +149,7 @@ testScripts({
       come 9: order 1 x 1; 1 accepts 1; turn: spawn 2; turn (pending); 2 says idle 1: up 2;
       turn: order 2 x 1; 2 accepts 1; turn: overloadBegan, shedConnections 16`,
   ],
-  'abrupt overload: keeps as many connections as late kids have free slots': [
+  'abrupt overload: spares as many waiting connections as late kids have free slots': [
     { startKids: 1, maxKids: 1, slots: 4, overload: 'abrupt' },
     `
       come 1: unwatch, order 1 x 1; pass 5; come 3 (four wait and four slots are there);
@@ -164,7 +164,7 @@ testScripts({
 })
 
 testScripts({
-  'pressure: goes only to living kids with connections': [
+  '`pressure` notice: goes only to living kids with connections': [
     { startKids: 3, maxKids: 3, sendsPressureNotices: true, lateAfter: Number.POSITIVE_INFINITY },
     `
       1 says leaving tired: leaving 1 tired; 2 says adopted 1; 2 kill: kill 2 for asked;

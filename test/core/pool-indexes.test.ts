@@ -1,6 +1,6 @@
 /** Tests how kid indexes are assigned, and that a pool always has a kid with index 0. */
 
-import t from 'tap'
+import { test } from 'tap'
 import { newKid } from '../../src/core/kids/kid-record.js'
 import { isPoolMember, lowestFreeIndex } from '../../src/core/kids/pool-indexes.js'
 import type { CoreSettings } from '../../src/core/settings.js'
@@ -35,7 +35,7 @@ function indexByKid(scenario: Scenario): Record<number, number> {
   return Object.fromEntries([...scenario.state.kids.values()].map((kid) => [kid.number, kid.index]))
 }
 
-t.test('index: a new kid gets the lowest one that no pool member has', async (t) => {
+test('kid index: a new kid gets the lowest index that is not in use', async (t) => {
   const kids = (...list: [index: number, changes?: object][]) =>
     list.map(([index, changes]) => ({
       ...newKid(index + 1, index, 1, settingsWith(), 0),
@@ -59,18 +59,18 @@ t.test('index: a new kid gets the lowest one that no pool member has', async (t)
   }
 })
 
-t.test('index: the initial kids are numbered from 0', async (t) => {
+test('kid index: the initial kids are numbered from 0', async (t) => {
   t.strictSame(indexByKid(fixedPool(3)), { 1: 0, 2: 1, 3: 2 })
 })
 
-t.test('index: the replacement of a dead kid gets the same one', async (t) => {
+test('kid index: the replacement of a dead kid inherits its index', async (t) => {
   const scenario = fixedPool(3)
   scenario.reap(2)
   runTurns(scenario)
   t.strictSame(indexByKid(scenario), { 1: 0, 3: 2, 4: 1 })
 })
 
-t.test('index: after a reload, the new kids have the same ones as the old', async (t) => {
+test('kid index: after a reload, the new kids have the same indexes as the old ones', async (t) => {
   const scenario = fixedPool(3)
   scenario.dispatch({ type: 'reload', settings: { ...scenario.state.settings, reloadStep: 3 } })
   runTurns(scenario)
@@ -79,7 +79,7 @@ t.test('index: after a reload, the new kids have the same ones as the old', asyn
   t.strictSame(indexByKid(scenario), { 4: 0, 5: 1, 6: 2 })
 })
 
-t.test('index: after a failed reload, the old kids keep theirs, without duplicates', async (t) => {
+test('kid index: after a failed reload, the old kids keep their indexes, without duplicates', async (t) => {
   const scenario = fixedPool(3)
   scenario.dispatch({ type: 'reload', settings: { ...scenario.state.settings, reloadStep: 3 } })
   runTurns(scenario)
@@ -92,25 +92,22 @@ t.test('index: after a failed reload, the old kids keep theirs, without duplicat
   t.strictSame(indexByKid(scenario), { 2: 1, 3: 2, 7: 0 })
 })
 
-t.test(
-  'index: a recycled kid shares it with its successor while it is still serving',
-  async (t) => {
-    const scenario = fixedPool(2)
-    scenario.dispatch({ type: 'recycle', kid: 1, reason: 'maxRss: 300 MB' })
-    runTurns(scenario)
-    t.strictSame(indexByKid(scenario), { 1: 0, 2: 1, 3: 0 })
-    settle(scenario)
-    t.strictSame(indexByKid(scenario), { 2: 1, 3: 0 })
-  },
-)
+test('kid index: a recycled kid that still serves has the same index as its successor', async (t) => {
+  const scenario = fixedPool(2)
+  scenario.dispatch({ type: 'recycle', kid: 1, reason: 'maxRss: 300 MB' })
+  runTurns(scenario)
+  t.strictSame(indexByKid(scenario), { 1: 0, 2: 1, 3: 0 })
+  settle(scenario)
+  t.strictSame(indexByKid(scenario), { 2: 1, 3: 0 })
+})
 
-t.test('index 0: its kid is not retired when the pool shrinks', async (t) => {
+test('kid index 0: its kid is not retired when the pool shrinks', async (t) => {
   const scenario = elasticPool({ startKids: 8, maxSpare: 1 })
   settle(scenario)
   t.strictSame(indexByKid(scenario), { 1: 0 })
 })
 
-t.test('index 0: its kid is replaced after a death, even if there are enough spares', async (t) => {
+test('kid index 0: its kid is replaced after a death, even if there are enough spares', async (t) => {
   const scenario = elasticPool({ startKids: 3 })
   settle(scenario)
   scenario.reap(2)
@@ -121,31 +118,25 @@ t.test('index 0: its kid is replaced after a death, even if there are enough spa
   t.strictSame(indexByKid(scenario), { 3: 2, 4: 0 })
 })
 
-t.test(
-  'index 0: its kid gets a successor when recycled, even if there are enough spares',
-  async (t) => {
-    const scenario = elasticPool({ startKids: 3 })
-    settle(scenario)
-    scenario.dispatch({ type: 'recycle', kid: 1, reason: 'maxRss: 300 MB' })
-    settle(scenario)
-    t.strictSame(indexByKid(scenario), { 2: 1, 3: 2, 4: 0 })
-  },
-)
+test('kid index 0: its kid gets a successor when recycled, even if there are enough spares', async (t) => {
+  const scenario = elasticPool({ startKids: 3 })
+  settle(scenario)
+  scenario.dispatch({ type: 'recycle', kid: 1, reason: 'maxRss: 300 MB' })
+  settle(scenario)
+  t.strictSame(indexByKid(scenario), { 2: 1, 3: 2, 4: 0 })
+})
 
-t.test(
-  'index 0: no kid is spawned for it after a failed reload if an old kid has it',
-  async (t) => {
-    const scenario = elasticPool({ startKids: 3 })
-    settle(scenario)
-    scenario.dispatch({ type: 'reload', settings: scenario.state.settings })
-    runTurns(scenario)
-    scenario.reap(4)
-    settle(scenario)
-    t.strictSame(indexByKid(scenario), { 1: 0, 2: 1, 3: 2 })
-  },
-)
+test('kid index 0: no kid is spawned for it after a failed reload if an old kid has it', async (t) => {
+  const scenario = elasticPool({ startKids: 3 })
+  settle(scenario)
+  scenario.dispatch({ type: 'reload', settings: scenario.state.settings })
+  runTurns(scenario)
+  scenario.reap(4)
+  settle(scenario)
+  t.strictSame(indexByKid(scenario), { 1: 0, 2: 1, 3: 2 })
+})
 
-t.test('index 0: is restored if its kid dies while the pool is being shrunk', async (t) => {
+test('kid index 0: is restored if its kid dies while the pool is being shrunk', async (t) => {
   const scenario = fixedPool(3)
   scenario.dispatch({ type: 'resize', by: -1 })
   scenario.reap(1)
@@ -153,7 +144,7 @@ t.test('index 0: is restored if its kid dies while the pool is being shrunk', as
   t.strictSame(indexByKid(scenario), { 3: 2, 4: 0 })
 })
 
-t.test('index 0: an on-demand pool neither keeps nor spawns a kid for it', async (t) => {
+test('kid index 0: an on-demand pool neither keeps nor spawns a kid for it', async (t) => {
   const scenario = Scenario.ready({
     minKids: 0,
     minSpare: 0,

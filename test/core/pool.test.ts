@@ -169,7 +169,7 @@ for (const [when, limits, changes, expected, longestIdleMs = 0] of shrinkCases) 
 }
 
 t.test(
-  'pool: shrinks by the low-water mark of idle kids over 10 s, not by a momentary count',
+  'pool: shrinks based on the lowest number of idle kids over 10 s, not on a momentary count',
   async (t) => {
     const lowWater = newIdleLowWaterMark()
     const manyIdleCounts = { ...steadyCounts, idleCount: 9, stayingCount: 9 }

@@ -2,7 +2,7 @@
  * Tests recycling: by connection count (exactly), by age, by memory, and at the kid's own request.
  */
 
-import t from 'tap'
+import { test } from 'tap'
 import { applyJitter } from '../../src/core/kids/kid-record.js'
 import type { CoreSettings } from '../../src/core/settings.js'
 import { describeOrders, ofType, Scenario } from './scenario.js'
@@ -48,29 +48,26 @@ for (const pick of ['warm', 'fair'] as const) {
       [4, 1],
       [4, 9],
     ] as const) {
-      t.test(
-        `maxConnections ${maxConnections}: is exact with ${atOnce} at once, ${slots} slots, pick ${pick}`,
-        async (t) => {
-          const scenario = fixedPool(2, { maxConnections, slots, pick })
-          const takenByKid = serveAll(scenario, 60, atOnce)
-          const liveKids = new Set(scenario.state.kids.keys())
-          const goneKidCounts = [...takenByKid]
-            .filter(([kid]) => !liveKids.has(kid))
-            .map(([, count]) => count)
-          t.ok(goneKidCounts.length >= 60 / maxConnections - 4, 'many kids were recycled')
-          t.ok(
-            goneKidCounts.every((count) => count === maxConnections),
-            `${goneKidCounts}`,
-          )
-          // At most one successor for each kid that is near its limit.
-          t.ok(liveKids.size <= 4, `${liveKids.size} kids`)
-        },
-      )
+      test(`maxConnections ${maxConnections}: is exact with ${atOnce} at once, ${slots} slots, pick ${pick}`, async (t) => {
+        const scenario = fixedPool(2, { maxConnections, slots, pick })
+        const takenByKid = serveAll(scenario, 60, atOnce)
+        const liveKids = new Set(scenario.state.kids.keys())
+        const goneKidCounts = [...takenByKid]
+          .filter(([kid]) => !liveKids.has(kid))
+          .map(([, count]) => count)
+        t.ok(goneKidCounts.length >= 60 / maxConnections - 4, 'many kids were recycled')
+        t.ok(
+          goneKidCounts.every((count) => count === maxConnections),
+          `${goneKidCounts}`,
+        )
+        // At most one successor for each kid that is near its limit.
+        t.ok(liveKids.size <= 4, `${liveKids.size} kids`)
+      })
     }
   }
 }
 
-t.test('maxConnections: the successor is spawned at 90% of the limit', async (t) => {
+test('maxConnections: the successor is spawned at 90% of the limit', async (t) => {
   const scenario = fixedPool(1, { maxConnections: 10 })
   for (let i = 1; i <= 8; i++) {
     scenario.arriveAndTurn()
@@ -92,7 +89,7 @@ t.test('maxConnections: the successor is spawned at 90% of the limit', async (t)
   t.same(scenario.states(), ['leaving', 'idle'])
 })
 
-t.test('jitter: limits stay within the fraction, are well spread, and are never 0', async (t) => {
+test('recycling jitter: limits stay within the fraction, are well spread, and are never 0', async (t) => {
   const limits = Array.from({ length: 1_000 }, (_, kid) => applyJitter(1_000, 0.1, kid))
   t.ok(limits.every((limit) => limit >= 900 && limit <= 1_100))
   t.ok(new Set(limits).size > 150, `${new Set(limits).size} different limits`)
@@ -107,7 +104,7 @@ t.test('jitter: limits stay within the fraction, are well spread, and are never 
   }
 })
 
-t.test('maxConnections: a reload also drains a kid that is near its limit', async (t) => {
+test('maxConnections: a reload also drains a kid that is near its limit', async (t) => {
   const scenario = fixedPool(1, { maxConnections: 10 })
   for (let i = 1; i <= 9; i++) {
     scenario.arriveAndTurn()
@@ -124,25 +121,22 @@ t.test('maxConnections: a reload also drains a kid that is near its limit', asyn
   t.equal(scenario.state.rollout, undefined)
 })
 
-t.test(
-  'maxConnections: after a failed reload, a kid near its limit is marked again, and no kid is drained',
-  async (t) => {
-    const scenario = fixedPool(1, { maxConnections: 10 })
-    for (let i = 1; i <= 9; i++) {
-      scenario.arriveAndTurn()
-      scenario.answerOrder(1, 1)
-      scenario.finishConnection(1)
-    }
-    scenario.turn()
-    scenario.receiveLine(2, 'idle 1')
-    scenario.dispatch({ type: 'reload', settings: scenario.state.settings })
-    scenario.turn()
-    scenario.reap(3)
-    for (const kid of scenario.kidsInState('killed')) scenario.reap(kid)
-    t.same([scenario.kid(1).replaceReason, scenario.kid(2).replaceReason], ['maxConnections', ''])
-    t.same(ofType(scenario.advance(30_000), 'leave'), [])
-  },
-)
+test('maxConnections: a failed reload leaves a kid near its limit marked for recycling, but serving', async (t) => {
+  const scenario = fixedPool(1, { maxConnections: 10 })
+  for (let i = 1; i <= 9; i++) {
+    scenario.arriveAndTurn()
+    scenario.answerOrder(1, 1)
+    scenario.finishConnection(1)
+  }
+  scenario.turn()
+  scenario.receiveLine(2, 'idle 1')
+  scenario.dispatch({ type: 'reload', settings: scenario.state.settings })
+  scenario.turn()
+  scenario.reap(3)
+  for (const kid of scenario.kidsInState('killed')) scenario.reap(kid)
+  t.same([scenario.kid(1).replaceReason, scenario.kid(2).replaceReason], ['maxConnections', ''])
+  t.same(ofType(scenario.advance(30_000), 'leave'), [])
+})
 
 testScripts({
   'maxConnections: no order exceeds the remaining limit': [
@@ -171,7 +165,7 @@ testScripts({
       2 accepts 1; 3 says idle 1: up 3, leaving 1 maxRss: 300 MB, leave 1;
       1 finishes: done 1 1; 1 dies: gone 1`,
   ],
-  'recycling: one marked kid drains for each successor that comes up': [
+  'recycling: one kid above maxRss drains for each successor that comes up': [
     { startKids: 3, maxKids: 3, minKids: 3 },
     `
       1 fat; 2 fat; 3 fat; turn: spawn 4; turn: spawn 5; turn: spawn 6;

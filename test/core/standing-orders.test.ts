@@ -3,7 +3,7 @@
  * no kid.
  */
 
-import t from 'tap'
+import { test } from 'tap'
 import type { CoreSettings } from '../../src/core/settings.js'
 import { describeOrders, effectTypes, ofType, Scenario } from './scenario.js'
 import { testScripts } from './scripts.js'
@@ -30,56 +30,47 @@ function standingOrders(effects: ReturnType<Scenario['turn']>): string[] {
   return describeOrders(effects.filter((effect) => effect.type === 'order' && effect.isStanding))
 }
 
-t.test(
-  'standing orders: an empty answer is not a fault, and the kid is ordered again immediately',
-  async (t) => {
-    const scenario = busyKids()
-    for (let i = 0; i < 4; i++) {
-      scenario.arriveAndTurn()
-      scenario.finishConnection(1)
-      scenario.answerOrder(1, 0)
-      t.strictSame(describeOrders(scenario.turn()), ['1 x 1'])
-      scenario.answerOrder(1, 1)
-    }
-    t.equal(scenario.kid(1).emptyAnswers[0], 0)
-  },
-)
+test('standing orders: accepting nothing is not a fault, and the kid is ordered again immediately', async (t) => {
+  const scenario = busyKids()
+  for (let i = 0; i < 4; i++) {
+    scenario.arriveAndTurn()
+    scenario.finishConnection(1)
+    scenario.answerOrder(1, 0)
+    t.strictSame(describeOrders(scenario.turn()), ['1 x 1'])
+    scenario.answerOrder(1, 1)
+  }
+  t.equal(scenario.kid(1).emptyAnswers[0], 0)
+})
 
-t.test(
-  "standing orders: a kid that finds nothing because of another's is not suspected",
-  async (t) => {
-    for (const firstKid of [1, 2]) {
-      const scenario = busyKids({ startKids: 2 })
-      scenario.arriveAndTurn(2)
-      scenario.finishConnection(2)
-      scenario.answerOrder(2, 1)
-      scenario.finishConnection(2)
-      t.strictSame(describeOrders(scenario.turn()), ['2 x 1'])
-      // The first kid accepts the connection that the second was ordered for.
-      scenario.finishConnection(1)
-      const answers = [() => scenario.answerOrder(1, 1), () => scenario.answerOrder(2, 0)]
-      for (const answer of firstKid === 1 ? answers : answers.reverse()) answer()
-      t.strictSame(
-        describeOrders(scenario.arriveAndTurn()),
-        ['2 x 1'],
-        'the kid is ordered immediately for the next client',
-      )
-      t.equal(scenario.kid(2).emptyAnswers[0], 0)
-    }
-  },
-)
+test("standing orders: a kid is not blamed if another's standing order took its connection", async (t) => {
+  for (const firstKid of [1, 2]) {
+    const scenario = busyKids({ startKids: 2 })
+    scenario.arriveAndTurn(2)
+    scenario.finishConnection(2)
+    scenario.answerOrder(2, 1)
+    scenario.finishConnection(2)
+    t.strictSame(describeOrders(scenario.turn()), ['2 x 1'])
+    // The first kid accepts the connection that the second was ordered for.
+    scenario.finishConnection(1)
+    const answers = [() => scenario.answerOrder(1, 1), () => scenario.answerOrder(2, 0)]
+    for (const answer of firstKid === 1 ? answers : answers.reverse()) answer()
+    t.strictSame(
+      describeOrders(scenario.arriveAndTurn()),
+      ['2 x 1'],
+      'the kid is ordered immediately for the next client',
+    )
+    t.equal(scenario.kid(2).emptyAnswers[0], 0)
+  }
+})
 
-t.test(
-  'standing orders: a kid with several slots gets its share, within maxConnections',
-  async (t) => {
-    const scenario = busyKids({ startKids: 2, slots: 3, maxConnections: 5 }, 3)
-    t.strictSame(standingOrders(scenario.arriveAndTurn(4)), ['1 x 2', '2 x 2'])
-    const last = busyKids({ slots: 3, maxConnections: 4 }, 3)
-    t.strictSame(standingOrders(last.arriveAndTurn(9)), ['1 x 1'])
-  },
-)
+test('standing orders: a kid with several slots gets its share of the backlog, within maxConnections', async (t) => {
+  const scenario = busyKids({ startKids: 2, slots: 3, maxConnections: 5 }, 3)
+  t.strictSame(standingOrders(scenario.arriveAndTurn(4)), ['1 x 2', '2 x 2'])
+  const last = busyKids({ slots: 3, maxConnections: 4 }, 3)
+  t.strictSame(standingOrders(last.arriveAndTurn(9)), ['1 x 1'])
+})
 
-t.test('standing orders: a quick kid gets one for several sequential connections', async (t) => {
+test('standing orders: a fast kid gets one order for several consecutive connections', async (t) => {
   const scenario = busyKids({ startKids: 2 })
   for (const kid of [1, 2]) {
     scenario.finishConnection(kid)
@@ -109,7 +100,7 @@ t.test('standing orders: a quick kid gets one for several sequential connections
   ])
 })
 
-t.test('standing orders: alternate between listeners', async (t) => {
+test('standing orders: alternate between listeners', async (t) => {
   const scenario = busyKids({ isBacklogLengthKnown: [true, true] })
   const listeners: number[] = []
   scenario.arrive(9, 0)
@@ -135,12 +126,12 @@ const disablingSettings: Record<string, Partial<CoreSettings>> = {
 }
 
 for (const [when, changes] of Object.entries(disablingSettings)) {
-  t.test(`standing orders: none are given ${when}`, async (t) => {
+  test(`standing orders: none are given ${when}`, async (t) => {
     t.strictSame(standingOrders(busyKids(changes).arriveAndTurn(3)), [])
   })
 }
 
-t.test('standing orders: neither hide an overload nor keep the pool from growing', async (t) => {
+test('standing orders: neither hide an overload nor keep the pool from growing', async (t) => {
   const scenario = busyKids()
   scenario.arriveAndTurn(3)
   t.equal(ofType(scenario.advance(200), 'overloadBegan').length, 1)
@@ -148,7 +139,7 @@ t.test('standing orders: neither hide an overload nor keep the pool from growing
   t.strictSame(effectTypes(growingPool.arriveAndTurn(1)), ['unwatch', 'order', 'spawn'])
 })
 
-t.test('standing orders: all orders together cover no more connections than wait', async (t) => {
+test('standing orders: all orders together never exceed the number of waiting connections', async (t) => {
   const scenario = busyKids({ startKids: 3, slots: 4 }, 3)
   for (let i = 0; i < 3; i++) scenario.finishConnection(1)
   for (const number of [2, 3]) scenario.kid(number).hasShortConnections = true
@@ -166,14 +157,14 @@ testScripts({
       come 2: unwatch, next 1 x 1; kids: booked; come 1 (a kid has one order at a time);
       count orders standing: 2, 1`,
   ],
-  'standing orders: after done and accepted arrive together, the next one goes out': [
+  'standing orders: the next one is sent after `done` and `accepted` arrive together': [
     { startKids: 1, maxKids: 1 },
     `
       begin; turn: watch, spawn 1; 1 says idle 1 next: up 1; turn; 1 serves;
       come 2: unwatch, next 1 x 1; 1 finishes: done 1 1; 1 accepts 1; kids: busy; turn: next 1 x 1;
       count accepted done empty late: 2, 1, 0, 0`,
   ],
-  'standing orders: an idle kid is ordered as if there were none': [
+  'standing orders: an idle kid still gets an ordinary order': [
     { startKids: 2, maxKids: 2 },
     `
       begin; turn: watch, spawn 1; turn: spawn 2; 1 says idle 1 next: up 1;
@@ -222,7 +213,7 @@ testScripts({
       2 says idle 1 next: up 2; turn; come 2: unwatch, order 2 x 1, order 1 x 1; 2 accepts 1;
       1 accepts 0; come 3 (also if that one has just found nothing)`,
   ],
-  'standing orders: none are given for fewer connections than kids': [
+  'standing orders: none are given while fewer connections wait than there are kids': [
     { startKids: 3, maxKids: 3 },
     `
       begin; turn: watch, spawn 1; turn: spawn 2; turn: spawn 3; 1 says idle 1 next: up 1;
@@ -230,7 +221,7 @@ testScripts({
       come 3: unwatch, order 3 x 1, order 2 x 1, order 1 x 1; 1 accepts 1; 2 accepts 1;
       3 accepts 1; turn: watch; come 2: unwatch; come 1: next 1 x 1, next 2 x 1, next 3 x 1`,
   ],
-  'standing orders: a quick kid gets one even when it is idle': [
+  'standing orders: a fast kid gets one even when it is idle': [
     { startKids: 2, maxKids: 2 },
     `
       begin; turn: watch, spawn 1; turn: spawn 2; 1 says idle 1 next: up 1;
@@ -246,12 +237,13 @@ testScripts({
       begin; turn: watch, spawn 1; 1 says idle 1 next: up 1; turn; 1 serves; pass 5;
       1 finishes: done 1 1; 1 takes; come 7: next 1 x 1`,
   ],
-  'standing orders: a kid that dies counts at most its slots as unanswered': [
-    { startKids: 1, maxKids: 1 },
-    `
+  'standing orders: when a kid dies, at most as many connections as its slots count as unanswered':
+    [
+      { startKids: 1, maxKids: 1 },
+      `
       begin; turn: watch, spawn 1; 1 says idle 1 next: up 1; turn; 1 serves; 1 finishes: done 1 1;
       1 takes; come 99: next 1 x 8; 1 dies: lost 1 and 1 of 1, gone 1`,
-  ],
+    ],
   'standing orders: a listener with a short backlog does not starve next to a long one': [
     { startKids: 2, maxKids: 2, isBacklogLengthKnown: [true, true] },
     `

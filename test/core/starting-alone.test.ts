@@ -1,6 +1,6 @@
 /** Tests that an app's first kid of a generation starts alone, for work such as a migration. */
 
-import t from 'tap'
+import { test } from 'tap'
 import type { CoreSettings } from '../../src/core/settings.js'
 import { ofType, Scenario } from './scenario.js'
 import { testScripts } from './scripts.js'
@@ -22,7 +22,7 @@ function startPendingKids(scenario: Scenario): void {
   runTurns(scenario)
 }
 
-t.test('startsAlone: the first kid of a reload starts alone, whatever reloadStep is', async (t) => {
+test('startsFirstKidAlone: the first kid of a reload starts alone, whatever reloadStep is', async (t) => {
   const scenario = startPool(4, { reloadStep: 4 })
   startPendingKids(scenario)
   startPendingKids(scenario)
@@ -49,7 +49,7 @@ t.test('startsAlone: the first kid of a reload starts alone, whatever reloadStep
 })
 
 testScripts({
-  'startsAlone: at startup, the other kids wait for the first': [
+  'startsFirstKidAlone: at startup, the other kids wait for the first': [
     { startKids: 4, maxKids: 4, minKids: 4, startsFirstKidAlone: true },
     `
       begin; turn: watch, spawn 1; kids: pending; pass 5000;
@@ -57,21 +57,21 @@ testScripts({
       turn: spawn 3; turn: spawn 4;
       kids: idle, pending, pending, pending (and then start together)`,
   ],
-  'startsAlone: each retry starts alone too, and the server gives up after three': [
+  'startsFirstKidAlone: each retry starts alone too, and the server gives up after three': [
     { startKids: 64, maxKids: 64, minKids: 64, startsFirstKidAlone: true },
     `
       begin; turn: watch, spawn 1; 1 dies: gone 1; turn: spawn 2; kids: pending;
       2 dies: gone 2; turn: spawn 3; kids: pending; 3 dies: gone 3;
       turn: unwatch, closeListener, stopped`,
   ],
-  'startsAlone: the whole pool starts once a retry comes up': [
+  'startsFirstKidAlone: the whole pool starts once a retry comes up': [
     { startKids: 4, maxKids: 4, minKids: 4, startsFirstKidAlone: true },
     `
       begin; turn: watch, spawn 1; 1 dies: gone 1; turn: spawn 2; 2 says idle 1: up 2;
       turn: spawn 3; turn: spawn 4; turn: spawn 5; 3 says idle 1: up 3; 4 says idle 1: up 4;
       5 says idle 1: up 5; turn; kids: idle, idle, idle, idle`,
   ],
-  'startsAlone: after a failed reload, dead kids are replaced concurrently': [
+  'startsFirstKidAlone: after a failed reload, dead kids are replaced concurrently': [
     { startKids: 4, maxKids: 4, minKids: 4, startsFirstKidAlone: true },
     `
       begin; turn: watch, spawn 1; 1 says idle 1: up 1; turn: spawn 2; turn: spawn 3;
@@ -79,7 +79,7 @@ testScripts({
       reload; turn: spawn 5; 5 dies: gone 5, reloadFailed 5; 1 dies: gone 1; 2 dies: gone 2;
       turn: spawn 6; turn: spawn 7; kids: idle, idle, pending, pending`,
   ],
-  'startsAlone: an on-demand pool starts only one kid until that is up': [
+  'startsFirstKidAlone: an on-demand pool starts only one kid until that is up': [
     { startKids: 0, maxKids: 4, minKids: 0, startsFirstKidAlone: true },
     `
       begin; turn: watch; come 3: unwatch, spawn 1; turn; kids: pending; 1 says idle 1: up 1;

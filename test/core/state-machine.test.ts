@@ -9,7 +9,7 @@ import { effectTypes, ofType, Scenario } from './scenario.js'
 import { testScripts } from './scripts.js'
 
 t.test(
-  'round: the backlog is measured after each answer, and watched only when it is empty',
+  'accept round: the backlog is measured after each answer, and watched only when it is empty',
   async (t) => {
     const scenario = Scenario.ready({ startKids: 1, maxKids: 1 })
     scenario.arriveAndTurn(2)
@@ -24,7 +24,7 @@ t.test(
   },
 )
 
-t.test('round: an order that could not be written is not counted', async (t) => {
+t.test('accept round: an order that could not be written is not counted', async (t) => {
   for (const [why, state, reason] of [
     ['gone', 'leaving', undefined],
     ['full', 'killed', 'reads nothing'],
@@ -40,23 +40,23 @@ t.test('round: an order that could not be written is not counted', async (t) => 
 })
 
 testScripts({
-  'round: one connection orders exactly one kid': [
+  'accept round: one connection orders exactly one kid': [
     { startKids: 4 },
     'arrive 1: unwatch; turn: order 4 x 1; turn (and a second turn orders nobody else)',
   ],
-  'round: two connections order two kids, once each': [
+  'accept round: two connections order two kids, once each': [
     { startKids: 4 },
     'come 2: unwatch, order 4 x 1, order 3 x 1; turn',
   ],
-  'round: a connection that arrives while orders are open orders another kid immediately': [
+  'accept round: a connection that arrives while orders are open orders another kid immediately': [
     { startKids: 4 },
     'come 2: unwatch, order 4 x 1, order 3 x 1; come 1: order 2 x 1',
   ],
-  'round: more connections than kids fill the slots evenly': [
+  'accept round: more connections than kids fill the slots evenly': [
     { startKids: 2, slots: 4 },
     'come 5: unwatch, order 2 x 3, order 1 x 2',
   ],
-  'round: orders go out in the turn, after all earlier statuses': [
+  'accept round: orders are sent at the end of the turn, after all pending statuses': [
     { startKids: 2 },
     `
       come 2: unwatch, order 2 x 1, order 1 x 1;
@@ -64,47 +64,47 @@ testScripts({
       1 finishes: done 1 1; 2 finishes: done 2 1;
       turn: order 2 x 1 (the turn knows of both, and takes the lastIdle)`,
   ],
-  'round: a readable event for an unwatched listener is ignored': [
+  'accept round: a readable event for an unwatched listener is ignored': [
     {},
     'arrive 1: unwatch; readable',
   ],
-  'round: a backlog of unknown length is accepted one connection at a time': [
+  'accept round: a backlog of unknown length is accepted one connection at a time': [
     { startKids: 3, isBacklogLengthKnown: [false] },
     'come 5: unwatch, order 3 x 1; 3 accepts 1; turn: order 2 x 1',
   ],
-  'round: the first kid to come up is ordered for a waiting connection': [
+  'accept round: the first kid to come up is ordered for a waiting connection': [
     { startKids: 2 },
     `
       begin; turn: watch, spawn 1; turn: spawn 2; turn; come 1: unwatch; 2 says idle 1: up 2;
       turn: order 2 x 1; 1 says idle 1: up 1; turn`,
   ],
-  'round: one kid is spawned per turn, and further turns follow while more are needed': [
+  'accept round: one kid is spawned per turn, and further turns follow while more are needed': [
     { startKids: 3 },
     'begin; turn: watch, spawn 1; turn: spawn 2; turn: spawn 3; turn',
   ],
-  'round: the pool grows up to maxKids while connections wait': [
+  'accept round: the pool grows up to maxKids while connections wait': [
     { startKids: 1, maxKids: 3 },
     '1 takes; come 9: spawn 2; turn: spawn 3; turn',
   ],
-  'round: no kid is spawned while orders to idle kids are open': [
+  'accept round: no kid is spawned while orders to idle kids are open': [
     { startKids: 2, maxKids: 9 },
     'come 9: unwatch, order 2 x 1, order 1 x 1',
   ],
-  'round: each order is counted, and each turn with orders counts as a round': [
+  'accept round: each order is counted, and each turn with orders counts as a round': [
     { startKids: 3 },
     `
       come 2: unwatch, order 3 x 1, order 2 x 1; turn; come 1: order 1 x 1;
       count orders rounds: 3, 2`,
   ],
-  'round: a notice that could not be written does not cancel the open order': [
+  "accept round: a failed write of another command does not cancel the kid's open order": [
     { startKids: 1 },
     `
       come 1: unwatch, order 1 x 1; 1 unsent gone; count orders: 1;
       1 dies: lost 0 and 1 of 1, gone 1; count unanswered: 1`,
   ],
-  'round: a kid that hangs up gets no more orders, and is replaced': [
+  'accept round: a kid that hangs up gets no more orders, and is replaced': [
     { startKids: 2 },
     '2 hangup; turn: spawn 3; come 2: unwatch, order 1 x 1',
   ],
-  'round: an invalid line kills its kid immediately': [{}, '1 broke: kill 1 for protocol'],
+  'accept round: an invalid line kills its kid immediately': [{}, '1 broke: kill 1 for protocol'],
 })

@@ -1,6 +1,6 @@
 /** Tests every status line in every kid state: which are allowed, and which kill the kid. */
 
-import t from 'tap'
+import { test } from 'tap'
 import { effectTypes, ofType, Scenario } from './scenario.js'
 
 /**
@@ -119,7 +119,7 @@ const columns = head.trim().split(/\s+/)
 for (const row of rows) {
   const line = row.slice(0, 22).trim()
   const cells = row.slice(22).trim().split(/\s+/)
-  t.test(`status "${line}": has the expected result in every kid state`, async (t) => {
+  test(`status "${line}": has the expected result in every kid state`, async (t) => {
     for (const [column, state] of columns.entries()) {
       const expected = cells[column]
       const scenario = scenarioByKidState[state]?.()
@@ -152,7 +152,7 @@ const violationCases: [string, string, string][] = [
   ['idle', 'hello', '"hello" is not a valid protocol line'],
 ]
 for (const [state, line, detail] of violationCases) {
-  t.test(`status "${line}" from a kid that is ${state}: is logged as: ${detail}`, async (t) => {
+  test(`status "${line}": a kid that is ${state} is killed with the message: ${detail}`, async (t) => {
     const effects = scenarioByKidState[state]?.().receiveLine(1, line) ?? []
     t.strictSame(effects, [{ type: 'kill', kid: 1, reason: 'protocol', detail }])
   })
@@ -162,7 +162,7 @@ for (const [state, line, detail] of violationCases) {
 for (const seq of ['9007199254740991', '9007199254740992', '9007199254740993', '2e0', '0x2']) {
   for (const [state, setup] of Object.entries(scenarioByKidState)) {
     if (state === 'killed') continue
-    t.test(`status: an answer to order ${seq} kills a kid that is ${state}`, async (t) => {
+    test(`status \`accepted\`: an answer to the wrong order ${seq} kills a kid that is ${state}`, async (t) => {
       const scenario = setup()
       t.match(scenario.receiveLine(1, `accepted ${seq} 0`), [{ type: 'kill', reason: 'protocol' }])
       t.match(scenario.counters, { kills: { protocol: 1 } })
@@ -170,7 +170,7 @@ for (const seq of ['9007199254740991', '9007199254740992', '9007199254740993', '
   }
 }
 
-t.test('status leaving: is allowed only once', async (t) => {
+test('status `leaving`: is allowed only once', async (t) => {
   const scenario = withTwoConnections()
   t.strictSame(scenario.receiveLine(1, 'leaving tired'), [
     { type: 'leaving', kid: 1, reason: 'tired' },
@@ -180,34 +180,28 @@ t.test('status leaving: is allowed only once', async (t) => {
   ])
 })
 
-t.test('status leaving: is allowed after the kid was sent `leave`', async (t) => {
+test('status `leaving`: is allowed after the kid was sent `leave`', async (t) => {
   const scenario = scenarioByKidState.leaving?.()
   t.strictSame(effectTypes(scenario?.receiveLine(1, 'leaving tired') ?? []), ['leaving'])
 })
 
-t.test(
-  'status idle: a kid that was sent `leave` while pending may come up, and keeps draining',
-  async (t) => {
-    const scenario = new Scenario()
-    scenario.turn()
-    scenario.stop()
-    scenario.turn()
-    t.equal(scenario.kidState(1), 'leaving')
-    t.strictSame(effectTypes(scenario.receiveLine(1, 'idle 3')), ['up'])
-    t.equal(scenario.kidState(1), 'leaving')
-  },
-)
+test('status `idle`: is allowed from a starting kid that was sent `leave`, which keeps draining', async (t) => {
+  const scenario = new Scenario()
+  scenario.turn()
+  scenario.stop()
+  scenario.turn()
+  t.equal(scenario.kidState(1), 'leaving')
+  t.strictSame(effectTypes(scenario.receiveLine(1, 'idle 3')), ['up'])
+  t.equal(scenario.kidState(1), 'leaving')
+})
 
-t.test(
-  'status label: is stored with its connections, and reported when they are lost',
-  async (t) => {
-    const scenario = withTwoConnections()
-    scenario.receiveLine(1, 'label 1 GET /slow')
-    t.match(scenario.reap(1), [{ type: 'lost', lost: 2, unanswered: 0, label: 'GET /slow' }, {}])
-  },
-)
+test('status `label`: is stored with its connections, and reported when they are lost', async (t) => {
+  const scenario = withTwoConnections()
+  scenario.receiveLine(1, 'label 1 GET /slow')
+  t.match(scenario.reap(1), [{ type: 'lost', lost: 2, unanswered: 0, label: 'GET /slow' }, {}])
+})
 
-t.test('status shutdown: is reported, but does not stop the core', async (t) => {
+test('status `shutdown`: is passed on, and the core itself keeps running', async (t) => {
   const scenario = withTwoConnections()
   t.strictSame(scenario.receiveLine(1, 'shutdown graceful'), [
     { type: 'shutdownAsked', kid: 1, graceful: true },

@@ -6,7 +6,7 @@ import { testScripts } from './scripts.js'
 
 const never = Number.POSITIVE_INFINITY
 
-t.test('graceful stop: a second one changes nothing', async (t) => {
+t.test('graceful stop: a second stop request changes nothing', async (t) => {
   const scenario = Scenario.ready({ startKids: 1, maxKids: 1 })
   scenario.arriveAndTurn(2)
   scenario.stop()
@@ -18,7 +18,7 @@ t.test('graceful stop: a second one changes nothing', async (t) => {
   t.equal(scenario.listener().remainingToAccept, 3)
 })
 
-t.test('graceful stop: a pending kid without clients has 1 s to exit', async (t) => {
+t.test('graceful stop: a starting kid without clients has 1 s to exit', async (t) => {
   const scenario = Scenario.ready({ startKids: 1, maxKids: 2 })
   scenario.arriveAndTurn()
   scenario.answerOrder(1, 1)
@@ -84,7 +84,7 @@ testScripts({
       stop: unwatch; turn: leave 1, leave 2, closeListener; 1 dies: gone 1;
       2 dies: gone 2, stopped`,
   ],
-  'graceful stop: serves the backlog as of its start, but no later connections': [
+  'graceful stop: serves the connections that were waiting when it began, but no later ones': [
     { startKids: 1, maxKids: 1 },
     `
       1 serves; come 2: unwatch; stop; arrive 5; 1 finishes: done 1 1; turn: order 1 x 1;
@@ -192,7 +192,7 @@ testScripts({
     single,
     '1 kill: kill 1 for asked; quit: unwatch, closeListener',
   ],
-  'park: a starting server that calls accept() itself gets the whole leaveTimeout': [
+  'parked server: a starting kid that calls accept() itself gets the whole leaveTimeout': [
     { ...single, takesOrders: false },
     'begin; turn: spawn 1; park: leave 1, parked; pass 29999; pass 1: kill 1 for stop timeout',
   ],

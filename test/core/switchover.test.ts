@@ -2,7 +2,7 @@
  * Tests `reloadStep: 'all'`: either all clients switch to the new kids in one turn, or none does.
  */
 
-import t from 'tap'
+import { test } from 'tap'
 import { ofType, Scenario } from './scenario.js'
 import { testScripts } from './scripts.js'
 
@@ -19,19 +19,16 @@ function reloadingPool(kids: number): Scenario {
   return scenario
 }
 
-t.test(
-  'reloadStep all: fails if a ready kid dies or drains while others are starting',
-  async (t) => {
-    for (const end of ['dies', 'leaves']) {
-      const scenario = reloadingPool(2)
-      scenario.receiveLine(3, 'idle 1')
-      if (end === 'leaves') scenario.receiveLine(3, 'leaving tired')
-      t.equal(ofType(scenario.reap(3), 'reloadFailed').length, 1, end)
-    }
-  },
-)
+test('reloadStep all: fails if a ready kid dies or drains while others are starting', async (t) => {
+  for (const end of ['dies', 'leaves']) {
+    const scenario = reloadingPool(2)
+    scenario.receiveLine(3, 'idle 1')
+    if (end === 'leaves') scenario.receiveLine(3, 'leaving tired')
+    t.equal(ofType(scenario.reap(3), 'reloadFailed').length, 1, end)
+  }
+})
 
-t.test('reloadStep all: a stop or park does not wait for the last new kid', async (t) => {
+test('reloadStep all: stopping or parking the server does not wait for the last new kid', async (t) => {
   for (const end of ['stop', 'park'] as const) {
     const scenario = reloadingPool(2)
     scenario.receiveLine(3, 'idle 1')
@@ -42,7 +39,7 @@ t.test('reloadStep all: a stop or park does not wait for the last new kid', asyn
   }
 })
 
-t.test('reloadStep all: a queued reload sets no timeout for kids that are ready', async (t) => {
+test('reloadStep all: a queued reload sets no timeout for kids that are ready', async (t) => {
   const scenario = reloadingPool(2)
   scenario.receiveLine(3, 'idle 1')
   scenario.dispatch({ type: 'hurry' })
@@ -79,11 +76,11 @@ testScripts({
 const switching = { startKids: 1, maxKids: 1, reloadStep: 'all' } as const
 
 testScripts({
-  'reloadStep all: without an old kid, there is no notice to wait for': [
+  'reloadStep all: without an old kid, the switch happens without the 1 s delay': [
     switching,
     '1 dies: gone 1; reload; turn: spawn 2; 2 says idle 1; turn: up 2, reloaded',
   ],
-  'reloadStep all: if all new kids die during the notice, it starts again with the next': [
+  'reloadStep all: the 1 s delay before the switch restarts if all new kids die during it': [
     switching,
     `
       reload; turn: spawn 2; 2 says idle 1; turn: closing 1; 2 dies: gone 2; pass 1000: spawn 3;
@@ -95,7 +92,7 @@ testScripts({
       reload; turn: spawn 3; turn: spawn 4; 3 says idle 1; 4 kill: kill 4 for asked;
       turn: closing 1, closing 2, spawn 5`,
   ],
-  'reloadStep all: a waiting kid may ask for a shutdown, but may not be ready twice': [
+  'reloadStep all: a kid awaiting the switch may request a shutdown, but not send `idle` twice': [
     switching,
     `
       reload; turn: spawn 2; 2 says idle 1; 2 says shutdown graceful: shutdownAsked 2;

@@ -68,7 +68,7 @@ const cases: [string, Partial<CoreSettings>, Partial<KidTimeouts>, Partial<KidTi
 ]
 
 for (const [description, changes, expected, withoutPings = {}] of cases) {
-  t.test(`timeouts: a kid with ${description}`, async (t) => {
+  t.test(`kidTimeouts: returns the timeouts for a kid with ${description}`, async (t) => {
     const settings = settingsWith(changes)
     t.match(kidTimeouts(settings, settings.slots, true), expected)
     const mayMissOrderTimeout = false
@@ -81,7 +81,7 @@ for (const [description, changes, expected, withoutPings = {}] of cases) {
 }
 
 t.test(
-  'timeouts: an explicit acceptTimeout, or lateAfter never, also applies to blocked kids',
+  "kidTimeouts: an explicit acceptTimeout, or lateAfter 'never', also applies to blocked kids",
   async (t) => {
     for (const changes of [{ acceptTimeout: 500 }, { lateAfter: never }]) {
       t.match(kidTimeouts(settingsWith(changes), 4, true), { mayMissOrderTimeout: false })

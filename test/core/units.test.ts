@@ -1,6 +1,6 @@
 /** Units: when a program that forks is up, and what replaces it. */
 
-import t from 'tap'
+import { test } from 'tap'
 import type { Effect } from '../../src/core/events.js'
 import { findPrimaryKid } from '../../src/core/kids/primary.js'
 import type { CoreSettings } from '../../src/core/settings.js'
@@ -74,7 +74,7 @@ class UnitScene extends Scenario {
   }
 }
 
-t.test('a unit comes up as a whole, and the pool starts no other kid', async (t) => {
+test('cluster unit: its primary and workers come up together, and the pool starts no other kid', async (t) => {
   const scene = new UnitScene()
   scene.fork(1, 2)
   scene.listen(2)
@@ -91,7 +91,7 @@ t.test('a unit comes up as a whole, and the pool starts no other kid', async (t)
   t.equal(findPrimaryKid(scene.state), undefined, 'the parent relays no messages to it')
 })
 
-t.test('a unit that listens nowhere is never up, unless it has no clients', async (t) => {
+test('cluster unit: never comes up without listening, unless the server expects no clients', async (t) => {
   for (const hasClients of [true, false]) {
     const scene = new UnitScene()
     scene.rules = { ...scene.rules, hasClients }
@@ -106,7 +106,7 @@ for (const [title, listeners, waitMs] of [
   ['with fewer workers', [0], 10_000],
   ['with another port', [1, 1], 10_000],
 ] as const) {
-  t.test(`in a reload, a unit ${title} takes over after ${waitMs} ms`, async (t) => {
+  test(`cluster unit: in a reload, one ${title} takes over after ${waitMs} ms`, async (t) => {
     const scene = UnitScene.running()
     const workers = scene.fork(scene.reload(), listeners.length)
     for (const [i, worker] of workers.entries()) {
@@ -120,28 +120,25 @@ for (const [title, listeners, waitMs] of [
   })
 }
 
-t.test('a unit that drops a worker is up within readyTimeout', async (t) => {
+test('cluster unit: one with fewer workers than the old release is up within readyTimeout', async (t) => {
   const scene = UnitScene.running({ readyTimeout: 4_000 })
   scene.listen(scene.fork(scene.reload(), 1)[0] as number)
   t.equal(ofType(scene.advance(3_000), 'reloaded').length, 1)
 })
 
-t.test(
-  'a crash during the start fails a reload, and the old unit is still replaced as one',
-  async (t) => {
-    const scene = UnitScene.running()
-    const [, second] = scene.fork(scene.reload(), 2)
-    t.same(kidsOf(scene.exit(second as number), 'leave').slice(0, 2), [4, 5])
-    scene.listen(5)
-    t.same(kidsOf(scene.advance(1_000), 'up'), [])
-    scene.exit(5, false)
-    t.match(ofType(scene.reap(4), 'reloadFailed'), [{ kid: 4 }])
-    t.same(kidsOf(scene.advance(60_000), 'spawn'), [], 'generation 1 is known to fork')
-    t.same(scene.states(), ['idle', 'idle', 'idle'])
-  },
-)
+test('cluster unit: a worker crash during startup fails the reload, and the old unit keeps serving', async (t) => {
+  const scene = UnitScene.running()
+  const [, second] = scene.fork(scene.reload(), 2)
+  t.same(kidsOf(scene.exit(second as number), 'leave').slice(0, 2), [4, 5])
+  scene.listen(5)
+  t.same(kidsOf(scene.advance(1_000), 'up'), [])
+  scene.exit(5, false)
+  t.match(ofType(scene.reap(4), 'reloadFailed'), [{ kid: 4 }])
+  t.same(kidsOf(scene.advance(60_000), 'spawn'), [], 'generation 1 is known to fork')
+  t.same(scene.states(), ['idle', 'idle', 'idle'])
+})
 
-t.test('a worker that ends as intended during the start fails nothing', async (t) => {
+test('cluster unit: a worker that exits on purpose during startup does not fail the reload', async (t) => {
   const scene = UnitScene.running()
   const [once, ...others] = scene.fork(scene.reload(), 3)
   scene.exit(once as number, false)
@@ -149,7 +146,7 @@ t.test('a worker that ends as intended during the start fails nothing', async (t
   t.equal(ofType(scene.advance(100), 'reloaded').length, 1)
 })
 
-t.test('the first start survives three crashes of a worker, and a trial none', async (t) => {
+test('cluster unit: the first start tolerates three worker crashes, and a trial start none', async (t) => {
   for (const isTrialRun of [false, true]) {
     const scene = new UnitScene()
     scene.rules = { ...scene.rules, isTrialRun }
@@ -162,7 +159,7 @@ t.test('the first start survives three crashes of a worker, and a trial none', a
   }
 })
 
-t.test('a crash replaces the unit after 5 s, unless the primary forks again', async (t) => {
+test('cluster unit: is replaced 5 s after a worker crashes, unless the primary forks again', async (t) => {
   for (const reforks of [true, false]) {
     const scene = UnitScene.running()
     scene.exit(2)
@@ -173,7 +170,7 @@ t.test('a crash replaces the unit after 5 s, unless the primary forks again', as
   }
 })
 
-t.test('a limit of one worker replaces the whole unit, once the next is up', async (t) => {
+test('cluster unit: if one worker exceeds maxRss, all of it drains once its successor is up', async (t) => {
   const scene = UnitScene.running()
   scene.dispatch({ type: 'recycle', kid: 3, reason: 'maxRss' })
   t.same(kidsOf(scene.advance(20_000), 'spawn'), [4])
@@ -183,35 +180,32 @@ t.test('a limit of one worker replaces the whole unit, once the next is up', asy
   t.same(scene.kidsInState('leaving'), [1, 2, 3])
 })
 
-t.test('maxAge starts one successor for the whole unit', async (t) => {
+test('cluster unit: maxAge starts one successor for the whole unit', async (t) => {
   const scene = UnitScene.running({ maxAge: 60_000 })
   t.same(kidsOf(scene.advance(59_000), 'spawn'), [])
   t.same(kidsOf(scene.advance(30_000), 'spawn'), [4])
   t.same(scene.kidsInState('leaving'), [])
 })
 
-t.test('a unit leaves only when the whole pool that replaces it is up', async (t) => {
+test('cluster unit: drains only when all kids of the non-forking pool that replaces it are up', async (t) => {
   const scene = UnitScene.running()
   scene.reload()
   for (const kid of [4, 5]) t.same(kidsOf([...scene.load(kid), ...scene.turn()], 'leave'), [])
   t.same(kidsOf(scene.load(6), 'leave'), [2, 3, 1])
 })
 
-t.test(
-  'with reloadStep 0, the next primary starts when the last old worker has gone',
-  async (t) => {
-    const scene = UnitScene.running({ reloadStep: 0 })
-    t.equal(scene.reload(), undefined)
-    t.same(scene.kidsInState('leaving'), [1, 2, 3])
-    scene.reap(1)
-    scene.reap(2)
-    t.same(kidsOf(scene.advance(2_000), 'spawn'), [])
-    scene.reap(3)
-    t.same(kidsOf(scene.turn(), 'spawn'), [4])
-  },
-)
+test('cluster unit: with reloadStep 0, the new primary starts when the last old worker has exited', async (t) => {
+  const scene = UnitScene.running({ reloadStep: 0 })
+  t.equal(scene.reload(), undefined)
+  t.same(scene.kidsInState('leaving'), [1, 2, 3])
+  scene.reap(1)
+  scene.reap(2)
+  t.same(kidsOf(scene.advance(2_000), 'spawn'), [])
+  scene.reap(3)
+  t.same(kidsOf(scene.turn(), 'spawn'), [4])
+})
 
-t.test('a worker that is forked while its unit drains is told to leave at once', async (t) => {
+test('cluster unit: a worker that is forked during the drain is drained at once', async (t) => {
   const scene = UnitScene.running()
   scene.stop()
   scene.turn()
@@ -228,32 +222,29 @@ function trialWithIdleWorker(): UnitScene {
   return scene
 }
 
-t.test('a trial waits for a static listener that only a slow worker will serve', async (t) => {
+test('cluster unit: a trial start waits for a slow worker to serve a configured listener', async (t) => {
   const scene = trialWithIdleWorker()
   t.same(kidsOf(scene.advance(15_000), 'up'), [])
   scene.listen(2)
   t.same(kidsOf(scene.advance(100), 'up'), [2, 1])
 })
 
-t.test('a trial whose workers never serve a static listener is up after 30 s', async (t) => {
+test('cluster unit: a trial start ends after 30 s if no worker serves a configured listener', async (t) => {
   const scene = trialWithIdleWorker()
   t.same(kidsOf(scene.advance(29_999), 'up'), [])
   t.same(kidsOf(scene.advance(1), 'up'), [2, 1])
 })
 
-t.test(
-  'a worker whose replacement was forked first can exit without replacing the unit',
-  async (t) => {
-    const scene = UnitScene.running()
-    scene.listen(scene.fork(1, 1)[0] as number)
-    scene.exit(2)
-    t.same(kidsOf(scene.advance(60_000), 'spawn'), [])
-    scene.exit(3)
-    t.same(kidsOf(scene.advance(5_000), 'spawn'), [5], 'the next crash leaves too few workers')
-  },
-)
+test('cluster unit: is not replaced if a worker exits after the primary has forked its replacement', async (t) => {
+  const scene = UnitScene.running()
+  scene.listen(scene.fork(1, 1)[0] as number)
+  scene.exit(2)
+  t.same(kidsOf(scene.advance(60_000), 'spawn'), [])
+  scene.exit(3)
+  t.same(kidsOf(scene.advance(5_000), 'spawn'), [5], 'the next crash leaves too few workers')
+})
 
-t.test('a blocked primary is killed after the drain, unless it has recovered', async (t) => {
+test('cluster unit: a blocked primary is killed when it is replaced, unless it has recovered', async (t) => {
   for (const recovers of [false, true]) {
     const scene = UnitScene.running({ hangTimeout: 3_000 })
     t.same(kidsOf(scene.advanceSeconds(20, 1), 'spawn'), [4])
@@ -270,7 +261,7 @@ for (const [title, isTrialRun, listens, waitMs] of [
   ['nobody else serves, but no worker listens', false, false, 30_000],
   ['the old parent serves', true, true, 10_000],
 ] as const) {
-  t.test(`if ${title}, a unit waits ${waitMs} ms for a dynamic listener`, async (t) => {
+  test(`cluster unit: if ${title}, it waits ${waitMs} ms for a call of listen()`, async (t) => {
     const scene = new UnitScene({ appsCallListen: true })
     scene.rules = { ...scene.rules, isTrialRun }
     scene.fork(1, 1)
@@ -285,18 +276,15 @@ for (const [oldParentWorkerCount, waitMs] of [
   [1, 1_000],
   [2, 10_000],
 ] as const) {
-  t.test(
-    `in an upgrade from ${oldParentWorkerCount} workers, one is up after ${waitMs} ms`,
-    async (t) => {
-      const scene = new UnitScene()
-      scene.rules = { ...scene.rules, isTrialRun: true, oldParentWorkerCount }
-      scene.fork(1, 2)
-      scene.load(2)
-      scene.load(3)
-      scene.listen(2, 0)
-      scene.listen(2, 1)
-      t.same(kidsOf(scene.advance(waitMs - 1), 'up'), [])
-      t.same(kidsOf(scene.advance(1), 'up'), [2, 3, 1])
-    },
-  )
+  test(`cluster unit: in an upgrade from ${oldParentWorkerCount} workers, the new one is up after ${waitMs} ms`, async (t) => {
+    const scene = new UnitScene()
+    scene.rules = { ...scene.rules, isTrialRun: true, oldParentWorkerCount }
+    scene.fork(1, 2)
+    scene.load(2)
+    scene.load(3)
+    scene.listen(2, 0)
+    scene.listen(2, 1)
+    t.same(kidsOf(scene.advance(waitMs - 1), 'up'), [])
+    t.same(kidsOf(scene.advance(1), 'up'), [2, 3, 1])
+  })
 }

@@ -18,7 +18,7 @@ function binomialCoefficient(n: number, k: number): bigint {
   return result
 }
 
-test('fisherExact: agrees with the tail sum in exact integers', async (t) => {
+test('fisherExactPValue: agrees with the p-value computed in exact integer arithmetic', async (t) => {
   const trials = fc
     .integer({ min: 1, max: 120 })
     .chain((total) => fc.record({ total: fc.constant(total), failed: fc.nat(total) }))
@@ -36,7 +36,7 @@ test('fisherExact: agrees with the tail sum in exact integers', async (t) => {
   t.doesNotThrow(() => fc.assert(property))
 })
 
-test('fisherExact: gives a probability for empty and for huge samples', async (t) => {
+test('fisherExactPValue: gives a probability for empty and for huge samples', async (t) => {
   t.equal(fisherExactPValue({ failed: 10, total: 10 }, { failed: 0, total: 0 }), 1)
   t.equal(fisherExactPValue({ failed: 2e6, total: 1e9 }, { failed: 1e6, total: 1e9 }), 0)
   const pValue = fisherExactPValue({ failed: 1e6 + 1, total: 1e9 }, { failed: 1e6, total: 1e9 })
@@ -81,7 +81,7 @@ function verdictInput(
   }
 }
 
-test('judgeRelease: thresholds', async (t) => {
+test('judgeRelease: waits, deploys or rejects at each threshold of responses, errors and crashes', async (t) => {
   const longTrial = { durationMs: 600_000, ageMs: 60_000 }
   const crashed = { currentAttempt: undefined }
   const at = (seconds: number) => ({ ageMs: seconds * 1_000 })
@@ -240,7 +240,7 @@ test('judgeRelease: ends a canary with 5 % errors against 0.1 % within 1,000 req
   }
 })
 
-test('assessRelease: passes only a release with good responses and nothing against it', async (t) => {
+test('assessRelease: passes a release only with good responses and no sign of a regression', async (t) => {
   const table: [ReleaseStats, ReleaseStats, string][] = [
     [stats(0, 1), stats(0, 0), 'passed'],
     [stats(8, 10), stats(80, 100), 'passed'],

@@ -5,28 +5,28 @@ import { testScripts } from './scripts.js'
 const single = { startKids: 1, maxKids: 1 }
 
 testScripts({
-  'wakeup: for maxAge': [{ ...single, maxAge: 5_000 }, 'pass 1000; due: 4000'],
-  'wakeup: for the switch to the new kids': [
+  "core timer: is set for a kid's maxAge": [{ ...single, maxAge: 5_000 }, 'pass 1000; due: 4000'],
+  "core timer: is set for the switch to the new kids with reloadStep 'all'": [
     { ...single, reloadStep: 'all' },
     'reload; turn: spawn 2; pass 100; 2 says idle 1; turn: closing 1; pass 950; due: 50',
   ],
-  'wakeup: for the end of the grace period in a stop': [
+  'core timer: is set for the end of the grace period in a stop': [
     single,
     '1 says adopted 1; stop: unwatch; turn: leave 1, closeListener; due: 1000',
   ],
-  'wakeup: for shutting a listener that its program has closed': [
+  'core timer: is set for shutting down a listener that its app has closed': [
     { ...single, appsCallListen: true, isBacklogLengthKnown: [true, true] },
     `
       begin; turn: watch, watch 1, spawn 1; 1 listens 1; 1 opens: up 1; pass 5000; 1 closes; turn;
       due: 1000; 1 listens; turn; due: Infinity`,
   ],
-  'wakeup: for the verdict on a canary': [
+  'core timer: is set for the verdict on a canary': [
     single,
     `
       check 60000: canaryBegan; turn: spawn 2; 2 says idle 1: up 2, canaryUp 2; pass 1000; due: 2000;
       pass 2000; due: 57000`,
   ],
-  'wakeup: for the restart of a crashed canary': [
+  'core timer: is set for the restart of a crashed canary': [
     single,
     `
       check 60000: canaryBegan; turn: spawn 2; 2 says idle 1: up 2, canaryUp 2; 1 dies: gone 1;

@@ -95,16 +95,20 @@ const followUps: Readonly<Record<string, (t: Test, reader: Reader) => Promise<vo
   },
   async 'proxies.md'(t, reader) {
     const page = readPage('docs/proxies.md')
-    await t.test('nginx forwards HTTPS', { skip: skipIfMissing('nginx') }, async (t) => {
-      const port = await freePort()
-      const http = codeBlock(page, 'nginx')
-        .replace('listen 443', `listen 127.0.0.1:${port}`)
-        .replaceAll('/etc/ssl/shop', reader.home)
-      reader.write('nginx.conf', nginxConfig(reader.home, http))
-      startPeer(t, 'nginx', ['-e', 'stderr', '-c', join(reader.home, 'nginx.conf')])
-      await waitUntil(() => isListening(resolveEndpoint(`127.0.0.1:${port}`)), 'nginx to listen')
-      t.equal(await reader.type(`curl -sk https://127.0.0.1:${port}/`), 'hello\n')
-    })
+    await t.test(
+      'guide: its nginx configuration forwards HTTPS to the app',
+      { skip: skipIfMissing('nginx') },
+      async (t) => {
+        const port = await freePort()
+        const http = codeBlock(page, 'nginx')
+          .replace('listen 443', `listen 127.0.0.1:${port}`)
+          .replaceAll('/etc/ssl/shop', reader.home)
+        reader.write('nginx.conf', nginxConfig(reader.home, http))
+        startPeer(t, 'nginx', ['-e', 'stderr', '-c', join(reader.home, 'nginx.conf')])
+        await waitUntil(() => isListening(resolveEndpoint(`127.0.0.1:${port}`)), 'nginx to listen')
+        t.equal(await reader.type(`curl -sk https://127.0.0.1:${port}/`), 'hello\n')
+      },
+    )
     // Without Docker, run the commands that the containers would run.
     await reader.type('preforkd stop all')
     const dockerfile = codeBlock(page, 'dockerfile')
@@ -130,7 +134,7 @@ for (const page of guidePages) {
 }
 
 t.test(
-  'guide: the steps of the tutorial print what it shows, and uninstall',
+  "guide: the tutorial's steps print what it shows, and uninstalling removes everything",
   options,
   async (t) => {
     const reader = await Reader.create(t)
@@ -151,7 +155,7 @@ t.test(
 )
 
 t.test(
-  'guide: the tutorial installs with commands that need the network, as CI does',
+  "guide: the tutorial's install commands, which need the network, are those that CI runs",
   async (t) => {
     // `npm run suite -- installs readme` clones, builds, packs and installs globally.
     t.strictSame(splitCommands(parseSteps(tutorialSteps)[0]?.commands ?? ''), [
@@ -168,7 +172,7 @@ t.test('guide: the commands in its prose and tables work', options, async (t) =>
   await typeCommands(await Reader.create(t), inlineCommands)
 })
 
-t.test('guide: it has no command that these tests do not type', async (t) => {
+t.test('guide: every command in it is run by one of these tests', async (t) => {
   const texts = guidePages.map(readPage)
   const typedCommands = [
     ...texts.flatMap(parseSteps).flatMap(({ commands }) => splitCommands(commands)),

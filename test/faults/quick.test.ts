@@ -53,7 +53,7 @@ const allColumnRows = [2, 39, 46]
 
 // Rows mostly wait for processes, so run three at a time, unless `npm run suite -- mutants` needs
 // to know which row is running.
-void test('fault matrix: quick rows', {
+void test('fault matrix: no quick scenario violates an invariant', {
   jobs: process.env.ONE_BY_ONE === undefined ? 3 : 1,
 }, async (t) => {
   for (const row of rows) {

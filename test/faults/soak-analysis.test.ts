@@ -17,7 +17,7 @@ const failure = (id: number, begun: number, ended: number, pid?: number): Client
 })
 const ids = (failures: readonly ClientFailure[]) => failures.map(({ id }) => id)
 
-test('unexplainedFailures: a kid death explains only its own concurrent clients, up to its lost count', async (t) => {
+test("unexplainedFailures: a kid's death explains only its own clients, up to the number it lost", async (t) => {
   const deaths = [{ at: 1_000, pid: 7, lost: 2 }]
   const noFailures = unexplainedFailures([failure(1, 900, 1_001, 7), failure(2, 990, 999)], deaths)
   t.strictSame(noFailures, [])

@@ -12,7 +12,7 @@ const program = { serves: { kind: 'program' } }
 const featuresOf = (settings: object) =>
   inKids.filter(([isNeeded]) => isNeeded({ ...plain, ...settings } as KidSettings))
 
-test('inKids: a setting adds its feature only to the kids that can use it', async (t) => {
+test('kid features: a setting loads its feature only in the kids that can use it', async (t) => {
   const sticky = { sticky: 'on' }
   for (const [kid, setting, added] of [
     [handler('http'), sticky, 1],

@@ -80,7 +80,7 @@ test('node internals: a probe fails if Node.js behaves differently', async (t) =
   }
 })
 
-test('node internals: a probe that throws warns, unless it was denied or not needed', async (t) => {
+test('node internals: a probe that throws warns only on an untested release, and not if denied', async (t) => {
   for (const [version, code, isWarned] of [
     ['20.999.0', 'EINVAL', true],
     ['20.999.0', 'ERR_ACCESS_DENIED', false],

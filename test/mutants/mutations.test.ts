@@ -23,7 +23,7 @@ const expectedMutations: readonly [kind: string, source: string, ...results: str
 ]
 
 for (const [kind, source, ...results] of expectedMutations) {
-  t.test(`mutations: ${kind}: ${source}`, async (t) => {
+  t.test(`mutations: "${kind}" generates the expected mutants for ${source}`, async (t) => {
     const ofKind = findMutations(source).filter((each) => each.kind === kind)
     const mutatedSources = ofKind.map((each) => applyEdit(source, each))
     t.same(mutatedSources, results)

@@ -1,9 +1,9 @@
 /** Tests parsing Node.js flags, and which of them kids cannot use. */
 
-import t from 'tap'
+import { test } from 'tap'
 import { parseNodeFlags, unsupportedFlagReason } from '../../src/options/node-flags.js'
 
-t.test('Node.js flags: a value follows an = or is the next argument', async (t) => {
+test('Node.js flags: a value follows an = or is the next argument', async (t) => {
   t.strictSame(
     parseNodeFlags([
       '--import',
@@ -33,7 +33,7 @@ t.test('Node.js flags: a value follows an = or is the next argument', async (t) 
   t.strictSame(parseNodeFlags([]), [])
 })
 
-t.test('Node.js flags: those that run no kid or share one port are unsupported', async (t) => {
+test('Node.js flags: those that would not run the app, or would share a debugger port, are refused', async (t) => {
   const isSupported = (word: string) =>
     parseNodeFlags([word]).every((flag) => unsupportedFlagReason(flag) === undefined)
   for (const flag of [

@@ -52,7 +52,7 @@ function readSource(folders: readonly string[]): string {
 
 // Some options of the base server are read only by features.
 t.test(
-  'option registry: each option is used by the readers that its row lists',
+  'option registry: each option is read in the source folders that its entry lists',
   { skip: !hasAllFeatures },
   async (t) => {
     for (const [reader, folders] of Object.entries(readerFolders)) {
@@ -68,7 +68,7 @@ t.test(
 )
 
 t.test(
-  'option registry: every option that a row refers to exists',
+  "option registry: every option that another option's entry refers to exists",
   { skip: !hasAllFeatures },
   async (t) => {
     for (const name of optionNames) {

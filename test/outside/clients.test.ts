@@ -12,7 +12,7 @@ import { resolveEndpoint } from '../clients/tcp.js'
 import { LoadClients } from './clients.js'
 import { summarizeLoad } from './losses.js'
 
-void test('load clients: count every kind of server error, which only a matching outage explains', async (t) => {
+void test('load clients: count every kind of server error as unexplained, unless an outage matches it', async (t) => {
   const started: number[] = []
   const server = createServer((request, response) => {
     const number = Number(request.url?.split('?')[1])

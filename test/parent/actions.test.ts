@@ -10,7 +10,7 @@ import type { ParentEvents } from '../../src/parent/loop/parent-events.js'
 import { createSystemIo, type ParentIo } from '../../src/parent/loop/parent-io.js'
 import { readProcStat, waitUntil } from '../harness/processes.js'
 
-test('Actions: a deferred kill is reported before the exit, even if the kid dies first', async (t) => {
+test('ActionExecutor: a deferred kill is reported before the exit, even if the kid dies first', async (t) => {
   const options = parseOptions({ kid: ['sleep', '60'] })
   const reportedEffects: string[] = []
   const pids = new Map<number, number>()
@@ -63,7 +63,7 @@ test('Actions: a deferred kill is reported before the exit, even if the kid dies
   await actions.outputFlushed
 })
 
-test('Actions: a command that cannot be written is dispatched as unsent, with its order number', async (t) => {
+test('ActionExecutor: a command that cannot be written causes an `unsent` event with its order number', async (t) => {
   const dispatchedEvents: unknown[] = []
   const host = { listeners: [], dispatch: (event: unknown) => void dispatchedEvents.push(event) }
   const callbacks = { onEffect: ({ type }: { type: string }) => void dispatchedEvents.push(type) }
@@ -79,7 +79,7 @@ test('Actions: a command that cannot be written is dispatched as unsent, with it
 })
 
 // Each kill costs kernel time.
-test('Actions: twelve simultaneous kills are spread over turns, five at a time', async (t) => {
+test('ActionExecutor: twelve simultaneous kills are spread over turns, five at a time', async (t) => {
   const turns: (() => void)[] = []
   let killCount = 0
   const actions = new ActionExecutor(
@@ -158,7 +158,7 @@ function recordActions() {
 
 const spawnOf = (kid: number) => ({ type: 'spawn', kid })
 
-test('Actions: each command reaches its kid, and starvation is measured before a question', async (t) => {
+test('ActionExecutor: each command reaches its kid, and CPU starvation is measured before `report`', async (t) => {
   const { perform } = recordActions()
   perform(spawnOf(1), spawnOf(2))
   const order = { type: 'order', kid: 1, seq: 5, listener: 0, count: 2 }
@@ -172,7 +172,7 @@ test('Actions: each command reaches its kid, and starvation is measured before a
   t.equal(perform({ type: 'kill', kid: 1 }), 'ignore, beforeKill, SIGKILL, report kill')
 })
 
-test('Actions: a listener is shut down only if no other parent or server still accepts from it', async (t) => {
+test('ActionExecutor: a listener is shut down only if no other parent or server still accepts from it', async (t) => {
   const { perform, state, listener } = recordActions()
   const close = { type: 'closeListener', listener: 0 }
   t.equal(perform({ ...close, handedOver: true }), 'unwatch, close')
@@ -184,7 +184,7 @@ test('Actions: a listener is shut down only if no other parent or server still a
   t.throws(() => perform({ ...close, listener: 1 }), /no listener 1/)
 })
 
-test('Actions: whileUnwatched restores the watch as it was, and skips a closed listener', async (t) => {
+test("ActionExecutor: withListenerUnwatched pauses and restores a listener's watch, and skips a closed listener", async (t) => {
   const { actions, state, watch, calls } = recordActions()
   const run = () => {
     actions.withListenerUnwatched(0, () => calls.push('callback'))
@@ -197,7 +197,7 @@ test('Actions: whileUnwatched restores the watch as it was, and skips a closed l
   t.equal(run(), '')
 })
 
-test('Actions: the output of dead kids is kept until a kid is up, or the attempt has failed', async (t) => {
+test('ActionExecutor: the output of dead kids is kept until a kid is up, or the attempt has failed', async (t) => {
   const { actions, perform, state } = recordActions()
   const knownKids = () => [1, 2, 3].filter((kid) => actions.processOf(kid) !== undefined)
   for (const kid of [2, 3]) state.kids.set(kid, {})

@@ -81,7 +81,7 @@ test('ProcessTree: signals each descendant once, and no other process', async (t
   )
 })
 
-test('ProcessTree: is alive while its group or a detached process is, and then forgets the group', async (t) => {
+test('ProcessTree: is alive while its group or a detached process is, and ignores a reused group id', async (t) => {
   const proc = new FakeProc(t)
   const root = proc.spawn()
   const tree = new ProcessTree(root.pid)

@@ -131,7 +131,7 @@ async function readOutput(stdout: string, stderr: string, filters: KidResource[]
   return { output, lines, texts: lines.map(({ text }) => text).sort() }
 }
 
-test('KidOutput: holds only a report on stderr, and only up to 50 lines of it', async (t) => {
+test('KidOutput: holds back only a failure report on stderr, and only up to 50 lines of it', async (t) => {
   const report = (lineCount: number) => `preforkd kid: why\n${'at\n'.repeat(lineCount - 1)}`
   t.equal((await readOutput(report(2), '')).lines.length, 2)
   t.equal((await readOutput('', report(50))).lines.length, 0)
@@ -151,7 +151,7 @@ test('KidOutput: filters see and strip only stderr, and an emptied line is dropp
   t.strictSame([texts, scanned], [['a mark', 'b !'], 'mark\nb mark!\n'])
 })
 
-test('KidOutput: shared pipes stay open until the last kid that was started has ended', async (t) => {
+test('KidOutput: pipes shared by cluster workers stay open until the last of them has ended', async (t) => {
   const clock = new FakeClock(t)
   const { open, countOpenEnds } = trackPipes()
   const output = new KidOutput(() => {}, open)

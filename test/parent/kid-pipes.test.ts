@@ -57,7 +57,7 @@ test('KidPipes: reports invalid lines, and a closed pipe once, but not an empty 
   t.strictSame(events, ['pong', 'broke', 'broke', 'hangup'])
 })
 
-test('KidPipes: ignore stops all reports, even in the middle of a chunk', async (t) => {
+test('KidPipes: ignore() stops all further statuses, even in the middle of a chunk', async (t) => {
   const { pipes, events, sendStatus, exit } = startPipes(t)
   events.push = (event: string) => {
     pipes.stopReading()
@@ -79,7 +79,7 @@ test('KidPipes: send never blocks, and tells a full pipe from a closed one', asy
   t.equal(pipes.send('ping\n'), 'gone')
 })
 
-test('KidPipes: after endCommands, the kid reads EOF and can still send statuses', async (t) => {
+test('KidPipes: after closeCommandPipe(), the kid reads EOF and can still send statuses', async (t) => {
   const { pipes, events, commandFd, sendStatus } = startPipes(t)
   pipes.closeCommandPipe()
   t.equal(read(commandFd, Buffer.alloc(1)), 0)
@@ -92,7 +92,7 @@ test('KidPipes: after endCommands, the kid reads EOF and can still send statuses
   t.strictSame(events, ['pong'])
 })
 
-test('KidPipes: abandon closes all four ends, and a later reaped does nothing', async (t) => {
+test('KidPipes: abandon() closes all four pipe ends, and a later reaped() does nothing', async (t) => {
   const { pipes, countOpenEnds } = createPipes()
   pipes.onSpawnFailed()
   t.equal(countOpenEnds(), 0)

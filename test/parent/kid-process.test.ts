@@ -116,7 +116,7 @@ test("KidProcess: calls a feature's hooks in the order of the kid's life", async
   t.strictSame([calls, countOpenEnds()], [['start', 'stopReading', 'onReaped', 'end'], 0])
 })
 
-test('KidProcess: abandons every part if a pipe cannot be opened or the launch fails', async (t) => {
+test("KidProcess: releases every feature's resources if opening a pipe or the launch fails", async (t) => {
   const withoutFds = prepareFakeKid({ kid: 'kid' }, { lacksFds: true })
   t.throws(withoutFds.create, /EMFILE/)
   t.strictSame([withoutFds.calls, withoutFds.countOpenEnds()], [['onSpawnFailed'], 0])
@@ -126,7 +126,7 @@ test('KidProcess: abandons every part if a pipe cannot be opened or the launch f
   t.strictSame([calls, countOpenEnds()], [['onSpawnFailed', 'onReaped'], 0])
 })
 
-test('KidProcess: a termination signal, or its exit code, is requested only after leave', async (t) => {
+test('KidProcess: an exit by a termination signal counts as requested only after `leave`', async (t) => {
   const cases: [Partial<KidExit>, afterLeave: boolean][] = [
     [{ signal: 'SIGTERM' }, true],
     [{ code: 130 }, true],

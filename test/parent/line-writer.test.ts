@@ -67,7 +67,7 @@ for (const [title, results, file, lost] of writeResults) {
   })
 }
 
-test('LineWriter: a report that is lost is repeated, and one that was written is not', async (t) => {
+test('LineWriter: repeats its report of lost lines only if that report was lost too', async (t) => {
   const { writer, disk } = openWriter(t)
   const writeLine = (line: string, ...results: (number | string | undefined)[]) => {
     writer.write(line)
@@ -86,7 +86,7 @@ test('LineWriter: a report that is lost is repeated, and one that was written is
   )
 })
 
-test('LineWriter: forwards losses to the next writer, and reports those that it refuses', async (t) => {
+test('LineWriter: forwards counts of lost lines to the next writer, and reports any it refuses', async (t) => {
   const { writer, disk } = openWriter(t)
   const next: LineWriter = new LineWriter(11, (lines, cause) => next.write(`${lines} ${cause}\n`))
   const loseLine = () => {
@@ -236,7 +236,7 @@ test('log on stderr: lost lines are reported at a level that the log shows', asy
   }
 })
 
-test('log on stderr: a hanging write delays close by a second, and not the exit', async (t) => {
+test('log on stderr: a hanging write delays close() by at most a second, and never the exit', async (t) => {
   const clock = new FakeClock(t)
   fakeDisk(t)
   t.teardown(() => void process.off('exit', exitImmediately))
@@ -250,7 +250,7 @@ test('log on stderr: a hanging write delays close by a second, and not the exit'
   t.equal(process.listeners('exit')[0], exitImmediately)
 })
 
-test("borrowed log: is the program's own logger, with the server's name if it has one", async (t) => {
+test("wrapExternalLogger: uses the embedding program's own logger, with the server's name if it has one", async (t) => {
   const logger = pino({ base: null }, { write: () => {} })
   t.equal(wrapExternalLogger(logger).logger, logger)
   t.strictSame(wrapExternalLogger(logger, 'shop').logger.bindings(), { name: 'shop' })

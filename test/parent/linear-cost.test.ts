@@ -102,7 +102,7 @@ const minMeasurableMs = 2
 const maxCostMs = 150
 
 for (const [channel, handle] of Object.entries(parserByChannel)) {
-  test(`cost of ${channel}: 8 times the input takes less than 20 times as long, and a full pipe is cheap`, async (t) => {
+  test(`CPU cost of ${channel}: grows about linearly with crafted input, and is low for a full pipe`, async (t) => {
     for (const fragment of hostileFragments) {
       const costs: number[] = []
       for (const length of [1_000, 8_000, 64_000]) {

@@ -1,6 +1,6 @@
 /** Tests what the parent checks before it enforces the timeout of a silent kid. */
 
-import t from 'tap'
+import { test } from 'tap'
 import type { ActionExecutor, ActionsHost } from '../../src/parent/loop/actions.js'
 import {
   pingSilentKids,
@@ -11,18 +11,24 @@ import { FakeClock } from '../harness/fake-clock.js'
 import { hasSettled } from './fakes.js'
 
 for (const [title, isStopped, isDebugged, hasPing, expected] of [
-  ['refreshBeforeKill: a running kid is not reported as stopped', false, false, true, []],
+  ['refreshKidStateBeforeKill: a running kid is not reported as stopped', false, false, true, []],
   [
-    'refreshBeforeKill: a kid that a signal has stopped is reported',
+    'refreshKidStateBeforeKill: a kid that a signal has stopped is reported',
     true,
     false,
     true,
     ['stopped'],
   ],
-  ['refreshBeforeKill: a kid at a breakpoint is reported', false, true, true, ['stopped']],
-  ['refreshBeforeKill: a stopped kid that owes no answer is not reported', true, true, false, []],
+  ['refreshKidStateBeforeKill: a kid at a breakpoint is reported', false, true, true, ['stopped']],
+  [
+    'refreshKidStateBeforeKill: a stopped kid without an open ping or order is not reported',
+    true,
+    true,
+    false,
+    [],
+  ],
 ] as const) {
-  t.test(title, async (t) => {
+  test(title, async (t) => {
     const performedActions: string[] = []
     const recordAction = (what: string) => () => void performedActions.push(what)
     const process = {
@@ -64,7 +70,7 @@ function createParent(
   return { events, parts: [parent, actions] as unknown as [ActionsHost, ActionExecutor] }
 }
 
-t.test('refreshBeforeKill: tells a signal from a debugger, also for an open order', async (t) => {
+test('refreshKidStateBeforeKill: distinguishes a kid stopped by a signal from one stopped by a debugger', async (t) => {
   for (const [cause, bySignal] of [
     [{}, true],
     [{ isTraced: true }, false],
@@ -76,27 +82,24 @@ t.test('refreshBeforeKill: tells a signal from a debugger, also for an open orde
   }
 })
 
-t.test('refreshPingedKids: checks only the kids with an open ping', async (t) => {
+test('refreshPingedKids: checks only the kids with an open ping', async (t) => {
   const { events, parts } = createParent([{ order: {} }, { ping: { isLate: false } }])
   refreshPingedKids(...parts)
   t.strictSame(events, [{ type: 'stopped', kid: 2, bySignal: true }])
 })
 
-t.test(
-  'probeKids: waits until each kid has answered or is late, for at most a second',
-  async (t) => {
-    const clock = new FakeClock(t)
-    const silentKid: KidRecord = { ping: { isLate: false } }
-    const { events, parts } = createParent([silentKid, {}])
-    const unanswered = pingSilentKids(...parts)
-    t.match(events, [{ type: 'stopped' }, { type: 'pingAll' }])
-    await clock.advanceAsync(989)
-    t.notOk(await hasSettled(unanswered))
-    await clock.advanceAsync(1)
-    t.ok(await hasSettled(unanswered))
-    const late = pingSilentKids(...parts)
-    silentKid.ping = { isLate: true }
-    await clock.advanceAsync(30)
-    t.ok(await hasSettled(late))
-  },
-)
+test('pingSilentKids: waits until each kid has answered its ping or is late, for at most a second', async (t) => {
+  const clock = new FakeClock(t)
+  const silentKid: KidRecord = { ping: { isLate: false } }
+  const { events, parts } = createParent([silentKid, {}])
+  const unanswered = pingSilentKids(...parts)
+  t.match(events, [{ type: 'stopped' }, { type: 'pingAll' }])
+  await clock.advanceAsync(989)
+  t.notOk(await hasSettled(unanswered))
+  await clock.advanceAsync(1)
+  t.ok(await hasSettled(unanswered))
+  const late = pingSilentKids(...parts)
+  silentKid.ping = { isLate: true }
+  await clock.advanceAsync(30)
+  t.ok(await hasSettled(late))
+})

@@ -1,6 +1,6 @@
 /** Tests the log lines about kids, their output and the parent. */
 
-import t from 'tap'
+import { test } from 'tap'
 import type { KillReason } from '../../src/core/events.js'
 import { slowRequestLine } from '../../src/features/scoreboard/parent/slow-requests.js'
 import type { KidExit } from '../../src/parent/kids/kid-process.js'
@@ -16,7 +16,7 @@ import {
   stopProgressLogLine,
 } from '../../src/parent/reporting/log-lines.js'
 
-t.test('log line for a blocked kid: includes its request and its activity', async (t) => {
+test('log line for a blocked kid: includes its request and its activity', async (t) => {
   const effect = { type: 'blocked', kid: 3, lasted: 30_004 } as const
   const kid = {
     pid: 7,
@@ -40,22 +40,19 @@ t.test('log line for a blocked kid: includes its request and its activity', asyn
   t.match(blockedLogLine(effect, { ...kid, label: '', processSummary: '' })[2], /for 30 s$/)
 })
 
-t.test(
-  'log line for a slow request: includes its queue time only if that is noticeable',
-  async (t) => {
-    const request = { kid: 3, text: 'GET /a', durationMs: 2_000, hasEnded: false }
-    const messageFor = (queuedMs: number) =>
-      slowRequestLine({ ...request, queuedMs }, 0, undefined)[2]
-    t.equal(messageFor(8), 'kid 3 has served GET /a for 2.0 s; it waits, the event loop is free')
-    t.match(messageFor(60), 'for 2.0 s, after it had waited for 0.1 s; it waits')
-    const [, , ended] = slowRequestLine({ ...request, queuedMs: 0, hasEnded: true }, 0, undefined)
-    t.equal(ended, 'kid 3 has served GET /a for 2.0 s, and has answered it')
-  },
-)
+test('log line for a slow request: includes its queue time only if that is noticeable', async (t) => {
+  const request = { kid: 3, text: 'GET /a', durationMs: 2_000, hasEnded: false }
+  const messageFor = (queuedMs: number) =>
+    slowRequestLine({ ...request, queuedMs }, 0, undefined)[2]
+  t.equal(messageFor(8), 'kid 3 has served GET /a for 2.0 s; it waits, the event loop is free')
+  t.match(messageFor(60), 'for 2.0 s, after it had waited for 0.1 s; it waits')
+  const [, , ended] = slowRequestLine({ ...request, queuedMs: 0, hasEnded: true }, 0, undefined)
+  t.equal(ended, 'kid 3 has served GET /a for 2.0 s, and has answered it')
+})
 
 const format = ([level, , text]: LogLine): string => `${level}: ${text}`
 
-t.test('log line for a kill: adds what the kid was doing, if that explains the kill', async (t) => {
+test('log line for a kill: adds what the kid was doing, if that explains the kill', async (t) => {
   const kid = { pid: 7, ageMs: 9, wasUp: true, usedSlots: 1, label: '', processSummary: '' }
   const stuck = {
     label: 'GET /',
@@ -78,7 +75,7 @@ t.test('log line for a kill: adds what the kid was doing, if that explains the k
   t.has(lineFor('hangs', { stack: ['f'] })[1], { stack: ['f'] })
 })
 
-t.test('log line for lost connections: counts the certain and the possible ones', async (t) => {
+test('log line for lost connections: counts the certain and the possible ones', async (t) => {
   const lineFor = (lost: number, idle: number, unanswered: number, label = '', stops = false) =>
     format(lostConnectionsLogLine({ type: 'lost', kid: 3, lost, idle, unanswered, label }, stops))
   t.equal(lineFor(1, 0, 0), 'error: kid 3 died: 1 connection lost')
@@ -93,7 +90,7 @@ t.test('log line for lost connections: counts the certain and the possible ones'
   )
 })
 
-t.test('log line for an exit: has the cause, at a level that fits it', async (t) => {
+test("log line for a kid's exit: states the cause, at a level that matches its severity", async (t) => {
   const unknown = { code: null, signal: null }
   const spawnError = new Error('no fds')
   const cases: [Partial<KidExit>, string][] = [
@@ -123,7 +120,7 @@ t.test('log line for an exit: has the cause, at a level that fits it', async (t)
   t.equal(describeExit({ ...unknown, unreaped: { tracerPid: 9 } }), 'with an unknown exit status')
 })
 
-t.test('log lines of the parent: say what a stop waits for, and why it was paused', async (t) => {
+test('log lines of the parent: explain what a stop waits for, and why the parent was paused', async (t) => {
   const oldest = [
     { kid: 1, age: 5_400, label: 'GET /' },
     { kid: 2, age: 900, label: '' },

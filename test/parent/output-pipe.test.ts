@@ -50,7 +50,7 @@ for (const [costMs, chunksPerTurn, pauseMs] of [
   [1, 2, 2],
   [50, 1, 20],
 ] as const) {
-  test(`OutputPipe: pauses ${pauseMs} ms after 2 ms of chunks that take ${costMs} ms`, async (t) => {
+  test(`OutputPipe: with chunks that take ${costMs} ms, it pauses for ${pauseMs} ms after 2 ms of work`, async (t) => {
     const clock = new FakeClock(t)
     const { pipe, chunks, write } = openOutput(t, clock, costMs)
     write(4_096)
@@ -66,7 +66,7 @@ for (const [costMs, chunksPerTurn, pauseMs] of [
   })
 }
 
-test('OutputPipe: all kids share one budget per turn, and a short read causes no pause', async (t) => {
+test('OutputPipe: all kids share one time budget per turn, and a short read causes no pause', async (t) => {
   const clock = new FakeClock(t)
   const outputs = [openOutput(t, clock, 2), openOutput(t, clock, 2)]
   const countChunks = () => outputs.flatMap(({ chunks }) => chunks).length
@@ -100,7 +100,7 @@ test('OutputPipe: in bulk mode, reads everything and then pauses as requested', 
   t.strictSame(chunks, [4_000, 1])
 })
 
-test('OutputPipe: if another process keeps the pipe open, end reads the rest and gives up', async (t) => {
+test('OutputPipe: if another process keeps the pipe open, end() reads the rest and then times out', async (t) => {
   const clock = new FakeClock(t)
   const paused = { isBulkMode: () => true, pauseMsAfter: () => 10 * eofTimeoutMs }
   const { pipe, chunks, write, countOpenEnds } = openOutput(t, clock, 0, paused)

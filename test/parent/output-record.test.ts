@@ -75,7 +75,7 @@ test('JSON output: a 64-bit integer keeps its digits', async (t) => {
   t.equal(logLine(`{${fields}}`), `{"level":30,${fields},"kid":3,"stream":"stdout","msg":""}\n`)
 })
 
-test("JSON output: cannot replace the server's name, and stderr is at least a warning", async (t) => {
+test("JSON output: cannot override the server's name, and is at least a warning on stderr", async (t) => {
   t.strictSame(JSON.parse(logLine('{"level":"info","name":"app"}', 'stderr', 'shop')), {
     level: 40,
     app_level: 'info',
@@ -86,7 +86,7 @@ test("JSON output: cannot replace the server's name, and stderr is at least a wa
   })
 })
 
-test('output that is no JSON object, or is too deep, becomes the message', async (t) => {
+test('JSON output: a line that is not a JSON object, or is nested too deeply, is logged as text', async (t) => {
   const deep = `{"a":${'['.repeat(100)}${']'.repeat(100)}}`
   for (const msg of ['100 %s', '{ a: 1 }', '{"level":', '[1]', deep]) {
     t.strictSame(JSON.parse(logLine(msg)), { level: 30, kid: 3, stream: 'stdout', msg })

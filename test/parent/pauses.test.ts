@@ -19,7 +19,7 @@ t.test("pause detection: uses this process's clocks by default", async (t) => {
 })
 
 t.test(
-  'pause detection: a pause lasts a second or more, and a busy one is over half CPU',
+  'pause detection: a gap of 1 s or more is a pause, and counts as blocked above 50 % CPU',
   async (t) => {
     const pauseAt = (now: number, cpu: number) =>
       createPauseDetector(1_000, 1, { now: 0, cpu: 0 })({ now, cpu })

@@ -73,7 +73,7 @@ t.test(
 )
 
 t.test(
-  'AcceptLoop: all events of an iteration share one turn, and none follows the stop',
+  'AcceptLoop: handles all events of one iteration in a single turn, and runs none after a stop',
   async (t) => {
     const calls: string[] = []
     const turns: (() => void)[] = []

@@ -85,7 +85,7 @@ const spawnCases: [string, PreforkerOptions, (site: Site) => unknown, directory:
   ['on demand, beside a canary', onDemand, (site) => setCanary(site.state), 'a'],
 ]
 
-test('Releases: after the symlink has moved, a new kid follows it only if it must or safely can', async (t) => {
+test('Releases: a new kid follows a moved symlink only if that is necessary or safe', async (t) => {
   for (const [title, options, prepare, directory] of spawnCases) {
     const site = createSite(t, options)
     prepare(site)
@@ -120,7 +120,7 @@ test('Releases: logs a moved symlink once, unless a reload has tried its target'
   t.strictSame(unpinned.log, [], 'not if kids follow the symlink')
 })
 
-test('Releases: a rejection calls for a freeze only if new kids would load that code', async (t) => {
+test('Releases: rejecting a release freezes the pool only if new kids would load its code', async (t) => {
   const site = createSite(t)
   t.strictSame(site.status(), { current: 'a', rejected: false, frozen: false, thawsOnStart: false })
   t.strictSame([site.reject('a'), site.log], [true, []], 'without a kid, there is nothing to log')

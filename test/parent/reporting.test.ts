@@ -37,7 +37,7 @@ test('Reporter: a listener that throws is logged, and the others still get the e
   ])
 })
 
-test('metric series: equal labels add up, a successor hides its kid, and unknown values are omitted', async (t) => {
+test('metric series: sums equal labels, uses the newest kid per index, and omits unknown values', async (t) => {
   t.strictSame(
     seriesByLabel('name', [
       ['a', 1],

@@ -110,7 +110,7 @@ test('LingeringClose: discards at most 16 MiB', async (t) => {
   t.equal(client.receive(), 'busy\n<EOF>')
 })
 
-test('LingeringClose: beyond its share of the descriptors, closes the oldest connection', async (t) => {
+test('LingeringClose: closes the oldest connection when it reaches its descriptor limit', async (t) => {
   const { lingering } = createLingering(t)
   const limit = Math.min(512, Math.floor(descriptorLimit() / 8))
   const [oldest, second] = Array.from({ length: limit }, () => addClient(t, lingering, 'busy\n'))

@@ -134,7 +134,7 @@ withServer(
 )
 
 withServer(
-  'access log: covers HTTPS and HTTP/2 servers of programs that call listen()',
+  'access log: covers HTTPS and HTTP/2 servers of apps that call listen()',
   (t) => ({
     ...withLogFile(t, { kids: 1, accessLogFormat: 'json' }),
     app: fixture('listening/secure.js'),

@@ -60,7 +60,7 @@ withServer(
 )
 
 withServer(
-  'an http.Server emits close, and close() in a SIGTERM listener calls back',
+  'app shutdown: an http.Server emits close, and close() in a SIGTERM listener calls back',
   httpApp('server-closes'),
   async (t, served) => {
     t.match(await fetchBody(served), /\d+$/)
@@ -90,7 +90,7 @@ withServer(
 )
 
 withServer(
-  'the http-terminator pattern works on stop',
+  'app shutdown: the http-terminator pattern finishes a running request on stop',
   httpApp('terminates'),
   async (t, served) => {
     const slowResponse = new Connection(served).request('/slow')
@@ -103,7 +103,7 @@ withServer(
 )
 
 withServer(
-  'the http-terminator pattern works when the app triggers it',
+  'app shutdown: the http-terminator pattern closes all connections when the app triggers it',
   httpApp('terminates'),
   async (t, served) => {
     const idleConnection = new Connection(served)
@@ -156,7 +156,7 @@ testSigtermListener(
 )
 testSigtermListener(
   'signal-exit',
-  'SIGTERM listener, signal-exit style: runs although it requires being the only one',
+  'SIGTERM listener, signal-exit style: runs although it acts only if it is the only listener',
   hookOutputLines,
 )
 testSigtermListener(

@@ -64,7 +64,7 @@ withServer(
 )
 
 withServer(
-  'app: a program that would fork a cluster runs as a worker, and is signalled only after its requests',
+  'app: with clusterPrimary off it runs as a worker, and a reload waits for its requests',
   {
     app: app('forks.cjs'),
     appArgs: ['a', 'b'],
@@ -84,7 +84,7 @@ withServer(
 )
 
 withServer(
-  'app: a program can close its server and listen again',
+  'app: can close its server and listen again',
   { app: app('again.js'), kids: 1, logs: [/^the program also listens on port 0/] },
   async (t, served) => {
     for (let listenCount = 1; listenCount < 4; listenCount++) {
@@ -146,7 +146,7 @@ const longLivedOptions = {
 }
 
 withServer(
-  'app: is signalled once no client waits for a response, and closes its long-lived connections',
+  'app: is signaled once no client waits for a response, and closes its long-lived connections',
   { ...longLivedOptions, stopTimeout: 3_600_000, logs: [/^kid 1 died: 2 connections lost/] },
   async (t, served) => {
     const clients = await openLongLivedClients(served)
@@ -162,7 +162,7 @@ withServer(
 )
 
 withServer(
-  'app: is signalled in time for its listeners to finish within stopTimeout',
+  'app: is signaled in time for its listeners to finish within stopTimeout',
   {
     ...longLivedOptions,
     stopTimeout: 3_000,
@@ -205,7 +205,7 @@ withServer(
 )
 
 withNewServer(
-  "app: a pm2 program is up after process.send('ready'), and gets SIGINT on stop",
+  "app: one written for pm2 is up after process.send('ready'), and gets SIGINT on stop",
   (t) => ({
     app: app('for-pm2.cjs'),
     env: { GO: `${socketPath(t)}.go` },
@@ -254,7 +254,7 @@ for (const [title, options, expectedMessage] of [
 }
 
 withServer(
-  'app: after an uncaught error, a program can let its other requests finish',
+  'app: can let its other requests finish after an uncaught error',
   {
     app: app('lets-others-finish.js'),
     listen: '127.0.0.1:0',

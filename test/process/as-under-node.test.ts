@@ -106,7 +106,7 @@ for (const row of rows) {
   })
 }
 
-test('docs/reference/apps.md lists no difference from node that is gone', async (t) => {
+test('docs/reference/apps.md: every difference from plain node that it lists still exists', async (t) => {
   const staleDifferences = [...knownDifferences].filter((name) => hasDiffered.get(name) === false)
   t.strictSame(staleDifferences, [])
 })

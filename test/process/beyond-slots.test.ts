@@ -25,7 +25,7 @@ withServer(
 )
 
 withServer(
-  'app: can call itself in more requests than it has slots',
+  'app: can send more concurrent requests to itself than it has slots',
   { app, kids: 1 },
   async (t, served) => {
     const responses = Array.from({ length: 130 }, () => fetchBody(served, '/asks-itself/130'))

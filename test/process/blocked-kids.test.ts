@@ -61,7 +61,7 @@ withServer(
 )
 
 withServer(
-  'a one-slot kid that computes for a keep-alive connection is not killed for a late order',
+  'blocked kid: with one slot and a CPU-heavy keep-alive request, it is not killed for a late order',
   { ...program, kids: 1, slots: 1 },
   async (t, served) => {
     const keepAlive = new Connection(served)

@@ -7,7 +7,7 @@ import { withServer } from '../harness/test-server.js'
 import { httpApp } from './helpers.js'
 
 withServer(
-  'client report: lists the client in a slot, but not an idle connection',
+  'client report: lists the client of a running request, but not of an idle connection',
   httpApp('repeats'),
   async (t, served) => {
     await served.client({ send: rawGet('/') }).waitFor(/\[\]$/)

@@ -81,7 +81,7 @@ withServer(
 
 for (const clusterPrimary of ['on', 'off'] as const)
   withServer(
-    `a message that nobody takes is named once, with clusterPrimary ${clusterPrimary}`,
+    `cluster: a message without a listener is logged once, with clusterPrimary ${clusterPrimary}`,
     {
       ...appOptions('sends-in-vain'),
       clusterPrimary,
@@ -97,7 +97,7 @@ for (const clusterPrimary of ['on', 'off'] as const)
   )
 
 withServer(
-  'with clusterPrimary off no kid is the primary, and messages still reach the others',
+  'clusterPrimary off: no kid is the primary, and messages still reach the other kids',
   { ...appOptions('talks'), kids: 3, clusterPrimary: 'off' },
   async (t, served) => {
     const { id } = await ask(served, 'hello')
@@ -110,7 +110,7 @@ withServer(
 )
 
 withServer(
-  'with clusterPrimary off the branch that forks never runs, and kids sizes the pool',
+  'clusterPrimary off: the app never forks, and the kids option sizes the pool',
   { ...appOptions('forks'), env: { PORT: '8000' }, kids: 3, clusterPrimary: 'off' },
   async (t, served) => {
     t.match(await fetchBody(served), /^true \d/)

@@ -95,10 +95,14 @@ withServer(
   { ...handlerOptions('holds'), kids: 1, tcpKeepAlive: '40s' },
   async (t, served) => {
     await served.client().answered
-    await t.test('ss shows the keep-alive timer', { skip: skipIfMissing('ss') }, async (t) => {
-      const args = ['-tnoH', 'src', `:${portOf(served)}`]
-      const { stdout } = spawnSync(findProgram('ss') as string, args, { encoding: 'utf8' })
-      t.match(stdout, /^ESTAB.*timer:\(keepalive,(39|40)/)
-    })
+    await t.test(
+      'tcpKeepAlive: the ss tool shows the keep-alive timer of an accepted connection',
+      { skip: skipIfMissing('ss') },
+      async (t) => {
+        const args = ['-tnoH', 'src', `:${portOf(served)}`]
+        const { stdout } = spawnSync(findProgram('ss') as string, args, { encoding: 'utf8' })
+        t.match(stdout, /^ESTAB.*timer:\(keepalive,(39|40)/)
+      },
+    )
   },
 )

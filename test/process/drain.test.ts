@@ -30,7 +30,7 @@ for (const [listener, waitForWork] of [
   ['child', 'off'],
 ] as const) {
   withServer(
-    `drain: the listener '${listener}' may take more than 5 s with waitForWork ${waitForWork}`,
+    `drain: the signal listener '${listener}' may take over 5 s with waitForWork ${waitForWork}`,
     app(listener, { waitForWork }),
     async (t, served) => {
       await stop(served)
@@ -40,7 +40,7 @@ for (const [listener, waitForWork] of [
 }
 
 withServer(
-  'drain: a listener that only logs does not wait for an interval',
+  'drain: an interval does not delay the exit of an app whose signal listener only logs',
   app('logs'),
   async (t, served) => {
     await stop(served)
@@ -49,7 +49,7 @@ withServer(
 )
 
 withServer(
-  'drain: streams are closed while the listener runs, so server.close() calls back',
+  'drain: streams are closed while the signal listener runs, so server.close() calls back',
   app('closes'),
   async (t, served) => {
     const { result } = await open(served, {
@@ -62,14 +62,18 @@ withServer(
   },
 )
 
-withServer('drain: a response to a POST may pause', app('exits'), async (t, served) => {
-  const { result } = await open(served, { method: 'POST', path: '/pause' })
-  await stop(served)
-  t.equal((await result)?.text, 'begun ended')
-})
+withServer(
+  'drain: a response to a POST that pauses midway is still completed',
+  app('exits'),
+  async (t, served) => {
+    const { result } = await open(served, { method: 'POST', path: '/pause' })
+    await stop(served)
+    t.equal((await result)?.text, 'begun ended')
+  },
+)
 
 withServer(
-  'drain: endless work delays the signal by waitForWork, and the log names both',
+  'drain: endless work delays the shutdown signal by waitForWork, and is named in the log',
   app('exits', {
     waitForWork: '300ms',
     logs: [/\(waitForWork gives more time\); pending: a timer$/],

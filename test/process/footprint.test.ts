@@ -59,7 +59,7 @@ for (const [title, args, isRejected] of [
   ["a kid starts from the parent's code cache", [], false],
   ['a kid with other V8 flags starts without it', ['--node-args=--no-opt'], true],
 ] as const) {
-  test(`code cache: ${title}, and its stack traces name our functions`, async (t) => {
+  test(`code cache: ${title}, and its stack traces have preforkd's function names`, async (t) => {
     const { run, ask } = await serveValue(
       t,
       '[globalThis.isRejected, new Error().stack]',
@@ -94,7 +94,7 @@ for (const method of ['GET', 'POST']) {
   })
 }
 
-test("the parent's young generation does not grow, and that of an app does", async (t) => {
+test("V8's young generation stays small in the parent, but may grow in an app", async (t) => {
   const source = `
     globalThis.youngMib = () => {
       const survivors = Array.from({ length: 500_000 }, (_, index) => ({ index }))

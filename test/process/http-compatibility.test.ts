@@ -35,7 +35,7 @@ withServer(
     const head = `POST /it HTTP/1.1\r\nHost: a\r\n${upgradeHeaders}Content-Length: 8\r\n\r\n`
     const expectedResponse = /POST \/it 1\.1 upgrade undefined \[the body\]/
     await t.test(
-      'h2c Upgrade: body in the same packet, followed by a pipelined request',
+      'h2c Upgrade: a body in the same packet and a pipelined request are both served',
       async (t) => {
         const { text } = await served.exchange({
           send: `${head}the body${rawGet('/next', connectionClose)}`,
@@ -44,39 +44,45 @@ withServer(
         t.match(text, /GET \/next 1\.1 upgrade undefined \[\]$/)
       },
     )
-    await t.test('h2c Upgrade: body that arrives in pieces', async (t) => {
-      const client = served.client({ send: head })
-      await served.until(
-        () => served.server.status().kids[0]?.held === 1,
-        'the request to take a slot',
-      )
-      for (const chunk of ['the', ' bo', 'dy']) {
-        client.send(chunk)
+    await t.test(
+      'h2c Upgrade: a body that arrives in pieces is served, and the connection is reusable',
+      async (t) => {
+        const client = served.client({ send: head })
+        await served.until(
+          () => served.server.status().kids[0]?.held === 1,
+          'the request to take a slot',
+        )
+        for (const chunk of ['the', ' bo', 'dy']) {
+          client.send(chunk)
+          await letTimePass(10)
+        }
+        await client.waitFor(expectedResponse)
+        client.send(rawGet('/again', connectionClose))
+        t.match((await client.outcome).text, /GET \/again 1\.1 upgrade undefined \[\]$/)
+      },
+    )
+    await t.test(
+      'h2c Upgrade: a request pipelined after the body is answered, or the connection is closed',
+      async (t) => {
+        const client = served.client({ send: `${head}the` })
+        await served.until(
+          () => served.server.status().kids[0]?.held === 1,
+          'the request to take a slot',
+        )
         await letTimePass(10)
-      }
-      await client.waitFor(expectedResponse)
-      client.send(rawGet('/again', connectionClose))
-      t.match((await client.outcome).text, /GET \/again 1\.1 upgrade undefined \[\]$/)
-    })
-    await t.test('h2c Upgrade: pipelined request after the last piece of the body', async (t) => {
-      const client = served.client({ send: `${head}the` })
-      await served.until(
-        () => served.server.status().kids[0]?.held === 1,
-        'the request to take a slot',
-      )
-      await letTimePass(10)
-      client.send(` body${rawGet('/lost')}`)
-      await letTimePass(10)
-      client.send(rawGet('/next', connectionClose))
-      const { text } = await client.outcome
-      t.match(text, expectedResponse)
-      // Either every request is answered, or `Connection: close` makes the client resend the rest.
-      const allResponses = /\[the body\].*GET \/lost .*GET \/next /s
-      const singleResponse =
-        /^HTTP\/1\.1 200 OK\r\n([^\r]+\r\n)*Connection: close\r\n.*\[the body\]$/s
-      t.match(text, parsesBodies ? singleResponse : allResponses)
-    })
-    await t.test('h2c Upgrade: chunked body', async (t) => {
+        client.send(` body${rawGet('/lost')}`)
+        await letTimePass(10)
+        client.send(rawGet('/next', connectionClose))
+        const { text } = await client.outcome
+        t.match(text, expectedResponse)
+        // Either every request is answered, or `Connection: close` makes the client resend the rest.
+        const allResponses = /\[the body\].*GET \/lost .*GET \/next /s
+        const singleResponse =
+          /^HTTP\/1\.1 200 OK\r\n([^\r]+\r\n)*Connection: close\r\n.*\[the body\]$/s
+        t.match(text, parsesBodies ? singleResponse : allResponses)
+      },
+    )
+    await t.test('h2c Upgrade: a request with a chunked body is served', async (t) => {
       const chunkedHead = head.replace('Content-Length: 8', 'Transfer-Encoding: chunked')
       const client = served.client({ send: chunkedHead })
       client.send('4\r\nthe \r\n')

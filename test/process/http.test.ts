@@ -279,7 +279,7 @@ withServer(
 )
 
 withServer(
-  'HTTP behind the PROXY protocol: client address and timeouts',
+  'HTTP behind the PROXY protocol: the app sees the real client, and timeouts still apply',
   { ...httpApp('whence'), proxyProtocol: 'required', headersTimeout: 200, firstByteTimeout: 200 },
   async (t, served) => {
     const header = 'PROXY TCP4 192.0.2.1 192.0.2.2 1 2\r\n'

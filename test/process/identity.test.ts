@@ -71,7 +71,7 @@ async function ask(testServer: TestServer): Promise<ProcessReport> {
 const reportingHandler = handlerOptions('tells-what-it-has')
 
 withRootServer(
-  "user: kids run with the user's ids and groups, and cannot regain root",
+  "user option: kids run with the user's ids and groups, and cannot regain root",
   { ...reportingHandler, user: 'nobody' },
   async (t, served) => {
     const { status, tries, program } = await ask(served)
@@ -88,7 +88,7 @@ withRootServer(
 )
 
 withRootServer(
-  'user: kids are not dumpable, so that user cannot read their memory',
+  'user option: kids are not dumpable, so that user cannot read their memory',
   { ...handlerOptions('says-its-pid'), user: 'nobody' },
   async (t, served) => {
     const [kid = 0] = served.livePids
@@ -105,7 +105,7 @@ withRootServer(
 )
 
 withRootServer(
-  'user: kids cannot stop the server with kid.shutdown or exit code 125',
+  'user option: kids cannot stop the server with kid.shutdown or exit code 125',
   {
     ...handlerOptions('shuts-down'),
     user: 'nobody',
@@ -163,7 +163,7 @@ withRootServer(
   skipWithoutProc,
 )
 
-test('user: a blocked kid dies with its parent even after dropping privileges', {
+test('user option: a blocked kid dies with its parent even after dropping privileges', {
   skip: skipReason,
 }, async (t) => {
   const kid = `sh ${fixture('kids/loops-forever.sh')}`
@@ -177,7 +177,7 @@ test('user: a blocked kid dies with its parent even after dropping privileges', 
 
 const pidHandlerArgs = ['--handler', fixture('handlers/says-its-pid.js')]
 
-test('user: a parent that runs as that user is not dumpable either', {
+test('user option: a parent that runs as that user is not dumpable either', {
   skip: skipReason,
 }, async (t) => {
   const run = await startServer(t, [...pidHandlerArgs, '--user', 'nobody'], { uid: nobody })
@@ -185,7 +185,7 @@ test('user: a parent that runs as that user is not dumpable either', {
   await run.stop(t)
 })
 
-test('user: an unusable user is rejected with a one-line error', {
+test('user option: an unusable user is rejected with a one-line error', {
   skip: skipReason,
 }, async (t) => {
   for (const [user, uid, expectedError] of [

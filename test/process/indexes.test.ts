@@ -5,7 +5,7 @@ import { fixture, foreignKidOptions, handlerOptions, withServer } from '../harne
 import { environmentOf } from './bare-start.js'
 
 withServer(
-  'index: a handler has kid.index, and its child processes do not inherit it',
+  'kid index: a handler has kid.index, and its child processes do not inherit it',
   { ...handlerOptions('says-its-index'), kids: 2, pick: 'fair' },
   async (t, served) => {
     const texts = [await served.exchange(), await served.exchange()].map(({ text }) => text.trim())
@@ -20,9 +20,13 @@ for (const [what, options] of [
   ['a kid in another language', foreignKidOptions('behaves')],
   ['a server that accepts by itself', { server: command, listen: 'web=127.0.0.1:0' }],
 ] as const satisfies readonly (readonly [string, PreforkerOptions])[]) {
-  withServer(`index: ${what} gets PREFORKD_INDEX`, { ...options, kids: 2 }, async (t, served) => {
-    await served.event('idle', () => true, 2)
-    const indexOfKid = (kid: number) => environmentOf(served.pid(kid)).PREFORKD_INDEX
-    t.strictSame([indexOfKid(1), indexOfKid(2)], ['0', '1'])
-  })
+  withServer(
+    `kid index: ${what} gets PREFORKD_INDEX`,
+    { ...options, kids: 2 },
+    async (t, served) => {
+      await served.event('idle', () => true, 2)
+      const indexOfKid = (kid: number) => environmentOf(served.pid(kid)).PREFORKD_INDEX
+      t.strictSame([indexOfKid(1), indexOfKid(2)], ['0', '1'])
+    },
+  )
 }

@@ -98,14 +98,14 @@ withServer(
 )
 
 for (const [title, redirections, user] of [
-  ["descriptors: a kid gets none of the parent's stray ones", '', []],
+  ['kid descriptors: stray descriptors of the parent are not inherited', '', []],
   [
-    "descriptors: a kid's are correct if the parent has no stdin, stdout or stderr",
+    'kid descriptors: are correct even if the parent has no stdin, stdout or stderr',
     '0<&- 1>&- 2>&-',
     [],
   ],
   [
-    "descriptors: a kid's are correct if it runs as another user",
+    'kid descriptors: are correct if the kid runs as another user',
     '0<&- 1>&- 2>&-',
     ['--user', 'nobody'],
   ],

@@ -7,7 +7,7 @@ import { execFileSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import t, { type Test } from 'tap'
+import { type Test, test } from 'tap'
 import { parseOptions } from '../../src/options/parse.js'
 import { type CaseResult, caseTitles, runConformanceCases } from '../../src/tools/conform/run.js'
 import { withTimeout } from '../harness/processes.js'
@@ -87,7 +87,7 @@ const kids: Record<string, Kid> = {
 }
 
 for (const [name, { needs, command, request, response, only = '' }] of Object.entries(kids)) {
-  t.test(`${name} passes conform and serves clients`, { skip: skipIfMissing(needs) }, async (t) => {
+  test(`${name} passes conform and serves clients`, { skip: skipIfMissing(needs) }, async (t) => {
     const options = { kid: command(t), kids: 1, chdir: root }
     const results: CaseResult[] = []
     for await (const result of runConformanceCases(parseOptions(options), conformOptions, only)) {
@@ -118,7 +118,7 @@ for (const [name, { needs, command, request, response, only = '' }] of Object.en
   })
 }
 
-t.test('each example kid is short and starts with its command', async (t) => {
+test('example kids: each has at most 80 lines, and starts with the command that runs it', async (t) => {
   for (const path of Object.keys(kids).filter((name) => name.startsWith('examples/'))) {
     t.ok(readRepoFile(path).split('\n').length <= 80, `${path} has under 80 lines`)
     t.ok(commandOf(path).kid, `${path} opens with the command to run`)

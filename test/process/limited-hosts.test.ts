@@ -4,7 +4,7 @@ import { execFileSync, spawnSync } from 'node:child_process'
 import { copyFileSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import t, { type Test } from 'tap'
+import { type Test, test } from 'tap'
 import { Connection, fetchBody } from '../clients/http.js'
 import { CliRun, fixture, startServer } from '../harness/run.js'
 import { cliPath, TestProcess } from '../harness/test-process.js'
@@ -36,7 +36,9 @@ const warningsOf = ({ log }: TestProcess) =>
     .filter((message) => /on this host|backlog length|\/proc/.test(message))
 
 for (const limits of ['zero-tcp-info binfmt', 'short-tcp-info no-execveat no-timerfd no-memfd']) {
-  t.test(`a host with ${limits} serves, and warns about shedAfter once`, { skip }, async (t) => {
+  test(`limited host: with ${limits}, the server works and warns about shedAfter once`, {
+    skip,
+  }, async (t) => {
     const { env } = hostWith(t, limits)
     const run = await startServer(t, ['--shed-after', '1m', app], { env })
     t.strictSame(await requestPids(run), run.kids)
@@ -49,7 +51,9 @@ for (const limits of ['zero-tcp-info binfmt', 'short-tcp-info no-execveat no-tim
   })
 }
 
-t.test('without execveat, kids start after Node.js was deleted', { skip }, async (t) => {
+test('limited host: without execveat, kids still start after the Node.js binary was deleted', {
+  skip,
+}, async (t) => {
   const { env, folder } = hostWith(t, 'no-execveat')
   const node = join(folder, 'node')
   copyFileSync(process.execPath, node)
@@ -61,21 +65,25 @@ t.test('without execveat, kids start after Node.js was deleted', { skip }, async
   await run.stop(t)
 })
 
-t.test('a backlog length that stays 0 is ignored, with one warning', { skip }, async (t) => {
+test('limited host: a backlog length that always reads 0 is ignored, with one warning', {
+  skip,
+}, async (t) => {
   const run = await startServer(t, [app], hostWith(t, 'zero-backlog'))
   t.strictSame(await requestPids(run), run.kids)
   await run.stop(t)
   t.match(warningsOf(run).join('\n'), /^ignoring the backlog length of 127\.0\.0\.1:\d+: .*$/)
 })
 
-t.test('without IPv6, listen(PORT) serves on IPv4', { skip }, async (t) => {
+test('limited host: without IPv6, listen(PORT) serves on IPv4', { skip }, async (t) => {
   const run = new CliRun(t, ['--kids', '1', app], hostWith(t, 'no-ipv6'))
   t.match((await run.ready()).addresses.join(), /^0\.0\.0\.0:\d+$/)
   t.strictSame(await requestPids(run), run.kids)
   await run.stop(t)
 })
 
-t.test('a program can fork if SO_PEERCRED does not identify the peer', { skip }, async (t) => {
+test('limited host: cluster.fork() works even if SO_PEERCRED does not identify the peer', {
+  skip,
+}, async (t) => {
   const run = new CliRun(t, [app, 'fork'], hostWith(t, 'own-credentials no-pidfd'))
   await run.ready()
   const [worker = 0] = await requestPids(run)
@@ -83,7 +91,7 @@ t.test('a program can fork if SO_PEERCRED does not identify the peer', { skip },
   await run.stop(t)
 })
 
-t.test('without pidfd_open, ctl stack names it as the reason', { skip }, async (t) => {
+test('limited host: without pidfd_open, ctl stack names it as the reason', { skip }, async (t) => {
   const { env, folder } = hostWith(t, 'no-pidfd')
   const control = ['--control', join(folder, 'control')]
   const run = await startServer(t, [...control, app], { env })
@@ -93,7 +101,9 @@ t.test('without pidfd_open, ctl stack names it as the reason', { skip }, async (
   await run.stop(t)
 })
 
-t.test('--check prints what is degraded, and still exits with 0', { skip }, async (t) => {
+test('limited host: --check prints what is degraded, and still exits with 0', {
+  skip,
+}, async (t) => {
   const host = hostWith(t, 'zero-tcp-info no-ipv6 no-pidfd no-memfd own-credentials')
   const run = new CliRun(t, ['--check', '--slow-after', '1s', app], host)
   t.equal(await run.end(t), 0)
@@ -104,24 +114,22 @@ t.test('--check prints what is degraded, and still exits with 0', { skip }, asyn
   t.match(run.stderr, /^ {2}slowAfter has no effect$/m)
 })
 
-t.test(
-  'with zeros in TCP_INFO, only the clients of Unix sockets are local',
-  { skip },
-  async (t) => {
-    const { env, folder } = hostWith(t, 'zero-tcp-info')
-    const path = join(folder, 'socket')
-    const run = await startServer(t, ['--listen', `unix:${path}`, app], { env })
-    const timeouts: unknown[] = []
-    for (const listener of [0, 1]) {
-      const connection = new Connection(run.address(listener))
-      timeouts.push((await connection.request('/')).headers['keep-alive'])
-      await connection.disconnect()
-    }
-    t.equal(timeouts[0], 'timeout=5')
-    t.equal(timeouts[1], undefined, 'a local proxy decides itself when to close')
-    await run.stop(t)
-  },
-)
+test('limited host: if TCP_INFO returns zeros, only clients of Unix sockets count as local', {
+  skip,
+}, async (t) => {
+  const { env, folder } = hostWith(t, 'zero-tcp-info')
+  const path = join(folder, 'socket')
+  const run = await startServer(t, ['--listen', `unix:${path}`, app], { env })
+  const timeouts: unknown[] = []
+  for (const listener of [0, 1]) {
+    const connection = new Connection(run.address(listener))
+    timeouts.push((await connection.request('/')).headers['keep-alive'])
+    await connection.disconnect()
+  }
+  t.equal(timeouts[0], 'timeout=5')
+  t.equal(timeouts[1], undefined, 'a local proxy decides itself when to close')
+  await run.stop(t)
+})
 
 const hideProcesses = [
   'unshare',
@@ -138,22 +146,18 @@ function hidepidSkipReason(): string | false {
   return spawnSync(program, args).status !== 0 && 'cannot run as nobody in a /proc with hidepid'
 }
 
-t.test(
-  'with hidepid and user, the start warns about maxRss and stack traces',
-  {
-    skip: hidepidSkipReason(),
-  },
-  async (t) => {
-    const flags = ['--user', '65534', '--control', 'off', '--max-rss', '1GB']
-    const command = [...hideProcesses, process.execPath, cliPath, ...flags, app, 'fork']
-    const run = new TestProcess(command, { cwd: '/' })
-    t.teardown(() => run.killAll())
-    await run.ready()
-    t.ok(Number(await fetchBody(run.address())) > 0, 'a hidden worker responds')
-    t.equal(await run.signalAndWait('SIGTERM'), 0)
-    t.match(warningsOf(run), [
-      /^maxRss has no effect on this host: \/proc hides the kids/,
-      /^\/proc hides the kids .* no stack traces/,
-    ])
-  },
-)
+test('limited host: with hidepid and the user option, warns about maxRss and stack traces', {
+  skip: hidepidSkipReason(),
+}, async (t) => {
+  const flags = ['--user', '65534', '--control', 'off', '--max-rss', '1GB']
+  const command = [...hideProcesses, process.execPath, cliPath, ...flags, app, 'fork']
+  const run = new TestProcess(command, { cwd: '/' })
+  t.teardown(() => run.killAll())
+  await run.ready()
+  t.ok(Number(await fetchBody(run.address())) > 0, 'a hidden worker responds')
+  t.equal(await run.signalAndWait('SIGTERM'), 0)
+  t.match(warningsOf(run), [
+    /^maxRss has no effect on this host: \/proc hides the kids/,
+    /^\/proc hides the kids .* no stack traces/,
+  ])
+})

@@ -80,7 +80,7 @@ test("log events: from start to stop, preforkd's lines have a known event, and t
   )
 })
 
-test("log events: preforkd logs shows the event of a kid.log line, and hides preforkd's", async (t) => {
+test("log events: the logs command shows the event of a kid.log line, but not preforkd's own events", async (t) => {
   const deploy = new DeployDirectory(t, handler)
   const env = { HOME: deploy.directory }
   const logFile = deploy.path('log')

@@ -85,7 +85,7 @@ withServer(
 )
 
 withServer(
-  'store: is shared by all kids and the embedding program',
+  'kid.store: is shared by all kids and the embedding program',
   baseOptions,
   async (t, served) => {
     const { store } = served.server

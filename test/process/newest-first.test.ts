@@ -105,7 +105,7 @@ const setups = {
 
 for (const [way, options] of Object.entries(setups)) {
   withServer(
-    `newest first, ${way}: writes run in order, then the newest; an abandoned GET never runs`,
+    `newest-first mode, ${way}: writes run in order, then the newest GET, and no abandoned GET`,
     (t) => ({ ...serverOptions(options)(t), logs: expectedLogs }),
     async (t, served) => {
       const target = { ...resolveEndpoint(served), secure: way.includes('TLS') }
@@ -145,7 +145,7 @@ const writeOrders = {
 
 for (const [queueOrder, expected] of Object.entries(writeOrders)) {
   withServer(
-    `newest first: with queueOrder ${queueOrder}, writes start as "${expected}"`,
+    `newest-first mode: with queueOrder ${queueOrder}, writes start as "${expected}"`,
     serverOptions({ ...program, queueOrder } as ServerOptions),
     async (t, served) => {
       const answers = await enterNewestFirst(served)
@@ -167,7 +167,7 @@ for (const [queueOrder, expected] of Object.entries(writeOrders)) {
 }
 
 withServer(
-  'newest first: the TLS handshake of a disconnected client is skipped',
+  'newest-first mode: the TLS handshake of a disconnected client is skipped',
   serverOptions(setups['a program with TLS']),
   async (t, served) => {
     const answers = await enterNewestFirst(served, { ...resolveEndpoint(served), secure: true })
@@ -187,7 +187,7 @@ withServer(
 )
 
 withServer(
-  'newest first: with skipGone off, abandoned requests run last',
+  'newest-first mode: with skipGone off, abandoned requests run last',
   serverOptions({ ...program, skipGone: 'off' }),
   async (t, served) => {
     const answers = await causeOverload(served)
@@ -202,7 +202,7 @@ withServer(
 
 for (const options of [{ queueOrder: 'fifo' }, { maxOrders: 1 }] as const) {
   withServer(
-    `newest first: ${JSON.stringify(options)} keeps FIFO order, and still counts clients that give up`,
+    `newest-first mode: ${JSON.stringify(options)} keeps FIFO order, and still counts clients that give up`,
     serverOptions({ ...handler, ...options }),
     async (t, served) => {
       const answers = await causeOverload(served)
@@ -227,7 +227,7 @@ const timeouts = {
 
 for (const [way, options] of Object.entries(timeouts)) {
   withServer(
-    `newest first, ${way}: the wait counts against no timeout, but a slow body still does`,
+    `newest-first mode, ${way}: queue time does not count toward timeouts, but a slow body does`,
     serverOptions(options),
     async (t, served) => {
       const answers = await enterNewestFirst(served)
@@ -252,7 +252,7 @@ for (const [way, options] of Object.entries(timeouts)) {
 }
 
 withServer(
-  'newest first: after a request that has waited, headersTimeout applies to the next one',
+  'newest-first mode: after a request that has waited, headersTimeout applies to the next one',
   serverOptions(timeouts['a program']),
   async (t, served) => {
     const answers = await enterNewestFirst(served)
@@ -272,7 +272,7 @@ withServer(
 )
 
 withServer(
-  'newest first: a reload, and then a stop, serve the queue of the draining kid',
+  'newest-first mode: a reload, and then a stop, serve the queue of the draining kid',
   serverOptions(program),
   async (t, served) => {
     const answers = await enterNewestFirst(served)
@@ -291,7 +291,7 @@ withServer(
 )
 
 withServer(
-  'newest first: kids queue at most backlog requests, and accept more as clients disconnect',
+  'newest-first mode: kids queue at most backlog requests, and accept more as clients disconnect',
   serverOptions({ ...handler, backlog: 4 }),
   async (t, served) => {
     const answers = await enterNewestFirst(served)
@@ -310,7 +310,7 @@ withServer(
 )
 
 withServer(
-  'newest first: shedAfter answers a queued request with 503',
+  'newest-first mode: shedAfter answers a queued request with 503',
   serverOptions({ ...handler, shedAfter: '5s' }),
   async (t, served) => {
     const answers = await enterNewestFirst(served)
@@ -321,7 +321,7 @@ withServer(
 )
 
 withServer(
-  'newest first: plain TCP clients of the same program are not queued, and get their turn',
+  'newest-first mode: plain TCP clients of the same app are not queued, and get their turn',
   serverOptions((at) => ({
     ...program,
     listen: ['127.0.0.1:0', `unix:${at}/plain`],
@@ -341,7 +341,7 @@ withServer(
 )
 
 withServer(
-  'newest first, HTTP/2: cancelled streams trigger it, and the newest stream starts first',
+  'newest-first mode, HTTP/2: canceled streams trigger it, and the newest stream starts first',
   serverOptions({ ...program, env: { HTTP2: '1' } }),
   async (t, served) => {
     const session = connectHttp2(`http://127.0.0.1:${portOf(served)}`)
@@ -369,7 +369,7 @@ withServer(
 )
 
 withServer(
-  'newest first, real spike: patient clients, event streams and self-calls survive it and a reload',
+  'newest-first mode: waiting clients, event streams and self-requests survive a spike and reload',
   { app: fixture('listening/spike.js'), kids: 1, logs: expectedLogs, mayLog },
   async (t, served) => {
     const isOverloaded = () => served.server.status().newestFirst

@@ -51,7 +51,7 @@ function waitUntilChildless(served: TestServer, kid: number): Promise<void> {
 }
 
 withServer(
-  'program: each connection gets its own process, with the socket as stdin and stdout',
+  'inetd-style program: each connection gets its own process, with the socket as stdin and stdout',
   {
     program: ['cat'],
     kids: 1,
@@ -95,7 +95,7 @@ withServer(
 )
 
 withServer(
-  'program: the UCSPI variables describe the connection',
+  'inetd-style program: the UCSPI variables describe the connection',
   (t) => ({
     program: 'env',
     kids: 1,
@@ -149,7 +149,7 @@ withServer(
 )
 
 withServer(
-  'program: exits are logged, and connectionTimeout kills its whole process group',
+  'inetd-style program: exits are logged, and connectionTimeout kills its whole process group',
   {
     ...scriptedProgram,
     kids: 3,
@@ -199,7 +199,7 @@ withServer(
 )
 
 withServer(
-  'program: a missing executable fails only its connection',
+  'inetd-style program: a missing executable fails only its connection',
   {
     program: ['/no/such/program', '--flag'],
     kids: 1,
@@ -216,7 +216,7 @@ withServer(
 )
 
 withServer(
-  'program: a graceful stop waits for running programs',
+  'inetd-style program: a graceful stop waits for running programs',
   { ...scriptedProgram },
   async (t, served) => {
     const client = served.client()
@@ -231,7 +231,7 @@ withServer(
 )
 
 withServer(
-  'program: a quick stop kills the programs and their children',
+  'inetd-style program: a quick stop kills the programs and their children',
   { ...scriptedProgram },
   async (t, served) => {
     const { pids: processes } = await runCommand(served, 'deaf')
@@ -252,7 +252,7 @@ async function git(directory: string, ...args: string[]): Promise<string> {
 let directory = ''
 withServerUnless(
   skipIfMissing('git'),
-  'program: git can clone from git daemon --inetd',
+  'inetd-style program: git can clone from git daemon --inetd',
   (t) => {
     directory = shortTempDirectory(t)
     return {

@@ -111,7 +111,7 @@ for (const [what, options, input, total] of [
   ['a plain TCP handler', handlerOptions('says-its-pid'), 'hello', undefined],
 ] as const) {
   withServer(
-    `request counts: ${what} ${total === undefined ? 'has none' : 'has them too'}`,
+    `request counts: ${what} ${total === undefined ? 'reports none' : 'reports them'}`,
     (t) => ({ ...options, kids: 1, control: socketPath(t) }),
     async (_, served) => {
       const client = served.client()

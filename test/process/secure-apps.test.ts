@@ -97,7 +97,7 @@ async function handshake(served: TestServer, session?: Buffer) {
 
 for (const keys of [undefined, 'own']) {
   withServer(
-    `app: a TLS session resumes at every kid, ${keys === undefined ? 'with shared ticket keys' : 'with the ticket keys of the program'}`,
+    `app: a TLS session resumes at every kid, ${keys === undefined ? 'with shared ticket keys' : 'with the ticket keys of the app'}`,
     { ...options, appArgs: keys === undefined ? [] : [keys], kids: 3, pick: 'fair' },
     async (t, served) => {
       const { session } = await handshake(served)
@@ -157,7 +157,7 @@ withServer(
 )
 
 withServer(
-  'app: a closing response arrives in full although the client keeps sending',
+  'app: a response with Connection: close arrives in full although the client keeps sending',
   { ...options, kids: 1 },
   async (t, served) => {
     const socket = connectTo({ ...resolveEndpoint(served), secure: true })

@@ -7,7 +7,7 @@ import { withTimeout } from '../harness/processes.js'
 import { CliRun, fixture, freePorts } from '../harness/run.js'
 import { unexpectedWarnings } from '../harness/unexpected-warnings.js'
 
-test('a stop does not wait for an answer from a client that the primary sent to a worker', async (t) => {
+test('stop: a client socket that the cluster primary sent to a worker is not pending work', async (t) => {
   const program = fixture('listening/sends-connections.cjs')
   const port = await freePorts()
   const run = new CliRun(t, ['--stop-timeout', '20s', program, `${port}`])

@@ -25,7 +25,7 @@ function serverOptions(changes: Partial<ServerOptions> = {}): ServerOptions {
 }
 
 withServer(
-  "server: gets the named listener's descriptor, and no other settings",
+  "server option: the command gets the named listener's descriptor, and no other settings",
   serverOptions(),
   async (t, served) => {
     const { text } = await served.exchange({ send: 'hello' }, 1)
@@ -40,7 +40,7 @@ withServer(
 )
 
 withServer(
-  "server: gets systemd's LISTEN_FDS if its command names no listener",
+  "server option: the command gets systemd's LISTEN_FDS if it names no listener",
   serverOptions({ server: [process.execPath, takesFd, '--fd', '3'] }),
   async (t, served) => {
     t.match((await served.exchange({ send: 'hello' })).text, /^\d+ on 3: 2 other:web true none\n$/)
@@ -48,7 +48,7 @@ withServer(
 )
 
 withServer(
-  'server: one that dies is replaced',
+  'server option: a kid that dies is replaced',
   serverOptions({ kids: 1, logs: [/^kid 1 ended with exit code 9$/] }),
   async (t, served) => {
     await served.exchange({ send: 'die' }, 1)
@@ -59,7 +59,7 @@ withServer(
 )
 
 withServer(
-  'server: a reload starts new ones, drains the old ones and refuses no client',
+  'server option: a reload starts new kids, drains the old ones and refuses no client',
   serverOptions({
     kids: 1,
     server: [process.execPath, takesFd, '--fd', '((preforkd.sockets.WEB))'],
@@ -82,7 +82,7 @@ withServer(
 )
 
 withNewServer(
-  'server: kids start warmupDelay apart',
+  'server option: kids start warmupDelay apart',
   serverOptions({ kids: 3, warmupDelay: 200 }),
   async (t, served) => {
     const startedAt = performance.now()
@@ -95,7 +95,7 @@ withNewServer(
 )
 
 withNewServer(
-  'server: an unknown listener name is rejected before anything starts',
+  'server option: an unknown listener name is rejected before anything starts',
   serverOptions({ server: 'true $(preforkd.sockets.wbe)' }),
   async (t, served) => {
     await t.rejects(served.server.start(), {
@@ -107,7 +107,7 @@ withNewServer(
 )
 
 withNewServer(
-  'server: one that exits at once fails the start with its stderr',
+  'server option: a command that exits at once fails the start with its stderr',
   serverOptions({
     server: 'sh -c "echo no such thing >&2; exit 3"',
     kids: 1,
@@ -127,7 +127,7 @@ def app(environ, start_response):
 
 withServerUnless(
   skipIfMissing('gunicorn'),
-  'server: gunicorn serves on the inherited listener, and drains on stop',
+  'server option: gunicorn serves on the inherited listener, and drains on stop',
   (t) => {
     const directory = shortTempDirectory(t)
     writeFileSync(join(directory, 'app.py'), app)

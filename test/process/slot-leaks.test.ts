@@ -50,7 +50,7 @@ function testNoSlotLeak(title: string, options: ServerOptions, mix: ClientMixOpt
 const greeting = { request: 'hello\r\n', response: /^\d+\n$/ }
 
 testNoSlotLeak(
-  'no slot leaks: a handler that only responds, as in the README',
+  'no slot leaks with a handler that only responds, as in the README',
   handlerOptions('says-its-pid'),
   {
     ...greeting,
@@ -59,18 +59,22 @@ testNoSlotLeak(
 )
 
 testNoSlotLeak(
-  'no slot leaks: several slots',
+  'no slot leaks with several slots per kid',
   { ...handlerOptions('says-its-pid'), slots: 8 },
   { ...greeting, count: 200 },
 )
 
-testNoSlotLeak('no slot leaks: a stream piped to the socket', handlerOptions('pipes-a-stream'), {
-  ...greeting,
-  count: 100,
-})
+testNoSlotLeak(
+  'no slot leaks with a stream piped to the socket',
+  handlerOptions('pipes-a-stream'),
+  {
+    ...greeting,
+    count: 100,
+  },
+)
 
 testNoSlotLeak(
-  'no slot leaks: a handler that removes all listeners',
+  'no slot leaks with a handler that removes all socket listeners',
   handlerOptions('answers-without-listeners'),
   {
     ...greeting,
@@ -78,19 +82,19 @@ testNoSlotLeak(
   },
 )
 
-testNoSlotLeak('no slot leaks: detached connections', handlerOptions('answers-detached'), {
+testNoSlotLeak('no slot leaks with detached connections', handlerOptions('answers-detached'), {
   ...greeting,
   count: 100,
 })
 
 testNoSlotLeak(
-  'no slot leaks: examples/slow',
+  'no slot leaks with examples/slow',
   { handler: fixture('../../examples/slow/handler.js'), env: { SLOW_MS: '5' } },
   { request: 'hello\r\n', response: /^kid \d took 5 ms\n$/, count: 100 },
 )
 
 testNoSlotLeak(
-  'no slot leaks: behind the PROXY protocol',
+  'no slot leaks behind the PROXY protocol',
   { ...handlerOptions('says-its-pid'), proxyProtocol: 'required' },
   {
     request: 'PROXY TCP4 192.0.2.1 192.0.2.2 1 2\r\nhello\r\n',
@@ -100,7 +104,7 @@ testNoSlotLeak(
 )
 
 testNoSlotLeak(
-  'no slot leaks: SCGI',
+  'no slot leaks with an SCGI handler',
   { ...handlerOptions('speaks-scgi'), protocol: 'scgi' },
   {
     request: request('', { REQUEST_URI: '/pid' }),
@@ -115,7 +119,7 @@ const upgradeRequest = rawGet(
 )
 
 testNoSlotLeak(
-  'no slot leaks: a rejected upgrade',
+  'no slot leaks with rejected HTTP upgrades',
   { handler: fixture('apps/refuses-upgrades.js'), protocol: 'http' },
   { request: upgradeRequest, response: /^HTTP\/1\.1 400 .*\r\n\r\n$/s, count: 200 },
 )
@@ -125,7 +129,7 @@ const closeFrame = '\x88\x82\0\0\0\0\x03\xe8'
 
 if (isInstalled('ws')) {
   testNoSlotLeak(
-    'no slot leaks: WebSockets closed by the ws package',
+    'no slot leaks with WebSockets closed by the ws package',
     { handler: fixture('apps/ws.js'), protocol: 'http' },
     {
       request: Buffer.from(upgradeRequest + closeFrame, 'latin1'),
@@ -134,7 +138,7 @@ if (isInstalled('ws')) {
     },
   )
   testNoSlotLeak(
-    'no slot leaks: WebSockets rejected by the ws package',
+    'no slot leaks with WebSockets rejected by the ws package',
     { handler: fixture('apps/ws.js'), protocol: 'http' },
     {
       request: upgradeRequest.replace('Version: 13', 'Version: 1'),
@@ -143,7 +147,7 @@ if (isInstalled('ws')) {
     },
   )
 } else {
-  void test('no slot leaks: WebSockets closed by the ws package', {
+  void test('no slot leaks with WebSockets closed by the ws package', {
     skip: 'ws not installed',
   }, async () => {})
 }

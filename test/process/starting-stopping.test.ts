@@ -144,7 +144,7 @@ withServer(
   },
 )
 
-test('await using stops the server', async (t) => {
+test('library: `await using` stops the server at the end of its scope', async (t) => {
   const pids: number[] = []
   let address: unknown
   let url = ''
@@ -232,7 +232,7 @@ withServer(
 )
 
 withServer(
-  "name: is added to a custom logger's lines, and cannot change in a reload",
+  "name option: is added to a custom logger's lines, and cannot change in a reload",
   { ...handlerOptions('says-its-pid'), kids: 1, name: 'shop', mayLog: [/cannot change name/] },
   async (t, { server, log }) => {
     const message =

@@ -40,7 +40,7 @@ function waitForExit(pid: number): Promise<void> {
 const killLog = { mayLog: [/SIGKILL|lost|block|stopped/] }
 
 withServer(
-  'sticky: when the owner dies, the local app responds',
+  'sticky sessions: when the owner dies, the kid that got the request responds itself',
   { ...sessionProgram, ...killLog },
   async (t, served) => {
     const { owner, other, headers } = await twoKids(served)
@@ -77,7 +77,7 @@ withServer(
 const drainingHandler = { ...sessionHandler, ...endlessDrain, slots: 10, drainGrace: '5m' }
 
 withServer(
-  'sticky: a draining kid serves its sessions, gets no new ones, and does not wait for them',
+  'sticky sessions: a draining kid serves its sessions, gets no new ones, and does not wait for them',
   drainingHandler,
   async (t, served) => {
     const { owner, headers } = await twoKids(served)
@@ -119,7 +119,7 @@ withServer(
 )
 
 withServer(
-  'sticky: a draining kid does not wait for the streams that it relays',
+  'sticky sessions: a draining kid does not wait for the streams that it relays',
   drainingHandler,
   async (t, served) => {
     const { owner, other, headers } = await twoKids(served)
@@ -141,7 +141,7 @@ withServer(
 )
 
 withServer(
-  'sticky: a program gets SIGTERM when only long polls are left, and ends them itself',
+  'sticky sessions: an app gets SIGTERM when only long polls are left, and ends them itself',
   { ...sessionProgram, ...endlessDrain, appArgs: ['graceful'] },
   async (t, served) => {
     const [owner] = served.livePids as [number]
@@ -155,7 +155,7 @@ withServer(
 )
 
 withServer(
-  "sticky: with reloadStep 'all', nothing is relayed to the old generation",
+  "sticky sessions: with reloadStep 'all', nothing is relayed to the old generation",
   { ...drainingHandler, reloadStep: 'all' },
   async (t, served) => {
     const { owner, headers } = await twoKids(served)
@@ -172,7 +172,7 @@ withServer(
 )
 
 withServer(
-  "sticky: Socket.IO's clients keep their sessions, and its heartbeat does not delay a reload",
+  "sticky sessions: Socket.IO's clients keep their sessions, and its heartbeat does not delay a reload",
   {
     ...sessionProgram,
     ...endlessDrain,
@@ -198,7 +198,7 @@ withServer(
 )
 
 withServer(
-  'sticky: the sockets are private, come back, and are removed',
+  'sticky sessions: relay sockets are private, recreated if deleted, and removed on stop',
   sessionProgram,
   async (t, served) => {
     const { owner, other, headers } = await twoKids(served)
@@ -214,7 +214,7 @@ withServer(
 
 withServerUnless(
   noOtherUser,
-  'sticky: kids of another user relay, and a third user cannot connect',
+  'sticky sessions: kids of another user relay, and a third user cannot connect',
   { ...sessionProgram, user: 'nobody' },
   async (t, served) => {
     const { owner, other, headers } = await twoKids(served)

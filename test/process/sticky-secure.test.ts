@@ -55,7 +55,7 @@ function parseDescription(json: string) {
 let handshake: ConnectionOptions = {}
 
 withServer(
-  "sticky: a program's own HTTPS and HTTP/2 server sees the client's TLS connection",
+  "sticky sessions: an app's own HTTPS and HTTP/2 server sees the client's TLS connection",
   (t) => {
     const directory = shortTempDirectory(t)
     const issuer = makeCertificate(directory, { names: ['authority'] })
@@ -120,7 +120,7 @@ withServer(
 const pem = fixture('listening/localhost.pem')
 
 withServer(
-  "sticky: with preforkd's TLS and a PROXY header, the owner sees the real client",
+  "sticky sessions: with preforkd's TLS and a PROXY header, the owner sees the real client",
   {
     ...sessionHandler,
     listen: '127.0.0.1:0?tls',

@@ -153,7 +153,7 @@ async function exchangeHttp1({ port, owner }: Site, requests: string, isRelayed:
 /** Node.js 22 and later reject such a request, and may reset the connection while doing so. */
 const rejectsManyHeaders = Number.parseInt(process.versions.node, 10) > 20
 
-withBoth('sticky: HTTP/1 is relayed byte for byte', [], async (t, plainPort, poolPort) => {
+withBoth('sticky sessions: HTTP/1 is relayed byte for byte', [], async (t, plainPort, poolPort) => {
   const plain = await openHttp1Site(plainPort)
   const pool = await openHttp1Site(poolPort)
   const accepted = http1Exchange.filter((each) => !rejectsManyHeaders || each.fillerCount < 1_000)
@@ -222,7 +222,7 @@ async function askHttp2(
 }
 
 withBoth(
-  'sticky: HTTP/2 is relayed with its headers, bodies and trailers',
+  'sticky sessions: HTTP/2 is relayed with its headers, bodies and trailers',
   ['http2'],
   async (_, plainPort, poolPort) => {
     const sessions: ClientHttp2Session[] = []

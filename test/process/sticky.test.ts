@@ -47,7 +47,7 @@ async function exchangeBytes({ socket, closed }: Connection, requests: string): 
 }
 
 withServer(
-  'sticky: every protocol reaches the owner, and other requests stay where they arrive',
+  'sticky sessions: requests of every protocol reach their owner, and others are not relayed',
   { ...sessionProgram, sticky: 'cookie:sid' },
   async (t, served) => {
     const [owner, other] = served.livePids as [number, number]
@@ -97,7 +97,7 @@ for (const [kind, options] of Object.entries({
   handler: sessionHandler,
 })) {
   withServer(
-    `sticky ${kind}: a relayed exchange equals a direct one`,
+    `sticky sessions ${kind}: a relayed request and response match a direct one`,
     options,
     async (t, served) => {
       const { owner, other, headers } = await twoKids(served)
@@ -155,7 +155,7 @@ for (const [kind, options] of Object.entries({
 }
 
 withServer(
-  'sticky: bodies stream both ways, with backpressure',
+  'sticky sessions: bodies stream both ways, with backpressure',
   sessionProgram,
   async (t, served) => {
     const { owner, other, headers } = await twoKids(served)
@@ -212,7 +212,7 @@ withServer(
 )
 
 withServer(
-  'sticky: a hang-up closes the request in its owner',
+  "sticky sessions: a client disconnect closes the relayed request in the session's owner",
   sessionProgram,
   async (t, served) => {
     const { owner, other, headers } = await twoKids(served)
@@ -233,7 +233,7 @@ withServer(
 
 let accessLog = ''
 withServer(
-  'sticky: a relayed request takes a slot and a log line only in its owner',
+  "sticky sessions: a relayed request takes a slot and is logged only in the session's owner",
   (t) => {
     accessLog = join(shortTempDirectory(t), 'access')
     return { ...sessionHandler, slots: 1, accessLog, accessLogFormat: 'json' }
@@ -283,7 +283,7 @@ withServer(
 )
 
 withServer(
-  'sticky: a body arrives even if either side closes at once',
+  'sticky sessions: a relayed body arrives even if either side closes at once',
   sessionProgram,
   async (t, served) => {
     const { other, headers } = await twoKids(served)

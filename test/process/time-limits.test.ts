@@ -69,7 +69,7 @@ for (const [protocol, served, loop, other] of [
 }
 
 withServer(
-  'stalled parent: kills no kid after a stall in the check phase',
+  'stalled parent: kills no kid if it blocks right after sending an order',
   { ...handlerOptions('says-its-pid'), kids: 2, acceptTimeout: 1_000 },
   async (t, served) => {
     // In the same event loop turn in which the order is sent.

@@ -9,7 +9,7 @@ import { handlerOptions, withServer } from '../harness/test-server.js'
 import { useRealTimeScale } from '../harness/time-scale.js'
 import { openHoldingClients } from './helpers.js'
 
-test('time scale: is 1 unless its variable is a greater number', async (t) => {
+test('time scale: is 1 unless its environment variable is set to a greater number', async (t) => {
   useRealTimeScale(t)
   t.equal(readTimeScale(), 1)
   for (const [text, scale] of Object.entries({ '': 1, 0: 1, slow: 1, Infinity: 1, 2.5: 2.5 })) {

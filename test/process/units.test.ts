@@ -14,7 +14,7 @@ const ofRelease = (name: string) => (identity: ResponderIdentity) => identity.re
 const parentOf = (pid: number) => readProcStat(pid)?.parent as number
 const untilGone = (...pids: number[]) => waitUntil(() => !pids.some(isAlive), `${pids} to end`)
 
-test('reloads between forking and non-forking releases lose no request', async (t) => {
+test('node:cluster app: reloads between forking and non-forking releases lose no request', async (t) => {
   const port = await freePorts(2)
   const plan = { port, workers: ['asks', 'asks', 'job'] } as const
   const server = await ForkingServer.ready(t, plan, ['--kids', '3'])
@@ -41,7 +41,7 @@ test('reloads between forking and non-forking releases lose no request', async (
   t.strictSame(unexpectedWarnings(server.run.log), [])
 })
 
-test('a worker that crashes at its start fails the reload, although the primary listens', async (t) => {
+test('node:cluster app: a worker crash at startup fails the reload, even if the primary listens', async (t) => {
   const port = await freePorts(2)
   const plan = { port, primaryPort: port + 1, reforks: true, handlesSigterm: true }
   const server = await ForkingServer.ready(t, plan, ['--kids', '4'])
@@ -61,7 +61,7 @@ test('a worker that crashes at its start fails the reload, although the primary 
   await server.run.stop(t)
 })
 
-test('--check fails if a worker crashes, and passes with one that never listens', async (t) => {
+test('node:cluster app: --check fails if a worker crashes, and passes if one never listens', async (t) => {
   const badServer = new ForkingServer(t, { workers: ['broken'], stays: true }, [
     '--check',
     ...anyPort,
@@ -73,7 +73,7 @@ test('--check fails if a worker crashes, and passes with one that never listens'
 })
 
 for (const exclusive of [false, true]) {
-  test(`the primary gets SIGTERM only when its workers have drained (exclusive: ${exclusive})`, async (t) => {
+  test(`node:cluster app: the primary gets SIGTERM after its workers drain (exclusive: ${exclusive})`, async (t) => {
     const plan = { workers: ['web'], handlesSigterm: true, exclusive } as const
     const server = await ForkingServer.ready(t, plan, anyPort)
     const { pid } = await server.ask()
@@ -91,7 +91,7 @@ for (const exclusive of [false, true]) {
   })
 }
 
-test('a primary that forks again at every exit leaves no process in a stop', async (t) => {
+test('node:cluster app: a stop leaves no process, even if the primary forks again on every exit', async (t) => {
   const server = await ForkingServer.ready(
     t,
     { reforks: true, workersHandleSigterm: true },
@@ -102,7 +102,7 @@ test('a primary that forks again at every exit leaves no process in a stop', asy
   t.strictSame(unexpectedWarnings(server.run.log), [])
 })
 
-test('a crashed worker is left to the primary, and a crashed primary refuses no client', async (t) => {
+test('node:cluster app: the primary replaces a crashed worker, and its own crash refuses no client', async (t) => {
   const port = await freePorts()
   const server = await ForkingServer.ready(t, { port, workers: ['web'], reforks: true })
   const first = await server.ask()
@@ -117,7 +117,7 @@ test('a crashed worker is left to the primary, and a crashed primary refuses no 
   await server.run.stop(t)
 })
 
-test('a crash that the primary does not make up for replaces the unit', async (t) => {
+test('node:cluster app: is replaced as a whole if the primary does not replace a crashed worker', async (t) => {
   const port = await freePorts()
   const server = await ForkingServer.ready(t, { port, workers: ['web'], stays: true })
   const primary = parentOf((await server.ask()).pid)
@@ -128,7 +128,7 @@ test('a crash that the primary does not make up for replaces the unit', async (t
   await server.run.stop(t)
 })
 
-test('a primary that hangs is replaced without losing the requests of its workers', async (t) => {
+test("node:cluster app: a primary that hangs is replaced without losing its workers' requests", async (t) => {
   const server = await ForkingServer.ready(t, {}, [...anyPort, '--hang-timeout', '3s'])
   await server.startTraffic()
   const primary = parentOf((await server.ask('/block-primary')).pid)
@@ -140,7 +140,7 @@ test('a primary that hangs is replaced without losing the requests of its worker
   await server.run.stop(t)
 })
 
-test('workers have the access log, the PROXY protocol, metrics and ctl', async (t) => {
+test('node:cluster app: the access log, the PROXY protocol, metrics and ctl work for its workers', async (t) => {
   const flags = [...anyPort, '--access-log', 'access.log', '--proxy-protocol', 'required']
   const server = await ForkingServer.ready(t, { reforks: true }, flags)
   const get = (path: string) => {
@@ -170,7 +170,7 @@ test('workers have the access log, the PROXY protocol, metrics and ctl', async (
   t.same(server.run.lines(/Debugger/), [], 'the stack of the primary has opened no other inspector')
 })
 
-test('recycling one worker replaces the whole unit without losing a request', async (t) => {
+test('node:cluster app: recycling one worker replaces all its processes without losing a request', async (t) => {
   const server = await ForkingServer.ready(t, {}, anyPort)
   await server.startTraffic()
   const primary = parentOf((await server.ask()).pid)
@@ -181,7 +181,7 @@ test('recycling one worker replaces the whole unit without losing a request', as
   await server.run.stop(t)
 })
 
-test('with waitReady, a unit is up when its worker has sent ready', async (t) => {
+test("node:cluster app: with waitReady, it is up only when its worker has sent 'ready'", async (t) => {
   const flags = [...anyPort, '--wait-ready', 'on']
   const server = new ForkingServer(t, { workers: ['warms'] }, flags)
   const warmUp = async (release: string) => {
@@ -199,7 +199,7 @@ test('with waitReady, a unit is up when its worker has sent ready', async (t) =>
   await server.run.stop(t)
 })
 
-test('a late first fork drains the other kids, and the primary keeps its port', async (t) => {
+test('node:cluster app: a late first fork drains the other kids, and the primary keeps its port', async (t) => {
   const port = await freePorts()
   const plan = { port, primaryPort: port, forksAtSignal: true, workers: ['job'] } as const
   const server = await ForkingServer.ready(t, plan, ['--kids', '2'])
@@ -214,7 +214,7 @@ test('a late first fork drains the other kids, and the primary keeps its port', 
 })
 
 for (const step of ['0', 'all']) {
-  test(`with reloadStep ${step}, a unit is replaced without losing a request`, async (t) => {
+  test(`node:cluster app: with reloadStep ${step}, it is replaced without losing a request`, async (t) => {
     const server = await ForkingServer.ready(t, {}, [...anyPort, '--reload-step', step])
     const oldResponders = await server.meet(2)
     await server.startTraffic()
@@ -231,20 +231,20 @@ for (const step of ['0', 'all']) {
   })
 }
 
-test("with listen 'off', a unit of job workers starts and reloads", async (t) => {
+test("node:cluster app: with listen 'off', its job workers start and reload", async (t) => {
   const server = await ForkingServer.ready(t, { workers: ['job'] }, ['--listen', 'off'])
   t.match(await server.reload({ release: 'two' }), /^reloaded/)
   await server.run.stop(t)
   t.strictSame(unexpectedWarnings(server.run.log), [])
 })
 
-test('workers do not outlive a parent that is killed', async (t) => {
+test('node:cluster app: its workers do not outlive a parent that is killed', async (t) => {
   const server = await ForkingServer.ready(t, { workers: ['web', 'job'] }, anyPort)
   server.run.signal('SIGKILL')
   t.equal(await server.run.end(t), 'SIGKILL')
 })
 
-test('a worker that has survived a signal keeps its instance, and can still crash', async (t) => {
+test('node:cluster app: a worker that survives a signal keeps its instance number, and can crash', async (t) => {
   const server = await ForkingServer.ready(t, { workers: ['web'] }, anyPort)
   const { pid } = await server.ask('/signal-and-fork')
   t.same(
@@ -256,7 +256,7 @@ test('a worker that has survived a signal keeps its instance, and can still cras
   await server.run.stop(t)
 })
 
-test("a primary that forks on 'listening' forks once, although its port is reopened", async (t) => {
+test("node:cluster app: a primary that forks on 'listening' forks once, although its port reopens", async (t) => {
   const primaryPort = await freePorts()
   const plan = { primaryPort, forksWhenListening: true, workers: ['web'] } as const
   const server = await ForkingServer.ready(t, plan, anyPort)

@@ -144,7 +144,7 @@ test('removed installation: a 0.1.0 server keeps serving when ctl, list or anoth
   }
 })
 
-test("removed installation: a kid's socket is not mistaken for such a server's control socket", async (t) => {
+test("removed installation: ctl still works when a kid's socket resembles a 0.1.0 control socket", async (t) => {
   const deploy = new DeployDirectory(t)
   const folder = deploy.path('release')
   install(currentCheckout, folder)

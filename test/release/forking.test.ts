@@ -15,7 +15,7 @@ import {
   skipWithoutHistory,
 } from './releases.js'
 
-test('a forking server upgrades from 22686495, and once more, and no request fails', {
+test('upgrade: a node:cluster app upgrades from 22686495, and then again, without a failed request', {
   skip: skipWithoutHistory,
 }, async (t) => {
   const path = join.bind(undefined, shortTempDirectory(t))

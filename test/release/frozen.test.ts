@@ -39,7 +39,7 @@ function findMissing(lines: readonly string[], present: readonly string[]): Map<
   return missing
 }
 
-test('frozen names: a lost name or member is reported, an added one is not', async (t) => {
+test('frozen names: a removed public name or member is reported, and an added one is not', async (t) => {
   const lines = ['flag --kids', 'status { pid, state }']
   const listMissing = (...present: string[]) => [...findMissing(lines, present).values()]
   t.same(listMissing('flag --kids', 'flag --new', 'status { age, pid, state }'), [])

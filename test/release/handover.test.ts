@@ -38,47 +38,49 @@ const laterReleaseError =
   'the running server is a later release, and this one cannot take over its listeners (handover version 2, not 1): stop it, then start this release'
 
 const cases: Readonly<Record<string, Case>> = {
-  'handover: one from a later release is rejected, and the old parent gets the reason': {
+  'upgrade handover: one from a later release is rejected, and the old parent gets the reason': {
     handover: (_listener, _at, inodes) => ({ version: 2, inodes, estate: {} }),
     listen: '127.0.0.1:1',
     answer: laterReleaseError,
     stderr: `preforkd: ${laterReleaseError}\n`,
     code: 2,
   },
-  'handover: the pre-release list format is accepted, where a bare port had one listener': {
+  'upgrade handover: the pre-release list format is accepted, where a bare port had one listener': {
     handover: (listener, at) => [{ key: at, ...listener }],
     listen: 'PORT',
     serves: '127.0.0.1:PORT',
     stderr: 'on 127.0.0.1:PORT, [::1]:PORT, pid',
   },
-  'handover: the spelling of a listen address may change if the address stays the same': {
+  'upgrade handover: the spelling of a listen address may change if the address stays the same': {
     handover: (listener, at, inodes) => ({ inodes, left: [{ key: at.slice(10), ...listener }] }),
     listen: 'web=127.0.0.1:PORT',
     serves: 'web',
   },
-  'handover: PORT does not move an upgraded server, because the old release may have ignored it': {
-    handover: (listener, at, inodes) => ({ inodes, left: [{ key: at, ...listener }] }),
-    name: 'web',
-    env: { PORT: '1' },
-    serves: 'web',
-    stderr: 'ready: 1 kid on 127.0.0.1:PORT, pid',
-  },
-  'handover: a list that names a different socket is rejected': {
+  'upgrade handover: PORT does not move an upgraded server, because the old release may have ignored it':
+    {
+      handover: (listener, at, inodes) => ({ inodes, left: [{ key: at, ...listener }] }),
+      name: 'web',
+      env: { PORT: '1' },
+      serves: 'web',
+      stderr: 'ready: 1 kid on 127.0.0.1:PORT, pid',
+    },
+  'upgrade handover: a list that names a different socket is rejected': {
     handover: () => [{ key: '127.0.0.1:1', address: { kind: 'tcp', host: '127.0.0.1', port: 1 } }],
     listen: '127.0.0.1:0',
     answer: '',
     code: 2,
     stderr: 'PREFORKD_BEQUEST is set, but not by preforkd: unset it',
   },
-  'handover: kid numbers continue after those of the old parent, whose kids may still run': {
-    handover: (listener, at, inodes) => ({
-      inodes,
-      left: [{ key: at, ...listener }],
-      firstKid: 103,
-    }),
-    listen: '127.0.0.1:PORT',
-    stderr: 'kid 103 leaves: reload',
-  },
+  'upgrade handover: kid numbers continue after those of the old parent, whose kids may still run':
+    {
+      handover: (listener, at, inodes) => ({
+        inodes,
+        left: [{ key: at, ...listener }],
+        firstKid: 103,
+      }),
+      listen: '127.0.0.1:PORT',
+      stderr: 'kid 103 leaves: reload',
+    },
 }
 
 const defaults = { answer: 'up\n', serves: '127.0.0.1:PORT', stderr: 'ready: 1 kid on ', code: 0 }

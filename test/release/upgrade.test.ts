@@ -154,7 +154,7 @@ for (const commit of releases) {
   }
 }
 
-test('mixed releases (HTTP/2 over TLS): a cancelled request and a closed socket free the only slot', {
+test('mixed releases (HTTP/2 over TLS): a canceled request and a closed socket free the only slot', {
   skip: skipWithoutHistory,
 }, async (t) => {
   const { cert, key } = makeCertificate(t.testdir())

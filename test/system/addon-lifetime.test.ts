@@ -7,7 +7,7 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { text } from 'node:stream/consumers'
 import { fileURLToPath } from 'node:url'
-import t from 'tap'
+import { test } from 'tap'
 import { withDefaultTimeout } from './observe.js'
 
 const root = fileURLToPath(new URL('../..', import.meta.url))
@@ -31,7 +31,7 @@ function run(program: string): Promise<object> {
 
 const cleanExit = { code: 0, signal: null, err: '' }
 
-t.test("watch: a stopped or unref'd one does not keep the process alive", async (t) => {
+test("native fd watch: a stopped or unref'd one does not keep the process alive", async (t) => {
   const result = await run(`
     addon.watchOpen(writeFd, () => {})
     const watch = addon.watchOpen(readFd, (status, events) => {
@@ -45,10 +45,8 @@ t.test("watch: a stopped or unref'd one does not keep the process alive", async 
   t.match(result, { ...cleanExit, out: 'called 0 1\n' })
 })
 
-t.test(
-  "watch: a ref'd one keeps the process alive until it is closed in its callback",
-  async (t) => {
-    const result = await run(`
+test("native fd watch: a ref'd one keeps the process alive until it is closed in its callback", async (t) => {
+  const result = await run(`
     addon.read(readFd, Buffer.alloc(9))
     const watch = addon.watchOpen(readFd, () => {
       console.log('called')
@@ -59,11 +57,10 @@ t.test(
     addon.watchStart(watch)
     setTimeout(() => addon.writeText(writeFd, 'x'), 20).unref()
   `)
-    t.match(result, { ...cleanExit, out: 'called\n' })
-  },
-)
+  t.match(result, { ...cleanExit, out: 'called\n' })
+})
 
-t.test('watch: process.exit is safe inside a callback, with other watches open', async (t) => {
+test('native fd watch: process.exit is safe inside a callback, with other watches open', async (t) => {
   const result = await run(`
     for (let n = 0; n < 10; n++) addon.watchOpen(writeFd, () => {})
     const watch = addon.watchOpen(readFd, () => process.exit(7))
@@ -72,7 +69,7 @@ t.test('watch: process.exit is safe inside a callback, with other watches open',
   t.match(result, { ...cleanExit, code: 7 })
 })
 
-t.test('watch: an exception in a callback is an uncaught exception', async (t) => {
+test('native fd watch: an exception in a callback is an uncaught exception', async (t) => {
   const program = `
     const watch = addon.watchOpen(readFd, () => { throw new Error('oops') })
     addon.watchStart(watch)
@@ -88,7 +85,7 @@ t.test('watch: an exception in a callback is an uncaught exception', async (t) =
   t.match(caughtResult, { ...cleanExit, out: 'oops\n' })
 })
 
-t.test('watch: a worker thread can end with watches open, started or closing', async (t) => {
+test('native fd watch: a worker thread can end with watches open, started or closing', async (t) => {
   const result = await run(`
     const { Worker } = require('node:worker_threads')
     const source = ${JSON.stringify(`${preamble}
@@ -111,7 +108,7 @@ t.test('watch: a worker thread can end with watches open, started or closing', a
   t.match(result, { ...cleanExit, out: 'up 1\n' })
 })
 
-t.test('watch: a closed one is freed, even if it never fired', async (t) => {
+test('native fd watch: a closed one is freed, even if it never fired', async (t) => {
   const result = await run(`
     const open = () => {
       const watch = addon.watchOpen(readFd, () => {})

@@ -45,7 +45,7 @@ t.test('Alarm: fires once, for the last deadline that was set, and not early', a
   }
 })
 
-t.test('Alarm: one that is stopped after it expired does not fire', async (t) => {
+t.test('Alarm: does not fire if it is cleared after its deadline has passed', async (t) => {
   const { firedAt, alarm } = createAlarm(t)
   alarm.set(deadlineAfter(0))
   blockEventLoop(5)

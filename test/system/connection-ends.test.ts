@@ -1,6 +1,6 @@
 /** The addresses of accepted connections, whether the peer is local, and whether it has reset. */
 
-import t from 'tap'
+import { test } from 'tap'
 import { SystemError } from '../../src/common/errors.js'
 import { binding } from '../../src/system/binding.js'
 import { close } from '../../src/system/descriptors.js'
@@ -27,7 +27,7 @@ for (const [host, family] of [
   ['127.0.0.1', 'tcp4'],
   ['::1', 'tcp6'],
 ] as const) {
-  t.test(`connectionEnds: returns both ${family} addresses until the client resets`, async (t) => {
+  test(`readConnectionEndpoints: returns both ${family} addresses until the client resets`, async (t) => {
     const { listener, theirs, fd } = await acceptConnection(t, { ...anyPort, host })
     t.strictSame(readConnectionEndpoints(fd), {
       local: { family, host, port: portOf(listener), path: '' },
@@ -41,7 +41,7 @@ for (const [host, family] of [
   })
 }
 
-t.test('connectionEnds: returns the path and peer credentials of a Unix socket', async (t) => {
+test('readConnectionEndpoints: returns the path and peer credentials of a Unix socket', async (t) => {
   const address = anyPath(t)
   const { fd } = await acceptConnection(t, address)
   const family = 'unix'
@@ -54,27 +54,27 @@ t.test('connectionEnds: returns the path and peer credentials of a Unix socket',
   close(fd)
 })
 
-t.test('connectionEnds: throws for an invalid descriptor', async (t) => {
+test('readConnectionEndpoints: throws for an invalid descriptor', async (t) => {
   t.throws(() => readConnectionEndpoints(-1), SystemError)
   t.equal(binding.getPeerCredentials(-1), negatedErrno('EBADF'))
   t.equal(isLocalPeer(openTestPipe(t).readFd), false)
 })
 
-t.test('connectionEnds: ENOBUFS is an error, not a disconnected client', async (t) => {
+test('readConnectionEndpoints: ENOBUFS is an error, not a disconnected client', async (t) => {
   const { fd } = await acceptConnection(t, anyPort)
   t.capture(binding, 'getPeerName', () => negatedErrno('ENOBUFS'))
   t.throws(() => readConnectionEndpoints(fd), /getpeername.*ENOBUFS/)
   close(fd)
 })
 
-t.test("connectionEnds: macOS's EINVAL means that the client is gone", async (t) => {
+test("readConnectionEndpoints: macOS's EINVAL means that the client is gone", async (t) => {
   const { fd } = await acceptConnection(t, anyPort)
   fakeCalls(t, { getPeerName: failsWith('EINVAL') })
   t.equal(readConnectionEndpoints(fd), 'gone')
   close(fd)
 })
 
-t.test('connectionEnds: credentials may be unsupported, but other errors are thrown', async (t) => {
+test('readConnectionEndpoints: credentials may be unsupported, but other errors are thrown', async (t) => {
   const { fd } = await acceptConnection(t, anyPath(t))
   fakeCalls(t, { getPeerCredentials: failsWith('ENOTSUP') })
   t.hasStrict(readConnectionEndpoints(fd), { credentials: undefined })
@@ -83,7 +83,7 @@ t.test('connectionEnds: credentials may be unsupported, but other errors are thr
   close(fd)
 })
 
-t.test('TCP_INFO: an error, a short answer or zeros mean that nothing is known', async (t) => {
+test('TCP_INFO: an error, a truncated result or all zeros count as unknown', async (t) => {
   const { fd } = await openTestListener(t)
   const info = { sentMs: 5, receivedMs: 900, acknowledgedMs: 7 }
   const readAll = () => [
@@ -104,14 +104,14 @@ t.test('TCP_INFO: an error, a short answer or zeros mean that nothing is known',
   }
 })
 
-t.test('isLocalPeer: a round trip of less than 3 ms is local', async (t) => {
+test('isLocalPeer: is true for a round-trip time below 3 ms', async (t) => {
   for (const minRttUs of [1, 2_999, 3_000, 80_000]) {
     fakeCalls(t, { readOption: returnsTcpInfo({ minRttUs }) })
     t.equal(isLocalPeer(-1), minRttUs < 3_000, `${minRttUs} us`)
   }
 })
 
-t.test('hasGivenUp: the FIN must be later than 220 ms and three round trips', async (t) => {
+test('hasClientGivenUp: is true only if the FIN came over 220 ms plus three round trips after the data', async (t) => {
   for (const [finDelayMs, minRttUs, expected] of [
     [0, 1_000, false],
     [223, 1_000, false],

@@ -47,12 +47,12 @@ test('descriptorsWarning: counts the pipe of each feature, and allows an exact f
   t.equal(descriptorsWarning({ ...demand, slots: 1000 }, 1033), undefined)
 })
 
-test("connectionsThatFit: leaves a quarter of a kid's descriptors to its app", async (t) => {
+test("maxConnectionsPerKid: leaves a quarter of a kid's descriptors to its app", async (t) => {
   t.equal(maxConnectionsPerKid(2, 1024), 768 - 32 - 2)
   t.equal(maxConnectionsPerKid(2, 40), 1, 'a kid can always take one')
 })
 
-test('parkedThatFit: is maxParked, or what the slots leave over, but at least 1', async (t) => {
+test('maxParkedPerKid: is maxParked, limited by the descriptors that the slots leave, but at least 1', async (t) => {
   const kid = { slots: 100, listeners: 2 }
   t.equal(maxParkedPerKid(500, kid, 1024), 500)
   t.equal(maxParkedPerKid(10_000, kid, 1024), 634)

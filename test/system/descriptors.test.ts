@@ -4,7 +4,7 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { fstatSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import t from 'tap'
+import { test } from 'tap'
 import { SystemError } from '../../src/common/errors.js'
 import { loadAddon } from '../../src/system/addon.js'
 import {
@@ -53,7 +53,7 @@ import { acceptConnection, anyPort, openTestListener, openTestPipe, portOf } fro
 
 const assertNoLeak = createDescriptorLeakCheck()
 
-t.test('openPipe: both ends are close-on-exec and blocking until setNonBlocking', async (t) => {
+test('openPipe: both ends are close-on-exec and blocking until setNonBlocking', async (t) => {
   const { readFd, writeFd } = openTestPipe(t)
   t.same(descriptorFlags(readFd), { nonBlocking: false, closeOnExec: true })
   t.same(descriptorFlags(writeFd), { nonBlocking: false, closeOnExec: true })
@@ -65,7 +65,7 @@ t.test('openPipe: both ends are close-on-exec and blocking until setNonBlocking'
   }
 })
 
-t.test('pipes: plain and guarded ones deliver what is written, and read 0 at EOF', async (t) => {
+test('pipes: plain and guarded ones deliver what is written, and read 0 at EOF', async (t) => {
   const pipes = [openPipe(), openGuardedPipe('readFd'), openGuardedPipe('writeFd')]
   for (const { readFd, writeFd } of pipes) {
     const buffer = Buffer.alloc(2_000)
@@ -84,7 +84,7 @@ t.test('pipes: plain and guarded ones deliver what is written, and read 0 at EOF
   }
 })
 
-t.test('peek: does not consume data and never blocks', async (t) => {
+test('peek: does not consume data and never blocks', async (t) => {
   const [fd, other] = openSocketPair()
   const buffer = Buffer.alloc(4)
   t.equal(peek(fd, buffer), 0)
@@ -98,7 +98,7 @@ t.test('peek: does not consume data and never blocks', async (t) => {
   t.equal(peek(-1, buffer), 0)
 })
 
-t.test('writeText: a full pipe returns EAGAIN and takes no partial text', async (t) => {
+test('writeText: a full pipe returns EAGAIN and takes no partial text', async (t) => {
   const { readFd, writeFd } = openPipe()
   setNonBlocking(writeFd, true)
   const line = `${'x'.repeat(63)}\n`
@@ -118,7 +118,7 @@ t.test('writeText: a full pipe returns EAGAIN and takes no partial text', async 
   close(writeFd)
 })
 
-t.test('setCloseOnExec, shutdownWrite and close report their errors', async (t) => {
+test('setCloseOnExec, shutdownWrite and close report their errors', async (t) => {
   const { readFd, writeFd } = openPipe()
   setCloseOnExec(readFd)
   t.equal(descriptorFlags(readFd).closeOnExec, true)
@@ -134,7 +134,7 @@ t.test('setCloseOnExec, shutdownWrite and close report their errors', async (t) 
   })
 })
 
-t.test('errnoName names errnos, and orThrow throws only for negative results', async (t) => {
+test('errnoName names errnos, and throwIfErrno throws only for negative results', async (t) => {
   t.equal(errnoName(negatedErrno('EAGAIN')), 'EAGAIN')
   t.equal(errnoName(negatedErrno('EMFILE')), 'EMFILE')
   t.equal(errnoName(-9999), 'errno 9999')
@@ -152,14 +152,14 @@ t.test('errnoName names errnos, and orThrow throws only for negative results', a
   })
 })
 
-t.test('setParentDeathSignal: accepts a valid signal and throws for an invalid one', async (t) => {
+test('setParentDeathSignal: accepts a valid signal and throws for an invalid one', async (t) => {
   setParentDeathSignal('SIGKILL')
   t.equal(binding.parentDeathSignal(9999), negatedErrno('EINVAL'))
   t.throws(() => setParentDeathSignal('SIGNONSENSE' as 'SIGKILL'))
   binding.parentDeathSignal(0)
 })
 
-t.test('nativeFile: prefers a local build to a prebuilt binary', async (t) => {
+test('nativeFilePath: prefers a local build to a prebuilt binary', async (t) => {
   const folder = shortTempDirectory(t)
   const buildFolder = join(folder, 'src/native/build/Release')
   const prebuildFolder = join(folder, 'prebuilds', `${process.platform}-${process.arch}`)
@@ -171,48 +171,45 @@ t.test('nativeFile: prefers a local build to a prebuilt binary', async (t) => {
   }
 })
 
-t.test('untestedWarning: names any system other than Linux', async (t) => {
+test('untestedPlatformWarning: warns on any operating system other than Linux', async (t) => {
   t.equal(untestedPlatformWarning('linux'), undefined)
   t.equal(untestedPlatformWarning('freebsd'), 'preforkd has not been tested on freebsd')
 })
 
-t.test(
-  'loadAddon: missing or broken native code gives a one-line error with a remedy',
-  async (t) => {
-    const folder = shortTempDirectory(t)
-    const machine = `${process.platform}-${process.arch}`
-    const loadPageSize = () => loadAddon<Binding>('preforkd', folder).pageSize()
-    t.throws(loadPageSize, {
-      message: `loading native code for ${machine} failed with no build found (preforkd cannot find its files: if it was bundled, mark it as external, as in \`esbuild --external:preforkd\`)`,
-    })
-    t.equal(
-      withAddonFallback(loadPageSize, 4_096),
-      4_096,
-      'commands that start no server get the fallback',
-    )
-    const remedy = `(build it with \`npx --yes node-gyp rebuild -C ${folder}/src/native\`, which needs a C compiler, make and python3)`
-    const release = join(folder, 'src/native/build/Release')
-    mkdirSync(release, { recursive: true })
-    t.throws(loadPageSize, {
-      message: `loading native code for ${machine} failed with no build found ${remedy}`,
-      exitCode: 1,
-    })
-    writeFileSync(join(release, 'preforkd.node'), 'not a library')
-    const error = t.throws(loadPageSize, SystemError) as SystemError
-    t.equal(
-      error.message,
-      `loading native code for ${machine} failed with ERR_DLOPEN_FAILED ${remedy}`,
-    )
-    t.type(error.cause, Error)
-  },
-)
+test('loadAddon: missing or broken native code gives a one-line error with a remedy', async (t) => {
+  const folder = shortTempDirectory(t)
+  const machine = `${process.platform}-${process.arch}`
+  const loadPageSize = () => loadAddon<Binding>('preforkd', folder).pageSize()
+  t.throws(loadPageSize, {
+    message: `loading native code for ${machine} failed with no build found (preforkd cannot find its files: if it was bundled, mark it as external, as in \`esbuild --external:preforkd\`)`,
+  })
+  t.equal(
+    withAddonFallback(loadPageSize, 4_096),
+    4_096,
+    'commands that start no server get the fallback',
+  )
+  const remedy = `(build it with \`npx --yes node-gyp rebuild -C ${folder}/src/native\`, which needs a C compiler, make and python3)`
+  const release = join(folder, 'src/native/build/Release')
+  mkdirSync(release, { recursive: true })
+  t.throws(loadPageSize, {
+    message: `loading native code for ${machine} failed with no build found ${remedy}`,
+    exitCode: 1,
+  })
+  writeFileSync(join(release, 'preforkd.node'), 'not a library')
+  const error = t.throws(loadPageSize, SystemError) as SystemError
+  t.equal(
+    error.message,
+    `loading native code for ${machine} failed with ERR_DLOPEN_FAILED ${remedy}`,
+  )
+  t.type(error.cause, Error)
+})
 
-t.test('nativeFailure: recognizes a noexec mount', async (t) => {
+test('createNativeLoadError: recognizes a noexec mount', async (t) => {
   const cause = new Error('preforkd.node: failed to map segment from shared object')
   t.match(createNativeLoadError('ERR_DLOPEN_FAILED', cause).message, /mounted with noexec/)
 })
 
-t.test('nativeFile: rejects Windows with a one-line error', async (t) => {
+test('nativeFilePath: rejects Windows with a one-line error', async (t) => {
   t.intercept(process, 'platform', { value: 'win32' })
   t.throws(() => nativeFilePath('launch'), {
     message: 'preforkd does not run on Windows; use WSL',
@@ -220,7 +217,7 @@ t.test('nativeFile: rejects Windows with a one-line error', async (t) => {
   })
 })
 
-t.test('openGuardedPipe: guards our end, or else falls back to a plain pipe', async (t) => {
+test("openGuardedPipe: sets SO_PASSRIGHTS on the parent's end, or falls back to a plain pipe", async (t) => {
   const openKind = (ours: 'readFd' | 'writeFd') => {
     const pipe = openGuardedPipe(ours)
     const kind = fstatSync(pipe[ours]).isFIFO() ? 'pipe' : 'socket'
@@ -243,7 +240,7 @@ t.test('openGuardedPipe: guards our end, or else falls back to a plain pipe', as
   t.equal(openKind('readFd').kind, 'pipe', 'without socketpair')
 })
 
-t.test('mapFile: writes reach the memory file, and a failure gives undefined', async (t) => {
+test('mapFile: writes reach the memory file, and a failure gives undefined', async (t) => {
   const fd = openMemoryFile() as number
   writeFileSync(fd, 'before')
   Buffer.from(mapFile(fd, 6) as ArrayBuffer).write('behind')
@@ -256,12 +253,12 @@ t.test('mapFile: writes reach the memory file, and a failure gives undefined', a
   t.equal(openMemoryFile(), 0, 'descriptor 0 is valid')
 })
 
-t.test('shouldRetryRead: only after EAGAIN and EINTR', async (t) => {
+test('shouldRetryRead: is true only for EAGAIN and EINTR', async (t) => {
   const errors = (['EAGAIN', 'EINTR', 'EIO'] as const).map(negatedErrno)
   t.strictSame([...errors, 0].map(shouldRetryRead), [true, true, false, false])
 })
 
-t.test('connect: reaches both address families, or returns an errno', async (t) => {
+test('connect: reaches both address families, or returns an errno', async (t) => {
   for (const host of ['127.0.0.1', '::1']) {
     const listener = await openTestListener(t, { ...anyPort, host })
     const fd = connect(host, portOf(listener))
@@ -278,14 +275,14 @@ t.test('connect: reaches both address families, or returns an errno', async (t) 
   t.equal(connect('127.0.0.1', 0), negatedErrno('EMFILE'))
 })
 
-t.test('closeAccepted: ends the connection normally, whatever its SO_LINGER was', async (t) => {
+test('closeAcceptedSocket: ends the connection normally, whatever its SO_LINGER was', async (t) => {
   const { fd, theirs } = await acceptConnection(t)
   binding.setLinger(fd, 0)
   closeAcceptedSocket(fd)
   await t.resolves(once(theirs.resume(), 'end'), 'the client gets no reset')
 })
 
-t.test('waitForDescriptor: reports readiness in its direction, or why it gave up', async (t) => {
+test('waitForDescriptor: reports readiness in its direction, or why it gave up', async (t) => {
   const { readFd, writeFd } = openTestPipe(t)
   t.equal(waitForDescriptor(writeFd, 'writable', 0), 'ready')
   t.strictSame([waitForDescriptor(readFd, 'readable', 0), isReadable(readFd)], ['late', false])
@@ -297,7 +294,7 @@ t.test('waitForDescriptor: reports readiness in its direction, or why it gave up
   t.throws(() => waitForDescriptor(readFd, 'readable', 0), { code: 'ENOMEM' })
 })
 
-t.test('pollPeerState and isClientGone: a reset always counts, a close on request', async (t) => {
+test('pollPeerState and isClientGone: a reset always counts as gone, and a close only if asked for', async (t) => {
   const { POLLIN, POLLERR, POLLHUP, POLLRDHUP } = binding
   for (const [what, events, finDelayMs, expected] of [
     ['nothing', 0, 900, ['open', false, false]],
@@ -313,21 +310,21 @@ t.test('pollPeerState and isClientGone: a reset always counts, a close on reques
   }
 })
 
-t.test('close: ignores EINTR and EIO, after which the descriptor is closed too', async (t) => {
+test('close: ignores EINTR and EIO, after which the descriptor is closed too', async (t) => {
   for (const errno of ['EINTR', 'EIO'] as const) {
     fakeCalls(t, { close: failsWith(errno) })
     t.doesNotThrow(() => close(-1), errno)
   }
 })
 
-t.test('setNonBlocking: does not write flags that are right already', async (t) => {
+test('setNonBlocking: does not set the flags if they already have the requested value', async (t) => {
   const { readFd } = openTestPipe(t)
   fakeCalls(t, { setStatusFlags: failsWith('EPERM') })
   t.doesNotThrow(() => setNonBlocking(readFd, false))
   t.throws(() => setNonBlocking(readFd, true), { code: 'EPERM' })
 })
 
-t.test('loadAddon: names the Node.js flag that forbids addons', async (t) => {
+test('loadAddon: names the Node.js flag that forbids addons', async (t) => {
   replaceProperties(t, process, { dlopen: throwsErrno('ERR_DLOPEN_DISABLED') })
   const loadPageSize = () => loadAddon<Binding>('preforkd').pageSize()
   t.throws(loadPageSize, { message: /: remove --no-addons$/, exitCode: 2 })
@@ -335,7 +332,7 @@ t.test('loadAddon: names the Node.js flag that forbids addons', async (t) => {
   t.throws(loadPageSize, { message: /: add --allow-addons$/, exitCode: 2 })
 })
 
-t.test('ensureLoaded: throws the error of an addon that did not load', async (t) => {
+test('assertAddonLoaded: throws the error of an addon that did not load', async (t) => {
   t.doesNotThrow(assertAddonLoaded)
   t.equal(withAddonFallback(binding.pageSize, -1), binding.pageSize())
   fakeCalls(t, { pageSize: loadAddon<Binding>('preforkd', shortTempDirectory(t)).pageSize })
@@ -352,14 +349,13 @@ function hasGuardedPipes(): boolean {
 }
 
 const skip = hasGuardedPipes() ? false : 'this kernel lacks SO_PASSRIGHTS'
-t.test(
-  'guarded pipe: the writer can neither block the reader nor send descriptors',
-  { skip },
-  async (t) => {
-    const { readFd, writeFd } = openGuardedPipe('readFd')
-    // With a plain pipe, the forked process would hold its lock and the second write would never
-    // arrive.
-    const program = `
+test('guarded pipe: the writer can neither block the reader nor send descriptors', {
+  skip,
+}, async (t) => {
+  const { readFd, writeFd } = openGuardedPipe('readFd')
+  // With a plain pipe, the forked process would hold its lock and the second write would never
+  // arrive.
+  const program = `
 import array, os, socket, time
 silent, other = socket.socketpair()
 try:
@@ -376,19 +372,18 @@ if locker == 0:
 time.sleep(0.3)
 os.write(1, b' and free')
 os.kill(locker, 9)`
-    const stdio = ['ignore', writeFd, 'ignore'] as const
-    const holder = spawn('python3', ['-c', program], { stdio: [...stdio] })
-    close(writeFd)
-    const buffer = Buffer.alloc(64)
-    let received = ''
-    while (!received.includes('free')) {
-      await waitUntil(() => isReadable(readFd), "the writer's output")
-      received += buffer.toString('latin1', 0, read(readFd, buffer))
-    }
-    t.equal(received, 'refused and free')
-    if (holder.exitCode === null) await once(holder, 'exit')
-    close(readFd)
-  },
-)
+  const stdio = ['ignore', writeFd, 'ignore'] as const
+  const holder = spawn('python3', ['-c', program], { stdio: [...stdio] })
+  close(writeFd)
+  const buffer = Buffer.alloc(64)
+  let received = ''
+  while (!received.includes('free')) {
+    await waitUntil(() => isReadable(readFd), "the writer's output")
+    received += buffer.toString('latin1', 0, read(readFd, buffer))
+  }
+  t.equal(received, 'refused and free')
+  if (holder.exitCode === null) await once(holder, 'exit')
+  close(readFd)
+})
 
-t.test('the descriptor tests leave no descriptor open', assertNoLeak)
+test('the descriptor tests leave no descriptor open', assertNoLeak)

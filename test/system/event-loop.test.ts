@@ -1,6 +1,6 @@
 /** The record in which a kid shows its parent how busy its event loop is. */
 
-import t from 'tap'
+import { test } from 'tap'
 import {
   EventLoopRecorder,
   eventLoopRecordBytes,
@@ -15,7 +15,7 @@ function readRecord(...numbers: number[]) {
   return readEventLoopRecord(Buffer.from(record.buffer))
 }
 
-t.test('readEventLoopRecord: returns a record once either of its times is set', async (t) => {
+test('readEventLoopRecord: returns a record once either of its times is set', async (t) => {
   t.equal(readRecord(0, 0, 5, 6), undefined)
   t.match(readRecord(0, 2), { busyMs: 0, busySince: 2 })
   t.match(readRecord(1, 0), { busyMs: 1, busySince: 0 })
@@ -26,14 +26,14 @@ t.test('readEventLoopRecord: returns a record once either of its times is set', 
   })
 })
 
-t.test('readEventLoopRecord: an impossible number counts as 0', async (t) => {
+test('readEventLoopRecord: an impossible number counts as 0', async (t) => {
   for (const number of [-1, Number.NaN, Number.POSITIVE_INFINITY, 2 ** 53]) {
     t.equal(readRecord(1, number)?.busySince, 0, String(number))
   }
   t.equal(readRecord(1, 2 ** 53 - 1)?.busySince, 2 ** 53 - 1)
 })
 
-t.test('EventLoopRecorder: marks the start of a turn, if the addon will end it', async (t) => {
+test('EventLoopRecorder: records the start of a turn only if the addon can record its end', async (t) => {
   for (const [what, recordEventLoop, expected] of [
     ['recording', () => 0, monotonicOffsetMs + 10],
     ['a failure', failsWith('ENOTSUP'), undefined],

@@ -1,6 +1,6 @@
 /** The probes of optional kernel facilities, and the fallbacks on a host that has none of them. */
 
-import t, { type Test } from 'tap'
+import { type Test, test } from 'tap'
 import { Alarm } from '../../src/system/alarm.js'
 import type { Binding } from '../../src/system/binding.js'
 import { close, openMemoryFile } from '../../src/system/descriptors.js'
@@ -93,7 +93,7 @@ const hostWithNothing: Host = { ...brokenHost, files: brokenFiles }
 const facilitiesOfCalls = ['tcpInfo', 'socketFilter', 'ipv6', 'pidfd', 'timerfd', 'memfd'] as const
 const facilitiesOfFiles = ['signalMasks', 'schedstat', 'meminfo'] as const
 
-t.test('hasFacility: the first result of a probe is final', async (t) => {
+test('hasFacility: caches the first result of a probe', async (t) => {
   for (const facility of [...facilitiesOfCalls, ...facilitiesOfFiles, 'seccomp'] as const) {
     const [works, lacks] = [await loadProbe(t, facility), await loadProbe(t, facility)]
     t.strictSame([works({}), works(hostWithNothing)], [true, true], facility)
@@ -101,7 +101,7 @@ t.test('hasFacility: the first result of a probe is final', async (t) => {
   }
 })
 
-t.test('hasFacility: a shortage of descriptors counts as yes, but only for now', async (t) => {
+test('hasFacility: a probe that fails with EMFILE returns true, and is not cached', async (t) => {
   const open = failsWith('EMFILE')
   const shortHost = {
     calls: { socket: open, pidfdOpen: open, timerOpen: open, memoryFile: open },
@@ -115,7 +115,7 @@ t.test('hasFacility: a shortage of descriptors counts as yes, but only for now',
   }
 })
 
-t.test('hasFacility: a call that succeeds without working does not count', async (t) => {
+test('hasFacility: is false if a system call succeeds but does not really work', async (t) => {
   const zeros = returnsTcpInfo({ minRttUs: 0 })
   const only = (family: number) => (asked: number) => (asked === family ? 0 : -1)
   const cases: [KernelFacility, string, Host, boolean][] = [
@@ -144,7 +144,7 @@ t.test('hasFacility: a call that succeeds without working does not count', async
   }
 })
 
-t.test('catchesSignal: signal N is bit N - 1 of SigCgt', async (t) => {
+test('hasSignalHandler: signal N is bit N - 1 of SigCgt', async (t) => {
   const status = 'SigIgn:\tffffffffffffffff\nSigCgt:\t0800000000000002\n'
   const signals = Array.from({ length: 64 }, (_, i) => i + 1)
   t.strictSame(
@@ -154,7 +154,7 @@ t.test('catchesSignal: signal N is bit N - 1 of SigCgt', async (t) => {
   t.equal(hasSignalHandler('', 2), undefined)
 })
 
-t.test('isHiddenInProc: only for a process that exists and has no readable entry', async (t) => {
+test('isHiddenInProc: is true only for a process that exists but has no readable /proc entry', async (t) => {
   fakeFiles(t, {
     '/proc/1/stat': '1 (shown) S',
     '/proc/2/stat': errnoError('ENOENT'),
@@ -166,7 +166,7 @@ t.test('isHiddenInProc: only for a process that exists and has no readable entry
   t.strictSame([1, 2, 3, 4].map(isHiddenInProc), [false, true, false, false])
 })
 
-t.test('a host without facilities', async (t) => {
+test('limited host: preforkd falls back when optional kernel features are missing', async (t) => {
   // From here on this process avoids the facilities, although their calls would work.
   const restores = [
     fakeCalls(t, {

@@ -128,7 +128,7 @@ test('identity: an unknown uid is accepted together with a group', async (t) => 
   })
 })
 
-test("identity: without user, kids keep the parent's", async (t) => {
+test("identity: without the user option, kids keep the parent's user", async (t) => {
   for (const uid of [0, 33]) t.equal(lookUp({}, uid), undefined)
   t.equal(lookUp({ group: 'www' }, 33), undefined, "the parent's own group may be given")
 })
@@ -189,7 +189,7 @@ test('identityOf: caches the result per options object', async (t) => {
   t.strictSame(identityOf({ ...options }), identity)
 })
 
-test('identityWarning: warns only for root without user', async (t) => {
+test('rootKidsWarning: warns only for root without user', async (t) => {
   t.match(rootKidsWarning({}, 0), /^kids run as root, like their parent: set user to /)
   t.equal(rootKidsWarning({ user: 'www' }, 0), undefined)
   t.equal(rootKidsWarning({}, 33), undefined)
@@ -205,7 +205,7 @@ function recordLookups(output: string) {
   return { commands, accounts: { ...fakeAccounts(), runLookupCommand } }
 }
 
-test('accounts: no tool is run for a local name, or for one that it would misread', async (t) => {
+test('accounts: getent is not run for a local name, or for one that it would misinterpret', async (t) => {
   const { commands, accounts } = recordLookups('')
   for (const name of ['www', '--help', '4294967296', 'far']) {
     findUser(name, accounts)
@@ -248,7 +248,7 @@ test('parseId: accepts decimal numbers below 2^32 - 1', async (t) => {
   }
 })
 
-test('systemAccounts: a missing file or tool is empty, and tools get a fixed PATH', async (t) => {
+test('systemUserDatabase: a missing file or tool gives empty text, and tools run with a fixed PATH', async (t) => {
   const accounts = systemUserDatabase()
   fakeFiles(t, { '/etc/passwd': passwd, '/etc/group': errnoError('ENOENT') })
   t.strictSame([accounts.readEtcFile('passwd'), accounts.readEtcFile('group')], [passwd, ''])

@@ -1,7 +1,7 @@
 /** The signal with which the parent opens a kid's inspector. */
 
 import { spawnSync } from 'node:child_process'
-import t from 'tap'
+import { test } from 'tap'
 import {
   expectsInspectorSignal,
   inspectorFlags,
@@ -12,7 +12,7 @@ import { failsWith, fakeCalls, fakeFiles } from './fakes.js'
 
 const moduleUrl = new URL('../../.tap/src/system/processes/inspector-signal.js', import.meta.url)
 
-t.test('inspector signal: is ignored once the process is exiting', async (t) => {
+test('inspector signal: is ignored once the process is exiting', async (t) => {
   const code = `
     import { expectsInspectorSignal, installInspectorSignal } from ${JSON.stringify(moduleUrl.href)}
     const tell = () => console.log(expectsInspectorSignal(process.pid))
@@ -24,7 +24,7 @@ t.test('inspector signal: is ignored once the process is exiting', async (t) => 
   t.equal(stdout, 'true\nfalse\n', stderr)
 })
 
-t.test("inspector signal: the app's execArgv loses only the flags that we added", async (t) => {
+test("inspector signal: only the flags that preforkd added are removed from the app's execArgv", async (t) => {
   fakeCalls(t, { inspectAt: failsWith('ENOTSUP') })
   for (const [given, expected] of [
     [[...inspectorFlags], []],
@@ -43,7 +43,7 @@ t.test("inspector signal: the app's execArgv loses only the flags that we added"
   }
 })
 
-t.test('inspector signal: is not installed if unsupported, or if SIGUSR1 is taken', async (t) => {
+test('inspector signal: is not installed if unsupported, or if SIGUSR1 is taken', async (t) => {
   const exitListeners = process.listenerCount('exit')
   fakeCalls(t, { inspectAt: failsWith('ENOTSUP') })
   installInspectorSignal()
@@ -57,7 +57,7 @@ t.test('inspector signal: is not installed if unsupported, or if SIGUSR1 is take
   t.equal(process.listenerCount('exit'), exitListeners)
 })
 
-t.test('expectsInspectorSignal: is true only if /proc lists the handler', async (t) => {
+test('expectsInspectorSignal: is true only if /proc lists the handler', async (t) => {
   fakeFiles(t, {
     '/proc/1/status': 'SigCgt:\t0800000000000000\n',
     '/proc/2/status': 'SigCgt:\t0000000000000200\n',

@@ -247,7 +247,7 @@ test('splitCommand: a line runs as in a shell, and a single program replaces the
   }
 })
 
-test('launchArguments: seccomp needs an identity, and only a new user needs reads', async (t) => {
+test('launchArguments: passes seccomp only with an identity, and read checks only for another user', async (t) => {
   const base = {
     keptDescriptorCount: 3,
     umask: undefined,

@@ -2,7 +2,7 @@
 
 import dns from 'node:dns/promises'
 import { setImmediate } from 'node:timers/promises'
-import t, { type Test } from 'tap'
+import { type Test, test } from 'tap'
 import { ListenError } from '../../src/common/errors.js'
 import {
   formatListenAddress,
@@ -40,56 +40,50 @@ import { acceptConnection, anyPort, connectQueued, openTestListener, portOf } fr
 
 const assertNoLeak = createDescriptorLeakCheck()
 
-t.test(
-  'TCP listener: resolves port 0, keeps its name, and is close-on-exec and non-blocking',
-  async (t) => {
-    const { listener, fd } = await acceptConnection(t)
-    const port = portOf(listener)
-    t.ok(port > 0)
-    t.equal(listener.name, 'web')
-    t.equal(formatListenAddress(listener.address), `127.0.0.1:${port}`)
-    t.equal(describeDescriptor(listener.fd), `127.0.0.1:${port}`)
-    t.same(binding.getSocketName(listener.fd), {
-      family: 'tcp4',
-      host: '127.0.0.1',
-      port,
-      path: '',
-    })
-    t.same(descriptorFlags(listener.fd), { nonBlocking: true, closeOnExec: true })
-    t.same(descriptorFlags(fd), { nonBlocking: true, closeOnExec: true })
-    close(fd)
-  },
-)
+test('TCP listener: resolves port 0, keeps its name, and is close-on-exec and non-blocking', async (t) => {
+  const { listener, fd } = await acceptConnection(t)
+  const port = portOf(listener)
+  t.ok(port > 0)
+  t.equal(listener.name, 'web')
+  t.equal(formatListenAddress(listener.address), `127.0.0.1:${port}`)
+  t.equal(describeDescriptor(listener.fd), `127.0.0.1:${port}`)
+  t.same(binding.getSocketName(listener.fd), {
+    family: 'tcp4',
+    host: '127.0.0.1',
+    port,
+    path: '',
+  })
+  t.same(descriptorFlags(listener.fd), { nonBlocking: true, closeOnExec: true })
+  t.same(descriptorFlags(fd), { nonBlocking: true, closeOnExec: true })
+  close(fd)
+})
 
-t.test(
-  'backlogLength: is the exact length, or 0 or 1 if that is unknown, or an errno',
-  async (t) => {
-    const listener = await openListener(anyPort, 128)
-    const unknownDepthListener = { ...listener, depthKnown: false }
-    const depths = () => [backlogLength(listener), backlogLength(unknownDepthListener)]
-    t.equal(listener.depthKnown, process.platform === 'linux')
-    t.strictSame(depths(), [0, 0])
-    const sockets = []
-    for (let n = 1; n <= 20; n++) sockets.push(await connectQueued(t, listener))
-    // A reset connection still counts, and accept still returns it.
-    sockets[0]?.resetAndDestroy()
-    for (let n = 20; n > 0; n--) {
-      t.strictSame(depths(), [n, 1])
-      close(accept(listener.fd))
-    }
-    t.strictSame(depths(), [0, 0])
-    t.equal(accept(listener.fd), negatedErrno('EAGAIN'))
-    if (listener.depthKnown) t.match(readBacklogStats(listener), { limit: 128, overflows: 0 })
-    closeListener(listener)
-    t.strictSame(readBacklogStats(listener), { limit: undefined, overflows: undefined })
-    t.strictSame(depths(), [negatedErrno('EBADF'), negatedErrno('EBADF')])
-    const fd = binding.socket(4)
-    t.equal(backlogLength({ ...listener, fd }), negatedErrno('EINVAL'))
-    close(fd)
-  },
-)
+test('backlogLength: returns the exact length, 0 or 1 if that is unknown, or an errno', async (t) => {
+  const listener = await openListener(anyPort, 128)
+  const unknownDepthListener = { ...listener, depthKnown: false }
+  const depths = () => [backlogLength(listener), backlogLength(unknownDepthListener)]
+  t.equal(listener.depthKnown, process.platform === 'linux')
+  t.strictSame(depths(), [0, 0])
+  const sockets = []
+  for (let n = 1; n <= 20; n++) sockets.push(await connectQueued(t, listener))
+  // A reset connection still counts, and accept still returns it.
+  sockets[0]?.resetAndDestroy()
+  for (let n = 20; n > 0; n--) {
+    t.strictSame(depths(), [n, 1])
+    close(accept(listener.fd))
+  }
+  t.strictSame(depths(), [0, 0])
+  t.equal(accept(listener.fd), negatedErrno('EAGAIN'))
+  if (listener.depthKnown) t.match(readBacklogStats(listener), { limit: 128, overflows: 0 })
+  closeListener(listener)
+  t.strictSame(readBacklogStats(listener), { limit: undefined, overflows: undefined })
+  t.strictSame(depths(), [negatedErrno('EBADF'), negatedErrno('EBADF')])
+  const fd = binding.socket(4)
+  t.equal(backlogLength({ ...listener, fd }), negatedErrno('EINVAL'))
+  close(fd)
+})
 
-t.test('retireListener: also stops the copies that kids hold', async (t) => {
+test("closeListenerForAllProcesses: also stops listening on the kids' copies of the descriptor", async (t) => {
   if (process.platform !== 'linux') return t.pass('Linux only')
   const listener = await openListener(anyPort, 8)
   const kidCopy = binding.duplicate(listener.fd, 3)
@@ -101,7 +95,7 @@ t.test('retireListener: also stops the copies that kids hold', async (t) => {
   close(kidCopy)
 })
 
-t.test('refuseNewClients: leaves an inherited listener alone', async (t) => {
+test('refuseNewClients: leaves an inherited listener alone', async (t) => {
   const listener = await openTestListener(t)
   t.equal(refuseNewClients({ ...listener, inherited: true }), false)
   await connectQueued(t, listener)
@@ -109,44 +103,40 @@ t.test('refuseNewClients: leaves an inherited listener alone', async (t) => {
 })
 
 for (const host of ['127.0.0.1', '::']) {
-  t.test(
-    `refuseNewClients: on ${host}, keeps the backlog and admits no new client`,
-    {
-      skip: process.platform !== 'linux' && 'needs Linux',
-    },
-    async (t) => {
-      const listener = await openTestListener(t, { ...anyPort, host })
-      const address = {
-        ...anyPort,
-        host: host === '::' ? '127.0.0.1' : host,
-        port: portOf(listener),
-      }
-      const earlyClient = await connectQueued(t, listener, address)
-      t.equal(refuseNewClients(listener), true)
-      const lateClient = connectClient(address).then(
-        (socket) => void socket.destroy(),
-        (error) => error.code,
-      )
-      // By then it has sent its SYN, which loopback delivers inside connect().
-      await setImmediate()
-      earlyClient.write('x')
-      const fd = accept(listener.fd)
-      await until(() => binding.peek(fd, Buffer.alloc(1)) === 1)
-      t.equal(backlogLength(listener), 0, 'the late client is not in the backlog')
-      close(fd)
-      // If its SYN was dropped, the retransmission is refused.
-      binding.shutdownRead(listener.fd)
-      t.equal(await lateClient, 'ECONNREFUSED')
-    },
-  )
+  test(`refuseNewClients: on ${host}, keeps the backlog and admits no new client`, {
+    skip: process.platform !== 'linux' && 'needs Linux',
+  }, async (t) => {
+    const listener = await openTestListener(t, { ...anyPort, host })
+    const address = {
+      ...anyPort,
+      host: host === '::' ? '127.0.0.1' : host,
+      port: portOf(listener),
+    }
+    const earlyClient = await connectQueued(t, listener, address)
+    t.equal(refuseNewClients(listener), true)
+    const lateClient = connectClient(address).then(
+      (socket) => void socket.destroy(),
+      (error) => error.code,
+    )
+    // By then it has sent its SYN, which loopback delivers inside connect().
+    await setImmediate()
+    earlyClient.write('x')
+    const fd = accept(listener.fd)
+    await until(() => binding.peek(fd, Buffer.alloc(1)) === 1)
+    t.equal(backlogLength(listener), 0, 'the late client is not in the backlog')
+    close(fd)
+    // If its SYN was dropped, the retransmission is refused.
+    binding.shutdownRead(listener.fd)
+    t.equal(await lateClient, 'ECONNREFUSED')
+  })
 }
 
-t.test('TCP listener: resolves a host name', async (t) => {
+test('TCP listener: resolves a host name', async (t) => {
   const { address } = await openTestListener(t, { ...anyPort, host: 'localhost' })
   t.match(address, { host: /^(127\.0\.0\.1|::1)$/ })
 })
 
-t.test('TCP listener: :: accepts both IPv4 and IPv6', async (t) => {
+test('TCP listener: :: accepts both IPv4 and IPv6', async (t) => {
   const listener = await openTestListener(t, { ...anyPort, host: '::' })
   const port = portOf(listener)
   t.equal(formatListenAddress(listener.address), `[::]:${port}`)
@@ -161,13 +151,13 @@ async function openBarePort(t: Test, port: number) {
   return listeners.map(({ address }) => address as { host: string; port: number })
 }
 
-t.test('bare port: listens on 127.0.0.1 and ::1', async (t) => {
+test('bare port: listens on 127.0.0.1 and ::1', async (t) => {
   const [four, six] = await openBarePort(t, 0)
   t.match(four, { host: '127.0.0.1' })
   t.match(six, { host: '::1', port: four?.port })
 })
 
-t.test('bare port: fails if another server has it on ::1', async (t) => {
+test('bare port: fails if another server has it on ::1', async (t) => {
   const port = portOf(await openTestListener(t, { ...anyPort, host: '::1' }))
   const before = listOpenFds()
   await t.rejects(openBarePort(t, port), {
@@ -193,7 +183,7 @@ async function openBothFamilies(t: Test, tries = 10): Promise<[six: Listener, fo
   }
 }
 
-t.test('TCP listener: ipv6Only leaves the port free for IPv4', async (t) => {
+test('TCP listener: ipv6Only leaves the port free for IPv4', async (t) => {
   const [six, four] = await openBothFamilies(t)
   const port = portOf(six)
   t.equal(formatListenAddress(six.address), `[::]:${port}?ipv6only=1`)
@@ -202,7 +192,7 @@ t.test('TCP listener: ipv6Only leaves the port free for IPv4', async (t) => {
   t.equal(backlogLength(four), 0)
 })
 
-t.test('TCP listener: can reuse a port with connections in TIME_WAIT', async (t) => {
+test('TCP listener: can reuse a port with connections in TIME_WAIT', async (t) => {
   const first = await openListener(anyPort, 8)
   const socket = (await connectQueued(t, first)).resume()
   close(accept(first.fd))
@@ -211,58 +201,52 @@ t.test('TCP listener: can reuse a port with connections in TIME_WAIT', async (t)
   await openTestListener(t, first.address)
 })
 
-t.test(
-  'TCP listener: each failure has the address and a remedy, and leaks no descriptor',
-  async (t) => {
-    const port = portOf(await openTestListener(t))
-    const cases = [
-      [
-        { ...anyPort, port },
-        'EADDRINUSE',
-        /^cannot listen on 127\.0\.0\.1:\d+: another socket already listens there; .*port$/,
-      ],
-      [
-        { ...anyPort, host: '192.0.2.1' },
-        'EADDRNOTAVAIL',
-        /^cannot listen on 192\.0\.2\.1:0: this machine has no address 192\.0\.2\.1; /,
-      ],
-      [
-        { ...anyPort, host: 'nobody.invalid' },
-        'ENOTFOUND|EAI_AGAIN',
-        /^cannot listen on nobody\.invalid:0: .*nobody\.invalid.*IP address$/,
-      ],
-      [{ ...anyPort, host: 'fe80::1%lo' }, 'EINVAL', /scope/],
-    ] as const
-    const before = listOpenFds()
-    for (const [address, code, expectedError] of cases) {
-      const error = await openListener(address, 8).catch((error) => error)
-      t.type(error, ListenError)
-      t.match(error, { message: expectedError, cause: { code: new RegExp(code) } })
-      t.notMatch(error.message, /\n/)
-    }
-    t.same(listOpenFds(), before)
-  },
-)
+test('TCP listener: each failure has the address and a remedy, and leaks no descriptor', async (t) => {
+  const port = portOf(await openTestListener(t))
+  const cases = [
+    [
+      { ...anyPort, port },
+      'EADDRINUSE',
+      /^cannot listen on 127\.0\.0\.1:\d+: another socket already listens there; .*port$/,
+    ],
+    [
+      { ...anyPort, host: '192.0.2.1' },
+      'EADDRNOTAVAIL',
+      /^cannot listen on 192\.0\.2\.1:0: this machine has no address 192\.0\.2\.1; /,
+    ],
+    [
+      { ...anyPort, host: 'nobody.invalid' },
+      'ENOTFOUND|EAI_AGAIN',
+      /^cannot listen on nobody\.invalid:0: .*nobody\.invalid.*IP address$/,
+    ],
+    [{ ...anyPort, host: 'fe80::1%lo' }, 'EINVAL', /scope/],
+  ] as const
+  const before = listOpenFds()
+  for (const [address, code, expectedError] of cases) {
+    const error = await openListener(address, 8).catch((error) => error)
+    t.type(error, ListenError)
+    t.match(error, { message: expectedError, cause: { code: new RegExp(code) } })
+    t.notMatch(error.message, /\n/)
+  }
+  t.same(listOpenFds(), before)
+})
 
-t.test(
-  'addon: throws for arguments that do not convert, and returns errnos for invalid values',
-  async (t) => {
-    t.throws(() => binding.accept('3' as unknown as number), TypeError)
-    t.throws(() => binding.read(0, 'text' as unknown as Uint8Array), TypeError)
-    t.throws(() => (binding.listen as (fd: number) => number)(3), TypeError)
-    t.equal(binding.socket(5 as 4), negatedErrno('EAFNOSUPPORT'))
-    t.equal(binding.bindTcp(0, 'localhost', 1), negatedErrno('EINVAL'))
-    t.equal(binding.setOption(0, 'SO_NONSENSE' as 'SO_REUSEADDR', 1), negatedErrno('ENOPROTOOPT'))
-    t.equal(binding.getSocketName(-1), negatedErrno('EBADF'))
-    t.equal(binding.getPeerName(-1), negatedErrno('EBADF'))
-    t.throws(() => describeDescriptor(-1), { code: 'EBADF' })
-  },
-)
+test('addon: throws for arguments that do not convert, and returns errnos for invalid values', async (t) => {
+  t.throws(() => binding.accept('3' as unknown as number), TypeError)
+  t.throws(() => binding.read(0, 'text' as unknown as Uint8Array), TypeError)
+  t.throws(() => (binding.listen as (fd: number) => number)(3), TypeError)
+  t.equal(binding.socket(5 as 4), negatedErrno('EAFNOSUPPORT'))
+  t.equal(binding.bindTcp(0, 'localhost', 1), negatedErrno('EINVAL'))
+  t.equal(binding.setOption(0, 'SO_NONSENSE' as 'SO_REUSEADDR', 1), negatedErrno('ENOPROTOOPT'))
+  t.equal(binding.getSocketName(-1), negatedErrno('EBADF'))
+  t.equal(binding.getPeerName(-1), negatedErrno('EBADF'))
+  t.throws(() => describeDescriptor(-1), { code: 'EBADF' })
+})
 
 /** No other test uses this address, so a port that is released for a moment stays free. */
 const privateAddress = { ...anyPort, host: '127.0.0.66' }
 
-t.test('reopenListener: a shut listener gets its port back, unless it was taken', async (t) => {
+test('reopenListener: a listener that was shut down gets its port back, unless that was taken', async (t) => {
   const listener = await openTestListener(t, privateAddress)
   t.strictSame(addressOfDescriptor(listener.fd), { host: '127.0.0.66', port: portOf(listener) })
   // The first shutdown releases the port that the kernel chose, and the second one keeps it.
@@ -280,7 +264,7 @@ t.test('reopenListener: a shut listener gets its port back, unless it was taken'
   t.throws(() => reopenListener(listener, 8), /this machine has no address/)
 })
 
-t.test('reopenOnNewPort: listens on a new port, or returns undefined', async (t) => {
+test('reopenOnNewPort: listens on a new port, or returns undefined', async (t) => {
   const listener = await openTestListener(t, privateAddress)
   shutDownListener(listener)
   t.equal(reopenOnNewPort({ ...listener, inherited: true }, 8), undefined)
@@ -296,13 +280,13 @@ t.test('reopenOnNewPort: listens on a new port, or returns undefined', async (t)
   await connectQueued(t, reopened)
 })
 
-t.test('shutListener: an inherited listener keeps listening for its owner', async (t) => {
+test('shutDownListener: an inherited listener keeps listening for its owner', async (t) => {
   const listener = await openTestListener(t)
   shutDownListener({ ...listener, inherited: true })
   t.equal(backlogLength(listener), 0)
 })
 
-t.test('a draining listener assumes the worst if a call fails', async (t) => {
+test('draining listener: assumes pending handshakes and new clients if a system call fails', async (t) => {
   const listener = await openTestListener(t)
   for (const result of [0, 1, negatedErrno('EPERM')]) {
     fakeCalls(t, { halfOpen: () => result })
@@ -313,7 +297,7 @@ t.test('a draining listener assumes the worst if a call fails', async (t) => {
   t.equal(refuseNewClients(listener), false)
 })
 
-t.test('readBacklogStats: reports a limit of 0, but nothing that cannot be trusted', async (t) => {
+test('readBacklogStats: reports a limit of 0, and nothing if the backlog length is unreliable', async (t) => {
   const listener = await openTestListener(t, anyPort, 0)
   t.strictSame(readBacklogStats(listener), { limit: 0, overflows: 0 })
   t.strictSame(readBacklogStats({ ...listener, depthKnown: false }), {
@@ -322,7 +306,7 @@ t.test('readBacklogStats: reports a limit of 0, but nothing that cannot be trust
   })
 })
 
-t.test('TCP listener: :: falls back to IPv4 only if IPv6 is missing and optional', async (t) => {
+test('TCP listener: :: falls back to IPv4 only if IPv6 is missing and optional', async (t) => {
   const { bindTcp } = binding
   const cases: [Errno, Partial<TcpAddress>, string][] = [
     ['EAFNOSUPPORT', {}, '0.0.0.0'],
@@ -342,7 +326,7 @@ t.test('TCP listener: :: falls back to IPv4 only if IPv6 is missing and optional
   }
 })
 
-t.test('TCP listener: an error names the step that failed, and leaks nothing', async (t) => {
+test('TCP listener: an error names the step that failed, and leaks nothing', async (t) => {
   const before = listOpenFds()
   for (const [call, step] of [
     ['socket', 'opening a socket'],
@@ -361,7 +345,7 @@ t.test('TCP listener: an error names the step that failed, and leaks nothing', a
   t.hasStrict(numeric, { inherited: false, file: undefined }, 'a numeric host needs no lookup')
 })
 
-t.test('opening listeners: a missing addon is not blamed on the address', async (t) => {
+test('opening listeners: a missing addon is not blamed on the address', async (t) => {
   const error = new Error('no build found')
   fakeCalls(t, {
     pageSize() {
@@ -391,7 +375,7 @@ async function planListeners(
   return groups.map((group) => group.map(({ address }) => formatListenAddress(address)))
 }
 
-t.test('bare port: skips the loopback addresses that another listener covers', async (t) => {
+test('bare port: skips the loopback addresses that another listener covers', async (t) => {
   const [four, six] = ['127.0.0.1:80', '[::1]:80']
   for (const [other, expected] of [
     ['[::]:80', []],
@@ -408,7 +392,7 @@ t.test('bare port: skips the loopback addresses that another listener covers', a
   }
 })
 
-t.test('bare port: does without ::1 only if no client can expect it', async (t) => {
+test('bare port: skips ::1 only if IPv6 is unavailable, or an ephemeral port is taken there', async (t) => {
   const before = listOpenFds()
   for (const [port, host, errno, expected] of [
     ['80', '::1', 'EAFNOSUPPORT', '127.0.0.1:80'],
@@ -425,4 +409,4 @@ t.test('bare port: does without ::1 only if no client can expect it', async (t) 
   t.same(listOpenFds(), before, 'a failure closes the other listeners')
 })
 
-t.test('the TCP listener tests leave no descriptor open', assertNoLeak)
+test('the TCP listener tests leave no descriptor open', assertNoLeak)

@@ -21,7 +21,7 @@ import fs, {
 import net from 'node:net'
 import { dirname, join } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
-import t, { type Test } from 'tap'
+import { type Test, test } from 'tap'
 import { ListenError, UsageError } from '../../src/common/errors.js'
 import { formatListenAddress } from '../../src/options/listen-address.js'
 import { binding } from '../../src/system/binding.js'
@@ -87,30 +87,27 @@ async function assertRefused(
   await until(() => isDeepStrictEqual(listOpenFds(), before))
 }
 
-t.test(
-  'Unix listener: replaces a stale socket, accepts, and unlinks its path on close',
-  async (t) => {
-    // The maximum length of a socket path.
-    const path = `${shortTempDirectory(t)}/`.padEnd(107, 'x')
-    await assertRefused(
-      t,
-      `${path}x`,
-      /is 108 bytes long, but the limit for a socket is 107; choose a shorter/,
-    )
-    createStaleSocket(path)
-    const listener = await openListener(unixAddress(path), 8)
-    t.equal(listener.depthKnown, false)
-    t.equal(formatListenAddress(listener.address), `unix:${path}`)
-    t.equal(describeDescriptor(listener.fd), `unix:${path}`)
-    t.same(binding.getSocketName(listener.fd), { family: 'unix', host: '', port: 0, path })
-    t.equal(backlogLength(listener), 0)
-    await connectQueued(t, listener)
-    closeListener(listener)
-    t.notOk(existsSync(path))
-  },
-)
+test('Unix listener: replaces a stale socket, accepts, and unlinks its path on close', async (t) => {
+  // The maximum length of a socket path.
+  const path = `${shortTempDirectory(t)}/`.padEnd(107, 'x')
+  await assertRefused(
+    t,
+    `${path}x`,
+    /is 108 bytes long, but the limit for a socket is 107; choose a shorter/,
+  )
+  createStaleSocket(path)
+  const listener = await openListener(unixAddress(path), 8)
+  t.equal(listener.depthKnown, false)
+  t.equal(formatListenAddress(listener.address), `unix:${path}`)
+  t.equal(describeDescriptor(listener.fd), `unix:${path}`)
+  t.same(binding.getSocketName(listener.fd), { family: 'unix', host: '', port: 0, path })
+  t.equal(backlogLength(listener), 0)
+  await connectQueued(t, listener)
+  closeListener(listener)
+  t.notOk(existsSync(path))
+})
 
-t.test('Unix listener: applies mode whatever the umask, and restores the umask', async (t) => {
+test('Unix listener: applies mode whatever the umask, and restores the umask', async (t) => {
   const umask = process.umask(0o077)
   t.teardown(() => process.umask(umask))
   for (const mode of [0o600, 0o660, 0o666]) {
@@ -127,35 +124,33 @@ function firstNonRootEntry(file: string): [name: string, id: number] {
   return [name, Number(id)]
 }
 
-t.test(
-  'Unix listener: applies the owner by name or id, together with the mode',
-  { skip },
-  async (t) => {
-    const [[user, uid], [group, gid]] = [
-      firstNonRootEntry('/etc/passwd'),
-      firstNonRootEntry('/etc/group'),
-    ]
-    for (const [owner, expected] of [
-      [{ user }, { uid, gid: 0 }],
-      [{ group }, { uid: 0, gid }],
-      [
-        { user, group },
-        { uid, gid },
-      ],
-      [
-        { user: '54321', group: '54322' },
-        { uid: 54_321, gid: 54_322 },
-      ],
-    ] as const) {
-      const path = join(shortTempDirectory(t), 's')
-      await openTestListener(t, { ...unixAddress(path, 0o640), ...owner })
-      const { uid, gid, mode } = statSync(path)
-      t.same({ uid, gid, mode: mode & 0o777 }, { ...expected, mode: 0o640 })
-    }
-  },
-)
+test('Unix listener: applies the owner by name or id, together with the mode', {
+  skip,
+}, async (t) => {
+  const [[user, uid], [group, gid]] = [
+    firstNonRootEntry('/etc/passwd'),
+    firstNonRootEntry('/etc/group'),
+  ]
+  for (const [owner, expected] of [
+    [{ user }, { uid, gid: 0 }],
+    [{ group }, { uid: 0, gid }],
+    [
+      { user, group },
+      { uid, gid },
+    ],
+    [
+      { user: '54321', group: '54322' },
+      { uid: 54_321, gid: 54_322 },
+    ],
+  ] as const) {
+    const path = join(shortTempDirectory(t), 's')
+    await openTestListener(t, { ...unixAddress(path, 0o640), ...owner })
+    const { uid, gid, mode } = statSync(path)
+    t.same({ uid, gid, mode: mode & 0o777 }, { ...expected, mode: 0o640 })
+  }
+})
 
-t.test('Unix listener: an unknown owner is rejected before anything is opened', async (t) => {
+test('Unix listener: an unknown owner is rejected before anything is opened', async (t) => {
   const path = join(shortTempDirectory(t), 's')
   for (const [which, name] of [
     ['user', 'no-such-name-here'],
@@ -171,7 +166,7 @@ t.test('Unix listener: an unknown owner is rejected before anything is opened', 
   t.notOk(existsSync(path))
 })
 
-t.test('Unix listener: a denied chown is reported and leaves no file', { skip }, async (t) => {
+test('Unix listener: a denied chown is reported and leaves no file', { skip }, async (t) => {
   const path = join(shortTempDirectory(t), 's')
   chmodSync(dirname(path), 0o777)
   process.seteuid?.(54_321)
@@ -185,19 +180,16 @@ t.test('Unix listener: a denied chown is reported and leaves no file', { skip },
   t.notOk(existsSync(path))
 })
 
-t.test(
-  'Unix listener: rejects the path of a running server, even with a full backlog',
-  async (t) => {
-    for (const backlog of [8, 0]) {
-      const path = join(shortTempDirectory(t), 's')
-      await connectQueued(t, await openTestListener(t, unixAddress(path), backlog))
-      await assertRefused(t, path, /already in use by a running server; /)
-      if (backlog > 0) await hangUp(await connectClient({ path }))
-    }
-  },
-)
+test('Unix listener: rejects the path of a running server, even with a full backlog', async (t) => {
+  for (const backlog of [8, 0]) {
+    const path = join(shortTempDirectory(t), 's')
+    await connectQueued(t, await openTestListener(t, unixAddress(path), backlog))
+    await assertRefused(t, path, /already in use by a running server; /)
+    if (backlog > 0) await hangUp(await connectClient({ path }))
+  }
+})
 
-t.test('Unix listener: never removes a file that is not a socket', async (t) => {
+test('Unix listener: never removes a file that is not a socket', async (t) => {
   const directory = shortTempDirectory(t)
   writeFileSync(join(directory, 'file'), 'precious')
   mkdirSync(join(directory, 'folder'))
@@ -215,7 +207,7 @@ t.test('Unix listener: never removes a file that is not a socket', async (t) => 
   t.ok(existsSync(join(directory, 'target')))
 })
 
-t.test('Unix listener: directory errors name the path and a remedy', async (t) => {
+test('Unix listener: directory errors name the path and a remedy', async (t) => {
   const directory = shortTempDirectory(t)
   writeFileSync(join(directory, 'file'), '')
   await assertRefused(t, join(directory, 'none', 's'), /its directory does not exist; create it/)
@@ -223,14 +215,14 @@ t.test('Unix listener: directory errors name the path and a remedy', async (t) =
   t.same(readdirSync(directory), ['file'])
 })
 
-t.test('Unix listener: a failure after bind leaves no file', async (t) => {
+test('Unix listener: a failure after bind leaves no file', async (t) => {
   const path = join(shortTempDirectory(t), 's')
   const chmodFails = -1
   await t.rejects(openListener(unixAddress(path, chmodFails), 8), ListenError)
   t.notOk(existsSync(path))
 })
 
-t.test('Unix listener: closing does not remove a file that has replaced ours', async (t) => {
+test('Unix listener: closing does not remove a file that has replaced ours', async (t) => {
   const directory = shortTempDirectory(t)
   const path = join(directory, 's')
   const first = await openListener(unixAddress(path), 8)
@@ -248,7 +240,7 @@ t.test('Unix listener: closing does not remove a file that has replaced ours', a
   t.ok(existsSync(path))
 })
 
-t.test('Unix listener: closing succeeds if the path is gone', async (t) => {
+test('Unix listener: closing succeeds if the path is gone', async (t) => {
   const directory = shortTempDirectory(t)
   mkdirSync(join(directory, 'd'))
   const listener = await openListener(unixAddress(join(directory, 'd', 's')), 8)
@@ -256,28 +248,25 @@ t.test('Unix listener: closing succeeds if the path is gone', async (t) => {
   closeListener(listener)
 })
 
-t.test(
-  'Unix listener: of many concurrent starts on a stale path, exactly one succeeds',
-  async (t) => {
-    const path = join(shortTempDirectory(t), 's')
-    for (let round = 0; round < 10; round++) {
-      createStaleSocket(path)
-      // Leave room in the backlog for the losers' probe connections.
-      const tries = Array.from({ length: 20 }, () => openListener(unixAddress(path), 64))
-      const results = await withDefaultTimeout(Promise.allSettled(tries))
-      const winners = results.flatMap((result) =>
-        result.status === 'fulfilled' ? [result.value] : [],
-      )
-      t.equal(winners.length, 1)
-      for (const listener of winners) {
-        await hangUp(await connectClient({ path }))
-        closeListener(listener)
-      }
+test('Unix listener: of many concurrent starts on a stale path, exactly one succeeds', async (t) => {
+  const path = join(shortTempDirectory(t), 's')
+  for (let round = 0; round < 10; round++) {
+    createStaleSocket(path)
+    // Leave room in the backlog for the losers' probe connections.
+    const tries = Array.from({ length: 20 }, () => openListener(unixAddress(path), 64))
+    const results = await withDefaultTimeout(Promise.allSettled(tries))
+    const winners = results.flatMap((result) =>
+      result.status === 'fulfilled' ? [result.value] : [],
+    )
+    t.equal(winners.length, 1)
+    for (const listener of winners) {
+      await hangUp(await connectClient({ path }))
+      closeListener(listener)
     }
-  },
-)
+  }
+})
 
-t.test('Unix listener: shutting it removes its file, unless it is inherited', async (t) => {
+test('Unix listener: shutting it removes its file, unless it is inherited', async (t) => {
   const address = anyPath(t)
   const listener = await openTestListener(t, address)
   t.strictSame(listener.address, address)
@@ -290,7 +279,7 @@ t.test('Unix listener: shutting it removes its file, unless it is inherited', as
   t.equal(backlogLength(listener), failsWith('EINVAL')())
 })
 
-t.test('Unix listener: passes the owner to lchown, and cleans up if that fails', async (t) => {
+test('Unix listener: passes the owner to lchown, and cleans up if that fails', async (t) => {
   const { path } = anyPath(t)
   const owners: number[][] = []
   replaceProperties(t, fs, { lchownSync: (_path: string, ...ids: number[]) => owners.push(ids) })
@@ -312,15 +301,12 @@ t.test('Unix listener: passes the owner to lchown, and cleans up if that fails',
   }
 })
 
-t.test(
-  'Unix listener: the socket itself has the mode, which no default ACL can widen',
-  async (t) => {
-    const { fd } = await openTestListener(t, { ...anyPath(t), mode: 0o600 })
-    t.equal(fs.fstatSync(fd).mode & 0o777, 0o600)
-  },
-)
+test('Unix listener: the mode is set on the socket itself, so that no default ACL can widen it', async (t) => {
+  const { fd } = await openTestListener(t, { ...anyPath(t), mode: 0o600 })
+  t.equal(fs.fstatSync(fd).mode & 0o777, 0o600)
+})
 
-t.test('probePath: only ECONNREFUSED proves that a socket is stale', async (t) => {
+test('probePath: only ECONNREFUSED proves that a socket is stale', async (t) => {
   const { path } = anyPath(t)
   createStaleSocket(path)
   for (const [code, kind] of [
@@ -337,7 +323,7 @@ t.test('probePath: only ECONNREFUSED proves that a socket is stale', async (t) =
   }
 })
 
-t.test('socket file: a backup link restores it, unless another file has its path', async (t) => {
+test('socket file: a backup link restores it, unless another file has its path', async (t) => {
   const { path } = anyPath(t)
   const link = join(dirname(path), '.s.preforkd')
   createStaleSocket(path)
@@ -356,14 +342,14 @@ t.test('socket file: a backup link restores it, unless another file has its path
   t.strictSame(readdirSync(dirname(path)), ['s'], 'only the link is removed')
 })
 
-t.test("socket file: a backup link never replaces a user's file", async (t) => {
+test("socket file: a backup link never replaces a user's file", async (t) => {
   const { path } = anyPath(t)
   createStaleSocket(path)
   writeFileSync(join(dirname(path), '.s.preforkd'), 'precious')
   t.equal(addBackupLink(identifySocketFile(path)).link, undefined)
 })
 
-t.test('socket file: is identified by device and inode, and may vanish at any time', async (t) => {
+test('socket file: is identified by device and inode, and unlinking it tolerates ENOENT', async (t) => {
   const { path } = anyPath(t)
   createStaleSocket(path)
   const file = identifySocketFile(path)
@@ -376,7 +362,7 @@ t.test('socket file: is identified by device and inode, and may vanish at any ti
   t.throws(() => unlinkIfSameFile(file), { code: 'EROFS' })
 })
 
-t.test('withPathLock: holds the directory until the action has finished', async (t) => {
+test('withPathLock: holds the directory until the action has finished', async (t) => {
   const { path } = anyPath(t)
   const isLocked = () => {
     const fd = openSync(dirname(path), 'r')
@@ -388,7 +374,7 @@ t.test('withPathLock: holds the directory until the action has finished', async 
   t.equal(isLocked(), false)
 })
 
-t.test('withPathLock: retries a busy lock for 2 s, and then acts without it', async (t) => {
+test('withPathLock: retries a busy lock for 2 s, and then runs the action without it', async (t) => {
   const { path } = anyPath(t)
   let now = 0
   replaceProperties(t, performance, { now: () => now })
@@ -408,4 +394,4 @@ t.test('withPathLock: retries a busy lock for 2 s, and then acts without it', as
   }
 })
 
-t.test('the Unix listener tests leave no descriptor open', assertNoLeak)
+test('the Unix listener tests leave no descriptor open', assertNoLeak)

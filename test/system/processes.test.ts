@@ -3,7 +3,7 @@
 import { spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { constants } from 'node:os'
-import t from 'tap'
+import { test } from 'tap'
 import type { Binding } from '../../src/system/binding.js'
 import {
   clearParentDeathSignal,
@@ -21,29 +21,27 @@ import { countPollHandles, until, waitSomeTurns } from './observe.js'
 
 const skipUnlessLinux = process.platform !== 'linux' && 'only Linux has it'
 
-t.test(
-  'ProcessHandle: calls back exactly once when its process dies',
-  { skip: skipUnlessLinux },
-  async (t) => {
-    const child = spawn('sleep', ['60'], { stdio: 'ignore' })
-    const exited = once(child, 'exit')
-    let calls = 0
-    const handle = ProcessHandle.open(child.pid as number, () => calls++)
-    t.teardown(() => handle?.close())
-    await waitSomeTurns()
-    t.equal(calls, 0)
-    t.ok(handle?.signal('SIGKILL'))
-    await exited
-    await waitUntil(() => calls > 0, 'the death callback')
-    await waitSomeTurns()
-    t.equal(calls, 1)
-  },
-)
+test('ProcessHandle: calls back exactly once when its process dies', {
+  skip: skipUnlessLinux,
+}, async (t) => {
+  const child = spawn('sleep', ['60'], { stdio: 'ignore' })
+  const exited = once(child, 'exit')
+  let calls = 0
+  const handle = ProcessHandle.open(child.pid as number, () => calls++)
+  t.teardown(() => handle?.close())
+  await waitSomeTurns()
+  t.equal(calls, 0)
+  t.ok(handle?.signal('SIGKILL'))
+  await exited
+  await waitUntil(() => calls > 0, 'the death callback')
+  await waitSomeTurns()
+  t.equal(calls, 1)
+})
 
 const moduleUrl = new URL('../../.tap/src/system/processes/process.js', import.meta.url)
 const skip = skipUnlessLinux || (missingRequirements(['strace']).length > 0 && 'needs strace')
 
-t.test('prctl: a denied call throws, but an unsupported one does not', { skip }, async (t) => {
+test('prctl: a denied call throws, but an unsupported one does not', { skip }, async (t) => {
   const code = `
     import { disableCoreDumps, setParentDeathSignal } from ${JSON.stringify(moduleUrl.href)}
     for (const call of [disableCoreDumps, () => setParentDeathSignal('SIGKILL')]) {
@@ -60,7 +58,7 @@ t.test('prctl: a denied call throws, but an unsupported one does not', { skip },
   }
 })
 
-t.test('ProcessHandle: derives its condition and exit status from waitid', async (t) => {
+test('ProcessHandle: derives its condition and exit status from waitid', async (t) => {
   const handle = ProcessHandle.open(process.pid, () => {}) as ProcessHandle
   t.teardown(() => handle.close())
   const { SIGKILL, SIGABRT, SIGSTOP } = constants.signals
@@ -79,7 +77,7 @@ t.test('ProcessHandle: derives its condition and exit status from waitid', async
   }
 })
 
-t.test('ProcessHandle: signals by number, and close releases everything', async (t) => {
+test('ProcessHandle: accepts a numeric signal, and close() releases its pidfd and poll handle', async (t) => {
   const child = spawn('sleep', ['20'], { stdio: 'ignore' })
   const handle = ProcessHandle.open(child.pid as number, () => {}) as ProcessHandle
   t.equal(handle.signal(constants.signals.SIGTERM), true)
@@ -95,20 +93,17 @@ t.test('ProcessHandle: signals by number, and close releases everything', async 
   )
 })
 
-t.test(
-  'process attributes: the death signal is set and cleared, and batch is chosen',
-  async (t) => {
-    const [parentDeathSignal, scheduleAsBatch] = [t.captureFn(() => 0), t.captureFn(() => 0)]
-    fakeCalls(t, { parentDeathSignal, scheduleAsBatch })
-    setParentDeathSignal('SIGTERM')
-    clearParentDeathSignal()
-    useBatchScheduling()
-    t.strictSame(parentDeathSignal.args(), [[constants.signals.SIGTERM], [0]])
-    t.equal(scheduleAsBatch.calls.length, 1)
-  },
-)
+test('process attributes: the parent-death signal and SCHED_BATCH are passed to the addon', async (t) => {
+  const [parentDeathSignal, scheduleAsBatch] = [t.captureFn(() => 0), t.captureFn(() => 0)]
+  fakeCalls(t, { parentDeathSignal, scheduleAsBatch })
+  setParentDeathSignal('SIGTERM')
+  clearParentDeathSignal()
+  useBatchScheduling()
+  t.strictSame(parentDeathSignal.args(), [[constants.signals.SIGTERM], [0]])
+  t.equal(scheduleAsBatch.calls.length, 1)
+})
 
-t.test('tracerOf, userOf and sessionOf: are undefined if there is no answer', async (t) => {
+test('tracerOf, uidOfProcess and sessionOf: return undefined if the information is unavailable', async (t) => {
   fakeFiles(t, {
     '/proc/1/status': 'TracerPid:\t77\nUid:\t1\t2\t3\t4\n',
     '/proc/2/status': 'TracerPid:\t0\nUid:\t0\t0\t0\t0\n',

@@ -1,7 +1,7 @@
 /** When a Watch calls back, when it stops, and that it frees its resources. */
 
 import { createServer } from 'node:net'
-import t, { type Test } from 'tap'
+import { type Test, test } from 'tap'
 import { close, openPipe, read, writeText } from '../../src/system/descriptors.js'
 import { negatedErrno } from '../../src/system/errno.js'
 import { FdWatcher } from '../../src/system/watch.js'
@@ -34,7 +34,7 @@ function watchedPipe(t: Test, onCall = () => {}) {
   return { seen: counter, watch, ...pipeEnds }
 }
 
-t.test('Watch: calls back while it is started and readable, until it is closed', async (t) => {
+test('FdWatcher: calls back while it is started and readable, until it is closed', async (t) => {
   const { seen, watch, readFd, writeFd } = watchedPipe(t)
   for (const [steps, started, calls] of [
     ['write', false, false],
@@ -57,7 +57,7 @@ t.test('Watch: calls back while it is started and readable, until it is closed',
   }
 })
 
-t.test('Watch: can be closed, with its descriptor, inside its own callback', async (t) => {
+test('FdWatcher: can be closed, with its descriptor, inside its own callback', async (t) => {
   const { readFd, writeFd } = openPipe()
   let calls = 0
   const watch = new FdWatcher(readFd, () => {
@@ -73,7 +73,7 @@ t.test('Watch: can be closed, with its descriptor, inside its own callback', asy
   close(writeFd)
 })
 
-t.test('Watch: can close another watch that is ready in the same turn', async (t) => {
+test('FdWatcher: can close another watch that is ready in the same turn', async (t) => {
   const closeAll = () => {
     for (const { watch } of pipes) watch.close()
   }
@@ -85,7 +85,7 @@ t.test('Watch: can close another watch that is ready in the same turn', async (t
   t.strictSame(pipes.map(({ seen }) => seen.calls).sort(), [0, 1])
 })
 
-t.test('Watch: reports an error once and stops', async (t) => {
+test('FdWatcher: reports an error once and stops', async (t) => {
   const { readFd, writeFd } = openPipe()
   const statuses: number[] = []
   // A write end without a reader is the only error state that a pipe has.
@@ -100,7 +100,7 @@ t.test('Watch: reports an error once and stops', async (t) => {
   close(writeFd)
 })
 
-t.test('Watch: throws for a descriptor that cannot be watched, and leaks no handle', async (t) => {
+test('FdWatcher: throws for a descriptor that cannot be watched, and leaks no handle', async (t) => {
   await until(() => countPollHandles() === handlesBefore)
   t.throws(() => new FdWatcher(9999, () => {}), { code: 'EBADF' })
   const server = createServer()
@@ -116,7 +116,7 @@ t.test('Watch: throws for a descriptor that cannot be watched, and leaks no hand
   t.equal(countPollHandles(), handlesBefore)
 })
 
-t.test('Watch: only one of two watches on a descriptor can be started', async (t) => {
+test('FdWatcher: only one of two watches on a descriptor can be started', async (t) => {
   const { readFd, watch } = watchedPipe(t)
   const second = new FdWatcher(readFd, () => {})
   watch.start()
@@ -127,7 +127,7 @@ t.test('Watch: only one of two watches on a descriptor can be started', async (t
   second.close()
 })
 
-t.test('Watch: closing releases its handle and its callback', async (t) => {
+test('FdWatcher: closing releases its handle and its callback', async (t) => {
   const { readFd } = openTestPipe(t)
   const refs: WeakRef<object>[] = []
   // A separate function, because this frame would keep the last closure alive.
@@ -146,7 +146,7 @@ t.test('Watch: closing releases its handle and its callback', async (t) => {
   })
 })
 
-t.test('Watch: keeps the process alive only while it is referenced', async (t) => {
+test('FdWatcher: keeps the process alive only while it is referenced', async (t) => {
   const { watch } = watchedPipe(t)
   const isReferenced = () => listPollHandles().some((poll) => poll.is_active && poll.is_referenced)
   watch.start()
@@ -157,7 +157,7 @@ t.test('Watch: keeps the process alive only while it is referenced', async (t) =
   t.equal(isReferenced(), true)
 })
 
-t.test('Watch: can be stopped after a callback, and then calls back no more', async (t) => {
+test('FdWatcher: can be stopped after a callback, and then calls back no more', async (t) => {
   const { seen, watch, writeFd } = watchedPipe(t, () => watch.stop())
   writeText(writeFd, 'idle 1\n')
   watch.start()
@@ -166,4 +166,4 @@ t.test('Watch: can be stopped after a callback, and then calls back no more', as
   t.equal(seen.calls, 1)
 })
 
-t.test('the Watch tests leave no descriptor open', assertNoLeak)
+test('the FdWatcher tests leave no descriptor open', assertNoLeak)

@@ -83,7 +83,7 @@ test('ctl: a mistake or an old server is reported before anything is changed', a
   t.strictSame(posts, [])
 })
 
-test('ctl: only operations that take long may outlast the timeout', async (t) => {
+test('ctl: promote, rollback, stop and resume are exempt from the request timeout, but park is not', async (t) => {
   const { run, controlClient: control } = await setUp(t)
   const longRunning: string[] = []
   control.post = async (path, isLongRunning) => {
@@ -120,7 +120,7 @@ test('ctl events: prints events that arrive in pieces, until the server dies', a
   await t.rejects(run('events', { json: true, write: bug }), RangeError)
 })
 
-test('ctl reload: shows slow starts, and the progress of its own canary', async (t) => {
+test('ctl reload: prints slow starts, and the progress of the canary that it started', async (t) => {
   const { run, replies } = await setUp(t)
   const { peek } = replaceStdio(t)
   let reload: ServerResponse | undefined
@@ -154,7 +154,7 @@ test('ctl reload: shows slow starts, and the progress of its own canary', async 
   await waitUntil(() => events?.destroyed === true, 'the end of the subscription')
 })
 
-test('ctl reload: an interrupted wait is no failure, unlike a refusal', async (t) => {
+test('ctl reload: succeeds if interrupted while waiting, and exits with 1 if the server refuses', async (t) => {
   const { run, replies } = await setUp(t)
   const interrupt = new AbortController()
   replies['/reload'] = () => interrupt.abort()

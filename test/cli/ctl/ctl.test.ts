@@ -117,7 +117,7 @@ test('ctl: selects the only active server, and never guesses among several', asy
   t.equal(await run('list'), 'stderr: preforkd: broken\nexit 3')
 })
 
-test("ctl: another project's server or list is changed only if it is selected", async (t) => {
+test("ctl: refuses to change another project's server or server list unless it is named", async (t) => {
   const { directory, addServer, addList, run } = setUp(t)
   const other = join(directory, '../other')
   mkdirSync(other)
@@ -139,7 +139,7 @@ const notRunning = (phase: string) => `exit 3: the server a is not running (${ph
 const noSocket = 'exit 3: the server a is running, but no control socket was found'
 const wholeList = `--pid ${listPid}`
 
-test('ctl: the supervisor acts for a server that has no control socket', async (t) => {
+test("ctl: commands for a listed server without a control socket go to the list's supervisor", async (t) => {
   const { addList, run } = setUp(t)
   // biome-ignore format: a table
   for (const [state, line, result, ...posts] of [
@@ -175,7 +175,7 @@ test('ctl: the supervisor acts for a server that has no control socket', async (
   }
 })
 
-test('ctl: a command for a list reaches all its servers, and reports each', async (t) => {
+test('ctl: a command for a server list reaches all its servers, and reports each result', async (t) => {
   const { addServer, addList, run } = setUp(t)
   const [a, b] = [await addServer('a', pidA), await addServer('b', pidB)]
   const list = await addList([
@@ -238,7 +238,7 @@ test('ctl: a command for a list reaches all its servers, and reports each', asyn
   t.match(await run(`ctl promote ${wholeList}`), 'stderr: preforkd: b: broken\n')
 })
 
-test('ctl: among other servers, the list in this directory is meant, but not by stop', async (t) => {
+test("ctl: with several servers running, defaults to this directory's server list, except for stop", async (t) => {
   const { directory, addServer, addList, run } = setUp(t)
   await addServer('a', pidA)
   await addList([

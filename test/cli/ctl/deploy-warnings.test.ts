@@ -10,7 +10,7 @@ const project = (path: string, realPath = path) => ({
   hasConfiguration: false,
 })
 
-test('describeOtherRelease: warns only in a release of the project that is not served', async (t) => {
+test('describeOtherRelease: warns only if run in a release directory that the server does not serve', async (t) => {
   const [one, two] = ['/srv/shop/releases/1', '/srv/shop/releases/2']
   const rows: [typedIn: string, server: string, current: string, previous: string, RegExp?][] = [
     [two, one, one, one, /still runs .*1; to deploy .*2, .* through a symlink/],

@@ -25,7 +25,7 @@ const traffic = {
 }
 const squeeze = (text: string) => text.replace(/ +/g, ' ')
 
-test('ctl status: a healthy server', async (t) => {
+test('ctl status: prints the full summary of a healthy server', async (t) => {
   t.strictSame(formatServerStatus(serverReport()).split('\n'), [
     'server      shop, tcp://h:1, pid 100',
     'phase       running, started 60s ago',
@@ -47,7 +47,7 @@ test('ctl status: a healthy server', async (t) => {
   ])
 })
 
-test('ctl status: each further fact has its line', async (t) => {
+test('ctl status: prints extra lines for failures, crashes, event loops, machine load and messages', async (t) => {
   const machine = { used: 1, missed: 2, cores: 3, loadAverage: 4 }
   const last = { at: now, kid: 3, how: 'badly' }
   const release = { current: 'v1', next: 'v2' }
@@ -85,7 +85,7 @@ test('ctl status: each further fact has its line', async (t) => {
   }
 })
 
-test('ctl kids: shows no slots if they are no limit', async (t) => {
+test('ctl kids: omits the number of slots for a kid without a slot limit', async (t) => {
   const kids = [kidReport(1, { held: 130, slots: 100, hasSlotLimit: false })]
   t.match(squeeze(formatTable(kidColumns(now, kids), kids)), /for held served.* 5s 130 0 /s)
 })
@@ -119,7 +119,7 @@ test('ctl kids and kid: unknown figures are dashes, and numbers are right-aligne
   ])
 })
 
-test('ctl stack, listeners, requests and events: say what is missing', async (t) => {
+test('ctl stack, listeners, requests and events: missing data is explained or left out', async (t) => {
   t.equal(formatStackReport({ stack: ['f', 'g'], call: '' }), 'f\ng\n')
   t.equal(
     formatStackReport({ stack: [], call: 'reading' }),
@@ -158,7 +158,7 @@ test('ctl stack, listeners, requests and events: say what is missing', async (t)
   )
 })
 
-test('list: has a row for each server, with its last crash shortened', async (t) => {
+test('list command: has a row for each server, with its last crash shortened', async (t) => {
   const rowOf = (changes: object) =>
     squeeze(formatServerList([serverReport(changes)])).split('\n')[1]
   const crashed = (message: string) => ({
@@ -173,7 +173,7 @@ test('list: has a row for each server, with its last crash shortened', async (t)
   t.match(rowOf(crashed('x'.repeat(61))), / x{60}\.\.\. 1 /)
 })
 
-test('canary: its headline has the stage, and its table compares the releases', async (t) => {
+test('canary report: the headline shows the stage, and the table compares the two releases', async (t) => {
   t.equal(formatCanaryHeadline(canaryReport({ since: undefined }), now), 'generation 2 is starting')
   t.match(
     formatCanaryHeadline(canaryReport({ durationMs: 0 }), now),
@@ -186,7 +186,7 @@ test('canary: its headline has the stage, and its table compares the releases', 
   ])
 })
 
-test('ctl formatting: a timestamp gets its date exactly at 12 hours', async (t) => {
+test('ctl formatting: a timestamp includes the date once it is 12 hours old', async (t) => {
   const at = new Date(2030, 0, 2, 3, 4, 5).getTime()
   t.equal(formatTimestamp(at, at + 43_199_999), '03:04:05')
   t.equal(formatTimestamp(at, at + 43_200_000), '2030-01-02 03:04:05')

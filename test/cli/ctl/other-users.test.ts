@@ -68,7 +68,9 @@ function setUp(t: Test) {
   return { socketPath, listenAs, addServer, addList, run }
 }
 
-test('root: prefers its own server, and never chooses between other users', { skip }, async (t) => {
+test("ctl as root: prefers root's own server, and never chooses between other users' servers", {
+  skip,
+}, async (t) => {
   const { addServer, addList, run } = setUp(t)
   await addServer(alice, pidA)
   t.match(await run('ctl reload api'), `reloaded (server api, pid ${pidA})`)
@@ -84,7 +86,9 @@ test('root: prefers its own server, and never chooses between other users', { sk
   t.strictSame(other.posts, [])
 })
 
-test('root: never sends its environment to another user', { skip }, async (t) => {
+test("ctl as root: --update-env never sends the environment to another user's server", {
+  skip,
+}, async (t) => {
   const { addServer, addList, run } = setUp(t)
   const server = await addServer(alice, pidA)
   const list = await addList(alice, { state: 'up', pid: pidA })
@@ -99,7 +103,9 @@ test('root: never sends its environment to another user', { skip }, async (t) =>
   t.strictSame([server.posts, list.posts], [[], []])
 })
 
-test("root: another user's server cannot stand in for a member of a list", { skip }, async (t) => {
+test("ctl as root: another user's server cannot impersonate a member of a server list", {
+  skip,
+}, async (t) => {
   const { addServer, addList, run } = setUp(t)
   const impostor = await addServer(bob, pidA)
   const theirList = await addList(alice, { state: 'up', pid: pidA })
@@ -111,7 +117,9 @@ test("root: another user's server cannot stand in for a member of a list", { ski
   t.strictSame([ownList.posts, impostor.posts], [['/start?name=api'], []])
 })
 
-test("root: list survives another user's answers and symlinks", { skip }, async (t) => {
+test("list as root: tolerates invalid answers and symlinks among another user's sockets", {
+  skip,
+}, async (t) => {
   const { socketPath, listenAs, addServer, run } = setUp(t)
   const own = await addServer(0, pidA)
   symlinkSync(own.path, socketPath(alice, '5000003.sock'))

@@ -142,7 +142,7 @@ test('control answers: hostile values are rejected, or printed as plain text', a
   t.ok(printedCount > fuzzRuns / 4, `${printedCount} answers were printed`)
 })
 
-test('ControlClient: a broken response is one sentence', async (t) => {
+test('ControlClient: a malformed response becomes a one-line error', async (t) => {
   const { controlClient: control, replies, path } = await startMockControl(t)
   const invalid = `exit 1: the server at ${path} sent an invalid answer`
   const raw = (text: string) => (response: ServerResponse) => void response.socket?.end(text)

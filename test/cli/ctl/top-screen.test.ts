@@ -41,7 +41,7 @@ const finding = (about: string, kind: string, title: string) => ({
   text: about,
 })
 
-test('top header: a healthy server shows no warning colour', async (t) => {
+test('top header: a healthy server shows no warning color', async (t) => {
   t.strictSame(header({}).split('\n'), [
     '<bold:preforkd shop>  <good:Running>  up 60s  generation 1  pid 100  tcp://h:1',
     '1 connections/s  0 waiting  0 held',
@@ -52,7 +52,7 @@ test('top header: a healthy server shows no warning colour', async (t) => {
   ])
 })
 
-test('top header: each kind of trouble has its text and colour', async (t) => {
+test('top header: each kind of problem is shown with its own text and color', async (t) => {
   const overloaded = { overloadToldSince: now - 3_000 }
   // biome-ignore format: a table
   for (const [changes, expected] of [
@@ -117,7 +117,7 @@ test('top screen: the table has the columns that have data and fit', async (t) =
   t.match(titles({ eventLoop, requests: { total: 0, perSecond: 0 } }, 120), /req\/s.* elu delay /)
 })
 
-test('top screen: fills the terminal, with symbols only if the kids do not fit', async (t) => {
+test('top screen: fills the terminal, and adds one symbol per kid only if the table does not fit', async (t) => {
   const kids = (length: number) => Array.from({ length }, (_, i) => kidReport(i + 1))
   const bodyOf = (count: number, selectedKid?: number) =>
     screen({ kids: kids(count) }, { selectedKid }, { rows: 12 })
@@ -166,7 +166,7 @@ test('top screen: shows a few recent requests and the newest events', async (t) 
   t.strictSame(counts(render(18)), [0, 2, 2, 1])
 })
 
-test('top screen: the footer and the help follow the view', async (t) => {
+test('top screen: the footer shows the current keys or prompt, and the help screen lists the keys', async (t) => {
   const footer = (view: Partial<ViewState>) => screen({}, view).at(-1)
   t.match(footer({}), /^q quit .* sort \(kid\)/)
   t.match(footer({ isPaused: true }), /^space resume/)
@@ -176,7 +176,7 @@ test('top screen: the footer and the help follow the view', async (t) => {
   t.match(screen({}, { showsHelp: true }).at(-2), /kids: +! late/)
 })
 
-test('top keys: the selection stays in the table, and ties sort by number', async (t) => {
+test('top keys: the selection stays within the table, and ties are sorted by kid number', async (t) => {
   const kids = [kidReport(3), kidReport(2, { oldest: now }), kidReport(1)]
   const after = (key: string, selectedKid?: number) =>
     handleKey({ ...initialView, selectedKid }, key, kids).view

@@ -41,7 +41,7 @@ async function startTop(t: Test, variables: NodeJS.ProcessEnv) {
   return { ...mock, ...stdio, clock, result, onExit, press, shown, events: streams[0] }
 }
 
-test('top: an action needs an answer that comes half a second after its question', async (t) => {
+test('top: a confirmation counts only if it is typed at least 500 ms after the prompt', async (t) => {
   const { clock, stdin, peek, press, shown, posts, replies, result } = await startTop(t, {})
   t.ok(stdin.isRaw && peek().startsWith(`${enterScreen}\x1b[H\x1b[1mpreforkd shop`))
   press(' ')

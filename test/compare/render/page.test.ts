@@ -193,7 +193,7 @@ void test('bench rendering: only the text between the markers is replaced', asyn
   t.throws(() => replaceBlocks(page, { x: '' }), /no benchmark writes the block y/)
 })
 
-void test('bench rendering: the page and the README have a place for every block', async (t) => {
+void test('bench rendering: performance.md and the README have a marker for every generated block', async (t) => {
   const blocksIn = (page: string) =>
     readFileSync(join(root, page), 'utf8').match(/(?<=^<!-- Made by npm run bench: )[\w-]+/gm)
   t.strictSame(blocksIn('docs/reference/performance.md'), ['method', ...sectionNames])

@@ -43,7 +43,7 @@ function setUp() {
   return { queue, calls, slot, request, legacy: createSlotV1(slot as never, 900) }
 }
 
-t.test('slot version 1: calls back only for a request that had to wait', async (t) => {
+t.test('slot v1 adapter: calls back only for a request that had to wait for a slot', async (t) => {
   const { queue, calls, request, legacy } = setUp()
   const [first, second, http1] = [request('first'), request('second'), request('HTTP/1')]
   legacy.park()
@@ -56,7 +56,7 @@ t.test('slot version 1: calls back only for a request that had to wait', async (
   t.equal(queue.length, 0)
 })
 
-t.test('slot version 1: only a request that holds its slot for too long is refused', async (t) => {
+t.test('slot v1 adapter: refuses a request only if it holds its slot for too long', async (t) => {
   const { queue, calls, request, legacy } = setUp()
   legacy.beginRequest(request('HTTP/2'))
   legacy.resume(() => {})
@@ -68,7 +68,7 @@ t.test('slot version 1: only a request that holds its slot for too long is refus
   t.strictSame(refuseAll(true), [true, true])
 })
 
-t.test('slot version 1: the members that have not changed reach the current slot', async (t) => {
+t.test('slot v1 adapter: forwards the unchanged members to the current slot', async (t) => {
   const { calls, slot, legacy } = setUp()
   const isAtWork = () => true
   legacy.isAtWork = isAtWork

@@ -1,6 +1,6 @@
 /** A connection's slot and socket owner, between a kid and an app of different releases. */
 
-import t from 'tap'
+import { test } from 'tap'
 import { SlotV2Adapter } from '../../../src/compat/kid/older-app.js'
 import { resolveSlot } from '../../../src/compat/kid/older-kid.js'
 import { type SlotV2, slotV2Key } from '../../../src/compat/kid/slot-v2.js'
@@ -21,7 +21,7 @@ function underKidWith(slot: Partial<SlotV2> | undefined, signal = new AbortContr
 /** Passes a slot through both adapters. */
 const roundTrip = (slot: Slot) => underKidWith(new SlotV2Adapter(slot))
 
-t.test('slot version 2: each call reaches the slot through both adapters', async (t) => {
+test('slot v2 adapters: each method call reaches the slot after a round trip through both', async (t) => {
   const work = new Work(
     () => {},
     () => true,
@@ -57,7 +57,7 @@ t.test('slot version 2: each call reaches the slot through both adapters', async
   }
 })
 
-t.test('slot version 2: the facts about a connection survive both adapters', async (t) => {
+test("slot v2 adapters: a connection's properties survive a round trip through both", async (t) => {
   const facts = ({ isDetached, isAdopted, isGoneSignalUsed, peerKind, parking }: Slot) => [
     isDetached,
     isAdopted,
@@ -78,22 +78,19 @@ t.test('slot version 2: the facts about a connection survive both adapters', asy
   }
 })
 
-t.test(
-  'slot version 2: a rebalance closes eight connections, however often it is read',
-  async (t) => {
-    const kid = new TestKid()
-    const slot = roundTrip(kid.park().slot)
-    kid.send('rebalance')
-    const closes = repeat(20, () => {
-      const isRebalancing = repeat(2, () => slot.parking.isRebalancing).every(Boolean)
-      if (isRebalancing) slot.parking.onRebalanced()
-      return isRebalancing
-    })
-    t.equal(closes.filter(Boolean).length, 8)
-  },
-)
+test('slot v2 adapters: `rebalance` closes eight connections, however often its flag is read', async (t) => {
+  const kid = new TestKid()
+  const slot = roundTrip(kid.park().slot)
+  kid.send('rebalance')
+  const closes = repeat(20, () => {
+    const isRebalancing = repeat(2, () => slot.parking.isRebalancing).every(Boolean)
+    if (isRebalancing) slot.parking.onRebalanced()
+    return isRebalancing
+  })
+  t.equal(closes.filter(Boolean).length, 8)
+})
 
-t.test("older app: abandoned work gets 0.5 s, unless the app's copy times it", async (t) => {
+test('older preforkd/http: an abandoned request keeps its slot for 0.5 s, or 30 s if it is tracked', async (t) => {
   for (const [member, heldMs] of [
     ['isAtWork', 500],
     ['worksOn', 30_000],
@@ -107,7 +104,7 @@ t.test("older app: abandoned work gets 0.5 s, unless the app's copy times it", a
   }
 })
 
-t.test('older kid: its poll of abandoned work sees the end of the grace period', async (t) => {
+test('older kid: its poll finds an abandoned request finished after the 0.5 s grace period', async (t) => {
   const clock = new FakeClock(t, { timersOnly: true })
   for (const isSequential of [true, false]) {
     const olderSlot: Partial<SlotV2> = {}
@@ -127,7 +124,7 @@ t.test('older kid: its poll of abandoned work sees the end of the grace period',
   }
 })
 
-t.test('older kid: without a usable slot, work starts at once and a drain is polled', async (t) => {
+test('older kid: without a usable slot, requests start at once and a drain is polled', async (t) => {
   const clock = new FakeClock(t, { timersOnly: true })
   const drain = new AbortController()
   const counts = { begun: 0, polls: 0 }
@@ -143,7 +140,7 @@ t.test('older kid: without a usable slot, work starts at once and a drain is pol
   t.strictSame(counts, { begun: 2, polls: 3 })
 })
 
-t.test("socket owner: each release reaches the other's under its own name", async (t) => {
+test('socket owner adapter: calls between old and new releases reach the renamed method', async (t) => {
   const calls: unknown[] = []
   const record = (value: unknown) => calls.push(value)
   const owner = adaptSocketOwner({ hear: record, failed: record, continuesIn: record } as never)

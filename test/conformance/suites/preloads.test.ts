@@ -22,7 +22,7 @@ for (const [by, socket] of [
   ['http', 'Socket'],
   ['program', 'ConnectionSocket'],
 ] as const) {
-  void test(`suite preload: serves a plain HTTP program in ${by} mode`, async (t) => {
+  void test(`Node.js test suite preload: serves a plain HTTP app in ${by} mode`, async (t) => {
     const file = join(t.testdir(), 'server.cjs')
     writeFileSync(file, program)
     const env = { PATH: process.env.PATH, ...environmentFor({ by }) }

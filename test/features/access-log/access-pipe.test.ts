@@ -46,7 +46,7 @@ function createKidPipe(t: Test) {
   return { readFd, lost, pipe: new AccessLogPipe(writeFd, (lines) => lost.push(lines)) }
 }
 
-test('AccessPipe: an exiting kid waits briefly for its parent, and reports what it could not write', async (t) => {
+test('AccessLogPipe: an exiting kid waits briefly for its parent, and reports what it could not write', async (t) => {
   const { readFd, pipe, lost } = createKidPipe(t)
   const line = `${'x'.repeat(1_023)}\n`
   // 64 of these lines fill the pipe.
@@ -72,7 +72,7 @@ test('AccessPipe: an exiting kid waits briefly for its parent, and reports what 
   t.strictSame(lost, [36], 'no further lines were dropped')
 })
 
-test('AccessPipe: with a full pipe, a kid buffers some lines, drops the rest, and reports them', async (t) => {
+test('AccessLogPipe: with a full pipe, a kid buffers some lines, drops the rest, and reports them', async (t) => {
   const { readFd, pipe, lost } = createKidPipe(t)
   const line = (number: number) => `${String(number).padStart(4_090)}\n`
   // The pipe holds 16 of these lines, and the kid buffers 64.

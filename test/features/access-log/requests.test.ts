@@ -3,7 +3,7 @@
 import { readFileSync } from 'node:fs'
 import { createServer } from 'node:http'
 import { join } from 'node:path'
-import t, { type Test } from 'tap'
+import { type Test, test } from 'tap'
 import { formatAccessLine } from '../../../src/features/access-log/access-lines.js'
 import { attach } from '../../../src/features/access-log/in-kids.js'
 import { openAccessLog } from '../../../src/features/access-log/in-parent.js'
@@ -67,7 +67,7 @@ function reportScgiRequest(fields: object, remoteAddress?: string): void {
   reportResponseEnd(request, reportRequest(request))
 }
 
-t.test('access log: omits warm-up requests and excluded paths that succeed', async (t) => {
+test('access log: omits warm-up requests and excluded paths that succeed', async (t) => {
   const { kid, onExit, readLines } = setUp(t)
   const log = (url: string, status: number) => reportScgiRequest({ url, status })
   log('/health?a', 399)
@@ -80,7 +80,7 @@ t.test('access log: omits warm-up requests and excluded paths that succeed', asy
   t.strictSame(lines, ['/health 400 9 3', '/health/more 200 9 3'])
 })
 
-t.test("access log: SCGI's REMOTE_ADDR counts only from a trusted proxy", async (t) => {
+test("access log: SCGI's REMOTE_ADDR is used only if it comes from a trusted proxy", async (t) => {
   const { onExit, readLines } = setUp(t)
   for (const address of ['10.0.0.1', '10.0.0.2', '']) {
     reportScgiRequest({ url: '/', status: 200, reportedAddress: '192.0.2.7' }, address)
@@ -92,7 +92,7 @@ t.test("access log: SCGI's REMOTE_ADDR counts only from a trusted proxy", async 
   )
 })
 
-t.test('access log: each request of a connection has its own number, size and times', async (t) => {
+test('access log: each request of a connection has its own number, size and times', async (t) => {
   const { clock, feature, readLines } = setUp(t)
   const socket = { remoteAddress: '::ffff:10.0.0.1' }
   const serve = (headers: object, bytesWritten: number | undefined, headersSent = true) => {
@@ -118,7 +118,7 @@ t.test('access log: each request of a connection has its own number, size and ti
   ])
 })
 
-t.test('X-Request-Start: a wait is never negative, and at most an hour', async (t) => {
+test('X-Request-Start: a wait is never negative, and at most an hour', async (t) => {
   replaceProperties(t, Date, { now: () => now })
   const forwarded = new ForwardedHeaders(['10.0.0.1'])
   const waits = [-5, 3_600_000, 3_600_001].map((agoMs) =>
@@ -130,7 +130,7 @@ t.test('X-Request-Start: a wait is never negative, and at most an hour', async (
   t.strictSame(waits, [0, 3_600_000, undefined])
 })
 
-t.test('access log: a field is cut after 2,048 characters, and the date keeps up', async (t) => {
+test('access log: a field is truncated after 2,048 characters, and the timestamp follows the clock', async (t) => {
   const request = { address: '', method: 'GET', protocol: 'HTTP', status: 200, bytes: 0 }
   const format = (url: string, startedAt = now) =>
     formatAccessLine({ ...request, url } as never, { startedAt, durationMs: 0 }, 'combined')
@@ -140,7 +140,7 @@ t.test('access log: a field is cut after 2,048 characters, and the date keeps up
   t.strictSame(seconds, ['00', '00', '01', '00'])
 })
 
-t.test('access log: the parent logs the requests of a dead kid, with known waits', async (t) => {
+test("access log: the parent logs a dead kid's requests as 502, with their wait time if known", async (t) => {
   const accessLog = join(shortTempDirectory(t), 'access.log')
   const tasks = [
     { text: 'POST /a b', startedAt: now, queuedMs: 2.6 },
@@ -160,7 +160,7 @@ t.test('access log: the parent logs the requests of a dead kid, with known waits
   )
 })
 
-t.test('access log: a kid reports lost lines, and a server that speaks no HTTP', async (t) => {
+test('access log: a kid warns about lost lines, and about a server that is not HTTP', async (t) => {
   const { observeServer, onExit, warnings } = setUp(t)
   for (let i = 0; i < 100; i++) reportScgiRequest({ url: '/'.repeat(2_048), status: 200 })
   onExit()

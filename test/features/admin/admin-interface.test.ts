@@ -27,11 +27,11 @@ function create(t: Test, options: Partial<Options>) {
   return { server, inputs, admin }
 }
 
-test('adminInterface: does not exist without an address', async (t) => {
+test('createAdminInterface: is not created if no admin address is configured', async (t) => {
   t.equal(create(t, {}).admin, undefined)
 })
 
-test('adminInterface: if one address fails, the others are closed again', async (t) => {
+test('createAdminInterface: if one address fails, the others are closed again', async (t) => {
   const directory = shortTempDirectory(t)
   const status = unixAddress(join(directory, 'missing/status'))
   const { admin } = create(t, { control: join(directory, 'control'), status })
@@ -39,7 +39,7 @@ test('adminInterface: if one address fails, the others are closed again', async 
   t.strictSame(readdirSync(directory), [])
 })
 
-test('adminInterface: samples, counts crashes and drops silent clients until it closes', async (t) => {
+test('createAdminInterface: takes samples, counts crashes and drops silent clients until it is closed', async (t) => {
   const directory = shortTempDirectory(t)
   const [control, agent] = [join(directory, 'control'), join(directory, 'agent')]
   const clock = new FakeClock(t)
@@ -82,7 +82,7 @@ test('adminInterface: samples, counts crashes and drops silent clients until it 
   t.strictSame([samples, readdirSync(directory)], [0, []])
 })
 
-test('adminInterface: a handover leaves the fixed addresses to the new parent', async (t) => {
+test('createAdminInterface: in an upgrade, a configured control socket is passed on and not deleted', async (t) => {
   const control = join(shortTempDirectory(t), 'control')
   const { admin } = create(t, { control })
   await admin.open(undefined)

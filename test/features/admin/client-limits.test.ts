@@ -55,7 +55,7 @@ async function pollOnce(): Promise<void> {
   await runTurns(2)
 }
 
-test('acceptor: the 17th client replaces the longest idle one, or waits', async (t) => {
+test('admin acceptor: at the limit of 16 clients, a new one replaces the longest idle, or waits', async (t) => {
   const { clock, counts, clients, addClient, accepted, connectClients, closed } = await setUp(t)
   const [active, recent, oldest] = await connectClients(16)
   t.strictSame([active.pid, active.uid], [process.pid, process.geteuid?.()])
@@ -79,7 +79,7 @@ test('acceptor: the 17th client replaces the longest idle one, or waits', async 
   t.equal(counts.dropped, 1, 'a client that leaves makes room at once')
 })
 
-test('acceptor: drops clients that neither send nor read for ten seconds', async (t) => {
+test('admin acceptor: drops clients that neither send nor read for ten seconds', async (t) => {
   const { clock, acceptor, connectClients, closed } = await setUp(t)
   const [, waiting, notReading] = await connectClients(3)
   const closedAfter = (ms: number) => {
@@ -98,7 +98,7 @@ test('acceptor: drops clients that neither send nor read for ten seconds', async
   t.strictSame(closedAfter(1), [0, 2])
 })
 
-test('acceptor: a drain waits for responses, but only until its timeout', async (t) => {
+test('admin acceptor: a drain waits for responses, but only until its timeout', async (t) => {
   const { clock, acceptor, connectClients, closed } = await setUp(t)
   const [, active] = await connectClients(2)
   active.hasActiveRequest = true
@@ -110,7 +110,7 @@ test('acceptor: a drain waits for responses, but only until its timeout', async 
   t.strictSame(closed(), [0, 1])
 })
 
-test('acceptor: a handover closes the listener, and leaves its file for good', async (t) => {
+test('admin acceptor: a handover closes the listener, and never deletes its socket file', async (t) => {
   const { path, acceptor } = await setUp(t)
   const fdCount = listOpenFds().length
   acceptor.handOver()
@@ -119,7 +119,7 @@ test('acceptor: a handover closes the listener, and leaves its file for good', a
   t.strictSame([acceptor.isClosed, existsSync(path)], [true, true])
 })
 
-test('reopenWhenDeleted: replaces a socket that two checks miss, until the close', async (t) => {
+test('reopenWhenDeleted: recreates a socket that is missing at two checks, until it is closed', async (t) => {
   const { path, open, clock, acceptor, connectClients } = await setUp(t)
   const lines: string[] = []
   const openings: Promise<unknown>[] = []

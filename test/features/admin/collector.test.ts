@@ -30,7 +30,7 @@ for (const [situation, serverFields, stateFields, reason, reply] of [
   })
 }
 
-test('readiness: only a running server can be failing', async (t) => {
+test('readiness: a running server fails after 10 s without a kid, but a starting one does not', async (t) => {
   const { clock, server, collector } = createCollector(t)
   for (const kid of [1, 2]) server.setKid(kid, { stage: 'pending' })
   clock.advance(10_000)
@@ -83,7 +83,7 @@ test('StatusCollector: publishes when a logged overload began and ended', async 
   ])
 })
 
-test('StatusCollector: every second has a sample, also if the kids are not read', async (t) => {
+test('StatusCollector: records a sample every second, even if it skips reading the kids', async (t) => {
   const { clock, inputs, collector } = createCollector(t)
   const calls: unknown[] = []
   inputs.requestStatistics.takeSample = (cpuTimeOf) => calls.push([cpuTimeOf(1), cpuTimeOf(2)])
@@ -95,7 +95,7 @@ test('StatusCollector: every second has a sample, also if the kids are not read'
   t.equal(collector.sampleHistory.samplesSince(0, null).length, 4)
 })
 
-test('report: has the last 20 reloads, and counts reloads and overloads', async (t) => {
+test('status report: has the last 20 reloads, and counts reloads and overloads', async (t) => {
   const { clock, server, freshReport } = createCollector(t)
   for (let i = 0; i < 20; i++) server.emit('reloadFailed', { reason: 'bad' })
   clock.advance(1_000)
@@ -109,7 +109,7 @@ test('report: has the last 20 reloads, and counts reloads and overloads', async 
   ])
 })
 
-test('report: a halted reload is not in progress, and times are in epoch milliseconds', async (t) => {
+test('status report: a halted reload is not in progress, and times are in epoch milliseconds', async (t) => {
   const { state, inputs, collector, freshReport } = createCollector(t)
   t.has(freshReport(), { reloading: false, overloadedSince: 0, overloadToldSince: 0 })
   t.equal(freshReport().machine, undefined)
@@ -153,7 +153,7 @@ test('oldestConnections: lists the 100 oldest of all kids', async (t) => {
   t.strictSame([connections.length, connections.at(-1)?.kid], [100, 42])
 })
 
-test('canary report: a release is measured by its serving kids', async (t) => {
+test("canary report: a release's kid count and memory include only its serving kids", async (t) => {
   const { requestStatistics } = emptyInputs()
   t.equal(buildCanaryReport(requestStatistics, undefined, []), null)
   requestStatistics.canaryResponseTime = (release, fraction) =>

@@ -2,7 +2,7 @@
 
 import { EventEmitter } from 'node:events'
 import type { ServerResponse } from 'node:http'
-import t from 'tap'
+import { test } from 'tap'
 import { EventFeed } from '../../../src/features/admin/report/event-feed.js'
 import type { AdminRequest } from '../../../src/features/admin/route.js'
 import type { Preforker } from '../../../src/parent/server/preforker.js'
@@ -30,7 +30,7 @@ function subscribe(feed: EventFeed, query = '', changes: Partial<AdminRequest> =
   return { events, response, kinds: () => events.map(({ kind }) => kind) }
 }
 
-t.test('EventFeed: routine kid starts and exits do not evict failures', async (t) => {
+test('EventFeed: routine kid starts and exits do not evict failures', async (t) => {
   const server = new EventEmitter()
   const feed = new EventFeed(server as unknown as Preforker, { refused: 0, dropped: 0 })
   /** The events that a new subscriber receives with ?after=0. */
@@ -66,7 +66,7 @@ t.test('EventFeed: routine kid starts and exits do not evict failures', async (t
   t.equal(retainedEvents()[0]?.kid, 89, 'if all events are of one kind, the oldest are evicted')
 })
 
-t.test('EventFeed: a subscriber gets the kinds, kids and history that it asks for', async (t) => {
+test('EventFeed: a subscriber gets the kinds, kids and history that it asks for', async (t) => {
   const { server, collector } = createCollector(t)
   const { eventFeed } = collector
   server.emit('ready')
@@ -87,7 +87,7 @@ t.test('EventFeed: a subscriber gets the kinds, kids and history that it asks fo
   t.throws(() => subscribe(eventFeed, 'kind=idle&kind=x'), /unknown event kind x/)
 })
 
-t.test('EventFeed: an untrusted subscriber gets no details but the reason of a kill', async (t) => {
+test('EventFeed: an untrusted subscriber gets no details except the reason for a kill', async (t) => {
   const { server, collector } = createCollector(t)
   const trusted = subscribe(collector.eventFeed)
   const { events } = subscribe(collector.eventFeed, '', { isTrusted: false })
@@ -103,7 +103,7 @@ t.test('EventFeed: an untrusted subscriber gets no details but the reason of a k
   )
 })
 
-t.test('EventFeed: streams get heartbeats, and end with the last shed count', async (t) => {
+test('EventFeed: sends heartbeats, drops slow subscribers, and flushes the shed count on close', async (t) => {
   const { clock, server, collector } = createCollector(t)
   const { eventFeed } = collector
   const [staying, leaving, slow] = [

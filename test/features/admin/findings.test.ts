@@ -111,7 +111,7 @@ t.test('diagnose: names the path that currently fails most', async (t) => {
   )
 })
 
-t.test('diagnose: each threshold belongs to the worse finding', async (t) => {
+t.test('diagnose: a value exactly at a threshold gets the more severe finding', async (t) => {
   const memory = { limit: 2e9, used: 1.9e9 }
   // biome-ignore format: a table
   for (const [changes, shareOf5xx, kinds] of [
@@ -129,7 +129,7 @@ t.test('diagnose: each threshold belongs to the worse finding', async (t) => {
   }
 })
 
-t.test('diagnose: words small and large figures naturally', async (t) => {
+t.test('diagnose: formats extreme CPU, memory and time values readably', async (t) => {
   const full = { ...machine, cores: 1, missed: 0.9, memory: { limit: 2e9, used: 3e9 } }
   t.match(diagnoseProblems({ now, machine: full, requests: undefined, failing: true }), [
     { title: 'No kid can start' },

@@ -47,7 +47,7 @@ test("fpmStatus: the full status has each kid's request, as text and as JSON", a
   t.match(fpmJson(status), '"last request cpu":50.00,')
 })
 
-test('apacheStatus: has a letter for each kid and a dot for each possible one', async (t) => {
+test('apacheStatus: the scoreboard has a letter for each kid and a dot for each unused place', async (t) => {
   t.match(apacheStatus(report), /Uptime: 60\n.*\nBusyWorkers: 2\nIdleWorkers: 1\n.*: _SWGI\.\.\n$/)
   t.match(apacheStatus({ ...report, startedAt: now, maxKids: 1 }), /Uptime: 1\n.*: _SWGI\n$/s)
 })

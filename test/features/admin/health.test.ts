@@ -12,7 +12,7 @@ const finding = (about: string, kind = 'bad') => ({ about, kind, title: about, t
 const overloaded = { overloadToldSince: now - 1_000 }
 const requests = { total: 900, perSecond: 120, p50: 3, p99: 40, errors5xx: 9, shareOf5xx: 0.005 }
 
-test('assessHealth: names the worst problem, and never calls a server without kids serving', async (t) => {
+test('assessHealth: reports the worst problem, and never "Serving" for a server without kids', async (t) => {
   // biome-ignore format: a table
   for (const [changes, expected] of [
     [{ listeners: [{ waiting: 0 }] }, 'running good Serving'],

@@ -105,7 +105,7 @@ test('AdminHttpServer: an internal error goes to the log, and not to the client'
   t.strictSame(host.lines, Array(2).fill('error: a request to the admin interface failed'))
 })
 
-test('AdminHttpServer: closes a connection after an unread body, and after its end', async (t) => {
+test('AdminHttpServer: closes the connection after an unread body, and after end() was called', async (t) => {
   const { server, clients, send } = await setUp(t)
   const chunked = 'POST /b HTTP/1.1\r\nHost: a\r\nTransfer-Encoding: chunked\r\n\r\n'
   t.match(await send(chunked), /^HTTP\/1.1 413 .*Connection: close/s)
@@ -116,7 +116,7 @@ test('AdminHttpServer: closes a connection after an unread body, and after its e
   t.ok(clients[0]?.lastProgressAt, 'a response counts as progress')
 })
 
-test('first release stub: answers every request with 503 and the remedy', async (t) => {
+test('admin stub for 0.1.0 parents: answers every request with 503 and the advice to upgrade', async (t) => {
   const send = await listen(t, (socket) => new Desk().serve({ socket }))
   t.match(await send('GET / HTTP/1.0\r\n\r\n'), /^HTTP\/1.1 503 .*upgrade it \(USR2\)/s)
 })

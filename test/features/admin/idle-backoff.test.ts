@@ -1,6 +1,6 @@
 /** Tests when the status collector may skip reading the kids. */
 
-import t from 'tap'
+import { test } from 'tap'
 import { IdleBackoff } from '../../../src/features/admin/report/idle-backoff.js'
 import type { ProcessUsage } from '../../../src/features/admin/report/processes.js'
 import { Scenario } from '../../core/scenario.js'
@@ -13,7 +13,7 @@ function readings(backoff: IdleBackoff, { state }: Scenario, count: number, cpuL
   ).join('')
 }
 
-t.test('IdleBackoff: an idle server is read less often, until it holds a connection', async (t) => {
+test("IdleBackoff: an idle server's kids are sampled less often, until it has a connection", async (t) => {
   const [backoff, scenario] = [new IdleBackoff(), Scenario.ready({ startKids: 1, maxKids: 1 })]
   t.equal(readings(backoff, scenario, 12), 'rrr---r---r-')
   scenario.arriveAndTurn()
@@ -21,12 +21,12 @@ t.test('IdleBackoff: an idle server is read less often, until it holds a connect
   t.equal(readings(backoff, scenario, 8), 'rrrrrrrr')
 })
 
-t.test('IdleBackoff: a kid that uses the CPU without clients is always read', async (t) => {
+test('IdleBackoff: a kid that uses the CPU without clients is always read', async (t) => {
   const scenario = Scenario.ready({ startKids: 1, maxKids: 1 })
   t.equal(readings(new IdleBackoff(), scenario, 8, 0.5), 'rrrrrrrr')
 })
 
-t.test('IdleBackoff: any sign of work in a kid or the counters ends the backoff', async (t) => {
+test('IdleBackoff: any sign of work in a kid or the counters ends the backoff', async (t) => {
   for (const [sign, change, load] of [
     ['a late ping', { ping: { isLate: true } }, 0],
     ['a kid that drains', { stage: 'leaving' }, 0],

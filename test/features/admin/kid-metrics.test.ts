@@ -63,7 +63,7 @@ withServer(
 )
 
 withServer(
-  'kid metrics: a program that listens by itself can share them too',
+  'kid metrics: an app that listens by itself can share them too',
   (t) => ({
     app: fixture('listening/counts.js'),
     kids: 3,

@@ -105,7 +105,7 @@ test('findProject: finds the nearest package.json or configuration file', async 
   t.equal(findProject('/'), undefined)
 })
 
-test('findServerProjects: includes the code and the configuration, but not a home', async (t) => {
+test('findServerProjects: includes the directories of code and configuration, but not $HOME', async (t) => {
   const root = shortTempDirectory(t)
   const [home, code, settings] = [join(root, 'home'), join(root, 'code'), join(root, 'etc')]
   for (const directory of [home, code, settings]) mkdirSync(directory)

@@ -49,7 +49,7 @@ function describeRefusal(error: unknown): string {
 
 const ok = '{"ok":true}'
 
-test('read routes: only trusted clients see labels, options and files', async (t) => {
+test('read-only admin routes: only trusted clients see labels, options and files', async (t) => {
   const { server, call } = setUp(t)
   server.setKid(1, { activeBatches: [{ seq: 1, count: 1, startedAt: 5, label: 'secret' }] })
   const clients = ['first', 'later', 'other'].map((text, i) => ({ seq: i < 2 ? 1 : 2, text }))
@@ -67,7 +67,7 @@ test('read routes: only trusted clients see labels, options and files', async (t
   t.match(await call('/fpm?json'), /^\{"pool":(?!.*secret)/)
 })
 
-test('read routes: a report waits until the kids have been pinged', async (t) => {
+test('read-only admin routes: a report waits until the kids have been pinged', async (t) => {
   const { clock, server, call } = setUp(t)
   const pingSilentKids = async () => {
     await nextTurn()
@@ -95,7 +95,7 @@ test('redactReport: keeps the figures, without paths, addresses and error texts'
   })
 })
 
-test('metrics: show overload, phase and canary, and listener names only if trusted', async (t) => {
+test('metrics: include overload, phase and canary, and listener names only for trusted clients', async (t) => {
   const listeners = [{ name: 'web', address: '', waiting: 3, limit: 9, overflows: 0, accepted: 0 }]
   const calm = renderMetrics(serverReport({ listeners }), false, [])
   const changes = { listeners, overloadedSince: 1, canary: canaryReport() }
@@ -152,7 +152,7 @@ test('control routes: a bad request is refused with its cause', async (t) => {
   t.equal(await call('/park'), '409 the server is not running, but new')
 })
 
-test('control routes: a failed operation is a conflict, and every request is logged', async (t) => {
+test('control routes: a failed operation gets a 409, and every request is logged', async (t) => {
   const { server, call } = setUp(t)
   const fail = (...args: unknown[]) => Promise.reject(new Error(JSON.stringify(args)))
   server.service = { reload: fail, reloadWithEnvironment: fail, rollback: fail, upgrade: fail }
@@ -166,7 +166,7 @@ test('control routes: a failed operation is a conflict, and every request is log
   ])
 })
 
-test('control routes: a change shows at once, and a stop responds when it is over', async (t) => {
+test('control routes: /status shows a change at once, and /stop responds once the server has stopped', async (t) => {
   const { server, state, call } = setUp(t)
   const resize = (by: number) =>
     Object.assign(state.settings, { maxKids: state.settings.maxKids + by })
@@ -196,7 +196,7 @@ test('/shed: closes no more connections than were waiting when it was called', a
   }
 })
 
-test('parseVariables: accepts only what an environment can hold', async (t) => {
+test('parseVariables: accepts only a JSON object of valid environment variables', async (t) => {
   t.strictSame(parseVariables('{"A":"","b c":"="}'), { A: '', 'b c': '=' })
   for (const body of ['', 'null', '["a"]', '{"A":["a"]}', '{"A=":""}', '{"A":"\\u0000"}']) {
     t.throws(() => parseVariables(body), /must be a JSON object/, body)
@@ -240,7 +240,7 @@ test('/kids/N/stack: waits two seconds for the previous inspection to end', asyn
   t.equal(await callAfterBusy(2_000, true), '409 kid 1 is already being inspected')
 })
 
-test('/kids/N/inspector: only a heap snapshot pauses orders, until the client leaves', async (t) => {
+test("/kids/N/inspector: only a heap snapshot pauses the kid's orders, until the client disconnects", async (t) => {
   const context = setUp(t)
   const inspection = addInspection(context)
   const open = async (purpose: string, destroyed = false) => {

@@ -1,6 +1,6 @@
 /** The per-minute samples: each keeps its minute's peaks, and at most a day is retained. */
 
-import t from 'tap'
+import { test } from 'tap'
 import { SampleHistory, type StatusSample } from '../../../src/features/admin/report/samples.js'
 
 const states = { pending: 0, idle: 1, ordered: 0, late: 0, busy: 0, leaving: 0, killed: 0 }
@@ -25,7 +25,7 @@ function sampleAt(second: number): StatusSample {
   }
 }
 
-t.test('Samples: sixty seconds aggregate into one minute sample', async (t) => {
+test('SampleHistory: sixty seconds aggregate into one minute sample', async (t) => {
   const samples = new SampleHistory()
   const figures = { total: 1, perSecond: 1, p50: 1, p99: 1, errors5xx: 0, shareOf5xx: 0 }
   const requestedWindows: number[] = []
@@ -42,7 +42,7 @@ t.test('Samples: sixty seconds aggregate into one minute sample', async (t) => {
   t.strictSame(samples.samplesSince(60_000, 'minute'), [])
 })
 
-t.test('Samples: at most one day of minutes is retained', async (t) => {
+test('SampleHistory: keeps at most one day of per-minute samples', async (t) => {
   const samples = new SampleHistory()
   for (let second = 1; second <= 60 * 1_500; second++) {
     samples.add(sampleAt(second), () => undefined)
@@ -51,7 +51,7 @@ t.test('Samples: at most one day of minutes is retained', async (t) => {
   t.equal(samples.samplesSince(0, 'minute').at(-1)?.at, 90_000_000)
 })
 
-t.test('Samples: rates cover their window, and peaks outlast the ten minutes', async (t) => {
+test('SampleHistory: rates cover the requested window, and peaks outlive the 10 minutes of samples', async (t) => {
   const samples = new SampleHistory()
   const add = (second: number, changes: Partial<StatusSample>) =>
     samples.add({ ...sampleAt(second), ...changes }, () => undefined)

@@ -16,7 +16,7 @@ import { openListener } from '../../../src/system/sockets/open-listener.js'
 import { shortTempDirectory } from '../../harness/addresses.js'
 import { replaceProperties } from '../../harness/replace.js'
 
-test('socket directories: depend on the user, and ignore relative variables', async (t) => {
+test('socket directories: depend on the user, and ignore relative paths in environment variables', async (t) => {
   const root = shortTempDirectory(t)
   const env: NodeJS.ProcessEnv = {}
   let uid = 0

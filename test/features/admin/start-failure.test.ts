@@ -20,7 +20,7 @@ function crash(scene: Scenario, kid: number): void {
   scene.turn()
 }
 
-test('isFailing: is true from the first failed start until a kid is up', async (t) => {
+test('isPoolFailingToStart: is true from the first failed start until a kid is up', async (t) => {
   const scene = Scenario.ready(oneKid)
   crash(scene, 1)
   t.notOk(isScenarioFailing(scene), 'the replacement of a crashed kid is starting')
@@ -30,7 +30,7 @@ test('isFailing: is true from the first failed start until a kid is up', async (
   t.notOk(isScenarioFailing(scene))
 })
 
-test('isFailing: a start that never finishes counts, except during an in-place reload', async (t) => {
+test("isPoolFailingToStart: is true if a kid's start never finishes, except in a reload with reloadStep 0", async (t) => {
   const crashScenario = Scenario.ready(oneKid)
   crash(crashScenario, 1)
   crashScenario.advanceSeconds(11)
@@ -44,7 +44,7 @@ test('isFailing: a start that never finishes counts, except during an in-place r
   t.notOk(isScenarioFailing(reloadScenario))
 })
 
-test('isFailing: an empty on-demand pool fails only while a client is waiting', async (t) => {
+test('isPoolFailingToStart: an empty on-demand pool fails only while a client is waiting', async (t) => {
   const scene = Scenario.ready({ startKids: 0, minKids: 0, minSpare: 0, maxKids: 1 })
   t.notOk(isScenarioFailing(scene))
   scene.arriveAndTurn()
@@ -54,7 +54,7 @@ test('isFailing: an empty on-demand pool fails only while a client is waiting', 
   t.notOk(isScenarioFailing(scene, 0), 'otherwise no client would ever trigger a retry')
 })
 
-test('CrashTracker: counts unrequested exits, and quotes only an error that explains one', async (t) => {
+test('CrashTracker: counts unrequested exits, and records an error only if it explains the exit', async (t) => {
   const recordedMessage = (end: Partial<KidExit>, mayExit = true, errorAgeMs = 0) => {
     const crashes = new CrashTracker()
     const lastError = {
@@ -80,7 +80,7 @@ test('CrashTracker: counts unrequested exits, and quotes only an error that expl
   t.equal(recordedMessage({ code: 125 }), undefined)
 })
 
-test('isFailing: a pool without kids fails until each backoff is over', async (t) => {
+test('isPoolFailingToStart: is true for a pool without kids until its restart backoff is over', async (t) => {
   const onDemand = { startKids: 0, minKids: 0, minSpare: 0, maxKids: 1 }
   for (const backoff of ['misbehaviorBudget', 'budget'] as const) {
     const { state } = Scenario.ready(onDemand)
@@ -96,7 +96,7 @@ test('isFailing: a pool without kids fails until each backoff is over', async (t
   }
 })
 
-test('isFailing: a worker without a listener is up only if the server has none', async (t) => {
+test('isPoolFailingToStart: a cluster worker that does not listen counts as up only if there are no listeners', async (t) => {
   const scene = Scenario.ready(oneKid)
   scene.state.pool.misbehaviorBudget.backoffUntil = 5_000
   Object.assign(scene.kid(1), { workerOf: 9, servedListeners: new Set() })

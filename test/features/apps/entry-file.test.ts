@@ -7,7 +7,7 @@ import { shortTempDirectory } from '../../harness/addresses.js'
 import { listOpenFds } from '../../harness/processes.js'
 import { writeFiles } from './write-files.js'
 
-t.test('checkProgramFile: accepts what node runs, and names the cause otherwise', async (t) => {
+t.test('checkAppEntryFile: accepts what node runs, and names the cause otherwise', async (t) => {
   const directory = shortTempDirectory(t)
   writeFiles(directory, {
     'app/index.js': '',

@@ -2,7 +2,7 @@
 
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import t from 'tap'
+import { test } from 'tap'
 import { attach } from '../../../src/features/blocking/in-kids.js'
 import type { KidProcess } from '../../../src/kid/lifecycle/kid-process.js'
 import {
@@ -20,7 +20,7 @@ const source = `export default (first, size, input, output) =>
 const proxyHeader = 'PROXY TCP4 192.0.2.1 192.0.2.2 1234 80\r\n'
 const scgiRequest = '24:CONTENT_LENGTH\x000\x00SCGI\x001\x00,'
 
-t.test('blocking module: the options choose the protocols in front of it', async (t) => {
+test('blocking handler: protocol and proxyProtocol select SCGI and PROXY header parsing', async (t) => {
   const path = join(shortTempDirectory(t), 'handler.mjs')
   writeFileSync(path, source)
   for (const [protocol, proxyProtocol, request, response] of [

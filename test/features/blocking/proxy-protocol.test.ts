@@ -1,6 +1,6 @@
 /** The PROXY header in front of a blocking handler. */
 
-import t from 'tap'
+import { test } from 'tap'
 import { withProxyHeader } from '../../../src/features/blocking/proxy-protocol.js'
 import type { Kid } from '../../../src/kid/runtime/handler/handler.js'
 import { parseTrustedProxies } from '../../../src/options/trusted-networks.js'
@@ -19,7 +19,7 @@ function serve(connection: ScriptedConnection, world = new FakeWorld()): unknown
   return withFakeClock(world, () => handler(connection.asConnection, {} as Kid))
 }
 
-t.test('blocking PROXY: the handler gets the real client and the bytes that follow', async (t) => {
+test('blocking PROXY protocol: the handler gets the real client and the bytes that follow', async (t) => {
   for (const chunks of [
     [`${header}hello`],
     [header, 'hello'],
@@ -28,7 +28,7 @@ t.test('blocking PROXY: the handler gets the real client and the bytes that foll
     t.equal(serve(new ScriptedConnection(chunks)), '192.0.2.1 hello')
 })
 
-t.test("blocking PROXY: the whole header has 5 s, and the handler's timeout stays", async (t) => {
+test('blocking PROXY protocol: the whole header must arrive in 5 s, then the usual timeout applies', async (t) => {
   const world = new FakeWorld()
   const connection = new ScriptedConnection(['PRO', 'XY', header.slice(5)])
   const read = connection.read.bind(connection)
@@ -40,7 +40,7 @@ t.test("blocking PROXY: the whole header has 5 s, and the handler's timeout stay
   t.strictSame(connection.timeouts, [5_000, 2_000, 0, 30_000])
 })
 
-t.test('blocking PROXY: any other connection is reset before the handler runs', async (t) => {
+test('blocking PROXY protocol: an untrusted peer or a bad header is reset before the handler runs', async (t) => {
   const table = [
     ['127.0.0.2', [header], /^127\.0\.0\.2 is not in trustedProxies$/],
     ['127.0.0.1', ['PROXY TCP4'], /closed before sending a complete PROXY header/],

@@ -1,6 +1,6 @@
 /** How connections take turns with a blocking handler, and how each one is closed. */
 
-import t, { type Test } from 'tap'
+import { type Test, test } from 'tap'
 import { ConnectionError } from '../../../src/features/blocking/errors.js'
 import {
   type BlockingHandler,
@@ -42,7 +42,7 @@ function createPendingHandler() {
   return { serve, calls }
 }
 
-t.test('blocking handler: its connection is closed however it ends', async (t) => {
+test('blocking handler: its connection is closed however it ends', async (t) => {
   const failure = 'error: the handler failed; its connection is closed'
   const table: [string, BlockingHandler, string[]][] = [
     ['it returns', () => 'ignored', []],
@@ -71,7 +71,7 @@ t.test('blocking handler: its connection is closed however it ends', async (t) =
   }
 })
 
-t.test('blocking handler: unread input does not destroy the response', async (t) => {
+test('blocking handler: unread input does not destroy the response', async (t) => {
   const serve = serveSequentially((connection) => connection.write('hello'))
   const { response, events } = await connect(t, serve, 'never read')
   t.strictSame(events, ['complete'], 'the socket lingers without a slot')
@@ -79,7 +79,7 @@ t.test('blocking handler: unread input does not destroy the response', async (t)
   await waitUntil(() => events.includes('closed'), 'the socket to close')
 })
 
-t.test('blocking handler: asynchronous calls never overlap, and start in order', async (t) => {
+test('blocking handler: asynchronous calls never overlap, and start in order', async (t) => {
   const { serve, calls } = createPendingHandler()
   const [first, dropped, third, fourth] = [
     await connect(t, serve),
@@ -103,7 +103,7 @@ t.test('blocking handler: asynchronous calls never overlap, and start in order',
   t.strictSame(fourth.events, ['complete', 'closed'], 'a late result changes nothing')
 })
 
-t.test('blocking handler: its client is named and polled only while it runs', async (t) => {
+test("blocking handler: its client's address is reported, and disconnects polled, only while it runs", async (t) => {
   const { serve } = createPendingHandler()
   const { fd, connection, client, events } = await connect(t, serve)
   t.equal(connection.client, `127.0.0.1:${client.localPort}`)

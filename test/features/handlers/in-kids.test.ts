@@ -3,7 +3,7 @@
 import { once } from 'node:events'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import t, { type Test } from 'tap'
+import { type Test, test } from 'tap'
 import { attach } from '../../../src/features/handlers/in-kids.js'
 import { warnAboutPreload } from '../../../src/features/handlers/preload-warning.js'
 import type { SocketConnection } from '../../../src/features/handlers/sockets/socket-connection.js'
@@ -37,7 +37,7 @@ async function load(t: Test, source: string, protocol = 'tcp', features: KidFeat
   return { service, lines }
 }
 
-t.test('handler module: its allowHalfOpen overrides the option, except in HTTP', async (t) => {
+test('handler module: its allowHalfOpen overrides the option, except in HTTP', async (t) => {
   for (const [exported, features, halfOpen] of [
     [undefined, [], 'auto'],
     [true, [], 'on'],
@@ -54,7 +54,7 @@ t.test('handler module: its allowHalfOpen overrides the option, except in HTTP',
   }
 })
 
-t.test('handler module: (req, res) gets a warning only if it would get sockets', async (t) => {
+test('handler module: a (req, res) function gets a warning unless the protocol is http', async (t) => {
   t.match((await load(t, httpHandler)).lines, [/^warn: .* add --protocol http$/])
   t.strictSame((await load(t, socketHandler)).lines, [])
   const { service, lines } = await load(t, httpHandler, 'http', [http])
@@ -62,13 +62,13 @@ t.test('handler module: (req, res) gets a warning only if it would get sockets',
   t.equal(service.httpKindOfListener, httpKindOfListener)
 })
 
-t.test('handler module: needs a feature for its protocol, and serves no other kind', async (t) => {
+test('handler module: fails to load if the build lacks its protocol, and is not used for an app', async (t) => {
   await t.rejects(load(t, httpHandler, 'http'), /this build of preforkd does not support http/)
   const appKid = { startupInfo: { settings: { serves: { kind: 'app' } } } }
   t.equal(attach(appKid as KidProcess), undefined)
 })
 
-t.test('preload: the parent warns once it is ready, if the option is on', async (t) => {
+test('preload: with the option on, the parent warns when it is ready that kids are not copies', async (t) => {
   for (const [preload, count] of [
     ['on', 1],
     ['off', 0],

@@ -3,7 +3,7 @@
 import { once } from 'node:events'
 import { syncBuiltinESMExports } from 'node:module'
 import timers from 'node:timers'
-import t, { type Test } from 'tap'
+import { type Test, test } from 'tap'
 import { isClientAbortError } from '../../../src/features/handlers/client-abort.js'
 import {
   createDebugLogger,
@@ -101,7 +101,7 @@ const leaks: Record<string, [timeoutMs: number, message: RegExp, ...Scenario]> =
 }
 
 for (const [title, [timeoutMs, message, handler, act]] of Object.entries(leaks)) {
-  t.test(`leak: a handler that ${title} loses its connection after ${timeoutMs} ms`, async (t) => {
+  test(`connection leak: a handler that ${title} loses its connection after ${timeoutMs} ms`, async (t) => {
     const served = await serve(t, handler)
     await act(served)
     const { tickAfter, socket, events } = served
@@ -132,14 +132,14 @@ const healthyHandlers: Record<string, Scenario> = {
 }
 
 for (const [title, [handler, act, halfOpen]] of Object.entries(healthyHandlers)) {
-  t.test(`leak: a handler that ${title} keeps its connection`, async (t) => {
+  test(`connection leak: a handler that ${title} keeps its connection`, async (t) => {
     const served = await serve(t, handler, halfOpen)
     await act(served)
     t.strictSame([served.tickAfter(0), served.tickAfter(2 * leakTimeoutMs)], ['', ''])
   })
 }
 
-t.test('leak: the timeout restarts when the handler shows signs of life', async (t) => {
+test('connection leak: the timeout restarts when the handler uses its socket again', async (t) => {
   const served = await serve(t, noop)
   await halfClose('x')(served)
   const { socket, tickAfter } = served
@@ -150,7 +150,7 @@ t.test('leak: the timeout restarts when the handler shows signs of life', async 
   t.equal(tickAfter(1), '')
 })
 
-t.test('half-closed socket: a reader keeps it until its client is silent for 30 s', async (t) => {
+test('half-closed socket: stays open for a reader until its client has been silent for 30 s', async (t) => {
   const intervals: { check: () => void; delayMs: number; timer: NodeJS.Timeout }[] = []
   const { socket, client, connection } = await serve(t, (socket) => socket.on('data', noop))
   const { setInterval } = timers
@@ -173,7 +173,7 @@ t.test('half-closed socket: a reader keeps it until its client is silent for 30 
   t.ok(Reflect.get(timer, '_destroyed'), 'the interval ends with the socket')
 })
 
-t.test('client: counts as gone if the socket closes before the whole response', async (t) => {
+test('handler socket: the client counts as gone if the socket closes before the response is sent', async (t) => {
   const table: [string, Handler, boolean][] = [
     ['a response', (socket) => socket.resume().end('bye'), false],
     ['no response', (socket) => socket.resume(), true],
@@ -188,22 +188,19 @@ t.test('client: counts as gone if the socket closes before the whole response', 
   }
 })
 
-t.test(
-  'handler error: is logged with its likely cause, and an abort only for debugging',
-  async (t) => {
-    const table: [Handler, RegExp][] = [
-      [
-        (_, kid) => kid.gone.throwIfAborted(),
-        /^debug: the handler has stopped: its client has gone$/,
-      ],
-      [new Function('return (req, res) => res.end()')(), /^error: .* needs --protocol http$/],
-      [() => JSON.parse('a bug'), /^error: the handler failed; its connection is closed$/],
-    ]
-    for (const [handler, line] of table) t.match((await serve(t, handler)).lines.join(), line)
-  },
-)
+test('handler error: is logged with its likely cause, and a client abort only at level debug', async (t) => {
+  const table: [Handler, RegExp][] = [
+    [
+      (_, kid) => kid.gone.throwIfAborted(),
+      /^debug: the handler has stopped: its client has gone$/,
+    ],
+    [new Function('return (req, res) => res.end()')(), /^error: .* needs --protocol http$/],
+    [() => JSON.parse('a bug'), /^error: the handler failed; its connection is closed$/],
+  ]
+  for (const [handler, line] of table) t.match((await serve(t, handler)).lines.join(), line)
+})
 
-t.test('isClientAbortError: needs both an AbortError and a client that has gone', async (t) => {
+test('isClientAbortError: needs both an AbortError and a client that has gone', async (t) => {
   const abortError = Object.assign(new Error('aborted'), { name: 'AbortError' })
   const [aborted, live] = [{ gone: AbortSignal.abort() }, { gone: new AbortController().signal }]
   for (const [error, fields, expected] of [
@@ -216,7 +213,7 @@ t.test('isClientAbortError: needs both an AbortError and a client that has gone'
     t.equal(isClientAbortError(error, createLoggingKid(fields).kid), expected)
 })
 
-t.test('createDebugLogger: logs only at the levels debug and trace', async (t) => {
+test('createDebugLogger: logs only at the levels debug and trace', async (t) => {
   const { kid, lines } = createLoggingKid()
   for (const level of ['trace', 'debug', 'info'])
     createDebugLogger(level)(kid, 'preforkd.connection.failed', level)

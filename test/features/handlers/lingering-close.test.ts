@@ -1,6 +1,6 @@
 /** The deadlines of lingering sockets, with a fake clock. */
 
-import t from 'tap'
+import { test } from 'tap'
 import type { ConnectionSocket } from '../../../src/features/handlers/sockets/connection-socket.js'
 import {
   LINGER_TIMEOUT_MS,
@@ -31,7 +31,7 @@ function play(
   return log
 }
 
-t.test('lingering: each socket expires once, 2 s after it was last added', async (t) => {
+test('lingering close: each socket expires once, 2 s after it was last added', async (t) => {
   const log = play((sockets, create, world) => {
     const [restarted, closed] = [create('restarted'), create('closed')]
     for (const socket of [restarted, closed, create('flushing', false)]) sockets.add(socket)
@@ -51,7 +51,7 @@ t.test('lingering: each socket expires once, 2 s after it was last added', async
   ])
 })
 
-t.test('lingering: one timer runs, and only while a socket lingers', async (t) => {
+test('lingering close: one timer runs, and only while a socket lingers', async (t) => {
   const log = play((sockets, create, world) => {
     const both = [create('first'), create('second')]
     for (const socket of both) sockets.add(socket)
@@ -63,7 +63,7 @@ t.test('lingering: one timer runs, and only while a socket lingers', async (t) =
   t.strictSame(log, ['destroy third at 2000'])
 })
 
-t.test('lingering: only a socket beyond the limit closes the oldest early', async (t) => {
+test('lingering close: the oldest socket closes early only when the limit is exceeded', async (t) => {
   const log = play((sockets, create) => {
     for (let i = 0; i <= MAX_LINGERING_SOCKETS; i++) sockets.add(create(`${i}`))
   })

@@ -2,7 +2,7 @@
 
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import t, { type Test } from 'tap'
+import { type Test, test } from 'tap'
 import {
   detectProtocol,
   loadModule,
@@ -19,7 +19,7 @@ function writeSource(t: Test, source: string, name = 'handler.mjs'): string {
 
 const handler = 'export default () => {}\n'
 
-t.test('loadModule: finds the handler and its hooks in each module format', async (t) => {
+test('loadModule: finds the handler and its hooks in each module format', async (t) => {
   const hook = '() => "hook"'
   for (const [name, source] of [
     [
@@ -35,7 +35,7 @@ t.test('loadModule: finds the handler and its hooks in each module format', asyn
   }
 })
 
-t.test('loadModule: names what is wrong with a module', async (t) => {
+test('loadModule: names what is wrong with a module', async (t) => {
   const table = [
     ['', /has no default export; it exports nothing$/],
     ['export const a = 1, b = 2', /has no default export; it exports a, b$/],
@@ -63,7 +63,7 @@ t.test('loadModule: names what is wrong with a module', async (t) => {
   await t.rejects(loadModule(missingPath), { message: /^handler \S+ does not exist$/ })
 })
 
-t.test('detectProtocol: goes by the methods of an app, or the names of parameters', async (t) => {
+test("detectProtocol: guesses http or tcp from an export's methods or parameter names", async (t) => {
   const table = [
     ['({ listen() {} })', 'http'],
     ['({ fetch() {} })', 'http'],
@@ -78,7 +78,7 @@ t.test('detectProtocol: goes by the methods of an app, or the names of parameter
     t.equal(detectProtocol(new Function(`return ${source}`)()), protocol, source)
 })
 
-t.test('explainLoadError: explains the errors that it knows, and no others', async (t) => {
+test('explainLoadError: explains the errors that it knows, and no others', async (t) => {
   const importer = writeSource(
     t,
     "import 'first'\n// second\nimport 'other'\nrequire('@scope/second')",

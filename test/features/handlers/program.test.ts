@@ -1,6 +1,6 @@
 /** A program for each connection: how its end is logged, and how it is stopped. */
 
-import t, { type Test } from 'tap'
+import { type Test, test } from 'tap'
 import { attach } from '../../../src/features/handlers/command/in-kids.js'
 import type { KidService } from '../../../src/kid/lifecycle/feature.js'
 import type { KidProcess } from '../../../src/kid/lifecycle/kid-process.js'
@@ -48,7 +48,7 @@ async function connect(t: Test, script: string, isDraining = false) {
   }
 }
 
-t.test('program: only an end that its client cannot cause is logged as a problem', async (t) => {
+test('inetd-style program: a failed exit is logged as a problem, but exit 0 and SIGPIPE are not', async (t) => {
   const ended = 'the program for CLIENT ended'
   const table = [
     ['printf $PROTO', 'TCP', `debug: ${ended}: exit status 0`],
@@ -69,7 +69,7 @@ t.test('program: only an end that its client cannot cause is logged as a problem
   }
 })
 
-t.test('program: is not started for a client that has already gone', async (t) => {
+test('inetd-style program: is not started for a client that has already gone', async (t) => {
   const program = await connect(t, 'exit 3')
   program.client.resetAndDestroy()
   await waitUntil(() => pollPeerState(program.fd) === 'gone', 'the reset')
@@ -79,7 +79,7 @@ t.test('program: is not started for a client that has already gone', async (t) =
   t.strictSame(await program.result(), [''])
 })
 
-t.test('program: a dropped connection ends its whole process group', async (t) => {
+test('inetd-style program: a dropped connection ends its whole process group', async (t) => {
   const stubborn = "trap '' TERM; printf ready; read line"
   const table = [
     ['printf ready; read line', false, 0, 'warn', 'SIGTERM'],
@@ -103,7 +103,7 @@ t.test('program: a dropped connection ends its whole process group', async (t) =
   }
 })
 
-t.test('program: is killed when its kid exits, but not what a finished one left', async (t) => {
+test("inetd-style program: is killed when its kid exits, but a finished one's children survive", async (t) => {
   const running = await connect(t, 'printf ready; read line')
   running.start()
   await running.waitForOutput('ready')

@@ -2,7 +2,7 @@
 
 import { once } from 'node:events'
 import { createSecureContext, TLSSocket } from 'node:tls'
-import t, { type Test } from 'tap'
+import { type Test, test } from 'tap'
 import { ConnectionSocket } from '../../../src/features/handlers/sockets/connection-socket.js'
 import { adoptTlsSocket } from '../../../src/features/handlers/sockets/secure-socket.js'
 import { acceptConnection } from '../../system/sockets.js'
@@ -15,7 +15,7 @@ async function wrapInTls(t: Test) {
   return { socket, secure }
 }
 
-t.test('adoptTlsSocket: moves the owner and the proxied addresses to the TLS socket', async (t) => {
+test('adoptTlsSocket: moves the owner and the proxied addresses to the TLS socket', async (t) => {
   const { socket, secure } = await wrapInTls(t)
   const log: unknown[] = []
   socket.owner = {
@@ -34,7 +34,7 @@ t.test('adoptTlsSocket: moves the owner and the proxied addresses to the TLS soc
   t.strictSame(log, [true, 'closed'])
 })
 
-t.test("adoptTlsSocket: keeps the half-open mode, unless the app's server has one", async (t) => {
+test("adoptTlsSocket: keeps the half-open mode, unless the app's server sets allowHalfOpen", async (t) => {
   for (const [halfOpen, ofServer, expected] of [
     ['auto', undefined, true],
     ['off', undefined, false],

@@ -1,7 +1,7 @@
 /** The warm-up of a kid: its requests, its restricted `kid` object, and its warnings. */
 
 import { Socket } from 'node:net'
-import t, { type Test } from 'tap'
+import { type Test, test } from 'tap'
 import { attach } from '../../../src/features/handlers/warm-up.js'
 import type { KidService } from '../../../src/kid/lifecycle/feature.js'
 import type { KidProcess } from '../../../src/kid/lifecycle/kid-process.js'
@@ -42,7 +42,7 @@ function createServer(response: string, onRequest = (_count: number) => {}) {
   return { server, serve }
 }
 
-t.test('warm-up: sends its requests in turn for 300 ms, and then calls warm', async (t) => {
+test('warm-up: sends its requests sequentially for 300 ms, and then calls the warm hook', async (t) => {
   const startedAt = performance.now()
   let nowMs = startedAt
   const { server, serve } = createServer('response', (count) => (nowMs = startedAt + count * 100))
@@ -54,7 +54,7 @@ t.test('warm-up: sends its requests in turn for 300 ms, and then calls warm', as
   t.strictSame([server.maxOpen, lines], [1, []])
 })
 
-t.test('warm-up: a failure only logs a warning', async (t) => {
+test('warm-up: a failure only logs a warning', async (t) => {
   const warmRequests = ['GET /']
   const { serve } = createServer('')
   const tcp = { kind: 'handler', path: 'handler.js', protocol: 'tcp' } as const
@@ -81,7 +81,7 @@ t.test('warm-up: a failure only logs a warning', async (t) => {
   t.equal(process.listenerCount('uncaughtException'), listenerCount, 'later errors end the kid')
 })
 
-t.test('warm-up: its kid cannot affect the server until it is over', async (t) => {
+test('warm-up: kid.shutdown, recycle, detach and send throw until it is over', async (t) => {
   let keptKid = {} as Kid
   const warm = (kid: Kid) => {
     keptKid = kid

@@ -23,7 +23,7 @@ function abandon(promise?: Promise<unknown>): AbandonedWork {
 const pendingForever = new Promise(() => {})
 
 // This comes first: once an app has leaked a response, every later one gets only 0.5 s.
-test('Abandoned: an app that learns of the disconnect gets only 0.5 s', async (t) => {
+test('abandoned request: an app that listens for the disconnect keeps its slot for only 0.5 s', async (t) => {
   const clock = new FakeClock(t, { timersOnly: true })
   const listener = () => {}
   type Prepare = (response: ServerResponse) => unknown
@@ -55,7 +55,7 @@ test('Abandoned: an app that learns of the disconnect gets only 0.5 s', async (t
   t.equal(isDoneAfterGrace(hasWholeBody, pendingForever), false)
 })
 
-test('Abandoned: a forgotten request holds its slot for 30 s, and later ones for 0.5 s', async (t) => {
+test('abandoned request: the first that never ends holds its slot for 30 s, later ones for 0.5 s', async (t) => {
   mock.timers.enable({ apis: ['setTimeout'] })
   t.teardown(() => mock.timers.reset())
   const [first, promised, expired] = [abandon(), abandon(pendingForever), abandon(pendingForever)]
@@ -78,7 +78,7 @@ test('Abandoned: a forgotten request holds its slot for 30 s, and later ones for
   t.ok(again.hasEnded)
 })
 
-test("an app's own `stream` on an HTTP/1 response is not taken for an HTTP/2 stream", async (t) => {
+test('abandoned request: a `stream` property on an HTTP/1 response is not mistaken for HTTP/2', async (t) => {
   mock.timers.enable({ apis: ['setTimeout'] })
   t.teardown(() => mock.timers.reset())
   // Total.js adds such a method to every response.
@@ -91,7 +91,7 @@ test("an app's own `stream` on an HTTP/1 response is not taken for an HTTP/2 str
   }
 })
 
-test('Abandoned: is done once, as soon as the app settles or ends its response', async (t) => {
+test("abandoned request: ends once, as soon as the app's promise settles or its response ends", async (t) => {
   new FakeClock(t, { timersOnly: true })
   for (const promise of [Promise.resolve(), pendingForever]) {
     let doneCount = 0

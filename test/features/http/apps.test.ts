@@ -224,7 +224,7 @@ t.test(
   },
 )
 
-t.test('http: events that a program emits itself reach its listeners', async (t) => {
+t.test('http: events that an app emits itself reach its listeners', async (t) => {
   const seen: string[] = []
   const server = createServer((req, res) => {
     seen.push(req.url ?? '')

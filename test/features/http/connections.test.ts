@@ -1,7 +1,7 @@
 /** How a kid closes HTTP/1 connections: when it has too many, drains, or was blocked. */
 
 import { createServer, type ServerResponse } from 'node:http'
-import t, { type Test } from 'tap'
+import { type Test, test } from 'tap'
 import { httpConnectionOf } from '../../../src/features/http/connection.js'
 import { type HttpOptions, resolveHttpLimits } from '../../../src/features/http/limits/limits.js'
 import { setRouter } from '../../../src/features/http/request-router.js'
@@ -62,7 +62,7 @@ function setUp(t: Test, options: HttpOptions = {}, slotMembers: SlotMembers = {}
   return { clock, held, connections, drain, counts, closeReasons, kidEvents, connect, areOpen }
 }
 
-t.test('too many connections: silent ones close first, then the longest idle', async (t) => {
+test('too many HTTP connections: those that sent nothing close first, then the longest idle', async (t) => {
   const { clock, counts, kidEvents, connect, areOpen } = setUp(t)
   await connect(rawGet('/hold'))
   const reused = await connect(rawGet())
@@ -84,28 +84,25 @@ t.test('too many connections: silent ones close first, then the longest idle', a
   t.equal(counts.cut, 2, 'only the silent ones count as cut off')
 })
 
-t.test(
-  'drainGrace: idle connections close after it, and new ones once they are silent',
-  async (t) => {
-    const { clock, held, drain, kidEvents, connect, areOpen } = setUp(t, { drainGrace: 300 })
-    await connect(rawGet())
-    await connect()
-    const busy = await connect(rawGet('/hold'))
-    drain.abort()
-    kidEvents.unpark()
-    clock.advance(299)
-    t.equal(await areOpen(), '111', 'the parent cannot cut short an explicit drainGrace')
-    clock.advance(1)
-    t.equal(await areOpen(), '011')
-    clock.advance(1_000)
-    t.equal(await areOpen(), '001')
-    held[0]?.end()
-    await pollUntil(() => busy.peer.closed)
-    t.match(busy.peer.text, /Connection: close/)
-  },
-)
+test('drainGrace: idle connections close when it expires, and new ones after a second of silence', async (t) => {
+  const { clock, held, drain, kidEvents, connect, areOpen } = setUp(t, { drainGrace: 300 })
+  await connect(rawGet())
+  await connect()
+  const busy = await connect(rawGet('/hold'))
+  drain.abort()
+  kidEvents.unpark()
+  clock.advance(299)
+  t.equal(await areOpen(), '111', 'the parent cannot cut short an explicit drainGrace')
+  clock.advance(1)
+  t.equal(await areOpen(), '011')
+  clock.advance(1_000)
+  t.equal(await areOpen(), '001')
+  held[0]?.end()
+  await pollUntil(() => busy.peer.closed)
+  t.match(busy.peer.text, /Connection: close/)
+})
 
-t.test('HTTP timeouts: pause while the kid is blocked, and find closed sockets', async (t) => {
+test('HTTP timeouts: pause while the kid is blocked, and their check also removes closed sockets', async (t) => {
   const { clock, connections, counts, connect, areOpen } = setUp(t, { headersTimeout: 4_000 })
   let emptyCount = 0
   connections.onEmpty = () => emptyCount++
@@ -135,7 +132,7 @@ const disconnects: [request: string, afterMs: number, hasGivenUp: boolean][] = [
 for (const [request, afterMs, hasGivenUp] of disconnects) {
   const [line] = request.split(' HTTP')
   const outcome = hasGivenUp ? 'has given up' : 'is no sign of overload'
-  t.test(`a client that closes ${afterMs} ms after ${line} ${outcome}`, async (t) => {
+  test(`HTTP disconnect: a client that closes ${afterMs} ms after ${line} ${outcome}`, async (t) => {
     const { clock, connections, counts, connect } = setUp(t)
     const { socket, peer } = await connect(request)
     const connection = httpConnectionOf(socket)
@@ -148,13 +145,13 @@ for (const [request, afterMs, hasGivenUp] of disconnects) {
   })
 }
 
-t.test("server.timeout: closes an app's request and an idle client, but no relay", async (t) => {
+test('server.timeout: closes a running request and an idle connection, but not a relayed request', async (t) => {
   const { connect, areOpen } = setUp(t)
   for (const path of ['/hold', '/', '/relay']) (await connect(rawGet(path))).socket.emit('timeout')
   t.equal(await areOpen(), '001')
 })
 
-t.test('a connection behind a PROXY header stays open for 950 s', async (t) => {
+test('keep-alive: an idle connection with a PROXY header stays open for 950 s', async (t) => {
   const { clock, connect, areOpen } = setUp(t, {}, { peerKind: 'proxyProtocol' })
   const { socket, peer } = await connect(rawGet())
   t.match(peer.text, /Keep-Alive: timeout=950/)
@@ -165,7 +162,7 @@ t.test('a connection behind a PROXY header stays open for 950 s', async (t) => {
   t.equal(await areOpen(), '0')
 })
 
-t.test('keep-alive: a long wait closes a connection, but not at its first request', async (t) => {
+test('keep-alive: a connection is closed after a long wait, except on its first request', async (t) => {
   const { closeReasons, connect } = setUp(t, {}, { measureWaitMs: () => 200 })
   const { peer } = await connect(rawGet())
   t.strictSame(closeReasons, [])
@@ -175,7 +172,7 @@ t.test('keep-alive: a long wait closes a connection, but not at its first reques
   t.strictSame(closeReasons, ['longWait'])
 })
 
-t.test('keep-alive: a pipeline counts as one close, and no wait is measured for it', async (t) => {
+test('keep-alive: pipelined requests count as one close, and their wait is not measured', async (t) => {
   const measureWaitMs = () => Number(t.fail('the result is already known'))
   const { closeReasons, connect } = setUp(t, {}, { measureWaitMs, parking: { isOverfull: true } })
   await connect(rawGet('/hold').repeat(3))

@@ -12,7 +12,7 @@ import {
   type ServerHttp2Stream,
 } from 'node:http2'
 import { Socket } from 'node:net'
-import t, { type Test } from 'tap'
+import { type Test, test } from 'tap'
 import { LINGER_TIMEOUT_MS } from '../../../src/features/handlers/sockets/lingering-close.js'
 import { Http2Connection } from '../../../src/features/http/http2-connection.js'
 import { type HttpOptions, resolveHttpLimits } from '../../../src/features/http/limits/limits.js'
@@ -115,7 +115,7 @@ const idleRows: [name: string, Settings, timeoutMs: number][] = [
   ['an explicit timeout', { slot: { peerKind: 'local' }, options: { keepAliveTimeout: 70 } }, 70],
 ]
 for (const [name, settings, timeoutMs] of idleRows) {
-  t.test(`HTTP/2: with ${name}, an idle connection ends after ${timeoutMs} ms`, async (t) => {
+  test(`HTTP/2: with ${name}, an idle connection ends after ${timeoutMs} ms`, async (t) => {
     const { clock, connection, goaways, request, tickAfter } = await setUp(t, settings)
     const exchange = await request()
     tickAfter(1_000_000)
@@ -142,7 +142,7 @@ const goawayRows: [name: string, Settings, reason: string][] = [
   ['the kid begins to drain', {}, 'drain'],
 ]
 for (const [name, settings, reason] of goawayRows) {
-  t.test(`HTTP/2: if ${name}, the session closes after its requests`, async (t) => {
+  test(`HTTP/2: if ${name}, the session closes after its requests`, async (t) => {
     const { session, connection, request, closeReasons } = await setUp(t, settings)
     const { stream, head } = await request()
     if (settings.slot === undefined) {
@@ -158,12 +158,12 @@ for (const [name, settings, reason] of goawayRows) {
   })
 }
 
-t.test('HTTP/2: a connection that arrives during a drain gets GOAWAY at once', async (t) => {
+test('HTTP/2: a connection that arrives during a drain gets GOAWAY at once', async (t) => {
   const { connection } = await setUp(t, { isDraining: true })
   t.equal(connection.idleSince, undefined)
 })
 
-t.test('HTTP/2: the session closes 1 s after GOAWAY, even without a PING ack', async (t) => {
+test('HTTP/2: the session closes 1 s after GOAWAY, even without a PING ack', async (t) => {
   const { clock, session, tickAfter } = await setUp(t)
   tickAfter(5_000)
   clock.advance(999)
@@ -172,8 +172,8 @@ t.test('HTTP/2: the session closes 1 s after GOAWAY, even without a PING ack', a
   t.ok(session.closed)
 })
 
-t.test('HTTP/2: endIfIdle() ends an idle connection, and drop() cuts a busy one', async (t) => {
-  await t.test('endIfIdle', async (t) => {
+test('HTTP/2: endIfIdle() ends an idle connection, and drop() cuts a busy one', async (t) => {
+  await t.test('endIfIdle() sends GOAWAY on an idle connection', async (t) => {
     const { connection, goaways } = await setUp(t)
     connection.endIfIdle()
     await pollUntil(() => goaways.length > 0)
@@ -185,7 +185,7 @@ t.test('HTTP/2: endIfIdle() ends an idle connection, and drop() cuts a busy one'
   t.strictSame([counts.cut, session.destroyed, socket.destroyed], [1, true, true])
 })
 
-t.test('HTTP/2: a body that stops gets a 408, but not for time that the kid took', async (t) => {
+test('HTTP/2: a stalled request body gets a 408, but delays caused by the kid do not count', async (t) => {
   const options = { requestTimeout: 2_000 }
   const { connection, request, tickAfter } = await setUp(t, { options })
   const all = {
@@ -209,7 +209,7 @@ t.test('HTTP/2: a body that stops gets a 408, but not for time that the kid took
   t.notOk('retry-after' in (head as object))
 })
 
-t.test('HTTP/2: by default, every 500 bytes of a body earn one more second', async (t) => {
+test('HTTP/2: by default, every 500 bytes of a body extend the request timeout by one second', async (t) => {
   const { request, tickAfter } = await setUp(t)
   const { sent, stream } = await request('/', 'POST')
   sent.write(Buffer.alloc(1_000))
@@ -221,7 +221,7 @@ t.test('HTTP/2: by default, every 500 bytes of a body earn one more second', asy
   t.ok(stream.closed)
 })
 
-t.test('HTTP/2: a refused request gets a 503, or a reset if its response has begun', async (t) => {
+test('HTTP/2: a refused request gets a 503, or a reset if its response has begun', async (t) => {
   const { counts, request } = await setUp(t)
   const [waiting, started] = [await request('/wait', 'POST'), await request()]
   t.strictSame([waiting.work.isSafe, started.work.isSafe], [undefined, true])
@@ -237,7 +237,7 @@ t.test('HTTP/2: a refused request gets a 503, or a reset if its response has beg
   t.equal(started.work.refuse(true), true, 'a closed stream may be refused again')
 })
 
-t.test('HTTP/2: a client gives up only if it cancels before an ordinary response', async (t) => {
+test('HTTP/2: a request counts as abandoned only if it is canceled before an ordinary response', async (t) => {
   const { slot, counts, request } = await setUp(t)
   t.equal(slot.activity?.isSequential, false)
   const [poll, kept, released] = [await request('/poll'), await request(), await request()]
@@ -256,7 +256,7 @@ t.test('HTTP/2: a client gives up only if it cancels before an ordinary response
   t.strictSame([counts.abandoned, ordinary.work.state], [1, 'over'])
 })
 
-t.test('HTTP/2: a connection counts as its most demanding response', async (t) => {
+test("HTTP/2: a connection's response kind is that of the stream that a drain waits for longest", async (t) => {
   const { slot, request } = await setUp(t)
   const kinds = [slot.activity?.responseKind()]
   const note = () => kinds.push(slot.activity?.responseKind())
@@ -274,7 +274,7 @@ t.test('HTTP/2: a connection counts as its most demanding response', async (t) =
   t.strictSame(kinds, [undefined, 'result', 'subscription', 'events', 'download', 'result'])
 })
 
-t.test('HTTP/2: a stream whose client reads nothing ends after sendTimeout', async (t) => {
+test('HTTP/2: a stream is reset after sendTimeout if its client reads nothing', async (t) => {
   const { request, tickAfter } = await setUp(t, { options: { sendTimeout: 5 } })
   const [unread, slowApp] = [await request(), await request()]
   unread.stream.respond()
@@ -285,7 +285,7 @@ t.test('HTTP/2: a stream whose client reads nothing ends after sendTimeout', asy
   t.strictSame([unread.stream.rstCode, slowApp.stream.closed], [NGHTTP2_INTERNAL_ERROR, false])
 })
 
-t.test('HTTP/2: a session that has ended waits only so long for its client', async (t) => {
+test('HTTP/2: the socket of an ended session is destroyed if the client does not close it in time', async (t) => {
   const clock = new FakeClock(t)
   const limits = resolveHttpLimits({ sendTimeout: 70_000 })
   const rows: [state: object, timeoutMs: number][] = [

@@ -44,7 +44,7 @@ t.test(
 )
 
 t.test(
-  'keep-alive policy: if requests wait, keeps one idle connection, then none, and later more',
+  'keep-alive policy: waiting requests lower the idle limit to 1, then 0, and it later recovers',
   async (t) => {
     const policy = createKeepAlivePolicy(-4_000)
     countClosed(policy, { from: -2_100, every: 2 })
@@ -86,7 +86,7 @@ t.test('keep-alive policy: a kid with many fast requests raises its limit quickl
 })
 
 t.test(
-  'keep-alive policy: closes few enough connections that the proxy keeps its ports',
+  'keep-alive policy: limits the rate of closes, so that a proxy does not run out of ports',
   async (t) => {
     const policy = createKeepAlivePolicy(0)
     policy.maxIdleConnections = 0

@@ -7,7 +7,7 @@ import { createServer, type ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
-import t from 'tap'
+import { test } from 'tap'
 import { createAccessLog } from '../../../src/features/access-log/kid/access-log.js'
 import { RequestLogger } from '../../../src/features/access-log/kid/request-logger.js'
 import { requestObservers } from '../../../src/kid/runtime/requests.js'
@@ -46,7 +46,7 @@ async function waitTurns(count = 20): Promise<void> {
   for (let i = 0; i < count; i++) await new Promise(setImmediate)
 }
 
-t.test('keep-alive: an idle connection closes after keepAliveTimeout', async (t) => {
+test('keep-alive: an idle connection closes after keepAliveTimeout', async (t) => {
   const testServer = await serve(t, createApp().app, { keepAliveTimeout: 100 })
   const { result, text } = await testServer.ask(rawGet())
   t.equal(result, 'ok')
@@ -54,7 +54,7 @@ t.test('keep-alive: an idle connection closes after keepAliveTimeout', async (t)
   t.equal(testServer.cut, 0, 'it does not count as cut')
 })
 
-t.test('keep-alive off: each response closes its connection', async (t) => {
+test('keep-alive off: each response closes its connection', async (t) => {
   const testServer = await serve(t, createApp().app, { keepAliveTimeout: 0 })
   const { result, text } = await testServer.ask(rawGet())
   t.equal(result, 'ok')
@@ -63,26 +63,23 @@ t.test('keep-alive off: each response closes its connection', async (t) => {
   t.equal(stubbornResponse.result, 'ok', 'even if the app asks for keep-alive')
 })
 
-t.test(
-  'keep-alive: an idle connection is parked, and takes a slot again for its next request',
-  async (t) => {
-    const { app, late } = createApp()
-    const testServer = await serve(t, app, longKeepAlive, { slots: 1 })
-    const client = testServer.client(rawGet())
-    await client.waitFor(/done$/)
-    await waitUntil(() => testServer.parked === 1, 'the connection to be parked')
-    t.equal(testServer.freeSlots, 1)
-    client.send(rawGet('/late'))
-    await waitUntil(() => late.length === 1, 'the second request')
-    t.equal(testServer.parked, 0)
-    t.equal(testServer.freeSlots, 0)
-    late[0]?.end('late')
-    await client.waitFor(/late$/)
-    await waitUntil(() => testServer.freeSlots === 1, 'the slot to be free')
-  },
-)
+test('keep-alive: an idle connection is parked, and takes a slot again for its next request', async (t) => {
+  const { app, late } = createApp()
+  const testServer = await serve(t, app, longKeepAlive, { slots: 1 })
+  const client = testServer.client(rawGet())
+  await client.waitFor(/done$/)
+  await waitUntil(() => testServer.parked === 1, 'the connection to be parked')
+  t.equal(testServer.freeSlots, 1)
+  client.send(rawGet('/late'))
+  await waitUntil(() => late.length === 1, 'the second request')
+  t.equal(testServer.parked, 0)
+  t.equal(testServer.freeSlots, 0)
+  late[0]?.end('late')
+  await client.waitFor(/late$/)
+  await waitUntil(() => testServer.freeSlots === 1, 'the slot to be free')
+})
 
-t.test('keep-alive: an idle connection retains nothing of its last request', async (t) => {
+test('keep-alive: an idle connection retains nothing of its last request', async (t) => {
   setFlagsFromString('--expose-gc')
   const collectGarbage = runInNewContext('gc')
   const requests: WeakRef<object>[] = []
@@ -108,7 +105,7 @@ t.test('keep-alive: an idle connection retains nothing of its last request', asy
   await client.waitFor(/done[\s\S]+done$/)
 })
 
-t.test('keep-alive: a client that has not sent complete headers holds no slot', async (t) => {
+test('keep-alive: a client that has not sent complete headers holds no slot', async (t) => {
   const testServer = await serve(t, createApp().app, longKeepAlive, { slots: 1 })
   const silentClient = testServer.client()
   const partialRequestClient = testServer.client(rawGet().slice(0, 9))
@@ -121,7 +118,7 @@ t.test('keep-alive: a client that has not sent complete headers holds no slot', 
   await silentClient.waitFor(/done$/)
 })
 
-t.test('keep-alive: a waiting request is dropped if its client disconnects', async (t) => {
+test('keep-alive: a waiting request is dropped if its client disconnects', async (t) => {
   const { app, late, paths } = createApp()
   const testServer = await serve(t, app, longKeepAlive, { slots: 1 })
   const busyClient = testServer.client(rawGet('/late'))
@@ -135,7 +132,7 @@ t.test('keep-alive: a waiting request is dropped if its client disconnects', asy
   t.strictSame(paths, ['/late'])
 })
 
-t.test('keep-alive: a request that was rejected while it waited is not executed', async (t) => {
+test('keep-alive: a request that was rejected while it waited is not executed', async (t) => {
   const { app, late, paths } = createApp()
   const server = createServer(app)
   // This handler is the one from Node's documentation.
@@ -150,7 +147,7 @@ t.test('keep-alive: a request that was rejected while it waited is not executed'
   t.strictSame(paths, ['/late'])
 })
 
-t.test('keep-alive: a client that disconnects just as it gets a slot blocks nobody', async (t) => {
+test('keep-alive: a client that disconnects just as it gets a slot blocks nobody', async (t) => {
   const { app, late, paths } = createApp()
   const server = createServer(app)
   const sockets: Socket[] = []
@@ -169,7 +166,7 @@ t.test('keep-alive: a client that disconnects just as it gets a slot blocks nobo
   t.strictSame(paths, ['/late'])
 })
 
-t.test('keep-alive: a client that disconnects during its request is reported', async (t) => {
+test('keep-alive: a client that disconnects during its request is reported', async (t) => {
   const { app, late } = createApp()
   const testServer = await serve(t, app, longKeepAlive)
   const client = testServer.client(rawGet('/late'))
@@ -182,7 +179,7 @@ t.test('keep-alive: a client that disconnects during its request is reported', a
   t.equal(testServer.gone, 1, 'a client that got its response is not reported')
 })
 
-t.test('keep-alive: a request that waited starts with an empty AsyncLocalStorage', async (t) => {
+test('keep-alive: a request that waited starts with an empty AsyncLocalStorage', async (t) => {
   const { AsyncLocalStorage } = await import('node:async_hooks')
   const storage = new AsyncLocalStorage<string>()
   const storedValues: (string | undefined)[] = []
@@ -206,7 +203,7 @@ t.test('keep-alive: a request that waited starts with an empty AsyncLocalStorage
   t.strictSame(storedValues, [undefined, undefined])
 })
 
-t.test('keep-alive: the last response has Connection: close', async (t) => {
+test('keep-alive: the last response has Connection: close', async (t) => {
   const testServer = await serve(t, createApp().app, longKeepAlive)
   const client = testServer.client(rawGet())
   await client.waitFor(/done/)
@@ -219,43 +216,37 @@ t.test('keep-alive: the last response has Connection: close', async (t) => {
   t.equal((await testServer.ask(`${rawGet('/', 'Connection: close\r\n')}`)).result, 'ok')
 })
 
-t.test(
-  'keep-alive: a connection stays open if its response did not announce the close',
-  async (t) => {
-    const { app, late } = createApp()
-    const testServer = await serve(t, app, longKeepAlive)
-    const client = testServer.client(rawGet('/begun'))
-    await client.waitFor(/begun/)
-    testServer.isNearParkedLimit = true
-    late[0]?.end('and ended')
-    await client.waitFor(/and ended/)
-    await waitTurns()
-    client.send(rawGet())
-    const { text } = await client.outcome
-    t.match(text.split('ended'), [keepAliveHeader, closeHeader])
-  },
-)
+test('keep-alive: a connection stays open if its response did not announce the close', async (t) => {
+  const { app, late } = createApp()
+  const testServer = await serve(t, app, longKeepAlive)
+  const client = testServer.client(rawGet('/begun'))
+  await client.waitFor(/begun/)
+  testServer.isNearParkedLimit = true
+  late[0]?.end('and ended')
+  await client.waitFor(/and ended/)
+  await waitTurns()
+  client.send(rawGet())
+  const { text } = await client.outcome
+  t.match(text.split('ended'), [keepAliveHeader, closeHeader])
+})
 
-t.test(
-  'keep-alive: of pipelined requests, only the last response announces the close',
-  async (t) => {
-    const { app, late } = createApp()
-    const testServer = await serve(t, app, longKeepAlive)
-    // The first request is answered last.
-    const client = testServer.client(rawGet('/late') + rawGet() + rawGet())
-    while (late.length === 0) await new Promise(setImmediate)
-    await waitTurns()
-    testServer.isNearParkedLimit = true
-    late[0]?.end('late')
-    await client.waitFor(/late.*done.*done$/s)
-    client.send(rawGet())
-    const { text } = await client.outcome
-    t.equal(countMatches(text, /200 OK/), 4)
-    t.equal(countMatches(text, closeHeader), 1)
-  },
-)
+test('keep-alive: of pipelined requests, only the last response announces the close', async (t) => {
+  const { app, late } = createApp()
+  const testServer = await serve(t, app, longKeepAlive)
+  // The first request is answered last.
+  const client = testServer.client(rawGet('/late') + rawGet() + rawGet())
+  while (late.length === 0) await new Promise(setImmediate)
+  await waitTurns()
+  testServer.isNearParkedLimit = true
+  late[0]?.end('late')
+  await client.waitFor(/late.*done.*done$/s)
+  client.send(rawGet())
+  const { text } = await client.outcome
+  t.equal(countMatches(text, /200 OK/), 4)
+  t.equal(countMatches(text, closeHeader), 1)
+})
 
-t.test('keep-alive: a request that follows the last response is never started', async (t) => {
+test('keep-alive: a request that follows a response with Connection: close is never started', async (t) => {
   const { app, late, paths } = createApp()
   const testServer = await serve(t, app, longKeepAlive)
   testServer.isNearParkedLimit = true
@@ -271,7 +262,7 @@ t.test('keep-alive: a request that follows the last response is never started', 
   t.strictSame(paths, ['/begun', '/'])
 })
 
-t.test("keep-alive: an app's own Connection: close is respected", async (t) => {
+test("keep-alive: an app's own Connection: close is respected", async (t) => {
   const announcements: ((res: ServerResponse) => void)[] = [
     (res) => void res.setHeader('Connection', 'close'),
     (res) => void res.writeHead(200, { Connection: 'close' }),
@@ -292,7 +283,7 @@ t.test("keep-alive: an app's own Connection: close is respected", async (t) => {
   }
 })
 
-t.test('keep-alive: the last response reaches a client that keeps sending', async (t) => {
+test('keep-alive: the last response reaches a client that keeps sending', async (t) => {
   const largeBody = 'x'.repeat(1_000_000)
   const testServer = await serve(
     t,
@@ -308,7 +299,7 @@ t.test('keep-alive: the last response reaches a client that keeps sending', asyn
   t.equal(countMatches(text, /x/), largeBody.length)
 })
 
-t.test('drainGrace: idle connections stay open until their next request', async (t) => {
+test('drainGrace: idle connections stay open until their next request', async (t) => {
   const { app, late } = createApp()
   const testServer = await serve(t, app, { ...longKeepAlive, drainGrace: 600_000 })
   const busyClient = testServer.client(rawGet('/late'))
@@ -330,22 +321,19 @@ t.test('drainGrace: idle connections stay open until their next request', async 
   await waitUntil(() => testServer.open === 0, 'all to be gone')
 })
 
-t.test(
-  'drainGrace: idle and silent connections close at the end of the grace period',
-  async (t) => {
-    const testServer = await serve(t, createApp().app, { ...longKeepAlive, drainGrace: 300 })
-    const silentClient = testServer.client()
-    const idleClient = testServer.client(rawGet())
-    await idleClient.waitFor(/done/)
-    await waitUntil(() => testServer.open === 2, 'both connections')
-    testServer.drain.abort()
-    t.equal((await idleClient.outcome).result, 'ok')
-    t.equal((await silentClient.outcome).result, 'closed')
-    await waitUntil(() => testServer.open === 0, 'both to be gone')
-  },
-)
+test('drainGrace: idle and silent connections close at the end of the grace period', async (t) => {
+  const testServer = await serve(t, createApp().app, { ...longKeepAlive, drainGrace: 300 })
+  const silentClient = testServer.client()
+  const idleClient = testServer.client(rawGet())
+  await idleClient.waitFor(/done/)
+  await waitUntil(() => testServer.open === 2, 'both connections')
+  testServer.drain.abort()
+  t.equal((await idleClient.outcome).result, 'ok')
+  t.equal((await silentClient.outcome).result, 'closed')
+  await waitUntil(() => testServer.open === 0, 'both to be gone')
+})
 
-t.test('drainGrace 0: idle connections close when the drain begins', async (t) => {
+test('drainGrace 0: idle connections close when the drain begins', async (t) => {
   const testServer = await serve(t, createApp().app, { ...longKeepAlive, drainGrace: 0 })
   const idleClient = testServer.client(rawGet())
   await idleClient.waitFor(/done/)
@@ -353,7 +341,7 @@ t.test('drainGrace 0: idle connections close when the drain begins', async (t) =
   t.equal((await idleClient.outcome).result, 'ok')
 })
 
-t.test('unpark: closes parked connections, but not busy ones', async (t) => {
+test('`unpark` command: closes parked connections, but not busy ones', async (t) => {
   const { app, late } = createApp()
   const testServer = await serve(t, app, longKeepAlive)
   const idleClient = testServer.client(rawGet())
@@ -367,21 +355,18 @@ t.test('unpark: closes parked connections, but not busy ones', async (t) => {
   t.match(await busyClient.answered, keepAliveHeader)
 })
 
-t.test(
-  'unpark: is ignored if the app has set its own drainGrace, which the parent does not know',
-  async (t) => {
-    const testServer = await serve(t, createApp().app, { ...longKeepAlive, drainGrace: 600_000 })
-    const idleClient = testServer.client(rawGet())
-    await idleClient.waitFor(/done/)
-    testServer.unpark()
-    testServer.drain.abort()
-    await waitTurns()
-    idleClient.send(rawGet())
-    t.match((await idleClient.outcome).text.split('done'), [keepAliveHeader, closeHeader, ''])
-  },
-)
+test('`unpark` command: is ignored if the app has set its own drainGrace', async (t) => {
+  const testServer = await serve(t, createApp().app, { ...longKeepAlive, drainGrace: 600_000 })
+  const idleClient = testServer.client(rawGet())
+  await idleClient.waitFor(/done/)
+  testServer.unpark()
+  testServer.drain.abort()
+  await waitTurns()
+  idleClient.send(rawGet())
+  t.match((await idleClient.outcome).text.split('done'), [keepAliveHeader, closeHeader, ''])
+})
 
-t.test('unpark: a request that was already in flight is served', async (t) => {
+test('`unpark` command: a request that was already in flight is served', async (t) => {
   const testServer = await serve(t, createApp().app, longKeepAlive)
   const client = testServer.client(rawGet())
   await client.waitFor(/done/)
@@ -391,7 +376,7 @@ t.test('unpark: a request that was already in flight is served', async (t) => {
   await client.waitFor(/done.*done$/s)
 })
 
-t.test('unpark: a partly received request is waited for', async (t) => {
+test('`unpark` command: a partly received request is waited for', async (t) => {
   const testServer = await serve(t, createApp().app, longKeepAlive)
   const client = testServer.client(rawGet())
   await client.waitFor(/done/)
@@ -404,28 +389,25 @@ t.test('unpark: a partly received request is waited for', async (t) => {
   await t.resolves(client.waitFor(/done.*done/s))
 })
 
-t.test(
-  'too many parked connections: silent ones close first unless they are new, then the longest idle',
-  async (t) => {
-    const testServer = await serve(t, createApp().app, longKeepAlive)
-    const idleClient = testServer.client(rawGet())
-    await idleClient.waitFor(/done/)
-    const silentClient = testServer.client()
-    await waitUntil(() => testServer.parked === 2, 'the silent connection to be parked')
-    await letTimePass(1_050)
-    const youngerClient = testServer.client()
-    await waitUntil(() => testServer.parked === 3, 'the younger connection to be parked')
-    testServer.exceedParkedLimit()
-    t.equal((await silentClient.outcome).result, 'closed')
-    t.equal(testServer.cut, 1)
-    testServer.exceedParkedLimit()
-    t.equal((await idleClient.outcome).result, 'ok')
-    youngerClient.send(rawGet())
-    await youngerClient.waitFor(/done$/)
-  },
-)
+test('too many parked connections: silent ones close first unless they are new, then the longest idle', async (t) => {
+  const testServer = await serve(t, createApp().app, longKeepAlive)
+  const idleClient = testServer.client(rawGet())
+  await idleClient.waitFor(/done/)
+  const silentClient = testServer.client()
+  await waitUntil(() => testServer.parked === 2, 'the silent connection to be parked')
+  await letTimePass(1_050)
+  const youngerClient = testServer.client()
+  await waitUntil(() => testServer.parked === 3, 'the younger connection to be parked')
+  testServer.exceedParkedLimit()
+  t.equal((await silentClient.outcome).result, 'closed')
+  t.equal(testServer.cut, 1)
+  testServer.exceedParkedLimit()
+  t.equal((await idleClient.outcome).result, 'ok')
+  youngerClient.send(rawGet())
+  await youngerClient.waitFor(/done$/)
+})
 
-t.test('keep-alive: a response that precedes the end of its request frees the slot', async (t) => {
+test('keep-alive: a response that ends before its request body frees the slot', async (t) => {
   const testServer = await serve(t, createApp().app, longKeepAlive, { slots: 1 })
   const client = testServer.client(rawPost(10, 'four'))
   await client.waitFor(/done/)
@@ -435,15 +417,12 @@ t.test('keep-alive: a response that precedes the end of its request frees the sl
   await client.waitFor(/done.*done$/s)
 })
 
-t.test(
-  'keep-alive: an early last response is not cut off by the rest of the request body',
-  async (t) => {
-    const testServer = await serve(t, createApp().app, longKeepAlive)
-    testServer.isNearParkedLimit = true
-    const client = testServer.client(rawPost(10, 'four'))
-    await client.waitFor(/done/)
-    t.match(await client.answered, closeHeader)
-    client.send('andsix')
-    t.equal((await client.outcome).result, 'ok')
-  },
-)
+test('keep-alive: an early last response is not cut off by the rest of the request body', async (t) => {
+  const testServer = await serve(t, createApp().app, longKeepAlive)
+  testServer.isNearParkedLimit = true
+  const client = testServer.client(rawPost(10, 'four'))
+  await client.waitFor(/done/)
+  t.match(await client.answered, closeHeader)
+  client.send('andsix')
+  t.equal((await client.outcome).result, 'ok')
+})

@@ -109,7 +109,7 @@ t.test(
   },
 )
 
-t.test("httpLimits: has the options' defaults, and validates its values", async (t) => {
+t.test("resolveHttpLimits: has the options' defaults, and validates its values", async (t) => {
   const unsetLimits = {
     keepAliveBufferMs: undefined,
     given: [],

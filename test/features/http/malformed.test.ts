@@ -11,7 +11,7 @@ for (const [when, app] of Object.entries({
     request.resume().on('end', () => response.end('done')),
   'before the body': (_: IncomingMessage, response: ServerResponse) => response.end('done'),
 })) {
-  t.test(`malformed HTTP: is rejected with an app that responds ${when}`, async (t) => {
+  t.test(`malformed HTTP: is rejected when the app responds ${when}`, async (t) => {
     const testServer = await serve(t, app)
     for (const [name, [status, bytes]] of Object.entries(malformedRequests)) {
       const { result, text } = await testServer.ask(bytes)

@@ -1,6 +1,6 @@
 /** Which keep-alive connections a kid closes, so that the next request reaches an idle kid. */
 
-import t from 'tap'
+import { test } from 'tap'
 import {
   createKeepAlivePolicy,
   shouldCloseAfterResponse,
@@ -18,7 +18,7 @@ function setUp() {
   return { proxies, ask }
 }
 
-t.test('proxy connections: after short waits, a plain one closes if another is idle', async (t) => {
+test('proxy connections: after repeated short waits, a non-TLS one is closed if another is idle', async (t) => {
   const { proxies, ask } = setUp()
   const [busy, idle, secure] = [connection(), connection(1), connection(1, { encrypted: true })]
   for (const each of [busy, idle, secure]) proxies.add(each)
@@ -39,7 +39,7 @@ function createPolicy() {
   return { policy, run }
 }
 
-t.test('keep-alive limit: three waits cut it, at most once per second', async (t) => {
+test('idle connection limit: drops after three requests have waited, at most once per second', async (t) => {
   const { policy, run } = createPolicy()
   const steps: [count: number, now: number, maxIdle: number][] = [
     [9, -1, Infinity],
@@ -54,31 +54,25 @@ t.test('keep-alive limit: three waits cut it, at most once per second', async (t
   }
 })
 
-t.test(
-  'keep-alive limit: doubles after 20 s, or after 1,000 requests without a wait',
-  async (t) => {
-    const { policy, run } = createPolicy()
-    run(3, 0, true)
-    run(3, 1_000, true)
-    const steps: [count: number, now: number, maxIdle: number][] = [
-      [1, 20_999, 0],
-      [1, 21_000, 1],
-      [999, 21_000, 1],
-      [1, 21_000, 2],
-      [1_000, 21_000, 4],
-    ]
-    for (const [count, now, maxIdle] of steps) {
-      run(count, now)
-      t.equal(policy.maxIdleConnections, maxIdle, `${count} requests at ${now} ms`)
-    }
-  },
-)
+test('idle connection limit: doubles after 20 s, or after 1,000 requests without a wait', async (t) => {
+  const { policy, run } = createPolicy()
+  run(3, 0, true)
+  run(3, 1_000, true)
+  const steps: [count: number, now: number, maxIdle: number][] = [
+    [1, 20_999, 0],
+    [1, 21_000, 1],
+    [999, 21_000, 1],
+    [1, 21_000, 2],
+    [1_000, 21_000, 4],
+  ]
+  for (const [count, now, maxIdle] of steps) {
+    run(count, now)
+    t.equal(policy.maxIdleConnections, maxIdle, `${count} requests at ${now} ms`)
+  }
+})
 
-t.test(
-  'keep-alive limit: a kid closes its share of 400 a second, and a single kid none',
-  async (t) => {
-    const { run } = createPolicy()
-    t.equal(run(3, 0, true, 1), 0)
-    t.strictSame([run(300, 5_000), run(300, 5_500)], [101, 50])
-  },
-)
+test('idle connection limit: all kids close at most 400 connections a second, and a single kid none', async (t) => {
+  const { run } = createPolicy()
+  t.equal(run(3, 0, true, 1), 0)
+  t.strictSame([run(300, 5_000), run(300, 5_500)], [101, 50])
+})

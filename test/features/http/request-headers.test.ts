@@ -1,7 +1,7 @@
 /** What the headers of a request say about its validity, its body and its Upgrade. */
 
 import type { IncomingMessage } from 'node:http'
-import t from 'tap'
+import { test } from 'tap'
 import {
   isRequestComplete,
   isSafeMethod,
@@ -12,7 +12,7 @@ import {
 const requestWith = (rawHeaders: string[], more = {}) =>
   ({ httpVersionMajor: 1, complete: false, rawHeaders, ...more }) as IncomingMessage
 
-t.test('validateRequestHead: rejects HTTP/0.9 and a second Host, and nothing else', async (t) => {
+test('validateRequestHead: rejects HTTP/0.9 and a second Host, and nothing else', async (t) => {
   t.equal(validateRequestHead(requestWith(['Host', 'host', 'From', 'a', 'Date', 'b'])), undefined)
   const twoHosts = requestWith(['Host', 'a', 'hOST', 'a'])
   t.has(validateRequestHead(twoHosts), { code: 'HPE_UNEXPECTED_HEADER', bytesParsed: 0 })
@@ -20,7 +20,7 @@ t.test('validateRequestHead: rejects HTTP/0.9 and a second Host, and nothing els
   t.has(validateRequestHead(ancient), { code: 'HPE_INVALID_VERSION' })
 })
 
-t.test('isRequestComplete: only a body that is announced is waited for', async (t) => {
+test('isRequestComplete: is false only while a body announced by the headers is incomplete', async (t) => {
   const rows: [rawHeaders: string[], isComplete: boolean][] = [
     [[], true],
     [['Content-Length', '0'], true],
@@ -34,12 +34,12 @@ t.test('isRequestComplete: only a body that is announced is waited for', async (
   }
 })
 
-t.test('isSafeMethod: GET, HEAD and OPTIONS have no side effects', async (t) => {
+test('isSafeMethod: GET, HEAD and OPTIONS have no side effects', async (t) => {
   const methods = ['GET', 'POST', 'HEAD', 'PUT', 'OPTIONS', 'DELETE', undefined]
   t.strictSame(methods.filter(isSafeMethod), ['GET', 'HEAD', 'OPTIONS'])
 })
 
-t.test('removeUpgradeHeaders: all three views of the headers keep the other tokens', async (t) => {
+test('removeUpgradeHeaders: keeps other Connection tokens in headers, rawHeaders and headersDistinct', async (t) => {
   for (const kept of [[], ['close']]) {
     const connection = ['Upgrade', ...kept, 'HTTP2-Settings'].join(', ')
     const headers = { upgrade: 'h2c', 'http2-settings': 'a', connection }

@@ -1,7 +1,7 @@
 /** A request that waits for a slot is shielded from Node's timeouts and from the client's EOF. */
 
 import type { Socket } from 'node:net'
-import t, { type Test } from 'tap'
+import { type Test, test } from 'tap'
 import { RequestWait } from '../../../src/features/http/request-wait.js'
 import { FakeClock, runTurns } from '../../harness/fake-clock.js'
 
@@ -28,7 +28,7 @@ function setUp(t: Test, timeout = 0) {
   return { clock, events, state, socket, wait }
 }
 
-t.test('RequestWait: withholds the EOF of a request that will run, until it starts', async (t) => {
+test("RequestWait: delays the client's EOF until a waiting request that will still run has started", async (t) => {
   const { events, state, socket, wait } = setUp(t, 700)
   const sendEof = () => socket.holdsEnd?.(() => events.push('EOF'))
   t.equal(sendEof(), false)
@@ -43,7 +43,7 @@ t.test('RequestWait: withholds the EOF of a request that will run, until it star
 })
 
 for (const when of ['during', 'after']) {
-  t.test(`RequestWait: a timeout ${when} the wait is extended once, by its length`, async (t) => {
+  test(`RequestWait: a timeout ${when} the wait for a slot is extended once, by the wait's length`, async (t) => {
     const { clock, events, wait } = setUp(t)
     const postpone = () => wait.postponeTimeout(() => false)
     if (when === 'during') t.equal(postpone(), true)
@@ -69,7 +69,7 @@ const rows: [name: string, changes: object, expected: string[]][] = [
   ['the socket has ended', { writable: false }, ['destroyed']],
 ]
 for (const [name, changes, expected] of rows) {
-  t.test(`RequestWait: an extended timeout sends no 408 if ${name}`, async (t) => {
+  test(`RequestWait: an extended timeout sends no 408 if ${name}`, async (t) => {
     const { clock, events, state, socket, wait } = setUp(t)
     wait.postponeTimeout(() => 'isHandled' in changes)
     wait.end()
@@ -81,7 +81,7 @@ for (const [name, changes, expected] of rows) {
 
 for (const hasStarted of [false, true]) {
   const outcome = hasStarted ? 'not once it has started' : 'while it waits'
-  t.test(`RequestWait: a complete request postpones a timeout, ${outcome}`, async (t) => {
+  test(`RequestWait: a fully received request postpones a client timeout, ${outcome}`, async (t) => {
     const { state, wait } = setUp(t)
     state.isComplete = true
     if (hasStarted) wait.end()

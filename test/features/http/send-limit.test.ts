@@ -21,7 +21,7 @@ test("sendTimeout: is off while nothing is unsent, and leaves the app's own sock
   t.strictSame([0, 9].map(withUnsent), ['700,0', '700,0'])
 })
 
-test('sendTimeout: starts over after the kid was blocked, but only while it runs', async (t) => {
+test('sendTimeout: restarts after the kid was blocked, but only if it was running', async (t) => {
   const callsWith = (timeoutMs: number) => {
     const calls: number[] = []
     const setTimeout = (timeout: number) => calls.push(timeout)

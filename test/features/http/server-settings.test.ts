@@ -5,7 +5,7 @@ import http2 from 'node:http2'
 import https from 'node:https'
 import net from 'node:net'
 import tls from 'node:tls'
-import t from 'tap'
+import { test } from 'tap'
 import {
   type HttpOptions,
   resolveHttpLimits,
@@ -29,7 +29,7 @@ import { runTurns } from '../../harness/fake-clock.js'
 const limitsOf = (settings: object, options: HttpOptions = {}) =>
   withServerLimits(resolveHttpLimits(options), Object.assign(createServer(), settings))
 
-t.test("HTTP limits: an option beats the server's setting, which beats the default", async (t) => {
+test("HTTP limits: an option beats the server's setting, which beats the default", async (t) => {
   const own = { headersTimeout: 1, requestTimeout: 2, keepAliveTimeout: 3 }
   const options = { headersTimeout: 4, requestTimeout: 5, keepAliveTimeout: 6 }
   const defaults = { headersTimeout: 10_000, requestTimeout: 60_000, leastRate: 500 }
@@ -43,7 +43,7 @@ t.test("HTTP limits: an option beats the server's setting, which beats the defau
   t.equal(limitsOf({ keepAliveTimeoutBuffer: 0 }).keepAliveBufferMs, 0)
 })
 
-t.test('HTTP limits: the bounds are inclusive, and Infinity means off', async (t) => {
+test('HTTP limits: the bounds are inclusive, and Infinity means off', async (t) => {
   for (const sendTimeout of [1, MAX_DURATION_MS])
     t.has(resolveHttpLimits({ sendTimeout }), { sendTimeout })
   for (const value of [0.5, MAX_DURATION_MS + 1, '5'])
@@ -52,7 +52,7 @@ t.test('HTTP limits: the bounds are inclusive, and Infinity means off', async (t
   t.has(off, { sendTimeout: Infinity, keepAliveTimeout: 0, drainGrace: 0 })
 })
 
-t.test('HTTP limits: are checked four times per shortest timeout, within bounds', async (t) => {
+test('HTTP timeouts: are checked four times per shortest timeout, but every 10 to 1000 ms', async (t) => {
   for (const name of ['headersTimeout', 'requestTimeout', 'sendTimeout', 'keepAliveTimeout']) {
     const intervals = [4, 400, 40_000, 0].map((ms) =>
       tickIntervalMs(resolveHttpLimits({ [name]: ms })),
@@ -61,7 +61,7 @@ t.test('HTTP limits: are checked four times per shortest timeout, within bounds'
   }
 })
 
-t.test("proxy keep-alive: only an app's own timeout of up to 120 s gets a warning", async (t) => {
+test('proxy keep-alive: warns only if the app sets its own keepAliveTimeout of 120 s or less', async (t) => {
   t.match(shortKeepAliveWarning(limitsOf({ keepAliveTimeout: 120_000 })), / sets 120 s,/)
   t.equal(shortKeepAliveWarning(limitsOf({ keepAliveTimeout: 120_001 })), undefined)
   t.equal(shortKeepAliveWarning(limitsOf({})), undefined)
@@ -70,7 +70,7 @@ t.test("proxy keep-alive: only an app's own timeout of up to 120 s gets a warnin
   t.strictSame(headers.map(isForwarded), [true, true, false])
 })
 
-t.test("server kinds: each of Node's servers is recognized", async (t) => {
+test("server kinds: each of Node's servers is recognized", async (t) => {
   const rows: [server: object, kind: string | undefined, alpn: string, isTls: boolean][] = [
     [createServer(), 'plain', 'http/1.1', false],
     [https.createServer(), 'tls', 'http/1.1', true],
@@ -91,7 +91,7 @@ t.test("server kinds: each of Node's servers is recognized", async (t) => {
   t.equal(httpKindOf(undefined, listener, {}), undefined)
 })
 
-t.test("attachServer: an app's keepAliveTimeout is replaced only by an option", async (t) => {
+test("attachServer: an app's keepAliveTimeout is replaced only by an option", async (t) => {
   const rows: [hasOwnServer: boolean, HttpOptions, expected: number][] = [
     [true, {}, 77],
     [true, { keepAliveTimeout: 9 }, 9],
@@ -108,7 +108,7 @@ t.test("attachServer: an app's keepAliveTimeout is replaced only by an option", 
   t.notOk('closeIdleConnections' in server, 'an HTTP/2 server gains no method')
 })
 
-t.test('attachServer: closeIdleConnections() works until the kid drains', async (t) => {
+test('attachServer: closeIdleConnections() works until the kid drains', async (t) => {
   let closeCount = 0
   const server = Object.assign(createServer(), { closeIdleConnections: () => void closeCount++ })
   const connections = attachServer(server, resolveHttpLimits(), true)
@@ -119,26 +119,23 @@ t.test('attachServer: closeIdleConnections() works until the kid drains', async 
   t.equal(closeCount, 2)
 })
 
-t.test(
-  'server.close(): drains the kid once, and calls back after the last connection',
-  async (t) => {
-    for (const aborted of [false, true]) {
-      const events: string[] = []
-      const kid = { signal: { aborted }, recycle: () => events.push('recycle') }
-      const connections = { count: 0, kid, onEmpty() {} }
-      const server = createServer().on('close', () => events.push('close'))
-      const takeEvents = () => runTurns().then(() => events.splice(0))
-      emulateClose(server, connections as never)
-      connections.onEmpty()
-      connections.count = 1
-      t.equal(server.close(), server)
-      server.close(() => events.push('callback'))
-      t.strictSame(await takeEvents(), aborted ? [] : ['recycle'])
-      connections.count = 0
-      connections.onEmpty()
-      t.strictSame(await takeEvents(), ['close', 'callback'])
-      server.close(() => events.push('late callback'))
-      t.strictSame(await takeEvents(), ['late callback'])
-    }
-  },
-)
+test('server.close(): drains the kid once, and calls back after the last connection', async (t) => {
+  for (const aborted of [false, true]) {
+    const events: string[] = []
+    const kid = { signal: { aborted }, recycle: () => events.push('recycle') }
+    const connections = { count: 0, kid, onEmpty() {} }
+    const server = createServer().on('close', () => events.push('close'))
+    const takeEvents = () => runTurns().then(() => events.splice(0))
+    emulateClose(server, connections as never)
+    connections.onEmpty()
+    connections.count = 1
+    t.equal(server.close(), server)
+    server.close(() => events.push('callback'))
+    t.strictSame(await takeEvents(), aborted ? [] : ['recycle'])
+    connections.count = 0
+    connections.onEmpty()
+    t.strictSame(await takeEvents(), ['close', 'callback'])
+    server.close(() => events.push('late callback'))
+    t.strictSame(await takeEvents(), ['late callback'])
+  }
+})

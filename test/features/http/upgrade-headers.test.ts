@@ -14,7 +14,7 @@ for (const [connection, left] of [
   ['upgrade, close, HTTP2-Settings', 'close'],
 ] as const) {
   t.test(
-    `removing the offer from "${connection}" leaves ${left ?? 'nothing'} in every view of the headers`,
+    `removeUpgradeHeaders: turns "Connection: ${connection}" into ${left ?? 'nothing'}`,
     async (t) => {
       const server = createServer((_, response) => response.end()).listen(0, '127.0.0.1')
       t.teardown(() => server.close())

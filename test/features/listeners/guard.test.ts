@@ -5,7 +5,7 @@
 
 import { once } from 'node:events'
 import { connect } from 'node:net'
-import t, { type Test } from 'tap'
+import { type Test, test } from 'tap'
 import { ListenerGuard } from '../../../src/features/listeners/guard/guard.js'
 import { guardListeners } from '../../../src/features/listeners/guard/guard-listeners.js'
 import {
@@ -118,7 +118,7 @@ const tamperings: readonly Tampering[] = [
 ]
 
 for (const { title, tamper, done, code } of tamperings) {
-  t.test(`ListenerGuard: detects a listener ${title}`, { skip }, async (t) => {
+  test(`ListenerGuard: detects a listener ${title}`, { skip }, async (t) => {
     const listener = await openTestListener(t)
     const expected = readListenerState(listener)
     const guard = new ListenerGuard([listener], { takesOrders: true, backlog: 8 })
@@ -137,74 +137,64 @@ for (const { title, tamper, done, code } of tamperings) {
   })
 }
 
-t.test(
-  'ListenerGuard: restores an explicit port and inherited socket options',
-  { skip },
-  async (t) => {
-    const first = await openListener({ ...anyPort, host: '::1' }, 8)
-    closeListener(first)
-    const listener = await openTestListener(t, { ...anyPort, host: '::1', port: portOf(first) })
-    binding.setLinger(listener.fd, 5)
-    binding.setOption(listener.fd, 'TCP_DEFER_ACCEPT', 10)
-    const expected = readListenerState(listener)
-    // The kernel rounds the value up, because it stores a number of retries.
-    t.match(expected, { SO_LINGER: 5, TCP_DEFER_ACCEPT: 15 })
-    const guard = new ListenerGuard([listener], { takesOrders: true, backlog: 8 })
-    binding.setLinger(listener.fd, -1)
-    binding.setOption(listener.fd, 'TCP_DEFER_ACCEPT', 0)
-    binding.shutdownRead(listener.fd)
-    guard.checkAndRepair(allOpen)
-    t.strictSame(readListenerState(listener), expected)
-  },
-)
+test('ListenerGuard: restores an explicit port and inherited socket options', {
+  skip,
+}, async (t) => {
+  const first = await openListener({ ...anyPort, host: '::1' }, 8)
+  closeListener(first)
+  const listener = await openTestListener(t, { ...anyPort, host: '::1', port: portOf(first) })
+  binding.setLinger(listener.fd, 5)
+  binding.setOption(listener.fd, 'TCP_DEFER_ACCEPT', 10)
+  const expected = readListenerState(listener)
+  // The kernel rounds the value up, because it stores a number of retries.
+  t.match(expected, { SO_LINGER: 5, TCP_DEFER_ACCEPT: 15 })
+  const guard = new ListenerGuard([listener], { takesOrders: true, backlog: 8 })
+  binding.setLinger(listener.fd, -1)
+  binding.setOption(listener.fd, 'TCP_DEFER_ACCEPT', 0)
+  binding.shutdownRead(listener.fd)
+  guard.checkAndRepair(allOpen)
+  t.strictSame(readListenerState(listener), expected)
+})
 
-t.test(
-  "ListenerGuard: resets a Unix listener's unreadable backlog, but cannot undo its shutdown",
-  { skip },
-  async (t) => {
-    const listener = await openTestListener(t, anyPath(t))
-    const guard = new ListenerGuard([listener], { takesOrders: true, backlog: 8 })
-    binding.listen(listener.fd, 0)
-    t.strictSame(guard.checkAndRepair(allOpen), [])
-    // A backlog of 0 would take one connection and refuse the next with EAGAIN.
-    const path = listener.address.kind === 'unix' ? listener.address.path : ''
-    const sockets = [1, 2, 3].map(() => connect(path).on('error', () => {}))
-    await Promise.all(sockets.map((socket) => once(socket, 'connect')))
-    for (const socket of sockets) socket.destroy()
-    binding.shutdownRead(listener.fd)
-    t.ok(backlogLength(listener) < 0, 'a shut-down listener does not look permanently busy')
-    t.strictSame(guard.checkAndRepair(allOpen), [{ listener: 0, done: ['shut'], code: 'EINVAL' }])
-  },
-)
+test("ListenerGuard: restores a Unix listener's backlog size, but cannot undo its shutdown", {
+  skip,
+}, async (t) => {
+  const listener = await openTestListener(t, anyPath(t))
+  const guard = new ListenerGuard([listener], { takesOrders: true, backlog: 8 })
+  binding.listen(listener.fd, 0)
+  t.strictSame(guard.checkAndRepair(allOpen), [])
+  // A backlog of 0 would take one connection and refuse the next with EAGAIN.
+  const path = listener.address.kind === 'unix' ? listener.address.path : ''
+  const sockets = [1, 2, 3].map(() => connect(path).on('error', () => {}))
+  await Promise.all(sockets.map((socket) => once(socket, 'connect')))
+  for (const socket of sockets) socket.destroy()
+  binding.shutdownRead(listener.fd)
+  t.ok(backlogLength(listener) < 0, 'a shut-down listener does not look permanently busy')
+  t.strictSame(guard.checkAndRepair(allOpen), [{ listener: 0, done: ['shut'], code: 'EINVAL' }])
+})
 
-t.test(
-  'ListenerGuard: for a server that accepts by itself, only a shutdown is repaired',
-  { skip },
-  async (t) => {
-    const listener = await openTestListener(t)
-    const guard = new ListenerGuard([listener], { takesOrders: false, backlog: 8 })
-    setNonBlocking(listener.fd, false)
-    binding.listen(listener.fd, 3)
-    t.strictSame(guard.checkAndRepair(allOpen), [])
-    t.equal(isNonBlocking(listener.fd), false)
-    binding.shutdownRead(listener.fd)
-    t.match(guard.checkAndRepair(allOpen), [{ done: ['shut'] }])
-  },
-)
+test('ListenerGuard: for a server that calls accept() itself, only a shutdown is repaired', {
+  skip,
+}, async (t) => {
+  const listener = await openTestListener(t)
+  const guard = new ListenerGuard([listener], { takesOrders: false, backlog: 8 })
+  setNonBlocking(listener.fd, false)
+  binding.listen(listener.fd, 3)
+  t.strictSame(guard.checkAndRepair(allOpen), [])
+  t.equal(isNonBlocking(listener.fd), false)
+  binding.shutdownRead(listener.fd)
+  t.match(guard.checkAndRepair(allOpen), [{ done: ['shut'] }])
+})
 
-t.test(
-  'repairListener: an invalid descriptor gives EBADF and never throws',
-  { skip },
-  async (t) => {
-    const invalidListener = { ...(await openTestListener(t)), fd: 987_654 }
-    const expected = readListenerState(invalidListener)
-    for (const stateKey of Object.keys(expected) as (keyof typeof expected)[]) {
-      t.equal(repairListener(invalidListener, stateKey, expected), 'EBADF', stateKey)
-    }
-  },
-)
+test('repairListener: an invalid descriptor gives EBADF and never throws', { skip }, async (t) => {
+  const invalidListener = { ...(await openTestListener(t)), fd: 987_654 }
+  const expected = readListenerState(invalidListener)
+  for (const stateKey of Object.keys(expected) as (keyof typeof expected)[]) {
+    t.equal(repairListener(invalidListener, stateKey, expected), 'EBADF', stateKey)
+  }
+})
 
-t.test('shed: never blocks, neither in accept nor on a client that does not read', async (t) => {
+test('shed: never blocks, neither in accept nor on a client that does not read', async (t) => {
   const listener = await openTestListener(t)
   setNonBlocking(listener.fd, false)
   // If this is broken, it blocks the whole process.
@@ -222,7 +212,7 @@ t.test('shed: never blocks, neither in accept nor on a client that does not read
   close(client)
 })
 
-t.test('ListenerGuard: sets an unreadable backlog only on our own Unix sockets', async (t) => {
+test("ListenerGuard: resets a backlog size that it cannot read only on preforkd's own Unix sockets", async (t) => {
   const [tcp, unix] = [await openTestListener(t), await openTestListener(t, anyPath(t))]
   for (const [what, listener, takesOrders, expected] of [
     ['ours', unix, true, [5]],
@@ -237,18 +227,18 @@ t.test('ListenerGuard: sets an unreadable backlog only on our own Unix sockets',
   }
 })
 
-t.test(
-  'ListenerGuard: a backlog that the system has lowered is reported once',
-  { skip },
-  async (t) => {
-    const guard = new ListenerGuard([await openTestListener(t)], { takesOrders: true, backlog: 8 })
-    fakeCalls(t, { queueLimit: () => 0 })
-    t.match(guard.checkAndRepair(allOpen), [{ done: ['backlog'] }])
-    t.strictSame(guard.checkAndRepair(allOpen), [])
-  },
-)
+test('ListenerGuard: a backlog size that the system has lowered is reported once', {
+  skip,
+}, async (t) => {
+  const guard = new ListenerGuard([await openTestListener(t)], { takesOrders: true, backlog: 8 })
+  fakeCalls(t, { queueLimit: () => 0 })
+  t.match(guard.checkAndRepair(allOpen), [{ done: ['backlog'] }])
+  t.strictSame(guard.checkAndRepair(allOpen), [])
+})
 
-t.test('readListenerState: has errnos for what cannot be read', { skip }, async (t) => {
+test('readListenerState: returns an errno for each property that cannot be read', {
+  skip,
+}, async (t) => {
   const listener = await openTestListener(t)
   const elsewhere = { ...listener, address: { ...anyPort, host: '::1', port: portOf(listener) } }
   t.equal(readListenerState(elsewhere).shut, 1, 'the same port on another host is a change')
@@ -260,47 +250,41 @@ t.test('readListenerState: has errnos for what cannot be read', { skip }, async 
   t.equal(repairListener(listener, 'shut', state), 'EIO')
 })
 
-t.test(
-  'guardListeners: reports changes, and stops only if it cannot repair',
-  { skip },
-  async (t) => {
-    const sockets = [
-      await openTestListener(t),
-      await openTestListener(t),
-      await openTestListener(t),
-    ]
-    const failures: string[] = []
-    const fail = (error: Error) => failures.push(error.message)
-    const server = Object.assign(new ScriptedServer(), {
-      allListeners: sockets.slice(0, 2),
-      stopWithError: fail,
-    })
-    Object.assign(server.scenario.state, {
-      listeners: [true, false, true].map((open) => ({ open })),
-    })
-    const feature = guardListeners(server.view)
-    feature.beforeFirstSpawn?.()
-    feature.watchListener(2, sockets[2] as Listener)
-    for (const { fd } of sockets) setNonBlocking(fd, false)
-    feature.onTick?.()
-    const repaired = { type: 'meddled', done: ['blocking'], code: undefined }
-    t.strictSame(
-      server.dispatched,
-      [0, 2].map((listener) => ({ ...repaired, listener })),
-    )
+test('guardListeners: logs tampering with a listener, and stops the server only if a repair fails', {
+  skip,
+}, async (t) => {
+  const sockets = [await openTestListener(t), await openTestListener(t), await openTestListener(t)]
+  const failures: string[] = []
+  const fail = (error: Error) => failures.push(error.message)
+  const server = Object.assign(new ScriptedServer(), {
+    allListeners: sockets.slice(0, 2),
+    stopWithError: fail,
+  })
+  Object.assign(server.scenario.state, {
+    listeners: [true, false, true].map((open) => ({ open })),
+  })
+  const feature = guardListeners(server.view)
+  feature.beforeFirstSpawn?.()
+  feature.watchListener(2, sockets[2] as Listener)
+  for (const { fd } of sockets) setNonBlocking(fd, false)
+  feature.onTick?.()
+  const repaired = { type: 'meddled', done: ['blocking'], code: undefined }
+  t.strictSame(
+    server.dispatched,
+    [0, 2].map((listener) => ({ ...repaired, listener })),
+  )
 
-    const address = `127.0.0.1:${portOf(sockets[0] as Listener)}`
-    for (const event of [
-      { type: 'overloadBegan' },
-      { ...repaired, listener: 9 },
-      { type: 'meddled', listener: 0, done: ['backlog'], code: 'EINVAL' },
-    ]) {
-      feature.onEvent?.(event as never)
-    }
-    t.strictSame(server.takeLines(), [
-      'error: some kid has meddled with the listener : the socket that all kids share was set to blocking mode; this was repaired',
-      `error: some kid has meddled with the listener ${address}: the socket that all kids share had its backlog changed; this cannot be repaired`,
-    ])
-    t.match(failures.join('\n'), /^listening again at \S+ failed with EINVAL .*$/)
-  },
-)
+  const address = `127.0.0.1:${portOf(sockets[0] as Listener)}`
+  for (const event of [
+    { type: 'overloadBegan' },
+    { ...repaired, listener: 9 },
+    { type: 'meddled', listener: 0, done: ['backlog'], code: 'EINVAL' },
+  ]) {
+    feature.onEvent?.(event as never)
+  }
+  t.strictSame(server.takeLines(), [
+    'error: some kid has meddled with the listener : the socket that all kids share was set to blocking mode; this was repaired',
+    `error: some kid has meddled with the listener ${address}: the socket that all kids share had its backlog changed; this cannot be repaired`,
+  ])
+  t.match(failures.join('\n'), /^listening again at \S+ failed with EINVAL .*$/)
+})

@@ -40,7 +40,7 @@ async function setUp(t: Test) {
   return { path: address.path, listener, listenerStates, unwatched, server, feature, tick, prepare }
 }
 
-test('socket files: a deleted one is reported once, at the second check in a row', async (t) => {
+test('socket files: a deleted one is reported once, when two checks in a row miss it', async (t) => {
   const { path, listenerStates, tick, prepare } = await setUp(t)
   t.strictSame([tick(3), prepare('reload')], [[0, 0, 0], undefined])
   unlinkSync(path)
@@ -51,7 +51,7 @@ test('socket files: a deleted one is reported once, at the second check in a row
   t.strictSame(tick(2), [0, 1])
 })
 
-test("socket files: a backup link restores one, at once after a kid's exit", async (t) => {
+test("socket files: a deleted one is restored from its backup link, immediately after a kid's exit", async (t) => {
   const { path, listener, feature, tick } = await setUp(t)
   listener.file = addBackupLink(listener.file as SocketFile)
   unlinkSync(path)
@@ -62,7 +62,7 @@ test("socket files: a backup link restores one, at once after a kid's exit", asy
   t.strictSame([tick(1), existsSync(path)], [[0], true])
 })
 
-test('socket files: a reload puts a new socket under the old descriptor', async (t) => {
+test('socket files: a reload replaces a deleted one with a new socket on the same descriptor', async (t) => {
   const { path, listener, unwatched, server, feature, tick, prepare } = await setUp(t)
   unlinkSync(path)
   tick(3)
@@ -90,7 +90,7 @@ test('socket files: a failed reload closes the new socket, and a failed bind is 
   t.match(server.takeLines(), [/^error: cannot listen on .*its directory does not exist/])
 })
 
-test('socket files: an upgrade waits for the old backlog, for at most stopTimeout', async (t) => {
+test('socket files: if one is deleted, an upgrade waits up to stopTimeout for its backlog to empty', async (t) => {
   const { path, listener, prepare } = await setUp(t)
   await connectQueued(t, listener)
   const clock = new FakeClock(t)

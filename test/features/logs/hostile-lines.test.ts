@@ -57,7 +57,7 @@ function checkCpuTime(since: NodeJS.CpuUsage): void {
   check(process.cpuUsage(since).user < maxCpuMicroseconds, 'too slow', '')
 }
 
-test("hostile output of a kid becomes one record per line, marked as the kid's everywhere", async (t) => {
+test('kid output: hostile bytes become one log record per line, always attributed to the kid', async (t) => {
   let written = ''
   const write = (text: string) => {
     written = text
@@ -110,7 +110,7 @@ test("hostile output of a kid becomes one record per line, marked as the kid's e
   t.pass(`${fuzzRuns} inputs`)
 })
 
-test('logs: a hostile line of a file is shown as plain text, and as valid JSON', async (t) => {
+test('logs command: a hostile line of a file is shown as plain text, and as valid JSON', async (t) => {
   fc.assert(
     fc.property(hostileBytes, fc.boolean(), (bytes, hasServerName) => {
       const cpuBefore = process.cpuUsage()

@@ -82,7 +82,7 @@ test('OverloadLog: a short overload is logged only if clients are shed or give u
   t.strictSame([unharmed, shedding, givingUp], [[], [began, isOver], [began, goesOn, isOver]])
 })
 
-test('OverloadLog: an overload of writes suggests adaptive-all, once', async (t) => {
+test('OverloadLog: an overload caused by write requests suggests queueOrder adaptive-all, once', async (t) => {
   const { server, tickAfter, begin } = setUp(t)
   begin()
   server.setKid(1, { overload: 'writes' })
@@ -90,7 +90,7 @@ test('OverloadLog: an overload of writes suggests adaptive-all, once', async (t)
   t.strictSame(tickAfter(1_000), [])
 })
 
-test('OverloadLog: a stop summarizes the open episode once, with named requests', async (t) => {
+test('OverloadLog: a stop logs one summary of the ongoing overload, with its requests', async (t) => {
   const { server, state, log, tickAfter, begin, hold } = setUp(t)
   hold(1, 'a label')
   hold(2, '')
@@ -107,7 +107,7 @@ test('OverloadLog: a stop summarizes the open episode once, with named requests'
   t.equal(log.loggedEpisode, undefined)
 })
 
-test('advanceEpisode: an overload that begins when it was last seen has not recurred', async (t) => {
+test('advanceEpisode: an overload that continues without a gap does not count as recurring', async (t) => {
   const isLogged = (beganAt: number) =>
     advanceEpisode(
       { beganAt: 0, lastSeenAt: 50, isLogged: false },
@@ -117,7 +117,7 @@ test('advanceEpisode: an overload that begins when it was last seen has not recu
   t.strictSame([isLogged(50), isLogged(51)], [false, true])
 })
 
-test('overload lines: leave out what is unknown, and requests below a tenth', async (t) => {
+test('overload log lines: omit unknown figures, and requests that took under 10 % of the time', async (t) => {
   t.equal(`warn: ${overloadStartLine([])[2]}`, begins)
   t.match(overloadStartLine([{ kid: 2, age: 7.4, label: '' }])[2], /in kid 2, 7 ms old$/)
   const sampleCountByRequest = new Map(Object.entries({ rare: 9, tenth: 10, most: 81 }))

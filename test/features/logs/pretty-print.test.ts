@@ -5,7 +5,7 @@ import { prettyPrint } from '../../../src/features/logs/pretty-print.js'
 
 const time = new Date(2030, 0, 1, 9, 8, 7).getTime()
 
-test('prettyPrint: the level shows as a colour, or else as a word', async (t) => {
+test('prettyPrint: the level shows as a color, or else as a word', async (t) => {
   for (const [line, colour, text, prefix] of [
     [{ level: 20, msg: 'a' }, 2, 'a', ''],
     [{ level: 30, msg: 'a on 10.0.0.1:80' }, 0, 'a on 10.0.0.1:80', ''],

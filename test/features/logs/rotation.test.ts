@@ -17,7 +17,7 @@ async function append(path: string, text: string, maxFiles: number) {
   await file.close()
 }
 
-test('rotation: files stay within the size, and the oldest is deleted', async (t) => {
+test('log rotation: files stay within the size, and the oldest is deleted', async (t) => {
   const directory = shortTempDirectory(t)
   for (const line of ['aaa', 'bbb', 'ccc', 'a long line', 'ddd', 'eee']) {
     await append(join(directory, 'log'), `${line}\n`, 2)
@@ -30,7 +30,7 @@ test('rotation: files stay within the size, and the oldest is deleted', async (t
   })
 })
 
-test('rotation: two writers of one file rotate it once, and lose no line', async (t) => {
+test('log rotation: two writers of one file rotate it once, and lose no line', async (t) => {
   const directory = shortTempDirectory(t)
   const path = join(directory, 'log')
   writeFileSync(path, 'full....\n')
@@ -48,7 +48,7 @@ test('rotation: two writers of one file rotate it once, and lose no line', async
   t.match(readOrEmpty(path), /^(a\nb|b\na)\nc\n$/)
 })
 
-test('rotation: a failure is reported once, and the lines go to the old file', async (t) => {
+test('log rotation: a failure is reported once, and the lines go to the old file', async (t) => {
   const path = join(shortTempDirectory(t), 'log')
   writeFileSync(path, 'full....\n')
   mkdirSync(`${path}.1`)
@@ -77,7 +77,7 @@ test('accessLogMaxSize: rotates the access log', async (t) => {
   t.match(readOrEmpty(path), /^127\.0\.0\.1 .*"GET \/cart /)
 })
 
-test('rotation: an empty file is kept, and a gap in the numbers is filled first', async (t) => {
+test('log rotation: an empty file is not rotated, and a gap in the numbering is filled first', async (t) => {
   const path = join(shortTempDirectory(t), 'log')
   await append(path, 'a long first line\n', 5)
   t.notOk(existsSync(`${path}.1`))
@@ -87,7 +87,7 @@ test('rotation: an empty file is kept, and a gap in the numbers is filled first'
   t.strictSame(contents, ['b\n', 'a long first line\n', 'old\n', ''])
 })
 
-test('rotation: a failure that returns after a success is reported again', async (t) => {
+test('log rotation: a failure that recurs after a success is reported again', async (t) => {
   const path = join(shortTempDirectory(t), 'log')
   writeFileSync(path, 'full....\n')
   let failures = 0

@@ -24,7 +24,7 @@ const script = `
   writeSync(2, 'err ')
   execSync('echo child', { stdio: 'inherit' })`
 
-test('moveOutput: moves only the streams that write to the old file', async (t) => {
+test('moveStdioToNewFile: redirects only the standard streams that write to the old log file', async (t) => {
   const cwd = shortTempDirectory(t)
   execFileSync(process.execPath, ['--input-type=module', '-e', script], { cwd })
   const contents = ['first', 'second'].map((name) => readFileSync(join(cwd, name), 'utf8'))

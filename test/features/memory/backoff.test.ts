@@ -23,7 +23,7 @@ test('maxRss: after three early replacements, kids get a grace period that doubl
   t.same(replacementAges([1, 1, 1, 1, 1, 1, 1, 1]), [1, 1, 1, 10, 20, 40, 60, 60])
 })
 
-test('maxRss: kids that exceed the limit together count once', async (t) => {
+test('maxRss backoff: kids that exceed the limit together count as one early replacement', async (t) => {
   t.same(replacementAges([1, 1, 1, 1], 8), [1, 1, 1, 10])
 })
 
@@ -35,7 +35,7 @@ test('maxRss: a slow leak causes no backoff', async (t) => {
   t.same(replacementAges([10, 10, 10, 1, 1]), [10, 10, 10, 1, 1])
 })
 
-test('maxRss: a kid that came up during the last replacement counts with it', async (t) => {
+test('maxRss backoff: a kid that came up before the last replacement does not count again', async (t) => {
   const backoff = new ReplacementBackoff()
   const graces = [0, 100, 101, 201].map((upAt, i) =>
     backoff.recordReplacement(upAt, [100, 150, 200, 300][i] as number),

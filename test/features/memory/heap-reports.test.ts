@@ -24,7 +24,7 @@ const emptyProfile: HeapProfile = {
   sites: [],
 }
 
-test('oldSpaceLimit: follows the flags, and is never above the default', async (t) => {
+test("oldSpaceLimit: is derived from V8's heap flags, or else from the heap size limit", async (t) => {
   for (const [nodeOptions, execArgv, heapLimit, v8, expected] of [
     ['', ['--max-old-space-size=128'], 320, '13.6', 128],
     ['--max_old_space_size=64', [], 112, '11.3', 64],
@@ -41,7 +41,7 @@ test('oldSpaceLimit: follows the flags, and is never above the default', async (
   }
 })
 
-test("findLargestSites: sums by the app's innermost frame", async (t) => {
+test("findLargestAllocationSites: sums allocations by the app's innermost stack frame", async (t) => {
   type Node = Parameters<typeof findLargestAllocationSites>[0]
   const node = (functionName: string, url: string, selfSize: number, ...children: Node[]) =>
     ({
@@ -70,7 +70,7 @@ test("findLargestSites: sums by the app's innermost frame", async (t) => {
   ])
 })
 
-test('listGrowth: omits small amounts, and names memory outside the heap', async (t) => {
+test('listMemoryGrowth: omits small amounts, and names memory outside the heap', async (t) => {
   const sites = [
     { bytes: 31e6, frame: 'a\x1b' },
     { bytes: 1e6, frame: 'b' },
@@ -85,7 +85,7 @@ test('listGrowth: omits small amounts, and names memory outside the heap', async
     t.match(listMemoryGrowth({ ...emptyProfile, ...changes }).join('|'), expected)
 })
 
-test('heap messages: any frame survives the status lines', async (t) => {
+test('heap messages: any stack frame text round-trips through status lines', async (t) => {
   const joiner = new MessageJoiner()
   fc.assert(
     fc.property(fc.string({ unit: 'binary', maxLength: 300 }), (frame) => {

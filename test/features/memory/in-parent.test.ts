@@ -55,7 +55,7 @@ function setUp(t: Test, totalMb: number, options: Partial<Options> = {}) {
   return { clock, server, feature, tick }
 }
 
-test('measureKidMemory: reads private memory only above the limit, if it can', async (t) => {
+test('measureKidMemory: reads private memory only if RSS exceeds the limit and /proc provides it', async (t) => {
   fakeMachine(t, 1_000, { '/proc/102/smaps_rollup': '' })
   t.strictSame(
     [measureKidMemory(101, false, 1), measureKidMemory(101, true, 120e6)],
@@ -76,7 +76,7 @@ test('measureMemory: a kid that is starting or gone does not change the average'
   t.equal(measureMemory(kids), undefined)
 })
 
-test('limitMemory: reloadStep all needs room for the whole new pool', async (t) => {
+test("limitMemory: rejects reloadStep 'all' unless there is memory for the whole new pool", async (t) => {
   // Beside the two kids there is room for three.
   const { server, feature } = setUp(t, 550)
   const check = (changes: Partial<Options>) => () =>
@@ -97,7 +97,7 @@ test('limitMemory: reloadStep all needs room for the whole new pool', async (t) 
   t.strictSame([check({})(), feature.readMemory(), feature.onTick?.()], [[], undefined, undefined])
 })
 
-test('limitMemory: a long drain is cut short only if no other kid fits', async (t) => {
+test('limitMemory: a long drain is cut short only if there is no memory for another kid', async (t) => {
   const { clock, server, tick } = setUp(t, 250)
   server.setKid(2, { stage: 'leaving', since: clock.now })
   t.strictSame(tick(), [])
@@ -124,7 +124,7 @@ test('limitMemory: reports the figures of the pool and of each kid', async (t) =
   ])
 })
 
-test('maxRss: recycles a serving kid above the limit, by its own memory if shared', async (t) => {
+test('maxRss: recycles a serving kid above the limit, counting only private memory with preload', async (t) => {
   for (const [options, kid, isRecycled] of [
     [{}, {}, false],
     [{ maxRss: 120e6 }, {}, false],
@@ -171,7 +171,7 @@ test('heapWarning: recommends a heap size, unless that is too small to work', as
   t.equal(heapWarning(memoryFor(32), 2, undefined), '')
 })
 
-test('memoryAdvice: compares the kids that fit with those that would start', async (t) => {
+test('memoryAdvice: reports how many kids fit in memory, compared with maxKids', async (t) => {
   fakeMachine(t, 550)
   replaceProperties(t, childProcess, { execFileSync: () => '1000000000' })
   const advise = (options: object, pid = 101) =>

@@ -143,7 +143,7 @@ for (const [title, kids, readings, intervalMs, isReplaced] of [
   })
 }
 
-test('isHeapNearLimit: counts fragmentation, and the next table of a Map', async (t) => {
+test('isHeapNearLimit: allows for fragmentation, and for the next resize of a large Map', async (t) => {
   const situation = { kidCount: 2, startupMs: 100, ageMs: 60_000 }
   const isNear = (used: number, committed: number, large = 0) =>
     isHeapNearLimit({ type: 'reading', used, committed, large, limit: 100, initial: 10 }, situation)
@@ -161,7 +161,7 @@ test('leakGuard: growth that a forced collection frees is no leak', async (t) =>
   t.strictSame(marked(), [])
 })
 
-test('leakGuard: sampling ends once the heap is level', async (t) => {
+test('leakGuard: stops sampling once the heap stops growing', async (t) => {
   const { grow, tick, commands } = setUp(t, 2)
   grow(1, [50, 50, 51])
   t.strictSame(commands, ['sample 1'])
@@ -183,7 +183,7 @@ test('leakGuard: replaces one kid at a time, and reports the leak until a reload
   t.equal(feature.serverStats?.().leak, undefined)
 })
 
-test('leakGuard: replaces a kid in an overload, but not a one-off job or when off', async (t) => {
+test('leakGuard: replaces a kid even in an overload, but not with autoRestart or leakGuard off', async (t) => {
   for (const [options, settings, expected] of [
     [{}, {}, [1]],
     [{}, { autoRestart: 'off' }, []],
@@ -198,7 +198,7 @@ test('leakGuard: replaces a kid in an overload, but not a one-off job or when of
   }
 })
 
-test('leakGuard: backs off after three early replacements, until that costs a crash', async (t) => {
+test('leakGuard: backs off after three early replacements, until a kid crashes during the backoff', async (t) => {
   const { grow, marked, startSuccessor, server, scenario, feature } = setUp(t, 1)
   let kid = 1
   for (let i = 0; i < 3; i++) {

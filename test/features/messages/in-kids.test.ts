@@ -1,6 +1,6 @@
 /** The kid's side of messaging: when its channel opens, and how it reports dropped messages. */
 
-import t from 'tap'
+import { test } from 'tap'
 import { attach, channelOf } from '../../../src/features/messages/in-kids.js'
 import { Channel } from '../../../src/features/messages/ipc/channel.js'
 import { reportDroppedMessages } from '../../../src/features/messages/kid/dropped-messages.js'
@@ -18,7 +18,7 @@ function createKid(kind: string, fds: object) {
   } as unknown as KidProcess
 }
 
-t.test("kid messages: a program's channel opens at once, a handler's after loading", async (t) => {
+test("kid messages: an app's channel opens at once, and a handler's after it has loaded", async (t) => {
   for (const kind of ['app', 'handler']) {
     const [down, up] = [openPipe(), openPipe()]
     const parent = new Channel({ in: up.readFd, out: down.writeFd })
@@ -35,7 +35,7 @@ t.test("kid messages: a program's channel opens at once, a handler's after loadi
   }
 })
 
-t.test('kid messages: there is no channel unless both pipes exist', async (t) => {
+test('kid messages: there is no channel unless both pipes exist', async (t) => {
   for (const fds of [{}, { messagesInFd: -1 }, { messagesOutFd: -1 }]) {
     const kid = createKid('app', fds)
     attach(kid).onHandlerLoaded?.()
@@ -43,46 +43,43 @@ t.test('kid messages: there is no channel unless both pipes exist', async (t) =>
   }
 })
 
-t.test(
-  'dropped messages: are reported in batches, and again if the report is dropped',
-  async (t) => {
-    const clock = new FakeClock(t, { timersOnly: true })
-    const [kid, parent] = Channel.pair({ maxWaiting: 1_000 })
-    const reports: number[] = []
-    parent.answer(lostMessagesType, (count) => void reports.push(count))
-    const reportNow = reportDroppedMessages(kid)
-    const drop = (count: number) => {
-      for (let i = 0; i < count; i++) kid.send('a', Buffer.alloc(1_000))
-    }
-    const expectReports = async (afterMs: number, expected: number[]) => {
-      clock.advance(afterMs)
-      await pollUntil(() => parent.traffic.received.messages === kid.traffic.sent.messages)
-      await runTurns()
-      t.strictSame(reports.splice(0), expected)
-    }
-    reportNow()
-    drop(2)
-    await expectReports(99, [])
-    drop(1)
-    await expectReports(1, [3])
+test('dropped messages: are reported in batches, and again if the report is dropped', async (t) => {
+  const clock = new FakeClock(t, { timersOnly: true })
+  const [kid, parent] = Channel.pair({ maxWaiting: 1_000 })
+  const reports: number[] = []
+  parent.answer(lostMessagesType, (count) => void reports.push(count))
+  const reportNow = reportDroppedMessages(kid)
+  const drop = (count: number) => {
+    for (let i = 0; i < count; i++) kid.send('a', Buffer.alloc(1_000))
+  }
+  const expectReports = async (afterMs: number, expected: number[]) => {
+    clock.advance(afterMs)
+    await pollUntil(() => parent.traffic.received.messages === kid.traffic.sent.messages)
+    await runTurns()
+    t.strictSame(reports.splice(0), expected)
+  }
+  reportNow()
+  drop(2)
+  await expectReports(99, [])
+  drop(1)
+  await expectReports(1, [3])
 
-    drop(2)
-    // This message fills the buffer until the end of the tick.
-    kid.send('a', Buffer.alloc(980))
-    await expectReports(100, [])
-    await expectReports(100, [2])
+  drop(2)
+  // This message fills the buffer until the end of the tick.
+  kid.send('a', Buffer.alloc(980))
+  await expectReports(100, [])
+  await expectReports(100, [2])
 
-    drop(1)
-    reportNow()
-    await expectReports(50, [1])
-    drop(1)
-    await expectReports(50, [])
-    parent.answer(lostMessagesType, () => Promise.reject(new Error('refused')))
-    drop(1)
-    await expectReports(50, [])
-    parent.answer(lostMessagesType, (count) => void reports.push(count))
-    reportNow()
-    await expectReports(0, [])
-    await kid.close()
-  },
-)
+  drop(1)
+  reportNow()
+  await expectReports(50, [1])
+  drop(1)
+  await expectReports(50, [])
+  parent.answer(lostMessagesType, () => Promise.reject(new Error('refused')))
+  drop(1)
+  await expectReports(50, [])
+  parent.answer(lostMessagesType, (count) => void reports.push(count))
+  reportNow()
+  await expectReports(0, [])
+  await kid.close()
+})

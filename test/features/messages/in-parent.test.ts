@@ -1,7 +1,7 @@
 /** The parent's side of messaging, over real pipes to kids that the test plays. */
 
 import { fstatSync, writeSync } from 'node:fs'
-import t, { type Test } from 'tap'
+import { type Test, test } from 'tap'
 import { ServerMessages } from '../../../src/features/messages/in-parent.js'
 import { Channel } from '../../../src/features/messages/ipc/channel.js'
 import { createStoreClient } from '../../../src/features/messages/kid/store.js'
@@ -61,7 +61,7 @@ function setUp(t: Test, messages = 'on') {
   return { feature, seen, spawn }
 }
 
-t.test('messages in the parent: each reaches the kids that it is meant for', async (t) => {
+test('messages in the parent: send, broadcast and sendToAll reach exactly the intended kids', async (t) => {
   const { feature, seen, spawn } = setUp(t)
   const connected: number[] = []
   feature.onChannelOpened.push((kid) => connected.push(kid))
@@ -80,7 +80,7 @@ t.test('messages in the parent: each reaches the kids that it is meant for', asy
   t.strictSame([seen.messages, connected], [[{ kid: 1, type: 'up', data: 4 }], [1, 2]])
 })
 
-t.test('messages in the parent: questions involve the kids that are up', async (t) => {
+test('messages in the parent: askAll asks only kids that are up, and lists those that do not answer', async (t) => {
   new FakeClock(t, { timersOnly: true })
   const { feature, spawn } = setUp(t)
   const [first, refusing, starting] = [spawn(1), spawn(2), spawn(3, 0)]
@@ -93,7 +93,7 @@ t.test('messages in the parent: questions involve the kids that are up', async (
   t.strictSame([await refusing.channel.ask('who'), await spawn(4).channel.ask('who')], [2, 4])
 })
 
-t.test('messages in the parent: without the option, every call names it', async (t) => {
+test('messages in the parent: with messages off, every call fails with "messages are disabled"', async (t) => {
   const { feature } = setUp(t, 'off')
   const error = { message: /^messages are disabled/ }
   t.throws(() => feature.send(1, 'a', 1), error)
@@ -103,7 +103,7 @@ t.test('messages in the parent: without the option, every call names it', async 
   t.strictSame(feature.metrics(feature.serverStats()), [])
 })
 
-t.test('messages in the parent: totals include exited kids, and losses are logged', async (t) => {
+test('messages in the parent: totals include exited kids, and losses are logged', async (t) => {
   new FakeClock(t, { timersOnly: true })
   const { feature, seen, spawn } = setUp(t)
   const [first] = [spawn(1), spawn(2)]
@@ -126,7 +126,7 @@ t.test('messages in the parent: totals include exited kids, and losses are logge
   t.match(seen.warnings, [/^2 messages to kids were lost/, /^1 messages from kids were lost/])
 })
 
-t.test('kid.store: each operation reaches the store with all its arguments', async (t) => {
+test('kid.store: each operation reaches the store with all its arguments', async (t) => {
   new FakeClock(t, { timersOnly: true })
   const { feature, spawn } = setUp(t)
   const { channel } = spawn(1)
@@ -140,7 +140,7 @@ t.test('kid.store: each operation reaches the store with all its arguments', asy
   t.strictSame([await store.get('a'), await store.delete('a')], [[1], true])
 })
 
-t.test('store handover: waits until the old parent is ready, and logs what is lost', async (t) => {
+test('store handover: waits until the old parent is ready, and logs what is lost', async (t) => {
   const [old, successor] = [setUp(t), setUp(t)]
   const handOver = async (send: (socket: ReturnType<typeof openSocket>) => Promise<unknown>) => {
     const [ours, theirs] = openSocketPair()
@@ -159,7 +159,7 @@ t.test('store handover: waits until the old parent is ready, and logs what is lo
   t.equal(successor.feature.store.size.entries, 2, 'a failed handover does not block the start')
 })
 
-t.test('message pipes: only a living kid is blamed for malformed data', async (t) => {
+test('message pipes: malformed data is a protocol violation only if the kid is still alive', async (t) => {
   const { feature, seen, spawn } = setUp(t)
   const [living, dead, cutOff, ignored] = [spawn(1), spawn(2), spawn(3), spawn(4)]
   const ended = dead.part.end?.()
@@ -173,7 +173,7 @@ t.test('message pipes: only a living kid is blamed for malformed data', async (t
   t.match(seen.events[0], { type: 'broke', kid: 1, reason: 'bad message', detail: /limit/ })
 })
 
-t.test("message pipes: a dead kid's pipe is read for as long as messages arrive", async (t) => {
+test("message pipes: a dead kid's pipe is read for as long as messages arrive", async (t) => {
   const clock = new FakeClock(t, { timersOnly: true })
   const { feature, seen, spawn } = setUp(t)
   const { part, channel } = spawn(1)
@@ -190,7 +190,7 @@ t.test("message pipes: a dead kid's pipe is read for as long as messages arrive"
   await pollUntil(() => feature.channels.size === 0)
 })
 
-t.test("message pipes: the kid's ends never block, and a failed spawn closes all", async (t) => {
+test("message pipes: the kid's ends are non-blocking, and a failed spawn closes all ends", async (t) => {
   const fds: number[] = []
   const open = () => {
     const pipe = openPipe()

@@ -1,7 +1,7 @@
 /** The exact limits of the store, of a channel's buffer, and of its questions. */
 
 import { PassThrough, Writable } from 'node:stream'
-import t from 'tap'
+import { test } from 'tap'
 import { Channel } from '../../../src/features/messages/ipc/channel.js'
 import { openEnds } from '../../../src/features/messages/ipc/channel-ends.js'
 import { ChannelError } from '../../../src/features/messages/ipc/errors.js'
@@ -11,7 +11,7 @@ import { Store } from '../../../src/features/messages/parent/store.js'
 import { openPipe, openSocketPair } from '../../../src/system/descriptors.js'
 import { FakeClock, runTurns } from '../../harness/fake-clock.js'
 
-t.test('Store: a value is gone at exactly its expiry time', async (t) => {
+test('Store: a value is gone at exactly its expiry time', async (t) => {
   const clock = new FakeClock(t)
   const store = new Store()
   store.set('a', 1, { expires: 10 })
@@ -31,7 +31,7 @@ t.test('Store: a value is gone at exactly its expiry time', async (t) => {
   t.doesNotThrow(() => store.set('k'.repeat(1_024), 1))
 })
 
-t.test('Store: fills to the last byte, and when full sweeps once per second', async (t) => {
+test('Store: can be filled to the last byte, and then removes expired values once per second', async (t) => {
   const clock = new FakeClock(t)
   const store = new Store({ entries: 9, bytes: 8 })
   store.set('a', 1, { expires: 10 })
@@ -47,7 +47,7 @@ t.test('Store: fills to the last byte, and when full sweeps once per second', as
   t.strictSame([store.get('b'), store.get('d')], [2, 1])
 })
 
-t.test('Outbox: takes exactly its limits, and writes the frames of a tick together', async (t) => {
+test('Outbox: accepts messages exactly up to its limits, and batches the writes of one tick', async (t) => {
   const batches: number[] = []
   const stream = new Writable({
     writev(chunks, done) {
@@ -69,7 +69,7 @@ t.test('Outbox: takes exactly its limits, and writes the frames of a tick togeth
   await runTurns()
 })
 
-t.test('Channel: a question times out after 5 s, or never with Infinity', async (t) => {
+test('Channel: ask() times out after 5 s, or never with Infinity', async (t) => {
   const clock = new FakeClock(t, { timersOnly: true })
   const ends = { in: new PassThrough(), out: new PassThrough() }
   const channel = new Channel(ends, { maxMessage: 8_192 })
@@ -92,7 +92,7 @@ t.test('Channel: a question times out after 5 s, or never with Infinity', async 
   t.strictSame([ends.in.destroyed, ends.out.destroyed], [true, true])
 })
 
-t.test('Channel: an end may be a stream, a pipe or one socket for both directions', async (t) => {
+test('Channel: works over streams, a pair of pipes or a single socket', async (t) => {
   const [one, other] = openSocketPair().map((fd) => new Channel(fd)) as [Channel, Channel]
   other.answer('long', () => Promise.reject(new Error('x'.repeat(2_000))))
   const error = await one.ask('long', 1, { timeout: Infinity }).catch((error) => error)

@@ -1,7 +1,7 @@
 /** The shared store: values, counters, expiry and limits. */
 
 import { Socket } from 'node:net'
-import t from 'tap'
+import { test } from 'tap'
 import { Store } from '../../../src/features/messages/parent/store.js'
 import {
   inheritStore,
@@ -9,7 +9,7 @@ import {
 } from '../../../src/features/messages/parent/store-handover.js'
 import { openSocketPair } from '../../../src/system/descriptors.js'
 
-t.test('Store: sets, gets, compares and deletes values', async (t) => {
+test('Store: sets, gets, compares and deletes values', async (t) => {
   const store = new Store()
   t.equal(store.get('a'), undefined)
   store.set('a', { list: [1] })
@@ -33,7 +33,7 @@ t.test('Store: sets, gets, compares and deletes values', async (t) => {
   t.strictSame(store.size, { entries: 0, bytes: 0 })
 })
 
-t.test('Store: counters start at 0, and restart after they expire', async (t) => {
+test('Store: counters start at 0, and restart after they expire', async (t) => {
   const store = new Store()
   t.equal(store.increment('n'), 1)
   t.equal(store.increment('n', 2.5), 3.5)
@@ -50,7 +50,7 @@ t.test('Store: counters start at 0, and restart after they expire', async (t) =>
   t.throws(() => store.increment('n', Number.NaN), /its value is not a number/)
 })
 
-t.test('Store: a full store rejects writes and keeps its values', async (t) => {
+test('Store: a full store rejects writes and keeps its values', async (t) => {
   const store = new Store({ entries: 2, bytes: 100 })
   store.set('a', 1)
   store.set('b', 2, { expires: 1 })
@@ -66,7 +66,7 @@ t.test('Store: a full store rejects writes and keeps its values', async (t) => {
   t.equal(store.get('c'), 4)
 })
 
-t.test('Store: invalid keys, values and operations are rejected', async (t) => {
+test('Store: invalid keys, values and operations are rejected', async (t) => {
   const store = new Store()
   t.throws(() => store.set('x'.repeat(1_025), 1), /at most 1024 characters/)
   t.throws(() => store.set('a', undefined), /serializable as JSON/)
@@ -77,7 +77,7 @@ t.test('Store: invalid keys, values and operations are rejected', async (t) => {
   t.equal(store.executeRequest({ do: 'increment', key: 'constructor' }), 1)
 })
 
-t.test('Store: questions() copies the values with their remaining lifetime', async (t) => {
+test('Store: questions() exports the values with their remaining lifetime, for another store', async (t) => {
   const [old, successor] = [new Store(), new Store()]
   old.set('a\n"\u2028', { list: [null, '\\'] })
   old.set('soon', 1, { expires: 500 })
@@ -91,7 +91,7 @@ t.test('Store: questions() copies the values with their remaining lifetime', asy
   t.equal([...old.toSetRequests()].length, 2)
 })
 
-t.test('store handover: the new parent takes what fits, and counts the rest', async (t) => {
+test('store handover: the new parent takes what fits, and counts the rest', async (t) => {
   const oldStore = new Store()
   for (const key of ['a', 'b', 'c']) oldStore.set(key, { is: key })
   const successor = new Store({ entries: 2, bytes: 1_000 })

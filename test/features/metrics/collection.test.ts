@@ -63,7 +63,7 @@ test('KidMetrics: waits at most 100 ms for fresh values, and counts late kids', 
   t.strictSame(await scrape(() => report(1, 4) && events.emit('exit')), page(0, 4))
 })
 
-test('shareMetrics: reports at startup, on request and at exit, one at a time', async (t) => {
+test('shareMetrics: sends metrics at startup, on request and at exit, one report at a time', async (t) => {
   const lines: string[] = []
   const exitHooks = new Set<() => unknown>()
   const pending: { resolve(value?: unknown): void; reject(error: Error): void }[] = []
@@ -104,7 +104,7 @@ test('toReportedMetrics: drops quantiles, empty metrics and unknown types', asyn
   t.strictSame(reported, [metric('s', { '': [2, 7] }, 'summary')])
 })
 
-test('AggregatedMetrics: when full, it drops what no kid reports, once per second', async (t) => {
+test('AggregatedMetrics: when full, drops series that no kid reports, at most once per second', async (t) => {
   const clock = new FakeClock(t)
   const metrics = new AggregatedMetrics()
   // A histogram with 9,997 bounds takes 9,998 values, and 9,999 for each series: 3 are left.
@@ -136,7 +136,7 @@ test('AggregatedMetrics: when full, it drops what no kid reports, once per secon
   )
 })
 
-test('percentile: is the upper bound of the bucket that reaches the fraction', async (t) => {
+test('histogram percentile: is the upper bound of the bucket that contains it', async (t) => {
   const histogram = new Histogram()
   t.equal(percentile(0.5, [...histogram.counts]), undefined)
   for (const duration of [-5, 30]) histogram.add(duration)

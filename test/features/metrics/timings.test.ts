@@ -3,7 +3,7 @@
  * overestimated.
  */
 
-import t from 'tap'
+import { test } from 'tap'
 import { Histogram } from '../../../src/features/metrics/histogram.js'
 import { LatencyHistograms, QueueWaitEstimator } from '../../../src/features/metrics/timings.js'
 import { durationBucketsMs } from '../../../src/protocol/duration-buckets.js'
@@ -18,7 +18,7 @@ function nonEmptyBuckets(histogram: Histogram): [number, number][] {
   )
 }
 
-t.test('Histogram: a duration falls into the first bucket that can hold it', async (t) => {
+test('Histogram: a duration falls into the first bucket that can hold it', async (t) => {
   const histogram = new Histogram()
   for (const duration of [-1, 0, 0.1, 0.11, 1_000, 1_000_000]) histogram.add(duration)
   histogram.add(7, 3)
@@ -33,28 +33,25 @@ t.test('Histogram: a duration falls into the first bucket that can hold it', asy
   t.equal(histogram.sum, 0.1 + 0.11 + 1_000 + 1_000_000 + 21)
 })
 
-t.test(
-  'QueueTimes: a connection has waited since the backlog first reached its position',
-  async (t) => {
-    const waits = new Histogram()
-    const queue = new QueueWaitEstimator(waits)
-    queue.recordArrivals(2, 0)
-    queue.recordArrivals(2, 10)
-    queue.recordArrivals(3, 100)
-    queue.recordAccepted(1, 0, 100)
-    t.equal(waits.sum, 100, 'the first has waited since 0')
-    queue.recordAccepted(2, 1, 150)
-    t.equal(waits.sum, 100 + 150 + 50, 'the second has waited since 0, the third since 100')
-    queue.recordAccepted(1, 3, 200)
-    t.equal(waits.sum, 300, 'a connection that was never sampled has not waited')
-    // With more samples than are retained, the newest connections appear to have waited less.
-    for (let i = 1; i <= 1_000; i++) queue.recordArrivals(4 + i, 1_000 + i)
-    queue.recordAccepted(1_000, 4, 3_000)
-    t.equal(sum(waits.counts), 1_004)
-    t.ok(waits.sum <= 300 + 1_000 * 2_000, 'the wait is never overestimated')
-    t.ok(waits.sum >= 300 + 1_000 * 1_000)
-  },
-)
+test("QueueWaitEstimator: a connection's wait is estimated from when the backlog first reached its position", async (t) => {
+  const waits = new Histogram()
+  const queue = new QueueWaitEstimator(waits)
+  queue.recordArrivals(2, 0)
+  queue.recordArrivals(2, 10)
+  queue.recordArrivals(3, 100)
+  queue.recordAccepted(1, 0, 100)
+  t.equal(waits.sum, 100, 'the first has waited since 0')
+  queue.recordAccepted(2, 1, 150)
+  t.equal(waits.sum, 100 + 150 + 50, 'the second has waited since 0, the third since 100')
+  queue.recordAccepted(1, 3, 200)
+  t.equal(waits.sum, 300, 'a connection that was never sampled has not waited')
+  // With more samples than are retained, the newest connections appear to have waited less.
+  for (let i = 1; i <= 1_000; i++) queue.recordArrivals(4 + i, 1_000 + i)
+  queue.recordAccepted(1_000, 4, 3_000)
+  t.equal(sum(waits.counts), 1_004)
+  t.ok(waits.sum <= 300 + 1_000 * 2_000, 'the wait is never overestimated')
+  t.ok(waits.sum >= 300 + 1_000 * 1_000)
+})
 
 /** Creates Timings that observe kid 1's status lines before the core handles them. */
 function attachTimings(scene: Scenario) {
@@ -72,7 +69,7 @@ function attachTimings(scene: Scenario) {
   return { timings, see: observeLine, says }
 }
 
-t.test('Timings: measures answers, connections, waits and starts from events', async (t) => {
+test('LatencyHistograms: records the durations of orders, connections, waits and kid starts', async (t) => {
   const scene = new Scenario({ startKids: 1 })
   const { timings, see, says } = attachTimings(scene)
   scene.turn()
@@ -97,30 +94,27 @@ t.test('Timings: measures answers, connections, waits and starts from events', a
   t.equal(sum(timings.connectionDurations.counts), 1, 'invalid statuses are not measured')
 })
 
-t.test(
-  'Timings: a request on a keep-alive connection waits from when its kid reported it',
-  async (t) => {
-    const scene = Scenario.ready({ startKids: 1 })
-    const { timings, says } = attachTimings(scene)
-    scene.arriveAndTurn(1)
-    scene.answerOrder(1, 1)
-    for (const line of ['park 1 1', 'resume 1 1', 'park 1 1']) says(line)
-    t.equal(sum(timings.combinedWaitHistogram()), 0, 'the first request found a free slot')
-    says('waiting 1')
-    scene.now += 40
-    says('resume 1 1')
-    says('waiting 0')
-    t.strictSame(timings.combinedWaitHistogram().indexOf(1), durationBucketsMs.indexOf(50))
-    t.equal(sum(timings.combinedWaitHistogram()), 1)
-    t.equal(sum(timings.backlogWaitTimes.counts), 0, 'the backlog histogram is separate')
-  },
-)
+test('LatencyHistograms: the wait of a keep-alive request counts from when its kid reported it as waiting', async (t) => {
+  const scene = Scenario.ready({ startKids: 1 })
+  const { timings, says } = attachTimings(scene)
+  scene.arriveAndTurn(1)
+  scene.answerOrder(1, 1)
+  for (const line of ['park 1 1', 'resume 1 1', 'park 1 1']) says(line)
+  t.equal(sum(timings.combinedWaitHistogram()), 0, 'the first request found a free slot')
+  says('waiting 1')
+  scene.now += 40
+  says('resume 1 1')
+  says('waiting 0')
+  t.strictSame(timings.combinedWaitHistogram().indexOf(1), durationBucketsMs.indexOf(50))
+  t.equal(sum(timings.combinedWaitHistogram()), 1)
+  t.equal(sum(timings.backlogWaitTimes.counts), 0, 'the backlog histogram is separate')
+})
 
 function sum(numbers: ArrayLike<number>): number {
   return Array.from(numbers).reduce((all, each) => all + each, 0)
 }
 
-t.test('Timings: a status that contradicts the state is not measured', async (t) => {
+test('LatencyHistograms: a status that contradicts the state is not measured', async (t) => {
   const scene = Scenario.ready({ startKids: 1 })
   const { timings, see, says } = attachTimings(scene)
   see('accepted 1 1')
@@ -138,7 +132,7 @@ t.test('Timings: a status that contradicts the state is not measured', async (t)
   t.equal(sum(timings.combinedWaitHistogram()), 0)
 })
 
-t.test('Timings: each queued request waits from its own report', async (t) => {
+test('LatencyHistograms: the wait of each queued request counts from its own `waiting` status', async (t) => {
   const scene = Scenario.ready({ startKids: 1 })
   const { timings, see } = attachTimings(scene)
   Object.assign(scene.kid(1), { waiting: 1, parked: 9 })
@@ -157,22 +151,19 @@ t.test('Timings: each queued request waits from its own report', async (t) => {
   t.strictSame(waits, [1, 10, 500])
 })
 
-t.test(
-  'Timings: a reopened listener starts anew, and one without a depth is skipped',
-  async (t) => {
-    for (const depthKnown of [true, false]) {
-      const scene = Scenario.ready({ startKids: 1, isBacklogLengthKnown: [depthKnown] })
-      const { timings, says } = attachTimings(scene)
-      const observe = (event: object) => timings.beforeStep(scene.state, event as never, scene.now)
-      observe({ type: 'turn', backlogLengths: [5] })
-      scene.now += 100
-      observe({ type: 'opened', listener: 0 })
-      scene.arriveAndTurn(1)
-      says('accepted 1 1')
-      t.strictSame(
-        [sum(timings.backlogWaitTimes.counts), timings.backlogWaitTimes.sum],
-        [Number(depthKnown), 0],
-      )
-    }
-  },
-)
+test('LatencyHistograms: backlog waits restart when a listener reopens, and need a readable backlog length', async (t) => {
+  for (const depthKnown of [true, false]) {
+    const scene = Scenario.ready({ startKids: 1, isBacklogLengthKnown: [depthKnown] })
+    const { timings, says } = attachTimings(scene)
+    const observe = (event: object) => timings.beforeStep(scene.state, event as never, scene.now)
+    observe({ type: 'turn', backlogLengths: [5] })
+    scene.now += 100
+    observe({ type: 'opened', listener: 0 })
+    scene.arriveAndTurn(1)
+    says('accepted 1 1')
+    t.strictSame(
+      [sum(timings.backlogWaitTimes.counts), timings.backlogWaitTimes.sum],
+      [Number(depthKnown), 0],
+    )
+  }
+})

@@ -6,7 +6,7 @@ import { FakeClock, runTurns } from '../../harness/fake-clock.js'
 import { connectPair } from '../socket-pair.js'
 
 t.test(
-  'proxyProtocol: a valid header leads to the handler, and any other to the log',
+  'proxyProtocol: a valid header reaches the handler, and an invalid one is only logged',
   async (t) => {
     new FakeClock(t, { timersOnly: true })
     const feature = attach({

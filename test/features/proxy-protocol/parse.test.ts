@@ -95,7 +95,7 @@ const almostValid = fc
   })
 
 t.test(
-  'PROXY header: for any bytes, the length is within the input and a prefix never disagrees',
+  'PROXY header: parsing a prefix of any bytes never contradicts parsing all of them',
   async () => {
     const numRuns = Number(process.env.RUNS ?? 100_000)
     const check = (input: Uint8Array, cut: number) => {

@@ -7,7 +7,7 @@ import { once } from 'node:events'
 import { createServer as createHttpServer, type IncomingMessage } from 'node:http'
 import { type AddressInfo, connect, createServer, Socket } from 'node:net'
 import type { Test } from 'tap'
-import t from 'tap'
+import { test } from 'tap'
 import { receiveProxyHeader } from '../../../src/features/proxy-protocol/receive.js'
 import { parseTrustedProxies } from '../../../src/options/trusted-networks.js'
 import { FakeClock, runTurns } from '../../harness/fake-clock.js'
@@ -96,37 +96,34 @@ function addresses(socket: Socket): unknown[] {
 
 const proxiedAddresses = ['IPv4', '192.168.0.1', 56324, 'IPv4', '192.168.0.11', 443]
 
-t.test(
-  'PROXY protocol: an HTTP server sees its requests, however the bytes are split',
-  async (t) => {
-    const seenRequests: string[] = []
-    const httpServer = createHttpServer(async (request: IncomingMessage, response) => {
-      let body = ''
-      for await (const chunk of request) body += chunk
-      seenRequests.push(
-        `${request.url} ${body} ${request.socket.remoteAddress}:${request.socket.remotePort}`,
-      )
-      response.end(`${request.url};`)
-    })
-    const ask = await serve(t, (socket) => httpServer.emit('connection', socket))
-    const requests =
-      'POST /a HTTP/1.1\r\nHost: h\r\nContent-Length: 5\r\n\r\nhello' +
-      'GET /b HTTP/1.1\r\nHost: h\r\nConnection: close\r\n\r\n'
-    for (const header of [tcp4Header, withChecksum()]) {
-      for (const pieces of allSplits(Buffer.concat([header, Buffer.from(requests)]))) {
-        const { text, outcome } = await ask(pieces)
-        const label = `cut at ${pieces[0]?.length}`
-        if (outcome !== 'ok' || !text.endsWith('/b;')) t.fail(`${label}: ${outcome}, ${text}`)
-        // Both requests may be in progress at once.
-        const requested = seenRequests.splice(0).sort().join()
-        if (requested !== '/a hello 192.168.0.1:56324,/b  192.168.0.1:56324') {
-          t.fail(`${label}: ${requested}`)
-        }
+test('PROXY protocol: an HTTP server sees its requests, however the bytes are split', async (t) => {
+  const seenRequests: string[] = []
+  const httpServer = createHttpServer(async (request: IncomingMessage, response) => {
+    let body = ''
+    for await (const chunk of request) body += chunk
+    seenRequests.push(
+      `${request.url} ${body} ${request.socket.remoteAddress}:${request.socket.remotePort}`,
+    )
+    response.end(`${request.url};`)
+  })
+  const ask = await serve(t, (socket) => httpServer.emit('connection', socket))
+  const requests =
+    'POST /a HTTP/1.1\r\nHost: h\r\nContent-Length: 5\r\n\r\nhello' +
+    'GET /b HTTP/1.1\r\nHost: h\r\nConnection: close\r\n\r\n'
+  for (const header of [tcp4Header, withChecksum()]) {
+    for (const pieces of allSplits(Buffer.concat([header, Buffer.from(requests)]))) {
+      const { text, outcome } = await ask(pieces)
+      const label = `cut at ${pieces[0]?.length}`
+      if (outcome !== 'ok' || !text.endsWith('/b;')) t.fail(`${label}: ${outcome}, ${text}`)
+      // Both requests may be in progress at once.
+      const requested = seenRequests.splice(0).sort().join()
+      if (requested !== '/a hello 192.168.0.1:56324,/b  192.168.0.1:56324') {
+        t.fail(`${label}: ${requested}`)
       }
     }
-    t.pass()
-  },
-)
+  }
+  t.pass()
+})
 
 /** Different ways to read a socket to its end. */
 const readers: Record<string, (socket: Socket, end: (text: string) => void) => unknown> = {
@@ -155,105 +152,90 @@ const readers: Record<string, (socket: Socket, end: (text: string) => void) => u
 }
 
 for (const [name, read] of Object.entries(readers)) {
-  t.test(
-    `PROXY protocol: a handler that reads by ${name} sees the whole payload and EOF`,
-    async (t) => {
-      const ask = await serve(t, (socket) => {
-        // Without this, the socket would end its side before the echo is written.
-        socket.allowHalfOpen = true
-        read(socket, (text) => socket.end(text))
-      })
-      const withHeader = (rest: string) => Buffer.concat([tcp4Header, Buffer.from(rest)])
-      // With a large payload, only its beginning is read together with the header.
-      for (const pieces of [
-        ...allSplits(withHeader('hello')),
-        [tcp4Header],
-        [withHeader('x'.repeat(3_000_000))],
-      ]) {
-        const { text, socket } = await ask(pieces)
-        const expected = Buffer.concat(pieces).toString('latin1', tcp4Header.length)
-        if (text !== expected) t.fail(`cut at ${pieces[0]?.length}: ${text.length} bytes`)
-        if (`${addresses(socket)}` !== `${proxiedAddresses}`) t.fail(`${addresses(socket)}`)
-        if (socket.bytesRead !== expected.length) t.fail(`${socket.bytesRead} bytes read`)
-      }
-      t.pass()
-    },
-  )
+  test(`PROXY protocol: a handler that reads by ${name} sees the whole payload and EOF`, async (t) => {
+    const ask = await serve(t, (socket) => {
+      // Without this, the socket would end its side before the echo is written.
+      socket.allowHalfOpen = true
+      read(socket, (text) => socket.end(text))
+    })
+    const withHeader = (rest: string) => Buffer.concat([tcp4Header, Buffer.from(rest)])
+    // With a large payload, only its beginning is read together with the header.
+    for (const pieces of [
+      ...allSplits(withHeader('hello')),
+      [tcp4Header],
+      [withHeader('x'.repeat(3_000_000))],
+    ]) {
+      const { text, socket } = await ask(pieces)
+      const expected = Buffer.concat(pieces).toString('latin1', tcp4Header.length)
+      if (text !== expected) t.fail(`cut at ${pieces[0]?.length}: ${text.length} bytes`)
+      if (`${addresses(socket)}` !== `${proxiedAddresses}`) t.fail(`${addresses(socket)}`)
+      if (socket.bytesRead !== expected.length) t.fail(`${socket.bytesRead} bytes read`)
+    }
+    t.pass()
+  })
 }
 
-t.test(
-  'PROXY protocol: a handler can write first to a client that sends only the header',
-  async (t) => {
-    const ask = await serve(t, (socket) => socket.end('hello'))
-    t.equal((await ask([tcp4Header])).text, 'hello')
-    t.equal((await ask([tcp4Header], 'stay')).text, 'hello')
-  },
-)
+test('PROXY protocol: a handler can write first to a client that sends only the header', async (t) => {
+  const ask = await serve(t, (socket) => socket.end('hello'))
+  t.equal((await ask([tcp4Header])).text, 'hello')
+  t.equal((await ask([tcp4Header], 'stay')).text, 'hello')
+})
 
-t.test(
-  "PROXY protocol: the socket reports the header's addresses, or the real ones if it has none",
-  async (t) => {
-    const ask = await serve(t, (socket) => socket.end())
-    t.strictSame(
-      addresses((await ask([version2Header(0x21, 0x11, ipv4Bytes)])).socket),
-      proxiedAddresses,
-    )
-    const unixHeader = version2Header(0x21, 0x31, Array(216).fill(0))
-    t.strictSame(addresses((await ask([unixHeader])).socket), Array(6).fill(undefined))
-    for (const header of [unknownHeader, version2Header(0x20, 0x11, ipv4Bytes)]) {
-      const seenAddresses: unknown[] = []
-      const ask = await serve(t, (socket) => {
-        seenAddresses.push(...addresses(socket))
-        socket.end()
-      })
-      const { clientPort } = await ask([header])
-      t.match(seenAddresses, ['IPv4', '127.0.0.1', clientPort, 'IPv4', '127.0.0.1', Number])
-    }
-  },
-)
+test("PROXY protocol: the socket reports the header's addresses, or the real ones if it has none", async (t) => {
+  const ask = await serve(t, (socket) => socket.end())
+  t.strictSame(
+    addresses((await ask([version2Header(0x21, 0x11, ipv4Bytes)])).socket),
+    proxiedAddresses,
+  )
+  const unixHeader = version2Header(0x21, 0x31, Array(216).fill(0))
+  t.strictSame(addresses((await ask([unixHeader])).socket), Array(6).fill(undefined))
+  for (const header of [unknownHeader, version2Header(0x20, 0x11, ipv4Bytes)]) {
+    const seenAddresses: unknown[] = []
+    const ask = await serve(t, (socket) => {
+      seenAddresses.push(...addresses(socket))
+      socket.end()
+    })
+    const { clientPort } = await ask([header])
+    t.match(seenAddresses, ['IPv4', '127.0.0.1', clientPort, 'IPv4', '127.0.0.1', Number])
+  }
+})
 
-t.test(
-  'PROXY protocol: an invalid or late header closes the connection before the handler sees it',
-  async (t) => {
-    const ask = await serve(t, (socket) => t.fail(`seen: ${socket.read()}`), { timeout: 200 })
-    const closedPrefix = 'the connection of 127.0.0.1 was closed: '
-    const garbageResult = await ask([Buffer.from('GET / HTTP/1.1\r\n\r\n')], 'stay')
-    t.equal(
-      garbageResult.outcome,
-      `${closedPrefix}it did not send a valid PROXY header: neither PROXY nor the version 2 signature`,
-    )
-    t.equal((await ask([Buffer.from('PROXY TCP4 x')], 'stay')).text, '')
-    const timeoutMessage = `${closedPrefix}its PROXY header was not complete within 200 ms`
-    t.equal((await ask([], 'stay')).outcome, timeoutMessage)
-    t.equal((await ask([tcp4Header.subarray(0, -1)], 'stay')).outcome, timeoutMessage)
-    const endedMessage = `${closedPrefix}it closed before sending a complete PROXY header`
-    t.equal((await ask([tcp4Header.subarray(0, -1)])).outcome, endedMessage)
-    t.equal((await ask([tcp4Header.subarray(0, -1)], 'reset')).outcome, endedMessage)
-  },
-)
+test('PROXY protocol: an invalid or late header closes the connection before the handler sees it', async (t) => {
+  const ask = await serve(t, (socket) => t.fail(`seen: ${socket.read()}`), { timeout: 200 })
+  const closedPrefix = 'the connection of 127.0.0.1 was closed: '
+  const garbageResult = await ask([Buffer.from('GET / HTTP/1.1\r\n\r\n')], 'stay')
+  t.equal(
+    garbageResult.outcome,
+    `${closedPrefix}it did not send a valid PROXY header: neither PROXY nor the version 2 signature`,
+  )
+  t.equal((await ask([Buffer.from('PROXY TCP4 x')], 'stay')).text, '')
+  const timeoutMessage = `${closedPrefix}its PROXY header was not complete within 200 ms`
+  t.equal((await ask([], 'stay')).outcome, timeoutMessage)
+  t.equal((await ask([tcp4Header.subarray(0, -1)], 'stay')).outcome, timeoutMessage)
+  const endedMessage = `${closedPrefix}it closed before sending a complete PROXY header`
+  t.equal((await ask([tcp4Header.subarray(0, -1)])).outcome, endedMessage)
+  t.equal((await ask([tcp4Header.subarray(0, -1)], 'reset')).outcome, endedMessage)
+})
 
-t.test(
-  'PROXY protocol: a header that has arrived is read before a late timeout fires',
-  async (t) => {
-    const clock = new FakeClock(t)
-    const { socket, peer } = connectPair(t)
-    const outcome = receiveProxyHeader(socket, parseTrustedProxies(['unix']), 50)
-    peer.write(tcp4Header)
-    clock.advance(50)
-    t.equal(await outcome, 'ok')
-    await runTurns()
-    t.notOk(socket.destroyed)
-  },
-)
+test('PROXY protocol: a header that has arrived is read before a late timeout fires', async (t) => {
+  const clock = new FakeClock(t)
+  const { socket, peer } = connectPair(t)
+  const outcome = receiveProxyHeader(socket, parseTrustedProxies(['unix']), 50)
+  peer.write(tcp4Header)
+  clock.advance(50)
+  t.equal(await outcome, 'ok')
+  await runTurns()
+  t.notOk(socket.destroyed)
+})
 
-t.test('PROXY protocol: an untrusted peer is closed without being read', async (t) => {
+test('PROXY protocol: an untrusted peer is closed without being read', async (t) => {
   const askUntrusted = await serve(t, () => t.fail('believed'), { trusted: ['10.0.0.0/8', 'unix'] })
   const { outcome, socket } = await askUntrusted([tcp4Header], 'stay')
   t.equal(outcome, 'the connection of 127.0.0.1 was closed: it is not in trustedProxies')
   t.equal(socket.destroyed, true)
 })
 
-t.test('PROXY protocol: Unix socket peers are trusted if unix or loopback is', async (t) => {
+test('PROXY protocol: Unix socket peers are trusted only if trustedProxies has unix or loopback', async (t) => {
   const path = socketPath(t)
   const askTrusting = await serve(t, (socket) => socket.end(`${socket.remoteAddress}`), { path })
   t.equal((await askTrusting([tcp4Header])).text, '192.168.0.1')

@@ -152,7 +152,7 @@ t.test(
 )
 
 t.test(
-  'CGI response: an invalid one gets a 500 and is logged, before anything is sent',
+  'CGI response: an invalid return value gets a 500 and is logged, before anything is sent',
   async (t) => {
     const openMissingFile = () =>
       createReadStream(fileURLToPath(new URL('./missing', import.meta.url)))

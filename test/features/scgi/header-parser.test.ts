@@ -1,7 +1,7 @@
 /** The SCGI header parser: what it rejects and when, for any split of any bytes. */
 
 import assert from 'node:assert/strict'
-import t from 'tap'
+import { test } from 'tap'
 import { HeaderParser, type HeaderResult } from '../../../src/features/scgi/header-parser.js'
 import fc from '../../fast-check.js'
 import { damaged, fuzzRuns, hostileText, isPlainLine } from '../../hostile-input.js'
@@ -34,14 +34,14 @@ function splitAt(bytes: Buffer, at: readonly number[]): Buffer[] {
   return edges.slice(1).map((edge, i) => bytes.subarray(edges[i], edge))
 }
 
-t.test('SCGI header: repeated HTTP headers are joined into one value', async (t) => {
+test('SCGI header: repeated HTTP headers are joined into one value', async (t) => {
   const repeatedHeaders =
     'HTTP_ACCEPT\0a\0HTTP_COOKIE\0b=1\0HTTP_ACCEPT\0\0HTTP_COOKIE\0c=2\0HTTP_ACCEPT\0d\0'
   const result = parse([netstring(minimalHeader + repeatedHeaders)])
   t.match(result, { type: 'complete', env: { HTTP_ACCEPT: 'a, , d', HTTP_COOKIE: 'b=1; c=2' } })
 })
 
-t.test('SCGI header: is parsed into a map, and the following bytes are the rest', async (t) => {
+test('SCGI header: is parsed into variables, and the bytes after it are returned as the body', async (t) => {
   // Every byte except NUL is preserved, one character per byte.
   const nonNulBytes = Buffer.from(Array.from({ length: 255 }, (_, i) => i + 1)).toString('latin1')
   const env = {
@@ -60,7 +60,7 @@ t.test('SCGI header: is parsed into a map, and the following bytes are the rest'
   t.strictSame(Object.entries(result.env), Object.entries({ ...first, ...env }))
 })
 
-t.test('SCGI header: the largest allowed sizes are accepted', async (t) => {
+test('SCGI header: the largest allowed sizes are accepted', async (t) => {
   const maxPairs = [
     ['CONTENT_LENGTH', '9007199254740991'],
     ['SCGI', '1'],
@@ -78,21 +78,21 @@ t.test('SCGI header: the largest allowed sizes are accepted', async (t) => {
 })
 
 for (const { title, bytes, reason } of badRequests) {
-  t.test(`SCGI header: rejects ${title}`, async (t) => {
+  test(`SCGI header: rejects ${title}`, async (t) => {
     for (const pieces of [[bytes], [...bytes].map((byte) => Buffer.from([byte]))]) {
       t.match(parse(pieces), { type: 'malformed', reason })
     }
   })
 }
 
-t.test('SCGI header: every prefix of a valid header is incomplete', async (t) => {
+test('SCGI header: every prefix of a valid header is incomplete', async (t) => {
   const bytes = request('', { A: 'b' })
   for (let length = 0; length < bytes.length; length++) {
     t.strictSame(parse([bytes.subarray(0, length)]), { type: 'incomplete' })
   }
 })
 
-t.test('SCGI header: the result is the same for any split of the bytes', async () => {
+test('SCGI header: the result is the same for any split of the bytes', async () => {
   const text = fc.string({ unit: 'binary-ascii', maxLength: 20 }).map((s) => s.replaceAll('\0', ''))
   const validInput = fc
     .tuple(fc.string({ unit: 'binary', maxLength: 50 }), fc.dictionary(text, text, { maxKeys: 8 }))
@@ -111,7 +111,7 @@ t.test('SCGI header: the result is the same for any split of the bytes', async (
   )
 })
 
-t.test('SCGI header: hostile bytes give strings or an error that is safe to log', async () => {
+test('SCGI header: hostile bytes give strings or an error that is safe to log', async () => {
   const name = fc.oneof(hostileText, fc.constantFrom('__proto__', 'toString', 'SCGI', 'HTTP_A'))
   const requests = fc
     .dictionary(name, hostileText, { maxKeys: 3 })
@@ -128,7 +128,7 @@ t.test('SCGI header: hostile bytes give strings or an error that is safe to log'
   )
 })
 
-t.test("SCGI header: a parser's memory is bounded, however much is sent", async (t) => {
+test("SCGI header: a parser's memory is bounded, however much is sent", async (t) => {
   const before = process.memoryUsage().arrayBuffers
   const parsers = Array.from({ length: 50 }, () => new HeaderParser(limits))
   const piece = Buffer.alloc(65_536, 'x')

@@ -19,7 +19,7 @@ function failingSocket(): Socket {
 }
 
 t.test(
-  'SCGI response: a write that fails before the socket does means that the client is gone',
+  "SCGI response: a failed write gives ERR_SCGI_CLIENT_GONE, even before the socket's error",
   async (t) => {
     for (const isCorked of [false, true]) {
       const response = new Response(failingSocket(), noTimeout)

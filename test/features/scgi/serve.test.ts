@@ -4,7 +4,7 @@ import { createHash } from 'node:crypto'
 import { once } from 'node:events'
 import { pipeline } from 'node:stream/promises'
 import { listParameters, type Produce, scgi } from 'preforkd/scgi'
-import t, { type Test } from 'tap'
+import { type Test, test } from 'tap'
 import { letTimePass, waitUntil, withTimeout } from '../../harness/processes.js'
 import { badRequests, request } from './requests.js'
 import { ScgiTestServer } from './test-server.js'
@@ -44,25 +44,22 @@ const serveOnTcp = (t: Test, produce: Produce) => ScgiTestServer.start(t, scgi(p
 
 const hashOf = (body: Buffer | string) => createHash('sha256').update(body).digest('hex')
 
-t.test(
-  'SCGI: a request is answered, even if the client half-closes or sends more than the body',
-  async (t) => {
-    const bytes = request('body', { REQUEST_URI: '/42' })
-    for (const [kind, send, more] of [
-      ['unix', 'write', 0],
-      ['tcp', 'end', 0],
-      ['tcp', 'write', 1_000_000],
-    ] as const) {
-      const testServer = await ScgiTestServer.start(t, scgi(hashingHandler), kind)
-      const { socket, answer } = testServer.client()
-      socket[send](Buffer.concat([bytes, Buffer.alloc(more, 'x')]))
-      t.strictSame(await answer, { text: `${okHeader}/42 4 ${hashOf('body')}`, error: undefined })
-      t.strictSame(testServer.log, [])
-    }
-  },
-)
+test('SCGI: a request is answered, even if the client half-closes or sends more than the body', async (t) => {
+  const bytes = request('body', { REQUEST_URI: '/42' })
+  for (const [kind, send, more] of [
+    ['unix', 'write', 0],
+    ['tcp', 'end', 0],
+    ['tcp', 'write', 1_000_000],
+  ] as const) {
+    const testServer = await ScgiTestServer.start(t, scgi(hashingHandler), kind)
+    const { socket, answer } = testServer.client()
+    socket[send](Buffer.concat([bytes, Buffer.alloc(more, 'x')]))
+    t.strictSame(await answer, { text: `${okHeader}/42 4 ${hashOf('body')}`, error: undefined })
+    t.strictSame(testServer.log, [])
+  }
+})
 
-t.test('SCGI: listParameters prints the parameters sorted and escaped', async (t) => {
+test('SCGI: listParameters prints the parameters sorted and escaped', async (t) => {
   const testServer = await serveOnUnix(t, listParameters)
   const env = { B: 'line\r\nX: "y"', A: '', 'a: 1\nb': 'x', ['__proto__']: 'p' }
   const { text } = await testServer.ask(request('', env))
@@ -81,7 +78,7 @@ t.test('SCGI: listParameters prints the parameters sorted and escaped', async (t
   )
 })
 
-t.test('SCGI: each invalid request gets a 400, and the next valid one is served', async (t) => {
+test('SCGI: each invalid request gets a 400, and the next valid one is served', async (t) => {
   const testServer = await serveOnTcp(t, hashingHandler)
   for (const { title, bytes } of badRequests) {
     t.strictSame(await testServer.ask(bytes), badRequestAnswer, title)
@@ -91,7 +88,7 @@ t.test('SCGI: each invalid request gets a 400, and the next valid one is served'
   t.match(await testServer.ask(request()), { text: /^Status: 200/ })
 })
 
-t.test('SCGI: a truncated header gets a 400, and a silent client gets nothing', async (t) => {
+test('SCGI: a truncated header gets a 400, and a silent client gets nothing', async (t) => {
   const testServer = await serveOnUnix(t, hashingHandler)
   const earlyClient = testServer.client()
   earlyClient.socket.end('24:CONTENT_LENGTH')
@@ -105,7 +102,7 @@ t.test('SCGI: a truncated header gets a 400, and a silent client gets nothing', 
   )
 })
 
-t.test('SCGI: a truncated body fails the reader and gets a 400', async (t) => {
+test('SCGI: a truncated body fails the reader and gets a 400', async (t) => {
   const { produce, failures } = recordFailures(hashingHandler)
   const testServer = await serveOnUnix(t, produce)
   const client = testServer.client()
@@ -125,7 +122,7 @@ t.test('SCGI: a truncated body fails the reader and gets a 400', async (t) => {
   )
 })
 
-t.test('SCGI: a disconnect does not crash a reader that has no error listener', async (t) => {
+test('SCGI: a disconnect does not crash a reader that has no error listener', async (t) => {
   const testServer = await serveOnUnix(t, async (_env, body) => {
     await new Promise((resolve) => body.on('data', () => {}).on('close', resolve))
   })
@@ -134,7 +131,7 @@ t.test('SCGI: a disconnect does not crash a reader that has no error listener', 
   t.strictSame(await client.answer, { text: '', error: undefined })
 })
 
-t.test('SCGI: a response that has begun is reset if the body is truncated', async (t) => {
+test('SCGI: a response that has begun is reset if the body is truncated', async (t) => {
   const testServer = await serveOnTcp(t, async (_env, body, out) => {
     out.write(okHeader)
     await pipeline(body, out)
@@ -147,7 +144,7 @@ t.test('SCGI: a response that has begun is reset if the body is truncated', asyn
   t.equal((await client.answer).error, 'ECONNRESET')
 })
 
-t.test('SCGI: a handler that fails before writing gets a 500, and is logged', async (t) => {
+test('SCGI: a handler that fails before writing gets a 500, and is logged', async (t) => {
   const failingHandlers: Record<string, Produce> = {
     throws: () => {
       throw new Error('broken')
@@ -174,7 +171,7 @@ t.test('SCGI: a handler that fails before writing gets a 500, and is logged', as
   }
 })
 
-t.test('SCGI: a handler that fails after writing has its connection reset', async (t) => {
+test('SCGI: a handler that fails after writing has its connection reset', async (t) => {
   const lateHandler: Produce = async (_env, body, out) => {
     out.write(`${okHeader}half of`)
     for await (const _ of body);
@@ -194,20 +191,17 @@ t.test('SCGI: a handler that fails after writing has its connection reset', asyn
   }
 })
 
-t.test(
-  'SCGI: an ended response is delivered in full, even if the handler then throws',
-  async (t) => {
-    const testServer = await serveOnTcp(t, (_env, _body, out) => {
-      out.end(`${okHeader}${'x'.repeat(300_000)}`)
-      throw new Error('broken')
-    })
-    const { text, error } = await testServer.ask(request())
-    t.strictSame([text.length, error], [okHeader.length + 300_000, undefined])
-    t.match(testServer.log, [{ level: 50, err: { message: 'broken' } }])
-  },
-)
+test('SCGI: an ended response is delivered in full, even if the handler then throws', async (t) => {
+  const testServer = await serveOnTcp(t, (_env, _body, out) => {
+    out.end(`${okHeader}${'x'.repeat(300_000)}`)
+    throw new Error('broken')
+  })
+  const { text, error } = await testServer.ask(request())
+  t.strictSame([text.length, error], [okHeader.length + 300_000, undefined])
+  t.match(testServer.log, [{ level: 50, err: { message: 'broken' } }])
+})
 
-t.test('SCGI: a response ends when the handler settles, or earlier', async (t) => {
+test('SCGI: a response ends when the handler settles, or earlier if the handler calls end()', async (t) => {
   let release = () => {}
   const testServer = await serveOnUnix(t, (env, _body, out) => {
     out.write(okHeader)
@@ -231,13 +225,13 @@ t.test('SCGI: a response ends when the handler settles, or earlier', async (t) =
   await withTimeout(testServer.complete[1] as Promise<void>, 'the connection to be complete')
 })
 
-t.test('SCGI: an unread body does not prevent the response', async (t) => {
+test('SCGI: an unread body does not prevent the response', async (t) => {
   const testServer = await serveOnTcp(t, (_env, _body, out) => void out.end(`${okHeader}no`))
   const { text, error } = await testServer.ask(request(Buffer.alloc(8_000_000)))
   t.strictSame({ text, error }, { text: `${okHeader}no`, error: undefined })
 })
 
-t.test('SCGI: a client that sends faster than the handler reads gets backpressure', async (t) => {
+test('SCGI: a client that sends faster than the handler reads gets backpressure', async (t) => {
   let release = () => {}
   const released = new Promise<void>((resolve) => {
     release = resolve
@@ -257,7 +251,7 @@ t.test('SCGI: a client that sends faster than the handler reads gets backpressur
   t.equal((await client.answer).text, `${okHeader}/ 8000000 ${hashOf(content)}`)
 })
 
-t.test('SCGI: a handler that writes faster than the client reads gets backpressure', async (t) => {
+test('SCGI: a handler that writes faster than the client reads gets backpressure', async (t) => {
   let taken = 0
   const testServer = await serveOnUnix(t, async (_env, _body, out) => {
     const piece = Buffer.alloc(100_000, 'x')
@@ -280,7 +274,7 @@ t.test('SCGI: a handler that writes faster than the client reads gets backpressu
   t.equal((await client.answer).text.length, okHeader.length + 10_000_000)
 })
 
-t.test('SCGI: a client that reads nothing hits sendTimeout', async (t) => {
+test('SCGI: a client that reads nothing hits sendTimeout', async (t) => {
   for (const end of [true, false]) {
     const { produce, failures } = recordFailures(async (_env, _body, out) => {
       const largeBody = Buffer.alloc(64_000_000)
@@ -301,7 +295,7 @@ t.test('SCGI: a client that reads nothing hits sendTimeout', async (t) => {
   }
 })
 
-t.test('SCGI: a client that disconnects ends the handler that writes to it', async (t) => {
+test('SCGI: a client that disconnects ends the handler that writes to it', async (t) => {
   // Either a failed write or the socket reports it, whichever comes first.
   for (const kind of ['tcp', 'unix'] as const) {
     const { produce, failures } = recordFailures(async (_env, _body, out) => {
@@ -338,7 +332,7 @@ async function trickle(t: Test, limits: object, bytes: Buffer, initialBytes: num
   return testServer.log
 }
 
-t.test('SCGI: a header or body that trickles in too slowly gets a 408', async (t) => {
+test('SCGI: a header or body that trickles in too slowly gets a 408', async (t) => {
   const longText = 'x'.repeat(9_000)
   t.match(await trickle(t, { headersTimeout: 100 }, request('', { X: longText }), 1), [
     { level: 20, reason: 'the header did not arrive within 100 ms' },
@@ -348,33 +342,30 @@ t.test('SCGI: a header or body that trickles in too slowly gets a 408', async (t
   ])
 })
 
-t.test(
-  "SCGI: a handler that reads late or never does not use up the client's timeout",
-  async (t) => {
-    const testServer = await ScgiTestServer.start(
-      t,
-      scgi(
-        async (env, body, out, kid) => {
-          if (env.READS !== undefined) await once(body, 'readable')
-          await letTimePass(600)
-          if (env.READS === undefined) out.end(`${okHeader}unread`)
-          else await hashingHandler(env, body, out, kid)
-        },
-        { requestTimeout: 400 },
-      ),
-      'tcp',
-    )
-    const content = Buffer.alloc(1_000_000)
-    const [unread, read] = await Promise.all([
-      testServer.ask(request(content)),
-      testServer.ask(request(content, { READS: 'late', REQUEST_URI: '/' })),
-    ])
-    t.equal(unread?.text, `${okHeader}unread`)
-    t.equal(read?.text, `${okHeader}/ 1000000 ${hashOf(content)}`)
-  },
-)
+test("SCGI: a handler that reads late or never does not use up the client's timeout", async (t) => {
+  const testServer = await ScgiTestServer.start(
+    t,
+    scgi(
+      async (env, body, out, kid) => {
+        if (env.READS !== undefined) await once(body, 'readable')
+        await letTimePass(600)
+        if (env.READS === undefined) out.end(`${okHeader}unread`)
+        else await hashingHandler(env, body, out, kid)
+      },
+      { requestTimeout: 400 },
+    ),
+    'tcp',
+  )
+  const content = Buffer.alloc(1_000_000)
+  const [unread, read] = await Promise.all([
+    testServer.ask(request(content)),
+    testServer.ask(request(content, { READS: 'late', REQUEST_URI: '/' })),
+  ])
+  t.equal(unread?.text, `${okHeader}unread`)
+  t.equal(read?.text, `${okHeader}/ 1000000 ${hashOf(content)}`)
+})
 
-t.test('SCGI: maxHeaderBytes and maxHeaders are enforced', async (t) => {
+test('SCGI: maxHeaderBytes and maxHeaders are enforced', async (t) => {
   const testServer = await ScgiTestServer.start(
     t,
     scgi(hashingHandler, { maxHeaderBytes: 30, maxHeaders: 2 }),
@@ -388,7 +379,7 @@ t.test('SCGI: maxHeaderBytes and maxHeaders are enforced', async (t) => {
   ])
 })
 
-t.test('SCGI: an invalid option gets an error that names it', async (t) => {
+test('SCGI: an invalid option gets an error that names it', async (t) => {
   const durationError = 'must be a number of milliseconds from 1 to 2073600000, or 0 for off'
   for (const [options, message] of [
     [{ maxHeaderBytes: 0 }, 'maxHeaderBytes must be a whole number from 1 to 16777216, not 0'],

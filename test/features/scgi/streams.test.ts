@@ -3,7 +3,7 @@
  */
 
 import { PassThrough, Readable } from 'node:stream'
-import t, { type Test } from 'tap'
+import { type Test, test } from 'tap'
 import { ScgiClientError } from '../../../src/features/scgi/client-error.js'
 import { readHeader, scgi } from '../../../src/features/scgi/handler.js'
 import type { Produce } from '../../../src/features/scgi/index.js'
@@ -31,42 +31,36 @@ function serve(t: Test, produce: Produce, options?: ScgiOptions) {
   return { socket, peer, counts, served: scgi(produce, options)(socket, kid as never) }
 }
 
-t.test(
-  'SCGI limits: the bounds are inclusive, and 0 or Infinity turns a timeout off',
-  async (t) => {
-    const bounds = {
-      maxHeaderBytes: [1, 2 ** 24],
-      maxHeaders: [2, 1_000_000],
-      sendTimeout: [1, MAX_DURATION_MS],
-    } as const
-    for (const [name, [min, max]] of Object.entries(bounds)) {
-      for (const value of [min, max]) t.has(scgiLimits({ [name]: value }), { [name]: value })
-      for (const value of [min - 2, max + 1, '5'])
-        t.throws(() => scgiLimits({ [name]: value }), { message: new RegExp(`^${name} must be`) })
-    }
-    for (const requestTimeout of [0, Infinity])
-      t.has(scgiLimits({ requestTimeout }), { requestTimeout: Infinity, leastRate: Infinity })
-    t.equal(scgiLimits().leastRate, 500)
-  },
-)
+test('SCGI limits: the bounds are inclusive, and 0 or Infinity turns a timeout off', async (t) => {
+  const bounds = {
+    maxHeaderBytes: [1, 2 ** 24],
+    maxHeaders: [2, 1_000_000],
+    sendTimeout: [1, MAX_DURATION_MS],
+  } as const
+  for (const [name, [min, max]] of Object.entries(bounds)) {
+    for (const value of [min, max]) t.has(scgiLimits({ [name]: value }), { [name]: value })
+    for (const value of [min - 2, max + 1, '5'])
+      t.throws(() => scgiLimits({ [name]: value }), { message: new RegExp(`^${name} must be`) })
+  }
+  for (const requestTimeout of [0, Infinity])
+    t.has(scgiLimits({ requestTimeout }), { requestTimeout: Infinity, leastRate: Infinity })
+  t.equal(scgiLimits().leastRate, 500)
+})
 
-t.test(
-  'SCGI header: the shorter timeout applies, and only a timeout counts as a cut',
-  async (t) => {
-    const clock = new FakeClock(t)
-    const late = [{ headersTimeout: 50 }, { requestTimeout: 50 }].map((o) => serve(t, () => {}, o))
-    const unlimited = serve(t, () => {}, { headersTimeout: 0, requestTimeout: 0 })
-    clock.advance(50)
-    unlimited.peer.write('x')
-    for (const each of [...late, unlimited]) {
-      await pollUntil(() => each.peer.closed)
-      t.match(each.peer.text, each === unlimited ? /^Status: 400 / : /^Status: 408 /)
-      t.equal(each.counts.cut, each === unlimited ? 0 : 1)
-    }
-  },
-)
+test('SCGI header: the shorter of the two timeouts applies, and only a timeout is counted as cut', async (t) => {
+  const clock = new FakeClock(t)
+  const late = [{ headersTimeout: 50 }, { requestTimeout: 50 }].map((o) => serve(t, () => {}, o))
+  const unlimited = serve(t, () => {}, { headersTimeout: 0, requestTimeout: 0 })
+  clock.advance(50)
+  unlimited.peer.write('x')
+  for (const each of [...late, unlimited]) {
+    await pollUntil(() => each.peer.closed)
+    t.match(each.peer.text, each === unlimited ? /^Status: 400 / : /^Status: 408 /)
+    t.equal(each.counts.cut, each === unlimited ? 0 : 1)
+  }
+})
 
-t.test('SCGI header: one that has arrived is read before a late timeout fires', async (t) => {
+test('SCGI header: one that has arrived is read before a late timeout fires', async (t) => {
   const clock = new FakeClock(t)
   const { peer, counts } = serve(t, (_env, _body, out) => out.end('ok'), { headersTimeout: 50 })
   peer.write(header(0))
@@ -75,22 +69,19 @@ t.test('SCGI header: one that has arrived is read before a late timeout fires', 
   t.strictSame([peer.text, counts.cut], ['ok', 0])
 })
 
-t.test(
-  'SCGI header: afterwards the socket is paused, and no listener or timer is left',
-  async (t) => {
-    const clock = new FakeClock(t)
-    const socket = new PassThrough().pause()
-    const result = readHeader(socket as never, scgiLimits())
-    const timerCount = clock.timerCount
-    socket.write(`${header(4)}body`)
-    t.has(await result, { contentLength: 4 })
-    t.strictSame([socket.isPaused(), `${socket.read()}`], [true, 'body'])
-    t.strictSame([countListeners(socket), clock.timerCount], [0, timerCount - 1])
-    const closed = readHeader(socket as never, scgiLimits())
-    socket.destroy()
-    t.equal(await closed, undefined)
-  },
-)
+test('SCGI header: afterwards the socket is paused, and no listener or timer is left', async (t) => {
+  const clock = new FakeClock(t)
+  const socket = new PassThrough().pause()
+  const result = readHeader(socket as never, scgiLimits())
+  const timerCount = clock.timerCount
+  socket.write(`${header(4)}body`)
+  t.has(await result, { contentLength: 4 })
+  t.strictSame([socket.isPaused(), `${socket.read()}`], [true, 'body'])
+  t.strictSame([countListeners(socket), clock.timerCount], [0, timerCount - 1])
+  const closed = readHeader(socket as never, scgiLimits())
+  socket.destroy()
+  t.equal(await closed, undefined)
+})
 
 function countListeners(socket: PassThrough): number {
   return ['data', 'end', 'close'].flatMap((event) => socket.listeners(event)).length
@@ -103,7 +94,7 @@ function openBody(t: Test, length: number, options: ScgiOptions = {}) {
   return { socket, body }
 }
 
-t.test('SCGI body: requestTimeout runs only while the handler waits for the client', async (t) => {
+test('SCGI body: requestTimeout runs only while the handler waits for the client', async (t) => {
   const clock = new FakeClock(t)
   const { socket, body } = openBody(t, 1_000_000, { requestTimeout: 100 })
   clock.advance(1_000)
@@ -123,7 +114,7 @@ t.test('SCGI body: requestTimeout runs only while the handler waits for the clie
   t.strictSame([socket.isPaused(), countListeners(socket)], [true, 0])
 })
 
-t.test('SCGI body: by default, every 500 bytes earn one more second', async (t) => {
+test('SCGI body: by default, every 500 bytes extend the request timeout by one second', async (t) => {
   const clock = new FakeClock(t)
   const { socket, body } = openBody(t, 2_000)
   const endless = openBody(t, 1, { requestTimeout: 0 })
@@ -142,7 +133,7 @@ t.test('SCGI body: by default, every 500 bytes earn one more second', async (t) 
   t.match(body.errored, { code: 'ERR_SCGI_REQUEST_TIMEOUT' })
 })
 
-t.test('SCGI body: ends after exactly its length, and releases the socket', async (t) => {
+test('SCGI body: ends after exactly its length, and releases the socket', async (t) => {
   const clock = new FakeClock(t)
   for (const length of [0, 4]) {
     const { socket, body } = openBody(t, length)
@@ -157,7 +148,7 @@ t.test('SCGI body: ends after exactly its length, and releases the socket', asyn
   t.ok(errored instanceof ScgiClientError)
 })
 
-t.test('SCGI: a late body counts as a cut, and a handler that fails does not', async (t) => {
+test('SCGI: a body that times out is counted as cut, and a handler error is not', async (t) => {
   const clock = new FakeClock(t)
   let isReading = false
   const late = serve(t, (_, body) => {
@@ -178,7 +169,7 @@ t.test('SCGI: a late body counts as a cut, and a handler that fails does not', a
   t.strictSame([failing.peer.text, failing.counts], ['complete', { cut: 0, errors: 1 }])
 })
 
-t.test("SCGI: observers get the web server's view of a request, and its status", async (t) => {
+test('SCGI: request observers get the method, URL and client from the web server, and the status', async (t) => {
   const observed: unknown[] = []
   requestObservers.push({
     onRequest: () => {},
@@ -201,7 +192,7 @@ t.test("SCGI: observers get the web server's view of a request, and its status",
   t.has(observed, [{ ...request, status: 404, sentStatus: 404, bytes: peer.text.length }])
 })
 
-t.test('SCGI response: keeps its first 4 KiB, and only if it is observed', async (t) => {
+test('SCGI response: retains its first 4 KiB only if a request observer needs them', async (t) => {
   for (const firstBytes of [undefined, '']) {
     const { socket, peer } = connectPair(t)
     const response = Object.assign(new Response(socket, Infinity), { firstBytes })
@@ -216,7 +207,7 @@ t.test('SCGI response: keeps its first 4 KiB, and only if it is observed', async
   }
 })
 
-t.test('SCGI response: a timeout of the socket counts only while data is unsent', async (t) => {
+test('SCGI response: a timeout of the socket counts only while data is unsent', async (t) => {
   const { socket, peer } = connectPair(t)
   let timeoutCount = 0
   const onTimeout = () => timeoutCount++
@@ -235,7 +226,7 @@ t.test('SCGI response: a timeout of the socket counts only while data is unsent'
   t.match(idle.errored, { code: 'ERR_SCGI_CLIENT_GONE', message: /complete: broken$/ })
 })
 
-t.test('produceCgiLike: sends one header, with the length in bytes if it is known', async (t) => {
+test('produceCgiLike: sends one header, with the length in bytes if it is known', async (t) => {
   const [text, bytes] = ['text/plain; charset=utf-8', 'application/octet-stream']
   const rows: [CgiResponse, expected: string][] = [
     [{ body: 'é' }, `Content-Type: ${text}\r\nContent-Length: 2\r\n\r\né`],

@@ -53,7 +53,7 @@ for (const [title, expression, spans, runs] of cases) {
 }
 
 t.test(
-  'schedule: a new parent runs a time that came during the upgrade, and no earlier one',
+  'schedule: a new parent starts a run that became due during the upgrade, but no earlier one',
   async (t) => {
     const nextTime = parseCron('0 3 * * *', 'UTC')
     const isDueAfter = (polledAt: string) => {

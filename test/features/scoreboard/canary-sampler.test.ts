@@ -29,7 +29,7 @@ function setUp(t: Test) {
   return { clock, server, kids, sampler, state, emit, begin, takeResponses }
 }
 
-test('CanarySampler: counts each response since the start once, for its release', async (t) => {
+test('CanarySampler: counts each response since the canary began once, for the right release', async (t) => {
   const { clock, server, kids, sampler, emit, begin, takeResponses } = setUp(t)
   const [first, second, canary] = kids
   first.respond(500).respond(500).respond(500)
@@ -63,7 +63,7 @@ test('CanarySampler: counts each response since the start once, for its release'
   t.has(takeResponses(), [{ candidate: counts(0), old: counts(0), failingPath: 'GET /' }])
 })
 
-test('CanarySampler: a check samples more often than a canary, until it is over', async (t) => {
+test('CanarySampler: samples more often in a reload check than in a canary, and stops afterwards', async (t) => {
   const { clock, server, sampler, state, begin, takeResponses } = setUp(t)
   server.setKid(3, { slots: 1 })
   for (const [durationMs, sampleCount] of [
@@ -79,7 +79,7 @@ test('CanarySampler: a check samples more often than a canary, until it is over'
   t.strictSame([sampler.releaseTotals, clock.timerCount], [undefined, 0])
 })
 
-test('CanarySampler: old kids that drain first are judged by their recent history', async (t) => {
+test('CanarySampler: if old kids drain first, their responses of the last 10 s are the baseline', async (t) => {
   const { clock, kids, sampler, begin } = setUp(t)
   kids[0].respond(200).respond(500).respond(404)
   begin({ isSideBySide: false })
@@ -106,7 +106,7 @@ test('CanarySampler: reports the recent traffic before a reload', async (t) => {
   t.strictSame(traffic[1], [800, 2], 'a time in the future counts as now')
 })
 
-test("CanarySampler: a wait counts only if it is far longer than the old kids' requests", async (t) => {
+test('CanarySampler: a request counts as overdue only if it is far slower than the old release', async (t) => {
   for (const [oldDurationMs, expected] of [
     [1, { timedOut: 1, overdue: 1, stalled: 0 }],
     [400, { timedOut: 0, overdue: 0, stalled: 0 }],
@@ -131,7 +131,7 @@ test("CanarySampler: a wait counts only if it is far longer than the old kids' r
   }
 })
 
-test('ReleaseSums: stays consistent, whatever a kid writes', async (t) => {
+test('ReleaseTotals: the counts stay consistent, whatever a kid writes to the scoreboard', async (t) => {
   const entry = new KidEntry().respond(200).readWithOutcomes()
   const withOutcomes = (changes: object) => ({
     ...entry,

@@ -38,7 +38,7 @@ test('EntryWriter: the last 16 failures are kept, oldest first', async (t) => {
   )
 })
 
-test('EntryWriter: the slowest request yields to a slower one, or after two seconds', async (t) => {
+test('EntryWriter: the slowest request is replaced by a slower one, or after two seconds', async (t) => {
   const kid = new KidEntry()
   for (const [url, durationMs, ended, slowest] of [
     ['/fast', 99, 5_000, undefined],
@@ -51,7 +51,7 @@ test('EntryWriter: the slowest request yields to a slower one, or after two seco
   }
 })
 
-test('EntryWriter: records the request id, and the wait only if it is asked to', async (t) => {
+test('EntryWriter: records the request id, and the wait time only if that is enabled', async (t) => {
   const rawHeaders = ['X-Request-ID', 'abc', 'Content-Type', 'x-request-id']
   const response = { req: { method: 'PUT', url: '/a', rawHeaders } } as ServerResponse
   for (const measuresWaits of [true, undefined]) {
@@ -90,7 +90,7 @@ function readRequest(
   return requests.records.slow
 }
 
-test('NotableRequests: an example, and then its group, expire after ten minutes', async (t) => {
+test('FailedAndSlowRequests: an example request, and then its path, expire after ten minutes', async (t) => {
   const requests = new FailedAndSlowRequests()
   t.strictSame(readRequest(requests, 'GET /1', 1_000, 99), [])
   for (const [id, at, lasted, exampleId, count] of [
@@ -106,7 +106,7 @@ test('NotableRequests: an example, and then its group, expire after ten minutes'
   }
 })
 
-test('NotableRequests: of 51 paths, the least recently seen is forgotten', async (t) => {
+test('FailedAndSlowRequests: of 51 paths, the least recently seen is forgotten', async (t) => {
   const requests = new FailedAndSlowRequests()
   const names = [...Array.from({ length: 50 }, (_, i) => `p${i}`), 'p0', 'new']
   for (const [i, name] of names.entries()) readRequest(requests, `GET /${name}`, 1_000 + i, 100)

@@ -3,7 +3,7 @@
  * that a kid may write.
  */
 
-import t from 'tap'
+import { test } from 'tap'
 import {
   entrySizeBytes,
   readEntry,
@@ -36,7 +36,7 @@ function createEntry() {
 /** A placeholder method and URL, for requests that keep their own record. */
 const placeholderRequest = { method: 'GET', url: '/' }
 
-t.test('scoreboard entry: a request is listed until it is answered', async (t) => {
+test('scoreboard entry: a request is listed until it is answered', async (t) => {
   const { entry, read } = createEntry()
   const first = entry.beginRequest(100, 'GET', '/invoice/7?secret=1', undefined)
   const second = entry.beginRequest(200, 'POST', '/b', 'abc', 50)
@@ -54,7 +54,7 @@ t.test('scoreboard entry: a request is listed until it is answered', async (t) =
   )
 })
 
-t.test('scoreboard entry: the request of an uncaught error is known until it ends', async (t) => {
+test('scoreboard entry: a request that caused an uncaught error is marked until it ends', async (t) => {
   const { entry, read } = createEntry()
   entry.beginRequest(100, 'GET', '/a', undefined)
   const culprit = entry.beginRequest(200, 'GET', '/b', undefined)
@@ -65,30 +65,27 @@ t.test('scoreboard entry: the request of an uncaught error is known until it end
   t.equal(read()?.culprit, undefined)
 })
 
-t.test(
-  'scoreboard entry: when all records are in use, the last one shows the latest request',
-  async (t) => {
-    const { entry, read } = createEntry()
-    const recordIndexes = Array.from({ length: 30 }, (_, at) =>
-      entry.beginRequest(at + 1, 'GET', `/${at}`, ''),
-    )
-    const runningPaths = () => read()?.running.map(({ text }) => text.split(' ')[1]) ?? []
-    t.equal(runningPaths().length, 11)
-    t.equal(runningPaths().at(-1), '/29')
-    recordIndexes.forEach((index, at) => {
-      entry.onResponseEnd(index, {
-        startedAt: at + 1,
-        endedAt: 40,
-        status: 999,
-        ...placeholderRequest,
-      })
+test('scoreboard entry: when all records are in use, the last one shows the latest request', async (t) => {
+  const { entry, read } = createEntry()
+  const recordIndexes = Array.from({ length: 30 }, (_, at) =>
+    entry.beginRequest(at + 1, 'GET', `/${at}`, ''),
+  )
+  const runningPaths = () => read()?.running.map(({ text }) => text.split(' ')[1]) ?? []
+  t.equal(runningPaths().length, 11)
+  t.equal(runningPaths().at(-1), '/29')
+  recordIndexes.forEach((index, at) => {
+    entry.onResponseEnd(index, {
+      startedAt: at + 1,
+      endedAt: 40,
+      status: 999,
+      ...placeholderRequest,
     })
-    t.strictSame(runningPaths(), [])
-    t.equal(read()?.countsByStatusClass[4], 30)
-  },
-)
+  })
+  t.strictSame(runningPaths(), [])
+  t.equal(read()?.countsByStatusClass[4], 30)
+})
 
-t.test('scoreboard entry: the slowest finished request is kept for two seconds', async (t) => {
+test('scoreboard entry: the slowest finished request is kept for two seconds', async (t) => {
   const { note, read } = createEntry()
   const serveRequest = (text: string, from: number, to: number) => {
     note(text, from, to)
@@ -108,7 +105,7 @@ t.test('scoreboard entry: the slowest finished request is kept for two seconds',
   )
 })
 
-t.test('scoreboard entry: a long text never overflows into the next record', async (t) => {
+test('scoreboard entry: a long text never overflows into the next record', async (t) => {
   const { entry, read } = createEntry()
   entry.beginRequest(1, 'GET', '/a', undefined)
   entry.beginRequest(2, 'GET', `/${'b'.repeat(10_000)}`, 'c'.repeat(10_000))
@@ -118,7 +115,7 @@ t.test('scoreboard entry: a long text never overflows into the next record', asy
   t.equal(runningTexts[1]?.length, 239)
 })
 
-t.test('scoreboard entry: each duration maps to exactly one sub-bucket', async () => {
+test('scoreboard entry: each duration maps to exactly one sub-bucket', async () => {
   const upperBound = (part: number) => {
     const bucket = Math.floor(part / subBucketCount)
     const end = durationBucketsMs[bucket]
@@ -138,7 +135,7 @@ t.test('scoreboard entry: each duration maps to exactly one sub-bucket', async (
   )
 })
 
-t.test('scoreboard entry: a percentile is accurate to one sub-bucket', async (t) => {
+test('scoreboard entry: a percentile is accurate to one sub-bucket', async (t) => {
   const durations = fc.array(fc.double({ min: 0.01, max: 200_000, noNaN: true }), { minLength: 1 })
   fc.assert(
     fc.property(durations, fc.constantFrom(0.5, 0.9, 0.99), (times, part) => {
@@ -159,41 +156,38 @@ t.test('scoreboard entry: a percentile is accurate to one sub-bucket', async (t)
   t.equal(percentile(0.5, slowEntry.read() ?? new RequestTotals()), 300_000)
 })
 
-t.test(
-  'scoreboard entry: whatever a kid writes, the parent reads finite numbers and short texts',
-  async (t) => {
-    fc.assert(
-      fc.property(
-        fc.uint8Array({ minLength: entrySizeBytes, maxLength: entrySizeBytes }),
-        (bytes) => {
-          const { memory, read } = createEntry()
-          // Keep the version field, because an entry with another version is not read at all.
-          new Uint8Array(memory, 8).set(bytes.subarray(8))
-          const {
-            countsByStatusClass = [],
-            durationHistogram = [],
-            totalDurationMs = 0,
-            running = [],
-            slowest,
-            failed = [],
-          } = read() ?? {}
-          const slowestMs = slowest?.durationMs ?? 0
-          const numbers = [
-            ...countsByStatusClass,
-            ...durationHistogram,
-            totalDurationMs,
-            slowestMs,
-            ...running.map(({ startedAt }) => startedAt),
-          ]
-          return (
-            numbers.every((number) => number >= 0 && Number.isFinite(number)) &&
-            [...running, ...failed].every(({ text }) => text.length < 256)
-          )
-        },
-      ),
-    )
-    t.equal(readEntry(Buffer.alloc(entrySizeBytes)), undefined)
-    t.equal(readEntry(Buffer.alloc(entrySizeBytes, 0xff)), undefined)
-    t.equal(readEntry(Buffer.alloc(7)), undefined)
-  },
-)
+test('scoreboard entry: whatever a kid writes, the parent reads finite numbers and short texts', async (t) => {
+  fc.assert(
+    fc.property(
+      fc.uint8Array({ minLength: entrySizeBytes, maxLength: entrySizeBytes }),
+      (bytes) => {
+        const { memory, read } = createEntry()
+        // Keep the version field, because an entry with another version is not read at all.
+        new Uint8Array(memory, 8).set(bytes.subarray(8))
+        const {
+          countsByStatusClass = [],
+          durationHistogram = [],
+          totalDurationMs = 0,
+          running = [],
+          slowest,
+          failed = [],
+        } = read() ?? {}
+        const slowestMs = slowest?.durationMs ?? 0
+        const numbers = [
+          ...countsByStatusClass,
+          ...durationHistogram,
+          totalDurationMs,
+          slowestMs,
+          ...running.map(({ startedAt }) => startedAt),
+        ]
+        return (
+          numbers.every((number) => number >= 0 && Number.isFinite(number)) &&
+          [...running, ...failed].every(({ text }) => text.length < 256)
+        )
+      },
+    ),
+  )
+  t.equal(readEntry(Buffer.alloc(entrySizeBytes)), undefined)
+  t.equal(readEntry(Buffer.alloc(entrySizeBytes, 0xff)), undefined)
+  t.equal(readEntry(Buffer.alloc(7)), undefined)
+})

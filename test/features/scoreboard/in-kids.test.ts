@@ -70,12 +70,12 @@ test('scoreboard in a kid: an HTTP kid records once it has an HTTP server', asyn
   t.has(read()?.running, [{ text: 'GET /a', queuedMs: 7 }])
 })
 
-test('scoreboard in a kid: a TCP kid has no requests, and an empty file is no error', async (t) => {
+test('scoreboard in a kid: a TCP kid records no requests, and an empty file disables recording', async (t) => {
   t.strictSame([startKid(t, 'tcp').onServer, startRequest(200)], [undefined, undefined])
   t.equal(startKid(t, 'http', 0).feature, undefined)
 })
 
-test("scoreboard in a kid: records requests in an older parent's file, which has no outcomes", async (t) => {
+test("scoreboard in a kid: records requests in an older parent's shorter file", async (t) => {
   const { read } = startKid(t, 'scgi', eventLoopRecordEnd)
   startRequest(500)?.end(499)
   t.strictSame(read()?.countsByStatusClass, [0, 0, 0, 0, 1])

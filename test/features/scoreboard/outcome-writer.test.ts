@@ -29,7 +29,7 @@ const answer =
 const wait = () => {}
 const upstreamError = () => Object.assign(new Error(), { code: 'ECONNRESET', syscall: 'read' })
 
-test('OutcomeWriter: only the app can make an HTTP/1 request fail', async (t) => {
+test('OutcomeWriter: an HTTP/1 request counts as failed only if the app, not the client, caused it', async (t) => {
   const table: [string, RequestListener, (client: Socket) => unknown, string][] = [
     ['200', answer(200), wait, 'good'],
     ['404', answer(404), wait, 'good'],
@@ -90,7 +90,7 @@ test('OutcomeWriter: an HTTP/2 request fails if the app destroys it, not if the 
   }
 })
 
-test('OutcomeWriter: a request is counted in one place at a time, and a stream as answered', async (t) => {
+test('OutcomeWriter: a request is in one count at a time, and a started stream counts as answered', async (t) => {
   const clock = new FakeClock(t)
   const kid = new KidEntry()
   const events = { startedAt: clock.now, method: 'GET', url: '/b', sentStatus: undefined }

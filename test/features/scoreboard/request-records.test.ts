@@ -37,7 +37,7 @@ function newKid(size = entrySizeBytes) {
   return { entry, serve: serveRequest, readRecords, advanceTime }
 }
 
-t.test('NotableRequests: failed requests are grouped by path', async (t) => {
+t.test('FailedAndSlowRequests: failed requests are grouped by path', async (t) => {
   const { serve, readRecords, advanceTime } = newKid()
   serve('/orders/8123?token=1', 500)
   serve('/', 200)
@@ -63,7 +63,7 @@ t.test('NotableRequests: failed requests are grouped by path', async (t) => {
   t.not(readRecords().failed[0]?.since, first?.since)
 })
 
-t.test('NotableRequests: keeps the slowest recent request of each path', async (t) => {
+t.test('FailedAndSlowRequests: keeps the slowest recent request of each path', async (t) => {
   const { serve, readRecords, advanceTime } = newKid()
   const slowPaths = () => readRecords().slow.map(({ path, lasted }) => [path, lasted])
   serve('/quick', 200, 99)
@@ -83,7 +83,7 @@ t.test('NotableRequests: keeps the slowest recent request of each path', async (
 })
 
 t.test(
-  'NotableRequests: a request that shared the overflow record still has its path',
+  "FailedAndSlowRequests: requests beyond the scoreboard's record limit still keep their paths",
   async (t) => {
     const { entry, readRecords } = newKid()
     const urls = Array.from({ length: 13 }, (_, at) => `/${'abcdefghijklm'[at]}`)
@@ -107,7 +107,7 @@ t.test(
   },
 )
 
-t.test('NotableRequests: memory is bounded, however many paths fail', async (t) => {
+t.test('FailedAndSlowRequests: memory is bounded, however many paths fail', async (t) => {
   const { serve, readRecords } = newKid()
   for (let i = 0; i < 500; i++) {
     serve(`/${i.toString(26).replace(/\d/g, 'x')}-${'q'.repeat(i % 90)}`, 500, 150)

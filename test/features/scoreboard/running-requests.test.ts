@@ -4,7 +4,7 @@ import { test } from 'tap'
 import type { ScoreboardEntry } from '../../../src/features/scoreboard/entry.js'
 import { describeRunningRequests } from '../../../src/features/scoreboard/parent/running-requests.js'
 
-test('describeOccupation: names a few requests or the culprit, and counts the others', async (t) => {
+test('describeRunningRequests: lists up to three requests or the one that failed, and counts the rest', async (t) => {
   for (const [count, culpritIndex, label] of [
     [0, -1, ''],
     [3, -1, '/0, /1, /2'],

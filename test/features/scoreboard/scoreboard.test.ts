@@ -38,7 +38,7 @@ const publish = (fd: number, { memory }: KidEntry, offset = 0) =>
   writeSync(fd, Buffer.from(memory), 0, entrySizeBytes, offset)
 const identity = (number: number) => ({ number, index: number - 1, pid: 100 + number })
 
-test("Scoreboard: workers share their primary's file, which closes with the last", async (t) => {
+test("Scoreboard: cluster workers share their primary's file, which closes when the last one exits", async (t) => {
   const { scoreboard, spawn, exit } = setUp(t)
   const { fd, settings } = spawn(1, { isPrimary: true })
   t.strictSame(settings, { sharedWithWorkers: ['cardFd'] })
@@ -66,7 +66,7 @@ test("Scoreboard: workers share their primary's file, which closes with the last
   t.throws(() => fstatSync(fd), { code: 'EBADF' })
 })
 
-test('ScoreboardFigures: rates, latencies and errors cover the requested window', async (t) => {
+test('ScoreboardStats: rates, latencies and errors cover the requested window', async (t) => {
   const { clock, stats: figures, spawn, sampleAfter } = setUp(t)
   const [{ fd }, kid] = [spawn(1), new KidEntry()]
   sampleAfter(0)
@@ -104,7 +104,7 @@ test('ScoreboardFigures: rates, latencies and errors cover the requested window'
   t.strictSame(figures.requestStatsOver(600), idle, 'only a minute is retained')
 })
 
-test("ScoreboardFigures: a late ping counts as the kid's event loop delay", async (t) => {
+test("ScoreboardStats: a late ping counts as the kid's event loop delay", async (t) => {
   const { server, stats: figures, spawn, sampleAfter } = setUp(t)
   const [{ fd }] = [spawn(1), spawn(2)]
   const delayWith = (ping: object | undefined) => {
@@ -124,7 +124,7 @@ test("ScoreboardFigures: a late ping counts as the kid's event loop delay", asyn
   t.equal(figures.kidStats(identity(1)).eventLoop, undefined, 'an exited kid is forgotten')
 })
 
-test('recordsRequests: apps and asynchronous HTTP or SCGI handlers do', async (t) => {
+test('recordsRequests: is true for apps, and for non-blocking HTTP and SCGI handlers', async (t) => {
   for (const [serves, blocking, expected] of [
     [{ kind: 'app' }, 'off', true],
     [{ kind: 'handler', protocol: 'http' }, 'off', true],

@@ -1,7 +1,7 @@
 /** How a new parent validates its handover. Complete upgrades are tested in test/cli. */
 
 import fs, { fstatSync, unlinkSync } from 'node:fs'
-import t, { type Test } from 'tap'
+import { type Test, test } from 'tap'
 import { UsageError } from '../../../src/common/errors.js'
 import { Handover } from '../../../src/features/service/system/handover.js'
 import {
@@ -19,42 +19,39 @@ import { anyPath, openTestListener, openTestPipe } from '../../system/sockets.js
 
 const forgedError = new UsageError('PREFORKD_BEQUEST is set, but not by preforkd: unset it')
 
-t.test(
-  'Handover.take: rejects a variable that lists other descriptors, and touches none',
-  async (t) => {
-    const inodeOf = (fd: number) => {
-      try {
-        return String(fstatSync(fd).ino)
-      } catch {
-        return 'none'
-      }
+test('Handover.take: rejects a variable that lists other descriptors, and touches none', async (t) => {
+  const inodeOf = (fd: number) => {
+    try {
+      return String(fstatSync(fd).ino)
+    } catch {
+      return 'none'
     }
-    const before = listOpenFds()
-    for (const value of [
-      '',
-      '1',
-      'null',
-      '[]',
-      '[1]',
-      '{}',
-      '{"inodes":[],"left":[]}',
-      JSON.stringify({ inodes: ['1', '2'], left: [{ key: 'a', fd: 0 }] }),
-      JSON.stringify({ inodes: [inodeOf(3)], left: [{ key: 'a', fd: 0 }] }),
-      JSON.stringify({ inodes: ['none', 'none'], left: [{ key: 'a', fd: 0 }] }),
-    ]) {
-      const env = { PREFORKD_BEQUEST: value }
-      t.throws(() => Handover.takeFromEnvironment(env), forgedError, value)
-      t.strictSame(env, {}, 'the variable is deleted, so that kids do not inherit it')
-    }
-    t.strictSame(listOpenFds(), before)
-  },
-)
+  }
+  const before = listOpenFds()
+  for (const value of [
+    '',
+    '1',
+    'null',
+    '[]',
+    '[1]',
+    '{}',
+    '{"inodes":[],"left":[]}',
+    JSON.stringify({ inodes: ['1', '2'], left: [{ key: 'a', fd: 0 }] }),
+    JSON.stringify({ inodes: [inodeOf(3)], left: [{ key: 'a', fd: 0 }] }),
+    JSON.stringify({ inodes: ['none', 'none'], left: [{ key: 'a', fd: 0 }] }),
+  ]) {
+    const env = { PREFORKD_BEQUEST: value }
+    t.throws(() => Handover.takeFromEnvironment(env), forgedError, value)
+    t.strictSame(env, {}, 'the variable is deleted, so that kids do not inherit it')
+  }
+  t.strictSame(listOpenFds(), before)
+})
 
-t.test('Handover.take: returns undefined without the variable', async (t) => {
+test('Handover.take: returns undefined without the variable', async (t) => {
   t.equal(Handover.takeFromEnvironment({}), undefined)
 })
 
-t.test('the handover carries the number of workers, which is 0 if it is missing', async (t) => {
+test('upgrade handover: carries the number of cluster workers, which defaults to 0', async (t) => {
   // Every Node.js process has a descriptor 3. Here it stands for the answer pipe, and is not used.
   const text = encodeHandover([], 3, 1, 4).env[handoverVariable] as string
   t.equal(decodeHandover(text).workers, 4)
@@ -92,7 +89,7 @@ function fakeDescriptors(t: Test, pipeFd = -1) {
   return { closed, closeOnExec, answerFd: answerPipe.writeFd, readAnswer }
 }
 
-t.test('handover: listeners round-trip, and their descriptors become close-on-exec', async (t) => {
+test('upgrade handover: listeners round-trip, and their descriptors become close-on-exec', async (t) => {
   const { closeOnExec } = fakeDescriptors(t)
   const file = { path: '/s', dev: 1n, ino: 2n ** 63n }
   const left = [3, 4].map((fd) => ({ key: `${fd}`, listener: { ...listenerOn(fd), file } }))
@@ -111,7 +108,7 @@ t.test('handover: listeners round-trip, and their descriptors become close-on-ex
   t.throws(() => decodeHandover('{"inodes":[],"version":2}'), forgedError, 'none is listed')
 })
 
-t.test('handover: the oldest format needs matching addresses, followed by a pipe', async (t) => {
+test('upgrade handover: the oldest format is accepted only if addresses match and a pipe follows', async (t) => {
   const decode = (...ports: number[]) =>
     decodeHandover(JSON.stringify(ports.map((port) => listenerOn(port))))
   fakeDescriptors(t, 5)
@@ -122,7 +119,7 @@ t.test('handover: the oldest format needs matching addresses, followed by a pipe
   t.throws(() => decode(), forgedError)
 })
 
-t.test('Handover.take: the old parent learns that its version is too new', async (t) => {
+test('Handover.take: rejects a later handover version, and reports that to the old parent', async (t) => {
   const { answerFd, readAnswer, closeOnExec } = fakeDescriptors(t)
   const inodes = Array.from({ length: answerFd - 2 }, (_, i) => String(3 + i))
   const env = { PREFORKD_BEQUEST: JSON.stringify({ version: 2, inodes }) }
@@ -131,7 +128,7 @@ t.test('Handover.take: the old parent learns that its version is too new', async
   t.equal(closeOnExec.size, 0)
 })
 
-t.test('Handover: claimed listeners are borrowed until the answer closes the rest', async (t) => {
+test('Handover: claimed listeners count as inherited until answer(), which closes unclaimed ones', async (t) => {
   const { closed, answerFd, readAnswer } = fakeDescriptors(t)
   const left = [listenerOn(901), listenerOn(902, true), listenerOn(903), listenerOn(904)]
   const keyed = left.map((listener, i) => ({ key: i < 2 ? 'both' : `key ${i}`, listener }))
@@ -152,7 +149,7 @@ t.test('Handover: claimed listeners are borrowed until the answer closes the res
   )
 })
 
-t.test('Handover: a socket without its file is not claimed, and a reason is bounded', async (t) => {
+test('Handover: a Unix socket whose file is gone is not claimed, and a failure reason is truncated', async (t) => {
   const addresses = [anyPath(t), anyPath(t)] as const
   const [kept, lost] = [
     await openTestListener(t, addresses[0]),

@@ -47,7 +47,7 @@ test('attachHooks: a hook that throws or rejects is only logged', async (t) => {
   ])
 })
 
-test('configuredHooks: only a successful reload replaces the hooks', async (t) => {
+test('createHooksFeature: only a successful reload replaces the hooks', async (t) => {
   const calls: number[] = []
   const hooksOf = (version: number) => ({ onReady: () => void calls.push(version) })
   const server = new ScriptedServer({ hooks: hooksOf(1) })

@@ -85,7 +85,7 @@ function createService(t: Test, options: Partial<Options> = {}, env: NodeJS.Proc
   }
 }
 
-test('Service: reports ready after the start, and leaves nothing behind', async (t) => {
+test('Service: notifies systemd of READY after the start, and cleans up everything on stop', async (t) => {
   const { clock, signals, server, service, pidFile, run, stopServer, takeNotifications } =
     createService(t)
   const finishStart = server.hold('start')
@@ -110,7 +110,7 @@ test('Service: reports ready after the start, and leaves nothing behind', async 
   )
 })
 
-test('Service: protects and schedules its process as the options say', async (t) => {
+test('Service: disables core dumps with the user option, and applies the scheduling option', async (t) => {
   actAsRoot(t)
   const { server, run } = createService(t, { user: 'www', scheduling: 'batch' })
   const { statSync } = fs
@@ -152,14 +152,14 @@ for (const [what, env, expected] of [
   ['started us', { SYSTEMD_EXEC_PID: `${process.pid}` }, /^$/],
   ['wants no notifications', { NOTIFY_SOCKET: '', SYSTEMD_EXEC_PID: '1' }, /^$/],
 ] as const) {
-  test(`Service: the warnings if the service manager ${what}`, async (t) => {
+  test(`Service: logs the expected warnings if the service manager ${what}`, async (t) => {
     const { server, run } = createService(t, {}, env)
     await run()
     t.match(server.takeLines().join('\n'), expected)
   })
 }
 
-test('Service: is reloading until its last reload has settled, or a canary runs', async (t) => {
+test('Service: notifies systemd of RELOADING until the last reload settles or a canary starts', async (t) => {
   const { server, service, run, takeNotifications } = createService(t)
   await run()
   takeNotifications()
@@ -179,7 +179,7 @@ test('Service: is reloading until its last reload has settled, or a canary runs'
   t.strictSame(server.takeCalls(), ['start', 'reopenLog', 'reopenLog', 'reloadNow', 'reopenLog'])
 })
 
-test('Service: a reload and a rollback apply logLevel, and warn about the rest', async (t) => {
+test('Service: a reload and a rollback apply logLevel, and warn about options that need a restart', async (t) => {
   const { server, service, configuration } = createService(t, {}, { NOTIFY_SOCKET: '' })
   const first = server.options
   const reloadWith = async (changes: Partial<Options>) => {
@@ -234,7 +234,7 @@ test('Service: a reload that fails or is canceled leaves the environment as it w
   t.strictSame(seen, [{ SERVICE_TEST: 'new' }, {}, { SERVICE_TEST: 'a', SERVICE_TEST_2: 'b' }, {}])
 })
 
-test('Service: its stop ends an upgrade, and the pid file outlasts the new parent', async (t) => {
+test('Service: a stop aborts an upgrade, and keeps the pid file until the new parent has exited', async (t) => {
   const { server, service, pidFile, run, stopServer } = createService(t)
   const children = fakeSpawn(t)
   const running = await run()
@@ -261,7 +261,7 @@ test('Service: passes commands on to its server', async (t) => {
   t.equal(service.originOf('kids'), '--kids')
 })
 
-test("updateEnvironment: skips the caller's own variables, and can be undone", async (t) => {
+test('updateEnvironment: skips variables such as PWD and LISTEN_FDS, and can be undone', async (t) => {
   replaceProperties(t, process, { env: { SERVICE_TEST: 'now', PWD: '/here' } })
   const startEnv = { SERVICE_TEST_2: 'at startup' }
   const earlierUpdates = updatedVariables()
@@ -274,7 +274,7 @@ test("updateEnvironment: skips the caller's own variables, and can be undone", a
   t.strictSame([startEnv, updatedVariables()], [{ SERVICE_TEST_2: 'at startup' }, earlierUpdates])
 })
 
-test('connectToSupervisor: reports only to a connected supervisor of ours', async (t) => {
+test('connectToSupervisor: sends reports only to a connected preforkd supervisor', async (t) => {
   for (const [name, connected, expected] of [
     ['web', true, ['ready', 'retrying', 'orphaned']],
     ['web', false, ['orphaned']],
@@ -344,7 +344,7 @@ test('kidShutdown: kids may stop the server unless they have fewer privileges', 
   }
 })
 
-test('kidShutdown: each kind of request counts once in the life of a kid', async (t) => {
+test("kidShutdown: a kid's repeated requests for the same kind of stop are ignored", async (t) => {
   const server = new ServiceServer()
   const feature = createKidShutdownFeature(server.view)
   const ask = (graceful: boolean) => feature.onEvent?.({ type: 'shutdownAsked', kid: 1, graceful })

@@ -6,7 +6,7 @@
 import { spawn, spawnSync } from 'node:child_process'
 import { renameSync, unlinkSync } from 'node:fs'
 import { join } from 'node:path'
-import t, { type Test } from 'tap'
+import { type Test, test } from 'tap'
 import { ServiceNotifier } from '../../../src/features/service/system/notify.js'
 import { shortTempDirectory } from '../../harness/addresses.js'
 import { FakeClock } from '../../harness/fake-clock.js'
@@ -32,7 +32,7 @@ function setUp(t: Test) {
   return { path, notify: notifier }
 }
 
-t.test('sd_notify: each call sends one message, until the notifier is closed', async (t) => {
+test('sd_notify: each call sends one message, until the notifier is closed', async (t) => {
   const { path, notify } = setUp(t)
   const systemd = fakeServiceManager(path)
   t.equal(notify.notifyReady('4 kids on 127.0.0.1:8000'), true)
@@ -62,7 +62,7 @@ t.test('sd_notify: each call sends one message, until the notifier is closed', a
   systemd.close()
 })
 
-t.test('sd_notify: a status is one bounded line, and cannot inject another field', async (t) => {
+test('sd_notify: a status is one bounded line, and cannot inject another field', async (t) => {
   const { path, notify } = setUp(t)
   const systemd = fakeServiceManager(path)
   notify.notifyStatus('a\nMAINPID=1\0\x1b[31m\x85')
@@ -76,41 +76,35 @@ t.test('sd_notify: a status is one bounded line, and cannot inject another field
   systemd.close()
 })
 
-t.test(
-  'sd_notify: without NOTIFY_SOCKET there is no notifier; the variables are deleted either way',
-  async (t) => {
-    for (const env of [
-      {},
-      { NOTIFY_SOCKET: '' },
-      { WATCHDOG_USEC: 'x', WATCHDOG_PID: 'x' },
-    ] as NodeJS.ProcessEnv[]) {
-      t.equal(ServiceNotifier.fromEnvironment(env), undefined)
-      t.notMatch(Object.keys(env).join(), /NOTIFY|WATCHDOG/)
-    }
-    const env = { PATH: '/bin', NOTIFY_SOCKET: '/x', WATCHDOG_USEC: '1', WATCHDOG_PID: '2' }
-    t.ok(ServiceNotifier.fromEnvironment(env))
-    t.strictSame(env, { PATH: '/bin' })
-  },
-)
+test('sd_notify: without NOTIFY_SOCKET there is no notifier; the variables are deleted either way', async (t) => {
+  for (const env of [
+    {},
+    { NOTIFY_SOCKET: '' },
+    { WATCHDOG_USEC: 'x', WATCHDOG_PID: 'x' },
+  ] as NodeJS.ProcessEnv[]) {
+    t.equal(ServiceNotifier.fromEnvironment(env), undefined)
+    t.notMatch(Object.keys(env).join(), /NOTIFY|WATCHDOG/)
+  }
+  const env = { PATH: '/bin', NOTIFY_SOCKET: '/x', WATCHDOG_USEC: '1', WATCHDOG_PID: '2' }
+  t.ok(ServiceNotifier.fromEnvironment(env))
+  t.strictSame(env, { PATH: '/bin' })
+})
 
-t.test(
-  'sd_notify: the watchdog interval is half the timeout, if it is meant for this process',
-  async (t) => {
-    const watchdogInterval = (WATCHDOG_USEC?: string, WATCHDOG_PID?: string) =>
-      ServiceNotifier.fromEnvironment({ NOTIFY_SOCKET: '/x', WATCHDOG_USEC, WATCHDOG_PID }, 4711)
-        ?.watchdogIntervalMs
-    t.equal(watchdogInterval(), undefined)
-    t.equal(watchdogInterval('30000000'), 15_000)
-    t.equal(watchdogInterval('30000000', '4711'), 15_000)
-    t.equal(watchdogInterval('30000000', '4712'), undefined)
-    t.equal(watchdogInterval('abc', '4712'), undefined)
-    t.equal(watchdogInterval('1'), 1)
-    t.equal(watchdogInterval('3000'), 1)
-    t.equal(watchdogInterval('9999999999999999'), 2_147_483_647)
-  },
-)
+test('sd_notify: the watchdog interval is half the timeout, if it is meant for this process', async (t) => {
+  const watchdogInterval = (WATCHDOG_USEC?: string, WATCHDOG_PID?: string) =>
+    ServiceNotifier.fromEnvironment({ NOTIFY_SOCKET: '/x', WATCHDOG_USEC, WATCHDOG_PID }, 4711)
+      ?.watchdogIntervalMs
+  t.equal(watchdogInterval(), undefined)
+  t.equal(watchdogInterval('30000000'), 15_000)
+  t.equal(watchdogInterval('30000000', '4711'), 15_000)
+  t.equal(watchdogInterval('30000000', '4712'), undefined)
+  t.equal(watchdogInterval('abc', '4712'), undefined)
+  t.equal(watchdogInterval('1'), 1)
+  t.equal(watchdogInterval('3000'), 1)
+  t.equal(watchdogInterval('9999999999999999'), 2_147_483_647)
+})
 
-t.test('sd_notify: a malformed variable gets an error with its value', async (t) => {
+test('sd_notify: a malformed variable gets an error with its value', async (t) => {
   for (const [env, message] of [
     [
       { NOTIFY_SOCKET: '@' },
@@ -137,7 +131,7 @@ t.test('sd_notify: a malformed variable gets an error with its value', async (t)
   }
 })
 
-t.test('sd_notify: a vsock address is skipped with one warning', async (t) => {
+test('sd_notify: a vsock address is skipped with one warning', async (t) => {
   for (const socket of ['vsock:2:1234', 'vsock-stream:2:1234']) {
     const env = { NOTIFY_SOCKET: socket, WATCHDOG_USEC: '1' }
     const warnings: string[] = []
@@ -150,54 +144,48 @@ t.test('sd_notify: a vsock address is skipped with one warning', async (t) => {
   }
 })
 
-t.test(
-  'sd_notify: a missing, unlinked or closed socket is recorded, and nothing throws',
-  async (t) => {
-    const { path, notify } = setUp(t)
-    t.equal(notify.notifyReady(), false)
-    t.equal(notify.lastErrno, 'ENOENT')
+test('sd_notify: a missing, unlinked or closed socket is recorded, and nothing throws', async (t) => {
+  const { path, notify } = setUp(t)
+  t.equal(notify.notifyReady(), false)
+  t.equal(notify.lastErrno, 'ENOENT')
 
-    const systemd = fakeServiceManager(path)
-    t.equal(notify.notifyReady(), true)
-    t.equal(systemd.next(), 'READY=1')
-    renameSync(path, `${path}.aside`)
-    t.equal(notify.notifyStopping(), false)
-    t.equal(notify.lastErrno, 'ENOENT')
-    renameSync(`${path}.aside`, path)
-    systemd.close()
-    t.equal(notify.notifyStopping(), false)
-    t.equal(notify.lastErrno, 'ECONNREFUSED')
+  const systemd = fakeServiceManager(path)
+  t.equal(notify.notifyReady(), true)
+  t.equal(systemd.next(), 'READY=1')
+  renameSync(path, `${path}.aside`)
+  t.equal(notify.notifyStopping(), false)
+  t.equal(notify.lastErrno, 'ENOENT')
+  renameSync(`${path}.aside`, path)
+  systemd.close()
+  t.equal(notify.notifyStopping(), false)
+  t.equal(notify.lastErrno, 'ECONNREFUSED')
 
-    // The socket is back, e.g. after systemd has re-executed itself.
-    unlinkSync(path)
-    const restartedSystemd = fakeServiceManager(path)
-    t.equal(notify.notifyStopping(), true)
-    t.equal(restartedSystemd.next(), 'STOPPING=1')
-    restartedSystemd.close()
-  },
-)
+  // The socket is back, e.g. after systemd has re-executed itself.
+  unlinkSync(path)
+  const restartedSystemd = fakeServiceManager(path)
+  t.equal(notify.notifyStopping(), true)
+  t.equal(restartedSystemd.next(), 'STOPPING=1')
+  restartedSystemd.close()
+})
 
-t.test(
-  'sd_notify: a full socket does not block, and sending works again once it is read',
-  async (t) => {
-    const { path, notify } = setUp(t)
-    const systemd = fakeServiceManager(path)
-    let sentCount = 0
-    while (sentCount < 100_000 && notify.notifyWatchdog()) sentCount++
-    t.ok(sentCount > 0 && sentCount < 100_000, `full after ${sentCount}`)
-    t.equal(notify.lastErrno, 'EAGAIN')
-    t.equal(notify.notifyStatus('x'), false)
-    for (let i = 0; i < sentCount; i++) t.equal(systemd.next(), 'WATCHDOG=1')
-    t.equal(systemd.next(), undefined)
-    t.equal(notify.notifyReady(), true)
-    t.equal(systemd.next(), 'READY=1')
-    systemd.close()
-  },
-)
+test('sd_notify: a full socket does not block, and sending works again once it is read', async (t) => {
+  const { path, notify } = setUp(t)
+  const systemd = fakeServiceManager(path)
+  let sentCount = 0
+  while (sentCount < 100_000 && notify.notifyWatchdog()) sentCount++
+  t.ok(sentCount > 0 && sentCount < 100_000, `full after ${sentCount}`)
+  t.equal(notify.lastErrno, 'EAGAIN')
+  t.equal(notify.notifyStatus('x'), false)
+  for (let i = 0; i < sentCount; i++) t.equal(systemd.next(), 'WATCHDOG=1')
+  t.equal(systemd.next(), undefined)
+  t.equal(notify.notifyReady(), true)
+  t.equal(systemd.next(), 'READY=1')
+  systemd.close()
+})
 
 const noPython = spawnSync('python3', ['-c', '']).status !== 0 && 'there is no python3'
 
-t.test('sd_notify: works with an abstract socket', { skip: noPython }, async (t) => {
+test('sd_notify: works with an abstract socket', { skip: noPython }, async (t) => {
   const name = `preforkd-notify-${process.pid}`
   // Use Python, because our addon cannot bind abstract names and Node.js has no Unix datagram
   // sockets.
@@ -226,7 +214,7 @@ print(s.recv(8192).decode(), flush=True)
   notifier.close()
 })
 
-t.test('sd_notify: READY=1 is retried until it arrives or the state changes', async (t) => {
+test('sd_notify: READY=1 is retried until it arrives or the state changes', async (t) => {
   const clock = new FakeClock(t)
   const { path, notify } = setUp(t)
   for (const [change, timers] of [
@@ -252,7 +240,7 @@ t.test('sd_notify: READY=1 is retried until it arrives or the state changes', as
   t.strictSame([notify.notifyReady(), clock.timerCount], [false, 0])
 })
 
-t.test('sd_notify: pings and statuses are periodic until it is closed', async (t) => {
+test('sd_notify: pings and statuses are periodic until it is closed', async (t) => {
   const clock = new FakeClock(t)
   const { path, notify: withoutWatchdog } = setUp(t)
   const systemd = fakeServiceManager(path)
@@ -271,7 +259,7 @@ t.test('sd_notify: pings and statuses are periodic until it is closed', async (t
   systemd.close()
 })
 
-t.test('sd_notify: opens its socket once, and tries again after a shortage', async (t) => {
+test('sd_notify: opens its socket only once, and retries if that failed with EMFILE', async (t) => {
   const notify = createNotifier(`/${'x'.repeat(106)}`)
   const [results, closed] = [[failsWith('EMFILE')(), 0], [] as number[]]
   const restore = fakeCalls(t, {
@@ -285,4 +273,4 @@ t.test('sd_notify: opens its socket once, and tries again after a shortage', asy
   t.strictSame([sent, notify.lastErrno, closed], [[false, true, true], 'EMFILE', [0]])
 })
 
-t.test('sd_notify: no descriptor is leaked', assertNoLeakedFds)
+test('sd_notify: no descriptor is leaked', assertNoLeakedFds)

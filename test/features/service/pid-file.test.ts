@@ -111,7 +111,7 @@ test('PidFile: a process that can only read it cannot block a server', async (t)
   await end()
 })
 
-test('PidFile: of many concurrent takers, exactly one succeeds', async (t) => {
+test('PidFile: of many concurrent take() calls, exactly one succeeds', async (t) => {
   const path = join(t.testdir(), 'p.pid')
   const results = await Promise.allSettled(Array.from({ length: 20 }, () => PidFile.acquire(path)))
   const winners = results.filter(({ status }) => status === 'fulfilled')
@@ -161,7 +161,7 @@ test('PidFile: remove() leaves a file that has replaced it', async (t) => {
   t.doesNotThrow(() => otherPidFile.remove(), 'a missing file is not an error')
 })
 
-test('PidFile: handOver() renames it for the new parent, and each parent removes its own', async (t) => {
+test('PidFile: renameForUpgrade() renames it for the new parent, and each parent removes its own', async (t) => {
   const cwd = t.testdir({ 'p.pid.old': '1\n' })
   const path = join(cwd, 'p.pid')
   const oldPidFile = await PidFile.acquire(path)
@@ -184,7 +184,7 @@ test('PidFile: handOver() renames it for the new parent, and each parent removes
   t.strictSame(readdirSync(cwd), [])
 })
 
-test('PidFile: takeBack() restores the name after the new parent has failed', async (t) => {
+test('PidFile: restoreAfterFailedUpgrade() restores the name after the new parent has failed', async (t) => {
   const cwd = t.testdir()
   const path = join(cwd, 'p.pid')
   const oldPidFile = await PidFile.acquire(path)
@@ -207,7 +207,7 @@ test('PidFile: takeBack() restores the name after the new parent has failed', as
   t.notOk(existsSync(path))
 })
 
-test('PidFile: handOver() fails if the file has been replaced', async (t) => {
+test('PidFile: renameForUpgrade() fails if the file has been replaced', async (t) => {
   const path = join(t.testdir(), 'p.pid')
   const file = await PidFile.acquire(path)
   unlinkSync(path)
@@ -234,7 +234,7 @@ test('PidFile: leaves no temporary file and no descriptor, whatever the outcome'
   t.notMatch(listOpenFds().join(), cwd)
 })
 
-test('isLocked: retries after EINTR, and tests the flock where it is the only lock', async (t) => {
+test('isLocked: retries after EINTR, and falls back to flock without record locks', async (t) => {
   const path = join(t.testdir({ file: '' }), 'file')
   const [holder, tester] = [openSync(path, 'r+'), openSync(path, 'r+')]
   t.teardown(() => [holder, tester].forEach((fd) => void closeSync(fd)))
@@ -245,7 +245,7 @@ test('isLocked: retries after EINTR, and tests the flock where it is the only lo
   t.strictSame([isLocked(tester, 0), isLocked(holder, 0)], [true, false])
 })
 
-test("isLocked: an old server's flock counts only on this file, opened for writing", async (t) => {
+test("isLocked: an older server's flock counts only if it holds this file open for writing", async (t) => {
   const fd = openSync(join(t.testdir({ file: '' }), 'file'), 'r+')
   t.teardown(() => closeSync(fd))
   const { ino } = fstatSync(fd, { bigint: true })

@@ -92,7 +92,7 @@ test('handleSignals: under nodemon, SIGUSR2 and nothing else acts like SIGTERM',
   t.strictSame(send('USR2', 'USR1'), ['stop', 'reopenLog'])
 })
 
-test('handleSignals: a second SIGTERM quits if it comes a second after the first', async (t) => {
+test('handleSignals: a second SIGTERM forces a quick stop if it comes at least 1 s after the first', async (t) => {
   const { clock, server, install, send } = setUp(t)
   install()
   send('USR1')
@@ -145,7 +145,7 @@ test('handleSignals: at most 100 signals are buffered, and none outlives its ser
 })
 
 for (const fd of [0, 2]) {
-  test(`handleSignals: a terminal on fd ${fd} may be resized, and its hangup stops`, async (t) => {
+  test(`handleSignals: with a terminal on fd ${fd}, SIGWINCH is ignored and a hangup stops the server`, async (t) => {
     const { clock, install, send } = setUp(t)
     const terminal = fakeTerminal(t, fd)
     install()
@@ -157,7 +157,7 @@ for (const fd of [0, 2]) {
   })
 }
 
-test('handleSignals: only SIGHUP announces a hangup, and polling ends with the service', async (t) => {
+test('handleSignals: a closed terminal is ignored without SIGHUP, and polling ends with the service', async (t) => {
   const { clock, install, send } = setUp(t)
   const terminal = fakeTerminal(t)
   install()()
@@ -185,7 +185,7 @@ test('TerminalWatcher: measures the time since its terminal closed', async (t) =
   t.strictSame([clock.timerCount, terminal.openCount], [0, 0])
 })
 
-test('TerminalWatcher: after nohup or setsid, no SIGHUP is a hangup', async (t) => {
+test('TerminalWatcher: after nohup or setsid, SIGHUP never counts as a terminal hangup', async (t) => {
   const clock = new FakeClock(t)
   for (const [terminalFd, errorAtStart] of [
     [3, ''],

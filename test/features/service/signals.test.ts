@@ -89,7 +89,7 @@ function documentedState(
 }
 
 t.test(
-  'actionForSignal: every triple of signals ends in the documented state, in every context',
+  'actionForSignal: every sequence of three signals ends in the documented state, in every context',
   async (t) => {
     const mismatches: string[] = []
     for (const context of allContexts()) {
@@ -180,7 +180,7 @@ t.test(
 )
 
 t.test(
-  'actionForSignal: a reload or an upgrade in progress changes nothing but SIGUSR2',
+  'actionForSignal: signals act as usual in a reload or upgrade, except SIGUSR2 in an upgrade',
   async (t) => {
     for (const state of ['reloading', 'canary', 'upgrading'] as const) {
       for (const signal of handledSignals) {

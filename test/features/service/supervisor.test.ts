@@ -22,7 +22,7 @@ function conflictFor(chain: readonly string[], env: NodeJS.ProcessEnv = {}): str
   })
 }
 
-test('supervisorConflict: finds a supervisor, also through wrappers', async (t) => {
+test('describeSupervisorConflict: finds a supervisor, also through wrappers', async (t) => {
   const restarts: Record<string, string[]> = {
     runsv: ['runsv preforkd'],
     nodemon: ['sh -c preforkd --handler h.js', 'node /app/node_modules/.bin/nodemon'],
@@ -42,7 +42,7 @@ test('supervisorConflict: finds a supervisor, also through wrappers', async (t) 
   )
 })
 
-test('supervisorConflict: a server started by hand may upgrade, whatever is above the shell', async (t) => {
+test('describeSupervisorConflict: a server started by hand may upgrade, whatever is above the shell', async (t) => {
   for (const chain of [
     ['-bash', 'sshd: me@pts/0', 'runsv sshd'],
     ['bash -l', 'docker-init -- bash'],
@@ -56,7 +56,7 @@ test('supervisorConflict: a server started by hand may upgrade, whatever is abov
   }
 })
 
-test('supervisorConflict: under systemd, an upgrade needs NOTIFY_SOCKET', async (t) => {
+test('describeSupervisorConflict: under systemd, an upgrade needs NOTIFY_SOCKET', async (t) => {
   const env = { SYSTEMD_EXEC_PID: '99' }
   t.match(conflictFor(['/sbin/init'], env), /Type=notify/)
   t.equal(conflictFor(['/sbin/init'], { ...env, NOTIFY_SOCKET: '/run/notify' }), undefined)
@@ -75,7 +75,7 @@ test("readProcess: returns a process's parent and command line", async (t) => {
   t.equal(readProcess(kid.pid as number), undefined)
 })
 
-test('supervisorConflict: searches eight ancestors, and stops at any other program', async (t) => {
+test('describeSupervisorConflict: searches up to eight ancestors, and stops at one that is not a wrapper', async (t) => {
   const behindWrappers = (count: number) => [...new Array(count).fill('npm start'), 'tini']
   t.match(conflictFor(behindWrappers(7)), /^tini /)
   for (const chain of [behindWrappers(8), ['make run', 'tini'], ['vim tini'], ['node --x=/tini']]) {
@@ -89,7 +89,7 @@ test('supervisorConflict: searches eight ancestors, and stops at any other progr
   )
 })
 
-test('endsByUsr2: is true under nodemon only', async (t) => {
+test('isRestartedBySigusr2: is true under nodemon only', async (t) => {
   for (const name of ['nodemon', 'forever']) {
     fakeFiles(t, {
       [`/proc/${process.ppid}/stat`]: '1 (node) S 0',

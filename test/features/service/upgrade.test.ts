@@ -71,7 +71,7 @@ test('NewParent: a failed spawn rejects, although no exit follows', async (t) =>
   t.equal(newParent.pid, -1)
 })
 
-test('NewParent: a late one is killed, and the error waits for its exit', async (t) => {
+test('NewParent: is killed if it does not start in time, and the error is reported after its exit', async (t) => {
   const { clock, newParent, child } = startNewParent(t)
   const up = track(newParent.waitUntilUp(1_000))
   clock.advance(1_000)
@@ -177,7 +177,7 @@ function createUpgrade(t: Test, options: Partial<Options> = {}, env: NodeJS.Proc
   return { clock, children, server, upgrade, hooks, run, begin }
 }
 
-test('Upgrade: prepares, starts the new parent, and hands over only when that is up', async (t) => {
+test('Upgrade: hands over to the new parent only once that is up', async (t) => {
   const env = { A: 'a', WATCHDOG_PID: '1', SYSTEMD_EXEC_PID: '1' }
   const { clock, children, server, upgrade, hooks, run } = createUpgrade(t, {}, env)
   const finishPreparing = server.hold('prepareUpgrade')
@@ -208,7 +208,7 @@ test('Upgrade: a removed configuration file or a stop prevents it', async (t) =>
   t.strictSame(children, [])
 })
 
-test('Upgrade: is refused if the exit of this process would have consequences', async (t) => {
+test('Upgrade: is refused under a supervisor, as process 1, and with upgrade off', async (t) => {
   const { server, upgrade, run } = createUpgrade(t)
   const refusalWith = (value: Options['upgrade']) => {
     server.options = { ...server.options, upgrade: value }
@@ -262,7 +262,7 @@ test('Upgrade: a slow start gets a hint only if the app is expected to listen', 
   }
 })
 
-test('Upgrade: with reloadStep 0 the old kids drain first, and return if it fails', async (t) => {
+test('Upgrade: with reloadStep 0 the old kids drain first, and are restarted if it fails', async (t) => {
   const { server, hooks, begin } = createUpgrade(t, { reloadStep: 0 })
   const fail = async ({ done, child }: Awaited<ReturnType<typeof begin>>) => {
     child.exit(1)

@@ -51,7 +51,7 @@ function startReaping(t: Test) {
   return { clock, signals, zombies, lines, stop, afterOneSecond }
 }
 
-test('reapOrphans: reaps a zombie when it is seen again, and logs once a minute', async (t) => {
+test('reapOrphans: reaps a zombie that two scans have seen, and logs at most once a minute', async (t) => {
   const { clock, signals, zombies, lines, afterOneSecond } = startReaping(t)
   zombies.add(1)
   t.strictSame(await afterOneSecond(), [1], 'Node.js may still be waiting for it')
@@ -67,7 +67,7 @@ test('reapOrphans: reaps a zombie when it is seen again, and logs once a minute'
   t.strictSame(lines, ['info: reaped dead processes that were left to process 1: 1'])
 })
 
-test('reapOrphans: no scan is left after it was stopped', async (t) => {
+test('reapOrphans: leaves no timer or signal listener after it is stopped', async (t) => {
   const { clock, signals, zombies, stop } = startReaping(t)
   zombies.add(1)
   clock.advance(1_000)

@@ -1,6 +1,6 @@
 /** Which kids the parent examines, and when: before they are killed, and only a few at a time. */
 
-import t from 'tap'
+import { test } from 'tap'
 import {
   assumedBlockedAt,
   findPossiblyBlockedKids,
@@ -15,21 +15,18 @@ function dueKids(scene: Scenario, examined = new Map<number, number>()): readonl
   return findPossiblyBlockedKids(scene.state.kids.values(), examined, scene.now).kids
 }
 
-t.test(
-  'blocked kids: a kid is suspected while it owes an answer, and no longer once it responds',
-  async (t) => {
-    const scene = Scenario.ready({ ...fiveKids, hangTimeout: 5_000 }, ' pings')
-    t.strictSame(dueKids(scene), [])
-    scene.advanceSeconds(12, 2)
-    t.strictSame(dueKids(scene), [2])
-    t.strictSame(dueKids(scene, new Map([[2, scene.now]])), [], 'a kid is examined only once')
-    scene.receiveLine(2, 'pong')
-    t.strictSame(dueKids(scene), [])
-    t.equal(assumedBlockedAt(scene.kid(2)), never)
-  },
-)
+test('stack capture: a kid with an unanswered ping is examined once, and not after it responds', async (t) => {
+  const scene = Scenario.ready({ ...fiveKids, hangTimeout: 5_000 }, ' pings')
+  t.strictSame(dueKids(scene), [])
+  scene.advanceSeconds(12, 2)
+  t.strictSame(dueKids(scene), [2])
+  t.strictSame(dueKids(scene, new Map([[2, scene.now]])), [], 'a kid is examined only once')
+  scene.receiveLine(2, 'pong')
+  t.strictSame(dueKids(scene), [])
+  t.equal(assumedBlockedAt(scene.kid(2)), never)
+})
 
-t.test('blocked kids: a kid is suspected by half of its timeout', async (t) => {
+test('stack capture: a silent kid is examined after at most half of its hangTimeout or readyTimeout', async (t) => {
   const scene = Scenario.ready({ ...fiveKids, hangTimeout: 600 }, ' pings')
   for (let second = 0; second < 15 && scene.kid(1).ping === undefined; second++) {
     scene.advanceSeconds(1, 1)
@@ -50,7 +47,7 @@ t.test('blocked kids: a kid is suspected by half of its timeout', async (t) => {
   )
 })
 
-t.test('blocked kids: if many block at once, three are examined per ten seconds', async (t) => {
+test('stack capture: if many kids block at once, three are examined per ten seconds', async (t) => {
   const scene = Scenario.ready({ ...fiveKids, hangTimeout: 60_000 }, ' pings')
   scene.advanceSeconds(13, 1, 2, 3, 4, 5)
   t.strictSame(dueKids(scene), [1, 2, 3])
@@ -60,24 +57,21 @@ t.test('blocked kids: if many block at once, three are examined per ten seconds'
   t.strictSame(dueKids(scene, examinedAtByKid), [4, 5])
 })
 
-t.test(
-  'blocked kids: a kid that is being inspected gets no orders and is not killed',
-  async (t) => {
-    const scene = Scenario.ready({ ...fiveKids, hangTimeout: 5_000 }, ' pings')
-    scene.dispatch({ type: 'inspected', kid: 1, on: true })
-    scene.advanceSeconds(100, 1)
-    scene.arrive(4)
-    scene.turn()
-    t.equal(scene.kid(1).order, undefined)
-    t.strictSame([dueKids(scene), scene.kidState(1)], [[], 'late'])
-    scene.dispatch({ type: 'inspected', kid: 1, on: false })
-    t.equal(scene.kidState(1), 'idle')
-    scene.dispatch({ type: 'inspected', kid: 99, on: true })
-    t.match(scene.counters, { kills: {} })
-  },
-)
+test('blocked kids: a kid that is being inspected gets no orders and is not killed', async (t) => {
+  const scene = Scenario.ready({ ...fiveKids, hangTimeout: 5_000 }, ' pings')
+  scene.dispatch({ type: 'inspected', kid: 1, on: true })
+  scene.advanceSeconds(100, 1)
+  scene.arrive(4)
+  scene.turn()
+  t.equal(scene.kid(1).order, undefined)
+  t.strictSame([dueKids(scene), scene.kidState(1)], [[], 'late'])
+  scene.dispatch({ type: 'inspected', kid: 1, on: false })
+  t.equal(scene.kidState(1), 'idle')
+  scene.dispatch({ type: 'inspected', kid: 99, on: true })
+  t.match(scene.counters, { kills: {} })
+})
 
-t.test('blocked kids: a roll call detects them immediately', async (t) => {
+test('blocked kids: pinging all kids detects a blocked one within 600 ms', async (t) => {
   const scene = Scenario.ready(fiveKids, ' pings')
   scene.advanceSeconds(3)
   scene.dispatch({ type: 'pingAll' })
@@ -88,7 +82,7 @@ t.test('blocked kids: a roll call detects them immediately', async (t) => {
   t.strictSame(scene.states(), ['late', 'idle', 'idle', 'idle', 'idle'])
 })
 
-t.test('blocked kids: the earliest unanswered ping or order sets the time', async (t) => {
+test("assumedBlockedAt: counts from a kid's earliest unanswered ping or order", async (t) => {
   const kid = Scenario.ready().kid(1)
   const timeouts = { hangTimeoutMs: 9_000, orderTimeoutMs: 9_000, mayMissOrderTimeout: false }
   const order = { timeoutStartedAt: 100, isStanding: false }
@@ -107,7 +101,7 @@ t.test('blocked kids: the earliest unanswered ping or order sets the time', asyn
   }
 })
 
-t.test('blocked kids: a kid that has responded since is examined again', async (t) => {
+test('stack capture: a kid that has responded since its last capture is examined again', async (t) => {
   const scene = Scenario.ready()
   Object.assign(scene.kid(1), { ping: { timeoutStartedAt: 0 }, lastStatusAt: 900 })
   t.strictSame(dueKids(scene, new Map([[1, 900]])), [1])

@@ -26,7 +26,7 @@ function startKid(t: Test, port: number, isOpen: boolean) {
   return { state, drain, feature }
 }
 
-test('debugger: is announced at once, and closed except in a quick stop', async (t) => {
+test('kid debugger: logs its address at once, and is closed on exit except in a quick stop', async (t) => {
   const { state, feature } = startKid(t, 9_229, true)
   feature.close?.(true)
   t.ok(state.isOpen)
@@ -39,7 +39,7 @@ test('debugger: is announced at once, and closed except in a quick stop', async 
   ])
 })
 
-test('debugger: a kid that drains stops waiting for its port', async (t) => {
+test('kid debugger: a draining kid stops waiting for its debugger port to become free', async (t) => {
   const clock = new FakeClock(t)
   const { state, drain } = startKid(t, 9_229, false)
   t.strictSame(state.lines, ['debugger waits for 127.0.0.1:9229, which is taken'])

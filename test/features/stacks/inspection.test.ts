@@ -13,7 +13,7 @@ import { shortTempDirectory } from '../../harness/addresses.js'
 import { FakeClock, pollUntil } from '../../harness/fake-clock.js'
 import { defaultTimeoutMs, waitUntil } from '../../harness/processes.js'
 
-test('Inspection: takes a mapped stack, then resumes the kid and closes its inspector', async (t) => {
+test('KidInspector: takes a source-mapped stack, then resumes the kid and closes its inspector', async (t) => {
   const directory = shortTempDirectory(t)
   const map = { version: 3, sources: ['app.ts'], names: [], mappings: 'AAIE' }
   const spin =
@@ -52,7 +52,7 @@ test('Inspection: takes a mapped stack, then resumes the kid and closes its insp
   await waitUntil(async () => (await findListenerUid(port)) === undefined, 'the inspector to close')
 })
 
-test('Inspection: says why an inspector did not open', async (t) => {
+test('KidInspector: says why an inspector did not open', async (t) => {
   const clock = new FakeClock(t)
   const notices = new InspectorNotices()
   let isAllowed = true

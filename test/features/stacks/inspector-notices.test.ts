@@ -6,7 +6,7 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { setImmediate as nextTurn } from 'node:timers/promises'
-import t from 'tap'
+import { test } from 'tap'
 import { KidInspector } from '../../../src/features/stacks/inspection.js'
 import { InspectorNotices } from '../../../src/features/stacks/inspector-notices.js'
 
@@ -25,17 +25,14 @@ function findAddress(...pieces: string[]): string | undefined {
   return address
 }
 
-t.test(
-  'InspectorNotices: finds the address across chunks, and after an unterminated line',
-  async (t) => {
-    const text = `${'x'.repeat(5_000)}${listeningNotice(validAddress)}`
-    for (const splitOffset of [1, 4_990, 5_010, 5_060, text.length - 1]) {
-      t.equal(findAddress(text.slice(0, splitOffset), text.slice(splitOffset)), validAddress)
-    }
-  },
-)
+test('InspectorNotices: finds the address across chunks, and after an unterminated line', async (t) => {
+  const text = `${'x'.repeat(5_000)}${listeningNotice(validAddress)}`
+  for (const splitOffset of [1, 4_990, 5_010, 5_060, text.length - 1]) {
+    t.equal(findAddress(text.slice(0, splitOffset), text.slice(splitOffset)), validAddress)
+  }
+})
 
-t.test('InspectorNotices: accepts only a loopback address with a port and a UUID', async (t) => {
+test('InspectorNotices: accepts only a loopback address with a port and a UUID', async (t) => {
   const otherAddresses = [
     `ws://192.0.2.1:40123/${uuid}`,
     `ws://127.0.0.1.example:40123/${uuid}`,
@@ -48,7 +45,7 @@ t.test('InspectorNotices: accepts only a loopback address with a port and a UUID
     t.equal(findAddress(listeningNotice(address)), undefined, address)
 })
 
-t.test('InspectorNotices: keeps app output and unexpected notices in the log', async (t) => {
+test('InspectorNotices: keeps app output and unexpected notices in the log', async (t) => {
   const notices = new InspectorNotices()
   t.equal(notices.stripMarkers(listeningNotice(validAddress)), listeningNotice(validAddress))
   notices.expectAddress(() => {})
@@ -61,7 +58,7 @@ t.test('InspectorNotices: keeps app output and unexpected notices in the log', a
   )
 })
 
-t.test('Inspection: an exiting process does not wait for the parent to disconnect', async (t) => {
+test('KidInspector: an exiting process does not wait for the parent to disconnect', async (t) => {
   // The parent normally opens a kid's inspector with a signal. Here it is open from the start.
   const code = 'process.stdin.once("data", () => process.exit(3))'
   const kid = spawn(process.execPath, ['--inspect=127.0.0.1:0', '-e', code])
@@ -80,7 +77,7 @@ t.test('Inspection: an exiting process does not wait for the parent to disconnec
   t.ok(performance.now() - startedAt < limit, "it exited before the session's timeout")
 })
 
-t.test('InspectorNotices: hides each notice as often as it is expected', async (t) => {
+test('InspectorNotices: hides only as many inspector messages from the log as preforkd caused', async (t) => {
   const notices = new InspectorNotices()
   notices.expectClient()
   notices.expectClient()
@@ -95,7 +92,7 @@ t.test('InspectorNotices: hides each notice as often as it is expected', async (
   t.equal(foreign.externallyOpenedAddress, undefined)
 })
 
-t.test('InspectorNotices: an address goes to the process that was signaled last', async (t) => {
+test('InspectorNotices: an inspector address is attributed to the process that was signaled last', async (t) => {
   const notices = new InspectorNotices()
   const [primary, worker] = [{}, {}]
   const receivers: string[] = []
@@ -109,7 +106,7 @@ t.test('InspectorNotices: an address goes to the process that was signaled last'
   t.strictSame(receivers, ['primary', 'worker'])
 })
 
-t.test('InspectorNotices: a waiting kid is reported once, and only during a session', async (t) => {
+test('InspectorNotices: "Waiting for the debugger" is reported once, and only during a session', async (t) => {
   const notices = new InspectorNotices()
   let calls = 0
   const printWaiting = () =>
@@ -124,7 +121,7 @@ t.test('InspectorNotices: a waiting kid is reported once, and only during a sess
   t.equal(calls, 1)
 })
 
-t.test('InspectorNotices: inspectors open one after another, also after a failure', async (t) => {
+test('InspectorNotices: inspectors open one after another, also after a failure', async (t) => {
   const notices = new InspectorNotices()
   const steps: string[] = []
   const first = notices.runExclusively(async () => {

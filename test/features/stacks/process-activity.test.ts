@@ -51,7 +51,7 @@ function setUp(t: Test, pid: number) {
   return { server, activity, describeAfter }
 }
 
-test('processActivity: samples a kid only after 100 ms in a state other than idle', async (t) => {
+test('createProcessActivitySampler: samples a kid only after 100 ms in a state other than idle', async (t) => {
   const { pid } = await startReader(t)
   await signal(pid, 'SIGSTOP')
   const { server, activity, describeAfter } = setUp(t, pid)
@@ -65,7 +65,7 @@ test('processActivity: samples a kid only after 100 ms in a state other than idl
   t.equal(activity.getKidActivity?.(1)?.processSummary, '')
 })
 
-test('processActivity: CPU usage needs two samples that are 0.1 to 3 s apart', async (t) => {
+test('createProcessActivitySampler: CPU usage needs two samples that are 0.1 to 3 s apart', async (t) => {
   // This process is running whenever it reads its own state.
   const { server, describeAfter } = setUp(t, process.pid)
   server.setKid(1, { stage: 'leaving', since: 0 })
@@ -76,7 +76,7 @@ test('processActivity: CPU usage needs two samples that are 0.1 to 3 s apart', a
   t.equal(describeAfter(3_001), 'running')
 })
 
-test('processActivity: a kid that uses no CPU is asleep', async (t) => {
+test('createProcessActivitySampler: describes a kid that uses no CPU as "asleep"', async (t) => {
   const { pid } = await startReader(t)
   const { server, describeAfter } = setUp(t, pid)
   server.setKid(1, { stage: 'leaving', since: 0 })
@@ -89,7 +89,7 @@ test('describeSyscall: names the file that a process is reading', async (t) => {
   else t.equal(describeSyscall(pid), `reading ${fifo}`)
 })
 
-test('findListenerUid: knows the user of a loopback listener, and of nothing else', async (t) => {
+test('findListenerUid: returns the owner of a loopback listener, or undefined if there is none', async (t) => {
   const server = createServer().listen(0, '127.0.0.1')
   t.teardown(() => server.close())
   await once(server, 'listening')

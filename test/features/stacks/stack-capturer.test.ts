@@ -58,7 +58,7 @@ test('StackCapturer: examines a silent kid once, without waiting for the next ti
   t.equal(clock.timerCount, 0)
 })
 
-test('StackCapturer: kids that have exited do not count against the limit of three', async (t) => {
+test('StackCapturer: kids that have exited do not count toward the limit of three captures', async (t) => {
   const { clock, capturer, examined, spawn, ping } = setUp(t)
   for (const kid of [1, 2, 3, 4]) {
     spawn(kid)
@@ -75,7 +75,7 @@ test('StackCapturer: kids that have exited do not count against the limit of thr
   t.notOk(capturer.inspections.has(1))
 })
 
-test("StackCapturer: a result describes a kid only until the kid's next status", async (t) => {
+test("StackCapturer: a captured stack is reported only until the kid's next status", async (t) => {
   const { capturer, spawn } = setUp(t)
   t.equal(capturer.getKidActivity(1), undefined)
   spawn(1)
@@ -92,7 +92,7 @@ test("StackCapturer: a result describes a kid only until the kid's next status",
   t.strictSame(activityAfter(1_001, []), { stack: [], stackSummary: 'reading x' })
 })
 
-test("StackCapturer: a worker shares its primary's stderr, and a foreign kid is left alone", async (t) => {
+test("StackCapturer: a cluster worker shares its primary's stderr, and non-Node.js kids are skipped", async (t) => {
   const { server, capturer, spawn } = setUp(t)
   t.strictSame([spawn(1)?.nodeFlags, spawn(2, 1)?.nodeFlags], [inspectorFlags, inspectorFlags])
   t.equal(

@@ -10,7 +10,7 @@ const format = (...files: string[]) =>
 const [app, library, node] = ['/app/a.js', '/app/node_modules/l/l.js', 'node:fs']
 const own = '/app/node_modules/preforkd/dist/kid.cjs'
 
-test('formatFrames: shows Node.js and preforkd only if there is nothing else', async (t) => {
+test('formatFrames: shows frames of Node.js and preforkd only if there are no others', async (t) => {
   t.strictSame(format(node, '', library, app, own), [library, app])
   t.strictSame(format(node, own), [node])
   t.strictSame(format(own), [own])

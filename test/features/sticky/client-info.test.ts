@@ -11,7 +11,7 @@ import { fuzzRuns, hostileJsonObject, isPlainLine } from '../../hostile-input.js
 const message = (properties: string, tls?: string) =>
   Buffer.from(`{"listener":"127.0.0.1:80","properties":${properties}${tls ? `,"tls":${tls}` : ''}}`)
 
-t.test('client info: accepts what kids send, with and without TLS', async (t) => {
+t.test('decodeClientInfo: accepts valid client addresses, with and without TLS', async (t) => {
   const address = '{"remoteAddress":"fe80::1%eth0","remotePort":1,"remoteFamily":"IPv6"}'
   t.ok(decodeClientInfo(message(address)))
   t.ok(decodeClientInfo(message('{}')), 'a Unix socket has no addresses')

@@ -1,6 +1,6 @@
 /** When a draining kid stops serving its sessions, and which connections it reports as streams. */
 
-import t, { type Test } from 'tap'
+import { type Test, test } from 'tap'
 import { SessionDrain, type SessionRequest } from '../../../src/features/sticky/kid/drain.js'
 import type { KidProcess } from '../../../src/kid/lifecycle/kid-process.js'
 import type { Slot } from '../../../src/kid/runtime/contract.js'
@@ -69,7 +69,7 @@ const rows: [name: string, exchanges: SessionRequest[], state: object, outcome: 
   ['a tunnel with a late request', [lateRequest], tunnel, 'finishes it'],
 ]
 for (const [name, exchanges, state, outcome] of rows) {
-  t.test(`session drain: a kid that has only ${name}: ${outcome}`, async (t) => {
+  test(`session drain: if a kid has only ${name}, the outcome is "${outcome}"`, async (t) => {
     const { tunnels, connect, poll } = setUp(t)
     const [kind] = poll(connect(exchanges, state))
     const fallback = tunnels.closeCount === 0 ? 'serves sessions' : 'finishes it'
@@ -77,7 +77,7 @@ for (const [name, exchanges, state, outcome] of rows) {
   })
 }
 
-t.test('session drain: nothing is a stream until the last request has ended', async (t) => {
+test('session drain: streams are released for closing only after the last request has ended', async (t) => {
   const { connect, poll } = setUp(t)
   const [events, busy] = [connect([stream]), connect([request, stream, request])]
   for (const end of [busy.ends[0], busy.ends[2]]) {
@@ -88,7 +88,7 @@ t.test('session drain: nothing is a stream until the last request has ended', as
   t.strictSame(poll(events, busy), ['stream', 'stream'])
 })
 
-t.test('session drain: when time is up, the tunnels close and requests go on', async (t) => {
+test('session drain: at the deadline, tunnels and streams are closed, and requests continue', async (t) => {
   const { clock, kid, tunnels, connect, poll } = setUp(t)
   const all = [connect([stream]), connect([request]), connect([stream])]
   all[2]?.ends[0]?.()
@@ -97,7 +97,7 @@ t.test('session drain: when time is up, the tunnels close and requests go on', a
   t.strictSame([poll(...all), tunnels.closeCount], [['stream', undefined, undefined], 1])
 })
 
-t.test('session drain: the grace period of a stream counts from the first poll', async (t) => {
+test("session drain: a stream's grace period starts when the drain first checks it", async (t) => {
   const { clock, connect, poll } = setUp(t)
   const events = connect([{ ...stream, graceMs: 5_000 }])
   const kinds = [0, 4_999, 1].flatMap((ms) => {

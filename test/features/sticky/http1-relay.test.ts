@@ -1,7 +1,7 @@
 /** The HTTP/1 relay, between a real client connection and owners that the test plays. */
 
 import { createServer, type IncomingMessage } from 'node:http'
-import t, { type Test } from 'tap'
+import { type Test, test } from 'tap'
 import { BodyCopy } from '../../../src/features/sticky/kid/body-copy.js'
 import { RequestRelay, UpgradeRelay } from '../../../src/features/sticky/kid/http1-relay.js'
 import { type RelayTarget, TunnelPool } from '../../../src/features/sticky/kid/tunnels.js'
@@ -77,7 +77,7 @@ function setUp(t: Test, { isSafeToRetry = false } = {}) {
   return { client, socket, tunnels, counts, failures, send, tunnelWith, exchange }
 }
 
-t.test('HTTP/1 relay: the client gets each part of a response as the owner sends it', async (t) => {
+test('HTTP/1 relay: the client gets each part of a response as the owner sends it', async (t) => {
   const { client, counts, send } = setUp(t)
   const owner = await send(head('GET /gone/1'))
   const hints = 'HTTP/1.1 103 Early Hints\r\nLink: <a>\r\n\r\n'
@@ -92,7 +92,7 @@ t.test('HTTP/1 relay: the client gets each part of a response as the owner sends
   t.strictSame(counts, { local: 0, eventStreams: 1 })
 })
 
-t.test('HTTP/1 relay: a body arrives once, even if the response comes first', async (t) => {
+test('HTTP/1 relay: a body arrives once, even if the response comes first', async (t) => {
   const { client, tunnels, counts, send, exchange } = setUp(t)
   const rows = [
     ['Content-Length: 4', 'ab', 'cd'],
@@ -113,7 +113,7 @@ t.test('HTTP/1 relay: a body arrives once, even if the response comes first', as
   t.strictSame([tunnels.length, counts.eventStreams], [1, 0], 'the tunnel is reused each time')
 })
 
-t.test('HTTP/1 relay: an unacknowledged request goes to the next owner, then stays', async (t) => {
+test('HTTP/1 relay: an unacknowledged request is retried at the next owner, then served locally', async (t) => {
   const { client, tunnels, send, tunnelWith, exchange } = setUp(t)
   await exchange('/1')
   const request = `${head('POST /1/2', 'Content-Length: 4')}body`
@@ -134,7 +134,7 @@ const closes: [name: string, request: string, sent: string, received: RegExp, is
   ['a response without a length is complete', head('GET /1'), `${ack}${ok}Connection: close\r\n\r\nab`, /Connection: close.*ab(\r\n0\r\n\r\n)?$/s, false],
 ]
 for (const [name, request, sent, received, isRepeatable] of closes) {
-  t.test(`HTTP/1 relay: if the owner closes, ${name}`, async (t) => {
+  test(`HTTP/1 relay: if the session's owner disconnects, ${name}`, async (t) => {
     const { client, counts, send } = setUp(t, { isSafeToRetry: isRepeatable })
     ;(await send(request)).end(sent)
     await pollUntil(() => client.closed || counts.local > 0)
@@ -143,7 +143,7 @@ for (const [name, request, sent, received, isRepeatable] of closes) {
   })
 }
 
-t.test('HTTP/1 relay: a failure is reported once, with its cause', async (t) => {
+test('HTTP/1 relay: a failure is reported once, with its cause', async (t) => {
   const rows = [
     ['/1', ack, /^info: the owner of the session has exited, or its app has closed[^|]*$/],
     ['/1', 'garbage\r\n\r\n', /^warn: the app's response is not valid HTTP: .* no status line$/],
@@ -158,7 +158,7 @@ t.test('HTTP/1 relay: a failure is reported once, with its cause', async (t) => 
   }
 })
 
-t.test("HTTP/1 relay: the client learns this kid's plans for its connection", async (t) => {
+test("HTTP/1 relay: the client gets the relaying kid's Connection header, not the owner's", async (t) => {
   const response = (lines: string) => `${ok}A: 1\r\n${lines}Content-Length: 0\r\n\r\n`
   const ownerLines = 'Connection: keep-alive\r\nKeep-Alive: timeout=620\r\n'
   const rows = [
@@ -173,7 +173,7 @@ t.test("HTTP/1 relay: the client learns this kid's plans for its connection", as
   }
 })
 
-t.test('HTTP/1 relay: a tunnel is closed after a last response, or stray data', async (t) => {
+test('HTTP/1 relay: a tunnel is closed after Connection: close, or after unexpected data', async (t) => {
   const { client, tunnels, send, exchange } = setUp(t)
   const idle = await exchange('/1')
   idle.write('stray')
@@ -187,7 +187,7 @@ t.test('HTTP/1 relay: a tunnel is closed after a last response, or stray data', 
   t.equal(tunnels.length, 3)
 })
 
-t.test('HTTP/1 relay: a busy owner means 503, for a request and for an Upgrade', async (t) => {
+test("HTTP/1 relay: a request or an Upgrade gets a 503 if the session's owner is busy", async (t) => {
   for (const headers of [[], ['Connection: Upgrade', 'Upgrade: chat']]) {
     const { client, tunnels, counts } = setUp(t)
     client.write(head('GET /busy/1', ...headers))
@@ -198,7 +198,7 @@ t.test('HTTP/1 relay: a busy owner means 503, for a request and for an Upgrade',
   }
 })
 
-t.test('HTTP/1 relay: after an Upgrade, all bytes pass unchanged in both directions', async (t) => {
+test('HTTP/1 relay: after an Upgrade, all bytes pass unchanged in both directions', async (t) => {
   const { client, send } = setUp(t)
   const request = head('GET /1', 'Connection: Upgrade', 'Upgrade: chat')
   const owner = await send(`${request}early`, request)
@@ -210,7 +210,7 @@ t.test('HTTP/1 relay: after an Upgrade, all bytes pass unchanged in both directi
   t.equal(client.text, `first${ack}last`)
 })
 
-t.test('tunnel pool: keeps the 4 most recently used tunnels, for 10 s', async (t) => {
+test('tunnel pool: keeps the 4 most recently used tunnels, for 10 s', async (t) => {
   const clock = new FakeClock(t, { timersOnly: true })
   const { tunnels, send, exchange } = setUp(t)
   const areOpen = async () => {
@@ -229,7 +229,7 @@ t.test('tunnel pool: keeps the 4 most recently used tunnels, for 10 s', async (t
   t.equal(await areOpen(), '00100', 'a tunnel that is in use stays open')
 })
 
-t.test('tunnel pool: all tunnels close with their client, and nothing is retried', async (t) => {
+test('tunnel pool: all tunnels close with their client, and nothing is retried', async (t) => {
   const { socket, tunnels, counts, send, exchange } = setUp(t, { isSafeToRetry: true })
   t.notOk(TunnelPool.existsForClient(socket))
   await exchange('/1')

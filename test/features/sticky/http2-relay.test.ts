@@ -9,7 +9,7 @@ import {
   type ServerHttp2Session,
   type ServerHttp2Stream,
 } from 'node:http2'
-import t, { type Test } from 'tap'
+import { type Test, test } from 'tap'
 import {
   acknowledgeStream,
   refuseStream,
@@ -92,7 +92,7 @@ const resets = acknowledged((stream) =>
   afterPing(stream, () => stream.close(NGHTTP2_ENHANCE_YOUR_CALM)),
 )
 
-t.test('HTTP/2 relay: interim responses, bodies and trailers pass in one tunnel', async (t) => {
+test('HTTP/2 relay: interim responses, bodies and trailers pass in one tunnel', async (t) => {
   const echo = acknowledged((stream) => {
     stream.additionalHeaders({ ':status': 103 })
     stream.once('trailers', ({ sum }) => {
@@ -107,7 +107,7 @@ t.test('HTTP/2 relay: interim responses, bodies and trailers pass in one tunnel'
   await pollUntil(() => tunnels[0]?.destroyed)
 })
 
-t.test('HTTP/2 relay: only a request that no owner has run is served elsewhere', async (t) => {
+test('HTTP/2 relay: a request is retried elsewhere only if no owner has run it, or it is a poll', async (t) => {
   const cutOff = acknowledged((stream) => {
     stream.respond()
     stream.write('half', () => afterPing(stream, () => stream.destroy(new Error('failed'))))
@@ -130,7 +130,7 @@ t.test('HTTP/2 relay: only a request that no owner has run is served elsewhere',
   }
 })
 
-t.test('HTTP/2 relay: a refusal in a reused tunnel is tried again in a new one', async (t) => {
+test('HTTP/2 relay: a stream that a reused tunnel refuses is retried in a new tunnel', async (t) => {
   const responses = [noContent, refuseStream, noContent]
   const { ask, tunnels } = setUp(t, [(stream) => responses.shift()?.(stream)])
   t.strictSame([await ask(), await ask()], [[204], [204]])
@@ -139,7 +139,7 @@ t.test('HTTP/2 relay: a refusal in a reused tunnel is tried again in a new one',
   t.strictSame([await ask(), tunnels.length], [[204], 2])
 })
 
-t.test('HTTP/2 relay: a request waits for an owner whose socket is missing', async (t) => {
+test('HTTP/2 relay: a request waits for an owner whose socket is missing', async (t) => {
   const owners: Owner[] = ['missing']
   const { ask, client } = setUp(t, owners)
   const events = ask()
@@ -149,7 +149,7 @@ t.test('HTTP/2 relay: a request waits for an owner whose socket is missing', asy
   t.strictSame(await events, [204])
 })
 
-t.test("HTTP/2 relay: a client's cancellation reaches the owner", async (t) => {
+test("HTTP/2 relay: a client's cancellation reaches the owner", async (t) => {
   const taken: ServerHttp2Stream[] = []
   const { client } = setUp(t, [acknowledged((stream) => taken.push(stream))])
   const stream = client.request()

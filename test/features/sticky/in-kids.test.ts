@@ -9,7 +9,7 @@ import { attach } from '../../../src/features/sticky/in-kids.js'
 import { createKids } from './test-kids.js'
 
 t.test(
-  'sticky in a kid: routes only HTTP servers, and removes its socket at the end',
+  'sticky sessions: a kid routes only HTTP servers, and removes its relay socket on exit',
   async (t) => {
     const start = createKids(t)
     const { sessions, directory } = start(1)

@@ -3,7 +3,7 @@
 import { IncomingMessage, ServerResponse } from 'node:http'
 import { Socket } from 'node:net'
 import { brotliCompressSync, deflateSync, gzipSync } from 'node:zlib'
-import t from 'tap'
+import { test } from 'tap'
 import {
   findSessions,
   isLongPollOrStream,
@@ -13,7 +13,7 @@ import {
 import { watchResponse } from '../../../src/features/sticky/kid/response-watch.js'
 import { stickyOptionDefinitions } from '../../../src/options/definitions/sticky.js'
 
-t.test('findSessions: finds the ids of each protocol, and no others', async (t) => {
+test('findSessions: finds the ids of each protocol, and no others', async (t) => {
   const rows: [url: string, headers: RequestHead['headers'], sessions: string[]][] = [
     ['/', {}, []],
     ['/?EIO=4&transport=polling', {}, []],
@@ -37,7 +37,7 @@ t.test('findSessions: finds the ids of each protocol, and no others', async (t) 
   t.strictSame(findSessions({ url: '/', headers: { cookie: 'connect.sid=a' } }, undefined), [])
 })
 
-t.test('watchResponse: finds a new session however the app writes it', async (t) => {
+test('watchResponse: finds a new session however the app writes it', async (t) => {
   const post = { method: 'POST', url: '/', headers: {} }
   const get = { method: 'GET', url: '/', headers: {} }
   const handshake = { ...get, url: '/?EIO=4&transport=polling' }
@@ -103,7 +103,7 @@ t.test('watchResponse: finds a new session however the app writes it', async (t)
   }
 })
 
-t.test('sticky: accepts its three forms, and names them otherwise', async (t) => {
+test('sticky option: accepts auto, off and cookie:NAME, and lists them in the error otherwise', async (t) => {
   const read = (input: unknown) => stickyOptionDefinitions.sticky.kind.parse(input, 'sticky')
   t.strictSame(['AUTO', 'off', false, 'Cookie:Connect.sid'].map(read), [
     'auto',
@@ -115,39 +115,30 @@ t.test('sticky: accepts its three forms, and names them otherwise', async (t) =>
     t.throws(() => read(input), /^sticky must be auto, off or cookie:NAME/, `${input}`)
 })
 
-t.test(
-  'watchResponse: searches the first 8 chunks and 2 KiB, and reports a session once',
-  async (t) => {
-    const open = '0{"sid":"a"'
-    const countSessions = (...chunks: string[]) => {
-      let count = 0
-      const response = new ServerResponse(new IncomingMessage(new Socket()))
-      const observer = { onSession: () => count++, onEventStream() {} }
-      watchResponse(
-        response,
-        { method: 'GET', url: '/?EIO=4', headers: {} },
-        undefined,
-        observer,
-        0,
-      )
-      for (const chunk of chunks) response.write(chunk)
-      response.end()
-      return count
-    }
-    t.equal(countSessions(open, open), 1)
-    t.equal(countSessions(), 0)
-    t.strictSame(
-      [7, 8].map((n) => countSessions(...' '.repeat(n), open)),
-      [1, 0],
-    )
-    t.strictSame(
-      [2_048, 2_049].map((n) => countSessions(' '.repeat(n - open.length), open)),
-      [1, 0],
-    )
-  },
-)
+test('watchResponse: searches the first 8 chunks and 2 KiB, and reports a session once', async (t) => {
+  const open = '0{"sid":"a"'
+  const countSessions = (...chunks: string[]) => {
+    let count = 0
+    const response = new ServerResponse(new IncomingMessage(new Socket()))
+    const observer = { onSession: () => count++, onEventStream() {} }
+    watchResponse(response, { method: 'GET', url: '/?EIO=4', headers: {} }, undefined, observer, 0)
+    for (const chunk of chunks) response.write(chunk)
+    response.end()
+    return count
+  }
+  t.equal(countSessions(open, open), 1)
+  t.equal(countSessions(), 0)
+  t.strictSame(
+    [7, 8].map((n) => countSessions(...' '.repeat(n), open)),
+    [1, 0],
+  )
+  t.strictSame(
+    [2_048, 2_049].map((n) => countSessions(' '.repeat(n - open.length), open)),
+    [1, 0],
+  )
+})
 
-t.test("watchResponse: keeps a middleware's own methods, and sees what they send", async (t) => {
+test("watchResponse: keeps a middleware's own methods, and sees what they send", async (t) => {
   const response = new ServerResponse(new IncomingMessage(new Socket()))
   const events: string[] = []
   response.writeHead = () => {
@@ -161,7 +152,7 @@ t.test("watchResponse: keeps a middleware's own methods, and sees what they send
   t.strictSame(events, ['session', 'middleware', 'session', 'middleware'])
 })
 
-t.test('sticky protocols: which requests may open a session, and which only wait', async (t) => {
+test('sticky protocols: detects requests that may open a session, and those that wait for events', async (t) => {
   const events = { accept: 'text/event-stream' }
   const rows: [method: string, url: string, headers: object, mayOpen: boolean, waits: boolean][] = [
     ['GET', '/', {}, false, false],

@@ -55,7 +55,7 @@ t.test('ResponseParser: gives the same events wherever the data is split', async
   }
 })
 
-t.test('ResponseParser: throws on what is no response', async (t) => {
+t.test('ResponseParser: throws for data that is not a valid HTTP response', async (t) => {
   t.throws(() => parse(['hello\r\n\r\n']), /no status line/)
   t.throws(() => parse([`${ok}hello\r\n\r\n`]), /no name/)
   t.throws(() => parse([`${chunked}xyz\r\n`]), /not a number/)

@@ -1,7 +1,7 @@
 /** Which kid serves a request, and what each kid records about its sessions. */
 
 import { EventEmitter } from 'node:events'
-import t from 'tap'
+import { test } from 'tap'
 import { SessionRouter } from '../../../src/features/sticky/kid/router.js'
 import { slotKey } from '../../../src/kid/runtime/handler/shared-symbols.js'
 import { FakeClock, pollUntil } from '../../harness/fake-clock.js'
@@ -13,7 +13,7 @@ const upgrade = ['Connection: Upgrade', 'Upgrade: websocket']
 const cookieMode = { settings: { sticky: 'cookie:id' } }
 const inUse = (isInUse: boolean) => ({ type: 'sessions', isInUse })
 
-t.test('sticky router: only a new session of a kid that is up gets an owner', async (t) => {
+test('sticky router: a kid claims only sessions that it has created, and none during warm-up', async (t) => {
   const start = createKids(t)
   const [first, second] = [start(1), start(2)]
   await first.ask('POST /', 'Mcp-Session-Id: echoed', 'X-Session: echoed')
@@ -26,7 +26,7 @@ t.test('sticky router: only a new session of a kid that is up gets an owner', as
     t.equal(await second.ask('GET /', `Mcp-Session-Id: ${id}`), kid, id)
 })
 
-t.test('sticky router: the most specific session wins, and a relay has one hop', async (t) => {
+test("sticky router: a protocol's session id beats the cookie, and a request is relayed only once", async (t) => {
   const start = createKids(t)
   const [first, second, third] = [start(1, cookieMode), start(2, cookieMode), start(3, cookieMode)]
   await first.ask(handshake, 'X-Session: a')
@@ -41,7 +41,7 @@ t.test('sticky router: the most specific session wins, and a relay has one hop',
   t.equal(await second.ask('GET /', 'Cookie: id=c'), 3, 'a request that falls back is watched')
 })
 
-t.test('sticky router: a draining kid passes on only requests that create sessions', async (t) => {
+test('sticky router: a draining kid hands only session-creating requests to a newer kid', async (t) => {
   const start = createKids(t)
   const [old, successor] = [start(1), start(2)]
   await successor.ask('POST /mcp', 'X-Session: s')
@@ -62,7 +62,7 @@ t.test('sticky router: a draining kid passes on only requests that create sessio
   t.equal(await old.ask(handshake), 1, 'in a stop, no other kid would last longer')
 })
 
-t.test('sticky router: a kid remembers at most 64 paths of MCP', async (t) => {
+test('sticky router: a kid remembers at most 64 MCP endpoint paths', async (t) => {
   const start = createKids(t)
   const [old, successor] = [start(1), start(2)]
   await successor.ask('POST /', 'X-Session: s')
@@ -71,7 +71,7 @@ t.test('sticky router: a kid remembers at most 64 paths of MCP', async (t) => {
   t.strictSame([await old.ask('POST /64'), await old.ask('POST /65')], [2, 1])
 })
 
-t.test('sticky router: polls and event streams are streams, once and in their owner', async (t) => {
+test("sticky router: only the session's owner marks a long poll or an event stream as a stream", async (t) => {
   const start = createKids(t)
   const [owner, other] = [start(1), start(2)]
   await owner.ask(handshake, 'X-Session: a')
@@ -98,28 +98,25 @@ t.test('sticky router: polls and event streams are streams, once and in their ow
   t.strictSame(owner.seen.streams, [false], 'without a limit on slots, a stream keeps its slot')
 })
 
-t.test(
-  'sticky router: a poll runs again if its owner closes, unless it has a cookie',
-  async (t) => {
-    const start = createKids(t)
-    const [owner, other] = [start(1, cookieMode), start(2, cookieMode)]
-    await owner.ask(handshake, 'X-Session: a')
-    const clients = [
-      other.send(poll, 'X-Hold: 1'),
-      other.send('GET /', 'Cookie: id=a', 'Accept: text/event-stream', 'X-Hold: 1'),
-      other.send(poll.replace('GET', 'POST'), 'X-Hold: 1'),
-    ]
-    await pollUntil(() => owner.seen.requests.length === 4)
-    for (const tunnel of owner.seen.tunnels) tunnel.destroy()
-    await pollUntil(() => other.seen.requests.length > 0 && clients.slice(1).every((c) => c.closed))
-    t.strictSame(
-      other.seen.requests.map(({ method, url }) => `${method} ${url}`),
-      [poll],
-    )
-  },
-)
+test('sticky router: a long poll is retried if its owner disconnects, but other requests are not', async (t) => {
+  const start = createKids(t)
+  const [owner, other] = [start(1, cookieMode), start(2, cookieMode)]
+  await owner.ask(handshake, 'X-Session: a')
+  const clients = [
+    other.send(poll, 'X-Hold: 1'),
+    other.send('GET /', 'Cookie: id=a', 'Accept: text/event-stream', 'X-Hold: 1'),
+    other.send(poll.replace('GET', 'POST'), 'X-Hold: 1'),
+  ]
+  await pollUntil(() => owner.seen.requests.length === 4)
+  for (const tunnel of owner.seen.tunnels) tunnel.destroy()
+  await pollUntil(() => other.seen.requests.length > 0 && clients.slice(1).every((c) => c.closed))
+  t.strictSame(
+    other.seen.requests.map(({ method, url }) => `${method} ${url}`),
+    [poll],
+  )
+})
 
-t.test('sticky router: a drain gives MCP over SSE 5 s, and then refuses tunnels', async (t) => {
+test('sticky router: a draining kid serves MCP over SSE for 5 more seconds, then refuses tunnels', async (t) => {
   const clock = new FakeClock(t)
   const start = createKids(t)
   const [owner, other] = [start(1), start(2)]
@@ -135,7 +132,7 @@ t.test('sticky router: a drain gives MCP over SSE 5 s, and then refuses tunnels'
   t.equal(await other.ask('POST /?sessionId=a'), 2)
 })
 
-t.test('sticky router: a draining kid reports the streams that it relays', async (t) => {
+test('sticky router: a draining kid classifies what it relays as long polls and streams', async (t) => {
   const start = createKids(t)
   const [owner, other] = [start(1), start(2)]
   await owner.ask(handshake, 'X-Session: a')
@@ -152,32 +149,29 @@ t.test('sticky router: a draining kid reports the streams that it relays', async
   t.strictSame([...sockets].map(sessionStreamOf), ['long poll', 'stream', 'stream', undefined])
 })
 
-t.test(
-  'sticky router: sessions are in use for 5 minutes, or while a WebSocket is relayed',
-  async (t) => {
-    const clock = new FakeClock(t)
-    const start = createKids(t)
-    const [owner, poller, relay, poster] = [start(1), start(2), start(3), start(4)]
-    await owner.ask(handshake, 'X-Session: a')
-    t.strictSame(owner.seen.statuses, [inUse(true)])
-    clock.advance(299_999)
-    await poller.ask(poll)
-    await poster.ask(poll.replace('GET', 'POST'))
-    const webSocket = relay.send(poll, ...upgrade)
-    await pollUntil(() => webSocket.text)
-    clock.advance(299_999)
-    for (const { seen } of [owner, poller, relay]) t.strictSame(seen.statuses, [inUse(true)])
-    clock.advance(1)
-    for (const { seen } of [owner, poller]) t.strictSame(seen.statuses, [inUse(true), inUse(false)])
-    t.strictSame([relay.seen.statuses, poster.seen.statuses], [[inUse(true)], []])
-    owner.seen.tunnels.at(-1)?.destroy()
-    await pollUntil(() => relay.kid.connections.openConnections.size === 0)
-    clock.advance(300_000)
-    t.strictSame(relay.seen.statuses, [inUse(true), inUse(false)])
-  },
-)
+test('sticky router: sessions count as in use for 5 minutes, or while a WebSocket is relayed', async (t) => {
+  const clock = new FakeClock(t)
+  const start = createKids(t)
+  const [owner, poller, relay, poster] = [start(1), start(2), start(3), start(4)]
+  await owner.ask(handshake, 'X-Session: a')
+  t.strictSame(owner.seen.statuses, [inUse(true)])
+  clock.advance(299_999)
+  await poller.ask(poll)
+  await poster.ask(poll.replace('GET', 'POST'))
+  const webSocket = relay.send(poll, ...upgrade)
+  await pollUntil(() => webSocket.text)
+  clock.advance(299_999)
+  for (const { seen } of [owner, poller, relay]) t.strictSame(seen.statuses, [inUse(true)])
+  clock.advance(1)
+  for (const { seen } of [owner, poller]) t.strictSame(seen.statuses, [inUse(true), inUse(false)])
+  t.strictSame([relay.seen.statuses, poster.seen.statuses], [[inUse(true)], []])
+  owner.seen.tunnels.at(-1)?.destroy()
+  await pollUntil(() => relay.kid.connections.openConnections.size === 0)
+  clock.advance(300_000)
+  t.strictSame(relay.seen.statuses, [inUse(true), inUse(false)])
+})
 
-t.test('sticky router: an HTTP/2 stream in a tunnel is acknowledged, or refused', async (t) => {
+test('sticky router: a relayed HTTP/2 stream is acknowledged, or refused once tunnels are closed', async (t) => {
   const { kid, sessions } = createKids(t)(1)
   sessions.claimSession({ protocol: 'MCP', id: 'm' })
   const router = new SessionRouter(kid as never, sessions)

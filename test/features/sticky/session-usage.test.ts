@@ -1,10 +1,10 @@
 /** When a kid reports that its sessions are in use. */
 
-import t from 'tap'
+import { test } from 'tap'
 import { SessionUsageTracker } from '../../../src/features/sticky/kid/session-usage.js'
 import { letTimePass, waitUntil } from '../../harness/processes.js'
 
-t.test('RecentUse: reports the first use, and the end of use unless it is held', async (t) => {
+test('SessionUsageTracker: reports when use begins, and when it has timed out and is no longer held', async (t) => {
   const changes: boolean[] = []
   const recentUse = new SessionUsageTracker((isInUse) => changes.push(isInUse), 5)
   recentUse.recordRequest()

@@ -10,7 +10,7 @@ import {
   statSync,
   writeFileSync,
 } from 'node:fs'
-import t, { type Test } from 'tap'
+import { type Test, test } from 'tap'
 import { stickySessions } from '../../../src/features/sticky/in-parent.js'
 import { maxClientInfoBytes } from '../../../src/features/sticky/kid/client-info.js'
 import {
@@ -31,7 +31,7 @@ import { createKids, relaySettingsOf, type TestKid } from './test-kids.js'
 const session = { protocol: 'Socket.IO', id: 'a' } as const
 const mcpSession = { protocol: 'MCP', id: 'a' } as const
 
-t.test('sticky in the parent: only HTTP kids get the table, in groups that may mix', async (t) => {
+test('sticky sessions: only HTTP kids get the owner table, per generation with reloadStep 0 or all', async (t) => {
   const feature = stickySessions()
   const partFor = (options: object, numbers: object = {}) => {
     const spec = {
@@ -59,7 +59,7 @@ t.test('sticky in the parent: only HTTP kids get the table, in groups that may m
   t.doesNotThrow(() => feature.close?.(), 'the table is closed only once')
 })
 
-t.test('shared files: TMPDIR is used only if it is absolute and fits a socket path', async (t) => {
+test('relay sockets: TMPDIR is used only if it is absolute and short enough for a socket path', async (t) => {
   const longest = '/'.padEnd(40, 'x')
   const rows = { [longest]: [longest], [`${longest}x`]: [], relative: [], '/tmp': [] }
   for (const [TMPDIR, expected] of Object.entries(rows)) {
@@ -77,7 +77,7 @@ t.test('shared files: TMPDIR is used only if it is absolute and fits a socket pa
   }
 })
 
-t.test('sessions: a new kid listens at once only if its server has sessions', async (t) => {
+test('sticky sessions: a new kid opens its relay socket at startup only if sessions exist already', async (t) => {
   const start = createKids(t)
   const [owner, early] = [start(1), start(2)]
   early.sessions.onLoaded()
@@ -94,7 +94,7 @@ t.test('sessions: a new kid listens at once only if its server has sessions', as
   t.strictSame(owner.sessions.findPeerKids(), [4], 'the parent removes the socket of a dead kid')
 })
 
-t.test('sessions: a kid that others cannot reach says why, once', async (t) => {
+test('sticky sessions: a kid that other kids cannot reach logs the reason once', async (t) => {
   const start = createKids(t)
   const noTable = { sessionsFd: undefined }
   const noDirectory = { relay: { token: 'a', group: 0, tempDirs: ['/dev/null'] } }
@@ -123,50 +123,47 @@ t.test('sessions: a kid that others cannot reach says why, once', async (t) => {
   t.equal(alone, '', 'a single kid needs no relay')
 })
 
-t.test(
-  'relay sockets: only a private directory is used, and it is checked each time',
-  async (t) => {
-    const tempDirs = [1, 2, 3].map(() => shortTempDirectory(t))
-    const [open, file, usable] = tempDirs.map((each) => relayDirectory(each, 'a')) as [
-      string,
-      string,
-      string,
-    ]
-    mkdirSync(open)
-    chmodSync(open, 0o750)
-    writeFileSync(file, '', { mode: 0o600 })
-    const table = new SessionOwnerTable(new ArrayBuffer(tableBytes))
-    const sockets = new RelaySockets({ token: 'a', group: 0, tempDirs, isInUse: false }, table)
-    const listen = (kid: number) => {
-      const fd = sockets.listen(kid)
-      t.teardown(() => close(fd))
-    }
-    listen(1)
-    t.strictSame([table.tempDirIndex, statSync(usable).mode & 0o777], [2, 0o700])
-    chmodSync(open, 0o700)
-    listen(2)
-    t.strictSame(sockets.listKids().sort(), [1, 2], 'later kids use the same directory')
-    t.strictSame(
-      [sockets.socketExists(1), sockets.socketExists(3), sockets.connect(3)],
-      [true, false, 'gone'],
-    )
-    t.throws(() => sockets.listen(1), { code: 'EADDRINUSE' })
+test('relay sockets: only a private directory is used, and its permissions are checked each time', async (t) => {
+  const tempDirs = [1, 2, 3].map(() => shortTempDirectory(t))
+  const [open, file, usable] = tempDirs.map((each) => relayDirectory(each, 'a')) as [
+    string,
+    string,
+    string,
+  ]
+  mkdirSync(open)
+  chmodSync(open, 0o750)
+  writeFileSync(file, '', { mode: 0o600 })
+  const table = new SessionOwnerTable(new ArrayBuffer(tableBytes))
+  const sockets = new RelaySockets({ token: 'a', group: 0, tempDirs, isInUse: false }, table)
+  const listen = (kid: number) => {
+    const fd = sockets.listen(kid)
+    t.teardown(() => close(fd))
+  }
+  listen(1)
+  t.strictSame([table.tempDirIndex, statSync(usable).mode & 0o777], [2, 0o700])
+  chmodSync(open, 0o700)
+  listen(2)
+  t.strictSame(sockets.listKids().sort(), [1, 2], 'later kids use the same directory')
+  t.strictSame(
+    [sockets.socketExists(1), sockets.socketExists(3), sockets.connect(3)],
+    [true, false, 'gone'],
+  )
+  t.throws(() => sockets.listen(1), { code: 'EADDRINUSE' })
 
-    chmodSync(usable, 0o701)
-    t.strictSame(
-      [sockets.socketExists(1), sockets.connect(1), sockets.listKids()],
-      [false, 'gone', []],
-    )
-    sockets.unlinkSocket(1)
-    chmodSync(usable, 0o700)
-    sockets.unlinkSocket(2)
-    t.strictSame(sockets.listKids(), [1])
-    replaceProperties(t, process, { geteuid: () => statSync(usable).uid + 1 })
-    t.notOk(sockets.socketExists(1), "another user's directory is not used")
-  },
-)
+  chmodSync(usable, 0o701)
+  t.strictSame(
+    [sockets.socketExists(1), sockets.connect(1), sockets.listKids()],
+    [false, 'gone', []],
+  )
+  sockets.unlinkSocket(1)
+  chmodSync(usable, 0o700)
+  sockets.unlinkSocket(2)
+  t.strictSame(sockets.listKids(), [1])
+  replaceProperties(t, process, { geteuid: () => statSync(usable).uid + 1 })
+  t.notOk(sockets.socketExists(1), "another user's directory is not used")
+})
 
-t.test('relay sockets: only a live kid that has registered counts as missing', async (t) => {
+test('relay sockets: a kid\'s socket is "missing" if the kid is registered and alive, else "gone"', async (t) => {
   const table = new SessionOwnerTable(new ArrayBuffer(tableBytes))
   const inGroup = (group: number) =>
     new RelaySockets({ token: 'a', group, tempDirs: [], isInUse: false }, table)
@@ -189,7 +186,7 @@ t.test('relay sockets: only a live kid that has registered counts as missing', a
   t.equal(sockets.connect(1), 'gone', 'it has crashed')
 })
 
-t.test('tunnel server: a deleted socket comes back within 2 s, until it is closed', async (t) => {
+test('tunnel server: a deleted socket comes back within 2 s, until it is closed', async (t) => {
   const clock = new FakeClock(t, { timersOnly: true })
   const { sessions, directory, seen } = createKids(t)(1)
   sessions.claimSession(session)
@@ -222,7 +219,7 @@ function clientInfo(listener: string, length = 0): Buffer {
   return frame(JSON.stringify({ listener, properties: { remotePort: 7 } }).padEnd(length))
 }
 
-t.test('tunnel server: the first message may come in parts, up to its limit', async (t) => {
+test('tunnel server: the first message may come in parts, up to its limit', async (t) => {
   const owner = createKids(t)(1)
   owner.sessions.claimSession(session)
   const tunnel = openTunnel(t, owner)
@@ -244,7 +241,7 @@ t.test('tunnel server: the first message may come in parts, up to its limit', as
   t.equal(owner.seen.requests.length, 1, 'once closed, it also refuses requests in open tunnels')
 })
 
-t.test('tunnel server: closes a tunnel that is malformed, or that it cannot serve', async (t) => {
+test('tunnel server: closes a tunnel that is malformed, or that it cannot serve', async (t) => {
   const owner = createKids(t)(1)
   owner.sessions.claimSession(session)
   const rows: [name: string, bytes: Buffer, change?: () => unknown][] = [

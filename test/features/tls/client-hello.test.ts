@@ -74,7 +74,7 @@ t.test('SNI: anything but a ClientHello has no name, without waiting for more by
   }
 })
 
-t.test('SNI: any input is decided within the size limit', async (t) => {
+t.test('SNI: parsing any input gives a result within the ClientHello size limit', async (t) => {
   const isDecided = (bytes: Buffer) => {
     const name = parseServerName(bytes)
     return typeof name === 'string' || (name === undefined && bytes.length < maxClientHelloBytes)

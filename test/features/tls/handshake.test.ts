@@ -6,7 +6,7 @@ import { Socket } from 'node:net'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { type ConnectionOptions, connect, type TLSSocket } from 'node:tls'
-import t, { type Test } from 'tap'
+import { type Test, test } from 'tap'
 import {
   applyClientInfo,
   decodeClientInfo,
@@ -84,8 +84,8 @@ async function serve(t: Test, pair: CertificatePair, { parks = true, ca = '' } =
   return { clock, seen, kidEvents, connectPlain, connectTls }
 }
 
-t.test(
-  'TLS handshake: limits close only clients that have not finished it',
+test(
+  'TLS handshake: connection limits and handshakeTimeout close only unfinished handshakes',
   needsOpenssl,
   async (t) => {
     const pair = makeCertificate(shortTempDirectory(t))
@@ -114,21 +114,25 @@ t.test(
   },
 )
 
-t.test('TLS handshake: its end is read before a late timeout fires', needsOpenssl, async (t) => {
-  const { clock, seen, connectPlain } = await serve(t, makeCertificate(shortTempDirectory(t)))
-  // In TLS 1.3 the client finishes first, so the server has not yet read its last message.
-  connect({ socket: await connectPlain(), rejectUnauthorized: false, minVersion: 'TLSv1.3' })
-    .on('error', () => {})
-    .once('secureConnect', () => clock.advance(5_000))
-  await pollUntil(() => seen.sockets.length + seen.log.length > 0)
-  await runTurns()
-  t.strictSame(
-    [seen.log, seen.cut, seen.sockets.map(({ destroyed }) => destroyed)],
-    [[], 0, [false]],
-  )
-})
+test(
+  'TLS handshake: a final message that has arrived is read before an overdue timeout fires',
+  needsOpenssl,
+  async (t) => {
+    const { clock, seen, connectPlain } = await serve(t, makeCertificate(shortTempDirectory(t)))
+    // In TLS 1.3 the client finishes first, so the server has not yet read its last message.
+    connect({ socket: await connectPlain(), rejectUnauthorized: false, minVersion: 'TLSv1.3' })
+      .on('error', () => {})
+      .once('secureConnect', () => clock.advance(5_000))
+    await pollUntil(() => seen.sockets.length + seen.log.length > 0)
+    await runTurns()
+    t.strictSame(
+      [seen.log, seen.cut, seen.sockets.map(({ destroyed }) => destroyed)],
+      [[], 0, [false]],
+    )
+  },
+)
 
-t.test('TLS handshake: the log says why it failed', needsOpenssl, async (t) => {
+test('TLS handshake: the log says why it failed', needsOpenssl, async (t) => {
   const directory = shortTempDirectory(t)
   const [pair, stranger] = [
     makeCertificate(directory),
@@ -146,41 +150,48 @@ t.test('TLS handshake: the log says why it failed', needsOpenssl, async (t) => {
   t.strictSame([seen.sockets.length, seen.parked], [0, 0])
 })
 
-t.test("sticky tunnel: its socket shows the client's TLS connection", needsOpenssl, async (t) => {
-  const directory = shortTempDirectory(t)
-  const root = makeCertificate(directory)
-  const leaf = makeCertificate(directory, { names: ['client'], issuer: root })
-  const { seen, connectTls } = await serve(t, root, { ca: root.pem })
-  await connectTls({ ...pemOf(leaf), servername: 'localhost' })
-  const [original] = seen.sockets as [TLSSocket]
-  const copyOf = (socket: object) => {
-    const message = encodeClientInfo({ socket, kid: { listener: { address: 'web' } } } as never)
-    const tunnel = new Socket()
-    applyClientInfo(tunnel, decodeClientInfo(message.subarray(lengthPrefixBytes)) as never)
-    return tunnel as TLSSocket
-  }
-  const describe = (socket: TLSSocket) => {
-    const rootLink = socket.getPeerCertificate(true).issuerCertificate
-    return [
-      [socket.encrypted, socket.authorized, socket.servername, socket.address()],
-      [socket.getProtocol(), { ...socket.getCipher() }],
-      [rootLink.fingerprint256, rootLink.issuerCertificate === rootLink],
-      ['issuerCertificate' in socket.getPeerCertificate(), socket.getPeerCertificate().subject.CN],
-    ]
-  }
-  const tunnel = copyOf(original)
-  t.strictSame(describe(tunnel), describe(original))
-  t.equal(tunnel.getPeerX509Certificate()?.subject, 'CN=client')
+test(
+  "sticky tunnel: its socket exposes the TLS properties of the client's connection",
+  needsOpenssl,
+  async (t) => {
+    const directory = shortTempDirectory(t)
+    const root = makeCertificate(directory)
+    const leaf = makeCertificate(directory, { names: ['client'], issuer: root })
+    const { seen, connectTls } = await serve(t, root, { ca: root.pem })
+    await connectTls({ ...pemOf(leaf), servername: 'localhost' })
+    const [original] = seen.sockets as [TLSSocket]
+    const copyOf = (socket: object) => {
+      const message = encodeClientInfo({ socket, kid: { listener: { address: 'web' } } } as never)
+      const tunnel = new Socket()
+      applyClientInfo(tunnel, decodeClientInfo(message.subarray(lengthPrefixBytes)) as never)
+      return tunnel as TLSSocket
+    }
+    const describe = (socket: TLSSocket) => {
+      const rootLink = socket.getPeerCertificate(true).issuerCertificate
+      return [
+        [socket.encrypted, socket.authorized, socket.servername, socket.address()],
+        [socket.getProtocol(), { ...socket.getCipher() }],
+        [rootLink.fingerprint256, rootLink.issuerCertificate === rootLink],
+        [
+          'issuerCertificate' in socket.getPeerCertificate(),
+          socket.getPeerCertificate().subject.CN,
+        ],
+      ]
+    }
+    const tunnel = copyOf(original)
+    t.strictSame(describe(tunnel), describe(original))
+    t.equal(tunnel.getPeerX509Certificate()?.subject, 'CN=client')
 
-  const plain = copyOf({ localAddress: '::1', localFamily: 'IPv6', localPort: 80, remotePort: 7 })
-  t.strictSame(plain.address(), { address: '::1', family: 'IPv6', port: 80 })
-  t.strictSame([plain.remotePort, 'encrypted' in plain], [7, false])
-  plain.resetAndDestroy()
-  t.ok(plain.destroyed)
-})
+    const plain = copyOf({ localAddress: '::1', localFamily: 'IPv6', localPort: 80, remotePort: 7 })
+    t.strictSame(plain.address(), { address: '::1', family: 'IPv6', port: 80 })
+    t.strictSame([plain.remotePort, 'encrypted' in plain], [7, false])
+    plain.resetAndDestroy()
+    t.ok(plain.destroyed)
+  },
+)
 
-t.test(
-  'TLS servers: one per set of names, with a new ticket key each hour',
+test(
+  'TLS servers: certificates for the same names share one, and ticket keys rotate hourly',
   needsOpenssl,
   async (t) => {
     const clock = new FakeClock(t, { timersOnly: true })
@@ -203,29 +214,33 @@ t.test(
   },
 )
 
-t.test('TLS in the parent: warns outside the dates, and checks the CA', needsOpenssl, async (t) => {
-  const directory = shortTempDirectory(t)
-  const { cert, key, pem } = makeCertificate(directory)
-  const options = { tlsCert: [cert], tlsKey: [key] }
-  const { validFrom, validTo } = new X509Certificate(pem)
-  const [from, to] = [Date.parse(validFrom), Date.parse(validTo)]
-  let now = 0
-  replaceProperties(t, Date, { now: () => now })
-  const warnings = [from - 1, from, to, to + 1].map((time) => {
-    now = time
-    return readCertificates(options as never).join()
-  })
-  t.match(warnings, [/ is not valid yet: /, /^$/, /^$/, / has expired: /])
-  const check = (more: object) => () => readCertificates({ ...options, ...more } as never)
-  t.throws(check({ tlsCa: key }), { message: `tlsCa ${key} contains no PEM certificate` })
-  t.throws(check({ tlsKey: undefined }), { message: /^tlsCert .* set tlsKey to the key file$/ })
-  const empty = join(directory, 'empty')
-  writeFileSync(empty, '')
-  t.throws(check({ tlsKey: [empty] }), { message: `tlsKey ${empty} contains no PEM private key` })
-})
+test(
+  'readCertificates: warns outside the validity period, and rejects an invalid CA or key file',
+  needsOpenssl,
+  async (t) => {
+    const directory = shortTempDirectory(t)
+    const { cert, key, pem } = makeCertificate(directory)
+    const options = { tlsCert: [cert], tlsKey: [key] }
+    const { validFrom, validTo } = new X509Certificate(pem)
+    const [from, to] = [Date.parse(validFrom), Date.parse(validTo)]
+    let now = 0
+    replaceProperties(t, Date, { now: () => now })
+    const warnings = [from - 1, from, to, to + 1].map((time) => {
+      now = time
+      return readCertificates(options as never).join()
+    })
+    t.match(warnings, [/ is not valid yet: /, /^$/, /^$/, / has expired: /])
+    const check = (more: object) => () => readCertificates({ ...options, ...more } as never)
+    t.throws(check({ tlsCa: key }), { message: `tlsCa ${key} contains no PEM certificate` })
+    t.throws(check({ tlsKey: undefined }), { message: /^tlsCert .* set tlsKey to the key file$/ })
+    const empty = join(directory, 'empty')
+    writeFileSync(empty, '')
+    t.throws(check({ tlsKey: [empty] }), { message: `tlsKey ${empty} contains no PEM private key` })
+  },
+)
 
-t.test(
-  'TLS in the parent: a kid gets the keys in a pipe, which is closed',
+test(
+  'TLS in the parent: passes the keys to a kid through a pipe, and closes that afterwards',
   needsOpenssl,
   async (t) => {
     const pair = makeCertificate(shortTempDirectory(t))
@@ -252,8 +267,8 @@ t.test(
   },
 )
 
-t.test(
-  'TLS in a kid: closes the pipe of the keys, and wraps only ?tls',
+test(
+  'TLS in a kid: closes the key pipe after reading it, and uses TLS only on ?tls listeners',
   needsOpenssl,
   async (t) => {
     const directory = shortTempDirectory(t)

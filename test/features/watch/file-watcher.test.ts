@@ -153,7 +153,7 @@ test('FileWatcher: watches a new directory, and stops watching a deleted one', a
   t.strictSame(await next(), ['app/h.js'])
 })
 
-test('FileWatcher: an added file counts when it is created or changed, and so do its missing directories', async (t) => {
+test('FileWatcher: reports when an added file, or a missing directory of it, is created or changed', async (t) => {
   const { write, next, at, it } = createWatcher(t, { directories: [], files: [] })
   it.addLoadedFiles([at('app/lib/l.js'), at('new/deep/n.js'), at('other.js')])
   write('app/lib/data', 'app/h.js', 'c.mjs')
@@ -211,7 +211,7 @@ function createScriptedWatcher(t: Test) {
   return { at, clock, inotify, watcher, warnings, begin, changesAfter }
 }
 
-test('FileWatcher: each change restarts the delay, and close drops a pending one', async (t) => {
+test('FileWatcher: each change restarts the debounce delay, and close() drops a pending change', async (t) => {
   const { at, inotify, watcher, begin, changesAfter } = createScriptedWatcher(t)
   begin(['app'])
   for (const name of ['app/a', 'app/b']) {
@@ -299,7 +299,7 @@ test('FileWatcher: a directory that cannot be read is neither watched nor polled
   t.strictSame([watcher.directories, warnings], [0, []])
 })
 
-test('symlinkChain: follows links in any part of the path, but only 40', async (t) => {
+test('symlinkChain: follows symlinks in any part of the path, up to 40 of them', async (t) => {
   const chain = Array.from({ length: 50 }, (_, i) => [`/no/${i}`, `${i + 1}`])
   fakeFiles(t, { '/no/long/name': '/no/a', '/no/a': 'b', ...Object.fromEntries(chain) })
   t.strictSame(symlinkChain('/no/long/name/f'), [

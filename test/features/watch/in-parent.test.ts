@@ -60,7 +60,7 @@ function setUp(t: Test) {
   return { path, clock, inotify, server, feature, reloads, partFor, report, lineFor, watchedOf }
 }
 
-test('watch: follows the app, its configuration and added paths, but not our output', async (t) => {
+test("watch option: covers the app, its configuration and added paths, but not preforkd's output", async (t) => {
   const { path, clock, inotify, server, feature, reloads, watchedOf } = setUp(t)
   const outputs = ['extra/in', 'extra/out', 'extra/err']
   fakeFiles(t, Object.fromEntries(outputs.map((name, fd) => [`/proc/self/fd/${fd}`, path(name)])))
@@ -79,7 +79,7 @@ test('watch: follows the app, its configuration and added paths, but not our out
   t.strictSame(inotify.watched(), [])
 })
 
-test('watch: is active only in a running service that has the option', async (t) => {
+test('watch option: is active only while the server is running as a service', async (t) => {
   const { inotify, server, feature, partFor, report, lineFor } = setUp(t)
   const { options, parent, service } = server
   const isWatchingWith = (changes: object) => {
@@ -99,7 +99,7 @@ test('watch: is active only in a running service that has the option', async (t)
   t.strictSame([partFor(withoutWatch), partFor(foreignKid)], [undefined, undefined])
 })
 
-test('watch: follows the files of the serving generation and of the latest one', async (t) => {
+test('watch option: covers the files of the serving generation and of the latest one', async (t) => {
   const { server, feature, report, lineFor, watchedOf } = setUp(t)
   const files = ['lib/1', 'lib/2', 'lib/3']
   feature.onReady?.()
@@ -110,7 +110,7 @@ test('watch: follows the files of the serving generation and of the latest one',
   t.strictSame(watchedOf(...files), ['lib/1', 'lib/3'])
 })
 
-test('watch: a file that changed after a kid read it causes one reload', async (t) => {
+test('watch option: a file that changed after a kid read it causes one reload', async (t) => {
   const { path, feature, report, lineFor } = setUp(t)
   feature.onReady?.()
   const withoutVersion = formatLoadedFile({ path: path('lib/2'), version: undefined })
@@ -120,7 +120,7 @@ test('watch: a file that changed after a kid read it causes one reload', async (
   t.equal(await report(1, lineFor('lib/3', '1-1')), false, 'another kid of that generation')
 })
 
-test('watch: follows at most 10000 files of a generation', async (t) => {
+test('watch option: covers at most 10000 files of a generation', async (t) => {
   const { feature, report, lineFor, watchedOf } = setUp(t)
   const lines = Array.from({ length: 9_999 }, (_, i) => `file:///no/${i}\n`)
   while (lines.length > 0) await report(1, ...lines.splice(0, 3_000))
@@ -129,14 +129,14 @@ test('watch: follows at most 10000 files of a generation', async (t) => {
   t.strictSame(watchedOf('lib/1', 'lib/2'), ['lib/1'])
 })
 
-test('watch: warns if it has to poll', async (t) => {
+test('watch option: warns if it has to poll', async (t) => {
   const { server, feature } = setUp(t)
   replaceProperties(t, fs, { watch: throwsErrno('ENOSPC') })
   feature.onReady?.()
   t.match(server.takeLines().join('\n'), /^warn: --watch looks for changes only once a second: .*$/)
 })
 
-test("watch: a kid reports each of the app's files once, and the app does not notice", async (t) => {
+test("watch option: a kid reports each of the app's files once, and the app does not notice", async (t) => {
   const modules = new URL('../../../.tap/src/', import.meta.url).href
   const cwd = t.testdir({
     'a.cjs': "require('dependency'); require('node:os')",

@@ -79,7 +79,7 @@ function oldGenerationBytes(): number {
   return space?.space_used_size ?? Number.NaN
 }
 
-t.test('ArraySet: deleted members are not promoted to the old generation', async (t) => {
+t.test("ArraySet: deleted members are not promoted to V8's old generation", async (t) => {
   const growthBytes = oldGenerationGrowth(new ArraySet())
   t.ok(growthBytes < 2e6, `${growthBytes} bytes`)
 })

@@ -4,14 +4,14 @@ import { once } from 'node:events'
 import { openSync } from 'node:fs'
 import { Socket } from 'node:net'
 import { constants } from 'node:os'
-import t, { type Test } from 'tap'
+import { type Test, test } from 'tap'
 import { ConnectionSocket } from '../../../src/features/handlers/sockets/connection-socket.js'
 import { close } from '../../../src/system/descriptors.js'
 import { waitUntil } from '../../harness/processes.js'
 import { withDefaultTimeout } from '../../system/observe.js'
 import { acceptConnection } from '../../system/sockets.js'
 
-t.test('ConnectionSocket: has the same properties as a net.Socket on a descriptor', async (t) => {
+test('ConnectionSocket: has the same properties as a net.Socket on a descriptor', async (t) => {
   const { fd } = await acceptConnection(t)
   const socketUnderTest = new ConnectionSocket(fd)
   const plainSocket = new Socket({
@@ -41,7 +41,7 @@ t.test('ConnectionSocket: has the same properties as a net.Socket on a descripto
   )
 })
 
-t.test('ConnectionSocket: serves its client and closes when the client ends', async (t) => {
+test('ConnectionSocket: serves its client and closes when the client ends', async (t) => {
   const { fd, theirs } = await acceptConnection(t)
   const socketUnderTest = new ConnectionSocket(fd)
   socketUnderTest.on('data', (data) => socketUnderTest.write(`${data}!`))
@@ -52,7 +52,7 @@ t.test('ConnectionSocket: serves its client and closes when the client ends', as
   t.strictSame(await withDefaultTimeout(closed), [false], 'without an error')
 })
 
-t.test('ConnectionSocket: ECONNRESET has the usual fields and a one-line stack', async (t) => {
+test('ConnectionSocket: ECONNRESET has the usual fields and a one-line stack', async (t) => {
   const { fd, theirs } = await acceptConnection(t)
   const socketUnderTest = new ConnectionSocket(fd)
   const failed = once(socketUnderTest, 'error')
@@ -66,7 +66,7 @@ t.test('ConnectionSocket: ECONNRESET has the usual fields and a one-line stack',
   t.equal(await withDefaultTimeout(closed), true)
 })
 
-t.test('ConnectionSocket: other errors keep their stack', async (t) => {
+test('ConnectionSocket: other errors keep their stack', async (t) => {
   const [errno, code] = [-constants.errno.ECONNRESET, 'ECONNRESET']
   for (const fields of [
     { errno: -constants.errno.EISDIR, code: 'EISDIR', syscall: 'read' },
@@ -84,7 +84,7 @@ t.test('ConnectionSocket: other errors keep their stack', async (t) => {
   }
 })
 
-t.test('ConnectionSocket: destroy() forwards all its arguments', async (t) => {
+test('ConnectionSocket: destroy() forwards all its arguments', async (t) => {
   const { fd } = await acceptConnection(t)
   const socketUnderTest = new ConnectionSocket(fd)
   await withDefaultTimeout(
@@ -95,7 +95,7 @@ t.test('ConnectionSocket: destroy() forwards all its arguments', async (t) => {
   t.ok(socketUnderTest.destroyed, 'the socket is destroyed when the callback runs')
 })
 
-t.test('ConnectionSocket: throws for a descriptor that is not a socket', async (t) => {
+test('ConnectionSocket: throws for a descriptor that is not a socket', async (t) => {
   const file = openSync('/dev/null', 'r')
   t.throws(() => new ConnectionSocket(file), { code: 'ERR_INVALID_FD_TYPE' })
   close(file)
@@ -122,7 +122,7 @@ async function openOwnedSocket(t: Test) {
   return { socket, client, log, waitFor }
 }
 
-t.test('ConnectionSocket: tells its owner each stage, around the listeners', async (t) => {
+test("ConnectionSocket: notifies its owner of each closing stage, in order with the app's listeners", async (t) => {
   const { socket, client, log, waitFor } = await openOwnedSocket(t)
   for (const event of ['end', 'close']) socket.on(event, () => log.push(`${event} listener`))
   socket.resume().end('bye')
@@ -139,7 +139,7 @@ t.test('ConnectionSocket: tells its owner each stage, around the listeners', asy
   ])
 })
 
-t.test('ConnectionSocket: only data that end() cannot send counts as lost', async (t) => {
+test('ConnectionSocket: reports a lost response only if end() gets data that it cannot send', async (t) => {
   const { socket, log } = await openOwnedSocket(t)
   const other = await openOwnedSocket(t)
   socket.on('error', () => {}).end('first')
@@ -150,7 +150,7 @@ t.test('ConnectionSocket: only data that end() cannot send counts as lost', asyn
   for (const [entry] of [log, other.log]) t.match(entry, /^a response was lost/)
 })
 
-t.test('ConnectionSocket: holdsEnd postpones a FIN or a reset until it resumes', async (t) => {
+test("ConnectionSocket: holdsEnd delays the client's FIN or reset until its callback is called", async (t) => {
   for (const closeClient of ['end', 'resetAndDestroy'] as const) {
     const { socket, client, log, waitFor } = await openOwnedSocket(t)
     let resume = () => {}
@@ -169,7 +169,7 @@ t.test('ConnectionSocket: holdsEnd postpones a FIN or a reset until it resumes',
   }
 })
 
-t.test('ConnectionSocket: the bytes that end a silence go to the owner alone', async (t) => {
+test('ConnectionSocket: the first bytes on an idle socket go to its owner, not to data listeners', async (t) => {
   const { socket, client, log, waitFor } = await openOwnedSocket(t)
   socket.on('data', () => log.push('data')).isSilent = true
   client.write('hello')
@@ -177,7 +177,7 @@ t.test('ConnectionSocket: the bytes that end a silence go to the owner alone', a
   t.strictSame(log, ['data hello'])
 })
 
-t.test('ConnectionSocket: dropRest removes all readers, and stops after its limit', async (t) => {
+test('ConnectionSocket: dropRest removes all readers, and discards input up to its limit', async (t) => {
   for (const event of ['data', 'readable']) {
     const { socket, client } = await openOwnedSocket(t)
     t.ok(socket.on(event, () => t.fail('a reader is left')).isRead)
@@ -193,7 +193,7 @@ t.test('ConnectionSocket: dropRest removes all readers, and stops after its limi
   }
 })
 
-t.test('ConnectionSocket: destroySoon lingers only if more input may come', async (t) => {
+test('ConnectionSocket: destroySoon lingers only if more input may come', async (t) => {
   const table: [string, Partial<ConnectionSocket>, boolean, number | undefined][] = [
     ['by default', {}, false, Number.POSITIVE_INFINITY],
     ['an earlier limit stays', { mayDrop: 5 }, false, 5],
@@ -208,14 +208,14 @@ t.test('ConnectionSocket: destroySoon lingers only if more input may come', asyn
   }
 })
 
-t.test('ConnectionSocket: resetAndDestroy resets the client without lingering', async (t) => {
+test('ConnectionSocket: resetAndDestroy resets the client without lingering', async (t) => {
   const { socket, client } = await openOwnedSocket(t)
   socket.resetAndDestroy()
   const [error] = await withDefaultTimeout(once(client.resume(), 'error'))
   t.strictSame([error.code, socket.destroyed, socket.clientHasEnded], ['ECONNRESET', true, false])
 })
 
-t.test('ConnectionSocket: sends corked writes whole and in order, even empty ones', async (t) => {
+test('ConnectionSocket: sends corked writes whole and in order, even empty ones', async (t) => {
   const { fd, theirs } = await acceptConnection(t)
   const socket = new ConnectionSocket(fd)
   const batches = [
@@ -238,16 +238,11 @@ t.test('ConnectionSocket: sends corked writes whole and in order, even empty one
   await withDefaultTimeout(closed)
 })
 
-t.test(
-  'ConnectionSocket: setTimeout turns the timer off for a value that it ignores',
-  async (t) => {
-    const { socket } = await openOwnedSocket(t)
-    socket.ignoresTimeout = (timeoutMs) => timeoutMs === 500_000
-    const timeouts = [600_000, 500_000, 600_000, 0, 0].map(
-      (each) => socket.setTimeout(each).timeout,
-    )
-    t.strictSame(timeouts, [600_000, 0, 600_000, 0, 0])
-    t.equal(socket.setTimeout(500_000, () => {}).timeout, 500_000, "a callback is the app's own")
-    t.equal(socket.listenerCount('timeout'), 1)
-  },
-)
+test('ConnectionSocket: setTimeout disables the timer for a value that ignoresTimeout matches', async (t) => {
+  const { socket } = await openOwnedSocket(t)
+  socket.ignoresTimeout = (timeoutMs) => timeoutMs === 500_000
+  const timeouts = [600_000, 500_000, 600_000, 0, 0].map((each) => socket.setTimeout(each).timeout)
+  t.strictSame(timeouts, [600_000, 0, 600_000, 0, 0])
+  t.equal(socket.setTimeout(500_000, () => {}).timeout, 500_000, "a callback is the app's own")
+  t.equal(socket.listenerCount('timeout'), 1)
+})

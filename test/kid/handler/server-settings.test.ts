@@ -30,7 +30,7 @@ test('socketSettingsOf: returns options only if the server has non-default ones'
   t.strictSame(socketSettingsOf(customServer), { pauseOnCreate: true, highWaterMark: 1_000 })
 })
 
-test('socketSettingsOf: either option alone is passed on', async (t) => {
+test('socketSettingsOf: passes on pauseOnConnect or highWaterMark even if only one is set', async (t) => {
   t.equal(socketSettingsOf(new Server({ pauseOnConnect: true }))?.pauseOnCreate, true)
   t.strictSame(socketSettingsOf(new Server({ highWaterMark: 1_000 })), {
     pauseOnCreate: false,

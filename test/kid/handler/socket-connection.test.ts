@@ -2,7 +2,7 @@
 
 import { once } from 'node:events'
 import { connect, type Socket } from 'node:net'
-import t, { type Test } from 'tap'
+import { type Test, test } from 'tap'
 import {
   LINGER_TIMEOUT_MS,
   MAX_LINGER_BYTES,
@@ -118,7 +118,7 @@ const respondingHandlers: Record<string, Handler> = {
 }
 
 for (const [how, handler] of Object.entries(respondingHandlers)) {
-  t.test(`a handler that responds ${how} completes while its client keeps sending`, async (t) => {
+  test(`a handler that responds ${how} completes while its client keeps sending`, async (t) => {
     const state = await startTestServer(
       t,
       handler,
@@ -139,7 +139,7 @@ for (const [how, handler] of Object.entries(respondingHandlers)) {
   })
 }
 
-t.test('lingering close: times out if the client never closes', async (t) => {
+test('lingering close: times out if the client never closes', async (t) => {
   const state = await startTestServer(t, (socket) => void socket.end('bye'))
   const client = state.client()
   client.socket.write('hello')
@@ -153,7 +153,7 @@ t.test('lingering close: times out if the client never closes', async (t) => {
   t.equal(client.text, 'bye')
 })
 
-t.test('lingering close: reads a bounded amount from a client that keeps sending', async (t) => {
+test('lingering close: reads a bounded amount from a client that keeps sending', async (t) => {
   const state = await startTestServer(t, (socket) => void socket.end('bye'))
   const client = state.client()
   const piece = Buffer.alloc(1_000_000)
@@ -164,25 +164,22 @@ t.test('lingering close: reads a bounded amount from a client that keeps sending
   t.ok(bytesRead <= MAX_LINGER_BYTES + 1_000_000, `${bytesRead} bytes`)
 })
 
-t.test(
-  'lingering close: stops reading at the timeout while the response is still being sent',
-  async (t) => {
-    const largeBuffer = Buffer.alloc(8_000_000)
-    const state = await startTestServer(t, (socket) => void socket.end(largeBuffer))
-    const client = state.client()
-    client.socket.pause()
-    const writeMore = () => client.socket.write('x', (error) => error ?? setImmediate(writeMore))
-    writeMore()
-    await waitUntil(() => state.connections[0]?.socket.isPaused() === true, 'reading to stop')
-    t.equal(state.complete, 0, 'the connection is not complete yet')
-    t.ok((state.connections[0]?.socket.writableLength ?? 0) > 0)
-    client.socket.resume()
-    await withTimeout(client.ended, 'the whole response')
-    t.equal(client.text.length, largeBuffer.length)
-  },
-)
+test('lingering close: stops reading at the timeout while the response is still being sent', async (t) => {
+  const largeBuffer = Buffer.alloc(8_000_000)
+  const state = await startTestServer(t, (socket) => void socket.end(largeBuffer))
+  const client = state.client()
+  client.socket.pause()
+  const writeMore = () => client.socket.write('x', (error) => error ?? setImmediate(writeMore))
+  writeMore()
+  await waitUntil(() => state.connections[0]?.socket.isPaused() === true, 'reading to stop')
+  t.equal(state.complete, 0, 'the connection is not complete yet')
+  t.ok((state.connections[0]?.socket.writableLength ?? 0) > 0)
+  client.socket.resume()
+  await withTimeout(client.ended, 'the whole response')
+  t.equal(client.text.length, largeBuffer.length)
+})
 
-t.test('lingering close: the oldest socket closes first when there are too many', async (t) => {
+test('lingering close: the oldest socket closes first when there are too many', async (t) => {
   const order: number[] = []
   let acceptedCount = 0
   const state = await startTestServer(t, (socket) => {
@@ -202,7 +199,7 @@ t.test('lingering close: the oldest socket closes first when there are too many'
   t.ok(state.connections[0]?.socket.destroyed)
 })
 
-t.test('a handler that delays reading still gets all data', async (t) => {
+test('a handler that delays reading still gets all data', async (t) => {
   let bytes = 0
   const state = await startTestServer(t, async (socket) => {
     socket.pause()
@@ -216,7 +213,7 @@ t.test('a handler that delays reading still gets all data', async (t) => {
   t.equal(client.text, 'got 3000000')
 })
 
-t.test('a handler that reads after end() stays active until the client ends', async (t) => {
+test('a handler that reads after end() stays active until the client ends', async (t) => {
   let bytes = 0
   const state = await startTestServer(t, (socket) => {
     socket.on('data', (piece) => {
@@ -234,7 +231,7 @@ t.test('a handler that reads after end() stays active until the client ends', as
   t.equal(bytes, 200_000)
 })
 
-t.test('halfOpen: each mode decides whether a late response survives a half-close', async (t) => {
+test("allowHalfOpen: on, off and auto decide whether a response after the client's FIN is sent", async (t) => {
   // Reads to EOF and responds a moment later.
   const queryHandler: Handler = async (socket) => {
     for await (const _ of socket.iterator({ destroyOnReturn: false }));
@@ -283,7 +280,7 @@ t.test('halfOpen: each mode decides whether a late response survives a half-clos
   }
 })
 
-t.test('a client reset is detected although the handler does not read', async (t) => {
+test('a client reset is detected although the handler does not read', async (t) => {
   const largeBuffer = Buffer.alloc(1_000_000)
   const state = await startTestServer(t, async (socket) => {
     socket.pause()
@@ -300,7 +297,7 @@ t.test('a client reset is detected although the handler does not read', async (t
   t.ok(state.gone > 0)
 })
 
-t.test('after a client reset, a paused reader is not closed immediately', async (t) => {
+test('client reset: the socket of a paused reader stays open until it resumes', async (t) => {
   const state = await startTestServer(t, async (socket) => {
     socket.on('data', () => {}).pause()
     await once(socket, 'close')
@@ -318,41 +315,35 @@ t.test('after a client reset, a paused reader is not closed immediately', async 
   await waitUntil(() => state.closed === 1, 'the connection to close')
 })
 
-t.test(
-  'a handler that waits for data is released when the client closes without sending any',
-  async (t) => {
-    const state = await startTestServer(t, async (socket) => {
-      await once(socket, 'data')
-      socket.end('never')
+test('a handler that waits for data is released when the client closes without sending any', async (t) => {
+  const state = await startTestServer(t, async (socket) => {
+    await once(socket, 'data')
+    socket.end('never')
+  })
+  // Like health checks.
+  const checks = [state.client(), state.client()]
+  checks[0]?.socket.end()
+  await waitUntil(() => state.connections.length === 2, 'both connections')
+  checks[1]?.socket.resetAndDestroy()
+  await pollUntil(state, () => state.closed === 2)
+})
+
+test('a socket error closes only its connection, and is logged if it has no listener', async (t) => {
+  for (const hasListener of [false, true]) {
+    const errors: string[] = []
+    const state = await startTestServer(t, (socket) => {
+      if (hasListener) socket.on('error', ({ message }) => errors.push(message))
+      else socket.removeAllListeners()
+      socket.destroy(new Error('on purpose'))
     })
-    // Like health checks.
-    const checks = [state.client(), state.client()]
-    checks[0]?.socket.end()
-    await waitUntil(() => state.connections.length === 2, 'both connections')
-    checks[1]?.socket.resetAndDestroy()
-    await pollUntil(state, () => state.closed === 2)
-  },
-)
+    state.client()
+    await waitUntil(() => state.closed === 1, 'the connection to close')
+    t.strictSame(errors, hasListener ? ['on purpose'] : [])
+    t.strictSame(state.told, hasListener ? [] : ['the connection failed: on purpose'])
+  }
+})
 
-t.test(
-  'a socket error closes only its connection, and is logged if it has no listener',
-  async (t) => {
-    for (const hasListener of [false, true]) {
-      const errors: string[] = []
-      const state = await startTestServer(t, (socket) => {
-        if (hasListener) socket.on('error', ({ message }) => errors.push(message))
-        else socket.removeAllListeners()
-        socket.destroy(new Error('on purpose'))
-      })
-      state.client()
-      await waitUntil(() => state.closed === 1, 'the connection to close')
-      t.strictSame(errors, hasListener ? ['on purpose'] : [])
-      t.strictSame(state.told, hasListener ? [] : ['the connection failed: on purpose'])
-    }
-  },
-)
-
-t.test('a failing handler is logged and its connection is closed', async (t) => {
+test('a failing handler is logged and its connection is closed', async (t) => {
   for (const handler of [
     () => {
       throw new Error('at once')

@@ -1,6 +1,6 @@
 /** When the steps of a drain end, and how fast its streams are closed. */
 
-import t from 'tap'
+import { test } from 'tap'
 import {
   computeDrainDeadlines,
   type DrainInputs,
@@ -28,7 +28,7 @@ const rows: [title: string, facts: Partial<DrainInputs>, workTimersPollsSignalEx
   ['a short timeout', { killDeadline: 4_000, timeoutMs: 4_000 }, [2_000, 2_000, 2_000, 2_000, 3_600]],
 ]
 for (const [title, facts, expected] of rows) {
-  t.test(`drainTimes: ${title}`, async (t) => {
+  test(`computeDrainDeadlines: ${title}`, async (t) => {
     t.strictSame(Object.values(computeDrainDeadlines({ ...reload, ...facts })), expected)
   })
 }
@@ -38,7 +38,7 @@ for (const [count, lastAt, maxPerPoll] of [
   [5, 400, 1],
   [3_000, 5_000, 30],
 ] as const) {
-  t.test(`StreamCloser: closes ${count} streams once each, within half of the time`, async (t) => {
+  test(`StreamCloser: closes each of ${count} streams once, within half of the available time`, async (t) => {
     const clock = new FakeClock(t)
     const [closer, startedAt, closedAt] = [new StreamCloser(), clock.now, [] as number[]]
     const destroy = () => closedAt.push(clock.now - startedAt)

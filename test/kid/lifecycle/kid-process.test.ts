@@ -1,6 +1,6 @@
 /** How a kid process reacts to commands and signals, drains, and shuts down. */
 
-import t from 'tap'
+import { test } from 'tap'
 import { STOPPED_LISTENING } from '../../../src/protocol/statuses.js'
 import { type KidOptions, startKid } from './run-kid.js'
 import type { ScriptContext } from './scripted-kid.js'
@@ -9,7 +9,7 @@ const beforeSignal = ['end']
 const afterSignal = ['finish within 5000', 'teardown', 'exit hook', 'close']
 const shutdown = [...beforeSignal, ...afterSignal]
 
-t.test('kid commands: each one reaches the handler or its connections', async (t) => {
+test('kid commands: pressure, rebalance, closing, unpark and report each take effect', async (t) => {
   const kid = await startKid(t, {
     settings: { slots: 1 },
     script: ({ kid, handling, print, slotOf }) => {
@@ -38,7 +38,7 @@ t.test('kid commands: each one reaches the handler or its connections', async (t
   ])
 })
 
-t.test('kid drain: takes no more orders, and exits after its last connection', async (t) => {
+test('kid drain: takes no more orders, and exits after its last connection', async (t) => {
   const kid = await startKid(t, {
     script: ({ kid, print }) => kid.handle.signal.addEventListener('abort', () => print('abort')),
   })
@@ -50,37 +50,34 @@ t.test('kid drain: takes no more orders, and exits after its last connection', a
   t.strictSame(await kid.exit(), { status: 0, lines: ['done 1 1', ...shutdown], stderr: '' })
 })
 
-t.test(
-  'kid drain: reports its own reason once, and passes it to detached connections',
-  async (t) => {
-    const script = ({ kid, handling, print }: ScriptContext) => {
-      handling.handler = (socket, handle) => {
-        const terminate = (reason: string) => {
-          print(`terminate ${reason}`)
-          handle.recycle()
-          socket.destroy()
-        }
-        handle.detach(socket, { status: () => '', terminate })
+test('kid drain: the kid reports its reason once, and passes it to detached connections', async (t) => {
+  const script = ({ kid, handling, print }: ScriptContext) => {
+    handling.handler = (socket, handle) => {
+      const terminate = (reason: string) => {
+        print(`terminate ${reason}`)
+        handle.recycle()
+        socket.destroy()
       }
-      kid.handle.onPressure(() => kid.handle.recycle())
-      kid.connections.parking.onUnpark(() => kid.drainAfterServerClose())
+      handle.detach(socket, { status: () => '', terminate })
     }
-    for (const [trigger, ...expected] of [
-      ['leave', 'terminate drain'],
-      ['SIGTERM', 'leaving SIGTERM', 'terminate SIGTERM'],
-      ['pressure', 'leaving recycle', 'terminate recycle'],
-      ['unpark', `leaving ${STOPPED_LISTENING}`, 'terminate recycle'],
-    ] as const) {
-      const kid = await startKid(t, { script })
-      await kid.accept()
-      if (trigger === 'SIGTERM') kid.child.kill(trigger)
-      else kid.send(trigger)
-      t.strictSame((await kid.exit()).lines, [...expected, 'ended 1', ...shutdown], trigger)
-    }
-  },
-)
+    kid.handle.onPressure(() => kid.handle.recycle())
+    kid.connections.parking.onUnpark(() => kid.drainAfterServerClose())
+  }
+  for (const [trigger, ...expected] of [
+    ['leave', 'terminate drain'],
+    ['SIGTERM', 'leaving SIGTERM', 'terminate SIGTERM'],
+    ['pressure', 'leaving recycle', 'terminate recycle'],
+    ['unpark', `leaving ${STOPPED_LISTENING}`, 'terminate recycle'],
+  ] as const) {
+    const kid = await startKid(t, { script })
+    await kid.accept()
+    if (trigger === 'SIGTERM') kid.child.kill(trigger)
+    else kid.send(trigger)
+    t.strictSame((await kid.exit()).lines, [...expected, 'ended 1', ...shutdown], trigger)
+  }
+})
 
-t.test('kid drain: hurry shortens the deadline, and never extends it', async (t) => {
+test('kid drain: the `hurry` command shortens the deadline, and never extends it', async (t) => {
   const script = ({ kid, print }: ScriptContext) =>
     kid.handle.onPressure(() => {
       // In units of 100 s, so that the speed of the machine does not matter.
@@ -98,7 +95,7 @@ t.test('kid drain: hurry shortens the deadline, and never extends it', async (t)
   }
 })
 
-t.test('kid exit: reports finished connections even if the handler exits', async (t) => {
+test('kid exit: finished connections are reported even if the handler calls process.exit()', async (t) => {
   const kid = await startKid(t, {
     settings: { slots: 1 },
     script: ({ kid }) =>
@@ -113,7 +110,7 @@ t.test('kid exit: reports finished connections even if the handler exits', async
   t.strictSame(await kid.exit(), { status: 3, lines: ['done 1 1', 'accepted 2 0'], stderr: '' })
 })
 
-t.test('kid shutdown: logs each step that fails, and continues', async (t) => {
+test('kid shutdown: logs each step that fails, and continues', async (t) => {
   const kid = await startKid(t, {
     script: ({ kid, hooks, service }) => {
       const fail = () => Promise.reject(new Error('a bug'))
@@ -225,7 +222,7 @@ const signalCases: Record<string, [KidOptions, ...lines: string[]]> = {
 }
 
 for (const [title, [options, ...expected]] of Object.entries(signalCases)) {
-  t.test(`shutdown signal: ${title}`, async (t) => {
+  test(`shutdown signal: ${title}`, async (t) => {
     const kid = await startKid(t, options)
     kid.send('leave')
     const { status, lines } = await kid.exit()
@@ -233,7 +230,7 @@ for (const [title, [options, ...expected]] of Object.entries(signalCases)) {
   })
 }
 
-t.test('shutdown signal: a job gets it at once, whatever work is pending', async (t) => {
+test('shutdown signal: a background job gets it at once, without waiting for pending work', async (t) => {
   const kid = await startKid(t, {
     settings: { hasClients: false },
     script: ({ kid, service, print }) => {
@@ -246,16 +243,13 @@ t.test('shutdown signal: a job gets it at once, whatever work is pending', async
   t.strictSame((await kid.exit()).lines, ['end', 'job is done', ...afterSignal])
 })
 
-t.test(
-  'shutdown signal: a real SIGTERM is not repeated, and its listener is awaited',
-  async (t) => {
-    const kid = await startKid(t, {
-      script: ({ print }) => process.once('SIGTERM', () => setTimeout(print, 30, 'listener')),
-    })
-    kid.child.kill('SIGTERM')
-    t.strictSame((await kid.exit()).lines, ['leaving SIGTERM', 'end', 'listener', ...afterSignal])
-  },
-)
+test('shutdown signal: a real SIGTERM is not repeated, and its listener is awaited', async (t) => {
+  const kid = await startKid(t, {
+    script: ({ print }) => process.once('SIGTERM', () => setTimeout(print, 30, 'listener')),
+  })
+  kid.child.kill('SIGTERM')
+  t.strictSame((await kid.exit()).lines, ['leaving SIGTERM', 'end', 'listener', ...afterSignal])
+})
 
 /** A program whose connections are idle, busy or detached, as CONNECTIONS says. */
 function runProgram({ kid, handling, print }: ScriptContext): void {
@@ -296,7 +290,7 @@ const programCases: Record<string, [KidOptions, string[]]> = {
   ],
 }
 for (const [title, [options, expected]] of Object.entries(programCases)) {
-  t.test(`program drain: ${title}`, async (t) => {
+  test(`app drain: ${title}`, async (t) => {
     const kid = await startKid(t, { ...options, script: runProgram })
     await kid.accept()
     kid.send('leave')
@@ -304,7 +298,7 @@ for (const [title, [options, expected]] of Object.entries(programCases)) {
   })
 }
 
-t.test('program drain: its deadline does not run while requests are queued', async (t) => {
+test('app drain: its deadline does not run while requests are queued', async (t) => {
   const kid = await startKid(t, {
     settings: { leaveTimeout: 40 },
     script: ({ kid, print }) => {
@@ -319,7 +313,7 @@ t.test('program drain: its deadline does not run while requests are queued', asy
   t.strictSame(await kid.readUntil('SIGTERM'), ['end', 'SIGTERM with an empty queue: true'])
 })
 
-t.test('program drain: a unit ends first, and then drops its detached connections', async (t) => {
+test('app drain: a cluster unit ends first, and then its detached connections are dropped', async (t) => {
   const kid = await startKid(t, {
     settings: { serves: { kind: 'app' } as never, maxDetached: 0 },
     script: ({ kid, handling, step }) => {
@@ -334,7 +328,7 @@ t.test('program drain: a unit ends first, and then drops its detached connection
   t.strictSame((await kid.exit()).lines, ['unit false true', 'ended 1', ...shutdown])
 })
 
-t.test('maxDetached: limits a handler, and an app only if it was set', async (t) => {
+test('maxDetached: always limits a handler, but an app only if the option was set explicitly', async (t) => {
   const script = ({ handling, print }: ScriptContext) => {
     handling.handler = (socket, handle) => {
       try {
@@ -364,24 +358,21 @@ function watchStop({ kid, handling, print }: ScriptContext): void {
   kid.handle.signal.addEventListener('abort', () => print('abort'))
 }
 
-t.test(
-  'quick stop: drops all connections, and runs only teardown and the exit hooks',
-  async (t) => {
-    const quickShutdown = ['finish within 500', 'teardown', 'exit hook', 'close quickly']
-    const kid = await startKid(t, { script: watchStop })
-    for (let i = 0; i < 3; i++) await kid.accept()
-    await kid.ask('interrupt')
-    kid.child.kill('SIGQUIT')
-    const dropped = ['quit', 'quit', 'destroy 1', 'destroy 2', 'destroy 3']
-    t.strictSame((await kid.exit()).lines, ['kill 0 SIGINT', 'abort', ...dropped, ...quickShutdown])
+test('quick stop: drops all connections, and runs only teardown and the exit hooks', async (t) => {
+  const quickShutdown = ['finish within 500', 'teardown', 'exit hook', 'close quickly']
+  const kid = await startKid(t, { script: watchStop })
+  for (let i = 0; i < 3; i++) await kid.accept()
+  await kid.ask('interrupt')
+  kid.child.kill('SIGQUIT')
+  const dropped = ['quit', 'quit', 'destroy 1', 'destroy 2', 'destroy 3']
+  t.strictSame((await kid.exit()).lines, ['kill 0 SIGINT', 'abort', ...dropped, ...quickShutdown])
 
-    const oldKid = await startKid(t, { script: watchStop, settings: { sharesGroup: true } })
-    oldKid.child.kill('SIGQUIT')
-    t.strictSame((await oldKid.exit()).lines, ['abort', ...quickShutdown], "not the parent's group")
-  },
-)
+  const oldKid = await startKid(t, { script: watchStop, settings: { sharesGroup: true } })
+  oldKid.child.kill('SIGQUIT')
+  t.strictSame((await oldKid.exit()).lines, ['abort', ...quickShutdown], "not the parent's group")
+})
 
-t.test('quick stop: does not wait for a teardown that hangs', async (t) => {
+test('quick stop: does not wait for a teardown that hangs', async (t) => {
   const kid = await startKid(t, {
     script: ({ hooks }) => Object.assign(hooks, { teardown: () => new Promise(() => {}) }),
   })
@@ -389,22 +380,19 @@ t.test('quick stop: does not wait for a teardown that hangs', async (t) => {
   t.strictSame(await kid.exit(), { status: 0, lines: ['finish within 500'], stderr: '' })
 })
 
-t.test(
-  'interrupt: a kid forwards it to its process group last, but a worker does not',
-  async (t) => {
-    for (const [command, settings, lastLine] of [
-      ['interrupt\nleave', {}, 'kill 0 SIGINT'],
-      ['leave', {}, 'close'],
-      ['interrupt\nleave', { primaryPid: process.pid }, 'close'],
-    ] as const) {
-      const kid = await startKid(t, { script: watchStop, settings })
-      kid.send(command)
-      t.equal((await kid.exit()).lines.pop(), lastLine)
-    }
-  },
-)
+test('`interrupt` command: an exiting kid sends SIGINT to its process group, but a worker does not', async (t) => {
+  for (const [command, settings, lastLine] of [
+    ['interrupt\nleave', {}, 'kill 0 SIGINT'],
+    ['leave', {}, 'close'],
+    ['interrupt\nleave', { primaryPid: process.pid }, 'close'],
+  ] as const) {
+    const kid = await startKid(t, { script: watchStop, settings })
+    kid.send(command)
+    t.equal((await kid.exit()).lines.pop(), lastLine)
+  }
+})
 
-t.test('worker: keeps its title, and leaves all signals to its program', async (t) => {
+test('cluster worker: keeps its process title, and leaves all signal handling to its app', async (t) => {
   const script = ({ kid, print }: ScriptContext) =>
     kid.handle.onPressure(() => {
       const counts = ['SIGTERM', 'SIGQUIT', 'SIGHUP'].map((name) => process.listenerCount(name))

@@ -1,14 +1,14 @@
 /** How a kid process starts: its hooks, its signals, its descriptors and its errors. */
 
 import { readFileSync } from 'node:fs'
-import t from 'tap'
+import { test } from 'tap'
 import { exitCodes } from '../../../src/common/errors.js'
 import { readProcStat } from '../../harness/processes.js'
 import { type KidOptions, spawnKid, startKid } from './run-kid.js'
 
 const linuxOnly = { skip: process.platform !== 'linux' && 'needs Linux' }
 
-t.test('kid startup: awaits each hook in order, and then offers its slots', async (t) => {
+test('kid startup: awaits each hook in order, and then reports `idle` with its slots', async (t) => {
   const kid = await spawnKid(t)
   t.strictSame(await kid.readUntil('idle'), [
     'serve',
@@ -25,7 +25,7 @@ t.test('kid startup: awaits each hook in order, and then offers its slots', asyn
   t.strictSame(await kid.ask('room'), [], "it ignores the parent's signals")
 })
 
-t.test('kid startup: a kid that drains meanwhile never becomes ready', async (t) => {
+test('kid startup: a kid that drains meanwhile never becomes ready', async (t) => {
   const kid = await spawnKid(t, {
     script: ({ kid, hooks, print }) => {
       hooks.setup = () => {
@@ -43,7 +43,7 @@ t.test('kid startup: a kid that drains meanwhile never becomes ready', async (t)
   t.ok(lines.includes('teardown'), 'a setup that has finished is torn down')
 })
 
-t.test('kid startup: an unfinished setup gets no teardown', async (t) => {
+test('kid startup: an unfinished setup gets no teardown', async (t) => {
   const kid = await spawnKid(t, {
     script: ({ hooks }) => Object.assign(hooks, { setup: () => new Promise(() => {}) }),
   })
@@ -95,14 +95,14 @@ const failures: [title: string, KidOptions, stderr: RegExp, status?: number][] =
 ]
 
 for (const [title, options, stderr, status = exitCodes.kidsCannotStart] of failures) {
-  t.test(`kid startup: fails if ${title}`, async (t) => {
+  test(`kid startup: fails if ${title}`, async (t) => {
     const exit = await (await spawnKid(t, options)).exit()
     t.match(exit.stderr, stderr)
     t.equal(exit.status, status)
   })
 }
 
-t.test('kid startup: the handler sees a normal process with blocking output', async (t) => {
+test('kid startup: the handler sees a normal process with blocking output', async (t) => {
   const kid = await spawnKid(t, {
     preload: () => {
       process.execPath = '/usr/bin/node (deleted)'
@@ -128,7 +128,7 @@ t.test('kid startup: the handler sees a normal process with blocking output', as
   ])
 })
 
-t.test('kid startup: copes with stdio that a preload has replaced', async (t) => {
+test('kid startup: works even if a preload has replaced process.stdout', async (t) => {
   for (const [preload, stdout] of [
     [() => Object.defineProperty(process, 'stdout', { value: 'a value' }), 'a value'],
     [
@@ -141,7 +141,7 @@ t.test('kid startup: copes with stdio that a preload has replaced', async (t) =>
   }
 })
 
-t.test('kid startup: an app may close its stdout before Node.js opens the stream', async (t) => {
+test('kid startup: an app may close its stdout before Node.js opens the stream', async (t) => {
   const kid = await spawnKid(t, {
     preload: () => Object.defineProperty(process, 'stdout', { get: () => 'a stream' }),
     script: ({ print, closeSync }) => {
@@ -152,8 +152,8 @@ t.test('kid startup: an app may close its stdout before Node.js opens the stream
   t.strictSame(await kid.readUntil('serve'), ['a stream', 'serve'])
 })
 
-t.test(
-  'kid startup: applies scheduling, and keeps its descriptors private',
+test(
+  'kid startup: applies the scheduling option, and makes its descriptors close-on-exec',
   linuxOnly,
   async (t) => {
     const normal = (await startKid(t)).child.pid as number
@@ -172,13 +172,13 @@ t.test(
   },
 )
 
-t.test('parent death: kills a kid whose command pipe stays open', linuxOnly, async (t) => {
+test('parent death: a kid is killed even if its command pipe stays open', linuxOnly, async (t) => {
   const kid = await startKid(t, { hasShell: true })
   kid.child.kill('SIGKILL')
   t.strictSame((await kid.exit()).lines, [], 'no shutdown hook runs')
 })
 
-t.test('parent death: is checked again after a change of credentials', async (t) => {
+test('parent death: a kid checks for it again after changing its uid', async (t) => {
   const kid = await spawnKid(t, {
     preload: () =>
       Object.assign(process, {
@@ -202,7 +202,7 @@ t.test('parent death: is checked again after a change of credentials', async (t)
   })
 })
 
-t.test('kid startup: only the first kid warns of an untested Node.js', async (t) => {
+test('kid startup: only the first kid warns of an untested Node.js', async (t) => {
   const preload = () => {
     Object.defineProperty(process.versions, 'node', {
       value: `${Number.parseInt(process.versions.node, 10)}.999.0`,
@@ -220,7 +220,7 @@ t.test('kid startup: only the first kid warns of an untested Node.js', async (t)
   }
 })
 
-t.test('main: hides a start from a descriptor, but no flag of the user', async (t) => {
+test("kid startup: hides /proc/self/fd/N from argv, but keeps the user's Node.js flags", async (t) => {
   const preload = () => {
     const [script, ...execArgv] = String(process.env.COMMAND_LINE).split(' ')
     Object.assign(process, { argv: ['node', script, 'kid.cjs'], execArgv, mainModule: 'main' })
@@ -240,7 +240,7 @@ t.test('main: hides a start from a descriptor, but no flag of the user', async (
   }
 })
 
-t.test('app: attaches the features before the program runs, but only in a kid', async (t) => {
+test("app preload: attaches the features before the app runs, but not in the app's child processes", async (t) => {
   const options: KidOptions = {
     preload: () => process.execArgv.push('-a', '--import', 'kid.js'),
     script: ({ print, feature }) => {

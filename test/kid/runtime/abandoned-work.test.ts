@@ -20,7 +20,7 @@ const table: Row[] = [
 ]
 
 for (const [title, isAppWorking, limitMs, expected] of table) {
-  t.test(`AbandonedWork: an app that ${title} causes ${expected}`, async (t) => {
+  t.test(`AbandonedWork: an app that ${title} gives the events "${expected}"`, async (t) => {
     const world = new FakeWorld()
     const startedAt = world.now()
     const elapsedMs = () => world.now() - startedAt

@@ -1,6 +1,6 @@
 /** Why a response closes its keep-alive connection. */
 
-import t from 'tap'
+import { test } from 'tap'
 import { canPark, closeReason } from '../../../src/kid/runtime/close-reason.js'
 import { type CloseReason, closeReasons } from '../../../src/protocol/close-reasons.js'
 
@@ -35,19 +35,19 @@ const table: [CloseReason, Partial<typeof calm>, canPark: boolean][] = [
   ['proxyLimit', { exceedsProxyLimit: true }, true],
 ]
 
-t.test('closeReason: a connection stays open if no reason applies', async (t) => {
+test('closeReason: a connection stays open if no reason applies', async (t) => {
   t.strictSame(decide({}), { reason: undefined, canPark: true })
 })
 
 for (const [index, [reason, facts, canPark]] of table.entries()) {
-  t.test(`closeReason: ${reason} applies alone, and precedes the reasons after it`, async (t) => {
+  test(`closeReason: returns ${reason} on its own, and prefers it to all later reasons`, async (t) => {
     t.strictSame(decide(facts), { reason, canPark })
     const withLaterReasons = Object.assign({}, ...table.slice(index).map(([, each]) => each))
     t.equal(decide(withLaterReasons).reason, reason)
   })
 }
 
-t.test('closeReasons: each keeps the position at which other releases count it', async (t) => {
+test('closeReasons: keep their order, because other releases count them by position', async (t) => {
   t.strictSame(
     closeReasons,
     table.map(([reason]) => reason),

@@ -29,7 +29,7 @@ function servingState(given: PreforkerOptions = handler): State {
   return state
 }
 
-test('reload mode: refuses unknown keys, a wrong type, and force with a canary', async (t) => {
+test('validateReloadMode: rejects unknown keys, a wrong type, and force with a canary', async (t) => {
   for (const mode of [{}, { force: true }, { canary: '1m' }, { force: true, canary: 'off' }]) {
     t.doesNotThrow(() => validateReloadMode(mode as ReloadMode), JSON.stringify(mode))
   }
@@ -42,7 +42,7 @@ test('reload mode: refuses unknown keys, a wrong type, and force with a canary',
   }
 })
 
-test("reload mode: the caller's canary overrides the option, and force skips every check", async (t) => {
+test('reload(): its canary argument overrides the option, and force skips every check', async (t) => {
   const cases: [PreforkerOptions, ReloadMode, durationMs: number | undefined][] = [
     [handler, {}, 0],
     [{ ...handler, reloadCheck: 'off' }, {}, undefined],
@@ -63,7 +63,7 @@ test("reload mode: the caller's canary overrides the option, and force skips eve
   }
 })
 
-test('reload mode: a requested canary needs one serving release that can share its traffic', async (t) => {
+test('reload with a canary: is refused unless exactly one release serves and can share its traffic', async (t) => {
   const [parked, neverUp, mixed] = [servingState(), servingState(), servingState()]
   parked.phase = 'parked'
   neverUp.pool.hasEverBeenUp = false
@@ -144,7 +144,7 @@ test('describeCheck: "not checked" comes with its reason and the counts', async 
   t.equal(describeCheck({ skipReason: 'notRequested' }, 'forced').detail, 'forced')
 })
 
-test('canary failure: gives the counts that decided it, and whatever explains them', async (t) => {
+test('describeCanaryFailure: gives the failure counts, with the path, error or exit behind them', async (t) => {
   const describe = (failure: string, failingPath = '', kid?: ExitedKid, lastError?: string) =>
     describeCanaryFailure(
       { failure, candidate, old, failingPath } as ReportedEffectOf<'canaryFailed'>,

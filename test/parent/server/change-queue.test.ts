@@ -1,6 +1,6 @@
 /** Tests the queue of reloads and upgrades: ordering, coalescing and cancellation. */
 
-import t from 'tap'
+import { test } from 'tap'
 import { ChangeQueue } from '../../../src/parent/server/change-queue.js'
 
 /** The state of a promise, without waiting for it: `done`, `pending` or the error message. */
@@ -69,7 +69,7 @@ const rows: readonly (readonly [under: string, asked: string, happens: string])[
 ]
 
 for (const [situation, steps, expected] of rows) {
-  t.test(`ChangeQueue: while ${situation} is running: ${steps}`, async (t) => {
+  test(`ChangeQueue: while ${situation} is running, "${steps}" runs the expected changes in order`, async (t) => {
     const queue = new ChangeQueue()
     const events: string[] = []
     let number = 0
@@ -96,7 +96,7 @@ for (const [situation, steps, expected] of rows) {
   })
 }
 
-t.test('ChangeQueue: a change starts synchronously if nothing is running', async (t) => {
+test('ChangeQueue: a change starts synchronously if nothing is running', async (t) => {
   const queue = new ChangeQueue()
   const startedChanges: string[] = []
   const result = queue.enqueue('reload', async () => void startedChanges.push('it'))
@@ -106,72 +106,63 @@ t.test('ChangeQueue: a change starts synchronously if nothing is running', async
   t.equal(queue.isPending('reload'), false)
 })
 
-t.test(
-  'ChangeQueue: each caller gets the result of the change that ran for its request',
-  async (t) => {
-    const queue = new ChangeQueue()
-    let rejectChange = (_: Error) => {}
-    const failingChange = () => new Promise<void>((_, reject) => (rejectChange = reject))
-    const first = queue.enqueue('reload', failingChange)
-    const laterReloads = Array.from({ length: 100 }, () => queue.enqueue('reload', async () => {}))
-    t.equal(await promiseState(first), 'pending')
-    t.equal(await promiseState(laterReloads[0] as Promise<void>), 'pending')
-    rejectChange(new Error('no'))
-    t.equal(await promiseState(first), 'no')
-    for (const laterReload of laterReloads) t.equal(await promiseState(laterReload), 'done')
-  },
-)
+test('ChangeQueue: each caller gets the result of the change that ran for its request', async (t) => {
+  const queue = new ChangeQueue()
+  let rejectChange = (_: Error) => {}
+  const failingChange = () => new Promise<void>((_, reject) => (rejectChange = reject))
+  const first = queue.enqueue('reload', failingChange)
+  const laterReloads = Array.from({ length: 100 }, () => queue.enqueue('reload', async () => {}))
+  t.equal(await promiseState(first), 'pending')
+  t.equal(await promiseState(laterReloads[0] as Promise<void>), 'pending')
+  rejectChange(new Error('no'))
+  t.equal(await promiseState(first), 'no')
+  for (const laterReload of laterReloads) t.equal(await promiseState(laterReload), 'done')
+})
 
-t.test(
-  'ChangeQueue: a canceled change is aborted, and its late completion is ignored',
-  async (t) => {
-    const queue = new ChangeQueue()
-    const changeFinishers: (() => void)[] = []
-    const signals: AbortSignal[] = []
-    const change = (signal: AbortSignal) => {
-      signals.push(signal)
-      return new Promise<void>((resolve) => changeFinishers.push(resolve))
-    }
-    const [first, waiting] = [queue.enqueue('reload', change), queue.enqueue('reload', change)]
-    t.equal(signals[0]?.aborted, false)
-    queue.cancelReloads(new Error('parked'))
-    t.equal(await promiseState(first), 'parked')
-    t.equal(await promiseState(waiting), 'parked')
-    t.equal(signals[0]?.aborted, true)
-    const nextReload = queue.enqueue('reload', change)
-    changeFinishers[0]?.()
-    t.equal(await promiseState(nextReload), 'pending')
-    t.equal(queue.isPending('reload'), true)
-    changeFinishers[1]?.()
-    t.equal(await promiseState(nextReload), 'done')
-  },
-)
+test('ChangeQueue: a canceled change is aborted, and its late completion is ignored', async (t) => {
+  const queue = new ChangeQueue()
+  const changeFinishers: (() => void)[] = []
+  const signals: AbortSignal[] = []
+  const change = (signal: AbortSignal) => {
+    signals.push(signal)
+    return new Promise<void>((resolve) => changeFinishers.push(resolve))
+  }
+  const [first, waiting] = [queue.enqueue('reload', change), queue.enqueue('reload', change)]
+  t.equal(signals[0]?.aborted, false)
+  queue.cancelReloads(new Error('parked'))
+  t.equal(await promiseState(first), 'parked')
+  t.equal(await promiseState(waiting), 'parked')
+  t.equal(signals[0]?.aborted, true)
+  const nextReload = queue.enqueue('reload', change)
+  changeFinishers[0]?.()
+  t.equal(await promiseState(nextReload), 'pending')
+  t.equal(queue.isPending('reload'), true)
+  changeFinishers[1]?.()
+  t.equal(await promiseState(nextReload), 'done')
+})
 
-t.test(
-  'ChangeQueue: reports what is pending, and each new change that waits for a reload',
-  async (t) => {
-    for (const [kinds, expected] of [
-      [[], [undefined, false, false, false, 0]],
-      [['rollback'], ['rollback', true, false, false, 0]],
-      [['upgrade'], ['upgrade', false, true, false, 0]],
-      [
-        ['upgrade', 'reload'],
-        ['upgrade', true, true, true, 0],
-      ],
-      [
-        ['reload', 'upgrade', 'upgrade'],
-        ['reload', true, true, true, 1],
-      ],
-    ] as const) {
-      let awaitedCount = 0
-      const queue = new ChangeQueue(() => awaitedCount++)
-      for (const kind of kinds) void queue.enqueue(kind, () => new Promise(() => {}))
-      const pending = [queue.isPending('reload'), queue.isPending('upgrade')]
-      t.strictSame(
-        [queue.currentKind, ...pending, queue.hasQueuedChange, awaitedCount],
-        expected,
-        kinds.join(),
-      )
-    }
-  },
-)
+test('ChangeQueue: reports what is pending, and each new change that waits for a reload', async (t) => {
+  for (const [kinds, expected] of [
+    [[], [undefined, false, false, false, 0]],
+    [['rollback'], ['rollback', true, false, false, 0]],
+    [['upgrade'], ['upgrade', false, true, false, 0]],
+    [
+      ['upgrade', 'reload'],
+      ['upgrade', true, true, true, 0],
+    ],
+    [
+      ['reload', 'upgrade', 'upgrade'],
+      ['reload', true, true, true, 1],
+    ],
+  ] as const) {
+    let awaitedCount = 0
+    const queue = new ChangeQueue(() => awaitedCount++)
+    for (const kind of kinds) void queue.enqueue(kind, () => new Promise(() => {}))
+    const pending = [queue.isPending('reload'), queue.isPending('upgrade')]
+    t.strictSame(
+      [queue.currentKind, ...pending, queue.hasQueuedChange, awaitedCount],
+      expected,
+      kinds.join(),
+    )
+  }
+})

@@ -38,7 +38,7 @@ test('ConnectionReports: asks each kid with something to report once, and waits 
   t.strictSame(await concurrent, [{ detached: [], clients: [client] }])
 })
 
-test('ConnectionReports: a timeout ends its own requests, but not a later one to the same kid', async (t) => {
+test('ConnectionReports: a timeout ends its own requests, but not a later request to the same kid', async (t) => {
   const clock = new FakeClock(t)
   const { reports, collect } = createReports()
   const first = collect([1, 2], 100)

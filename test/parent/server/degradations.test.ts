@@ -26,7 +26,7 @@ function optionsWith(given: object, defaults = {}): Options {
   return { ...defaults, ...given, given: Object.keys(given) } as unknown as Options
 }
 
-test('degradation warnings: name only the options that the user has turned on', async (t) => {
+test('degradation warnings: mention only the options that the user has turned on', async (t) => {
   const host = hostWithout('tcpInfo', 'seccomp', 'ipv6')
   const cases: [Options, warnedAbout: string[]][] = [
     [optionsWith({ shedAfter: 5, skipGone: 'on' }), ['shedAfter', 'skipGone']],
@@ -42,13 +42,13 @@ test('degradation warnings: name only the options that the user has turned on', 
   }
 })
 
-test('degradation warnings: probe only what is used, or what users can fix', async (t) => {
+test('degradation warnings: probe only host features that are in use, or that users can fix', async (t) => {
   const probed: HostRequirement[] = []
   degradationWarnings(optionsWith({ slowAfter: 5 }), (each) => probed.push(each) > 0)
   t.strictSame(probed, ['visibleKids', 'memfd'])
 })
 
-test('degradations for --check: each cause with its cost, its options and its remedy', async (t) => {
+test('describeDegradations: lists each missing host feature with its cost, options and remedy', async (t) => {
   const { ipv6, visibleKids } = degradations
   const options = optionsWith({ maxRss: 5 })
   t.equal(describeDegradations(options, hostWithout()), '')

@@ -64,7 +64,7 @@ function fakeHandover() {
   return { calls, takeHandover: () => handover as unknown as Handover }
 }
 
-test('lifecycle: a failed hook closes the listeners, and the old parent learns why', async (t) => {
+test('lifecycle: a failed feature hook closes the listeners, and is reported to the old parent', async (t) => {
   const { calls: handoverCalls, takeHandover } = fakeHandover()
   const hook = { open: () => Promise.reject(new Error('no way')), close: settle }
   const { server, calls, directory, lines } = createFakeServer(t, {}, { hook, takeHandover })
@@ -78,7 +78,7 @@ for (const [graceful, state] of [
   [true, 'draining'],
   [false, 'quitting'],
 ] as const) {
-  test(`lifecycle: a server that is ${state} before its parent exists is never ready`, async (t) => {
+  test(`lifecycle: a server that is ${state} right after start() never emits ready`, async (t) => {
     const { server, calls } = createFakeServer(t)
     const started = server.start()
     const stopped = server.stop({ graceful })
@@ -96,7 +96,7 @@ test('lifecycle: the new parent of an upgrade answers when it is up, and does no
   t.notOk(fake.parent.state.settings.retriesStart)
 })
 
-test('lifecycle: after readyTimeout, one kid is enough for a start', async (t) => {
+test('lifecycle: after readyTimeout, the server is ready if at least one kid is up', async (t) => {
   const fake = createFakeServer(t, { kids: 2, readyTimeout: 400 })
   fake.newKid = (kid) => (kid === fake.kid(1) ? comesUp(kid) : hangs())
   const started = fake.server.start()
@@ -108,7 +108,7 @@ test('lifecycle: after readyTimeout, one kid is enough for a start', async (t) =
   t.match(fake.lines.join('\n'), 'info: ready: 1 kid on')
 })
 
-test('lifecycle: a pool that starts empty is ready at once, and says if only localhost can connect', async (t) => {
+test('lifecycle: a pool that starts empty is ready at once, and the log notes "localhost only"', async (t) => {
   const pool = { kids: undefined, startKids: 0, minSpare: 0, listen: '127.0.0.1:0' }
   const { server, lines, kids } = createFakeServer(t, pool)
   await server.start()
@@ -117,7 +117,7 @@ test('lifecycle: a pool that starts empty is ready at once, and says if only loc
   t.strictSame(kids, [])
 })
 
-test("lifecycle: a failed start waits for the kid's last words, and emits no stop", async (t) => {
+test("lifecycle: a failed start includes the kid's final error output, and emits no stop event", async (t) => {
   const fake = createFakeServer(t)
   fake.newKid = crashes
   await t.rejects(fake.server.start(), {
@@ -155,7 +155,7 @@ for (const [codes, outcome] of [
   })
 }
 
-test('stopDelay: kids keep serving, also new ones, and a second stop does not shorten it', async (t) => {
+test('stopDelay: old and new kids keep serving, and a second stop does not shorten the delay', async (t) => {
   const fake = createFakeServer(t, { stopDelay: 1_000 })
   const { server } = fake
   await fake.start()
@@ -182,7 +182,7 @@ test('stopDelay: Ctrl-C cuts it short, and reaches the kids', async (t) => {
   t.equal(fake.clock.timerCount, 0)
 })
 
-test('lifecycle: the first fatal error stops the server without stopDelay, and is its result', async (t) => {
+test('lifecycle: the first fatal error stops the server without stopDelay, and rejects `closed`', async (t) => {
   const fake = createFakeServer(t, { stopDelay: 60_000 })
   await fake.start()
   for (const message of ['first', 'second']) fake.server.stopWithError(new KidError(message))
@@ -210,7 +210,7 @@ for (const operation of ['stop', 'handOver'] as const) {
   })
 }
 
-test('lifecycle: a stop fails if a process that was given up on is still alive', async (t) => {
+test('lifecycle: stop() rejects if a kid that could not be killed is still alive', async (t) => {
   const fake = createFakeServer(t, { kids: 2 })
   await fake.start()
   for (const kid of fake.kids)
@@ -218,7 +218,7 @@ test('lifecycle: a stop fails if a process that was given up on is still alive',
   await t.rejects(fake.server.stop(), /killing process \d+ \(kid 2\)[^,]*still alive/)
 })
 
-test('parking: waits for the last kid, and a reload resumes the server', async (t) => {
+test('parked server: waits for the last kid, and a reload resumes the server', async (t) => {
   const fake = createFakeServer(t, { kids: 2 })
   const { server } = fake
   await fake.start()
@@ -247,7 +247,7 @@ test('lifecycle: a stop closes shed connections and the files that kids are star
   )
 })
 
-test("lifecycle: kids in other languages do not get preforkd's own commands", async (t) => {
+test('lifecycle: a kid in another language gets `leave`, but no preforkd-specific commands', async (t) => {
   const fake = createFakeServer(t, { handler: undefined, kid: 'kid' })
   await fake.start()
   fake.server.onInterrupt()
@@ -255,7 +255,7 @@ test("lifecycle: kids in other languages do not get preforkd's own commands", as
   t.strictSame(fake.kid(1).received, ['leave'])
 })
 
-test("listeners of a program: get the next number, their old one, or a closed listener's", async (t) => {
+test("addListener: an app's listener gets the next number, keeps its own, or reuses a closed one's", async (t) => {
   const guarded: number[] = []
   const listenerGuard = { watchListener: (number: number) => void guarded.push(number) }
   const fake = createFakeServer(t, {}, { listenerGuard })
@@ -280,7 +280,7 @@ test("listeners of a program: get the next number, their old one, or a closed li
   t.notOk(existsSync(path), 'they are closed with the server')
 })
 
-test('url: has the scheme of the protocol, and localhost for a wildcard address', async (t) => {
+test('server.url: has the scheme of the protocol, and localhost for a wildcard address', async (t) => {
   const { server } = createFakeServer(t)
   const tcp = { kind: 'tcp', port: 80 }
   for (const [serves, address, url] of [
@@ -295,7 +295,7 @@ test('url: has the scheme of the protocol, and localhost for a wildcard address'
   }
 })
 
-test('lifecycle: hints at the permissions of a Unix socket only if they are the closed default', async (t) => {
+test("lifecycle: logs a hint if a Unix socket's default permissions let only its owner connect", async (t) => {
   for (const [query, umask, hasHint] of [
     ['', 0o022, true],
     ['', 0o002, false],

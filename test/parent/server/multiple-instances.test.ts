@@ -21,7 +21,7 @@ function createState(forking: number[] = []) {
   return state as typeof state & StateView
 }
 
-test('several copies: mentioned only for an app whose user has set no pool size', async (t) => {
+test('describeMultipleInstances: returns a notice only for an app without an explicit pool size', async (t) => {
   t.match(
     describeMultipleInstances(app(), createState()),
     /share no memory.* use --single \(--kids 1/,
@@ -70,7 +70,7 @@ function play(script: string): string {
   })
 }
 
-test('failed starts: the advice comes once, after three failed attempts beside one kid', async (t) => {
+test('--single advice: is given once, after three kids fail to start while exactly one is up', async (t) => {
   for (const expected of [
     'u111!111',
     'u77',

@@ -12,7 +12,7 @@ import { createFakeServer, outcomeOf, settle } from './fake-server.js'
 
 useRealTimeScale()
 
-test('log: each notification of the core has its line, or none', async (t) => {
+test('log: each notification from the core is logged with the expected line, or not at all', async (t) => {
   const fake = createFakeServer(t)
   await fake.start()
   const address = fake.server.url
@@ -76,7 +76,7 @@ test('events: an overload is announced at its beginning and its end', async (t) 
   t.strictSame(events, [{ on: true }, { on: false }])
 })
 
-test("exits: only a SIGKILL that the parent did not send can be the OOM killer's", async (t) => {
+test('kid exit: only a SIGKILL that the parent did not send is attributed to the OOM killer', async (t) => {
   const exits: KidExit[] = []
   const sampledKids: number[] = []
   const fake = createFakeServer(
@@ -107,7 +107,7 @@ test("exits: only a SIGKILL that the parent did not send can be the OOM killer's
   t.strictSame([fake.parent.signalKid(1, 'SIGHUP'), fake.parent.processOf(1)], [false, undefined])
 })
 
-test('ticks: features and memory are polled once a second, and a pause is logged', async (t) => {
+test('parent timer: features and memory are polled once a second, and a pause is logged', async (t) => {
   const counts = { ticks: 0, readings: 0 }
   const memory = { limit: 1e10, used: 0, kidsTotalBytes: 0, kidAverageBytes: 1 }
   const readMemory = () => {
@@ -190,7 +190,7 @@ test("status: shows a kid's label, queue and blocked event loop", async (t) => {
   t.equal(Number(blocked?.blockedSince) - Number(blocked?.since), 500)
 })
 
-test('detached: lists the connections of a kid, and does not wait for one that dies', async (t) => {
+test("server.detached(): lists a kid's detached connections, and does not wait for a kid that dies", async (t) => {
   const fake = createFakeServer(t)
   const { server } = fake
   await fake.start()

@@ -4,7 +4,7 @@
  */
 
 import { existsSync, openSync } from 'node:fs'
-import t from 'tap'
+import t, { test } from 'tap'
 import { Handover } from '../../../src/features/service/system/handover.js'
 import { formatListenAddress } from '../../../src/options/listen-address.js'
 import { parseOptions } from '../../../src/options/parse.js'
@@ -85,7 +85,7 @@ for (const serves of [kidOptions, { server: 'server' }]) {
 }
 for (const [templates, expected, serves = handlerOptions] of combinations) {
   if (needsMissingFeature([templates])) continue
-  t.test(`listen for a ${Object.keys(serves)}: ${templates} opens ${expected}`, async (t) => {
+  test(`openListeners: with the ${Object.keys(serves)} option, ${templates} opens ${expected}`, async (t) => {
     const port = await freePort()
     const listeners = await openListeners(
       optionsFor(templates.split(' and '), port, serves),
@@ -96,23 +96,20 @@ for (const [templates, expected, serves = handlerOptions] of combinations) {
   })
 }
 
-t.test(
-  'listen: a bare port plus localhost opens both loopback addresses, however localhost resolves',
-  async (t) => {
-    const port = await freePort()
-    const listeners = await openListeners(
-      optionsFor(['PORT', 'local=localhost:PORT'], port),
-      undefined,
-    )
-    t.strictSame(
-      formatListeners(listeners, port)
-        .map((text) => text.replace('local=', ''))
-        .sort(),
-      loopbacks,
-    )
-    closeAll(listeners)
-  },
-)
+test('listen: a bare port plus localhost opens both loopback addresses, however localhost resolves', async (t) => {
+  const port = await freePort()
+  const listeners = await openListeners(
+    optionsFor(['PORT', 'local=localhost:PORT'], port),
+    undefined,
+  )
+  t.strictSame(
+    formatListeners(listeners, port)
+      .map((text) => text.replace('local=', ''))
+      .sort(),
+    loopbacks,
+  )
+  closeAll(listeners)
+})
 
 /** Builds the handover that a new parent would get, within this process. */
 function buildHandover(listeners: readonly KeyedListener[]): Handover {
@@ -138,7 +135,7 @@ const upgrades: [AddressTemplates, AddressTemplates, string[], PreforkerOptions?
 for (const [from, to, expected, serves] of upgrades) {
   if (needsMissingFeature([...from, ...to])) continue
   const title = `upgrade: ${from.join(' and ')} becomes ${expected.join(' and ')} with listen`
-  t.test(`${title} ${to.join(' and ')}${serves === undefined ? '' : ' of kids'}`, async (t) => {
+  test(`${title} ${to.join(' and ')}${serves === undefined ? '' : ' and the kid option'}`, async (t) => {
     const port = await freePort()
     const oldListeners = await openListeners(optionsFor(from, port), undefined)
     const handover = buildHandover(oldListeners)
@@ -162,46 +159,40 @@ function fakeActivation(hasActivatedSockets: boolean) {
   return { calls, hasActivatedSockets, adoptSockets: () => adopted }
 }
 
-t.test(
-  'socket activation: an app gets the sockets, unless it has addresses or no clients',
-  async (t) => {
-    const appWith = (listen: string) => parseOptions({ app: 'a.js', listen })
-    // An app that chooses its own addresses has none in its options.
-    const choosingApp = { ...appWith('off'), listen: [] }
-    for (const [options, isActivated, keys] of [
-      [choosingApp, true, [activatedSocketsKey]],
-      [choosingApp, false, []],
-      [appWith('off'), true, []],
-      [appWith('127.0.0.1:0'), true, ['127.0.0.1:0']],
-    ] as const) {
-      const activation = fakeActivation(isActivated)
-      const listeners = await openListeners(options, undefined, activation)
-      t.strictSame(
-        listeners.map(({ key }) => key),
-        keys,
-        JSON.stringify([options.listen, isActivated]),
-      )
-      t.strictSame(activation.calls, keys[0] === activatedSocketsKey ? ['keep'] : [])
-      closeAll(listeners.filter(({ listener }) => !listener.inherited))
-    }
-  },
-)
+test('socket activation: an app gets the sockets, unless the listen option is set or off', async (t) => {
+  const appWith = (listen: string) => parseOptions({ app: 'a.js', listen })
+  // An app that chooses its own addresses has none in its options.
+  const choosingApp = { ...appWith('off'), listen: [] }
+  for (const [options, isActivated, keys] of [
+    [choosingApp, true, [activatedSocketsKey]],
+    [choosingApp, false, []],
+    [appWith('off'), true, []],
+    [appWith('127.0.0.1:0'), true, ['127.0.0.1:0']],
+  ] as const) {
+    const activation = fakeActivation(isActivated)
+    const listeners = await openListeners(options, undefined, activation)
+    t.strictSame(
+      listeners.map(({ key }) => key),
+      keys,
+      JSON.stringify([options.listen, isActivated]),
+    )
+    t.strictSame(activation.calls, keys[0] === activatedSocketsKey ? ['keep'] : [])
+    closeAll(listeners.filter(({ listener }) => !listener.inherited))
+  }
+})
 
-t.test(
-  'open listeners: a failure closes the new sockets, and leaves the activated ones',
-  async (t) => {
-    const path = `${shortTempDirectory(t)}/s`
-    const parsed = parseOptions({ ...handlerOptions, listen: `unix:${path}` })
-    const listen = [...parsed.listen, { kind: 'handed', name: 'systemd', wanted: 'all' } as const]
-    const options = { ...parsed, listen, shedAfter: 100 }
-    const activation = fakeActivation(true)
-    await t.rejects(openListeners(options, undefined, activation), /shedAfter cannot be enforced/)
-    t.strictSame([activation.calls, existsSync(path)], [['abandon'], false])
-    await t.rejects(openListeners(options), /does not support inherited sockets/)
-  },
-)
+test('open listeners: a failure closes the new sockets, and leaves the activated ones', async (t) => {
+  const path = `${shortTempDirectory(t)}/s`
+  const parsed = parseOptions({ ...handlerOptions, listen: `unix:${path}` })
+  const listen = [...parsed.listen, { kind: 'handed', name: 'systemd', wanted: 'all' } as const]
+  const options = { ...parsed, listen, shedAfter: 100 }
+  const activation = fakeActivation(true)
+  await t.rejects(openListeners(options, undefined, activation), /shedAfter cannot be enforced/)
+  t.strictSame([activation.calls, existsSync(path)], [['abandon'], false])
+  await t.rejects(openListeners(options), /does not support inherited sockets/)
+})
 
-t.test('upgrade: an ephemeral port stays the same', async (t) => {
+test('upgrade: an ephemeral port stays the same', async (t) => {
   const options = parseOptions({ ...handlerOptions, listen: 0 })
   const oldListeners = await openListeners(options)
   const handover = buildHandover(oldListeners)
@@ -211,4 +202,4 @@ t.test('upgrade: an ephemeral port stays the same', async (t) => {
   closeAll([...newListeners, ...oldListeners])
 })
 
-t.test('open listeners: no file descriptor has leaked', checkNoFdLeak)
+test('open listeners: no file descriptor has leaked', checkNoFdLeak)

@@ -59,7 +59,7 @@ async function failRequests({ parent, advance }: FakeServer): Promise<void> {
 
 const evidence = '99 of 99 requests failed (old release: 0 of 99)'
 
-test('reload: waits for the features, and then applies the options and a queued resize', async (t) => {
+test('reload: waits until the features are prepared, then applies the options and a queued resize', async (t) => {
   const prepared = new Deferred()
   const site = await startSite(t, {}, { prepareChange: () => prepared.promise })
   const { server } = site
@@ -81,7 +81,7 @@ test('reload: waits for the features, and then applies the options and a queued 
   t.strictSame(site.calls, ['reloaded true'])
 })
 
-test('reload: parking abandons it, even while the features prepare', async (t) => {
+test('reload: is aborted if the server is parked, even while features are still preparing', async (t) => {
   const prepared = new Deferred()
   const { server, kids, calls } = await startSite(t, {}, { prepareChange: () => prepared.promise })
   const reloaded = server.reload()
@@ -123,7 +123,7 @@ test('reload: is refused for a bad request, for code that is known to be broken,
   await t.rejects(server.reload(), /only a running server can be reloaded/)
 })
 
-test("reload: a failure gives the kid's last words, and freezes the pool only if its code ran", async (t) => {
+test("reload: a failure quotes the kid's last error, and freezes the pool only if the new code ran", async (t) => {
   const site = await startSite(t)
   const { server } = site
   site.newKid = (kid) => kid.exit({ spawnError: new Error('no fds') })
@@ -157,7 +157,7 @@ test('reload: a failure blames readyTimeout if that was the cause', async (t) =>
   t.match(await outcomeOf(reloaded), /^reload failed: kid 2 did not start within readyTimeout/)
 })
 
-test('reload: a failure says if no kid is left to serve', async (t) => {
+test('reload: the error of a failed one mentions it if no kid is left to serve', async (t) => {
   const site = await startSite(t, { reloadStep: 0 })
   site.newKid = crashes
   const reloaded = site.server.reload()
@@ -183,7 +183,7 @@ test('rollback: restores the previous release, and warns that the symlink still 
   t.equal(server.state, 'running')
 })
 
-test('rollback: has nothing left to do if the reload that it waited for has failed', async (t) => {
+test('rollback: resolves without starting kids if the reload that it waited for has failed', async (t) => {
   const site = await startSite(t)
   site.pointTo('b')
   site.newKid = hangs
@@ -193,7 +193,7 @@ test('rollback: has nothing left to do if the reload that it waited for has fail
   t.strictSame([await outcomeOf(rolledBack), site.kids.length], ['resolved', 2])
 })
 
-test('restartKids: restores the current release, and follows the symlink only if that is deleted', async (t) => {
+test('restartKids: restarts the current release, and follows the symlink only if that is deleted', async (t) => {
   const site = await startSite(t)
   site.pointTo('b')
   await site.server.reloads.restartKids()
@@ -211,14 +211,14 @@ async function startCanary(t: Test, options: PreforkerOptions = {}) {
   return { site, server: site.server, reloaded }
 }
 
-test('canary: promote settles with its reload', async (t) => {
+test('canary: promote() switches to the new release and resolves the pending reload', async (t) => {
   const { server, reloaded } = await startCanary(t)
   await server.promote()
   t.match(server.status().release?.current, /\/b$/)
   t.equal(await outcomeOf(reloaded), 'resolved')
 })
 
-test('canary: a rollback ends it, and rejects its release', async (t) => {
+test('canary: a rollback ends it, and marks its release as rejected', async (t) => {
   const { site, server, reloaded } = await startCanary(t)
   t.match(site.shorten((await server.rollback()).message), /^ended the canary, and kept a; /)
   t.equal(

@@ -98,7 +98,7 @@ function deadKid(kid: number, lines: string[], changes: Partial<DeadKid> = {}): 
   }
 }
 
-test('start error: is explained by the exit, the timeout or the output, whichever says most', async (t) => {
+test('start error: quotes the exit, the timeout or the output, whichever is most informative', async (t) => {
   const killed = { exit: { code: null, signal: 'SIGKILL' } } as const
   const notSpawned = { exit: { code: null, signal: null, spawnError: new Error('no fds') } }
   const chatty = { output: { lastError: undefined, recentLines: ['hello'], withheldLines: [] } }
@@ -129,7 +129,7 @@ test('start error: is explained by the exit, the timeout or the output, whicheve
   }
 })
 
-test('start error: has the lines that were not logged, and a class that depends on autoRestart', async (t) => {
+test('start error: its cause has the unlogged output, and autoRestart off makes it a NoRestartError', async (t) => {
   const deaths = new StartupExitTracker()
   const withheldLines = ['preforkd kid: why', 'at f']
   const output = { ...stderrOutput('banner', ...withheldLines), withheldLines }
@@ -142,7 +142,7 @@ test('start error: has the lines that were not logged, and a class that depends 
   t.equal(deaths.endStartAttempt(options)().cause, 'at f')
 })
 
-test('early deaths: exits are held until a kid is up, and a new attempt starts afresh', async (t) => {
+test('StartupExitTracker: holds back exits until a kid is up, and a new start attempt clears them', async (t) => {
   const deaths = new StartupExitTracker()
   const [first, second, third] = [deadKid(1, ['one']), deadKid(2, ['two']), deadKid(3, ['three'])]
   deaths.onReadyTimeout(1)
@@ -158,7 +158,7 @@ test('early deaths: exits are held until a kid is up, and a new attempt starts a
   t.equal(deaths.captureReloadFailure(2, 'x', options)().message, 'reload failed: two; x')
 })
 
-test('early deaths: a worker explains a failure only if it was blamed, and only once', async (t) => {
+test("StartupExitTracker: a cluster worker's output explains a failed start only if it caused the failure", async (t) => {
   for (const [blamed, reason] of [
     [undefined, 'primary'],
     [2, 'worker'],
@@ -175,7 +175,7 @@ test('early deaths: a worker explains a failure only if it was blamed, and only 
   }
 })
 
-test('slow app: the message names the step that the app has not taken', async (t) => {
+test('slow start: the error names what the app has not done yet, such as calling listen()', async (t) => {
   const app = parseOptions({ app: '/a.js' })
   const withoutClients = parseOptions({ app: '/a.js', listen: 'off' })
   for (const [base, waitReady, hasListened, step] of [

@@ -10,12 +10,12 @@ import {
   serverStates,
 } from '../../../src/parent/server/states.js'
 
-test('server states: the stage only moves forward', async (t) => {
+test("advanceStage: a server's stage never moves backwards", async (t) => {
   t.equal(advanceStage('serving', 'quitting'), 'quitting')
   t.equal(advanceStage('quitting', 'draining'), 'quitting')
 })
 
-test('server states: parking outranks a canary, which outranks a change, while serving', async (t) => {
+test('server states: while serving, parked overrides canary, which overrides reloading and upgrading', async (t) => {
   const idle: ServerActivity = { change: undefined, hasCanary: false, isParked: false }
   const cases: [Partial<ServerActivity>, string][] = [
     [{}, 'running'],

@@ -110,7 +110,7 @@ test("writable paths: includes directories of the kids' own user and groups", {
   t.equal(findWritableAncestor(join(theirDir, 'new'), kidUser), theirDir)
 })
 
-test('canWrite: the owner always can, and otherwise the group or the other bits decide', async (t) => {
+test('canWrite: is true for the owner, and otherwise follows the group or other permission bits', async (t) => {
   const user = { ...kidUser, groups: [54_323] }
   const cases: [owner: number, group: number, mode: number, expected: boolean][] = [
     [uid, 0, 0o000, true],
@@ -160,7 +160,7 @@ test('writable paths: are rejected for logFile, pidFile, control and a socket wi
   assertNotKidWritable(parseOptions({ ...baseOptions, logFile: join(root, 'x') }))
 })
 
-test('writable paths: a program or configuration file that kids can change causes a warning', {
+test('writable paths: an app or configuration file that kids can change causes a warning', {
   skip: notAsRoot,
 }, async (t) => {
   const root = protectedDirectory(t)

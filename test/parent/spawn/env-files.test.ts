@@ -39,7 +39,7 @@ test('env files: a later file wins, and only an optional file may be missing', a
   t.throws(() => variablesOf({ envFile: `${dir}/missing` }), { name: 'UsageError' })
 })
 
-test('env files: blank lines and comments that Node.js 20 takes for names are removed', async (t) => {
+test('env files: blank lines and comments that Node.js 20 parses as names are removed', async (t) => {
   const parsed = { '  \n export A': '1', ' # B': '2', ' \n': '3', C: 'caf\ufffd' }
   const warnings: string[] = []
   replaceProperties(t, util, { parseEnv: () => parsed })
@@ -58,7 +58,7 @@ test('env files: a Node.js without util.parseEnv is refused only if there is a f
   )
 })
 
-test('env files: a variable that no process can get is refused by name', async (t) => {
+test('env files: a variable with a NUL character or over 128 KiB gets an error that names it', async (t) => {
   const parse = (...parts: (string | Buffer)[]) =>
     parseVariables(Buffer.concat(parts.map((part) => Buffer.from(part))), '.env')
   const message = '.env has a NUL character in "TOKEN": save the whole file as UTF-8'

@@ -55,7 +55,7 @@ test('kid environment: HOME is replaced only if the kid runs as another user', a
   t.strictSame([homeIf(true), homeIf(false)], [user.homeDirectory, process.env.HOME])
 })
 
-test("kid environment: the parent's sockets are never inherited, and root's session not by another user", async (t) => {
+test("kid environment: never has NOTIFY_SOCKET, and lacks root's session variables for another user", async (t) => {
   const inherited = { KEPT: '1', SSH_AUTH_SOCK: '1', LD_PRELOAD: '1', NOTIFY_SOCKET: '1' }
   replaceProperties(t, process, { env: inherited })
   const user = { uid: 7, gid: 7, groups: [], name: 'shop', homeDirectory: '/', shell: '/bin/sh' }
@@ -80,7 +80,7 @@ test('kid environment: a pinned variable keeps the value of its release, and oth
   t.notOk('PINNED_ADDED' in env)
 })
 
-test('kid variables: have the listeners unless the command names one, and settings only for our own kids', async (t) => {
+test('kidVariables: sets LISTEN_FDS unless the command names a listener, and settings for own kids', async (t) => {
   const listeners = [{ name: 'web' }, { name: '[::1]:80' }] as Listener[]
   const variablesFor = (options: PreforkerOptions) => {
     const release = pinRelease(parseOptions(options))

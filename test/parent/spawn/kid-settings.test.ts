@@ -33,7 +33,7 @@ test('kid settings: a kid in another language never enforces connectionTimeout',
   t.notOk(kidEnforcesConnectionTimeout(parseOptions({ kid: 'kid', slots: 2 })))
 })
 
-test('kid settings: a slot is reserved for lateAfter, or for 5 ms if that is never', async (t) => {
+test("kid settings: lateAfter is passed on, and 'never' becomes 5 ms", async (t) => {
   const reservedMs = (['never', 20] as const).map((lateAfter) => {
     const options = parseOptions({ handler: '/h.js', lateAfter })
     return buildKidSettings({ options }, options.serves as BuiltinKidTarget).lateAfter

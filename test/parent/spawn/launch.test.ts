@@ -12,7 +12,7 @@ import { findLauncher } from '../../../src/system/processes/launcher.js'
 import type { Listener } from '../../../src/system/sockets/listeners.js'
 import { replaceProperties } from '../../harness/replace.js'
 
-test('launchKid: only our own kid is executed from the open files, and each has its own session', async (t) => {
+test("launchKid: only preforkd's own kids run from open descriptors, and each kid gets a new session", async (t) => {
   let launched: unknown[] = []
   replaceProperties(t, childProcess, {
     spawn: (launcher: string, args: string[], options: SpawnOptions) => {

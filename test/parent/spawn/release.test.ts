@@ -36,7 +36,7 @@ test('pinRelease: with --preserve-symlinks the entry file stays as it was given'
   t.has(pinnedRelease({ handler, nodeArgs: ['--preserve-symlinks'] }).serves, { path: handler })
 })
 
-test('pinRelease: the release of a global program is its linked working directory', async (t) => {
+test('pinRelease: for code outside the symlink, the release is the symlinked working directory', async (t) => {
   const { root, link: symlinkPath, real } = createReleaseSymlink(t)
   t.has(pinnedRelease({ handler: `${root}/h.js`, chdir: symlinkPath }), {
     directory: real,
@@ -45,7 +45,7 @@ test('pinRelease: the release of a global program is its linked working director
   })
 })
 
-test('pinRelease: a command has its code pinned, and nothing else', async (t) => {
+test('pinRelease: in a command line, only the path of the script is resolved', async (t) => {
   const { root, link, real } = createReleaseSymlink(t)
   const script = `'${real.replace("'", "'\\''")}/kid.py'`
   const commands: [string | string[], (string | string[])?][] = [
@@ -77,7 +77,7 @@ test('pinNodeOptions: only preloads behind a symlink change', async (t) => {
   )
 })
 
-test('PinnedPaths: keeps its answers, and notices a moved link and a deleted target', async (t) => {
+test('PinnedPaths: remembers resolved paths, and detects a moved symlink and a deleted target', async (t) => {
   const { root, link, real } = createReleaseSymlink(t)
   const paths = new PinnedPaths()
   const observe = () => [paths.hasSymlinks, paths.hasMovedSymlink(), paths.hasDeletedTarget()]

@@ -46,7 +46,7 @@ function wrapFakeChild(t: Test, { hasPid = true } = {}) {
   return { clock, spawned, child, calls, exits, report }
 }
 
-test('SpawnedProcess: an ordinary exit has the status from Node.js, and ends all signaling', async (t) => {
+test('SpawnedProcess: an ordinary exit has the status from Node.js, and no signal is sent after it', async (t) => {
   const { clock, spawned, calls, exits, report } = wrapFakeChild(t)
   t.ok(spawned.signal('SIGTERM'))
   t.equal(clock.timerCount, 0, 'only SIGKILL has a timeout')
@@ -59,7 +59,7 @@ test('SpawnedProcess: an ordinary exit has the status from Node.js, and ends all
   t.strictSame([calls, clock.timerCount], [['kill SIGTERM', 'kill SIGKILL', 'close'], 0])
 })
 
-test('SpawnedProcess: a stop that Node.js takes for an exit is killed and reaped by pidfd', async (t) => {
+test('SpawnedProcess: a stopped process that Node.js reports as exited is killed through its pidfd', async (t) => {
   const { spawned, calls, exits, report } = wrapFakeChild(t)
   t.notOk(spawned.openInspector(), 'a process without a handler for the signal would die')
   report('node', 'alive')
@@ -69,13 +69,13 @@ test('SpawnedProcess: a stop that Node.js takes for an exit is killed and reaped
   t.strictSame([calls, exits], [['broke', 'pidfd SIGKILL', 'close'], [{ code: 3, signal: null }]])
 })
 
-test('SpawnedProcess: a process that died after such a stop is reaped at once', async (t) => {
+test('SpawnedProcess: a process that died after Node.js misreported its exit is reaped at once', async (t) => {
   const { calls, exits, report } = wrapFakeChild(t)
   report('node', 'dead')
   t.strictSame([calls, exits], [['close'], [{ code: 3, signal: null }]])
 })
 
-test('SpawnedProcess: a zombie that a tracer holds is reported once, with the tracer', async (t) => {
+test("SpawnedProcess: a zombie held by a tracer is reported once, with the tracer's pid", async (t) => {
   const { calls, exits, report } = wrapFakeChild(t)
   report('pidfd', 'alive')
   report('node', 'alive')

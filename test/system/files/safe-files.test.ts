@@ -3,7 +3,7 @@
 import { execFileSync } from 'node:child_process'
 import fs, { closeSync, constants, existsSync, linkSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import t, { type Test } from 'tap'
+import { type Test, test } from 'tap'
 import { UsageError } from '../../../src/common/errors.js'
 import { assertCanOpenSafely, openSafely } from '../../../src/system/files/safe-files.js'
 import { explainUnreadableFile } from '../../../src/system/files/unreadable.js'
@@ -26,7 +26,7 @@ function createFiles(t: Test): (name: string) => string {
 
 const openFdsIn = (directory: string) => listOpenFds().filter((line) => line.includes(directory))
 
-t.test('openSafely and checkSafely: refuse all but a regular file with one name', async (t) => {
+test('openSafely and assertCanOpenSafely: refuse anything but a regular file with one hard link', async (t) => {
   const path = createFiles(t)
   for (const [name, reason] of [
     ['symlink', 'it is a symbolic link'],
@@ -47,7 +47,7 @@ t.test('openSafely and checkSafely: refuse all but a regular file with one name'
   t.strictSame(openFdsIn(path('.')), [])
 })
 
-t.test('checkSafely: accepts a new or existing file, and creates and keeps nothing', async (t) => {
+test('assertCanOpenSafely: accepts a new or existing file, without creating it or leaving it open', async (t) => {
   const path = createFiles(t)
   assertCanOpenSafely(path('new'), 'log')
   assertCanOpenSafely(path('plain'), 'log')
@@ -57,7 +57,7 @@ t.test('checkSafely: accepts a new or existing file, and creates and keeps nothi
   t.throws(() => assertCanOpenSafely(path('new'), 'log'), new UsageError('log cannot be used: EIO'))
 })
 
-t.test('whyUnreadable: names the cause, and does not wait for a FIFO', async (t) => {
+test('explainUnreadableFile: names the cause, and does not wait for a FIFO', async (t) => {
   const path = createFiles(t)
   for (const [name, expected] of [
     ['plain', undefined],

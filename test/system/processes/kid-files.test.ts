@@ -5,7 +5,7 @@ import fs, { readFileSync, readlinkSync, realpathSync, writeFileSync } from 'nod
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { buildSync } from 'esbuild'
-import t from 'tap'
+import { test } from 'tap'
 import { UsageError } from '../../../src/common/errors.js'
 import { distFilePath } from '../../../src/common/package.js'
 import { hasFacility } from '../../../src/system/facilities.js'
@@ -20,7 +20,7 @@ import { listOpenFds } from '../../harness/processes.js'
 import { replaceProperties } from '../../harness/replace.js'
 import { failsWith, fakeCalls, throwsErrno } from '../fakes.js'
 
-t.test('openKidFiles: opens a sealed copy of the script, and the binaries', async (t) => {
+test("openKidFiles: opens a sealed copy of the kid's script, the addon, the launcher and Node.js", async (t) => {
   const before = listOpenFds()
   const files = openKidFiles()
   const [script = '', ...binaries] = files.map(fdPath)
@@ -37,7 +37,7 @@ t.test('openKidFiles: opens a sealed copy of the script, and the binaries', asyn
   t.strictSame(listOpenFds(), before)
 })
 
-t.test("openKidFiles: opens nothing without /proc, or under Yarn Plug'n'Play", async (t) => {
+test("openKidFiles: opens nothing without /proc, or under Yarn Plug'n'Play", async (t) => {
   const restore = replaceProperties(t, fs, { existsSync: () => false })
   t.strictSame(openKidFiles(), [])
   restore()
@@ -45,7 +45,7 @@ t.test("openKidFiles: opens nothing without /proc, or under Yarn Plug'n'Play", a
   t.strictSame(openKidFiles(), [])
 })
 
-t.test('openKidFiles: a failure names its cause and leaves nothing open', async (t) => {
+test('openKidFiles: a failure names its cause and leaves nothing open', async (t) => {
   t.ok(hasFacility('memfd'), 'probed before seal() fails')
   const before = listOpenFds()
   const { openSync } = fs
@@ -66,13 +66,13 @@ t.test('openKidFiles: a failure names its cause and leaves nothing open', async 
   }
 })
 
-t.test('closeInheritedKidFiles: closes nothing in a kid that was started by path', async (t) => {
+test('closeInheritedKidFiles: closes nothing in a kid that was started by path', async (t) => {
   const before = listOpenFds()
   closeInheritedKidFiles(false)
   t.strictSame(listOpenFds(), before)
 })
 
-t.test('closeInheritedKidFiles: a kid keeps only what it needs, close-on-exec', async (t) => {
+test('closeInheritedKidFiles: a kid keeps only the descriptors it needs, as close-on-exec', async (t) => {
   const source = `
     import { binding } from './binding.js'
     import { closeInheritedKidFiles } from './processes/kid-files.js'

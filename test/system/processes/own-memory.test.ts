@@ -1,6 +1,6 @@
 /** How often free memory is returned to the system. */
 
-import t from 'tap'
+import { test } from 'tap'
 import { throttleToTimeShare } from '../../../src/system/processes/own-memory.js'
 
 for (const [durationMs, expected] of [
@@ -8,7 +8,7 @@ for (const [durationMs, expected] of [
   [5, [0, 3, 6]],
   [100, [0]],
 ] as const) {
-  t.test(`limitTimeShare: work of ${durationMs} ms runs in the seconds ${expected}`, async (t) => {
+  test(`throttleToTimeShare: work that takes ${durationMs} ms runs only at seconds ${expected}`, async (t) => {
     let now = 0
     const seconds: number[] = []
     const work = () => {

@@ -3,7 +3,7 @@
 import { execFileSync, spawnSync } from 'node:child_process'
 import fs from 'node:fs'
 import os from 'node:os'
-import t from 'tap'
+import { test } from 'tap'
 import { cgroupDirectories, cpuQuota, usableCpus } from '../../../src/system/processes/cgroups.js'
 import { CpuWait, cpuTimesOf } from '../../../src/system/processes/cpu-wait.js'
 import {
@@ -23,28 +23,24 @@ import { errnoError, fakeFiles, throwsErrno } from '../fakes.js'
 
 const skip = process.platform !== 'linux' && 'needs /proc'
 
-t.test(
-  'readProcessStat: handles parentheses and spaces in the process name',
-  { skip },
-  async (t) => {
-    const { title } = process
-    t.teardown(() => {
-      process.title = title
-    })
-    process.title = 'a) Z 1 (b'
-    t.match(readProcessStat('self'), { state: 'R', parent: process.ppid })
-  },
-)
+test('readProcessStat: handles parentheses and spaces in the process name', { skip }, async (t) => {
+  const { title } = process
+  t.teardown(() => {
+    process.title = title
+  })
+  process.title = 'a) Z 1 (b'
+  t.match(readProcessStat('self'), { state: 'R', parent: process.ppid })
+})
 
-t.test('readProcessStat: returns undefined for a process that has exited', { skip }, async (t) => {
+test('readProcessStat: returns undefined for a process that has exited', { skip }, async (t) => {
   t.equal(readProcessStat(spawnSync('true').pid), undefined)
 })
 
-t.test("pagesToBytes: uses the system's page size", async (t) => {
+test("pagesToBytes: uses the system's page size", async (t) => {
   t.equal(pagesToBytes(2), 2 * Number(execFileSync('getconf', ['PAGESIZE'], { encoding: 'utf8' })))
 })
 
-t.test('readProcessStat: takes each figure from its field in proc(5)', async (t) => {
+test('readProcessStat: takes each figure from its field in proc(5)', async (t) => {
   // Each field holds its own number.
   const fields = Array.from({ length: 49 }, (_, i) => i + 4)
   fakeFiles(t, { '/proc/1/stat': `1 (node) S ${fields.join(' ')}\n` })
@@ -59,7 +55,7 @@ t.test('readProcessStat: takes each figure from its field in proc(5)', async (t)
   })
 })
 
-t.test('readOwnUsage: has milliseconds and bytes, or is undefined without /proc', async (t) => {
+test('readOwnUsage: has milliseconds and bytes, or is undefined without /proc', async (t) => {
   replaceProperties(t, process, { cpuUsage: () => ({ user: 4_000, system: 2_600 }) })
   fakeFiles(t, { '/proc/self/statm': '900 30 5 1 0 20 0\n' })
   t.strictSame(readOwnUsage(), { cpu: 7, rss: pagesToBytes(30) })
@@ -67,7 +63,7 @@ t.test('readOwnUsage: has milliseconds and bytes, or is undefined without /proc'
   t.equal(readOwnUsage(), undefined)
 })
 
-t.test('hasRunnableThread: checks the first 32 threads', async (t) => {
+test('hasRunnableThread: checks the first 32 threads', async (t) => {
   const threads = Array.from({ length: 40 }, (_, i) => String(i + 1))
   for (const running of [0, 1, 32, 33]) {
     const stats = threads.map((id) => [
@@ -79,7 +75,7 @@ t.test('hasRunnableThread: checks the first 32 threads', async (t) => {
   }
 })
 
-t.test('/proc: what is missing reads as empty, and a closed descriptor is skipped', async (t) => {
+test('/proc helpers: a missing file reads as empty, and a closed descriptor is skipped', async (t) => {
   const path = '/no/such/path'
   t.strictSame([readOrEmpty(path), readSmallProcFile(path), listOrEmpty(path)], ['', '', []])
   fakeFiles(t, {
@@ -90,12 +86,12 @@ t.test('/proc: what is missing reads as empty, and a closed descriptor is skippe
   t.strictSame(openFilesOf(1), [[4, 'socket:[7]']])
 })
 
-t.test('cpuTimesOf: converts schedstat to milliseconds, if it has both times', async (t) => {
+test('cpuTimesOf: converts schedstat to milliseconds, if it has both times', async (t) => {
   fakeFiles(t, { '/proc/1/schedstat': '5000000 2500000 9\n', '/proc/2/schedstat': '' })
   t.strictSame([cpuTimesOf(1), cpuTimesOf(2)], [{ runMs: 5, waitMs: 2.5 }, undefined])
 })
 
-t.test('CpuWait: follows schedstat, and stays 0 once that has failed', async (t) => {
+test('CpuWait: reads the total from schedstat, and stays 0 once a read has failed', async (t) => {
   /** The totals of one CpuWait, whose reads return these results. */
   const totalsAfter = (openSync: () => number, ...results: (string | Error)[]) => {
     const cpuWait = new CpuWait()
@@ -117,7 +113,7 @@ t.test('CpuWait: follows schedstat, and stays 0 once that has failed', async (t)
   t.strictSame(totalsAfter(throwsErrno('ENOENT'), valid), [0])
 })
 
-t.test('cgroupDirectories: lists those of the controller, from ours to the root', async (t) => {
+test("cgroupDirectories: lists a controller's directories from this process's cgroup to the root", async (t) => {
   for (const [groups, expected] of [
     ['', []],
     ['0::/\n', ['']],
@@ -132,7 +128,7 @@ t.test('cgroupDirectories: lists those of the controller, from ours to the root'
   }
 })
 
-t.test('cpuQuota: is the tightest quota, but at most the CPUs of the machine', async (t) => {
+test('cpuQuota: is the tightest quota, but at most the CPUs of the machine', async (t) => {
   replaceProperties(t, os, { availableParallelism: () => 8 })
   for (const [files, expected] of [
     [{ 'a/cpu.max': 'max 100000' }, 8],

@@ -1,7 +1,7 @@
 /** Addresses as operators read them: clients, listeners in /proc, and failures to listen. */
 
 import fs from 'node:fs'
-import t from 'tap'
+import { test } from 'tap'
 import { ListenError } from '../../../src/common/errors.js'
 import type { SocketName } from '../../../src/system/binding.js'
 import { describeClient } from '../../../src/system/sockets/client-name.js'
@@ -15,7 +15,7 @@ import { errnoError, fakeCalls, fakeFiles } from '../fakes.js'
 const tcpName = (host: string): SocketName => ({ family: 'tcp6', host, port: 80, path: '' })
 const unixName = (path: string): SocketName => ({ family: 'unix', host: '', port: 0, path })
 
-t.test('describeClient: gives the address of a TCP client, or the uid of a Unix one', async (t) => {
+test('describeClient: gives the address of a TCP client, or the uid of a Unix one', async (t) => {
   const credentials = { pid: 1, uid: 33, gid: 2 }
   for (const [ends, expected] of [
     [{ remote: tcpName('10.0.0.1') }, '10.0.0.1:80'],
@@ -29,7 +29,7 @@ t.test('describeClient: gives the address of a TCP client, or the uid of a Unix 
   }
 })
 
-t.test('describeDescriptor: writes an abstract socket name with @', async (t) => {
+test('describeDescriptor: writes an abstract socket name with @', async (t) => {
   fakeCalls(t, { getSocketName: () => unixName('\0app') })
   t.equal(describeDescriptor(3), 'unix:@app')
 })
@@ -43,7 +43,7 @@ const socketRow = (
 
 const socketTable = (...rows: string[]) => ['  sl  local_address', ...rows, ''].join('\n')
 
-t.test('/proc/net tables: yield the sockets in the wanted state, and skip bad rows', async (t) => {
+test('/proc/net parsers: return the sockets in the requested state, and skip malformed rows', async (t) => {
   const table = socketTable(
     socketRow('0100007F:1F40', '0A', 11),
     socketRow('B80D0120000000000000000001000000:0050', '0A', 12),
@@ -82,7 +82,7 @@ const hostWithServers = {
   ),
 }
 
-t.test('findPreforkdOnPort: finds the parent that listens there, and nothing else', async (t) => {
+test('findPreforkdOnPort: finds the preforkd parent that listens on a port, and no other process', async (t) => {
   fakeFiles(t, hostWithServers)
   t.strictSame([80, 81, 82, 8].map(findPreforkdOnPort), [4, undefined, 3, undefined])
   const readdirSync = t.captureFn(() => [])
@@ -91,7 +91,7 @@ t.test('findPreforkdOnPort: finds the parent that listens there, and nothing els
   t.equal(readdirSync.calls.length, 0, 'the slow search is skipped if nothing listens')
 })
 
-t.test('listenFailure: explains each errno for the kind of address', async (t) => {
+test('toListenError: explains each errno for the kind of address', async (t) => {
   fakeFiles(t, hostWithServers)
   const tcp = { kind: 'tcp', name: 'web', host: '127.0.0.1', port: 80 } as const
   const unix = { kind: 'unix', name: 'web', path: '/s' } as const
@@ -117,7 +117,7 @@ t.test('listenFailure: explains each errno for the kind of address', async (t) =
   t.equal(toListenError(tcp, 'binding', explained), explained, 'it is not wrapped again')
 })
 
-t.test('listenFailure: a socket path has at most 103 bytes outside Linux', async (t) => {
+test('toListenError: a socket path has at most 103 bytes outside Linux', async (t) => {
   const url = new URL('../../../.tap/src/system/sockets/listen-failure.js', import.meta.url)
   // Load the dependencies first, so that only this module sees the other platform.
   await import(url.href)

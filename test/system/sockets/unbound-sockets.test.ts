@@ -1,6 +1,6 @@
 /** The pool of unbound sockets that kids inherit. */
 
-import t, { type Test } from 'tap'
+import { type Test, test } from 'tap'
 import { binding } from '../../../src/system/binding.js'
 import { close } from '../../../src/system/descriptors.js'
 import { negatedErrno } from '../../../src/system/errno.js'
@@ -19,7 +19,7 @@ function createPool(t: Test): UnboundSockets {
   return pool
 }
 
-t.test('maxSharedListeners: grows with the descriptor limit, from 12 to 256', async (t) => {
+test('maxSharedListeners: grows with the descriptor limit, from 12 to 256', async (t) => {
   const limits = [64, 1_024, 4_096, 1_048_576]
   const counts = (family: 4 | 6 | 1) => limits.map((limit) => maxSharedListeners(family, limit))
   t.strictSame(counts(4), [12, 32, 128, 256])
@@ -27,7 +27,7 @@ t.test('maxSharedListeners: grows with the descriptor limit, from 12 to 256', as
   t.strictSame(counts(1), [12, 12, 32, 64])
 })
 
-t.test('UnboundSockets: offers the same socket of a family until it is taken', async (t) => {
+test('UnboundSockets: returns the same socket per address family until it is taken', async (t) => {
   const pool = createPool(t)
   t.strictSame([pool.open(4), pool.open(6), pool.open(1)].map(familyOf), ['tcp4', 'tcp6', 'unix'])
   const fd = pool.open(4)
@@ -46,7 +46,7 @@ t.test('UnboundSockets: offers the same socket of a family until it is taken', a
   close(fd)
 })
 
-t.test('UnboundSockets: after a failed listen, only an unbound socket is reused', async (t) => {
+test('UnboundSockets: after a failed listen, only an unbound socket is reused', async (t) => {
   const pool = createPool(t)
   for (const [family, bind] of [
     [4, (fd: number) => binding.bindTcp(fd, '127.0.0.1', 0)],
@@ -62,7 +62,7 @@ t.test('UnboundSockets: after a failed listen, only an unbound socket is reused'
   }
 })
 
-t.test('UnboundSockets: leaves out a family that the system lacks', async (t) => {
+test('UnboundSockets: leaves out a family that the system lacks', async (t) => {
   fakeCalls(t, { socket: (family) => (family === 6 ? failsWith('EAFNOSUPPORT')() : 0) })
   const pool = new UnboundSockets()
   t.equal(pool.freeSockets.length, maxSharedListeners(4) + maxSharedListeners(1))

@@ -1,6 +1,6 @@
 /** Tests the flags of `preforkd herd`, its checks before a run, and its text tables. */
 
-import t from 'tap'
+import { test } from 'tap'
 import { parseFlags } from '../../../src/cli/flags.js'
 import {
   checkSystemLimits,
@@ -18,7 +18,7 @@ import { sampleRun } from './show/sample.js'
 
 const parse = (flagValues: LabFlags) => parseLabOptions(flagValues, () => 7)
 
-t.test('herd: without flags, runs all strategies and shapes', async (t) => {
+test('herd benchmark: without flags, runs all strategies and load shapes', async (t) => {
   t.strictSame(parse({}), {
     kids: [8],
     rounds: 5,
@@ -32,7 +32,7 @@ t.test('herd: without flags, runs all strategies and shapes', async (t) => {
   })
 })
 
-t.test('herd: --quick has smaller defaults, which explicit flags override', async (t) => {
+test('herd benchmark: --quick has smaller defaults, which explicit flags override', async (t) => {
   const quickOptions = parse({ quick: true })
   t.ok(
     quickOptions.rounds * quickOptions.seconds < 1 &&
@@ -41,7 +41,7 @@ t.test('herd: --quick has smaller defaults, which explicit flags override', asyn
   t.match(parse({ quick: true, rounds: '9', kids: '3' }), { rounds: 9, kids: [3], quick: true })
 })
 
-t.test('herd: list flags are deduplicated and put in the standard order', async (t) => {
+test('herd benchmark: list flags are deduplicated and put in the standard order', async (t) => {
   t.match(
     parse({
       kids: '32,8,8',
@@ -53,7 +53,7 @@ t.test('herd: list flags are deduplicated and put in the standard order', async 
   )
 })
 
-t.test('herd: an invalid value is rejected with a message that names the flag', async (t) => {
+test('herd benchmark: an invalid value is rejected with a message that names the flag', async (t) => {
   const list = strategyNames.join(', ')
   for (const [flagValues, message] of [
     [
@@ -84,7 +84,7 @@ t.test('herd: an invalid value is rejected with a message that names the flag', 
   }
 })
 
-t.test('herd: too few file descriptors or ports are reported before the run starts', async (t) => {
+test('herd benchmark: too few file descriptors or ports are reported before the run starts', async (t) => {
   const errorFor = (
     shapes: string,
     kids: string,
@@ -110,7 +110,7 @@ t.test('herd: too few file descriptors or ports are reported before the run star
   )
 })
 
-t.test('herd: has its own flags and help text', async (t) => {
+test('herd benchmark: has its own flags and help text', async (t) => {
   t.match(parseFlags(['herd', '--quick', '--kids', '4']), { action: 'run' })
   const help = parseFlags(['herd', '--help'])
   const text = help.action === 'print' ? help.text : ''
@@ -125,7 +125,7 @@ t.test('herd: has its own flags and help text', async (t) => {
   )
 })
 
-t.test('herd: cluster-reuseport needs a Node.js version with reusePort', async (t) => {
+test('herd benchmark: cluster-reuseport needs a Node.js version with reusePort', async (t) => {
   for (const version of ['22.12.0', '23.1.0', '24.0.0', '22.20.1'])
     t.equal(explainMissingClusterReusePort(version), undefined, version)
   for (const version of ['20.20.2', '22.11.0', '23.0.0'])
@@ -136,7 +136,7 @@ t.test('herd: cluster-reuseport needs a Node.js version with reusePort', async (
     )
 })
 
-t.test('herd: warns about each condition that makes a measurement unreliable', async (t) => {
+test('herd benchmark: warns about each condition that makes a measurement unreliable', async (t) => {
   const fine = {
     overflows: 0,
     drops: 0,
@@ -155,28 +155,25 @@ t.test('herd: warns about each condition that makes a measurement unreliable', a
   t.match(collectWarnings({ ...fine, answered: 30, accepted: [15, 15] }), [/Fewer than 20/])
 })
 
-t.test(
-  'herd tables: list every strategy under every shape, and the unavailable ones',
-  async (t) => {
-    const lines = sampleRun()
-    const text = formatTables(lines)
-    t.match(
-      text,
-      /^2 x AMD EPYC .*, Linux 6\.18\.44, Node\.js v20\.20\.2, preforkd .* at 0123abc\+$/m,
-    )
-    const cells = groupMeasurements(lines)
-    for (const { shape, kids } of cells) {
-      const title = shape === 'sweep' ? 'sweep: ' : `${shape}, ${kids} kids: `
-      t.match(text, `\n${title}`)
-    }
-    for (const { strategy } of cells) t.match(text, `\n  ${strategy} `)
-    for (const line of lines) {
-      if (line.type === 'unavailable') t.match(text, `${line.strategy} was skipped: ${line.reason}`)
-    }
-  },
-)
+test('herd tables: list every strategy under every load shape, and the unavailable strategies', async (t) => {
+  const lines = sampleRun()
+  const text = formatTables(lines)
+  t.match(
+    text,
+    /^2 x AMD EPYC .*, Linux 6\.18\.44, Node\.js v20\.20\.2, preforkd .* at 0123abc\+$/m,
+  )
+  const cells = groupMeasurements(lines)
+  for (const { shape, kids } of cells) {
+    const title = shape === 'sweep' ? 'sweep: ' : `${shape}, ${kids} kids: `
+    t.match(text, `\n${title}`)
+  }
+  for (const { strategy } of cells) t.match(text, `\n  ${strategy} `)
+  for (const line of lines) {
+    if (line.type === 'unavailable') t.match(text, `${line.strategy} was skipped: ${line.reason}`)
+  }
+})
 
-t.test('herd sparkline: is blank only for a kid without any connection', async (t) => {
+test('herd sparkline: is blank only for a kid without any connection', async (t) => {
   const [cell] = groupMeasurements(sampleRun()) as [ReturnType<typeof groupMeasurements>[0]]
   const [round] = cell.measurements as [(typeof cell.measurements)[0]]
   const rounds = [{ ...round, kidsAccepted: [0, 1, 500, 1000] }]

@@ -5,7 +5,7 @@
 
 import { existsSync, readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
-import t, { type Test } from 'tap'
+import { type Test, test } from 'tap'
 import { childPids } from '../../../src/system/processes/proc.js'
 import type { MeasurementLine, ResultLine } from '../../../src/tools/herd/results.js'
 import { shortTempDirectory } from '../../harness/addresses.js'
@@ -45,7 +45,7 @@ function survivingPids(lab: number): number[] {
   return pidsWithEnv(`/proc/${lab}/fd/`)
 }
 
-t.test('herd: context switches grow with the number of kids only for poll and epoll', async (t) => {
+test('herd benchmark: context switches grow with the number of kids only for poll and epoll', async (t) => {
   const herdStrategies = ['poll', 'epoll']
   const flatStrategies = ['accept', 'epollexclusive', 'reuseport', 'command', 'queue']
   const outDirectory = join(shortTempDirectory(t), 'new')
@@ -89,7 +89,7 @@ t.test('herd: context switches grow with the number of kids only for poll and ep
   t.ok(existsSync(join(outDirectory, 'report.html')))
 })
 
-t.test('herd: on SIGINT, prints and saves the results so far', async (t) => {
+test('herd benchmark: on SIGINT, prints and saves the results so far', async (t) => {
   const outDirectory = shortTempDirectory(t)
   const loadArgs = [
     '--kids',
@@ -129,7 +129,7 @@ t.test('herd: on SIGINT, prints and saves the results so far', async (t) => {
   await assertCliFails(t, ['herd', '--out', outDirectory], 2, message)
 })
 
-t.test('herd: on SIGKILL, its kids and its load client die with it', async (t) => {
+test('herd benchmark: on SIGKILL, its kids and its load client die with it', async (t) => {
   const size = ['--kids', '4', '--seconds', '60', '--shapes', 'saturate']
   const run = new CliRun(t, ['herd', '--strategies', 'command', ...size])
   const listChildren = () => childPids(run.pid)

@@ -1,6 +1,6 @@
 /** Tests the pure parts of the herd lab: arrivals, bursts, histograms, fairness and planning. */
 
-import t from 'tap'
+import { test } from 'tap'
 import { loadForShape } from '../../../src/tools/herd/lab/lab-load.js'
 import { shapeNames, sweepKidCounts } from '../../../src/tools/herd/load-shapes.js'
 import { estimateDurationMs, estimateRemainingMs, planUnits } from '../../../src/tools/herd/plan.js'
@@ -16,7 +16,7 @@ import { seededRandom, shuffle } from '../../../src/tools/herd/statistics/random
 import { strategyNames } from '../../../src/tools/herd/strategies.js'
 import fc from '../../fast-check.js'
 
-t.test('histogram: a bucket is at most 1.6 % wide and starts at or below its values', async () => {
+test('histogram: a bucket is at most 1.6 % wide and starts at or below its values', async () => {
   fc.assert(
     fc.property(fc.double({ min: 0, max: 1e9, noNaN: true }), (us) => {
       const bucket = bucketOf(us)
@@ -25,7 +25,7 @@ t.test('histogram: a bucket is at most 1.6 % wide and starts at or below its val
   )
 })
 
-t.test('histogram: percentiles match the sorted values to within one bucket', async () => {
+test('histogram: percentiles match the sorted values to within one bucket', async () => {
   const values = fc.array(fc.integer({ min: 0, max: 1e6 }), { minLength: 1, maxLength: 300 })
   fc.assert(
     fc.property(values, fc.constantFrom(0.5, 0.9, 0.99), (values, p) => {
@@ -46,7 +46,7 @@ t.test('histogram: percentiles match the sorted values to within one bucket', as
   )
 })
 
-t.test('histogram: an empty histogram has null percentiles', async (t) => {
+test('histogram: an empty histogram has null percentiles', async (t) => {
   t.strictSame(new LatencyHistogram().percentiles, {
     p50: null,
     p90: null,
@@ -56,33 +56,30 @@ t.test('histogram: an empty histogram has null percentiles', async (t) => {
   })
 })
 
-t.test("fairness: Jain's index, largest share and unused kids", async (t) => {
+test("measureFairness: computes Jain's index, the largest share and the number of unused kids", async (t) => {
   t.match(measureFairness([5, 5, 5, 5]), { jain: 1, largestShare: 0.25, neverUsed: 0 })
   t.match(measureFairness([20, 0, 0, 0]), { jain: 0.25, largestShare: 1, neverUsed: 3 })
   t.equal(measureFairness([690 - 31, ...Array(31).fill(1)]).jainExpected.toFixed(3), '0.957')
   t.match(measureFairness([0, 0]), { jain: 1, jainExpected: 1, largestShare: 0, neverUsed: 2 })
 })
 
-t.test(
-  'closed-loop arrivals: a client waits for the gap after a response, and at least 1 ms after a failure',
-  async (t) => {
-    const arrivals = createArrivals({ kind: 'loop', clients: 2, gapUs: 0 }, 100, 10_000, () => 0)
-    t.equal(arrivals.nextDueTime(), 100)
-    t.equal(arrivals.takeDueArrival(150), 150)
-    arrivals.takeDueArrival(151)
-    t.equal(arrivals.nextDueTime(), Number.POSITIVE_INFINITY, 'both clients are busy')
-    arrivals.onConnectionEnded(300, true)
-    t.equal(arrivals.nextDueTime(), 300)
-    arrivals.takeDueArrival(300)
-    arrivals.onConnectionEnded(400, false)
-    t.equal(arrivals.nextDueTime(), 1_400)
-    arrivals.takeDueArrival(1_400)
-    arrivals.onConnectionEnded(10_100, true)
-    t.equal(arrivals.nextDueTime(), Number.POSITIVE_INFINITY, 'the load is over')
-  },
-)
+test('closed-loop arrivals: a client waits for the gap after a response, and at least 1 ms after a failure', async (t) => {
+  const arrivals = createArrivals({ kind: 'loop', clients: 2, gapUs: 0 }, 100, 10_000, () => 0)
+  t.equal(arrivals.nextDueTime(), 100)
+  t.equal(arrivals.takeDueArrival(150), 150)
+  arrivals.takeDueArrival(151)
+  t.equal(arrivals.nextDueTime(), Number.POSITIVE_INFINITY, 'both clients are busy')
+  arrivals.onConnectionEnded(300, true)
+  t.equal(arrivals.nextDueTime(), 300)
+  arrivals.takeDueArrival(300)
+  arrivals.onConnectionEnded(400, false)
+  t.equal(arrivals.nextDueTime(), 1_400)
+  arrivals.takeDueArrival(1_400)
+  arrivals.onConnectionEnded(10_100, true)
+  t.equal(arrivals.nextDueTime(), Number.POSITIVE_INFINITY, 'the load is over')
+})
 
-t.test('Poisson arrivals: keep their rate regardless of responses', async (t) => {
+test('Poisson arrivals: keep their rate regardless of responses', async (t) => {
   const usPerSecond = 1_000_000
   const arrivals = createArrivals(
     { kind: 'poisson', rate: 1_000 },
@@ -105,7 +102,7 @@ t.test('Poisson arrivals: keep their rate regardless of responses', async (t) =>
   t.ok(last < 10 * usPerSecond)
 })
 
-t.test('burst arrivals: the next burst starts only when the previous one has ended', async (t) => {
+test('burst arrivals: the next burst starts only when the previous one has ended', async (t) => {
   const plan = { kind: 'burst', size: 2, gapUs: 500 } as const
   const arrivals = createArrivals(plan, 0, 1_000, () => 0)
   t.equal(arrivals.takeDueArrival(10), 10)
@@ -122,7 +119,7 @@ t.test('burst arrivals: the next burst starts only when the previous one has end
   t.equal(arrivals.nextDueTime(), Number.POSITIVE_INFINITY, 'the load is over')
 })
 
-t.test('BurstRecorder: reports the median burst, and ignores incomplete ones', async (t) => {
+test('BurstRecorder: reports the median burst, and ignores incomplete ones', async (t) => {
   const bursts = new BurstRecorder(2)
   for (const [start, ...replies] of [
     [0, 1_000, 3_000],
@@ -144,7 +141,7 @@ t.test('BurstRecorder: reports the median burst, and ignores incomplete ones', a
   t.equal(new BurstRecorder(3).medianBurstStats, null)
 })
 
-t.test('load shapes: each has a load, and a burst has one connection per kid', async (t) => {
+test('loadForShape: returns a load for every shape, and a burst has one connection per kid', async (t) => {
   for (const shape of shapeNames) t.ok(loadForShape(shape, { kids: 8, clients: 32, rate: 100 }))
   t.match(loadForShape('burst', { kids: 9, clients: 32, rate: 100 }), { arrivals: { size: 9 } })
 })
@@ -159,30 +156,27 @@ const options = {
   quick: false,
 } as const
 
-t.test(
-  'herd plan: each round runs every strategy once per kid count, in shuffled order',
-  async (t) => {
-    const units = planUnits(options)
-    t.equal(units.length, 3 * sweepKidCounts.length * options.strategies.length)
-    const orders = new Set<string>()
-    for (const round of [1, 2, 3]) {
-      for (const kids of sweepKidCounts) {
-        const names = units
-          .filter((unit) => unit.round === round && unit.kids === kids)
-          .map(({ strategy }) => strategy)
-        t.strictSame([...names].sort(), [...options.strategies].sort())
-        orders.add(names.join())
-      }
+test('herd plan: each round runs every strategy once per kid count, in shuffled order', async (t) => {
+  const units = planUnits(options)
+  t.equal(units.length, 3 * sweepKidCounts.length * options.strategies.length)
+  const orders = new Set<string>()
+  for (const round of [1, 2, 3]) {
+    for (const kids of sweepKidCounts) {
+      const names = units
+        .filter((unit) => unit.round === round && unit.kids === kids)
+        .map(({ strategy }) => strategy)
+      t.strictSame([...names].sort(), [...options.strategies].sort())
+      orders.add(names.join())
     }
-    t.ok(orders.size > 10, 'orders differ')
-    t.strictSame(units, planUnits(options), 'the same seed gives the same plan')
-    const shapesFor = (kids: number) => units.find((unit) => unit.kids === kids)?.shapes
-    t.strictSame(shapesFor(8), ['trickle', 'sweep'], 'one herd serves both shapes')
-    t.strictSame(shapesFor(4), ['sweep'])
-  },
-)
+  }
+  t.ok(orders.size > 10, 'orders differ')
+  t.strictSame(units, planUnits(options), 'the same seed gives the same plan')
+  const shapesFor = (kids: number) => units.find((unit) => unit.kids === kids)?.shapes
+  t.strictSame(shapesFor(8), ['trickle', 'sweep'], 'one herd serves both shapes')
+  t.strictSame(shapesFor(4), ['sweep'])
+})
 
-t.test('herd plan: a quick run starts with the baseline and preforkd', async (t) => {
+test('herd plan: a quick run starts with the baseline and preforkd', async (t) => {
   for (let seed = 0; seed < 20; seed++) {
     const units = planUnits({ ...options, strategies: strategyNames, kids: [8], quick: true, seed })
     const first = units.slice(0, 2).map(({ strategy }) => strategy)
@@ -191,7 +185,7 @@ t.test('herd plan: a quick run starts with the baseline and preforkd', async (t)
   }
 })
 
-t.test('shuffle: keeps all values', async () => {
+test('shuffle: keeps all values', async () => {
   fc.assert(
     fc.property(fc.array(fc.integer()), fc.integer(), (values, seed) => {
       const joinSorted = (list: readonly number[]) => [...list].sort((a, b) => a - b).join()
@@ -200,7 +194,7 @@ t.test('shuffle: keeps all values', async () => {
   )
 })
 
-t.test('herd plan: the remaining time is scaled by the actual time so far', async (t) => {
+test('herd plan: the estimate of the remaining time is scaled by the actual time so far', async (t) => {
   const units = planUnits(options)
   const estimateMs = units.reduce((sum, unit) => sum + estimateDurationMs(unit, 1), 0)
   t.equal(estimateRemainingMs([], units, 1, 0), estimateMs)

@@ -7,7 +7,7 @@ import { execFileSync } from 'node:child_process'
 import { availableParallelism } from 'node:os'
 import { join } from 'node:path'
 import { runInNewContext } from 'node:vm'
-import t, { type Test } from 'tap'
+import { type Test, test } from 'tap'
 import { parseOptions } from '../../../src/options/parse.js'
 import { findTodoComments } from '../../../src/tools/migrate/generate-config.js'
 import { type MigrateFlags, migrate } from '../../../src/tools/migrate/migrate.js'
@@ -48,7 +48,7 @@ function migrateApp(
   return migrateText(t, JSON.stringify({ apps: [fields] }), { name, ...options })
 }
 
-t.test('migrate: guesses from code, port, mode and name whether an app listens', async (t) => {
+test('migrate: guesses from code, port, mode and name whether an app listens', async (t) => {
   const server = "require('node:http').createServer().listen(80)"
   const timer = 'setInterval(() => {}, 1000)'
   const client = `require('pg')\n${timer}`
@@ -87,7 +87,7 @@ t.test('migrate: guesses from code, port, mode and name whether an app listens',
   }
 })
 
-t.test('migrate: drops wait_ready if the code never sends the message', async (t) => {
+test('migrate: drops wait_ready if the code never sends the message', async (t) => {
   const migrateCode = (code: string) =>
     migrateApp(t, { script: 'a.js', wait_ready: true }, { more: { 'a.js': code } })
   t.match(await migrateCode('process.send?.("ready")'), "waitReady: 'on',")
@@ -96,7 +96,7 @@ t.test('migrate: drops wait_ready if the code never sends the message', async (t
   t.match(written, '// GUESS wait_ready: omitted, because its code has no process.send')
 })
 
-t.test('an app in cluster mode whose own code forks gets clusterPrimary off', async (t) => {
+test('migrate: a cluster-mode app whose own code forks gets clusterPrimary off', async (t) => {
   const forkingSource = 'if (cluster.isPrimary) cluster.fork()'
   for (const [fields, more, isSet] of [
     [{ exec_mode: 'cluster' }, { 'a.js': forkingSource }, true],
@@ -119,7 +119,7 @@ t.test('an app in cluster mode whose own code forks gets clusterPrimary off', as
   }
 })
 
-t.test('migrate: converts a typical app', async (t) => {
+test('migrate: converts a typical app', async (t) => {
   const fields = {
     name: 'shop',
     script: './dist/server.js',
@@ -178,7 +178,7 @@ export default {
   t.match(await migrateApp(t, fields, { env: 'none' }), /^no app in .* has env_none$/)
 })
 
-t.test('migrate: translates each pm2 field to an option or a note', async (t) => {
+test('migrate: translates each pm2 field to an option or a note', async (t) => {
   const free = `Math.max(1, availableParallelism() - ${availableParallelism()})`
   for (const [fields, written] of [
     [{ instances: 0 }, 'kids: availableParallelism(),'],
@@ -262,7 +262,7 @@ t.test('migrate: translates each pm2 field to an option or a note', async (t) =>
   }
 })
 
-t.test('migrate: server names are valid and unique, in any script', async (t) => {
+test('migrate: server names are valid and unique, in any script', async (t) => {
   const long = 'x'.repeat(40)
   const names = ['商城', '后台', '🚀', '🐢', `${long}a`, `${long}b`]
   const text = JSON.stringify(names.map((name) => ({ name, script: 's.js' })))
@@ -278,7 +278,7 @@ t.test('migrate: server names are valid and unique, in any script', async (t) =>
   t.match(written, '// name: was 🐢, but')
 })
 
-t.test('migrate --env: merges deploy.NAME.env, and appends to the name on request', async (t) => {
+test('migrate --env: merges deploy.NAME.env, and honors append_env_to_name', async (t) => {
   const text = JSON.stringify({
     apps: [{ script: 's.js', append_env_to_name: true, env: { A: 'app' } }],
     deploy: { live: { env: { A: 'deploy', B: 'deploy' } } },
@@ -288,7 +288,7 @@ t.test('migrate --env: merges deploy.NAME.env, and appends to the name on reques
   t.match(written, "env: { A: 'app', B: 'deploy' },")
 })
 
-t.test('migrate: YAML, a byte order mark and CRLF give the same result as JSON', async (t) => {
+test('migrate: YAML, a byte order mark and CRLF give the same result as JSON', async (t) => {
   const json = '{\n"apps": [{ "script": "s.js", "instances": 2, "env": { "A": "b" } }]\n}\n'
   const yaml =
     'base: &base\n  instances: 2\napps:\n  - script: s.js\n    <<: *base\n    env:\n      A: b\n'
@@ -307,7 +307,7 @@ t.test('migrate: YAML, a byte order mark and CRLF give the same result as JSON',
   }
 })
 
-t.test('migrate: resolves npm scripts, bins and interpreters to the Node.js program', async (t) => {
+test('migrate: resolves npm scripts, bins and interpreters to the Node.js app', async (t) => {
   const extraFiles = {
     'package.json': JSON.stringify({
       scripts: {
@@ -361,7 +361,7 @@ t.test('migrate: resolves npm scripts, bins and interpreters to the Node.js prog
   }
 })
 
-t.test('migrate: several apps become an array, without those that are not servers', async (t) => {
+test('migrate: several apps become an array, without those that are not servers', async (t) => {
   const text = `module.exports = {
     apps: [{ script: 'a.js' }, { script: 'b.py' }, { name: 'c', script: 'c.js' },
       { script: 'e.js', autostart: false }],
@@ -393,12 +393,10 @@ export default [
   )
 })
 
-t.test(
-  'migrate: values from the environment are not written, but read at each start',
-  async (t) => {
-    process.env.MIGRATE_SECRET = 'hid/den'
-    t.teardown(() => delete process.env.MIGRATE_SECRET)
-    const text = `const { env } = process
+test('migrate: values from the environment are not written, but read at each start', async (t) => {
+  process.env.MIGRATE_SECRET = 'hid/den'
+  t.teardown(() => delete process.env.MIGRATE_SECRET)
+  const text = `const { env } = process
     module.exports = [{
       script: 'a.js',
       args: '--token ' + env.MIGRATE_SECRET,
@@ -414,28 +412,24 @@ t.test(
         A: 'b',
       },
     }]`
-    const more = { 'secret.cjs': 'module.exports = process.env.MIGRATE_SECRET' }
-    const written = await migrateText(t, text, { more })
-    t.notMatch(written, 'hid')
-    t.match(
-      written,
-      '// MIGRATE_SECRET, MIGRATE_GONE: omitted, because it comes from the environment',
-    )
-    t.match(
-      written,
-      '// TODO ENCODED, NESTED: omitted, because it is computed from the environment',
-    )
-    t.match(written, '// TODO MIGRATE_KIDS: ecosystem.config.cjs reads it, but this file does not')
-    const env = { MIGRATE_SECRET: 'new', MIGRATE_PORT: '80' }
-    const config = runInNewContext(written.replace('export default', 'config ='), {
-      process: { env },
-    })
-    t.same(config.appArgs, ['--token', 'new'])
-    t.same(config.env, { URL: 'db://u:new@localhost/`', PORT: '80', COPY: 'new', A: 'b' })
-  },
-)
+  const more = { 'secret.cjs': 'module.exports = process.env.MIGRATE_SECRET' }
+  const written = await migrateText(t, text, { more })
+  t.notMatch(written, 'hid')
+  t.match(
+    written,
+    '// MIGRATE_SECRET, MIGRATE_GONE: omitted, because it comes from the environment',
+  )
+  t.match(written, '// TODO ENCODED, NESTED: omitted, because it is computed from the environment')
+  t.match(written, '// TODO MIGRATE_KIDS: ecosystem.config.cjs reads it, but this file does not')
+  const env = { MIGRATE_SECRET: 'new', MIGRATE_PORT: '80' }
+  const config = runInNewContext(written.replace('export default', 'config ='), {
+    process: { env },
+  })
+  t.same(config.appArgs, ['--token', 'new'])
+  t.same(config.env, { URL: 'db://u:new@localhost/`', PORT: '80', COPY: 'new', A: 'b' })
+})
 
-t.test('migrate: a file that requires a variable does not get its value written', async (t) => {
+test('migrate: a value derived from a required environment variable is omitted, with a TODO', async (t) => {
   process.env.MIGRATE_SECRET = '{"key":"hidden"}'
   t.teardown(() => delete process.env.MIGRATE_SECRET)
   const text = `const { key } = JSON.parse(process.env.MIGRATE_SECRET)
@@ -446,7 +440,7 @@ t.test('migrate: a file that requires a variable does not get its value written'
   t.match(written, "env: { A: 'b' },")
 })
 
-t.test('migrate: a secret from another file is not written, and a copy gets a TODO', async (t) => {
+test('migrate: a secret from another file is omitted, and other copied values get a TODO', async (t) => {
   const text = `const settings = require('./settings.json')
     const own = require('util').parseEnv(require('fs').readFileSync(__dirname + '/a.env', 'utf8'))
     module.exports = {
@@ -477,13 +471,13 @@ t.test('migrate: a secret from another file is not written, and a copy gets a TO
   })
 })
 
-t.test('migrate: a JSON file that is empty or cut short says so', async (t) => {
+test('migrate: an empty or truncated JSON file gets "Unexpected end of input"', async (t) => {
   for (const text of ['', '{ "script": "a.js"']) {
     t.match(await migrateText(t, text, { name: 'a.json' }), /Unexpected end of input$/)
   }
 })
 
-t.test('migrate: an env file that the ecosystem file reads is named, not copied', async (t) => {
+test('migrate: an env file that the ecosystem file reads is referenced, not copied', async (t) => {
   const text = `process.loadEnvFile(__dirname + '/.env')
     process.env.MIGRATE_ZONE = 'UTC'
     const own = require('util').parseEnv(require('fs').readFileSync(__dirname + '/a.env', 'utf8'))
@@ -497,7 +491,7 @@ t.test('migrate: an env file that the ecosystem file reads is named, not copied'
   t.match(written, '// TODO MIGRATE_ZONE: ecosystem.config.cjs sets it for all apps')
 })
 
-t.test('migrate: cron_restart becomes schedule for an app that ends by itself', async (t) => {
+test('migrate: cron_restart becomes schedule for an app that exits by itself', async (t) => {
   const job = { script: 'a.js', cron_restart: '0 3 * * *', autorestart: false }
   const scheduled = "listen: 'off',\n  schedule: '0 3 * * *', // runs ./a.js\n"
   const server = { 'a.js': "require('node:http').createServer().listen(80)" }
@@ -519,7 +513,7 @@ t.test('migrate: cron_restart becomes schedule for an app that ends by itself', 
   }
 })
 
-t.test('migrate: each variable that differs from pm2 gets a TODO without its value', async (t) => {
+test('migrate: each variable that differs from pm2 gets a TODO without its value', async (t) => {
   process.env.MIGRATE_SHELL = 'hidden-shell'
   t.teardown(() => delete process.env.MIGRATE_SHELL)
   const text = `const own = require('util').parseEnv(require('fs').readFileSync(__dirname + '/a.env', 'utf8'))
@@ -539,7 +533,7 @@ t.test('migrate: each variable that differs from pm2 gets a TODO without its val
   ])
 })
 
-t.test('migrate: YAML anchors are accepted in 500 apps, but not in a billion laughs', async (t) => {
+test('migrate: YAML anchors work for 500 apps, but a billion laughs attack is rejected', async (t) => {
   const name = 'pm2.yml'
   const apps = '  - <<: *base\n'.repeat(500)
   const shared = `env: &env { A: b }\nbase: &base { script: a.js, env: *env }\napps:\n${apps}`
@@ -552,7 +546,7 @@ t.test('migrate: YAML anchors are accepted in 500 apps, but not in a billion lau
   t.match(await migrateText(t, laughs, { name }), /failed to load: Excessive alias count/)
 })
 
-t.test('migrate: rejects an invalid ecosystem file with a one-sentence message', async (t) => {
+test('migrate: rejects an invalid ecosystem file with a one-sentence message', async (t) => {
   const directory = t.testdir({
     'a.yml': 'apps: [',
     'g.cjs': 'require("no-such-package")',
@@ -582,7 +576,7 @@ t.test('migrate: rejects an invalid ecosystem file with a one-sentence message',
   t.match(await resultOrError('gone.js'), /gone\.js does not exist$/)
 })
 
-t.test('migrate: the name in a crontab line reaches preforkd unchanged', async (t) => {
+test('migrate: the name in a crontab line reaches preforkd unchanged', async (t) => {
   for (const name of ['a $5', '$(echo ran) `echo ran`', '50%', "it's", 'a  b', '\\%\\\\', '"*";']) {
     const source = await migrateApp(t, { name, script: 'a.js', cron_restart: '0 3 * * *' })
     const [, words = ''] = /crontab: 0 3 \* \* \* preforkd (.*)/.exec(source) ?? []
@@ -593,7 +587,7 @@ t.test('migrate: the name in a crontab line reaches preforkd unchanged', async (
   }
 })
 
-t.test('migrate: control characters are escaped in comments, strings and errors', async (t) => {
+test('migrate: control characters are escaped in comments, strings and errors', async (t) => {
   const text = 'a\x1b[2J\x9b\u202e\u2028\nb'
   const migrateJson = (app: object) => migrateText(t, JSON.stringify(app), { name: 'pm2.json' })
   const source = await migrateJson({ name: text, script: 'a.js', [text]: 1, env: { A: text } })

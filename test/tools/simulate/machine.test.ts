@@ -68,7 +68,7 @@ function doneAt(
   return processes.map((process) => process.doneAt)
 }
 
-t.test('Machine: shares the CPUs among processes', async (t) => {
+t.test('SimulatedMachine: shares the CPUs among processes', async (t) => {
   t.strictSame(doneAt(2, [100, 100]), [100, 100], 'each process has its own CPU')
   t.strictSame(doneAt(1, [100, 100]), [200, 201], 'they take turns')
   t.strictSame(
@@ -78,7 +78,7 @@ t.test('Machine: shares the CPUs among processes', async (t) => {
   )
 })
 
-t.test('Machine: a stopped, blocked or killed process gives up its CPU', async (t) => {
+t.test('SimulatedMachine: a stopped, blocked or killed process gives up its CPU', async (t) => {
   const stopFirst = ([first]: BusyProcess[], clock: Clock) => {
     clock.schedule(10, () => {
       if (first) first.isStopped = true

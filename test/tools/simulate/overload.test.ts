@@ -1,6 +1,6 @@
 /** Simulates traffic spikes against the real parent and kid logic, and checks what clients get. */
 
-import t from 'tap'
+import { test } from 'tap'
 import { countQueuedInKids } from '../../../src/core/listeners/newest-first.js'
 import type { CoreSettings } from '../../../src/core/settings.js'
 import { step } from '../../../src/core/state-machine.js'
@@ -122,7 +122,7 @@ function simulateSpike({
   }
 }
 
-t.test('simulated spike: goodput stays near capacity, and recovers at once', async (t) => {
+test('simulated spike: goodput stays near capacity, and recovers at once', async (t) => {
   const table = [
     ['a page that computes, twice the capacity', { rate: 100 }, 50, 260],
     ['a page that computes, five times the capacity', { rate: 250 }, 50, 260],
@@ -145,7 +145,7 @@ t.test('simulated spike: goodput stays near capacity, and recovers at once', asy
   }
 })
 
-t.test('simulated spike: idle gaps and long turns do not release the whole queue', async (t) => {
+test('simulated spike: goodput stays above 65 % of capacity with a slow database or expensive pages', async (t) => {
   const table = [
     ['a very slow database', { rate: 200, parts: [wait(800), compute(20)] }, 100],
     ['an expensive page', { rate: 30, parts: [wait(20), compute(200)] }, 10],
@@ -157,13 +157,13 @@ t.test('simulated spike: idle gaps and long turns do not release the whole queue
   }
 })
 
-t.test('simulated spike: with queueOrder fifo, goodput collapses', async (t) => {
+test('simulated spike: with queueOrder fifo, goodput collapses', async (t) => {
   const { goodput, switches } = simulateSpike({ rate: 250, settings: { queueOrder: 'fifo' } })
   t.ok(goodput < 10, `${goodput} of 50`)
   t.equal(switches, 0)
 })
 
-t.test('simulated spike: without enough hang-ups, requests stay in order', async (t) => {
+test('simulated spike: newest-first mode stays off unless enough clients disconnect', async (t) => {
   t.match(simulateSpike({ rate: 100, patient: 1 }), { switches: 0, maxQueued: 0, failed: 0 })
   t.match(
     simulateSpike({ rate: 100, patient: 0.95 }),
@@ -177,7 +177,7 @@ t.test('simulated spike: without enough hang-ups, requests stay in order', async
   )
 })
 
-t.test('simulated spike: every patient client is served, whatever else happens', async (t) => {
+test('simulated spike: clients that keep waiting are all served, despite reloads, recycling or a stop', async (t) => {
   const event = fc.record({
     at: fc.integer({ min: 1_000, max: spikeMs }),
     what: fc.constantFrom('reload', 'recycle', 'kill', 'stop'),

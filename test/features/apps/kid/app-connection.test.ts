@@ -1,7 +1,7 @@
 /** When a program's idle connection releases its slot, and how it gets one again. */
 
 import { once } from 'node:events'
-import t, { type Test } from 'tap'
+import { type Test, test } from 'tap'
 import { AppConnection } from '../../../../src/features/apps/kid/app-connection.js'
 import type { Work } from '../../../../src/kid/runtime/contract.js'
 import { binding } from '../../../../src/system/binding.js'
@@ -48,13 +48,13 @@ function openConnection(
   return { connection, socket, clientFd, calls, asked, ended, tick }
 }
 
-t.test('AppConnection: is parked once, after 5 s without data since its response', async (t) => {
+test('AppConnection: is parked once, after 5 s without data since its response', async (t) => {
   const { ended, tick } = openConnection(t)
   t.strictSame([tick(4_999), tick(6_000), tick(), tick()], [false, false, true, true])
   t.strictSame(ended, [undefined])
 })
 
-t.test('AppConnection: is not parked if it could not resume, or is not finished', async (t) => {
+test('AppConnection: is not parked while it is unread, writing, destroyed or due to close', async (t) => {
   for (const options of [
     { isRead: false },
     { allowsParking: false },
@@ -69,32 +69,26 @@ t.test('AppConnection: is not parked if it could not resume, or is not finished'
   t.strictSame([writing.tick(), destroyed.tick()], [false, false])
 })
 
-t.test(
-  'AppConnection: new data waits for a slot, and a refusal closes the connection',
-  async (t) => {
-    const { connection, socket, calls, asked, ended, tick } = openConnection(t)
-    tick()
-    t.strictSame(
-      [connection.onDataAfterIdle(Buffer.from('a')), connection.isSilent],
-      [false, false],
-    )
-    t.equal(socket.readableLength + calls.length, 0)
-    const [work] = asked as [Work]
-    const received = once(socket, 'data')
-    work.begin()
-    await received
-    tick()
-    t.equal(ended[1], work)
-    t.strictSame([work.refuse(true), socket.destroyed], [false, false])
-    t.strictSame([work.refuse(false), socket.destroyed], [true, true])
-    await once(socket, 'close')
-    connection.onSocketChange('closed')
-    t.strictSame(calls.slice(0, 3), ['data a', 'onClosed', 'closed'])
-    t.equal(calls.lastIndexOf('onClosed'), 1, 'a server counts each close once')
-  },
-)
+test('AppConnection: data on a parked connection waits for a slot, and a refusal closes it', async (t) => {
+  const { connection, socket, calls, asked, ended, tick } = openConnection(t)
+  tick()
+  t.strictSame([connection.onDataAfterIdle(Buffer.from('a')), connection.isSilent], [false, false])
+  t.equal(socket.readableLength + calls.length, 0)
+  const [work] = asked as [Work]
+  const received = once(socket, 'data')
+  work.begin()
+  await received
+  tick()
+  t.equal(ended[1], work)
+  t.strictSame([work.refuse(true), socket.destroyed], [false, false])
+  t.strictSame([work.refuse(false), socket.destroyed], [true, true])
+  await once(socket, 'close')
+  connection.onSocketChange('closed')
+  t.strictSame(calls.slice(0, 3), ['data a', 'onClosed', 'closed'])
+  t.equal(calls.lastIndexOf('onClosed'), 1, 'a server counts each close once')
+})
 
-t.test('AppConnection: is closed on a tick if its client is gone and nothing reads', async (t) => {
+test('AppConnection: is closed on a tick if its client is gone and nothing reads', async (t) => {
   const { socket, clientFd, tick } = openConnection(t, { isRead: false })
   // A Unix socket that is shut down in both directions counts as gone.
   for (const fd of [clientFd, socket.fd]) shutdownWrite(fd)

@@ -42,7 +42,7 @@ function simulateThreads(t: Test) {
 }
 
 t.test(
-  'busy time: counts running, but not waiting, and not the profiler',
+  "CPU busy share: counts the time that threads run, but not CPU waits or V8's profiler",
   needsSchedstat,
   async (t) => {
     const { clock, setThread, directory } = simulateThreads(t)
@@ -67,7 +67,7 @@ t.test(
 )
 
 t.test(
-  'busy time: counts a starved thread that finishes while it is read',
+  'CPU busy share: counts a CPU-starved thread that finishes while /proc is being read',
   needsSchedstat,
   async (t) => {
     const { clock, setThread } = simulateThreads(t)
@@ -87,7 +87,7 @@ t.test(
 )
 
 t.test(
-  'busy time: the wait for a CPU does not make an idle kid busy',
+  'CPU busy share: waiting for a CPU does not make an idle kid count as busy',
   needsSchedstat,
   async (t) => {
     const { clock, setThread } = simulateThreads(t)

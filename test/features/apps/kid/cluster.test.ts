@@ -5,7 +5,7 @@ import { createSocket, Socket as DatagramSocket } from 'node:dgram'
 import { type EventEmitter, once } from 'node:events'
 import { Socket } from 'node:net'
 import { setImmediate as nextTurn } from 'node:timers/promises'
-import t, { type Test } from 'tap'
+import { type Test, test } from 'tap'
 import * as types from '../../../../src/features/apps/cluster.js'
 import { EmulatedCluster } from '../../../../src/features/apps/kid/cluster.js'
 import { runAsPrimary } from '../../../../src/features/apps/kid/cluster-worker.js'
@@ -52,7 +52,7 @@ function recordMessages(emitter: EventEmitter): unknown[] {
   return messages
 }
 
-t.test('emulated cluster: a kid is a connected worker, except while it listens', async (t) => {
+test('emulated cluster: a kid looks like a connected worker, except during a call of listen()', async (t) => {
   const { sent } = joinCluster(t, false)
   const role = () => [cluster.isPrimary, cluster.isMaster, cluster.isWorker]
   const roles = [role()]
@@ -77,7 +77,7 @@ t.test('emulated cluster: a kid is a connected worker, except while it listens',
   t.strictSame(sent, ['leave'])
 })
 
-t.test('emulated cluster: up to 1,000 messages wait for the first listener', async (t) => {
+test('emulated cluster: up to 1,000 messages wait for the first listener', async (t) => {
   const { sent, receive } = joinCluster(t, false)
   for (let message = 0; message <= 1_000; message++) receive(`${types.toKidTypePrefix}1`, message)
   const worker = cluster.worker as Worker
@@ -91,7 +91,7 @@ t.test('emulated cluster: up to 1,000 messages wait for the first listener', asy
   t.equal(sent.length, 1, 'the kid subscribes once')
 })
 
-t.test("emulated cluster: a kid gets neither its own messages nor 'ready'", async (t) => {
+test("emulated cluster: process.on('message') gets neither the kid's own messages nor 'ready'", async (t) => {
   const { emulation, receive } = joinCluster(t, true)
   const atProcess = recordMessages(process)
   const atCluster: unknown[] = []
@@ -112,7 +112,7 @@ t.test("emulated cluster: a kid gets neither its own messages nor 'ready'", asyn
   t.strictSame([cluster.workers, cluster.worker], [{}, undefined])
 })
 
-t.test('emulated cluster: process.send reports each failure, and warns once', async (t) => {
+test('emulated cluster: process.send reports each failure, and warns once', async (t) => {
   const { sent } = joinCluster(t, false)
   const outcomes: unknown[] = []
   const callback = (error: Error | null) => outcomes.push(error?.message ?? error)
@@ -129,7 +129,7 @@ t.test('emulated cluster: process.send reports each failure, and warns once', as
   t.strictSame(sent, ['ready', [type, 'ready'], [type, 'a']])
 })
 
-t.test('emulated cluster: cluster.workers follows the life of the other kids', async (t) => {
+test('emulated cluster: cluster.workers reflects other kids coming online, listening and exiting', async (t) => {
   const { receive } = joinCluster(t, true)
   const events: unknown[] = []
   for (const name of clusterEvents) cluster.on(name, (_, ...args) => events.push([name, ...args]))
@@ -164,7 +164,7 @@ t.test('emulated cluster: cluster.workers follows the life of the other kids', a
   t.strictSame([cluster.workers, worker.process.kill(0)], [{}, false])
 })
 
-t.test("emulated cluster: a worker's methods become requests to the parent", async (t) => {
+test("emulated cluster: a worker's methods become requests to the parent", async (t) => {
   const { sent, receive } = joinCluster(t, true)
   receive(types.memberEventType, { is: 'online', id: 2, pid: 102 })
   const worker = cluster.workers?.[2] as Worker
@@ -182,7 +182,7 @@ t.test("emulated cluster: a worker's methods become requests to the parent", asy
   ])
 })
 
-t.test('emulated cluster: UDP binds locally, and only a fixed port is shared', async (t) => {
+test('emulated cluster: a UDP socket on port 0 binds in the kid itself, without reuseAddr', async (t) => {
   joinCluster(t, false)
   const bind = async (...args: unknown[]) => {
     const socket = createSocket('udp4')
@@ -196,7 +196,7 @@ t.test('emulated cluster: UDP binds locally, and only a fixed port is shared', a
   t.equal((await bind({ port: 0, address })).address().address, address)
 })
 
-t.test("shareFixedUdpPorts: sets reuseAddr per bind, and keeps the program's choice", async (t) => {
+test("shareFixedUdpPorts: sets reuseAddr per bind, and keeps the app's choice", async (t) => {
   restoreProperties(t, DatagramSocket.prototype)
   // The option is read at the bind, so no port needs to be opened.
   Reflect.set(DatagramSocket.prototype, 'bind', function (this: DatagramSocket) {

@@ -5,7 +5,7 @@ import { once } from 'node:events'
 import { type AddressInfo, connect, Server, Socket } from 'node:net'
 import { resolve } from 'node:path'
 import { setImmediate as nextTurn } from 'node:timers/promises'
-import t, { type Test } from 'tap'
+import { type Test, test } from 'tap'
 import { publishSocketDiagnostics } from '../../../../src/features/apps/kid/diagnostics-channels.js'
 import {
   DynamicListeners,
@@ -29,7 +29,7 @@ import { restoreProperties } from './restore-globals.js'
 
 const host = '127.0.0.1'
 
-t.test('listen(): edge cases of its arguments', async (t) => {
+test('parseListenArguments: handles null, numeric strings, out-of-range ports and mixed options', async (t) => {
   const { signal } = new AbortController()
   const parse = (...args: unknown[]) => parseListenArguments(args)
   t.strictSame(
@@ -58,7 +58,7 @@ t.test('listen(): edge cases of its arguments', async (t) => {
     t.strictSame(parse(options), { ...target, options })
 })
 
-t.test('StaticListeners: an address is missing until its port or path is claimed', async (t) => {
+test('StaticListeners: reports an address as missing until listen() claims its port or path', async (t) => {
   const claims = new StaticListeners([
     { number: 0, host, port: 80 },
     { number: 1, host: '::1', port: 80 },
@@ -113,7 +113,7 @@ async function createDynamic(t: Test, changes: object = {}) {
   return { claims, listeners, exchange, claim, port, sparePort }
 }
 
-t.test('DynamicListeners: each form of listen() becomes an address for the parent', async (t) => {
+test('DynamicListeners: each form of listen() becomes an address for the parent', async (t) => {
   const { claims, claim } = await createDynamic(t)
   const umask = process.umask(0o077)
   t.teardown(() => void process.umask(umask))
@@ -139,7 +139,7 @@ t.test('DynamicListeners: each form of listen() becomes an address for the paren
   }
 })
 
-t.test('DynamicListeners: a kid serves a listener from its claim to its release', async (t) => {
+test('DynamicListeners: a kid serves a listener from when it claims it until it releases it', async (t) => {
   const { claims, listeners, exchange, claim, port, sparePort } = await createDynamic(t)
   const progress = () => [Object.keys(listeners), claims.missingAddresses, claims.hasClaimedAll]
   t.strictSame(progress(), [[], [`${host}:${port}`], false])
@@ -159,7 +159,7 @@ t.test('DynamicListeners: a kid serves a listener from its claim to its release'
   t.strictSame([claims.nextListenTimeoutMs, process.env.LISTEN_FDS], [1_000, undefined])
 })
 
-t.test('DynamicListeners: the first kid of an older parent with socket activation', async (t) => {
+test('DynamicListeners: sets LISTEN_FDS for socket activation, and works with an older parent', async (t) => {
   const { claims, exchange, claim } = await createDynamic(t, {
     usual: [],
     handed: 1,
@@ -183,7 +183,7 @@ t.test('DynamicListeners: the first kid of an older parent with socket activatio
   })
 })
 
-t.test('PortProbes: a connect to an unclaimed port counts once, if it sent nothing', async (t) => {
+test('PortProbes: a recent connection to an unclaimed port counts as a probe if it sent no data', async (t) => {
   restoreProperties(t, Socket.prototype)
   const server = new Server((socket) => socket.on('error', () => {}).resume()).listen(0, host)
   await once(server, 'listening')
@@ -241,7 +241,7 @@ function intercept(t: Test, claims: ListenerClaims = twoListeners(), isWorker = 
   return { interceptor, events, createServer, takeEvents }
 }
 
-t.test('shared server: reports its address, and closes after its last connection', async (t) => {
+test('shared server: reports its address, and closes after its last connection', async (t) => {
   const { interceptor, events, createServer, takeEvents } = intercept(t)
   const server = createServer().listen(3_000, () => events.push('callback'))
   t.strictSame(
@@ -265,7 +265,7 @@ t.test('shared server: reports its address, and closes after its last connection
   t.strictSame(await takeEvents(), ['close', 'closed: undefined', 'closed: Server is not running.'])
 })
 
-t.test('shared server: close(), a signal and asyncDispose release its listener', async (t) => {
+test('shared server: close(), a signal and asyncDispose release its listener', async (t) => {
   const { interceptor, createServer, takeEvents } = intercept(t)
   createServer().listen(80).close()
   t.strictSame(await takeEvents(), ['released', 'close'])
@@ -282,7 +282,7 @@ t.test('shared server: close(), a signal and asyncDispose release its listener',
   t.strictSame([await takeEvents(), interceptor.sharedServers.length], [['released', 'close'], 0])
 })
 
-t.test('shared server: a second server at the same address fails as under node', async (t) => {
+test('shared server: a second server at the same address fails as under node', async (t) => {
   const { createServer, takeEvents } = intercept(t, noListenerClaims)
   for (const [first, second, isTaken] of [
     [{ port: 1 }, { port: 1 }, true],
@@ -311,7 +311,7 @@ t.test('shared server: a second server at the same address fails as under node',
   t.strictSame(createServer().listen(9).address(), { address: '::', family: 'IPv6', port: 9 })
 })
 
-t.test('shared server: publishes the diagnostics of net.Server', async (t) => {
+test('shared server: publishes the same diagnostics_channel messages as net.Server', async (t) => {
   const { createServer } = intercept(t, noListenerClaims)
   const messages: string[] = []
   const names = ['asyncStart', 'asyncEnd', 'error'].map(
@@ -334,7 +334,7 @@ t.test('shared server: publishes the diagnostics of net.Server', async (t) => {
   ])
 })
 
-t.test("shared server: only a real worker's exclusive port 0 is private", async (t) => {
+test('shared server: in a real cluster worker, only an exclusive listen on port 0 is not shared', async (t) => {
   const { interceptor, createServer, takeEvents } = intercept(t, noListenerClaims, true)
   for (const options of [{ port: 0 }, { port: 1, exclusive: true }]) createServer().listen(options)
   await takeEvents()
@@ -347,7 +347,7 @@ t.test("shared server: only a real worker's exclusive port 0 is private", async 
   t.ok(server.listening && (server.address() as AddressInfo).port > 0)
 })
 
-t.test('shared server: after a fork, a primary keeps only exact matches', async (t) => {
+test('shared server: after cluster.fork(), the primary keeps only listeners that match exactly', async (t) => {
   const claims = twoListeners()
   const { interceptor, createServer, takeEvents } = intercept(t, claims)
   const server = createServer().listen(0, host)

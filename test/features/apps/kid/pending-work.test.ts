@@ -12,7 +12,7 @@ import timers from 'node:timers'
 import timerPromises, { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises'
 import { promisify } from 'node:util'
 import { Server } from 'socket.io'
-import t, { type Test } from 'tap'
+import { type Test, test } from 'tap'
 import { watchOutboundConnects } from '../../../../src/features/apps/kid/clientless-app.js'
 import { ChildProcesses } from '../../../../src/features/apps/kid/pending-work/child-processes.js'
 import {
@@ -52,7 +52,7 @@ function watchTimers(t: Test) {
   return { pending, keep, count, signal: controller.signal }
 }
 
-t.test("PendingTimers: counts ref'd one-shot timers, and tells which are too late", async (t) => {
+test("PendingTimers: counts ref'd one-shot timers, and marks those that fire after the deadline", async (t) => {
   const { pending, keep } = watchTimers(t)
   for (const delayMs of [hourMs, hourMs, 3 * hourMs]) keep(setTimeout(() => {}, delayMs))
   keep(setTimeout(() => {}, hourMs)).unref()
@@ -67,7 +67,7 @@ t.test("PendingTimers: counts ref'd one-shot timers, and tells which are too lat
   t.strictSame(pending.listPending(anyTime), [{ description: '1000 or more timers', count: 1_000 }])
 })
 
-t.test('PendingTimers: finds every form of timer, among many expired delays', async (t) => {
+test('PendingTimers: finds timers of every timer API, even among many cleared ones', async (t) => {
   const { keep, count, signal } = watchTimers(t)
   sleep(hourMs + 1, undefined, { signal }).catch(() => {})
   timerPromises.scheduler.wait(hourMs + 2, { signal }).catch(() => {})
@@ -79,7 +79,7 @@ t.test('PendingTimers: finds every form of timer, among many expired delays', as
   t.equal(await promisify(setTimeout)(1, 'value'), 'value')
 })
 
-t.test('PendingTimers: ignores as many timers of a background loop as it had', async (t) => {
+test("PendingTimers: ignores a background loop's timers, up to the number it had at startup", async (t) => {
   const { pending, keep, count } = watchTimers(t)
   const renew = (delayMs: number) => keep(setTimeout(() => 'poll', delayMs))
   const tick = () => {}
@@ -96,7 +96,7 @@ t.test('PendingTimers: ignores as many timers of a background loop as it had', a
   t.equal(count(afterSignal), 4)
 })
 
-t.test('PendingTimers: tells the callers of a sleep() helper apart', async (t) => {
+test('PendingTimers: distinguishes the callers of a shared sleep() helper', async (t) => {
   const { pending, keep, count } = watchTimers(t)
   let last: NodeJS.Timeout | undefined
   const nap = () => new Promise((resolve) => (last = keep(setTimeout(resolve, hourMs))))
@@ -111,7 +111,7 @@ t.test('PendingTimers: tells the callers of a sleep() helper apart', async (t) =
   t.equal(count(), 1)
 })
 
-t.test('PendingTimers: a timer that is refreshed by other code is work', async (t) => {
+test('PendingTimers: a background timer counts as pending work once other code refreshes it', async (t) => {
   const { pending, keep, count } = watchTimers(t)
   const debounce = keep(setTimeout(() => {}, hourMs))
   const fired = await new Promise<NodeJS.Timeout>((resolve) => {
@@ -126,7 +126,7 @@ t.test('PendingTimers: a timer that is refreshed by other code is work', async (
   t.equal(fired.refresh() && count(), 1, 'not after it was cleared')
 })
 
-t.test("PendingTimers: ignores the real Socket.IO's timers, but not its app's", async (t) => {
+test("PendingTimers: ignores Socket.IO's own timers, but not those of its event listeners", async (t) => {
   const server = createHttpServer()
   const io = new Server(server, { serveClient: false, pingInterval: hourMs })
   await once(server.listen(0, '127.0.0.1'), 'listening')
@@ -147,7 +147,7 @@ t.test("PendingTimers: ignores the real Socket.IO's timers, but not its app's", 
   t.equal(count(), 1)
 })
 
-t.test('watchRefs: follows the last call, and still calls the original', async (t) => {
+test('trackRefCalls: tracks ref() and unref() of a handle, and still calls the originals', async (t) => {
   const handle = { ref: () => 'ref', unref: () => 'unref' }
   trackRefCalls(handle)
   t.equal(isUnreferenced(handle), false)
@@ -176,7 +176,7 @@ async function listen(t: Test, options: ListenOptions) {
 
 const sendTo = (socket: Socket) => new Promise((resolve) => socket.write('a', resolve))
 
-t.test('OutboundSockets: a Unix socket is awaited from a write until its response', async (t) => {
+test('OutboundSockets: a Unix socket counts as pending work from a write until the response', async (t) => {
   restoreProperties(t, Socket.prototype)
   const sockets = new OutboundSockets()
   const awaitedPaths = () =>
@@ -206,7 +206,7 @@ t.test('OutboundSockets: a Unix socket is awaited from a write until its respons
   t.strictSame(awaitedPaths(), [])
 })
 
-t.test('OutboundSockets: a TCP socket is awaited for 3 s after an unanswered write', async (t) => {
+test('OutboundSockets: a TCP socket counts as pending work for 3 s after an unanswered write', async (t) => {
   restoreProperties(t, Socket.prototype)
   const sockets = new OutboundSockets()
   const { client, peer } = await (await listen(t, { port: 0, host: '127.0.0.1' }))()
@@ -232,23 +232,21 @@ t.test('OutboundSockets: a TCP socket is awaited for 3 s after an unanswered wri
   t.equal(client._write, _write, 'which adds no further wrapper')
 })
 
-t.test(
-  'findAwaitedConnections: has a request until its peer has closed',
-  { skip: !hasFacility('tcpInfo') && 'needs TCP_INFO' },
-  async (t) => {
-    const { client, peer } = await (await listen(t, { port: 0, host: '127.0.0.1' }))()
-    const { localPort, remotePort } = client
-    const find = (port: number | undefined) =>
-      findConnectionsAwaitingResponse().filter((each) => each.localPort === port)
-    client.write('a')
-    t.strictSame(find(localPort), [{ localPort, remoteHost: '127.0.0.1', remotePort }])
-    peer.resume().end()
-    await once(client.resume(), 'end')
-    t.strictSame(find(localPort), [], 'a peer that has closed will not respond')
-  },
-)
+test('findConnectionsAwaitingResponse: lists a connection with an unanswered write until its peer closes', {
+  skip: !hasFacility('tcpInfo') && 'needs TCP_INFO',
+}, async (t) => {
+  const { client, peer } = await (await listen(t, { port: 0, host: '127.0.0.1' }))()
+  const { localPort, remotePort } = client
+  const find = (port: number | undefined) =>
+    findConnectionsAwaitingResponse().filter((each) => each.localPort === port)
+  client.write('a')
+  t.strictSame(find(localPort), [{ localPort, remoteHost: '127.0.0.1', remotePort }])
+  peer.resume().end()
+  await once(client.resume(), 'end')
+  t.strictSame(find(localPort), [], 'a peer that has closed will not respond')
+})
 
-t.test('OutboundRequests: a request is awaited until its end, error or close', async (t) => {
+test('OutboundRequests: a request counts as pending work until its end, error or close', async (t) => {
   restoreSubscriptions(t)
   const requests = new OutboundRequests()
   const socket = { localPort: 1, remoteAddress: '::1', remotePort: 2 }
@@ -291,7 +289,7 @@ t.test('OutboundRequests: a request is awaited until its end, error or close', a
   )
 })
 
-t.test('OutboundRequests: an HTTP/2 request is awaited until its response has ended', async (t) => {
+test('OutboundRequests: an HTTP/2 request counts as pending work until its response has ended', async (t) => {
   restoreSubscriptions(t)
   const requests = new OutboundRequests()
   const server = createHttp2Server().listen(0, '127.0.0.1')
@@ -311,7 +309,7 @@ t.test('OutboundRequests: an HTTP/2 request is awaited until its response has en
   t.strictSame([...counts, count()], [0, 1, 0])
 })
 
-t.test("ChildProcesses: lists running, ref'd children, but no cluster workers", async (t) => {
+test("ChildProcesses: lists running, ref'd children, but no cluster workers", async (t) => {
   restoreSubscriptions(t)
   restoreProperties(t, cluster, ['workers'])
   const children = new ChildProcesses()
@@ -348,7 +346,7 @@ t.test("ChildProcesses: lists running, ref'd children, but no cluster workers", 
   t.strictSame(children.listPending(anyTime), [])
 })
 
-t.test('ChildProcesses: forgets a child that has exited while its output stays open', async (t) => {
+test('ChildProcesses: forgets a child that has exited while its output stays open', async (t) => {
   restoreSubscriptions(t)
   const children = new ChildProcesses()
   const child = Object.assign(new EventEmitter(), { pid: 1, spawnfile: 'sh', ref() {}, unref() {} })
@@ -359,7 +357,7 @@ t.test('ChildProcesses: forgets a child that has exited while its output stays o
   await waitUntil(() => children.listPending(anyTime).length === 0, 'the end of the grace period')
 })
 
-t.test('watchConnects: reports a connection that is pending or has failed', async (t) => {
+test('watchOutboundConnects: reports a connection that is pending or has failed', async (t) => {
   const directory = shortTempDirectory(t)
   const open = await listen(t, { path: `${directory}/s` })
   const afterFailure = watchOutboundConnects()

@@ -3,7 +3,7 @@
 import { createServer } from 'node:http'
 import { Server } from 'node:net'
 import { createServer as createTlsServer, type TlsOptions } from 'node:tls'
-import t, { type Test } from 'tap'
+import { type Test, test } from 'tap'
 import { exitWhenIdle } from '../../../../src/features/apps/kid/clientless-app.js'
 import {
   noListenerClaims,
@@ -32,7 +32,7 @@ function watchProcessEvent(t: Test, event: string): (...args: unknown[]) => numb
       .map((listener) => listener(...args)).length
 }
 
-t.test("startup failure: names the user's frame, and strips internal ones", async (t) => {
+test("startup failure: names the user's frame, and strips internal ones", async (t) => {
   const throwUncaught = watchProcessEvent(t, 'uncaughtExceptionMonitor')
   const emptyLoop = watchProcessEvent(t, 'beforeExit')
   const stopReporting = reportStartupFailures('app.js')
@@ -97,7 +97,7 @@ for (const [title, job, expected] of [
   ['a script exits if it is not restarted', { autoRestart: 'off' }, []],
   ['a primary stays for its workers', { idleMs: 100, isNeeded: true }, ['ref']],
 ] as const) {
-  t.test(`job with an empty event loop: ${title}`, async (t) => {
+  test(`job with an empty event loop: ${title}`, async (t) => {
     const { calls, onUp, emptyLoop } = startJob(t, job)
     onUp()
     for (const _ of [1, 2]) emptyLoop()
@@ -105,7 +105,7 @@ for (const [title, job, expected] of [
   })
 }
 
-t.test('job: a draining kid is kept alive for its shutdown', async (t) => {
+test('background job: a draining kid stays alive for its shutdown even with an empty event loop', async (t) => {
   const { calls, controller, onUp, emptyLoop } = startJob(t, {})
   onUp()
   controller.abort()
@@ -113,7 +113,7 @@ t.test('job: a draining kid is kept alive for its shutdown', async (t) => {
   t.strictSame([emptyLoop(), calls], [0, ['unref', 'ref']])
 })
 
-t.test('importProgram: reads a CommonJS entry without running it again', async (t) => {
+test('importApp: reads a CommonJS entry without running it again', async (t) => {
   const load = async (url: string) => ({ default: url })
   t.strictSame(await importApp('/a b.js', load), { default: 'file:///a%20b.js' })
   const mark = Symbol.for(commonJsEntryMark)
@@ -135,7 +135,7 @@ t.test('importProgram: reads a CommonJS entry without running it again', async (
   await t.rejects(importEntry({}, false), /has thrown an error while it loaded/)
 })
 
-t.test('listenForExport: each fixed port gets a server, unless the app is one', async (t) => {
+test('listenForExportedApp: an exported function gets a server per port, and an exported server one port', async (t) => {
   restoreProperties(t, Server.prototype)
   const events = { onListening() {}, onClosed() {}, onUnsharedListen() {} }
   const fixed = () => new StaticListeners([0, 1].map((number) => ({ number, port: 80 + number })))
@@ -153,7 +153,7 @@ t.test('listenForExport: each fixed port gets a server, unless the app is one', 
   }
 })
 
-t.test('shareTicketKeys: only servers with the same address and client rules share', async (t) => {
+test('shareTicketKeys: TLS servers share keys only if address and client certificate options match', async (t) => {
   const store = new TicketKeys()
   const parent = {
     ask: async (_: string, data: unknown) => store.resolveSharedKey(1, data),

@@ -1,7 +1,7 @@
 /** How the parent answers the `listen()` and `close()` calls of a program, with real sockets. */
 
 import { existsSync, unlinkSync } from 'node:fs'
-import t, { type Test } from 'tap'
+import { type Test, test } from 'tap'
 import { createAppFeature } from '../../../../src/features/apps/in-parent.js'
 import {
   AddressChanges,
@@ -48,7 +48,7 @@ function startPrograms(t: Test, { isTrial = false, options = {} } = {}) {
   return { server, apps: programs, feature, partFor, connect, portOf }
 }
 
-t.test('listen requests: kids that ask for one path at once share one listener', async (t) => {
+test('listen requests: kids that ask for one path at once share one listener', async (t) => {
   const { server, connect } = startPrograms(t)
   const path = `${shortTempDirectory(t)}/s`
   server.bringUp(1)
@@ -63,7 +63,7 @@ t.test('listen requests: kids that ask for one path at once share one listener',
   t.ok(existsSync(path), 'a socket file that the program has removed is restored')
 })
 
-t.test("listen requests: only a kid's first listen(0) is shared", async (t) => {
+test("listen requests: only a kid's first listen(0) is shared", async (t) => {
   const { server, connect } = startPrograms(t)
   const first = connect(1)
   t.strictSame([await first.ask(anyPort), await first.ask(anyPort)], [[0], alone])
@@ -72,40 +72,34 @@ t.test("listen requests: only a kid's first listen(0) is shared", async (t) => {
   t.strictSame(await connect(3).ask('export 8000'), [0], 'an exported app takes what is open')
 })
 
-t.test(
-  'listen requests: a search for a free port releases it, and reuses the socket',
-  async (t) => {
-    const { server, connect } = startPrograms(t)
-    server.bringUp(1)
-    t.strictSame(await connect(2).ask(anyPort), alone, 'a kid of this release is up without one')
-    const kid = connect(server.reload())
-    for (const _ of [1, 2]) {
-      t.strictSame(await kid.ask(anyPort), [0])
-      t.ok(server.listener(0).open)
-      await kid.ask('close 0')
-      t.notOk(server.listener(0).open)
-    }
-  },
-)
-
-t.test(
-  'listen requests: only `free` from a kid that serves a listener shuts it at once',
-  async (t) => {
-    const { server, connect } = startPrograms(t)
-    const owner = connect(1)
-    await owner.ask(anyPort)
-    server.bringUp(1)
-    await owner.ask('close 0')
-    await connect(2).ask('free 0')
-    t.strictSame(await owner.ask('free 1'), alone, 'an unknown listener is ignored')
+test('listen requests: a port from listen(0) is freed on close, and its socket is reused', async (t) => {
+  const { server, connect } = startPrograms(t)
+  server.bringUp(1)
+  t.strictSame(await connect(2).ask(anyPort), alone, 'a kid of this release is up without one')
+  const kid = connect(server.reload())
+  for (const _ of [1, 2]) {
+    t.strictSame(await kid.ask(anyPort), [0])
     t.ok(server.listener(0).open)
-    await owner.ask(anyPort)
-    await owner.ask('free 0')
+    await kid.ask('close 0')
     t.notOk(server.listener(0).open)
-  },
-)
+  }
+})
 
-t.test('listen requests: addresses that kids cannot share, and a server that stops', async (t) => {
+test('listen requests: `free` shuts a listener at once, but only if the sender serves it', async (t) => {
+  const { server, connect } = startPrograms(t)
+  const owner = connect(1)
+  await owner.ask(anyPort)
+  server.bringUp(1)
+  await owner.ask('close 0')
+  await connect(2).ask('free 0')
+  t.strictSame(await owner.ask('free 1'), alone, 'an unknown listener is ignored')
+  t.ok(server.listener(0).open)
+  await owner.ask(anyPort)
+  await owner.ask('free 0')
+  t.notOk(server.listener(0).open)
+})
+
+test('listen requests: nothing is shared for an fd or an invalid address, or during a stop', async (t) => {
   const { server, connect } = startPrograms(t)
   const kid = connect(1)
   for (const address of ['fd:3', 'fd:0', 'unix:', '::::']) {
@@ -118,7 +112,7 @@ t.test('listen requests: addresses that kids cannot share, and a server that sto
   t.match(server.events, [{ type: 'broke', detail: 'listen request is malformed' }])
 })
 
-t.test('listen requests: a port of another server fails, except in a trial', async (t) => {
+test('listen requests: a port in use fails with EADDRINUSE, but a trial start gets another port', async (t) => {
   const other = startPrograms(t)
   await other.connect(1).ask(anyPort)
   const request = `listen 127.0.0.1:${other.portOf(0)}`
@@ -133,7 +127,7 @@ t.test('listen requests: a port of another server fails, except in a trial', asy
   t.not(trial.portOf(0), other.portOf(0))
 })
 
-t.test('listen requests: another address on an open port gets a warning per reload', async (t) => {
+test('listen requests: a different host on an open port causes one warning per reload', async (t) => {
   const { server, apps: programs, feature, connect, portOf } = startPrograms(t)
   await connect(1).ask(anyPort)
   server.bringUp(1)
@@ -155,42 +149,36 @@ t.test('listen requests: another address on an open port gets a warning per relo
   }
 })
 
-t.test(
-  'AddressChanges: no warning if a kid has closed the address, or has the open one',
-  async (t) => {
-    const server = new SimulatedServer().bringUp(1)
-    server.listeners.push({ address: { kind: 'tcp', host: '127.0.0.1', port: 1 } } as never)
-    const changes = new AddressChanges()
-    changes.onListen(1, 0, '[::]:1')
-    changes.onClose(1, 0)
-    t.strictSame(changes.takeWarnings(server.parent), [])
-    for (const address of ['127.0.0.1:1', '[::]:1']) changes.onListen(1, 0, address)
-    t.strictSame(changes.takeWarnings(server.parent), [])
-  },
-)
+test('AddressChanges: no warning if the kid has closed the new address, or also uses the old one', async (t) => {
+  const server = new SimulatedServer().bringUp(1)
+  server.listeners.push({ address: { kind: 'tcp', host: '127.0.0.1', port: 1 } } as never)
+  const changes = new AddressChanges()
+  changes.onListen(1, 0, '[::]:1')
+  changes.onClose(1, 0)
+  t.strictSame(changes.takeWarnings(server.parent), [])
+  for (const address of ['127.0.0.1:1', '[::]:1']) changes.onListen(1, 0, address)
+  t.strictSame(changes.takeWarnings(server.parent), [])
+})
 
-t.test(
-  'listen requests: a new kid expects the listeners that all running kids serve',
-  async (t) => {
-    const { server, feature, connect } = startPrograms(t)
-    const directory = shortTempDirectory(t)
-    const first = connect(1)
-    for (const name of ['a', 'b']) await first.ask(`listen unix:${directory}/${name}`)
-    server.bringUp(1)
-    const second = connect(2)
-    t.strictSame(second.settings?.places?.usual, [0, 1])
-    t.equal(second.settings?.portWaitMs, undefined)
-    await second.ask(`listen unix:${directory}/b`)
-    server.bringUp(2)
-    const { settings } = connect(server.reload())
-    t.strictSame(settings?.places?.usual, [1])
-    t.match(settings, { portWaitMs: 10_000, places: { knowsFree: true } })
-    feature.close()
-    t.strictSame(Object.values(settings?.places?.spares ?? {}).filter(isOpen), [])
-  },
-)
+test('listen requests: a new kid is expected to open the listeners that all running kids serve', async (t) => {
+  const { server, feature, connect } = startPrograms(t)
+  const directory = shortTempDirectory(t)
+  const first = connect(1)
+  for (const name of ['a', 'b']) await first.ask(`listen unix:${directory}/${name}`)
+  server.bringUp(1)
+  const second = connect(2)
+  t.strictSame(second.settings?.places?.usual, [0, 1])
+  t.equal(second.settings?.portWaitMs, undefined)
+  await second.ask(`listen unix:${directory}/b`)
+  server.bringUp(2)
+  const { settings } = connect(server.reload())
+  t.strictSame(settings?.places?.usual, [1])
+  t.match(settings, { portWaitMs: 10_000, places: { knowsFree: true } })
+  feature.close()
+  t.strictSame(Object.values(settings?.places?.spares ?? {}).filter(isOpen), [])
+})
 
-t.test('portWaitInReload: only the first kid of a reload waits for the old ports', async (t) => {
+test('portWaitMsDuringReload: only the first kid of a reload waits for the old ports', async (t) => {
   const server = new SimulatedServer()
   t.equal(portWaitMsDuringReload(server.state), undefined)
   t.equal(portWaitMsDuringReload(server.bringUp(1, 2, 3).state), undefined)
@@ -199,7 +187,7 @@ t.test('portWaitInReload: only the first kid of a reload waits for the old ports
   t.equal(portWaitMsDuringReload(server.bringUp(kid).state), undefined)
 })
 
-t.test('programs: with the option listen, kids get no request pipes', async (t) => {
+test('app with the listen option: its kids get no pipes for listen requests', async (t) => {
   const { server, feature, partFor } = startPrograms(t, { options: { listen: '127.0.0.1:0' } })
   server.bringUp(1)
   t.strictSame(partFor(server.reload()).settings?.(Number), { portWaitMs: 10_000 })

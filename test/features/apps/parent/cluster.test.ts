@@ -1,6 +1,6 @@
 /** How the parent relays messages, events and ticket keys between the kids of a program. */
 
-import t from 'tap'
+import { test } from 'tap'
 import * as types from '../../../../src/features/apps/cluster.js'
 import { ClusterRelay } from '../../../../src/features/apps/parent/cluster.js'
 import { emulatesClusterPrimary } from '../../../../src/features/apps/parent/primary.js'
@@ -39,7 +39,7 @@ function createCluster() {
   return { server, relay, connect, ask, send, notifications }
 }
 
-t.test('cluster relay: process.send reaches only the kids that listen', async (t) => {
+test('cluster relay: process.send reaches only the kids that have a message listener', async (t) => {
   const { relay, ask, send } = createCluster()
   ask(2, types.subscribeMessageType, true)
   t.strictSame(send(3, 'a'), [], 'only the primary can subscribe as the primary')
@@ -52,7 +52,7 @@ t.test('cluster relay: process.send reaches only the kids that listen', async (t
   t.strictSame(send(3, 'a'), [])
 })
 
-t.test('cluster relay: only the primary can address a kid, of its own generation', async (t) => {
+test('cluster relay: only the primary can send to a specific kid, and only in its own generation', async (t) => {
   const { server, connect, send } = createCluster()
   const sendTo = (from: number, to: number) => send(from, 'a', `${types.toKidTypePrefix}${to}`)
   connect(server.reload())
@@ -61,7 +61,7 @@ t.test('cluster relay: only the primary can address a kid, of its own generation
   t.strictSame(server.logged, [])
 })
 
-t.test('cluster relay: ignores other frames, and the kids of a handler', async (t) => {
+test('cluster relay: ignores other message types, and kids that run a handler', async (t) => {
   const { server, relay, connect, ask, send } = createCluster()
   t.equal(send(2, 'a', 'chat'), false)
   t.equal(send(2, 'a', `${types.fromKidTypePrefix}3`), false, 'a kid cannot pose as another')
@@ -73,7 +73,7 @@ t.test('cluster relay: ignores other frames, and the kids of a handler', async (
   t.equal(relay.createKidResource({ ...server.specOf(1), options: handlerOptions }), undefined)
 })
 
-t.test('cluster relay: drops the messages of a primary that has forked', async (t) => {
+test('cluster relay: drops the messages of a primary that has forked', async (t) => {
   const { server, relay, ask, send } = createCluster()
   ask(2, types.subscribeMessageType, false)
   const rules = {
@@ -87,7 +87,7 @@ t.test('cluster relay: drops the messages of a primary that has forked', async (
   t.equal(relay.createKidResource(server.specOf(4)), undefined, 'its workers get no emulated role')
 })
 
-t.test('cluster relay: warns once about a message without recipients', async (t) => {
+test('cluster relay: warns once about a message without recipients', async (t) => {
   const warning = 'kid 2 sends messages by process.send that nobody takes: '
   for (const [length, excerpt] of [
     [58, `"${'x'.repeat(58)}"`],
@@ -101,7 +101,7 @@ t.test('cluster relay: warns once about a message without recipients', async (t)
   }
 })
 
-t.test('cluster relay: only a primary that stays can have another kid replaced', async (t) => {
+test('cluster relay: only a primary that is not being replaced can ask to replace another kid', async (t) => {
   const { server, ask } = createCluster()
   ask(2, types.replaceKidMessageType, 3)
   ask(1, types.replaceKidMessageType, 1)
@@ -115,7 +115,7 @@ t.test('cluster relay: only a primary that stays can have another kid replaced',
   t.strictSame(draining.server.events, [])
 })
 
-t.test("cluster relay: the primary gets node:cluster's events of the other kids", async (t) => {
+test("cluster relay: the primary gets node:cluster's events of the other kids", async (t) => {
   const { relay, notifications } = createCluster()
   for (const kid of [1, 2, 3]) relay.onKidSpawned(kid, 100 + kid)
   relay.onEvent({ type: 'done', kid: 2, count: 1 })
@@ -132,7 +132,7 @@ t.test("cluster relay: the primary gets node:cluster's events of the other kids"
   ])
 })
 
-t.test("cluster relay: `listening` has the address in node:cluster's format", async (t) => {
+test("cluster relay: `listening` has the address in node:cluster's format", async (t) => {
   const { server, relay, notifications } = createCluster()
   for (const [address, expected] of [
     [undefined, { address: '::', port: 0, addressType: 6 }],
@@ -155,7 +155,7 @@ t.test("cluster relay: `listening` has the address in node:cluster's format", as
   }
 })
 
-t.test("cluster relay: a kid's environment has its instance number and role", async (t) => {
+test("cluster relay: a kid's environment has its instance number and role", async (t) => {
   const { server, relay } = createCluster()
   const envOf = (kid: number, changes = {}) =>
     relay
@@ -170,7 +170,7 @@ t.test("cluster relay: a kid's environment has its instance number and role", as
   t.strictSame(envOf(1, { messages: 'off' }), { NODE_APP_INSTANCE: '0' })
 })
 
-t.test('hasPrimary: needs a program, clusterPrimary and messages', async (t) => {
+test('emulatesClusterPrimary: is true only for an app with clusterPrimary and messages on', async (t) => {
   const options = programOptions()
   const { serves } = parseOptions({ handler: 'h.js' })
   const changes = [{}, { serves }, { clusterPrimary: 'off' }, { messages: 'off' }] as const
@@ -180,7 +180,7 @@ t.test('hasPrimary: needs a program, clusterPrimary and messages', async (t) => 
   )
 })
 
-t.test("ticket keys: a server's first key is shared within its generation only", async (t) => {
+test("TLS ticket keys: the first kid's key for a server is shared only within its generation", async (t) => {
   const keys = new TicketKeys()
   for (const [generation, server, offered, expected, title] of [
     [1, 1, 1, 1, 'the first kid keeps its key'],
@@ -200,7 +200,7 @@ t.test("ticket keys: a server's first key is shared within its generation only",
   }
 })
 
-t.test('ticket keys: are validated, and stored for at most 100 servers', async (t) => {
+test('TLS ticket keys: are validated, and stored for at most 100 servers', async (t) => {
   const { ask } = createCluster()
   for (const message of [null, [], [hashOf(1), 'short'], ['short', keyOf(1)]]) {
     t.throws(() => ask(1, types.ticketKeysMessageType, message), TypeError)

@@ -1,6 +1,6 @@
 /** The pipes on which a program's kid sends requests to the parent. */
 
-import t, { type Test } from 'tap'
+import { type Test, test } from 'tap'
 import { sendRequestSync } from '../../../../src/features/apps/kid/request-channel.js'
 import { parseListenerRequest } from '../../../../src/features/apps/listen-requests.js'
 import { openRequestPipes } from '../../../../src/features/apps/parent/request-pipes.js'
@@ -27,7 +27,7 @@ function openEchoPipes(handle = async (line: string): Promise<unknown> => line) 
   return { pipes, fds, faults }
 }
 
-t.test('request pipes: lines may be batched, or split within a character', async (t) => {
+test('request pipes: lines may be batched, or split within a character', async (t) => {
   const { pipes, faults } = openEchoPipes()
   const kid = connectKid(t, pipes, pipes.kidFds)
   const bytes = Buffer.from('a\nb\n1234567é\n')
@@ -42,7 +42,7 @@ for (const [data, fault] of [
   ['bad\n', 'request is malformed'],
   ['123456789', 'request is too long'],
 ] as const) {
-  t.test(`request pipes: nothing more is read once a ${fault}`, async (t) => {
+  test(`request pipes: nothing more is read once a ${fault}`, async (t) => {
     const handled: string[] = []
     const { pipes, faults } = openEchoPipes(async (line) => handled.push(line))
     const kid = connectKid(t, pipes, pipes.kidFds)
@@ -53,7 +53,7 @@ for (const [data, fault] of [
   })
 }
 
-t.test('request pipes: every descriptor is closed, whether or not the kid started', async (t) => {
+test('request pipes: every descriptor is closed, whether or not the kid started', async (t) => {
   const abandoned = openEchoPipes()
   abandoned.pipes.onSpawnFailed()
   t.strictSame(abandoned.fds.filter(isOpen), [])
@@ -82,7 +82,7 @@ function requestWithReply(t: Test, reply: string): unknown {
   return result
 }
 
-t.test('requestSync: returns a reply of any length, or undefined if the parent died', async (t) => {
+test('sendRequestSync: returns a reply of any length, or undefined if the parent died', async (t) => {
   const long = 'x'.repeat(5_000)
   t.strictSame(requestWithReply(t, '{"a":1}\n'), { a: 1 })
   t.equal(requestWithReply(t, `"${long}"\n`), long)
@@ -90,7 +90,7 @@ t.test('requestSync: returns a reply of any length, or undefined if the parent d
   t.equal(requestWithReply(t, ''), undefined)
 })
 
-t.test('parseListenerRequest: accepts only the four requests', async (t) => {
+test('parseListenerRequest: accepts only valid listen, export, close and free requests', async (t) => {
   t.strictSame(['listen 80', 'export a b', 'close 0', 'free 999999'].map(parseListenerRequest), [
     { type: 'listen', address: '80' },
     { type: 'export', address: 'a b' },

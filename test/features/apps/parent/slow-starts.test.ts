@@ -5,7 +5,7 @@ import { once } from 'node:events'
 import { createServer } from 'node:net'
 import { performance } from 'node:perf_hooks'
 import type { Readable } from 'node:stream'
-import t, { type Test } from 'tap'
+import { type Test, test } from 'tap'
 import { warnAboutSlowStarts } from '../../../../src/features/apps/parent/slow-starts.js'
 import { parseOptions } from '../../../../src/options/parse.js'
 import { listenOffHint, slowStartMs } from '../../../../src/parent/server/startup-exits.js'
@@ -60,7 +60,7 @@ const cases: [
 ]
 
 for (const [options, prepare, reason, hasHint] of cases) {
-  t.test(`slow start: one warning if ${reason}`, async (t) => {
+  test(`slow start: is logged once if ${reason}`, async (t) => {
     const server = new SimulatedServer(options)
     prepare(server)
     const text = `kid 1 is not up yet, because ${reason}`
@@ -72,7 +72,7 @@ for (const [options, prepare, reason, hasHint] of cases) {
   })
 }
 
-t.test('slow start: no warning too early, for a kid that is ready, or for a handler', async (t) => {
+test('slow start: is not logged too early, for a kid that is ready, or for a handler', async (t) => {
   t.strictSame(warningsAfter(t, new SimulatedServer(), slowStartMs - 1), [])
   t.strictSame(warningsAfter(t, new SimulatedServer().bringUp(1, 2, 3)), [])
   const switching = new SimulatedServer({}, { startKids: 1, reloadStep: 'all' }).bringUp(1)
@@ -82,7 +82,7 @@ t.test('slow start: no warning too early, for a kid that is ready, or for a hand
   t.strictSame(warningsAfter(t, handler), [])
 })
 
-t.test('slow start: lists the ports that only the kid has open', async (t) => {
+test('slow start: lists the ports that only the kid has open', async (t) => {
   const program = `
     const tcp = net.createServer().listen(0, '127.0.0.1', () => {
       const udp = dgram.createSocket('udp4').bind(0, '127.0.0.1', () => {
@@ -111,7 +111,7 @@ t.test('slow start: lists the ports that only the kid has open', async (t) => {
   )
 })
 
-t.test('slow start: no advice to set listen off if other kids listen', async (t) => {
+test('slow start: no advice to set listen off if other kids listen', async (t) => {
   const warning = (kid: number) =>
     `kid ${kid} is not up yet, because its program has not called listen(): the app is still starting, or is stuck`
   t.strictSame(warningsAfter(t, new SimulatedServer().bringUp(1)), [warning(2), warning(3)])

@@ -5,7 +5,7 @@ import { EventEmitter } from 'node:events'
 import fs, { existsSync } from 'node:fs'
 import { relative } from 'node:path'
 import { promisify } from 'node:util'
-import t from 'tap'
+import { test } from 'tap'
 import {
   type InheritedListener,
   internalMessageCmd,
@@ -19,7 +19,7 @@ import { shortTempDirectory } from '../../../harness/addresses.js'
 import { restoreProperties } from '../kid/restore-globals.js'
 import { writeFiles } from '../write-files.js'
 
-t.test('protectSocketFiles: every way to remove a file skips only the served socket', async (t) => {
+test('protectSocketFiles: every fs function that deletes files spares only the served socket', async (t) => {
   const directory = shortTempDirectory(t)
   for (const owner of [fs, fs.promises]) restoreProperties(t, owner, ['unlink', 'rm'])
   restoreProperties(t, fs, ['unlinkSync', 'rmSync'])
@@ -44,23 +44,20 @@ t.test('protectSocketFiles: every way to remove a file skips only the served soc
   }
 })
 
-t.test(
-  'workerStdio: is what node:cluster gives a worker, with at least three entries',
-  async (t) => {
-    restoreProperties(t, cluster, ['settings'])
-    for (const [settings, stdio] of [
-      [{}, ['inherit', 'inherit', 'inherit', 'ipc']],
-      [{ silent: true }, ['pipe', 'pipe', 'pipe', 'ipc']],
-      [{ stdio: ['ipc'] }, ['ipc', undefined, undefined]],
-      [{ stdio: [0, 1, 2, 'ipc', 'pipe'] }, [0, 1, 2, 'ipc', 'pipe']],
-    ]) {
-      Reflect.set(cluster, 'settings', settings)
-      t.strictSame(workerStdio(), stdio)
-    }
-  },
-)
+test('workerStdio: is what node:cluster gives a worker, with at least three entries', async (t) => {
+  restoreProperties(t, cluster, ['settings'])
+  for (const [settings, stdio] of [
+    [{}, ['inherit', 'inherit', 'inherit', 'ipc']],
+    [{ silent: true }, ['pipe', 'pipe', 'pipe', 'ipc']],
+    [{ stdio: ['ipc'] }, ['ipc', undefined, undefined]],
+    [{ stdio: [0, 1, 2, 'ipc', 'pipe'] }, [0, 1, 2, 'ipc', 'pipe']],
+  ]) {
+    Reflect.set(cluster, 'settings', settings)
+    t.strictSame(workerStdio(), stdio)
+  }
+})
 
-t.test("onInternalMessage: skips node:cluster's own messages", async (t) => {
+test("onInternalMessage: skips node:cluster's own messages", async (t) => {
   const emitter = new EventEmitter()
   const acts: string[] = []
   onInternalMessage(emitter, ({ act }) => acts.push(act))
@@ -83,7 +80,7 @@ class RecordingMember extends UnitMember {
   }
 }
 
-t.test('UnitMember: reports each change of its fixed listeners, until it drains', async (t) => {
+test('UnitMember: reports each change in the configured listeners that it serves, until it drains', async (t) => {
   const inherited = [{ number: 0 }, { number: 1 }] as InheritedListener[]
   const listeners = [...inherited]
   const controller = new AbortController()

@@ -4,7 +4,7 @@ import cluster from 'node:cluster'
 import { EventEmitter } from 'node:events'
 import { Socket } from 'node:net'
 import { setImmediate as nextTurn } from 'node:timers/promises'
-import t, { type Test } from 'tap'
+import { type Test, test } from 'tap'
 import { internalMessageCmd } from '../../../../src/features/apps/unit/kid/member.js'
 import { UnitWorker } from '../../../../src/features/apps/unit/kid/worker.js'
 import { primaryPidEnvName } from '../../../../src/protocol/kid-settings.js'
@@ -59,7 +59,7 @@ function becomeWorker(t: Test) {
   return { worker, clusterWorker, kid, calls, messages, finishClose }
 }
 
-t.test('UnitWorker: hides our flags, and serves only what its program listens on', async (t) => {
+test("UnitWorker: hides preforkd's flags, and serves only the listeners that its app listens on", async (t) => {
   const { worker, kid, calls } = becomeWorker(t)
   t.strictSame(
     [calls, process.execArgv, process.env[primaryPidEnvName]],
@@ -70,7 +70,7 @@ t.test('UnitWorker: hides our flags, and serves only what its program listens on
   t.strictSame(Object.keys(kid.startupInfo.listeners), ['0'])
 })
 
-t.test("UnitWorker: reports a server's address as node:cluster does", async (t) => {
+test("UnitWorker: reports a server's address as node:cluster does", async (t) => {
   const { worker, clusterWorker, messages } = becomeWorker(t)
   const report = (bound: unknown, request: object) => {
     worker.onListening({ address: () => bound } as never, request)
@@ -91,7 +91,7 @@ t.test("UnitWorker: reports a server's address as node:cluster does", async (t) 
   t.equal(report('/a', {}), undefined, 'nothing is sent to a dead primary')
 })
 
-t.test('UnitWorker: records the port of each TCP connection from the primary', async (t) => {
+test('UnitWorker: records the port of each TCP connection from the primary', async (t) => {
   const { worker, clusterWorker } = becomeWorker(t)
   const ports: number[] = []
   worker.onSentConnection((port) => ports.push(port))
@@ -128,7 +128,7 @@ const disconnects: [string, (setup: Setup) => unknown, string[]][] = [
 ]
 
 for (const [title, prepare, expected] of disconnects) {
-  t.test(`UnitWorker, disconnect: ${title}`, async (t) => {
+  test(`UnitWorker on process.disconnect(): ${title}`, async (t) => {
     const setup = becomeWorker(t)
     setup.clusterWorker.exitedAfterDisconnect = true
     prepare(setup)
@@ -140,7 +140,7 @@ for (const [title, prepare, expected] of disconnects) {
   })
 }
 
-t.test('UnitWorker: after its drain, it waits until the primary asks it to exit', async (t) => {
+test('UnitWorker: after its drain, it waits until the primary asks it to exit', async (t) => {
   const { worker, kid, calls } = becomeWorker(t)
   void kid.beforeShutdownSignal(true).then(() => calls.push('may exit'))
   await waitUntil(() => calls.includes('drained'), 'the message')

@@ -5,7 +5,7 @@ import { randomUUID } from 'node:crypto'
 import { once } from 'node:events'
 import { linkSync, statSync, symlinkSync } from 'node:fs'
 import { mock } from 'node:test'
-import t, { type Test } from 'tap'
+import { type Test, test } from 'tap'
 import { UnitRegistry } from '../../../../src/features/apps/unit/parent/units.js'
 import { WorkerLauncher } from '../../../../src/features/apps/unit/parent/worker-launcher.js'
 import {
@@ -66,21 +66,25 @@ function listenAsPrimary(t: Test) {
   return { socket, name, listener }
 }
 
-t.test('rendezvous: both sides check their peer, and leak nothing', needsCredentials, async (t) => {
-  const { name, listener } = listenAsPrimary(t)
-  const fdCount = listOpenFds().length
-  const otherPid = process.pid + 1
-  t.throws(() => listenAtName(name), { code: 'EADDRINUSE' })
-  t.throws(() => connectToName(socketNameOf(randomUUID()), process.pid), { code: 'ECONNREFUSED' })
-  t.throws(() => connectToName(name, otherPid), { code: 'EACCES' })
-  t.doesNotThrow(() => assertNoOtherClient(listener), 'checked peers need not be counted')
-  t.throws(() => acceptFromProcess(listener, otherPid), { code: 'EAGAIN' })
-  for (const fd of [connectToName(name, process.pid), acceptFromProcess(listener, process.pid)])
-    close(fd)
-  t.equal(listOpenFds().length, fdCount)
-})
+test(
+  "worker rendezvous socket: both ends verify the peer's pid, and leak no descriptor",
+  needsCredentials,
+  async (t) => {
+    const { name, listener } = listenAsPrimary(t)
+    const fdCount = listOpenFds().length
+    const otherPid = process.pid + 1
+    t.throws(() => listenAtName(name), { code: 'EADDRINUSE' })
+    t.throws(() => connectToName(socketNameOf(randomUUID()), process.pid), { code: 'ECONNREFUSED' })
+    t.throws(() => connectToName(name, otherPid), { code: 'EACCES' })
+    t.doesNotThrow(() => assertNoOtherClient(listener), 'checked peers need not be counted')
+    t.throws(() => acceptFromProcess(listener, otherPid), { code: 'EAGAIN' })
+    for (const fd of [connectToName(name, process.pid), acceptFromProcess(listener, process.pid)])
+      close(fd)
+    t.equal(listOpenFds().length, fdCount)
+  },
+)
 
-t.test("WorkerLauncher: the plan has the worker's pipes in the order of connecting", async (t) => {
+test("WorkerLauncher: the launch plan lists the worker's pipes in the order they were opened", async (t) => {
   const { socket } = listenAsPrimary(t)
   const request = { type: 'fork', socket, firstFd: 4, index: 0, listeners: [] } as const
   const launcher = new WorkerLauncher(request, process.pid, {} as never)
@@ -105,8 +109,8 @@ t.test("WorkerLauncher: the plan has the worker's pipes in the order of connecti
   t.equal(launcher.reply.plan?.programFd, 6, "the kid's files follow the pipes")
 })
 
-t.test(
-  'WorkerLauncher: a flood on the abstract socket cannot fail a fork',
+test(
+  'WorkerLauncher: a fork succeeds through the socket file if the abstract socket is flooded',
   needsCredentials,
   async (t) => {
     const { socket, name } = listenAsPrimary(t)
@@ -128,7 +132,7 @@ t.test(
   },
 )
 
-t.test('rendezvous: the parent does not connect through a link to another socket', async (t) => {
+test('rendezvous: the parent does not connect through a link to another socket', async (t) => {
   const [path, link] = [socketPathOf(randomUUID()), socketPathOf(randomUUID())]
   const listener = listenAtFile(path) as number
   const fdCount = listOpenFds().length
@@ -144,7 +148,7 @@ t.test('rendezvous: the parent does not connect through a link to another socket
   close(listener)
 })
 
-t.test('WorkerLauncher: a failed connect is the reply, and leaks nothing', async (t) => {
+test('WorkerLauncher: a failed connect is returned as an error reply, and leaks no descriptor', async (t) => {
   const request = {
     type: 'fork',
     socket: randomUUID(),
@@ -159,7 +163,7 @@ t.test('WorkerLauncher: a failed connect is the reply, and leaks nothing', async
   t.match(launcher.reply.error, /refused/i)
 })
 
-t.test('WorkerProcess: attaches once, to a child of its primary, and ends once', async (t) => {
+test('WorkerProcess: attaches only once, to a child of its primary, and reports its exit once', async (t) => {
   const [{ pid, exited }, stranger] = [spawnWorker(t), spawnWorker(t)]
   const { reports, events } = recordLaunch()
   const worker = new WorkerProcess(events)
@@ -182,7 +186,7 @@ t.test('WorkerProcess: attaches once, to a child of its primary, and ends once',
   t.strictSame(await exited, [null, 'SIGTERM'])
 })
 
-t.test('WorkerProcess: ends 5 s after SIGKILL if its primary reports no exit', async (t) => {
+test('WorkerProcess: counts as exited 5 s after SIGKILL if its primary reports no exit', async (t) => {
   const { reports, events } = recordLaunch()
   const worker = new WorkerProcess(events)
   mock.timers.enable({ apis: ['setTimeout'] })
@@ -195,26 +199,30 @@ t.test('WorkerProcess: ends 5 s after SIGKILL if its primary reports no exit', a
   t.strictSame(reports, [{ code: null, signal: 'SIGKILL' }])
 })
 
-t.test('WorkerProcess: an orphan ends as soon as it is dead', needsPidfd, async (t) => {
-  const { child, pid } = spawnWorker(t)
-  const [early, late, unspawned] = [recordLaunch(), recordLaunch(), recordLaunch()]
-  const [earlyOrphan, lateOrphan] = [
-    new WorkerProcess(early.events),
-    new WorkerProcess(late.events),
-  ]
-  for (const worker of [lateOrphan, earlyOrphan]) worker.attachToPid(pid, process.pid)
-  earlyOrphan.markOrphaned()
-  t.strictSame(early.reports, [pid])
-  child.stdin.end()
-  await waitUntil(() => early.reports.length > 1, 'the exit')
-  t.strictSame(early.reports, [pid, orphanExit])
-  t.strictSame(late.reports, [pid], 'a living primary reports the exit itself')
-  lateOrphan.markOrphaned()
-  await waitUntil(() => late.reports.length > 1, 'the exit')
-  t.strictSame(late.reports, [pid, orphanExit])
-  new WorkerProcess(unspawned.events).markOrphaned()
-  t.strictSame(unspawned.reports, [orphanExit])
-})
+test(
+  'WorkerProcess: the exit of a worker without a living primary is detected at once',
+  needsPidfd,
+  async (t) => {
+    const { child, pid } = spawnWorker(t)
+    const [early, late, unspawned] = [recordLaunch(), recordLaunch(), recordLaunch()]
+    const [earlyOrphan, lateOrphan] = [
+      new WorkerProcess(early.events),
+      new WorkerProcess(late.events),
+    ]
+    for (const worker of [lateOrphan, earlyOrphan]) worker.attachToPid(pid, process.pid)
+    earlyOrphan.markOrphaned()
+    t.strictSame(early.reports, [pid])
+    child.stdin.end()
+    await waitUntil(() => early.reports.length > 1, 'the exit')
+    t.strictSame(early.reports, [pid, orphanExit])
+    t.strictSame(late.reports, [pid], 'a living primary reports the exit itself')
+    lateOrphan.markOrphaned()
+    await waitUntil(() => late.reports.length > 1, 'the exit')
+    t.strictSame(late.reports, [pid, orphanExit])
+    new WorkerProcess(unspawned.events).markOrphaned()
+    t.strictSame(unspawned.reports, [orphanExit])
+  },
+)
 
 /** A registry whose primary is kid 1. Its workers get the numbers from 2. */
 function startUnit(t: Test, options: object = {}, isTrial = false) {
@@ -240,7 +248,7 @@ function startUnit(t: Test, options: object = {}, isTrial = false) {
   return { server, registry, reports, workers, partFor, connect, primary: connect(1) }
 }
 
-t.test('UnitRegistry: only a primary may fork, and only it may report its workers', async (t) => {
+test('UnitRegistry: only a cluster primary may fork workers and report on them', async (t) => {
   const { server, registry, primary, connect } = startUnit(t)
   t.equal((await primary.fork()).plan.kid, 2)
   t.strictSame(Reflect.get(server.events.pop() ?? {}, 'listeners'), [0], 'unknown ones are dropped')
@@ -263,35 +271,32 @@ t.test('UnitRegistry: only a primary may fork, and only it may report its worker
   ])
 })
 
-t.test('UnitRegistry: kids that cannot fork get no request pipes', async (t) => {
+test('UnitRegistry: kids that cannot call cluster.fork() get no pipes for fork requests', async (t) => {
   const { server, partFor } = startUnit(t)
   t.equal(server.bringUp(1) && partFor(2), undefined)
   server.options = { ...server.options, clusterPrimary: 'off' }
   t.equal(partFor(1), undefined)
 })
 
-t.test(
-  'UnitRegistry: an exit is a crash if the primary says so, or the parent killed',
-  async (t) => {
-    const { server, registry, primary, workers, reports } = startUnit(t)
-    for (const _ of [2, 3, 4, 5]) await primary.fork()
-    const exit = { type: 'exit', code: 1, signal: null, isCrash: false, isReplaced: false }
-    await primary.ask({ ...exit, kid: 2 })
-    await primary.ask({ ...exit, kid: 3, isCrash: true })
-    workers[2]?.signal('SIGKILL')
-    await primary.ask({ ...exit, kid: 4 })
-    t.hasStrict(server.events.slice(4), [{ isCrash: false }, { isCrash: true }, { isCrash: true }])
-    const crash = { code: 1, signal: null }
-    t.strictSame(reports.splice(0), [{ ...crash, wasRequested: true }, crash, crash])
-    registry.onEvent({ type: 'gone', kid: 4, diedBeforeUp: false })
-    await primary.ask({ ...exit, kid: 4 })
-    t.strictSame([server.events.length, reports], [7, []], 'a worker that is gone is forgotten')
-    registry.onEvent({ type: 'gone', kid: 1, diedBeforeUp: false })
-    t.strictSame(reports, [orphanExit], 'the last worker is an orphan once its primary is gone')
-  },
-)
+test("UnitRegistry: a worker's exit is a crash if the primary reports one, or the parent killed it", async (t) => {
+  const { server, registry, primary, workers, reports } = startUnit(t)
+  for (const _ of [2, 3, 4, 5]) await primary.fork()
+  const exit = { type: 'exit', code: 1, signal: null, isCrash: false, isReplaced: false }
+  await primary.ask({ ...exit, kid: 2 })
+  await primary.ask({ ...exit, kid: 3, isCrash: true })
+  workers[2]?.signal('SIGKILL')
+  await primary.ask({ ...exit, kid: 4 })
+  t.hasStrict(server.events.slice(4), [{ isCrash: false }, { isCrash: true }, { isCrash: true }])
+  const crash = { code: 1, signal: null }
+  t.strictSame(reports.splice(0), [{ ...crash, wasRequested: true }, crash, crash])
+  registry.onEvent({ type: 'gone', kid: 4, diedBeforeUp: false })
+  await primary.ask({ ...exit, kid: 4 })
+  t.strictSame([server.events.length, reports], [7, []], 'a worker that is gone is forgotten')
+  registry.onEvent({ type: 'gone', kid: 1, diedBeforeUp: false })
+  t.strictSame(reports, [orphanExit], 'the last worker is an orphan once its primary is gone')
+})
 
-t.test('UnitRegistry: only the first unit of a check or an upgrade is on trial', async (t) => {
+test('UnitRegistry: only the first cluster unit of --check or an upgrade is a trial start', async (t) => {
   const usual = {
     hasClients: true,
     awaitsReadyMessage: false,
@@ -312,7 +317,7 @@ t.test('UnitRegistry: only the first unit of a check or an upgrade is on trial',
   }
 })
 
-t.test('UnitRegistry: logs once that the program decides the number of workers', async (t) => {
+test('UnitRegistry: logs once that the app, not the kids option, decides the number of workers', async (t) => {
   for (const [options, workerCount, warnings] of [
     [{}, 1, []],
     [{ kids: 2 }, 2, []],
@@ -334,38 +339,35 @@ t.test('UnitRegistry: logs once that the program decides the number of workers',
   }
 })
 
-t.test(
-  'WorkerProcess: without a pidfd, it signals by pid and cannot watch an orphan',
-  async (t) => {
-    const { pid, exited } = spawnWorker(t)
-    const { reports, events } = recordLaunch()
-    const [worker, unreachable] = [
-      new WorkerProcess(events),
-      new WorkerProcess(recordLaunch().events),
-    ]
-    // Probe first, so that the failure below is not cached as a missing facility.
-    hasFacility('pidfd')
-    const pidfdOpen = t.capture(binding, 'pidfdOpen', () => -1)
-    for (const each of [worker, unreachable]) each.attachToPid(pid, process.pid)
-    pidfdOpen.restore()
-    const kill = t.capture(process, 'kill', () => {
-      throw new Error('ESRCH')
-    })
-    t.equal(unreachable.signal('SIGTERM'), false)
-    kill.restore()
-    t.equal(worker.signal('SIGTERM'), true)
-    worker.markOrphaned()
-    t.strictSame(
-      [reports, await exited],
-      [
-        [pid, orphanExit],
-        [null, 'SIGTERM'],
-      ],
-    )
-  },
-)
+test('WorkerProcess: without a pidfd, it signals by pid and cannot watch an orphan', async (t) => {
+  const { pid, exited } = spawnWorker(t)
+  const { reports, events } = recordLaunch()
+  const [worker, unreachable] = [
+    new WorkerProcess(events),
+    new WorkerProcess(recordLaunch().events),
+  ]
+  // Probe first, so that the failure below is not cached as a missing facility.
+  hasFacility('pidfd')
+  const pidfdOpen = t.capture(binding, 'pidfdOpen', () => -1)
+  for (const each of [worker, unreachable]) each.attachToPid(pid, process.pid)
+  pidfdOpen.restore()
+  const kill = t.capture(process, 'kill', () => {
+    throw new Error('ESRCH')
+  })
+  t.equal(unreachable.signal('SIGTERM'), false)
+  kill.restore()
+  t.equal(worker.signal('SIGTERM'), true)
+  worker.markOrphaned()
+  t.strictSame(
+    [reports, await exited],
+    [
+      [pid, orphanExit],
+      [null, 'SIGTERM'],
+    ],
+  )
+})
 
-t.test("UnitRegistry: kills a unit's process group when its last process is gone", async (t) => {
+test("UnitRegistry: kills a unit's process group when its last process is gone", async (t) => {
   const { server, registry, primary } = startUnit(t)
   for (const _ of [2, 3]) await primary.fork()
   const kill = t.capture(process, 'kill', () => true)

@@ -181,7 +181,7 @@ t.test(
   },
 )
 
-t.test('parseInheritedSockets: each limit is inclusive', async (t) => {
+t.test('parseInheritedSockets: accepts input exactly at each of its limits', async (t) => {
   const parse = (UPSTART_FDS: string) => parseInheritedSockets({ UPSTART_FDS }, pid)
   t.equal(parse(Array.from({ length: 1024 }, (_, fd) => fd).join(' ')).length, 1024)
   t.strictSame(parse('1048575'.padEnd(300 * 1024)), [upstartSocket(1_048_575)])

@@ -1,7 +1,7 @@
 /** Channels within one process: messages, questions, limits and closing. */
 
 import { PassThrough } from 'node:stream'
-import t from 'tap'
+import { test } from 'tap'
 import { Channel, waitForDeliveryTurn } from '../../../../src/features/messages/ipc/channel.js'
 import { encodeFrame } from '../../../../src/features/messages/ipc/frames.js'
 
@@ -11,7 +11,7 @@ function rawChannel(options = {}): { channel: Channel; out: PassThrough; in: Pas
   return { channel: new Channel(ends, options), out: ends.in, in: ends.out }
 }
 
-t.test('Channel: messages arrive in order at the listeners for their type', async (t) => {
+test('Channel: messages arrive in order at the listeners for their type', async (t) => {
   const [one, other] = Channel.pair()
   const received: unknown[] = []
   const listener = (data: unknown) => void received.push(data)
@@ -36,7 +36,7 @@ t.test('Channel: messages arrive in order at the listeners for their type', asyn
   t.strictSame(received, [2, ['a', 2]])
 })
 
-t.test('Channel: questions are answered synchronously or asynchronously, or refused', async (t) => {
+test('Channel: ask() gets a synchronous or asynchronous answer, or is rejected with the cause', async (t) => {
   const [one, other] = Channel.pair()
   other.answer('sum', ([a, b]) => a + b)
   other.answer('later', async (data) => data)
@@ -65,7 +65,7 @@ t.test('Channel: questions are answered synchronously or asynchronously, or refu
   await t.rejects(one.ask('sum'), { code: 'CLOSED' })
 })
 
-t.test('Channel: too many concurrent questions are refused, and work again later', async (t) => {
+test('Channel: ask() is rejected beyond 1,024 concurrent calls, and works again later', async (t) => {
   const [one, other] = Channel.pair()
   const pendingSettlers: (() => void)[] = []
   other.answer('wait', () => new Promise<void>((resolve) => pendingSettlers.push(resolve)))
@@ -79,7 +79,7 @@ t.test('Channel: too many concurrent questions are refused, and work again later
   t.equal(await nextAnswer, undefined)
 })
 
-t.test('Channel: a sender that respects backpressure loses nothing', async (t) => {
+test('Channel: a sender that respects backpressure loses nothing', async (t) => {
   const [one, other] = Channel.pair()
   let sum = 0
   other.on('n', (n) => {
@@ -98,7 +98,7 @@ t.test('Channel: a sender that respects backpressure loses nothing', async (t) =
   t.same(other.traffic.received, one.traffic.sent)
 })
 
-t.test('Channel: the send buffer is bounded, and dropped messages are counted', async (t) => {
+test('Channel: the send buffer is bounded, and dropped messages are counted', async (t) => {
   const { channel, in: reading } = rawChannel({ maxWaiting: 100_000 })
   for (let i = 0; i < 200; i++) channel.send('x', Buffer.alloc(1_000))
   const { waiting, dropped, sent } = channel.traffic
@@ -115,7 +115,7 @@ t.test('Channel: the send buffer is bounded, and dropped messages are counted', 
   t.throws(() => new Channel(new PassThrough(), { maxMessage: 1 }), RangeError)
 })
 
-t.test('Channel: malformed input closes it, after delivering the earlier messages', async (t) => {
+test('Channel: malformed input closes it, after delivering the earlier messages', async (t) => {
   const { channel, out } = rawChannel()
   const received: unknown[] = []
   channel.on('x', (data) => void received.push(data))
@@ -129,23 +129,20 @@ t.test('Channel: malformed input closes it, after delivering the earlier message
   t.equal(channel.send('x'), false)
 })
 
-t.test(
-  'Channel: EOF inside a message is distinguished from EOF after it, at every byte',
-  async (t) => {
-    const bytes = Buffer.concat(encodeFrame('message', 'x', 0, { n: 1 }))
-    for (let splitOffset = 0; splitOffset <= bytes.length; splitOffset++) {
-      const { channel, out } = rawChannel()
-      let receivedCount = 0
-      channel.on('x', () => receivedCount++)
-      out.end(bytes.subarray(0, splitOffset))
-      if (splitOffset === 0 || splitOffset === bytes.length) await channel.closed
-      else await t.rejects(channel.closed, { code: 'CUT_OFF' })
-      t.equal(receivedCount, splitOffset === bytes.length ? 1 : 0)
-    }
-  },
-)
+test('Channel: EOF inside a message is distinguished from EOF after it, at every byte', async (t) => {
+  const bytes = Buffer.concat(encodeFrame('message', 'x', 0, { n: 1 }))
+  for (let splitOffset = 0; splitOffset <= bytes.length; splitOffset++) {
+    const { channel, out } = rawChannel()
+    let receivedCount = 0
+    channel.on('x', () => receivedCount++)
+    out.end(bytes.subarray(0, splitOffset))
+    if (splitOffset === 0 || splitOffset === bytes.length) await channel.closed
+    else await t.rejects(channel.closed, { code: 'CUT_OFF' })
+    t.equal(receivedCount, splitOffset === bytes.length ? 1 : 0)
+  }
+})
 
-t.test('Channel: delivery yields to timers and is fair between channels', async (t) => {
+test('Channel: delivery yields to timers and is fair between channels', async (t) => {
   const counts = { one: 0, other: 0 }
   let turns = 0
   const turnTimer = setInterval(() => turns++, 0)
@@ -166,20 +163,17 @@ t.test('Channel: delivery yields to timers and is fair between channels', async 
   t.ok(turns > 20, `a timer fired ${turns} times in between`)
 })
 
-t.test(
-  'Channel: a new message does not overtake channels that are waiting for their turn',
-  async (t) => {
-    const { channel, out } = rawChannel()
-    const order: string[] = []
-    const received = new Promise((resolve) => channel.on('x', () => resolve(order.push('new'))))
-    const pendingTurns = [1, 2, 3].map(() => waitForDeliveryTurn().then(() => order.push('waited')))
-    out.end(Buffer.concat(encodeFrame('message', 'x', 0, 1)))
-    await Promise.all([received, ...pendingTurns, channel.closed])
-    t.strictSame(order, ['waited', 'waited', 'waited', 'new'])
-  },
-)
+test('Channel: a new message does not overtake channels that are waiting for their turn', async (t) => {
+  const { channel, out } = rawChannel()
+  const order: string[] = []
+  const received = new Promise((resolve) => channel.on('x', () => resolve(order.push('new'))))
+  const pendingTurns = [1, 2, 3].map(() => waitForDeliveryTurn().then(() => order.push('waited')))
+  out.end(Buffer.concat(encodeFrame('message', 'x', 0, 1)))
+  await Promise.all([received, ...pendingTurns, channel.closed])
+  t.strictSame(order, ['waited', 'waited', 'waited', 'new'])
+})
 
-t.test('Channel: destroy() discards buffered messages, unlike close()', async (t) => {
+test('Channel: destroy() discards buffered messages, unlike close()', async (t) => {
   const bareChannel = rawChannel()
   bareChannel.channel.send('x')
   bareChannel.channel.destroy()

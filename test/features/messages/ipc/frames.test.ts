@@ -11,7 +11,7 @@ import { decodeChunks, fuzzFrames } from './mutate.js'
 const messageFrame = (type: string, data?: Data) =>
   Buffer.concat(encodeFrame('message', type, 0, data))
 
-t.test('frames: are encoded as docs/reference/messages.md specifies', async (t) => {
+t.test('IPC frames: are encoded as docs/reference/messages.md specifies', async (t) => {
   const [question] = encodeFrame('question', 'sum', 258, [1, 2])
   t.equal(question?.toString('hex'), `${'00000008'}${'00000102'}${'01010300'}73756d5b312c325d`)
   t.equal(messageFrame('x', Buffer.of(1, 2)).toString('hex').slice(16), '00020100780102')
@@ -19,7 +19,7 @@ t.test('frames: are encoded as docs/reference/messages.md specifies', async (t) 
 })
 
 t.test(
-  'frames: binary data is not copied when sent, or when it arrives in one chunk',
+  'IPC frames: binary data is not copied when sent, or when it arrives in one chunk',
   async (t) => {
     const data = Buffer.from('some bytes')
     const [, sent] = encodeFrame(
@@ -34,14 +34,14 @@ t.test(
   },
 )
 
-t.test('frames: the sender rejects unserializable data and invalid types', async (t) => {
+t.test('IPC frames: the sender rejects unserializable data and invalid types', async (t) => {
   t.throws(() => messageFrame('x', () => 1), /a function cannot be serialized as JSON/)
   t.throws(() => messageFrame('x', 1n), TypeError)
   for (const type of ['', 'ü', 'a\n', 'x'.repeat(256)])
     t.throws(() => messageFrame(type), /255 printable/)
 })
 
-t.test('frames: invalid bytes are rejected as early as possible', async (t) => {
+t.test('IPC frames: invalid bytes are rejected as early as possible', async (t) => {
   const validFrame = Buffer.concat(encodeFrame('question', 'sum', 1, [1]))
   const patchFrame = (offset: number, ...bytes: number[]) => {
     const badFrame = Buffer.from(validFrame)
@@ -84,7 +84,7 @@ const arbitraryFrameArgs = fc.oneof(
   fc.tuple(fc.constantFrom('answer', 'refusal'), fc.constant(''), arbitraryId, arbitraryData),
 ) as fc.Arbitrary<Parameters<typeof encodeFrame>>
 
-t.test('frames: any sequence round-trips, split at every byte', async (t) => {
+t.test('IPC frames: any sequence round-trips, split at every byte', async (t) => {
   const isSame = (frames: readonly Frame[], all: readonly Parameters<typeof encodeFrame>[]) =>
     t.strictSame(
       frames.map(({ kind, type, id, data }) => [kind, type, id, data]),
@@ -113,7 +113,7 @@ t.test('frames: any sequence round-trips, split at every byte', async (t) => {
   )
 })
 
-t.test('frames: mutated streams are either decoded or rejected, and never crash', async (t) => {
+t.test('IPC frames: mutated streams are either decoded or rejected, and never crash', async (t) => {
   const { refused, read } = fuzzFrames(1, 5_000)
   t.ok(refused > 1_000 && read > 1_000, `${refused} were refused, ${read} frames were read`)
 })

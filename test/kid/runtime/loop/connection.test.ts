@@ -1,31 +1,28 @@
 /** The life of one connection in a kid: its slot, its timeouts and its completion. */
 
-import t from 'tap'
+import { test } from 'tap'
 import { appSettings, repeat, type TestConnection, TestKid } from './test-kid.js'
 
 const detached = { status: () => '', terminate: () => {} }
 
-t.test(
-  'connection: its end is reported once, with a reason if the parent knows them',
-  async (t) => {
-    const table = [
-      [{}, false, 'done 1 1'],
-      [{}, true, 'cut 1 1'],
-      [{ features: [] }, true, 'done 1 1'],
-    ] as const
-    for (const [options, isCut, line] of table) {
-      const kid = new TestKid(options)
-      const { slot, events } = kid.accept()
-      if (isCut) slot.markCut()
-      repeat(2, () => events.complete())
-      t.strictSame([kid.takeAfter(0), kid.emptyCount], [line, 0], 'the socket is still open')
-      repeat(2, () => events.closed())
-      t.strictSame([kid.takeAfter(), kid.emptyCount], ['', 1])
-    }
-  },
-)
+test('kid connection: its end is reported once, as `cut` only if the parent supports that', async (t) => {
+  const table = [
+    [{}, false, 'done 1 1'],
+    [{}, true, 'cut 1 1'],
+    [{ features: [] }, true, 'done 1 1'],
+  ] as const
+  for (const [options, isCut, line] of table) {
+    const kid = new TestKid(options)
+    const { slot, events } = kid.accept()
+    if (isCut) slot.markCut()
+    repeat(2, () => events.complete())
+    t.strictSame([kid.takeAfter(0), kid.emptyCount], [line, 0], 'the socket is still open')
+    repeat(2, () => events.closed())
+    t.strictSame([kid.takeAfter(), kid.emptyCount], ['', 1])
+  }
+})
 
-t.test('connection: a closed one no longer references its protocol', async (t) => {
+test("kid connection: once closed, it drops its references to the protocol's callbacks", async (t) => {
   const kid = new TestKid()
   const [connection] = [kid.park(), kid.park()]
   connection.setActivity()
@@ -36,7 +33,7 @@ t.test('connection: a closed one no longer references its protocol', async (t) =
   t.equal(kid.emptyCount, 0, 'the other connection is still open')
 })
 
-t.test('slot: only a request that outlasts its call is reported', async (t) => {
+test('slot: a request is reported to the parent only if it does not finish synchronously', async (t) => {
   const kid = new TestKid()
   const connection = kid.park()
   connection.request('synchronous', {
@@ -54,7 +51,7 @@ t.test('slot: only a request that outlasts its call is reported', async (t) => {
   t.hasStrict(kid.loop.scheduler, { activeConnectionCount: 0, parkedCount: 1, extraSlots: 0 })
 })
 
-t.test('slot: a park is urgent if clients wait, unless the first request may follow', async (t) => {
+test('slot: parking is reported at once if clients wait, unless a first request may still follow', async (t) => {
   for (const [isInStart, lines] of [
     [true, ['accepted 1 1', 'park 1 1']],
     [false, ['accepted 1 1, park 1 1', '']],
@@ -68,7 +65,7 @@ t.test('slot: a park is urgent if clients wait, unless the first request may fol
   }
 })
 
-t.test('slot: work needs none without parking, or once the connection is detached', async (t) => {
+test('slot: a request needs none if the parent lacks parking, or the connection is detached', async (t) => {
   const oldKid = new TestKid({ features: [] })
   const connection = oldKid.accept()
   connection.slot.release()
@@ -87,7 +84,7 @@ t.test('slot: work needs none without parking, or once the connection is detache
   )
 })
 
-t.test('slot: work that is cancelled, or whose connection ends, never starts', async (t) => {
+test('slot: a waiting request never starts if it is canceled or its connection closes', async (t) => {
   const kid = new TestKid()
   const [running, cancelled, closed, last] = [kid.park(), kid.park(), kid.park(), kid.park()]
   const work = running.request('running')
@@ -99,25 +96,22 @@ t.test('slot: work that is cancelled, or whose connection ends, never starts', a
   t.strictSame(kid.log, ['running', 'last'])
 })
 
-t.test(
-  'slot: an error of the app is rethrown on its own, and the work keeps its slot',
-  async (t) => {
-    const kid = new TestKid()
-    const connection = kid.park()
-    const { nextTick } = process
-    const callbacks: (() => void)[] = []
-    process.nextTick = (callback) => callbacks.push(callback as () => void)
-    try {
-      connection.request('failing', { begin: () => JSON.parse('a bug') })
-    } finally {
-      process.nextTick = nextTick
-    }
-    t.throws(() => callbacks[0]?.(), SyntaxError)
-    t.equal(kid.takeAfter(), 'resume 1 1')
-  },
-)
+test('slot: an exception in the app is rethrown in the next tick, and the request keeps its slot', async (t) => {
+  const kid = new TestKid()
+  const connection = kid.park()
+  const { nextTick } = process
+  const callbacks: (() => void)[] = []
+  process.nextTick = (callback) => callbacks.push(callback as () => void)
+  try {
+    connection.request('failing', { begin: () => JSON.parse('a bug') })
+  } finally {
+    process.nextTick = nextTick
+  }
+  t.throws(() => callbacks[0]?.(), SyntaxError)
+  t.equal(kid.takeAfter(), 'resume 1 1')
+})
 
-t.test('shedAfter: limits only the wait for a slot', async (t) => {
+test('shedAfter: sheds a request that still waits for a slot, but not one that has started', async (t) => {
   const kid = new TestKid({ shedAfter: 100 })
   const [first, second, third] = [kid.park(), kid.park(), kid.park()]
   const work = first.request('first')
@@ -130,14 +124,14 @@ t.test('shedAfter: limits only the wait for a slot', async (t) => {
   t.strictSame(kid.log, ['first', 'second', 'third is shed'])
 })
 
-t.test('connectionTimeout: cuts off a connection that holds its slot for too long', async (t) => {
+test('connectionTimeout: cuts off a connection that holds its slot for too long', async (t) => {
   const kid = new TestKid({ connectionTimeout: 100 })
   const { socket } = kid.accept()
   t.equal(kid.takeAfter(99), '')
   t.strictSame([kid.takeAfter(1), socket.destroyed], ['cut 1 1', true])
 })
 
-t.test('connectionTimeout: applies to each request, which gets an error if it can', async (t) => {
+test('connectionTimeout: applies to each request, which gets an error response if possible', async (t) => {
   for (const canRespond of [true, false]) {
     const kid = new TestKid({ connectionTimeout: 100 })
     const [connection, queued] = [kid.park(), kid.queue()]
@@ -154,7 +148,7 @@ t.test('connectionTimeout: applies to each request, which gets an error if it ca
   }
 })
 
-t.test('firstByteTimeout: cuts off only a client that has sent nothing', async (t) => {
+test('firstByteTimeout: cuts off only a client that has sent nothing', async (t) => {
   const table: [string, (connection: TestConnection) => unknown, string][] = [
     ['silent', () => {}, 'cut 1 1'],
     ['its bytes were read', ({ socket }) => Object.assign(socket, { bytesRead: 1 }), ''],
@@ -168,7 +162,7 @@ t.test('firstByteTimeout: cuts off only a client that has sent nothing', async (
   }
 })
 
-t.test('timeouts: none is left once a connection is complete or detached', async (t) => {
+test('kid connection: no timer is left once it is complete or detached', async (t) => {
   const endings: Record<string, (connection: TestConnection) => void> = {
     complete: ({ events }) => events.complete(),
     detached: ({ handle, socket }) => handle.detach(socket, detached),
@@ -185,7 +179,7 @@ t.test('timeouts: none is left once a connection is complete or detached', async
   }
 })
 
-t.test('disconnect: the slot is held while the app works on, up to a deadline', async (t) => {
+test('client disconnect: the slot stays taken while the app is still working, up to a deadline', async (t) => {
   const table = [
     ['the app finishes', {}, 95, 100],
     ['the app never finishes', {}, Number.POSITIVE_INFINITY, 30_000],
@@ -212,7 +206,7 @@ t.test('disconnect: the slot is held while the app works on, up to a deadline', 
   }
 })
 
-t.test('disconnect: an open socket still counts after the app has finished', async (t) => {
+test('client disconnect: a socket that stays open still counts after its slot is freed', async (t) => {
   const kid = new TestKid()
   const connection = kid.accept()
   connection.setActivity({ isAppWorking: (isGraceOver) => !isGraceOver })
@@ -220,7 +214,7 @@ t.test('disconnect: an open socket still counts after the app has finished', asy
   t.strictSame([kid.takeAfter(500), kid.emptyCount], ['done 1 1', 0])
 })
 
-t.test('kid.gone: is aborted whether it is read before or after the disconnect', async (t) => {
+test('kid.gone: is aborted whether it is read before or after the disconnect', async (t) => {
   const kid = new TestKid({ slots: 2 })
   const [early, late] = [kid.accept(), kid.accept()]
   const { gone } = early.handle
@@ -232,7 +226,7 @@ t.test('kid.gone: is aborted whether it is read before or after the disconnect',
   t.strictSame([gone.aborted, late.handle.gone.aborted], [true, true])
 })
 
-t.test('kid.label: is sent only while the connection holds a slot', async (t) => {
+test('kid.label: is sent only while the connection holds a slot', async (t) => {
   const kid = new TestKid()
   const connection = kid.park()
   connection.handle.label('parked')
@@ -243,41 +237,35 @@ t.test('kid.label: is sent only while the connection holds a slot', async (t) =>
   t.equal(kid.takeAfter(), 'done 1 1')
 })
 
-t.test(
-  'slot.peerKind: local only for an open, local client without the PROXY protocol',
-  async (t) => {
-    const kid = new TestKid({ slots: 2 })
-    const [near, far] = [kid.accept({ isNear: true }), kid.accept()]
-    const proxied = new TestKid({ proxyProtocol: 'required' }).accept({ isNear: true })
-    t.hasStrict(near.slot, { peerKind: 'local', isAdopted: false })
-    t.equal(near.slot.parking.maxKids, 4)
-    t.strictSame([far.slot.peerKind, proxied.slot.peerKind], ['remote', 'proxyProtocol'])
-    near.destroy()
-    t.equal(near.slot.peerKind, 'remote', 'its descriptor may have been reused')
-  },
-)
+test("slot.peerKind: is 'local' only for an open, local client without the PROXY protocol", async (t) => {
+  const kid = new TestKid({ slots: 2 })
+  const [near, far] = [kid.accept({ isNear: true }), kid.accept()]
+  const proxied = new TestKid({ proxyProtocol: 'required' }).accept({ isNear: true })
+  t.hasStrict(near.slot, { peerKind: 'local', isAdopted: false })
+  t.equal(near.slot.parking.maxKids, 4)
+  t.strictSame([far.slot.peerKind, proxied.slot.peerKind], ['remote', 'proxyProtocol'])
+  near.destroy()
+  t.equal(near.slot.peerKind, 'remote', 'its descriptor may have been reused')
+})
 
-t.test(
-  'slot.measureWaitMs: a wait prompts the parent, and counts once others have room',
-  async (t) => {
-    const kid = new TestKid()
-    const connection = kid.park()
-    connection.request('request')
-    const measure = (msSinceReceived: number) => {
-      kid.takeAfter(100)
-      connection.peer.ages = { msSinceSent: 0, msSinceReceived }
-      return [connection.slot.measureWaitMs(kid.io.now()), kid.takeAfter()]
-    }
-    t.strictSame(measure(0), [0, ''])
-    t.strictSame(measure(40), [0, 'park 1 1, waiting 1, resume 1 1, waiting 0'])
-    kid.send('room')
-    t.strictSame(measure(40), [40, ''])
-    connection.destroy()
-    t.strictSame(measure(40), [0, ''], 'a closed connection is not measured')
-  },
-)
+test('slot.measureWaitMs: a wait is reported to the parent, and counts once other kids have room', async (t) => {
+  const kid = new TestKid()
+  const connection = kid.park()
+  connection.request('request')
+  const measure = (msSinceReceived: number) => {
+    kid.takeAfter(100)
+    connection.peer.ages = { msSinceSent: 0, msSinceReceived }
+    return [connection.slot.measureWaitMs(kid.io.now()), kid.takeAfter()]
+  }
+  t.strictSame(measure(0), [0, ''])
+  t.strictSame(measure(40), [0, 'park 1 1, waiting 1, resume 1 1, waiting 0'])
+  kid.send('room')
+  t.strictSame(measure(40), [40, ''])
+  connection.destroy()
+  t.strictSame(measure(40), [0, ''], 'a closed connection is not measured')
+})
 
-t.test('isOverfull: an app above its slots sheds clients if others have room', async (t) => {
+test('isOverfull: is true for 1 s after a `room` notice if an app exceeds its slots', async (t) => {
   const kid = new TestKid(appSettings)
   const { slot } = kid.accept()
   kid.send('room')

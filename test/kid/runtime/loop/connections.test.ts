@@ -1,7 +1,7 @@
 /** How a kid finds, polls, reports, adopts and detaches its connections. */
 
 import type { Socket } from 'node:net'
-import t from 'tap'
+import { test } from 'tap'
 import { canPark } from '../../../../src/kid/runtime/close-reason.js'
 import type { ResponseKind } from '../../../../src/kid/runtime/contract.js'
 import { MAX_REPORTED_CONNECTIONS } from '../../../../src/protocol/limits.js'
@@ -9,7 +9,7 @@ import { firstListenerFd, repeat, type TestConnection, TestKid } from './test-ki
 
 const detached = { status: () => '', terminate: () => {} }
 
-t.test('connections: those with work are polled once per second, from their second', async (t) => {
+test('kid connections: those with requests are polled once per second, from their second tick on', async (t) => {
   const kid = new TestKid({ slots: 2 })
   const [parked, waiting, complete] = [kid.park(), kid.park(), kid.park()]
   const working = kid.accept()
@@ -32,7 +32,7 @@ t.test('connections: those with work are polled once per second, from their seco
   t.equal(next.ticks, 1, 'polling resumes with the next connection')
 })
 
-t.test('reportClients: lists the known clients that hold a slot, up to the limit', async (t) => {
+test('reportClients: lists the known clients that hold a slot, up to the limit', async (t) => {
   const kid = new TestKid({ slots: 1_000 })
   const [parked, complete, , working] = [kid.park(), kid.accept(), kid.accept(), kid.accept()]
   for (const connection of [parked, complete, working]) connection.client = `${connection.fd}`
@@ -47,7 +47,7 @@ t.test('reportClients: lists the known clients that hold a slot, up to the limit
   t.strictSame([oldKid.connections.reportClients(), oldKid.take()], [0, ''])
 })
 
-t.test('adopt: the connection is prepared before it starts, and begins parked', async (t) => {
+test('adopted connection: is prepared before it starts, and begins parked', async (t) => {
   const kid = new TestKid({ connectionTimeout: 100 })
   kid.onStart = () => kid.log.push('start')
   const listener = { number: 1, name: 'tls', address: 'tls' }
@@ -60,7 +60,7 @@ t.test('adopt: the connection is prepared before it starts, and begins parked', 
   t.hasStrict(kid.loop.scheduler, { activeConnectionCount: 0, parkedCount: 0 })
 })
 
-t.test('detach: frees the slot, and the connection counts until its socket closes', async (t) => {
+test('detach: frees the slot, and the connection counts until its socket closes', async (t) => {
   const kid = new TestKid()
   const { freeDescriptors } = kid.connections
   const connection = kid.park()
@@ -79,7 +79,7 @@ t.test('detach: frees the slot, and the connection counts until its socket close
   t.strictSame([kid.takeAfter(), kid.connections.freeDescriptors], ['', freeDescriptors])
 })
 
-t.test('detach: throws for a socket that holds no slot of this kid', async (t) => {
+test('detach: throws for a socket that holds no slot of this kid', async (t) => {
   const table: Record<string, (connection: TestConnection) => unknown> = {
     foreign: (connection) => Object.assign(connection, { socket: {} }),
     parked: ({ slot }) => slot.release(),
@@ -98,7 +98,7 @@ t.test('detach: throws for a socket that holds no slot of this kid', async (t) =
   }
 })
 
-t.test('isIdle: true only if no client can be waiting for a response', async (t) => {
+test('isIdle: a connection is idle only if its client cannot be waiting for a response', async (t) => {
   const streaming = { msSinceSent: 6_000, msSinceReceived: 7_000 }
   const simultaneous = { msSinceSent: 6_000, msSinceReceived: 6_000 }
   const fresh = { msSinceSent: 0, msSinceReceived: 0 }

@@ -1,6 +1,6 @@
 /** How a kid counts and reports its detached connections, and closes them when it drains. */
 
-import t from 'tap'
+import { test } from 'tap'
 import type { ServedConnection } from '../../../../src/kid/runtime/contract.js'
 import type { Detached } from '../../../../src/kid/runtime/handler/handler.js'
 import { DetachedConnections } from '../../../../src/kid/runtime/loop/detached.js'
@@ -39,7 +39,7 @@ function fail(): never {
   throw 'a bug'
 }
 
-t.test('detached: maxDetached limits the open connections, and each end is reported', async (t) => {
+test('detached connections: maxDetached limits their number, and each end is reported', async (t) => {
   const { all, add, ends, log } = createConnections(2, 2)
   t.throws(() => add('excess'), /already has 2 detached connections, the limit set by maxDetached/)
   ends.shift()?.()
@@ -47,7 +47,7 @@ t.test('detached: maxDetached limits the open connections, and each end is repor
   t.strictSame([log, all.count], [['ended 1', 'ended 1', 'ended 1', 'empty'], 0])
 })
 
-t.test('report: lists the statuses that fit, and survives one that throws', async (t) => {
+test('detached connections: a report lists statuses up to the limit, and survives one that throws', async (t) => {
   const { all, add, logAfter } = createConnections(2)
   add('broken', { status: fail })
   all.reportStatuses(MAX_REPORTED_CONNECTIONS - 2)
@@ -56,7 +56,7 @@ t.test('report: lists the statuses that fit, and survives one that throws', asyn
   t.match(logAfter(0).slice(2), [/^status .* failed: a bug$/, /^detached 3/, 'reported 3'])
 })
 
-t.test('terminateAll: spreads the connections over its time, at most 100 ms apart', async (t) => {
+test('terminateAll: spreads closing detached connections over the given time, at most 100 ms apart', async (t) => {
   for (const [withinMs, gapMs] of [
     [60_000, 100],
     [40, 10],
@@ -71,7 +71,7 @@ t.test('terminateAll: spreads the connections over its time, at most 100 ms apar
   }
 })
 
-t.test('terminateAll: catches up after a late timer, and skips ended connections', async (t) => {
+test('terminateAll: catches up after a late timer, and skips ended connections', async (t) => {
   const { io: world, all, ends, logAfter } = createConnections(5)
   all.terminateAll('drain', 60_000)
   ends[1]?.()
@@ -85,7 +85,7 @@ t.test('terminateAll: catches up after a late timer, and skips ended connections
   ])
 })
 
-t.test('terminateAll: a second call reschedules only those that were not asked', async (t) => {
+test('terminateAll: a second call reschedules only connections that were not yet terminated', async (t) => {
   const { all, logAfter } = createConnections(4)
   all.terminateAll('drain', 60_000)
   all.terminateAll('quit', 300)
@@ -93,7 +93,7 @@ t.test('terminateAll: a second call reschedules only those that were not asked',
   t.strictSame(logAfter(1_000), ['quit 2 at 100', 'quit 3 at 200'])
 })
 
-t.test('terminateAll: a later connection is asked in the next turn, if still open', async (t) => {
+test('terminateAll: a connection that detaches later is terminated in the next turn, if still open', async (t) => {
   const { all, add, log, logAfter } = createConnections(0)
   all.terminateAll('drain', 60_000)
   add('late')
@@ -107,7 +107,7 @@ t.test('terminateAll: a later connection is asked in the next turn, if still ope
   ])
 })
 
-t.test('destroyAll: drops all connections at once', async (t) => {
+test('destroyAll: drops all detached connections at once', async (t) => {
   const { all, log } = createConnections(2)
   all.destroyAll()
   t.strictSame(log, ['drop 0 at 0', 'drop 1 at 0'])

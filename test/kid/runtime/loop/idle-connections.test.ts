@@ -3,7 +3,7 @@
 import t from 'tap'
 import { isIdleConnection } from '../../../../src/kid/runtime/loop/idle-connections.js'
 
-t.test('isIdleConnection: true if the program sent the last data at least 5 s ago', async (t) => {
+t.test('isIdleConnection: true if the app sent the last data at least 5 s ago', async (t) => {
   const table: [sent: number, received: number, plain: boolean, http: boolean, what: string][] = [
     [9_000, 9_500, true, true, 'the program has responded, or is streaming'],
     [9_500, 9_000, false, false, 'the client is waiting for a response'],

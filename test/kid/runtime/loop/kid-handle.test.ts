@@ -1,6 +1,6 @@
 /** The `kid` object that handlers get. */
 
-import t from 'tap'
+import { test } from 'tap'
 import { slotV1Key } from '../../../../src/compat/kid/slot-v1.js'
 import { slotV2Key } from '../../../../src/compat/kid/slot-v2.js'
 import { slotOf } from '../../../../src/kid/runtime/contract.js'
@@ -22,7 +22,7 @@ const messageCalls: Record<string, (kid: Kid) => unknown> = {
   answer: (kid) => kid.answer('type', listener),
 }
 
-t.test('kid: in hooks it describes the process, and in a handler the connection', async (t) => {
+test('kid object: describes the process in hooks, and the connection in a handler', async (t) => {
   const kid = new TestKid()
   const handle = new KidHandle(kid.parts)
   t.strictSame([handle.number, handle.index, handle.generation], [7, 2, 3])
@@ -33,7 +33,7 @@ t.test('kid: in hooks it describes the process, and in a handler the connection'
   t.equal(kid.accept({}, listenerNumbers.tcp).handle.listener.name, 'tcp')
 })
 
-t.test('kid: shutdown is graceful by default, and exit hooks are shared', async (t) => {
+test('kid object: shutdown() is graceful by default, and exit hooks are shared by the process', async (t) => {
   const kid = new TestKid()
   const { handle } = kid.accept()
   handle.shutdown()
@@ -45,7 +45,7 @@ t.test('kid: shutdown is graceful by default, and exit hooks are shared', async 
   t.strictSame([...kid.parts.exitHooks], [listener])
 })
 
-t.test('kid.onPressure: each subscription is independent, even of one function', async (t) => {
+test('kid.onPressure: subscribing one function twice gives two independent subscriptions', async (t) => {
   const { parts } = new TestKid()
   const handle = new KidHandle(parts)
   let calls = 0
@@ -60,7 +60,7 @@ t.test('kid.onPressure: each subscription is independent, even of one function',
   t.strictSame(counts, [2, 1, 0])
 })
 
-t.test('kid.waited: is known only for an open TCP connection', async (t) => {
+test('kid.waited: is known only for an open TCP connection', async (t) => {
   const { parts } = new TestKid()
   const [tcp, unix] = [await acceptConnection(t, anyPort), await acceptConnection(t, anyPath(t))]
   t.teardown(() => [tcp.fd, unix.fd].forEach(close))
@@ -71,21 +71,18 @@ t.test('kid.waited: is known only for an open TCP connection', async (t) => {
   t.equal(waitedOf(unix.fd, true), undefined)
 })
 
-t.test(
-  'kid: the slots for other releases are created once, and only for a connection',
-  async (t) => {
-    const kid = new TestKid({ shedAfter: 900 })
-    const { handle } = kid.accept()
-    t.equal(Reflect.get(handle, slotV1Key).patience, 900)
-    t.equal(Reflect.get(handle, slotV2Key).mostKids, 4)
-    for (const key of [slotV1Key, slotV2Key]) {
-      t.equal(Reflect.get(handle, key), Reflect.get(handle, key))
-      t.equal(Reflect.get(new KidHandle(kid.parts), key), undefined)
-    }
-  },
-)
+test('kid object: the slot adapters for other releases are created once, and only for a connection', async (t) => {
+  const kid = new TestKid({ shedAfter: 900 })
+  const { handle } = kid.accept()
+  t.equal(Reflect.get(handle, slotV1Key).patience, 900)
+  t.equal(Reflect.get(handle, slotV2Key).mostKids, 4)
+  for (const key of [slotV1Key, slotV2Key]) {
+    t.equal(Reflect.get(handle, key), Reflect.get(handle, key))
+    t.equal(Reflect.get(new KidHandle(kid.parts), key), undefined)
+  }
+})
 
-t.test('kid: messages need their option, and are refused during warm-up', async (t) => {
+test('kid object: message calls throw with messages off, and during warm-up', async (t) => {
   const { parts } = new TestKid()
   const handle = new KidHandle(parts)
   t.throws(() => handle.store, /^messages are disabled/)

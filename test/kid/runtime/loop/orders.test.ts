@@ -1,6 +1,6 @@
 /** How a kid reads commands and answers orders, in a fake world. */
 
-import t from 'tap'
+import { test } from 'tap'
 import { negatedErrno } from '../../../../src/system/errno.js'
 import {
   appSettings,
@@ -11,18 +11,15 @@ import {
   type TestKidOptions,
 } from './test-kid.js'
 
-t.test(
-  'commands: ping is answered, unknown ones are ignored, and the rest passed on',
-  async (t) => {
-    const kid = new TestKid()
-    kid.send('ping\nfrom a newer release\npressure\nhurry')
-    t.equal(kid.take(), 'pong')
-    t.strictSame(kid.commands, ['pressure', 'hurry'])
-    t.equal(kid.io.timers.size, 0, 'a ping does not wake the kid a second time')
-  },
-)
+test('kid commands: ping is answered, unknown ones are ignored, and the others are passed on', async (t) => {
+  const kid = new TestKid()
+  kid.send('ping\nfrom a newer release\npressure\nhurry')
+  t.equal(kid.take(), 'pong')
+  t.strictSame(kid.commands, ['pressure', 'hurry'])
+  t.equal(kid.io.timers.size, 0, 'a ping does not wake the kid a second time')
+})
 
-t.test('command pipe: the kid drains if it ends, fails or carries an overlong line', async (t) => {
+test('command pipe: the kid drains if it ends, fails or carries an overlong line', async (t) => {
   const table = [
     ['EOF', 0, ['leave'], false],
     ['EIO', negatedErrno('EIO'), ['leave'], false],
@@ -37,7 +34,7 @@ t.test('command pipe: the kid drains if it ends, fails or carries an overlong li
   }
 })
 
-t.test('order: errors of one connection are retried, and others are reported', async (t) => {
+test('accept order: ECONNABORTED is retried, and other errors are reported to the parent', async (t) => {
   const aborted = (count: number) => repeat(count, () => 'ECONNABORTED' as const)
   const table = [
     [[], 'accepted 1 0'],
@@ -61,7 +58,7 @@ t.test('order: errors of one connection are retried, and others are reported', a
   t.equal(kid.take(), 'accepted 1 0', 'a listener that the kid does not have is empty')
 })
 
-t.test('order: without a slot limit, the descriptor limit bounds the connections', async (t) => {
+test('accept order: without a slot limit, the descriptor limit bounds the connections', async (t) => {
   // 50 descriptors leave room for two connections.
   const table = [
     ['accept', appSettings, 'failed 1 2 EMFILE'],
@@ -76,7 +73,7 @@ t.test('order: without a slot limit, the descriptor limit bounds the connections
   }
 })
 
-t.test('skipGone: closes a connection unserved only if its client cannot be waiting', async (t) => {
+test('skipGone: closes a connection unserved only if its client cannot be waiting', async (t) => {
   const tcp = { kind: 'handler', path: 'handler.js', protocol: 'tcp' } as const
   const table: [string, TestKidOptions, 'open' | 'ended' | 'gone', boolean][] = [
     ['a client that waits', {}, 'open', false],
@@ -100,7 +97,7 @@ t.test('skipGone: closes a connection unserved only if its client cannot be wait
   }
 })
 
-t.test('stopAccepting: closes the listeners once, and answers all orders with 0', async (t) => {
+test('stopAccepting: closes the listeners once, and answers all orders with 0', async (t) => {
   const kid = new TestKid()
   kid.accept()
   kid.connect()
@@ -118,7 +115,7 @@ t.test('stopAccepting: closes the listeners once, and answers all orders with 0'
   t.strictSame(kid.io.closedFds, [], 'the numbers may belong to other files by now')
 })
 
-t.test('backlog: the result of a poll is reused for one millisecond', async (t) => {
+test('isBacklogReadableCached: reuses the result of a poll for one millisecond', async (t) => {
   const kid = new TestKid()
   t.notOk(kid.loop.isBacklogReadableCached())
   kid.connect(1, {}, listenerNumbers.tcp)
@@ -128,7 +125,7 @@ t.test('backlog: the result of a poll is reused for one millisecond', async (t) 
   t.ok(kid.loop.isBacklogReadableCached())
 })
 
-t.test('process title: follows the connections, twice per second at most', async (t) => {
+test('process title: shows the number of connections, updated at most twice per second', async (t) => {
   const kid = new TestKid({ name: 'shop' })
   const connection = kid.accept()
   kid.io.advance(499)
@@ -151,24 +148,21 @@ function createBlockingKid(durationMs: number, slots = 1): TestKid {
   return kid
 }
 
-t.test(
-  'blocking kid: serves consecutive orders for 50 ms without an event loop turn',
-  async (t) => {
-    for (const [durationMs, servedCount] of [
-      [1, 3],
-      [49, 3],
-      [50, 2],
-    ] as const) {
-      const kid = createBlockingKid(durationMs)
-      kid.io.input.push('accept 1 0 1\n', 'next 2 0 1\n')
-      kid.io.lateInput.push('accept 3 0 1\n')
-      kid.io.onReadable()
-      t.equal(kid.served.length, servedCount, `with connections of ${durationMs} ms`)
-    }
-  },
-)
+test('blocking kid: serves consecutive orders for 50 ms without an event loop turn', async (t) => {
+  for (const [durationMs, servedCount] of [
+    [1, 3],
+    [49, 3],
+    [50, 2],
+  ] as const) {
+    const kid = createBlockingKid(durationMs)
+    kid.io.input.push('accept 1 0 1\n', 'next 2 0 1\n')
+    kid.io.lateInput.push('accept 3 0 1\n')
+    kid.io.onReadable()
+    t.equal(kid.served.length, servedCount, `with connections of ${durationMs} ms`)
+  }
+})
 
-t.test('blocking kid: reports each connection before it starts or awaits the next', async (t) => {
+test('blocking kid: reports each finished connection before it starts or waits for the next', async (t) => {
   const kid = createBlockingKid(1, 2)
   const serve = kid.onStart
   kid.onStart = (connection) => {
@@ -181,7 +175,7 @@ t.test('blocking kid: reports each connection before it starts or awaits the nex
   t.equal(kid.take(), 'done 2 1')
 })
 
-t.test('only an idle blocking kid that takes orders reads ahead', async (t) => {
+test('blocking kid: reads further commands ahead only while it is idle and not draining', async (t) => {
   const busyKid = new TestKid({ blocking: 'on' })
   busyKid.connect()
   const drainingKid = createBlockingKid(1)
@@ -213,7 +207,7 @@ function createSaturatedKid(options: TestKidOptions = {}): TestKid {
   return kid
 }
 
-t.test('accept pace: applies only to orders for the slots of HTTP listeners', async (t) => {
+test('accept rate limit: applies only to ordinary orders for HTTP listeners', async (t) => {
   const table: [string, TestKidOptions, 'accept' | 'queue', number, number][] = [
     ['an app', {}, 'accept', listenerNumbers.http, 2],
     ['plain TCP', {}, 'accept', listenerNumbers.tcp, 5],
@@ -230,7 +224,7 @@ t.test('accept pace: applies only to orders for the slots of HTTP listeners', as
   }
 })
 
-t.test('accept pace: only connections that were accepted use up the budget', async (t) => {
+test('accept rate limit: only connections that were accepted use up the budget', async (t) => {
   const kid = createSaturatedKid()
   kid.order('accept', 5)
   kid.order('queue', 5)
@@ -239,7 +233,7 @@ t.test('accept pace: only connections that were accepted use up the budget', asy
   t.equal(kid.take('accepted'), 'accepted 2 0, accepted 3 0, accepted 4 2')
 })
 
-t.test('accept pace: a postponed order takes only the slots that are still free', async (t) => {
+test('accept rate limit: a postponed order takes only the slots that are still free', async (t) => {
   const kid = createSaturatedKid({ isUnbounded: false, slots: 4 })
   kid.connect(5)
   kid.order('accept', 2)
@@ -248,7 +242,7 @@ t.test('accept pace: a postponed order takes only the slots that are still free'
   t.equal(kid.takeAfter(50, 'accepted'), 'accepted 2 2, accepted 3 1')
 })
 
-t.test('accept pace: a postponed order is answered exactly once', async (t) => {
+test('accept rate limit: a postponed order is answered exactly once', async (t) => {
   const table: [string, (kid: TestKid) => void, string, string][] = [
     ['when the pause ends', () => {}, '', 'accepted 3 3'],
     ['when the kid drains', (kid) => kid.loop.stopAccepting(), 'accepted 3 0', ''],

@@ -1,6 +1,6 @@
 /** Overload mode in a kid: when it starts and ends, and which requests run meanwhile. */
 
-import t from 'tap'
+import { test } from 'tap'
 import type { Work } from '../../../../src/kid/runtime/contract.js'
 import { MAX_CONNECTION_COUNT } from '../../../../src/protocol/limits.js'
 import fc from '../../../fast-check.js'
@@ -40,7 +40,7 @@ function hangUp(connection: TestConnection): Work {
   return work
 }
 
-t.test('lifo: the kid declines its standing order, and names its HTTP listeners', async (t) => {
+test('`lifo` command: the kid declines its standing order, and reports its HTTP listeners', async (t) => {
   const kid = new TestKid()
   kid.accept()
   kid.order('next')
@@ -55,7 +55,7 @@ t.test('lifo: the kid declines its standing order, and names its HTTP listeners'
   t.equal(kid.io.timers.size, 0, 'no timer is left after the overload')
 })
 
-t.test('lifo: the newest request starts first, as soon as a slot is free', async (t) => {
+test('LIFO queue: the newest request starts first, as soon as a slot is free', async (t) => {
   const { kid, requestOf, started } = createQueue('abcde')
   t.strictSame([kid.log.join(), started(), kid.take('queued')], ['', 'e', 'queued 4'])
   requestOf('e').end()
@@ -68,7 +68,7 @@ t.test('lifo: the newest request starts first, as soon as a slot is free', async
   t.strictSame([started(), kid.take('queued')], ['edb', 'queued 0'])
 })
 
-t.test('lifo: writes start first and in order, also those that were waiting', async (t) => {
+test('LIFO queue: write requests start first and in arrival order, including those already waiting', async (t) => {
   const kid = new TestKid()
   const connections = repeat(6, () => kid.park())
   const works = new Map<string, () => void>()
@@ -87,7 +87,7 @@ t.test('lifo: writes start first and in order, also those that were waiting', as
   t.equal(kid.log.join(''), 'axydcb')
 })
 
-t.test('fifo: the remaining requests start in arrival order', async (t) => {
+test('`fifo` command: the requests that remain in the LIFO queue start in arrival order', async (t) => {
   const { kid, requestOf, started } = createQueue('abcd')
   const { connection, work } = requestOf('a')
   connection.slot.clientClosed(work)
@@ -101,7 +101,7 @@ t.test('fifo: the remaining requests start in arrival order', async (t) => {
   t.equal(kid.log.at(-1), '!', 'a new request starts at once again')
 })
 
-t.test('lifo: a client that has waited for a second gets every fourth start', async (t) => {
+test('LIFO queue: every fourth request to start is one that has waited for a second', async (t) => {
   const { kid, requestOf, started } = createQueue('abcdef')
   started(1_000)
   for (const name of 'feda') {
@@ -111,7 +111,7 @@ t.test('lifo: a client that has waited for a second gets every fourth start', as
   t.equal(started(), 'fedac')
 })
 
-t.test('lifo: a closed request is skipped or runs last, as the options require', async (t) => {
+test("LIFO queue: a disconnected client's request is skipped or runs last, depending on the options", async (t) => {
   const explicitOff = { ...appSettings, given: ['skipGone'] }
   const allMethods = { ...appSettings, queueOrder: 'adaptive-all' } as const
   const halfClose = { state: 'ended', hasClosedLate: false } as const
@@ -146,7 +146,7 @@ t.test('lifo: a closed request is skipped or runs last, as the options require',
   }
 })
 
-t.test('lifo: with limited slots, every second one is offered to other protocols', async (t) => {
+test('LIFO queue: with limited slots, every second free slot is offered to non-HTTP clients', async (t) => {
   const table = [
     ['a TCP client waits', {}, listenerNumbers.tcp, 'c'],
     ['an HTTP client waits', {}, listenerNumbers.tls, 'cb'],
@@ -162,7 +162,7 @@ t.test('lifo: with limited slots, every second one is offered to other protocols
   }
 })
 
-t.test('lifo: a slot that is owed to an empty backlog goes to the queue', async (t) => {
+test('LIFO queue: a slot kept for the backlog goes to a queued request if the backlog is empty', async (t) => {
   const kid = new TestKid()
   const [waiting, working] = [kid.park(), kid.accept()]
   kid.order('accept')
@@ -173,7 +173,7 @@ t.test('lifo: a slot that is owed to an empty backlog goes to the queue', async 
   t.strictSame(kid.log, ['a'])
 })
 
-t.test('an app starts every write in arrival order, whatever else happens', async (t) => {
+test('LIFO queue: an app starts all write requests in arrival order, for any sequence of events', async (t) => {
   const move = fc.constantFrom('read', 'write', 'end', 'close', 'lifo', 'fifo', 'turn', 'block')
   const slots = fc.constantFrom({ isUnbounded: false }, { isUnbounded: false, slots: 3 }, {})
   const property = fc.property(
@@ -239,7 +239,7 @@ function createBusyApp() {
   return { kid, connection, compute }
 }
 
-t.test('lifo: a busy loop starts as many requests as it can finish, and every write', async (t) => {
+test('LIFO queue: a busy event loop starts only as many requests as it can finish, and all writes', async (t) => {
   const { kid, connection, compute } = createBusyApp()
   repeat(20, () => compute(20))
   t.ok(kid.log.length >= 20 && kid.log.length <= 27, `${kid.log.length} in 400 ms`)
@@ -247,14 +247,14 @@ t.test('lifo: a busy loop starts as many requests as it can finish, and every wr
   t.equal(kid.log.at(-1), 'write')
 })
 
-t.test('lifo: a loop with room holds no request back', async (t) => {
+test('LIFO queue: an event loop with spare time starts all queued requests', async (t) => {
   t.equal(createQueue('abcde', appSettings).started(), 'edcba')
   const { kid } = createBusyApp()
   kid.io.advance(1_700)
   t.equal(kid.log.length, 200, 'once it has been idle for a while')
 })
 
-t.test('lifo: long turns pause the starts, unless the pause does not end them', async (t) => {
+test('LIFO queue: long event loop turns pause new requests, unless pausing does not shorten them', async (t) => {
   const { kid, connection } = createBusyApp()
   const runLongTurn = () => {
     kid.io.block(150)
@@ -267,7 +267,7 @@ t.test('lifo: long turns pause the starts, unless the pause does not end them', 
   t.equal(kid.log.length, 225)
 })
 
-t.test('overload: without a slot limit, hang-ups need a long wait that lasts', async (t) => {
+test('kid overload: without a slot limit, client disconnects start it only if long delays persist', async (t) => {
   const table: [string, number[], string][] = [
     ['an idle loop', repeat(9, () => 0), ''],
     ['a batch job', repeat(9, () => 150), ''],
@@ -287,7 +287,7 @@ t.test('overload: without a slot limit, hang-ups need a long wait that lasts', a
   }
 })
 
-t.test('overload: writes are reported as such, unless the parent is older', async (t) => {
+test('kid overload: one caused by write requests is reported as such, except to an older parent', async (t) => {
   const table: [TestKidOptions, string][] = [
     [{}, 'overload writes'],
     [{ reportsWrites: undefined }, ''],
@@ -304,7 +304,7 @@ t.test('overload: writes are reported as such, unless the parent is older', asyn
   }
 })
 
-t.test('lifo: only queued requests keep the process alive', async (t) => {
+test('LIFO queue: keeps the process alive only while it holds requests', async (t) => {
   const { kid, requestOf, started } = createQueue('ab')
   started(15)
   t.ok(kid.io.hasRefTimer)
@@ -313,7 +313,7 @@ t.test('lifo: only queued requests keep the process alive', async (t) => {
   t.notOk(kid.io.hasRefTimer)
 })
 
-t.test('queued: counts accepted connections until their requests arrive', async (t) => {
+test('status `queued`: includes accepted connections whose first request has not arrived yet', async (t) => {
   const kid = new TestKid()
   const keptAlive = kid.park()
   keptAlive.request('running')
@@ -333,7 +333,7 @@ t.test('queued: counts accepted connections until their requests arrive', async 
   t.equal(kid.take('queued'), `queued ${MAX_CONNECTION_COUNT}`)
 })
 
-t.test('overload: lasts from a 200 ms old queue until a second after it is gone', async (t) => {
+test('kid overload: lasts from when the queue is 200 ms old until a second after it is empty', async (t) => {
   const { kid, requestOf } = createQueue('ab')
   t.equal(kid.takeAfter(199, 'overload'), '')
   t.equal(kid.takeAfter(1, 'overload'), 'overload grow', 'it has not waited for a CPU')
@@ -348,7 +348,7 @@ t.test('overload: lasts from a 200 ms old queue until a second after it is gone'
   t.notOk(kid.loop.scheduler.isNewestFirst)
 })
 
-t.test('overload: five hang-ups in a standing queue start it, if the options allow', async (t) => {
+test('kid overload: starts after five clients disconnect while queued, if the options allow', async (t) => {
   const table: [string, TestKidOptions, string, string][] = [
     ['by default', {}, 'overload grow', 'abandoned 1'],
     ['queueOrder fifo', { queueOrder: 'fifo' }, '', 'abandoned 1'],
@@ -370,7 +370,7 @@ t.test('overload: five hang-ups in a standing queue start it, if the options all
   }
 })
 
-t.test('abandoned: counts each request whose client has given up once', async (t) => {
+test('status `abandoned`: counts each request whose client has given up exactly once', async (t) => {
   const table: Record<string, (connection: TestConnection, work: Work, now: number) => unknown> = {
     checkClient: ({ slot }, work, now) => slot.checkClient(work, now),
     clientClosed: ({ slot }, work) => slot.clientClosed(work),
@@ -391,7 +391,7 @@ t.test('abandoned: counts each request whose client has given up once', async (t
   }
 })
 
-t.test('accept: a dead connection is skipped if nothing can come of it', async (t) => {
+test('kid accept: a disconnected client is skipped or served, depending on protocol and skipGone', async (t) => {
   const { http, tls, tcp } = listenerNumbers
   const gaveUp = { state: 'ended', hasUnreadBytes: true } as const
   const skips = { ...appSettings, lifo: true }
@@ -416,7 +416,7 @@ t.test('accept: a dead connection is skipped if nothing can come of it', async (
   }
 })
 
-t.test('overload: five dead connections in a row from a standing backlog start it', async (t) => {
+test('kid overload: starts after five dead connections in a row from a backlog that stays full', async (t) => {
   for (const [backlogLength, level] of [
     [8, 'overload grow'],
     [4, ''],

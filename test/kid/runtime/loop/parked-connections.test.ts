@@ -1,6 +1,6 @@
 /** How a kid keeps its parked connections within `maxParked` and its descriptor limit. */
 
-import t from 'tap'
+import { test } from 'tap'
 import { appSettings, repeat, TestKid } from './test-kid.js'
 
 /** Parks connections. Returns the first one's slot, and the excesses that it is notified of. */
@@ -12,7 +12,7 @@ function parkConnections(kid: TestKid, count: number) {
   return { slot, excesses }
 }
 
-t.test('parked limit: responses close their connections from 90 % of it on', async (t) => {
+test('maxParked: from 90 % of the limit on, each response closes its connection', async (t) => {
   const kid = new TestKid({ maxParked: 10 })
   const { slot } = parkConnections(kid, 8)
   t.notOk(slot.parking.isNearParkedLimit)
@@ -25,7 +25,7 @@ t.test('parked limit: responses close their connections from 90 % of it on', asy
   )
 })
 
-t.test('parked limit: the excess is closed 10 ms after each time it appears', async (t) => {
+test('maxParked: connections above the limit are closed 10 ms after it is exceeded', async (t) => {
   const kid = new TestKid({ maxParked: 2 })
   const { excesses } = parkConnections(kid, 2)
   kid.io.advance(5)
@@ -39,7 +39,7 @@ t.test('parked limit: the excess is closed 10 ms after each time it appears', as
   t.strictSame(excesses, [2, 3])
 })
 
-t.test('parked limit: connections whose requests wait for a slot are no excess', async (t) => {
+test('maxParked: connections whose requests wait for a slot do not count toward the limit', async (t) => {
   const kid = new TestKid({ maxParked: 2 })
   const { excesses } = parkConnections(kid, 4)
   for (const connection of kid.served.slice(0, 2)) connection.request('request')
@@ -47,7 +47,7 @@ t.test('parked limit: connections whose requests wait for a slot are no excess',
   t.strictSame(excesses, [])
 })
 
-t.test('parked limit: shrinks with the descriptors that are left', async (t) => {
+test('maxParked: the effective limit shrinks with the descriptors that are left', async (t) => {
   // 60 descriptors leave room for ten connections, of which the slot takes one.
   const handlerKid = new TestKid({ maxDescriptors: 60 })
   const handler = parkConnections(handlerKid, 11)
@@ -63,7 +63,7 @@ t.test('parked limit: shrinks with the descriptors that are left', async (t) => 
   t.strictSame(app.excesses, [1], 'its active connections take precedence')
 })
 
-t.test('closing: every response from then on closes its connection', async (t) => {
+test('`closing` command: every later response closes its connection', async (t) => {
   const kid = new TestKid()
   const { slot } = kid.park()
   t.notOk(slot.parking.isStopping)
@@ -73,7 +73,7 @@ t.test('closing: every response from then on closes its connection', async (t) =
   t.ok(slot.parking.isStopping)
 })
 
-t.test('rebalance: closes eight connections, however often it was sent', async (t) => {
+test('`rebalance` command: the kid closes eight connections, however often it was sent', async (t) => {
   const kid = new TestKid()
   const { slot } = kid.park()
   const countCloses = () => {
@@ -86,7 +86,7 @@ t.test('rebalance: closes eight connections, however often it was sent', async (
   t.equal(countCloses(), 8)
 })
 
-t.test('trim: asks for all idle connections but two to be closed', async (t) => {
+test('`trim` command: the kid closes all idle connections but two', async (t) => {
   const kid = new TestKid()
   const excesses: number[] = []
   for (const { slot } of repeat(5, () => kid.park()).slice(0, 1))

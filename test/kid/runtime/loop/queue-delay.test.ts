@@ -3,7 +3,7 @@
 import { existsSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
 import { Worker } from 'node:worker_threads'
-import t from 'tap'
+import { test } from 'tap'
 import { type KidIo, systemIo } from '../../../../src/kid/runtime/loop/kid-io.js'
 import { QueueDelay } from '../../../../src/kid/runtime/loop/queue-delay.js'
 import { CpuWait } from '../../../../src/system/processes/cpu-wait.js'
@@ -23,7 +23,7 @@ function createQueueDelay(
   })
 }
 
-t.test('QueueDelay: a request has waited if its data arrived a while ago', async (t) => {
+test('QueueDelay: a request counts as delayed if its data arrived well before it started', async (t) => {
   let age = 0
   const queueDelay = createQueueDelay(() => age)
   queueDelay.measureWaitMs(0, 0)
@@ -39,7 +39,7 @@ t.test('QueueDelay: a request has waited if its data arrived a while ago', async
   }
 })
 
-t.test('QueueDelay: prompts the parent at intervals until it sends room', async (t) => {
+test('QueueDelay: reports waits at intervals, until the parent sends `room`', async (t) => {
   const queueDelay = createQueueDelay(() => 0)
   t.ok(queueDelay.mayReportWait(0))
   t.notOk(queueDelay.mayReportWait(50))
@@ -53,39 +53,35 @@ const skipReason = existsSync('/proc/self/schedstat')
   ? false
   : 'this kernel has no /proc/self/schedstat'
 
-t.test(
-  'QueueDelay: time spent waiting for a CPU does not count',
-  { skip: skipReason },
-  async (t) => {
-    const spinScript = 'for (;;) {}'
-    const threads = Array.from({ length: 4 * availableParallelism() }, () => {
-      return new Worker(spinScript, { eval: true })
-    })
-    t.teardown(() => Promise.all(threads.map((thread) => thread.terminate())))
-    const cpuWaitMs = new CpuWait()
-    const end = performance.now() + timeoutMs
-    let longCalls = 0
-    while (longCalls < 5 && performance.now() < end) {
-      let tookMs = 0
-      const queueDelay = createQueueDelay(() => tookMs, { timeScale: 1 })
-      queueDelay.measureWaitMs(0, performance.now())
-      // Read between QueueDelay's two samples, so that it never sees less CPU wait than this test.
-      const waitedBefore = cpuWaitMs.totalMs
-      const startedAt = performance.now()
-      // Spin for slightly longer than the measurement interval.
-      while (performance.now() - startedAt < 1.5);
-      tookMs = performance.now() - startedAt
-      const waitedMs = cpuWaitMs.totalMs - waitedBefore
-      const delayMs = queueDelay.measureWaitMs(0, performance.now())
-      // A hypervisor may also stall this thread, which is not under test.
-      if (tookMs < 12 || tookMs - waitedMs > 3) continue
-      longCalls++
-      t.equal(
-        delayMs,
-        0,
-        `after ${tookMs.toFixed(1)} ms, ${waitedMs.toFixed(1)} of them waiting for a CPU`,
-      )
-    }
-    t.equal(longCalls, 5, 'five turns had to wait for a CPU')
-  },
-)
+test('QueueDelay: time spent waiting for a CPU does not count', { skip: skipReason }, async (t) => {
+  const spinScript = 'for (;;) {}'
+  const threads = Array.from({ length: 4 * availableParallelism() }, () => {
+    return new Worker(spinScript, { eval: true })
+  })
+  t.teardown(() => Promise.all(threads.map((thread) => thread.terminate())))
+  const cpuWaitMs = new CpuWait()
+  const end = performance.now() + timeoutMs
+  let longCalls = 0
+  while (longCalls < 5 && performance.now() < end) {
+    let tookMs = 0
+    const queueDelay = createQueueDelay(() => tookMs, { timeScale: 1 })
+    queueDelay.measureWaitMs(0, performance.now())
+    // Read between QueueDelay's two samples, so that it never sees less CPU wait than this test.
+    const waitedBefore = cpuWaitMs.totalMs
+    const startedAt = performance.now()
+    // Spin for slightly longer than the measurement interval.
+    while (performance.now() - startedAt < 1.5);
+    tookMs = performance.now() - startedAt
+    const waitedMs = cpuWaitMs.totalMs - waitedBefore
+    const delayMs = queueDelay.measureWaitMs(0, performance.now())
+    // A hypervisor may also stall this thread, which is not under test.
+    if (tookMs < 12 || tookMs - waitedMs > 3) continue
+    longCalls++
+    t.equal(
+      delayMs,
+      0,
+      `after ${tookMs.toFixed(1)} ms, ${waitedMs.toFixed(1)} of them waiting for a CPU`,
+    )
+  }
+  t.equal(longCalls, 5, 'five turns had to wait for a CPU')
+})

@@ -3,14 +3,14 @@
  * throws.
  */
 
-import t from 'tap'
+import { test } from 'tap'
 import type { Connection } from '../../../../src/kid/runtime/loop/connection.js'
 import { systemIo } from '../../../../src/kid/runtime/loop/kid-io.js'
 import { type CommandHandlers, Loop } from '../../../../src/kid/runtime/loop/loop.js'
 import type { KidStartupInfo } from '../../../../src/kid/runtime/loop/startup-info.js'
 import { newConnection } from '../scheduler/scheduler-harness.js'
 
-t.test('Loop: an app that throws does not lose other requests', async (t) => {
+test('kid loop: if the app throws in one request, the other waiting requests still start', async (t) => {
   const watch = { start: () => {} }
   const world = { ...systemIo, setTitle: () => {}, setImmediate: () => {}, watch: () => watch }
   const inheritance = {

@@ -1,6 +1,6 @@
 /** What a kid reads from its environment, and what it hides from its child processes. */
 
-import t, { type Test } from 'tap'
+import { type Test, test } from 'tap'
 import { takeStartupInfo } from '../../../../src/kid/runtime/loop/startup-info.js'
 import { encodeKidSettings } from '../../../../src/protocol/kid-settings.js'
 import { openTestListener, openTestPipe, portOf } from '../../../system/sockets.js'
@@ -33,7 +33,7 @@ async function createEnvironment(t: Test, settings = {}, variables: NodeJS.Proce
   return { env, listener, pipe }
 }
 
-t.test('takeInheritance: reads the variables of the protocol, and removes them', async (t) => {
+test('takeStartupInfo: reads the variables of the protocol, and removes them', async (t) => {
   const { env, listener, pipe } = await createEnvironment(t)
   const { settings: _, ...inheritance } = takeStartupInfo(env)
   t.strictSame(inheritance, {
@@ -51,13 +51,13 @@ t.test('takeInheritance: reads the variables of the protocol, and removes them',
   t.strictSame(env, { DATABASE_URL: 'kept' })
 })
 
-t.test('takeInheritance: an older parent need not send the index or its features', async (t) => {
+test('takeStartupInfo: an older parent need not send the index or its features', async (t) => {
   const missing = { PREFORKD_INDEX: undefined, PREFORKD_FEATURES: undefined }
   const { env } = await createEnvironment(t, {}, missing)
   t.hasStrict(takeStartupInfo(env), { index: 6, isUnbounded: false })
 })
 
-t.test('takeInheritance: slots are a limit, except in an app with the defaults', async (t) => {
+test('takeStartupInfo: slots limit concurrency, except for an app with default options', async (t) => {
   for (const settings of [
     { serves: { kind: 'handler' } },
     { given: ['slots'] },
@@ -68,7 +68,7 @@ t.test('takeInheritance: slots are a limit, except in an app with the defaults',
   }
 })
 
-t.test('takeInheritance: names a missing variable or a foreign protocol version', async (t) => {
+test('takeStartupInfo: names a missing variable or a foreign protocol version', async (t) => {
   for (const [variables, message] of [
     [{ PREFORKD_PROTOCOL: '2' }, /uses protocol version 1, but its parent uses 2/],
     [{ PREFORKD_PROTOCOL: undefined }, /PREFORKD_PROTOCOL is not set/],

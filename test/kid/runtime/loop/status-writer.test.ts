@@ -1,6 +1,6 @@
 /** When a kid writes its status lines, and in what pieces. */
 
-import t from 'tap'
+import { test } from 'tap'
 import { StatusWriter } from '../../../../src/kid/runtime/loop/status-writer.js'
 import type { ReportUrgency } from '../../../../src/kid/runtime/scheduler/types.js'
 import { SchedulerHarness } from '../scheduler/scheduler-harness.js'
@@ -23,7 +23,7 @@ function createWriter({ hasChanges = true, hasBacklog = false } = {}) {
   return { io: world, writer, reportTimes }
 }
 
-t.test('StatusWriter: joins whole lines into writes of at most 448 bytes', async (t) => {
+test('StatusWriter: joins whole lines into writes of at most 448 bytes', async (t) => {
   for (const [lineCount, sizes] of [
     [0, []],
     [7, [448]],
@@ -39,7 +39,7 @@ t.test('StatusWriter: joins whole lines into writes of at most 448 bytes', async
   }
 })
 
-t.test('StatusWriter: reports once, in this turn if urgent and otherwise 2 ms later', async (t) => {
+test('StatusWriter: sends a scheduled report once, in this turn if urgent and otherwise after 2 ms', async (t) => {
   const table: [ReportUrgency[], Parameters<typeof createWriter>[0], number[]][] = [
     [['now'], {}, [0]],
     [['now', 'now', 'later'], {}, [0]],
@@ -57,7 +57,7 @@ t.test('StatusWriter: reports once, in this turn if urgent and otherwise 2 ms la
   }
 })
 
-t.test('StatusWriter: a write replaces pending reports, and later ones still go out', async (t) => {
+test('StatusWriter: a write cancels a scheduled report, and later reports still go out', async (t) => {
   // Each step takes one millisecond.
   const table: [(ReportUrgency | 'write' | 'pause')[], number[]][] = [
     [['later', 'write'], []],

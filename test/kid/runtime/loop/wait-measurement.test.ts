@@ -2,7 +2,7 @@
  * The arithmetic of QueueDelay, with a fake clock. queue-delay.test.ts uses real CPU contention.
  */
 
-import t from 'tap'
+import { test } from 'tap'
 import { QueueDelay } from '../../../../src/kid/runtime/loop/queue-delay.js'
 import { FakeWorld } from './fake-world.js'
 
@@ -21,7 +21,7 @@ function measureLast(measurements: Measurement[]): number | undefined {
   return results.pop()
 }
 
-t.test('QueueDelay: measures the age of a request, less the CPU wait since it came', async (t) => {
+test('QueueDelay: measures the age of a request, minus the CPU wait since it arrived', async (t) => {
   // biome-ignore format: one row a line
   const table: [string, Measurement[], number][] = [
     ['the shortest wait that counts', [[15, 10, 0]], 10],
@@ -41,7 +41,7 @@ t.test('QueueDelay: measures the age of a request, less the CPU wait since it ca
     t.equal(measureLast(measurements), waitedMs, title)
 })
 
-t.test('QueueDelay: prompts the parent every 100 ms, except for a second after room', async (t) => {
+test('QueueDelay: reports a wait at most every 100 ms, and not for a second after `room`', async (t) => {
   const world = new FakeWorld()
   const queueDelay = new QueueDelay(world)
   const mayAskAfter = (durationMs: number) => {

@@ -70,7 +70,7 @@ function createKid(shedAfter?: number) {
 }
 
 t.test(
-  'an unused slot reservation goes to a waiting request, even if its timer fires early',
+  'kid scheduler: an unused slot reservation goes to a waiting request, even if its timer is early',
   async (t) => {
     const { events, ask, pass } = createKid()
     const [endFirst, endSecond] = [ask('first'), ask('second')]

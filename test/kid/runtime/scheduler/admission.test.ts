@@ -1,6 +1,6 @@
 /** The admission decision: from a kid's load to its queue order, its pace and its accepts. */
 
-import t from 'tap'
+import { test } from 'tap'
 import {
   decideAdmission,
   type LoadSample,
@@ -37,7 +37,7 @@ const decide = (
   isLifoRequested = false,
 ) => decideAdmission({ ...busy, ...load }, previous, isLifoRequested)
 
-t.test('decideAdmission: an overload needs both a standing queue and hang-ups', async (t) => {
+test('decideAdmission: an overload needs both a persistent queue and clients that disconnect', async (t) => {
   const table: [string, Partial<LoadSample>, string][] = [
     ['both', givingUp, 'grow'],
     [
@@ -65,7 +65,7 @@ t.test('decideAdmission: an overload needs both a standing queue and hang-ups', 
     t.match(decide(load), { level, isNewestFirst: level === 'on' || level === 'grow' }, title)
 })
 
-t.test('decideAdmission: an overload ends a second after its last sign', async (t) => {
+test('decideAdmission: an overload ends a second after its last symptom', async (t) => {
   const overloaded = decide(givingUp)
   const queued = decide({ now: 5_500, queueWaitMs: 200 }, overloaded)
   const levels = [
@@ -81,7 +81,7 @@ t.test('decideAdmission: an overload ends a second after its last sign', async (
   )
 })
 
-t.test('decideAdmission: only a loop without room holds requests back', async (t) => {
+test('decideAdmission: delays the start of requests only if the event loop is saturated', async (t) => {
   const table: [string, Partial<LoadSample>, number][] = [
     ['busy', { utilization: 0.5, turnMs: 49 }, 20],
     ['after a long turn', { turnMs: 50, consecutiveLongTurns: 7 }, 31],
@@ -97,7 +97,7 @@ t.test('decideAdmission: only a loop without room holds requests back', async (t
     t.equal(Math.round(decide(load).startIntervalMs), intervalMs, title)
 })
 
-t.test('decideAdmission: the longer the turns, the less a kid accepts', async (t) => {
+test('decideAdmission: the longer the event loop turns, the fewer connections a kid accepts', async (t) => {
   const table: [Partial<LoadSample>, number][] = [
     [{ isCatchingUp: false, peakTurnMs: 5_000 }, Number.POSITIVE_INFINITY],
     [{ peakTurnMs: 100, queueNonEmptyMs: 199 }, 100],

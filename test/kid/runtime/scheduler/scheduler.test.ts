@@ -3,7 +3,7 @@
  * the invariants in every event order: no work waits beside a free slot, and parent and kid agree.
  */
 
-import t from 'tap'
+import { test } from 'tap'
 import type { CoreSettings } from '../../../../src/core/settings.js'
 import type { Kid as Handle } from '../../../../src/kid/runtime/handler/handler.js'
 import { canTakeSlot } from '../../../../src/kid/runtime/scheduler/scheduler.js'
@@ -94,154 +94,154 @@ const scenarios: readonly (readonly [
   story: string,
 ])[] = [
   [
-    'scheduler: a request takes a free slot at once, which is reported within 2 ms',
+    'kid scheduler: a request takes a free slot at once, which is reported within 2 ms',
     { slots: 1 },
     'come 1; accept 1: accepted 1 1; park 1; pass 2: park 1 1; ask 1: 1 begins; pass 2: resume 1 1',
   ],
   [
-    'scheduler: changes that cancel out before a report are not sent',
+    'kid scheduler: changes that cancel out before a report are not sent',
     { slots: 1 },
     'come 1; accept 1: accepted 1 1; park 1; ask 1: 1 begins; pass 2; park 1; pass 2: park 1 1; brief 1: 1 begins; pass 2',
   ],
   [
-    'scheduler: with connectionTimeout, a new request is reported to restart its timer',
+    'kid scheduler: with connectionTimeout, a new request is reported to restart its timer',
     { slots: 1, connectionTimeout: 60_000 },
     'come 1; accept 1: accepted 1 1; park 1; ask 1: 1 begins; pass 2: park 1 1, resume 1 1',
   ],
   [
-    'scheduler: a new request is reported if the previous one had a label',
+    'kid scheduler: a new request is reported if the previous one had a label',
     { slots: 1 },
     'come 1; accept 1: accepted 1 1; label 1: label 1 x; park 1; ask 1: 1 begins; pass 2: park 1 1, resume 1 1; park 1; ask 1: 1 begins; pass 2',
   ],
   [
-    'scheduler: merges the lines of one order, and reports freed slots before taken ones',
+    'kid scheduler: merges the lines of one order, and reports freed slots before taken ones',
     { slots: 4 },
     'come 4; accept 3: accepted 1 3; accept 1: accepted 2 1; park 1; park 2; pass 2: park 1 2; ask 1: 1 begins; park 3; end 4; pass 2: done 2 1, park 1 1, resume 1 1',
   ],
   [
-    'scheduler: a parked connection ends with order 0, unless its park was never reported',
+    'kid scheduler: a parked connection ends with order 0, unless its park was never reported',
     { slots: 2 },
     'come 2; accept 2: accepted 1 2; park 1; pass 2: park 1 1; end 1; park 2; end 2; pass 2: done 0 1, done 1 1',
   ],
   [
-    'scheduler: a detached connection is reported with detach and ended',
+    'kid scheduler: a detached connection is reported with detach and ended',
     { slots: 1 },
     'come 1; accept 1: accepted 1 1; detach 1: detach 1 1; end 1: ended 1',
   ],
   [
-    'scheduler: an ended connection is reported by the end of the turn',
+    'kid scheduler: an ended connection is reported by the end of the turn',
     { slots: 8 },
     'come 2; accept 2: accepted 1 2; end 1; pass 0: done 1 1; pass 2; end 2; pass 0: done 1 1',
   ],
   [
-    'scheduler: a freed slot is reported in the same turn if the backlog is not empty',
+    'kid scheduler: a freed slot is reported in the same turn if the backlog is not empty',
     { slots: 1 },
     'come 1; accept 1: accepted 1 1; park 1; pass 0: park 1 1; pass 2; ask 1: 1 begins; pass 2: resume 1 1; come 1; park 1; pass 0: park 1 1',
   ],
   [
-    'scheduler: waiting requests get slots in FIFO order',
+    'kid scheduler: waiting requests get slots in FIFO order',
     { slots: 1 },
     'come 3; accept 1: accepted 1 1; park 1; accept 1: park 1 1, accepted 2 1; park 2; accept 1: park 2 1, accepted 3 1; ask 1; ask 2; pass 2: waiting 2; end 3: 1 begins; park 1: 2 begins; pass 2: done 3 1, resume 2 1, waiting 0',
   ],
   [
-    'scheduler: a withdrawn request leaves the queue',
+    'kid scheduler: a withdrawn request leaves the queue',
     { slots: 1 },
     'come 3; accept 1: accepted 1 1; park 1; accept 1: park 1 1, accepted 2 1; park 2; accept 1: park 2 1, accepted 3 1; ask 1; ask 2; park 1; pass 2: waiting 1; end 3: 2 begins; pass 2: done 3 1, resume 2 1, waiting 0',
   ],
   [
-    'scheduler: each request of a connection takes a slot, and queues behind other connections',
+    'kid scheduler: each request of a connection takes a slot, and queues behind other connections',
     { slots: 2 },
     'come 2; accept 2: accepted 1 2; park 1; park 2; pass 2: park 1 2; ask 1: 1 begins; ask 1: 1 begins; ask 1; ask 1; ask 2; park 1: 1 begins; park 1: 2 begins; park 1: 1 begins; park 1; park 2; pass 2',
   ],
   [
-    "scheduler: an order is served although one connection's requests fill all slots",
+    "kid scheduler: an order is served although one connection's requests fill all slots",
     { slots: 2 },
     'come 1; accept 1: accepted 1 1; park 1; pass 2: park 1 1; ask 1: 1 begins; ask 1: 1 begins; come 1; accept 1: resume 1 1, accepted 2 1',
   ],
   [
-    "scheduler: a slot that is owed to an order does not go to a connection's next request",
+    "kid scheduler: a slot that is owed to an order does not go to a connection's next request",
     { slots: 1 },
     'come 2; accept 1: accepted 1 1; park 1; pass 2: park 1 1; ask 1: 1 begins; ask 1; accept 1: resume 1 1, accepted 2 0; park 1; pass 2: park 1 1, waiting 1',
   ],
   [
-    'scheduler: a connection stops counting as waiting when the first of its requests starts',
+    'kid scheduler: a connection stops counting as waiting when the first of its requests starts',
     { slots: 1 },
     'come 2; accept 1: accepted 1 1; park 1; accept 1: park 1 1, accepted 2 1; ask 1; ask 1; pass 2: waiting 1; end 2: 1 begins; pass 2: done 2 1, resume 1 1, waiting 0',
   ],
   [
-    'scheduler: a connection that ends releases all its requests',
+    'kid scheduler: a connection that ends releases all its requests',
     { slots: 2 },
     'come 2; accept 2: accepted 1 2; park 1; park 2; pass 2: park 1 2; ask 1: 1 begins; ask 1: 1 begins; ask 1; ask 2; end 1: 2 begins; pass 2: done 0 1, resume 1 1; ask 2: 2 begins; park 2; pass 2',
   ],
   [
-    'scheduler: a request that was delayed by a busy kid is briefly reported as waiting',
+    'kid scheduler: a request that was delayed by a busy kid is briefly reported as waiting',
     { slots: 2 },
     'come 1; accept 1: accepted 1 1; park 1; pass 2: park 1 1; ask 1: 1 begins; waited 1: waiting 1; pass 2: resume 1 1, waiting 0; ask 1: 1 begins; waited 1',
   ],
   [
-    'scheduler: free slots alternate between waiting requests and the backlog',
+    'kid scheduler: free slots alternate between waiting requests and the backlog',
     { slots: 1 },
     'come 3; accept 1: accepted 1 1; park 1; accept 1: park 1 1, accepted 2 1; park 2; accept 1: park 2 1, accepted 3 1; ask 1; ask 2; come 9; pass 2: waiting 2; end 3: 1 begins; pass 2: done 3 1, resume 1 1; park 1; pass 0: park 1 1; accept 1: accepted 4 1; end 4: 2 begins',
   ],
   [
-    'scheduler: a slot reserved for the backlog is released after 5 ms, even if its timer is early',
+    'kid scheduler: a slot reserved for the backlog is released after 5 ms, even if its timer is early',
     { slots: 1 },
     'come 3; accept 1: accepted 1 1; park 1; accept 1: park 1 1, accepted 2 1; park 2; accept 1: park 2 1, accepted 3 1; ask 1; ask 2; come 1; pass 2: waiting 2; end 3: 1 begins; pass 2: done 3 1, resume 1 1; park 1; pass 4: park 1 1; pass 1: 2 begins',
   ],
   [
-    'scheduler: a reserved slot is released at once if the order finds an empty backlog',
+    'kid scheduler: a reserved slot is released at once if the order finds an empty backlog',
     { slots: 1 },
     'come 3; accept 1: accepted 1 1; park 1; accept 1: park 1 1, accepted 2 1; park 2; accept 1: park 2 1, accepted 3 1; ask 1; ask 2; come 1; pass 2: waiting 2; end 3: 1 begins; pass 2: done 3 1, resume 1 1; park 1; go 1; accept 1: park 1 1, accepted 4 0, 2 begins',
   ],
   [
-    'scheduler: an order that found no free slot is owed the next one',
+    'kid scheduler: an order that found no free slot is owed the next one',
     { slots: 1 },
     'come 3; accept 1: accepted 1 1; park 1; accept 1: park 1 1, accepted 2 1; accept 1: accepted 3 0; ask 1; end 2; pass 0: done 2 1, waiting 1; accept 1: accepted 4 1; end 3: 1 begins',
   ],
   [
-    'scheduler: an owed slot is forgotten once the backlog is empty',
+    'kid scheduler: an owed slot is forgotten once the backlog is empty',
     { slots: 1 },
     'come 2; accept 1: accepted 1 1; park 1; accept 1: park 1 1, accepted 2 1; accept 1: accepted 3 0; end 2; pass 2: done 2 1; ask 1: 1 begins; pass 2: resume 1 1; park 1; pass 2: park 1 1; come 1; ask 1: 1 begins',
   ],
   [
-    'scheduler: an owed slot is kept from a request that arrives after it became free',
+    'kid scheduler: an owed slot is kept from a request that arrives after it became free',
     { slots: 1 },
     'come 3; accept 1: accepted 1 1; park 1; accept 1: park 1 1, accepted 2 1; accept 1: accepted 3 0; end 2; pass 2: done 2 1; ask 1; accept 1: waiting 1, accepted 4 1; end 3: 1 begins',
   ],
   [
-    'scheduler: a standing order is answered with each freed slot until it is used up',
+    'kid scheduler: a standing order is answered with each freed slot until it is used up',
     { slots: 1 },
     'come 5; accept 1: accepted 1 1; next 2; end 1; pass 0: done 1 1, accepted 2 1; end 2; pass 0: done 2 1, accepted 2 1; end 3; pass 0: done 2 1',
   ],
   [
-    'scheduler: a standing order that empties the backlog ends with accepted 0',
+    'kid scheduler: a standing order that empties the backlog ends with accepted 0',
     { slots: 3 },
     'come 1; next 5: accepted 1 1, accepted 1 0',
   ],
   [
-    'scheduler: a partly filled order gets a single answer',
+    'kid scheduler: a partly filled order gets a single answer',
     { slots: 3 },
     'come 1; accept 3: accepted 1 1',
   ],
   [
-    'scheduler: a draining kid answers orders with 0',
+    'kid scheduler: a draining kid answers orders with 0',
     { slots: 1 },
     'come 1; accept 1: accepted 1 1; next 1; leave 0: accepted 2 0; come 1; end 1; accept 1: done 1 1, accepted 3 0',
   ],
   [
-    'scheduler: a draining kid reserves no slot for the backlog',
+    'kid scheduler: a draining kid reserves no slot for the backlog',
     { slots: 1 },
     'come 3; accept 1: accepted 1 1; park 1; accept 1: park 1 1, accepted 2 1; park 2; accept 1: park 2 1, accepted 3 1; ask 1; ask 2; come 9; pass 2: waiting 2; end 3: 1 begins; pass 2: done 3 1, resume 1 1; park 1; leave 0: 2 begins',
   ],
   [
-    'scheduler: the waiting count is reported when it leaves or reaches 0, doubles or halves',
+    'kid scheduler: the waiting count is reported when it leaves or reaches 0, doubles or halves',
     { slots: 4 },
     'come 8; accept 4: accepted 1 4; park 1; park 2; park 3; park 4; accept 4: park 1 4, accepted 2 4; ask 1; pass 2: waiting 1; ask 2; pass 2; ask 3; pass 2: waiting 3; ask 4; pass 2; end 1; pass 2: done 0 1; end 2; end 3; end 4; pass 2: done 0 3, waiting 0',
   ],
 ]
 
 for (const [title, settings, scenario] of scenarios) {
-  t.test(title, async (t) => {
+  test(title, async (t) => {
     const scriptedKid = new ScriptedKid(settingsWith(settings), false)
     scriptedKid.spawn(1)
     const actual = scenario.split('; ').map((each) => {
@@ -254,7 +254,7 @@ for (const [title, settings, scenario] of scenarios) {
   })
 }
 
-t.test('leave: no slot stays owed to the backlog or reserved for it', async (t) => {
+test('kid scheduler: a drain releases a slot that was kept or reserved for the backlog', async (t) => {
   for (const isReserved of [false, true]) {
     const kid = new SchedulerHarness()
     kid.backlog = 2
@@ -267,7 +267,7 @@ t.test('leave: no slot stays owed to the backlog or reserved for it', async (t) 
   }
 })
 
-t.test('detach: drops waiting work, and needs no urgent report without an order', async (t) => {
+test('kid scheduler: detach drops waiting requests, and is not reported urgently without an order', async (t) => {
   const kid = new SchedulerHarness()
   kid.request('a')
   kid.request('a')

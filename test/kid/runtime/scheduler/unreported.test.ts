@@ -1,6 +1,6 @@
 /** A kid reports only what has changed since its last report, and freed slots before taken ones. */
 
-import t from 'tap'
+import { test } from 'tap'
 import { returnSlot, takeSlot } from '../../../../src/kid/runtime/scheduler/scheduler.js'
 import { SchedulerHarness } from './scheduler-harness.js'
 
@@ -24,13 +24,13 @@ function resume(harness: SchedulerHarness, name: string): void {
   harness.dispatch({ type: 'stays', connection: harness.connection(name) })
 }
 
-t.test('reports: nothing is sent without changes', async (t) => {
+test('kid status reports: nothing is sent without changes', async (t) => {
   const harness = withConnections('a', 'b', 'c')
   t.equal(harness.scheduler.reportedActiveCount, 3)
   t.equal(harness.report(), '')
 })
 
-t.test('reports: park and resume are each sent once', async (t) => {
+test('kid status reports: park and resume are each sent once', async (t) => {
   const harness = withConnections('a', 'b', 'c')
   for (const name of ['a', 'b', 'c']) harness.end(name)
   t.equal(harness.scheduler.reportedActiveCount, 3, 'unchanged until the report')
@@ -42,7 +42,7 @@ t.test('reports: park and resume are each sent once', async (t) => {
   t.equal(harness.report(), '', 'a second report is empty')
 })
 
-t.test('reports: connections of one order share a line', async (t) => {
+test('kid status reports: connections from the same order share one line', async (t) => {
   const harness = new SchedulerHarness({ slots: 4 })
   harness.backlog = 3
   harness.order(3)
@@ -53,7 +53,7 @@ t.test('reports: connections of one order share a line', async (t) => {
   t.equal(harness.report(), 'park 1 3\npark 2 1\n')
 })
 
-t.test('reports: a park and a resume between two reports cancel out', async (t) => {
+test('kid status reports: a park and a resume between two reports cancel out', async (t) => {
   const harness = withConnections('a')
   for (let i = 0; i < 2; i++) {
     harness.end('a')
@@ -69,7 +69,7 @@ t.test('reports: a park and a resume between two reports cancel out', async (t) 
   t.equal(harness.scheduler.reportedActiveCount, 0)
 })
 
-t.test('reports: a synchronous request is not reported', async (t) => {
+test('kid status reports: a synchronous request is not reported', async (t) => {
   const harness = withConnections('a')
   harness.end('a')
   harness.report()
@@ -82,7 +82,7 @@ t.test('reports: a synchronous request is not reported', async (t) => {
   )
 })
 
-t.test('reports: a new request is reported if its timer or label must be reset', async (t) => {
+test('kid status reports: a new request is reported if its timeout or label must be reset', async (t) => {
   const harness = withConnections('a')
   harness.dispatch({ type: 'label', connection: harness.connection('a'), text: 'x' })
   t.equal(harness.take(), 'label 1 x\n')
@@ -103,7 +103,7 @@ t.test('reports: a new request is reported if its timer or label must be reset',
 })
 
 for (const outcome of ['done', 'cut', 'skip'] as const) {
-  t.test(`reports: ${outcome} of a connection in a slot names its order`, async (t) => {
+  test(`kid status reports: \`${outcome}\` for a connection in a slot includes its order number`, async (t) => {
     const harness = withConnections('a', 'b')
     harness.complete('b', outcome)
     t.equal(harness.scheduler.reportedActiveCount, 2)
@@ -112,7 +112,7 @@ for (const outcome of ['done', 'cut', 'skip'] as const) {
   })
 }
 
-t.test('reports: the end of a connection reported as parked has order 0', async (t) => {
+test('kid status reports: the end of a connection reported as parked has order number 0', async (t) => {
   const harness = withConnections('a', 'b', 'c')
   for (const name of ['a', 'b', 'c']) harness.end(name)
   harness.report()
@@ -123,7 +123,7 @@ t.test('reports: the end of a connection reported as parked has order 0', async 
   t.equal(harness.scheduler.reportedActiveCount, 0)
 })
 
-t.test('reports: the order number of an end follows the last reported state', async (t) => {
+test("kid status reports: a connection's end has the order number of its last reported state", async (t) => {
   const harness = withConnections('a', 'b')
   // Parked and ended before a report: for the parent it never left its slot.
   harness.end('a')
@@ -138,7 +138,7 @@ t.test('reports: the order number of an end follows the last reported state', as
   t.equal(harness.scheduler.reportedActiveCount, 0)
 })
 
-t.test('reports: freed slots come first, then taken slots, then the waiting count', async (t) => {
+test('kid status reports: freed slots come first, then taken slots, then the waiting count', async (t) => {
   const harness = withConnections('a', 'b', 'c', 'd', 'e', 'f')
   for (const name of ['a', 'b']) harness.end(name)
   harness.report()
@@ -153,44 +153,41 @@ t.test('reports: freed slots come first, then taken slots, then the waiting coun
   t.equal(harness.scheduler.reportedActiveCount, 1)
 })
 
-t.test(
-  'reports: the waiting count is sent when it leaves or reaches 0, doubles or halves',
-  async (t) => {
-    const harness = new SchedulerHarness({ slots: 1 })
-    harness.backlog = 1
-    harness.order()
-    harness.take()
-    const setWaitingCount = (count: number) => {
-      while (harness.scheduler.waitingCount < count)
-        harness.request(`r${harness.scheduler.waitingCount}`)
-      while (harness.scheduler.waitingCount > count) {
-        const connection = harness.connection(`r${harness.scheduler.waitingCount - 1}`)
-        harness.dispatch({
-          type: 'withdraw',
-          connection,
-          work: connection.waitingWork[0] as object,
-        })
-      }
-      return harness.report()
+test('kid status reports: the waiting count is sent when it leaves or reaches 0, doubles or halves', async (t) => {
+  const harness = new SchedulerHarness({ slots: 1 })
+  harness.backlog = 1
+  harness.order()
+  harness.take()
+  const setWaitingCount = (count: number) => {
+    while (harness.scheduler.waitingCount < count)
+      harness.request(`r${harness.scheduler.waitingCount}`)
+    while (harness.scheduler.waitingCount > count) {
+      const connection = harness.connection(`r${harness.scheduler.waitingCount - 1}`)
+      harness.dispatch({
+        type: 'withdraw',
+        connection,
+        work: connection.waitingWork[0] as object,
+      })
     }
-    const table = [[0], [1, 1], [2], [3, 3], [6], [7, 7], [4], [3, 3], [2], [1, 1], [0, 0]] as const
-    for (const [count, expected] of table) {
-      t.equal(
-        setWaitingCount(count),
-        expected === undefined ? '' : `waiting ${expected}\n`,
-        `${count} wait`,
-      )
-    }
-    for (let i = 0; i < 5; i++) harness.request(`s${i}`)
-    for (let i = 0; i < 5; i++) {
-      const connection = harness.connection(`s${i}`)
-      harness.dispatch({ type: 'withdraw', connection, work: connection.waitingWork[0] as object })
-    }
-    t.equal(harness.report(), '', 'a wait that ended before the report is not sent')
-  },
-)
+    return harness.report()
+  }
+  const table = [[0], [1, 1], [2], [3, 3], [6], [7, 7], [4], [3, 3], [2], [1, 1], [0, 0]] as const
+  for (const [count, expected] of table) {
+    t.equal(
+      setWaitingCount(count),
+      expected === undefined ? '' : `waiting ${expected}\n`,
+      `${count} wait`,
+    )
+  }
+  for (let i = 0; i < 5; i++) harness.request(`s${i}`)
+  for (let i = 0; i < 5; i++) {
+    const connection = harness.connection(`s${i}`)
+    harness.dispatch({ type: 'withdraw', connection, work: connection.waitingWork[0] as object })
+  }
+  t.equal(harness.report(), '', 'a wait that ended before the report is not sent')
+})
 
-t.test('reports: a detached connection gets a detach line', async (t) => {
+test('kid status reports: a detached connection gets a detach line', async (t) => {
   const harness = withConnections('a', 'b')
   harness.end('a')
   harness.report()
@@ -201,7 +198,7 @@ t.test('reports: a detached connection gets a detach line', async (t) => {
   t.match(harness.scheduler, { activeConnectionCount: 1, parkedCount: 0 })
 })
 
-t.test('reports: pending changes precede the answer to an order', async (t) => {
+test('kid status reports: pending changes are sent before the answer to an order', async (t) => {
   const harness = withConnections('a')
   harness.complete('a')
   harness.backlog = 1
@@ -209,7 +206,7 @@ t.test('reports: pending changes precede the answer to an order', async (t) => {
   t.equal(harness.take(), 'done 1 1\naccepted 2 1\n')
 })
 
-t.test('standing order: answered together with the report of the free slot', async (t) => {
+test('standing order: the kid answers it in the same write that reports the free slot', async (t) => {
   const harness = new SchedulerHarness()
   harness.backlog = 1
   harness.order()
@@ -225,7 +222,7 @@ t.test('standing order: answered together with the report of the free slot', asy
   t.equal(harness.report(), 'done 2 1\n')
 })
 
-t.test('standing order: becomes urgent when another status reports the free slot', async (t) => {
+test('standing order: is answered without delay once another status has reported the free slot', async (t) => {
   const harness = withConnections()
   const singleSlotHarness = new SchedulerHarness()
   singleSlotHarness.backlog = 1
@@ -241,7 +238,7 @@ t.test('standing order: becomes urgent when another status reports the free slot
   t.equal(harness.report(), '')
 })
 
-t.test('standing order: ends with accepted 0 when it empties the backlog', async (t) => {
+test('standing order: the kid ends it with `accepted 0` when it has emptied the backlog', async (t) => {
   const harness = new SchedulerHarness({ slots: 3 })
   harness.backlog = 1
   harness.order(5, true)
@@ -249,7 +246,7 @@ t.test('standing order: ends with accepted 0 when it empties the backlog', async
   t.equal(harness.scheduler.standingOrder, undefined)
 })
 
-t.test('reports: urgent if the kid becomes idle or the backlog needs the slot', async (t) => {
+test('kid status reports: are sent at once if the kid becomes idle or the backlog needs the slot', async (t) => {
   const harness = withConnections('a', 'b')
   const urgentAfter = (change: () => void) => {
     harness.report()
@@ -281,14 +278,14 @@ t.test('reports: urgent if the kid becomes idle or the backlog needs the slot', 
   )
 })
 
-t.test('order: a partly filled one gets a single answer', async (t) => {
+test('accept order: gets a single answer if fewer connections wait than were ordered', async (t) => {
   const harness = new SchedulerHarness({ slots: 3 })
   harness.backlog = 1
   harness.order(3)
   t.equal(harness.take(), 'accepted 1 1\n')
 })
 
-t.test('reports: work that was delayed by a busy kid is briefly reported as waiting', async (t) => {
+test('kid status reports: a request that a busy kid delayed is briefly reported as waiting', async (t) => {
   const harness = new SchedulerHarness({ slots: 3 })
   harness.request('a')
   harness.dispatch({ type: 'waited', connection: harness.connection('a') })
@@ -299,7 +296,7 @@ t.test('reports: work that was delayed by a busy kid is briefly reported as wait
   t.equal(harness.take(), '', 'not if the connection has other work')
 })
 
-t.test('reports: a slot reserved for an order is reported urgently', async (t) => {
+test('kid status reports: a slot reserved for an order is reported urgently', async (t) => {
   const harness = new SchedulerHarness()
   harness.backlog = 100
   harness.order()
@@ -313,16 +310,13 @@ t.test('reports: a slot reserved for an order is reported urgently', async (t) =
   t.strictSame(harness.started, ['a'], 'the next request waits for its turn')
 })
 
-t.test(
-  'scheduler: a connection with two running requests is not parked when one ends',
-  async (t) => {
-    const harness = withConnections('a')
-    const [{ scheduler }, connection] = [harness, harness.connection('a')]
+test('kid scheduler: a connection with two running requests is not parked when one ends', async (t) => {
+  const harness = withConnections('a')
+  const [{ scheduler }, connection] = [harness, harness.connection('a')]
+  harness.dispatch({ type: 'end', connection, wasSynchronous: false })
+  harness.report()
+  t.ok(takeSlot(scheduler, connection) && takeSlot(scheduler, connection))
+  if (!returnSlot(scheduler, connection))
     harness.dispatch({ type: 'end', connection, wasSynchronous: false })
-    harness.report()
-    t.ok(takeSlot(scheduler, connection) && takeSlot(scheduler, connection))
-    if (!returnSlot(scheduler, connection))
-      harness.dispatch({ type: 'end', connection, wasSynchronous: false })
-    t.match(scheduler, { activeConnectionCount: 1, extraSlots: 0, parkedCount: 0 })
-  },
-)
+  t.match(scheduler, { activeConnectionCount: 1, extraSlots: 0, parkedCount: 0 })
+})

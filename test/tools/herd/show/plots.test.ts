@@ -75,7 +75,7 @@ const plotters: Readonly<
   queuePlot: drawBacklogPlot,
 }
 
-t.test('plots: every plot of a run is well-formed and has a unique file name', async (t) => {
+t.test('herd plots: every plot of a run is well-formed and has a unique file name', async (t) => {
   const groups = buildPlots(sampleRun())
   t.equal(groups.length, 8, 'each kind of plot')
   const files = groups.flatMap(({ plots }) => plots)
@@ -87,7 +87,7 @@ t.test('plots: every plot of a run is well-formed and has a unique file name', a
   }
 })
 
-t.test('plots: handle empty, zero, huge and tiny values', async (t) => {
+t.test('herd plots: handle empty, zero, huge and tiny values', async (t) => {
   const nullLatencies = { p50: null, p90: null, p99: null, p999: null, max: null }
   const zeroCosts = { ...sampleMeasurement('accept', 'burst').perConnection }
   for (const key of Object.keys(zeroCosts)) Object.assign(zeroCosts, { [key]: 0 })
@@ -298,7 +298,7 @@ t.test('text timelines: are printed side by side, unless they have too many kids
   t.equal(formatTimelines([]), undefined)
 })
 
-t.test('plots: markup and invalid characters in names are escaped', async (t) => {
+t.test('herd plots: markup and invalid characters in names are escaped', async (t) => {
   const name = `</text><script>alert('1')</script>&amp;"\u0000\ud800`
   const svg = draw(
     drawLinePlot({
@@ -316,7 +316,7 @@ t.test('plots: markup and invalid characters in names are escaped', async (t) =>
   t.equal(findElements(svg, { name: 'title' })[0]?.text, shownName)
 })
 
-t.test('scales: ticks are in range, ascending and few enough, for any values', async () => {
+t.test('plot scales: ticks are in range, ascending and few enough, for any values', async () => {
   const values = fc.array(fc.double({ min: 1e-9, max: 1e18, noNaN: true }), { maxLength: 20 })
   fc.assert(
     fc.property(values, fc.boolean(), (values, isLog) => {
@@ -332,7 +332,7 @@ t.test('scales: ticks are in range, ascending and few enough, for any values', a
   )
 })
 
-t.test('plots: labels never overlap', async () => {
+t.test('herd plots: labels never overlap', async () => {
   const preferredPositions = fc.array(fc.double({ min: 50, max: 290, noNaN: true }), {
     maxLength: 12,
   })
@@ -348,7 +348,7 @@ t.test('plots: labels never overlap', async () => {
   )
 })
 
-t.test('plots: numbers are short and have a suitable unit', async (t) => {
+t.test('herd plots: numbers are short and have a suitable unit', async (t) => {
   t.strictSame([0, 0.012345, 1.2345, 12.345, 123.45, 12_345, 1e7].map(formatNumber), [
     '0',
     '0.012',
