@@ -132,7 +132,8 @@ for (const line of ['nohup {}', 'setsid -w {}']) {
     const pid = await session.ready()
     session.terminal.hangUp()
     process.kill(pid, 'SIGHUP')
-    await session.logged(/reloaded: generation 2/)
+    // Under nohup the hangup sends a SIGHUP too, and the later reload may abort the earlier one.
+    await session.logged(/reloaded: generation [23]/)
     const client = session.client()
     await client.answered
     await client.end()
