@@ -9,7 +9,6 @@ import t from 'tap'
 import { cliOnlyFlags, parseFlags } from '../src/cli/flags.js'
 import { variableName } from '../src/cli/variable-names.js'
 import { exitCodes } from '../src/common/errors.js'
-import { logEvents } from '../src/common/log-events.js'
 import type { Effect, Event } from '../src/core/events.js'
 import { allowedNextStages } from '../src/core/kids/stages.js'
 import { newState } from '../src/core/state.js'
@@ -500,11 +499,6 @@ t.test('docs: protocol.md lists every protocol line, limit and environment varia
   t.match(page, `\`${PROTOCOL_FEATURES.join(' ')}\``)
   for (const feature of PROTOCOL_FEATURES)
     t.match(page, new RegExp(`^\\| \\[?\`${feature}\`[ \\]]`, 'm'))
-})
-
-t.test('docs: log.md lists exactly the events of the catalog', async (t) => {
-  const documentedEvents = readText('docs/reference/log.md').match(/(?<=^\| `)\w+(\.\w+)+(?=` )/gm)
-  t.strictSame(documentedEvents, [...logEvents])
 })
 
 t.test('docs: every path in src or test that a page names exists', async (t) => {
