@@ -74,7 +74,7 @@ export function translatePm2Command([command = '', ...args]: readonly string[]):
 }
 
 /** How the equivalent differs from what a user of pm2 expects. */
-export function describeDifference(command: string | undefined): string | undefined {
+export function describeDifferenceFromPm2(command: string | undefined): string | undefined {
   return equivalentsByCommand.get(command ?? '') === stopEquivalent
     ? `${command} runs stop: a server of a configuration file stays there until you remove it`
     : undefined

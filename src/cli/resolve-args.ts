@@ -4,7 +4,7 @@ import { UsageError } from '../common/errors.js'
 import { findConfigurationFile } from './configuration-file.js'
 import { expandCommand } from './node-command.js'
 import { isAppEntry, normalizeArgs } from './normalize-args.js'
-import { describeDifference, findMisplacedFlags } from './pm2-commands.js'
+import { describeDifferenceFromPm2, findMisplacedFlags } from './pm2-commands.js'
 import type { CommandRecord } from './state/command-record.js'
 import { TypedCommand } from './typed-command.js'
 
@@ -38,7 +38,7 @@ export async function resolveArgs(argv: readonly string[], cwd: string): Promise
     typedCommand = app && new TypedCommand(words, cwd, app, callerEnv)
     return app
   })
-  const note = args[0] === 'ctl' ? describeDifference(argv[0]) : undefined
+  const note = args[0] === 'ctl' ? describeDifferenceFromPm2(argv[0]) : undefined
   if (note !== undefined) process.stderr.write(`preforkd: ${note}\n`)
   return { args, typedCommand }
 }

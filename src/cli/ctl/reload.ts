@@ -38,8 +38,8 @@ const canaryCommandsHint =
 const pollIntervalMs = 500
 /** The target number of progress lines, subject to the minimum and maximum interval below. */
 const targetProgressLineCount = 30
-const minLineIntervalMs = 2_000
-const maxLineIntervalMs = 60_000
+const minProgressIntervalMs = 2_000
+const maxProgressIntervalMs = 60_000
 
 /** @throws UsageError, NoServerError, RequestRefusedError */
 export async function runReload(context: ReloadContext): Promise<void> {
@@ -112,7 +112,7 @@ async function showProgress(
       if (report.now < canary.since + defaultCheckDurationMs + pollIntervalMs) continue
       process.stderr.write(`preforkd: ${progress}`)
     }
-    const intervalMs = Math.max(minLineIntervalMs, canary.durationMs / targetProgressLineCount)
-    nextLineAt = report.now + Math.min(maxLineIntervalMs, intervalMs)
+    const intervalMs = Math.max(minProgressIntervalMs, canary.durationMs / targetProgressLineCount)
+    nextLineAt = report.now + Math.min(maxProgressIntervalMs, intervalMs)
   }
 }

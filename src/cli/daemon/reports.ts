@@ -5,7 +5,7 @@
  */
 
 import { fstatSync, writeSync } from 'node:fs'
-import type { StartNotice } from '../../parent/server/multiple-instances.js'
+import type { InstanceCountNotice } from '../../parent/server/multiple-instances.js'
 
 /** Marks a daemon. The new parent of an upgrade and the servers of a list inherit it. */
 export const daemonVariable = 'PREFORKD_DAEMON'
@@ -16,7 +16,7 @@ export type DaemonReport =
       readonly type: 'ready'
       readonly name: string
       readonly summary: string
-      readonly notice?: StartNotice | undefined
+      readonly notice?: InstanceCountNotice | undefined
     }
   | { readonly type: 'slowStart'; readonly name: string; readonly reason: string }
   /** The first start has failed, and the server will try again. */

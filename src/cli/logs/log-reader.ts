@@ -218,12 +218,12 @@ export class LogReader {
 }
 
 async function* gunzipLines(fd: number): AsyncGenerator<string[]> {
-  function* copyChunks() {
+  function* readCompressedChunks() {
     for (const chunk of readChunks(fd, 0)) yield Buffer.from(chunk)
   }
   const decoder = new LineDecoder()
   // The loop receives any error of the pipeline.
-  const gunzip = pipeline(copyChunks(), createGunzip({ chunkSize: 65_536 }), () => {})
+  const gunzip = pipeline(readCompressedChunks(), createGunzip({ chunkSize: 65_536 }), () => {})
   for await (const chunk of gunzip) yield decoder.push(chunk)
   yield decoder.end()
 }

@@ -4,7 +4,7 @@
  */
 
 /** The name under which other releases know `onSocketChange`. */
-export const olderSocketChangeKey = 'hear'
+export const legacyNameOfOnSocketChange = 'hear'
 
 /** `failed` and `continuesIn` have the same names in all releases. */
 interface SocketOwnerMethods<Change, Socket> {
@@ -18,9 +18,12 @@ export function adaptSocketOwner<Change, Socket>(
   owner: SocketOwnerMethods<Change, Socket>,
 ): SocketOwnerMethods<Change, Socket> {
   if (owner.onSocketChange !== undefined) return owner
-  const olderOwner = owner as unknown as Record<typeof olderSocketChangeKey, (_: Change) => void>
+  const olderOwner = owner as unknown as Record<
+    typeof legacyNameOfOnSocketChange,
+    (_: Change) => void
+  >
   return {
-    onSocketChange: (change) => olderOwner[olderSocketChangeKey](change),
+    onSocketChange: (change) => olderOwner[legacyNameOfOnSocketChange](change),
     failed: (error) => owner.failed(error),
     continuesIn: (socket) => owner.continuesIn?.(socket),
   }

@@ -11,7 +11,7 @@ import {
   type Options,
   type PreforkerOptions,
 } from '../../options/registry.js'
-import type { StartNotice } from '../../parent/server/multiple-instances.js'
+import type { InstanceCountNotice } from '../../parent/server/multiple-instances.js'
 import type { Preforker } from '../../parent/server/preforker.js'
 import { type ReloadMode, validateReloadMode } from '../../parent/server/reload-mode.js'
 import { CanaryAbortedError, type RollbackResult } from '../../parent/server/reloads.js'
@@ -269,7 +269,7 @@ export class Service {
   }
 
   /** What `--daemon` prints once the server is ready, besides its address. @internal */
-  get startNotice(): StartNotice | undefined {
+  get startNotice(): InstanceCountNotice | undefined {
     return this.#server.startNotice
   }
 

@@ -65,7 +65,7 @@ export class KidPipes implements KidResource {
   readonly #lineSplitter: LineSplitter
   #isCommandPipeClosed = false
   /** Nothing more is read, because the kid is dead or about to be killed. */
-  #isIgnored = false
+  #hasStoppedReading = false
   #isClosed = false
 
   /** Opens both pipes. @throws SystemError if the parent is out of file descriptors */
@@ -120,7 +120,7 @@ export class KidPipes implements KidResource {
   }
 
   #readStatuses(target: Buffer): void {
-    if (this.#isIgnored) return
+    if (this.#hasStoppedReading) return
     const bytes = this.#descriptors.read(this.#statusFd, target)
     if (bytes > 0) {
       this.#lineSplitter.feed(readBuffer, bytes)
@@ -133,7 +133,7 @@ export class KidPipes implements KidResource {
 
   /** Stops reading from the kid. */
   stopReading(): void {
-    this.#isIgnored = true
+    this.#hasStoppedReading = true
     this.#lineSplitter.stop()
     this.#watch.close()
   }

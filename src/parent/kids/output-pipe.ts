@@ -27,17 +27,17 @@ const turnBudgetMs = 2
 export const eofTimeoutMs = 500
 
 /** When this turn's budget runs out; undefined if nothing was read in this turn yet. */
-let budgetEndsAt: number | undefined
+let turnReadDeadline: number | undefined
 
 function hasTimeLeftInTurn(): boolean {
   const now = performance.now()
-  if (budgetEndsAt === undefined) {
-    budgetEndsAt = now + turnBudgetMs
+  if (turnReadDeadline === undefined) {
+    turnReadDeadline = now + turnBudgetMs
     setImmediate(() => {
-      budgetEndsAt = undefined
+      turnReadDeadline = undefined
     })
   }
-  return now < budgetEndsAt
+  return now < turnReadDeadline
 }
 
 /** Callbacks for the data of a pipe. */

@@ -38,8 +38,8 @@ import type { Reporter } from '../reporting/reporter.js'
 import { ChangeQueue } from './change-queue.js'
 import {
   describeMultipleInstances,
+  type InstanceCountNotice,
   PartialStartDetector,
-  type StartNotice,
 } from './multiple-instances.js'
 import { activatedSocketsKey, openListeners } from './open-listeners.js'
 import { type DeadKid, StartupExitTracker } from './startup-exits.js'
@@ -73,7 +73,7 @@ export class ServerLifecycle {
   readonly startupExits = new StartupExitTracker()
   features: ServerFeatures = { hooks: [] }
   /** Set before the event `ready`, if there is one. It has been logged. */
-  startNotice: StartNotice | undefined
+  startNotice: InstanceCountNotice | undefined
   readonly #partialStartDetector = new PartialStartDetector()
   readonly #initialOptions: Options
   readonly #fileTrust: FileTrust

@@ -8,7 +8,7 @@ import type { OptionName, Options } from '../../options/registry.js'
 import { type DeadKid, describeStartFailure } from './startup-exits.js'
 
 /** What the user should read once the server is ready. */
-export interface StartNotice {
+export interface InstanceCountNotice {
   readonly text: string
   /** The server serves, but some of its kids cannot start. */
   readonly isFailure: boolean

@@ -29,7 +29,7 @@ import {
   type DetachedStatus,
 } from './connection-reports.js'
 import { ServerLifecycle } from './lifecycle.js'
-import type { StartNotice } from './multiple-instances.js'
+import type { InstanceCountNotice } from './multiple-instances.js'
 import { createParentEvents } from './notification-handlers.js'
 import type { ReloadMode } from './reload-mode.js'
 import { ReloadController, type ReloadReport, type RollbackResult } from './reloads.js'
@@ -249,7 +249,7 @@ export class Server extends EventEmitter<PreforkerEvents> implements ServerView 
   /* The rest is for the service, which drives the server. */
 
   /** The advice that was logged at the start, if any. */
-  get startNotice(): StartNotice | undefined {
+  get startNotice(): InstanceCountNotice | undefined {
     return this.#lifecycle.startNotice
   }
 

@@ -1,11 +1,11 @@
 /** `preforkd migrate`: prints a preforkd configuration generated from a pm2 ecosystem file. */
 
 import { exitCodes } from '../../common/errors.js'
-import type { MigrateRequest } from './flags.js'
+import type { ParsedMigrateArgs } from './flags.js'
 import { findTodoComments } from './generate-config.js'
 import { migrate } from './migrate.js'
 
-export async function runMigrate(migration: MigrateRequest): Promise<number> {
+export async function runMigrate(migration: ParsedMigrateArgs): Promise<number> {
   const source = await migrate(migration.file, migration)
   process.stdout.write(source)
   // Somebody who redirects the output to a file would not see them.

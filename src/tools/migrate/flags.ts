@@ -5,13 +5,13 @@ import { UsageError } from '../../common/errors.js'
 import type { MigrateFlags } from './migrate.js'
 
 /** The parsed command line. */
-export interface MigrateRequest extends MigrateFlags {
+export interface ParsedMigrateArgs extends MigrateFlags {
   /** The path of the pm2 ecosystem file. */
   readonly file: string
 }
 
 /** Creates the subcommand. `onRequest` receives the parsed command line. */
-export function migrateCommand(onRequest: (migration: MigrateRequest) => void): Command {
+export function migrateCommand(onRequest: (migration: ParsedMigrateArgs) => void): Command {
   return new Command('migrate')
     .description('Convert a pm2 ecosystem.config.js, and print the preforkd configuration.')
     .usage('FILE [options]')

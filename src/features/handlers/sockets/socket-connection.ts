@@ -7,7 +7,7 @@ import type { Server } from 'node:net'
 import { setInterval } from 'node:timers'
 import { firstLineOfError } from '../../../common/errors.js'
 import type { LogEvent } from '../../../common/log-events.js'
-import { olderSocketChangeKey } from '../../../compat/kid/socket-owner.js'
+import { legacyNameOfOnSocketChange } from '../../../compat/kid/socket-owner.js'
 import { AbandonedWork, leakTimeoutMs } from '../../../kid/runtime/abandoned-work.js'
 import type { ConnectionEvents, ServedConnection } from '../../../kid/runtime/contract.js'
 import type { Handler, Kid } from '../../../kid/runtime/handler/handler.js'
@@ -181,7 +181,7 @@ export class SocketConnection implements ServedConnection, SocketOwner {
     if (this.#hasHandlerSettled) this.#finishIfDone()
   }
 
-  [olderSocketChangeKey](change: SocketChange): void {
+  [legacyNameOfOnSocketChange](change: SocketChange): void {
     this.onSocketChange(change)
   }
 

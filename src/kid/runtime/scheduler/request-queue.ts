@@ -68,12 +68,15 @@ export function averageTimeoutMs(averageMs: number, waitedMs: number): number {
 export type SkipRule = 'given up' | 'reads' | 'none'
 
 /** A queued request whose client has closed its side. */
-export interface ClosedRequest {
+export interface RequestOfClosedClient {
   readonly isWrite: boolean
   /** The client has reset the connection, or closed it a while after it sent the request. */
   readonly hasGivenUp: boolean
 }
 
-export function shouldSkipRequest(rule: SkipRule, { isWrite, hasGivenUp }: ClosedRequest): boolean {
+export function shouldSkipRequest(
+  rule: SkipRule,
+  { isWrite, hasGivenUp }: RequestOfClosedClient,
+): boolean {
   return (rule === 'reads' && !isWrite) || (rule === 'given up' && hasGivenUp)
 }
