@@ -45,6 +45,20 @@ function processTitle(pid: number): string {
   return readFileSync(`/proc/${pid}/cmdline`, 'latin1').replace(/\0+$/, '')
 }
 
+test('reload: warns about a changed logFile, and logs still reads the file in use', async (t) => {
+  const { at, run, configure } = createProject(t, { control: 'control', logFile: 'first.log' })
+  const logText = () => (existsSync(at('first.log')) ? readFileSync(at('first.log'), 'utf8') : '')
+  const ctl = (command: string) => runForStdout(t, [command, '--control', at('control')])
+  const server = run()
+  await waitUntil(() => logText().includes('ready:'), 'the server to be ready')
+  configure({ logFile: 'second.log' })
+  t.match(await ctl('reload'), /^a reload does not change logFile: that requires a restart$/m)
+  t.match(await ctl('logs'), /reloaded: generation 2/)
+  t.notOk(existsSync(at('second.log')))
+  server.signal('SIGTERM')
+  t.equal(await server.ended, 0)
+})
+
 test('CLI: serves from the configuration file, and SIGHUP rereads it and logs what it cannot change', async (t) => {
   const { at, run, configure } = createProject(t)
   writeFileSync(at('other.mjs'), handlerSource('two'))

@@ -363,10 +363,9 @@ export class Service {
     const { log } = this.server
     const changedNames = findUnreloadableChanges('restart', before, after).map(({ name }) => name)
     if (changedNames.length > 0) {
-      log.warn(
-        { event: 'reload.restart_required' },
-        `a reload does not change ${changedNames.join(', ')}: that requires a restart`,
-      )
+      const warning = `a reload does not change ${changedNames.join(', ')}: that requires a restart`
+      log.warn({ event: 'reload.restart_required' }, warning)
+      this.#warnings = [...this.#warnings, warning]
     }
     if (after.log === undefined) log.level = after.logLevel
   }

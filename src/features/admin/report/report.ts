@@ -254,12 +254,14 @@ function activeBatchesOf({ parent }: ServerView, number: number) {
 }
 
 /** The effective options, in the order of the manual. */
-export function listEffectiveOptions({ options, service }: ServerView) {
+export function listEffectiveOptions({ server, initialOptions }: StatusCollector) {
+  const { options, service } = server
   return textOptionNames
     .filter((name) => name in options)
     .map((name) => {
-      const value: unknown = options[name as keyof Options]
-      const { kind } = getOptionDefinition(name)
+      const { kind, changeRequires } = getOptionDefinition(name)
+      const source = changeRequires === 'restart' ? initialOptions : options
+      const value: unknown = source[name as keyof Options]
       const unsetText = kind.canBeOff ? 'off' : formatDefaultValue(name) || 'none'
       return {
         name,
