@@ -44,7 +44,7 @@ for (const name of definitionFiles.filter((name) =>
   const commentedText = declarationText.replaceAll(optionPattern, (_, row, option) => {
     const defaultValue = formatDefaultValue(option)
     const defaultTag = defaultValue === '' ? '' : ` @default ${defaultValue}`
-    return `    /** ${getOptionDefinition(option).meaning}${defaultTag} */\n${row}`
+    return `    /** ${getOptionDefinition(option).description}${defaultTag} */\n${row}`
   })
   writeFileSync(dist + name, commentedText)
 }
