@@ -35,6 +35,21 @@ test('--daemon: if a lock lets only one kid start, suggests --single and exits w
   t.equal(account.readLog('shop').match(/--single/g)?.length, 1)
 })
 
+test('--listen: if the app opens one more address, the start and a reload name it', async (t) => {
+  const account = new Account(t, {
+    'server.js': `${appSource}.on('listening', () => require('node:net').createServer().listen('admin.sock'))`,
+  })
+  const advice = /admin\.sock is not in listen, so only one kid can open it; add it/
+  const flags = ['--listen', '127.0.0.1:0', '--start-kids', '2']
+  const start = await account.run(['-d', ...flags, 'server.js'])
+  const reload = await account.run(['reload'])
+  t.match(start, { exit: 3, stderr: advice })
+  t.match(reload, { exit: 1, stderr: advice })
+  await account.output(['stop'])
+  await account.waitUntilEmpty()
+  t.notMatch(start.stderr + reload.stderr + account.readLog('shop'), '--single')
+})
+
 test('--daemon: exits with 0 if only two of three initial kids can start', async (t) => {
   const limit = `const fs = require('node:fs')
     try { fs.mkdirSync('A') } catch { fs.mkdirSync('B') };`

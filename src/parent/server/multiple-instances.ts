@@ -5,7 +5,7 @@ import { doesAppFork } from '../../core/units/members.js'
 import { singleFlagHint } from '../../options/definitions/pool.js'
 import { hasClients } from '../../options/listen-address.js'
 import type { OptionName, Options } from '../../options/registry.js'
-import { type DeadKid, describeStartFailure } from './startup-exits.js'
+import { adviseOnUnlistedAddress, type DeadKid, describeStartFailure } from './startup-exits.js'
 
 /** What the user should read once the server is ready. */
 export interface InstanceCountNotice {
@@ -58,7 +58,7 @@ export class PartialStartDetector {
     this.#firstDeath = undefined
   }
 
-  /** Call it while the dead kid is still in the state. Advises `--single` at most once. */
+  /** Call it while the dead kid is still in the state. Returns advice at most once. */
   onEarlyDeath(dead: DeadKid, options: Options, state: StateView): string | undefined {
     if (state.phase !== 'running' || !runsMultipleAppInstances(options, state)) return
     if (dead.kid < this.#firstKidOfAttempt || dead.exit.spawnError !== undefined) return
@@ -70,7 +70,11 @@ export class PartialStartDetector {
     this.#failedAttempts++
     if (!this.isFailurePersistent || this.#isDoneAdvising) return
     this.#isDoneAdvising = true
-    return `only kid ${upKid.number} is up, and the others keep dying at their start (${describeStartFailure(this.#firstDeath)}): if the app cannot run twice, for example because it locks its data, use ${singleFlagHint}`
+    const sentence = describeStartFailure(this.#firstDeath)
+    const advice =
+      adviseOnUnlistedAddress(sentence, options) ??
+      `if the app cannot run twice, for example because it locks its data, use ${singleFlagHint}`
+    return `only kid ${upKid.number} is up, and the others keep dying at their start (${sentence}): ${advice}`
   }
 }
 

@@ -126,20 +126,42 @@ export class StartupExitTracker {
       ? describeReadyTimeout(options, this.#hasAnyKidBeenUp)
       : undefined
     return () => {
-      const isLocked = deadKid.output?.recentLines.some((text) => lockErrorPattern.test(text))
-      const hint =
-        isLocked && !replacesInPlace(options)
-          ? `; if the app must run as a single instance, use ${singleFlagHint}, so that the old kid exits first`
-          : ''
-      return new KidError(
-        `reload failed: ${describeStartFailure(this.#blamedWorkerDeath ?? deadKid, timeoutText)}${hint}; ${servingText}`,
-      )
+      const sentence = describeStartFailure(this.#blamedWorkerDeath ?? deadKid, timeoutText)
+      const advice = adviseOnUnlistedAddress(sentence, options) ?? adviseOnLock(deadKid)
+      const hint = advice === undefined || replacesInPlace(options) ? '' : `; ${advice}`
+      return new KidError(`reload failed: ${sentence}${hint}; ${servingText}`)
     }
   }
 }
 
 /** Matches an app's error about a locked database, port or file. */
 const lockErrorPattern = /(\b|_)lock(ed)?\b/i
+
+function adviseOnLock({ output }: DeadKid): string | undefined {
+  return output?.recentLines.some((text) => lockErrorPattern.test(text))
+    ? `if the app must run as a single instance, use ${singleFlagHint}, so that the old kid exits first`
+    : undefined
+}
+
+/** Captures the address, unless it is an abstract socket (`@` or NUL), which kids cannot share. */
+const addressInUsePattern = /\blisten EADDRINUSE: address already in use (?![@\\])([^\s,]+)/
+
+/**
+ * The advice for a kid that failed with `sentence` while another kid runs. If `listen` names the
+ * addresses, each kid opens any further one itself, so all but the first get EADDRINUSE.
+ */
+export function adviseOnUnlistedAddress(sentence: string, options: Options): string | undefined {
+  const { serves, listen } = options
+  if (serves.kind !== 'app' || listen.length === 0 || !hasClients(options)) return undefined
+  const [, address] = addressInUsePattern.exec(sentence) ?? []
+  if (address === undefined) return undefined
+  const isListed = listen.some((each) =>
+    'port' in each ? address.endsWith(`:${each.port}`) : 'path' in each && each.path === address,
+  )
+  return isListed
+    ? undefined
+    : `${address} is not in listen, so only one kid can open it; add it, with one --listen for each address of the app`
+}
 
 /**
  * The hint for a handler module that calls listen() itself, and gets EADDRINUSE on its own server's

@@ -74,6 +74,31 @@ test('reload error: suggests --single for a lock error, unless that is already s
   t.notMatch(reloadErrorWith(inPlace, lines), hint)
 })
 
+test('reload error: names an address that the app opens, but that listen lacks', async (t) => {
+  const listen = ['3000', 'unix:/run/a.sock']
+  for (const [changes, address, isNamed] of [
+    [{ listen }, '127.0.0.1:4000', true],
+    [{ listen }, ':::13000', true],
+    [{ listen }, '/run/b.sock', true],
+    [{ listen }, ':::3000', false],
+    [{ listen }, '/run/a.sock', false],
+    [{ listen }, '@abstract', false],
+    [{ listen }, '\\x00abstract', false],
+    [{ listen, reloadStep: 0 }, ':::4000', false],
+    [{ listen: 'program' }, ':::4000', false],
+    [{ listen: 'off' }, ':::4000', false],
+  ] as const) {
+    const message = reloadErrorWith(parseOptions({ app: 'a.js', ...changes }), [
+      `preforkd kid: a.js failed: Error: listen EADDRINUSE: address already in use ${address}, at a.js:1`,
+    ])
+    t.equal(
+      /; (\S+) is not in listen/.exec(message)?.[1],
+      isNamed ? address : undefined,
+      `${address} with ${JSON.stringify(changes)}`,
+    )
+  }
+})
+
 test("start error: explains EADDRINUSE if the handler listens on its own server's port", async (t) => {
   const error = 'Error: listen EADDRINUSE: address already in use :::8100'
   const deaths = new StartupExitTracker()
