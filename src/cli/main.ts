@@ -5,6 +5,7 @@
 import { exitCodes, firstLineOfError, PreforkdError, SystemError } from '../common/errors.js'
 import { assertNotWindows } from '../common/platform.js'
 import { startBufferingSignals } from '../features/service/signals.js'
+import { findStdoutFailure } from './output-errors.js'
 import { reexecWithoutPreloads } from './reexec.js'
 
 async function main(): Promise<number> {
@@ -38,14 +39,12 @@ function toSystemError(error: unknown): SystemError | undefined {
 export function command(): void {
   main().then(
     (code) => {
-      const { errored } = process.stdout
-      // EPIPE is not a failure: a reader such as `head` may close the pipe early.
-      const isOutputLost = errored !== null && (errored as NodeJS.ErrnoException).code !== 'EPIPE'
-      if (isOutputLost)
+      const failure = findStdoutFailure()
+      if (failure !== undefined)
         process.stderr.write(
-          `preforkd: cannot write to standard output: ${firstLineOfError(errored)}\n`,
+          `preforkd: cannot write to standard output: ${firstLineOfError(failure)}\n`,
         )
-      process.exit(isOutputLost ? exitCodes.failed : code)
+      process.exit(failure === undefined ? code : exitCodes.failed)
     },
     async (thrown: unknown) => {
       const error = toSystemError(thrown) ?? thrown

@@ -9,6 +9,7 @@ import { MultipleServersError } from './configuration-file.js'
 import { daemonVariable } from './daemon/reports.js'
 import { parseFlags, removeDaemonFlag } from './flags.js'
 import { ctlShortcuts, subcommandNames } from './normalize-args.js'
+import { catchOutputErrors } from './output-errors.js'
 import { describeMisplacedFlags } from './pm2-commands.js'
 import { resolveArgs } from './resolve-args.js'
 import { runServer } from './run-server.js'
@@ -26,13 +27,13 @@ export async function runCommand(typedArgv: readonly string[]): Promise<number> 
   const callerEnv = { ...process.env }
   const standalone = findStandaloneCommand(typedArgv, cwd)
   if (standalone !== undefined) {
-    takeBufferedSignals()
+    prepareCommand()
     return standalone()
   }
   // This may set variables, as the script of `npm start` does.
   const { args, typedCommand, argv = typedArgv, lastCommand } = await resolveArgs(typedArgv, cwd)
   if (lastCommand !== undefined) {
-    takeBufferedSignals()
+    prepareCommand()
     return (await import('./stopped-server.js')).rerunCommandAsDaemon(lastCommand, callerEnv)
   }
   // The new parent of an upgrade gets these.
@@ -56,8 +57,7 @@ export async function runCommand(typedArgv: readonly string[]): Promise<number> 
     return exitCodes.stopped
   }
   const flags = parseFlags(args)
-  // Only a server handles the signals that were buffered during startup.
-  if (flags.action !== 'serve') takeBufferedSignals()
+  if (flags.action !== 'serve') prepareCommand()
   if (flags.action === 'print') {
     process.stdout.write(flags.text)
     return exitCodes.stopped
@@ -67,7 +67,7 @@ export async function runCommand(typedArgv: readonly string[]): Promise<number> 
     warnAboutMisplacedFlags(flags, argv)
   // A daemon that still sees the flag, because it was typed twice, must not start another.
   if (flags.action === 'serve' && flags.isDaemon && env[daemonVariable] === undefined) {
-    takeBufferedSignals()
+    prepareCommand()
     const { launchDaemon } = await import('./daemon/launch.js')
     return launchDaemon({ argv: removeDaemonFlag(argv), env: callerEnv, cwd })
   }
@@ -79,6 +79,13 @@ export async function runCommand(typedArgv: readonly string[]): Promise<number> 
     const { runMultipleServers } = await import('./run-multi-server.js')
     return runMultipleServers(error, flags, start)
   }
+}
+
+/** Call it as soon as it is known that this process will not become a server. */
+function prepareCommand(): void {
+  // Only a server handles the signals that were buffered during startup.
+  takeBufferedSignals()
+  catchOutputErrors()
 }
 
 function warnAboutMisplacedFlags({ optionTexts }: ServerFlags, argv: readonly string[]): void {

@@ -9,9 +9,13 @@ import { type Test, test } from 'tap'
 import { listOpenFds } from '../harness/processes.js'
 import { CliRun, fixture, startServer } from '../harness/run.js'
 import { cliPathOf, currentCheckout, install } from '../release/releases.js'
+import { Account, appSource } from './account.js'
 import { preforkdCommand } from './pseudo-terminal.js'
 
 const handler = fixture('handlers/logs.js')
+const serverList = JSON.stringify(
+  ['a', 'b'].map((name) => ({ name, handler, listen: '127.0.0.1:0', kids: 1 })),
+)
 /** Each of Node's three event loops then has one more descriptor. */
 const usesIoUring = listOpenFds().some((fd) => fd.includes('io_uring'))
 
@@ -70,7 +74,12 @@ test('--check: names the directory in which it cannot create its socket', async 
 test('CLI: reports a full disk on stdout', {
   skip: process.platform !== 'linux' && 'needs /dev/full',
 }, async (t) => {
-  for (const call of ['--help', `--print-config --handler '${handler}'`]) {
+  const list = join(t.testdir({ 'list.json': serverList }), 'list.json')
+  for (const call of [
+    '--help',
+    `--print-config --handler '${handler}'`,
+    `--print-config --config '${list}'`,
+  ]) {
     const { status, stderr } = await runInShell(t, `preforkd ${call} >/dev/full`)
     t.match(stderr, /^preforkd: cannot write to standard output: ENOSPC.*\n$/)
     t.equal(status, 1)
@@ -80,6 +89,27 @@ test('CLI: reports a full disk on stdout', {
     '',
     'a closed stdout is not an error',
   )
+})
+
+test('CLI: a reader that has closed the pipe, as head does, is not a failure', async (t) => {
+  const account = new Account(t, {
+    'list.json': JSON.stringify(
+      ['a', 'b'].map((name) => ({ name, app: 'server.js', listen: '127.0.0.1:0', kids: 1 })),
+    ),
+    'server.js': appSource,
+  })
+  // The FIFO has lost its only reader before the command starts.
+  const closedPipe = 'mkfifo pipe; exec 3<>pipe 4>pipe 3<&-; rm pipe; exec "$@" >&4 2>&4 4>&-'
+  for (const call of ['--print-config', '--check', '--daemon']) {
+    const args = [closedPipe, 'sh', process.execPath, cliPathOf(currentCheckout)]
+    const { exit } = await account.run([...args, '--config', 'list.json', call], {
+      node: 'sh',
+      program: '-c',
+    })
+    t.equal(exit, 0, call)
+  }
+  await account.output(['stop', 'all'])
+  await account.waitUntilEmpty()
 })
 
 test('CLI: a vsock NOTIFY_SOCKET gets a warning, and the server still serves', async (t) => {
