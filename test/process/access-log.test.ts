@@ -67,6 +67,20 @@ withServer(
 )
 
 withServer(
+  'access log: a handler that exports http(app) has its requests logged',
+  (t) => withLogFile(t, httpApp('wrapped-in-http')),
+  async (t, served) => {
+    await fetchBody(served, '/a')
+    await fetchBody(served, '/b')
+    const lines = await waitForLines(logPathOf(served), 2)
+    t.strictSame(lines.map((line) => /"GET (\S+) HTTP\/1\.1" 200 /.exec(line)?.[1]).sort(), [
+      '/a',
+      '/b',
+    ])
+  },
+)
+
+withServer(
   'access log: an exiting kid loses no lines, even if they exceed the pipe buffer',
   (t) => withLogFile(t, httpOptions),
   async (t, served) => {

@@ -108,6 +108,12 @@ for (const [what, options, input, total] of [
     request('', { REQUEST_METHOD: 'GET', REQUEST_URI: '/' }),
     1,
   ],
+  [
+    'a handler that exports http(app)',
+    httpApp('wrapped-in-http'),
+    'GET / HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n',
+    1,
+  ],
   ['a plain TCP handler', handlerOptions('says-its-pid'), 'hello', undefined],
 ] as const) {
   withServer(

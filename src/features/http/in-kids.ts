@@ -2,6 +2,7 @@
 
 import type { KidFeature } from '../../kid/lifecycle/feature.js'
 import type { KidProcess } from '../../kid/lifecycle/kid-process.js'
+import { requestObservers } from '../../kid/runtime/requests.js'
 import { explicitTimeoutMs } from '../../options/request-limits.js'
 import { resolveHttpLimits } from './limits/limits.js'
 import { prepareHttp } from './server/http-service.js'
@@ -22,6 +23,8 @@ export function attach({ startupInfo }: KidProcess): KidFeature {
       const service = await prepareHttp(module, path, limits)
       await service.ready()
       for (const hook of serverHooks) hook(service.server, true)
+      // After the hooks, because they may add observers.
+      service.setObservers?.(requestObservers)
       return {
         ...service,
         alpnProtocols: alpnProtocols(service.server),

@@ -10,6 +10,7 @@ import { KidError } from '../../../common/errors.js'
 import { assertCompatibleService, httpServiceVersion } from '../../../compat/kid/http-service.js'
 import type { Handler } from '../../../kid/runtime/handler/handler.js'
 import { httpServiceKey } from '../../../kid/runtime/handler/shared-symbols.js'
+import { type RequestObserver, requestObservers } from '../../../kid/runtime/requests.js'
 import { admitConnection } from '../../handlers/sockets/server-settings.js'
 import { type HttpLimits, type HttpOptions, resolveHttpLimits } from '../limits/limits.js'
 import { addUpgradeListener, type Upgrade } from '../upgrades.js'
@@ -27,6 +28,11 @@ export interface HttpService {
   readonly ready: () => Promise<void>
   /** Shuts down the app after its last connection. */
   readonly end: () => Promise<void>
+  /**
+   * Gives the service the kid's observers, such as the access log. An app's copy of preforkd/http
+   * has its own `requestObservers`, which no feature fills. Earlier releases lack this member.
+   */
+  readonly setObservers?: (observers: readonly RequestObserver[]) => void
 }
 
 /**
@@ -116,5 +122,10 @@ function serveApp(
       await new Promise((resolve) => server.close(resolve))
     }
   }
-  return { version: httpServiceVersion, handler, server, ready: readyOnce, end }
+  return { version: httpServiceVersion, handler, server, ready: readyOnce, end, setObservers }
+}
+
+/** In the kid's own copy, both are the same array. */
+function setObservers(observers: readonly RequestObserver[]): void {
+  requestObservers.splice(0, requestObservers.length, ...observers)
 }
