@@ -348,7 +348,7 @@ function textViolations(files: SourceFiles): string[] {
     }
     if (/\b_handle\b/.test(text)) violations.push(`${path} reaches for Node's private _handle`)
     const word = forbiddenWords.exec(text)
-    if (word !== null) violations.push(`${path} says ${JSON.stringify(word[0])}`)
+    if (word !== null) violations.push(`${path} contains ${JSON.stringify(word[0])}`)
   }
   return violations
 }
@@ -540,7 +540,7 @@ t.test(
       'features/a/merges.ts augments another module',
       'features/a/patches.ts patches a prototype of ours',
       "features/a/reads.ts imports the parent's raw state instead of its view",
-      'index.ts says "Helpers"',
+      'index.ts contains "Helpers"',
       'kid/b.ts imports native/preforkd.node: src/system is the only door to the addon',
       "kid/b.ts reaches for Node's private _handle",
       'odds/a.ts imports ./gone.js, which is not in src',

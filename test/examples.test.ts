@@ -253,7 +253,7 @@ t.test('examples/socket.io: broadcasts to the clients of all kids', async (t) =>
   })
   for (const client of clients) client.emit('say', 'hi')
   for (const messages of receivedMessages) {
-    t.strictSame(await withTimeout(messages, 'both to be heard'), ['kid 1: hi', 'kid 2: hi'])
+    t.strictSame(await withTimeout(messages, 'both messages'), ['kid 1: hi', 'kid 2: hi'])
   }
   t.equal(await clients[0]?.emitWithAck('count'), 2, 'kids answer each other')
   const defaultClient = io(url, { forceNew: true, reconnection: false })

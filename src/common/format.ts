@@ -14,7 +14,7 @@ const dayUnit = { name: 'd', short: 'd', ms: 86_400_000 } as const
  * Formats a duration in the unit that fits: `3.2 ms`, `48 ms`, `2.3 s`, `12 min`.
  *
  * - `short` is one word of whole units, for an age or a table cell: `12s`, `5m`, `3h`, `2d`.
- * - `seconds` never changes its unit, for log lines that apps match: `0.3 s`, `125.0 s`.
+ * - `seconds` never changes its unit, for log lines that scripts match: `0.3 s`, `125.0 s`.
  */
 export function formatDuration(ms: number, style?: 'short' | 'seconds'): string {
   if (style === 'seconds') return `${(ms / 1_000).toFixed(1)} s`

@@ -153,7 +153,7 @@ export class Client {
   waitFor(pattern: RegExp): Promise<void> {
     if (pattern.test(this.#receivedText)) return Promise.resolve()
     return new Promise((resolve, reject) => {
-      const fail = () => reject(new Error(`never heard ${pattern}: ${this.#receivedText}`))
+      const fail = () => reject(new Error(`never received ${pattern}: ${this.#receivedText}`))
       if (this.socket.closed) fail()
       const onMatch = () => {
         this.socket.off('close', fail)

@@ -113,7 +113,7 @@ export class CanarySimulation {
       const steppedKids = [...this.state.kids.values()].filter((kid) => this.#stepKid(kid))
       if (steppedKids.length === 0 && ofType(effects, 'again').length === 0) return
     }
-    throw new Error('the server does not come to rest')
+    throw new Error('the server does not settle')
   }
 
   /** Lets a kid take one action. Returns false if it has nothing to do. */

@@ -74,7 +74,7 @@ testScripts({
       `
       come 1: unwatch, order 3 x 1; kids: idle, idle, ordered; 3 accepts 0; turn: order 2 x 1;
       kids: idle, ordered, idle; 2 accepts 0; turn: order 1 x 1; kids: ordered, idle, idle;
-      1 accepts 0; turn; kids: idle, idle, idle (then the listener rests); pass 1: order 3 x 1`,
+      1 accepts 0; turn; kids: idle, idle, idle (then the listener backs off); pass 1: order 3 x 1`,
     ],
   'maxOrders 1, lateAfter never: with several slots, each order is for one connection and the least loaded kid':
     [

@@ -62,7 +62,7 @@ for (const [name, [misbehave, expected]] of Object.entries(faults)) {
  */
 const backoffCases: Record<
   string,
-  readonly [isUp: boolean, after: readonly number[], rests: string]
+  readonly [isUp: boolean, after: readonly number[], backoffs: string]
 > = {
   'doubles up to 30 s': [
     false,
@@ -195,7 +195,7 @@ testScripts({
       4 says idle 1: up 4; 4 dies: gone 4; turn: spawn 5; 5 says idle 1: up 5; 5 dies: gone 5;
       turn: spawn 6; 6 says idle 1: up 6; 6 dies: gone 6, spawnBackoff 1000; turn; pass 999;
       pass 1: spawn 7; 7 says idle 1: up 7; 7 dies: gone 7, spawnBackoff 2000;
-      pass 1500 (the rest is two seconds long); 1 dies: gone 1;
+      pass 1500 (the backoff lasts two seconds); 1 dies: gone 1;
       turn: spawn 8 (but not with nobody there); 8 says idle 1: up 8; 8 dies: gone 8; pass 499`,
   ],
   'restart backoff: a starting kid that closes its pipe is not replaced until it has exited': [

@@ -147,7 +147,7 @@ testScripts({
       begin; turn: watch; come 1: unwatch, spawn 1; 1 dies: gone 1; turn: spawn 2;
       2 dies: gone 2; turn: spawn 3; 3 dies: gone 3; turn: spawn 4; 4 dies: gone 4;
       turn: spawn 5; 5 dies: gone 5, spawnBackoff 1000; turn;
-      pass 999: overloadBegan (after five there is rest); pass 2: spawn 6`,
+      pass 999: overloadBegan (a backoff follows the fifth); pass 2: spawn 6`,
   ],
   'poolFull event: is reported once, and only together with an overload': [
     { minKids: 0, minSpare: 1, maxSpare: 2, maxKids: 2, startKids: 2 },

@@ -141,7 +141,7 @@ testScripts({
     { startKids: 2, maxKids: 2 },
     `
       2 takes; come 1: order 1 x 1; 1 accepts 0; turn; 2 finishes: done 2 1; turn: order 2 x 1;
-      2 accepts 1 (and what it accepts ends the rest)`,
+      2 accepts 1 (and what it accepts ends the backoff)`,
   ],
   'accept error ENFILE: is reported once, even after partly successful accepts': [
     { startKids: 1, maxKids: 1, slots: 8 },

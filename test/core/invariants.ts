@@ -100,7 +100,7 @@ export function kidViolations(kid: Kid): string[] {
       kid.connectionLimit,
     () => 'is never ordered more than it may take',
   )
-  expect((stage === 'pending') <= (slots === 0), () => 'is pending until it says its slots')
+  expect((stage === 'pending') <= (slots === 0), () => 'is pending until it reports its slots')
   if (order?.isStanding) {
     expect(order.isEmptyAnswerExcused && !order.isLate, () => 'is excused for its standing order')
     expect(

@@ -30,7 +30,7 @@ export function keepAliveViolations(
   const unparkRecipients = recipientsOf('unpark')
   if (event.type !== 'turn') {
     return roomRecipients.size + unparkRecipients.size > 0
-      ? ['kids are told of room, or to unpark, in a turn']
+      ? ['room or unpark is sent outside a turn']
       : []
   }
   const idleSince = Math.min(
@@ -52,10 +52,11 @@ export function keepAliveViolations(
       ? Math.max(since + roomNoticeDelayMs, lastRoomSentAt + roomNoticeIntervalMs)
       : Number.POSITIVE_INFINITY
     const wasNotified = roomRecipients.has(kid.number)
-    if (wasNotified && due > now) violations.push(`kid ${kid.number} is told of room elsewhere`)
+    if (wasNotified && due > now)
+      violations.push(`kid ${kid.number} gets a room notice that is not due`)
     // A kid that has had room for a long time is only noticed at the next scheduled turn.
     if (!wasNotified && due + roomNoticeDelayMs <= now) {
-      violations.push(`kid ${kid.number} is not told of room elsewhere`)
+      violations.push(`kid ${kid.number} does not get a room notice that is due`)
     }
     if (isGraceShort(after) && kid.stage === 'leaving' && kid.since + stopGraceMs <= now) {
       const isKeepingParked = kid.parked > 0 && !kid.unparkSent
@@ -65,7 +66,8 @@ export function keepAliveViolations(
       const isSwitched = after.settings.reloadStep === 'all' && isOld
       if (!isSwitched && !hasOnlyParked(kid))
         violations.push(`kid ${kid.number} is to unpark and holds something else`)
-      if (before.kids.get(kid.number)?.unparkSent) violations.push(`${kid.number} is told once`)
+      if (before.kids.get(kid.number)?.unparkSent)
+        violations.push(`kid ${kid.number} gets unpark twice`)
     } else if (hasOnlyParked(kid) && !kid.unparkSent) kidsInGrace++
   }
   if (kidsInGrace > after.settings.maxKids)

@@ -241,7 +241,7 @@ testScripts({
     `
       1 parks 1; 1 parks 2; 1 says resume 1 1; 1 says waiting 1; turn: spawn 2;
       pass 100 (one on its way will do for one); 2 says idle 1: up 2; turn;
-      pass 5: room 1 (and the kid hears that there is room)`,
+      pass 5: room 1 (and the kid gets a room notice)`,
   ],
   'waiting requests: cause one spawn per request': [
     { startKids: 1, maxKids: 9 },

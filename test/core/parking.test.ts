@@ -94,7 +94,7 @@ testScripts({
     { startKids: 1, maxKids: 1 },
     `
       1 parks 1; come 1: unwatch, order 1 x 1; 1 says resume 1 1; kids: ordered; 1 accepts 0;
-      kids: busy; count empty late: 1, 0; turn (no rest, no other order); 1 says park 1 1;
+      kids: busy; count empty late: 1, 0; turn (no backoff, no other order); 1 says park 1 1;
       turn: order 1 x 1 (and it is asked again in the same step); 1 accepts 1;
       count accepted empty: 2, 1`,
   ],
@@ -169,7 +169,7 @@ testScripts({
     { startKids: 1, maxKids: 1 },
     `
       1 parks 1; 1 parks 2; 1 says nonsense: kill 1 for protocol; kids: killed;
-      1 says done 0 1 (and is not listened to); 1 dies: lost 2 and 0 of 1, gone 1;
+      1 says done 0 1 (which is ignored); 1 dies: lost 2 and 0 of 1, gone 1;
       count lost lostIdle: 2, 2`,
   ],
   'resumed connection: is allowed in a draining kid': [

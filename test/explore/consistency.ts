@@ -42,7 +42,7 @@ export function schedulerViolations({ number, scheduler, connections }: Simulate
         Number(scheduler.reservedUntil !== undefined),
   }
   const mismatches = Object.keys(rules).filter((what) => !rules[what])
-  return mismatches.map((what) => `the book of kid ${number} is wrong about ${what}`)
+  return mismatches.map((what) => `the slot scheduler of kid ${number} is wrong about ${what}`)
 }
 
 /**
@@ -69,7 +69,7 @@ export function parentViewViolations(
   }
   if (heldCount === scheduler.reportedActiveCount) return []
   return [
-    `kid ${number} has told of ${scheduler.reportedActiveCount} in slots, and the parent hears of ${heldCount}`,
+    `kid ${number} has reported ${scheduler.reportedActiveCount} connections in slots, but the parent counts ${heldCount}`,
   ]
 }
 

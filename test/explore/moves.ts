@@ -184,7 +184,7 @@ export function listMoves(world: World, budget: MoveBudget): Move[] {
         apply: ({ kids, stopped }) => exitKid(kids.get(number), stopped),
       },
       {
-        name: `kid ${number} is heard`,
+        name: `kid ${number} has its status read`,
         apply: (world) => readStatus(world, world.kids.get(number)),
       },
       { name: `kid ${number} is reaped`, apply: (world) => reap(world, world.kids.get(number)) },

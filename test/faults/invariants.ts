@@ -104,7 +104,7 @@ export async function checkInvariants(testBed: TestBed): Promise<InvariantReport
   const failedCount = testBed.clients.unexplained.length
   check(
     failedCount === 0,
-    `T6: ${failedCount} clients failed and nothing says why: ${JSON.stringify(clients)}`,
+    `T6: ${failedCount} clients failed without an explanation: ${JSON.stringify(clients)}`,
   )
   return { violations, clients, servedTwice, figures }
 }

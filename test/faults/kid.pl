@@ -53,7 +53,7 @@ my %deeds = (
             vec(my $bits = '', fileno $commands, 1) = 1;
             return unless select($bits, undef, undef, $_[0] // 30) > 0;
             return unless sysread $commands, $text, 4096;
-            # It may be told of pressure.
+            # Skip other commands, such as pressure.
             next unless $text =~ /^accept (\d+) /m;
             $seq = $1;
             $ordered = 1;
@@ -71,7 +71,7 @@ my %deeds = (
             else                           { pause(0.0005) }
         }
     },
-    # Hears nothing but pings, and answers them.
+    # Answers pings, and ignores all other commands.
     pong => sub { while (sysread $commands, my $text, 4096) { speak("pong\n") if $text =~ /^ping/m } },
     # Nobody reads what it writes there but itself, and it does not.
     fill => sub {

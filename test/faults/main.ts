@@ -17,7 +17,7 @@ const usage = `npm run suite -- faults [OPTIONS]
   --columns A,B      only these of ${columns.join(', ')}
   --quick            only those that npm test -- --all runs
   --minutes N        one fault after another for so long, in each column: leaks show after half an hour
-  --repeats N        each so many times, unless the row says that fewer do (default 1)
+  --repeats N        runs of each scenario, unless its row sets fewer (default 1)
   --jobs N           so many rows at the same time; times are then longer (default 1)
   --seed S           the seed of the run (default SEED, or the clock)
   --keep             keeps the figures in .results

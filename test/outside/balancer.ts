@@ -67,7 +67,7 @@ export class Balancer {
     const response = await sendHaproxyCommand(
       `set server app/${host} state ${isEnabled ? 'ready' : 'drain'}`,
     )
-    if (response.trim() !== '') throw new Error(`HAProxy says: ${response}`)
+    if (response.trim() !== '') throw new Error(`HAProxy replied: ${response}`)
     if (!isEnabled) await this.#waitForStat(host, 'scur', (requests) => requests === '0')
   }
 

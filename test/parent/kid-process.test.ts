@@ -36,12 +36,12 @@ function spawnKid(t: Test, env: Record<string, string> = {}) {
     },
   )
   t.teardown(() => process.flushOutput())
-  return { process, heard: received, ends: exits }
+  return { process, received, ends: exits }
 }
 
 test('KidProcess: an exit counts as requested only if the parent sent the signal', async (t) => {
   for (const isAsked of [true, false]) {
-    const { process: kid, heard: received, ends } = spawnKid(t)
+    const { process: kid, received, ends } = spawnKid(t)
     await waitUntil(() => received.includes('idle'), 'the kid to be up')
     if (isAsked) kid.signal('SIGQUIT')
     else process.kill(kid.pid as number, 'SIGQUIT')

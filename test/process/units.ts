@@ -74,7 +74,7 @@ export class ForkingServer {
     this.deploy.write(JSON.stringify({ ...this.#plan, ...changes }), 'plan.json')
   }
 
-  /** Settles with the line that says how the reload has ended. */
+  /** Settles with the log line with the reload's result. */
   async reload(changes: ForkPlan): Promise<string> {
     const outcomePattern = /^reload(ed:| failed)/
     const count = this.run.lines(outcomePattern).length

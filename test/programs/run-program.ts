@@ -19,8 +19,8 @@ import type { Program } from './programs.js'
  */
 const clientsPerTarget = 4
 /**
- * Those that keep their connection rest for up to so many milliseconds after each answer, so that
- * some are idle at any time. With a program that forks, all clients do.
+ * Keep-alive clients pause for up to this many milliseconds after each answer, so that
+ * some are idle at any time. With an app that forks, all clients do.
  */
 const maxPauseMs = 50
 /** The number of responses to wait for before each reload, and after the last. */

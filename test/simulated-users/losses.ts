@@ -36,7 +36,7 @@ export function explainLosses(history: History, ledger: Ledger<UserRequest>): vo
       history.othersOnConnection(data).some((other) => other.wasLast),
   )
   explained(
-    'a WebSocket ended with a goodbye before the word was heard',
+    'a WebSocket ended with a goodbye before its message was received',
     ({ how, data }) => how === 'goodbye' && !journal.served.has(data.id),
   )
 }

@@ -140,7 +140,12 @@ export class WaitAnalysis {
     }
     if (endedAt > diedAt) {
       const span = [diedAt, endedAt] as const
-      yield { what: 'it did not hear of a death', span, by: [pid, client], reasons: [] }
+      yield {
+        what: 'its connection stayed open after its kid died',
+        span,
+        by: [pid, client],
+        reasons: [],
+      }
     }
   }
 

@@ -29,8 +29,9 @@ export function throttleToTimeShare(
 
 /**
  * Collects the garbage of the startup, and stops V8 from growing the young generation again.
- * `--max-semi-space-size` has no effect once a process runs. Only for a process that runs no app,
- * and only after its startup: with other V8 flags, code caches are rejected, even those of Node.js.
+ * `--max-semi-space-size` has no effect once a process runs. Only for the command's parent, not
+ * for a kid or an embedding program, and only after its startup: with other V8 flags, code caches
+ * are rejected, even those of Node.js.
  */
 export function shrinkHeap(): void {
   const { setFlagsFromString } = loadBuiltinModule('v8')

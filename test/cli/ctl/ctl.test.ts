@@ -18,7 +18,7 @@ import {
   startMockControl,
 } from './mock-control.js'
 
-/** Linux has no pids this high, so /proc says nothing about the mock servers. */
+/** Linux has no pids this high, so /proc has no entries for the mock servers. */
 const [pidA, pidB, listPid] = [5_000_001, 5_000_002, 5_000_009]
 
 function setUp(t: Test) {

@@ -12,7 +12,7 @@ import { describeFailure, replaceStdio, startMockControl } from './mock-control.
 
 const skip = process.geteuid?.() !== 0 && 'needs root'
 const [alice, bob] = [54_321, 54_322]
-/** Linux has no pids this high, so /proc says nothing about the mock servers. */
+/** Linux has no pids this high, so /proc has no entries for the mock servers. */
 const [pidA, pidB, listPid] = [5_000_001, 5_000_002, 5_000_009]
 
 function setUp(t: Test) {

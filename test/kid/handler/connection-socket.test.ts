@@ -106,7 +106,7 @@ test('ConnectionSocket: throws for a descriptor that is not a socket', async (t)
   )
 })
 
-/** A socket whose owner logs what it is told, and its client. */
+/** A socket whose owner logs its callbacks, and its client. */
 async function openOwnedSocket(t: Test) {
   const { fd, theirs: client } = await acceptConnection(t)
   const socket = new ConnectionSocket(fd)

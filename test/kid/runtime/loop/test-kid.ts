@@ -91,7 +91,7 @@ export class TestConnection implements ServedConnection {
     }
   }
 
-  /** Requests a slot for a GET request, or with `fields` for other work. Logs what it is told. */
+  /** Requests a slot for a GET request, or with `fields` for other work. Logs its callbacks. */
   request(name: string, fields: Partial<Work> = {}): Work {
     const { log } = this.#kid
     const refuse = (hasSlot: boolean) =>
