@@ -13,6 +13,7 @@ import { join } from 'node:path'
 import { test } from 'tap'
 import { openFilesOf, readOrEmpty } from '../../src/system/processes/proc.js'
 import { isAlive, signal, waitUntil } from '../harness/processes.js'
+import { useRealTimeScale } from '../harness/time-scale.js'
 import { Account, appSource, pidIn } from './account.js'
 
 const oneKid = ['--kids', '1']
@@ -88,6 +89,7 @@ test('--daemon: with retryStart, prints the first failure and exits while the se
 })
 
 test('--daemon: prints what a slow start waits for, and SIGINT aborts the start', async (t) => {
+  useRealTimeScale(t)
   const account = new Account(t, { 'job.js': 'setInterval(() => {}, 1000)' })
   const run = account.start(['-d', ...oneKid, 'job.js'], { timeoutMs: 60_000 })
   await run.waitForOutput("listen: 'off'")
