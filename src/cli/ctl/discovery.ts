@@ -3,6 +3,7 @@
 import { workingDirectory } from '../../common/directory.js'
 import { type PreforkdError, UsageError } from '../../common/errors.js'
 import { findServerThatWouldCrash, wouldCrashOnConnect } from '../../compat/crash-prone-server.js'
+import { hasClosedListeners } from '../../core/state.js'
 import type { ListReport } from '../../features/admin/list-report.js'
 import { findProject } from '../../features/admin/project.js'
 import type { ServerReport } from '../../features/admin/report/report.js'
@@ -156,6 +157,11 @@ function mayMatchServerName(pid: number, name: string): boolean {
   return !processTitle.startsWith('preforkd') || title.startsWith(processTitle.trimEnd())
 }
 
+/** False for a server that only finishes its stop, such as the old parent after an upgrade. */
+export function isActive({ report: { phase } }: FoundServer): boolean {
+  return phase === 'new' || !hasClosedListeners({ phase })
+}
+
 /** Whether the process belongs to this user. Only root finds any others. */
 export function belongsToCurrentUser({
   directory,
@@ -253,7 +259,7 @@ export function selectServer(
   hint = '',
 ): FoundServer {
   const { responsiveServers, unresponsiveServers } = preferSessionDirectory(servers)
-  const activeServers = responsiveServers.filter(({ report }) => report.phase !== 'leaving')
+  const activeServers = responsiveServers.filter(isActive)
   const candidates =
     pid === undefined && activeServers.length > 0 ? activeServers : responsiveServers
   const [target] = candidates

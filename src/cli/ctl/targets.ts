@@ -16,6 +16,7 @@ import {
   findSupervisors,
   formatOwnerSuffix,
   haveSameOwner,
+  isActive,
   makeReadOnlyIfForeign,
   preferSessionDirectory,
   type SearchResult,
@@ -103,9 +104,7 @@ export async function chooseAllTargets(): Promise<CommandTargets[] | undefined> 
     ...servers.responsiveServers
       .filter(
         (each) =>
-          belongsToCurrentUser(each) &&
-          each.report.phase !== 'leaving' &&
-          isStandaloneServer(each.report.pid),
+          belongsToCurrentUser(each) && isActive(each) && isStandaloneServer(each.report.pid),
       )
       .map(({ report, controlClient }) => ({
         name: report.name || `pid ${report.pid}`,
@@ -175,7 +174,7 @@ async function chooseDefaultTargets(
 ): Promise<CommandTargets> {
   const lists = await findSupervisors()
   const { responsiveServers, unresponsiveServers } = preferSessionDirectory(servers)
-  const active = responsiveServers.filter(({ report }) => report.phase !== 'leaving')
+  const active = responsiveServers.filter(isActive)
   const findSupervisorOf = (server: FoundServer) =>
     lists.find((list) => findMemberReport(list, server))
   const groups = new Set(

@@ -117,6 +117,19 @@ test('ctl: selects the only active server, and never guesses among several', asy
   t.equal(await run('list'), 'stderr: preforkd: broken\nexit 3')
 })
 
+test('ctl: ignores the old parent of an upgrade until its socket is gone', async (t) => {
+  const { addServer, run } = setUp(t)
+  const old = await addServer('a', pidA)
+  await addServer('a', pidB)
+  for (const phase of ['leaving', 'stopped'] as const) {
+    old.replies['/status'] = serverReport({ name: 'a', pid: pidA, phase })
+    for (const line of ['ctl park', 'ctl stop', 'ctl stop a', 'ctl stop all']) {
+      t.match(await run(line), `pid ${pidB})\nexit 0`, `${line}, ${phase}`)
+    }
+  }
+  t.strictSame(old.posts, [])
+})
+
 test("ctl: refuses to change another project's server or server list unless it is named", async (t) => {
   const { directory, addServer, addList, run } = setUp(t)
   const other = join(directory, '../other')
