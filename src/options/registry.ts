@@ -265,6 +265,14 @@ export function findUnreloadableChanges(
     .filter(({ from, to }) => from !== to)
 }
 
+/** The options that a reload to `after` puts into effect: those that need a restart stay. */
+export function keepRestartOptions(before: Options, after: Options): Options {
+  const names = findUnreloadableChanges('restart', before, after).map(({ name }) => name)
+  if (names.length === 0) return after
+  const keptEntries = names.map((name) => [name, before[name as keyof Options]])
+  return Object.freeze({ ...after, ...Object.fromEntries(keptEntries) })
+}
+
 /** The files and sockets that the parent creates, each with the name of its option. */
 export function filesCreatedByParent(
   options: Options,

@@ -52,8 +52,10 @@ test('reload: warns about a changed logFile, and logs still reads the file in us
   const server = run()
   await waitUntil(() => logText().includes('ready:'), 'the server to be ready')
   configure({ logFile: 'second.log' })
-  t.match(await ctl('reload'), /^a reload does not change logFile: that requires a restart$/m)
-  t.match(await ctl('logs'), /reloaded: generation 2/)
+  for (const generation of [2, 3]) {
+    t.match(await ctl('reload'), /^a reload does not change logFile: that requires a restart$/m)
+    t.match(await ctl('logs'), `reloaded: generation ${generation}`)
+  }
   t.notOk(existsSync(at('second.log')))
   server.signal('SIGTERM')
   t.equal(await server.ended, 0)

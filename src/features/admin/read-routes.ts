@@ -33,7 +33,7 @@ export function createReadRoutes(collector: StatusCollector, reports: ReportCach
   return {
     '/': () => page,
     '/status': cachedRoute((report, full) =>
-      full ? { ...report, options: listEffectiveOptions(collector) } : redactReport(report),
+      full ? { ...report, options: listEffectiveOptions(server) } : redactReport(report),
     ),
     '/kids': cachedRoute(({ kids }, full) => (full ? kids : kids.map(redactKid))),
     '/kids/N': async ({ kidNumber, isTrusted }) => {
@@ -56,7 +56,7 @@ export function createReadRoutes(collector: StatusCollector, reports: ReportCach
     }),
     '/options': ({ isTrusted }) => {
       if (!isTrusted) throw new HttpError(403, 'the options are shown only with statusFull')
-      return { body: listEffectiveOptions(collector) }
+      return { body: listEffectiveOptions(server) }
     },
     '/configuration': ({ isTrusted }) => {
       if (!isTrusted)

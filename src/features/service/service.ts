@@ -211,9 +211,8 @@ export class Service {
   rollback(): Promise<RollbackResult> {
     const server = this.#server
     return this.#withReloadingStatus(async () => {
-      const before = server.options
       const result = await server.rollback()
-      this.#applyOptions(before, server.options)
+      this.#applyOptions(server.options)
       return result
     })
   }
@@ -313,7 +312,6 @@ export class Service {
 
   async #reload(signal: AbortSignal, mode: ReloadMode): Promise<void> {
     const server = this.#server
-    const before = server.options
     const updates = this.#pendingVariables
     const undoUpdate = updateEnvironment(updates, this.#startEnv)
     this.#pendingVariables = {}
@@ -328,7 +326,7 @@ export class Service {
         ...this.#warn('config.env_overridden', this.#checkVariables(options, updates)),
       ]
       await server.reloads.reloadNow(options, signal, mode)
-      this.#applyOptions(before, server.options)
+      this.#applyOptions(options)
     } catch (error) {
       undoUpdate()
       // The server has already logged failures of kids, but it does not see configuration errors.
@@ -359,15 +357,17 @@ export class Service {
   }
 
   /** Applies the new options that affect this process. */
-  #applyOptions(before: Options, after: Options): void {
-    const { log } = this.server
-    const changedNames = findUnreloadableChanges('restart', before, after).map(({ name }) => name)
+  #applyOptions(requested: Options): void {
+    const { log, options } = this.#server
+    const changedNames = findUnreloadableChanges('restart', options, requested).map(
+      ({ name }) => name,
+    )
     if (changedNames.length > 0) {
       const warning = `a reload does not change ${changedNames.join(', ')}: that requires a restart`
       log.warn({ event: 'reload.restart_required' }, warning)
       this.#warnings = [...this.#warnings, warning]
     }
-    if (after.log === undefined) log.level = after.logLevel
+    if (options.log === undefined) log.level = options.logLevel
   }
 
   /** Sends READY=1 to the service manager. */

@@ -6,7 +6,11 @@
 import { firstLineOfError, KidError, UsageError } from '../../common/errors.js'
 import { mustKeepFirstIndex } from '../../core/pool/pool.js'
 import { isSideBySideCheck, rolloutChangingPool } from '../../core/rollout/rollout-record.js'
-import { findUnreloadableChanges, type Options } from '../../options/registry.js'
+import {
+  findUnreloadableChanges,
+  keepRestartOptions,
+  type Options,
+} from '../../options/registry.js'
 import { Deferred } from '../kids/deferred.js'
 import type { Release } from '../kids/spawn/release.js'
 import { checkServerCommand } from '../kids/spawn/server-command.js'
@@ -69,8 +73,9 @@ export class ReloadController {
    * Implements `Preforker.reload`. Throws UsageError synchronously for an option that a reload
    * cannot change.
    */
-  requestReload(options: Options | undefined, mode: ReloadMode = {}): Promise<void> {
+  requestReload(requested: Options | undefined, mode: ReloadMode = {}): Promise<void> {
     validateReloadMode(mode)
+    const options = requested && keepRestartOptions(this.#lifecycle.options, requested)
     const parent =
       options === undefined ? this.#requireRunningParent() : this.#validateReloadOptions(options)
     return this.changeQueue.enqueue('reload', async (signal) => {
@@ -93,7 +98,8 @@ export class ReloadController {
    * Reloads immediately, within the queued change that owns `signal`, for options that are only
    * read at that point. Settles and throws like `requestReload`.
    */
-  reloadNow(options: Options, signal: AbortSignal, mode: ReloadMode = {}): Promise<void> {
+  reloadNow(requested: Options, signal: AbortSignal, mode: ReloadMode = {}): Promise<void> {
+    const options = keepRestartOptions(this.#lifecycle.options, requested)
     const parent = this.#validateReloadOptions(options)
     return this.#beginReload(
       parent,

@@ -22,8 +22,6 @@ import { isPoolFailingToStart } from './start-failure.js'
 
 export class StatusCollector {
   readonly server: ServerView
-  /** A reload cannot change some options, so they keep these values. */
-  readonly initialOptions: ServerView['options']
   readonly inputs: AdminInputs
   readonly adminClientCounts: ClientCounts = { dropped: 0, refused: 0 }
   readonly sampleHistory = new SampleHistory()
@@ -40,7 +38,6 @@ export class StatusCollector {
 
   constructor(server: ServerView, inputs: AdminInputs) {
     this.server = server
-    this.initialOptions = server.options
     this.inputs = inputs
     this.history = new ServerHistory(server)
     this.drainCuts = new DrainCuts(server)

@@ -254,14 +254,12 @@ function activeBatchesOf({ parent }: ServerView, number: number) {
 }
 
 /** The effective options, in the order of the manual. */
-export function listEffectiveOptions({ server, initialOptions }: StatusCollector) {
-  const { options, service } = server
+export function listEffectiveOptions({ options, service }: ServerView) {
   return textOptionNames
     .filter((name) => name in options)
     .map((name) => {
-      const { kind, changeRequires } = getOptionDefinition(name)
-      const source = changeRequires === 'restart' ? initialOptions : options
-      const value: unknown = source[name as keyof Options]
+      const { kind } = getOptionDefinition(name)
+      const value: unknown = options[name as keyof Options]
       const unsetText = kind.canBeOff ? 'off' : formatDefaultValue(name) || 'none'
       return {
         name,
