@@ -10,6 +10,7 @@ import { createRequire } from 'node:module'
 import { dirname, join, relative } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import { build } from 'esbuild'
+import { legacyFiles, legacyModules } from './compat/dist-files.mjs'
 
 const root = fileURLToPath(new URL('..', import.meta.url))
 const dist = join(root, 'dist')
@@ -139,10 +140,7 @@ const { exports: entries } = JSON.parse(readFileSync(join(root, 'package.json'),
 const { '.': _, './service': __, './package.json': ___, ...imported } = entries
 const toModulePath = (path) => path.replace(/^\.\/dist\/|(\.d\.ts|\.js)$/g, '')
 
-/**
- * Standalone modules: the handler entry points, the herd lab's programs, and the path that servers
- * of the first release load.
- */
+/** Standalone modules, such as the handler entry points and the herd lab's programs. */
 const standaloneModules = {
   ...Object.fromEntries(
     Object.values(imported).map((each) => [toModulePath(each.default), toModulePath(each.types)]),
@@ -154,7 +152,7 @@ const standaloneModules = {
       `tools/herd/lab/lab-${name}`,
     ]),
   ),
-  'admin/desk': 'compat/admin-stub',
+  ...legacyModules,
 }
 await build({
   ...commonBuildOptions,
@@ -187,17 +185,10 @@ else require('../parent.cjs').command().command()
 `,
 )
 
-/**
- * Parents of the first release load kids and the admin interface from these paths. So does a parent
- * without /proc.
- */
+/** A parent without /proc starts kids from these paths, and so does one of the first release. */
 writeDistFile('kid/main.js', "import kid from '../kid.cjs'\nkid.main()\n")
 writeDistFile('kid/app.js', "import kid from '../kid.cjs'\nawait kid.app()\n")
-for (const name of sourceExists(['', standaloneModules['admin/desk']])
-  ? ['resources', 'steering']
-  : []) {
-  writeDistFile(`admin/${name}.js`, "export * from './desk.js'\n")
-}
+for (const [path, text] of Object.entries(legacyFiles)) writeDistFile(path, text)
 
 /** The licences of the bundled packages require that their text is included. */
 const licences = [...new Set(bundledPackages)].map((folder) => {

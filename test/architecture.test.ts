@@ -15,7 +15,8 @@ import ts from 'typescript'
  * imports count too.
  *
  * src/compat adapts other releases of preforkd. It knows no feature, so the base server builds
- * without them. Its folder `kid` adapts the kid's own interfaces, and counts as part of the kid.
+ * without them. Its folders `kid` and `cli` adapt the interfaces of those parts, and count as
+ * members of them.
  */
 const rankByPart: Readonly<Record<string, number>> = {
   common: 1,
@@ -148,7 +149,8 @@ function loadsModule(callee: ts.Expression): boolean {
 }
 
 function partOf(path: string): string {
-  if (path.startsWith('compat/kid/')) return 'kid'
+  const [, adaptedPart] = /^compat\/(kid|cli)\//.exec(path) ?? []
+  if (adaptedPart !== undefined) return adaptedPart
   return path.includes('/') ? (path.split('/', 1)[0] as string) : path.replace(/\.ts$/, '')
 }
 

@@ -118,7 +118,7 @@ async function isScheduledJob(name: string, cwd: string): Promise<boolean> {
   return (await findServers({ name })).responsiveServers
     .filter(belongsToCurrentUser)
     .some(
-      ({ report: { schedule, projects = [] } }) =>
+      ({ report: { schedule, projects } }) =>
         schedule && !(project && isOtherProject(project, projects)),
     )
 }

@@ -7,12 +7,17 @@ import { KidError } from '../common/errors.js'
 import { type KidSettings, settingsVersion } from '../protocol/kid-settings.js'
 import { environmentNames as names } from '../protocol/limits.js'
 
+/** The settings, and what their form shows about the parent that wrote them. */
+export interface DecodedKidSettings extends KidSettings {
+  readonly rejectsAbandonedStatus?: true
+}
+
 /**
  * Decodes the settings from the environment. They are trusted, because a parent wrote them, but
  * that parent may be from an earlier release whose files were replaced while it was running.
  * @throws KidError if the parent is from a later release
  */
-export function decodeKidSettings(text: string, env: NodeJS.ProcessEnv): KidSettings {
+export function decodeKidSettings(text: string, env: NodeJS.ProcessEnv): DecodedKidSettings {
   const { version = 1, ...written } = JSON.parse(text)
   if (version > settingsVersion) {
     throw new KidError(
@@ -25,8 +30,15 @@ export function decodeKidSettings(text: string, env: NodeJS.ProcessEnv): KidSett
     given: inferLegacyExplicitOptions(settings),
     leaveTimeout: settings.stopTimeout,
     ...inferLegacyFds(settings, env),
+    ...(settings.queueOrder === undefined && { rejectsAbandonedStatus: true }),
     ...settings,
   }
+}
+
+/** Sets the variables of the kid protocol that the first release does not pass. */
+export function fillInKidVariables(env: NodeJS.ProcessEnv): void {
+  env[names.features] ??= ''
+  env[names.index] ??= `${Number(env[names.kid]) - 1}`
 }
 
 /**
@@ -72,8 +84,8 @@ const legacyDefaults = {
   leakGuard: 'off',
   // Such a parent has no table of sessions, so the kid only warns about them.
   sticky: 'auto',
-  // Undefined, because such a parent does not support the overload status lines.
-  queueOrder: undefined,
+  // Such a parent does not support the overload status lines.
+  queueOrder: 'fifo',
   reportsWrites: false,
 } as const
 

@@ -23,23 +23,29 @@ export const primaryPidEnvName = 'PREFORKD_PRIMARY_PID'
  */
 export const commonJsEntryMark = 'preforkd.commonJsEntry'
 
+/** The part of the settings that matters only between two releases. Only src/compat reads it. */
+export interface CrossReleaseSettings {
+  /** Whether the parent understands the status `overload writes`. */
+  readonly reportsWrites: boolean
+  /** Whether keepAliveTimeout was set, for kids that do not read `given`. */
+  readonly keepAliveGiven: boolean
+  /** Set if the parent gives its kids no session, so that they share its process group. */
+  readonly sharesGroup?: boolean
+}
+
 /**
  * The options that our own kid reads, plus derived values and the descriptors that features pass.
  * Durations are in milliseconds, and undefined means off.
  */
-export interface KidSettings extends Pick<Options, OptionNamesReadBy<'kid'>> {
+export interface KidSettings extends Pick<Options, OptionNamesReadBy<'kid'>>, CrossReleaseSettings {
   readonly blocking: 'on' | 'off'
   readonly proxyProtocol: 'off' | 'required'
   /** A handler module, an app, or a command that is run for each connection. */
   readonly serves: BuiltinKidTarget
   /** The options that were set explicitly. The default of some limits depends on the app. */
   readonly given: readonly string[]
-  /** False for a queue worker or timer process. Parents of earlier releases omit it. */
-  readonly hasClients?: boolean
-  /** Whether the parent understands the status `overload writes`. Earlier releases do not. */
-  readonly reportsWrites?: boolean
-  /** Whether keepAliveTimeout was set. Kids of earlier releases read this instead of `given`. */
-  readonly keepAliveGiven: boolean
+  /** False for a queue worker or timer process. */
+  readonly hasClients: boolean
   /**
    * Set only if the kid enforces the timeout itself: with several slots, or if it runs programs.
    */
@@ -55,11 +61,6 @@ export interface KidSettings extends Pick<Options, OptionNamesReadBy<'kid'>> {
   readonly lateAfter: number
   /** Whether to forbid core dumps, and ptrace by processes of the same user. */
   readonly undumpable: boolean
-  /**
-   * Set only by early parents that gave kids no session of their own, so that they share its
-   * process group.
-   */
-  readonly sharesGroup?: boolean
   /**
    * The parent's pid. If the kid's ppid differs, the parent has died and the kid was reparented.
    */
@@ -108,13 +109,13 @@ export interface KidSettings extends Pick<Options, OptionNamesReadBy<'kid'>> {
     readonly usual: readonly number[]
     /** How many of the first listeners come from socket activation. */
     readonly handed: number
-    /** Whether the parent understands the request `free`. Older parents get `close` instead. */
+    /** Whether the parent understands the request `free`. Only src/compat reads it. */
     readonly knowsFree?: boolean
   }
   /** The numbers of the TLS listeners. If set, the kid has a pipe with the certificates. */
   readonly tlsListeners?: readonly number[] | undefined
   readonly certificatesFd?: number
-  /** For sticky sessions: the file with the table of owners. Older parents send neither field. */
+  /** For sticky sessions: the file with the table of owners. */
   readonly sessionsFd?: number
   readonly relay?: {
     /** A random word in the names of this server's relay sockets and their directory. */

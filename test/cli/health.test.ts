@@ -5,7 +5,6 @@ import { join } from 'node:path'
 import { type Test, test } from 'tap'
 import { ControlClient } from '../../src/cli/ctl/client.js'
 import { formatServerList } from '../../src/cli/ctl/format-reports.js'
-import type { ServerReport } from '../../src/features/admin/report/report.js'
 import { freePort, shortTempDirectory } from '../harness/addresses.js'
 import { defaultTimeoutMs, signal, waitUntil } from '../harness/processes.js'
 import { startServer } from '../harness/run.js'
@@ -56,7 +55,7 @@ test('health: ctl status shows a crash with its error, and the public status add
   t.match(await request(), /^200 /)
   const error = 'TypeError: the order has no total'
   t.match(await ctlOutput(control, 'status'), `ended with exit code 1: ${error}\n`)
-  const report = await control.get<ServerReport>('/status')
+  const report = await control.getStatus()
   t.match(formatServerList([report]), new RegExp(` 1 +\\d\\d:\\d\\d:\\d\\d ${error}  `))
   t.match(await admin('/status'), '"crashes":{"count":1,"last":{"at":')
   t.notMatch(await admin('/status'), /no total|projects/)
@@ -71,7 +70,7 @@ test('health: a server whose kids cannot start is not ready until one is up agai
   await run.logged(/ ended with exit code 1/, 2)
   t.equal(await admin('/readyz'), '503 the server has no kid, and none can start\n')
   t.match(await admin('/healthz'), /^200 /)
-  t.match(formatServerList([await control.get<ServerReport>('/status')]), ' failing ')
+  t.match(formatServerList([await control.getStatus()]), ' failing ')
   rmSync(down)
   t.match(await request(), /^200 /)
   t.equal(await admin('/readyz'), '200 ready\n')

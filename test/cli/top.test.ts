@@ -12,12 +12,13 @@ import {
   type ViewState,
 } from '../../src/cli/ctl/top-view.js'
 import { formatTable } from '../../src/common/columns.js'
+import { completeStatus } from '../../src/compat/cli/server-status.js'
 import type { KidReport } from '../../src/features/admin/report/report.js'
 import { FakeServer } from '../features/admin/fake/reports.js'
-import { kidReport, now, serverReport } from '../features/admin/fixed-reports.js'
+import { kidReport, now, statusResponse } from '../features/admin/fixed-reports.js'
 
 function screenData(kids: readonly KidReport[]): ScreenData {
-  const report = serverReport({ kids: [...kids], overloadToldSince: now - 3_000 })
+  const report = statusResponse({ kids: [...kids], overloadToldSince: now - 3_000 })
   const event = { id: 1, kind: 'gone', at: now, kid: 1, code: 0 }
   return { report, samples: [], events: Array.from({ length: 9 }, () => event) }
 }
@@ -61,7 +62,11 @@ t.test('top: the screen fits every terminal size, with and without color', async
 t.test('top: with 400 kids in trouble, the key figures fit on a small screen', async (t) => {
   const now = Date.now()
   const fakeServer = new FakeServer({ scene: 'trouble', kids: 400, requests: true })
-  const scene = { report: fakeServer.status(now), samples: fakeServer.samples(now), events: [] }
+  const scene = {
+    report: completeStatus(fakeServer.status(now)),
+    samples: fakeServer.samples(now),
+    events: [],
+  }
   for (const columns of [40, 80]) {
     const text = (view: ViewState, hasColors: boolean) =>
       renderScreen(scene, view, { columns, rows: 24, hasColors }).join('\n')
@@ -88,7 +93,11 @@ t.test('top: with 400 kids in trouble, the key figures fit on a small screen', a
     / req\/s /,
   )
   const calmServer = new FakeServer({ scene: 'busy', kids: 4 })
-  const report = { ...scene, report: calmServer.status(now), samples: calmServer.samples(now) }
+  const report = {
+    ...scene,
+    report: completeStatus(calmServer.status(now)),
+    samples: calmServer.samples(now),
+  }
   const lines = renderScreen(report, initialView, { columns: 80, rows: 24, hasColors: true })
   t.match(lines.join('\n'), /\n\d+ connections\/s {2}0 waiting/, 'without requests')
   t.match(lines.join('\n'), / {2}0 shed|^0 lost/m, 'a counter that has not grown has no colour')
@@ -178,7 +187,7 @@ t.test('top: the main problem is in the first line', async (t) => {
   ] as const) {
     const fakeServer = new FakeServer({ scene, kids: 8, requests: true })
     const shownData = {
-      report: fakeServer.status(now),
+      report: completeStatus(fakeServer.status(now)),
       samples: fakeServer.samples(now),
       events: [],
     }

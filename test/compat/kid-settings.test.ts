@@ -144,6 +144,8 @@ test('kid settings: keys that an older parent omits default to the behavior of i
     decodeKidSettings(JSON.stringify(settings), { PREFORKD_STATUS_FD: '5' })
   t.hasStrict(decode(firstReleaseSettings), {
     hasClients: true,
+    queueOrder: 'fifo',
+    rejectsAbandonedStatus: true,
     leaveTimeout: 30_000,
     accessFd: undefined,
     loadedFd: undefined,

@@ -3,6 +3,7 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { formatServerStatus } from '../../src/cli/ctl/format-reports.js'
+import { completeStatus } from '../../src/compat/cli/server-status.js'
 import type { EventLoopReport } from '../../src/parent/reporting/feature-stats.js'
 import { sendRequest } from '../clients/http.js'
 import { ask as askAdmin, pollUntil } from '../features/admin/admin-client.js'
@@ -35,7 +36,7 @@ withServer(
     t.ok(utilization > 0 && utilization <= 1, `utilization ${utilization}`)
     t.ok(busy < Date.now() - report.kids[0].bornAt, `busy for ${busy} ms`)
     t.match(
-      formatServerStatus(report),
+      formatServerStatus(completeStatus(report)),
       /^event loop {2}kid 1: utilization \d+%, delay [\d.]+ m?s$/m,
     )
     const { text } = await askAdmin(controlPath, '/metrics')

@@ -6,11 +6,13 @@ import { once } from 'node:events'
 import { type IncomingMessage, request } from 'node:http'
 import { connect, type Socket } from 'node:net'
 import { firstLineOfError, PreforkdError, UsageError } from '../../common/errors.js'
+import { completeStatus, type RawStatus } from '../../compat/cli/server-status.js'
 import type { SocketKind } from '../../features/admin/socket-path.js'
 import { escapeInvisibleCharacters } from '../../parent/kids/sanitize.js'
 import { connectToUnixSocket } from '../../system/sockets/connect-unix.js'
 import type { EventReport } from './format-reports.js'
 import { isValidResponse, parseResponseBody } from './response-validation.js'
+import type { StatusResponse } from './status-response.js'
 
 /** Exit codes of `preforkd ctl`. LSB init scripts also use 3 for a service that is not running. */
 export const ctlExitCodes = { done: 0, refused: 1, usage: 2, noServer: 3 } as const
@@ -79,6 +81,11 @@ export class ControlClient {
       resource,
       budget,
     )) as Body
+  }
+
+  /** Fetches the status of a server, not of a supervisor. Throws like `get`. */
+  async getStatus(budget?: ReadBudget): Promise<StatusResponse> {
+    return completeStatus(await this.get<RawStatus>('/status', budget))
   }
 
   /**

@@ -5,7 +5,7 @@
 import { formatTable } from '../../common/columns.js'
 import { UsageError } from '../../common/errors.js'
 import type { DrainReport } from '../../features/admin/report/drain-cuts.js'
-import type { OptionReport, ServerReport } from '../../features/admin/report/report.js'
+import type { OptionReport } from '../../features/admin/report/report.js'
 import { parseListenAddress } from '../../options/listen-address.js'
 import type { RollbackResult } from '../../parent/server/reloads.js'
 import { startProcess } from '../../system/processes/start-process.js'
@@ -26,6 +26,7 @@ import { saveCpuProfile, saveHeapSnapshot } from './inspect.js'
 import { formatLeakReport } from './leaks.js'
 import { saveLoadRecording } from './record-load.js'
 import { runReload } from './reload.js'
+import type { StatusResponse } from './status-response.js'
 import { runUpgrade } from './upgrade.js'
 import { type CommandName, commandUsages } from './usage.js'
 
@@ -100,11 +101,11 @@ const encodeFirstArg = ({ args }: CommandContext, index = 0) =>
   encodeURIComponent(args[index] ?? '')
 
 const commandHandlers: Readonly<Record<CommandName, (context: CommandContext) => Promise<void>>> = {
-  status: (context) =>
-    createGetCommand<ServerReport>('/status', (report) =>
-      formatServerStatus(report, context.isBrief),
-    )(context),
-  kids: createGetCommand<ServerReport['kids']>('/kids', (kids) =>
+  status: async ({ controlClient, json, isBrief, write }) => {
+    const status = await controlClient.getStatus()
+    write(json ? `${JSON.stringify(status.raw)}\n` : formatServerStatus(status, isBrief))
+  },
+  kids: createGetCommand<StatusResponse['kids']>('/kids', (kids) =>
     formatTable(kidColumns(Date.now(), kids), kids),
   ),
   kid: createGetCommand('/kids/N', formatKidDetails),
@@ -172,9 +173,9 @@ const commandHandlers: Readonly<Record<CommandName, (context: CommandContext) =>
   ),
 }
 
-/** A server with a control socket is running. For the others, see ctl-lists.ts. */
+/** A server with a control socket is running. For the others, see list-commands.ts. */
 async function runStart(context: CommandContext): Promise<void> {
-  const { schedule } = await context.controlClient.get<ServerReport>('/status')
+  const { schedule } = await context.controlClient.getStatus()
   if (schedule !== undefined && schedule.runningSince === undefined) {
     return createPostCommand('/run', 'run started; preforkd list shows its result')(context)
   }
@@ -211,7 +212,7 @@ const kidStartingCommands: ReadonlySet<CommandName> = new Set([
 /** Prints what the server is waiting for if that takes long, until `signal` aborts. */
 export function printSlowStarts(control: ControlClient, signal: AbortSignal): void {
   const print = ({ message }: EventReport) => process.stderr.write(`preforkd: ${message}\n`)
-  // Older servers do not have this event, and the command itself reports a server that is gone.
+  // The command itself reports what is wrong with the server.
   control.streamEvents('?kind=slowStart', print, signal).catch(() => {})
 }
 
@@ -250,7 +251,7 @@ const readOnlyCommands: ReadonlySet<CommandName> = new Set([
 
 async function describeServer(control: ControlClient, command: CommandName): Promise<string> {
   try {
-    const { name, url, pid } = await control.get<ServerReport>('/status')
+    const { name, url, pid } = await control.getStatus()
     const process = `${command === 'upgrade' ? 'old pid' : 'pid'} ${pid}`
     return name || url ? `server ${name || url}, ${process}` : `server with ${process}`
   } catch (error) {

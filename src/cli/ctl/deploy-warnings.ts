@@ -3,10 +3,10 @@
 import { resolveDirectorySymlinks, workingDirectory } from '../../common/directory.js'
 import { PreforkdError } from '../../common/errors.js'
 import { findProjectOrDirectory, type Project } from '../../features/admin/project.js'
-import type { ServerReport } from '../../features/admin/report/report.js'
 import { escapeInvisibleCharacters } from '../../parent/kids/sanitize.js'
 import { isOtherProject } from '../project-match.js'
 import type { ControlClient } from './client.js'
+import type { StatusResponse } from './status-response.js'
 
 /** Call this after a successful reload. */
 export async function warnAboutOtherRelease(control: ControlClient): Promise<void> {
@@ -17,16 +17,16 @@ export async function warnAboutOtherRelease(control: ControlClient): Promise<voi
   if (warning) printWarning(warning)
 }
 
-/** Call this after a successful upgrade: earlier releases sized the pool of such an app. */
-export async function warnIfAppForks(control: ControlClient): Promise<void> {
-  if (!(await fetchStatusIfPossible(control))?.programForks) return
-  printWarning(
-    'the app forks with node:cluster, so it decides the number of its workers: kids, maxKids and resize have no effect, unless you set clusterPrimary to off',
-  )
+export const appForksWarning =
+  'the app forks with node:cluster, so it decides the number of its workers: kids, maxKids and resize have no effect, unless you set clusterPrimary to off'
+
+/** False if the status cannot be read. */
+export async function fetchWhetherAppForks(control: ControlClient): Promise<boolean> {
+  return (await fetchStatusIfPossible(control))?.programForks ?? false
 }
 
-function fetchStatusIfPossible(control: ControlClient): Promise<ServerReport | undefined> {
-  return control.get<ServerReport>('/status').catch((error: unknown) => {
+function fetchStatusIfPossible(control: ControlClient): Promise<StatusResponse | undefined> {
+  return control.getStatus().catch((error: unknown) => {
     if (!(error instanceof PreforkdError)) throw error
     return undefined
   })
@@ -35,7 +35,7 @@ function fetchStatusIfPossible(control: ControlClient): Promise<ServerReport | u
 /** Returns undefined unless `own` is a release of the server's project that it does not run. */
 export function describeOtherRelease(
   own: Project,
-  { release, projects = [] }: Pick<ServerReport, 'release' | 'projects'>,
+  { release, projects }: Pick<StatusResponse, 'release' | 'projects'>,
 ): string | undefined {
   if (release === undefined || projects.length === 0 || isOtherProject(own, projects)) return
   const { current, previous = current } = release

@@ -2,11 +2,14 @@
 
 import { workingDirectory } from '../../common/directory.js'
 import { type PreforkdError, UsageError } from '../../common/errors.js'
-import { findServerThatWouldCrash, wouldCrashOnConnect } from '../../compat/crash-prone-server.js'
+import {
+  crashProneServerError,
+  findServerThatWouldCrash,
+  wouldCrashOnConnect,
+} from '../../compat/cli/crash-prone-server.js'
 import { hasClosedListeners } from '../../core/state.js'
 import type { ListReport } from '../../features/admin/list-report.js'
 import { findProject } from '../../features/admin/project.js'
-import type { ServerReport } from '../../features/admin/report/report.js'
 import {
   controlSocketPath,
   listSocketPids,
@@ -28,6 +31,7 @@ import {
   RequestRefusedError,
   SlowServerError,
 } from './client.js'
+import type { StatusResponse } from './status-response.js'
 import type { AdminInvocation } from './usage.js'
 
 /** A running process that responded with its status. */
@@ -38,8 +42,8 @@ interface FoundProcess<Report> {
   readonly report: Report
 }
 
-export type FoundServer = FoundProcess<ServerReport>
-/** The supervisor of a list. Those of older releases have no socket, and are not found. */
+export type FoundServer = FoundProcess<StatusResponse>
+/** The supervisor of a list. */
 export type FoundSupervisor = FoundProcess<ListReport>
 
 /** A running server whose status could not be read. */
@@ -69,7 +73,7 @@ export async function findServers(
     findSockets('server')
       .filter((sockets) => pid === undefined || `${sockets.pid}` === pid)
       .filter((sockets) => name === undefined || mayMatchServerName(sockets.pid, name))
-      .map((sockets) => fetchStatus(sockets, timeoutMs)),
+      .map((sockets) => fetchServerStatus(sockets, timeoutMs)),
   )
   const foundServers = answers.flatMap((answer) => (answer && 'report' in answer ? [answer] : []))
   return {
@@ -85,7 +89,9 @@ export async function findSupervisors(pid?: number): Promise<FoundSupervisor[]> 
   const answers = await Promise.all(
     findSockets('list')
       .filter((sockets) => pid === undefined || sockets.pid === pid)
-      .map((sockets) => fetchStatus<ListReport>(sockets)),
+      .map((sockets) =>
+        fetchStatus(sockets, (client) => client.get<ListReport>('/status', sockets.budget)),
+      ),
   )
   return answers.flatMap((answer) => (answer && 'report' in answer ? [answer] : []))
 }
@@ -114,22 +120,26 @@ function findSockets(kind: SocketKind): ProcessSockets[] {
   return [...processes.values()]
 }
 
+async function fetchServerStatus(
+  server: ProcessSockets,
+  timeoutMs?: number,
+): Promise<FoundServer | UnresponsiveServer | undefined> {
+  const { pid, budget, sockets } = server
+  if (sockets[0] !== undefined && wouldCrashOnConnect(pid))
+    return { pid, directory: sockets[0].directory, error: crashProneServerError(pid) }
+  return fetchStatus(server, (client) => client.getStatus(budget), timeoutMs)
+}
+
 /** Returns undefined if the process has exited and left stale sockets. */
-async function fetchStatus<Report = ServerReport>(
-  { kind, pid, budget, sockets }: ProcessSockets,
+async function fetchStatus<Report>(
+  { kind, pid, sockets }: ProcessSockets,
+  fetchReport: (client: ControlClient) => Promise<Report>,
   timeoutMs?: number,
 ): Promise<FoundProcess<Report> | UnresponsiveServer | undefined> {
   for (const { path, directory } of sockets) {
-    // Release 0.1.0 has no socket for a list.
-    if (kind === 'server' && wouldCrashOnConnect(pid))
-      return { pid, directory, error: removedReleaseError(pid) }
     const controlClient = new ControlClient(path, timeoutMs, { kind, uid: directory.uid })
     try {
-      return {
-        controlClient,
-        directory,
-        report: await controlClient.get<Report>('/status', budget),
-      }
+      return { controlClient, directory, report: await fetchReport(controlClient) }
     } catch (error) {
       if (error instanceof RequestRefusedError) return { pid, directory, error }
       if (error instanceof SlowServerError) {
@@ -139,12 +149,6 @@ async function fetchStatus<Report = ServerReport>(
     }
   }
   return undefined
-}
-
-function removedReleaseError(pid: number): RequestRefusedError {
-  return new RequestRefusedError(
-    `the server with pid ${pid} runs preforkd 0.1.0 from deleted files, and a request would crash it: restart it, or send it USR2`,
-  )
 }
 
 /**
@@ -212,7 +216,7 @@ export function preferSessionDirectory(servers: SearchResult): SearchResult {
 export function makeReadOnlyIfForeign(found: FoundServer): FoundServer {
   const directory = workingDirectory()
   const ownProject = directory === undefined ? undefined : findProject(directory)
-  const { pid, name, projects = [] } = found.report
+  const { pid, name, projects } = found.report
   if (ownProject !== undefined && isOtherProject(ownProject, projects)) {
     const server = name === '' ? `the server with pid ${pid}` : `the server ${name}`
     found.controlClient.readOnlyError = new NoServerError(
@@ -243,7 +247,7 @@ export async function chooseServer(
   const { control } = selector
   if (control !== undefined) {
     const owner = findServerThatWouldCrash(control)
-    if (owner !== undefined) throw removedReleaseError(owner)
+    if (owner !== undefined) throw crashProneServerError(owner)
     return new ControlClient(control)
   }
   return selectServer(await findServers(selector, timeoutMs), selector).controlClient

@@ -11,7 +11,7 @@ const shortDrainWaitMs = 1_000
 /** A kid whose timeout is nearer than this is followed to its end. */
 const maxDrainWaitMs = 10_000
 
-/** One line for each cut. An older server reports none. */
+/** One line for each cut. The answer to a stop omits an empty list. */
 export function formatDrainCuts(cuts: readonly DrainCut[] = []): string {
   return cuts.map(({ kid, message }) => `kid ${kid}: ${message}\n`).join('')
 }
@@ -38,7 +38,7 @@ export async function printDrainCutsAfterReload(
       await sleep(pollIntervalMs)
     }
   } catch (error) {
-    // The reload has succeeded, even if the server is older or has stopped since.
+    // The reload has succeeded, even if its drains cannot be read.
     if (!(error instanceof PreforkdError)) throw error
   }
 }

@@ -5,17 +5,11 @@
 
 import { type Column, formatTable } from '../../common/columns.js'
 import { formatBytes, formatDuration, formatPercent, formatRounded } from '../../common/format.js'
-import { loggedOverloadSince } from '../../compat/server-status.js'
 import type { KidInspection } from '../../features/admin/inputs.js'
 import type { ListMemberReport } from '../../features/admin/list-report.js'
 import { assessHealth } from '../../features/admin/report/health.js'
 import type { MachineReport } from '../../features/admin/report/machine.js'
-import type {
-  KidDetails,
-  KidReport,
-  OptionReport,
-  ServerReport,
-} from '../../features/admin/report/report.js'
+import type { KidDetails, KidReport, OptionReport } from '../../features/admin/report/report.js'
 import { describeFreeze } from '../../parent/loop/releases.js'
 import type { RequestRecord, RequestRecords } from '../../parent/reporting/feature-stats.js'
 import type { ChannelTraffic } from '../../protocol/messaging.js'
@@ -30,6 +24,7 @@ import {
 } from './format.js'
 import { phaseByState } from './member-states.js'
 import { lastRunText, nextRunText, scheduleLines } from './schedule-text.js'
+import type { StatusResponse } from './status-response.js'
 
 /** One event from the /events stream. */
 export interface EventReport {
@@ -45,8 +40,8 @@ type StatusLine = [label: string, text: string]
  * The output of `ctl status`: a summary for people, and then the details, unless `isBrief`. Scripts
  * find lines by their labels, so those stay.
  */
-export function formatServerStatus(report: ServerReport, isBrief = false): string {
-  const { name, pid, now, kids, findings = [] } = report
+export function formatServerStatus(report: StatusResponse, isBrief = false): string {
+  const { name, pid, now, kids, findings } = report
   const { phase, title } = assessHealth(report)
   const startedText = `started ${formatDuration(now - report.startedAt, 'short')} ago`
   const inStates = Object.entries(countKidsByState(report))
@@ -77,12 +72,12 @@ export function formatServerStatus(report: ServerReport, isBrief = false): strin
 }
 
 /** An app that has not come up may yet listen. */
-function formatServerAddress(report: ServerReport): string {
+function formatServerAddress(report: StatusResponse): string {
   return report.url || (assessHealth(report).phase === 'running' ? 'no clients' : 'no address')
 }
 
 /** The details that even a brief status must not hide. */
-function pastFailureLines(report: ServerReport): StatusLine[] {
+function pastFailureLines(report: StatusResponse): StatusLine[] {
   const { reloads, crashes, counters } = report
   return [
     ...(reloads[0]?.ok === false ? [generationLine(report)] : []),
@@ -91,7 +86,7 @@ function pastFailureLines(report: ServerReport): StatusLine[] {
   ]
 }
 
-function generationLine(report: ServerReport): StatusLine {
+function generationLine(report: StatusResponse): StatusLine {
   const { now, reloads } = report
   const [last] = reloads
   const reloadText =
@@ -108,11 +103,11 @@ function generationLine(report: ServerReport): StatusLine {
   return ['generation', `${report.generation} ${since}; ${reloadText}`]
 }
 
-function detailLines(report: ServerReport): StatusLine[] {
-  const { counters, now, kids, rates, machine } = report
+function detailLines(report: StatusResponse): StatusLine[] {
+  const { counters, now, kids, rates, machine, options } = report
   const formatPeriodRate = (period: keyof typeof rates) => `${rates[period].accepted}/s`
   const kills = Object.entries(counters.kills).map(([reason, count]) => `${count} ${reason}`)
-  const overloadSince = loggedOverloadSince(report)
+  const overloadSince = report.overloadToldSince
   const overloadText =
     overloadSince > 0
       ? `yes, for ${formatDuration(now - overloadSince, 'short')}`
@@ -131,14 +126,13 @@ function detailLines(report: ServerReport): StatusLine[] {
       `${counters.accepted}; ${formatPeriodRate(1)} now, ${formatPeriodRate(10)} over 10 s, ${formatPeriodRate(60)} over 60 s`,
     ],
     ['lost', `${counters.lost} lost, ${counters.shed} shed, ${counters.cut} cut`],
-    ['abandoned', `${pluralize(counters.gaveUp ?? 0, 'request')} whose clients gave up`],
+    ['abandoned', `${pluralize(counters.gaveUp, 'request')} whose clients gave up`],
     ...lostLogLines(counters.logDropped),
     ...crashLines(report),
     ['killed', kills.join(', ') || 'no kid'],
     ['parent', `${formatBytes(report.rss, 'short')} resident, ${formatPercent(report.load)} CPU`],
     ['versions', `preforkd ${report.version}, Node.js ${report.node}`],
   ]
-  const { options = [] } = report as { options?: readonly OptionReport[] }
   // Only a path is quoted.
   const [, logFile] =
     /^"(.*)"$/.exec(options.find(({ name }) => name === 'logFile')?.value ?? '') ?? []
@@ -156,8 +150,7 @@ function lostLogLines(count: number): StatusLine[] {
   ]
 }
 
-/** Servers of older versions report no release. */
-function releaseLines(release: ServerReport['release'], hasCanary: boolean): StatusLine[] {
+function releaseLines(release: StatusResponse['release'], hasCanary: boolean): StatusLine[] {
   if (release === undefined) return []
   const { current, previous = 'none', next, rejected, frozen, thawsOnStart } = release
   const lines: StatusLine[] = [['release', `${current}; previous: ${previous}`]]
@@ -172,7 +165,7 @@ function releaseLines(release: ServerReport['release'], hasCanary: boolean): Sta
 /**
  * Keep-alive connections say nothing about the load, so requests are shown where they are known.
  */
-function trafficLines({ requests, rates, url }: ServerReport): StatusLine[] {
+function trafficLines({ requests, rates, url }: StatusResponse): StatusLine[] {
   if (requests === undefined) {
     return url === '' ? [] : [['traffic', `${formatRounded(rates[10].accepted)} connections/s`]]
   }
@@ -187,19 +180,18 @@ function trafficLines({ requests, rates, url }: ServerReport): StatusLine[] {
   ]
 }
 
-function sumOverProcesses(report: ServerReport, figure: 'load' | 'rss'): number {
+function sumOverProcesses(report: StatusResponse, figure: 'load' | 'rss'): number {
   return report.kids.reduce((sum, kid) => sum + kid[figure], report[figure])
 }
 
 /** Memory is first sampled a second after the start. */
-function memoryText(report: ServerReport): string {
+function memoryText(report: StatusResponse): string {
   if (report.rss === 0) return 'not measured yet'
   const cpuText = formatPercent(sumOverProcesses(report, 'load'))
   return `${formatBytes(sumOverProcesses(report, 'rss'), 'short')} resident in parent and kids, ${cpuText} CPU`
 }
 
-/** Servers of older releases do not count crashes. */
-function crashLines({ crashes, now }: ServerReport): StatusLine[] {
+function crashLines({ crashes, now }: StatusResponse): StatusLine[] {
   if (crashes === undefined) return []
   const { count, last } = crashes
   if (last === undefined) return [['crashes', 'none']]
@@ -212,7 +204,7 @@ function crashLines({ crashes, now }: ServerReport): StatusLine[] {
 /** The longest error text that `list` shows. `status` shows it in full. */
 const maxListedErrorLength = 60
 
-function lastCrashText({ crashes, now }: ServerReport): string {
+function lastCrashText({ crashes, now }: StatusResponse): string {
   const lastCrash = crashes?.last
   if (lastCrash === undefined) return '-'
   const error = lastCrash.message || `ended ${lastCrash.how}`
@@ -243,7 +235,7 @@ function eventLoopLines(kids: readonly KidReport[]): StatusLine[] {
   return texts.map((text, at) => [at === 0 ? 'event loop' : '', text])
 }
 
-function canaryLines({ canary, release, now }: ServerReport): StatusLine[] {
+function canaryLines({ canary, release, now }: StatusResponse): StatusLine[] {
   if (!canary) return []
   const nextReleaseText = release?.next === undefined ? '' : `; ${release.next}`
   return [
@@ -347,7 +339,7 @@ function formatChannelTraffic(
   return `${formatTraffic(received)} from ${peer}, ${formatTraffic(sent)} to ${peer}, ${state}`
 }
 
-export function listenersText(listeners: ServerReport['listeners']): string {
+export function listenersText(listeners: StatusResponse['listeners']): string {
   const valueOrDash = (value: number | undefined) => (value === undefined ? '-' : `${value}`)
   return formatTable(
     [
@@ -395,7 +387,10 @@ export function optionsText(options: readonly OptionReport[]): string {
  * How often the app was started again: by a successful reload, after the crash of a kid that was
  * up, or by the supervisor that reports these members.
  */
-export function countRestarts(report: ServerReport, members: readonly ListMemberReport[]): number {
+export function countRestarts(
+  report: StatusResponse,
+  members: readonly ListMemberReport[],
+): number {
   const member = members.find(({ pid }) => pid === report.pid)
   const replacedCount = report.schedule === undefined ? (report.crashes?.afterStart ?? 0) : 0
   return report.reloadsDone + replacedCount + (member?.restarts ?? 0)
@@ -406,11 +401,11 @@ export function countRestarts(report: ServerReport, members: readonly ListMember
  * new ones go last.
  */
 export function formatServerList(
-  reports: readonly ServerReport[],
+  reports: readonly StatusResponse[],
   members: readonly ListMemberReport[] = [],
 ): string {
-  type Row = ServerReport | ListMemberReport
-  const ifRunning = (text: (report: ServerReport) => string) => (row: Row) =>
+  type Row = StatusResponse | ListMemberReport
+  const ifRunning = (text: (report: StatusResponse) => string) => (row: Row) =>
     'phase' in row ? text(row) : '-'
   const ifScheduled = (text: typeof lastRunText) =>
     ifRunning(({ schedule, now }) => (schedule === undefined ? '-' : text(schedule, now)))

@@ -1,7 +1,7 @@
 /** Wording and figures that ctl and top share. Pure. */
 
 import { formatDuration } from '../../common/format.js'
-import type { ServerReport } from '../../features/admin/report/report.js'
+import type { StatusResponse } from './status-response.js'
 
 /** `1 kid`, `2 kids`. */
 export function pluralize(count: number, noun: string): string {
@@ -20,7 +20,7 @@ export const newestFirstExplanation =
   'clients are giving up, so the newest requests are served first'
 
 /** Counts the clients that wait in the backlogs and inside kids. */
-export function countWaitingClients({ listeners, kids }: ServerReport): number {
+export function countWaitingClients({ listeners, kids }: StatusResponse): number {
   return [...listeners, ...kids].reduce((sum, { waiting }) => sum + waiting, 0)
 }
 
@@ -30,7 +30,7 @@ export function formatLatency(milliseconds: number | null): string {
 }
 
 /** Counts kids by the state that people see: a kid whose event loop is stuck is `blocked`. */
-export function countKidsByState({ kids, states }: ServerReport) {
+export function countKidsByState({ kids, states }: StatusResponse) {
   const counts = { ...states, blocked: 0 }
   for (const { state, blockedSince } of kids) {
     if (blockedSince === undefined) continue

@@ -4,15 +4,15 @@
  */
 
 import { setTimeout as sleep } from 'node:timers/promises'
-import { supportsCanary } from '../../compat/server-status.js'
+import { assertCanarySupport, assertEnvironmentSupport } from '../../compat/cli/older-server.js'
 import { defaultCheckDurationMs } from '../../core/rollout/verdict.js'
-import type { ServerReport } from '../../features/admin/report/report.js'
 import { validateReloadMode } from '../../parent/server/reload-mode.js'
 import type { ReloadReport } from '../../parent/server/reloads.js'
 import { formatCanaryHeadline, formatFailureComparison } from './canary-text.js'
 import { type ControlClient, RequestRefusedError } from './client.js'
 import { warnAboutOtherRelease } from './deploy-warnings.js'
 import { printDrainCutsAfterReload } from './drain-cuts.js'
+import type { StatusResponse } from './status-response.js'
 
 /** The inputs of the reload command. */
 export interface ReloadContext {
@@ -45,18 +45,13 @@ const maxProgressIntervalMs = 60_000
 export async function runReload(context: ReloadContext): Promise<void> {
   const { controlClient, json, force = false, canary, env, signal, write } = context
   validateReloadMode({ force, canary })
-  const reportBefore = await controlClient.get<ServerReport>('/status').catch((error: unknown) => {
+  const reportBefore = await controlClient.getStatus().catch((error: unknown) => {
     // A server that cannot report its status may still reload.
     if (!(error instanceof RequestRefusedError)) throw error
     return undefined
   })
-  if (canary !== undefined && !supportsCanary(reportBefore)) {
-    throw new RequestRefusedError(
-      `the server at ${controlClient.path} runs a preforkd version without canary support`,
-    )
-  }
-  // An older server lacks this route too. It would reject the body with a misleading message.
-  if (env !== undefined) await controlClient.get('/configuration')
+  if (canary !== undefined) assertCanarySupport(controlClient, reportBefore)
+  if (env !== undefined) await assertEnvironmentSupport(controlClient)
   const query = new URLSearchParams()
   if (force) query.set('force', 'yes')
   if (canary !== undefined) query.set('canary', canary)
@@ -91,13 +86,13 @@ function describeReloadResult({ release, check }: ReloadResponse): string {
 
 async function showProgress(
   { controlClient, write }: ReloadContext,
-  before: ServerReport | undefined,
+  before: StatusResponse | undefined,
   done: AbortSignal,
 ): Promise<void> {
   let nextLineAt: number | undefined
   while (await sleep(pollIntervalMs, true, { signal: done }).catch(() => false)) {
     // If the server is gone, the reload request reports that.
-    const report = await controlClient.get<ServerReport>('/status').catch(() => undefined)
+    const report = await controlClient.getStatus().catch(() => undefined)
     const canary = report?.canary
     if (done.aborted || !report || !canary?.since) continue
     // This canary belongs to the previous reload, which the new one is about to abort.

@@ -3,6 +3,7 @@
 import { dirname } from 'node:path'
 import { isSameFile, workingDirectory } from '../../common/directory.js'
 import { type PreforkdError, UsageError } from '../../common/errors.js'
+import { findLegacyServerGroup } from '../../compat/cli/older-server.js'
 import type { ListMemberReport } from '../../features/admin/list-report.js'
 import { findProject } from '../../features/admin/project.js'
 import { readProcessStat } from '../../system/processes/stat.js'
@@ -22,7 +23,6 @@ import {
   type SearchResult,
   type ServerSelector,
   selectServer,
-  supervisorPid,
 } from './discovery.js'
 import { isAboutToStart } from './member-states.js'
 
@@ -208,12 +208,6 @@ async function chooseDefaultTargets(
   return { servers: targets, selectionKind: 'nothing' }
 }
 
-/** The supervisors of older releases have no socket. */
-function findLegacyServerGroup({ report, directory }: FoundServer): string | undefined {
-  const supervisor = supervisorPid(report.pid)
-  return supervisor === undefined ? undefined : `${directory.uid} ${supervisor}`
-}
-
 /**
  * Whether a command without a selection applies to the list in the working directory, given all
  * running servers. `stop` never chooses among them, because a wrong guess is an outage.
@@ -231,7 +225,7 @@ function isUnambiguousTarget(
   const others = responsiveServers.map(({ report }) => report).filter(isOutside)
   if (command === 'stop') return others.length === 0 && !unresponsiveServers.some(isOutside)
   const hasLocalOther = others.some(({ projects }) =>
-    projects?.some(({ path }) => isSameFile(path, '.')),
+    projects.some(({ path }) => isSameFile(path, '.')),
   )
   return command === 'status' || !hasLocalOther
 }

@@ -2,9 +2,8 @@
 
 import { sparklineBarFor } from '../../common/columns.js'
 import { formatBytes, formatDuration, formatPercent, formatRounded } from '../../common/format.js'
-import { loggedOverloadSince } from '../../compat/server-status.js'
 import { assessHealth } from '../../features/admin/report/health.js'
-import type { KidReport, ServerReport } from '../../features/admin/report/report.js'
+import type { KidReport } from '../../features/admin/report/report.js'
 import type { StatusSample } from '../../features/admin/report/samples.js'
 import { formatCanaryHeadline, formatComparisonTable } from './canary-text.js'
 import {
@@ -14,6 +13,7 @@ import {
   newestFirstExplanation,
   pluralize,
 } from './format.js'
+import type { StatusResponse } from './status-response.js'
 import { type TextSpan, type TextStyle, wrapParagraph, wrapSpans } from './top-style.js'
 import type { ViewState } from './top-view.js'
 
@@ -44,20 +44,19 @@ export function drawSparkline(values: readonly number[], width: number): string 
 
 /** Builds the header lines. */
 export function headerLines(
-  report: ServerReport,
+  report: StatusResponse,
   samples: readonly StatusSample[],
   columns: number,
   { isPaused, isServerGone }: Pick<ViewState, 'isPaused' | 'isServerGone'>,
 ) {
-  const { counters, now } = report
+  const { counters, now, findings } = report
   const waitingCount = countWaitingClients(report)
-  const overloadSince = loggedOverloadSince(report)
+  const overloadSince = report.overloadToldSince
   const isOverloaded = overloadSince > 0
   const reason = report.newestFirst
     ? newestFirstExplanation
     : 'all kids are busy and connections are waiting'
   const overloadText = `overloaded for ${formatDuration(now - overloadSince, 'short')}: ${reason}`
-  const { findings = [] } = report
   const health = assessHealth(report)
   const title: TextSpan[] = [
     { text: `preforkd${report.name === '' ? '' : ` ${report.name}`}`, style: 'bold' },
@@ -88,7 +87,7 @@ export function headerLines(
   ]
 }
 
-function canaryLines({ canary, now }: ServerReport, columns: number): TextSpan[][] {
+function canaryLines({ canary, now }: StatusResponse, columns: number): TextSpan[][] {
   if (!canary) return []
   return [
     ...wrapParagraph(`canary: ${formatCanaryHeadline(canary, now)}`, 'bold', columns),
@@ -96,7 +95,7 @@ function canaryLines({ canary, now }: ServerReport, columns: number): TextSpan[]
   ]
 }
 
-function requestSpans(report: ServerReport): TextSpan[] {
+function requestSpans(report: StatusResponse): TextSpan[] {
   const { requests } = report
   if (requests === undefined) return []
   const { perSecond, p50, p99, shareOf5xx } = requests
@@ -109,7 +108,7 @@ function requestSpans(report: ServerReport): TextSpan[] {
   ]
 }
 
-function kidSpans(report: ServerReport): TextSpan[] {
+function kidSpans(report: StatusResponse): TextSpan[] {
   const { kids, maxKids } = report
   const states = countKidsByState(report)
   const names = Object.keys(stateStyles) as KidReport['state'][]
@@ -128,7 +127,7 @@ function kidSpans(report: ServerReport): TextSpan[] {
 
 /** Failure counters. Each is coloured if it has grown in the last 10 minutes. */
 function failureSpans(
-  { counters, crashes, rss, load }: ServerReport,
+  { counters, crashes, rss, load }: StatusResponse,
   samples: readonly StatusSample[],
 ): TextSpan[] {
   const hasGrown = (name: 'lost' | 'shed' | 'gaveUp') =>
@@ -137,7 +136,7 @@ function failureSpans(
   return [
     { text: `${counters.lost} lost`, style: hasGrown('lost') ? 'lost' : undefined },
     { text: `${counters.shed} shed`, style: hasGrown('shed') ? 'late' : undefined },
-    { text: `${counters.gaveUp ?? 0} abandoned`, style: hasGrown('gaveUp') ? 'late' : undefined },
+    { text: `${counters.gaveUp} abandoned`, style: hasGrown('gaveUp') ? 'late' : undefined },
     `${counters.cut} cut`,
     pluralize(killCount, 'kill'),
     ...(crashes?.count ? [`${crashes.count} crashed`] : []),

@@ -2,17 +2,18 @@
 
 import { formatTable } from '../../common/columns.js'
 import { formatDuration } from '../../common/format.js'
-import type { KidReport, ServerReport } from '../../features/admin/report/report.js'
+import type { KidReport } from '../../features/admin/report/report.js'
 import type { StatusSample } from '../../features/admin/report/samples.js'
 import type { RequestRecord, RequestRecords } from '../../parent/reporting/feature-stats.js'
 import { type EventReport, formatEventLine, kidColumns } from './format-reports.js'
+import type { StatusResponse } from './status-response.js'
 import { headerLines, stateStyles } from './top-header.js'
 import { renderLine, type TerminalScreen, type TextSpan, wrapSpans } from './top-style.js'
 import { keyBindings, sortKids, type ViewState } from './top-view.js'
 
 /** The server data that the screen shows. */
 export interface ScreenData {
-  readonly report: ServerReport
+  readonly report: StatusResponse
   readonly samples: readonly StatusSample[]
   readonly events: readonly EventReport[]
 }
@@ -66,7 +67,7 @@ export function renderScreen(data: ScreenData, view: ViewState, screen: Terminal
 }
 
 /** Recently failed requests, followed by the slowest. */
-function requestSpans({ requests, now }: ServerReport): TextSpan[] {
+function requestSpans({ requests, now }: StatusResponse): TextSpan[] {
   const { failed = [], slow = [] }: Partial<RequestRecords> = requests ?? {}
   const isRecent = ({ until }: RequestRecord) => now - until < recentWindowMs
   return [
@@ -99,7 +100,7 @@ const problemEventKinds: readonly string[] = ['lost', 'kill', 'reloadFailed', 's
  * scrolls to the selected kid.
  */
 function kidLines(
-  report: ServerReport,
+  report: StatusResponse,
   view: ViewState,
   screen: TerminalScreen,
   freeRows: number,

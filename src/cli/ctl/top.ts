@@ -2,11 +2,11 @@
 
 import { emitKeypressEvents } from 'node:readline'
 import { PreforkdError, UsageError } from '../../common/errors.js'
-import type { ServerReport } from '../../features/admin/report/report.js'
 import type { StatusSample } from '../../features/admin/report/samples.js'
 import { ctlExitCodes } from './client.js'
 import { chooseServer } from './discovery.js'
 import type { EventReport } from './format-reports.js'
+import type { StatusResponse } from './status-response.js'
 import { renderScreen } from './top-screen.js'
 import {
   type AdminAction,
@@ -39,7 +39,7 @@ export async function runTop(invocation: AdminInvocation): Promise<number> {
   const isDumb = process.env.TERM === 'dumb'
   const hasColour = !isDumb && !process.env.NO_COLOR
   let view: ViewState = initialView
-  let report: ServerReport | undefined
+  let report: StatusResponse | undefined
   let samples: readonly StatusSample[] = []
   let events: readonly EventReport[] = []
   /** Whether top has taken over the terminal. */
@@ -61,7 +61,7 @@ export async function runTop(invocation: AdminInvocation): Promise<number> {
   const pollServer = async () => {
     const lastSampleAt = samples.at(-1)?.at ?? 0
     const [latest, newSamples] = await Promise.all([
-      control.get<ServerReport>('/status'),
+      control.getStatus(),
       control.get<StatusSample[]>(`/samples?after=${lastSampleAt}`),
     ])
     report = latest

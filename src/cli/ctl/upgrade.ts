@@ -1,10 +1,10 @@
 /** `preforkd ctl upgrade`: replaces the parent, and says if that has not changed its Node.js. */
 
 import { isSameFile } from '../../common/directory.js'
+import { fetchNodeForUpgrade } from '../../compat/cli/older-server.js'
 import { resolvePreforkdCommand } from '../../system/processes/preforkd-command.js'
 import { runningExecutable } from '../../system/processes/start-process.js'
-import { RequestRefusedError } from './client.js'
-import { printWarning, warnIfAppForks } from './deploy-warnings.js'
+import { appForksWarning, fetchWhetherAppForks, printWarning } from './deploy-warnings.js'
 import type { ReloadContext } from './reload.js'
 
 /**
@@ -17,23 +17,16 @@ export async function runUpgrade({
   env,
   write,
 }: ReloadContext): Promise<void> {
-  // Older servers lack this field or the whole route, and would ignore `env`.
-  const { node } = await controlClient.get<{ node?: string }>('/configuration').catch((error) => {
-    if (!(error instanceof RequestRefusedError)) throw error
-    return { node: undefined }
-  })
-  if (env !== undefined && node === undefined) {
-    throw new RequestRefusedError(
-      `the server at ${controlClient.path} runs a preforkd version without upgrade --update-env: upgrade it without the flag first`,
-    )
-  }
+  const node = await fetchNodeForUpgrade(controlClient, env !== undefined)
+  const didAppFork = await fetchWhetherAppForks(controlClient)
   const query =
     env === undefined ? '' : `?${new URLSearchParams({ node: resolvePreforkdCommand().nodePath })}`
   const answer = await controlClient.postAndWait(`/upgrade${query}`, undefined, env)
   write(json ? `${JSON.stringify(answer)}\n` : 'the new parent is up\n')
   const { warnings = [] } = answer as { readonly warnings?: readonly string[] }
   for (const warning of warnings) printWarning(warning)
-  await warnIfAppForks(controlClient)
+  // A fixed control socket leads to the new parent now. A default one may be gone already.
+  if (didAppFork || (await fetchWhetherAppForks(controlClient))) printWarning(appForksWarning)
   if (env !== undefined || node === undefined) return
   const isRemoved = node === runningExecutable
   if (!isRemoved && isSameFile(node, process.execPath)) return

@@ -1,7 +1,7 @@
 /** Chooses the logs that `preforkd logs` shows, among those of running and of earlier servers. */
 
-import { inferProjectDirectory } from '../../compat/server-status.js'
-import { findProjectOrDirectory, type Project } from '../../features/admin/project.js'
+import { inferProjects } from '../../compat/cli/server-status.js'
+import type { Project } from '../../features/admin/project.js'
 import { chooseServer, findServers } from '../ctl/discovery.js'
 import { parseResponseBody } from '../ctl/response-validation.js'
 import { isOtherProject } from '../project-match.js'
@@ -20,24 +20,17 @@ export interface ServerSelector {
   readonly control?: string
 }
 
-/** The fields of a server's `/status` that matter here. */
-interface StatusResponse {
-  readonly name: string
-  readonly pid: number
-  readonly projects?: readonly Project[]
-  readonly options?: readonly { readonly name: string; readonly value: string }[]
-}
-
 /** A blocked server is a reason to read its log, so do not wait long. It still has its record. */
 const statusTimeoutMs = 3_000
 
 /** Covers the servers without a record: those of other users and of earlier releases. */
 export async function findRunningSources(selector: ServerSelector): Promise<LogSource[]> {
-  const statuses: readonly StatusResponse[] =
+  const statuses =
     selector.control === undefined
       ? (await findServers(selector, statusTimeoutMs)).responsiveServers.map(({ report }) => report)
-      : [await (await chooseServer(selector)).get<StatusResponse>('/status')]
-  return statuses.map(({ name, pid, projects = [], options = [] }) => {
+      : [await (await chooseServer(selector)).getStatus()]
+  return statuses.map((status) => {
+    const { name, pid, options } = status
     // A path is quoted. Other values are `-`, or describe the default.
     const { value = '' } = options.find((option) => option.name === 'logFile') ?? {}
     const logFile = value.startsWith('"')
@@ -48,8 +41,7 @@ export async function findRunningSources(selector: ServerSelector): Promise<LogS
     return {
       name,
       pid,
-      projects:
-        projects.length > 0 ? projects : [findProjectOrDirectory(inferProjectDirectory(pid))],
+      projects: inferProjects(status),
       isSupervisor: false,
       log: findLogDestination(pid, logFile),
     }

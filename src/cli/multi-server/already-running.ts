@@ -3,11 +3,9 @@
  * other users' processes, which must not keep its own from starting.
  */
 
-import { dirname } from 'node:path'
 import { isSameFile } from '../../common/directory.js'
 import { PreforkdError } from '../../common/errors.js'
-import { mayBeStartedFrom } from '../../compat/server-status.js'
-import { findProject } from '../../features/admin/project.js'
+import { mayBeStartedFrom } from '../../compat/cli/server-status.js'
 import { isStartedByPreforkd } from '../../features/service/supervised.js'
 import {
   belongsToCurrentUser,
@@ -76,7 +74,7 @@ async function wasStartedFromFile(
   } catch (error) {
     if (!(error instanceof PreforkdError)) throw error
     const isInList = supervisorPid(report.pid) !== undefined
-    return isInList && mayBeStartedFrom(report, file, findProject(dirname(file))?.realPath)
+    return isInList && mayBeStartedFrom(report, file)
   }
 }
 

@@ -2,13 +2,14 @@
 
 import type { KidSettings } from '../../protocol/kid-settings.js'
 import type { OverloadLevel } from '../../protocol/statuses.js'
+import type { DecodedKidSettings } from '../kid-settings.js'
 
 /** How many addresses of one family the kids can share, if the parent does not send the number. */
 export const defaultMaxSharedAddresses = 12
 
 /** A parent that does not know the status `abandoned` would kill the kid for it. */
-export function acceptsAbandonedStatus({ queueOrder }: KidSettings): boolean {
-  return queueOrder !== undefined
+export function acceptsAbandonedStatus({ rejectsAbandonedStatus }: DecodedKidSettings): boolean {
+  return !rejectsAbandonedStatus
 }
 
 /** The overload level to report, among those that the parent knows. */
@@ -17,6 +18,23 @@ export function reportableOverloadLevel(
   settings: KidSettings,
 ): OverloadLevel {
   return level === 'writes' && !settings.reportsWrites ? 'off' : level
+}
+
+/** The request that closes a listener at once. A parent without `free` can only do so later. */
+export function immediateCloseRequest({
+  knowsFree,
+}: NonNullable<KidSettings['places']>): 'free' | 'close' {
+  return knowsFree ? 'free' : 'close'
+}
+
+/** If not, a signal to the kid's process group would also reach the parent and the other kids. */
+export function hasOwnProcessGroup({ sharesGroup }: KidSettings): boolean {
+  return !sharesGroup
+}
+
+/** The role of a kid whose parent assigns none. Such a parent relays no cluster messages either. */
+export function legacyClusterRole(index: number): { id: number; isPrimary: false } {
+  return { id: index + 1, isPrimary: false }
 }
 
 /** A parent without units cannot run workers, so its app must not take the branch that forks. */

@@ -1,8 +1,7 @@
 /** Whether the options allow serving the newest request first. Shared by the parent and kids. */
 
 interface QueueOrderSettings {
-  /** Undefined in a kid whose parent is from an earlier release. */
-  readonly queueOrder?: 'adaptive' | 'adaptive-all' | 'fifo'
+  readonly queueOrder: 'adaptive' | 'adaptive-all' | 'fifo'
   readonly overload: 'graceful' | 'abrupt'
   readonly maxOrders?: number | undefined
 }

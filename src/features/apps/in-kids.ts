@@ -4,7 +4,7 @@
  */
 
 import { KidError } from '../../common/errors.js'
-import { mayBePrimary } from '../../compat/kid/older-parent.js'
+import { legacyClusterRole, mayBePrimary } from '../../compat/kid/older-parent.js'
 import type { KidFeature } from '../../kid/lifecycle/feature.js'
 import type { KidProcess } from '../../kid/lifecycle/kid-process.js'
 import { appKidKey } from '../../kid/runtime/handler/shared-symbols.js'
@@ -65,10 +65,7 @@ function createListenerClaims({ listeners, settings }: KidStartupInfo): Listener
     : new DynamicListeners(settings.places, listeners)
 }
 
-/**
- * Reads and removes the cluster role that the parent put in the environment. Older parents set
- * none, so the id falls back to the index.
- */
+/** Reads and removes the cluster role that the parent put in the environment. */
 function takeClusterRole(
   env: NodeJS.ProcessEnv,
   { index, settings }: KidStartupInfo,
@@ -76,7 +73,7 @@ function takeClusterRole(
 ): ClusterRole {
   const text = env[clusterRoleEnvName]
   delete env[clusterRoleEnvName]
-  if (text === undefined) return { id: index + 1, isPrimary: false }
+  if (text === undefined) return legacyClusterRole(index)
   const { id, isPrimary } = JSON.parse(text) as ClusterMemberRole
   return { id, isPrimary: isPrimary && mayBePrimary(settings), channel }
 }

@@ -189,7 +189,7 @@ function waitForUpReply(child: ChildProcess, answerSocket: Socket): Promise<void
       // Its last message may still be in the socket.
       await pTimeout(isClosed, { milliseconds: eofTimeoutMs, fallback: () => {} })
       const exitDescription = signal === null ? `with exit code ${code}` : `by ${signal}`
-      // Versions before the first release cannot read the handover, and never report why they exit.
+      // A new parent that exits before it has read the handover cannot report why.
       if (reason === '' && signal === null) {
         reason =
           ': see standard error for the cause; if that release is too old for an upgrade, restart the server'

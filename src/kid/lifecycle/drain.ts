@@ -214,8 +214,7 @@ export class DrainSequence {
   /** Delays the signal for the work that follows responses, such as mail and webhooks. */
   async #waitForWork(): Promise<void> {
     // A job has no responses. It is signalled at once, and finishes its work itself.
-    if (this.#kid.startupInfo.settings.hasClients === false && this.shutdownSignal.hasListeners)
-      return
+    if (!this.#kid.startupInfo.settings.hasClients && this.shutdownSignal.hasListeners) return
     let work: PendingItem[]
     do work = await this.#pollPendingWork('workDeadline')
     while (work.some(canFinishInTime) && !this.#isPastDeadline('workDeadline'))

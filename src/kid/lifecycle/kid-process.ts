@@ -1,6 +1,7 @@
 /** The state of a Node.js kid process, and its reactions to commands and signals. */
 
 import type { LogEvent } from '../../common/log-events.js'
+import { hasOwnProcessGroup } from '../../compat/kid/older-parent.js'
 import type { HeapCommand } from '../../protocol/commands.js'
 import { STOPPED_LISTENING, type Status } from '../../protocol/statuses.js'
 import { slotOf } from '../runtime/contract.js'
@@ -188,7 +189,7 @@ export class KidProcess {
   #startQuickStop(): void {
     // Ctrl-C does not reach the handler's child processes, because each kid has its own session. So
     // the kid forwards SIGINT to its process group, and ignores it itself.
-    if (!this.startupInfo.settings.sharesGroup) process.kill(0, 'SIGINT')
+    if (hasOwnProcessGroup(this.startupInfo.settings)) process.kill(0, 'SIGINT')
     this.drain.quit()
   }
 }

@@ -4,7 +4,7 @@
  * appears in `/status` and in `preforkd status --json`, also for clients without `statusFull`
  * unless features/admin/report/redact.ts removes it.
  *
- * All figures are optional, because `preforkd ctl` also reads the status of older releases.
+ * All figures are optional, because each source returns only its own.
  */
 
 import type { CloseReason } from '../../protocol/close-reasons.js'

@@ -1,4 +1,4 @@
-/** The text that ctl prints for each fact in a report, including reports of older servers. */
+/** The text that ctl prints for each fact in a report. */
 
 import { test } from 'tap'
 import { formatCanaryHeadline, formatComparisonTable } from '../../../src/cli/ctl/canary-text.js'
@@ -14,7 +14,7 @@ import {
   listenersText,
 } from '../../../src/cli/ctl/format-reports.js'
 import { formatTable } from '../../../src/common/columns.js'
-import { canaryReport, kidReport, now, serverReport } from '../../features/admin/fixed-reports.js'
+import { canaryReport, kidReport, now, statusResponse } from '../../features/admin/fixed-reports.js'
 
 const time = formatTimestamp(now, now)
 const traffic = {
@@ -26,7 +26,7 @@ const traffic = {
 const squeeze = (text: string) => text.replace(/ +/g, ' ')
 
 test('ctl status: prints the full summary of a healthy server', async (t) => {
-  t.strictSame(formatServerStatus(serverReport()).split('\n'), [
+  t.strictSame(formatServerStatus(statusResponse()).split('\n'), [
     'server      shop, tcp://h:1, pid 100',
     'phase       running, started 60s ago',
     'health      Running',
@@ -40,6 +40,7 @@ test('ctl status: prints the full summary of a healthy server', async (t) => {
     'accepted    0; 1/s now, 1/s over 10 s, 1/s over 60 s',
     'lost        0 lost, 0 shed, 0 cut',
     'abandoned   0 requests whose clients gave up',
+    'crashes     none',
     'killed      no kid',
     'parent      10M resident, 0% CPU',
     'versions    preforkd 1.0.0, Node.js v24.0.0',
@@ -81,7 +82,7 @@ test('ctl status: prints extra lines for failures, crashes, event loops, machine
     [{ machine: { ...machine, memory: { limit: 3e9, used: 1e9 } } }, '; 2.0G of 3.0G memory free\n'],
     [{ messages: traffic }, '\nmessages 1 (1 byte) from kids, 2 (9 bytes) to kids, 0 bytes waiting, 0 lost\n'],
   ] as [object, string | RegExp][]) {
-    t.match(squeeze(formatServerStatus(serverReport(changes))), expected)
+    t.match(squeeze(formatServerStatus(statusResponse(changes))), expected)
   }
 })
 
@@ -160,11 +161,11 @@ test('ctl stack, listeners, requests and events: missing data is explained or le
 
 test('list command: has a row for each server, with its last crash shortened', async (t) => {
   const rowOf = (changes: object) =>
-    squeeze(formatServerList([serverReport(changes)])).split('\n')[1]
+    squeeze(formatServerList([statusResponse(changes)])).split('\n')[1]
   const crashed = (message: string) => ({
     crashes: { count: 2, afterStart: 1, last: { at: now, how: 'badly', message } },
   })
-  t.equal(rowOf({ name: '', url: '' }), '100 - running 60s 1 1 no clients - - 0 0% 60M - Running')
+  t.equal(rowOf({ name: '', url: '' }), '100 - running 60s 1 1 no clients 0 - 0 0% 60M - Running')
   t.equal(
     rowOf(crashed('')),
     `100 shop running 60s 1 1 tcp://h:1 2 ${time} ended badly 1 0% 60M - Running`,

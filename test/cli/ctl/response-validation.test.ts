@@ -9,6 +9,7 @@ import { renderScreen } from '../../../src/cli/ctl/top-screen.js'
 import { initialView } from '../../../src/cli/ctl/top-view.js'
 import { isOtherProject } from '../../../src/cli/project-match.js'
 import { formatTable } from '../../../src/common/columns.js'
+import { completeStatus } from '../../../src/compat/cli/server-status.js'
 import type { SocketKind } from '../../../src/features/admin/socket-path.js'
 import fc from '../../fast-check.js'
 import { FakeServer } from '../../features/admin/fake/reports.js'
@@ -47,14 +48,15 @@ const members = [
 
 function renderTop(data: object): string {
   const screen = { columns: 200, rows: 30, hasColors: false }
-  const all = { report: serverReport(), samples: [], events: [], ...data }
+  const all = { report: completeStatus(serverReport()), samples: [], events: [], ...data }
   return renderScreen(all, initialView, screen).join('\n')
 }
 
-const printTop = (report: never) => renderTop({ report })
+const printTop = (answer: never) => renderTop({ report: completeStatus(answer) })
 
-function printStatus(report: never): string {
-  isOtherProject(project, Reflect.get(report, 'projects') ?? [])
+function printStatus(answer: never): string {
+  const report = completeStatus(answer)
+  isOtherProject(project, report.projects)
   return texts.formatServerStatus(report) + texts.formatServerList([report])
 }
 

@@ -7,11 +7,11 @@ import { renderLine, wrapParagraph } from '../../../src/cli/ctl/top-style.js'
 import { handleKey, initialView, sortKids, type ViewState } from '../../../src/cli/ctl/top-view.js'
 import type { KidReport, ServerReport } from '../../../src/features/admin/report/report.js'
 import type { StatusSample } from '../../../src/features/admin/report/samples.js'
-import { canaryReport, kidReport, now, serverReport } from '../../features/admin/fixed-reports.js'
+import { canaryReport, kidReport, now, statusResponse } from '../../features/admin/fixed-reports.js'
 
 /** The header, with each styled span written as `<style:text>`. */
 function header(changes: object, samples: object[] = [], columns = 200): string {
-  return headerLines(serverReport(changes), samples as StatusSample[], columns, initialView)
+  return headerLines(statusResponse(changes), samples as StatusSample[], columns, initialView)
     .map((spans) =>
       spans
         .map((span) =>
@@ -23,7 +23,7 @@ function header(changes: object, samples: object[] = [], columns = 200): string 
 }
 
 function screen(changes: Partial<ServerReport>, view: Partial<ViewState> = {}, size = {}) {
-  const data = { report: serverReport(changes), samples: [], events: [] }
+  const data = { report: statusResponse(changes), samples: [], events: [] }
   return renderScreen(
     data,
     { ...initialView, ...view },
@@ -59,7 +59,7 @@ test('top header: each kind of problem is shown with its own text and color', as
     [{ name: '', phase: 'parked', ...overloaded }, '<bold:preforkd>  <late:Parked: '],
     [overloaded, /<lost:Overloaded>.*: all kids are busy.*<lost:0 waiting>/s],
     [{ ...overloaded, newestFirst: true }, '<lost:overloaded for 3s: clients are giving up'],
-    [{ overloadToldSince: undefined, overloadedSince: now - 4_000 }, 'overloaded for 4s'],
+    [{ overloadToldSince: now - 4_000 }, 'overloaded for 4s'],
     [{ ...overloaded, findings: [finding('memory', 'bad', 'Full')] }, /<lost:Full>.*<lost:memory>/s],
     [{ findings: [finding('processors', 'warn', '')] }, /<good:Running>.*<late:processors>/s],
     [requests({}), '<bold:9.9 requests/s>  <bold:p50 ->  <bold:p99 12 ms>  0% errors'],
@@ -145,7 +145,7 @@ test('top screen: shows a few recent requests and the newest events', async (t) 
     until: now - ageMs,
   })
   const failed = [record('old', 600_000), ...Array(9).fill(record('recent', 599_999))]
-  const report = serverReport(requests({ failed }))
+  const report = statusResponse(requests({ failed }))
   const events = Array.from({ length: 9 }, (_, id) => ({
     id,
     at: now,

@@ -1,5 +1,7 @@
 /** Reports of a small, healthy server at a fixed time, for tests that change one fact at a time. */
 
+import type { StatusResponse } from '../../../src/cli/ctl/status-response.js'
+import { completeStatus } from '../../../src/compat/cli/server-status.js'
 import { newCounters } from '../../../src/core/counters.js'
 import type { CanaryReport } from '../../../src/features/admin/report/canary.js'
 import type { KidReport, ServerReport } from '../../../src/features/admin/report/report.js'
@@ -59,6 +61,10 @@ export function serverReport(changes: Partial<ServerReport> = {}): ServerReport 
     overloadToldSince: 0,
     newestFirst: false,
     canary: null,
+    projects: [],
+    failing: false,
+    programForks: false,
+    crashes: { count: 0, last: undefined },
     kids,
     states,
     maxKids: 16,
@@ -74,6 +80,11 @@ export function serverReport(changes: Partial<ServerReport> = {}): ServerReport 
     load: 0,
     ...changes,
   }
+}
+
+/** The same report, as a command receives it. */
+export function statusResponse(changes: Partial<ServerReport> = {}): StatusResponse {
+  return completeStatus(serverReport(changes))
 }
 
 /** A canary of one minute that began ten seconds ago. The old release has had no request. */

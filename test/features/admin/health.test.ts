@@ -3,7 +3,7 @@
 import { test } from 'tap'
 import { formatServerList, formatServerStatus } from '../../../src/cli/ctl/format-reports.js'
 import { assessHealth } from '../../../src/features/admin/report/health.js'
-import { kidReport, now, serverReport } from './fixed-reports.js'
+import { kidReport, now, statusResponse } from './fixed-reports.js'
 
 const kidsIn = (...states: string[]) => ({
   kids: states.map((state, i) => kidReport(i + 1, { state } as object)),
@@ -31,7 +31,7 @@ test('assessHealth: reports the worst problem, and never "Serving" for a server 
     [{ phase: 'parked', ...kidsIn() }, 'parked warn Parked'],
     [{ phase: 'constructor' }, 'constructor warn constructor'],
   ] as [object, string][]) {
-    const report = serverReport(changes)
+    const report = statusResponse(changes)
     const { phase, kind, title } = assessHealth(report)
     t.equal(`${phase} ${kind} ${title.split(':')[0]}`, expected)
     t.match(formatServerStatus(report), `\nphase       ${phase}, started 60s ago\nhealth      ${title}\n`)
@@ -40,7 +40,7 @@ test('assessHealth: reports the worst problem, and never "Serving" for a server 
 })
 
 test('status on a terminal: a short summary that counts requests, not connections', async (t) => {
-  const report = serverReport({
+  const report = statusResponse({
     requests,
     release: { current: 'v1' },
     listeners: [{ waiting: 0 }],
@@ -61,6 +61,6 @@ test('status on a terminal: a short summary that counts requests, not connection
 test('status on a terminal: still shows a failed reload and the last crash', async (t) => {
   const reloads = [{ at: now, ok: false, reason: 'why' }]
   const crashes = { count: 1, last: { at: now, kid: 3, how: 'badly' } }
-  const text = formatServerStatus(serverReport({ reloads, crashes } as object), true)
+  const text = formatServerStatus(statusResponse({ reloads, crashes } as object), true)
   t.match(text, /reload failed at .*: why\ncrashes +1; .* ended badly\n$/)
 })

@@ -1,10 +1,8 @@
 /**
- * Decides the health that `status`, `list`, `top` and the status page show. It reads only the
- * report, so commands apply it to servers of older releases too. `/readyz` has its own, narrower
- * rules, because a load balancer must not drop every host for one failing path. Pure.
+ * Decides the health that `status`, `list`, `top` and the status page show. `/readyz` has its own,
+ * narrower rules, because a load balancer must not drop every host for one failing path. Pure.
  */
 
-import { loggedOverloadSince } from '../../../compat/server-status.js'
 import type { ScheduleReport } from '../../../parent/reporting/feature-stats.js'
 import type { HealthFinding } from './findings.js'
 
@@ -19,19 +17,16 @@ export interface Health {
   readonly title: string
 }
 
-/**
- * The part of a server's report that decides its health. Older releases lack the optional fields.
- */
+/** The part of a server's report that decides its health. */
 export interface HealthInput {
   readonly phase: string
   readonly reloading: boolean
-  readonly failing?: boolean | undefined
+  readonly failing: boolean
   readonly kids: readonly { readonly state: string }[]
   readonly listeners: readonly unknown[]
-  readonly findings?: readonly HealthFinding[]
+  readonly findings: readonly HealthFinding[]
   readonly schedule?: ScheduleReport | undefined
-  readonly overloadedSince: number
-  readonly overloadToldSince?: number
+  readonly overloadToldSince: number
 }
 
 const titlesByPhase = new Map([
@@ -45,7 +40,7 @@ const titlesByPhase = new Map([
 const notUpKidStates = ['pending', 'leaving', 'killed']
 
 export function assessHealth(report: HealthInput): Health {
-  const { phase, kids, findings = [] } = report
+  const { phase, kids, findings } = report
   if (phase !== 'running') return { phase, kind: 'warn', title: titlesByPhase.get(phase) ?? phase }
   if (report.schedule !== undefined) return assessScheduledJob(report.schedule)
   if (report.failing) return { phase: 'failing', kind: 'bad', title: 'No kid can start' }
@@ -56,7 +51,7 @@ export function assessHealth(report: HealthInput): Health {
   const problems = findings.filter(({ title }) => title !== '')
   // Failing requests come first, because clients see them. A busy machine explains an overload.
   const worst = problems.find(({ about }) => about === 'requests') ?? problems[0]
-  const isOverloaded = loggedOverloadSince(report) > 0
+  const isOverloaded = report.overloadToldSince > 0
   if (isOverloaded && worst?.kind !== 'bad') return { phase, kind: 'bad', title: 'Overloaded' }
   if (worst !== undefined) return { phase, kind: worst.kind, title: worst.title }
   if (!isUp) return { phase, kind: 'good', title: 'Idle: no kid is needed' }

@@ -35,7 +35,7 @@ export function redactReport(report: ServerReport): object {
     release: report.release && { rejected: report.release.rejected, frozen: report.release.frozen },
     findings,
     health: assessHealth({ ...report, findings }),
-    crashes: report.crashes && withoutMessage(report.crashes),
+    crashes: withoutMessage(report.crashes),
     reloads: report.reloads.map(({ reason: _, ...record }) => record),
     kids: report.kids.map(redactKid),
     listeners: report.listeners.map(redactListener),

@@ -17,10 +17,8 @@ import type { ConnectionReport } from '../../../parent/server/connection-reports
 import type { ServerView } from '../../../parent/server/server-view.js'
 import { type KidStatus, labelOrActivity } from '../../../parent/server/status.js'
 import { readTimeScale } from '../../../system/time-scale.js'
-import type { Project } from '../project.js'
 import { buildCanaryReport } from './canary.js'
 import type { StatusCollector } from './collector.js'
-import type { CrashReport } from './crashes.js'
 import { diagnoseProblems } from './findings.js'
 import { assessHealth } from './health.js'
 import { buildMachineReport } from './machine.js'
@@ -41,17 +39,6 @@ export type KidReport = ReturnType<typeof buildKidReport>
 export type KidDetails = Awaited<ReturnType<typeof fetchKidDetails>>
 /** The effective value and origin of an option. */
 export type OptionReport = ReturnType<typeof listEffectiveOptions>[number]
-
-/** Fields that servers of older releases do not report. */
-interface NewerReleaseFields {
-  /** The projects that contain its configuration and code. */
-  readonly projects?: readonly Project[]
-  /** No kid is up, and none can start. `phase` is still `running`. */
-  readonly failing?: boolean
-  readonly crashes?: CrashReport
-  /** The app forks, so it decides the number of kids, and `maxKids` has no effect. */
-  readonly programForks?: boolean
-}
 
 export class ReportCache {
   readonly #collector: StatusCollector
@@ -105,12 +92,6 @@ function buildServerReport(collector: StatusCollector) {
     sampleHistory.latestSample && buildMachineReport(sampleHistory, inputs.readMemoryLimit())
   const figures = mergeStats(inputs.statusSources.map((source) => source.serverStats?.()))
   const isFailing = collector.isFailingToStart
-  const newerFields: NewerReleaseFields = {
-    projects: collector.projects,
-    failing: isFailing,
-    crashes: collector.crashTracker.report,
-    programForks: state !== undefined && doesAppFork(state),
-  }
   const report = {
     /** The `name` option; empty if unset. */
     name: server.options.name ?? '',
@@ -121,7 +102,13 @@ function buildServerReport(collector: StatusCollector) {
     node: process.version,
     /** Where the server listens. */
     url: server.url,
-    ...newerFields,
+    /** The projects that contain its configuration and code. */
+    projects: collector.projects,
+    /** No kid is up, and none can start. `phase` is still `running`. */
+    failing: isFailing,
+    crashes: collector.crashTracker.report,
+    /** The app forks, so it decides the number of kids, and `maxKids` has no effect. */
+    programForks: state !== undefined && doesAppFork(state),
     now,
     ...history,
     /** The current generation. */
@@ -143,7 +130,7 @@ function buildServerReport(collector: StatusCollector) {
       10: sampleHistory.ratesPerSecond(10),
       60: sampleHistory.ratesPerSecond(60),
     },
-    /** Undefined before the first sample. Older servers report neither this nor `findings`. */
+    /** Undefined before the first sample. */
     machine,
     findings: diagnoseProblems({
       timeScale: readTimeScale(),

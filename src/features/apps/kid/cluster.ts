@@ -25,9 +25,7 @@ import { emulateClusterWorker } from './cluster-worker.js'
 
 /** A kid's identity in the cluster, and its message channel. */
 export interface ClusterRole extends Pick<ClusterMemberRole, 'id' | 'isPrimary'> {
-  /**
-   * The channel to the parent. Undefined for parents of earlier releases, which relay no messages.
-   */
+  /** The channel to the parent. Undefined if the parent relays no messages. */
   readonly channel?: Channel | undefined
 }
 

@@ -6,7 +6,10 @@
 import { type ListenOptions, type Server, Socket } from 'node:net'
 import { resolve } from 'node:path'
 import { canonicalHost } from '../../../common/ip-address.js'
-import { defaultMaxSharedAddresses } from '../../../compat/kid/older-parent.js'
+import {
+  defaultMaxSharedAddresses,
+  immediateCloseRequest,
+} from '../../../compat/kid/older-parent.js'
 import { writeLogLine } from '../../../kid/runtime/handler/log.js'
 import type { KidStartupInfo } from '../../../kid/runtime/loop/startup-info.js'
 import type { KidSettings } from '../../../protocol/kid-settings.js'
@@ -125,7 +128,7 @@ export class DynamicListeners implements ListenerClaims {
   }
 
   releaseListeners(claimedAddresses: readonly ListenerAddress[], immediately: boolean): void {
-    const type = immediately && this.#settings.knowsFree ? 'free' : 'close'
+    const type = immediately ? immediateCloseRequest(this.#settings) : 'close'
     for (const { number } of claimedAddresses) {
       delete this.#listeners[number]
       this.#sendRequest({ type, listener: number })

@@ -206,7 +206,7 @@ export class AppRuntime {
 
   /** An app without clients is up as soon as its module has been evaluated. */
   get #hasClients(): boolean {
-    return this.#settings.hasClients !== false
+    return this.#settings.hasClients
   }
 
   /** A scheduled job is up before it runs, and exits as it would under `node`. */

@@ -45,8 +45,7 @@ export async function inheritStore(store: Store, fd: number): Promise<number> {
     socket.write(storeRequestLine)
     for await (const chunk of socket) text += chunk
   } catch {
-    // A socket may report the other side's death as an error, and an older parent may not have
-    // passed one.
+    // A socket may report the other side's death as an error.
   }
   // Since Node.js 24 the socket would otherwise stay open for writing.
   socket?.destroy()

@@ -1,17 +1,15 @@
 /** Locks a file for the lifetime of its server. Used for the pid file. */
 
-import { fstatSync } from 'node:fs'
+import { hasLegacyLock } from '../../../compat/pid-file-lock.js'
 import { binding } from '../../../system/binding.js'
 import { errnoName } from '../../../system/errno.js'
-import { hasFlock } from '../../../system/processes/process-info.js'
 
 /*
  * An fcntl write lock needs a writable descriptor, so a user who can only read the file cannot hold
  * one. With flock, any user could lock a dead server's file and prevent the next server from
  * starting.
  *
- * Servers from before the first release use only flock. So the file gets that lock too, and their
- * lock is respected if they opened the file for writing.
+ * The file gets a flock too, for readers that can test only that: see `isLocked`.
  */
 
 /**
@@ -33,7 +31,7 @@ export function isLocked(fd: number, pid: number): boolean {
   // gVisor has no locks on open file descriptions, so only the flock is left to test.
   if (error === 'EINVAL') return errnoName(binding.lock(fd)) === 'EAGAIN'
   const isHeld = ['EAGAIN', 'EACCES', 'EWOULDBLOCK'].includes(error)
-  return isHeld || hasFlock(pid, fstatSync(fd, { bigint: true }).ino)
+  return isHeld || hasLegacyLock(fd, pid)
 }
 
 function tryLock(fd: number, forWriting: boolean): string {

@@ -4,7 +4,7 @@
  */
 
 import { InternalError } from '../../../common/errors.js'
-import { decodeKidSettings } from '../../../compat/kid-settings.js'
+import { decodeKidSettings, fillInKidVariables } from '../../../compat/kid-settings.js'
 import {
   type KidSettings,
   kidSettingsEnvName,
@@ -25,6 +25,7 @@ export type KidStartupInfo = Readonly<ReturnType<typeof takeStartupInfo>>
  * parent starts this program.
  */
 export function takeStartupInfo(env: NodeJS.ProcessEnv) {
+  fillInKidVariables(env)
   const version = takeVariable(env, names.protocol)
   if (version !== PROTOCOL_VERSION) {
     throw new InternalError(
@@ -39,10 +40,10 @@ export function takeStartupInfo(env: NodeJS.ProcessEnv) {
   const statusFd = Number(takeVariable(env, names.statusFd))
   // These are only for kids written in other languages.
   for (const name of [names.messagesInFd, names.messagesOutFd]) delete env[name]
-  const features = new Set(takeVariable(env, names.features, '').split(' '))
+  const features = new Set(takeVariable(env, names.features).split(' '))
   const startupInfo = {
     number,
-    index: Number(takeVariable(env, names.index, `${number - 1}`)),
+    index: Number(takeVariable(env, names.index)),
     generation: Number(takeVariable(env, names.generation)),
     commandFd: Number(takeVariable(env, names.commandFd)),
     statusFd,
@@ -80,9 +81,9 @@ function hasNoSlotLimit({ serves, given, overload }: KidSettings): boolean {
   return serves.kind === 'app' && !given.includes('slots') && overload === 'graceful'
 }
 
-/** Reads and deletes a variable. `fallback` applies if an older parent does not set it. */
-function takeVariable(env: NodeJS.ProcessEnv, name: string, fallback?: string): string {
-  const value = env[name] ?? fallback
+/** Reads and deletes a variable. */
+function takeVariable(env: NodeJS.ProcessEnv, name: string): string {
+  const value = env[name]
   if (value === undefined) {
     throw new InternalError(`${name} is not set: kids must be started by preforkd, not by hand`)
   }

@@ -352,7 +352,7 @@ test('kid overload: starts after five clients disconnect while queued, if the op
   const table: [string, TestKidOptions, string, string][] = [
     ['by default', {}, 'overload grow', 'abandoned 1'],
     ['queueOrder fifo', { queueOrder: 'fifo' }, '', 'abandoned 1'],
-    ['an older parent', { queueOrder: undefined }, '', ''],
+    ['an older parent', { queueOrder: 'fifo', rejectsAbandonedStatus: true }, '', ''],
   ]
   for (const [title, options, level, abandoned] of table) {
     const kid = new TestKid(options)

@@ -1,6 +1,7 @@
 /** A kid's runtime in a fake world. The test plays the parent, the clients and the protocol. */
 
 import type { Socket } from 'node:net'
+import type { DecodedKidSettings } from '../../../../src/compat/kid-settings.js'
 import {
   type ConnectionActivity,
   type ConnectionEvents,
@@ -19,7 +20,9 @@ import type { KidSettings } from '../../../../src/protocol/kid-settings.js'
 import { PROTOCOL_FEATURES } from '../../../../src/protocol/limits.js'
 import { type FakeClient, FakeWorld } from './fake-world.js'
 
-export type TestKidOptions = { [Name in keyof KidSettings]?: KidSettings[Name] | undefined } & {
+export type TestKidOptions = {
+  [Name in keyof DecodedKidSettings]?: DecodedKidSettings[Name] | undefined
+} & {
   readonly features?: readonly string[]
   readonly isUnbounded?: boolean
   readonly maxDescriptors?: number

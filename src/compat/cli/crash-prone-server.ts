@@ -5,14 +5,15 @@
 
 import { existsSync, statSync } from 'node:fs'
 import { basename, isAbsolute, join } from 'node:path'
-import { environmentNames } from '../protocol/limits.js'
-import { listPids, openFilesOf } from '../system/processes/proc.js'
+import { RequestRefusedError } from '../../cli/ctl/client.js'
+import { environmentNames } from '../../protocol/limits.js'
+import { listPids, openFilesOf } from '../../system/processes/proc.js'
 import {
   pathInRootOf,
   readInitialVariable,
   readMemoryMaps,
-} from '../system/processes/process-info.js'
-import { readUnixSockets } from '../system/sockets/network-namespace.js'
+} from '../../system/processes/process-info.js'
+import { readUnixSockets } from '../../system/sockets/network-namespace.js'
 
 /*
  * A parent of release 0.1.0 loads its admin interface when the first client connects. If a deploy
@@ -31,6 +32,12 @@ export function wouldCrashOnConnect(pid: number): boolean {
   if (folder === undefined || isKid(pid)) return false
   if (deleted === undefined && existsSync(join(folder, 'dist/admin/desk.js'))) return false
   return !openFilesOf(pid).some(([, file]) => /\/preforkd\.node( \(deleted\))?$/.test(file))
+}
+
+export function crashProneServerError(pid: number): RequestRefusedError {
+  return new RequestRefusedError(
+    `the server with pid ${pid} runs preforkd 0.1.0 from deleted files, and a request would crash it: restart it, or send it USR2`,
+  )
 }
 
 /** Kids also map the addon without keeping it open, so they must be excluded. */
