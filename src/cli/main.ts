@@ -2,10 +2,10 @@
  * The CLI entry point: runs the command and exits with a code that identifies the kind of failure.
  */
 
-import { exitCodes, firstLineOfError, PreforkdError, SystemError } from '../common/errors.js'
+import { firstLineOfError, PreforkdError, SystemError } from '../common/errors.js'
 import { assertNotWindows } from '../common/platform.js'
 import { startBufferingSignals } from '../features/service/signals.js'
-import { findStdoutFailure } from './output-errors.js'
+import { exitCommand } from './output-errors.js'
 import { reexecWithoutPreloads } from './reexec.js'
 
 async function main(): Promise<number> {
@@ -37,24 +37,14 @@ function toSystemError(error: unknown): SystemError | undefined {
 
 /** Runs the CLI, then exits the process. */
 export function command(): void {
-  main().then(
-    (code) => {
-      const failure = findStdoutFailure()
-      if (failure !== undefined)
-        process.stderr.write(
-          `preforkd: cannot write to standard output: ${firstLineOfError(failure)}\n`,
-        )
-      process.exit(failure === undefined ? code : exitCodes.failed)
-    },
-    async (thrown: unknown) => {
-      const error = toSystemError(thrown) ?? thrown
-      if (!(error instanceof PreforkdError)) throw error
-      await reportFailureToOldParent(error.message).catch(() => {})
-      // Print the details first and the summary last, where people read first.
-      if (typeof error.cause === 'string' && error.cause !== '')
-        process.stderr.write(`${error.cause}\n`)
-      process.stderr.write(`preforkd: ${firstLineOfError(error)}\n`)
-      process.exit(error.exitCode)
-    },
-  )
+  main().then(exitCommand, async (thrown: unknown) => {
+    const error = toSystemError(thrown) ?? thrown
+    if (!(error instanceof PreforkdError)) throw error
+    await reportFailureToOldParent(error.message).catch(() => {})
+    // Print the details first and the summary last, where people read first.
+    if (typeof error.cause === 'string' && error.cause !== '')
+      process.stderr.write(`${error.cause}\n`)
+    process.stderr.write(`preforkd: ${firstLineOfError(error)}\n`)
+    process.exit(error.exitCode)
+  })
 }

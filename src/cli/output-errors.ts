@@ -1,5 +1,7 @@
 /** Keeps a failed write to stdout or stderr from crashing a command. */
 
+import { exitCodes, firstLineOfError } from '../common/errors.js'
+
 let firstStdoutError: NodeJS.ErrnoException | undefined
 
 /**
@@ -14,8 +16,15 @@ export function catchOutputErrors(): void {
   process.stderr.on('error', () => {})
 }
 
-/** The error that has cost output, if any. Not EPIPE: a reader such as `head` may close early. */
-export function findStdoutFailure(): Error | undefined {
+/** For a command that only prints, and might never end otherwise. */
+export function exitOnStdoutError(): void {
+  process.stdout.once('error', () => exitCommand(exitCodes.stopped))
+}
+
+/** Exits with `code`, unless output was lost. A reader such as `head` may close early, though. */
+export function exitCommand(code: number): never {
   const error: NodeJS.ErrnoException | null = firstStdoutError ?? process.stdout.errored
-  return error === null || error.code === 'EPIPE' ? undefined : error
+  if (error === null || error.code === 'EPIPE') process.exit(code)
+  process.stderr.write(`preforkd: cannot write to standard output: ${firstLineOfError(error)}\n`)
+  process.exit(exitCodes.failed)
 }

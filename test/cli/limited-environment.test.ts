@@ -100,13 +100,22 @@ test('CLI: a reader that has closed the pipe, as head does, is not a failure', a
   })
   // The FIFO has lost its only reader before the command starts.
   const closedPipe = 'mkfifo pipe; exec 3<>pipe 4>pipe 3<&-; rm pipe; exec "$@" >&4 2>&4 4>&-'
+  const exitCodeOf = async (script: string, ...call: string[]) => {
+    const args = [script, 'sh', process.execPath, cliPathOf(currentCheckout), ...call]
+    return (await account.run(args, { node: 'sh', program: '-c' })).exit
+  }
   for (const call of ['--print-config', '--check', '--daemon']) {
-    const args = [closedPipe, 'sh', process.execPath, cliPathOf(currentCheckout)]
-    const { exit } = await account.run([...args, '--config', 'list.json', call], {
-      node: 'sh',
-      program: '-c',
-    })
-    t.equal(exit, 0, call)
+    t.equal(await exitCodeOf(closedPipe, '--config', 'list.json', call), 0, call)
+  }
+  t.equal(await exitCodeOf(closedPipe, 'reload', '--force'), 0)
+  const servers = JSON.parse(await account.output(['list', '--json']))
+  t.has(servers, [{ generation: 2 }, { generation: 2 }], 'the reload goes on after its first line')
+  for (const call of [
+    ['logs', '--follow'],
+    ['ctl', 'events', '--name', 'a'],
+  ]) {
+    t.equal(await exitCodeOf(closedPipe, ...call), 0, call.join(' '))
+    if (process.platform === 'linux') t.equal(await exitCodeOf('exec "$@" >/dev/full', ...call), 1)
   }
   await account.output(['stop', 'all'])
   await account.waitUntilEmpty()

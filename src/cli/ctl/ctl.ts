@@ -6,6 +6,7 @@
 import { createInterface } from 'node:readline/promises'
 import { firstLineOfError, PreforkdError, throwUsageErrorIf } from '../../common/errors.js'
 import { validateReloadMode } from '../../parent/server/reload-mode.js'
+import { exitOnStdoutError } from '../output-errors.js'
 import { type ControlClient, ctlExitCodes, NoServerError } from './client.js'
 import { assertValidCommand, runCtlCommand } from './commands.js'
 import { chooseServer, findServers, findSupervisors } from './discovery.js'
@@ -28,9 +29,9 @@ const writeToStdout = (text: string) => void process.stdout.write(text)
  */
 export async function runCtl(invocation: AdminInvocation): Promise<number> {
   const { args, json = false, seconds, force, canary, updateEnv, all, ...selector } = invocation
-  // The reader has closed the pipe, as `head` does.
-  process.stdout.once('error', () => process.exit(ctlExitCodes.done))
   const [name, ...rest] = args
+  // Any other command finishes its work, and its exit code is the result of that.
+  if (name === undefined || name === 'events') exitOnStdoutError()
   // Report an invalid command first, whether or not a server is running.
   if (name !== undefined) assertValidCommand(name, rest)
   const hasMode = force !== undefined || canary !== undefined

@@ -7,6 +7,7 @@ import { isatty } from 'node:tty'
 import { findProjectOrDirectory } from '../../features/admin/project.js'
 import { escapeInvisibleCharacters } from '../../parent/kids/sanitize.js'
 import { ctlExitCodes, NoServerError } from '../ctl/client.js'
+import { exitOnStdoutError } from '../output-errors.js'
 import { createJournalCommand } from '../state/log-destination.js'
 import { readServerRecords } from '../state/server-record.js'
 import { appNameForDirectory } from '../state/state-directory.js'
@@ -43,8 +44,7 @@ const printNotice = (text: string) =>
 /** Resolves to the exit code. With `--follow` it never does. @throws PreforkdError */
 export async function runLogs(argv: readonly string[], cwd: string): Promise<number> {
   const parsed = parseLogsFlags(argv, Date.now())
-  // The reader has closed the pipe, as `head` does.
-  process.stdout.once('error', () => process.exit(ctlExitCodes.done))
+  exitOnStdoutError()
   if (typeof parsed === 'string') {
     process.stdout.write(parsed)
     return ctlExitCodes.done
