@@ -1,4 +1,7 @@
-/** Lets protocols report requests to observers, such as the access log and the scoreboard. */
+/**
+ * Lets protocols report requests to observers, such as the access log and the scoreboard. An app's
+ * copy of preforkd/http reports to its kid's observers, so both interfaces pass between releases.
+ */
 
 import type { IncomingHttpHeaders } from 'node:http'
 import type { Socket } from 'node:net'
