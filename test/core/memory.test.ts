@@ -27,15 +27,16 @@ function memoryReading(limit: number, perKid: number, kids = 1): MemoryReading {
 }
 
 const fitCases: [string, MemoryReading, fits: number, more: number][] = [
-  ['each kid is counted with 25% headroom', memoryReading(900, 80), 8, 9],
-  ['the result does not depend on the current number of kids', memoryReading(900, 80, 5), 8, 9],
-  ['room is left for the extra kid that a reload needs', memoryReading(340, 80), 2, 2],
-  ['a small kid is counted at the minimum size', memoryReading(500, 9), 10, 11],
-  ['before any kid is up, a large size is assumed', memoryReading(500, 0), 2, 2],
+  ['each kid is counted with 25% headroom', memoryReading(900, 80), 8, 8],
+  ['the result does not depend on the current number of kids', memoryReading(900, 80, 5), 8, 8],
+  ['room is left for the extra kid that a reload needs', memoryReading(360, 80), 2, 2],
+  ['not even that extra kid may fill memory to the limit', memoryReading(340, 80), 1, 1],
+  ['a small kid is counted at the minimum size', memoryReading(500, 9), 10, 10],
+  ['before any kid is up, a large size is assumed', memoryReading(510, 0), 2, 2],
   ['no kid fits if other processes use everything', memoryReading(100, 80), 0, 0],
   ['no kid fits if usage exceeds the limit', memoryReading(50, 80), 0, 0],
   // The two values are not read at the same moment.
-  ["the kids' total may exceed the reported usage", { ...memoryReading(900, 80), used: 0 }, 9, 10],
+  ["the kids' total may exceed the reported usage", { ...memoryReading(900, 80), used: 0 }, 9, 9],
 ]
 
 for (const [title, reading, fits, more] of fitCases) {
@@ -128,10 +129,10 @@ t.test(
   'memory: one initial kid starts first, and the others once they are known to fit',
   async (t) => {
     const scenario = new Scenario({ ...elasticSettings, startKids: 4 })
-    scenario.dispatch({ type: 'memory', memory: memoryReading(300, 0) })
+    scenario.dispatch({ type: 'memory', memory: memoryReading(320, 0) })
     t.equal(ofType(runTurns(scenario), 'spawn').length, 1)
     scenario.receiveLine(1, 'idle 1')
-    scenario.dispatch({ type: 'memory', memory: memoryReading(300, 40) })
+    scenario.dispatch({ type: 'memory', memory: memoryReading(320, 40) })
     const effects = runTurns(scenario)
     t.equal(ofType(effects, 'spawn').length, 3)
     t.same(ofType(effects, 'memoryShort'), [])
@@ -143,7 +144,7 @@ t.test(
   async (t) => {
     const scenario = Scenario.ready({ ...elasticSettings, startKids: 4 })
     // Room for four kids, plus one extra.
-    scenario.dispatch({ type: 'memory', memory: memoryReading(500, 80, 4) })
+    scenario.dispatch({ type: 'memory', memory: memoryReading(530, 80, 4) })
     scenario.dispatch({ type: 'reload', settings: scenario.state.settings })
     let peak = 0
     const effects = scenario.turn()

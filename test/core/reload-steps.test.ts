@@ -87,7 +87,7 @@ t.test('reloadStep: if memory is short, the reload waits only for old kids to ex
   const scenario = reloadingPool(8)
   // There is room for ten kids, and ten are running.
   scenario.state.pool.memory = {
-    limit: 500e6,
+    limit: 530e6,
     used: 500e6,
     kidsTotalBytes: 500e6,
     kidAverageBytes: 50e6,

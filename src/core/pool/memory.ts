@@ -23,6 +23,11 @@ const minKidBytes = 32e6
 const assumedKidBytes = 128e6
 /** Kids grow over time through caches and uncollected garbage, so the pool leaves 25% headroom. */
 const kidGrowthFactor = 1.25
+/**
+ * Even a brief extra kid leaves 5% headroom. The reading is up to a second old, kids differ in
+ * size, and each also costs the kernel about 1.3 MB.
+ */
+const measurementMarginFactor = 1.05
 
 function currentKidBytes({ kidAverageBytes }: MemoryReading): number {
   return kidAverageBytes === 0 ? assumedKidBytes : Math.max(kidAverageBytes, minKidBytes)
@@ -38,15 +43,16 @@ export function bytesUsedByOthers({ used, kidsTotalBytes }: MemoryReading): numb
   return Math.max(0, used - kidsTotalBytes)
 }
 
-/** How many kids fit at their current size. */
-function kidsThatFitAtCurrentSize(memory: MemoryReading): number {
-  return (memory.limit - bytesUsedByOthers(memory)) / currentKidBytes(memory)
+/** How many kids fit if each needs `factor` times its current size. */
+function kidsThatFitAtSize(memory: MemoryReading, factor: number): number {
+  return (memory.limit - bytesUsedByOthers(memory)) / (currentKidBytes(memory) * factor)
 }
 
 /** How many kids fit in the long run. Always leaves room for the extra kid that a reload needs. */
 export function kidsThatFit(memory: MemoryReading): number {
-  const kids = kidsThatFitAtCurrentSize(memory)
-  return Math.max(0, Math.floor(Math.min(kids / kidGrowthFactor, kids - 1)))
+  const afterGrowth = kidsThatFitAtSize(memory, kidGrowthFactor)
+  const besideExtraKid = kidsThatFitAtSize(memory, measurementMarginFactor) - 1
+  return Math.max(0, Math.floor(Math.min(afterGrowth, besideExtraKid)))
 }
 
 /** A kid's memory outside V8's old space: the young generation, code and buffers. */
@@ -72,7 +78,7 @@ export function maxOldSpaceBytesPerKid(
  */
 export function extraKidsThatFit(memory: MemoryReading | undefined, kids: number): number {
   if (memory === undefined) return Number.POSITIVE_INFINITY
-  return Math.max(0, Math.floor(kidsThatFitAtCurrentSize(memory)) - kids)
+  return Math.max(0, Math.floor(kidsThatFitAtSize(memory, measurementMarginFactor)) - kids)
 }
 
 /** The maximum pool size that memory allows, but never less than `minSpare` or one kid. */
