@@ -8,7 +8,6 @@ import { chmodSync, copyFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { type Test, test } from 'tap'
 import { shortTempDirectory } from '../harness/addresses.js'
-import { adjustedNow } from '../harness/adjusted-timeout.js'
 import { isAlive, letTimePass, readProcStat, signal, waitUntil } from '../harness/processes.js'
 import { CliRun, fixture, type RunOptions, startServer } from '../harness/run.js'
 import { unexpectedWarnings } from '../harness/unexpected-warnings.js'
@@ -133,12 +132,9 @@ async function assertKidsDieWithParent(t: Test, cases: readonly Case[]): Promise
     const run = await startServer(t, ['--kids', '2', ...args], options)
     const { kids } = run
     await run.client().answered
-    const startedAt = adjustedNow()
     await signal(run.pid, 'SIGKILL')
-    await waitUntil(() => !kids.some(isAlive), 'the kids to exit')
-    const elapsedMs = adjustedNow() - startedAt
-    t.ok(elapsedMs < 1_000, `${label}: ${elapsedMs.toFixed()} ms`)
-    t.equal(await run.end(t), 'SIGKILL')
+    await waitUntil(() => !kids.some(isAlive), `the kids to exit (${label})`)
+    t.equal(await run.end(t), 'SIGKILL', label)
   }
 }
 

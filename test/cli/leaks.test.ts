@@ -8,10 +8,11 @@ import { fixture, startServer } from '../harness/run.js'
 import { socketPath } from '../harness/test-server.js'
 import { ctlOutput } from './ctl-output.js'
 
-async function startLeaking(t: Test, args: string[]) {
+async function startLeaking(t: Test, args: string[], kids = 1) {
   const path = socketPath(t)
-  const app = ['--app', fixture('listening/leaks.cjs'), '--kids', '1', '--control', path]
-  const run = await startServer(t, [...app, ...args])
+  const app = ['--app', fixture('listening/leaks.cjs'), '--kids', `${kids}`, '--control', path]
+  // The optimizing compilers may inline the leaking function, and then its caller is named.
+  const run = await startServer(t, [...app, '--node-args=--max-opt=1', ...args])
   const traffic = new Traffic(run, { keepAlive: true })
   t.teardown(() => traffic.stop())
   const control = new ControlClient(path, defaultTimeoutMs)
@@ -22,15 +23,16 @@ const failuresOf = ({ texts }: Traffic) => texts.filter((text) => !/^\d+$/.test(
 const namesLeak = String.raw`still alive: [\d.]+ MB from rememberVisit \(/.*/leaks\.cjs:4:\d+\)`
 
 test('leakGuard: a kid is replaced before its heap is full, and the log names the leaking code', async (t) => {
-  const { run, traffic, ctl } = await startLeaking(t, ['--node-args=--max-old-space-size=64'])
-  await waitUntil(() => new Set(traffic.texts).size > 1, 'an answer of the second kid')
+  // A pool, because the only kid stays until 88%, and on a busy machine V8 may give up from 80%.
+  const { run, traffic, ctl } = await startLeaking(t, ['--node-args=--max-old-space-size=64'], 2)
+  const { msg, kid } = await run.logged(/^kid \d is running out of heap \(\d+ MB of 67 MB in use\)/)
+  await run.logged(new RegExp(`^kid ${kid} leaves: leakGuard: heap at `))
+  await waitUntil(() => new Set(traffic.texts).size > 1, 'an answer of another kid')
   await traffic.stop()
   t.strictSame(failuresOf(traffic), [])
-  const { msg } = await run.logged(/^kid 1 is running out of heap \(\d+ MB of 67 MB in use\)/)
   t.match(msg, new RegExp(namesLeak))
   t.notMatch(msg, /renderPage|secret/)
-  await run.logged(/^kid 1 leaves: leakGuard: heap at /)
-  t.match(await ctl('status'), new RegExp(`Kid 1 grew to its memory limit .*${namesLeak}`))
+  t.match(await ctl('status'), new RegExp(`Kid ${kid} grew to its memory limit .*${namesLeak}`))
 })
 
 test('maxRss: growth in Buffers is reported as outside the heap', async (t) => {
