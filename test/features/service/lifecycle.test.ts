@@ -179,7 +179,7 @@ test('Service: notifies systemd of RELOADING until the last reload settles or a 
   t.strictSame(server.takeCalls(), ['start', 'reopenLog', 'reopenLog', 'reloadNow', 'reopenLog'])
 })
 
-test('Service: a reload and a rollback apply logLevel, and warn about options that need a restart', async (t) => {
+test('Service: reload and rollback apply logLevel; a reload warns if it needs a restart', async (t) => {
   const { server, service, configuration } = createService(t, {}, { NOTIFY_SOCKET: '' })
   const first = server.options
   const reloadWith = async (changes: Partial<Options>) => {
@@ -196,7 +196,7 @@ test('Service: a reload and a rollback apply logLevel, and warn about options th
     return { release: '/first' }
   })
   t.strictSame(await service.rollback(), { release: '/first' })
-  t.strictSame([server.log.level, ...server.takeLines()], ['info', warning])
+  t.strictSame([server.log.level, ...server.takeLines()], ['info'])
 })
 
 test('Service: a reload that fails or is canceled leaves the environment as it was', async (t) => {

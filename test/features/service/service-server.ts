@@ -1,6 +1,6 @@
 /** A server without processes, which records what a service asks of it. */
 
-import type { Options } from '../../../src/options/registry.js'
+import { keepRestartOptions, type Options } from '../../../src/options/registry.js'
 import type { Server } from '../../../src/parent/server/server.js'
 import { FileTrust } from '../../../src/system/processes/file-trust.js'
 import { ScriptedServer } from '../scripted-server.js'
@@ -33,7 +33,7 @@ export class ServiceServer extends ScriptedServer {
     },
     reloadNow: async (options: Options) => {
       await this.record('reloadNow')
-      this.options = options
+      this.options = keepRestartOptions(this.options, options)
     },
     reportInvalidOptions: (reason: string) => this.record('rejected', reason),
     restartKids: () => this.record('restartKids'),
