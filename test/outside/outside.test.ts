@@ -20,12 +20,15 @@ for (const scenarioName of ['hosts/reload/haproxy/preforkd', 'pods/replace']) {
     skip: scenarioSkipReason(scenario),
   }, async (t) => {
     const before = namespaces()
+    // An earlier test file in this process may have started esbuild's service.
+    const earlierPids = childPids(process.pid)
     const result = await runScenario(scenario, 50)
     if (!('requests' in result)) throw new Error(`${scenarioName} has no load`)
     t.match(result, { lost: 0, unexplained: {}, twice: 0 })
     t.ok(result.posts > 50, `${result.posts} POSTs of ${result.requests} requests`)
     t.strictSame(namespaces(), before, 'no namespace or network interface is left')
-    t.strictSame(childPids(process.pid).map(commandOf), [], 'no process is left')
+    const newPids = childPids(process.pid).filter((pid) => !earlierPids.includes(pid))
+    t.strictSame(newPids.map(commandOf), [], 'no process is left')
   })
 }
 
