@@ -124,6 +124,7 @@ const own = {
   startupInfo: {
     settings: {
       logLevel: 'error',
+      hasClients: true,
       tcpKeepAlive: undefined,
       waitReady: 'off',
       maxKids: 1,
