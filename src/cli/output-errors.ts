@@ -18,7 +18,7 @@ export function catchOutputErrors(): void {
 
 /** For a command that only prints, and might never end otherwise. */
 export function exitOnStdoutError(): void {
-  process.stdout.once('error', () => exitCommand(exitCodes.stopped))
+  process.stdout.once('error', () => exitCommand(0))
 }
 
 /** Exits with `code`, unless output was lost. A reader such as `head` may close early, though. */

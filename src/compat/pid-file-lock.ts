@@ -1,4 +1,4 @@
-/** Respects the pid file of a server from before the first release, which used only flock. */
+/** Respects the pid file of a server of release cd861ca, which uses only flock. */
 
 import { fstatSync } from 'node:fs'
 import { hasFlock } from '../system/processes/process-info.js'

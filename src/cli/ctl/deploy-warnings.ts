@@ -17,15 +17,11 @@ export async function warnAboutOtherRelease(control: ControlClient): Promise<voi
   if (warning) printWarning(warning)
 }
 
+/** For an upgrade, because earlier releases sized the pool of such an app. */
 export const appForksWarning =
   'the app forks with node:cluster, so it decides the number of its workers: kids, maxKids and resize have no effect, unless you set clusterPrimary to off'
 
-/** False if the status cannot be read. */
-export async function fetchWhetherAppForks(control: ControlClient): Promise<boolean> {
-  return (await fetchStatusIfPossible(control))?.programForks ?? false
-}
-
-function fetchStatusIfPossible(control: ControlClient): Promise<StatusResponse | undefined> {
+export function fetchStatusIfPossible(control: ControlClient): Promise<StatusResponse | undefined> {
   return control.getStatus().catch((error: unknown) => {
     if (!(error instanceof PreforkdError)) throw error
     return undefined

@@ -7,7 +7,6 @@ import {
   findServerThatWouldCrash,
   wouldCrashOnConnect,
 } from '../../compat/cli/crash-prone-server.js'
-import { hasClosedListeners } from '../../core/state.js'
 import type { ListReport } from '../../features/admin/list-report.js'
 import { findProject } from '../../features/admin/project.js'
 import {
@@ -163,7 +162,7 @@ function mayMatchServerName(pid: number, name: string): boolean {
 
 /** False for a server that only finishes its stop, such as the old parent after an upgrade. */
 export function isActive({ report: { phase } }: FoundServer): boolean {
-  return phase === 'new' || !hasClosedListeners({ phase })
+  return phase !== 'leaving' && phase !== 'stopped'
 }
 
 /** Whether the process belongs to this user. Only root finds any others. */

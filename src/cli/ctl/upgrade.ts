@@ -4,7 +4,7 @@ import { isSameFile } from '../../common/directory.js'
 import { fetchNodeForUpgrade } from '../../compat/cli/older-server.js'
 import { resolvePreforkdCommand } from '../../system/processes/preforkd-command.js'
 import { runningExecutable } from '../../system/processes/start-process.js'
-import { appForksWarning, fetchWhetherAppForks, printWarning } from './deploy-warnings.js'
+import { appForksWarning, fetchStatusIfPossible, printWarning } from './deploy-warnings.js'
 import type { ReloadContext } from './reload.js'
 
 /**
@@ -18,7 +18,7 @@ export async function runUpgrade({
   write,
 }: ReloadContext): Promise<void> {
   const node = await fetchNodeForUpgrade(controlClient, env !== undefined)
-  const didAppFork = await fetchWhetherAppForks(controlClient)
+  const statusBefore = await fetchStatusIfPossible(controlClient)
   const query =
     env === undefined ? '' : `?${new URLSearchParams({ node: resolvePreforkdCommand().nodePath })}`
   const answer = await controlClient.postAndWait(`/upgrade${query}`, undefined, env)
@@ -26,7 +26,8 @@ export async function runUpgrade({
   const { warnings = [] } = answer as { readonly warnings?: readonly string[] }
   for (const warning of warnings) printWarning(warning)
   // A fixed control socket leads to the new parent now. A default one may be gone already.
-  if (didAppFork || (await fetchWhetherAppForks(controlClient))) printWarning(appForksWarning)
+  const status = (await fetchStatusIfPossible(controlClient)) ?? statusBefore
+  if (status?.programForks) printWarning(appForksWarning)
   if (env !== undefined || node === undefined) return
   const isRemoved = node === runningExecutable
   if (!isRemoved && isSameFile(node, process.execPath)) return

@@ -212,7 +212,7 @@ export class Service {
     const server = this.#server
     return this.#withReloadingStatus(async () => {
       const result = await server.rollback()
-      this.#applyOptions(server.options)
+      this.#applyLogLevel()
       return result
     })
   }
@@ -326,7 +326,8 @@ export class Service {
         ...this.#warn('config.env_overridden', this.#checkVariables(options, updates)),
       ]
       await server.reloads.reloadNow(options, signal, mode)
-      this.#applyOptions(options)
+      this.#warnAboutRestartOptions(options)
+      this.#applyLogLevel()
     } catch (error) {
       undoUpdate()
       // The server has already logged failures of kids, but it does not see configuration errors.
@@ -356,8 +357,7 @@ export class Service {
     return warnings
   }
 
-  /** Applies the new options that affect this process. */
-  #applyOptions(requested: Options): void {
+  #warnAboutRestartOptions(requested: Options): void {
     const { log, options } = this.#server
     const changedNames = findUnreloadableChanges('restart', options, requested).map(
       ({ name }) => name,
@@ -367,6 +367,10 @@ export class Service {
       log.warn({ event: 'reload.restart_required' }, warning)
       this.#warnings = [...this.#warnings, warning]
     }
+  }
+
+  #applyLogLevel(): void {
+    const { log, options } = this.#server
     if (options.log === undefined) log.level = options.logLevel
   }
 

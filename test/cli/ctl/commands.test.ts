@@ -208,3 +208,22 @@ test('ControlClient: explains each way in which a request can fail', async (t) =
   close()
   t.match(await failureOf(() => {}), /^exit 3: no server is listening/)
 })
+
+test('ctl upgrade: warns that the app forks by the latest status that it can get', async (t) => {
+  const { run, replies } = await setUp(t)
+  const { take } = replaceStdio(t)
+  const gone = (response: ServerResponse) => void response.destroy()
+  for (const [title, before, after, isWarned] of [
+    ['the old parent has exited', true, gone, true],
+    ['only the new parent reports it', false, serverReport({ programForks: true }), true],
+    ['the app no longer forks', true, serverReport(), false],
+  ] as const) {
+    replies['/status'] = serverReport({ programForks: before })
+    replies['/upgrade'] = (response: ServerResponse) => {
+      replies['/status'] = after
+      response.end('{"ok":true}')
+    }
+    t.match(await run('upgrade'), /^the new parent is up/, title)
+    t.equal(take().includes('the app forks'), isWarned, title)
+  }
+})
