@@ -10,7 +10,6 @@ import { Connection, fetchBody, sendRequest } from '../clients/http.js'
 import { portOf } from '../clients/tcp.js'
 import { countMatches, rawGet } from '../features/http/test-server.js'
 import { shortTempDirectory } from '../harness/addresses.js'
-import { adjustedNow } from '../harness/adjusted-timeout.js'
 import { listOpenFds, waitUntil, withTimeout } from '../harness/processes.js'
 import { fixture, type TestServer, withServer } from '../harness/test-server.js'
 import { httpApp } from './helpers.js'
@@ -156,7 +155,7 @@ for (const [who, options] of [
   ['an HTTP app', { ...httpApp('whence'), ...longKeepAlive }],
   [
     'a program that calls listen()',
-    { app: fixture('listening/closes.cjs'), env: { PORT: '8000' } },
+    { app: fixture('listening/closes.cjs'), env: { PORT: '8000', KEEP_ALIVE_MS: '600000' } },
   ],
 ] as const) {
   for (const shouldSignalKids of [false, true]) {
@@ -184,15 +183,11 @@ for (const [who, options] of [
     )
   }
   withServer(
-    `stop of ${who}: waits 1 s for idle connections`,
-    { ...options, kids: undefined },
+    `stop of ${who}: closes idle connections without waiting for keepAliveTimeout`,
+    { ...options, kids: undefined, stopTimeout: '1h' },
     async (t, served) => {
       const idleConnections = await openKeepAliveConnections(served, 10)
-      const startedAt = adjustedNow()
-      await served.server.stop()
-      const elapsedMs = adjustedNow() - startedAt
-      // Any other grace period would be at least 5 s.
-      t.ok(elapsedMs < 4_000, `the stop lasted ${elapsedMs.toFixed()} ms`)
+      await withTimeout(served.server.stop(), 'the server to stop')
       await withTimeout(
         Promise.all(idleConnections.map(({ closed }) => closed)),
         'the connections to close',

@@ -171,7 +171,7 @@ test('user option: a blocked kid dies with its parent even after dropping privil
   const { kids } = run
   t.equal(kids.length, 2)
   await signal(run.pid, 'SIGKILL')
-  await waitUntil(() => !kids.some(isAlive), 'the kids to be gone', 2_000)
+  await waitUntil(() => !kids.some(isAlive), 'the kids to be gone')
   t.equal(await run.end(t), 'SIGKILL')
 })
 

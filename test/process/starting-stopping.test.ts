@@ -78,29 +78,25 @@ withNewServer(
 
 withNewServer(
   'stop: does not wait for a kid that is blocked in setup',
-  { ...handlerOptions('loops-in-setup'), kids: 1, mayLog: [/^kid 1 /] },
+  { ...handlerOptions('loops-in-setup'), kids: 1, stopTimeout: '1h', mayLog: [/^kid 1 /] },
   async (_, served) => {
     const started = served.server.start()
     const { pid } = await served.event('spawn')
     // Before its loop starts, the kid could still react to `leave`.
     await waitUntil(() => (readProcessStat(pid)?.cpu ?? 0) > 1_500, 'the kid to loop')
-    await withTimeout(
-      Promise.allSettled([served.server.stop(), started]),
-      'the server to stop',
-      5_000,
-    )
+    await withTimeout(Promise.allSettled([served.server.stop(), started]), 'the server to stop')
   },
 )
 
 for (const graceful of [true, false]) {
   withNewServer(
     `stop: a ${graceful ? 'graceful' : 'quick'} one does not wait long for kids that are in setup`,
-    { ...handlerOptions('setup-hangs'), kids: 2 },
+    { ...handlerOptions('setup-hangs'), kids: 2, stopTimeout: '1h' },
     async (t, served) => {
       const started = served.server.start()
       await served.event('spawn', undefined, 2)
       const stopped = served.server.stop({ graceful })
-      await withTimeout(stopped, 'the server to stop', 5_000)
+      await withTimeout(stopped, 'the server to stop')
       await withTimeout(started, 'the start to settle')
       await served.assertCounters(t, { deaths: served.counters.spawns })
     },
