@@ -4,10 +4,16 @@ import { Writable } from 'node:stream'
 import { stringify } from 'yaml'
 
 const maxStderrLength = 10_000
+const maxCommentsLength = 10_000
 
 /** The failed assertions below a TAP parser, each with the titles of the tests around it. */
 function collectFailures(parser, titles, failures) {
   let hasFailedSubtest = false
+  /** After an error, the harness puts the server's log and status into comments. */
+  let comments = ''
+  parser.on('comment', (line) => {
+    if (!line.startsWith('# Subtest')) comments = `${comments}${line}`.slice(-maxCommentsLength)
+  })
   parser.on('child', (child) => {
     const before = failures.length
     collectFailures(child, [...titles, () => child.name], failures)
@@ -18,15 +24,21 @@ function collectFailures(parser, titles, failures) {
   parser.on('assert', ({ ok, todo, skip, name, diag }) => {
     // The result line of a failed subtest repeats what its assertions have reported.
     if (!ok && !todo && !skip && !hasFailedSubtest) {
-      failures.push({ title: [...titles.map((title) => title()), name].join(' > '), diag })
+      failures.push({
+        title: [...titles.map((title) => title()), name].join(' > '),
+        diag,
+        comments,
+      })
+      comments = ''
     }
     hasFailedSubtest = false
   })
 }
 
-function formatFailure({ title, diag }) {
+function formatFailure({ title, diag, comments }) {
   const { source: _, ...details } = diag ?? {}
-  return `  not ok ${title}\n${stringify(details, { lineWidth: 0 }).replace(/^(?=.)/gm, '    ')}`
+  const text = stringify(details, { lineWidth: 0 }) + comments
+  return `  not ok ${title}\n${text.replace(/^(?=.)/gm, '    ')}`
 }
 
 /** Replaces the TAP output of the root test. Returns a function that reports one test process. */
