@@ -7,7 +7,7 @@ import { existsSync, readFileSync, statSync } from 'node:fs'
 import { connect } from 'node:net'
 import { test } from 'tap'
 import { Client } from '../../clients/tcp.js'
-import { listOpenFds, withTimeout } from '../../harness/processes.js'
+import { listOpenFds, waitUntil, withTimeout } from '../../harness/processes.js'
 import {
   handlerOptions,
   socketPath,
@@ -167,10 +167,12 @@ withServer(
       controlPath,
       `/events?kind=done,gone&kid=${killedKid}`,
     )
-    await withTimeout(new Promise((resolve) => setImmediate(resolve)), 'a turn')
+    await waitUntil(() => Boolean(events.type && filteredSubscription.type), 'the subscriptions')
     t.equal((await ask(controlPath, `/kids/${killedKid}/kill`, { method: 'POST' })).status, 200)
-    t.match(await events.event('kill'), { kid: killedKid, reason: 'asked' })
-    const { id } = await events.event('gone')
+    // The replacement may be up before the killed kid is reaped, but never before the kill.
+    const { id, ...kill } = await events.event('kill')
+    t.match(kill, { kid: killedKid, reason: 'asked' })
+    await events.event('gone')
     t.equal(events.type, 'text/event-stream', 'browsers require this content type')
     t.match(await events.event('idle'), { kid: 3 })
     await filteredSubscription.event('gone')
