@@ -146,7 +146,8 @@ const longLivedOptions = {
 
 withServer(
   'app: is signaled once no client waits for a response, and closes its long-lived connections',
-  { ...longLivedOptions, stopTimeout: 3_600_000, logs: [/^kid 1 died: 2 connections lost/] },
+  // The app may exit before the two clients that got their answers have closed their side.
+  { ...longLivedOptions, stopTimeout: 3_600_000, logs: [/^kid 1 died: [2-4] connections lost/] },
   async (t, served) => {
     const clients = await openLongLivedClients(served)
     const plainClient = served.client({ send: 'slow 6000' })
