@@ -26,6 +26,13 @@ export interface KidKillEvent {
   stack: readonly string[]
 }
 
+/** Which generation has taken over. */
+export interface ReloadEvent {
+  generation: number
+  /** @deprecated It is always the same. */
+  type: 'reloaded'
+}
+
 export const hookOptionDefinitions = {
   onReady: defineHookOption<[]>('The first kids are up.'),
   onSpawn: defineHookOption<[told: { kid: number; pid: number }]>('A kid was spawned.'),
@@ -38,8 +45,6 @@ export const hookOptionDefinitions = {
     'The parent has finished an event loop iteration in which something happened. This is called often, so keep it short.',
   ),
   onOverload: defineHookOption<[told: { on: boolean }]>('An overload has begun (on) or ended.'),
-  onReload: defineHookOption<[told: { generation: number }]>(
-    'A new generation of kids has taken over.',
-  ),
+  onReload: defineHookOption<[told: ReloadEvent]>('A new generation of kids has taken over.'),
   onStop: defineHookOption<[]>('The server has stopped, and all kids have exited.'),
 } satisfies OptionDefinitions

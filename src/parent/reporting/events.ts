@@ -2,6 +2,17 @@
 
 import type { KidMessage } from '../../protocol/messaging.js'
 
+/** A field that earlier releases included in some events. */
+interface DeprecatedType<Type extends string> {
+  /** @deprecated Use the name of the event instead. */
+  type: Type
+}
+
+interface DeprecatedOrderFields extends DeprecatedType<'order'> {
+  /** @deprecated Use `isStanding` instead. */
+  standing: boolean
+}
+
 /**
  * The events of a server. `kid` is a kid's number, and `listener` is a 0-based position in
  * `listen`. If an event listener throws or rejects, the error is logged and ignored.
@@ -19,18 +30,31 @@ export interface PreforkerEvents {
   /** A kid was spawned. It is not up yet. */
   spawn: [{ kid: number; pid: number }]
   /** A kid is up. */
-  idle: [{ kid: number }]
-  /** A kid was ordered to accept up to `count` connections. `seq` is the number of the order. */
-  order: [{ kid: number; seq: number; listener: number; count: number }]
+  idle: [{ kid: number } & DeprecatedType<'up'>]
+  /**
+   * A kid was ordered to accept up to `count` connections. `seq` is the number of the order, and
+   * `isStanding` means that it is for a busy kid's next free slots. `forQueue` is set if the order
+   * needs no slot, because the kid queues the requests.
+   */
+  order: [
+    {
+      kid: number
+      seq: number
+      listener: number
+      count: number
+      isStanding: boolean
+      forQueue?: true
+    } & DeprecatedOrderFields,
+  ]
   /** A kid has completed connections. */
-  done: [{ kid: number; count: number }]
+  done: [{ kid: number; count: number } & DeprecatedType<'done'>]
   /** A kid has closed connections because they reached a limit. */
-  cut: [{ kid: number; count: number }]
+  cut: [{ kid: number; count: number } & DeprecatedType<'cut'>]
   /**
    * A kid has closed connections without serving them, because the clients disconnected while
    * waiting.
    */
-  skip: [{ kid: number; count: number }]
+  skip: [{ kid: number; count: number } & DeprecatedType<'skip'>]
   /**
    * The parent is killing a kid. `reason` is one of those in docs/reference/protocol.md. `stack`
    * shows where the kid is blocked, innermost frame first; it is empty if that is unknown.
@@ -50,19 +74,27 @@ export interface PreforkerEvents {
    */
   overload: [{ on: boolean }]
   /** The parent has closed connections without serving them, because of overload. */
-  shed: [{ listener: number; count: number }]
+  shed: [{ listener: number; count: number } & DeprecatedType<'shed'>]
   /**
    * A kid has died with open connections. It held `lost` of them, of which `idle` were waiting for
    * their next request, and may have accepted up to `unanswered` more.
    */
-  lost: [{ kid: number; lost: number; idle: number; unanswered: number; label: string }]
+  lost: [
+    {
+      kid: number
+      lost: number
+      idle: number
+      unanswered: number
+      label: string
+    } & DeprecatedType<'lost'>,
+  ]
   /**
    * The first kid of a reload is being tested on real traffic. `durationMs` is 0 for the default
    * check.
    */
-  canary: [{ generation: number; kid: number; durationMs: number }]
+  canary: [{ generation: number; kid: number; durationMs: number } & DeprecatedType<'canaryUp'>]
   /** A reload has completed, and the kids of `generation` have taken over. */
-  reload: [{ generation: number }]
+  reload: [{ generation: number } & DeprecatedType<'reloaded'>]
   /** A reload has failed, and the old kids keep serving. `reason` is the error message. */
   reloadFailed: [{ reason: string }]
   /** The server has stopped, and every kid has exited. */

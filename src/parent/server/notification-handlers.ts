@@ -38,13 +38,10 @@ interface ServerComponents {
 /** The reaction to one type of notification. The members are applied in this order. */
 interface NotificationHandler<Payload> {
   /**
-   * The public event: its name if the payload is the same, or else the whole event or a function
-   * that builds it.
+   * The public event, or a function that builds it. Never pass the notification itself: renaming
+   * one of its fields would then break programs, and the compiler would not notice.
    */
-  event?:
-    | PublicEvent[0]
-    | PublicEvent
-    | ((notification: Payload, lifecycle: ServerLifecycle) => PublicEvent)
+  event?: PublicEvent | ((notification: Payload, lifecycle: ServerLifecycle) => PublicEvent)
   /** The log line. Per-connection notifications have none. */
   log?(notification: Payload, lifecycle: ServerLifecycle): LogLine | undefined
   apply?(notification: Payload, components: ServerComponents): void
@@ -53,9 +50,15 @@ interface NotificationHandler<Payload> {
 const notificationHandlers: {
   readonly [Type in ReportedEffect['type']]: NotificationHandler<ReportedEffectOf<Type>>
 } = {
-  order: { event: 'order' },
-  done: { event: 'done' },
-  skip: { event: 'skip' },
+  order: {
+    event: ({ kid, seq, listener, count, isStanding, forQueue }) => {
+      const standing = isStanding
+      const order = { type: 'order', kid, seq, listener, count, isStanding, standing } as const
+      return ['order', forQueue ? { ...order, forQueue } : order]
+    },
+  },
+  done: { event: ({ kid, count }) => ['done', { type: 'done', kid, count }] },
+  skip: { event: ({ kid, count }) => ['skip', { type: 'skip', kid, count }] },
   newestFirst: {
     log: ({ on }) => [
       'debug',
@@ -63,10 +66,16 @@ const notificationHandlers: {
       `kids serve the ${on ? 'newest' : 'oldest'} request first`,
     ],
   },
-  cut: { event: 'cut', apply: ({ count }, { cutCounter }) => cutCounter.add(count) },
-  shed: { event: 'shed', apply: ({ count }, { shedCounter }) => shedCounter.add(count) },
+  cut: {
+    event: ({ kid, count }) => ['cut', { type: 'cut', kid, count }],
+    apply: ({ count }, { cutCounter }) => cutCounter.add(count),
+  },
+  shed: {
+    event: ({ listener, count }) => ['shed', { type: 'shed', listener, count }],
+    apply: ({ count }, { shedCounter }) => shedCounter.add(count),
+  },
   up: {
-    event: 'idle',
+    event: ({ kid }) => ['idle', { type: 'up', kid }],
     log: ({ kid }) => ['debug', { event: 'kid.up', kid }, `kid ${kid} is up`],
     apply: ({ kid }, { lifecycle, degradations }) => {
       for (const end of lifecycle.startupExits.onKidUp()) lifecycle.reporter.write(exitLogLine(end))
@@ -142,7 +151,10 @@ const notificationHandlers: {
     },
   },
   lost: {
-    event: 'lost',
+    event: ({ kid, lost, idle, unanswered, label }) => [
+      'lost',
+      { type: 'lost', kid, lost, idle, unanswered, label },
+    ],
     // The last kid's death completes the stop in the same step, so check for `stopped` too.
     log: (lost, { parent }) =>
       lostConnectionsLogLine(lost, ['leaving', 'stopped'].includes(parent?.state.phase ?? '')),
@@ -218,7 +230,7 @@ const notificationHandlers: {
     ],
   },
   reloaded: {
-    event: ({ generation }) => ['reload', { generation }],
+    event: ({ generation }) => ['reload', { type: 'reloaded', generation }],
     apply: (notification, { reloads }) => reloads.onReloaded(notification),
   },
   reloadFailed: { apply: ({ kid }, { reloads }) => void reloads.onReloadFailed(kid) },
@@ -232,7 +244,13 @@ const notificationHandlers: {
     apply: (_, { lifecycle: { parent } }) => parent?.releases.clearRejection(parent.state),
   },
   canaryBegan: {},
-  canaryUp: { event: 'canary', log: canaryUpLogLine },
+  canaryUp: {
+    event: ({ generation, kid, durationMs }) => [
+      'canary',
+      { type: 'canaryUp', generation, kid, durationMs },
+    ],
+    log: canaryUpLogLine,
+  },
   canaryAccepted: { log: canaryAcceptedLogLine },
   canaryFailed: { apply: (notification, { reloads }) => void reloads.onCanaryFailed(notification) },
   canaryAborted: { apply: (notification, { reloads }) => reloads.onCanaryAborted(notification) },
@@ -300,8 +318,7 @@ export function createParentEvents(
       const { event, log, apply } = notificationHandlers[
         notification.type
       ] as NotificationHandler<ReportedEffect>
-      if (typeof event === 'string') reporter.emit(...([event, notification] as PublicEvent))
-      else if (typeof event === 'function') reporter.emit(...event(notification, lifecycle))
+      if (typeof event === 'function') reporter.emit(...event(notification, lifecycle))
       else if (event !== undefined) reporter.emit(...event)
       const line = log?.(notification, lifecycle)
       if (line !== undefined) reporter.write(line)
