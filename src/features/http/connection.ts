@@ -53,7 +53,8 @@ export interface SharedServerState extends ServerKeepAlive {
 }
 
 export class HttpConnection implements QueueOwner, RequestSource {
-  readonly socket: Socket & Partial<Pick<ConnectionSocket, 'expectsNothing' | 'clientHasEnded'>>
+  readonly socket: Socket &
+    Partial<Pick<ConnectionSocket, 'expectsNothing' | 'clientHasEnded' | 'wasDropped'>>
   readonly kid: Kid
   readonly clientProgress: ClientProgress
   readonly queue: DispatchQueue
@@ -360,6 +361,7 @@ export class HttpConnection implements QueueOwner, RequestSource {
   /** Destroys the connection, because the kid has too many or the client has stopped reading. */
   drop(): void {
     this.#slot.markCut()
+    this.socket.wasDropped = true
     this.socket.destroy()
   }
 

@@ -1,26 +1,56 @@
-/** Tells a request that the app has destroyed from one whose client has left or was at fault. */
+/** Tells how a response has ended: in full, destroyed by the app, or for some other reason. */
 
 import type { ServerResponse } from 'node:http'
-import type { Http2ServerResponse } from 'node:http2'
+import type { Http2ServerResponse, Http2Stream } from 'node:http2'
 import type { Socket } from 'node:net'
-
-/** CANCEL, which Node.js also reports for the streams of a connection that was closed. */
-const http2CancelCode = 8
 
 /** The errors with which Node.js destroys a socket because of its client. */
 const clientErrorPattern =
   /^(HPE_|ERR_HTTP_REQUEST_TIMEOUT$|ERR_SSL_|ECONNRESET$|EPIPE$|ETIMEDOUT$)/
 
-/** Call this when a response has closed without sending its headers. */
+const destroyedByAppKey = Symbol('preforkd.destroyedByApp')
+type MarkedStream = Http2Stream & { [destroyedByAppKey]?: true }
+
+function http2StreamOf(response: ServerResponse): MarkedStream | undefined {
+  return response.req.httpVersionMajor === 2
+    ? (response as unknown as Http2ServerResponse).stream
+    : undefined
+}
+
+/**
+ * Call this on a stream's `aborted` event. After a client's RST_STREAM, Node.js emits it before it
+ * destroys the stream. Later the two look the same, because both sides use the same codes.
+ */
+export function recordHttp2Abort(stream: MarkedStream): void {
+  if (stream.destroyed && stream.session?.destroyed === false) stream[destroyedByAppKey] = true
+}
+
+/** Whether the app has ended the response while it could still be sent. */
+export function isResponseComplete(response: ServerResponse): boolean {
+  const stream = http2StreamOf(response)
+  if (stream !== undefined) return !stream.aborted
+  // Node.js detaches the socket from a response that it has sent.
+  return response.writableEnded && response.socket?.destroyed !== true
+}
+
+/** Call this when an incomplete response has closed. */
 export function wasDestroyedByApp(response: ServerResponse, socket: Socket | undefined): boolean {
-  if (response.req.httpVersionMajor === 2) {
-    return (response as unknown as Http2ServerResponse).stream.rstCode !== http2CancelCode
+  const stream = http2StreamOf(response)
+  if (stream !== undefined) return stream[destroyedByAppKey] === true
+  if (socket === undefined) return Boolean(response.errored)
+  const { clientHasEnded = socket.readableEnded, wasDropped = false } = socket as {
+    clientHasEnded?: boolean
+    wasDropped?: boolean
   }
-  // `response.destroy(error)`. The error may look like a client's, if it came from an upstream.
-  if (response.errored) return true
-  if (socket === undefined) return false
-  const { clientHasEnded = socket.readableEnded } = socket as { clientHasEnded?: boolean }
-  const { code = '' } = (socket.errored ?? {}) as NodeJS.ErrnoException
+  if (wasDropped) return false
+  const { code = '', syscall } = (socket.errored ?? {}) as NodeJS.ErrnoException
+  // `response.destroy(error)`. The error may look like a client's, if it came from an upstream. But
+  // an app that streams also destroys the response when it finds that the client has left.
+  if (response.errored) {
+    const hasClientLeft =
+      socket.readableEnded || socket.errored !== response.errored || syscall === 'write'
+    return !response.headersSent || !hasClientLeft
+  }
   // preforkd's own timeouts end the socket first, after a 408 or 503.
   return !clientHasEnded && !socket.writableEnded && !clientErrorPattern.test(code)
 }

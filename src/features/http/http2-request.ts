@@ -12,6 +12,7 @@ import { extendTimeoutForBytes } from '../../kid/runtime/handler/request-time.js
 import { clientClosedStatus } from '../../kid/runtime/requests.js'
 import { retryAfterSeconds } from '../../protocol/retry-after.js'
 import { AbandonedRequest, onResponseClose } from './abandoned.js'
+import { recordHttp2Abort } from './destroyed-by-app.js'
 import type { HttpLimits } from './limits/limits.js'
 import { SendTimeout } from './limits/send-timeout.js'
 import { observeRequest } from './observed-request.js'
@@ -146,6 +147,7 @@ export class Http2Request implements Work {
   /** The stream was aborted before the response ended. Runs before the app's listeners. */
   readonly #onAborted = (): void => {
     const stream = this.#stream
+    recordHttp2Abort(stream)
     const isByClient = stream.rstCode === cancelErrorCode || stream.session?.destroyed !== false
     const awaitsResponse = !stream.headersSent && this.#hasRequestedSlot && !this.#isStream
     if (isByClient && awaitsResponse) this.#slot.countAbandoned(this)

@@ -9,7 +9,7 @@ import {
   reportResponseEnd,
   requestObservers,
 } from '../../kid/runtime/requests.js'
-import { wasDestroyedByApp } from './destroyed-by-app.js'
+import { isResponseComplete, wasDestroyedByApp } from './destroyed-by-app.js'
 
 /** Reports a new request. Returns undefined if there are no observers. */
 export function observeRequest(
@@ -81,6 +81,10 @@ export class ObservedHttpRequest implements ObservedRequest {
   get sentStatus(): number | undefined {
     const response = this.#response
     return response.headersSent ? response.statusCode : undefined
+  }
+
+  get isComplete(): boolean {
+    return isResponseComplete(this.#response)
   }
 
   get wasDestroyedByApp(): boolean {

@@ -79,7 +79,7 @@ function failRequest(error: unknown, body: RequestBody, out: Response, kid: Kid)
   // If the handler ended the response, it is complete and is still sent.
   if (out.writableEnded || out.destroyed) return
   if (clientError?.isTimeout) resolveSlot(kid).markCut()
-  if (out.hasStarted) out.destroy()
+  if (out.hasStarted) out.destroy(clientError)
   else out.end(formatErrorResponse(clientError === undefined ? 500 : clientError.status))
 }
 
@@ -158,6 +158,7 @@ export function observeRequest(
     sentStatus: undefined as number | undefined,
     endedAt: 0,
     status: 0,
+    isComplete: false,
     wasDestroyedByApp: false,
   }
   const observerData = reportRequest(request)
@@ -166,6 +167,9 @@ export function observeRequest(
     request.endedAt = performance.now()
     request.status = parseCgiStatus(response.firstBytes ?? '')
     if (request.status !== clientClosedStatus) request.sentStatus = request.status
+    request.isComplete = response.writableFinished
+    request.wasDestroyedByApp =
+      !request.isComplete && !(response.errored instanceof ScgiClientError)
     reportResponseEnd(request, observerData)
   })
 }

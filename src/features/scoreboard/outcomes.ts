@@ -24,6 +24,10 @@ export const outcomeFieldIndex = {
   neutral: 3,
   /** One bit for each recent response, set if it failed. */
   history: 4,
+  /** Responses whose headers were sent, but whose body went on or was left by its client. */
+  streams: 5,
+  /** The part of `streams` that has since been counted as good, failed or neutral. */
+  endedStreams: 6,
   /** Histograms of long waits: those that ended in a response, without one, or not yet. */
   answered: 16,
   abandoned: 32,
@@ -79,6 +83,8 @@ export function readOutcomes(bytes: Buffer) {
     good: readCount(outcomeFieldIndex.good),
     failed: readCount(outcomeFieldIndex.failed),
     neutral: readCount(outcomeFieldIndex.neutral),
+    streams: readCount(outcomeFieldIndex.streams),
+    endedStreams: readCount(outcomeFieldIndex.endedStreams),
     /** How many of the last `responseHistoryLength` responses failed. */
     recentlyFailed: (readCount(outcomeFieldIndex.history) >>> 0).toString(2).replaceAll('0', '')
       .length,

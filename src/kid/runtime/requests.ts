@@ -36,7 +36,9 @@ export interface ObservedRequest {
   readonly endedAt: number
   /** The status to log, also for a request that got no response. */
   readonly status: number
-  /** For a request without a response: whether the app is the cause, rather than the client. */
+  /** Whether the app has ended the response. Earlier releases lack this member. */
+  readonly isComplete?: boolean
+  /** For a missing or incomplete response: whether the app is the cause. */
   readonly wasDestroyedByApp: boolean
 }
 

@@ -56,6 +56,8 @@ export class ConnectionSocket extends Socket {
   owner: SocketOwner | undefined
   /** Whether the client's FIN has arrived. Earlier bytes may still be unread. */
   clientHasEnded = false
+  /** Whether preforkd has destroyed the socket, for a limit or in a drain. */
+  wasDropped = false
   /** How to react to the client's FIN (see `HalfOpen`). Protocols may override it. */
   halfOpen: 'auto' | 'on' | 'off' = 'off'
   /** How many more incoming bytes may be discarded; undefined unless input is being discarded. */

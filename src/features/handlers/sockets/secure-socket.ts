@@ -43,6 +43,7 @@ export function adoptTlsSocket(
   const adoptedSocket = Object.assign(secure, fields, {
     allowHalfOpen,
     mayDrop: undefined,
+    wasDropped: false,
   }) as SecureSocket
   for (const name of addressProperties) {
     const override = Object.getOwnPropertyDescriptor(socket, name)

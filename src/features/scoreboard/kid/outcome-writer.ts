@@ -16,11 +16,14 @@ import {
 /** How often the waits of open requests are updated. The timer runs only while there are any. */
 const scanIntervalMs = 250
 
+const ended = -1
+const streaming = -2
+
 type StartedRequest = Pick<ObservedRequest, 'startedAt' | 'method' | 'url' | 'sentStatus'>
 
 export interface OpenRequest {
   readonly observed: StartedRequest
-  /** Its index among the open requests; -1 once it has been classified. */
+  /** Its index among the requests that wait for their headers; later `streaming` or `ended`. */
   openIndex: number
   /** Where it is counted in the `waiting` histogram; -1 if it is not. */
   waitBucket: number
@@ -48,29 +51,25 @@ export class OutcomeWriter implements RequestObserver<OpenRequest> {
 
   onResponseEnd(request: OpenRequest, observed: ObservedRequest): void {
     const { sentStatus, endedAt } = observed
-    if (sentStatus !== undefined) this.endRequest(request, classifyStatus(sentStatus), endedAt)
-    else this.endRequest(request, observed.wasDestroyedByApp ? 'failed' : undefined, endedAt)
+    if (sentStatus !== undefined && observed.isComplete !== false)
+      this.endRequest(request, classifyStatus(sentStatus), endedAt)
+    else if (observed.wasDestroyedByApp) this.endRequest(request, 'failed', endedAt)
+    else {
+      if (sentStatus !== undefined && request.openIndex >= 0) this.#beginStream(request, endedAt)
+      this.endRequest(request, undefined, endedAt)
+    }
   }
 
   countClose(reason: CloseReason): void {
     this.#addToField(outcomeFieldIndex.keepAliveCloses + closeReasons.indexOf(reason), 1)
   }
 
-  /** Classifies a request. Without an outcome, it has ended unanswered: its client gave up. */
+  /** Classifies a request. Without an outcome, it is no evidence: its client gave up. */
   endRequest(request: OpenRequest, outcome: RequestOutcome | undefined, now: number): void {
-    if (request.openIndex < 0) return
-    const last = this.#openRequests.pop() as OpenRequest
-    if (last !== request) {
-      last.openIndex = request.openIndex
-      this.#openRequests[last.openIndex] = last
-    }
-    request.openIndex = -1
-    if (request.waitBucket >= 0)
-      this.#addToField(outcomeFieldIndex.waiting + request.waitBucket, -1)
-    const bucket = waitBucketIndex(now - request.observed.startedAt)
-    const histogram =
-      outcome === undefined ? outcomeFieldIndex.abandoned : outcomeFieldIndex.answered
-    if (bucket >= 0) this.#addToField(histogram + bucket, 1)
+    if (request.openIndex === ended) return
+    if (request.openIndex !== streaming) this.#endWait(request, outcome !== undefined, now)
+    else if (outcome !== undefined) this.#addToField(outcomeFieldIndex.endedStreams, 1)
+    request.openIndex = ended
     if (outcome === undefined) return
     if (outcome === 'good') this.#addToField(outcomeFieldIndex.good, 1)
     else this.#addToField(outcomeFieldIndex[outcome], 1)
@@ -82,22 +81,40 @@ export class OutcomeWriter implements RequestObserver<OpenRequest> {
 
   /** Forgets all requests so far. */
   reset(): void {
-    for (const request of this.#openRequests.splice(0)) request.openIndex = -1
+    for (const request of this.#openRequests.splice(0)) request.openIndex = ended
     this.#recordBytes.fill(0)
   }
 
   readonly #scanOpenRequests = (): void => {
     const now = performance.now()
-    // Backwards, because `endRequest` fills the gap with the last request.
+    // Backwards, because `#endWait` fills the gap with the last request.
     for (let position = this.#openRequests.length - 1; position >= 0; position--) {
       const request = this.#openRequests[position] as OpenRequest
-      const { sentStatus } = request.observed
-      // A stream or a download has been answered, however long it goes on.
-      if (sentStatus !== undefined) this.endRequest(request, classifyStatus(sentStatus), now)
+      if (request.observed.sentStatus !== undefined) this.#beginStream(request, now)
       else this.#updateWaitBucket(request, waitBucketIndex(now - request.observed.startedAt))
     }
     if (this.#openRequests.length === 0) this.#scanTimer = undefined
     else this.#scanTimer?.refresh()
+  }
+
+  /** A stream or a download is not overdue, however long it goes on. It counts once it ends. */
+  #beginStream(request: OpenRequest, now: number): void {
+    this.#endWait(request, true, now)
+    request.openIndex = streaming
+    this.#addToField(outcomeFieldIndex.streams, 1)
+  }
+
+  #endWait(request: OpenRequest, isAnswered: boolean, now: number): void {
+    const last = this.#openRequests.pop() as OpenRequest
+    if (last !== request) {
+      last.openIndex = request.openIndex
+      this.#openRequests[last.openIndex] = last
+    }
+    if (request.waitBucket >= 0)
+      this.#addToField(outcomeFieldIndex.waiting + request.waitBucket, -1)
+    const bucket = waitBucketIndex(now - request.observed.startedAt)
+    const histogram = isAnswered ? outcomeFieldIndex.answered : outcomeFieldIndex.abandoned
+    if (bucket >= 0) this.#addToField(histogram + bucket, 1)
   }
 
   #updateWaitBucket(request: OpenRequest, bucket: number): void {
