@@ -2,6 +2,7 @@
 
 import { drainAllKids, markDraining, quitKid, quitTimeoutMs } from './kids/termination.js'
 import { unwatchListener } from './listeners/backoff.js'
+import { endOverload } from './listeners/overload.js'
 import { countUnansweredForListener } from './orders/orders.js'
 import { cancelReload } from './rollout/rollout.js'
 import { poolSnapshot, type Step, scheduleTurn } from './step.js'
@@ -72,6 +73,7 @@ export function parkServer(step: Step): void {
   cancelReload(state)
   drainAllKids(step)
   unwatchAllListeners(step)
+  endOverload(step)
   effects.push({ type: 'parked' })
 }
 
@@ -119,6 +121,7 @@ function closeListeners(step: Step, backlogLengths: readonly number[], handedOve
   state.shutdown.handedOver = handedOver
   state.rollout = undefined
   unwatchAllListeners(step)
+  endOverload(step)
   state.listeners.forEach((listener, number) => {
     listener.open = false
     if (listener.depthKnown) {

@@ -1,6 +1,7 @@
 /** Tests when an overload is reported, when it ends, and which connections are shed. */
 
 import t from 'tap'
+import type { Effect } from '../../src/core/events.js'
 import { totalOverloadMs } from '../../src/core/listeners/overload.js'
 import { effectTypes, ofType, Scenario } from './scenario.js'
 import { testScripts } from './scripts.js'
@@ -75,6 +76,33 @@ t.test('overload: if it recurs within a second, it is not reported again', async
     1_000,
     'the gaps do not count as overload time',
   )
+})
+
+t.test('overload: ends with every way to stop serving, if its start was reported', async (t) => {
+  const endings: Record<string, (scenario: Scenario) => Effect[]> = {
+    'graceful stop': (scenario) => {
+      scenario.stop()
+      scenario.finishConnection(1)
+      scenario.turn()
+      scenario.answerOrder(1, 1)
+      return scenario.turn()
+    },
+    'quick stop': (scenario) => scenario.stop(false),
+    park: (scenario) => scenario.dispatch({ type: 'park' }),
+    upgrade: (scenario) => scenario.dispatch({ type: 'handOver' }),
+  }
+  for (const [name, end] of Object.entries(endings)) {
+    for (const [waitedMs, reportCount] of [
+      [99, 0],
+      [100, 1],
+    ] as const) {
+      const scenario = saturatedPool(1)
+      t.equal(ofType(scenario.advance(waitedMs), 'overloadBegan').length, reportCount)
+      t.equal(ofType(end(scenario), 'overloadEnded').length, reportCount, name)
+      const { state, now } = scenario
+      t.equal(totalOverloadMs(state, now + 1_000), totalOverloadMs(state, now), 'the clock stops')
+    }
+  }
 })
 
 testScripts({

@@ -12,7 +12,7 @@ useRealTimeScale()
 
 const shedLog = /^shed \d+ connections, because every slot was taken$/
 const overloadLogs = [
-  /^overload begins: all kids are busy and connections are waiting; the oldest connection/,
+  /^overload begins: all kids are busy and (connections are waiting|new connections are closed); the oldest connection/,
 ]
 
 withServer(

@@ -50,12 +50,7 @@ export function updateOverload(
     effects.push({ type: 'overloadBegan', held: oldestConnections(state, now) })
     return
   }
-  overload.pressureSent = false
-  if (overload.beganAt !== undefined) {
-    overload.total += now - overload.beganAt
-    overload.beganAt = undefined
-    overload.lastSeenAt = now
-  }
+  endOverloadPeriod(step)
   if (!isPoolFull) overload.hadFreeSlot = true
   // The backlog may be empty only because it was shed. The overload lasts until a slot has been
   // free.
@@ -65,8 +60,28 @@ export function updateOverload(
     scheduleTurn(step, reportEndAt)
     return
   }
-  effects.push({ type: 'overloadEnded', lasted: overload.lastSeenAt - overload.reportedSince })
+  endOverload(step)
+}
+
+/**
+ * Ends an overload now, and reports that if its start was reported. A server that stops or parks
+ * calls this, because no later turn would.
+ */
+export function endOverload(step: Step): void {
+  const { overload } = step.state
+  endOverloadPeriod(step)
+  if (overload.reportedSince === undefined) return
+  step.effects.push({ type: 'overloadEnded', lasted: overload.lastSeenAt - overload.reportedSince })
   overload.reportedSince = undefined
+}
+
+/** Records that no connection waits any longer. A reported overload may span several periods. */
+function endOverloadPeriod({ state: { overload }, now }: Step): void {
+  overload.pressureSent = false
+  if (overload.beganAt === undefined) return
+  overload.total += now - overload.beganAt
+  overload.beganAt = undefined
+  overload.lastSeenAt = now
 }
 
 /*

@@ -100,11 +100,37 @@ test('OverloadLog: a stop logs one summary of the ongoing overload, with its req
   state.phase = 'draining'
   tickAfter(500)
   state.overload.lastSeenAt = 2_200
-  log.close()
+  log.onEvent({ type: 'overloadEnded', lasted: 1_200 })
+  log.onEvent({ type: 'stopped' })
   t.strictSame(server.takeLines(), [
     'warn: overload is over, after 1200 ms; kids spent 100 % on GET /task',
   ])
   t.equal(log.loggedEpisode, undefined)
+})
+
+test('OverloadLog: an overload that was not logged before a stop is not logged after it', async (t) => {
+  const { server, state, log, tickAfter, begin } = setUp(t)
+  begin()
+  tickAfter(500)
+  state.phase = 'draining'
+  state.overload.lastSeenAt += 1_400
+  t.strictSame(tickAfter(1_000), [])
+  log.onEvent({ type: 'stopped' })
+  t.strictSame(server.takeLines(), [])
+})
+
+test('OverloadLog: an abrupt overload is logged with the first shed client, and nobody waited', async (t) => {
+  const { server, state, waits, log, tickAfter, begin, end } = setUp(t)
+  state.settings = { ...state.settings, overload: 'abrupt' }
+  begin()
+  state.counters.shed += 2
+  log.onEvent({ type: 'shed', listener: 0, count: 2 })
+  t.strictSame(server.takeLines(), [
+    'warn: overload begins: all kids are busy and new connections are closed',
+  ])
+  end()
+  waits.add(40)
+  t.strictSame(tickAfter(10_000), ['warn: overload is over, after 0 ms; 2 were shed'])
 })
 
 test('advanceEpisode: an overload that continues without a gap does not count as recurring', async (t) => {

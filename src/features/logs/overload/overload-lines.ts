@@ -1,11 +1,15 @@
 /** Formats the log lines for the start of an overload and for its summary. Pure. */
 
 import type { OldConnection } from '../../../core/events.js'
+import type { Options } from '../../../options/registry.js'
 import type { LogLine } from '../../../parent/reporting/log-lines.js'
 import { countsLongerThan, percentile } from '../../metrics/histogram.js'
 
 /** The line for the start of an overload, with the connections that have been held the longest. */
-export function overloadStartLine(held: readonly OldConnection[]): LogLine {
+export function overloadStartLine(
+  held: readonly OldConnection[],
+  mode: Options['overload'] = 'graceful',
+): LogLine {
   const oldestConnections = held.map(({ kid, age, label }) => ({
     kid,
     age: Math.round(age),
@@ -15,7 +19,8 @@ export function overloadStartLine(held: readonly OldConnection[]): LogLine {
   const labelSuffix = first?.label ? ` (${first.label})` : ''
   const detail =
     first && `; the oldest connection is in kid ${first.kid}, ${first.age} ms old${labelSuffix}`
-  const text = `overload begins: all kids are busy and connections are waiting${detail ?? ''}`
+  const consequence = mode === 'abrupt' ? 'new connections are closed' : 'connections are waiting'
+  const text = `overload begins: all kids are busy and ${consequence}${detail ?? ''}`
   return ['warn', { event: 'overload.started', oldest: oldestConnections }, text]
 }
 
@@ -43,6 +48,8 @@ export interface OverloadSummary {
   readonly sampleCountByRequest: ReadonlyMap<string, number>
   /** How many requests their clients abandoned. */
   readonly abandonedCount?: number
+  /** How many connections were closed without being served. */
+  readonly shedCount?: number
 }
 
 /** Shorter times in the backlog are normal and do not count as waiting. */
@@ -57,6 +64,7 @@ export function overloadEndLine({
   waitHistogram,
   sampleCountByRequest,
   abandonedCount = 0,
+  shedCount = 0,
 }: OverloadSummary): LogLine {
   const longWaits = countsLongerThan(waitHistogram, minReportedWaitMs)
   const longWaitCount = sum(longWaits)
@@ -73,17 +81,19 @@ export function overloadEndLine({
   const timeSpentText = parts.length === 0 ? '' : `; kids spent ${parts.join(', ')}`
   const abandonedText =
     abandonedCount === 0 ? '' : `; clients gave up on ${abandonedCount} of their requests`
+  const shedText = shedCount === 0 ? '' : `; ${shedCount} ${shedCount === 1 ? 'was' : 'were'} shed`
   const fields = {
     lasted: Math.round(durationMs),
     waited: longWaitCount,
     p99,
     doing: activities,
     ...(abandonedCount > 0 && { gaveUp: abandonedCount }),
+    ...(shedCount > 0 && { shed: shedCount }),
   }
   return [
     'warn',
     { event: 'overload.ended', ...fields },
-    `overload is over, after ${fields.lasted} ms${waitText}${abandonedText}${timeSpentText}`,
+    `overload is over, after ${fields.lasted} ms${waitText}${shedText}${abandonedText}${timeSpentText}`,
   ]
 }
 

@@ -46,7 +46,22 @@ export class OverloadLog implements ParentFeature {
   }
 
   onEvent(event: ReportedEffect): void {
-    if (event.type === 'overloadBegan' || event.type === 'newestFirst') this.onTick()
+    switch (event.type) {
+      case 'overloadBegan':
+      case 'newestFirst':
+        this.onTick()
+        return
+      case 'shed':
+        // Do not wait for the tick: the line about these connections must not come first.
+        if (this.loggedEpisode === undefined) this.onTick()
+        return
+      case 'overloadEnded':
+        this.#recordEnd()
+        return
+      case 'stopped':
+        if (this.loggedEpisode !== undefined) this.#logSummary(this.loggedEpisode)
+        this.#episode = undefined
+    }
   }
 
   onTick(): void {
@@ -57,6 +72,8 @@ export class OverloadLog implements ParentFeature {
     const { reportedSince: beganAt } = overload
     const now = performance.now()
     const previousEpisode = this.#episode
+    // "overload begins" must not follow the line about a stop.
+    if (state.phase !== 'running' && !previousEpisode?.isLogged) return
     if (previousEpisode === undefined) {
       if (beganAt === undefined) return
       this.#baselineCounters = {
@@ -86,7 +103,9 @@ export class OverloadLog implements ParentFeature {
       state.settings.timeScale,
     )
     if (this.#episode?.isLogged && !previousEpisode?.isLogged) {
-      this.#server.reporter.write(overloadStartLine(this.#oldestConnections))
+      this.#server.reporter.write(
+        overloadStartLine(this.#oldestConnections, state.settings.overload),
+      )
     }
     for (const line of lines) {
       if (this.#episode === undefined || this.#loggedLines.has(line)) continue
@@ -96,13 +115,11 @@ export class OverloadLog implements ParentFeature {
     if (this.#episode === undefined && previousEpisode?.isLogged) this.#logSummary(previousEpisode)
   }
 
-  /** Logs the summary of an open episode when the server stops. */
-  close(): void {
-    const { parent } = this.#server
-    if (parent === undefined) return
-    this.onTick()
-    if (this.loggedEpisode !== undefined) this.#logSummary(this.loggedEpisode)
-    this.#episode = undefined
+  /** A stop ends an overload between two ticks, so the last tick has not seen all of it. */
+  #recordEnd(): void {
+    if (this.#episode === undefined) return
+    const endedAt = this.#server.parent?.state.overload.lastSeenAt ?? 0
+    this.#episode = { ...this.#episode, lastSeenAt: Math.max(this.#episode.lastSeenAt, endedAt) }
   }
 
   #sampleActivity(parent: ParentView): void {
@@ -124,17 +141,17 @@ export class OverloadLog implements ParentFeature {
   }
 
   #logSummary({ beganAt, lastSeenAt }: OverloadEpisode): void {
-    const waitHistogram = this.#readWaitHistogram().map(
-      (count, bucket) => count - (this.#baselineCounters.waits[bucket] ?? 0),
-    )
-    const abandonedCount =
-      (this.#server.parent?.state.counters.gaveUp ?? 0) - this.#baselineCounters.gaveUp
+    const { counters, settings } = (this.#server.parent as ParentView).state
+    const baseline = this.#baselineCounters
+    // An abrupt overload makes no client wait. One that did, waited for a kid to start or to wake.
+    const waits = settings.overload === 'abrupt' ? [] : this.#readWaitHistogram()
     this.#server.reporter.write(
       overloadEndLine({
         durationMs: lastSeenAt - beganAt,
-        waitHistogram,
+        waitHistogram: waits.map((count, bucket) => count - (baseline.waits[bucket] ?? 0)),
         sampleCountByRequest: this.#sampleCountByRequest,
-        abandonedCount,
+        abandonedCount: counters.gaveUp - baseline.gaveUp,
+        shedCount: counters.shed - baseline.shed,
       }),
     )
   }
