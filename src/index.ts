@@ -24,7 +24,7 @@ export type {
   Kid,
   KidListener,
 } from './kid/runtime/handler/handler.js'
-export type { ListenAddress, SocketAddress } from './options/listen-address.js'
+export type { ListenAddress, ServerAddress, SocketAddress } from './options/listen-address.js'
 export type { Duration, Size } from './options/option-kinds.js'
 export type { Hooks, LogLevel, Options, PreforkerOptions } from './options/registry.js'
 export type { Protocol } from './options/serve-target.js'

@@ -5,7 +5,7 @@ import { UsageError } from '../common/errors.js'
 import { canonicalHost } from '../common/ip-address.js'
 
 /** Whether an address uses TLS. */
-interface TlsFlag {
+type TlsFlag = {
   /** Clients connect with TLS. */
   tls?: true
 }
@@ -21,6 +21,15 @@ export type SocketAddress = TlsFlag &
     // `user` and `group` set the owner of the socket file, by name or ID.
     | { kind: 'unix'; name: string; path: string; mode?: number; user?: string; group?: string }
   )
+
+/**
+ * The address of a server's listener. `host` and `port` can be read without checking `kind` first,
+ * but a Unix socket has neither.
+ */
+export type ServerAddress =
+  | Extract<SocketAddress, { kind: 'tcp' }>
+  // Not `port?: undefined`, after which `'port' in address` would no longer narrow it to a number.
+  | (Extract<SocketAddress, { kind: 'unix' }> & { [key: `${'host' | 'port'}${string}`]: never })
 
 /** A socket address, or sockets inherited from another program (socket activation). */
 export type ListenAddress =

@@ -4,8 +4,8 @@
  */
 
 import { availableParallelism } from 'node:os'
-import { InternalError, UsageError } from '../common/errors.js'
-import { assertNoContradictions, defaultValueOf } from './contradictions.js'
+import { firstLineOfError, InternalError, UsageError } from '../common/errors.js'
+import { assertNoContradictions, defaultValueOf, servingOptionNames } from './contradictions.js'
 import { poolDefaults, singleModeOptions } from './definitions/pool.js'
 import { listenChosenByApp } from './definitions/serving.js'
 import { findClosestWord } from './did-you-mean.js'
@@ -25,14 +25,71 @@ import {
 } from './registry.js'
 import type { ServeTarget } from './serve-target.js'
 
+/** What the user has set, for `applyOptionChanges`. Copies of the options share their `given`. */
+const userValuesByGiven = new WeakMap<Options['given'], OptionValues>()
+
+/** Stands for an input of `undefined`. As a validated value, `undefined` means `off`. */
+const unset = Symbol('unset')
+
+/** Validated values for some options. `unset` restores an option's default. */
+export type OptionChanges = ReadonlyMap<OptionName, unknown>
+
 /**
  * Returns the complete, validated and frozen options. Throws UsageError for the first invalid
  * option. `cpus` is the number of CPUs available to this process, and determines the default pool
  * size.
  */
 export function parseOptions(input: PreforkerOptions, cpus = availableParallelism()): Options {
+  return resolveOptions(mergeValues({}, parseOptionChanges(input)), cpus)
+}
+
+/** Whether the options name what to serve. Otherwise they can only be changes to other options. */
+export function namesServeTarget(input: PreforkerOptions): boolean {
+  return servingOptionNames.some((name) => input?.[name] !== undefined)
+}
+
+/** Validates each option on its own. @throws UsageError */
+export function parseOptionChanges(input: object): OptionChanges {
   if (typeof input !== 'object' || input === null) throwInvalidValue('options', 'an object', input)
-  const explicitOptions = readExplicitOptions(input)
+  const changes = new Map<OptionName, unknown>()
+  for (const [name, value] of Object.entries(input)) {
+    if (!isOption(name)) throw unknownOptionError(name)
+    changes.set(
+      name,
+      value === undefined ? unset : getOptionDefinition(name).kind.parse(value, name),
+    )
+  }
+  return changes
+}
+
+/**
+ * Returns the options that the user would have got by setting `changes` as well. So the defaults
+ * that depend on a changed option follow it. @throws UsageError
+ */
+export function applyOptionChanges(
+  options: Options,
+  changes: OptionChanges,
+  cpus: number,
+): Options {
+  const userValues = mergeValues(userValuesByGiven.get(options.given) ?? {}, changes)
+  try {
+    return resolveOptions(userValues, cpus)
+  } catch (error) {
+    if (!(error instanceof UsageError)) throw error
+    throw new UsageError(
+      `${firstLineOfError(error)}; a reload keeps an option unless you set it to undefined`,
+    )
+  }
+}
+
+function mergeValues(values: OptionValues, changes: OptionChanges): OptionValues {
+  const entries = [...new Map([...Object.entries(values), ...changes])]
+  return Object.fromEntries(entries.filter(([, value]) => value !== unset))
+}
+
+/** Checks the options against each other, and fills in the defaults. */
+function resolveOptions(userValues: OptionValues, cpus: number): Options {
+  const explicitOptions = expandSingleMode(userValues)
   const pool = computePoolLimits(
     explicitOptions as Partial<Options & { kids: number | 'max' }>,
     cpus,
@@ -89,6 +146,7 @@ export function parseOptions(input: PreforkerOptions, cpus = availableParallelis
     hooks,
     ...(resolvedOptions.schedule !== undefined && scheduledJobPoolLimits),
   }
+  userValuesByGiven.set(options.given, userValues)
   // Do not freeze the logger, which belongs to the caller.
   return Object.freeze({ ...deepFreeze({ ...options, log: undefined }), log: options.log })
 }
@@ -103,15 +161,11 @@ const scheduledJobPoolLimits = {
 
 /** Validates each explicitly set option on its own, and adds those that `single` stands for. */
 export function readExplicitOptions(input: object): OptionValues {
-  const explicitOptions: Record<string, unknown> = {}
-  for (const [name, value] of Object.entries(input)) {
-    if (!isOption(name)) throw unknownOptionError(name)
-    if (value !== undefined)
-      explicitOptions[name] = getOptionDefinition(name).kind.parse(value, name)
-  }
-  return explicitOptions.single === 'on'
-    ? { ...singleModeOptions, ...explicitOptions }
-    : explicitOptions
+  return expandSingleMode(mergeValues({}, parseOptionChanges(input)))
+}
+
+function expandSingleMode(values: OptionValues): OptionValues {
+  return values.single === 'on' ? { ...singleModeOptions, ...values } : values
 }
 
 /**

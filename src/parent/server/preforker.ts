@@ -2,7 +2,7 @@
 
 import type { EventEmitter } from 'node:events'
 import type { Logger } from 'pino'
-import type { SocketAddress } from '../../options/listen-address.js'
+import type { ServerAddress } from '../../options/listen-address.js'
 import type { Options, PreforkerOptions } from '../../options/registry.js'
 import type { Answers, Data, KidAnswerer, ServerStore } from '../../protocol/messaging.js'
 import type { PreforkerEvents } from '../reporting/events.js'
@@ -24,12 +24,12 @@ export interface Preforker extends EventEmitter<PreforkerEvents> {
   /** The options in effect, with all defaults filled in. The object is frozen. */
   readonly options: Options
   /** The address of the first listener. Undefined before `start`. */
-  readonly address: SocketAddress | undefined
+  readonly address: ServerAddress | undefined
   /**
    * The addresses of all listeners, in the order of the `listen` option. Port 0 is replaced by the
    * actual port.
    */
-  readonly addresses: SocketAddress[]
+  readonly addresses: ServerAddress[]
   /**
    * The first listener as a URL: `http://127.0.0.1:8000` for HTTP, otherwise `tcp://...`,
    * `scgi://...` or `unix:/path`. With TLS it is `https://...` or `tls://...`. For a wildcard
@@ -50,8 +50,12 @@ export interface Preforker extends EventEmitter<PreforkerEvents> {
    */
   stop(options?: { graceful?: boolean }): Promise<void>
   /**
-   * Replaces all kids, with the same options or with `options`. Each new kid that comes up lets an
-   * old one drain. Resolves when the last old kid has started draining.
+   * Replaces all kids. Each new kid that comes up lets an old one drain. Resolves when the last old
+   * kid has started draining.
+   *
+   * `options` that name what to serve (`handler`, `app`, `program`, `kid` or `server`) replace all
+   * current options. Others, such as `{ kids: 3 }`, are merged into the current ones, and there
+   * `undefined` restores a default.
    *
    * Rejects with KidError if the new kids do not come up or fail on real traffic (see `mode`); the
    * old kids then keep serving. Rejects with UsageError if an option is invalid, or if `name` or

@@ -6,11 +6,13 @@
 import { firstLineOfError, KidError, UsageError } from '../../common/errors.js'
 import { mustKeepFirstIndex } from '../../core/pool/pool.js'
 import { isSideBySideCheck, rolloutChangingPool } from '../../core/rollout/rollout-record.js'
+import { applyOptionChanges, type OptionChanges } from '../../options/parse.js'
 import {
   findUnreloadableChanges,
   keepRestartOptions,
   type Options,
 } from '../../options/registry.js'
+import { usableCpus } from '../../system/processes/cgroups.js'
 import { Deferred } from '../kids/deferred.js'
 import type { Release } from '../kids/spawn/release.js'
 import { checkServerCommand } from '../kids/spawn/server-command.js'
@@ -18,7 +20,7 @@ import type { Parent } from '../loop/parent.js'
 import { assertRestorable, isRestorable, newSymlinkTarget } from '../loop/releases.js'
 import type { ReportedEffectOf } from '../reporting/log-lines.js'
 import { type CheckReport, describeCanaryFailure, describeCheck } from './canary-lines.js'
-import type { ChangeQueue } from './change-queue.js'
+import type { ChangeQueue, PerformChange } from './change-queue.js'
 import type { ServerLifecycle } from './lifecycle.js'
 import {
   type ReloadCheckPlan,
@@ -50,11 +52,19 @@ export interface ReloadReport {
   readonly check: CheckReport
 }
 
+/** What a reload that has not begun will deploy. */
+interface QueuedReload {
+  /** Undefined for the options that are in effect when it begins. */
+  readonly options: Options | undefined
+  readonly changes: OptionChanges
+}
+
 export class ReloadController {
   /** Undefined until a reload has succeeded. */
   lastReport: ReloadReport | undefined
   readonly changeQueue: ChangeQueue
   readonly #lifecycle: ServerLifecycle
+  #queuedReload: QueuedReload | undefined
   /** The result of the current or last reload. */
   #reloadResult = new Deferred()
   /** The abort signal of that reload. */
@@ -70,27 +80,48 @@ export class ReloadController {
   }
 
   /**
-   * Implements `Preforker.reload`. Throws UsageError synchronously for an option that a reload
-   * cannot change.
+   * Implements `Preforker.reload` for complete options. Throws UsageError synchronously for an
+   * option that a reload cannot change.
    */
-  requestReload(requested: Options | undefined, mode: ReloadMode = {}): Promise<void> {
+  requestReload(requested: Options, mode: ReloadMode = {}): Promise<void> {
     validateReloadMode(mode)
-    const options = requested && keepRestartOptions(this.#lifecycle.options, requested)
-    const parent =
-      options === undefined ? this.#requireRunningParent() : this.#validateReloadOptions(options)
-    return this.changeQueue.enqueue('reload', async (signal) => {
+    const options = keepRestartOptions(this.#lifecycle.options, requested)
+    const parent = this.#validateReloadOptions(options)
+    return this.#enqueueReload({ options, changes: new Map() }, (signal) =>
+      this.#beginReload(
+        parent,
+        this.#lifecycle.createRelease(options),
+        signal,
+        resolveCanaryCheck(options, mode, parent.state),
+      ),
+    )
+  }
+
+  /** Implements `Preforker.reload` for some options, or none. */
+  requestReloadWithChanges(newChanges: OptionChanges, mode: ReloadMode = {}): Promise<void> {
+    validateReloadMode(mode)
+    const parent = this.#requireRunningParent()
+    // This reload replaces the queued one, whose caller gets its result. So it includes that one.
+    const { options, changes: queuedChanges = [] } = this.#queuedReload ?? {}
+    const changes = new Map([...queuedChanges, ...newChanges])
+    return this.#enqueueReload({ options, changes }, (signal) => {
       // Read the options only now, because an earlier reload may have changed them. Always copy
       // them: data that is loaded from files for these options must not replace that of the old
       // kids.
-      if (options === undefined)
-        await this.reloadNow(Object.freeze({ ...parent.options }), signal, mode)
-      else
-        await this.#beginReload(
-          parent,
-          this.#lifecycle.createRelease(options),
-          signal,
-          resolveCanaryCheck(options, mode, parent.state),
-        )
+      const base = options ?? parent.options
+      const requested =
+        changes.size === 0
+          ? Object.freeze({ ...base })
+          : applyOptionChanges(base, changes, usableCpus())
+      return this.reloadNow(requested, signal, mode)
+    })
+  }
+
+  #enqueueReload(reload: QueuedReload, perform: PerformChange): Promise<void> {
+    this.#queuedReload = reload
+    return this.changeQueue.enqueue('reload', async (signal) => {
+      this.#queuedReload = undefined
+      await perform(signal)
     })
   }
 
@@ -162,7 +193,7 @@ export class ReloadController {
     // Restore the current release if possible, because a reload would follow the symlink to the one
     // that just failed.
     if (!isRestorable(release) || this.changeQueue.isPending('reload'))
-      await this.requestReload(undefined)
+      await this.requestReloadWithChanges(new Map())
     else
       await this.changeQueue.enqueue('rollback', (signal) => this.#restoreRelease(release, signal))
   }
@@ -297,6 +328,7 @@ export class ReloadController {
   rejectAllReloads(abandonReason: string): void {
     const reason = new UsageError(abandonReason)
     this.#lifecycle.notifyReloadEnded(false)
+    this.#queuedReload = undefined
     this.changeQueue.cancelReloads(reason)
     this.#reloadResult.settle(reason)
   }

@@ -5,7 +5,7 @@ import type { Logger } from 'pino'
 import { type PreforkdError, UsageError } from '../../common/errors.js'
 import { doesAppFork } from '../../core/units/members.js'
 import { formatListenAddress, type SocketAddress } from '../../options/listen-address.js'
-import { parseOptions } from '../../options/parse.js'
+import { namesServeTarget, parseOptionChanges, parseOptions } from '../../options/parse.js'
 import type { Options, PreforkerOptions } from '../../options/registry.js'
 import type { Answers, Data, KidAnswerer, ServerStore } from '../../protocol/messaging.js'
 import { usableCpus } from '../../system/processes/cgroups.js'
@@ -119,10 +119,11 @@ export class Server extends EventEmitter<PreforkerEvents> implements ServerView 
     return this.reloads.lastReport
   }
 
-  async reload(options?: PreforkerOptions, mode?: ReloadMode): Promise<void> {
+  async reload(options: PreforkerOptions = {}, mode?: ReloadMode): Promise<void> {
     this.reopenLog()
-    const nextOptions = options === undefined ? undefined : parseOptions(options, usableCpus())
-    return this.reloads.requestReload(nextOptions, mode)
+    return namesServeTarget(options)
+      ? this.reloads.requestReload(parseOptions(options, usableCpus()), mode)
+      : this.reloads.requestReloadWithChanges(parseOptionChanges(options), mode)
   }
 
   promote(): Promise<void> {

@@ -81,6 +81,53 @@ test('reload: waits until the features are prepared, then applies the options an
   t.strictSame(site.calls, ['reloaded true'])
 })
 
+/** Requests these reloads at once, and waits for them. */
+async function reloadAll(
+  { server, advance }: FakeServer,
+  ...all: (PreforkerOptions | undefined)[]
+): Promise<void> {
+  const outcome = Promise.all(all.map((options) => server.reload(options, { force: true })))
+  while ((await outcomeOf(outcome)) === 'pending') await advance(500)
+  await outcome
+}
+
+test('reload: options that name nothing to serve are merged, and complete ones replace', async (t) => {
+  const site = await startSite(t, { stopTimeout: 4_000, hangTimeout: 'off' })
+  const { server, options } = site
+  const { serves } = server.options
+  await reloadAll(site, { kids: 3 })
+  t.has(server.options, { serves, maxKids: 3, stopTimeout: 4_000, hangTimeout: undefined })
+  await reloadAll(site, { stopTimeout: 6_000 })
+  t.has(server.options, { maxKids: 3, leaveTimeout: 6_000 }, 'a derived default follows')
+  await reloadAll(site, { stopTimeout: undefined, hangTimeout: undefined })
+  t.has(server.options, { maxKids: 3, stopTimeout: 30_000, hangTimeout: 30_000 })
+  await reloadAll(site, options)
+  t.has(server.options, { maxKids: 1, stopTimeout: 4_000 })
+})
+
+test('reload: merged options that are invalid or conflict are refused, and leave no trace', async (t) => {
+  const site = await startSite(t)
+  const { server } = site
+  await t.rejects(server.reload({ kids: 0 }), /kids must be/)
+  await t.rejects(server.reload({ kidz: 3 } as never), /unknown option "kidz"/)
+  await t.rejects(server.reload(null as never), /options must be an object/)
+  await t.rejects(server.reload({ name: 'other' }), /a reload cannot change name/)
+  await t.rejects(server.reload({ maxKids: 4 }), /cannot be combined.*set it to undefined$/)
+  await reloadAll(site, { slots: 2 })
+  t.has(server.options, { fixed: true, maxKids: 1, slots: 2 })
+  await reloadAll(site, { kids: undefined, maxKids: 4 })
+  t.has(server.options, { fixed: false, maxKids: 4, slots: 2 })
+})
+
+test('reload: coalesced reloads lose none of their options', async (t) => {
+  const site = await startSite(t)
+  const { server, options } = site
+  await reloadAll(site, { kids: 2 }, { slots: 3 }, { stopTimeout: 4_000 }, undefined)
+  t.has(server.options, { maxKids: 2, slots: 3, stopTimeout: 4_000 })
+  await reloadAll(site, undefined, { stopTimeout: 5_000 }, { ...options, slots: 4 }, { kids: 3 })
+  t.has(server.options, { maxKids: 3, slots: 4, stopTimeout: 30_000 })
+})
+
 test('reload: is aborted if the server is parked, even while features are still preparing', async (t) => {
   const prepared = new Deferred()
   const { server, kids, calls } = await startSite(t, {}, { prepareChange: () => prepared.promise })
