@@ -2,7 +2,7 @@
 
 import type { Scale } from './scales.js'
 import { escapeXml, renderElement, renderLabel } from './svg.js'
-import { plotCss, themeCss } from './theme.js'
+import { standalonePlotCss } from './theme.js'
 
 /** A rendered plot. */
 export interface Plot {
@@ -30,7 +30,7 @@ export interface PlotArea {
  */
 export function renderSvg(plot: Plot, standalone: boolean): string {
   const { title, description, height, body } = plot
-  const style = standalone ? renderElement('style', {}, `${themeCss('svg')}${plotCss}`) : ''
+  const style = standalone ? renderElement('style', {}, standalonePlotCss()) : ''
   return renderElement(
     'svg',
     {

@@ -101,3 +101,13 @@ export const plotCss = `
 ${lightColors.map((_, i) => `.plot .c${i}{color:var(--c${i})}`).join('')}
 .plot .c-other{color:var(--soft)}
 `
+
+/** `plotCss` for an SVG file. Image viewers that use librsvg would draw every `var()` black. */
+export function standalonePlotCss(): string {
+  const resolveVariables = (variables: string) =>
+    plotCss.replaceAll(
+      /var\((--\w+)\)/g,
+      (_, name) => new RegExp(`${name}:(#\\w+)`).exec(variables)?.[1] as string,
+    )
+  return `${resolveVariables(lightVariables)}@media (prefers-color-scheme:dark){${resolveVariables(darkVariables)}}`
+}
