@@ -52,6 +52,7 @@ import {
 import { parseStatus } from '../src/protocol/statuses.js'
 import { settingsWith } from './core/scenario.js'
 import { apiDoc } from './docs/api.js'
+import { drawHerdPlot, readHerdSeries } from './docs/herd-plot.js'
 import { markdownTable } from './docs/markdown.js'
 import { guidePages, indexPage, manualPages, pages, root } from './docs/pages.js'
 
@@ -292,6 +293,7 @@ for (const [path, generate] of [
       replaceGeneratedSection('docs/dev/signals.md', 'src/parent/server/states.ts', signalTables()),
   ],
   ['docs/reference/options.md', optionsDoc],
+  ['docs/herd.svg', () => drawHerdPlot(readText('docs/reference/performance.md'))],
   [
     'docs/reference/api.md',
     () => `${generatedMarker('the doc comments in the source')}${apiDoc(root)}`,
@@ -372,6 +374,8 @@ t.test('docs: common search terms are in the index and in a heading of the page'
     uninstall: 'tutorial',
     'file descriptor': 'reference/capacity',
     pm2: 'migrating',
+    TCP: 'tcp',
+    'thundering herd': 'herd',
   }
   const entries = readText(indexPage).split('\n- ')
   for (const [term, name] of Object.entries(pageOfTerm)) {
@@ -483,6 +487,16 @@ t.test('docs: the performance numbers in the README match performance.md', async
   )
   t.ok(figures.length >= 6)
   for (const figure of figures) t.ok(performancePage.includes(figure), figure)
+})
+
+t.test("docs: the README's herd figure is the recorded one", async (t) => {
+  const [preforkd, , herd] = readHerdSeries(readText('docs/reference/performance.md')).map(
+    ({ points }) => points.find(([kids]) => kids === 64)?.[1].toFixed(),
+  )
+  t.match(
+    readText('README.md'),
+    `${preforkd} context switches with preforkd, and ${herd} in a herd`,
+  )
 })
 
 t.test('docs: protocol.md lists every protocol line, limit and environment variable', async (t) => {

@@ -29,6 +29,8 @@ export const longTests = [
   'test/faults/quick.test.ts',
   // Every command in the docs, and every example.
   'test/docs/commands.test.ts',
+  'test/docs/readme.test.ts',
+  'test/docs/tcp.test.ts',
   'test/examples.test.ts',
   // Signals that arrive while another is being handled.
   'test/cli/signals-others.test.ts',

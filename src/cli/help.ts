@@ -14,18 +14,17 @@ const commonFlags = [
   ['--listen off', 'For an app without clients, such as a queue worker.'],
   ['--watch', 'For development: reload when files change.'],
   ['--check', 'Check the configuration and the app, then exit.'],
-  ['--help all', 'List all options and environment variables.'],
+  ['--help all', 'List all options. For a command: preforkd help COMMAND.'],
 ] as const
 
 const commandSummaries = [
-  ['list', 'Show the running servers.'],
-  ['status, logs, top [NAME]', 'Inspect a server; describe shows more.'],
+  ['list, status, logs, top', 'Inspect servers; describe NAME shows more.'],
   ['reload, rollback [NAME|all]', 'Deploy or roll back, with zero downtime.'],
   ['stop, restart [NAME|all]', 'Stop or reload; ctl has more commands.'],
   ['start NAME', 'Start a stopped server again.'],
   ['startup', 'Create a systemd unit, to start at boot.'],
   ['migrate', 'Convert a pm2 configuration.'],
-  ['help COMMAND', 'Show the help for a command.'],
+  ['herd', 'Load-test the thundering herd.'],
 ] as const
 
 /** Returns at most 24 lines. */
@@ -35,6 +34,7 @@ export function shortHelp(): string {
   return [
     'preforkd [options] SERVER.js [arguments]   run an app that calls listen()',
     'preforkd [options] npm start               run the app behind a script',
+    'preforkd [options] --handler FILE          call a function per TCP connection',
     'preforkd [options]                         run preforkd.config.mjs',
     'Options go before the app. A kid is a worker process.',
     '',

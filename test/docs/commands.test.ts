@@ -1,6 +1,6 @@
 /**
  * Runs every indented command block in the docs as written, in a folder that contains the page's
- * example files. The guide has no such blocks: guide.test.ts types its commands.
+ * example files. guide.test.ts, readme.test.ts and tcp.test.ts type the commands of their pages.
  */
 
 import { chmodSync, cpSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
@@ -152,7 +152,9 @@ async function runBlock(t: Test, { page, text }: CodeBlock): Promise<string> {
 }
 
 t.test('docs: every shell command block runs as written', async (t) => {
-  const blocks = pages.flatMap(blocksOf)
+  const blocks = pages
+    .filter((page) => !['README.md', 'docs/tcp.md'].includes(page))
+    .flatMap(blocksOf)
   const usedPatterns = new Set<RegExp>()
   const firstLine = ({ text }: CodeBlock) => text.split('\n', 1)[0] ?? ''
   const remainingBlocks = blocks.filter((block) => {

@@ -164,7 +164,7 @@ t.test(
       'cd ~/preforkd && npm ci && npm pack',
       'npm install --global --prefix ~/.local ./preforkd-*.tgz',
     ])
-    t.match(readPage('README.md'), '\n    npm ci && npm pack\n')
+    t.match(readPage('docs/reference/install.md'), '\n    npm ci && npm pack\n')
   },
 )
 

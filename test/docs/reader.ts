@@ -11,7 +11,7 @@ import { cliPath } from '../harness/test-process.js'
 import { root } from './pages.js'
 
 const commandTimeoutMs = 120_000
-const guidePorts = ['3000', '3001', '8001', '8443']
+const guidePorts = ['3000', '3001', '8000', '8001', '8443']
 
 const serverSource = `
   require('node:http').createServer((_, response) => response.end('hello\\n'))
@@ -73,7 +73,11 @@ export class Reader {
     for (const name of ['tsx', 'prom-client']) {
       symlinkSync(join(root, 'node_modules', name), join(this.home, 'node_modules', name))
     }
-    const scripts = { ...standIns, preforkd: `exec '${process.execPath}' '${cliPath}' "$@"` }
+    const scripts = {
+      ...standIns,
+      npx: 'exec "$@"',
+      preforkd: `exec '${process.execPath}' '${cliPath}' "$@"`,
+    }
     for (const [name, script] of Object.entries(scripts)) {
       this.write(`bin/${name}`, `#!/bin/sh -e\n${script}\n`)
       chmodSync(join(this.home, 'bin', name), 0o755)
@@ -109,6 +113,17 @@ export class Reader {
     const env = { PATH, HOME: home, USER: 'reader', XDG_RUNTIME_DIR: home, TERM: 'xterm' }
     const options = { node: 'sh', program: '-ec', cwd: home, env, ...asOrdinaryUser }
     return new CliRun(this.#t, [this.localize(script)], options)
+  }
+
+  /** Starts a command that keeps running, as in another terminal. */
+  start(command: string): CliRun {
+    return this.#startShell(`exec ${command}`)
+  }
+
+  /** Saves each code block of a page that is marked with a file name. */
+  saveFilesOf(markdown: string): void {
+    const markedBlocks = markdown.matchAll(/^<!-- file: (\S+) -->\n```\w+\n(.*?)^```$/gms)
+    for (const [, name = '', text = ''] of markedBlocks) this.write(name, text)
   }
 
   /** Runs a script to its end, asserts that it succeeds, and returns its stdout. */

@@ -2,8 +2,8 @@
  * `npm run suite -- installs`: installs the packed package with each package manager under each
  * supported Node.js version, and serves a client with the manual's first handler. It packs first
  * unless a tarball is given as the argument. With the argument `git`, it installs the last commit
- * from git, which takes minutes per manager. With `readme`, it runs the commands in the README's
- * Install section as written, on the last commit.
+ * from git, which takes minutes per manager. With `readme`, it runs the install commands of the
+ * README and of install.md as written, on the last commit.
  */
 
 import { execFileSync, spawn } from 'node:child_process'
@@ -187,11 +187,10 @@ async function createPrebuiltRepository(clone, cwd) {
  * clone. Everything is installed below one temporary folder.
  */
 async function testReadmeCommands() {
-  const [, section = ''] = /\n## Install\n(.*?)\n## /s.exec(readme) ?? []
-  const commands = section.match(/(?<=^ {4}).+/gm) ?? []
+  const commands = readFileSync('docs/reference/install.md', 'utf8').match(/(?<=^ {4}).+/gm) ?? []
   const isInstallCommand = (command) => /^(npm install|pnpm add|yarn add) /.test(command)
-  if (!commands.some(isInstallCommand))
-    throw new Error('the README has no install command under "Install"')
+  if (!commands.includes(/(?<=^ {4})npm install .+/m.exec(readme)?.[0]))
+    throw new Error("install.md lacks the README's install command")
   const folder = mkdtempSync(join(tmpdir(), 'preforkd-'))
   const tools = join(folder, 'tools')
   // Restore a user's PATH: `npm run` adds the executables of our own dependencies to it.
@@ -228,7 +227,7 @@ async function testReadmeCommands() {
     const startedAt = Date.now()
     const globalCommand = 'npm install --global --allow-git=root git+URL'
     const outcome = await type(globalCommand, mkdtempSync(join(folder, 'app-'))).then(
-      () => 'succeeds, although the README says that it cannot',
+      () => 'succeeds, although install.md says that it cannot',
       ({ message }) => (message.includes('npm ci && npm pack') ? 'says what to type' : message),
     )
     report(globalCommand, outcome, 'says what to type', startedAt)

@@ -61,7 +61,7 @@ export const acceptOptionDefinitions = {
     kind: integerKind(1, 10_000),
     defaultDescription: 'no limit',
     description:
-      'Maximum number of unanswered accept orders per listener; 1 gives the classic round.',
+      'Maximum number of unanswered accept orders per listener. The classic round is maxOrders 1 with lateAfter never.',
     consumers: ['core', 'kid'],
     excludedBy: [serverOptionConflict],
   },
