@@ -6,6 +6,7 @@
 
 import { execFileSync } from 'node:child_process'
 
+/** @type {Record<string, (words: string) => string>} */
 const commands = {
   help: () => `commands: ${Object.keys(commands).join(', ')}, or nothing to leave`,
   echo: (words) => words,
@@ -15,7 +16,10 @@ const commands = {
   primes: (words) => `${countPrimes(Math.min(Number(words) || 0, 10_000_000))} primes`,
 }
 
-/** @type {import('preforkd/blocking').BlockingHandler} */
+/**
+ * @param {import('preforkd/blocking').BlockingConnection} connection
+ * @param {import('preforkd').Kid} kid
+ */
 export default function handle(connection, kid) {
   for (let line = connection.readLine(); line; line = connection.readLine()) {
     kid.label(line)
@@ -25,6 +29,7 @@ export default function handle(connection, kid) {
   }
 }
 
+/** @param {number} most */
 function countPrimes(most) {
   const composite = new Uint8Array(most + 1)
   let count = 0

@@ -6,6 +6,10 @@ const longest = 4096
 
 const opcodes = { text: 1, close: 8, ping: 9, pong: 10 }
 
+/**
+ * @param {number} opcode
+ * @param {Buffer} data
+ */
 function encode(opcode, data) {
   const head =
     data.length < 126
@@ -16,8 +20,11 @@ function encode(opcode, data) {
 
 /** Encodes the frames that the server sends. */
 export const frame = {
+  /** @param {string} text */
   text: (text) => encode(opcodes.text, Buffer.from(text)),
+  /** @param {Buffer} data */
   pong: (data) => encode(opcodes.pong, data),
+  /** @type {(code: number, reason: string) => Buffer} */
   close: (code, reason) =>
     encode(
       opcodes.close,
@@ -31,10 +38,17 @@ export class Frames {
   #held = Buffer.alloc(0)
   #over = false
 
+  /**
+   * @param {object} callbacks
+   * @param {(text: string) => void} callbacks.text
+   * @param {(data: Buffer) => void} callbacks.ping
+   * @param {(code: number, reason: string) => void} callbacks.end
+   */
   constructor(callbacks) {
     this.#callbacks = callbacks
   }
 
+  /** @param {Buffer} bytes */
   take(bytes) {
     if (this.#over) return
     this.#held = Buffer.concat([this.#held, bytes])
@@ -65,6 +79,10 @@ export class Frames {
     return true
   }
 
+  /**
+   * @param {number} code
+   * @param {string} reason
+   */
   #end(code, reason) {
     this.#over = true
     this.#callbacks.end(code, reason)

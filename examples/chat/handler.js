@@ -33,7 +33,12 @@ export default function handle(request, response) {
   response.end(found ? page : 'not here')
 }
 
-/** @type {import('preforkd/http').Upgrade} */
+/**
+ * @param {import('node:http').IncomingMessage} request
+ * @param {import('node:net').Socket} socket
+ * @param {Buffer} head
+ * @param {import('preforkd').Kid} kid
+ */
 export function upgrade(request, socket, head, kid) {
   const key = request.headers['sec-websocket-key'] ?? ''
   const accept = createHash('sha1').update(`${key}258EAFA5-E914-47DA-95CA-C5AB0DC85B11`)
@@ -64,6 +69,7 @@ export function upgrade(request, socket, head, kid) {
   tell(`${guest.name} is here`)
 }
 
+/** @param {string} text */
 function tell(text) {
   for (const { socket } of room) {
     if (socket.writableLength > patience) socket.destroy()

@@ -27,9 +27,9 @@ server.on('round', () => {
 })
 
 await server.start()
-const { host, port } = server.address
+const port = Number(server.address?.port)
 for (let i = 0; i < connections; i++) {
-  const client = connect(port, host)
+  const client = connect(port, '127.0.0.1')
   const [greeting] = await once(client.setEncoding('utf8'), 'data')
   console.log(`the client reads: ${greeting.trim().replace(/pid \d+/, 'pid ...')}`)
   client.end()

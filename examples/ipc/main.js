@@ -21,9 +21,7 @@ console.log(`the program is up, pid ${pid}`)
 console.log(`1 + 2 + 3 = ${await channel.ask('sum', [1, 2, 3])}`)
 const reversed = await channel.ask('reverse', Buffer.from('1234abcd'))
 console.log(`${reversed.length} bytes in reverse order: ${reversed}`)
-try {
-  await channel.ask('sum', [1, 'two'], { timeout: 1_000 })
-} catch (error) {
-  console.log(`refused: ${error.message}`)
-}
+await channel
+  .ask('sum', [1, 'two'], { timeout: 1_000 })
+  .catch((error) => console.log(`refused: ${error.message}`))
 await channel.close()

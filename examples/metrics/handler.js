@@ -15,8 +15,10 @@ const requests = new Counter({
 })
 const duration = new Histogram({ name: 'shop_request_seconds', help: 'How long they took.' })
 
+/** @param {import('preforkd').Kid} kid */
 export const setup = (kid) => shareMetrics(kid, register)
 
+/** @type {import('node:http').RequestListener} */
 export default function handle(request, response) {
   const end = duration.startTimer()
   requests.inc({ method: request.method })

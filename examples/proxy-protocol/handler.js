@@ -10,7 +10,7 @@
 //
 // The direct connection sends no PROXY header, so it is closed after 5 s without a response.
 
-/** @type {import('preforkd').Handler} */
+/** @param {import('node:net').Socket} socket */
 export default function handle(socket) {
   const { remoteAddress, remotePort, localAddress, localPort } = socket
   socket.end(`${remoteAddress} port ${remotePort} has called ${localAddress} port ${localPort}\n`)

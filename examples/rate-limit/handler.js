@@ -7,6 +7,10 @@
 const most = 5
 const within = 10_000
 
+/**
+ * @param {import('node:net').Socket} socket
+ * @param {import('preforkd').Kid} kid
+ */
 export default async function handle(socket, kid) {
   const calls = await kid.store.increment(`calls of ${socket.remoteAddress}`, 1, {
     expires: within,

@@ -15,7 +15,11 @@ import { listParameters, produceCgiLike } from 'preforkd/scgi'
 
 const notFound = produceCgiLike((env) => ({ status: 404, body: `no ${env.DOCUMENT_URI}\n` }))
 
-/** Streams the request body back in uppercase. */
+/**
+ * Streams the request body back in uppercase.
+ * @param {import('node:stream').Readable} body
+ * @param {import('node:stream').Writable} out
+ */
 async function upper(body, out) {
   out.write('Status: 200 OK\r\nContent-Type: text/plain\r\n\r\n')
   const capitals = new Transform({

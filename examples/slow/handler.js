@@ -15,7 +15,10 @@ import { setTimeout as delay } from 'node:timers/promises'
 
 const took = Number(process.env.SLOW_MS ?? 3000)
 
-/** @type {import('preforkd').Handler} */
+/**
+ * @param {import('node:net').Socket} socket
+ * @param {import('preforkd').Kid} kid
+ */
 export default async function handle(socket, kid) {
   kid.label(`takes ${took} ms`)
   await delay(took)

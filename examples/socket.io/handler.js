@@ -22,8 +22,10 @@ const server = createServer((_, response) => {
 })
 export default server
 
+/** @type {Server} */
 let io
 
+/** @param {import('preforkd').Kid} kid */
 export function setup(kid) {
   io = new Server(server, { adapter: amongKids(kid) })
   io.on('connection', (socket) => {

@@ -94,41 +94,81 @@ const assumedPackages = [
   'redis',
 ]
 
-t.test('package: the code samples in its docs type-check against its declarations', async (t) => {
-  const folder = join(unpackedDir, 'programs')
-  mkdirSync(folder)
-  const programFiles = [join(folder, 'assumed.d.ts')]
-  writeFileSync(programFiles[0] as string, ambientDeclarations)
-  programFiles.push(join(folder, 'packages.d.ts'))
-  writeFileSync(
-    programFiles[1] as string,
-    assumedPackages.map((name) => `declare module '${name}'`).join('\n'),
-  )
-  for (const page of packedFiles) {
-    if (!page.endsWith('.md')) continue
-    const code = /```[jt]s\n(.*?)```/gs
-    for (const [, program = ''] of readFileSync(join(unpackedDir, page), 'utf8').matchAll(code)) {
-      const file = join(folder, `${page.replace(/\W/g, '-')}-${programFiles.length}.mts`)
-      writeFileSync(file, program)
-      programFiles.push(file)
-    }
-  }
-  const tsProgram = ts.createProgram(programFiles, {
+/** The errors of these files in strict mode. */
+function typeCheck(files: readonly string[], options: ts.CompilerOptions = {}): string[] {
+  const program = ts.createProgram(files, {
     strict: true,
-    // The samples are JavaScript, so their parameters have no types.
-    noImplicitAny: false,
     // Skip only TypeScript's own declaration files. All others are checked, including ours.
     skipDefaultLibCheck: true,
     target: ts.ScriptTarget.ES2022,
     module: ts.ModuleKind.NodeNext,
     types: ['node'],
     noEmit: true,
+    ...options,
   })
-  const errors = ts.getPreEmitDiagnostics(tsProgram).map(({ file, messageText }) => {
+  return ts.getPreEmitDiagnostics(program).map(({ file, messageText }) => {
     return `${file?.fileName}: ${ts.flattenDiagnosticMessageText(messageText, ' ')}`
   })
-  t.same(errors, [])
-  t.ok(programFiles.length > 10)
+}
+
+/** Writes a file into the package, where it can import `preforkd`. Returns its path. */
+function writeProgram(name: string, source: string): string {
+  const file = join(unpackedDir, 'programs', name)
+  mkdirSync(dirname(file), { recursive: true })
+  writeFileSync(file, source)
+  return file
+}
+
+/** Saves each code block of this language in the packed docs as a TypeScript module. */
+function writeCodeSamples(language: 'js' | 'ts'): string[] {
+  const blockPattern = new RegExp(`\`\`\`${language}\n(.*?)\`\`\``, 'gs')
+  return [...packedFiles]
+    .filter((page) => page.endsWith('.md'))
+    .flatMap((page) =>
+      [...readFileSync(join(unpackedDir, page), 'utf8').matchAll(blockPattern)].map(
+        ([, source = ''], at) => writeProgram(`${page}-${language}-${at}.mts`, source),
+      ),
+    )
+}
+
+t.test('package: the JavaScript in its docs type-checks against its declarations', async (t) => {
+  const samples = writeCodeSamples('js')
+  const modules = assumedPackages.map((name) => `declare module '${name}'`).join('\n')
+  const assumptions = [
+    writeProgram('assumed.d.ts', ambientDeclarations),
+    writeProgram('packages.d.ts', modules),
+  ]
+  // The parameters of these samples have no types.
+  t.same(typeCheck([...assumptions, ...samples], { noImplicitAny: false }), [])
+  t.ok(samples.length > 10)
+})
+
+/** How programs read an address. All but the first line also compile with earlier releases. */
+const addressUses = `import type { SocketAddress } from 'preforkd'
+export const port: number | undefined = server.address?.port
+for (const address of server.addresses) {
+  if ('port' in address) [address.port.toFixed(), address.host.length]
+  else address.path.length
+  if (address.kind === 'tcp') [address.port.toFixed(), address.ipv6Only]
+  else address.path.length
+}
+export const first: SocketAddress | undefined = server.address
+export const mocked: typeof server.address = first
+// @ts-expect-error
+export const text: string | undefined = server.address?.port
+`
+
+t.test('package: its examples, and the TypeScript in its docs, pass strict mode', async (t) => {
+  const samples = writeCodeSamples('ts')
+  const examples = [...packedFiles]
+    .filter((file) => /^examples\/.*\.[cm]?[jt]s$/.test(file))
+    .map((file) => join(unpackedDir, file))
+  const others = [
+    writeProgram('server.d.ts', "declare const server: import('preforkd').Preforker"),
+    writeProgram('address.mts', addressUses),
+  ]
+  t.same(typeCheck([...samples, ...examples, ...others], { allowJs: true, checkJs: true }), [])
+  t.ok(samples.length >= 4 && examples.length >= 15)
 })
 
 t.test("package: the manual's first handler serves a client", async (t) => {

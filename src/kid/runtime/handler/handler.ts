@@ -3,6 +3,7 @@
  */
 
 import type { Socket } from 'node:net'
+import type { Duplex } from 'node:stream'
 import type { Logger } from 'pino'
 import type { Answerer, Data, MessageListener, SharedStore } from '../../../protocol/messaging.js'
 
@@ -81,7 +82,7 @@ export interface Kid {
    * throws if the kid already has `maxDetached` such connections; the connection then keeps its
    * slot.
    */
-  detach(socket: Socket, detached: Detached): void
+  detach(socket: Duplex, detached: Detached): void
   /**
    * Sends a message to the program that runs the server, which receives it as a `message` event.
    * This and the following methods need the `messages` option, and throw without it. `data` is a
