@@ -52,7 +52,7 @@ t.test('README: the handler serves, from the command and from the library', opti
 t.test('README: the lab prints its tables and writes its report', options, async (t) => {
   const reader = await createReader(t)
   const [command = ''] = commandsUnder('Load-test the thundering herd')
-  t.match(await reader.type(command), /^preforkd +\d/m)
+  t.match(await reader.type(command), /^ +preforkd +\d/m)
   t.ok(existsSync(join(reader.home, 'lab/report.html')))
   t.match(readme, `compares ${strategyNames.length} ways`)
 })

@@ -18,6 +18,7 @@ async function startProgram(t: Test, poolOptions = 'maxKids: 8') {
   const reader = await Reader.create(t)
   reader.saveFilesOf(page.replace('maxKids: 8', poolOptions))
   const server = reader.start(start?.commands ?? '')
+  await server.ready()
   await server.waitForOutput(reader.localize('listening on port 8000\n'))
   return { reader, server }
 }
