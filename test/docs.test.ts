@@ -55,6 +55,7 @@ import { apiDoc } from './docs/api.js'
 import { drawHerdPlot, readHerdSeries } from './docs/herd-plot.js'
 import { markdownTable } from './docs/markdown.js'
 import { guidePages, indexPage, manualPages, pages, root } from './docs/pages.js'
+import { appGuidePages } from './docs/tutorial-steps.js'
 
 const readText = (path: string) => readFileSync(join(root, path), 'utf8')
 
@@ -387,17 +388,20 @@ t.test('docs: common search terms are in the index and in a heading of the page'
 })
 
 t.test('docs: the guide has fewer than 10,000 words', async (t) => {
-  t.equal(guidePages.length, 9, guidePages.join(', '))
+  t.equal(guidePages.length, 11, guidePages.join(', '))
   const wordCount = guidePages.flatMap((page) => readText(page).match(/\S+/g) ?? []).length
   t.ok(wordCount < 10_000, `${wordCount} words`)
 })
 
-t.test('docs: each page of the guide starts with a command, and is only about apps', async (t) => {
-  for (const page of guidePages) {
-    t.match(readText(page), /^# .*\n\n```sh\npreforkd /, page)
-    t.notMatch(readText(page), /\b(handlers?|scgi|slots?|programs?|nohup)\b/i, page)
-  }
-})
+t.test(
+  'docs: each guide page for apps starts with a command, and is only about apps',
+  async (t) => {
+    for (const page of appGuidePages) {
+      t.match(readText(page), /^# .*\n\n```sh\npreforkd /, page)
+      t.notMatch(readText(page), /\b(handlers?|scgi|slots?|programs?|nohup)\b/i, page)
+    }
+  },
+)
 
 t.test('docs: no page has two headings with the same anchor', async (t) => {
   for (const page of manualPages) {

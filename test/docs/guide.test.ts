@@ -8,9 +8,10 @@ import { resolveEndpoint } from '../clients/tcp.js'
 import { freePort, isListening } from '../harness/addresses.js'
 import { waitUntil } from '../harness/processes.js'
 import { nginxConfig, skipIfMissing, startPeer } from '../process/peers.js'
-import { guidePages, root } from './pages.js'
+import { root } from './pages.js'
 import { Reader } from './reader.js'
 import {
+  appGuidePages,
   parseSteps,
   readTutorialParts,
   readTutorialSteps,
@@ -122,7 +123,7 @@ const followUps: Readonly<Record<string, (t: Test, reader: Reader) => Promise<vo
   },
 }
 
-for (const page of guidePages) {
+for (const page of appGuidePages) {
   const name = basename(page)
   t.test(`guide: the commands of ${name} work in the order of the page`, options, async (t) => {
     const reader = await Reader.create(t)
@@ -173,7 +174,7 @@ t.test('guide: the commands in its prose and tables work', options, async (t) =>
 })
 
 t.test('guide: every command in it is run by one of these tests', async (t) => {
-  const texts = guidePages.map(readPage)
+  const texts = appGuidePages.map(readPage)
   const typedCommands = [
     ...texts.flatMap(parseSteps).flatMap(({ commands }) => splitCommands(commands)),
     ...inlineCommands,
@@ -181,7 +182,7 @@ t.test('guide: every command in it is run by one of these tests', async (t) => {
   ]
   const checkedBlocks: Readonly<Record<string, string>> = { 'proxies.md': 'nginx dockerfile yaml' }
   for (const [index, text] of texts.entries()) {
-    const name = basename(guidePages[index] as string)
+    const name = basename(appGuidePages[index] as string)
     const otherBlocks = [...text.matchAll(/^```(\w*)\n.*?^```$/gms)]
       .map(([, language = '']) => language)
       .filter((language) => !['sh', 'text', 'js'].includes(language))

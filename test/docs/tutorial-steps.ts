@@ -2,7 +2,12 @@
 
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { root } from './pages.js'
+import { guidePages, root } from './pages.js'
+
+/** The pages of the guide for the owner of an app. The other two have tests of their own. */
+export const appGuidePages: readonly string[] = guidePages.filter(
+  (page) => !['docs/tcp.md', 'docs/herd.md'].includes(page),
+)
 
 export interface TutorialStep {
   readonly commands: string

@@ -50,12 +50,9 @@ export interface Preforker extends EventEmitter<PreforkerEvents> {
    */
   stop(options?: { graceful?: boolean }): Promise<void>
   /**
-   * Replaces all kids. Each new kid that comes up lets an old one drain. Resolves when the last old
-   * kid has started draining.
-   *
-   * `options` that name what to serve (`handler`, `app`, `program`, `kid` or `server`) replace all
-   * current options. Others, such as `{ kids: 3 }`, are merged into the current ones, and there
-   * `undefined` restores a default.
+   * Replaces all kids, and resolves when the last old one has started draining. `options` that name
+   * what to serve, such as `handler`, replace all current options, and others, such as
+   * `{ kids: 3 }`, are merged into them. In a merge, `undefined` restores a default.
    *
    * Rejects with KidError if the new kids do not come up or fail on real traffic (see `mode`); the
    * old kids then keep serving. Rejects with UsageError if an option is invalid, or if `name` or
