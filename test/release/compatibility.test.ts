@@ -9,7 +9,9 @@ import { selectCases } from '../../src/tools/conform/run.js'
 import { useRealTimeScale } from '../harness/time-scale.js'
 import { buildRelease, currentCheckout, releases, skipWithoutHistory } from './releases.js'
 import { listPublicSurface } from './surface/all.js'
+import { declarationsOfBuild } from './surface/declarations.js'
 import { listLogLines, listStrings } from './surface/log-lines.js'
+import { findTypeChanges } from './surface/type-changes.js'
 
 useRealTimeScale()
 
@@ -34,9 +36,6 @@ const intentionalRemovals: Readonly<Record<string, readonly string[]>> = {
   'it still stands alone, and may have a path too': ['flag preforkd --watch'],
   'the kids of a program are a cluster, so they have messages unless that is off': [
     'default of app: messages "off"',
-  ],
-  'only the kid called it, before the handler had the connection': [
-    'type preforkd/blocking BlockingConnection.beginsWith',
   ],
   'it is taken without proxyProtocol too': [
     'option of much more: trustedProxies "10.0.0.0/8" is ["10.0.0.0/8"]',
@@ -68,6 +67,27 @@ test('compatibility: the public surface of every release still exists, except fo
   }
   const reappearedNames = [...removedNames].filter((line) => currentSurface.has(line))
   t.same(reappearedNames, [], 'every intentional removal is still removed')
+})
+
+/** The intentional changes of types, by reason. */
+const intentionalTypeChanges: Readonly<Record<string, RegExp>> = {
+  'only the kid called it, before the handler had the connection': /\.beginsWith is missing$/,
+}
+
+test('compatibility: the types of every release still exist, except for intentional changes', {
+  skip: skipWithoutHistory,
+}, async (t) => {
+  const currentTypes = declarationsOfBuild(t, currentCheckout)
+  const isIntentional = (change: string) =>
+    Object.values(intentionalTypeChanges).some((pattern) => pattern.test(change))
+  for (const commit of releases) {
+    const changes = findTypeChanges(declarationsOfBuild(t, buildRelease(commit)), currentTypes)
+    t.same(
+      changes.filter((change) => !isIntentional(change)),
+      [],
+      `the types of ${commit}`,
+    )
+  }
 })
 
 test('compatibility: conform --only accepts every title of every release', {

@@ -4,10 +4,23 @@ import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { currentCheckout } from '../releases.js'
-import { listExitCodes, listHelp } from '../surface/command.js'
+import { listExitCodes, listHelp, serverArgs } from '../surface/command.js'
 import { listExports } from '../surface/exports.js'
 
 const dist = join(currentCheckout, 'dist')
+
+/** The oldest releases lack these options. */
+const newerExitCases = {
+  'a kid fails, and autoRestart is off': [
+    ...serverArgs,
+    '--kids',
+    '1',
+    '--auto-restart',
+    'off',
+    '--kid',
+    `sh -c 'echo idle 1 >&$PREFORKD_STATUS_FD; exit 1'`,
+  ],
+}
 
 /** Lists entry paths, exports, commands, flags, exit codes, variables and shared names. */
 export async function listNamesInBuild(): Promise<string[]> {
@@ -16,15 +29,22 @@ export async function listNamesInBuild(): Promise<string[]> {
     [...code.matchAll(pattern)].map(([, name]) => `${label} ${name}`)
   return [
     ...listBundles().map((file) => `path dist/${file}`),
-    // `listKeysInSource` has the members of types.
-    ...(await listExports(currentCheckout)).filter((line) => !/^type \S+ \w+[. ]/.test(line)),
+    ...(await listExports(currentCheckout)),
     ...(await listClassNames()),
-    ...(await listHelp(currentCheckout)).map((line) => line.replace(/ [<[].*/, '')),
-    ...(await listExitCodes(currentCheckout)),
+    ...(await listHelp(currentCheckout)).map(describeFlagUsage),
+    ...(await listExitCodes(currentCheckout, newerExitCases)),
     ...findNames('variable', /\b(PREFORKD_[A-Z_]*[A-Z])\b/g),
     ...findNames('symbol', /Symbol\.for\("(preforkd[^"]+)"\)/g),
     ...findNames('message type', /=\s*"(preforkd\.\w+)"/g),
   ]
+}
+
+/** Replaces a flag's placeholder by the ways in which it can be used. */
+function describeFlagUsage(line: string): string {
+  if (!line.startsWith('flag ')) return line
+  const [, flag = line, bracket] = /^(.*?) ([<[])/.exec(line) ?? []
+  const usage = bracket === '<' ? 'with a value' : bracket === '[' ? 'alone, with a value' : 'alone'
+  return `${flag} { ${usage} }`
 }
 
 /** Returns the code of all bundles in dist as one text. */

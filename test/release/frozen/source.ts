@@ -3,44 +3,31 @@
  * it does not depend on the names of internal files, types or variables.
  */
 
-import { readdirSync, readFileSync } from 'node:fs'
+import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import ts from 'typescript'
 import { currentCheckout } from '../releases.js'
 import { firstWordsOf, withAndWithoutColon } from '../surface/log-lines.js'
+import { boundaries } from './boundaries.js'
 
 const src = join(currentCheckout, 'src')
-const boundariesFile = join(currentCheckout, 'test/release/frozen/boundaries.ts')
 
-/** Lists public types, JSON keys, log fields, routes, metrics and what passes between releases. */
+/** Lists JSON keys, log fields, routes, metrics and what passes between releases. */
 export function listKeysInSource(): string[] {
   const files = readdirSync(src, { recursive: true, encoding: 'utf8' })
     .filter((file) => file.endsWith('.ts'))
     .map((file) => join(src, file))
   const { config } = ts.readConfigFile(join(currentCheckout, 'tsconfig.json'), ts.sys.readFile)
   const { options } = ts.convertCompilerOptionsFromJson(config.compilerOptions, currentCheckout)
-  const program = ts.createProgram([...files, boundariesFile], {
+  const program = ts.createProgram(files, {
     ...options,
     configFilePath: join(currentCheckout, 'tsconfig.json'),
   })
   const keys = new KeyCollector(program.getTypeChecker())
-  const loadSource = (file: string) => {
-    const source = program.getSourceFile(file)
-    if (source === undefined) throw new Error(`${file} does not exist`)
-    return source
-  }
-  for (const file of entryPoints()) keys.addExports(loadSource(file))
-  keys.addBoundaries(loadSource(boundariesFile))
-  for (const file of files) keys.addUses(loadSource(file))
+  const sources = program.getSourceFiles().filter(({ fileName }) => fileName.startsWith(`${src}/`))
+  keys.addBoundaries(sources)
+  for (const source of sources) keys.addUses(source)
   return [...keys.lines]
-}
-
-/** The source files from which the `types` of package.json are compiled. */
-function entryPoints(): string[] {
-  const { exports } = JSON.parse(readFileSync(join(currentCheckout, 'package.json'), 'utf8'))
-  return Object.values<{ types?: string }>(exports).flatMap(({ types }) =>
-    types === undefined ? [] : [join(src, types.replace(/^\.\/dist\/(.*)\.d\.ts$/, '$1.ts'))],
-  )
 }
 
 class KeyCollector {
@@ -52,26 +39,35 @@ class KeyCollector {
     this.#checker = checker
   }
 
-  addExports(source: ts.SourceFile): void {
+  addBoundaries(sources: readonly ts.SourceFile[]): void {
     const checker = this.#checker
-    const module = checker.getSymbolAtLocation(source) as ts.Symbol
-    for (const exportedSymbol of checker.getExportsOfModule(module)) {
-      const isAlias = exportedSymbol.flags & ts.SymbolFlags.Alias
-      const symbol = isAlias ? checker.getAliasedSymbol(exportedSymbol) : exportedSymbol
-      if (symbol.flags & ts.SymbolFlags.Type) {
-        this.#addType('public', exportedSymbol.name, checker.getDeclaredTypeOfSymbol(symbol))
-      }
-      if (symbol.flags & ts.SymbolFlags.Value) {
-        this.#addType('public', exportedSymbol.name, checker.getTypeOfSymbol(symbol))
-      }
+    const exportedSymbols = sources.flatMap((source) => {
+      const module = checker.getSymbolAtLocation(source)
+      return module === undefined ? [] : checker.getExportsOfModule(module)
+    })
+    const findTypes = (path: string) => {
+      const [name, member] = path.split('.')
+      const types = exportedSymbols
+        .filter((symbol) => symbol.name === name && !(symbol.flags & ts.SymbolFlags.Alias))
+        .flatMap((symbol) =>
+          symbol.flags & ts.SymbolFlags.Function
+            ? checker
+                .getTypeOfSymbol(symbol)
+                .getCallSignatures()
+                .map((call) => call.getReturnType())
+            : checker.getDeclaredTypeOfSymbol(symbol),
+        )
+      if (member === undefined) return types
+      const members = types.flatMap((type) => type.getProperty(member) ?? [])
+      return members.map((symbol) => checker.getTypeOfSymbol(symbol))
     }
-  }
-
-  addBoundaries(source: ts.SourceFile): void {
-    const checker = this.#checker
-    const boundaries = source.statements.find(ts.isInterfaceDeclaration) as ts.Node
-    for (const member of checker.getTypeAtLocation(boundaries).getProperties()) {
-      this.#addType(member.name, '', checker.getTypeOfSymbol(member))
+    for (const [label, paths] of Object.entries(boundaries)) {
+      for (const path of paths) {
+        const [type, ...others] = findTypes(path)
+        if (type === undefined || others.length > 0)
+          throw new Error(`exactly one file in src must export ${path}`)
+        this.#addType(label, '', type)
+      }
     }
   }
 

@@ -7,7 +7,7 @@ import { listOptions, serversCoveringAllOptions } from './options.js'
 import { listRuntimeSurface } from './running.js'
 
 /**
- * Lists what programs use (exports, types and options), and what people and tools use (the CLI, the
+ * Lists what programs use (exports and options), and what people and tools use (the CLI, the
  * server's status, and the kid protocol). Waits for status fields that are among `expected`.
  */
 export async function listPublicSurface(

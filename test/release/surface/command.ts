@@ -69,12 +69,16 @@ export async function listCliValues(
   return (await Promise.all(printedConfigs)).flat()
 }
 
-const serverArgs = ['--no-config', '--listen', '127.0.0.1:0']
+/** Arguments for a server on any free port. */
+export const serverArgs = ['--no-config', '--listen', '127.0.0.1:0']
+
+type ExitCases = Readonly<Record<string, readonly string[]>>
+
 /**
  * Arguments that make the CLI exit, by cause. The exit code of a normal stop is covered in
  * running.ts.
  */
-const exitCases: Readonly<Record<string, readonly string[]>> = {
+const exitCases: ExitCases = {
   'a wrong option': [...serverArgs, '--kid', 'cat', '--kids', 'none'],
   'no kid can start': [...serverArgs, '--kid', 'false'],
   'a kid stops the server': [...serverArgs, '--kid', "sh -c 'exit 125'"],
@@ -85,8 +89,8 @@ const exitCases: Readonly<Record<string, readonly string[]>> = {
 }
 
 /** Lists the exit codes. */
-export async function listExitCodes(folder: string): Promise<string[]> {
-  const ended = Object.entries(exitCases).map(async ([reason, args]) => {
+export async function listExitCodes(folder: string, moreCases: ExitCases = {}): Promise<string[]> {
+  const ended = Object.entries({ ...exitCases, ...moreCases }).map(async ([reason, args]) => {
     const code = await execFileAsync(process.execPath, [cliPathOf(folder), ...args]).then(
       () => 0,
       (error: { code: number }) => error.code,
