@@ -3,10 +3,11 @@
  * loads are tracked.
  */
 
-import { mkdirSync, renameSync, symlinkSync, writeFileSync } from 'node:fs'
+import { mkdirSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { type Test, test } from 'tap'
 import { shortTempDirectory } from '../harness/addresses.js'
+import { waitUntil } from '../harness/processes.js'
 import { CliRun, startServer } from '../harness/run.js'
 
 type Files = Readonly<Record<string, string>>
@@ -162,4 +163,38 @@ test('--watch: waits for the fix if the first start fails, as node --watch does'
   await run.logged(/^ready: /)
   t.equal(await run.exchange(), 'fixed')
   await run.stop(t)
+})
+
+test('--watch: keeps following a directory that a build deletes or replaces', async (t) => {
+  const build = (word: string, directory = 'dist') => ({
+    [`${directory}/lib/word.cjs`]: exportsWord(word),
+  })
+  const handler = `import { word } from './dist/lib/word.cjs'\n${handlerSource('word')}`
+  const { cwd, run, write } = await start(t, { 'h.mjs': handler, ...build('a') }, [
+    '--handler',
+    'h.mjs',
+  ])
+  const waitForWord = (word: string) =>
+    waitUntil(async () => (await run.exchange()) === word, `the version ${word}`)
+  for (const word of ['b', 'c']) {
+    rmSync(join(cwd, 'dist'), { recursive: true })
+    write(build(word))
+    await waitForWord(word)
+  }
+  write(build('d', 'next'))
+  renameSync(join(cwd, 'dist'), join(cwd, 'old'))
+  renameSync(join(cwd, 'next'), join(cwd, 'dist'))
+  await waitForWord('d')
+  write(build('e'))
+  await t.resolves(waitForWord('e'))
+})
+
+test('--watch: reloads for a .env file that the app reads itself', async (t) => {
+  const handler = `import { readFileSync } from 'node:fs'
+    const text = readFileSync('.env', 'utf8')
+    ${handlerSource('text')}`
+  const server = await start(t, { 'src/h.mjs': handler, '.env': 'A=1' }, ['--handler', 'src/h.mjs'])
+  server.write({ '.env.example': 'A=', '.env': 'A=2' })
+  t.equal(await server.reloaded(), 'A=2')
+  t.same(server.changed(), ['.env'])
 })

@@ -5,6 +5,7 @@
 
 import { existsSync, readdirSync, readlinkSync, statfsSync, statSync, watch } from 'node:fs'
 import { basename, dirname, join, resolve, sep } from 'node:path'
+import { fileVersion } from './loaded-files.js'
 
 /** Changes are debounced, because an editor saves several files at once. */
 const debounceMs = 100
@@ -38,10 +39,13 @@ export class FileWatcher {
   #files: ReadonlySet<string> = new Set()
   /** The files passed to `addLoadedFiles`. */
   readonly #loadedFiles = new Set<string>()
-  /** Missing directories of loaded files, until their creation has been reported. */
+  /** The version of each watched file, to find the changes that no watcher has seen. */
+  #versions = new Map<string, string | undefined>()
+  /** Missing directories of watched files, until their creation has been reported. */
   #missingDirectories = new Set<string>()
   #watchers = new Map<string, { pollNow?(): void; close(): void }>()
   #debounceTimer: NodeJS.Timeout | undefined
+  #rescanTimer: NodeJS.Timeout | undefined
   #firstChangedPath = ''
   #onPollingFallback: (pollingReason: string) => void
 
@@ -68,7 +72,8 @@ export class FileWatcher {
     this.#targets = targets
     this.#files = new Set(targets.files.flatMap(symlinkChain))
     this.#loadedFiles.clear()
-    for (const file of this.#files) this.#watchDirectory(dirname(file))
+    this.#versions = new Map()
+    for (const file of this.#files) this.#watchFile(file)
     for (const directory of targets.directories) this.#watchTree(directory)
     for (const files of loadedFiles) this.addLoadedFiles(files)
     // The new watchers cannot see directories that were created just before they started.
@@ -86,20 +91,7 @@ export class FileWatcher {
   addLoadedFiles(files: Iterable<string>): void {
     for (const file of files) {
       this.#loadedFiles.add(file)
-      let directory = dirname(file)
-      let first: string | undefined
-      for (
-        let missingCount = 0;
-        missingCount < maxMissingAncestors && !existsSync(directory);
-        missingCount++
-      ) {
-        first = directory
-        directory = dirname(directory)
-      }
-      this.#watchDirectory(directory)
-      if (first === undefined) continue
-      this.#missingDirectories.add(first)
-      this.#reportIfCreated(first)
+      this.#watchFile(file)
     }
   }
 
@@ -121,8 +113,37 @@ export class FileWatcher {
   /** Stops watching and discards unreported changes. */
   close(): void {
     clearTimeout(this.#debounceTimer)
+    clearTimeout(this.#rescanTimer)
     for (const watcher of this.#watchers.values()) watcher.close()
     this.#watchers.clear()
+  }
+
+  /** Watches the file's directory or, while that is missing, its nearest ancestor. */
+  #watchFile(file: string): void {
+    this.#versions.set(file, fileVersion(file))
+    let directory = dirname(file)
+    let firstMissing: string | undefined
+    for (let count = 0; count < maxMissingAncestors && !existsSync(directory); count++) {
+      firstMissing = directory
+      directory = dirname(directory)
+    }
+    this.#watchDirectory(directory)
+    if (firstMissing === undefined) return
+    this.#missingDirectories.add(firstMissing)
+    this.#reportIfCreated(firstMissing)
+  }
+
+  /**
+   * An inotify watch stays with its inode, so it sees nothing of a directory that has replaced its
+   * own. This opens all watches again, and reports the files that were written in the meantime.
+   */
+  #rescan(): void {
+    this.#rescanTimer = undefined
+    const oldVersions = this.#versions
+    this.startWatching(this.#targets, [[...this.#loadedFiles]])
+    for (const [file, version] of this.#versions) {
+      if (version && version !== oldVersions.get(file)) this.reportChange(file)
+    }
   }
 
   #watchTree(directory: string): void {
@@ -165,10 +186,18 @@ export class FileWatcher {
   #onEvent(directory: string, name: string | null): void {
     const path = name === null ? directory : join(directory, name)
     if (this.#missingDirectories.has(path)) this.#reportIfCreated(path)
+    // If the directory itself is deleted or moved, fs.watch passes its name.
+    if (name === basename(directory) || this.#containsWatchedDirectory(path))
+      this.#rescanTimer ??= setTimeout(() => this.#rescan(), debounceMs)
     if (!this.#isRelevant(path)) return
+    if (this.#versions.has(path)) this.#versions.set(path, fileVersion(path))
     // The path may be a new directory.
     if (this.#isInWatchedTree(path)) this.#watchTree(path)
     this.reportChange(path)
+  }
+
+  #containsWatchedDirectory(path: string): boolean {
+    return [...this.#watchers.keys()].some((directory) => (directory + sep).startsWith(path + sep))
   }
 
   #reportIfCreated(directory: string): void {

@@ -1,6 +1,8 @@
 /** Reloads when a file changes (`--watch`). */
 
-import { filesCreatedByParent } from '../../options/registry.js'
+import { dirname, join } from 'node:path'
+import { workingDirectory } from '../../common/directory.js'
+import { filesCreatedByParent, type Options } from '../../options/registry.js'
 import { usesBuiltinKid } from '../../options/serve-target.js'
 import { escapeInvisibleCharacters } from '../../parent/kids/kid-output.js'
 import { openLinePipe } from '../../parent/kids/line-pipe.js'
@@ -52,7 +54,12 @@ export function watchFiles(server: ServerView): ParentFeature {
     const outputs = openFilesOf('self').filter(([fd]) => fd === 1 || fd === 2)
     const targets = {
       directories: added,
-      files: [...servedPaths, ...added, ...service.configFiles()],
+      files: [
+        ...servedPaths,
+        ...added,
+        ...service.configFiles(),
+        ...listDotenvFiles(options, servedPaths),
+      ],
       ignoredFiles: [...writtenPaths, ...outputs.map(([, file]) => file)],
     }
     // Also watch the latest generation's files: if it failed, those are the ones that will be
@@ -108,4 +115,15 @@ export function watchFiles(server: ServerView): ParentFeature {
     onReady: updateWatchedFiles,
     close: () => void watcher?.close(),
   }
+}
+
+/**
+ * The files that dotenv and the frameworks read by convention, in the kids' working directory or
+ * beside the app. They are not loaded as modules, so no kid reports them.
+ */
+function listDotenvFiles({ chdir, env }: Options, servedPaths: readonly string[]): string[] {
+  const mode = env.NODE_ENV || process.env.NODE_ENV || 'development'
+  const names = ['.env', '.env.local', `.env.${mode}`, `.env.${mode}.local`]
+  const directories = [chdir ?? workingDirectory() ?? [], servedPaths.map(dirname)].flat()
+  return directories.flatMap((directory) => names.map((name) => join(directory, name)))
 }

@@ -311,3 +311,16 @@ test('symlinkChain: follows symlinks in any part of the path, up to 40 of them',
   ])
   t.equal(symlinkChain('/no/0').at(-1), '/no/40')
 })
+
+test('FileWatcher: follows a file whose directory is deleted, and created again later', async (t) => {
+  const inotify = fakeInotify(t)
+  const { at, it, write, next } = createWatcher(t, { directories: [], files: [] })
+  it.addLoadedFiles([at('app/lib/l.js')])
+  rmSync(at('app'), { recursive: true })
+  inotify.emit(at('app/lib'), 'change', 'rename', 'lib')
+  await waitUntil(() => inotify.watched().includes(at('.')), 'a watch on the nearest ancestor')
+  mkdirSync(at('app/lib'), { recursive: true })
+  write('app/lib/l.js')
+  inotify.change(at('app'))
+  t.strictSame(await next(), ['app'])
+})
