@@ -119,6 +119,30 @@ export class StaticListeners implements ListenerClaims {
 }
 
 /**
+ * Whether `request` names a listener that `holder` got only because it was the next unused one.
+ *
+ * An app may also read the port from `holder.address()`, and add a server for another host on it,
+ * as Fastify does for the addresses of `localhost`. That is no rival.
+ */
+export function hasBetterClaim(
+  request: ListenRequest,
+  holder: { readonly request: ListenRequest; readonly listeners: readonly ListenerAddress[] },
+): boolean {
+  return (
+    !matchesAddress(request, holder.request) &&
+    holder.listeners.some((listener) => matchesAddress(request, listener)) &&
+    !canSharePort(request, holder.request)
+  )
+}
+
+/** Whether Linux would let the hosts of both requests listen on one port. */
+function canSharePort(first: ListenRequest, second: ListenRequest): boolean {
+  if (first.host !== undefined && isSameHost(first.host, second.host)) return false
+  if (first.options?.ipv6Only || second.options?.ipv6Only) return true
+  return [first, second].every(({ host }) => host && !isSameHost(host, '::') && host !== '0.0.0.0')
+}
+
+/**
  * Picks the listeners with the requested port or path, or else those of the first unclaimed port.
  * Several listeners may share a port, such as 127.0.0.1 and ::1. An app that listens once gets
  * all of them; one that names each host gets them one by one.

@@ -15,7 +15,12 @@ import type { AppConnection } from './app-connection.js'
 import { runAsPrimary } from './cluster-worker.js'
 import { publishListenDiagnostics } from './diagnostics-channels.js'
 import { type ListenRequest, parseListenArguments } from './listen-arguments.js'
-import type { ClaimResult, ListenerAddress, ListenerClaims } from './listener-claims.js'
+import {
+  type ClaimResult,
+  hasBetterClaim,
+  type ListenerAddress,
+  type ListenerClaims,
+} from './listener-claims.js'
 
 /** A server on which the app has called `listen()`. */
 export interface ListeningServer {
@@ -129,8 +134,7 @@ export class ServerInterceptor {
     for (const listeningServer of reopens ? [...this.#listeningServers.values()] : []) {
       const { server, request, listeners } = listeningServer
       if (matchesAddressExactly(request, listeners)) continue
-      this.#releaseListeners(listeningServer, true)
-      if (this.#serversThatEmittedListening.has(listeningServer)) skipNextListeningEvent(server)
+      this.#releaseForReopening(listeningServer)
       this.#events.onUnsharedListen(request.path ?? `port ${request.port}`, server, request)
       listenExclusively(server, request)
     }
@@ -179,6 +183,16 @@ export class ServerInterceptor {
       })
       return
     }
+    const displacedServers = this.#listenerClaims.opensListenersOnRequest
+      ? []
+      : [...this.#listeningServers.values()].filter((other) => hasBetterClaim(request, other))
+    for (const displaced of displacedServers) this.#releaseForReopening(displaced)
+    this.#startListening(server, request)
+    for (const displaced of displacedServers)
+      this.#startListening(displaced.server, displaced.request)
+  }
+
+  #startListening(server: Server, request: ListenRequest): void {
     const isTaken = [...this.#listeningServers.values()].some((other) =>
       isSameAddress(request, other.request),
     )
@@ -197,7 +211,7 @@ export class ServerInterceptor {
     const listeningServer = { server, listeners, request }
     this.#listeningServers.set(server, listeningServer)
     publishListenDiagnostics(server, request)
-    onAbort(signal, () => server.close())
+    onAbort(request.signal, () => server.close())
     process.nextTick(() => {
       if (this.#listeningServers.get(server) !== listeningServer) return
       this.#serversThatEmittedListening.add(listeningServer)
@@ -240,6 +254,13 @@ export class ServerInterceptor {
     this.#listeningServers.delete(listeningServer.server)
     this.#listenerClaims.releaseListeners(listeningServer.listeners, immediately)
     this.#events.onClosed(listeningServer)
+  }
+
+  /** The server moves to another socket, but its app gets only one `listening` event. */
+  #releaseForReopening(listeningServer: ListeningServer): void {
+    this.#releaseListeners(listeningServer, true)
+    if (this.#serversThatEmittedListening.has(listeningServer))
+      skipNextListeningEvent(listeningServer.server)
   }
 
   #emitCloseIfDone(server: Server): void {

@@ -13,6 +13,7 @@ import {
 } from '../../../../src/features/apps/kid/dynamic-listeners.js'
 import { parseListenArguments } from '../../../../src/features/apps/kid/listen-arguments.js'
 import {
+  hasBetterClaim,
   type ListenerAddress,
   type ListenerClaims,
   noListenerClaims,
@@ -362,4 +363,32 @@ test('shared server: after cluster.fork(), the primary keeps only listeners that
   await once(server.listen(0, host), 'listening')
   t.strictSame(await takeEvents(), ['close', 'unshared port 0', 'listening'])
   t.strictSame(claims.missingAddresses, ['port 80'])
+})
+
+test('shared server: an exact match takes its listener from a server that asked for another', async (t) => {
+  const { createServer, takeEvents } = intercept(t)
+  const first = createServer().listen(1)
+  await takeEvents()
+  const second = createServer().listen(80)
+  const events = await takeEvents()
+  t.strictSame(events, ['released', 'shared', 'listening', 'shared'], 'one more `listening`')
+  t.strictSame([first.address(), (second.address() as AddressInfo).port], ['/a', 80])
+})
+
+test('hasBetterClaim: only an exact match wins, unless it adds a host to the same port', async (t) => {
+  const listeners = [{ number: 0, host, port: 80 }]
+  for (const [holder, request, expected] of [
+    [{ port: 1 }, { port: 80 }, true],
+    [{ port: 0 }, { port: 80, host }, true],
+    [{ path: '/a' }, { port: 80 }, true],
+    [{ port: 1, host }, { port: 80, host }, true],
+    [{ port: 1, host }, { port: 80, host: '0.0.0.0' }, true],
+    [{ port: 1 }, { port: 2 }, false],
+    [{ port: 80 }, { port: 80, host }, false],
+    [{ port: 1, host: 'localhost' }, { port: 80, host: '::1' }, false],
+    [{ port: 1, host: '0.0.0.0' }, { port: 80, host: '::', options: { ipv6Only: true } }, false],
+  ] as const) {
+    const title = JSON.stringify([holder, request])
+    t.equal(hasBetterClaim(request, { request: holder, listeners }), expected, title)
+  }
 })
