@@ -2,6 +2,7 @@
 
 import { exitCodes } from '../common/errors.js'
 import { inheritedAddresses } from '../features/service/system/handover-format.js'
+import { runsSingleCopy } from '../options/definitions/pool.js'
 import { listenChosenByApp } from '../options/definitions/serving.js'
 import { hasClients } from '../options/listen-address.js'
 import { assertEnoughDescriptors } from '../system/processes/descriptor-limits.js'
@@ -78,6 +79,11 @@ export async function runServer(
     process.stdout.write('configuration is valid\n')
     process.stderr.write('the app was not started, because it would begin processing jobs\n')
     return exitCodes.stopped
+  }
+  if (runsSingleCopy(configuration.options)) {
+    process.stderr.write(
+      'single does not stop --check from starting the app: beside a running server, this is a second copy, which may overwrite its data\n',
+    )
   }
   const memoryAdvice = await checkConfiguration(
     configuration.explicitOptions,

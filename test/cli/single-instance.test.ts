@@ -5,6 +5,7 @@
 
 import { test } from 'tap'
 import { isAlive, waitUntil } from '../harness/processes.js'
+import { CliRun } from '../harness/run.js'
 import { DeployDirectory, ServerUnderLoad } from '../process/deploy.js'
 
 /** A handler that starts only if no other process holds its lock file. */
@@ -102,5 +103,22 @@ test('reloadStep 0: an upgrade that fails after the kids have drained restarts t
   t.match(await server.waitForLog(/^upgrade failed: /), /I am broken.*; this parent keeps serving$/)
   await server.waitForLog(/^reloaded: /)
   await server.clients.waitForMore(10)
+  await server.end(t)
+})
+
+test('--single: a resize is refused, and --check warns that it starts a second copy', async (t) => {
+  const deploy = new DeployDirectory(t)
+  const control = ['--control', deploy.path('control')]
+  const serverArgs = ['--handler', deploy.handler, '--single']
+  const server = await ServerUnderLoad.ready(t, [...serverArgs, ...control])
+  const resize = new CliRun(t, ['ctl', 'resize', '+1', ...control])
+  t.equal(await resize.end(t), 1)
+  t.match(resize.stderr, /no resize: single allows only one copy/)
+  server.signal('SIGTTIN')
+  await server.waitForLog(/^no resize: single/)
+  t.equal(server.kids.length, 1)
+  const check = new CliRun(t, [...serverArgs, '--check'])
+  t.equal(await check.end(t), 0)
+  t.match(check.stderr, /this is a second copy/)
   await server.end(t)
 })

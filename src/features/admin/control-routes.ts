@@ -6,11 +6,11 @@
 import { setImmediate } from 'node:timers/promises'
 import { firstLineOfError } from '../../common/errors.js'
 import { isFrozenUntilReload } from '../../core/pool/freeze.js'
-import { doesAppFork } from '../../core/units/members.js'
 import { getOptionDefinition, type LogLevel } from '../../options/registry.js'
 import { type ReloadMode, validateReloadMode } from '../../parent/server/reload-mode.js'
+import { findResizeRefusal } from '../../parent/server/resize-refusal.js'
 import type { ServerView } from '../../parent/server/server-view.js'
-import { outcomeOf, resizeRefusalMessage } from '../../parent/server/states.js'
+import { outcomeOf } from '../../parent/server/states.js'
 import type { AdminInputs } from './inputs.js'
 import { captureStack, openInspector, sampleLeaks } from './inspector-routes.js'
 import type { DrainCuts } from './report/drain-cuts.js'
@@ -107,8 +107,8 @@ export function createControlRoutes(
     '/resize': ({ query }) => {
       const deltaText = parseQueryChoice(query, 'by', ['1', '+1', '-1'])
       requireState(server, 'resize')
-      if (server.parent && doesAppFork(server.parent.state))
-        throw new HttpError(409, resizeRefusalMessage)
+      const refusal = findResizeRefusal(server.options, server.parent?.state)
+      if (refusal !== undefined) throw new HttpError(409, refusal)
       server.resize(deltaText === '-1' ? -1 : 1)
       return { body: { ok: true, maxKids: server.parent?.state.settings.maxKids } }
     },

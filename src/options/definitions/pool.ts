@@ -19,6 +19,15 @@ export const poolDefaults = { minSpare: 1, maxSpare: 4, maxKids: 16, maxKidsPerC
 /** The options that `single` stands for. */
 export const singleModeOptions = { kids: 1, reloadStep: 0 } as const
 
+/** Whether `single` is on. The parsed options have only those that it stands for. */
+export function runsSingleCopy(options: {
+  readonly given: readonly string[]
+  readonly maxKids: number
+  readonly reloadStep: unknown
+}): boolean {
+  return options.given.includes('single') && options.maxKids === 1 && options.reloadStep === 0
+}
+
 /** How hints name `single`. */
 export const singleFlagHint = '--single (--kids 1 --reload-step 0)'
 

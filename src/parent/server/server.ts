@@ -3,7 +3,6 @@
 import { EventEmitter, once } from 'node:events'
 import type { Logger } from 'pino'
 import { type PreforkdError, UsageError } from '../../common/errors.js'
-import { doesAppFork } from '../../core/units/members.js'
 import { formatListenAddress, type SocketAddress } from '../../options/listen-address.js'
 import { namesServeTarget, parseOptionChanges, parseOptions } from '../../options/parse.js'
 import type { Options, PreforkerOptions } from '../../options/registry.js'
@@ -33,8 +32,9 @@ import type { InstanceCountNotice } from './multiple-instances.js'
 import { createParentEvents } from './notification-handlers.js'
 import type { ReloadMode } from './reload-mode.js'
 import { ReloadController, type ReloadReport, type RollbackResult } from './reloads.js'
+import { findResizeRefusal } from './resize-refusal.js'
 import type { ServerService, ServerView } from './server-view.js'
-import { resizeRefusalMessage, type ServerState } from './states.js'
+import type { ServerState } from './states.js'
 import { readStatus, type ServerStatus } from './status.js'
 import { assertNotKidWritable } from './writable-paths.js'
 
@@ -138,8 +138,8 @@ export class Server extends EventEmitter<PreforkerEvents> implements ServerView 
   resize(by: 1 | -1): void {
     this.reloads.changeQueue.runAfterQueuedReloads(() => {
       const { parent } = this.#lifecycle
-      if (parent !== undefined && doesAppFork(parent.state))
-        this.log.warn({ event: 'pool.resize_refused' }, resizeRefusalMessage)
+      const refusal = findResizeRefusal(this.options, parent?.state)
+      if (refusal !== undefined) this.log.warn({ event: 'pool.resize_refused' }, refusal)
       else parent?.dispatch({ type: 'resize', by })
     })
   }

@@ -108,7 +108,3 @@ export const serverRequests = Object.keys(outcomesByRequest) as readonly ServerR
 export function outcomeOf(request: ServerRequest, state: ServerState): RequestOutcome {
   return outcomesByRequest[request][serverStates.indexOf(state)] as RequestOutcome
 }
-
-/** Why a resize is refused in any state. */
-export const resizeRefusalMessage =
-  'no resize: the app forks with node:cluster, so it decides the number of its workers'

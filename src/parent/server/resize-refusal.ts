@@ -1,0 +1,18 @@
+/** Decides whether a pool can be resized at all, in any state of the server. Pure. */
+
+import type { StateView } from '../../core/state-view.js'
+import { doesAppFork } from '../../core/units/members.js'
+import { runsSingleCopy } from '../../options/definitions/pool.js'
+import type { Options } from '../../options/registry.js'
+
+/** Returns the message that refuses a resize, or undefined. */
+export function findResizeRefusal(
+  options: Options,
+  state: StateView | undefined,
+): string | undefined {
+  if (state !== undefined && doesAppFork(state))
+    return 'no resize: the app forks with node:cluster, so it decides the number of its workers'
+  if (runsSingleCopy(options))
+    return 'no resize: single allows only one copy of the app; to run more, replace it with kids'
+  return undefined
+}
