@@ -2,6 +2,7 @@
  * `preforkd startup` without systemd. `npm run suite -- outside startup` runs its units for real.
  */
 
+import { execFileSync, spawnSync } from 'node:child_process'
 import { dirname } from 'node:path'
 import { test } from 'tap'
 import { removeDaemonFlag } from '../../src/cli/flags.js'
@@ -34,6 +35,9 @@ test('renderUnit: derives the systemd settings from the user, the command and th
   const rows: [changes: Partial<SystemdUnitPlan>, setting: string, expected: string | undefined][] =
     [
       [{}, 'User', undefined],
+      [{}, 'Requires', 'basic.target'],
+      [{ user: 'www' }, 'Requires', 'sysinit.target'],
+      [{}, 'Conflicts', 'shutdown.target'],
       [{}, 'WantedBy', 'default.target'],
       [{ user: 'www' }, 'User', 'www'],
       [{ user: 'www' }, 'WantedBy', 'multi-user.target'],
@@ -129,4 +133,22 @@ test('startup command: mistakes are reported before a unit is written', async (t
     const run = await account.run(['startup', ...args.split(' ').filter(Boolean)])
     t.match(run, { exit, stderr, stdout: /^$/ }, args)
   }
+})
+
+test('startup: the boot does not wait for the unit of an app that cannot start', {
+  skip: spawnSync('systemd-analyze', ['--version']).status !== 0 && 'needs systemd',
+}, async (t) => {
+  const unit = renderUnit({ ...plan, user: 'nobody', directory: '/', command: ['/bin/true'] })
+  const units = t.testdir({
+    'shop.service': unit,
+    'boot.target': '[Unit]\nWants=shop.service\n',
+  })
+  // This only prints the units of a boot. It needs no running systemd.
+  const dump = execFileSync('systemd-analyze', ['verify', '--man=no', `${units}/boot.target`], {
+    env: { ...process.env, SYSTEMD_LOG_LEVEL: 'debug' },
+    encoding: 'utf8',
+    stdio: ['ignore', 'pipe', 'ignore'],
+  })
+  t.match(dump, /Wants: shop\.service/)
+  t.notMatch(dump, /After: shop\.service/)
 })

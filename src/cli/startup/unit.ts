@@ -33,6 +33,12 @@ export function renderUnit(plan: SystemdUnitPlan): string {
     unitHeader,
     '[Unit]',
     `Description=${name}`,
+    '# Otherwise the boot would wait for an app that cannot start. The next lines are the defaults.',
+    'DefaultDependencies=no',
+    `Requires=${user === undefined ? 'basic' : 'sysinit'}.target`,
+    'After=basic.target',
+    'Conflicts=shutdown.target',
+    'Before=shutdown.target',
     // A user's systemd has no network target.
     ...(user === undefined ? [] : ['Wants=network-online.target', 'After=network-online.target']),
     '# Keep trying if the app cannot start yet.',
