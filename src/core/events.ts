@@ -89,8 +89,8 @@ export type Event =
   /** There is no memory for another kid, while some kids have been draining for a long time. */
   | { type: 'crowded' }
   /**
-   * Replace a kid. The default reason is an operator's request. The kid may already be gone. It has
-   * an `urgency` if it is about to crash: `drain first` if its successor does not fit beside it.
+   * Replace a kid, which may already be gone. Only the memory guards give a `reason`. There is an
+   * `urgency` if the kid is about to crash: `drain first` if its successor does not fit beside it.
    */
   | { type: 'recycle'; kid: KidNumber; reason?: string; urgency?: 'now' | 'drain first' }
   /** An operator wants this kid killed now. The kid may already be gone. */

@@ -55,6 +55,7 @@ import {
   evaluateCanary,
   onReload,
   onResponseCounts,
+  updateCanaryOnGuardRecycle,
   updateCanaryOnKidExit,
 } from './rollout/canary.js'
 import { failReload, finishReloadIfDone } from './rollout/rollout.js'
@@ -168,6 +169,8 @@ const eventHandlers: {
     // limit is checked again in a second.
     else if (reason === 'asked' || urgency === 'now' || !state.isNewestFirst)
       markForReplacement(kid, reason)
+    else return
+    if (reason !== 'asked') updateCanaryOnGuardRecycle(state, kid, reason)
   },
   kill(step, { kid: number }) {
     const kid = step.state.kids.get(number)

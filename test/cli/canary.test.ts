@@ -92,7 +92,7 @@ test('canary: is aborted early if 5 % of its requests fail', async (t) => {
   const traffic = new Traffic(run)
   t.teardown(() => traffic.stop())
   t.equal(await command.end(t), 1)
-  t.match(command.stderr, /reload failed: \d+ of \d+ requests failed \(old release: 0 of \d+\)/)
+  t.match(command.stderr, /the check, because \d+ of \d+ requests failed \(old release: 0 of \d+\)/)
   t.same(await kids(), ['1/0', '1/1'])
   await traffic.stop()
   await run.stop(t)

@@ -40,7 +40,7 @@ test('reloadCheck: rejects a release that responds 500, with evidence; --force d
   t.equal(await reload.end(t), 1)
   t.match(
     reload.stderr,
-    /reload failed: \d+ of \d+ requests failed \(old release: 0 of \d+\), such as GET \/cart; last error: Error: no DATABASE_URL; \S+bad failed the check; generation 1 keeps serving/,
+    /reload failed: \/\S+bad failed the check, because \d+ of \d+ requests failed \(old release: 0 of \d+\), such as GET \/cart; last error: Error: no DATABASE_URL; generation 1 keeps serving; .* --force/,
   )
   t.same(await traffic.next(), ['one'])
   t.equal((await site.ctl('status')).match(/reload failed/g)?.length, 1)
@@ -64,10 +64,10 @@ test('reloadCheck: rejects a release that crashes or blocks on requests', async 
   site.link('crashes', releaseFiles('setImmediate(() => req.user.name)'))
   t.match(
     await site.ctl('reload'),
-    /^1: reload failed: 2 new kids crashed or hung .* at: GET \/cart.*; last error: TypeError/,
+    /^1: reload failed: .* because 2 new kids crashed or hung .* at: GET \/cart.*; last error: TypeError/,
   )
   site.link('hangs', releaseFiles('for (;;);'))
-  t.match(await site.ctl('reload'), /^1: reload failed: 2 new kids .* had to be killed/)
+  t.match(await site.ctl('reload'), /^1: reload failed: .* because 2 new kids .* had to be killed/)
   t.same(await traffic.next(), ['one'])
   await stop()
 })
@@ -88,7 +88,7 @@ test('reloadCheck: accepts a release that responds 503, and one that is slower t
   site.link('slow', releaseFiles("setTimeout(() => res.end('slow'), 3500)"))
   const reload = new CliRun(t, ['reload', ...control])
   t.equal(await reload.end(t), 0)
-  t.match(reload.stdout, /^reloaded \(.*\); \S+slow passed the check: 0 of \d+ requests failed/)
+  t.match(reload.stdout, /^reloaded \(.*\); \S+slow (passed the check|was not checked): /)
   await stop()
 })
 
@@ -106,7 +106,7 @@ test('reloadCheck: counts the crashes of a server that does not speak HTTP', asy
     async () => (await run.exchange()) === 'one' && result !== undefined,
     'the verdict',
   )
-  t.match(result, /^1: reload failed: 2 new kids crashed/)
+  t.match(result, /^1: reload failed: .* because 2 new kids crashed/)
   await run.stop(t)
 })
 
@@ -135,7 +135,8 @@ test("reloadCheck: a failure with reloadStep 'all' rolls back if possible", asyn
   site.link('two', goodRelease('two'))
   t.match(await site.ctl('reload'), /^reloaded/)
   site.write('two', badRelease)
-  t.match(await site.ctl('reload'), /; cannot roll back: .* same directory, .* keeps serving$/)
+  t.match(await site.ctl('reload'), /; cannot roll back: .* same directory, .* keeps serving;/)
+  t.match(await site.ctl('rollback'), /^rolled back to .*one;/, 'only on request')
   await stop()
 })
 
@@ -181,22 +182,23 @@ test('reloadCheck: rejects a release that closes its server on an error and exit
       setTimeout(() => res.destroy(), 600)
     }).listen(0)`,
   })
-  t.match(await site.ctl('reload'), /^1: reload failed: 2 new kids crashed/)
+  t.match(await site.ctl('reload'), /^1: reload failed: .* because 2 new kids crashed/)
   await run.logged(/^kid \d+ leaves: recycle/)
   t.same(await traffic.next(), ['one'])
   await stop()
 })
 
-test('reloadCheck: rejects a release that responds 502, or resets its connections', async (t) => {
+test('reloadCheck: rejects a release that responds 502, resets its connections or cuts its responses', async (t) => {
   const { site, traffic, stop } = await start(t)
   for (const [name, body] of [
     ['gateway', "res.statusCode = 502; res.end('bad')"],
     ['resets', 'req.socket.destroy()'],
+    ['cuts', "res.write('b', () => res.destroy(new Error('no template')))"],
   ] as const) {
     site.link(name, releaseFiles(body))
     t.match(
       await site.ctl('reload'),
-      /^1: reload failed: \d+ of \d+ requests failed .*GET \/cart/,
+      /^1: reload failed: .* because \d+ of \d+ requests failed .*GET \/cart/,
       name,
     )
   }
@@ -218,7 +220,7 @@ test('reloadCheck: shows its progress, and rejects a release that never answers'
   t.match(reload.stderr, /generation 2 is being checked on real traffic, for .* still unanswered/)
   t.match(
     reload.stderr,
-    /reload failed: 0 of \d+ requests failed, \d+ got no response .*GET \/cart/,
+    /because \d+ of \d+ requests got no response .*GET \/cart.* --wait-ready.* --force/,
   )
   await clients.stop()
 })

@@ -202,6 +202,22 @@ test('reload check: a recycled kid does not count as a crash', async (t) => {
   t.same(server.results, ['reloaded'])
 })
 
+test('canary: remembers that a memory guard has replaced one of its own kids', async (t) => {
+  for (const [release, reason, guardReason] of [
+    ['new', 'maxRss: 1 GB', 'maxRss: 1 GB'],
+    ['old', 'maxRss: 1 GB', undefined],
+    ['new', 'asked', undefined],
+  ] as const) {
+    const server = busySimulation()
+    server.reload('good', 10_000)
+    server.request(10)
+    server.dispatch({ type: 'recycle', kid: server.kid(release)?.number ?? 0, reason })
+    server.request(200, 100)
+    t.equal(ofType(server.effects, 'canaryAccepted').length, 1)
+    t.equal(ofType(server.effects, 'canaryAccepted')[0]?.evidence.guardReason, guardReason)
+  }
+})
+
 test("reload check with reloadStep 'all': runs after the switchover", async (t) => {
   for (const [behavior, result] of [
     ['good', 'reloaded'],

@@ -57,8 +57,11 @@ const stats = (
 
 /** A release with `good` responses, and these other requests. */
 const waits = (succeeded: number, others: Partial<ReleaseStats>) => {
-  const { overdue = 0, timedOut = 0, intentional5xx = 0 } = others
-  return stats(0, succeeded + overdue + timedOut + intentional5xx, { succeeded, ...others })
+  const { overdue = 0, timedOut = 0, intentional5xx = 0, unfinished = 0 } = others
+  return stats(0, succeeded + overdue + timedOut + intentional5xx + unfinished, {
+    succeeded,
+    ...others,
+  })
 }
 
 function verdictInput(
@@ -90,6 +93,22 @@ test('judgeRelease: waits, deploys or rejects at each threshold of responses, er
   const table: [string, ReleaseStats, ReleaseStats, Partial<VerdictInput>, string][] = [
     ['19 good responses', stats(0, 19), stats(0, 19), {}, 'wait'],
     ['20 good responses', stats(0, 20), stats(0, 19), {}, 'deploy'],
+    ['20 good, and 25 are running', stats(0, 20, { requests: 45 }), healthy, {}, 'wait'],
+    [
+      'only open streams',
+      waits(0, { unfinished: 9 }),
+      waits(0, { unfinished: 9 }),
+      at(3),
+      'deploy',
+    ],
+    ['no body has ended yet', waits(0, { unfinished: 9 }), healthy, at(29), 'wait'],
+    [
+      'streams and a few failures',
+      waits(0, { unfinished: 30, failed: 10 }),
+      healthy,
+      at(30),
+      'deploy',
+    ],
     ['one good response in 3 s', stats(0, 1), stats(0, 1), at(3), 'deploy'],
     ['only the old kids have traffic', stats(0, 0), stats(0, 9), at(29), 'wait'],
     ['only the old kids have had traffic for 30 s', stats(0, 0), stats(0, 9), at(30), 'deploy'],
@@ -97,8 +116,8 @@ test('judgeRelease: waits, deploys or rejects at each threshold of responses, er
     ['no status codes', stats(0, 0), stats(0, 9), { ...at(3), countsResponses: false }, 'deploy'],
     ['no more traffic', stats(0, 0), stats(0, 9), { hasNoTraffic: true }, 'deploy'],
     ['no more traffic after a failure', stats(1, 1), stats(0, 9), { hasNoTraffic: true }, 'wait'],
-    ['10 of 10 against 0 of 7', stats(10, 10), stats(0, 7), {}, 'failures'],
-    ['10 of 10 against 0 of 6', stats(10, 10), stats(0, 6), {}, 'wait'],
+    ['10 of 10 against 0 of 4', stats(10, 10), stats(0, 4), {}, 'failures'],
+    ['10 of 10 against 0 of 3', stats(10, 10), stats(0, 3), {}, 'wait'],
     ['9 of 9 after 29 s', stats(9, 9), healthy, at(29), 'wait'],
     ['5 of 5 after 30 s', stats(5, 5), stats(0, 1), at(30), 'failures'],
     ['4 of 4 after 30 s', stats(4, 4), healthy, at(30), 'deploy'],
@@ -110,7 +129,7 @@ test('judgeRelease: waits, deploys or rejects at each threshold of responses, er
     ['exactly half fail', stats(30, 60), healthy, {}, 'wait'],
     ['most fail, despite many good responses', stats(300, 500), stats(0, 500), {}, 'failures'],
     ['as bad as the old release', stats(90, 90), stats(90, 90), at(3), 'deploy'],
-    ['slightly worse, on a busy site', stats(7e4, 1e5), stats(65e3, 1e5), {}, 'deploy'],
+    ['slightly worse, on a busy site', stats(7e4, 1e5), stats(65e3, 1e5), at(3), 'deploy'],
     ['most of a bot on a broken route', stats(20, 22), stats(11, 31), {}, 'wait'],
     ['the new kid fails far more often', stats(13, 25), stats(3, 44), {}, 'failures'],
     ['a bot has moved to it', stats(13, 25), stats(3, 44), { earlierFailureRate: 0.6 }, 'wait'],
@@ -121,8 +140,8 @@ test('judgeRelease: waits, deploys or rejects at each threshold of responses, er
     ['they were not', waits(0, hung(10)), healthy, at(16), 'failures'],
     ['only a health check is answered', waits(5, hung(20)), healthy, at(16), 'failures'],
     ['5 are unanswered after 30 s', waits(0, hung(5)), stats(0, 5), at(30), 'failures'],
-    ['clients give up on a cold cache', waits(0, { timedOut: 15 }), healthy, at(9), 'wait'],
-    ['clients keep giving up', waits(0, { timedOut: 15 }), healthy, at(10), 'failures'],
+    ['clients give up on a cold cache', waits(0, { timedOut: 15 }), healthy, at(15), 'wait'],
+    ['clients keep giving up', waits(0, { timedOut: 15 }), healthy, at(16), 'failures'],
     ['long polls are open in both', waits(2, hung(20)), waits(9, hung(90)), at(16), 'deploy'],
     [
       'the old polls have returned',
@@ -240,16 +259,19 @@ test('judgeRelease: ends a canary with 5 % errors against 0.1 % within 1,000 req
   }
 })
 
-test('assessRelease: passes a release only with good responses and no sign of a regression', async (t) => {
+test('assessRelease: passes a release only with 10 good responses that are the majority', async (t) => {
   const table: [ReleaseStats, ReleaseStats, string][] = [
-    [stats(0, 1), stats(0, 0), 'passed'],
-    [stats(8, 10), stats(80, 100), 'passed'],
+    [stats(0, 10), stats(0, 0), 'passed'],
+    [stats(9, 19), stats(50, 100), 'passed'],
     [stats(0, 0), stats(0, 9), 'noRequests'],
-    [stats(6, 6), stats(6, 6), 'noGoodResponse'],
-    [waits(0, { intentional5xx: 9 }), stats(0, 9), 'noGoodResponse'],
-    [stats(5, 6), stats(0, 9), 'inconclusive'],
-    [waits(1, { overdue: 5 }), stats(0, 9), 'inconclusive'],
-    [stats(0, 9, { crashes: 2 }), stats(0, 9, { crashes: 1 }), 'inconclusive'],
+    [stats(0, 9), stats(0, 9), 'tooFewGood'],
+    [stats(10, 20), stats(50, 100), 'mostlyNotGood'],
+    [stats(6, 6), stats(6, 6), 'mostlyNotGood'],
+    [waits(12, { intentional5xx: 37 }), stats(0, 9), 'mostlyNotGood'],
+    [waits(12, { unfinished: 37 }), stats(0, 9), 'mostlyNotGood'],
+    [waits(12, { overdue: 37 }), stats(0, 9), 'mostlyNotGood'],
+    [stats(8, 18), stats(0, 9), 'worseThanOld'],
+    [stats(0, 30, { crashes: 2 }), stats(0, 9, { crashes: 1 }), 'bothCrash'],
   ]
   for (const [candidate, old, assessment] of table)
     t.equal(

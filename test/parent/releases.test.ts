@@ -139,12 +139,9 @@ test('Releases: rejecting a release freezes the pool only if new kids would load
 const rollbackCases: [string, (site: Site) => unknown, target: string, previous?: string][] = [
   ['one deploy', () => {}, 'a', 'a'],
   ['two deploys', (site) => site.deploy('c'), 'b', 'b'],
-  [
-    'a reload in place',
-    (site) => site.deploy('b'),
-    'the previous generation ran from the same directory, b',
-    'b',
-  ],
+  ['more reloads of one directory', (site) => [site.deploy('b'), site.deploy('b')], 'a', 'a'],
+  ['a reload, and then a deploy', (site) => [site.deploy('b'), site.deploy('c')], 'b', 'b'],
+  ['a reload, and then a rollback', (site) => [site.deploy('b'), site.rollBack()], 'b', 'b'],
   [
     'a deleted release',
     (site) => site.remove('a'),
@@ -183,6 +180,9 @@ const rollbackCases: [string, (site: Site) => unknown, target: string, previous?
 
 test('Releases: a rollback restores the last good release, or says why it cannot', async (t) => {
   t.equal(createSite(t).rollbackTarget(), 'this parent has run no other release since it started')
+  const inPlace = createSite(t)
+  inPlace.deploy('a')
+  t.equal(inPlace.rollbackTarget(), 'the previous generation ran from the same directory, a')
   for (const [title, prepare, target, previous] of rollbackCases) {
     const site = createSite(t)
     site.deploy('b')

@@ -34,7 +34,7 @@ withServer(
       t.type(error, KidError)
       t.match(
         error?.message,
-        /^reload failed: \d+ of \d+ requests failed \(old release: 0 of \d+\), such as GET \/cart; \S+bad failed the check; generation 1 keeps serving$/,
+        /^reload failed: \/\S+bad failed the check, because \d+ of \d+ requests failed \(old release: 0 of \d+\), such as GET \/cart; generation 1 keeps serving; to deploy it anyway, use preforkd reload --force$/,
       )
       await served.event('gone')
       t.same(await traffic.next(), ['one'])

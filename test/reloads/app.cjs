@@ -16,7 +16,11 @@ const behaviors = {
   502: answerAfter(5, 502),
   503: answerAfter(5, 503),
   reset: (request) => request.socket.destroy(),
+  cut: (_, response) => response.write('a', () => response.destroy(new Error('no template'))),
   hang: () => {},
+  hangInBody: (_, response) => response.write('a'),
+  mostly503: (request, response) =>
+    answerAfter(5, Math.random() < 0.2 ? 200 : 503)(request, response),
   slow: answerAfter(2_000, 200),
   cached: answerAfter(100, 200),
   coldCache(request, response) {
@@ -29,6 +33,8 @@ const behaviors = {
 const routes = {
   '/poll': answerAfter(20_000, 200),
   '/report': answerAfter(2_000, 200),
+  '/events': (_, response) =>
+    response.writeHead(200, { 'content-type': 'text/event-stream' }).write('data: a\n\n'),
   '/broken': answerAfter(5, 500),
 }
 

@@ -8,7 +8,7 @@ export class Clients {
   readonly #timers = new Set<NodeJS.Timeout>()
   readonly #open = new Set<Promise<boolean>>()
   #isStopped = false
-  /** Requests that got no response with status 200. */
+  /** Requests that got no complete response with status 200. */
   failedCount = 0
   endedCount = 0
 
@@ -21,7 +21,7 @@ export class Clients {
     const result = new Promise<boolean>((resolve) => {
       const request = get({ host: '127.0.0.1', port: this.#port, path, agent }, (response) => {
         response.on('error', () => {}).resume()
-        resolve(response.statusCode === 200)
+        response.on('close', () => resolve(response.complete && response.statusCode === 200))
       })
       const timer = setTimeout(() => request.destroy(new Error('timeout')), timeoutMs)
       request.on('error', () => resolve(false)).on('close', () => clearTimeout(timer))

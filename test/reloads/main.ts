@@ -37,9 +37,10 @@ async function runJob(name: string, load: Load): Promise<(ReloadResult & { cost?
 
 const goodVerdicts = { passed: 0, 'not checked': 0, failed: 0 }
 const scenarios = new Map<string, Scenario>()
-for (const name of Object.keys(badReleases)) {
+for (const [name, { mayBeDeployed }] of Object.entries(badReleases)) {
   scenarios.set(`bad: ${name}`, async (load) => {
     const [{ verdict = '', detail = '', seconds = 0, cost = 0 } = {}] = await runJob(name, load)
+    if (mayBeDeployed && verdict === 'not checked') return verdict
     if (!detail.includes('failed the check')) throw new Error(`${verdict}: ${detail}`)
     return `${cost} (${Math.round(seconds)} s)`
   })

@@ -23,14 +23,19 @@ interface BadRelease {
   readonly behavior: string
   /** How long clients wait for a response. */
   readonly timeoutMs: number
+  /** The check cannot tell it from a good release, but must not say that it has passed. */
+  readonly mayBeDeployed?: true
 }
 
 export const badReleases: Record<string, BadRelease> = {
   'answers 500': { behavior: '500', timeoutMs: 60_000 },
   'answers 502': { behavior: '502', timeoutMs: 60_000 },
   resets: { behavior: 'reset', timeoutMs: 60_000 },
+  'cuts its responses': { behavior: 'cut', timeoutMs: 60_000 },
   'never answers, clients wait 5 s': { behavior: 'hang', timeoutMs: 5_000 },
   'never answers, clients wait 60 s': { behavior: 'hang', timeoutMs: 60_000 },
+  'never ends a body': { behavior: 'hangInBody', timeoutMs: 5_000, mayBeDeployed: true },
+  'answers 503 to 80%': { behavior: 'mostly503', timeoutMs: 60_000, mayBeDeployed: true },
 }
 
 /** `cost` is the number of requests that clients saw fail. */
@@ -71,6 +76,12 @@ export const goodReleases: Record<string, GoodRelease> = {
     next: ['good'],
     addClients: (clients, rate) =>
       clients.repeat(rate, () => clients.request('/report', 100 + 1_800 * Math.random())),
+  },
+  'event streams that clients leave': {
+    first: 'good',
+    next: ['good'],
+    addClients: (clients, rate) =>
+      clients.repeat(rate / 2, () => clients.request('/events', 100 + 3_000 * Math.random())),
   },
   'bot on a broken route': {
     first: 'good',

@@ -30,6 +30,8 @@ export interface Canary {
   earlierFailureRate: number
   /** Method and path of a failed or unanswered request; empty if there is none. */
   failingPath: string
+  /** See `CanaryEvidence`. */
+  guardReason: string | undefined
   /** The baseline request counts from which the canary's traffic share is measured. */
   trafficShareBaseline: { readonly candidate: number; readonly old: number }
   /** Whether the canary has received less than its share of the traffic. */
@@ -56,6 +58,7 @@ export function newCanary(durationMs: number, now: number): Canary {
     hasResponseCounts: false,
     earlierFailureRate: 0,
     failingPath: '',
+    guardReason: undefined,
     trafficShareBaseline: { candidate: 0, old: 0 },
     needsMoreTraffic: true,
     hasClosedIdleConnections: false,

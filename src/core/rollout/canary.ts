@@ -31,7 +31,7 @@ import {
 import { rolloutStrategyOf } from './strategies.js'
 import { isServing, rebalanceKeepAliveClients, updateTrafficShare } from './traffic-share.js'
 import {
-  countAnsweredRequests,
+  countEndedRequests,
   defaultCheckDurationMs,
   judgeRelease,
   maxCheckDurationMs,
@@ -177,6 +177,12 @@ export function updateCanaryOnKidExit(step: Step, kid: Kid): void {
   }
 }
 
+/** A release whose kid a memory guard has to replace may be deployed, but it has not passed. */
+export function updateCanaryOnGuardRecycle({ rollout }: State, kid: Kid, reason: string): void {
+  if (rollout?.canary !== undefined && rollout.generation === kid.generation)
+    rollout.canary.guardReason ??= reason
+}
+
 /** Stores the response counts of both releases, and rebalances the traffic. */
 export function onResponseCounts(step: Step, event: Event & { type: 'responses' }): void {
   const { canary, generation } = step.state.rollout ?? {}
@@ -243,8 +249,7 @@ function noTrafficDeadline(
   { traffic: { lastAt } }: State,
   { beganAt, hasResponseCounts, candidate }: Canary,
 ): number {
-  const needsEvidence =
-    hasResponseCounts && countAnsweredRequests(candidate) === 0 && lastAt > beganAt
+  const needsEvidence = hasResponseCounts && countEndedRequests(candidate) === 0 && lastAt > beganAt
   return lastAt + (needsEvidence ? noTrafficWithoutDataMs : noTrafficAfterMs)
 }
 
@@ -304,8 +309,8 @@ function areCanaryKidsResponsive(step: Step, canary: Canary, kids: readonly Kid[
 
 function acceptCanary(step: Step, rollout: Rollout, canary: Canary): void {
   const { generation } = rollout
-  const { durationMs, isPromoted, candidate, old, hasResponseCounts } = canary
-  const evidence = { candidate, old, countsResponses: hasResponseCounts }
+  const { durationMs, isPromoted, candidate, old, hasResponseCounts, guardReason } = canary
+  const evidence = { candidate, old, countsResponses: hasResponseCounts, guardReason }
   rollout.checkResult = evidence
   endCanaryCheck(rollout)
   step.effects.push({ type: 'canaryAccepted', generation, durationMs, isPromoted, evidence })

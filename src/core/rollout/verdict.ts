@@ -1,6 +1,6 @@
 /**
- * Decides whether a new release passes, fails or could not be checked. The thresholds are
- * documented in docs/dev/reload-check.md.
+ * Decides whether a new release passes, fails or could not be checked. docs/reference/reloads.md
+ * states the rules in one table, and docs/dev/reload-check.md gives their reasons.
  */
 
 import { fisherExactPValue, type TrialCounts } from './fisher-exact-test.js'
@@ -9,11 +9,14 @@ import { fisherExactPValue, type TrialCounts } from './fisher-exact-test.js'
 export interface ResponseCounts {
   /** All requests that it has received. For protocols without status codes, the connections. */
   readonly requests: number
+  /** Answered in full, with a status below 500. */
   readonly succeeded: number
-  /** Answered with 500, 502 or 504, or destroyed by the app without a response. */
+  /** Answered with 500, 502 or 504, or destroyed by the app before the response had ended. */
   readonly failed: number
   /** Answered with another 5xx status, such as 503, which apps send on purpose. */
   readonly intentional5xx: number
+  /** The headers were sent, but the body is still open, or its client has left. */
+  readonly unfinished: number
   /**
    * These three have waited far longer than the old release's requests usually do. Then they were
    * answered, or their clients gave up, or they are still waiting.
@@ -36,6 +39,7 @@ export const emptyReleaseStats: ReleaseStats = {
   succeeded: 0,
   failed: 0,
   intentional5xx: 0,
+  unfinished: 0,
   answeredLate: 0,
   timedOut: 0,
   overdue: 0,
@@ -49,6 +53,8 @@ export interface CanaryEvidence {
   readonly old: ReleaseStats
   /** Whether kids classify their requests. If not, only connections and crashes are known. */
   readonly countsResponses: boolean
+  /** Why a memory guard has replaced a kid of the new release, if one has. */
+  readonly guardReason?: string | undefined
 }
 
 /** The input of `judgeRelease`. */
@@ -75,42 +81,40 @@ export type CanaryDecision = 'wait' | 'deploy' | CanaryFailure
 export type ReleaseAssessment =
   | 'passed'
   | 'noRequests' // none has reached the new release
-  | 'noGoodResponse'
-  | 'inconclusive' // the evidence is against the release, but too thin to reject it
   | 'noStatusCodes' // only crashes could have been seen
+  | 'replacedByGuard'
+  | 'bothCrash'
+  | 'tooFewGood'
+  | 'mostlyNotGood'
+  | 'worseThanOld' // but not clearly enough to reject it
 
 /** An attempt may end after this time, or after this many good responses. */
 export const defaultCheckDurationMs = 3_000
-const goodResponsesToPass = 20
-/** A check goes on for this long while it has only failures, or no responses. */
+const goodResponsesToEnd = 20
+/** A check goes on for this long while it is in doubt. */
 export const maxCheckDurationMs = 30_000
-
-/** A request that is still waiting may yet be answered, so it rejects a release only after this. */
+/**
+ * A missing response rejects a release only after this time: the request may yet be answered, and a
+ * new kid's caches may be cold. It is a boundary of the kids' histogram of waits.
+ */
 export const minStalledMs = 16_000
-/** For this long, clients that give up do not reject a release, because its caches may be cold. */
-const warmUpMs = 10_000
 
-/** One crash may be bad luck; a second one confirms it. */
-export const minCrashesToFail = 2
-const minErrorsToFail = 10
+/** It takes this many good responses to pass, and this many failed requests to fail. */
+export const minRequestsToJudge = 10
 /** Enough at the end of a check, if the new release has done nothing but fail. */
 const minErrorsWithoutSuccess = 5
-
-/** If the old release fails this often too, only a nearly total failure of the new one counts. */
-const maxHealthyErrorRate = 0.1
 const minErrorsIfOldAlsoFails = 50
-const minErrorRateIfOldAlsoFails = 0.95
+/** One crash may be bad luck; a second one confirms it. */
+export const minCrashesToFail = 2
+/** Failure rates that differ by less count as the same. That includes none and all. */
+const failureRateMargin = 0.1
+const maxPValue = 1e-3
 
-const maxCrashPValue = 0.01
-const maxFailurePValue = 1e-4
-/** Stricter, because a long canary repeats the test thousands of times as its counts grow. */
-const maxErrorRatePValue = 1e-6
 /**
- * With millions of requests even a tiny difference is significant, so also require a large effect.
+ * A long canary repeats its test thousands of times as its counts grow. With millions of requests
+ * even a tiny difference is significant, so it also requires a large effect.
  */
-const minErrorRateRatio = 1.5
-/** Failure rates that differ by less are the same for the default check. */
-const minErrorRateDifference = 0.1
+const canaryErrorRate = { maxPValue: 1e-6, minRatio: 1.5 }
 
 /** The wait from which a request counts as far longer than usual for the old release. */
 export function overdueAfterMs(oldMedianMs: number, timeScale = 1): number {
@@ -123,12 +127,13 @@ export function countErrors({ failed, timedOut }: ResponseCounts): number {
 }
 
 /** Requests that the app has dealt with, well or badly. */
-export function countAnsweredRequests({
-  succeeded,
-  failed,
-  intentional5xx,
-}: ResponseCounts): number {
+export function countEndedRequests({ succeeded, failed, intentional5xx }: ResponseCounts): number {
   return succeeded + failed + intentional5xx
+}
+
+/** Requests that no longer wait for the app. */
+export function countAnsweredRequests(counts: ResponseCounts): number {
+  return countEndedRequests(counts) + counts.unfinished
 }
 
 export function judgeRelease(input: VerdictInput): CanaryDecision {
@@ -140,46 +145,47 @@ export function judgeRelease(input: VerdictInput): CanaryDecision {
   // enough.
   if (candidate.crashes >= minCrashesToFail) return 'deploy'
   if (currentAttempt === undefined) return 'wait'
-  const isOver =
-    currentAttempt.goodResponses >= goodResponsesToPass ||
-    currentAttempt.ageMs >= defaultCheckDurationMs
+  // On a busy site, the first good responses may be outnumbered by requests that are still running.
+  const hasEnoughResponses =
+    currentAttempt.goodResponses >= goodResponsesToEnd &&
+    (!countsResponses || isMostlyGood(candidate))
+  const isOver = hasEnoughResponses || currentAttempt.ageMs >= defaultCheckDurationMs
   if (!isOver && !hasNoTraffic) return 'wait'
   if (!countsResponses || ageMs >= maxCheckDurationMs) return 'deploy'
   const awaitsFirstResponse =
-    !hasNoTraffic && countAnsweredRequests(candidate) === 0 && countAnsweredRequests(old) > 0
+    !hasNoTraffic && countEndedRequests(candidate) === 0 && countEndedRequests(old) > 0
   return awaitsFirstResponse || looksWorseThanOld(input) ? 'wait' : 'deploy'
 }
 
 export function assessRelease(evidence: CanaryEvidence): ReleaseAssessment {
-  const { candidate, countsResponses } = evidence
+  const { candidate, countsResponses, guardReason } = evidence
+  if (guardReason !== undefined) return 'replacedByGuard'
   if (candidate.requests === 0) return 'noRequests'
   if (!countsResponses) return 'noStatusCodes'
-  if (candidate.succeeded === 0) return 'noGoodResponse'
-  return candidate.crashes >= minCrashesToFail || looksWorseThanOld(evidence)
-    ? 'inconclusive'
-    : 'passed'
+  if (candidate.crashes >= minCrashesToFail) return 'bothCrash'
+  if (!isMostlyGood(candidate)) return 'mostlyNotGood'
+  if (candidate.succeeded < minRequestsToJudge) return 'tooFewGood'
+  return looksWorseThanOld(evidence) ? 'worseThanOld' : 'passed'
+}
+
+function isMostlyGood({ succeeded, requests }: ResponseCounts): boolean {
+  return succeeded > requests / 2
 }
 
 function findCanaryFailure(input: VerdictInput): CanaryFailure | undefined {
   const { candidate, old, durationMs, ageMs, earlierFailureRate } = input
   if (crashesMoreOften(candidate, old)) return 'crashes'
-  const unanswered = candidate.stalled + (ageMs >= warmUpMs ? candidate.timedOut : 0)
+  const timedOut = ageMs >= minStalledMs ? candidate.timedOut : 0
   const failures = compareFailures(input)
-  const failuresAndWaits = compareFailuresAndWaits(input, unanswered)
-  if (ageMs < maxCheckDurationMs || durationMs === 0) {
-    const comparisons = [failures, failuresAndWaits]
-    if (comparisons.some((each) => mostlyFails(each, earlierFailureRate))) return 'failures'
-  }
-  const hasOnlyFailed =
-    candidate.succeeded + candidate.intentional5xx === 0 &&
-    candidate.failed + unanswered >= minErrorsWithoutSuccess
-  if (ageMs >= maxCheckDurationMs && hasOnlyFailed) {
-    const baseline = (candidate.failed >= minErrorsWithoutSuccess ? failures : failuresAndWaits)[1]
-    if (old.succeeded > 0 && failureRateOf(baseline) < 1 / 2) return 'failures'
-  }
+  const comparisons = [failures, compareFailuresAndWaits(input, timedOut + candidate.stalled)]
+  const isDefaultCheck = ageMs < maxCheckDurationMs || durationMs === 0
+  if (isDefaultCheck && comparisons.some((each) => mostlyFails(each, earlierFailureRate)))
+    return 'failures'
+  if (ageMs >= maxCheckDurationMs && old.succeeded > 0 && comparisons.some(hasOnlyFailed))
+    return 'failures'
   if (durationMs === 0) return undefined
   // Later on, requests that are still waiting are left out: a canary may be slower.
-  const errors = compareFailuresAndWaits(input, ageMs >= warmUpMs ? candidate.timedOut : 0)
+  const errors = compareFailuresAndWaits(input, timedOut)
   return hasHigherErrorRate(failures) || hasHigherErrorRate(errors) ? 'errorRate' : undefined
 }
 
@@ -188,7 +194,7 @@ function looksWorseThanOld(evidence: CanaryEvidence): boolean {
   const { candidate } = evidence
   const failures = compareFailures(evidence)
   // A few failures may be the start of many.
-  if (hasHigherFailureRate(failures) && candidate.succeeded < goodResponsesToPass) return true
+  if (hasHigherFailureRate(failures) && candidate.succeeded < goodResponsesToEnd) return true
   const withWaits = compareFailuresAndWaits(evidence, candidate.timedOut + candidate.overdue)
   return [failures, withWaits].some(
     (each) => hasHigherFailureRate(each) && failureRateOf(each[0]) >= 1 / 2,
@@ -227,7 +233,7 @@ function failureRateOf({ failed, total }: TrialCounts): number {
 }
 
 function hasHigherFailureRate([candidate, old]: FailureComparison): boolean {
-  return failureRateOf(candidate) > failureRateOf(old) + minErrorRateDifference
+  return failureRateOf(candidate) > failureRateOf(old) + failureRateMargin
 }
 
 function crashesMoreOften(candidate: ReleaseStats, old: ReleaseStats): boolean {
@@ -237,15 +243,14 @@ function crashesMoreOften(candidate: ReleaseStats, old: ReleaseStats): boolean {
     total: requests + crashes,
   })
   return (
-    old.crashes === 0 ||
-    fisherExactPValue(toTrialCounts(candidate), toTrialCounts(old)) < maxCrashPValue
+    old.crashes === 0 || fisherExactPValue(toTrialCounts(candidate), toTrialCounts(old)) < maxPValue
   )
 }
 
 function mostlyFails(comparison: FailureComparison, earlierFailureRate: number): boolean {
   const [candidate, old] = comparison
   if (
-    candidate.failed < minErrorsToFail ||
+    candidate.failed < minRequestsToJudge ||
     failureRateOf(candidate) <= 1 / 2 ||
     !hasHigherFailureRate(comparison)
   )
@@ -254,18 +259,23 @@ function mostlyFails(comparison: FailureComparison, earlierFailureRate: number):
   // keep to their connections, so one release may get far more than its share of them. If all have
   // moved to the new release, only the old one's earlier responses show them.
   const isNearlyTotal =
-    candidate.failed >= minErrorsIfOldAlsoFails &&
-    failureRateOf(candidate) >= minErrorRateIfOldAlsoFails
-  if (Math.max(failureRateOf(old), earlierFailureRate) >= maxHealthyErrorRate && !isNearlyTotal)
+    candidate.failed >= minErrorsIfOldAlsoFails && failureRateOf(candidate) > 1 - failureRateMargin
+  if (Math.max(failureRateOf(old), earlierFailureRate) >= failureRateMargin && !isNearlyTotal)
     return false
-  return fisherExactPValue(candidate, old) < maxFailurePValue
+  return fisherExactPValue(candidate, old) < maxPValue
+}
+
+/** For a site whose traffic is too low for `mostlyFails`. */
+function hasOnlyFailed([candidate, old]: FailureComparison): boolean {
+  const { failed, total } = candidate
+  return failed >= minErrorsWithoutSuccess && failed === total && failureRateOf(old) < 1 / 2
 }
 
 function hasHigherErrorRate([candidate, old]: FailureComparison): boolean {
   if (
-    candidate.failed < minErrorsToFail ||
-    failureRateOf(candidate) < minErrorRateRatio * failureRateOf(old)
+    candidate.failed < minRequestsToJudge ||
+    failureRateOf(candidate) < canaryErrorRate.minRatio * failureRateOf(old)
   )
     return false
-  return fisherExactPValue(candidate, old) < maxErrorRatePValue
+  return fisherExactPValue(candidate, old) < canaryErrorRate.maxPValue
 }

@@ -33,8 +33,13 @@ export interface ReleaseStatus {
 
 interface GenerationRelease {
   release: Release
-  /** The last release that had been fully and successfully deployed when this generation began. */
+  /**
+   * The last release that had been fully and successfully deployed when this generation began. One
+   * from another directory wins, because only that can be restored.
+   */
   readonly previous: Release | undefined
+  /** Whether it replaced a generation from the same directory. */
+  readonly isInPlace: boolean
   /** The directory of the last reload that failed to replace this generation. */
   rejected?: string
   /** Where the symlink pointed when a rollback began this generation. */
@@ -54,6 +59,7 @@ export class Releases {
     this.#generations.set(1, {
       release: first,
       previous: undefined,
+      isInPlace: false,
       symlinkTargetAtRollback: undefined,
     })
   }
@@ -68,9 +74,11 @@ export class Releases {
     const { generations } = state
     const { release: serving, previous } = this.#getGeneration(generations.current)
     const isGood = rolloutChangingPool(state) === undefined && !this.#failedReleases.has(serving)
+    const isInPlace = release.directory === serving.directory
     this.#generations.set(generations.last + 1, {
       release,
-      previous: isGood ? serving : (previous ?? serving),
+      previous: isGood && !isInPlace ? serving : (previous ?? serving),
+      isInPlace,
       symlinkTargetAtRollback: newSymlinkTarget(release),
     })
   }
@@ -159,15 +167,18 @@ export class Releases {
   }
 
   /**
-   * The release that a rollback from this generation restores. @throws UsageError if there is none
+   * The release that a rollback from this generation restores. An automatic one only undoes the
+   * reload, and so never goes back further than the directory that was serving before it.
+   *
+   * @throws UsageError if there is none
    */
-  rollbackTarget(generation: number): Release {
-    const { release, previous } = this.#getGeneration(generation)
+  rollbackTarget(generation: number, { isAutomatic = false } = {}): Release {
+    const { release, previous, isInPlace } = this.#getGeneration(generation)
     if (previous === undefined) {
       throw rollbackError('this parent has run no other release since it started')
     }
     if (previous === release) throw rollbackError(`${release.directory} has already been restored`)
-    if (previous.directory === release.directory) {
+    if (previous.directory === release.directory || (isAutomatic && isInPlace)) {
       throw rollbackError(
         `the previous generation ran from the same directory, ${release.directory}`,
       )

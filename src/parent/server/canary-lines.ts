@@ -4,10 +4,12 @@ import type { CheckResult, CheckSkipReason } from '../../core/rollout/rollout-re
 import {
   assessRelease,
   countErrors,
+  minRequestsToJudge,
   type ReleaseAssessment,
   type ResponseCounts,
 } from '../../core/rollout/verdict.js'
 import { stringifyDuration } from '../../options/durations.js'
+import type { Options } from '../../options/registry.js'
 import {
   describeExit,
   type ExitedKid,
@@ -78,10 +80,13 @@ export function describeCheck(check: CheckResult, whyNotRequested = ''): CheckRe
       check.skipReason === 'notRequested' ? whyNotRequested : skipReasonTexts[check.skipReason]
     return { verdict: 'not checked', detail }
   }
-  const { candidate, old } = check
+  const { candidate, old, countsResponses, guardReason } = check
   const crashes =
     candidate.crashes === 0 ? '' : `; crashes: ${candidate.crashes} (old release: ${old.crashes})`
-  const counts = describeCounts(candidate, old)
+  const counts = countsResponses
+    ? describeCounts(candidate, old)
+    : `connections: ${candidate.requests}`
+  const good = `${candidate.succeeded} good response${candidate.succeeded === 1 ? '' : 's'}`
   const assessment = assessRelease(check)
   const details: Record<ReleaseAssessment, string> = {
     passed: counts,
@@ -89,9 +94,15 @@ export function describeCheck(check: CheckResult, whyNotRequested = ''): CheckRe
       old.requests === 0
         ? skipReasonTexts.noTraffic
         : `no request reached the new release (old release: ${old.requests})`,
-    noGoodResponse: `no good response; ${counts}`,
-    inconclusive: `too little evidence; ${counts}`,
-    noStatusCodes: `only crashes can be detected for this server; connections: ${candidate.requests}`,
+    noStatusCodes: `only crashes can be detected for this server; ${counts}`,
+    replacedByGuard: `a new kid used too much memory and was replaced (${guardReason}); ${counts}`,
+    bothCrash: `kids of both releases crashed; ${counts}`,
+    tooFewGood: `only ${good}, and it takes ${minRequestsToJudge} to pass; ${counts}`,
+    mostlyNotGood:
+      candidate.succeeded === 0
+        ? `no good response; ${counts}`
+        : `only ${good}, and it takes more than half to pass; ${counts}`,
+    worseThanOld: `it did worse than the old release, but not clearly enough to fail; ${counts}`,
   }
   const verdict = assessment === 'passed' ? 'passed' : 'not checked'
   return { verdict, detail: details[assessment] + crashes }
@@ -99,11 +110,23 @@ export function describeCheck(check: CheckResult, whyNotRequested = ''): CheckRe
 
 /** Such as `3 of 20 requests failed, 2 got no response (old release: 0 of 21)`. */
 function describeCounts(candidate: ResponseCounts, old: ResponseCounts): string {
-  const describeOthers = ({ timedOut, overdue, intentional5xx }: ResponseCounts) =>
-    (timedOut + overdue === 0 ? '' : `, ${timedOut + overdue} got no response`) +
-    (intentional5xx === 0 ? '' : `, ${intentional5xx} got 503 or similar`)
-  const oldCounts = `${old.failed} of ${old.requests}${describeOthers(old)}`
-  return `${candidate.failed} of ${candidate.requests} requests failed${describeOthers(candidate)} (old release: ${oldCounts})`
+  const [[count, outcome] = [0, 'failed'], ...others] = listProblems(candidate)
+  const oldOthers = listProblems(old).filter(([, each]) => each !== 'failed')
+  const format = (problems: Problem[]) => problems.map((each) => `, ${each.join(' ')}`).join('')
+  const oldCounts = `${old.failed} of ${old.requests}${outcome === 'failed' ? '' : ' failed'}`
+  return `${count} of ${candidate.requests} requests ${outcome}${format(others)} (old release: ${oldCounts}${format(oldOthers)})`
+}
+
+type Problem = readonly [count: number, outcome: string]
+
+function listProblems(counts: ResponseCounts): Problem[] {
+  const problems: Problem[] = [
+    [counts.failed, 'failed'],
+    [counts.timedOut + counts.overdue, 'got no response'],
+    [counts.intentional5xx, 'got 503 or similar'],
+    [counts.unfinished, 'got a response that had not ended'],
+  ]
+  return problems.filter(([count]) => count > 0)
 }
 
 /** Describes the evidence against a release. `crashed` is the last of its kids that died. */
@@ -118,6 +141,21 @@ export function describeCanaryFailure(
     return `${counts}${crashedKid === undefined ? '' : `; ${describeCrash(crashedKid)}`}${error}`
   }
   return `${describeCounts(candidate, old)}${failingPath === '' ? '' : `, such as ${failingPath}`}${error}`
+}
+
+/** What the user can do about a rejected release that is in fact good. */
+export function describeWayToDeploy(
+  { failure, candidate }: ReportedEffectOf<'canaryFailed'>,
+  { app }: Pick<Options, 'app'>,
+): string {
+  const force = 'to deploy it anyway, use preforkd reload --force'
+  if (failure !== 'failures' || candidate.timedOut + candidate.overdue <= candidate.failed)
+    return force
+  const remedy =
+    app === undefined
+      ? 'do that in its setup function'
+      : "use --wait-ready, and call process.send('ready') when it is done"
+  return `if it needs time to warm up, ${remedy}; ${force}`
 }
 
 function describeCrash({ kid, exit, label = '' }: ExitedKid): string {

@@ -19,7 +19,12 @@ import { checkServerCommand } from '../kids/spawn/server-command.js'
 import type { Parent } from '../loop/parent.js'
 import { assertRestorable, isRestorable, newSymlinkTarget } from '../loop/releases.js'
 import type { ReportedEffectOf } from '../reporting/log-lines.js'
-import { type CheckReport, describeCanaryFailure, describeCheck } from './canary-lines.js'
+import {
+  type CheckReport,
+  describeCanaryFailure,
+  describeCheck,
+  describeWayToDeploy,
+} from './canary-lines.js'
 import type { ChangeQueue, PerformChange } from './change-queue.js'
 import type { ServerLifecycle } from './lifecycle.js'
 import {
@@ -266,7 +271,7 @@ export class ReloadController {
     const livingOutput = liveKid && parent.actions.processOf(liveKid.number)?.output
     const output =
       failure.failure === 'crashes' ? deadCanary?.output : (livingOutput ?? deadCanary?.output)
-    const { directory } = parent.releases.releaseOf(failure.generation)
+    const { directory, options } = parent.releases.releaseOf(failure.generation)
     // Unless the canary ran side by side, the new options stay in effect for now.
     this.#lifecycle.notifyReloadEnded(failure.onRejection !== 'drainCanary')
     parent.rejectRelease(failure.generation)
@@ -276,10 +281,9 @@ export class ReloadController {
       failure.onRejection === 'drainCanary'
         ? describeServingRelease(parent)
         : await this.#rollBackSwitchover(parent, failure.onRejection, signal)
-    this.#failReload(
-      result,
-      new KidError(`reload failed: ${evidence}; ${directory} failed the check; ${servingText}`),
-    )
+    const verdict = `${directory} failed the check, because ${evidence}`
+    const advice = describeWayToDeploy(failure, options)
+    this.#failReload(result, new KidError(`reload failed: ${verdict}; ${servingText}; ${advice}`))
   }
 
   /**
@@ -299,7 +303,7 @@ export class ReloadController {
     try {
       signal.throwIfAborted()
       const { directory } = parent.releases.releaseOf(current)
-      const release = parent.releases.rollbackTarget(current)
+      const release = parent.releases.rollbackTarget(current, { isAutomatic: true })
       await this.#restoreRelease(release, signal)
       parent.rejectReleaseDirectory(directory)
       return describeRollback(release).message

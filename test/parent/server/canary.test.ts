@@ -12,6 +12,7 @@ import {
   canaryUpLogLine,
   describeCanaryFailure,
   describeCheck,
+  describeWayToDeploy,
 } from '../../../src/parent/server/canary-lines.js'
 import { getCanaryStatus } from '../../../src/parent/server/canary-status.js'
 import {
@@ -138,7 +139,17 @@ test('describeCheck: "not checked" comes with its reason and the counts', async 
     detailOf(responseCounts(6, 1, { succeeded: 0, overdue: 1, timedOut: 1, intentional5xx: 3 })),
     'no good response; 1 of 6 requests failed, 2 got no response, 3 got 503 or similar (old release: 4 of 90)',
   )
-  t.match(detailOf(responseCounts(4, 3)), /^too little evidence; 3 of 4 requests failed/)
+  t.match(detailOf(responseCounts(4, 3)), /^only 1 good response, and it takes more than half/)
+  t.match(detailOf(responseCounts(9)), /^only 9 good responses, and it takes 10 to pass; 0 of 9/)
+  t.match(detailOf(responseCounts(18, 8)), /^it did worse than the old release, .*; 8 of 18/)
+  t.equal(
+    detailOf(responseCounts(5, 0, { succeeded: 0, unfinished: 5 })),
+    'no good response; 5 of 5 requests got a response that had not ended (old release: 4 of 90 failed)',
+  )
+  t.match(
+    describeCheck({ candidate, old, countsResponses: true, guardReason: 'maxRss: 1 GB' }).detail,
+    'a new kid used too much memory and was replaced (maxRss: 1 GB); 12 of 40',
+  )
   t.match(detailOf(responseCounts(7), false), /^only crashes .*: 7$/)
   t.equal(describeCheck({ skipReason: 'noTraffic' }, 'unused').detail, 'there was no traffic')
   t.equal(describeCheck({ skipReason: 'notRequested' }, 'forced').detail, 'forced')
@@ -166,4 +177,16 @@ test('describeCanaryFailure: gives the failure counts, with the path, error or e
     const kid = { kid: 5, pid: 50, exit: { code: null, signal, wasRequested }, label }
     t.equal(describe('crashes', '', kid), `${crashes}; kid 5 ${text}`)
   }
+})
+
+test('describeWayToDeploy: suggests a warm-up only if requests got no response', async (t) => {
+  const advise = (counts: ResponseCounts, app?: string) =>
+    describeWayToDeploy(
+      { failure: 'failures', candidate: counts } as ReportedEffectOf<'canaryFailed'>,
+      { app },
+    )
+  const unanswered = responseCounts(19, 0, { succeeded: 0, timedOut: 19 })
+  t.equal(advise(candidate, '/a.js'), 'to deploy it anyway, use preforkd reload --force')
+  t.match(advise(unanswered, '/a.js'), /^if it needs time to warm up, use --wait-ready.* --force$/)
+  t.match(advise(unanswered), /^if it needs time to warm up, do that in its setup .* --force$/)
 })

@@ -293,7 +293,7 @@ test("canary: failing requests fail the reload, with the canary's last error", a
   await failRequests(site)
   t.equal(
     site.shorten(await outcomeOf(reloaded)),
-    `reload failed: ${evidence}; last error: of kid 2; b failed the check; generation 1 keeps serving`,
+    `reload failed: b failed the check, because ${evidence}; last error: of kid 2; generation 1 keeps serving; to deploy it anyway, use preforkd reload --force`,
   )
   t.strictSame(
     [site.calls, server.status().release?.rejected],
@@ -329,7 +329,7 @@ for (const [reloadStep, release, result] of [
     await site.advance(1_000)
     t.match(
       site.shorten(await outcomeOf(reloaded)),
-      `reload failed: ${evidence}; b failed the check; ${result}`,
+      `reload failed: b failed the check, because ${evidence}; ${result}`,
     )
     t.strictSame([site.newestRelease(), site.calls[0]], [release, 'reloaded true'])
     t.equal(site.server.status().release?.rejected, release === 'a')

@@ -43,7 +43,14 @@ function addHistograms(one: readonly number[], other: readonly number[]): number
 
 /** The requests of one release since the canary began. */
 export class ReleaseTotals extends RequestTotals {
-  readonly #requestCounts = { received: 0, good: 0, failed: 0, neutral: 0 }
+  readonly #requestCounts = {
+    received: 0,
+    good: 0,
+    failed: 0,
+    neutral: 0,
+    streams: 0,
+    endedStreams: 0,
+  }
   #answeredWaits: number[] = []
   #abandonedWaits: number[] = []
 
@@ -58,7 +65,14 @@ export class ReleaseTotals extends RequestTotals {
       totalDurationMs: counterIncrease(entry.totalDurationMs, previous?.totalDurationMs),
     })
     const [now, then] = [entry.outcomes, previous?.outcomes]
-    for (const name of ['received', 'good', 'failed', 'neutral'] as const)
+    for (const name of [
+      'received',
+      'good',
+      'failed',
+      'neutral',
+      'streams',
+      'endedStreams',
+    ] as const)
       this.#requestCounts[name] += counterIncrease(now[name], then?.[name])
     this.#answeredWaits = addHistograms(
       this.#answeredWaits,
@@ -83,15 +97,20 @@ export class ReleaseTotals extends RequestTotals {
   /** `kids` are the current readings, which have the requests that are still waiting. */
   toResponseCounts(kids: readonly KidReading[], overdueMs: number): ResponseCounts {
     const { received, good: succeeded, failed, neutral: intentional5xx } = this.#requestCounts
+    const unfinished = Math.max(0, this.#requestCounts.streams - this.#requestCounts.endedStreams)
     const waiting = kids.map(({ outcomes }) => outcomes.waiting).reduce(addHistograms, [])
     const timedOut = countWaitsLongerThan(this.#abandonedWaits, overdueMs)
     const overdue = countWaitsLongerThan(waiting, overdueMs)
     return {
       // Some of them may have arrived before the canary began.
-      requests: Math.max(received, succeeded + failed + intentional5xx + timedOut + overdue),
+      requests: Math.max(
+        received,
+        succeeded + failed + intentional5xx + unfinished + timedOut + overdue,
+      ),
       succeeded,
       failed,
       intentional5xx,
+      unfinished,
       answeredLate: countWaitsLongerThan(this.#answeredWaits, overdueMs),
       timedOut,
       overdue,
