@@ -146,13 +146,13 @@ export function describeCanaryFailure(
 /** What the user can do about a rejected release that is in fact good. */
 export function describeWayToDeploy(
   { failure, candidate }: ReportedEffectOf<'canaryFailed'>,
-  { app }: Pick<Options, 'app'>,
+  { serves }: Pick<Options, 'serves'>,
 ): string {
   const force = 'to deploy it anyway, use preforkd reload --force'
   if (failure !== 'failures' || candidate.timedOut + candidate.overdue <= candidate.failed)
     return force
   const remedy =
-    app === undefined
+    serves.kind !== 'app'
       ? 'do that in its setup function'
       : "use --wait-ready, and call process.send('ready') when it is done"
   return `if it needs time to warm up, ${remedy}; ${force}`

@@ -183,7 +183,7 @@ test('describeWayToDeploy: suggests a warm-up only if requests got no response',
   const advise = (counts: ResponseCounts, app?: string) =>
     describeWayToDeploy(
       { failure: 'failures', candidate: counts } as ReportedEffectOf<'canaryFailed'>,
-      { app },
+      parseOptions(app === undefined ? handler : { app }),
     )
   const unanswered = responseCounts(19, 0, { succeeded: 0, timedOut: 19 })
   t.equal(advise(candidate, '/a.js'), 'to deploy it anyway, use preforkd reload --force')
