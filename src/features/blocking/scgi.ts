@@ -4,6 +4,7 @@
  */
 
 import { format } from 'node:util'
+import { type ErrorOrigin, forwardAppError } from '../../kid/runtime/handler/app-errors.js'
 import type { Kid } from '../../kid/runtime/handler/handler.js'
 import { isPromise } from '../../kid/runtime/handler/promise.js'
 import { extendTimeoutForBytes } from '../../kid/runtime/handler/request-time.js'
@@ -157,7 +158,8 @@ export function createBlockingScgiHandler(
   return (connection, kid) => {
     const startedAt = performance.now()
     const output = new ResponseOutput(connection, limits.sendTimeout)
-    const handleError = (error: unknown) => failRequest(error, connection, output, kid)
+    const handleError = (error: unknown, origin: ErrorOrigin = 'unhandledRejection') =>
+      failRequest(error, origin, connection, output, kid)
     try {
       const header = readHeader(connection, limits, startedAt)
       if (header === undefined) return undefined
@@ -170,7 +172,7 @@ export function createBlockingScgiHandler(
         return returnValue.then(() => output.flush()).then(undefined, handleError)
       output.flush()
     } catch (error) {
-      handleError(error)
+      handleError(error, 'uncaughtException')
     }
     return undefined
   }
@@ -182,13 +184,16 @@ export function createBlockingScgiHandler(
  */
 function failRequest(
   error: unknown,
+  origin: ErrorOrigin,
   connection: BlockingConnection,
   output: ResponseOutput,
   kid: Kid,
 ): void {
   const isClientError = error instanceof ConnectionError
-  if (!isClientError)
+  if (!isClientError) {
     kid.log.error({ event: 'preforkd.handler.failed', err: error }, 'the SCGI handler failed')
+    forwardAppError(error, origin, kid)
+  }
   if (output.begun) connection.reset()
   else connection.write(formatErrorResponse(statusForError(error)))
   if (isClientError) throw error

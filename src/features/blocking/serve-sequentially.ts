@@ -2,6 +2,7 @@
 
 import { firstLineOfError } from '../../common/errors.js'
 import type { ConnectionEvents, Serve } from '../../kid/runtime/contract.js'
+import { type ErrorOrigin, forwardAppError } from '../../kid/runtime/handler/app-errors.js'
 import type { Kid } from '../../kid/runtime/handler/handler.js'
 import { isPromise } from '../../kid/runtime/handler/promise.js'
 import { close, pollPeerState } from '../../system/descriptors.js'
@@ -54,7 +55,7 @@ export function serveSequentially(handler: BlockingHandler): Serve {
       if (queueIndex < 0) startNext()
       else waitingStarts.splice(queueIndex, 1)
     }
-    const handleError = (error: unknown) => {
+    const handleError = (error: unknown, origin: ErrorOrigin = 'unhandledRejection') => {
       const { log } = kid
       if (hasEnded) return
       // Any client can cause this, so log it at debug level only.
@@ -63,11 +64,13 @@ export function serveSequentially(handler: BlockingHandler): Serve {
           { event: 'preforkd.connection.failed' },
           `the connection has ended: ${firstLineOfError(error)}`,
         )
-      } else
+      } else {
         log.error(
           { event: 'preforkd.handler.failed', err: error },
           'the handler failed; its connection is closed',
         )
+        forwardAppError(error, origin, kid)
+      }
       end()
     }
     const runHandler = () => {
@@ -78,7 +81,7 @@ export function serveSequentially(handler: BlockingHandler): Serve {
           return
         }
       } catch (error) {
-        handleError(error)
+        handleError(error, 'uncaughtException')
         return
       }
       end()

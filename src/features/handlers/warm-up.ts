@@ -10,6 +10,7 @@ import { firstLineOfError } from '../../common/errors.js'
 import type { KidFeature, KidService } from '../../kid/lifecycle/feature.js'
 import type { KidProcess } from '../../kid/lifecycle/kid-process.js'
 import type { Kid } from '../../kid/runtime/handler/handler.js'
+import { keepsErrorsKey } from '../../kid/runtime/handler/shared-symbols.js'
 import { KidHandle, type KidHandleDependencies } from '../../kid/runtime/loop/kid-handle.js'
 import type { KidSettings } from '../../protocol/kid-settings.js'
 import { openSocketPair } from '../../system/descriptors.js'
@@ -83,13 +84,15 @@ function createWarmUpKid(parts: KidHandleDependencies, finishSignal: AbortSignal
       throwDuringWarmUp(action)
       call(...args)
     }
-  return new KidHandle({
+  const kid = new KidHandle({
     ...parts,
     shutdown: afterWarmUp('stop the server', parts.shutdown),
     recycle: afterWarmUp('recycle', parts.recycle),
     detach: afterWarmUp('detach a connection', parts.detach),
     throwDuringWarmUp,
   })
+  // These requests may fail because `setup` has not run yet, and a listener might exit.
+  return Object.assign(kid, { [keepsErrorsKey]: true })
 }
 
 /**

@@ -6,6 +6,7 @@
 import { EventEmitter } from 'node:events'
 import type { IncomingMessage, Server, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
+import { type ErrorOrigin, forwardAppError } from '../../kid/runtime/handler/app-errors.js'
 import type { Kid } from '../../kid/runtime/handler/handler.js'
 import { socketKidKey } from '../../kid/runtime/handler/shared-symbols.js'
 import { isClientAbortError } from '../handlers/client-abort.js'
@@ -38,7 +39,7 @@ export function dispatchRequest(response: ServerResponse, dispatch: () => boolea
     // The app may serve only WebSockets. Without a 404 the client would wait forever.
     if (dispatch() === false) response.writeHead(404, { 'Content-Length': 0 }).end()
   } catch (error) {
-    failRequest(error, response)
+    failRequest(error, response, 'uncaughtException')
   }
 }
 
@@ -47,13 +48,16 @@ export function dispatchRequest(response: ServerResponse, dispatch: () => boolea
  * EventEmitter constructor again does that for an existing server and keeps its listeners.
  */
 export function catchRejections(server: Server): void {
+  // With this setting, Node.js answers 500 too, and reports no unhandled rejection.
+  const origin = EventEmitter.captureRejections ? undefined : 'unhandledRejection'
   EventEmitter.call(server, { captureRejections: true })
   const onRejection = (
     error: unknown,
     event: string,
     ...args: [IncomingMessage, ServerResponse]
   ) => {
-    if (requestEvents.includes(event) && isPreforkdRequest(args[0])) failRequest(error, args[1])
+    if (requestEvents.includes(event) && isPreforkdRequest(args[0]))
+      failRequest(error, args[1], origin)
     // For other events, keep it an unhandled rejection.
     else void Promise.reject(error)
   }
@@ -90,10 +94,18 @@ export function trackListenerPromises(server: Server): void {
  * An error in the app fails only its own request, just as an error in a socket handler closes only
  * its connection.
  */
-function failRequest(error: unknown, response: ServerResponse): void {
+function failRequest(error: unknown, response: ServerResponse, origin?: ErrorOrigin): void {
   const kid = kidOf(response.req)
   if (isClientAbortError(error, kid)) {
     response.destroy()
+    return
+  }
+  if (origin !== undefined) forwardAppError(error, origin, kid)
+  if (response.writableEnded) {
+    kid.log.error(
+      { event: 'preforkd.http.request_failed', err: error },
+      'the app failed after its response',
+    )
     return
   }
   if (response.headersSent) {

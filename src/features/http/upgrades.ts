@@ -2,6 +2,7 @@
 
 import type { IncomingMessage, Server } from 'node:http'
 import type { Socket } from 'node:net'
+import { type ErrorOrigin, forwardAppError } from '../../kid/runtime/handler/app-errors.js'
 import type { Kid } from '../../kid/runtime/handler/handler.js'
 import { httpConnectionOf } from './connection.js'
 import { isRequestComplete, withoutUpgradeHeaders } from './request-headers.js'
@@ -61,8 +62,11 @@ export function addUpgradeListener(server: Server, upgrade: Upgrade): void {
     const kid = httpConnectionOf(socket)?.kid
     if (kid === undefined) return
     const writtenBytes = socket.bytesWritten
+    let origin: ErrorOrigin = 'uncaughtException'
     try {
-      const upgradeResult = await upgrade(request, socket, head, kid)
+      const returnValue = upgrade(request, socket, head, kid)
+      origin = 'unhandledRejection'
+      const upgradeResult = await returnValue
       if (upgradeResult === false && socket.bytesWritten === writtenBytes)
         reparseWithoutUpgrade(server, request, socket, head)
     } catch (error) {
@@ -71,6 +75,7 @@ export function addUpgradeListener(server: Server, upgrade: Upgrade): void {
         'the upgrade failed; its connection is closed',
       )
       socket.destroy()
+      forwardAppError(error, origin, kid)
     }
   })
 }

@@ -6,6 +6,7 @@ import type { Socket } from 'node:net'
 import type { Readable, Writable } from 'node:stream'
 import { resolveSlot } from '../../compat/kid/older-kid.js'
 import { setReadTimeout } from '../../kid/runtime/handler/after-poll.js'
+import { type ErrorOrigin, forwardAppError } from '../../kid/runtime/handler/app-errors.js'
 import type { Handler, Kid } from '../../kid/runtime/handler/handler.js'
 import {
   clientClosedStatus,
@@ -53,11 +54,14 @@ export function serveScgi(produce: Produce, limits: ScgiLimits): Handler {
       const body = new RequestBody(socket, contentLength, startedAt, limits)
       const response = new Response(socket, limits.sendTimeout, () => resolveSlot(kid).markCut())
       observeRequest(env, startedAt, kid, socket, response)
+      let origin: ErrorOrigin = 'uncaughtException'
       try {
-        await produce(env, body, response, kid)
+        const returnValue = produce(env, body, response, kid)
+        origin = 'unhandledRejection'
+        await returnValue
         if (!response.writableEnded) response.end()
       } catch (error) {
-        failRequest(error, body, response, kid)
+        failRequest(error, origin, body, response, kid)
       }
       // Do not wait for the part of the body that the handler left unread.
       body.destroy()
@@ -66,12 +70,19 @@ export function serveScgi(produce: Produce, limits: ScgiLimits): Handler {
 }
 
 /** Logs a handler failure, and sends an error response if that is still possible. */
-function failRequest(error: unknown, body: RequestBody, out: Response, kid: Kid): void {
+function failRequest(
+  error: unknown,
+  origin: ErrorOrigin,
+  body: RequestBody,
+  out: Response,
+  kid: Kid,
+): void {
   const clientError = [body.errored, out.errored].find((cause) => cause instanceof ScgiClientError)
   // Clients can cause these errors, so log them at debug level only.
-  if (clientError === undefined)
+  if (clientError === undefined) {
     kid.log.error({ event: 'preforkd.handler.failed', err: error }, 'the SCGI handler failed')
-  else
+    forwardAppError(error, origin, kid)
+  } else
     kid.log.debug(
       { event: 'preforkd.scgi.client_failed', reason: clientError.message, err: error },
       'an SCGI request failed at its client',

@@ -2,6 +2,7 @@
 
 import type { ConnectionEvents } from '../../../src/kid/runtime/contract.js'
 import type { Kid } from '../../../src/kid/runtime/handler/handler.js'
+import { keepsErrorsKey } from '../../../src/kid/runtime/handler/shared-symbols.js'
 import type { FakeWorld } from '../../kid/runtime/loop/fake-world.js'
 
 /** A kid that can only log. Each line is `level: message`. */
@@ -11,7 +12,10 @@ export function createLoggingKid(fields: Partial<Kid> = {}) {
     level,
     (...args: unknown[]) => lines.push(`${level}: ${args.at(-1)}`),
   ])
-  return { kid: { log: Object.fromEntries(methods), ...fields } as Kid, lines }
+  return {
+    kid: { log: Object.fromEntries(methods), [keepsErrorsKey]: true, ...fields } as Kid,
+    lines,
+  }
 }
 
 /** Connection events that record their names. */

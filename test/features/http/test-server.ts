@@ -9,7 +9,7 @@ import type { HttpOptions } from '../../../src/features/http/limits/limits.js'
 import { AbandonedWork } from '../../../src/kid/runtime/abandoned-work.js'
 import type { Slot, Work } from '../../../src/kid/runtime/contract.js'
 import type { Handler, Kid } from '../../../src/kid/runtime/handler/handler.js'
-import { slotKey } from '../../../src/kid/runtime/handler/shared-symbols.js'
+import { keepsErrorsKey, slotKey } from '../../../src/kid/runtime/handler/shared-symbols.js'
 import { createScheduler, step } from '../../../src/kid/runtime/scheduler/scheduler.js'
 import type { Event, Scheduler } from '../../../src/kid/runtime/scheduler/types.js'
 import { Client, type ConnectionOutcome } from '../../clients/tcp.js'
@@ -88,6 +88,7 @@ export class HttpTestServer {
         signal: this.drain.signal,
         recycle: () => void this.recycled++,
         [slotKey]: slot,
+        [keepsErrorsKey]: true,
       } as Partial<Kid> as Kid
     }
     const ears = () => {

@@ -7,6 +7,7 @@ import { connect, type NetConnectOpts, type Socket } from 'node:net'
 import { pino } from 'pino'
 import type { Test } from 'tap'
 import type { Handler, Kid } from '../../../src/kid/runtime/handler/handler.js'
+import { keepsErrorsKey } from '../../../src/kid/runtime/handler/shared-symbols.js'
 import { waitUntil, withTimeout } from '../../harness/processes.js'
 import { startAccepting } from '../../kid/handler/accepting.js'
 import { anyPath, anyPort } from '../../system/sockets.js'
@@ -39,7 +40,7 @@ export class ScgiTestServer {
       { level: 'debug', base: null },
       { write: (line) => void testServer.log.push(JSON.parse(line)) },
     )
-    const kid = { number: 1, log } as Kid
+    const kid = { number: 1, log, [keepsErrorsKey]: true } as unknown as Kid
     const listenAddress = kind === 'unix' ? anyPath(t) : anyPort
     let closedCount = 0
     const { address, connections } = await startAccepting(t, listenAddress, {

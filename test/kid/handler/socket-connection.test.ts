@@ -11,6 +11,7 @@ import {
 import type { HalfOpen } from '../../../src/features/handlers/sockets/socket-connection.js'
 import type { ConnectionEvents } from '../../../src/kid/runtime/contract.js'
 import type { Handler, Kid } from '../../../src/kid/runtime/handler/handler.js'
+import { keepsErrorsKey } from '../../../src/kid/runtime/handler/shared-symbols.js'
 import type { ListenAddress } from '../../../src/options/listen-address.js'
 import { letTimePass, waitUntil, withTimeout } from '../../harness/processes.js'
 import { anyPath, anyPort } from '../../system/sockets.js'
@@ -48,7 +49,7 @@ async function startTestServer(
 ) {
   const failures: unknown[] = []
   const log = { error: ({ err }: { err: unknown }) => void failures.push(err) }
-  const kid = { log } as unknown as Kid
+  const kid = { log, [keepsErrorsKey]: true } as unknown as Kid
   const createEvents = (): ConnectionEvents => ({
     complete: () => void state.complete++,
     clientGone: () => void state.gone++,

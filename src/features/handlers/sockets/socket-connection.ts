@@ -10,6 +10,7 @@ import type { LogEvent } from '../../../common/log-events.js'
 import { legacyNameOfOnSocketChange } from '../../../compat/kid/socket-owner.js'
 import { AbandonedWork, leakTimeoutMs } from '../../../kid/runtime/abandoned-work.js'
 import type { ConnectionEvents, ServedConnection } from '../../../kid/runtime/contract.js'
+import { type ErrorOrigin, forwardAppError } from '../../../kid/runtime/handler/app-errors.js'
 import type { Handler, Kid } from '../../../kid/runtime/handler/handler.js'
 import { isPromise } from '../../../kid/runtime/handler/promise.js'
 import { pollPeerState } from '../../../system/descriptors.js'
@@ -116,14 +117,14 @@ export class SocketConnection implements ServedConnection, SocketOwner {
         Promise.resolve(returnValue).then(
           () => this.#onHandlerSettled(),
           (error: unknown) => {
-            this.#onHandlerError(error)
+            this.#onHandlerError(error, 'unhandledRejection')
             this.#onHandlerSettled()
           },
         )
         return
       }
     } catch (error) {
-      this.#onHandlerError(error)
+      this.#onHandlerError(error, 'uncaughtException')
     }
     this.#onHandlerSettled()
   }
@@ -308,7 +309,7 @@ export class SocketConnection implements ServedConnection, SocketOwner {
     return this.socket.bytesRead === 0
   }
 
-  #onHandlerError(error: unknown): void {
+  #onHandlerError(error: unknown, origin: ErrorOrigin): void {
     if (isClientAbortError(error, this.#kid))
       this.#logDebug(
         this.#kid,
@@ -320,6 +321,7 @@ export class SocketConnection implements ServedConnection, SocketOwner {
         ? 'the handler failed: it expects HTTP requests, which needs --protocol http'
         : 'the handler failed; its connection is closed'
       this.#kid.log.error({ event: 'preforkd.handler.failed', err: error }, reason)
+      forwardAppError(error, origin, this.#kid)
     }
     this.socket.destroy()
   }

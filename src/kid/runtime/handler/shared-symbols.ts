@@ -13,6 +13,8 @@
 export const socketKidKey = Symbol.for('preforkd.kid')
 /** On a kid: the `Slot` of its connection. Any other version falls back to src/compat/kid. */
 export const slotKey = Symbol.for('preforkd.slot.3')
+/** On a kid: the errors of its connections do not go to the listeners of `process`. */
+export const keepsErrorsKey = Symbol.for('preforkd.keepsErrors')
 /** On a kid: its `ExitHooks`. */
 export const exitHooksKey = Symbol.for('preforkd.lastWords')
 /**

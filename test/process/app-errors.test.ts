@@ -1,0 +1,100 @@
+/** An error that a kid catches still reaches the app's `process` listeners, as under `node`. */
+
+import { type Test, test } from 'tap'
+import { fetchBody, sendRequest } from '../clients/http.js'
+import { freePorts } from '../harness/addresses.js'
+import { waitUntil } from '../harness/processes.js'
+import { cliPath, fixture, TestProcess } from '../harness/test-process.js'
+import { withServer } from '../harness/test-server.js'
+
+const file = fixture('handlers/tracks-errors.cjs')
+const [monitor, exception, rejection] = [
+  'uncaughtExceptionMonitor',
+  'uncaughtException',
+  'unhandledRejection',
+]
+const paths = [
+  `/throws/${monitor}`,
+  `/throws/${monitor},${exception},${rejection}`,
+  `/rejects/${monitor}`,
+  `/rejects/${monitor},${exception}`,
+  `/rejects/${monitor},${exception},${rejection}`,
+  `/rejectsText/${monitor}`,
+  `/rejectsText/${rejection}`,
+]
+const seenIn = (output: string) => output.match(/seen [^;]+/g) ?? []
+
+async function start(t: Test, args: string[]) {
+  const port = await freePorts(1)
+  const isHandler = args.includes('--handler')
+  const run = new TestProcess(
+    [process.execPath, ...args, ...(isHandler ? ['--listen', `127.0.0.1:${port}`] : [])],
+    { env: isHandler ? {} : { PORT: `${port}` } },
+  )
+  t.teardown(() => run.killAll())
+  await run.waitUntilListening(port)
+  return { run, port, seen: () => seenIn(run.stdout + run.stderr) }
+}
+
+const preforkd = [cliPath, '--no-config', '--kids', '1']
+
+test('errors of requests reach the same listeners with the same arguments as under node', async (t) => {
+  const expected: string[][] = []
+  for (const path of paths) {
+    const { run, port, seen } = await start(t, [file])
+    const request = sendRequest(port, { path })
+    await run.waitForOutput('seen ')
+    // Its listeners have all run once it has answered again, or has crashed.
+    await sendRequest(port, { path: '/pid' })
+    await run.signalAndWait('SIGKILL')
+    await request
+    expected.push(seen())
+  }
+  for (const mode of [[file], ['--protocol', 'http', '--handler', file]]) {
+    const { run, port, seen } = await start(t, [...preforkd, ...mode])
+    const pid = await fetchBody(port, '/pid')
+    for (const [i, path] of paths.entries()) {
+      t.equal((await sendRequest(port, { path })).status, 500, path)
+      await run.waitForOutput('seen ', expected.slice(0, i + 1).flat().length)
+    }
+    t.equal((await sendRequest(port, { path: '/throws/none' })).status, 500)
+    t.equal(await fetchBody(port, '/pid'), pid, 'the kid is kept')
+    await run.signalAndWait('SIGTERM')
+    t.strictSame(seen(), expected.flat(), mode.join(' '))
+  }
+})
+
+test('the client gets its response even if the error comes after it, or the listener exits', async (t) => {
+  const { run, port } = await start(t, [...preforkd, file])
+  const late = await sendRequest(port, { path: `/throwsLate/${exception}` })
+  t.strictSame([late.status, late.failure], [200, undefined])
+  await run.logged(/^the app failed after its response/)
+  t.equal((await sendRequest(port, { path: `/throws/${exception}/exit` })).status, 500)
+  await run.logged(/^kid 1 ended with exit code 1/)
+  await run.signalAndWait('SIGTERM')
+})
+
+const scgiRequest = '24:CONTENT_LENGTH\x000\x00SCGI\x001\x00,'
+for (const protocol of ['tcp', 'scgi'] as const)
+  for (const blocking of ['off', 'on'] as const)
+    for (const [how, expected] of [
+      ['throws', `seen [${exception},thrown,${exception}]`],
+      ['rejects', `seen [${rejection},rejected,true]`],
+    ])
+      withServer(
+        `library: the listeners get the error if a handler ${how} (${protocol}, blocking ${blocking})`,
+        {
+          handler: file,
+          protocol,
+          blocking,
+          kids: 1,
+          env: { FAIL: `/${how}/${exception},${rejection}` },
+          logs: [/^the (SCGI )?handler failed/],
+        },
+        async (t, served) => {
+          await served.exchange({ send: scgiRequest })
+          const seen = () => served.log.flatMap(({ msg }) => seenIn(msg))
+          await waitUntil(() => seen().length > 0, 'the listener')
+          t.strictSame(seen(), [expected])
+        },
+      )
