@@ -265,9 +265,14 @@ export function findUnreloadableChanges(
     .filter(({ from, to }) => from !== to)
 }
 
+/** The names of the options that differ, and that only a restart can change. */
+export function findRestartOptions(before: Options, after: Options): string[] {
+  return findUnreloadableChanges('restart', before, after).map(({ name }) => name)
+}
+
 /** The options that a reload to `after` puts into effect: those that need a restart stay. */
 export function keepRestartOptions(before: Options, after: Options): Options {
-  const names = findUnreloadableChanges('restart', before, after).map(({ name }) => name)
+  const names = findRestartOptions(before, after)
   if (names.length === 0) return after
   const keptEntries = names.map((name) => [name, before[name as keyof Options]])
   return Object.freeze({ ...after, ...Object.fromEntries(keptEntries) })

@@ -7,6 +7,7 @@ import {
   findServerThatWouldCrash,
   wouldCrashOnConnect,
 } from '../../compat/cli/crash-prone-server.js'
+import { hasClosedListeners } from '../../core/state.js'
 import type { ListReport } from '../../features/admin/list-report.js'
 import { findProject } from '../../features/admin/project.js'
 import {
@@ -161,8 +162,8 @@ function mayMatchServerName(pid: number, name: string): boolean {
 }
 
 /** False for a server that only finishes its stop, such as the old parent after an upgrade. */
-export function isActive({ report: { phase } }: FoundServer): boolean {
-  return phase !== 'leaving' && phase !== 'stopped'
+export function isActive({ report }: FoundServer): boolean {
+  return !hasClosedListeners(report)
 }
 
 /** Whether the process belongs to this user. Only root finds any others. */

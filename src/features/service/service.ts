@@ -6,11 +6,7 @@
 import { fileURLToPath } from 'node:url'
 import { firstLineOfError, KidError, UsageError } from '../../common/errors.js'
 import type { LogEvent } from '../../common/log-events.js'
-import {
-  findUnreloadableChanges,
-  type Options,
-  type PreforkerOptions,
-} from '../../options/registry.js'
+import { findRestartOptions, type Options, type PreforkerOptions } from '../../options/registry.js'
 import type { InstanceCountNotice } from '../../parent/server/multiple-instances.js'
 import type { Preforker } from '../../parent/server/preforker.js'
 import { type ReloadMode, validateReloadMode } from '../../parent/server/reload-mode.js'
@@ -358,15 +354,10 @@ export class Service {
   }
 
   #warnAboutRestartOptions(requested: Options): void {
-    const { log, options } = this.#server
-    const changedNames = findUnreloadableChanges('restart', options, requested).map(
-      ({ name }) => name,
-    )
-    if (changedNames.length > 0) {
-      const warning = `a reload does not change ${changedNames.join(', ')}: that requires a restart`
-      log.warn({ event: 'reload.restart_required' }, warning)
-      this.#warnings = [...this.#warnings, warning]
-    }
+    const names = findRestartOptions(this.#server.options, requested)
+    if (names.length === 0) return
+    const warning = `a reload does not change ${names.join(', ')}: that requires a restart`
+    this.#warnings = [...this.#warnings, ...this.#warn('reload.restart_required', [warning])]
   }
 
   #applyLogLevel(): void {
