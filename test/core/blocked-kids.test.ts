@@ -71,7 +71,8 @@ test('blocked kid: gets no orders, does not count as capacity, and loses no conn
   t.strictSame(describeOrders(scenario.turn()), [])
   const wakeEffects = [...scenario.receiveLine(1, 'pong'), ...scenario.turn()]
   t.strictSame(describeOrders(wakeEffects), ['1 x 3'])
-  t.match(scenario.counters, { kills: {}, lost: 0 })
+  t.strictSame(scenario.counters.kills, {})
+  t.equal(scenario.counters.lost, 0)
 })
 
 test('blocked kid: its free slots do not prevent an overload', async (t) => {
@@ -92,8 +93,9 @@ test('blocked kid: an elastic pool spawns an extra kid, and retires one after re
   scenario.receiveLine(2, 'idle 1 pings')
   t.strictSame(ofType(scenario.advanceSeconds(20, 1), 'spawn'), [], 'never more than maxKids')
   scenario.receiveLine(1, 'pong')
+  t.strictSame(scenario.counters.kills, {})
   t.match(ofType(scenario.advanceSeconds(60), 'leaving'), [{ reason: 'retire' }])
-  t.match(scenario.counters, { kills: {}, spawns: 2 })
+  t.equal(scenario.counters.spawns, 2)
 })
 
 test('blocked kid: a fixed pool spawns no extra kid', async (t) => {
@@ -135,7 +137,8 @@ test('hangTimeout: a one-slot kid is logged once per blockage, not killed', asyn
   scenario.receiveLine(1, 'pong')
   t.equal(scenario.kidState(1), 'busy')
   t.strictSame(loggedKids(40), [1])
-  t.match(scenario.counters, { kills: {}, lost: 0 })
+  t.strictSame(scenario.counters.kills, {})
+  t.equal(scenario.counters.lost, 0)
 })
 
 for (const why of ['starved', 'stopped'] as const) {

@@ -35,7 +35,8 @@ t.test(
       scenario.finishConnection(otherKid)
       scenario.turn()
     }
-    t.match(scenario.counters, { accepted: 9, empty: 9, kills: {} })
+    t.match(scenario.counters, { accepted: 9, empty: 9 })
+    t.strictSame(scenario.counters.kills, {})
   },
 )
 

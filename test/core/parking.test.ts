@@ -27,7 +27,7 @@ for (const [line, counted] of [
 ] as const) {
   test(`parked connections: "${line}" ends a parked connection`, async (t) => {
     const scenario = withParked(2)
-    t.match(ofType(scenario.receiveLine(1, line), 'lost'), [])
+    t.strictSame(ofType(scenario.receiveLine(1, line), 'lost'), [])
     t.match(scenario.kidSnapshot(1), { state: 'idle', held: 0, parked: 1 })
     t.match(scenario.counters, { accepted: 2, ...counted })
   })
@@ -66,7 +66,8 @@ test('parked connections: a kid that accepts nothing because one took its slot i
     scenario.receiveLine(2, 'park 1 1')
     scenario.turn()
   }
-  t.match(scenario.counters, { empty: 9, kills: {} })
+  t.match(scenario.counters, { empty: 9 })
+  t.strictSame(scenario.counters.kills, {})
 })
 
 testScripts({

@@ -198,7 +198,10 @@ test('status `idle`: is allowed from a starting kid that was sent `leave`, which
 test('status `label`: is stored with its connections, and reported when they are lost', async (t) => {
   const scenario = withTwoConnections()
   scenario.receiveLine(1, 'label 1 GET /slow')
-  t.match(scenario.reap(1), [{ type: 'lost', lost: 2, unanswered: 0, label: 'GET /slow' }, {}])
+  t.match(scenario.reap(1), [
+    { type: 'lost', lost: 2, unanswered: 0, label: 'GET /slow' },
+    { type: 'gone' },
+  ])
 })
 
 test('status `shutdown`: is passed on, and the core itself keeps running', async (t) => {

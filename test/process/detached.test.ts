@@ -85,5 +85,5 @@ withServer('detach: a quick stop drops detached connections', baseOptions, async
   const ann = await detach(served, 'ann')
   await served.server.stop({ graceful: false })
   t.ok(['closed', 'ok', 'reset'].includes((await ann.outcome).result))
-  t.match(served.counters.kills, {})
+  t.strictSame(served.counters.kills, {})
 })

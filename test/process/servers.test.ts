@@ -142,7 +142,7 @@ withServerUnless(
     t.equal(await fetchBody(served, '/hello'), `/hello ${arbiter}`)
     await served.server.stop()
     t.notOk(isAlive(arbiter))
-    t.match(served.counters.kills, {}, 'it exited without being killed')
+    t.strictSame(served.counters.kills, {}, 'it exited without being killed')
     await waitUntil(() => served.livePids.length === 0, 'all kids to exit')
   },
 )

@@ -134,7 +134,8 @@ test("identity: without the user option, kids keep the parent's user", async (t)
 })
 
 test('identity: naming the current user changes nothing', async (t) => {
-  t.match(lookUp({ user: 'www' }, 33), { uid: 33, gid: 33, differsFromParent: false, groups: [] })
+  t.match(lookUp({ user: 'www' }, 33), { uid: 33, gid: 33, differsFromParent: false })
+  t.strictSame(lookUp({ user: 'www' }, 33)?.groups, [])
   t.match(lookUp({ user: 'www', group: 33 }, 33), { differsFromParent: false })
   t.match(lookUp({ user: 'www' }, 33, 4), { gid: 4, differsFromParent: false })
   t.match(lookUp({ user: 777 }, 777), { differsFromParent: false })

@@ -53,8 +53,8 @@ withServer(
       pid: process.pid,
       phase: 'running',
       generation: 1,
-      reloads: [],
     })
+    t.strictSame(fullStatus.reloads, [])
     t.equal(fullStatus.counters.accepted, 1)
     t.match(fullStatus.options, [{ name: 'protocol' }].slice(1))
     t.match(

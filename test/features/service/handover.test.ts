@@ -112,7 +112,8 @@ test('upgrade handover: the oldest format is accepted only if addresses match an
   const decode = (...ports: number[]) =>
     decodeHandover(JSON.stringify(ports.map((port) => listenerOn(port))))
   fakeDescriptors(t, 5)
-  t.hasStrict(decode(3, 4), { left: [{}, {}], replyFd: 5, socketFd: undefined })
+  const left = [3, 4].map((port) => ({ listener: { address: { port } } }))
+  t.hasStrict(decode(3, 4), { left, replyFd: 5, socketFd: undefined })
   t.throws(() => decode(3, 9), forgedError)
   t.throws(() => decode(3), forgedError)
   replaceProperties(t, fs, { fstatSync: () => ({ isFIFO: () => true }) })

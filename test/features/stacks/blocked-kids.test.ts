@@ -68,7 +68,7 @@ test('blocked kids: a kid that is being inspected gets no orders and is not kill
   scene.dispatch({ type: 'inspected', kid: 1, on: false })
   t.equal(scene.kidState(1), 'idle')
   scene.dispatch({ type: 'inspected', kid: 99, on: true })
-  t.match(scene.counters, { kills: {} })
+  t.strictSame(scene.counters.kills, {})
 })
 
 test('blocked kids: pinging all kids detects a blocked one within 600 ms', async (t) => {

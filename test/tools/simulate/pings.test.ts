@@ -52,6 +52,7 @@ t.test(
   'simulated hangTimeout: a blocked multi-slot kid is killed, but a waiting one is not',
   async (t) => {
     t.match(serve({ kind: 'compute', durationMs: 9_000 }, 2), { reasons: ['hangs'], answered: 0 })
-    t.match(serve({ kind: 'wait', durationMs: 9_000 }, 2), { reasons: [], blocked: 0, answered: 1 })
+    const { blocked, reasons, answered } = serve({ kind: 'wait', durationMs: 9_000 }, 2)
+    t.strictSame({ blocked, reasons, answered }, { blocked: 0, reasons: [], answered: 1 })
   },
 )
