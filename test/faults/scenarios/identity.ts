@@ -106,7 +106,7 @@ export const identityRows: readonly Row[] = [
       await testBed.assertStartFails(
         ['--user', 'no-such-user'],
         codes,
-        /user "no-such-user" is not known/,
+        /user "no-such-user" does not exist/,
       )
       await testBed.assertStartFails(['--user', 'root'], codes, /is root, which is not allowed/)
       await testBed.assertStartFails(['--user', '12345'], codes, /user 12345 has no primary group/)
