@@ -17,7 +17,7 @@ import { fileURLToPath } from 'node:url'
 export const currentCheckout = fileURLToPath(new URL('../..', import.meta.url))
 
 /** The released commits, oldest first. */
-export const releases = ['ed51a5a', '7660b66', '22686495', 'd96444e4'] as const
+export const releases = ['ed51a5a', '7660b66', '22686495', 'd96444e4', '5ebef7ef'] as const
 
 /** The paths that make up an installed and built package. page.html has moved between releases. */
 const packagePaths = [
