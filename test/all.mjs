@@ -8,7 +8,7 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
 import { relative } from 'node:path'
-import { runnerArguments } from './arguments.mjs'
+import { parseArgs } from 'node:util'
 import { commandFor, compileAll } from './compile.mjs'
 import { groupIntoProcesses } from './groups.mjs'
 import { longTests } from './long.mjs'
@@ -23,14 +23,34 @@ const timeout = Number(process.env.TAP_TIMEOUT) * 1000
 /** A process with more files is reported by the name of its group. */
 const maxNamedFiles = 6
 
-const { grep, skipped: skipLog } = runnerArguments
+const usage = 'usage: npm test -- [--all | --long | FILE...] [--grep=PATTERN]'
 
-function selectFiles({ all, long, files }) {
+const { values, positionals } = parseArguments()
+const { all, build, long, grep = process.env.TAP_GREP, skipped: skipLog } = values
+// tap would apply it to this process's own subtests, the test processes, and so skip them all.
+delete process.env.TAP_GREP
+
+function parseArguments() {
+  const options = {
+    all: { type: 'boolean' },
+    build: { type: 'boolean' },
+    long: { type: 'boolean' },
+    grep: { type: 'string', short: 'g' },
+    skipped: { type: 'string' },
+  }
+  try {
+    return parseArgs({ allowPositionals: true, options })
+  } catch (error) {
+    exitWithError(`${error.message.split('. ', 1)[0]}\n${usage}`)
+  }
+}
+
+function selectFiles(files) {
   const missing = files.find((file) => !existsSync(file))
   if (missing !== undefined) exitWithError(`there is no test file ${missing}`)
   if (files.length > 0) return files.map((file) => relative('', file))
   if (all) return allTests()
-  return long ? longTests : shortTests()
+  return long ? longTests : allTests().filter((file) => !longTests.includes(file))
 }
 
 function exitWithError(message) {
@@ -43,13 +63,6 @@ function allTests() {
     .filter((file) => file.endsWith('.test.ts'))
     .map((file) => `test/${file}`)
     .sort()
-}
-
-function shortTests() {
-  const all = allTests()
-  const missing = longTests.filter((file) => !all.includes(file))
-  if (missing.length > 0) throw new Error(`test/long.mjs names what is not there: ${missing}`)
-  return all.filter((file) => !longTests.includes(file))
 }
 
 /** Fails the run for a reason that no test process reports. */
@@ -77,7 +90,7 @@ async function run({ name: group = 'skipped', files, titles }, program) {
 }
 
 const processes =
-  skipLog === undefined ? groupIntoProcesses(selectFiles(runnerArguments)) : readSkipLog(skipLog)
+  skipLog === undefined ? groupIntoProcesses(selectFiles(positionals)) : readSkipLog(skipLog)
 const programs = await compileAll(
   Object.fromEntries(processes.map(({ files }) => [files[0], files])),
 )
@@ -85,7 +98,7 @@ const steps = findNeededSteps(
   processes.flatMap(({ files }) => files),
   programs.map((program) => readFileSync(program, 'utf8')),
 )
-if (runnerArguments.build) rebuild(steps)
+if (build) rebuild(steps)
 if (steps.length > 0) await import('./modules.mjs')
 
 // Importing tap starts a timeout for this process. So it comes after the build, which may take
@@ -100,7 +113,7 @@ if (!isRaw && process.stdout.isTTY) (await import('@tapjs/reporter')).report('te
 // The short tests mostly wait for processes and clients. Many long ones keep a CPU busy, and CI has
 // time to spare for them.
 const longJobsPerCpu = process.env.CI === undefined ? 2 : 1
-const jobsPerCpu = runnerArguments.long || runnerArguments.all ? longJobsPerCpu : 3
+const jobsPerCpu = long || all ? longJobsPerCpu : 3
 t.jobs = jobsPerCpu * availableParallelism()
 const testCounts = await Promise.all(processes.map((each, at) => run(each, programs[at])))
 if (grep && t.passing() && testCounts.every((count) => count === 0))
