@@ -10,6 +10,7 @@ const suites = {
   faults: { file: 'test/faults/main.ts', about: 'faults injected into real servers' },
   explore: { file: 'test/explore/main.ts', about: 'events in every order' },
   mutants: { file: 'test/mutants/main.mjs', about: 'mutation tests on a copy of the source' },
+  coverage: { file: 'test/coverage.mjs', about: 'the lines of src that the tests run' },
   conformance: { file: 'test/conformance/main.ts', about: 'HTTP behavior compared with plain Node.js' },
   outside: { file: 'test/outside/main.ts', about: 'real proxies, systemd, Kubernetes, gVisor and qemu' },
   sessions: { file: 'test/sessions/main.ts', about: 'sticky sessions with real clients' },

@@ -27,6 +27,7 @@ export const guidePages: readonly string[] = manualPages.filter(
 export const pages: readonly string[] = [
   'README.md',
   'CHANGELOG.md',
+  '.github/CONTRIBUTING.md',
   ...manualPages,
   ...pagesIn('examples'),
 ]
