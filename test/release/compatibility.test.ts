@@ -72,6 +72,9 @@ test('compatibility: the public surface of every release still exists, except fo
 /** The intentional changes of types, by reason. */
 const intentionalTypeChanges: Readonly<Record<string, RegExp>> = {
   'only the kid called it, before the handler had the connection': /\.beginsWith is missing$/,
+  'it was a class, but only its type was exported': /^preforkd: Preforker is missing$/,
+  'only preforkd calls these constructors': /: (Service|RequestInput)\(\w+\) is /,
+  'these options take more values now': /[oO]ptions\.(waitForWork|reloadStep) was /,
 }
 
 test('compatibility: the types of every release still exist, except for intentional changes', {

@@ -79,6 +79,7 @@ const typeChanges: [before: string, after: string, ...reports: string[]][] = [
   ['function X(a?: 1): void', 'function X(a: 1): void', '(a) was 1 | undefined, and is 1'],
   ['function X(): void', 'function X(a: 1): void', '(a) is new and required'],
   ['function X(a: 1, b?: 2): void', 'function X(...args: [1, 2?]): void'],
+  ['interface X { m(a: RangeError): void }', 'interface X { m(a: Error | 1): void }'],
   ['function X(): 1', 'function X(): 1 | null', '() was 1, and is 1 | null'],
   ['function X(f: () => void): void', 'function X(f: (a: 1) => void): void'],
   ['function X(f: (a: 1) => void): void', 'function X(f: () => void): void', '(f)(a) is missing'],

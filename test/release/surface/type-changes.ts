@@ -113,6 +113,11 @@ class TypeComparer {
     const changes = oldVariants.flatMap((variant) => {
       const candidates = newVariants.filter((each) => this.#kindOf(each) === this.#kindOf(variant))
       if (isObject(variant)) {
+        // For example, a parameter now takes any Duplex, and not only a Socket.
+        const isWidened = (each: ts.Type) =>
+          foreignNameOf(each) !== undefined && checker.isTypeAssignableTo(variant, each)
+        if (direction === 'input' && candidates.length === 0 && newVariants.some(isWidened))
+          return []
         const results = candidates.map((each) => this.#compareObjects(variant, each, direction))
         return closest(results) ?? changed()
       }
@@ -167,7 +172,9 @@ class TypeComparer {
       if (newMember === undefined) return [`.${name} is missing`]
       // What is inherited from Node.js has the type that Node.js gives it.
       if (member.declarations?.some(isInPackage)) return []
-      return at(`.${name}`, this.compareValues(member, newMember, direction))
+      // Programs call the methods of an object such as `kid`, even if they also pass it back.
+      const isMethod = member.flags & ts.SymbolFlags.Method
+      return at(`.${name}`, this.compareValues(member, newMember, isMethod ? 'output' : direction))
     })
   }
 
