@@ -44,7 +44,25 @@ function readCronFields(builder: ConfigBuilder, input: unknown): string[] {
   if (text.includes('?')) {
     builder.addTodo(cronFieldName, 'pm2 replaced ? with the time of its start, but here it means *')
   }
-  return text.replaceAll('?', '*').split(/\s+/)
+  return translateSteps(text.replaceAll('?', '*').split(/\s+/))
+}
+
+/**
+ * Spells out `START/STEP` as pm2's scheduler (croner 4) reads it. It counts days and months from 0
+ * there, so the months `1/3` begin with February. Its weekdays run up to 7, a second Sunday.
+ */
+function translateSteps(fields: readonly string[]): string[] {
+  const dateFields = [
+    { offset: 1, max: 31 },
+    { offset: 1, max: 12 },
+    { offset: 0, max: 7 },
+  ]
+  return fields.map((text, index) => {
+    const field = fields.length <= 6 ? dateFields[index - fields.length + 3] : undefined
+    const [, start, step] = /^(\d+)\/(\d+)$/.exec(replaceNames(text)) ?? []
+    if (field === undefined || start === undefined) return text
+    return `${Number(start) + field.offset}-${field.max}/${step}`
+  })
 }
 
 /** pm2 then runs only on days that match both fields, but cron on those that match either. */
@@ -54,6 +72,16 @@ function restrictsDayAndWeekday(fields: readonly string[]): boolean {
 
 const monthNames = 'jan feb mar apr may jun jul aug sep oct nov dec'.split(' ')
 const weekdayNames = 'sun mon tue wed thu fri sat'.split(' ')
+
+function replaceNames(field: string): string {
+  return field
+    .toLowerCase()
+    .replace(/-sun\b/g, '-7')
+    .replace(/[a-z]+/g, (name) => {
+      if (monthNames.includes(name)) return String(monthNames.indexOf(name) + 1)
+      return weekdayNames.includes(name) ? String(weekdayNames.indexOf(name)) : name
+    })
+}
 
 /** One item of a list in a field of crontab(5). Only `*` and ranges take a step. */
 const crontabItemPattern = /^(\d+|(\*|\d+-\d+)(\/\d+)?)$/
@@ -65,15 +93,7 @@ function toCrontabSchedule(pm2Fields: readonly string[]): string | undefined {
   // A sixth field at the start is for seconds.
   const fields = pm2Fields.slice(pm2Fields.length === 6 && /^0+$/.test(first) ? 1 : 0)
   // Not every cron accepts names in ranges and lists.
-  const numeric = fields.map((text) =>
-    text
-      .toLowerCase()
-      .replace(/-sun\b/g, '-7')
-      .replace(/[a-z]+/g, (name) => {
-        if (monthNames.includes(name)) return String(monthNames.indexOf(name) + 1)
-        return weekdayNames.includes(name) ? String(weekdayNames.indexOf(name)) : name
-      }),
-  )
+  const numeric = fields.map(replaceNames)
   const isPlain = numeric
     .flatMap((text) => text.split(','))
     .every((item) => crontabItemPattern.test(item))
