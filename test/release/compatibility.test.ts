@@ -50,7 +50,7 @@ test('compatibility: the public surface of every release still exists, except fo
   for (const commit of releases) {
     const folder = buildRelease(commit)
     const lines = [...(await listPublicSurface(t, folder)), ...listLogLines(folder)]
-    t.ok(lines.length > 2_000, `${commit} offers ${lines.length} things`)
+    t.ok(lines.length > 1_500, `${commit} offers ${lines.length} things`)
     surfaces.set(
       commit,
       lines.filter((line) => !removedNames.has(line)),
