@@ -67,7 +67,7 @@ test('errors of requests reach the same listeners with the same arguments as und
 test('the client gets its response even if the error comes after it, or the listener exits', async (t) => {
   const { run, port } = await start(t, [...preforkd, file])
   const late = await sendRequest(port, { path: `/throwsLate/${exception}` })
-  t.strictSame([late.status, late.failure], [200, undefined])
+  t.strictSame([late.status, late.failed], [200, undefined])
   await run.logged(/^the app failed after its response/)
   t.equal((await sendRequest(port, { path: `/throws/${exception}/exit` })).status, 500)
   await run.logged(/^kid 1 ended with exit code 1/)
