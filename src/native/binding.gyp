@@ -15,6 +15,7 @@
         'addresses.c',
         'descriptors.c',
         'event-loop.c',
+        'heap-limit.c',
         'inspector.c',
         'options.c',
         'processes.c',

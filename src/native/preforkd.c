@@ -12,6 +12,7 @@ NAPI_MODULE_INIT() {
   CHECK(add_functions(env, exports, address_calls));
   CHECK(add_functions(env, exports, descriptor_calls));
   CHECK(add_functions(env, exports, event_loop_calls));
+  CHECK(add_functions(env, exports, heap_limit_calls));
   CHECK(add_functions(env, exports, inspector_calls));
   CHECK(add_functions(env, exports, option_calls));
   CHECK(add_functions(env, exports, process_calls));

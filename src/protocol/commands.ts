@@ -35,8 +35,8 @@ export interface OrderCommand {
  *   its share of the requests.
  * - `trim`: close all idle connections but the last few, because a canary gets no request at all.
  * - `closing`: the server will stop soon, so close each connection after its response.
- * - `sample`, `profile`, `unsample`: start the sampling heap profiler, report what it has found in
- *   `heap` statuses, and stop it.
+ * - `sample`, `profile`, `unsample`: start or restart the sampling heap profiler, report what it has
+ *   found in `heap` statuses, and stop it.
  */
 const oneWordCommands = [
   ...(['leave', 'pressure', 'ping', 'report', 'room', 'unpark', 'interrupt'] as const),

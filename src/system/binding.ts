@@ -173,6 +173,10 @@ export interface Binding {
   pollFor(fd: number, events: number, milliseconds: number): SyscallResult
   /** Starts writing the record of event-loop.ts into this array. Missing in older addons. */
   recordEventLoop?(numbers: Float64Array): SyscallResult
+  /** Adds V8's near-heap-limit callback. -ENOTSUP if V8 lacks it. Missing in older addons. */
+  watchHeapLimit?(): SyscallResult
+  /** Lets that callback raise the limit once, by a quarter or `minBytes`, and then call back. */
+  reserveHeap?(minBytes: number, callback: (reachedLimit: number) => void): SyscallResult
   watchOpen(
     fd: number,
     callback: (status: number, events: number) => void,

@@ -8,9 +8,9 @@ import { fixture, startServer } from '../harness/run.js'
 import { socketPath } from '../harness/test-server.js'
 import { ctlOutput } from './ctl-output.js'
 
-async function startLeaking(t: Test, args: string[], kids = 1) {
+async function startLeaking(t: Test, args: string[]) {
   const path = socketPath(t)
-  const app = ['--app', fixture('listening/leaks.cjs'), '--kids', `${kids}`, '--control', path]
+  const app = ['--app', fixture('listening/leaks.cjs'), '--control', path]
   // The optimizing compilers may inline the leaking function, and then its caller is named.
   const run = await startServer(t, [...app, '--node-args=--max-opt=1', ...args])
   const traffic = new Traffic(run, { keepAlive: true })
@@ -22,18 +22,20 @@ async function startLeaking(t: Test, args: string[], kids = 1) {
 const failuresOf = ({ texts }: Traffic) => texts.filter((text) => !/^\d+$/.test(text))
 const namesLeak = String.raw`still alive: [\d.]+ MB from rememberVisit \(/.*/leaks\.cjs:4:\d+\)`
 
-test('leakGuard: a kid is replaced before its heap is full, and the log names the leaking code', async (t) => {
-  // A pool, because the only kid stays until 88%, and on a busy machine V8 may give up from 80%.
-  const { run, traffic, ctl } = await startLeaking(t, ['--node-args=--max-old-space-size=64'], 2)
-  const { msg, kid } = await run.logged(/^kid \d is running out of heap \(\d+ MB of 67 MB in use\)/)
-  await run.logged(new RegExp(`^kid ${kid} leaves: leakGuard: heap at `))
-  await waitUntil(() => new Set(traffic.texts).size > 1, 'an answer of another kid')
-  await traffic.stop()
-  t.strictSame(failuresOf(traffic), [])
-  t.match(msg, new RegExp(namesLeak))
-  t.notMatch(msg, /renderPage|secret/)
-  t.match(await ctl('status'), new RegExp(`Kid ${kid} grew to its memory limit .*${namesLeak}`))
-})
+for (const mode of ['--kids=1', '--single']) {
+  test(`leakGuard with ${mode}: a kid that runs out of heap loses no request, and the log names the code`, async (t) => {
+    const args = [mode, '--node-args=--max-old-space-size=32']
+    const { run, traffic, ctl } = await startLeaking(t, args)
+    const { msg } = await run.logged(/^kid 1 is running out of heap \(\d+ MB of 34 MB in use\)/)
+    await run.logged(/^kid 1 leaves: leakGuard: heap at /)
+    await waitUntil(() => new Set(traffic.texts).size > 1, 'an answer of another kid')
+    await traffic.stop()
+    t.strictSame(failuresOf(traffic), [])
+    t.match(msg, new RegExp(namesLeak))
+    t.notMatch(msg, /renderPage|secret/)
+    t.match(await ctl('status'), new RegExp(`Kid \\d grew to its memory limit .*${namesLeak}`))
+  })
+}
 
 test('maxRss: growth in Buffers is reported as outside the heap', async (t) => {
   const { run, traffic } = await startLeaking(t, ['--max-rss', '130MB', '--app-args', 'buffers'])
@@ -51,6 +53,7 @@ test('ctl leaks: samples a kid whose heap is far from its limit', async (t) => {
       /^kid 1: heap at [\d.]+ MB of \d+ MB; .*:\n +[\d.]+ MB from rememberVisit /,
     )
   await traffic.stop()
+  t.notMatch(await ctl('leaks'), /rememberVisit/, 'a call reports only its own interval')
   await t.rejects(ctl('leaks 9'), { message: /^there is no kid 9/ })
   await t.rejects(control.post('/leaks?seconds=x'), { message: /^seconds must be/ })
 })

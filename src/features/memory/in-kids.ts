@@ -1,69 +1,97 @@
 /**
- * The kid's side of `leakGuard`: reports a high heap after each major collection, and samples
- * allocations on the parent's command. A kid with a small heap sends nothing and loads no module.
+ * The kid's side of `leakGuard`: reports a high heap after major collections, keeps a reserve for
+ * the moment at which V8 would abort, and samples allocations on the parent's command. A kid with a
+ * small heap sends nothing and loads no module.
  */
 
-import type { PerformanceObserverEntryList } from 'node:perf_hooks'
 import { loadBuiltinModule } from '../../common/builtins.js'
 import type { KidFeature } from '../../kid/lifecycle/feature.js'
 import type { KidProcess } from '../../kid/lifecycle/kid-process.js'
-import { minDefaultOldSpaceBytes, oldSpaceLimit, readHeapFlags } from './kid/heap-limit.js'
+import { reserveHeap, watchHeapLimit } from '../../system/processes/heap-reserve.js'
+import {
+  type HeapFlags,
+  minDefaultOldSpaceBytes,
+  oldSpaceLimit,
+  readHeapFlags,
+} from './kid/heap-limit.js'
 import { HeapSampler } from './kid/heap-sampler.js'
-import { type HeapMessage, type HeapReading, heapShareToReport, splitMessage } from './protocol.js'
+import {
+  type HeapMessage,
+  type HeapReading,
+  heapShareToReport,
+  minReserveBytes,
+  splitMessage,
+} from './protocol.js'
 
-/** NODE_PERFORMANCE_GC_MAJOR of node:perf_hooks. */
-const majorGcKind = 4
+/** Must stay reachable, or its callback ends. */
+let collections: FinalizationRegistry<undefined>
 
 export function attach(kid: KidProcess): KidFeature {
-  // Read now, because the app may change the environment for its child processes.
-  const flags = readHeapFlags(process.env.NODE_OPTIONS ?? '', process.execArgv, readMemorySize)
-  const minHighBytes = heapShareToReport * (flags.oldSpaceBytes ?? minDefaultOldSpaceBytes)
-  let initial = 0
-  let aliveBytes = 0
+  // Copied now, because the app may change them for its child processes.
+  const nodeOptions = process.env.NODE_OPTIONS ?? ''
+  const execArgv = [...process.execArgv]
+  let flags: HeapFlags | undefined
+  let reachedLimit: number | undefined
   let sampler: HeapSampler | undefined
+  // V8 calls only the newest callback. One that the app adds wins, and so must that of this flag.
+  let isReserveDue =
+    !/--heapsnapshot[-_]near[-_]heap[-_]limit/.test(`${nodeOptions} ${execArgv}`) &&
+    watchHeapLimit()
 
+  const getFlags = () => {
+    flags ??= readHeapFlags(nodeOptions, execArgv, readMemorySize)
+    return flags
+  }
   const send = (message: HeapMessage) => {
     for (const text of splitMessage(message)) kid.sendStatus({ type: 'heap', text })
   }
   const readHeap = (): HeapReading => {
     const v8 = loadBuiltinModule('v8')
     // A major collection empties the young generation, so what is there now came afterwards.
-    const spaces = v8
+    const used = v8
       .getHeapSpaceStatistics()
       .filter((space) => !space.space_name.startsWith('new_'))
-    const used = spaces.reduce((sum, space) => sum + space.space_used_size, 0)
-    const committed = spaces.reduce((sum, space) => sum + space.space_size, 0)
-    const large =
-      spaces.find((space) => space.space_name === 'large_object_space')?.space_used_size ?? 0
-    const limit = oldSpaceLimit(flags, v8.getHeapStatistics().heap_size_limit, process.versions.v8)
-    return { type: 'reading', used, limit, committed, large, initial }
+      .reduce((sum, space) => sum + space.space_used_size, 0)
+    const limit =
+      reachedLimit ??
+      oldSpaceLimit(getFlags(), v8.getHeapStatistics().heap_size_limit, process.versions.v8)
+    return { type: 'reading', used, limit, isOnReserve: reachedLimit !== undefined }
   }
-  const onMajorCollection = () => {
-    const { heapUsed } = process.memoryUsage()
-    const reading = heapUsed < minHighBytes ? undefined : readHeap()
-    aliveBytes = reading?.used ?? heapUsed
-    sampler?.recordGarbageCollection(aliveBytes)
-    if (reading && reading.used >= heapShareToReport * reading.limit && kid.isUp) send(reading)
-  }
+  const onLimitReached = ignoreErrors((limit: number) => {
+    reachedLimit = limit
+    send(readHeap())
+  })
+  const onMajorCollection = ignoreErrors(() => {
+    // An app that runs out of heap while it starts must fail to start.
+    if (!kid.isUp) return
+    if (isReserveDue) reserveHeap(minReserveBytes, onLimitReached)
+    isReserveDue = false
+    const minHighBytes = heapShareToReport * (getFlags().oldSpaceBytes ?? minDefaultOldSpaceBytes)
+    if (sampler === undefined && process.memoryUsage().heapUsed < minHighBytes) return
+    const reading = readHeap()
+    sampler?.recordGarbageCollection(reading.used)
+    if (reading.used >= heapShareToReport * reading.limit) send(reading)
+  })
 
   kid.onHeapCommand = ignoreErrors((command) => {
-    if (command === 'sample') sampler ??= new HeapSampler(aliveBytes)
-    else if (command === 'profile') sampler?.takeProfile(readHeap).then(send, () => {})
-    else {
-      sampler?.stop()
-      sampler = undefined
-    }
+    if (command === 'profile') return void sampler?.takeProfile(readHeap).then(send, () => {})
+    sampler?.stop()
+    sampler = undefined
+    if (command === 'sample') sampler = new HeapSampler(readHeap().used)
   })
-  const observe = ignoreErrors(() => {
-    initial = process.memoryUsage().heapUsed
-    aliveBytes = initial
-    const onEntries = ignoreErrors((entries: PerformanceObserverEntryList) => {
-      const isMajor = (entry: object) => Reflect.get(entry, 'detail').kind === majorGcKind
-      if (entries.getEntries().some(isMajor)) onMajorCollection()
-    })
-    new PerformanceObserver(onEntries).observe({ type: 'gc' })
+  return { onHandlerLoaded: () => observeMajorCollections(() => onMajorCollection(undefined)) }
+}
+
+/**
+ * Only a major collection finalizes an object. A PerformanceObserver would also run after each
+ * minor one, and costs milliseconds at the start. This misses a collection now and then.
+ */
+function observeMajorCollections(callback: () => void): void {
+  collections = new FinalizationRegistry(() => {
+    collections.register({}, undefined)
+    callback()
   })
-  return { onHandlerLoaded: () => observe(undefined) }
+  collections.register({}, undefined)
 }
 
 function readMemorySize(): number {

@@ -3,15 +3,11 @@
 /** Sent after a major collection that has left the heap high. All sizes are in bytes. */
 export interface HeapReading {
   readonly type: 'reading'
-  /** What is alive in the old generation, and the size at which V8 aborts the process. */
+  /** What is alive in the old generation, and its configured limit. */
   readonly used: number
   readonly limit: number
-  /** The size of the pages that hold it. The limit applies to these. */
-  readonly committed: number
-  /** The part of `used` that is in V8's large object space. */
-  readonly large: number
-  /** What was in use when the app had loaded. */
-  readonly initial: number
+  /** V8 would have aborted the kid, which now lives on its reserve. */
+  readonly isOnReserve: boolean
 }
 
 /** The answer to `profile`: what the kid has added since `sample`, and has not freed. */
@@ -35,8 +31,11 @@ export interface AllocationSite {
 
 export type HeapMessage = HeapReading | HeapProfile
 
-/** From this share of its limit, a heap is high: it is reported, and sampled while it grows. */
+/** From this share of its limit, a kid reports its heap. */
 export const heapShareToReport = 0.4
+
+/** The reserve is a quarter of the limit, but at least this: seconds of a fast leak. */
+export const minReserveBytes = 128 * 2 ** 20
 
 export const maxAllocationSites = 3
 
@@ -82,8 +81,8 @@ export class MessageJoiner {
 
 const isSize = (value: unknown) => Number.isSafeInteger(value) && (value as number) >= 0
 
-function isHeapReading({ type, used, limit, committed, large, initial }: HeapReading): boolean {
-  return type === 'reading' && [used, limit, committed, large, initial].every(isSize)
+function isHeapReading({ type, used, limit, isOnReserve }: HeapReading): boolean {
+  return type === 'reading' && isSize(used) && isSize(limit) && typeof isOnReserve === 'boolean'
 }
 
 function isHeapProfile(profile: HeapProfile): boolean {

@@ -38,6 +38,7 @@ export const nodeInternals: readonly NodeInternal[] = [
   { kind: 'private', name: 'process._debugEnd()', purpose: 'closing the inspector after a stack trace was taken', probe: () => !process.features.inspector || hasFunction(process, '_debugEnd') },
   { kind: 'private', name: 'the handler of SIGUSR1, and the text "Debugger listening on"', purpose: 'stack traces of blocked kids' },
   { kind: 'private', name: 'the V8 flags --expose-gc and --semi-space-growth-factor at run time', purpose: 'keeping the heap of the parent small' },
+  { kind: 'private', name: "the symbols of V8's near-heap-limit callback", purpose: 'draining a kid that runs out of heap' },
 
   // node:net and node:dgram
   { kind: 'patch', name: 'listen(), close(), address(), getConnections(), listening and asyncDispose of net.Server', purpose: 'serving the listeners of the parent' },

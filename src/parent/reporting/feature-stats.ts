@@ -79,7 +79,7 @@ export interface KidLeaks {
   /** Undefined if the kid has exited or has not answered. */
   readonly sample:
     | {
-        /** Longer than requested if the kid was already being sampled. */
+        /** Shorter than requested if another call has restarted the kid's profiler. */
         readonly seconds: number
         /** The live heap and its limit, in bytes. */
         readonly heapUsed: number

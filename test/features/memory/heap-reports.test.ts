@@ -13,7 +13,7 @@ import { formatStatus, parseStatus } from '../../../src/protocol/statuses.js'
 import fc from '../../fast-check.js'
 
 const mib = 2 ** 20
-const reading = { type: 'reading', used: 1, limit: 2, committed: 1, large: 0, initial: 0 } as const
+const reading = { type: 'reading', used: 1, limit: 2, isOnReserve: false } as const
 const emptyProfile: HeapProfile = {
   type: 'profile',
   reading,

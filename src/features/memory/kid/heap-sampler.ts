@@ -1,7 +1,6 @@
 /** Finds out what a kid allocates and keeps, with V8's sampling heap profiler. */
 
 import type { HeapProfiler, Session } from 'node:inspector'
-import { setTimeout as delay } from 'node:timers/promises'
 import { loadBuiltinModule } from '../../../common/builtins.js'
 import type { HeapProfile, HeapReading } from '../protocol.js'
 import { findLargestAllocationSites } from './allocation-sites.js'
@@ -17,15 +16,15 @@ const uncountedHeapShare = 0.3
 export class HeapSampler {
   readonly #startedAt = performance.now()
   readonly #memoryAtStart = measureMemory()
-  /** The smallest live heap since the start, which may have been at a spike. */
+  /** The smallest heap since the start, which may have had garbage or a spike. */
   #minLiveBytes: number
   /** Undefined if the profiler is not available. It runs in this process and opens no port. */
   readonly #session: Session | undefined
 
-  /** Starts sampling. `aliveBytes` is the heap after the last major collection. */
-  constructor(aliveBytes: number) {
-    this.#minLiveBytes = aliveBytes
-    this.#session = startSampling(Math.max(minSamplingIntervalBytes, aliveBytes / samplesPerHeap))
+  /** Starts sampling. `usedBytes` is the size of the old generation now. */
+  constructor(usedBytes: number) {
+    this.#minLiveBytes = usedBytes
+    this.#session = startSampling(Math.max(minSamplingIntervalBytes, usedBytes / samplesPerHeap))
   }
 
   recordGarbageCollection(aliveBytes: number): void {
@@ -41,7 +40,7 @@ export class HeapSampler {
     const profile = this.#session && getProfile(this.#session)
     const reading = readHeap()
     const durationMs = Math.round(performance.now() - this.#startedAt)
-    await delay(bufferSweepDelayMs, undefined, { ref: false })
+    await new Promise((resolve) => setTimeout(resolve, bufferSweepDelayMs).unref())
     return {
       type: 'profile',
       reading,
@@ -53,6 +52,7 @@ export class HeapSampler {
     }
   }
 
+  /** Unlike `HeapProfiler.stopSampling`, this forces no collection. */
   stop(): void {
     this.#session?.disconnect()
   }

@@ -1,33 +1,62 @@
-/** Decides whether a kid's memory is growing, and whether it is about to run out. Pure. */
+/** Decides whether a kid's memory is still rising, and whether it has passed its mark. Pure. */
 
 import type { MemoryLimit } from '../../../system/processes/memory-limit.js'
-import type { HeapProfile, HeapReading } from '../protocol.js'
+import { type HeapProfile, type HeapReading, minReserveBytes } from '../protocol.js'
 
 /** A change below this share of the limit is noise: requests in progress, and floating garbage. */
 const minRiseShare = 0.02
-/** After a fall by this share, the old peak was a spike, and must not hide a later leak. */
-const spikeDropShare = 0.1
 
-/**
- * The shares at which a kid is replaced. From 80 % on, V8 aborts if collections take most of the
- * time, so a pool stays clear of that. The only kid may hold the app's state.
- */
-const maxHeapShare = { pool: 0.7, onlyKid: 0.88 }
-/** A fragmented heap fills its pages sooner: one of 96 kB arrays crashed with 80 % alive. */
-const maxCommittedShare = { pool: 0.9, onlyKid: 0.95 }
-const maxMemoryShare = { pool: 0.9, onlyKid: 0.95 }
-/**
- * Below this share, no speed of growth counts. Many apps grow fast while they fill their caches.
- */
-const minShareOfLimit = 0.6
+/** A kid of a pool is replaced if its heap rises from here. Healthy heaps level off at 85 %. */
+const poolHeapMark = 0.9
+/** The only kid may hold the app's state. */
+const memoryMarks = { pool: 0.9, onlyKid: 0.95 }
 
-/** Until the next reading, the profile, and the last request on each keep-alive connection. */
-const replacementTimeMs = 1_500
+/** From 80 %, V8 aborts after four collections in a row that take most of the time. */
+const tightHeapShare = 0.75
 
 /** From this share of a cgroup's limit or of `maxRss`, a growing kid is sampled. */
 export const highMemoryShare = 0.5
 
-/** Tells growth from noise: only a new peak, clearly above the last one, is a rise. */
+/** The floor of a heap is the lowest of this many readings. */
+const readingsPerFloor = 3
+/** A heap keeps rising if its floor takes three such steps. An import or a job is over sooner. */
+const minStepShare = 0.04
+const minStepMs = 10_000
+const stepsPerReport = 3
+
+/**
+ * - `suspect`: one more step, and it `keepsRising`.
+ * - `pastMark`: it was at the mark of a pool, and has risen further.
+ */
+export type HeapVerdict = 'suspect' | 'keepsRising' | 'pastMark'
+
+/** Follows the floor of a heap. Only a new high counts, so one that goes up and down is level. */
+export class HeapTrend {
+  #recentBytes: number[] = []
+  #floorAtMark: number | undefined
+  #lastStep: { readonly floor: number; readonly at: number } | undefined
+  #stepCount = 0
+
+  recordReading({ used, limit }: HeapReading, now: number): HeapVerdict | undefined {
+    this.#recentBytes = [...this.#recentBytes, used].slice(-readingsPerFloor)
+    if (this.#recentBytes.length < readingsPerFloor) return undefined
+    const floor = Math.min(...this.#recentBytes)
+    this.#floorAtMark = floor < poolHeapMark * limit ? undefined : (this.#floorAtMark ?? floor)
+    if (isGrowth(floor - (this.#floorAtMark ?? floor), limit)) {
+      this.#floorAtMark = floor
+      return 'pastMark'
+    }
+    this.#lastStep ??= { floor, at: now }
+    if (floor - this.#lastStep.floor < minStepShare * limit) return undefined
+    if (now - this.#lastStep.at < minStepMs) return undefined
+    this.#lastStep = { floor, at: now }
+    this.#stepCount = (this.#stepCount + 1) % stepsPerReport
+    if (this.#stepCount === 0) return 'keepsRising'
+    return this.#stepCount === stepsPerReport - 1 ? 'suspect' : undefined
+  }
+}
+
+/** Follows the resident memory of a kid: only a new peak, clearly above the last, is a rise. */
 export class PeakTracker {
   #peakBytes: number
 
@@ -37,87 +66,37 @@ export class PeakTracker {
 
   /** Returns whether this is a rise. */
   recordReading(bytes: number, limit: number): boolean {
-    const isRise = bytes >= this.#peakBytes + minRiseShare * limit
-    if (isRise || bytes < this.#peakBytes - spikeDropShare * limit) this.#peakBytes = bytes
+    const isRise = isGrowth(bytes - this.#peakBytes, limit)
+    if (isRise) this.#peakBytes = bytes
     return isRise
   }
 }
 
-/** What the rules need to know about a kid and its pool. */
-export interface LeakContext {
-  /** How many kids serve. A unit counts once, because it is replaced as a whole. */
-  readonly kidCount: number
-  /** How long the kid took to start, and how long it has been up. */
-  readonly startupMs: number
-  readonly ageMs: number
+/** Whether the profiler, or the collection that it forces, could make V8 give up. */
+export function isHeapTight({ used, limit }: HeapReading): boolean {
+  return used >= tightHeapShare * limit
 }
 
-/** A kid's anonymous memory now, and when it came up. */
-export interface KidMemory {
-  readonly currentBytes: number
-  readonly initialBytes: number
-}
-
-/** Whether the kid must be replaced now, if it keeps growing. */
-export function isHeapNearLimit(
-  { used, limit, committed, large, initial }: HeapReading,
-  situation: LeakContext,
-): boolean {
-  if (used < minShareOfLimit * limit) return false
-  const pool = situation.kidCount > 1 ? 'pool' : 'onlyKid'
-  if (used >= maxHeapShare[pool] * limit || committed >= maxCommittedShare[pool] * limit)
-    return true
-  // A full Map or array gets a table of twice the size, in one allocation. That table is a small
-  // part of what it holds. Where large objects are most of the heap, they are the data itself.
-  const nextTable = large < used / 3 ? 2 * large : 0
-  const growth = expectedGrowthUntilReplaced(used - initial, situation)
-  if (pool === 'onlyKid') return used + nextTable + growth >= limit
-  // A pool can afford a margin. By the next reading half of the room may be gone, and on a busy
-  // machine V8 gives up before the heap is full.
-  return used + nextTable + 2 * growth >= maxCommittedShare.pool * limit
+/** Whether a quarter of the reserve is gone. The rest is for the successor's start and the drain. */
+export function isReserveLow({ used, limit }: HeapReading): boolean {
+  return used >= limit + Math.max(limit / 4, minReserveBytes) / 4
 }
 
 /**
- * Whether the memory is high, and kids that grow like this one are a large part of the cause. On a
- * machine that a database fills, a kid that warms up is not.
+ * Whether the memory is high, and kids that have grown like this one are a large part of the cause.
+ * On a machine that a database fills, a kid that warms up is not.
  */
 export function isFillingAvailableMemory(
   { used, limit }: MemoryLimit,
-  kid: KidMemory,
+  grownBytes: number,
   kidCount: number,
 ): boolean {
-  return (
-    used >= highMemoryShare * limit &&
-    (kid.currentBytes - kid.initialBytes) * kidCount >= (limit - used) / 2
-  )
+  return used >= highMemoryShare * limit && grownBytes * kidCount >= (limit - used) / 2
 }
 
-/** Like `isHeapNearLimit`. The only kid is never drained first, so its successor must still fit. */
-export function isMemoryNearLimit(
-  { used, limit }: MemoryLimit,
-  kid: KidMemory,
-  situation: LeakContext,
-): boolean {
-  const { kidCount } = situation
-  const max =
-    kidCount > 1
-      ? maxMemoryShare.pool * limit
-      : maxMemoryShare.onlyKid * limit - estimateSuccessorBytes(kid.initialBytes)
-  const growth =
-    kidCount * expectedGrowthUntilReplaced(kid.currentBytes - kid.initialBytes, situation)
-  return used >= minShareOfLimit * limit && used + growth >= max
-}
-
-/**
- * How much more a kid grows while the kids are replaced one at a time, and more slowly than they
- * first started. It uses the average of the kid's life, so that one large request does not look
- * like a trend.
- */
-function expectedGrowthUntilReplaced(
-  grownBytes: number,
-  { kidCount, startupMs, ageMs }: LeakContext,
-): number {
-  return (grownBytes / Math.max(1, ageMs)) * (replacementTimeMs + startupMs * (kidCount + 1))
+/** Whether the memory of the cgroup or machine is so full that a growing kid is replaced. */
+export function isMemoryPastMark({ used, limit }: MemoryLimit, isOnlyKid: boolean): boolean {
+  return used >= memoryMarks[isOnlyKid ? 'onlyKid' : 'pool'] * limit
 }
 
 /** The memory that a new kid needs. While it loads the app, that is more than afterwards. */
@@ -126,11 +105,16 @@ export function estimateSuccessorBytes(initialBytes: number): number {
 }
 
 /** Whether `bytes` is more than noise. */
-export function isConfirmedGrowth(bytes: number, limit: number): boolean {
+export function isGrowth(bytes: number, limit: number): boolean {
   return bytes >= minRiseShare * limit
 }
 
+/** What a profile has found alive in the heap. */
+export function heapGrowthBytes({ heap, sites }: HeapProfile): number {
+  return Math.max(heap, sites?.[0]?.bytes ?? 0)
+}
+
 /** All that a profile has found. Garbage is not in it. */
-export function totalGrowthBytes({ heap, buffers, native }: HeapProfile): number {
-  return heap + buffers + native
+export function totalGrowthBytes(profile: HeapProfile): number {
+  return heapGrowthBytes(profile) + profile.buffers + profile.native
 }
