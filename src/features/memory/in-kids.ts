@@ -31,6 +31,7 @@ export function attach(kid: KidProcess): KidFeature {
   const nodeOptions = process.env.NODE_OPTIONS ?? ''
   const execArgv = [...process.execArgv]
   let flags: HeapFlags | undefined
+  let initial = 0
   let reachedLimit: number | undefined
   let sampler: HeapSampler | undefined
   // V8 calls only the newest callback. One that the app adds wins, and so must that of this flag.
@@ -48,14 +49,18 @@ export function attach(kid: KidProcess): KidFeature {
   const readHeap = (): HeapReading => {
     const v8 = loadBuiltinModule('v8')
     // A major collection empties the young generation, so what is there now came afterwards.
-    const used = v8
+    const spaces = v8
       .getHeapSpaceStatistics()
       .filter((space) => !space.space_name.startsWith('new_'))
-      .reduce((sum, space) => sum + space.space_used_size, 0)
+    const used = spaces.reduce((sum, space) => sum + space.space_used_size, 0)
+    const committed = spaces.reduce((sum, space) => sum + space.space_size, 0)
+    const large =
+      spaces.find((space) => space.space_name === 'large_object_space')?.space_used_size ?? 0
     const limit =
       reachedLimit ??
       oldSpaceLimit(getFlags(), v8.getHeapStatistics().heap_size_limit, process.versions.v8)
-    return { type: 'reading', used, limit, isOnReserve: reachedLimit !== undefined }
+    const isOnReserve = reachedLimit !== undefined
+    return { type: 'reading', used, limit, isOnReserve, committed, large, initial }
   }
   const onLimitReached = ignoreErrors((limit: number) => {
     reachedLimit = limit
@@ -79,7 +84,11 @@ export function attach(kid: KidProcess): KidFeature {
     sampler = undefined
     if (command === 'sample') sampler = new HeapSampler(readHeap().used)
   })
-  return { onHandlerLoaded: () => observeMajorCollections(() => onMajorCollection(undefined)) }
+  const observe = ignoreErrors(() => {
+    observeMajorCollections(() => onMajorCollection(undefined))
+    initial = process.memoryUsage().heapUsed
+  })
+  return { onHandlerLoaded: () => observe(undefined) }
 }
 
 /**

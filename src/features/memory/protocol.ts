@@ -7,7 +7,14 @@ export interface HeapReading {
   readonly used: number
   readonly limit: number
   /** V8 would have aborted the kid, which now lives on its reserve. */
-  readonly isOnReserve: boolean
+  readonly isOnReserve?: boolean
+  /**
+   * Only for a parent of an earlier release: the size of the pages, of the large object space, and
+   * of the heap when the app had loaded.
+   */
+  readonly committed?: number
+  readonly large?: number
+  readonly initial?: number
 }
 
 /** The answer to `profile`: what the kid has added since `sample`, and has not freed. */
@@ -81,7 +88,7 @@ export class MessageJoiner {
 
 const isSize = (value: unknown) => Number.isSafeInteger(value) && (value as number) >= 0
 
-function isHeapReading({ type, used, limit, isOnReserve }: HeapReading): boolean {
+function isHeapReading({ type, used, limit, isOnReserve = false }: HeapReading): boolean {
   return type === 'reading' && isSize(used) && isSize(limit) && typeof isOnReserve === 'boolean'
 }
 
