@@ -270,11 +270,20 @@ export function findRestartOptions(before: Options, after: Options): string[] {
   return findUnreloadableChanges('restart', before, after).map(({ name }) => name)
 }
 
-/** The options that a reload to `after` puts into effect: those that need a restart stay. */
+/**
+ * The options that a reload to `after` puts into effect. Those that need a restart stay, and so do
+ * the options that only refine them, such as the format of `accessLog`.
+ */
 export function keepRestartOptions(before: Options, after: Options): Options {
   const names = findRestartOptions(before, after)
   if (names.length === 0) return after
-  const keptEntries = names.map((name) => [name, before[name as keyof Options]])
+  const dependentNames = optionNames.filter((name) =>
+    names.some((kept) => kept in (getOptionDefinition(name).requiredOptions?.options ?? {})),
+  )
+  const keptEntries = [...names, ...dependentNames].map((name) => [
+    name,
+    before[name as keyof Options],
+  ])
   return Object.freeze({ ...after, ...Object.fromEntries(keptEntries) })
 }
 
