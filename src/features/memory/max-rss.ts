@@ -16,13 +16,14 @@ export function createMaxRssCheck(
   let backoff = new ReplacementBackoff()
   let generation = 1
   return (parent) => {
-    const { maxRss, preload } = parent.options
-    if (maxRss === undefined) return
     const { kids, generations } = parent.state
     if (generation !== generations.current) backoff = new ReplacementBackoff()
     generation = generations.current
     const now = performance.now()
-    for (const { number: kid, replaceReason, slots, upAt } of kids.values()) {
+    for (const { number: kid, generation: own, replaceReason, slots, upAt } of kids.values()) {
+      // A canary is newer than the current generation, and runs under its own options.
+      const { maxRss, preload } = parent.optionsOfGeneration(Math.max(own, generation))
+      if (maxRss === undefined) continue
       const isChecked = replaceReason === '' && slots > 0 && backoff.doesLimitApply(upAt, now)
       const pid = isChecked ? parent.pidOf(kid) : undefined
       const bytes = pid === undefined ? 0 : (measureKidMemory(pid, preload !== 'off', maxRss) ?? 0)
