@@ -84,8 +84,6 @@ export class SocketConnection implements ServedConnection, SocketOwner {
   #isClosed = false
   /** The handler has called `end()`. */
   #hasResponded = false
-  /** A limit or a shutdown closed the connection, so the handler is not at fault. */
-  #wasDropped = false
   /** The number of `close` listeners that Node.js added itself. */
   #builtinCloseListeners = 0
   #isClosing = false
@@ -135,7 +133,7 @@ export class SocketConnection implements ServedConnection, SocketOwner {
   }
 
   destroy(): void {
-    this.#wasDropped = true
+    this.socket.wasDropped = true
     this.socket.destroy()
   }
 
@@ -289,7 +287,7 @@ export class SocketConnection implements ServedConnection, SocketOwner {
   get #isHandlerAbandoned(): boolean {
     // A handler that has responded, or destroyed the socket itself, is still running on purpose.
     if (!this.#isClosed || this.#hasHandlerSettled || this.#hasResponded) return false
-    return this.socket.clientHasEnded || this.#wasDropped
+    return this.socket.clientHasEnded || this.socket.wasDropped
   }
 
   #waitForAbandonedHandler(): AbandonedWork {
