@@ -123,6 +123,7 @@ export const logEvents = [
   'memory.pool_limited',
   'memory.max_rss_reached',
   'memory.max_rss_backoff',
+  'memory.heap_rising',
   'memory.running_out',
   'memory.leak_guard_backoff',
   'memory.replacement_blocked',
