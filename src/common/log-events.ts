@@ -136,6 +136,7 @@ export const logEvents = [
 
   'schedule.next_run',
   'schedule.exhausted',
+  'schedule.time_zone_ignored',
   'schedule.run_started',
   'schedule.run_skipped',
   'schedule.run_finished',

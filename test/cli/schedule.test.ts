@@ -141,3 +141,16 @@ test('schedule: croner is loaded only by a server that has a schedule', async (t
   await waitUntil(() => server.stdout === 'true\n', 'the hook')
   await server.stop(t)
 })
+
+test('schedule: warns that TZ in env does not apply to it, unless timeZone is set', async (t) => {
+  const env = { TZ: 'Asia/Tokyo' }
+  const user = new UserSession(t, { 'job.cjs': '', [file]: job(onLeapDays, { env }) })
+  const server = user.start('', { TZ: 'UTC' })
+  await server.logged(/^next run at \d+-02-29T03:00:00/)
+  user.write(file, job(onLeapDays, { env, timeZone: env.TZ }))
+  await user.run('reload')
+  await server.logged(/^next run at \d+-02-28T18:00:00/)
+  t.equal(server.lines(/^the schedule follows the local time: .*Asia\/Tokyo/).length, 1)
+  await user.run('stop')
+  await server.end(t)
+})

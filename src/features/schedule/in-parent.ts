@@ -139,6 +139,13 @@ export class Schedule implements ParentFeature, StatusSource {
     const { options, log } = this.#server
     const { schedule, timeZone } = options
     if (schedule === undefined) return
+    const { TZ } = options.env
+    if (timeZone === undefined && TZ && TZ !== Intl.DateTimeFormat().resolvedOptions().timeZone) {
+      log.warn(
+        { event: 'schedule.time_zone_ignored' },
+        `the schedule follows the local time: TZ in env (${TZ}) applies only inside the job, so set timeZone too`,
+      )
+    }
     this.#findNextRunTime = parseCron(schedule, timeZone)
     this.#timetable = planTimetableFrom(this.#timetable, this.#findNextRunTime)
     const { nextAt } = this.#timetable
