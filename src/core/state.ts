@@ -159,8 +159,8 @@ export function getListener<Record>(
   return listener
 }
 
-/** Whether the server has closed its listeners for good. */
-export function hasClosedListeners({ phase }: Pick<State, 'phase'>): boolean {
+/** Whether the server has closed its listeners for good. A status says `new` before the start. */
+export function hasClosedListeners({ phase }: { readonly phase: Phase | 'new' }): boolean {
   return phase === 'leaving' || phase === 'stopped'
 }
 
