@@ -45,7 +45,10 @@ function fakeMachine(t: Test, totalMb: number, files: Record<string, string> = {
 function setUp(t: Test, totalMb: number, options: Partial<Options> = {}) {
   fakeMachine(t, totalMb)
   const [clock, server] = [new FakeClock(t), new ScriptedServer(options, { stopTimeout: 500 })]
-  Object.assign(server.parent ?? {}, { options: server.options })
+  Object.assign(server.parent ?? {}, {
+    options: server.options,
+    optionsOfGeneration: () => server.options,
+  })
   server.pids.set(1, 101).set(2, 102)
   const feature = limitMemory(server.view)
   const tick = () => {
@@ -138,6 +141,25 @@ test('maxRss: recycles a serving kid above the limit, counting only private memo
     server.setKid(1, kid)
     const expected = isRecycled ? [{ type: 'recycle', kid: 1, reason: 'maxRss: 120 MB' }] : []
     t.strictSame([tick(), server.lines], [expected, []], JSON.stringify([options, kid]))
+  }
+})
+
+test('maxRss: a canary runs under the limit of its own generation', async (t) => {
+  for (const [oldLimit, canaryLimit, recycledKids] of [
+    [60e6, 200e6, [1]],
+    [200e6, 60e6, [2]],
+  ] as const) {
+    const { server, tick } = setUp(t, 1_000, { maxRss: oldLimit, preload: 'off' })
+    const canaryOptions = { ...server.options, maxRss: canaryLimit }
+    Object.assign(server.parent ?? {}, {
+      optionsOfGeneration: (generation: number) =>
+        generation === 2 ? canaryOptions : server.options,
+    })
+    server.setKid(2, { generation: 2 })
+    t.strictSame(
+      tick(),
+      recycledKids.map((kid) => ({ type: 'recycle', kid, reason: 'maxRss: 120 MB' })),
+    )
   }
 })
 

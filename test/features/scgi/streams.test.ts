@@ -11,7 +11,7 @@ import { type ScgiOptions, scgiLimits } from '../../../src/features/scgi/limits.
 import { type CgiResponse, produceCgiLike } from '../../../src/features/scgi/produce-cgi-like.js'
 import { RequestBody } from '../../../src/features/scgi/request-body.js'
 import { Response } from '../../../src/features/scgi/response.js'
-import { slotKey } from '../../../src/kid/runtime/handler/shared-symbols.js'
+import { keepsErrorsKey, slotKey } from '../../../src/kid/runtime/handler/shared-symbols.js'
 import { requestObservers } from '../../../src/kid/runtime/requests.js'
 import { MAX_DURATION_MS } from '../../../src/options/durations.js'
 import { FakeClock, pollUntil, runTurns } from '../../harness/fake-clock.js'
@@ -27,7 +27,7 @@ function serve(t: Test, produce: Produce, options?: ScgiOptions) {
   const { socket, peer } = connectPair(t)
   const counts = { cut: 0, errors: 0 }
   const log = { debug() {}, error: () => counts.errors++ }
-  const kid = { log, waited: 4, [slotKey]: { markCut: () => counts.cut++ } }
+  const kid = { log, waited: 4, [keepsErrorsKey]: true, [slotKey]: { markCut: () => counts.cut++ } }
   return { socket, peer, counts, served: scgi(produce, options)(socket, kid as never) }
 }
 
