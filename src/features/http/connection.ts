@@ -23,7 +23,7 @@ import { type ObservedHttpRequest, observeRequest } from './observed-request.js'
 import { isRequestComplete, isSafeMethod, validateRequestHead } from './request-headers.js'
 import type { Relay, RequestRouter, RequestSource } from './request-router.js'
 import { dispatchRequest } from './requests.js'
-import { ConnectionResponses, type Response } from './responses.js'
+import { ConnectionResponses, isFlushed, type Response } from './responses.js'
 
 /**
  * A property of the socket, because a WeakMap of sockets costs the garbage collector 20 us a
@@ -164,10 +164,7 @@ export class HttpConnection implements QueueOwner, RequestSource {
     else {
       this.#dispatchWithSlot(response, dispatch)
       // Fast path: most requests are answered synchronously.
-      if (
-        this.clientProgress.phase === 'idle' ||
-        (response._last === true && response.writableFinished)
-      )
+      if (this.clientProgress.phase === 'idle' || (response._last === true && isFlushed(response)))
         observed?.end(this.#fallbackStatus, this.#cachedRequestTime)
       else {
         this.#responses.addOpenResponse(response)
@@ -240,12 +237,8 @@ export class HttpConnection implements QueueOwner, RequestSource {
    */
   #releaseSlotIfFlushed(now: number): void {
     const { latestResponse } = this.#responses
-    if (
-      this.clientProgress.phase !== 'busy' ||
-      latestResponse?.writableFinished !== true ||
-      this.isClosing
-    )
-      return
+    if (this.clientProgress.phase !== 'busy' || latestResponse === undefined) return
+    if (!isFlushed(latestResponse) || this.isClosing) return
     this.queue.release()
     if (isRequestComplete(latestResponse.req)) this.clientProgress.waitForNextRequest('idle', now)
   }

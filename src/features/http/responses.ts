@@ -15,6 +15,14 @@ export type Response = ServerResponse & {
   readonly _header?: string | null
 }
 
+/**
+ * Whether the whole response has been handed to the kernel. `writableFinished` means the same up to
+ * Node.js 22, but in later releases it stays false until the next tick.
+ */
+export function isFlushed(response: ServerResponse): boolean {
+  return response.writableEnded && response.writableLength === 0
+}
+
 export class ConnectionResponses implements ConnectionActivity {
   readonly isSequential = true
   /** The response to the latest request. */
