@@ -65,12 +65,11 @@ test('app with cluster.fork(): status and upgrade note that it sizes the pool, a
     if (cluster.isPrimary) cluster.fork()
     else { ${appSource} }`
   const account = new Account(t, { 'server.js': source })
-  const run = (...args: string[]) => account.run([...args, '--control', 'control'])
-  t.match(await account.run(['-d', '--control', 'control', 'server.js']), { exit: 0, stderr: /^$/ })
-  t.match((await run('status')).stdout, /^kids +2 \(the app forks, and decides their/m)
-  t.match(await run('ctl', 'resize', '+1'), { exit: 1, stderr: /no resize: the app/ })
-  t.match(await run('ctl', 'upgrade'), { exit: 0, stderr: /decides the number of its/ })
-  t.equal((await run('stop')).exit, 0)
+  t.match(await account.run(['-d', 'server.js']), { exit: 0, stderr: /^$/ })
+  t.match(await account.output(['status']), /^kids +2 \(the app forks, and decides their/m)
+  t.match(await account.run(['ctl', 'resize', '+1']), { exit: 1, stderr: /no resize: the app/ })
+  t.match(await account.run(['ctl', 'upgrade']), { exit: 0, stderr: /decides the number of its/ })
+  await account.output(['stop'])
   await account.waitUntilEmpty()
 })
 

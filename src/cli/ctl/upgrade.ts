@@ -2,7 +2,6 @@
 
 import { isSameFile } from '../../common/directory.js'
 import { fetchNodeForUpgrade } from '../../compat/cli/older-server.js'
-import { hasClosedListeners } from '../../core/state.js'
 import { resolvePreforkdCommand } from '../../system/processes/preforkd-command.js'
 import { runningExecutable } from '../../system/processes/start-process.js'
 import { appForksWarning, fetchStatusIfPossible, printWarning } from './deploy-warnings.js'
@@ -19,15 +18,16 @@ export async function runUpgrade({
   write,
 }: ReloadContext): Promise<void> {
   const node = await fetchNodeForUpgrade(controlClient, env !== undefined)
+  const statusBefore = await fetchStatusIfPossible(controlClient)
   const query =
     env === undefined ? '' : `?${new URLSearchParams({ node: resolvePreforkdCommand().nodePath })}`
   const answer = await controlClient.postAndWait(`/upgrade${query}`, undefined, env)
   write(json ? `${JSON.stringify(answer)}\n` : 'the new parent is up\n')
   const { warnings = [] } = answer as { readonly warnings?: readonly string[] }
   for (const warning of warnings) printWarning(warning)
-  // Only a fixed control socket leads to the new parent. A default one is the old parent's, or gone.
-  const status = await fetchStatusIfPossible(controlClient)
-  if (status?.programForks && !hasClosedListeners(status)) printWarning(appForksWarning)
+  // A fixed control socket leads to the new parent now. A default one may be gone already.
+  const status = (await fetchStatusIfPossible(controlClient)) ?? statusBefore
+  if (status?.programForks) printWarning(appForksWarning)
   if (env !== undefined || node === undefined) return
   const isRemoved = node === runningExecutable
   if (!isRemoved && isSameFile(node, process.execPath)) return
