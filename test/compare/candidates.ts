@@ -70,6 +70,7 @@ function commandsOf(
   server: Server,
   { workers, flags = [] }: AppSpec,
   packagesFolder: string,
+  preforkdCli: string,
 ): Commands {
   const findBin = (path: string) => {
     const file = join(packagesFolder, 'node_modules', path)
@@ -78,17 +79,18 @@ function commandsOf(
   }
   switch (server) {
     case 'preforkd':
+    case 'before':
     case 'fifo':
       return {
         start: [
-          cliPath,
+          preforkdCli,
           '--kids',
           `${workers}`,
           ...flags,
           ...(server === 'fifo' ? fifoFlags : []),
           'server.js',
         ],
-        reload: (pid) => [cliPath, 'reload', '--pid', `${pid}`],
+        reload: (pid) => [preforkdCli, 'reload', '--pid', `${pid}`],
         stopSignal: 'SIGQUIT',
       }
     case 'cluster-rr':
@@ -142,8 +144,9 @@ export async function startApp(
   server: Server,
   spec: AppSpec,
   packagesFolder: string,
+  preforkdCli = cliPath,
 ): Promise<App> {
-  const { start, reload, stopSignal } = commandsOf(server, spec, packagesFolder)
+  const { start, reload, stopSignal } = commandsOf(server, spec, packagesFolder, preforkdCli)
   const portCount = server === 'ports' ? spec.workers : 1
   const port = await freePorts(portCount)
   const ports = Array.from({ length: portCount }, (_, index) => port + index)

@@ -1,11 +1,11 @@
 /**
- * `npm run bench`: measures every figure of docs/reference/performance.md in one run, and writes it there.
+ * `npm run bench`: measures the figures of docs/reference/performance.md, and writes them there.
  * `measure` has a benchmark for each section, which yields plain data (results.ts), and `render`
  * turns that data into Markdown and SVG.
  */
 
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
-import { dirname, join } from 'node:path'
+import { dirname, join, resolve } from 'node:path'
 import { parseArgs } from 'node:util'
 import { root } from '../docs/pages.js'
 import { Bench } from './bench.js'
@@ -13,16 +13,18 @@ import { startApp } from './candidates.js'
 import { inspectEnvironment } from './environment.js'
 import { measureDeploys } from './measure/deploys.js'
 import { measureHarm } from './measure/harm.js'
-import { measureLatency } from './measure/latency.js'
+import { measureLatency, measureTailLatency } from './measure/latency.js'
 import { measureLightLoad } from './measure/light-load.js'
 import { measureMemory } from './measure/memory.js'
-import { measureOverload } from './measure/overload.js'
+import { measureOverload, measureSpike } from './measure/overload.js'
 import { measureStart } from './measure/start.js'
 import { measureThroughput } from './measure/throughput.js'
 import { installPackages } from './packages.js'
 import { fullPlan, type Plan, quickPlan } from './plan.js'
 import { renderBlocks, renderPlots, replaceBlocks, updateHeadlines } from './render/page.js'
 import {
+  defaultSections,
+  extraSections,
   type Results,
   type SectionName,
   type Server,
@@ -35,11 +37,13 @@ const allServers = Object.keys(serverNames) as Server[]
 const resultsFile = '.results/bench.json'
 const pages = ['docs/reference/performance.md', 'README.md'] as const
 
-const usage = `npm run bench                measures everything, and rewrites ${pages.join(' and ')}
+const usage = `npm run bench                measures all sections but ${extraSections.join(', ')},
+                             and rewrites ${pages.join(' and ')}
 npm run bench -- --render    rewrites them from ${resultsFile}, without measuring
 npm run bench -- SECTION     prints one of: ${sectionNames.join(', ')}
 
   --quick         uses the shortest rounds, to check that the benchmarks work
+  --before DIR    also measures the built preforkd in DIR, which is only printed
   --servers LIST  measures only some of: ${allServers.join(',')}
   --workloads LIST
                   limits the harm matrix to some of: ${workloadNames.join(',')}
@@ -51,8 +55,10 @@ Needs Linux, nginx, wrk and an idle machine. Watt needs Node.js 22 or later.
 `
 
 const benchmarks: Readonly<Record<SectionName, (bench: Bench) => Promise<void>>> = {
+  spike: measureSpike,
   overload: measureOverload,
   harm: measureHarm,
+  tail: measureTailLatency,
   latency: measureLatency,
   deploys: measureDeploys,
   throughput: measureThroughput,
@@ -67,6 +73,7 @@ async function measure(
   plan: Plan,
   servers: readonly Server[],
   file: string,
+  otherCli: string | undefined,
 ): Promise<Results> {
   const packagesFolder = installPackages()
   const environment = await inspectEnvironment(packagesFolder)
@@ -77,8 +84,9 @@ async function measure(
     const elapsedSeconds = () => Math.round((performance.now() - startedAt) / 1_000)
     const bench = new Bench({
       plan,
-      servers,
-      startApp: (server, spec) => startApp(server, spec, packagesFolder),
+      servers: servers.filter((server) => server !== 'before' || otherCli !== undefined),
+      startApp: (server, spec) =>
+        startApp(server, spec, packagesFolder, server === 'before' ? otherCli : undefined),
       log: (line) => console.error(`[${section}, ${elapsedSeconds()} s] ${line}`),
     })
     await benchmarks[section](bench).catch((error) => bench.recordFailure(error))
@@ -95,11 +103,31 @@ function readResults(file: string): Results {
   return JSON.parse(readFileSync(path, 'utf8'))
 }
 
+/** Sections that were not measured keep their recorded figures. */
 function writePages(results: Results): void {
-  const blocks = renderBlocks(results)
-  for (const page of pages) writeFile(page, replaceBlocks(readPage(page), blocks))
-  writePlots(results, sectionNames)
+  const blocks = renderBlocks(results, readPage('README.md'))
+  const measured = Object.keys(results.sections)
+  const blockNames = ['method', 'headlines', ...measured]
+  for (const page of pages) writeFile(page, replaceBlocks(readPage(page), blocks, blockNames))
+  writePlots(results, measured)
   console.log(`wrote ${pages.join(' and ')}`)
+}
+
+/** The manual describes only this build. */
+function withoutOtherBuild(results: Results): Results {
+  const isKept = ({ server }: { server?: Server }) => server !== 'before'
+  const sections = Object.entries(results.sections).map(
+    ([name, { samples, failures, seconds }]) => [
+      name,
+      { samples: samples.filter(isKept), failures: failures.filter(isKept), seconds },
+    ],
+  )
+  return { ...results, sections: Object.fromEntries(sections) }
+}
+
+function printSections(results: Results): void {
+  const blocks = renderBlocks(results)
+  for (const section of Object.keys(results.sections)) console.log(`\n${blocks[section]}`)
 }
 
 function writePlots(results: Results, sections: readonly string[]): void {
@@ -136,6 +164,7 @@ async function run(): Promise<void> {
     allowPositionals: true,
     options: {
       render: { type: 'boolean', default: false },
+      before: { type: 'string' },
       quick: { type: 'boolean', default: false },
       servers: { type: 'string', default: allServers.join() },
       workloads: { type: 'string', default: workloadNames.join() },
@@ -151,21 +180,28 @@ async function run(): Promise<void> {
     .map((name) => parseChoice(name, 'workload', workloadNames))
   const basePlan = values.quick ? quickPlan : fullPlan
   const plan = { ...basePlan, harm: { ...basePlan.harm, workloads } }
+  const otherCli =
+    values.before === undefined ? undefined : resolve(values.before, 'dist/cli/main.js')
+  if (otherCli !== undefined && !existsSync(otherCli))
+    throw new Error(`there is no built preforkd in ${values.before}`)
 
   if (sections.length === 0) {
     const results = values.render
       ? readResults(resultsFile)
-      : await measure(sectionNames, plan, servers, resultsFile)
-    writePages(results)
+      : await measure(defaultSections, plan, servers, resultsFile, otherCli)
+    printSections(results)
+    writePages(withoutOtherBuild(results))
     return reportFailures(results)
   }
   // A file of its own, so that the results of the last full run are kept.
   const file = `.results/bench-${sections.join('-')}.json`
-  const results = values.render ? readResults(file) : await measure(sections, plan, servers, file)
-  const blocks = renderBlocks(results)
-  for (const section of sections) console.log(`\n${blocks[section]}`)
+  const results = values.render
+    ? readResults(file)
+    : await measure(sections, plan, servers, file, otherCli)
+  printSections(results)
   if (values.write) {
     const [page, readme] = pages
+    const blocks = renderBlocks(withoutOtherBuild(results))
     writeFile(page, replaceBlocks(readPage(page), blocks, sections))
     writeFile(readme, updateHeadlines(readPage(readme), results))
     writePlots(results, sections)

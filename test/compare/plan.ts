@@ -6,6 +6,13 @@ export interface Plan {
   readonly isQuick: boolean
   /** Of each server, for each kind of connection. */
   readonly warmUpSeconds: number
+  /** The highest load of `overload`, in several shorter rounds. */
+  readonly spike: {
+    readonly rounds: number
+    readonly load: number
+    readonly seconds: number
+    readonly settleSeconds: number
+  }
   readonly overload: {
     /** Multiples of the capacity, in ascending order. */
     readonly loads: readonly number[]
@@ -23,49 +30,52 @@ export interface Plan {
     readonly settleSeconds: number
   }
   readonly deploys: {
+    /** For the release that answers 500. The others get one. */
+    readonly rounds: number
     /** From the start of the reload. */
     readonly seconds: number
   }
   readonly throughput: {
-    /** For preforkd and SCHED_NONE. */
     readonly rounds: number
-    /** The other servers take part in only this many of the rounds. */
-    readonly otherRounds: number
     readonly seconds: number
     readonly freshRounds: number
     readonly freshSeconds: number
   }
-  readonly memory: { readonly rounds: number; readonly requests: number }
+  readonly memory: {
+    readonly rounds: number
+    readonly requests: number
+    readonly settleSeconds: number
+  }
   readonly start: { readonly rounds: number }
   readonly lightLoad: { readonly rounds: number; readonly seconds: number }
 }
 
-/**
- * This takes about 24 minutes on two idle CPU cores: 8 for the harm matrix, and 6 for throughput.
- */
+/** Every headline figure gets at least 7 rounds, and all servers get the same number. */
 export const fullPlan: Plan = {
   isQuick: false,
   warmUpSeconds: 3,
+  spike: { rounds: 7, load: 5, seconds: 9, settleSeconds: 5 },
   overload: { loads: [0.5, 1, 2, 5], seconds: 12, settleSeconds: 5, recoverySeconds: 3 },
   harm: { rounds: 3, workloads: workloadNames },
-  latency: { rounds: 5, seconds: 2, settleSeconds: 5 },
-  deploys: { seconds: 10 },
-  throughput: { rounds: 17, otherRounds: 5, seconds: 2, freshRounds: 15, freshSeconds: 3 },
-  memory: { rounds: 1, requests: 4_000 },
-  start: { rounds: 3 },
-  lightLoad: { rounds: 3, seconds: 2 },
+  latency: { rounds: 7, seconds: 2, settleSeconds: 5 },
+  deploys: { rounds: 7, seconds: 10 },
+  throughput: { rounds: 9, seconds: 1, freshRounds: 7, freshSeconds: 3 },
+  memory: { rounds: 7, requests: 4_000, settleSeconds: 2 },
+  start: { rounds: 7 },
+  lightLoad: { rounds: 7, seconds: 1 },
 }
 
 /** Only shows that the benchmarks work. */
 export const quickPlan: Plan = {
   isQuick: true,
   warmUpSeconds: 1,
+  spike: { rounds: 1, load: 5, seconds: 4, settleSeconds: 3 },
   overload: { loads: [0.5, 5], seconds: 4, settleSeconds: 3, recoverySeconds: 2 },
   harm: { rounds: 1, workloads: workloadNames },
   latency: { rounds: 1, seconds: 1, settleSeconds: 1 },
-  deploys: { seconds: 3 },
-  throughput: { rounds: 2, otherRounds: 1, seconds: 1, freshRounds: 1, freshSeconds: 1 },
-  memory: { rounds: 1, requests: 200 },
+  deploys: { rounds: 1, seconds: 3 },
+  throughput: { rounds: 1, seconds: 1, freshRounds: 1, freshSeconds: 1 },
+  memory: { rounds: 1, requests: 200, settleSeconds: 1 },
   start: { rounds: 1 },
   lightLoad: { rounds: 1, seconds: 1 },
 }

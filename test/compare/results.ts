@@ -4,6 +4,7 @@ import type { Plan } from './plan.js'
 
 export const serverNames = {
   preforkd: 'preforkd',
+  before: 'preforkd, other build',
   fifo: 'preforkd with fifo',
   'cluster-rr': 'node:cluster',
   'cluster-none': 'SCHED_NONE',
@@ -24,10 +25,15 @@ export const mainServers: readonly Server[] = [
   'watt',
 ]
 
+/** Bench skips the other build unless `--before` names one. */
+export const measuredServers: readonly Server[] = [...mainServers, 'before']
+
 /** The benchmarks, in the order of the page. */
 export const sectionNames = [
+  'spike',
   'overload',
   'harm',
+  'tail',
   'latency',
   'deploys',
   'throughput',
@@ -37,6 +43,11 @@ export const sectionNames = [
 ] as const
 
 export type SectionName = (typeof sectionNames)[number]
+
+/** These run only by name, because together they take longer than all the others. */
+export const extraSections: readonly SectionName[] = ['overload', 'harm', 'latency', 'deploys']
+
+export const defaultSections = sectionNames.filter((name) => !extraSections.includes(name))
 
 /** Figures by name. null is a figure that does not exist, such as the median of no responses. */
 export type Figures = Readonly<Record<string, number | null>>

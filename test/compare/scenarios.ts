@@ -37,6 +37,9 @@ export const latencyPercentiles = [50, 75, 90, 95, 99] as const
 /** The scheduling policy of node:cluster makes no difference to a deploy. */
 export const deployServers = mainServers.filter((server) => server !== 'cluster-none')
 
+/** The servers of the README's table, and the other build. */
+export const headlineServers: readonly Server[] = [...deployServers, 'before']
+
 export const releases = {
   errors: { title: 'Release answers 500', file: 'release-500.mjs' },
   crash: { title: 'Release crashes at start', file: 'release-crash.mjs' },
@@ -46,5 +49,5 @@ export const releases = {
 /** The server to which throughput is compared. */
 export const baseline = 'cluster-none' satisfies Server
 
-/** These two get the most rounds of the throughput benchmark. */
-export const throughputPair: readonly Server[] = ['preforkd', baseline]
+/** The first seconds are measured only for these, because each round needs a new server. */
+export const freshServers: readonly Server[] = ['preforkd', baseline, 'before']

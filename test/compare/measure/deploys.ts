@@ -17,8 +17,12 @@ const leadSeconds = 1
 export async function measureDeploys(bench: Bench): Promise<void> {
   const start = async (server: Server) =>
     putBehindNginx(await bench.startApp(server, { file: 'hello.mjs', workers: 4 }), 1)
-  for (const { title, file } of Object.values(releases))
-    await bench.measureFresh(title, 0, deployServers, start, (app) => deploy(bench, app, file))
+  for (const release of Object.values(releases)) {
+    const rounds = release === releases.errors ? bench.plan.deploys.rounds : 1
+    const measure = (app: App) => deploy(bench, app, release.file)
+    for (let round = 0; round < rounds; round++)
+      await bench.measureFresh(release.title, round, deployServers, start, measure)
+  }
 }
 
 async function deploy(bench: Bench, app: App, file: string): Promise<Figures> {

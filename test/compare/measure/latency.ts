@@ -8,7 +8,7 @@ import type { App } from '../candidates.js'
 import { offerLoad, sendRequests } from '../load.js'
 import { putBehindNginx } from '../nginx.js'
 import type { Server } from '../results.js'
-import { latencyPercentiles, latencyRoutes } from '../scenarios.js'
+import { headlineServers, latencyPercentiles, latencyRoutes, type Route } from '../scenarios.js'
 
 /** At this rate, the slow requests keep one of the four workers busy. */
 const perSecond = 200
@@ -22,7 +22,16 @@ function arrivalsOf(round: number, seconds: number): Arrival[] {
   )
 }
 
-export async function measureLatency(bench: Bench): Promise<void> {
+export function measureLatency(bench: Bench): Promise<void> {
+  return measureRoutes(bench, Object.values(latencyRoutes))
+}
+
+/** Only the route and the servers of the README's table. */
+export function measureTailLatency(bench: Bench): Promise<void> {
+  return measureRoutes(bench, [{ ...latencyRoutes.fourWorkers, servers: headlineServers }])
+}
+
+async function measureRoutes(bench: Bench, routes: readonly Route[]): Promise<void> {
   const { rounds, seconds, settleSeconds } = bench.plan.latency
   const settle = ({ server, port }: App) =>
     bench.attempt(server, () => offerLoad(port, arrivalsOf(rounds, settleSeconds)))
@@ -39,9 +48,10 @@ export async function measureLatency(bench: Bench): Promise<void> {
 
   // The routes share the apps, each time behind a new nginx.
   const start = (server: Server) => bench.startApp(server, { file: 'express.mjs', workers: 4 })
-  await bench.withApps(latencyRoutes.oneWorker.servers, start, async (apps) => {
+  const allServers = [...new Set(routes.flatMap(({ servers }) => servers))]
+  await bench.withApps(allServers, start, async (apps) => {
     for (const app of apps) await bench.attempt(app.server, () => warmUp(app))
-    for (const { title, nginxWorkers, servers } of Object.values(latencyRoutes)) {
+    for (const { title, nginxWorkers, servers } of routes) {
       const startFront = async (server: Server) => {
         const app = {
           ...(apps.find((each) => each.server === server) as App),

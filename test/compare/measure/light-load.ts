@@ -6,7 +6,7 @@ import { describeFailures, generateArrivals, latenciesMs } from '../arrivals.js'
 import type { Bench } from '../bench.js'
 import { offerLoad } from '../load.js'
 import { cpuMs } from '../process-costs.js'
-import { mainServers, type Server } from '../results.js'
+import { measuredServers, type Server } from '../results.js'
 import { runWrk } from '../wrk.js'
 
 const perSecond = 300
@@ -14,7 +14,7 @@ const perSecond = 300
 export async function measureLightLoad(bench: Bench): Promise<void> {
   const { rounds, seconds } = bench.plan.lightLoad
   const start = (server: Server) => bench.startApp(server, { file: 'hello.mjs', workers: 4 })
-  await bench.withApps(mainServers, start, async (apps) => {
+  await bench.withApps(measuredServers, start, async (apps) => {
     for (const { server, port } of apps)
       await bench.attempt(server, () => runWrk(port, 'new', bench.plan.warmUpSeconds))
     for (let round = 0; round < rounds; round++) {

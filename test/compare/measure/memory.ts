@@ -1,22 +1,40 @@
-/** Measures the memory of an Express app with its server. */
+/** Measures the memory of an Express app with its server: at the start, at its peak and settled. */
 
+import { setTimeout as sleep } from 'node:timers/promises'
 import type { Bench } from '../bench.js'
 import { sendRequests } from '../load.js'
 import { measureEach, pssMb } from '../process-costs.js'
-import { mainServers, type Server } from '../results.js'
+import type { Server } from '../results.js'
+import { headlineServers } from '../scenarios.js'
 
 const workers = 4
+/** Each reading walks the page tables of every process, which slows the server down. */
+const sampleIntervalMs = 200
 
 export async function measureMemory(bench: Bench): Promise<void> {
-  const { rounds, requests } = bench.plan.memory
+  const { rounds, requests, settleSeconds } = bench.plan.memory
   const start = (server: Server) => bench.startApp(server, { file: 'express.mjs', workers })
   for (let round = 0; round < rounds; round++) {
-    await bench.measureFresh('express', round, mainServers, start, async (app) => {
-      const startMb = pssMb(app.pids())
-      await sendRequests(app.port, requests, 32)
-      const pids = app.pids()
-      const { supervisor, worker } = measureEach(pids, workers, pssMb)
-      return { startMb, totalMb: pssMb(pids), supervisorMb: supervisor, workerMb: worker }
+    await bench.measureFresh('express', round, headlineServers, start, async (app) => {
+      const readings: number[] = []
+      const readTotalMb = () => {
+        const mb = pssMb(app.pids())
+        readings.push(mb)
+        return mb
+      }
+      const startMb = readTotalMb()
+      const sampler = setInterval(readTotalMb, sampleIntervalMs)
+      try {
+        await sendRequests(app.port, requests, 32)
+        readTotalMb()
+        await sleep(1_000 * settleSeconds)
+      } finally {
+        clearInterval(sampler)
+      }
+      const totalMb = readTotalMb()
+      const { supervisor, worker } = measureEach(app.pids(), workers, pssMb)
+      const peakMb = Math.max(...readings)
+      return { startMb, peakMb, totalMb, supervisorMb: supervisor, workerMb: worker }
     })
   }
 }

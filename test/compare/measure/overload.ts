@@ -8,19 +8,35 @@ import type { App } from '../candidates.js'
 import { offerLoad, sendRequests } from '../load.js'
 import { putBehindNginx } from '../nginx.js'
 import type { Server } from '../results.js'
-import { overloadRoutes, type Route, spikeScenario } from '../scenarios.js'
+import { headlineServers, overloadRoutes, type Route, spikeScenario } from '../scenarios.js'
 import { evaluateSpike } from '../spike.js'
 
 const workers = 2
 /** under-pressure samples once per second, and must forget the warm-up. */
 const cooldownMs = 1_200
 
+/** Each round needs new servers, because one that has collapsed has minutes of work queued. */
+export async function measureSpike(bench: Bench): Promise<void> {
+  const capacity = await measureCapacityWithRetry(bench)
+  const { rounds, load, seconds, settleSeconds } = bench.plan.spike
+  const spike = { capacity, seconds, settleSeconds, recoverySeconds: 0 }
+  for (let round = 0; round < rounds; round++) {
+    const phases = [{ perSecond: load * capacity, seconds }]
+    const arrivals = generateArrivals(phases, seededRandom(round + 1))
+    const measure = async ({ port }: App) => {
+      const { goodput, p50Ms } = evaluateSpike(spike, await offerLoad(port, arrivals))
+      return { goodput, p50Ms }
+    }
+    for (const route of Object.values(overloadRoutes)) {
+      await withWarmPages(bench, { ...route, servers: headlineServers }, (apps) =>
+        bench.measureSideBySide(spikeScenario(route, load), apps, measure, round),
+      )
+    }
+  }
+}
+
 export async function measureOverload(bench: Bench): Promise<void> {
-  // The whole benchmark depends on this figure, so it gets a second try.
-  const capacity = await measureCapacity(bench).catch((error) => {
-    bench.recordFailure(error, 'cluster-rr')
-    return measureCapacity(bench)
-  })
+  const capacity = await measureCapacityWithRetry(bench)
   const { loads, seconds, settleSeconds } = bench.plan.overload
   // Loads up to the capacity leave no backlog, so they share their servers with the next load.
   const firstSpike = loads.findIndex((load) => load > 1)
@@ -42,18 +58,36 @@ export async function measureOverload(bench: Bench): Promise<void> {
     )
   }
   for (const route of Object.values(overloadRoutes)) {
-    const start = async (server: Server) => {
-      const app = await startPage(bench, server)
-      return route.nginxWorkers === 0 ? app : putBehindNginx(app, route.nginxWorkers)
-    }
     for (const group of loadGroups) {
-      await bench.withApps(route.servers, start, async (apps) => {
-        await Promise.all(apps.map((app) => bench.attempt(app.server, () => warmUp(app))))
+      await withWarmPages(bench, route, async (apps) => {
         await sleep(cooldownMs)
         for (const load of group) await offerSpike(route, load, apps)
       })
     }
   }
+}
+
+function withWarmPages(
+  bench: Bench,
+  route: Route,
+  use: (apps: readonly App[]) => Promise<void>,
+): Promise<void> {
+  const start = async (server: Server) => {
+    const app = await startPage(bench, server)
+    return route.nginxWorkers === 0 ? app : putBehindNginx(app, route.nginxWorkers)
+  }
+  return bench.withApps(route.servers, start, async (apps) => {
+    await Promise.all(apps.map((app) => bench.attempt(app.server, () => warmUp(app))))
+    await use(apps)
+  })
+}
+
+/** A whole benchmark depends on this figure, so it gets a second try. */
+function measureCapacityWithRetry(bench: Bench): Promise<number> {
+  return measureCapacity(bench).catch((error) => {
+    bench.recordFailure(error, 'cluster-rr')
+    return measureCapacity(bench)
+  })
 }
 
 function startPage(bench: Bench, server: Server): Promise<App> {

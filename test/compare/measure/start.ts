@@ -3,7 +3,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Bench } from '../bench.js'
 import { cpuMs, measureEach, privateMb } from '../process-costs.js'
-import { mainServers, type Server } from '../results.js'
+import { measuredServers, type Server } from '../results.js'
 
 const workers = 4
 /** A server may still be working on its start when the last worker listens. */
@@ -12,7 +12,7 @@ const settleMs = 300
 export async function measureStart(bench: Bench): Promise<void> {
   const start = (server: Server) => bench.startApp(server, { file: 'hello.mjs', workers })
   for (let round = 0; round < bench.plan.start.rounds; round++) {
-    await bench.measureFresh('hello', round, mainServers, start, async ({ startMs, pids }) => {
+    await bench.measureFresh('hello', round, measuredServers, start, async ({ startMs, pids }) => {
       await sleep(settleMs)
       const cpu = measureEach(pids(), workers, cpuMs)
       const memory = measureEach(pids(), workers, privateMb)

@@ -2,28 +2,27 @@
 
 import type { Bench } from '../bench.js'
 import type { App } from '../candidates.js'
-import { type Figures, mainServers, type Server } from '../results.js'
-import { throughputPair } from '../scenarios.js'
+import { type Figures, measuredServers, type Server } from '../results.js'
+import { freshServers } from '../scenarios.js'
 import { type Connections, runWrk } from '../wrk.js'
 
 export async function measureThroughput(bench: Bench): Promise<void> {
-  const { rounds, otherRounds, seconds, freshRounds, freshSeconds } = bench.plan.throughput
+  const { rounds, seconds, freshRounds, freshSeconds } = bench.plan.throughput
   const start = (server: Server) => bench.startApp(server, { file: 'hello.mjs', workers: 4 })
 
-  await bench.withApps(mainServers, start, async (apps) => {
-    const pair = apps.filter(({ server }) => throughputPair.includes(server))
+  await bench.withApps(measuredServers, start, async (apps) => {
     for (const connections of ['keep-alive', 'new'] as const) {
       for (const { server, port } of apps)
         await bench.attempt(server, () => runWrk(port, connections, bench.plan.warmUpSeconds))
       for (let round = 0; round < rounds; round++) {
-        await bench.measureInTurns(connections, round, round < otherRounds ? apps : pair, (app) =>
+        await bench.measureInTurns(connections, round, apps, (app) =>
           saturate(app, connections, seconds),
         )
       }
     }
   })
   for (let round = 0; round < freshRounds; round++) {
-    await bench.measureFresh('fresh', round, throughputPair, start, (app) =>
+    await bench.measureFresh('fresh', round, freshServers, start, (app) =>
       saturate(app, 'keep-alive', freshSeconds),
     )
   }

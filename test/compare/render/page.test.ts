@@ -49,6 +49,15 @@ const results: Results = {
   },
   plan: fullPlan,
   sections: {
+    spike: section(
+      sample('Without a proxy, 5x', 'preforkd', { goodput: 0.874, p50Ms: 123.4 }),
+      sample('Without a proxy, 5x', 'pm2', { goodput: 0, p50Ms: null }),
+      sample('Behind nginx, 5x', 'pm2', { goodput: 0.84, p50Ms: 812.4 }),
+    ),
+    tail: section(
+      sample('4 nginx workers', 'preforkd', { p50Ms: 0.854, p90Ms: 1.97, p99Ms: 25, failed: 0 }),
+      sample('4 nginx workers', 'watt', { p50Ms: 1, p90Ms: 30, p99Ms: 1_234.5, failed: 3 }),
+    ),
     overload: section(
       sample('capacity', 'cluster-rr', { perSecond: 46.54 }),
       sample('Without a proxy, 5x', 'preforkd', { goodput: 0.874, p50Ms: 123.4, recoveryMs: 420 }),
@@ -77,7 +86,7 @@ const results: Results = {
       ...rounds('watt', [undefined, 10_000]),
     ),
     memory: section(
-      sample('express', 'watt', { startMb: 300.4, totalMb: 350, supervisorMb: null }),
+      sample('express', 'watt', { startMb: 300.4, peakMb: 410, totalMb: 350, supervisorMb: null }),
     ),
     start: section(
       sample('hello', 'pm2', { startMs: 1_234, supervisorCpuMs: 300.4, workerMb: 12.34 }),
@@ -94,12 +103,14 @@ const emptyResults: Results = { ...results, sections: {} }
 const collapseSpaces = (text = '') => text.replaceAll(/\s+/g, ' ')
 
 const expectations: readonly [block: string, title: string, text: string][] = [
-  ['method', 'the date and the duration', 'on 2026-01-02 and took 8 min'],
+  ['method', 'the date and the duration', 'on 2026-01-02 and took 10 min'],
   ['method', 'the machine, in ASCII', '2 CPU cores (Chip 9). It used Node.js 22.1.0.'],
   ['overload', 'the capacity', 'The capacity is 46.5 requests/s'],
   ['overload', 'a server that copes', '| preforkd | - | - | - | 87%, 123 ms | 0.4 s |'],
   ['overload', 'a server that collapses', '| pm2 | - | - | - | 0% | over 2 s |'],
   ['overload', 'a server that was not measured', '| Watt | - | - | - | - | - |'],
+  ['spike', 'both routes', '| pm2 | 0% | - | 84% | 812 |'],
+  ['tail', 'percentiles and failures', '| Watt | 1.0 | 30.0 | 1,235 | 3 |'],
   ['harm', 'a p99 within 20 %', '| new | 140 | 140 / 140 | 120 / 100 | none |'],
   ['harm', 'a p99 beyond 20 %', '| kept-alive | 140 | 140 / 140 | 121 / 100 | **p99** |'],
   ['harm', 'a p99 within 10 ms', '| 15.0 / 5.0 | none |'],
@@ -122,7 +133,7 @@ const expectations: readonly [block: string, title: string, text: string][] = [
     'a server that missed rounds',
     '| Watt | 10,000 | 0.25 (0.25-0.25) | 20.0 | 1 | 1 |',
   ],
-  ['memory', 'a server without worker processes', '| Watt | 300 | 350 | - | - |'],
+  ['memory', 'a server without worker processes', '| Watt | 300 | 410 | 350 | - | - |'],
   ['start', 'time, CPU time and memory', '| pm2 | 1.23 (1.23-1.23) | 300 | - | - | 12.3 |'],
   ['light-load', 'CPU time and latency', '| preforkd | 457 | 120 | 1.14 (1.14-1.14) | 0.50 |'],
   ['headlines', 'goodput', 'without a proxy | 87% | - | 0% | - |'],
@@ -151,7 +162,11 @@ const failures = [
 const flawedRuns: readonly [title: string, changes: Partial<Results>, warning: string][] = [
   ['a quick run', { plan: quickPlan }, 'This was a quick run'],
   ['a busy machine', { environment: { ...results.environment, isBusy: true } }, 'Other programs'],
-  ['an interrupted run', { sections: { overload: section() } }, 'missing: harm, latency, deploys,'],
+  [
+    'an interrupted run',
+    { sections: { overload: section() } },
+    'missing: spike, tail, throughput,',
+  ],
   [
     'a failed server',
     { sections: { ...results.sections, start: { ...section(), failures } } },
@@ -205,10 +220,17 @@ void test('bench rendering: a run of one section replaces only its rows in the R
     'a\n<!-- Made by npm run bench: headlines. Do not edit. -->\n<!-- end -->\n| b |\n',
     renderBlocks(results),
   )
-  const memory = section(sample('express', 'watt', { totalMb: 533 }))
+  const memory = section(sample('express', 'watt', { peakMb: 410, totalMb: 533 }))
   t.match(readme, ' 350 ')
   t.equal(
     updateHeadlines(readme, { ...results, sections: { memory } }),
     readme.replace(' 350 ', ' 533 '),
   )
+})
+
+void test('bench rendering: a default run keeps the README row of a section that it skips', async (t) => {
+  const marker = '<!-- Made by npm run bench: headlines. Do not edit. -->\n<!-- end -->\n'
+  const readme = replaceBlocks(marker, renderBlocks(results))
+  const { deploys: _, ...sections } = results.sections
+  t.equal(replaceBlocks(readme, renderBlocks({ ...results, sections }, readme)), readme)
 })

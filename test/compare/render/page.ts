@@ -1,7 +1,7 @@
 /** Renders everything that a run writes into the performance page and the README. Pure. */
 
 import { markdownTable, wrapText } from '../../docs/markdown.js'
-import { type Results, type Server, sectionNames, serverNames } from '../results.js'
+import { extraSections, type Results, type Server, sectionNames, serverNames } from '../results.js'
 import {
   baseline,
   deployServers,
@@ -15,11 +15,14 @@ import { drawPlot } from './plot.js'
 import { formatMeasure, formatNumber, formatPercent, median, noFigure, Series } from './samples.js'
 import { sectionRenderers } from './sections.js'
 
-/** Markdown by the name of its block: `method`, `headlines`, or a section. */
-export function renderBlocks(results: Results): Record<string, string> {
+/**
+ * Markdown by the name of its block: `method`, `headlines`, or a section. A headline that was not
+ * measured keeps its figures from `readme`.
+ */
+export function renderBlocks(results: Results, readme = ''): Record<string, string> {
   const blocks: Record<string, string> = {
     method: renderMethod(results),
-    headlines: renderHeadlines(results),
+    headlines: [renderHeadlineTable(results, readme), ...renderWarnings(results)].join('\n'),
   }
   for (const name of sectionNames) blocks[name] = sectionRenderers[name](results).join('\n')
   return blocks
@@ -59,6 +62,7 @@ function renderMethod(results: Results): string {
 /** Says what makes the figures of a run unreliable or incomplete. */
 function renderWarnings({ environment, plan, sections }: Results): string[] {
   const gaps = sectionNames.flatMap((name) => {
+    if (sections[name] === undefined && extraSections.includes(name)) return []
     const failures = sections[name]?.failures ?? [{ server: undefined }]
     const culprits = failures.map(({ server }) => (server ? ` (${serverNames[server]})` : ''))
     return [...new Set(culprits)].map((culprit) => name + culprit)
@@ -73,28 +77,27 @@ function renderWarnings({ environment, plan, sections }: Results): string[] {
 
 const headlineHead = ['Benchmark', ...deployServers.map((server) => serverNames[server])]
 
-function renderHeadlines(results: Results): string {
-  const table = markdownTable(headlineHead, headlineRows(results))
-  return [table, ...renderWarnings(results)].join('\n')
+const headlineTablePattern = /(?<=bench: headlines\..*\n\n)(\|.*\n)+/
+
+function renderHeadlineTable(results: Results, readme: string): string {
+  const oldRows = headlineTablePattern.exec(readme)?.[0].trimEnd().split('\n').slice(2) ?? []
+  const rows = headlineRows(results).map((row, index) => {
+    const isMeasured = row.slice(1).some((cell) => cell !== noFigure)
+    const oldCells = oldRows[index]?.split('|').slice(1, -1)
+    return isMeasured || oldCells === undefined ? row : oldCells.map((cell) => cell.trim())
+  })
+  return markdownTable(headlineHead, rows)
 }
 
 /** Replaces the rows of the README's table for which `results` has figures, and keeps the others. */
 export function updateHeadlines(readme: string, results: Results): string {
-  return readme.replace(/(?<=bench: headlines\..*\n\n)(\|.*\n)+/, (table) => {
-    const oldRows = table.split('\n').slice(2)
-    const rows = headlineRows(results).map((row, index) => {
-      const isMeasured = row.slice(1).some((cell) => cell !== noFigure)
-      const oldCells = oldRows[index]?.split('|').slice(1, -1)
-      return isMeasured || oldCells === undefined ? row : oldCells.map((cell) => cell.trim())
-    })
-    return markdownTable(headlineHead, rows)
-  })
+  return readme.replace(headlineTablePattern, () => renderHeadlineTable(results, readme))
 }
 
 function headlineRows(results: Results): string[][] {
-  const maxLoad = Math.max(...results.plan.overload.loads)
+  const maxLoad = results.plan.spike.load
   const spikeOf = (route: keyof typeof overloadRoutes, server: Server) =>
-    new Series(results, 'overload', spikeScenario(overloadRoutes[route], maxLoad), server)
+    new Series(results, 'spike', spikeScenario(overloadRoutes[route], maxLoad), server)
   const row = (title: string, cellOf: (server: Server) => string) => [
     title,
     ...deployServers.map(cellOf),
@@ -116,20 +119,24 @@ function headlineRows(results: Results): string[][] {
     ),
     row('p90 / p99 in ms behind nginx, if some requests block', (server) => {
       const { title } = latencyRoutes.fourWorkers
-      const series = new Series(results, 'latency', title, server)
+      const series = new Series(results, 'tail', title, server)
       if (series.rounds === 0) return noFigure
       return ['p90Ms', 'p99Ms'].map((name) => formatMeasure(series.median(name))).join(' / ')
     }),
     row(
       `Requests lost in ${results.plan.deploys.seconds} s to a release that answers 500`,
       (server) =>
-        formatNumber(new Series(results, 'deploys', releases.errors.title, server).sum('failed')),
+        formatNumber(
+          new Series(results, 'deploys', releases.errors.title, server).median('failed'),
+        ),
     ),
     throughputRow('Keep-alive throughput', 'keep-alive'),
     throughputRow('Throughput on new connections', 'new'),
-    row('Memory in MB, with 4 Express workers', (server) =>
-      formatNumber(new Series(results, 'memory', 'express', server).median('totalMb')),
-    ),
+    row('Memory in MB with 4 Express workers, settled / peak', (server) => {
+      const series = new Series(results, 'memory', 'express', server)
+      if (series.rounds === 0) return noFigure
+      return ['totalMb', 'peakMb'].map((name) => formatNumber(series.median(name))).join(' / ')
+    }),
   ]
 }
 

@@ -40,6 +40,7 @@ const styles: Record<Server, { readonly color: string; readonly marker: string }
   watt: { color: '#1f9d6b', marker: 'M0 5l4.5-8h-9z' },
   // No plot has more than one of these.
   fifo: cross,
+  before: cross,
   fastify: cross,
   ports: cross,
 }

@@ -2,7 +2,7 @@
 
 import { markdownTable, wrapText } from '../../docs/markdown.js'
 import {
-  mainServers,
+  measuredServers,
   type Results,
   type SectionName,
   type Server,
@@ -11,11 +11,12 @@ import {
 import {
   baseline,
   deployServers,
+  freshServers,
+  headlineServers,
   latencyRoutes,
   overloadRoutes,
   releases,
   spikeScenario,
-  throughputPair,
 } from '../scenarios.js'
 import { renderHarm } from './harm.js'
 import {
@@ -38,6 +39,39 @@ function serverTable(
     head,
     servers.map((server) => [serverNames[server], ...cellsOf(server)]),
   )
+}
+
+/** Leaves out the other build, unless the run has measured one. */
+function listServers({ sections }: Results, servers: readonly Server[]): Server[] {
+  const samples = Object.values(sections).flatMap((section) => section.samples)
+  const hasOtherBuild = samples.some(({ server }) => server === 'before')
+  return servers.filter((server) => server !== 'before' || hasOtherBuild)
+}
+
+function renderSpike(results: Results): string[] {
+  const { rounds, load, seconds, settleSeconds } = results.plan.spike
+  const routes = Object.values(overloadRoutes)
+  const head = [`${load}x`, ...routes.flatMap(({ title }) => [title, 'Median latency, ms'])]
+  const table = serverTable(head, listServers(results, headlineServers), (server) =>
+    routes.flatMap((route) => {
+      const series = new Series(results, 'spike', spikeScenario(route, load), server)
+      return [formatPercent(series.median('goodput')), formatNumber(series.median('p50Ms'))]
+    }),
+  )
+  const caption = `${describeRun(results)} Rounds: ${rounds}. Each spike lasts ${seconds} s, of
+    which the first ${settleSeconds} s do not count.`
+  return [wrapText(caption), table]
+}
+
+function renderTail(results: Results): string[] {
+  const { title } = latencyRoutes.fourWorkers
+  const head = [title, 'p50 in ms', 'p90', 'p99', 'Failed']
+  const table = serverTable(head, listServers(results, headlineServers), (server) => {
+    const series = new Series(results, 'tail', title, server)
+    const latencies = ['p50Ms', 'p90Ms', 'p99Ms'].map((name) => formatMeasure(series.median(name)))
+    return [...latencies, formatNumber(series.sum('failed'))]
+  })
+  return [describeRounds(results, results.plan.latency.rounds), table]
 }
 
 function renderOverload(results: Results): string[] {
@@ -66,7 +100,7 @@ function renderOverload(results: Results): string[] {
       },
     ),
   )
-  const caption = `The capacity is ${formatMeasure(capacity)} requests/s. Each load lasts
+  const caption = `${describeRun(results)} The capacity is ${formatMeasure(capacity)} requests/s. Each load lasts
     ${seconds} s, of which the first ${settleSeconds} s do not count. The tables show the goodput,
     and the median latency of the requests that were served.`
   return [wrapText(caption), ...tables]
@@ -88,7 +122,7 @@ function renderLatency(results: Results): string[] {
         return latencies.map(formatMeasure).join(' / ') + note
       }),
   )
-  const caption = `After ${settleSeconds} s of load to settle, the servers take turns in ${rounds} rounds of ${seconds} s.`
+  const caption = `${describeRun(results)} After ${settleSeconds} s of load to settle, the servers take turns in ${rounds} rounds of ${seconds} s.`
   return [wrapText(caption), table]
 }
 
@@ -111,11 +145,12 @@ function renderDeploys(results: Results): string[] {
     titles.map((title) => {
       const deploy = new Series(results, 'deploys', title, server)
       if (deploy.rounds === 0) return noFigure
-      const [failed, sent] = ['failed', 'sent'].map((figure) => formatNumber(deploy.sum(figure)))
+      const [failed, sent] = ['failed', 'sent'].map((figure) => formatNumber(deploy.median(figure)))
       return `${failed} of ${sent} (${describeEndState(deploy)})`
     }),
   )
-  const caption = `The table covers the first ${seconds} s of each deploy. The parentheses say what
+  const caption = `${describeRun(results)} The release that answers 500 gets
+    ${results.plan.deploys.rounds} rounds, and the others one. The table covers the first ${seconds} s of each deploy. The parentheses say what
     clients got in the last of those seconds, so "errors" means that the count was still rising.`
   return [wrapText(caption), table]
 }
@@ -125,16 +160,26 @@ function renderThroughput(results: Results): string[] {
   const table = (title: string, scenario: string, servers: readonly Server[]) => {
     const seriesOf = (server: Server) => new Series(results, 'throughput', scenario, server)
     const ratio = `Ratio to ${serverNames[baseline]}`
-    const head = [title, 'Requests/s', ratio, 'CPU per request, us', 'Failed', 'Rounds']
+    const head = [
+      title,
+      'Requests/s',
+      ratio,
+      'CPU per request, us',
+      'Failed',
+      'Rounds',
+      'CPU ratio',
+    ]
     return serverTable(head, servers, (server) => {
       const series = seriesOf(server)
-      const ratios = server === baseline ? [] : series.ratiosTo(seriesOf(baseline), 'perSecond')
+      const ratiosOf = (figure: string) =>
+        server === baseline ? [] : series.ratiosTo(seriesOf(baseline), figure)
       return [
         formatNumber(series.median('perSecond')),
-        formatQuartiles(ratios),
+        formatQuartiles(ratiosOf('perSecond')),
         formatMeasure(series.median('cpuUs')),
         formatNumber(series.sum('failed')),
         formatNumber(series.rounds),
+        formatQuartiles(ratiosOf('cpuUs')),
       ]
     })
   }
@@ -145,22 +190,36 @@ function renderThroughput(results: Results): string[] {
     from the moment that all its workers listen.`
   return [
     wrapText(caption),
-    table('Keep-alive connections', 'keep-alive', mainServers),
-    table('New connections', 'new', mainServers),
+    table('Keep-alive connections', 'keep-alive', listServers(results, measuredServers)),
+    table('New connections', 'new', listServers(results, measuredServers)),
     wrapText(freshCaption),
-    table(`First ${freshSeconds} s`, 'fresh', throughputPair),
+    table(`First ${freshSeconds} s`, 'fresh', listServers(results, freshServers)),
   ]
 }
 
 function renderMemory(results: Results): string[] {
-  const afterLoad = `Total after ${formatNumber(results.plan.memory.requests)} requests`
-  const head = ['PSS in MB', 'Total at start', afterLoad, 'Of that, supervisor', 'Each worker']
-  const table = serverTable(head, mainServers, (server) => {
-    const series = new Series(results, 'memory', 'express', server)
-    const figures = ['startMb', 'totalMb', 'supervisorMb', 'workerMb']
-    return figures.map((figure) => formatNumber(series.median(figure)))
-  })
-  return [describeRounds(results, results.plan.memory.rounds), table]
+  const { rounds, requests, settleSeconds } = results.plan.memory
+  const seriesOf = (server: Server) => new Series(results, 'memory', 'express', server)
+  const servers = listServers(results, headlineServers)
+  const totals = ['startMb', 'peakMb', 'totalMb']
+  const titles = ['At start', 'Peak', 'Settled']
+  const sizes = serverTable(
+    ['PSS in MB', ...titles, 'Of that, supervisor', 'Each worker'],
+    servers,
+    (server) =>
+      [...totals, 'supervisorMb', 'workerMb'].map((figure) =>
+        formatNumber(seriesOf(server).median(figure)),
+      ),
+  )
+  const ratios = serverTable(
+    ['Ratio to pm2', ...titles],
+    servers.filter((server) => server !== 'pm2'),
+    (server) =>
+      totals.map((figure) => formatQuartiles(seriesOf(server).ratiosTo(seriesOf('pm2'), figure))),
+  )
+  const caption = `${describeRun(results)} Rounds: ${rounds}. The load is ${formatNumber(requests)}
+    requests, and the settled figure is read ${settleSeconds} s after the last.`
+  return [wrapText(caption), sizes, ratios]
 }
 
 function renderStart(results: Results): string[] {
@@ -171,8 +230,10 @@ function renderStart(results: Results): string[] {
     'Memory in MB',
     'Each worker: CPU in ms',
     'Memory in MB',
+    'Time, ratio to pm2',
   ]
-  const table = serverTable(head, mainServers, (server) => {
+  const pm2 = new Series(results, 'start', 'hello', 'pm2')
+  const table = serverTable(head, listServers(results, measuredServers), (server) => {
     const series = new Series(results, 'start', 'hello', server)
     return [
       formatQuartiles(series.values('startMs').map((ms) => ms / 1_000)),
@@ -180,6 +241,7 @@ function renderStart(results: Results): string[] {
         formatNumber(series.median(`${role}CpuMs`)),
         formatNumber(series.median(`${role}Mb`), 1),
       ]),
+      formatQuartiles(server === 'pm2' ? [] : series.ratiosTo(pm2, 'startMs')),
     ]
   })
   return [describeRounds(results, results.plan.start.rounds), table]
@@ -195,7 +257,7 @@ function renderLightLoad(results: Results): string[] {
     'Median latency, ms',
   ]
   const seriesOf = (server: Server) => new Series(results, 'light-load', 'hello', server)
-  const table = serverTable(head, mainServers, (server) => {
+  const table = serverTable(head, listServers(results, measuredServers), (server) => {
     const series = seriesOf(server)
     return [
       formatMeasure(series.median('cpuUs')),
@@ -215,8 +277,10 @@ function describeRounds(results: Results, rounds: number): string {
 
 /** Each returns the paragraphs and tables of its section. */
 export const sectionRenderers: Readonly<Record<SectionName, (results: Results) => string[]>> = {
+  spike: renderSpike,
   overload: renderOverload,
   harm: renderHarm,
+  tail: renderTail,
   latency: renderLatency,
   deploys: renderDeploys,
   throughput: renderThroughput,
