@@ -136,7 +136,7 @@ export const longTests = [
   'test/cli/ctl/ctl.test.ts',
   'test/cli/ctl/commands.test.ts',
   'test/cli/ctl/record-load.test.ts',
-  'test/compat/cli/crash-prone-server.test.ts',
+  'test/cli/ctl/compat/crash-prone-server.test.ts',
   'test/features/logs/standard-streams.test.ts',
   'test/features/apps/kid/listeners.test.ts',
   'test/features/apps/kid/pending-work.test.ts',

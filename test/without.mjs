@@ -26,7 +26,7 @@ const emptyRoots = {
 }
 
 function removeFeatures(src) {
-  for (const path of ['features', 'cli', 'compat/cli', 'tools', 'service.ts']) {
+  for (const path of ['features', 'cli', 'tools', 'service.ts']) {
     rmSync(join(src, path), { recursive: true })
   }
   mkdirSync(join(src, 'features'))

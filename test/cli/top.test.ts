@@ -1,6 +1,7 @@
 /** The screen of `preforkd top`: what each key does, and that it fits every terminal size. */
 
 import t from 'tap'
+import { completeStatus } from '../../src/cli/ctl/compat/server-status.js'
 import { formatKidDetails } from '../../src/cli/ctl/format-reports.js'
 import { drawSparkline } from '../../src/cli/ctl/top-header.js'
 import { renderScreen, type ScreenData } from '../../src/cli/ctl/top-screen.js'
@@ -12,7 +13,6 @@ import {
   type ViewState,
 } from '../../src/cli/ctl/top-view.js'
 import { formatTable } from '../../src/common/columns.js'
-import { completeStatus } from '../../src/compat/cli/server-status.js'
 import type { KidReport } from '../../src/features/admin/report/report.js'
 import { FakeServer } from '../features/admin/fake/reports.js'
 import { kidReport, now, statusResponse } from '../features/admin/fixed-reports.js'

@@ -2,8 +2,8 @@
 
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { completeStatus } from '../../src/cli/ctl/compat/server-status.js'
 import { formatServerStatus } from '../../src/cli/ctl/format-reports.js'
-import { completeStatus } from '../../src/compat/cli/server-status.js'
 import type { EventLoopReport } from '../../src/parent/reporting/feature-stats.js'
 import { sendRequest } from '../clients/http.js'
 import { ask as askAdmin, pollUntil } from '../features/admin/admin-client.js'

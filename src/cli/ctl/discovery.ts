@@ -2,11 +2,6 @@
 
 import { workingDirectory } from '../../common/directory.js'
 import { type PreforkdError, UsageError } from '../../common/errors.js'
-import {
-  crashProneServerError,
-  findServerThatWouldCrash,
-  wouldCrashOnConnect,
-} from '../../compat/cli/crash-prone-server.js'
 import { hasClosedListeners } from '../../core/state.js'
 import type { ListReport } from '../../features/admin/list-report.js'
 import { findProject } from '../../features/admin/project.js'
@@ -31,6 +26,11 @@ import {
   RequestRefusedError,
   SlowServerError,
 } from './client.js'
+import {
+  crashProneServerError,
+  findServerThatWouldCrash,
+  wouldCrashOnConnect,
+} from './compat/crash-prone-server.js'
 import type { StatusResponse } from './status-response.js'
 import type { AdminInvocation } from './usage.js'
 

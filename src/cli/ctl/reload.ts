@@ -4,12 +4,12 @@
  */
 
 import { setTimeout as sleep } from 'node:timers/promises'
-import { assertCanarySupport, assertEnvironmentSupport } from '../../compat/cli/older-server.js'
 import { defaultCheckDurationMs } from '../../core/rollout/verdict.js'
 import { validateReloadMode } from '../../parent/server/reload-mode.js'
 import type { ReloadReport } from '../../parent/server/reloads.js'
 import { formatCanaryHeadline, formatFailureComparison } from './canary-text.js'
 import { type ControlClient, RequestRefusedError } from './client.js'
+import { assertCanarySupport, assertEnvironmentSupport } from './compat/older-server.js'
 import { warnAboutOtherRelease } from './deploy-warnings.js'
 import { printDrainCutsAfterReload } from './drain-cuts.js'
 import type { StatusResponse } from './status-response.js'

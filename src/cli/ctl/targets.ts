@@ -3,12 +3,12 @@
 import { dirname } from 'node:path'
 import { isSameFile, workingDirectory } from '../../common/directory.js'
 import { type PreforkdError, UsageError } from '../../common/errors.js'
-import { findLegacyServerGroup } from '../../compat/cli/older-server.js'
 import type { ListMemberReport } from '../../features/admin/list-report.js'
 import { findProject } from '../../features/admin/project.js'
 import { readProcessStat } from '../../system/processes/stat.js'
 import { isOtherProject } from '../project-match.js'
 import { type ControlClient, NoServerError } from './client.js'
+import { findLegacyServerGroup } from './compat/older-server.js'
 import {
   belongsToCurrentUser,
   type FoundServer,

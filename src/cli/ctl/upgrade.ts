@@ -1,9 +1,9 @@
 /** `preforkd ctl upgrade`: replaces the parent, and says if that has not changed its Node.js. */
 
 import { isSameFile } from '../../common/directory.js'
-import { fetchNodeForUpgrade } from '../../compat/cli/older-server.js'
 import { resolvePreforkdCommand } from '../../system/processes/preforkd-command.js'
 import { runningExecutable } from '../../system/processes/start-process.js'
+import { fetchNodeForUpgrade } from './compat/older-server.js'
 import { appForksWarning, fetchStatusIfPossible, printWarning } from './deploy-warnings.js'
 import type { ReloadContext } from './reload.js'
 

@@ -1,7 +1,7 @@
 /** Chooses the logs that `preforkd logs` shows, among those of running and of earlier servers. */
 
-import { inferProjects } from '../../compat/cli/server-status.js'
 import type { Project } from '../../features/admin/project.js'
+import { inferProjects } from '../ctl/compat/server-status.js'
 import { chooseServer, findServers } from '../ctl/discovery.js'
 import { parseResponseBody } from '../ctl/response-validation.js'
 import { isOtherProject } from '../project-match.js'

@@ -5,8 +5,8 @@
 
 import { isSameFile } from '../../common/directory.js'
 import { PreforkdError } from '../../common/errors.js'
-import { mayBeStartedFrom } from '../../compat/cli/server-status.js'
 import { isStartedByPreforkd } from '../../features/service/supervised.js'
+import { mayBeStartedFrom } from '../ctl/compat/server-status.js'
 import {
   belongsToCurrentUser,
   type FoundServer,

@@ -4,7 +4,7 @@
  */
 
 import { KidError } from '../../common/errors.js'
-import { legacyClusterRole, mayBePrimary } from '../../compat/kid/older-parent.js'
+import { legacyClusterRole, mayBePrimary } from '../../compat/older-parent.js'
 import type { KidFeature } from '../../kid/lifecycle/feature.js'
 import type { KidProcess } from '../../kid/lifecycle/kid-process.js'
 import { appKidKey } from '../../kid/runtime/handler/shared-symbols.js'

@@ -2,7 +2,7 @@
 
 import { AsyncResource } from 'node:async_hooks'
 import type { Socket } from 'node:net'
-import type { WorkV2 } from '../../compat/kid/slot-v2.js'
+import type { WorkV2 } from '../../kid/runtime/compat/slot-v2.js'
 import type { Slot, Work } from '../../kid/runtime/contract.js'
 import { RequestWait } from './request-wait.js'
 import type { ConnectionResponses } from './responses.js'

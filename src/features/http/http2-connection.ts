@@ -5,8 +5,8 @@
 
 import type { IncomingHttpHeaders, ServerHttp2Session, ServerHttp2Stream } from 'node:http2'
 import type { Socket } from 'node:net'
-import { resolveSlot } from '../../compat/kid/older-kid.js'
 import { closeReason, type RequestFacts } from '../../kid/runtime/close-reason.js'
+import { resolveSlot } from '../../kid/runtime/compat/older-kid.js'
 import type { ConnectionActivity, ResponseKind, Slot } from '../../kid/runtime/contract.js'
 import { afterNextPollPhase } from '../../kid/runtime/handler/after-poll.js'
 import type { Kid } from '../../kid/runtime/handler/handler.js'

@@ -4,7 +4,7 @@
 
 import type { Socket } from 'node:net'
 import type { Readable, Writable } from 'node:stream'
-import { resolveSlot } from '../../compat/kid/older-kid.js'
+import { resolveSlot } from '../../kid/runtime/compat/older-kid.js'
 import { setReadTimeout } from '../../kid/runtime/handler/after-poll.js'
 import { type ErrorOrigin, forwardAppError } from '../../kid/runtime/handler/app-errors.js'
 import type { Handler, Kid } from '../../kid/runtime/handler/handler.js'

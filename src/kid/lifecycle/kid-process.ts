@@ -1,7 +1,7 @@
 /** The state of a Node.js kid process, and its reactions to commands and signals. */
 
 import type { LogEvent } from '../../common/log-events.js'
-import { hasOwnProcessGroup } from '../../compat/kid/older-parent.js'
+import { hasOwnProcessGroup } from '../../compat/older-parent.js'
 import type { HeapCommand } from '../../protocol/commands.js'
 import { STOPPED_LISTENING, type Status } from '../../protocol/statuses.js'
 import { slotOf } from '../runtime/contract.js'

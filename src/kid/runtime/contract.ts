@@ -110,7 +110,7 @@ export type PeerKind = 'local' | 'proxyProtocol' | 'remote'
 
 /**
  * A protocol's access to the slot scheduler, for one connection. Other releases reach it through
- * src/compat/kid. After any change to it or its parts, give `slotKey` a new number.
+ * src/kid/runtime/compat. After any change to it or its parts, give `slotKey` a new number.
  */
 export interface Slot extends ConnectionFacts {
   /**
@@ -176,7 +176,7 @@ export interface Parking extends KidParkingState {
 
 /**
  * The slot of the connection that `kid` belongs to, if any. Code that an app imports may run under
- * a kid of another release, and uses `resolveSlot` of src/compat/kid instead.
+ * a kid of another release, and uses `resolveSlot` of src/kid/runtime/compat instead.
  */
 export function slotOf(kid: object): Slot | undefined {
   return (kid as { [slotKey]?: Slot })[slotKey]

@@ -6,10 +6,7 @@
 import { type ListenOptions, type Server, Socket } from 'node:net'
 import { resolve } from 'node:path'
 import { canonicalHost } from '../../../common/ip-address.js'
-import {
-  defaultMaxSharedAddresses,
-  immediateCloseRequest,
-} from '../../../compat/kid/older-parent.js'
+import { defaultMaxSharedAddresses, immediateCloseRequest } from '../../../compat/older-parent.js'
 import { writeLogLine } from '../../../kid/runtime/handler/log.js'
 import type { KidStartupInfo } from '../../../kid/runtime/loop/startup-info.js'
 import type { KidSettings } from '../../../protocol/kid-settings.js'

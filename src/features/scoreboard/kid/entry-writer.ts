@@ -3,7 +3,7 @@
  * than a microsecond.
  */
 
-import { countStatusForOlderParent } from '../../../compat/kid/older-parent.js'
+import { countStatusForOlderParent } from '../../../compat/older-parent.js'
 import type { ObservedRequest, RequestObserver } from '../../../kid/runtime/requests.js'
 import type { EventLoopRecorder } from '../../../system/event-loop.js'
 import {

@@ -1,13 +1,13 @@
 /** The set of a kid's connections: starts, finds, polls, detaches and destroys them. */
 
 import type { Socket } from 'node:net'
-import { acceptedSocketOf } from '../../../compat/kid/older-app.js'
 import type { OrderCommand } from '../../../protocol/commands.js'
 import { ADOPTED_SEQ, MAX_REPORTED_CONNECTIONS } from '../../../protocol/limits.js'
 import {
   maxConnectionsPerKid,
   maxParkedPerKid,
 } from '../../../system/processes/descriptor-limits.js'
+import { acceptedSocketOf } from '../compat/older-app.js'
 import type { Serve, ServedConnection } from '../contract.js'
 import { ArraySet } from '../handler/array-set.js'
 import type { Detached, KidListener } from '../handler/handler.js'

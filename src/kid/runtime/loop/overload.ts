@@ -1,9 +1,6 @@
 /** Overload protection in a kid: feeds the load meter, and carries out the admission decision. */
 
-import {
-  acceptsAbandonedStatus,
-  reportableOverloadLevel,
-} from '../../../compat/kid/older-parent.js'
+import { acceptsAbandonedStatus, reportableOverloadLevel } from '../../../compat/older-parent.js'
 import { canReorderQueue } from '../../../core/listeners/queue-order.js'
 import { MAX_CONNECTION_COUNT } from '../../../protocol/limits.js'
 import type { OverloadLevel, Status } from '../../../protocol/statuses.js'

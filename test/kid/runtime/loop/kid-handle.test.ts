@@ -1,8 +1,8 @@
 /** The `kid` object that handlers get. */
 
 import { test } from 'tap'
-import { slotV1Key } from '../../../../src/compat/kid/slot-v1.js'
-import { slotV2Key } from '../../../../src/compat/kid/slot-v2.js'
+import { slotV1Key } from '../../../../src/kid/runtime/compat/slot-v1.js'
+import { slotV2Key } from '../../../../src/kid/runtime/compat/slot-v2.js'
 import { slotOf } from '../../../../src/kid/runtime/contract.js'
 import { addExitHook } from '../../../../src/kid/runtime/handler/exit-hooks.js'
 import type { Kid } from '../../../../src/kid/runtime/handler/handler.js'

@@ -1,8 +1,8 @@
 /** The slot that a kid offers to an app with an older copy of preforkd/http. */
 
 import t from 'tap'
-import { createSlotV1 } from '../../../src/compat/kid/slot-v1.js'
-import type { Work } from '../../../src/kid/runtime/contract.js'
+import { createSlotV1 } from '../../../../src/kid/runtime/compat/slot-v1.js'
+import type { Work } from '../../../../src/kid/runtime/contract.js'
 
 /** A kid with a single slot, and a first-come queue. */
 function setUp() {

@@ -1,6 +1,6 @@
 /** Adapts a kid of another release to this copy of preforkd/http or preforkd/scgi. */
 
-import { AbandonedWork, type AppTask } from '../../kid/runtime/abandoned-work.js'
+import { AbandonedWork, type AppTask } from '../abandoned-work.js'
 import {
   type ConnectionActivity,
   type Parking,
@@ -8,8 +8,8 @@ import {
   type Slot,
   slotOf,
   type Work,
-} from '../../kid/runtime/contract.js'
-import type { Kid } from '../../kid/runtime/handler/handler.js'
+} from '../contract.js'
+import type { Kid } from '../handler/handler.js'
 import { type SlotV2, slotV2Key } from './slot-v2.js'
 
 /** Stands in for the poll of the drain, in a kid that has none. */

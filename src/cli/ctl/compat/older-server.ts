@@ -3,9 +3,9 @@
  * misunderstand.
  */
 
-import { type ControlClient, RequestRefusedError } from '../../cli/ctl/client.js'
-import { type FoundServer, supervisorPid } from '../../cli/ctl/discovery.js'
-import type { StatusResponse } from '../../cli/ctl/status-response.js'
+import { type ControlClient, RequestRefusedError } from '../client.js'
+import { type FoundServer, supervisorPid } from '../discovery.js'
+import type { StatusResponse } from '../status-response.js'
 
 /**
  * Such a server would deploy to every kid at once. `status` is undefined if the server could not

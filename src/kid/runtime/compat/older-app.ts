@@ -1,8 +1,8 @@
 /** Adapts this kid to an app that imports preforkd/http or preforkd/scgi from another release. */
 
 import type { Socket } from 'node:net'
-import { canPark } from '../../kid/runtime/close-reason.js'
-import type { ConnectionActivity, ResponseKind, Slot, Work } from '../../kid/runtime/contract.js'
+import { canPark } from '../close-reason.js'
+import type { ConnectionActivity, ResponseKind, Slot, Work } from '../contract.js'
 import type { SlotV2 } from './slot-v2.js'
 
 /** On a TLS socket: the accepted socket under it. */

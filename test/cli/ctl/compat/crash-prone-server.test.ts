@@ -6,15 +6,15 @@ import { closeSync, copyFileSync, mkdirSync, openSync, rmSync, writeFileSync } f
 import { dirname, join } from 'node:path'
 import type { Readable } from 'node:stream'
 import { type Test, test } from 'tap'
-import { chooseServer } from '../../../src/cli/ctl/discovery.js'
 import {
   findServerThatWouldCrash,
   wouldCrashOnConnect,
-} from '../../../src/compat/cli/crash-prone-server.js'
-import { controlAddress } from '../../../src/features/admin/control-socket.js'
-import { closeListener } from '../../../src/system/sockets/listeners.js'
-import { openListener } from '../../../src/system/sockets/open-listener.js'
-import { shortTempDirectory } from '../../harness/addresses.js'
+} from '../../../../src/cli/ctl/compat/crash-prone-server.js'
+import { chooseServer } from '../../../../src/cli/ctl/discovery.js'
+import { controlAddress } from '../../../../src/features/admin/control-socket.js'
+import { closeListener } from '../../../../src/system/sockets/listeners.js'
+import { openListener } from '../../../../src/system/sockets/open-listener.js'
+import { shortTempDirectory } from '../../../harness/addresses.js'
 
 /** A release whose "addon" is a copy of `cat`, so that running it maps the file. */
 function createRelease(t: Test) {

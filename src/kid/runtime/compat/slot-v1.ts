@@ -1,6 +1,6 @@
 /** Offers a slot as version 1, to an app that imports the first release's preforkd/http. */
 
-import { Work } from '../../kid/runtime/contract.js'
+import { Work } from '../contract.js'
 import type { SlotV2 } from './slot-v2.js'
 
 /** On a kid: the version 1 slot of its connection. */

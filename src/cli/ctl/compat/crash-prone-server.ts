@@ -5,15 +5,15 @@
 
 import { existsSync, statSync } from 'node:fs'
 import { basename, isAbsolute, join } from 'node:path'
-import { RequestRefusedError } from '../../cli/ctl/client.js'
-import { environmentNames } from '../../protocol/limits.js'
-import { listPids, openFilesOf } from '../../system/processes/proc.js'
+import { environmentNames } from '../../../protocol/limits.js'
+import { listPids, openFilesOf } from '../../../system/processes/proc.js'
 import {
   pathInRootOf,
   readInitialVariable,
   readMemoryMaps,
-} from '../../system/processes/process-info.js'
-import { readUnixSockets } from '../../system/sockets/network-namespace.js'
+} from '../../../system/processes/process-info.js'
+import { readUnixSockets } from '../../../system/sockets/network-namespace.js'
+import { RequestRefusedError } from '../client.js'
 
 /*
  * A parent of release 0.1.0 loads its admin interface when the first client connects. If a deploy

@@ -3,7 +3,7 @@
  * different releases. It is frozen. older-app.ts offers it, and older-kid.ts consumes it.
  */
 
-import type { ResponseKind, Work } from '../../kid/runtime/contract.js'
+import type { ResponseKind, Work } from '../contract.js'
 
 /** On a kid: the `SlotV2` of its connection. */
 export const slotV2Key = Symbol.for('preforkd.slot.2')

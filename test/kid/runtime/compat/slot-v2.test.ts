@@ -1,16 +1,16 @@
 /** A connection's slot and socket owner, between a kid and an app of different releases. */
 
 import { test } from 'tap'
-import { SlotV2Adapter } from '../../../src/compat/kid/older-app.js'
-import { resolveSlot } from '../../../src/compat/kid/older-kid.js'
-import { type SlotV2, slotV2Key } from '../../../src/compat/kid/slot-v2.js'
-import { adaptSocketOwner } from '../../../src/compat/kid/socket-owner.js'
-import { SocketConnection } from '../../../src/features/handlers/sockets/socket-connection.js'
-import { closeReason } from '../../../src/kid/runtime/close-reason.js'
-import { type Slot, Work } from '../../../src/kid/runtime/contract.js'
-import { FakeClock } from '../../harness/fake-clock.js'
-import { createFakeSlot, type SlotMembers } from '../../kid/runtime/fake-slot.js'
-import { repeat, TestKid } from '../../kid/runtime/loop/test-kid.js'
+import { adaptSocketOwner } from '../../../../src/compat/socket-owner.js'
+import { SocketConnection } from '../../../../src/features/handlers/sockets/socket-connection.js'
+import { closeReason } from '../../../../src/kid/runtime/close-reason.js'
+import { SlotV2Adapter } from '../../../../src/kid/runtime/compat/older-app.js'
+import { resolveSlot } from '../../../../src/kid/runtime/compat/older-kid.js'
+import { type SlotV2, slotV2Key } from '../../../../src/kid/runtime/compat/slot-v2.js'
+import { type Slot, Work } from '../../../../src/kid/runtime/contract.js'
+import { FakeClock } from '../../../harness/fake-clock.js'
+import { createFakeSlot, type SlotMembers } from '../fake-slot.js'
+import { repeat, TestKid } from '../loop/test-kid.js'
 
 const request = { isKeepAliveDisabled: false, waitedMs: 0, exceedsProxyLimit: false }
 

@@ -1,10 +1,14 @@
 /** Completes the status of a server of an earlier release, so that commands see only today's. */
 
 import { dirname } from 'node:path'
-import type { StatusResponse } from '../../cli/ctl/status-response.js'
-import { isSameFile, resolveDirectorySymlinks } from '../../common/directory.js'
-import { findProject, findProjectOrDirectory, type Project } from '../../features/admin/project.js'
-import { workingDirectoryLink } from '../../system/processes/process-info.js'
+import { isSameFile, resolveDirectorySymlinks } from '../../../common/directory.js'
+import {
+  findProject,
+  findProjectOrDirectory,
+  type Project,
+} from '../../../features/admin/project.js'
+import { workingDirectoryLink } from '../../../system/processes/process-info.js'
+import type { StatusResponse } from '../status-response.js'
 
 /** What some releases omit. `crashes` and `release` stay undefined, because they are unknown. */
 type AddedField =

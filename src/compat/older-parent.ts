@@ -1,8 +1,8 @@
 /** Adapts this kid to a parent of an earlier release. ../kid-settings.ts adapts its settings. */
 
-import type { KidSettings } from '../../protocol/kid-settings.js'
-import type { OverloadLevel } from '../../protocol/statuses.js'
-import type { DecodedKidSettings } from '../kid-settings.js'
+import type { KidSettings } from '../protocol/kid-settings.js'
+import type { OverloadLevel } from '../protocol/statuses.js'
+import type { DecodedKidSettings } from './kid-settings.js'
 
 /** How many addresses of one family the kids can share, if the parent does not send the number. */
 export const defaultMaxSharedAddresses = 12

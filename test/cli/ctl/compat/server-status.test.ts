@@ -1,10 +1,10 @@
 /** What commands print for a server whose release omits fields of the status. */
 
 import { test } from 'tap'
-import { runCtlCommand } from '../../../src/cli/ctl/commands.js'
-import { formatServerList } from '../../../src/cli/ctl/format-reports.js'
-import { startMockControl } from '../../cli/ctl/mock-control.js'
-import { now, serverReport } from '../../features/admin/fixed-reports.js'
+import { runCtlCommand } from '../../../../src/cli/ctl/commands.js'
+import { formatServerList } from '../../../../src/cli/ctl/format-reports.js'
+import { now, serverReport } from '../../../features/admin/fixed-reports.js'
+import { startMockControl } from '../mock-control.js'
 
 const addedFields =
   /^(canary|crashes|failing|findings|gaveUp|overloadToldSince|programForks|projects)$/

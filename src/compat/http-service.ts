@@ -1,6 +1,6 @@
 /** Checks the result of `http()`, which may come from another release's preforkd/http. */
 
-import { KidError } from '../../common/errors.js'
+import { KidError } from '../common/errors.js'
 
 /** The version of `HttpService`. */
 export const httpServiceVersion = 1
