@@ -3,4 +3,4 @@
 import './common/unbundled.js'
 
 export { createService } from './features/in-parent.js'
-export type { Service, ServiceSource } from './features/service/service.js'
+export type { Service, ServiceSource } from './features/operations/service/service.js'

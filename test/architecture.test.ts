@@ -367,7 +367,7 @@ const hiddenWiring: readonly [sentence: string, pattern: RegExp, where: RegExp][
   [
     'patches a prototype of ours',
     /(set|Propert(y|ies))\((Server|KidHandle)\.prototype/,
-    /^(?!features\/apps\/kid\/)/,
+    /^(?!features\/serving\/apps\/kid\/)/,
   ],
   [
     "imports the parent's raw state instead of its view",
@@ -439,7 +439,7 @@ t.test(
     // measures itself. 0 stands for a kid's own group. The group of a unit outlives its first
     // process.
     const exemptPattern =
-      /^(tools\/herd\/|(parent\/kids\/process-tree|features\/handlers\/command\/program|features\/apps\/unit\/parent\/worker-process|cli\/scouting)\.ts$)/
+      /^(tools\/herd\/|(parent\/kids\/process-tree|features\/serving\/handlers\/command\/program|features\/serving\/apps\/unit\/parent\/worker-process|cli\/scouting)\.ts$)/
     for (const [path, text] of readSource()) {
       if (exemptPattern.test(path)) continue
       t.notMatch(

@@ -14,17 +14,17 @@ import { allowedNextStages } from '../src/core/kids/stages.js'
 import { newState } from '../src/core/state.js'
 import { step } from '../src/core/state-machine.js'
 import {
-  LINGER_TIMEOUT_MS,
-  MAX_LINGER_BYTES,
-} from '../src/features/handlers/sockets/lingering-close.js'
-import { defaultScgiLimits } from '../src/features/scgi/limits.js'
-import {
   actionForSignal,
   handledSignals,
   type Signal,
   type SignalAction,
   type SignalContext,
-} from '../src/features/service/signal-actions.js'
+} from '../src/features/operations/service/signal-actions.js'
+import {
+  LINGER_TIMEOUT_MS,
+  MAX_LINGER_BYTES,
+} from '../src/features/serving/handlers/sockets/lingering-close.js'
+import { defaultScgiLimits } from '../src/features/serving/scgi/limits.js'
 import { hookOptionDefinitions } from '../src/options/definitions/hooks.js'
 import {
   formatDefaultValue,

@@ -17,7 +17,15 @@ test('test groups: every file is in exactly one process', async (t) => {
 
 test('test groups: a new file changes neither the group nor the order of any other', async (t) => {
   const before = groupIntoProcesses(files)
-  for (const folder of ['', 'cli/', 'core/', 'features/http/', 'process/', 'system/', 'new/']) {
+  for (const folder of [
+    '',
+    'cli/',
+    'core/',
+    'features/serving/http/',
+    'process/',
+    'system/',
+    'new/',
+  ]) {
     const newFile = `test/${folder}a-new-file.test.ts`
     const after = groupIntoProcesses([...files, newFile])
       .map((group) => ({ ...group, files: group.files.filter((file) => file !== newFile) }))

@@ -103,7 +103,7 @@ export const longTests = [
   // All variants of app settings, certificates and waiting requests. The user tests cover each of
   // them once.
   'test/conformance/suites/preloads.test.ts',
-  'test/features/http/own-limits.test.ts',
+  'test/features/serving/http/own-limits.test.ts',
   'test/process/requests.test.ts',
   'test/process/tls.test.ts',
   // Programs under node and under preforkd, in every way to load them.
@@ -137,13 +137,13 @@ export const longTests = [
   'test/cli/ctl/commands.test.ts',
   'test/cli/ctl/record-load.test.ts',
   'test/cli/ctl/compat/crash-prone-server.test.ts',
-  'test/features/logs/standard-streams.test.ts',
-  'test/features/apps/kid/listeners.test.ts',
-  'test/features/apps/kid/pending-work.test.ts',
-  'test/features/apps/parent/app-listeners.test.ts',
-  'test/features/apps/parent/slow-starts.test.ts',
-  'test/features/apps/unit/workers.test.ts',
-  'test/features/stacks/inspection.test.ts',
+  'test/features/monitoring/logs/standard-streams.test.ts',
+  'test/features/serving/apps/kid/listeners.test.ts',
+  'test/features/serving/apps/kid/pending-work.test.ts',
+  'test/features/serving/apps/parent/app-listeners.test.ts',
+  'test/features/serving/apps/parent/slow-starts.test.ts',
+  'test/features/serving/apps/unit/workers.test.ts',
+  'test/features/monitoring/stacks/inspection.test.ts',
   'test/kid/lifecycle/kid-process.test.ts',
   'test/kid/lifecycle/startup.test.ts',
   // Other slow tests.
@@ -172,5 +172,5 @@ export const longTests = [
   'test/process/secure-apps.test.ts',
   'test/process/waiting-requests.test.ts',
   'test/process/abandoned-requests.test.ts',
-  'test/features/service/orphans.test.ts',
+  'test/features/operations/service/orphans.test.ts',
 ]

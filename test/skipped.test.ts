@@ -17,7 +17,7 @@ const allowedRootChecks: Readonly<Record<string, string>> = {
   'start.mjs': 'root has no use for XDG_RUNTIME_DIR',
   'faults/requirements.ts': 'it decides which fault rows are skipped',
   'features/admin/page.test.ts': 'Chromium needs a flag as root',
-  'features/logs/log-file.test.ts': 'skips one test as root, and one as another user',
+  'features/monitoring/logs/log-file.test.ts': 'skips one test as root, and one as another user',
   'sessions/socket-io.ts': 'Chromium needs a flag as root',
   'cli/user-session.ts': 'root switches to an ordinary user, and then runs the same tests',
   'system/identity.test.ts': 'it works for any user except root',

@@ -6,7 +6,7 @@
 import { execFile } from 'node:child_process'
 import { readFile } from 'node:fs/promises'
 import { promisify } from 'node:util'
-import { updatedVariables } from '../features/service/environment-update.js'
+import { updatedVariables } from '../features/operations/service/environment-update.js'
 import { parseNodeFlags, unsupportedFlagReason } from '../options/node-flags.js'
 import { pinVariables } from '../parent/kids/spawn/environment.js'
 import { nodeExecutable } from '../system/processes/start-process.js'

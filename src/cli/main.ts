@@ -4,7 +4,7 @@
 
 import { firstLineOfError, PreforkdError, SystemError } from '../common/errors.js'
 import { assertNotWindows } from '../common/platform.js'
-import { startBufferingSignals } from '../features/service/signals.js'
+import { startBufferingSignals } from '../features/operations/service/signals.js'
 import { exitCommand } from './output-errors.js'
 import { reexecWithoutPreloads } from './reexec.js'
 
@@ -23,7 +23,7 @@ async function main(): Promise<number> {
  */
 async function reportFailureToOldParent(reason: string): Promise<void> {
   if (process.env.PREFORKD_BEQUEST === undefined) return
-  const { Handover } = await import('../features/service/system/handover.js')
+  const { Handover } = await import('../features/operations/service/system/handover.js')
   Handover.takeFromEnvironment(process.env)?.discard(reason)
 }
 

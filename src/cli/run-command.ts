@@ -2,8 +2,8 @@
 
 import { workingDirectory } from '../common/directory.js'
 import { exitCodes, UsageError } from '../common/errors.js'
-import { takeBufferedSignals } from '../features/service/signals.js'
-import { isStartedByPreforkd } from '../features/service/supervised.js'
+import { takeBufferedSignals } from '../features/operations/service/signals.js'
+import { isStartedByPreforkd } from '../features/operations/service/supervised.js'
 import { originalEnvironment } from './configuration-environment.js'
 import { MultipleServersError } from './configuration-file.js'
 import { daemonVariable } from './daemon/reports.js'

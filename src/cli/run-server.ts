@@ -1,7 +1,7 @@
 /** Runs one server, checks it, or prints its options, depending on the flags. */
 
 import { exitCodes } from '../common/errors.js'
-import { inheritedAddresses } from '../features/service/system/handover-format.js'
+import { inheritedAddresses } from '../features/operations/service/system/handover-format.js'
 import { runsSingleCopy } from '../options/definitions/pool.js'
 import { listenChosenByApp } from '../options/definitions/serving.js'
 import { hasClients } from '../options/listen-address.js'

@@ -2,9 +2,12 @@
 
 import { exitCodes, PreforkdError } from '../common/errors.js'
 import { createServiceFromOptions } from '../features/in-parent.js'
-import { logUncaughtHookErrors } from '../features/service/hooks.js'
-import type { Service } from '../features/service/service.js'
-import { connectToSupervisor, isStartedByPreforkd } from '../features/service/supervised.js'
+import { logUncaughtHookErrors } from '../features/operations/service/hooks.js'
+import type { Service } from '../features/operations/service/service.js'
+import {
+  connectToSupervisor,
+  isStartedByPreforkd,
+} from '../features/operations/service/supervised.js'
 import type { OptionName } from '../options/registry.js'
 import type { FileTrust } from '../system/processes/file-trust.js'
 import { releaseFreeMemory, shrinkHeap } from '../system/processes/own-memory.js'

@@ -1,4 +1,4 @@
-/** The public types of messaging. src/features/messages implements them. */
+/** The public types of messaging. src/features/serving/messages implements them. */
 
 /** A message's payload: any JSON value, or bytes. Bytes arrive as a Buffer. */
 // biome-ignore lint/suspicious/noExplicitAny: only the program that listens for a message knows what it carries

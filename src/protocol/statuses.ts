@@ -195,7 +195,7 @@ function parseTextStatus(line: string, type: 'label' | 'client'): Status | strin
  * - `abandoned`, `overload`, `queues`, `queued`: see core/listeners/newest-first.ts.
  * - `adopted`: the kid has accepted connections from other kids, without an order. They are parked.
  * - `sessions`: whether clients have used the kid's sessions recently, so that it must not retire.
- * - `heap`: a piece of a message for `leakGuard`: see features/memory/protocol.ts.
+ * - `heap`: a piece of a message for `leakGuard`: see features/monitoring/memory/protocol.ts.
  */
 export function formatStatus(status: Status): string {
   switch (status.type) {

@@ -9,7 +9,7 @@ import { readConfiguration } from '../../src/cli/configuration.js'
 import { parseFlags } from '../../src/cli/flags.js'
 import { applyPortVariable } from '../../src/cli/run-server.js'
 import type { ServerFlags } from '../../src/cli/server-flags.js'
-import { checkAppEntryFile } from '../../src/features/apps/entry-file.js'
+import { checkAppEntryFile } from '../../src/features/serving/apps/entry-file.js'
 import { CliRun, fixture } from '../harness/run.js'
 
 const serverFlags = (argv: readonly string[]) => parseFlags(argv) as ServerFlags

@@ -6,9 +6,9 @@ import {
   actionForSignal,
   handledSignals,
   type Signal,
-} from '../../src/features/service/signal-actions.js'
+} from '../../src/features/operations/service/signal-actions.js'
 import type { ServerState } from '../../src/parent/server/states.js'
-import { stateAfterAction } from '../features/service/state-after-signal.js'
+import { stateAfterAction } from '../features/operations/service/state-after-signal.js'
 import { isAlive, waitUntil } from '../harness/processes.js'
 import { fixture } from '../harness/run.js'
 import { ServerUnderLoad } from '../process/deploy.js'

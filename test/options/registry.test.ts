@@ -22,7 +22,7 @@ const readerFolders: Readonly<Record<OptionConsumer, readonly string[]>> = {
   parent: ['parent', 'system', 'features'],
   core: ['core'],
   kid: ['kid', 'features'],
-  command: ['features/service', 'features/watch', 'cli'],
+  command: ['features/operations/service', 'features/operations/watch', 'cli'],
 }
 
 /** Options that are read under another name: through `serves`, the pool size or `hooks`. */

@@ -4,11 +4,11 @@
  */
 
 import { test } from 'tap'
-import { encodeFrame, FrameReader } from '../../src/features/messages/ipc/frames.js'
-import { Store } from '../../src/features/messages/parent/store.js'
-import { AggregatedMetrics } from '../../src/features/metrics/aggregated-metrics.js'
-import { InspectorNotices } from '../../src/features/stacks/inspector-notices.js'
-import { parseLoadedFile } from '../../src/features/watch/loaded-files.js'
+import { AggregatedMetrics } from '../../src/features/monitoring/metrics/aggregated-metrics.js'
+import { InspectorNotices } from '../../src/features/monitoring/stacks/inspector-notices.js'
+import { parseLoadedFile } from '../../src/features/operations/watch/loaded-files.js'
+import { encodeFrame, FrameReader } from '../../src/features/serving/messages/ipc/frames.js'
+import { Store } from '../../src/features/serving/messages/parent/store.js'
 import { KidOutput } from '../../src/parent/kids/kid-output.js'
 import { readLines } from '../../src/parent/kids/line-pipe.js'
 import { outputLogLine } from '../../src/parent/reporting/output-record.js'

@@ -2,7 +2,7 @@
 
 import { test } from 'tap'
 import type { KillReason } from '../../src/core/events.js'
-import { slowRequestLine } from '../../src/features/scoreboard/parent/slow-requests.js'
+import { slowRequestLine } from '../../src/features/monitoring/scoreboard/parent/slow-requests.js'
 import type { KidExit } from '../../src/parent/kids/kid-process.js'
 import {
   blockedLogLine,

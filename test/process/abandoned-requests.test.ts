@@ -6,7 +6,7 @@
 import { connect, constants } from 'node:http2'
 import { text } from 'node:stream/consumers'
 import { Connection, fetchBody } from '../clients/http.js'
-import { rawGet, rawPost } from '../features/http/test-server.js'
+import { rawGet, rawPost } from '../features/serving/http/test-server.js'
 import { adjustedNow } from '../harness/adjusted-timeout.js'
 import { withTimeout } from '../harness/processes.js'
 import { fixture, withServer } from '../harness/test-server.js'

@@ -9,7 +9,7 @@ import { existsSync, rmSync } from 'node:fs'
 import { connect } from 'node:http2'
 import { fetchBody, sendRequest } from '../clients/http.js'
 import { resolveEndpoint } from '../clients/tcp.js'
-import { rawGet } from '../features/http/test-server.js'
+import { rawGet } from '../features/serving/http/test-server.js'
 import { waitUntil, withTimeout } from '../harness/processes.js'
 import {
   fixture,

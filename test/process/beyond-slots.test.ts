@@ -4,7 +4,7 @@
  */
 
 import { fetchBody } from '../clients/http.js'
-import { rawGet } from '../features/http/test-server.js'
+import { rawGet } from '../features/serving/http/test-server.js'
 import { fixture, withServer } from '../harness/test-server.js'
 
 const app = fixture('listening/patient.js')

@@ -1,7 +1,7 @@
 /** The clients that a real kid lists when the parent requests a report. */
 
 import type { Server } from '../../src/parent/server/server.js'
-import { rawGet } from '../features/http/test-server.js'
+import { rawGet } from '../features/serving/http/test-server.js'
 import { defaultTimeoutMs } from '../harness/processes.js'
 import { withServer } from '../harness/test-server.js'
 import { httpApp } from './helpers.js'

@@ -3,7 +3,7 @@
 import { spawnSync } from 'node:child_process'
 import { Connection, sendRequest } from '../clients/http.js'
 import { type ClientOptions, portOf } from '../clients/tcp.js'
-import { rawGet, rawPost } from '../features/http/test-server.js'
+import { rawGet, rawPost } from '../features/serving/http/test-server.js'
 import { handlerOptions, type ServerOptions, withServer } from '../harness/test-server.js'
 import { httpApp, isIdle } from './helpers.js'
 import { findProgram, skipIfMissing } from './peers.js'

@@ -6,7 +6,7 @@
 import { once } from 'node:events'
 import { fetchBody } from '../clients/http.js'
 import type { Client } from '../clients/tcp.js'
-import { rawGet } from '../features/http/test-server.js'
+import { rawGet } from '../features/serving/http/test-server.js'
 import { letTimePass, withTimeout } from '../harness/processes.js'
 import { handlerOptions, type TestServer, withServer } from '../harness/test-server.js'
 import { useRealTimeScale } from '../harness/time-scale.js'

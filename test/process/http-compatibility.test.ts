@@ -4,7 +4,7 @@
  */
 
 import { sendRequest } from '../clients/http.js'
-import { rawGet } from '../features/http/test-server.js'
+import { rawGet } from '../features/serving/http/test-server.js'
 import { letTimePass } from '../harness/processes.js'
 import { withServer } from '../harness/test-server.js'
 import { httpApp } from './helpers.js'

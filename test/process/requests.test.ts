@@ -5,7 +5,7 @@
 
 import { Connection, sendRequest } from '../clients/http.js'
 import { adminPort, ask as askAdmin, pollUntil } from '../features/admin/admin-client.js'
-import { request } from '../features/scgi/requests.js'
+import { request } from '../features/serving/scgi/requests.js'
 import { letTimePass } from '../harness/processes.js'
 import { fixture, handlerOptions, socketPath, withServer } from '../harness/test-server.js'
 import { useRealTimeScale } from '../harness/time-scale.js'

@@ -1,8 +1,8 @@
 /** Clients that close in every possible way are all served, and leave no slot occupied. */
 
 import { test } from 'tap'
-import { rawGet } from '../features/http/test-server.js'
-import { request } from '../features/scgi/requests.js'
+import { rawGet } from '../features/serving/http/test-server.js'
+import { request } from '../features/serving/scgi/requests.js'
 import { adjustedNow } from '../harness/adjusted-timeout.js'
 import { withTimeout } from '../harness/processes.js'
 import { fixture, handlerOptions, type ServerOptions, withServer } from '../harness/test-server.js'

@@ -1,6 +1,6 @@
 /** Connection timeouts, and that a stalled parent does not blame its kids for the delay. */
 
-import { rawGet } from '../features/http/test-server.js'
+import { rawGet } from '../features/serving/http/test-server.js'
 import { blockEventLoop, signal, withTimeout } from '../harness/processes.js'
 import { fixture, handlerOptions, withServer } from '../harness/test-server.js'
 import { useRealTimeScale } from '../harness/time-scale.js'

@@ -8,7 +8,7 @@ import {
   advanceSecret,
   deriveTicketKey,
   ticketKeyLifetimeMs,
-} from '../../src/features/tls/ticket-secret.js'
+} from '../../src/features/serving/tls/ticket-secret.js'
 
 const firstSecret = { hour: 10, secret: Buffer.alloc(32, 7).toString('base64') }
 const hoursToMs = (hours: number) => hours * ticketKeyLifetimeMs

@@ -4,7 +4,7 @@ import t from 'tap'
 import {
   isAwaitingResponse,
   type TcpActivity,
-} from '../../src/features/apps/system/awaited-responses.js'
+} from '../../src/features/serving/apps/system/awaited-responses.js'
 
 /** A request and its response within one clock tick, 300 ms ago, and both acknowledged. */
 const answeredAtOnce = {

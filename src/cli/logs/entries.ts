@@ -1,6 +1,6 @@
 /** Pure functions that parse, filter and format the lines of a log. */
 
-import { formatRecordLines } from '../../features/logs/record-text.js'
+import { formatRecordLines } from '../../features/monitoring/logs/record-text.js'
 import {
   escapeInvisibleCharacters,
   escapeInvisibleInJson,

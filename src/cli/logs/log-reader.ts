@@ -7,7 +7,7 @@ import { closeSync, constants, fstatSync, openSync } from 'node:fs'
 import { pipeline } from 'node:stream'
 import { createGunzip } from 'node:zlib'
 import { firstLineOfError, SystemError } from '../../common/errors.js'
-import { rotatedPath } from '../../features/logs/rotation.js'
+import { rotatedPath } from '../../features/monitoring/logs/rotation.js'
 import { type LogEntry, parseEntry } from './entries.js'
 import { createDecoderAt, LineDecoder, readChunks, readLines } from './line-reader.js'
 

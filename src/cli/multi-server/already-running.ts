@@ -5,7 +5,7 @@
 
 import { isSameFile } from '../../common/directory.js'
 import { PreforkdError } from '../../common/errors.js'
-import { isStartedByPreforkd } from '../../features/service/supervised.js'
+import { isStartedByPreforkd } from '../../features/operations/service/supervised.js'
 import { mayBeStartedFrom } from '../ctl/compat/server-status.js'
 import {
   belongsToCurrentUser,

@@ -5,7 +5,10 @@
 import { exitCodes, UsageError } from '../../common/errors.js'
 import type { EventLogger } from '../../common/log-events.js'
 import type { ListChanges, ListReport } from '../../features/admin/list-report.js'
-import { updatableVariables, type Variables } from '../../features/service/environment-update.js'
+import {
+  updatableVariables,
+  type Variables,
+} from '../../features/operations/service/environment-update.js'
 import { readServerNames } from '../configuration-file.js'
 import { ServerProcess } from './server-process.js'
 

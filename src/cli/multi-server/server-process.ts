@@ -6,8 +6,11 @@ import { exitCodes, firstLineOfError } from '../../common/errors.js'
 import type { EventLogger } from '../../common/log-events.js'
 import { newRestartBudget, recordEarlyDeath, resetBudget } from '../../core/kids/restart-budget.js'
 import type { ServerState } from '../../features/admin/list-report.js'
-import type { Variables } from '../../features/service/environment-update.js'
-import { type StartResult, supervisedVariable } from '../../features/service/supervised.js'
+import type { Variables } from '../../features/operations/service/environment-update.js'
+import {
+  type StartResult,
+  supervisedVariable,
+} from '../../features/operations/service/supervised.js'
 import { resolvePreforkdCommand } from '../../system/processes/preforkd-command.js'
 import { onSpawnError, signalProcess, startProcess } from '../../system/processes/start-process.js'
 import { originalEnvironment } from '../configuration-environment.js'

@@ -10,8 +10,8 @@ import {
   findServerProjects,
   type Project,
 } from '../../features/admin/project.js'
-import type { Service } from '../../features/service/service.js'
-import { supervisedVariable } from '../../features/service/supervised.js'
+import type { Service } from '../../features/operations/service/service.js'
+import { supervisedVariable } from '../../features/operations/service/supervised.js'
 import type { Configuration } from '../configuration.js'
 import { daemonVariable } from '../daemon/reports.js'
 import { type CommandRecord, parseCommandRecord, pickServerVariables } from './command-record.js'

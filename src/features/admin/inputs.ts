@@ -28,7 +28,7 @@ export interface AdminInputs {
   readonly inspections: ReadonlyMap<number, KidInspection>
 }
 
-/** Implemented in features/scoreboard/parent/scoreboard-stats.ts. */
+/** Implemented in features/monitoring/scoreboard/parent/scoreboard-stats.ts. */
 export interface RequestStatistics {
   /** Takes one second's sample. `cpuTimeOf` gives the milliseconds of a kid's main thread. */
   takeSample(cpuTimeOf: (kid: number) => number | undefined): void
@@ -47,7 +47,7 @@ export interface LoggedOverload {
 
 export type MemoryUsage = Pick<MemoryReading, 'limit' | 'used'>
 
-/** Implemented and documented in features/stacks/inspection.ts. */
+/** Implemented and documented in features/monitoring/stacks/inspection.ts. */
 export interface KidInspection {
   readonly isBusy: boolean
   readonly pendingCapture: Promise<void> | undefined

@@ -37,7 +37,7 @@ export interface Handover {
   readonly firstKid: number
   /** How many listening workers the old parent's unit has; 0 if none or unknown. */
   readonly listeningWorkerCount: number
-  /** The state of features/schedule, if the old parent has a schedule. */
+  /** The state of features/operations/schedule, if the old parent has a schedule. */
   readonly schedule?: unknown
   /** Takes the listeners of a configured address; each can be claimed once. `name` renames them. */
   claimListeners(key: string, name?: string): Listener[]
@@ -145,7 +145,7 @@ export interface ServerFeatures {
   readonly messaging?: ServerMessaging
 }
 
-/** Implemented in features/listeners/socket-activation. */
+/** Implemented in features/serving/listeners/socket-activation. */
 export interface SocketActivation {
   /** Whether this process was started with activated sockets. */
   readonly hasActivatedSockets: boolean
@@ -155,7 +155,7 @@ export interface SocketActivation {
   adoptSockets(addresses: readonly ActivatedAddress[]): AdoptedListeners
 }
 
-/** Implemented in features/memory. */
+/** Implemented in features/monitoring/memory. */
 export interface MemoryLimits {
   /** The memory available to kids; undefined if memory does not limit the pool. */
   readMemory(): MemoryReading | undefined
@@ -165,13 +165,13 @@ export interface MemoryLimits {
   wasOutOfMemory(pid: number): boolean
 }
 
-/** Implemented in features/listeners/guard. */
+/** Implemented in features/serving/listeners/guard. */
 export interface ListenerWatcher {
   /** Called when an app has opened or reopened a listener. */
   watchListener(number: ListenerNumber, listener: Listener): void
 }
 
-/** Implemented in features/apps. */
+/** Implemented in features/serving/apps. */
 export interface AppSupport {
   /** Returns a launcher if a node:cluster primary spawns this kid instead of the parent. */
   launcherFor(kid: KidSpec): KidLauncher | undefined
@@ -180,13 +180,13 @@ export interface AppSupport {
   readonly listenError: Error | undefined
 }
 
-/** Implemented in features/stacks/process-activity.ts. */
+/** Implemented in features/monitoring/stacks/process-activity.ts. */
 export interface ProcessActivitySampler {
   /** Called just before a kid is killed, while its process can still be read. */
   sampleKid(kid: KidNumber): void
 }
 
-/** Implemented in features/metrics/timings.ts. */
+/** Implemented in features/monitoring/metrics/timings.ts. */
 export interface StepObserver {
   /** Observes each event before the core handles it, many thousand times per second. */
   beforeStep(state: StateView, event: Event, now: number): void
@@ -202,14 +202,14 @@ export interface LostLineCounter {
   forwardLostLines(send: (lines: number, cause: string) => boolean): void
 }
 
-/** Implemented in features/access-log. */
+/** Implemented in features/monitoring/access-log. */
 export interface ReopenableLog {
   /** Reopens the file after a rotation. */
   reopen(): void
   readonly lostLines: LostLineCounter
 }
 
-/** Implemented in features/messages. `Preforker` documents the members. */
+/** Implemented in features/serving/messages. `Preforker` documents the members. */
 export interface ServerMessaging {
   send(kid: number, type: string, data: Data): boolean
   broadcast(type: string, data: Data): boolean

@@ -4,7 +4,7 @@
  */
 
 import type { CoreSettings } from '../../core/settings.js'
-import { createKeepAlivePolicy } from '../../features/http/keep-alive-policy.js'
+import { createKeepAlivePolicy } from '../../features/serving/http/keep-alive-policy.js'
 import type { ServedConnection } from '../../kid/runtime/contract.js'
 import type { Kid as Handle } from '../../kid/runtime/handler/handler.js'
 import type { Connection } from '../../kid/runtime/loop/connection.js'

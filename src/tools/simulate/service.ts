@@ -5,7 +5,7 @@
 
 import type { Socket } from 'node:net'
 import type { CoreSettings } from '../../core/settings.js'
-import { shouldCloseAfterResponse } from '../../features/http/keep-alive-policy.js'
+import { shouldCloseAfterResponse } from '../../features/serving/http/keep-alive-policy.js'
 import { canPark } from '../../kid/runtime/close-reason.js'
 import {
   type ConnectionEvents,

@@ -10,7 +10,7 @@
 
 import { Server } from 'node:net'
 import { isMainThread } from 'node:worker_threads'
-import { AppRuntime } from '../../../.tap/src/features/apps/kid/serve.js'
+import { AppRuntime } from '../../../.tap/src/features/serving/apps/kid/serve.js'
 import { binding } from '../../../.tap/src/system/binding.js'
 import { accept, close } from '../../../.tap/src/system/descriptors.js'
 import { FdWatcher } from '../../../.tap/src/system/watch.js'

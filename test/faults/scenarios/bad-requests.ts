@@ -2,8 +2,8 @@
 
 import assert from 'node:assert/strict'
 import type { PreforkerOptions } from 'preforkd'
-import { chunkedPost, malformedRequests } from '../../features/http/malformed.js'
-import { badRequests, request } from '../../features/scgi/requests.js'
+import { chunkedPost, malformedRequests } from '../../features/serving/http/malformed.js'
+import { badRequests, request } from '../../features/serving/scgi/requests.js'
 import { fixture } from '../../harness/test-process.js'
 import { corruptBytes } from '../corrupt.js'
 import { httpHandlerPath } from '../kids.js'

@@ -1,7 +1,7 @@
 /** Group F: stops under load, signal storms, killed parents, and a stderr without a reader. */
 
 import assert from 'node:assert/strict'
-import { handledSignals as known } from '../../../src/features/service/signal-actions.js'
+import { handledSignals as known } from '../../../src/features/operations/service/signal-actions.js'
 import { isAlive, letTimePass, signal, waitUntil } from '../../harness/processes.js'
 import type { FaultClient } from '../fault-client.js'
 import { startLoad } from '../load.js'

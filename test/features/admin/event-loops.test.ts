@@ -4,7 +4,7 @@ import { test } from 'tap'
 import {
   addEventLoopSample,
   type EventLoopHistory,
-} from '../../../src/features/scoreboard/parent/event-loops.js'
+} from '../../../src/features/monitoring/scoreboard/parent/event-loops.js'
 import { eventLoopRecordBytes, readEventLoopRecord } from '../../../src/system/event-loop.js'
 
 interface SampleInput {

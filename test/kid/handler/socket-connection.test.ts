@@ -7,8 +7,8 @@ import {
   LINGER_TIMEOUT_MS,
   MAX_LINGER_BYTES,
   MAX_LINGERING_SOCKETS,
-} from '../../../src/features/handlers/sockets/lingering-close.js'
-import type { HalfOpen } from '../../../src/features/handlers/sockets/socket-connection.js'
+} from '../../../src/features/serving/handlers/sockets/lingering-close.js'
+import type { HalfOpen } from '../../../src/features/serving/handlers/sockets/socket-connection.js'
 import type { ConnectionEvents } from '../../../src/kid/runtime/contract.js'
 import type { Handler, Kid } from '../../../src/kid/runtime/handler/handler.js'
 import { keepsErrorsKey } from '../../../src/kid/runtime/handler/shared-symbols.js'

@@ -5,7 +5,7 @@
 
 import { existsSync, openSync } from 'node:fs'
 import t, { test } from 'tap'
-import { Handover } from '../../../src/features/service/system/handover.js'
+import { Handover } from '../../../src/features/operations/service/system/handover.js'
 import { formatListenAddress } from '../../../src/options/listen-address.js'
 import { parseOptions } from '../../../src/options/parse.js'
 import type { PreforkerOptions } from '../../../src/options/registry.js'

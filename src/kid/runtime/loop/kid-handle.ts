@@ -15,7 +15,7 @@ import { exitHooksKey, slotKey } from '../handler/shared-symbols.js'
 import type { Connection } from './connection.js'
 import type { KidStartupInfo } from './startup-info.js'
 
-/** A kid's channel to the parent. Implemented in features/messages. */
+/** A kid's channel to the parent. Implemented in features/serving/messages. */
 export interface KidMessaging {
   readonly channel: KidChannel | undefined
   createStore(kid: Kid): SharedStore

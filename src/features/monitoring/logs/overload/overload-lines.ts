@@ -1,0 +1,102 @@
+/** Formats the log lines for the start of an overload and for its summary. Pure. */
+
+import type { OldConnection } from '../../../../core/events.js'
+import type { Options } from '../../../../options/registry.js'
+import type { LogLine } from '../../../../parent/reporting/log-lines.js'
+import { countsLongerThan, percentile } from '../../metrics/histogram.js'
+
+/** The line for the start of an overload, with the connections that have been held the longest. */
+export function overloadStartLine(
+  held: readonly OldConnection[],
+  mode: Options['overload'] = 'graceful',
+): LogLine {
+  const oldestConnections = held.map(({ kid, age, label }) => ({
+    kid,
+    age: Math.round(age),
+    label,
+  }))
+  const [first] = oldestConnections
+  const labelSuffix = first?.label ? ` (${first.label})` : ''
+  const detail =
+    first && `; the oldest connection is in kid ${first.kid}, ${first.age} ms old${labelSuffix}`
+  const consequence = mode === 'abrupt' ? 'new connections are closed' : 'connections are waiting'
+  const text = `overload begins: all kids are busy and ${consequence}${detail ?? ''}`
+  return ['warn', { event: 'overload.started', oldest: oldestConnections }, text]
+}
+
+/** Logged once per overload, when kids start to serve the newest requests first. */
+export const clientsGivingUpLine: LogLine = [
+  'warn',
+  { event: 'overload.clients_giving_up' },
+  'overload goes on: clients are giving up, so the newest requests are served first',
+]
+
+/** Logged once per overload, if it consists of requests that may not be reordered. */
+export const writeOverloadLine: LogLine = [
+  'warn',
+  { event: 'overload.writes_abandoned' },
+  "overload goes on: clients are giving up on POST or other unsafe requests, which run in arrival order; if yours only read, as in GraphQL or RPC, set queueOrder to 'adaptive-all'",
+]
+
+/** The summary of a finished overload. */
+export interface OverloadSummary {
+  /** The duration in milliseconds. */
+  readonly durationMs: number
+  /** A histogram of the waiting times of connections and requests. */
+  readonly waitHistogram: readonly number[]
+  /** How often each request name was sampled in the kids. */
+  readonly sampleCountByRequest: ReadonlyMap<string, number>
+  /** How many requests their clients abandoned. */
+  readonly abandonedCount?: number
+  /** How many connections were closed without being served. */
+  readonly shedCount?: number
+}
+
+/** Shorter times in the backlog are normal and do not count as waiting. */
+const minReportedWaitMs = 10
+/** The summary names at most this many requests, each with at least this share of the samples. */
+const maxListedRequests = 3
+const minShareToListRequest = 0.1
+
+/** The line that summarizes a finished overload. */
+export function overloadEndLine({
+  durationMs,
+  waitHistogram,
+  sampleCountByRequest,
+  abandonedCount = 0,
+  shedCount = 0,
+}: OverloadSummary): LogLine {
+  const longWaits = countsLongerThan(waitHistogram, minReportedWaitMs)
+  const longWaitCount = sum(longWaits)
+  const p99 = percentile(0.99, longWaits)
+  const percentileText = p99 === undefined ? '' : `, 99 % of them for at most ${p99} ms`
+  const waitText = longWaitCount === 0 ? '' : `: ${longWaitCount} waited${percentileText}`
+  const sampleCount = sum([...sampleCountByRequest.values()])
+  const activities = [...sampleCountByRequest]
+    .map(([text, count]) => ({ text, share: Math.round((100 * count) / sampleCount) / 100 }))
+    .filter(({ share }) => share >= minShareToListRequest)
+    .sort((one, other) => other.share - one.share)
+    .slice(0, maxListedRequests)
+  const parts = activities.map(({ text, share }) => `${Math.round(100 * share)} % on ${text}`)
+  const timeSpentText = parts.length === 0 ? '' : `; kids spent ${parts.join(', ')}`
+  const abandonedText =
+    abandonedCount === 0 ? '' : `; clients gave up on ${abandonedCount} of their requests`
+  const shedText = shedCount === 0 ? '' : `; ${shedCount} ${shedCount === 1 ? 'was' : 'were'} shed`
+  const fields = {
+    lasted: Math.round(durationMs),
+    waited: longWaitCount,
+    p99,
+    doing: activities,
+    ...(abandonedCount > 0 && { gaveUp: abandonedCount }),
+    ...(shedCount > 0 && { shed: shedCount }),
+  }
+  return [
+    'warn',
+    { event: 'overload.ended', ...fields },
+    `overload is over, after ${fields.lasted} ms${waitText}${shedText}${abandonedText}${timeSpentText}`,
+  ]
+}
+
+function sum(numbers: readonly number[]): number {
+  return numbers.reduce((all, each) => all + each, 0)
+}

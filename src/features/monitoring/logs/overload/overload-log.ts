@@ -1,0 +1,158 @@
+/** Logs the start and the end of overload episodes. */
+
+import { performance } from 'node:perf_hooks'
+import type { OldConnection, ReportedEffect } from '../../../../core/events.js'
+import { isOverloadedByWrites } from '../../../../core/listeners/newest-first.js'
+import { oldestConnections } from '../../../../core/listeners/overload.js'
+import { escapeInvisibleCharacters } from '../../../../parent/kids/kid-output.js'
+import type { ParentFeature } from '../../../../parent/loop/features.js'
+import type { ParentView } from '../../../../parent/loop/parent-view.js'
+import type { LogLine } from '../../../../parent/reporting/log-lines.js'
+import type { ServerView } from '../../../../parent/server/server-view.js'
+import { withActivityLabels } from '../../../../parent/server/status.js'
+import { advanceEpisode, type OverloadEpisode } from './episode.js'
+import {
+  clientsGivingUpLine,
+  overloadEndLine,
+  overloadStartLine,
+  writeOverloadLine,
+} from './overload-lines.js'
+
+/** The most distinct request names to count. They are bounded because clients choose them. */
+const maxRequestNames = 1_000
+
+export class OverloadLog implements ParentFeature {
+  readonly #server: ServerView
+  readonly #readWaitHistogram: () => number[]
+  #episode: OverloadEpisode | undefined
+  /** The counters at the start of the episode. */
+  #baselineCounters = { shed: 0, gaveUp: 0, waits: [] as readonly number[] }
+  /** The lines about clients that give up which this episode has logged. */
+  readonly #loggedLines = new Set<LogLine>()
+  /** The oldest held connections, as of the last time that connections were waiting. */
+  #oldestConnections: readonly OldConnection[] = []
+  /** How often each request name was sampled in the kids while connections were waiting. */
+  readonly #sampleCountByRequest = new Map<string, number>()
+
+  /** `readWaitHistogram` returns the histogram of all waiting times since startup. */
+  constructor(server: ServerView, readWaitHistogram: () => number[]) {
+    this.#server = server
+    this.#readWaitHistogram = readWaitHistogram
+  }
+
+  /** The current episode if it has been logged, or else undefined. */
+  get loggedEpisode(): OverloadEpisode | undefined {
+    return this.#episode?.isLogged ? this.#episode : undefined
+  }
+
+  onEvent(event: ReportedEffect): void {
+    switch (event.type) {
+      case 'overloadBegan':
+      case 'newestFirst':
+        this.onTick()
+        return
+      case 'shed':
+        // Do not wait for the tick: the line about these connections must not come first.
+        if (this.loggedEpisode === undefined) this.onTick()
+        return
+      case 'overloadEnded':
+        this.#recordEnd()
+        return
+      case 'stopped':
+        if (this.loggedEpisode !== undefined) this.#logSummary(this.loggedEpisode)
+        this.#episode = undefined
+    }
+  }
+
+  onTick(): void {
+    const { parent } = this.#server
+    if (parent === undefined) return
+    const { state } = parent
+    const { overload, counters } = state
+    const { reportedSince: beganAt } = overload
+    const now = performance.now()
+    const previousEpisode = this.#episode
+    // "overload begins" must not follow the line about a stop.
+    if (state.phase !== 'running' && !previousEpisode?.isLogged) return
+    if (previousEpisode === undefined) {
+      if (beganAt === undefined) return
+      this.#baselineCounters = {
+        shed: counters.shed,
+        gaveUp: counters.gaveUp,
+        waits: this.#readWaitHistogram(),
+      }
+      this.#loggedLines.clear()
+      this.#sampleCountByRequest.clear()
+    }
+    const isWaiting = overload.beganAt !== undefined
+    if (isWaiting) {
+      this.#oldestConnections = withActivityLabels(parent, oldestConnections(state, now))
+      this.#sampleActivity(parent)
+    }
+    const lastSeenAt = isWaiting && state.phase === 'running' ? now : overload.lastSeenAt
+    const reportedEpisode = beganAt === undefined ? undefined : { beganAt, lastSeenAt }
+    const lines = [
+      ...(state.isNewestFirst ? [clientsGivingUpLine] : []),
+      ...(isOverloadedByWrites(state) ? [writeOverloadLine] : []),
+    ]
+    const isShedding = counters.shed > this.#baselineCounters.shed || lines.length > 0
+    this.#episode = advanceEpisode(
+      previousEpisode,
+      { currentOverload: reportedEpisode, isLosingClients: isShedding },
+      now,
+      state.settings.timeScale,
+    )
+    if (this.#episode?.isLogged && !previousEpisode?.isLogged) {
+      this.#server.reporter.write(
+        overloadStartLine(this.#oldestConnections, state.settings.overload),
+      )
+    }
+    for (const line of lines) {
+      if (this.#episode === undefined || this.#loggedLines.has(line)) continue
+      this.#loggedLines.add(line)
+      this.#server.reporter.write(line)
+    }
+    if (this.#episode === undefined && previousEpisode?.isLogged) this.#logSummary(previousEpisode)
+  }
+
+  /** A stop ends an overload between two ticks, so the last tick has not seen all of it. */
+  #recordEnd(): void {
+    if (this.#episode === undefined) return
+    const endedAt = this.#server.parent?.state.overload.lastSeenAt ?? 0
+    this.#episode = { ...this.#episode, lastSeenAt: Math.max(this.#episode.lastSeenAt, endedAt) }
+  }
+
+  #sampleActivity(parent: ParentView): void {
+    for (const { number, held, activeBatches } of parent.state.kids.values()) {
+      if (held === 0) continue
+      const { tasks = [] } = parent.getKidActivity(number)
+      const texts = tasks.map(({ text }) => escapeInvisibleCharacters(text))
+      for (const text of texts.length > 0 ? texts : activeBatches.map(({ label }) => label)) {
+        // Ignore the query string, so that requests for one page count together.
+        const [name = ''] = text.split('?', 1)
+        const count = this.#sampleCountByRequest.get(name)
+        if (
+          name !== '' &&
+          (count !== undefined || this.#sampleCountByRequest.size < maxRequestNames)
+        )
+          this.#sampleCountByRequest.set(name, (count ?? 0) + 1)
+      }
+    }
+  }
+
+  #logSummary({ beganAt, lastSeenAt }: OverloadEpisode): void {
+    const { counters, settings } = (this.#server.parent as ParentView).state
+    const baseline = this.#baselineCounters
+    // An abrupt overload makes no client wait. One that did, waited for a kid to start or to wake.
+    const waits = settings.overload === 'abrupt' ? [] : this.#readWaitHistogram()
+    this.#server.reporter.write(
+      overloadEndLine({
+        durationMs: lastSeenAt - beganAt,
+        waitHistogram: waits.map((count, bucket) => count - (baseline.waits[bucket] ?? 0)),
+        sampleCountByRequest: this.#sampleCountByRequest,
+        abandonedCount: counters.gaveUp - baseline.gaveUp,
+        shedCount: counters.shed - baseline.shed,
+      }),
+    )
+  }
+}

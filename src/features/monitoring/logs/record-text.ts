@@ -1,0 +1,83 @@
+/**
+ * The text of a log record for people: on the server's terminal, and in `preforkd logs`. Pure. Any
+ * field may have any type and content.
+ */
+
+import { kidEventPrefix } from '../../../common/log-events.js'
+import { sanitizeLine } from '../../../parent/kids/sanitize.js'
+import type { JsonObject } from '../../../parent/reporting/json-object.js'
+
+/** The fields that every line has, or that get their own place in the text. */
+const fieldsWithFixedPosition = new Set([
+  'level',
+  'severity',
+  'time',
+  'pid',
+  'kid',
+  'stream',
+  'msg',
+])
+
+export interface RecordStyle {
+  /** Whether to keep the colors in a kid's output. */
+  readonly colors: 'keep' | 'strip'
+  /** Whether `name` is the server's name. If the server has none, it is a field of the app. */
+  readonly hasServerName: boolean
+}
+
+/**
+ * Returns at least one line, without control characters. Each line of a kid's output begins with
+ * the kid's number, and the further lines of the parent's own message are indented. So none can
+ * pass for another record.
+ */
+export function formatRecordLines(record: Readonly<JsonObject>, style: RecordStyle): string[] {
+  const { msg = '', message, kid, stream, event, err, stack } = record
+  const stacks = [...formatError(err), ...formatStack(stack)]
+  if (stream === undefined) {
+    // The parent's messages repeat their fields.
+    const lines = splitLines([toText(msg), ...stacks], 'strip')
+    return lines.map((line, index) => (index === 0 ? line : `  ${line}`))
+  }
+  const isMessageRepeated = typeof message === 'string' && message.replaceAll('\n', '\\x0a') === msg
+  // The message says the same as one of preforkd's events. An app's event may be all that it logs.
+  const isOwnEvent = typeof event === 'string' && event.startsWith(kidEventPrefix)
+  const isShown = (name: string) =>
+    fieldsWithFixedPosition.has(name) ||
+    (name === 'name' && style.hasServerName) ||
+    (name === 'message' && isMessageRepeated) ||
+    (name === 'event' && isOwnEvent) ||
+    name === 'err' ||
+    name === 'stack'
+  const appFields = Object.entries(record).filter(([name]) => !isShown(name))
+  const details = appFields.length === 0 ? '' : toText(Object.fromEntries(appFields))
+  const parts = [toText(isMessageRepeated ? message : msg), details]
+  const text = parts.filter((part) => part !== '').join(' ')
+  const prefix = `kid ${typeof kid === 'number' ? kid : '?'} | `
+  return splitLines([text, ...stacks], style.colors).map((line) => prefix + line)
+}
+
+function splitLines(texts: readonly string[], colors: RecordStyle['colors']): string[] {
+  return texts
+    .join('\n')
+    .split('\n')
+    .map((line) => sanitizeLine(line, colors))
+}
+
+/** pino and bunyan log `err.stack`. */
+function formatError(err: unknown): string[] {
+  if (err === undefined) return []
+  const hasStack = typeof err === 'object' && err !== null && 'stack' in err
+  return [toText(hasStack && typeof err.stack === 'string' && err.stack !== '' ? err.stack : err)]
+}
+
+/** winston logs `stack` as text, and the parent a blocked kid's frames as an array. */
+function formatStack(stack: unknown): string[] {
+  if (stack === undefined) return []
+  return Array.isArray(stack) ? stack.map((frame) => `    at ${toText(frame)}`) : [toText(stack)]
+}
+
+/** A template literal would throw for an object with the key `toString`. */
+function toText(value: unknown): string {
+  if (typeof value === 'string') return value
+  return JSON.stringify(value, (_, each: unknown) => (typeof each === 'bigint' ? `${each}` : each))
+}

@@ -1,0 +1,73 @@
+/**
+ * Limits the number of kids by available memory, and recycles kids that leak or exceed `maxRss`.
+ */
+
+import { UsageError } from '../../../common/errors.js'
+import { oldestDrainingKid } from '../../../core/kids/termination.js'
+import { switchesAtOnce } from '../../../core/rollout/strategies.js'
+import type { Options } from '../../../options/registry.js'
+import type { MemoryLimits, ParentFeature } from '../../../parent/loop/features.js'
+import type { ParentView } from '../../../parent/loop/parent-view.js'
+import type { StatusSource } from '../../../parent/reporting/feature-stats.js'
+import type { ServerView } from '../../../parent/server/server-view.js'
+import { createOomKillDetector } from '../../../system/processes/oom-kills.js'
+import { privateBytes } from '../../../system/processes/process-memory.js'
+import { LeakGuard } from './leaks/guard.js'
+import { createMaxRssCheck } from './max-rss.js'
+import { availableBytesForKids, memoryForKids } from './memory.js'
+import { memoryShortageLine } from './memory-warnings.js'
+
+export function limitMemory(
+  server: ServerView,
+): ParentFeature & MemoryLimits & StatusSource & Pick<LeakGuard, 'sampleLeaks'> {
+  const leaks = new LeakGuard(server)
+  const checkMaxRss = createMaxRssCheck(server.log, leaks)
+  return {
+    checkOptions(options) {
+      if (server.parent !== undefined && switchesAtOnce(options)) {
+        requireMemoryForReload(server.parent, options)
+      }
+      return []
+    },
+    readMemory: () => server.parent && memoryForKids(server.parent),
+    onTick() {
+      if (server.parent === undefined) return
+      checkMemory(server.parent)
+      checkMaxRss(server.parent)
+      leaks.onTick(server.parent)
+    },
+    wasOutOfMemory: createOomKillDetector(),
+    onEvent(event) {
+      if (event.type === 'memoryShort') server.reporter.write(memoryShortageLine(event))
+      else if (server.parent !== undefined) leaks.onEvent(server.parent, event)
+    },
+    onKidExit: (kid) => server.parent && leaks.onKidEnded(server.parent, kid),
+    sampleLeaks: (kid, durationMs) => leaks.sampleLeaks(kid, durationMs),
+    serverStats: () => ({ leak: leaks.report }),
+    kidDetails: ({ pid }) => ({ ownMemory: pid === undefined ? 0 : (privateBytes(pid) ?? 0) }),
+  }
+}
+
+function checkMemory(parent: ParentView): void {
+  // Some kids have been draining for longer than a stop allows, and there is no memory for new
+  // ones.
+  if (
+    oldestDrainingKid(parent.state, performance.now()) !== undefined &&
+    availableBytesForKids(parent) === 0
+  ) {
+    parent.dispatch({ type: 'crowded' })
+  }
+}
+
+/**
+ * Rejects a reload that needs all new kids alongside all old ones, if they would not fit into
+ * memory.
+ */
+function requireMemoryForReload(parent: ParentView, { startKids, maxKids }: Options): void {
+  const wantedKidCount = Math.min(maxKids, Math.max(startKids, parent.state.kids.size))
+  const room = availableBytesForKids(parent)
+  if (room >= wantedKidCount) return
+  throw new UsageError(
+    `reloadStep all needs memory for ${wantedKidCount} more kids, but there is only room for ${room}: set it to a number`,
+  )
+}

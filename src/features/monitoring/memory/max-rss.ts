@@ -1,0 +1,46 @@
+/** Replaces kids that exceed `maxRss`. */
+
+import { formatBytes } from '../../../common/format.js'
+import type { EventLogger } from '../../../common/log-events.js'
+import { formatSize } from '../../../options/sizes.js'
+import type { ParentView } from '../../../parent/loop/parent-view.js'
+import { ReplacementBackoff } from './backoff.js'
+import { measureKidMemory } from './kid-memory.js'
+import type { LeakGuard } from './leaks/guard.js'
+
+/** Returns the check to run once a second. */
+export function createMaxRssCheck(
+  log: EventLogger,
+  leaks: LeakGuard,
+): (parent: ParentView) => void {
+  let backoff = new ReplacementBackoff()
+  let generation = 1
+  return (parent) => {
+    const { kids, generations } = parent.state
+    if (generation !== generations.current) backoff = new ReplacementBackoff()
+    generation = generations.current
+    const now = performance.now()
+    for (const { number: kid, generation: own, replaceReason, slots, upAt } of kids.values()) {
+      // A canary is newer than the current generation, and runs under its own options.
+      const { maxRss, preload } = parent.optionsOfGeneration(Math.max(own, generation))
+      if (maxRss === undefined) continue
+      const isChecked = replaceReason === '' && slots > 0 && backoff.doesLimitApply(upAt, now)
+      const pid = isChecked ? parent.pidOf(kid) : undefined
+      const bytes = pid === undefined ? 0 : (measureKidMemory(pid, preload !== 'off', maxRss) ?? 0)
+      if (bytes <= maxRss) {
+        leaks.recordRss(kid, bytes, maxRss)
+        continue
+      }
+      const size = formatBytes(bytes)
+      parent.dispatch({ type: 'recycle', kid, reason: `maxRss: ${size}` })
+      // The core refuses during an overload or a freeze.
+      if (kids.get(kid)?.replaceReason !== '') leaks.explainRssGrowth(kid)
+      const graceMs = backoff.recordReplacement(upAt, now)
+      if (graceMs === 0) continue
+      log.warn(
+        { event: 'memory.max_rss_backoff', kid, graceMs },
+        `kids keep exceeding maxRss right after their start: kid ${kid} has ${size}, and the limit is ${formatSize(maxRss)}; new kids may exceed it for their first ${graceMs / 1_000} s, but consider raising it`,
+      )
+    }
+  }
+}

@@ -1,0 +1,66 @@
+/** Measures the memory available to kids, once per second, for pools whose size depends on it. */
+
+import { extraKidsThatFit, type MemoryReading } from '../../../core/pool/memory.js'
+import type { Options } from '../../../options/registry.js'
+import type { ParentView } from '../../../parent/loop/parent-view.js'
+import { lowestMemoryLimit } from '../../../system/processes/memory-limit.js'
+import { anonymousBytes } from '../../../system/processes/process-memory.js'
+
+/** Whether memory limits the pool. An explicit number of kids always wins. */
+export function isLimitedByMemory({ fixed, given }: Options): boolean {
+  return !fixed && !given.includes('maxKids')
+}
+
+export interface KidProcess {
+  readonly pid: number
+  readonly isUp: boolean
+}
+
+/** Measures memory now; undefined if unavailable. `lastBytesPerKid` is used while no kid is up. */
+export function measureMemory(
+  kids: readonly KidProcess[],
+  lastBytesPerKid = 0,
+): MemoryReading | undefined {
+  const tightestLimit = lowestMemoryLimit()
+  if (tightestLimit === undefined) return undefined
+  let ofKids = 0
+  let bytesOfUpKids = 0
+  let upCount = 0
+  for (const { pid, isUp } of kids) {
+    const bytes = anonymousBytes(pid) ?? 0
+    ofKids += bytes
+    if (!isUp || bytes === 0) continue
+    bytesOfUpKids += bytes
+    upCount++
+  }
+  const ofKid = upCount === 0 ? lastBytesPerKid : bytesOfUpKids / upCount
+  // Some systems hide other users' processes, even from their parent.
+  if (ofKid === 0 && kids.some(({ isUp }) => isUp)) return undefined
+  return { ...tightestLimit, kidsTotalBytes: ofKids, kidAverageBytes: ofKid }
+}
+
+type PoolMemoryInput = Pick<ParentView, 'state' | 'pidOf'>
+
+/**
+ * The memory figures for a server's kids; undefined if unavailable or if memory does not limit the
+ * pool.
+ */
+export function memoryForKids(
+  parent: PoolMemoryInput & Pick<ParentView, 'options'>,
+): MemoryReading | undefined {
+  return isLimitedByMemory(parent.options) ? measurePoolMemory(parent) : undefined
+}
+
+/** How many more kids fit into memory now. */
+export function availableBytesForKids(parent: PoolMemoryInput): number {
+  return extraKidsThatFit(measurePoolMemory(parent), parent.state.kids.size)
+}
+
+function measurePoolMemory(parent: PoolMemoryInput): MemoryReading | undefined {
+  const { kids, pool } = parent.state
+  const processes = [...kids.values()].flatMap(({ number, stage }) => {
+    const pid = parent.pidOf(number)
+    return pid === undefined ? [] : [{ pid, isUp: stage === 'up' }]
+  })
+  return measureMemory(processes, pool.memory?.kidAverageBytes)
+}

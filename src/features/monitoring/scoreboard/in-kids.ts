@@ -1,0 +1,57 @@
+/**
+ * The kid's side of the scoreboard: records its requests and event loop activity in memory that the
+ * parent reads.
+ */
+
+import { closeSync, fstatSync } from 'node:fs'
+import type { KidFeature } from '../../../kid/lifecycle/feature.js'
+import type { KidProcess } from '../../../kid/lifecycle/kid-process.js'
+import { requestObservers } from '../../../kid/runtime/requests.js'
+import { mapFile } from '../../../system/descriptors.js'
+import { EventLoopRecorder } from '../../../system/event-loop.js'
+import { currentConnectionContext } from '../../serving/http/async-context.js'
+import { serverHooks } from '../../serving/http/server/server-hooks.js'
+import { entryFileSize, entrySizeBytes, eventLoopRecordEnd, recordsRequests } from './entry.js'
+import { EntryWriter, resetRequestCounts } from './kid/entry-writer.js'
+import { OutcomeWriter } from './kid/outcome-writer.js'
+
+export function attach({ startupInfo, connections }: KidProcess): KidFeature | undefined {
+  // `cardFd` and `cardOffset` locate the entry. The names pass between releases.
+  const { cardFd, cardOffset = 0, slowAfter, serves } = startupInfo.settings
+  const fd = cardFd as number
+  // An older parent's file is shorter, and a write beyond its end would kill the kid with SIGBUS.
+  const memory = mapFile(fd, Math.min(entryFileSize, fstatSync(fd).size - cardOffset), cardOffset)
+  closeSync(fd)
+  if (memory === undefined) return undefined
+  const eventLoop =
+    memory.byteLength < eventLoopRecordEnd
+      ? undefined
+      : new EventLoopRecorder(memory, entrySizeBytes)
+  // Start measuring after the app has loaded, because no client waits for that.
+  const startEventLoop = () => eventLoop?.start()
+  if (!recordsRequests(startupInfo.settings)) return { onHandlerLoaded: startEventLoop }
+  const outcomes = memory.byteLength < entryFileSize ? undefined : new OutcomeWriter(memory)
+  if (outcomes !== undefined) connections.parking.countClose = outcomes.countClose.bind(outcomes)
+  const isScgi = serves.kind === 'handler' && serves.protocol === 'scgi'
+  let entry: EntryWriter | undefined
+  // Not before it is needed, because the entry marks this kid as one that records requests.
+  const startRecording = () => {
+    if (entry !== undefined) return
+    entry = new EntryWriter(memory, isScgi || slowAfter !== undefined, eventLoop)
+    requestObservers.push(entry)
+    if (outcomes !== undefined) requestObservers.push(outcomes)
+  }
+  if (isScgi) startRecording()
+  serverHooks.push((_, isHttp) => {
+    if (isHttp) startRecording()
+  })
+  process.on('uncaughtExceptionMonitor', () =>
+    entry?.markCrashedRequest(currentConnectionContext()?.requestStartedAt ?? 0),
+  )
+  // Warm-up requests did not come from clients, so reset the counters.
+  const warmUp = async () => {
+    resetRequestCounts(memory)
+    outcomes?.reset()
+  }
+  return { onHandlerLoaded: startEventLoop, warmUp }
+}

@@ -1,0 +1,197 @@
+/**
+ * Records a kid's requests in its scoreboard entry, which the parent reads. Each write takes less
+ * than a microsecond.
+ */
+
+import { countStatusForOlderParent } from '../../../../compat/older-parent.js'
+import type { ObservedRequest, RequestObserver } from '../../../../kid/runtime/requests.js'
+import type { EventLoopRecorder } from '../../../../system/event-loop.js'
+import {
+  entryFieldIndex,
+  entrySizeBytes,
+  entryVersion,
+  failedRequestsLayout,
+  maxRequestTextLength,
+  runningRequestsLayout,
+  subBucketIndex,
+} from '../entry.js'
+
+/** The record that requests share when all others are in use. It shows only the latest of them. */
+const overflowRecordIndex = runningRequestsLayout.count - 1
+
+const questionMark = 0x3f
+
+/** Faster requests are never recorded as the slowest. */
+const slowRequestThresholdMs = 100
+/** How long the slowest request is protected from faster ones. The parent reads once per second. */
+const slowestRequestRetentionMs = 2_000
+
+type FinishedRequest = Pick<ObservedRequest, 'startedAt' | 'endedAt' | 'status' | 'method' | 'url'>
+
+export class EntryWriter implements RequestObserver<number> {
+  /** Whether to measure how long requests waited before they started. It costs a system call. */
+  readonly #measuresWaitTimes: boolean
+  readonly #eventLoop: EventLoopRecorder | undefined
+  readonly #numericFields: Float64Array
+  readonly #entryBytes: Uint8Array
+  #slowestSavedAt = 0
+  readonly #freeRecordIndexes = Array.from(
+    { length: overflowRecordIndex },
+    (_, at) => overflowRecordIndex - 1 - at,
+  )
+
+  /** `memory` is a zero-filled entry. An older parent's entry is shorter. */
+  constructor(memory: ArrayBuffer, measuresWaitTimes = false, eventLoop?: EventLoopRecorder) {
+    this.#eventLoop = eventLoop
+    this.#measuresWaitTimes = measuresWaitTimes
+    this.#numericFields = new Float64Array(memory)
+    this.#entryBytes = new Uint8Array(memory)
+    this.#numericFields[entryFieldIndex.epoch] = performance.timeOrigin
+    this.#numericFields[entryFieldIndex.version] = entryVersion
+  }
+
+  /**
+   * Records the start of a request, and returns its record index for `onResponseEnd`. Strings are
+   * as the client sent them, one character per byte.
+   */
+  beginRequest(
+    now: number,
+    method: string,
+    url: string,
+    id: string | undefined,
+    waited = 0,
+  ): number {
+    this.#eventLoop?.markBusy(now)
+    const recordIndex = this.#freeRecordIndexes.pop() ?? overflowRecordIndex
+    const offset = runningRequestsLayout.first + recordIndex * runningRequestsLayout.size
+    const length = this.#writeRequestLine(offset, method, url)
+    if (id !== undefined)
+      this.#entryBytes[offset + runningRequestsLayout.length] = this.#appendText(
+        offset,
+        length,
+        ` (${id})`,
+      )
+    this.#numericFields[(offset + runningRequestsLayout.waited) / 8] = waited
+    this.#numericFields[offset / 8] = now
+    return recordIndex
+  }
+
+  /** Writes the method and URL into a record, and returns their length. */
+  #writeRequestLine(offset: number, method: string, url: string): number {
+    const length = this.#appendText(
+      offset,
+      this.#appendText(offset, this.#appendText(offset, 0, method), ' '),
+      url,
+    )
+    this.#entryBytes[offset + runningRequestsLayout.length] = length
+    return length
+  }
+
+  /**
+   * Appends `text` up to its query string, and returns the new length. For such short strings, a
+   * loop is faster than `Buffer.write`.
+   */
+  #appendText(offset: number, length: number, text: string): number {
+    const maxLength = Math.min(text.length, maxRequestTextLength - length)
+    let read = 0
+    for (; read < maxLength; read++) {
+      const code = text.charCodeAt(read)
+      if (code === questionMark) break
+      this.#entryBytes[offset + runningRequestsLayout.text + length + read] = code
+    }
+    return length + read
+  }
+
+  /** Saves a finished request for the parent if it is the slowest recent one. */
+  #saveIfSlowest(
+    recordIndex: number,
+    duration: number,
+    { endedAt: now, status }: FinishedRequest,
+  ): void {
+    const isSlowest = duration > (this.#numericFields[entryFieldIndex.slowest] as number)
+    if (!isSlowest && now - this.#slowestSavedAt < slowestRequestRetentionMs) return
+    const offset = runningRequestsLayout.first + recordIndex * runningRequestsLayout.size
+    this.#entryBytes.copyWithin(
+      runningRequestsLayout.first + runningRequestsLayout.count * runningRequestsLayout.size,
+      offset,
+      offset + runningRequestsLayout.size,
+    )
+    this.#numericFields[entryFieldIndex.slowest] = duration
+    this.#numericFields[entryFieldIndex.slowestStatus] = status
+    this.#slowestSavedAt = now
+  }
+
+  /**
+   * Saves a failed request. If another request has overwritten its record, the text is written
+   * again.
+   */
+  #saveFailedRequest(
+    recordIndex: number,
+    { startedAt, endedAt, status, method, url }: FinishedRequest,
+  ): void {
+    if (this.#entryBytes.length < entrySizeBytes) return
+    const fields = this.#numericFields
+    const failures = fields[entryFieldIndex.failures] as number
+    const ringIndex = failures % failedRequestsLayout.count
+    const targetIndex = failedRequestsLayout.first + ringIndex * runningRequestsLayout.size
+    const offset = runningRequestsLayout.first + recordIndex * runningRequestsLayout.size
+    if (fields[offset / 8] === startedAt)
+      this.#entryBytes.copyWithin(targetIndex, offset, offset + runningRequestsLayout.size)
+    else {
+      this.#writeRequestLine(targetIndex, method, url)
+      fields[(targetIndex + runningRequestsLayout.waited) / 8] = 0
+      fields[targetIndex / 8] = startedAt
+    }
+    fields[entryFieldIndex.failureTimes + ringIndex] = endedAt - startedAt
+    fields[entryFieldIndex.failureStatuses + ringIndex] = status
+    fields[entryFieldIndex.failures] = failures + 1
+  }
+
+  onRequest(request: ObservedRequest): number {
+    const { startedAt, method, url, id } = request
+    return this.beginRequest(
+      startedAt,
+      method,
+      url,
+      id,
+      this.#measuresWaitTimes ? request.queuedMs : undefined,
+    )
+  }
+
+  /**
+   * Marks the request that started at `begun` as the one on whose connection an uncaught error
+   * occurred.
+   */
+  markCrashedRequest(begun: number): void {
+    this.#numericFields[entryFieldIndex.culprit] = begun
+  }
+
+  /**
+   * Records the end of a request. `request.begun` is the `now` that was passed to `beginRequest`.
+   */
+  onResponseEnd(recordIndex: number, request: FinishedRequest): void {
+    const { startedAt, endedAt, status } = request
+    const fields = this.#numericFields
+    const startField = (runningRequestsLayout.first + recordIndex * runningRequestsLayout.size) / 8
+    const duration = endedAt - startedAt
+    if (status >= failedRequestsLayout.from) this.#saveFailedRequest(recordIndex, request)
+    if (recordIndex !== overflowRecordIndex) this.#freeRecordIndexes.push(recordIndex)
+    if (fields[startField] === startedAt) {
+      if (duration >= slowRequestThresholdMs) this.#saveIfSlowest(recordIndex, duration, request)
+      fields[startField] = 0
+    }
+    // An app may respond with any status from 100 to 999.
+    const answersIndex = entryFieldIndex.answers + Math.min(5, Math.floor(status / 100)) - 1
+    const durationsIndex = entryFieldIndex.durations + subBucketIndex(duration)
+    fields[answersIndex] = (fields[answersIndex] as number) + 1
+    fields[durationsIndex] = (fields[durationsIndex] as number) + 1
+    fields[entryFieldIndex.sum] = (fields[entryFieldIndex.sum] as number) + duration
+    fields[entryFieldIndex.lastEnded] = endedAt
+    countStatusForOlderParent(fields, entryFieldIndex, status)
+  }
+}
+
+/** Resets the request counts and durations. */
+export function resetRequestCounts(memory: ArrayBuffer): void {
+  new Float64Array(memory).fill(0, entryFieldIndex.sum, entryFieldIndex.history + 1)
+}

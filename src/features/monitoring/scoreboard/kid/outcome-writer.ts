@@ -1,0 +1,142 @@
+/** Writes a kid's outcome record: classifies each request once, and counts keep-alive closes. */
+
+import type { ObservedRequest, RequestObserver } from '../../../../kid/runtime/requests.js'
+import { type CloseReason, closeReasons } from '../../../../protocol/close-reasons.js'
+import {
+  classifyStatus,
+  exampleRequestOffset,
+  maxExampleLength,
+  outcomeFieldIndex,
+  outcomesOffset,
+  outcomesSizeBytes,
+  type RequestOutcome,
+  waitBucketIndex,
+} from '../outcomes.js'
+
+/** How often the waits of open requests are updated. The timer runs only while there are any. */
+const scanIntervalMs = 250
+
+const ended = -1
+const streaming = -2
+
+type StartedRequest = Pick<ObservedRequest, 'startedAt' | 'method' | 'url' | 'sentStatus'>
+
+export interface OpenRequest {
+  readonly observed: StartedRequest
+  /** Its index among the requests that wait for their headers; later `streaming` or `ended`. */
+  openIndex: number
+  /** Where it is counted in the `waiting` histogram; -1 if it is not. */
+  waitBucket: number
+}
+
+export class OutcomeWriter implements RequestObserver<OpenRequest> {
+  readonly #numericFields: Float64Array
+  readonly #recordBytes: Buffer
+  readonly #openRequests: OpenRequest[] = []
+  #scanTimer: NodeJS.Timeout | undefined
+
+  /** `memory` is the kid's scoreboard file. */
+  constructor(memory: ArrayBuffer) {
+    this.#numericFields = new Float64Array(memory, outcomesOffset, outcomesSizeBytes / 8)
+    this.#recordBytes = Buffer.from(memory, outcomesOffset, outcomesSizeBytes)
+  }
+
+  onRequest(observed: StartedRequest): OpenRequest {
+    const request = { observed, openIndex: this.#openRequests.length, waitBucket: -1 }
+    this.#openRequests.push(request)
+    this.#addToField(outcomeFieldIndex.received, 1)
+    this.#scanTimer ??= setTimeout(this.#scanOpenRequests, scanIntervalMs).unref()
+    return request
+  }
+
+  onResponseEnd(request: OpenRequest, observed: ObservedRequest): void {
+    const { sentStatus, endedAt } = observed
+    if (sentStatus !== undefined && observed.isComplete !== false)
+      this.endRequest(request, classifyStatus(sentStatus), endedAt)
+    else if (observed.wasDestroyedByApp) this.endRequest(request, 'failed', endedAt)
+    else {
+      if (sentStatus !== undefined && request.openIndex >= 0) this.#beginStream(request, endedAt)
+      this.endRequest(request, undefined, endedAt)
+    }
+  }
+
+  countClose(reason: CloseReason): void {
+    this.#addToField(outcomeFieldIndex.keepAliveCloses + closeReasons.indexOf(reason), 1)
+  }
+
+  /** Classifies a request. Without an outcome, it is no evidence: its client gave up. */
+  endRequest(request: OpenRequest, outcome: RequestOutcome | undefined, now: number): void {
+    if (request.openIndex === ended) return
+    if (request.openIndex !== streaming) this.#endWait(request, outcome !== undefined, now)
+    else if (outcome !== undefined) this.#addToField(outcomeFieldIndex.endedStreams, 1)
+    request.openIndex = ended
+    if (outcome === undefined) return
+    if (outcome === 'good') this.#addToField(outcomeFieldIndex.good, 1)
+    else this.#addToField(outcomeFieldIndex[outcome], 1)
+    const history = this.#numericFields[outcomeFieldIndex.history] as number
+    this.#numericFields[outcomeFieldIndex.history] =
+      ((history << 1) | Number(outcome === 'failed')) >>> 0
+    if (outcome === 'failed') this.#writeExampleRequest(exampleRequestOffset.failed, request)
+  }
+
+  /** Forgets all requests so far. */
+  reset(): void {
+    for (const request of this.#openRequests.splice(0)) request.openIndex = ended
+    this.#recordBytes.fill(0)
+  }
+
+  readonly #scanOpenRequests = (): void => {
+    const now = performance.now()
+    // Backwards, because `#endWait` fills the gap with the last request.
+    for (let position = this.#openRequests.length - 1; position >= 0; position--) {
+      const request = this.#openRequests[position] as OpenRequest
+      if (request.observed.sentStatus !== undefined) this.#beginStream(request, now)
+      else this.#updateWaitBucket(request, waitBucketIndex(now - request.observed.startedAt))
+    }
+    if (this.#openRequests.length === 0) this.#scanTimer = undefined
+    else this.#scanTimer?.refresh()
+  }
+
+  /** A stream or a download is not overdue, however long it goes on. It counts once it ends. */
+  #beginStream(request: OpenRequest, now: number): void {
+    this.#endWait(request, true, now)
+    request.openIndex = streaming
+    this.#addToField(outcomeFieldIndex.streams, 1)
+  }
+
+  #endWait(request: OpenRequest, isAnswered: boolean, now: number): void {
+    const last = this.#openRequests.pop() as OpenRequest
+    if (last !== request) {
+      last.openIndex = request.openIndex
+      this.#openRequests[last.openIndex] = last
+    }
+    if (request.waitBucket >= 0)
+      this.#addToField(outcomeFieldIndex.waiting + request.waitBucket, -1)
+    const bucket = waitBucketIndex(now - request.observed.startedAt)
+    const histogram = isAnswered ? outcomeFieldIndex.answered : outcomeFieldIndex.abandoned
+    if (bucket >= 0) this.#addToField(histogram + bucket, 1)
+  }
+
+  #updateWaitBucket(request: OpenRequest, bucket: number): void {
+    if (bucket === request.waitBucket) return
+    if (request.waitBucket < 0) this.#writeExampleRequest(exampleRequestOffset.waiting, request)
+    else this.#addToField(outcomeFieldIndex.waiting + request.waitBucket, -1)
+    this.#addToField(outcomeFieldIndex.waiting + bucket, 1)
+    request.waitBucket = bucket
+  }
+
+  #addToField(index: number, count: number): void {
+    this.#numericFields[index] = (this.#numericFields[index] as number) + count
+  }
+
+  /** Leaves out the query string, which may hold secrets. */
+  #writeExampleRequest(offset: number, { observed: { method, url } }: OpenRequest): void {
+    const text = `${method} ${url.split('?', 1)[0]}`
+    this.#recordBytes[offset] = this.#recordBytes.write(
+      text,
+      offset + 1,
+      maxExampleLength,
+      'latin1',
+    )
+  }
+}

@@ -1,0 +1,100 @@
+/**
+ * The layout of the outcome record, in which a kid counts what became of its requests. It is the
+ * part of the scoreboard file that a reload's check reads. It also counts keep-alive closes.
+ */
+
+import { closeReasons } from '../../../protocol/close-reasons.js'
+
+/**
+ * The record has a page of its own, after the entry and the event loop record. That leaves room
+ * for both to grow, and for more fields here. An older parent's file ends before it.
+ */
+export const outcomesOffset = 12_288
+export const outcomesSizeBytes = 4_096
+
+/** Only waits of at least this long are counted. Each bucket begins at twice the one before. */
+const minWaitMs = 500
+export const waitBucketCount = 10
+
+/** The index of each field, in units of 8 bytes. Those up to 255 are free, and 0 until used. */
+export const outcomeFieldIndex = {
+  received: 0,
+  good: 1,
+  failed: 2,
+  neutral: 3,
+  /** One bit for each recent response, set if it failed. */
+  history: 4,
+  /** Responses whose headers were sent, but whose body went on or was left by its client. */
+  streams: 5,
+  /** The part of `streams` that has since been counted as good, failed or neutral. */
+  endedStreams: 6,
+  /** Histograms of long waits: those that ended in a response, without one, or not yet. */
+  answered: 16,
+  abandoned: 32,
+  waiting: 48,
+  /** One counter for each of `closeReasons`. */
+  keepAliveCloses: 64,
+} as const
+
+/** The number of responses in `history`. */
+export const responseHistoryLength = 32
+
+/** The byte offsets of two requests' method and path: one byte for the length, then latin1. */
+export const exampleRequestOffset = { failed: 2_048, waiting: 2_304 } as const
+export const maxExampleLength = 255
+
+export type RequestOutcome = 'good' | 'failed' | 'neutral'
+
+/** Apps send 503 on purpose, and 501 or 505 for requests that they were never meant to serve. */
+export function classifyStatus(status: number): RequestOutcome {
+  if (status < 500) return 'good'
+  return status === 500 || status === 502 || status === 504 ? 'failed' : 'neutral'
+}
+
+/** The bucket of a wait; -1 if it is too short to be counted. */
+export function waitBucketIndex(waitedMs: number): number {
+  if (waitedMs < minWaitMs) return -1
+  return Math.min(waitBucketCount - 1, Math.floor(Math.log2(waitedMs / minWaitMs)))
+}
+
+/** How many waits in a histogram have certainly lasted for `minMs`. */
+export function countWaitsLongerThan(histogram: readonly number[], minMs: number): number {
+  return histogram.reduce(
+    (sum, count, bucket) => (minWaitMs * 2 ** bucket >= minMs ? sum + count : sum),
+    0,
+  )
+}
+
+/** A parsed record. */
+export interface OutcomeRecord extends ReturnType<typeof readOutcomes> {}
+
+/** Parses a record. The kid may have written anything, and may be writing right now. */
+export function readOutcomes(bytes: Buffer) {
+  const readCount = (index: number) => {
+    const value = bytes.readDoubleLE(8 * index)
+    return value >= 0 && value <= Number.MAX_SAFE_INTEGER ? Math.floor(value) : 0
+  }
+  const readHistogram = (first: number) =>
+    Array.from({ length: waitBucketCount }, (_, bucket) => readCount(first + bucket))
+  const readExample = (offset: number) =>
+    bytes.toString('latin1', offset + 1, offset + 1 + (bytes[offset] as number))
+  return {
+    received: readCount(outcomeFieldIndex.received),
+    good: readCount(outcomeFieldIndex.good),
+    failed: readCount(outcomeFieldIndex.failed),
+    neutral: readCount(outcomeFieldIndex.neutral),
+    streams: readCount(outcomeFieldIndex.streams),
+    endedStreams: readCount(outcomeFieldIndex.endedStreams),
+    /** How many of the last `responseHistoryLength` responses failed. */
+    recentlyFailed: (readCount(outcomeFieldIndex.history) >>> 0).toString(2).replaceAll('0', '')
+      .length,
+    answered: readHistogram(outcomeFieldIndex.answered),
+    abandoned: readHistogram(outcomeFieldIndex.abandoned),
+    waiting: readHistogram(outcomeFieldIndex.waiting),
+    /** By the index of the reason in `closeReasons`. */
+    keepAliveCloses: closeReasons.map((_, at) => readCount(outcomeFieldIndex.keepAliveCloses + at)),
+    /** The last request that failed, and the last that began to wait long; empty if none did. */
+    lastFailed: readExample(exampleRequestOffset.failed),
+    lastWaiting: readExample(exampleRequestOffset.waiting),
+  }
+}

@@ -1,0 +1,74 @@
+/** Request totals over all kids, including exited ones. */
+
+import { closeReasons } from '../../../../protocol/close-reasons.js'
+import { durationBucketsMs } from '../../../../protocol/duration-buckets.js'
+import { type ScoreboardEntry, subBucketCount } from '../entry.js'
+
+export class RequestTotals {
+  /** Response counts by status class, from 1xx to 5xx. */
+  countsByStatusClass: number[] = Array(5).fill(0)
+  /** The duration histogram, by sub-bucket. */
+  durationHistogram: number[] = Array(durationBucketsMs.length * subBucketCount + 1).fill(0)
+  /** The total duration in milliseconds. */
+  totalDurationMs = 0
+  /** By the index of the reason in `closeReasons`. */
+  keepAliveCloses: number[] = closeReasons.map(() => 0)
+
+  add({
+    countsByStatusClass,
+    durationHistogram,
+    totalDurationMs,
+  }: Pick<ScoreboardEntry, 'countsByStatusClass' | 'durationHistogram' | 'totalDurationMs'>): this {
+    this.countsByStatusClass = this.countsByStatusClass.map(
+      (count, index) => count + (countsByStatusClass[index] ?? 0),
+    )
+    this.durationHistogram = this.durationHistogram.map(
+      (count, index) => count + (durationHistogram[index] ?? 0),
+    )
+    this.totalDurationMs += totalDurationMs
+    return this
+  }
+
+  addKeepAliveCloses({ keepAliveCloses }: Pick<RequestTotals, 'keepAliveCloses'>): this {
+    this.keepAliveCloses = this.keepAliveCloses.map(
+      (count, at) => count + (keepAliveCloses[at] ?? 0),
+    )
+    return this
+  }
+}
+
+/** The total number of responses. */
+export function countResponses({
+  countsByStatusClass,
+}: Pick<ScoreboardEntry, 'countsByStatusClass'>): number {
+  return countsByStatusClass.reduce((sum, count) => sum + count, 0)
+}
+
+/**
+ * The duration in milliseconds that `fraction` of the requests since `previous` did not exceed;
+ * undefined if there were none. Accurate to a quarter of a bucket.
+ */
+export function percentile(
+  fraction: number,
+  { durationHistogram }: Pick<ScoreboardEntry, 'durationHistogram'>,
+  previous?: Pick<ScoreboardEntry, 'durationHistogram'>,
+): number | undefined {
+  const counts = durationHistogram.map((count, index) =>
+    Math.max(0, count - (previous?.durationHistogram[index] ?? 0)),
+  )
+  const total = counts.reduce((sum, count) => sum + count, 0)
+  if (total === 0) return undefined
+  let remaining = fraction * total
+  const index = counts.findIndex((count) => {
+    remaining -= count
+    return remaining <= 0
+  })
+  const bucket = Math.floor(index / subBucketCount)
+  const end = durationBucketsMs[bucket]
+  // The percentile is in the overflow bucket, which has no upper bound.
+  if (end === undefined) return durationBucketsMs.at(-1)
+  const start = durationBucketsMs[bucket - 1] ?? 0
+  const width = (end - start) / subBucketCount
+  const position = 1 + remaining / (counts[index] as number)
+  return start + width * ((index % subBucketCount) + position)
+}

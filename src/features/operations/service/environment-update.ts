@@ -1,0 +1,50 @@
+/** Merges a caller's variables into this process's environment, for `restart --update-env`. */
+
+import { pinVariables } from '../../../parent/kids/spawn/environment.js'
+
+export type Variables = Readonly<Record<string, string>>
+
+/**
+ * Variables that configure preforkd, or that describe the calling process: its sockets, its service
+ * manager, its IPC channel and its working directory.
+ */
+const excludedVariablePattern =
+  /^(PREFORKD_|LISTEN_|WATCHDOG_|NODE_CHANNEL_|(NOTIFY_SOCKET|SYSTEMD_EXEC_PID|NODE_UNIQUE_ID|PWD)$)/
+
+/** One record is enough, because a process has one environment. */
+let appliedUpdates: Variables = {}
+
+/** The variables that an update may change. */
+export function updatableVariables(variables: Variables): Variables {
+  return Object.fromEntries(
+    Object.entries(variables).filter(([name]) => !excludedVariablePattern.test(name)),
+  )
+}
+
+/** All updates so far. They count as if the process had been started with them. */
+export function updatedVariables(): Variables {
+  return appliedUpdates
+}
+
+/**
+ * Sets the variables in `process.env` and in `startEnv`, its copy from startup. Kids of existing
+ * generations keep the old values. Returns a function that undoes the update.
+ */
+export function updateEnvironment(variables: Variables, startEnv: NodeJS.ProcessEnv): () => void {
+  const accepted = updatableVariables(variables)
+  const names = Object.keys(accepted)
+  const previousUpdates = appliedUpdates
+  const snapshots = [process.env, startEnv].map((env) => ({ env, before: { ...env } }))
+  pinVariables(names.filter((name) => process.env[name] !== accepted[name]))
+  for (const { env } of snapshots) Object.assign(env, accepted)
+  appliedUpdates = { ...appliedUpdates, ...accepted }
+  return () => {
+    appliedUpdates = previousUpdates
+    for (const { env, before } of snapshots) {
+      for (const name of names) {
+        if (before[name] === undefined) delete env[name]
+        else env[name] = before[name]
+      }
+    }
+  }
+}

@@ -1,0 +1,119 @@
+/**
+ * A service's signal handlers. Each looks up the signal's action for the current state and runs it.
+ */
+
+import { isatty } from 'node:tty'
+import type { Server } from '../../../parent/server/server.js'
+import type { ServerService } from '../../../parent/server/server-view.js'
+import {
+  actionForSignal,
+  handledSignals,
+  type Signal,
+  type SignalAction,
+} from './signal-actions.js'
+import { isInForeground, TerminalWatcher } from './terminal.js'
+
+/** The most signals to buffer until the server is up. */
+const maxBufferedSignals = 100
+
+/**
+ * Signals to replay once the server is up. One list is enough, because a process has one service.
+ */
+const bufferedSignals: Signal[] = []
+const bufferSignal = (signal: Signal) =>
+  void (bufferedSignals.length < maxBufferedSignals && bufferedSignals.push(signal))
+/**
+ * The stop signals keep their default action, which is right while there is nothing to stop
+ * gracefully.
+ */
+const bufferableSignals = handledSignals.filter(
+  (signal) => !['SIGTERM', 'SIGINT', 'SIGQUIT'].includes(signal),
+)
+
+/**
+ * Starts buffering signals for the service that is about to run. Otherwise SIGHUP would kill the
+ * process, and SIGUSR1 would open Node's inspector.
+ */
+export function startBufferingSignals(): void {
+  for (const signal of bufferableSignals) process.on(signal, bufferSignal)
+}
+
+/** Stops buffering and returns the buffered signals. */
+export function takeBufferedSignals(): Signal[] {
+  for (const signal of bufferableSignals) process.off(signal, bufferSignal)
+  return bufferedSignals.splice(0)
+}
+
+/**
+ * Installs a handler for each signal that a service handles. SIGUSR1 needs one from the start, or
+ * Node.js would open its inspector. `hasWaitingSupervisor` is true if a supervisor waits for this
+ * process, so that an upgrade is refused. With `stopsOnSigusr2`, SIGUSR2 acts like SIGTERM. Returns
+ * a function that restores the default actions, to be called when the server has stopped.
+ */
+export function handleSignals(
+  server: Server,
+  service: ServerService,
+  supervision: { hasWaitingSupervisor(): boolean; readonly stopsOnSigusr2: boolean },
+): () => void {
+  const stop = (graceful: boolean) => void service.stop({ graceful }).catch(() => {})
+  // Failures are only logged.
+  const actions: Record<Exclude<SignalAction, 'nothing' | 'later'>, () => void> = {
+    stop: () => stop(true),
+    quit: () => stop(false),
+    reload: () => void service.reload(),
+    reopenLog: () => server.reopenLog(),
+    upgrade: () => void service.upgrade(),
+    refuseUpgrade: () => void service.upgrade(),
+    more: () => server.resize(1),
+    fewer: () => server.resize(-1),
+    park: () => server.park(),
+  }
+  let isRetryingStart = false
+  server.once('startFailed', () => {
+    isRetryingStart = true
+  })
+  let firstTerm: number | undefined
+  const isOnTerminal = isatty(0) || isatty(2)
+  const terminal = new TerminalWatcher(() => onSignal('SIGHUP'))
+  const onSignal = (received: Signal) => {
+    // Ctrl-C stops gracefully too. A second Ctrl-C stops without waiting for requests.
+    const { state } = server
+    const meansTerm =
+      received === 'SIGINT'
+        ? state !== 'stopDelay' && isInForeground()
+        : received === 'SIGUSR2' && supervision.stopsOnSigusr2
+    const signal = meansTerm ? 'SIGTERM' : received
+    const isUpgrading = server.reloads.changeQueue.isPending('upgrade')
+    const hasWaitingSupervisor = signal === 'SIGUSR2' && supervision.hasWaitingSupervisor()
+    const now = performance.now()
+    const msSinceSigterm = firstTerm === undefined ? undefined : now - firstTerm
+    if (signal === 'SIGTERM') firstTerm ??= now
+    const msSinceTerminalClosed = signal === 'SIGHUP' ? terminal.recordSighup() : undefined
+    const times = { msSinceSigterm, msSinceTerminalClosed }
+    const action = actionForSignal(signal, {
+      state,
+      isUpgrading,
+      hasWaitingSupervisor,
+      isRetryingStart,
+      isOnTerminal,
+      ...times,
+    })
+    if (action === 'nothing') return
+    if (action === 'later') return bufferSignal(signal)
+    if (received === 'SIGINT' && action === 'stop') server.onInterrupt()
+    actions[action]()
+  }
+  for (const signal of handledSignals) process.on(signal, onSignal)
+  takeBufferedSignals().forEach(onSignal)
+  // Replay in the next turn, after the service manager was notified that the server is up.
+  server.once('ready', () => setImmediate(() => bufferedSignals.splice(0).forEach(onSignal)))
+  return () => {
+    bufferedSignals.length = 0
+    terminal.close()
+    // Deferred, so that a program that exits now does so first. Otherwise a late signal could
+    // change its exit code.
+    setImmediate(() => {
+      for (const signal of handledSignals) process.off(signal, onSignal)
+    })
+  }
+}

@@ -1,0 +1,142 @@
+/**
+ * Encodes and decodes the handover of an upgrade. Its keys are frozen, and compat/handover.ts fills
+ * in those that an old parent omits.
+ */
+
+import { UsageError } from '../../../../common/errors.js'
+import { normalizeHandover } from '../../../../compat/handover.js'
+import { formatNamedAddress } from '../../../../options/listen-address.js'
+import type { KeyedListener } from '../../../../parent/loop/features.js'
+import { inodeOf } from '../../../../system/descriptors.js'
+import type { FileTrustRecord } from '../../../../system/processes/file-trust.js'
+import type { Listener } from '../../../../system/sockets/listeners.js'
+
+/** The environment variable that lists the listeners for the new parent. */
+export const handoverVariable = 'PREFORKD_BEQUEST'
+
+/** The new parent's first inherited descriptor. */
+export const firstInheritedFd = 3
+
+/**
+ * The version of everything that passes between the two parents: this JSON, the answer, and the
+ * store's lines. docs/dev/contributing.md explains when to raise it.
+ */
+const handoverVersion = 1
+
+interface EncodedHandover {
+  readonly version: number
+  /**
+   * The inodes of the descriptors, in order. They expose a forged or stale variable. In every
+   * version the last one is the answer socket (or pipe), so that any release can report a handover
+   * that it does not understand.
+   */
+  readonly inodes: readonly string[]
+  readonly left: readonly (Listener & Pick<KeyedListener, 'key'>)[]
+  /** The number of the new parent's first kid, so that no number is reused. */
+  readonly firstKid: number
+  /** How many listening workers the old unit has. */
+  readonly workers: number
+  /** Without it, the new parent loads files as it would at startup. */
+  readonly fileTrust?: FileTrustRecord | undefined
+  /** The state of features/operations/schedule. Missing without a schedule. */
+  readonly schedule?: object | undefined
+}
+
+/** The decoded handover. */
+interface DecodedHandover {
+  readonly left: readonly KeyedListener[]
+  readonly replyFd: number
+  /** The socket that carries the shared store, if the old parent has one. */
+  readonly socketFd?: number | undefined
+  /** Why this release cannot take over. If set, only `replyFd` is valid. */
+  readonly refusalReason?: string
+  readonly firstKid?: number | undefined
+  readonly workers?: number
+  readonly fileTrust?: FileTrustRecord | undefined
+  readonly schedule?: object | undefined
+}
+
+/**
+ * Returns the descriptors (from 3 on) and the environment variable for spawning the new parent. The
+ * last descriptor is the answer socket. The caller appends one more, for all other state.
+ */
+export function encodeHandover(
+  left: readonly KeyedListener[],
+  answerFd: number,
+  firstKid: number,
+  workers: number,
+  fileTrust?: FileTrustRecord,
+  schedule?: object,
+): { fds: number[]; env: Record<string, string> } {
+  const fds = [...left.map(({ listener }) => listener.fd), answerFd]
+  const handover: EncodedHandover = {
+    version: handoverVersion,
+    inodes: fds.map(inodeOf),
+    left: left.map(({ key, listener }) => ({ key, ...listener })),
+    firstKid,
+    workers,
+    fileTrust,
+    schedule,
+  }
+  // The device and inode of a Unix socket's file are bigints, which JSON cannot represent.
+  const text = JSON.stringify(handover, (_, value: unknown) =>
+    typeof value === 'bigint' ? { bigint: String(value) } : value,
+  )
+  return { fds, env: { [handoverVariable]: text } }
+}
+
+/**
+ * Decodes the old parent's handover. Anyone can set the variable, so it is trusted only if this
+ * process has exactly the files that it lists. @throws UsageError otherwise
+ */
+export function decodeHandover(text: string): DecodedHandover {
+  try {
+    const parsed = JSON.parse(text, (_, value: { bigint?: string } | null) =>
+      typeof value === 'object' && value?.bigint !== undefined ? BigInt(value.bigint) : value,
+    )
+    const { hasStoreSocket, ...fields } = normalizeHandover(parsed, firstInheritedFd)
+    const handover = fields as EncodedHandover
+    const { version: senderVersion, inodes, left, firstKid, workers } = handover
+    const replyFd = firstInheritedFd + inodes.length - 1
+    if (matchesInodes(inodes)) {
+      if (senderVersion > handoverVersion) {
+        const refusalReason = `the running server is a later release, and this one cannot take over its listeners (handover version ${senderVersion}, not ${handoverVersion}): stop it, then start this release`
+        return { left: [], replyFd, refusalReason }
+      }
+      if (replyFd === firstInheritedFd + left.length) {
+        const listeners = left.map(({ key, ...listener }, i) => {
+          return { key, listener: { ...listener, fd: firstInheritedFd + i } }
+        })
+        const socketFd = hasStoreSocket ? replyFd + 1 : undefined
+        const { fileTrust, schedule } = handover
+        return { left: listeners, replyFd, socketFd, firstKid, workers, fileTrust, schedule }
+      }
+    }
+  } catch {
+    // Unparsable text was not written by preforkd either.
+  }
+  throw new UsageError(`${handoverVariable} is set, but not by preforkd: unset it`)
+}
+
+/**
+ * The old parent's addresses, in the syntax of the `listen` option. Empty if this process was not
+ * started by an upgrade. @throws UsageError like `decodeHandover`
+ */
+export function inheritedAddresses(env: NodeJS.ProcessEnv): readonly string[] {
+  const text = env[handoverVariable]
+  if (text === undefined) return []
+  return decodeHandover(text).left.map(({ listener }) => formatNamedAddress(listener.address))
+}
+
+/**
+ * What the old parent knows about the files that may be loaded. Undefined if this process was not
+ * started by an upgrade. @throws UsageError like `decodeHandover`
+ */
+export function inheritedFileTrust(env: NodeJS.ProcessEnv): FileTrustRecord | undefined {
+  const text = env[handoverVariable]
+  return text === undefined ? undefined : decodeHandover(text).fileTrust
+}
+
+function matchesInodes(inodes: readonly string[]): boolean {
+  return inodes.length > 0 && inodes.every((inode, i) => inode === inodeOf(firstInheritedFd + i))
+}

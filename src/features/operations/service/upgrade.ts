@@ -1,0 +1,252 @@
+/**
+ * Replaces this parent with a new one on SIGUSR2. The new parent starts from the current files on
+ * disk and inherits the listeners.
+ */
+
+import { existsSync } from 'node:fs'
+import { dirname } from 'node:path'
+import type { Duplex } from 'node:stream'
+import { firstLineOfError, UsageError } from '../../../common/errors.js'
+import { countServingWorkers } from '../../../core/units/members.js'
+import { hasClients } from '../../../options/listen-address.js'
+import type { KeyedListener } from '../../../parent/loop/features.js'
+import type { Server } from '../../../parent/server/server.js'
+import type { UpgradeEnvironment } from '../../../parent/server/server-view.js'
+import { slowStartMs } from '../../../parent/server/startup-exits.js'
+import { isRunning, isStopping, outcomeOf } from '../../../parent/server/states.js'
+import {
+  resolveCommandForNode,
+  resolvePreforkdCommand,
+} from '../../../system/processes/preforkd-command.js'
+import { readTimeScale } from '../../../system/time-scale.js'
+import { updatableVariables, updatedVariables } from './environment-update.js'
+import { sendLostLineCounts } from './lost-log-lines.js'
+import { NewParent } from './new-parent.js'
+import type { PidFile } from './pid-file.js'
+import { describeSupervisorConflict, readProcess } from './supervisor.js'
+import type { ServiceNotifier } from './system/notify.js'
+
+/** Added to `readyTimeout` for a new parent, because Node.js must start first. */
+const startMarginMs = 5_000
+
+/** Added to `stopTimeout` for a new parent, because it kills its kids before it exits. */
+const stopMarginMs = 5_000
+
+/**
+ * Kid numbers reserved for this parent until the new one is up, so that numbers stay unique, also
+ * in the log.
+ */
+const reservedKidNumbers = 100
+
+/** The features that have something to hand over. */
+export interface HandoverFeatures {
+  readonly admin:
+    | { readonly handoverListeners: readonly KeyedListener[]; stopAcceptingForHandover(): void }
+    | undefined
+  readonly messages: {
+    /** Calls `ready` when the new parent is about to start its kids. Never rejects. */
+    sendToNewParent(socket: Duplex, ready: () => Promise<void>): Promise<void>
+  }
+  readonly schedule: { readonly handoverState: object | undefined }
+}
+
+/**
+ * Waiting connections need no handover: the backlog belongs to the kernel's socket, which both
+ * parents share.
+ */
+export class Upgrade {
+  readonly #server: Server
+  readonly #features: HandoverFeatures
+  readonly #notifier: ServiceNotifier | undefined
+  readonly #env: NodeJS.ProcessEnv
+  /** The pid of the process that started this one; undefined if that was an upgrade. */
+  readonly #starterPid = process.env.PREFORKD_BEQUEST === undefined ? process.ppid : undefined
+  /** A new parent that is not up yet. */
+  #newParent: NewParent | undefined
+  /** Whether our kids have drained, because the new parent's kids cannot run alongside them. */
+  #hasDrainedKids = false
+
+  /** `env` is this parent's original environment. */
+  constructor(
+    server: Server,
+    features: HandoverFeatures,
+    notify: ServiceNotifier | undefined,
+    env: NodeJS.ProcessEnv,
+  ) {
+    this.#server = server
+    this.#features = features
+    this.#notifier = notify
+    this.#env = env
+  }
+
+  /** Why this process must not be upgraded; undefined if it may be. */
+  get refusalReason(): string | undefined {
+    const { pid, ppid } = process
+    const { upgrade } = this.#server.options
+    if (pid === 1) {
+      return 'no upgrade as process 1: its exit would stop the container; replace the container instead'
+    }
+    if (upgrade === 'on') return undefined
+    if (upgrade === 'off') return 'no upgrade: the option upgrade is off'
+    // If the ppid has changed, this process was adopted by one that does not supervise it.
+    const starterPid = ppid === this.#starterPid ? ppid : undefined
+    const conflict = describeSupervisorConflict({ pid, starterPid, env: this.#env, readProcess })
+    return conflict && `no upgrade: ${conflict}`
+  }
+
+  /**
+   * Starts a new parent and resolves when it is up and this one has begun to drain. Rejects if the
+   * new parent does not come up; then this one keeps running, and the reason is logged. `files` are
+   * the files that the options come from. `update` is for the new parent only.
+   */
+  async run(
+    files: readonly string[],
+    pidFile: PidFile | undefined,
+    update?: UpgradeEnvironment,
+  ): Promise<void> {
+    const server = this.#server
+    // The server may have stopped while the upgrade waited for a reload.
+    if (outcomeOf('upgrade', server.state) === 'refuse')
+      throw new UsageError('the server is stopping')
+    const { refusalReason } = this
+    if (refusalReason !== undefined) {
+      server.log.error({ event: 'upgrade.refused' }, refusalReason)
+      throw new UsageError(refusalReason)
+    }
+    try {
+      await this.#handOverToNewParent(files, pidFile, update)
+    } catch (error) {
+      pidFile?.restoreAfterFailedUpgrade()
+      const suffix = isStopping(server.state) ? '' : '; this parent keeps serving'
+      server.log.error(
+        { event: 'upgrade.failed' },
+        `upgrade failed: ${firstLineOfError(error)}${suffix}`,
+      )
+      if (this.#hasDrainedKids && !isStopping(server.state))
+        void server.reloads.restartKids().catch(() => {})
+      throw error
+    } finally {
+      this.#newParent = undefined
+      this.#hasDrainedKids = false
+    }
+  }
+
+  async #handOverToNewParent(
+    files: readonly string[],
+    pidFile: PidFile | undefined,
+    update: UpgradeEnvironment | undefined,
+  ): Promise<void> {
+    const server = this.#server
+    // The new parent would search for a configuration file again, and might start without one.
+    const missingFile = files.find((file) => !existsSync(file))
+    if (missingFile !== undefined)
+      throw new UsageError(`${missingFile} was removed after the server started`)
+    const command =
+      update === undefined ? resolvePreforkdCommand() : resolveCommandForNode(update.node)
+    // The script itself may have been given without its extension.
+    if (!existsSync(dirname(command.scriptPath))) {
+      const hint = update ? '' : '; if it belonged to a removed Node.js, add --update-env'
+      throw new UsageError(`${command.scriptPath} was removed after the server started${hint}`)
+    }
+    server.log.info({ event: 'upgrade.started' }, 'upgrade: starting a new parent')
+    await server.prepareUpgrade()
+    if (isStopping(server.state)) throw new Error('this server was stopped in the meantime')
+    pidFile?.renameForUpgrade()
+    const { nextKid = 1 } = server.parent?.state.numbers ?? {}
+    // These two variables name this process. Without them the new parent takes over the watchdog,
+    // as it should. The service manager learns the new pid before the first ping.
+    const env = {
+      ...this.#env,
+      ...updatedVariables(),
+      ...updatableVariables(update?.variables ?? {}),
+      WATCHDOG_PID: undefined,
+      SYSTEMD_EXEC_PID: undefined,
+    }
+    const { reloadStep, leaveTimeout } = server.options
+    const isInPlace = reloadStep === 0 && isRunning(server.state)
+    // If our workers exit first, waiting for as many new ones would only hold up the clients.
+    const workers = isInPlace ? 0 : this.#countWorkers()
+    const firstKid = nextKid + reservedKidNumbers
+    const { admin, messages, schedule } = this.#features
+    const listeners = [...server.openListeners, ...(admin?.handoverListeners ?? [])]
+    const newParent = new NewParent(
+      command,
+      listeners,
+      env,
+      firstKid,
+      workers,
+      server.fileTrust.trustRecord,
+      schedule.handoverState,
+    )
+    this.#newParent = newParent
+    const { readyTimeout } = server.parent?.state.settings ?? server.options
+    const drainKids = () => this.#drainKidsIfInPlace(isInPlace)
+    void messages.sendToNewParent(newParent.socket, drainKids)
+    const slowStartTimer = setTimeout(
+      () => this.#warnAboutSlowStart(),
+      slowStartMs * readTimeScale(),
+    ).unref()
+    await newParent
+      .waitUntilUp(readyTimeout + startMarginMs + (isInPlace ? leaveTimeout : 0))
+      .finally(() => clearTimeout(slowStartTimer))
+    if (isStopping(server.state)) {
+      await this.stopNewParent(true)
+      throw new Error('this server was stopped in the meantime')
+    }
+    server.log.info(
+      { event: 'upgrade.completed', heir: newParent.pid },
+      `upgrade: the new parent is up, pid ${newParent.pid}`,
+    )
+    this.#notifier?.notifyMainPid(newParent.pid)
+    admin?.stopAcceptingForHandover()
+    sendLostLineCounts(server, (line) => newParent.send(line))
+    const disconnect = () => newParent.disconnect()
+    server.handOverListeners().then(disconnect, disconnect)
+  }
+
+  /** The new parent logs the details, but the command that waits is connected to this one. */
+  #warnAboutSlowStart(): void {
+    const { options, log, reporter } = this.#server
+    const awaitsListen = options.serves.kind === 'app' && hasClients(options)
+    const hint = awaitsListen ? ', because it waits for the app to listen' : ''
+    const message = `upgrade: the new parent is not up yet${hint}`
+    log.warn({ event: 'upgrade.start_slow' }, message)
+    reporter.emit('slowStart', { kid: undefined, message })
+  }
+
+  /** How many workers of our unit listen; 0 if the app does not fork. */
+  #countWorkers(): number {
+    const state = this.#server.parent?.state
+    if (state === undefined) return 0
+    const upKids = [...state.kids.values()].filter(({ stage }) => stage === 'up')
+    return countServingWorkers(state, upKids)
+  }
+
+  /**
+   * Called when the new parent is about to start its kids. If `isInPlace`, ours must exit first.
+   */
+  async #drainKidsIfInPlace(isInPlace: boolean): Promise<void> {
+    const server = this.#server
+    if (!isInPlace || isStopping(server.state)) return
+    this.#hasDrainedKids = true
+    server.log.info(
+      { event: 'upgrade.draining_old_kids' },
+      'upgrade: draining the old kids before the new ones start, because reloadStep is 0',
+    )
+    await server.parkAndWait()
+  }
+
+  /**
+   * Stops a new parent that is not up yet, gracefully or immediately. Resolves when it has exited.
+   */
+  async stopNewParent(graceful: boolean): Promise<void> {
+    await this.#newParent?.stop(graceful ? this.#server.options.stopTimeout + stopMarginMs : 0)
+  }
+
+  /**
+   * Called when the server has stopped. Resolves when any new parent that is not up yet has exited.
+   */
+  async close(): Promise<void> {
+    await this.#newParent?.ensureExited()
+  }
+}

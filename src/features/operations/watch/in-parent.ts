@@ -1,0 +1,129 @@
+/** Reloads when a file changes (`--watch`). */
+
+import { dirname, join } from 'node:path'
+import { workingDirectory } from '../../../common/directory.js'
+import { filesCreatedByParent, type Options } from '../../../options/registry.js'
+import { usesBuiltinKid } from '../../../options/serve-target.js'
+import { escapeInvisibleCharacters } from '../../../parent/kids/kid-output.js'
+import { openLinePipe } from '../../../parent/kids/line-pipe.js'
+import type { ParentFeature } from '../../../parent/loop/features.js'
+import { withErrorLogging } from '../../../parent/reporting/error-logging.js'
+import type { ServerView } from '../../../parent/server/server-view.js'
+import { isStopping } from '../../../parent/server/states.js'
+import { openFilesOf } from '../../../system/processes/proc.js'
+import { FileWatcher } from './file-watcher.js'
+import { fileVersion, parseLoadedFile, reportDependenciesVariable } from './loaded-files.js'
+
+/** The most files to track per generation, because kids could report any number. */
+const maxFilesPerGeneration = 10_000
+
+export function watchFiles(server: ServerView): ParentFeature {
+  /** The files that each generation's kids have loaded or failed to find. */
+  const loadedByGeneration = new Map<number, Set<string>>()
+  let watcher: FileWatcher | undefined
+
+  const onPollingFallback = (reason: string) =>
+    server.log.warn(
+      { event: 'watch.polling' },
+      `--watch looks for changes only once a second: ${reason}`,
+    )
+  const onChange = (path: string) => {
+    // The path comes from a kid, so it may contain anything.
+    server.log.info(
+      { event: 'watch.file_changed' },
+      `${escapeInvisibleCharacters(path)} has changed`,
+    )
+    // Force the reload, because a developer wants to see the change at once, errors included. A
+    // failure is logged.
+    void server.service?.reload({ force: true }).catch(() => {})
+  }
+
+  /** Updates the watched files for the current options. Only a service reloads by itself. */
+  const updateWatchedFiles = () => {
+    const { options, parent, state, service } = server
+    if (isStopping(state) || parent === undefined || service === undefined) return
+    if (options.watch === undefined) {
+      watcher?.close()
+      watcher = undefined
+      return
+    }
+    const { serves, watch: added } = options
+    const servedPaths = serves.kind === 'handler' || serves.kind === 'app' ? [serves.path] : []
+    const writtenPaths = filesCreatedByParent(options).flatMap(({ path }) => [path, `${path}.old`])
+    // stdout and stderr may be redirected to files too.
+    const outputs = openFilesOf('self').filter(([fd]) => fd === 1 || fd === 2)
+    const targets = {
+      directories: added,
+      files: [
+        ...servedPaths,
+        ...added,
+        ...service.configFiles(),
+        ...listDotenvFiles(options, servedPaths),
+      ],
+      ignoredFiles: [...writtenPaths, ...outputs.map(([, file]) => file)],
+    }
+    // Also watch the latest generation's files: if it failed, those are the ones that will be
+    // fixed.
+    const { current, last } = parent.state.generations
+    for (const loadedGeneration of loadedByGeneration.keys())
+      if (loadedGeneration !== current && loadedGeneration !== last)
+        loadedByGeneration.delete(loadedGeneration)
+    watcher ??= new FileWatcher(onChange, onPollingFallback)
+    watcher.startWatching(targets, loadedByGeneration.values())
+  }
+
+  const onLoadedFiles = (generation: number, lines: string) => {
+    const knownFiles = loadedByGeneration.get(generation) ?? new Set()
+    loadedByGeneration.set(generation, knownFiles)
+    for (const line of lines.split('\n')) {
+      const file = parseLoadedFile(line)
+      if (
+        file === undefined ||
+        knownFiles.has(file.path) ||
+        knownFiles.size >= maxFilesPerGeneration
+      )
+        continue
+      knownFiles.add(file.path)
+      watcher?.addLoadedFiles([file.path])
+      // The file may have changed after the kid read it, e.g. in the middle of a git checkout.
+      const currentVersion = fileVersion(file.path)
+      if (currentVersion && file.version !== undefined && currentVersion !== file.version)
+        watcher?.reportChange(file.path)
+    }
+  }
+
+  server
+    .on('reload', updateWatchedFiles)
+    .on('reloadFailed', updateWatchedFiles)
+    .on('startFailed', updateWatchedFiles)
+  return {
+    createKidResource({ options, identifiers }, _, open) {
+      if (options.watch === undefined || !usesBuiltinKid(options.serves)) return undefined
+      const onLines = (lines: string) => onLoadedFiles(identifiers.generation, lines)
+      return {
+        ...openLinePipe(
+          'loadedFd',
+          withErrorLogging(server.log, 'watching loaded files', onLines),
+          open,
+        ),
+        // Node.js reads this variable before any kid code runs. The kid then hides it from the
+        // handler.
+        env: () => ({ [reportDependenciesVariable]: '1' }),
+      }
+    },
+    /** Start watching once the server is ready, or has failed to start. */
+    onReady: updateWatchedFiles,
+    close: () => void watcher?.close(),
+  }
+}
+
+/**
+ * The files that dotenv and the frameworks read by convention, in the kids' working directory or
+ * beside the app. They are not loaded as modules, so no kid reports them.
+ */
+function listDotenvFiles({ chdir, env }: Options, servedPaths: readonly string[]): string[] {
+  const mode = env.NODE_ENV || process.env.NODE_ENV || 'development'
+  const names = ['.env', '.env.local', `.env.${mode}`, `.env.${mode}.local`]
+  const directories = [chdir ?? workingDirectory() ?? [], servedPaths.map(dirname)].flat()
+  return directories.flatMap((directory) => names.map((name) => join(directory, name)))
+}

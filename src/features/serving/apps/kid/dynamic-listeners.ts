@@ -1,0 +1,225 @@
+/**
+ * Asks the parent to open the addresses that an app listens on, for all kids. Used when the
+ * option `listen` is empty.
+ */
+
+import { type ListenOptions, type Server, Socket } from 'node:net'
+import { resolve } from 'node:path'
+import { canonicalHost } from '../../../../common/ip-address.js'
+import {
+  defaultMaxSharedAddresses,
+  immediateCloseRequest,
+} from '../../../../compat/older-parent.js'
+import { writeLogLine } from '../../../../kid/runtime/handler/log.js'
+import type { KidStartupInfo } from '../../../../kid/runtime/loop/startup-info.js'
+import type { KidSettings } from '../../../../protocol/kid-settings.js'
+import { setCloseOnExec } from '../../../../system/descriptors.js'
+import { addressOfDescriptor, describeDescriptor } from '../../../../system/sockets/socket-name.js'
+import {
+  formatListenerRequest,
+  type ListenerReply,
+  type ListenerRequest,
+} from '../listen-requests.js'
+import type { ListenRequest } from './listen-arguments.js'
+import type { ClaimResult, ListenerAddress, ListenerClaims } from './listener-claims.js'
+import { sendRequestSync } from './request-channel.js'
+
+/** Stands in for the reply of a dead parent. The kid is about to exit anyway. */
+const deadParentReply: ListenerReply = { type: 'alone' }
+
+/** The port for an exported app if `PORT` is not set. */
+const defaultPort = 8_000
+
+function formatUnsharedListenerWarning(address: string, max = defaultMaxSharedAddresses): string {
+  return `only this kid serves ${address}, because its program and others have opened too many places: the app listens on too many addresses; kids can share ${max} addresses of this family, including those that were closed since the server started; use fewer, or --kids 1`
+}
+
+type DynamicListenerSettings = NonNullable<KidSettings['places']>
+type InheritedListener = KidStartupInfo['listeners'][number]
+
+export class DynamicListeners implements ListenerClaims {
+  readonly opensListenersOnRequest = true
+  readonly #settings: DynamicListenerSettings
+  /** The listeners that this kid may get orders for, by number. */
+  readonly #listeners: InheritedListener[]
+  readonly #inheritedListeners: readonly InheritedListener[]
+  /** Listeners that other kids serve and this app has not claimed yet. */
+  readonly #expectedListeners: Set<number>
+  /** Set only if other kids have already opened ports. */
+  readonly #portProbes: PortProbes | undefined
+  #servesExportedApp = false
+
+  /** Empties `listeners`, and adds each one back when the app claims it. */
+  constructor(settings: DynamicListenerSettings, listeners: InheritedListener[]) {
+    this.#settings = settings
+    this.#expectedListeners = new Set(settings.usual)
+    this.#inheritedListeners = listeners.splice(0)
+    this.#listeners = listeners
+    if (this.#inheritedListeners.length > 0)
+      this.#portProbes = new PortProbes(() => this.#unclaimedPorts())
+    const { handed, pipes, spares } = settings
+    for (const fd of [...pipes, ...Object.values(spares)]) setCloseOnExec(fd)
+    if (handed > 0) {
+      const names = this.#inheritedListeners
+        .slice(0, handed)
+        .map(({ name }) => name.replaceAll(':', ';'))
+      process.env.LISTEN_FDS = String(handed)
+      process.env.LISTEN_PID = String(process.pid)
+      process.env.LISTEN_FDNAMES = names.join(':')
+    }
+  }
+
+  get hasClaimedAll(): boolean {
+    return this.#settings.usual.length > 0 && this.#expectedListeners.size === 0
+  }
+
+  /** The first kid cannot know whether its app will listen on more addresses. */
+  get nextListenTimeoutMs(): number {
+    return this.#settings.usual.length > 0 ? 1_000 : 100
+  }
+
+  claimListeners(request: ListenRequest, server: Server): ClaimResult {
+    // Such a server waits for a single client, like an FTP data port, or only probes whether the
+    // port is free.
+    if (server.maxConnections === 1) return 'alone'
+    const type = this.#servesExportedApp ? 'export' : 'listen'
+    const probedPort = request.port === 0 ? this.#portProbes?.takeProbedPort() : undefined
+    const wantedRequest = probedPort === undefined ? request : { ...request, port: probedPort }
+    // A bare port means loopback.
+    const address =
+      this.#servesExportedApp && request.host === undefined
+        ? `${request.port}`
+        : formatAddress(wantedRequest)
+    const reply = this.#sendRequest({ type, address })
+    if (reply.type === 'alone') {
+      if (reply.isFull)
+        writeLogLine(
+          'warn',
+          'preforkd.listener.limit_reached',
+          formatUnsharedListenerWarning(address, reply.max),
+        )
+      return 'alone'
+    }
+    if (reply.type === 'failed') return { code: reply.code }
+    return reply.places.map(({ listener, spare }) => {
+      this.#expectedListeners.delete(listener)
+      const inheritedListener =
+        this.#inheritedListeners[listener] ??
+        this.#listenerFromSpareSocket(listener, spare as number)
+      this.#listeners[listener] = inheritedListener
+      return { number: listener, ...addressOfDescriptor(inheritedListener.fd) }
+    })
+  }
+
+  addressForExportedApp(): ListenOptions {
+    this.#servesExportedApp = true
+    const { PORT = '' } = process.env
+    return /^\s*\d{1,5}\s*$/.test(PORT) ? { port: Number(PORT), host: '::' } : { port: defaultPort }
+  }
+
+  get missingAddresses(): string[] {
+    return [...this.#expectedListeners].map(
+      (number) => `${this.#inheritedListeners[number]?.address}`,
+    )
+  }
+
+  stopWaitingForMissing(): void {
+    for (const listener of this.#expectedListeners) this.#sendRequest({ type: 'close', listener })
+  }
+
+  releaseListeners(claimedAddresses: readonly ListenerAddress[], immediately: boolean): void {
+    const type = immediately ? immediateCloseRequest(this.#settings) : 'close'
+    for (const { number } of claimedAddresses) {
+      delete this.#listeners[number]
+      this.#sendRequest({ type, listener: number })
+    }
+  }
+
+  /** The inherited ports that the app has not claimed. */
+  #unclaimedPorts(): number[] {
+    return this.#inheritedListeners
+      .filter(({ number, address }) => !(number in this.#listeners || address.startsWith('unix:')))
+      .map(({ address }) => Number(address.slice(address.lastIndexOf(':') + 1)))
+  }
+
+  #listenerFromSpareSocket(number: number, id: number): InheritedListener {
+    const fd = this.#settings.spares[id] as number
+    const address = describeDescriptor(fd)
+    return { number, name: address, fd, address }
+  }
+
+  /**
+   * Blocks until the parent replies, because `server.address()` must be correct as soon as
+   * `listen()` returns.
+   */
+  #sendRequest(request: ListenerRequest): ListenerReply {
+    return (
+      sendRequestSync<ListenerReply>(this.#settings.pipes, formatListenerRequest(request)) ??
+      deadParentReply
+    )
+  }
+}
+
+/**
+ * Formats the request in the syntax of the option `listen`. Without a host, Node.js listens on all
+ * addresses.
+ */
+function formatAddress({ path, host, port, fd, options = {} }: ListenRequest): string {
+  if (fd !== undefined) return `fd:${fd}`
+  if (path !== undefined) {
+    const mode =
+      (options.writableAll ? 0o222 : 0) |
+      (options.readableAll ? 0o444 : 0) |
+      (0o777 & ~process.umask())
+    return `unix:${resolve(path)}?mode=0${mode.toString(8)}`
+  }
+  const bindHost = canonicalHost(host || '::')
+  if (bindHost === '::' && options.ipv6Only) return `[::]:${port}?ipv6only=1`
+  return `${bindHost.includes(':') ? `[${bindHost}]` : bindHost}:${port}`
+}
+
+/*
+ * Detects an app that connects to one of the server's own ports to test whether it is in use.
+ */
+
+/** A `listen(0)` this long after a probe is considered unrelated. */
+const maxProbeAgeMs = 2_000
+
+/*
+ * Some apps, such as `serve`, connect to their port first, and listen on port 0 if that
+ * succeeds. It succeeds in every kid but the first, because the parent holds the port for the same
+ * app.
+ */
+export class PortProbes {
+  #lastConnectAttempt:
+    | { readonly port: number; readonly socket: Socket; readonly connectedAt: number }
+    | undefined
+
+  /** Wraps `connect()`: Node.js 20 publishes only the sockets of `net.connect()` on a channel. */
+  constructor(unclaimedPorts: () => readonly number[]) {
+    const probes = this
+    function onConnect(this: Socket): void {
+      const { localAddress, remoteAddress = '', remotePort: port } = this
+      const isLocal = remoteAddress === localAddress || /^(::ffff:)?127\./.test(remoteAddress)
+      if (port === undefined || !isLocal || !unclaimedPorts().includes(port)) return
+      probes.#lastConnectAttempt = { port, socket: this, connectedAt: performance.now() }
+    }
+    const { connect } = Socket.prototype
+    Socket.prototype.connect = function (this: Socket, ...args: unknown[]) {
+      // Prepended, because the app's own listener may destroy the socket and call `listen()`.
+      this.off('connect', onConnect)
+      if (unclaimedPorts().length > 0) this.prependOnceListener('connect', onConnect)
+      return Reflect.apply(connect, this, args)
+    }
+  }
+
+  /** Returns the port that was just probed, once. A connection that sent data is not a probe. */
+  takeProbedPort(): number | undefined {
+    const lastAttempt = this.#lastConnectAttempt
+    this.#lastConnectAttempt = undefined
+    if (lastAttempt === undefined || lastAttempt.socket.bytesWritten > 0) return undefined
+    return performance.now() - lastAttempt.connectedAt < maxProbeAgeMs
+      ? lastAttempt.port
+      : undefined
+  }
+}

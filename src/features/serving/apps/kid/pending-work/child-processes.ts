@@ -1,0 +1,55 @@
+/** Tracks the child processes that an app starts for its requests. */
+
+import type { ChildProcess } from 'node:child_process'
+import cluster from 'node:cluster'
+import { subscribe } from 'node:diagnostics_channel'
+import type { PendingWorkScope } from '../../../../../kid/lifecycle/feature.js'
+import type { PendingItem } from '../../../../../kid/lifecycle/unfinished-work.js'
+import { isUnreferenced, trackRefCalls } from './ref-tracking.js'
+
+/** How long after its exit a child's output may take to arrive. A grandchild may hold the pipe. */
+const outputGraceMs = 100
+
+export class ChildProcesses {
+  /** The start time of each running child. */
+  readonly #startTimeByChild = new Map<ChildProcess, number>()
+
+  /** The children that were started earlier are long-lived, and belong to no request. */
+  #backgroundStartedBefore = 0
+
+  /** Tracks every child that is spawned from now on. */
+  constructor() {
+    subscribe('child_process', (message) => {
+      const { process: child } = message as { process: ChildProcess }
+      trackRefCalls(child)
+      // Node.js publishes the object before it spawns, which may fail.
+      process.nextTick(() => this.#trackChild(child))
+    })
+  }
+
+  markAsBackgroundWork(): void {
+    this.#backgroundStartedBefore = performance.now()
+  }
+
+  /** The ref'd children. After the signal any of them may be running a job. */
+  listPending({ childrenStartedSince, includesBackground }: PendingWorkScope): PendingItem[] {
+    return [...this.#startTimeByChild]
+      .filter(([child]) => !isUnreferenced(child))
+      .filter(([, startedAt]) => includesBackground || startedAt > this.#backgroundStartedBefore)
+      .map(([child, startedAt]) => ({
+        description: `the child process ${child.spawnfile}`,
+        count: 1,
+        isDueAfterDeadline: !includesBackground && startedAt < childrenStartedSince,
+      }))
+  }
+
+  #trackChild(child: ChildProcess): void {
+    // Skip cluster workers: they exit only after their primary has finished its work.
+    const isWorker = Object.values(cluster.workers ?? {}).some((each) => each?.process === child)
+    if (child.pid === undefined || isWorker) return
+    this.#startTimeByChild.set(child, performance.now())
+    const forgetChild = () => this.#startTimeByChild.delete(child)
+    child.once('close', forgetChild)
+    child.once('exit', () => setTimeout(forgetChild, outputGraceMs).unref())
+  }
+}

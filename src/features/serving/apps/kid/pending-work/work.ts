@@ -1,0 +1,139 @@
+/** Reports the work that an app does outside of its responses, such as mail and webhooks. */
+
+import { subscribe } from 'node:diagnostics_channel'
+import type { Socket } from 'node:net'
+import { loadBuiltinModule } from '../../../../../common/builtins.js'
+import type { AppWork, PendingWorkScope } from '../../../../../kid/lifecycle/feature.js'
+import type { KidProcess } from '../../../../../kid/lifecycle/kid-process.js'
+import type { PendingItem } from '../../../../../kid/lifecycle/unfinished-work.js'
+import { measureCpuUsage } from '../../../../../system/processes/busy-time.js'
+import { formatHostPort } from '../../../../../system/sockets/client-name.js'
+import {
+  findConnectionsAwaitingResponse,
+  type OutboundConnection,
+} from '../../system/awaited-responses.js'
+import { ChildProcesses } from './child-processes.js'
+import { isUnreferenced } from './ref-tracking.js'
+import { OutboundRequests } from './requests.js'
+import { OutboundSockets } from './sockets.js'
+import { PendingTimers } from './timers.js'
+
+/** The process counts as computing if its threads are busy for this share of the time. */
+const minBusyCpuShare = 0.2
+
+/** Matches libuv requests for file I/O, DNS lookups and connects. */
+const libuvRequestPattern = /^FSReq|^GetAddrInfo|^QueryReq|ConnectWrap$/
+
+/** With `waitForWork: 'off'` nothing shows that a listener is done, so it gets all the time. */
+export const untrackedAppWork: AppWork = {
+  poll: (pause) =>
+    pause().then(() => [{ description: 'whatever keeps the event loop alive', count: 1 }]),
+}
+
+export class PendingWork implements AppWork {
+  /** The ports on which the app listens. More may be added later. */
+  readonly #listeningPorts: ReadonlySet<number>
+  readonly #timers = new PendingTimers()
+  readonly #sockets = new OutboundSockets()
+  readonly #children = new ChildProcesses()
+  readonly #requests = new OutboundRequests()
+  /** Outbound TCP connections that were already waiting at startup, such as subscriptions. */
+  #subscriptionConnections: ReadonlySet<string> = new Set()
+  #wasBusy = false
+
+  /** Call it before the app runs. */
+  constructor(kid: KidProcess, listeningPorts: ReadonlySet<number>) {
+    this.#listeningPorts = listeningPorts
+    kid.handleDependencies.signal.addEventListener('abort', () =>
+      subscribe('http.server.response.finish', () => kid.drain.onResponse()),
+    )
+  }
+
+  /** Whatever is pending when the kid comes up is background work. */
+  onKidUp(): void {
+    this.#subscriptionConnections = new Set(findConnectionsAwaitingResponse().map(connectionKey))
+    this.#sockets.markAsBackgroundWork()
+    this.onFirstClient()
+  }
+
+  /**
+   * Takes the snapshot again: by now more background loops have started and more startup timers
+   * have fired.
+   */
+  onFirstClient(): void {
+    this.#timers.markAsBackgroundWork()
+    this.#children.markAsBackgroundWork()
+    this.#requests.markAsBackgroundWork(this.#sockets.allSockets)
+  }
+
+  async poll(pause: () => Promise<void>, scope: PendingWorkScope): Promise<PendingItem[]> {
+    const startedAt = performance.now()
+    // Measure only the pause, because polling uses CPU time itself.
+    const { busyShare, hasRunnableThread } = await measureCpuUsage(pause)
+    // One busy pause may be V8's compiler or collector, and so may a thread that waits for a CPU.
+    const [wasBusy, isBusy] = [this.#wasBusy, busyShare > minBusyCpuShare]
+    this.#wasBusy = isBusy
+    const requestCount = process
+      .getActiveResourcesInfo()
+      .filter((kind) => libuvRequestPattern.test(kind)).length
+    const pending: PendingItem[] = [
+      { description: 'file I/O, DNS lookups or new connections', count: requestCount },
+      ...this.#peersAwaitingResponse(startedAt, scope.includesBackground).map((peer) => ({
+        description: `a response from ${peer}`,
+        count: 1,
+      })),
+      ...this.#timers.listPending(scope),
+      ...this.#children.listPending(scope),
+    ].filter(({ count }) => count > 0)
+    // Other work uses some CPU time too, so the threads are named only if nothing else explains it.
+    if (pending.some(({ isDueAfterDeadline }) => !isDueAfterDeadline)) return pending
+    if (isBusy || hasRunnableThread)
+      pending.push({ description: 'a computation', count: 1, isUncertain: !(isBusy && wasBusy) })
+    return pending
+  }
+
+  /** The event loop has read all data that arrived before `since`. */
+  #peersAwaitingResponse(since: number, includesBackground: boolean): string[] {
+    const { allSockets } = this.#sockets
+    const unreferencedKeys = new Set(
+      connectionsOf(allSockets.filter(isUnreferenced)).map(connectionKey),
+    )
+    const written = this.#sockets.socketsAwaitingResponse(includesBackground)
+    const byTraffic = [
+      ...findConnectionsAwaitingResponse(since).filter(
+        (each) => !unreferencedKeys.has(connectionKey(each)),
+      ),
+      ...connectionsOf(written),
+    ].filter(
+      (each) => includesBackground || !this.#subscriptionConnections.has(connectionKey(each)),
+    )
+    // HTTP requests count even on unref'd sockets, because libraries such as fetch() unref them.
+    const requested = this.#requests.socketsAwaitingResponse(allSockets, includesBackground)
+    // Ignore the inspector connection, which the parent opens to a blocked kid.
+    const debuggerPort = Number(new URL(loadBuiltinModule('inspector').url() ?? 'ws://none').port)
+    const connections = [...byTraffic, ...connectionsOf(requested)].filter(
+      ({ localPort }) => !this.#listeningPorts.has(localPort) && localPort !== debuggerPort,
+    )
+    const peers = [...new Map(connections.map((each) => [connectionKey(each), each])).values()]
+    const paths = [...new Set([...written, ...requested])].flatMap(
+      (socket) => this.#sockets.pathOf(socket) ?? [],
+    )
+    return [
+      ...peers.map(({ remoteHost, remotePort }) => formatHostPort(remoteHost, remotePort)),
+      ...paths.map((path) => `unix:${path}`),
+    ]
+  }
+}
+
+/** Leaves out the sockets that are not connected over TCP. */
+function connectionsOf(sockets: readonly Socket[]): OutboundConnection[] {
+  return sockets.flatMap(({ localPort, remoteAddress, remotePort }) =>
+    localPort === undefined || remoteAddress === undefined || remotePort === undefined
+      ? []
+      : [{ localPort, remoteHost: remoteAddress, remotePort }],
+  )
+}
+
+function connectionKey({ localPort, remoteHost, remotePort }: OutboundConnection): string {
+  return `${localPort} ${formatHostPort(remoteHost, remotePort)}`
+}

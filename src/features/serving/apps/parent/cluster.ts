@@ -1,0 +1,211 @@
+/**
+ * Relays messages between the kids of an app, to emulate node:cluster. One instance per server.
+ */
+
+import type { Address } from 'node:cluster'
+import type { ReportedEffect } from '../../../../core/events.js'
+import { findPrimaryKid } from '../../../../core/kids/primary.js'
+import type { SocketAddress } from '../../../../options/listen-address.js'
+import type { KidExit } from '../../../../parent/kids/kid-process.js'
+import type { KidResource } from '../../../../parent/kids/spawn/kid-resource.js'
+import type { KidSpec } from '../../../../parent/kids/spawn/kid-spec.js'
+import type { ParentFeature } from '../../../../parent/loop/features.js'
+import type { ServerView } from '../../../../parent/server/server-view.js'
+import type { ServerMessages } from '../../messages/in-parent.js'
+import type { Channel } from '../../messages/ipc/channel.js'
+import type { Frame } from '../../messages/ipc/frames.js'
+import {
+  type ClusterMemberEvent,
+  type ClusterMemberRole,
+  clusterRoleEnvName,
+  fromKidTypePrefix,
+  memberEventType,
+  replaceKidMessageType,
+  subscribeMessageType,
+  ticketKeysMessageType,
+  toKidTypePrefix,
+} from '../cluster.js'
+import { emulatesClusterPrimary } from './primary.js'
+import { TicketKeys } from './tls-ticket-keys.js'
+
+/** How many characters of a message are logged. */
+const maxLoggedLength = 60
+
+export class ClusterRelay implements ParentFeature {
+  readonly #server: ServerView
+  readonly #channels: ReadonlyMap<number, Channel>
+  /** The kids that have subscribed to broadcasts, and those that have subscribed as the primary. */
+  readonly #subscribedKids = new Set<number>()
+  readonly #primarySubscribers = new Set<number>()
+  readonly #ticketKeys = new TicketKeys()
+  readonly #pidByKid = new Map<number, number>()
+  #hasWarned = false
+
+  constructor(server: ServerView, messages: ServerMessages) {
+    this.#server = server
+    this.#channels = messages.channels
+    messages.onChannelOpened.push((kid, channel) => {
+      if (this.#runsApp(kid)) this.#registerHandlers(kid, channel)
+    })
+    messages.relayFrame = (kid, frame) => this.#runsApp(kid) && this.#relayMessage(kid, frame)
+  }
+
+  /** Checked per generation, because a reload may switch between an app and a handler. */
+  #runsApp(kid: number): boolean {
+    const record = this.#findKid(kid)
+    const options = record && this.#server.parent?.optionsOfGeneration(record.generation)
+    return (options ?? this.#server.options).serves.kind === 'app'
+  }
+
+  createKidResource({ options, identifiers }: KidSpec): KidResource | undefined {
+    if (options.serves.kind !== 'app' || identifiers.workerOf !== undefined) return undefined
+    const { number: id, index, isPrimary = false } = identifiers
+    const member: ClusterMemberRole = {
+      id,
+      isPrimary: isPrimary && emulatesClusterPrimary(options),
+    }
+    return {
+      env: () => ({
+        // Apps written for pm2 use this to distinguish their processes.
+        NODE_APP_INSTANCE: String(index),
+        ...(options.messages === 'on' && { [clusterRoleEnvName]: JSON.stringify(member) }),
+      }),
+    }
+  }
+
+  /** Registers the handlers for a kid's cluster requests. */
+  #registerHandlers(kid: number, channel: Channel): void {
+    channel.answer(subscribeMessageType, (asPrimary) => {
+      if (asPrimary !== true) this.#subscribedKids.add(kid)
+      else if (this.#findKid(kid)?.isPrimary) this.#primarySubscribers.add(kid)
+    })
+    channel.answer(ticketKeysMessageType, (data) => {
+      return this.#ticketKeys.resolveSharedKey(this.#findKid(kid)?.generation ?? 0, data)
+    })
+    channel.answer(replaceKidMessageType, (other) => {
+      // Ignore a primary that is being replaced: the other kids now belong to its successor.
+      const { replaceReason, stage } = this.#findKid(kid) ?? {}
+      const mayReplace = replaceReason === '' && stage === 'up'
+      if (mayReplace && this.#isPrimaryOf(kid, Number(other))) {
+        this.#server.parent?.dispatch({ type: 'recycle', kid: Number(other) })
+      }
+    })
+  }
+
+  /** Relays a cluster message to its subscribers, if any. Returns false for any other frame. */
+  #relayMessage(kid: number, { type, forwardableBytes, data }: Frame): boolean {
+    const isDirect = type.startsWith(toKidTypePrefix)
+    if (!isDirect && type !== `${fromKidTypePrefix}${kid}`) return false
+    // A primary that has forked assumes that `process.send` reaches a supervisor. Drop the message.
+    if (this.#findKid(kid)?.unit !== undefined) return true
+    const frame = [forwardableBytes as Buffer]
+    const targets = isDirect
+      ? this.#directRecipients(kid, Number(type.slice(toKidTypePrefix.length)))
+      : this.#broadcastRecipients(kid, data)
+    for (const target of targets) this.#channels.get(target)?.sendFrame(frame)
+    if (!isDirect && targets.length === 0 && data !== 'ready')
+      this.#warnAboutUndeliveredMessage(kid, data)
+    return true
+  }
+
+  onKidSpawned(kid: number, pid: number): void {
+    this.#pidByKid.set(kid, pid)
+    const record = this.#findKid(kid)
+    if (!record?.isPrimary) this.#notifyPrimary({ is: 'online', id: kid, pid })
+  }
+
+  onEvent(event: ReportedEffect): void {
+    if (event.type !== 'up') return
+    const { kid } = event
+    if (this.#findKid(kid)?.isPrimary) {
+      // A new primary has missed the events of kids that were spawned before it.
+      for (const [id, pid] of this.#pidByKid) {
+        if (this.#primaryFor(id)?.number === kid) this.#notifyPrimary({ is: 'online', id, pid })
+      }
+    } else {
+      const address = memberAddressOf(this.#server.address)
+      this.#notifyPrimary({ is: 'listening', id: kid, pid: this.#pidByKid.get(kid), address })
+    }
+  }
+
+  onKidExit(kid: number, { code, signal, wasRequested: isAsked = false }: KidExit): void {
+    this.#notifyPrimary({
+      is: 'exit',
+      id: kid,
+      pid: this.#pidByKid.get(kid),
+      code,
+      signal,
+      isAsked,
+    })
+    this.#pidByKid.delete(kid)
+    this.#subscribedKids.delete(kid)
+    this.#primarySubscribers.delete(kid)
+  }
+
+  /** Notifies the primary of an event of one of its kids. */
+  #notifyPrimary(event: ClusterMemberEvent): void {
+    const primary = this.#primaryFor(event.id)
+    if (primary === undefined || !this.#isClusterMember(event.id)) return
+    this.#channels.get(primary.number)?.send(memberEventType, event)
+  }
+
+  /**
+   * The recipient of a primary's message to one kid, which buffers it until the app listens.
+   */
+  #directRecipients(kid: number, to: number): number[] {
+    return this.#isPrimaryOf(kid, to) ? [to] : []
+  }
+
+  /**
+   * The recipients of a message to the primary. Other subscribers get it too, except for pm2's
+   * 'ready', which is meant for the process manager.
+   */
+  #broadcastRecipients(kid: number, data: unknown): number[] {
+    const primary = this.#primaryFor(kid)
+    const isPlain = data !== 'ready'
+    return [...this.#channels.keys()].filter(
+      (other) =>
+        (other === primary?.number && this.#primarySubscribers.has(other)) ||
+        (isPlain && other !== kid && this.#subscribedKids.has(other)),
+    )
+  }
+
+  /** A canary and the pool each have their own primary. */
+  #primaryFor(kid: number) {
+    const { parent } = this.#server
+    return parent && findPrimaryKid(parent.state, this.#findKid(kid)?.isCanary)
+  }
+
+  #isPrimaryOf(primary: number, kid: number): boolean {
+    return this.#primaryFor(kid)?.number === primary && this.#isClusterMember(kid)
+  }
+
+  /** Whether a kid belongs to the current primary: it is another kid of the same generation. */
+  #isClusterMember(kid: number): boolean {
+    const primary = this.#primaryFor(kid)
+    const record = this.#findKid(kid)
+    return record !== undefined && record !== primary && record.generation === primary?.generation
+  }
+
+  #findKid(number: number) {
+    return this.#server.parent?.state.kids.get(number)
+  }
+
+  #warnAboutUndeliveredMessage(kid: number, data: unknown): void {
+    if (this.#hasWarned) return
+    this.#hasWarned = true
+    const text = JSON.stringify(data) ?? ''
+    const start = text.length > maxLoggedLength ? `${text.slice(0, maxLoggedLength)}...` : text
+    this.#server.log.warn(
+      { event: 'messages.unhandled' },
+      `kid ${kid} sends messages by process.send that nobody takes: ${start}`,
+    )
+  }
+}
+
+function memberAddressOf(address: SocketAddress | undefined): Address {
+  if (address === undefined) return { address: '::', port: 0, addressType: 6 }
+  if (address.kind === 'unix') return { address: address.path, port: -1, addressType: -1 }
+  const { host, port } = address
+  return { address: host, port, addressType: host.includes(':') ? 6 : 4 }
+}

@@ -1,0 +1,104 @@
+/**
+ * Warns about apps that are slow to call `listen()`, and lists the ports that they have opened
+ * in other ways.
+ */
+
+import { performance } from 'node:perf_hooks'
+import type { KidNumber } from '../../../../core/id-types.js'
+import type { KidView } from '../../../../core/state-view.js'
+import { hasClients } from '../../../../options/listen-address.js'
+import type { Options } from '../../../../options/registry.js'
+import type { ParentFeature } from '../../../../parent/loop/features.js'
+import type { ServerView } from '../../../../parent/server/server-view.js'
+import {
+  describePendingStartupStep,
+  listenOffHint,
+  slowStartMs,
+} from '../../../../parent/server/startup-exits.js'
+import { openFilesOf } from '../../../../system/processes/proc.js'
+import {
+  readTcpListeners,
+  readUdpPorts,
+  type TcpListener,
+} from '../../../../system/sockets/tcp-listeners.js'
+
+/** Does nothing unless the server runs an app. */
+export function warnAboutSlowStarts(server: ServerView): ParentFeature {
+  const warnedKids = new Set<KidNumber>()
+  return {
+    onTick() {
+      const { parent } = server
+      if (parent === undefined) return
+      const warnAfterMs = slowStartMs * parent.state.settings.timeScale
+      for (const kid of parent.state.kids.values()) {
+        const { number, stage, since, workerOf, readySlots, unit, generation } = kid
+        if (stage !== 'pending' || performance.now() - since < warnAfterMs) continue
+        // A kid that is ready only waits for the rest of its generation.
+        const isReady = readySlots > 0 && unit?.hasStarted !== false
+        if (isReady || workerOf !== undefined || warnedKids.has(number)) continue
+        const options = parent.optionsOfGeneration(generation)
+        if (options.serves.kind !== 'app' || options.inspectBrk !== undefined) continue
+        warnedKids.add(number)
+        warnAboutSlowKid(server, kid, options)
+      }
+    },
+    onKidExit: (kid) => void warnedKids.delete(kid),
+  }
+}
+
+function warnAboutSlowKid(
+  server: ServerView,
+  { number: kid, unit, servedListeners }: KidView,
+  options: Options,
+): void {
+  const { parent, log, reporter } = server
+  const pid = parent?.pidOf(kid)
+  const unsharedPorts = pid === undefined ? [] : unsharedPortsOf(pid)
+  const portsNote =
+    unsharedPorts.length === 0
+      ? ''
+      : `; it has opened ${unsharedPorts.join(', ')} by native code or in a thread, where no other kid can serve`
+  const hasListened = servedListeners !== undefined && servedListeners.size > 0
+  const awaitsOnlyListen = hasClients(options) && options.waitReady === 'off'
+  const reason =
+    unit !== undefined
+      ? 'the workers that it has forked do not all listen'
+      : awaitsOnlyListen
+        ? `its program has not called listen()${portsNote}`
+        : `its program ${describePendingStartupStep(options, hasListened)}`
+  const text = `kid ${kid} is not up yet, because ${reason}`
+  log.warn({ event: 'kid.start_slow', kid }, `${text}: the app is still starting, or is stuck`)
+  const needsHint = hasClients(options) && !hasListened && !isKnownToListen(server)
+  if (needsHint)
+    log.warn(
+      { event: 'kid.not_listening', kid },
+      `still waiting for kid ${kid} to listen: ${listenOffHint}`,
+    )
+  reporter.emit('slowStart', { kid, message: needsHint ? `${text}; ${listenOffHint}` : text })
+}
+
+/** Whether another kid has listened. In an upgrade, only its listeners show that. */
+function isKnownToListen({ parent, options, activatedListenerCount }: ServerView): boolean {
+  if (parent === undefined) return false
+  const hasProgramListeners =
+    options.listen.length === 0 && parent.listeners.length > activatedListenerCount
+  return parent.state.pool.hasEverBeenUp || hasProgramListeners
+}
+
+/**
+ * The ports that a kid opened without the parent: from native code, in a worker thread, or for UDP.
+ * Sockets that the parent also holds are inherited, and so excluded. Linux only.
+ */
+function unsharedPortsOf(pid: number): string[] {
+  const parentFiles = new Set(openFilesOf(process.pid).map(([, file]) => file))
+  const kidFiles = new Set(openFilesOf(pid).map(([, file]) => file))
+  const unsharedAddresses = (sockets: readonly TcpListener[]) =>
+    sockets
+      .map(({ inode, address }) => ({ file: `socket:[${inode}]`, address }))
+      .filter(({ file }) => kidFiles.has(file) && !parentFiles.has(file))
+      .map(({ address }) => address)
+  return [
+    ...unsharedAddresses(readTcpListeners(pid)),
+    ...unsharedAddresses(readUdpPorts(pid)).map((address) => `${address} (UDP)`),
+  ]
+}

@@ -1,0 +1,105 @@
+/**
+ * Uses TCP_INFO to find the connections on which this process is waiting for a response, whichever
+ * library opened them. Used while a kid drains.
+ */
+
+import { performance } from 'node:perf_hooks'
+import { binding } from '../../../../system/binding.js'
+import { pollPeerState } from '../../../../system/descriptors.js'
+import { listFds } from '../../../../system/processes/proc.js'
+import { readConnectionEndpoints } from '../../../../system/sockets/connection-ends.js'
+
+/** Fields of TCP_INFO. Ages are in milliseconds, with a resolution of up to 10. */
+export interface TcpActivity {
+  /** Time since data was last sent and last received. Both start at the connect. */
+  readonly msSinceSent: number
+  readonly msSinceReceived: number
+  /** Time since the peer's last ACK, with or without data. */
+  readonly msSinceAck: number
+  /** The number of unacknowledged segments. */
+  readonly unackedSegments: number
+  /** The number of data segments sent and received. */
+  readonly segmentsSent: number
+  readonly segmentsReceived: number
+}
+
+/** Offsets in `struct tcp_info`, in 32-bit words. Linux only ever appends fields. */
+const tcpInfoWordOffsets: Readonly<Record<keyof TcpActivity, number>> = {
+  unackedSegments: 6,
+  msSinceSent: 11,
+  msSinceReceived: 13,
+  msSinceAck: 14,
+  segmentsReceived: 38,
+  segmentsSent: 39,
+}
+const tcpInfoWords = 40
+
+/** The coarsest resolution of the kernel's clock. */
+const maxClockTickMs = 10
+
+/**
+ * TCP keep-alive probes are acknowledged too. They start at least one second after the last data.
+ */
+const minProbeDelayMs = 1_000
+
+/** Whether this process sent the last data on the connection. */
+export function isAwaitingResponse(activity: TcpActivity): boolean {
+  const {
+    msSinceSent,
+    msSinceReceived,
+    msSinceAck,
+    unackedSegments,
+    segmentsSent,
+    segmentsReceived,
+  } = activity
+  if (unackedSegments > 0) return true
+  if (msSinceSent !== msSinceReceived) return msSinceSent < msSinceReceived
+  // The last send and the last receive fell within one tick of the kernel's clock.
+  if (segmentsReceived === 0) return segmentsSent > 0
+  // A response acknowledges its request. A later ACK must be for the next request.
+  const ackDelayMs = msSinceReceived - msSinceAck
+  return ackDelayMs > 0 && ackDelayMs < minProbeDelayMs
+}
+
+export interface OutboundConnection {
+  readonly localPort: number
+  readonly remoteHost: string
+  readonly remotePort: number
+}
+
+/**
+ * The TCP connections on which this process sent last, or has unread data that arrived after
+ * `since` (on the `performance.now()` clock). Older unread data is assumed to be unwanted. Empty
+ * except on Linux.
+ */
+export function findConnectionsAwaitingResponse(
+  since = Number.POSITIVE_INFINITY,
+): OutboundConnection[] {
+  const awaitedConnections: OutboundConnection[] = []
+  for (const fd of listFds('self')) {
+    // Most are the hundreds of unbound sockets that a kid inherits.
+    if (typeof binding.getPeerName(fd) === 'number') continue
+    // With this order of checks, a response counts as either pending or unread, whenever it
+    // arrives.
+    const isOpen = pollPeerState(fd) === 'open'
+    const activity = readTcpActivity(fd)
+    if (activity === undefined) continue
+    const isNew = activity.msSinceReceived <= performance.now() - since + maxClockTickMs
+    const isUnread = isNew && binding.pollIn(fd) > 0
+    if (!isUnread && !(isOpen && isAwaitingResponse(activity))) continue
+    const ends = readConnectionEndpoints(fd)
+    if (ends === 'gone' || ends.local.family === 'unix' || ends.remote.family === 'unix') continue
+    const { host: remoteHost, port: remotePort } = ends.remote
+    awaitedConnections.push({ localPort: ends.local.port, remoteHost, remotePort })
+  }
+  return awaitedConnections
+}
+
+/** Returns undefined for a file, a pipe, or a descriptor that has just been closed. */
+function readTcpActivity(fd: number): TcpActivity | undefined {
+  const tcpInfo = new Uint32Array(tcpInfoWords)
+  const size = binding.readOption(fd, 'TCP_INFO', new Uint8Array(tcpInfo.buffer))
+  if (size < tcpInfo.byteLength) return undefined
+  const entries = Object.entries(tcpInfoWordOffsets).map(([name, word]) => [name, tcpInfo[word]])
+  return Object.fromEntries(entries) as TcpActivity
+}

@@ -1,0 +1,253 @@
+/**
+ * Synchronous socket I/O for blocking handlers. Each call blocks the process until the client is
+ * ready.
+ */
+
+import { performance } from 'node:perf_hooks'
+import { enableCrossCopyInstanceof } from '../../../common/cross-copy-instanceof.js'
+import {
+  read,
+  resetOnClose,
+  shutdownWrite,
+  waitForDescriptor,
+  write,
+} from '../../../system/descriptors.js'
+import { errnoName } from '../../../system/errno.js'
+import {
+  type ConnectionEndpoints,
+  readConnectionEndpoints,
+} from '../../../system/sockets/connection-ends.js'
+import { ConnectionError, ConnectionTimeout } from './errors.js'
+
+/** Default of `BlockingConnection.timeout`. */
+const defaultTimeoutMs = 30_000
+/** Default limit of `readLine`. */
+const defaultMaxLineBytes = 8_192
+/** Bytes per read(2). */
+const readChunkBytes = 65_536
+
+const newline = 0x0a
+const emptyBuffer = Buffer.alloc(0)
+
+/** Shared by all connections: data is copied out before the next read. */
+const readBuffer = Buffer.allocUnsafe(readChunkBytes)
+
+/**
+ * A connection with synchronous reads and writes. Failures caused by the client are thrown as
+ * `ConnectionError`, and the kid catches any that the handler does not. The connection ends when
+ * the handler returns or its promise settles.
+ */
+export class BlockingConnection {
+  /**
+   * Timeout for each call as a whole, in milliseconds. Default 30,000. With `Infinity`, only the
+   * server's `connectionTimeout` applies.
+   */
+  timeout: number = defaultTimeoutMs
+  readonly #fd: number
+  /** Bytes read from the socket that the handler has not consumed yet. */
+  #unreadBytes: Buffer = emptyBuffer
+  #cachedEndpoints: ConnectionEndpoints | 'gone' | undefined
+  #state: 'open' | 'ended' | 'reset' | 'closed' = 'open'
+  #clientHasEnded = false
+
+  constructor(fd: number) {
+    this.#fd = fd
+  }
+
+  /**
+   * Returns up to `most` bytes, and blocks only if none are available. An empty Buffer means EOF.
+   */
+  read(most: number = readChunkBytes): Buffer {
+    if (this.#unreadBytes.length === 0)
+      this.#unreadBytes = this.#receiveChunk(this.#nextCallDeadline)
+    return this.#takeBytes(Math.max(1, most))
+  }
+
+  /** Reads exactly `count` bytes. Throws ConnectionError `ENDED` on an early EOF. */
+  readExactly(count: number): Buffer {
+    const deadline = this.#nextCallDeadline
+    const result = Buffer.allocUnsafe(count)
+    let filledBytes = this.#unreadBytes.copy(result)
+    this.#unreadBytes = this.#unreadBytes.subarray(filledBytes)
+    while (filledBytes < count) {
+      const chunk = this.#receiveChunk(deadline)
+      if (chunk.length === 0) {
+        throw new ConnectionError(
+          'ENDED',
+          `the client closed its side after ${filledBytes} of ${count} bytes`,
+        )
+      }
+      const copiedBytes = chunk.copy(result, filledBytes)
+      filledBytes += copiedBytes
+      this.#unreadBytes = chunk.subarray(copiedBytes)
+    }
+    return result
+  }
+
+  /**
+   * Reads a line as UTF-8 and strips its LF or CRLF. A last line without a terminator is returned
+   * too; after that the result is undefined. Throws ConnectionError `TOO_LONG` if the line exceeds
+   * `most` bytes (default 8,192).
+   */
+  readLine({ most = defaultMaxLineBytes }: { most?: number } = {}): string | undefined {
+    const deadline = this.#nextCallDeadline
+    for (let searchedBytes = 0; ; ) {
+      const end = this.#unreadBytes.indexOf(newline, searchedBytes)
+      if (end > most || (end === -1 && this.#unreadBytes.length > most)) {
+        throw new ConnectionError('TOO_LONG', `the client sent a line longer than ${most} bytes`)
+      }
+      if (end !== -1) {
+        const line = this.#takeBytes(end + 1)
+        return line.toString('utf8', 0, line[end - 1] === 0x0d ? end - 1 : end)
+      }
+      searchedBytes = this.#unreadBytes.length
+      const chunk = this.#receiveChunk(deadline)
+      if (chunk.length === 0)
+        return searchedBytes === 0 ? undefined : this.#takeBytes(searchedBytes).toString()
+      this.#unreadBytes = searchedBytes === 0 ? chunk : Buffer.concat([this.#unreadBytes, chunk])
+    }
+  }
+
+  /** Writes all bytes, or a string as UTF-8. Returns once the kernel has accepted everything. */
+  write(data: Uint8Array | string): void {
+    this.#assertNotClosed()
+    if (this.#state !== 'open')
+      throw new Error('write: this side of the connection is already closed')
+    const deadline = this.#nextCallDeadline
+    let bytes = typeof data === 'string' ? Buffer.from(data) : data
+    while (bytes.length > 0) {
+      const writtenBytes = write(this.#fd, bytes)
+      if (writtenBytes >= 0) bytes = bytes.subarray(writtenBytes)
+      else this.#waitOrThrow(writtenBytes, 'writable', deadline)
+    }
+  }
+
+  /** Shuts down the write side, so that the client reads EOF. Reading still works. */
+  end(): void {
+    this.#assertNotClosed()
+    if (this.#state !== 'open') return
+    this.#state = 'ended'
+    // ENOTCONN is ignored: the client has already disconnected.
+    shutdownWrite(this.#fd)
+  }
+
+  /** Resets the connection (RST). The client gets an error and loses any unread data. */
+  reset(): void {
+    this.#assertNotClosed()
+    this.#state = 'reset'
+    // This fails only if the client has already disconnected.
+    resetOnClose(this.#fd)
+    this.#unreadBytes = emptyBuffer
+  }
+
+  /** The client's IP address; undefined for a Unix socket or after a disconnect. */
+  get remoteAddress(): string | undefined {
+    return this.#endpoints?.remote.host || undefined
+  }
+
+  /** The client's port; undefined for a Unix socket or after a disconnect. */
+  get remotePort(): number | undefined {
+    return this.#endpoints?.remote.port || undefined
+  }
+
+  /**
+   * The IP address that the client connected to; undefined for a Unix socket or after a disconnect.
+   */
+  get localAddress(): string | undefined {
+    return this.#endpoints?.local.host || undefined
+  }
+
+  /** The port that the client connected to. */
+  get localPort(): number | undefined {
+    return this.#endpoints?.local.port || undefined
+  }
+
+  /**
+   * The file descriptor, for native libraries. It is non-blocking and owned by the connection: do
+   * not close it.
+   */
+  get fd(): number {
+    this.#assertNotClosed()
+    return this.#fd
+  }
+
+  /** Calls `end()`, for `using` declarations. */
+  [Symbol.dispose](): void {
+    if (this.#state !== 'closed') this.end()
+  }
+
+  /** Puts back the client's bytes that were read along with the PROXY header. Called by the kid. */
+  unshift(bytes: Buffer): void {
+    this.#unreadBytes = bytes
+  }
+
+  /**
+   * Called by the kid when the handler is done; any later call throws. Returns true if the client
+   * may still be sending, in which case the socket must be drained before it is closed.
+   */
+  complete(): boolean {
+    const { length } = this.#unreadBytes
+    const mayStillSend = this.#state !== 'reset' && !this.#clientHasEnded
+    this.#state = 'closed'
+    // Closing a socket with unread bytes resets the connection. Usually there are none.
+    return mayStillSend && (length > 0 || read(this.#fd, readBuffer) > 0)
+  }
+
+  get #endpoints(): ConnectionEndpoints | undefined {
+    this.#assertNotClosed()
+    this.#cachedEndpoints ??= readConnectionEndpoints(this.#fd)
+    return this.#cachedEndpoints === 'gone' ? undefined : this.#cachedEndpoints
+  }
+
+  get #nextCallDeadline(): number {
+    return performance.now() + this.timeout
+  }
+
+  #takeBytes(maxBytes: number): Buffer {
+    const takenBytes = this.#unreadBytes.subarray(0, maxBytes)
+    this.#unreadBytes = this.#unreadBytes.subarray(maxBytes)
+    return takenBytes
+  }
+
+  /** Blocks until the socket has data. Returns an empty Buffer at EOF. */
+  #receiveChunk(deadline: number): Buffer {
+    this.#assertNotClosed()
+    if (this.#state === 'reset') throw new Error('read: this connection was reset')
+    for (;;) {
+      const count = read(this.#fd, readBuffer)
+      if (count > 0) return Buffer.from(readBuffer.subarray(0, count))
+      if (count === 0) {
+        this.#clientHasEnded = true
+        return emptyBuffer
+      }
+      this.#waitOrThrow(count, 'readable', deadline)
+    }
+  }
+
+  /** Handles a failed read or write: waits until it can be retried, or throws. */
+  #waitOrThrow(result: number, direction: 'readable' | 'writable', deadline: number): void {
+    const code = errnoName(result)
+    if (code === 'EINTR') return
+    if (code !== 'EAGAIN' && code !== 'EWOULDBLOCK') {
+      const verb = direction === 'readable' ? 'reading from' : 'writing to'
+      throw new ConnectionError(code, `${verb} the client failed: ${code}`)
+    }
+    const remainingMs = deadline - performance.now()
+    // poll(2) may time out slightly early, so round up.
+    const waitMs = Math.min(Math.ceil(Math.max(0, remainingMs)), 2 ** 31 - 1)
+    if (remainingMs <= 0 || waitForDescriptor(this.#fd, direction, waitMs) === 'late') {
+      const verbPast = direction === 'readable' ? 'sent' : 'read'
+      throw new ConnectionTimeout(`the client ${verbPast} nothing for ${this.timeout} ms`)
+    }
+  }
+
+  #assertNotClosed(): void {
+    if (this.#state === 'closed') {
+      throw new Error(
+        'this connection is closed: its handler has returned, or its promise has settled',
+      )
+    }
+  }
+}
+
+enableCrossCopyInstanceof({ BlockingConnection })

@@ -1,0 +1,31 @@
+/** Loads a blocking handler module, which serves one connection at a time. */
+
+import type { KidFeature, KidService } from '../../../kid/lifecycle/feature.js'
+import type { KidProcess } from '../../../kid/lifecycle/kid-process.js'
+import { parseTrustedProxies } from '../../../options/trusted-networks.js'
+import type { KidSettings } from '../../../protocol/kid-settings.js'
+import { loadModule, requireDefaultFunction } from '../handlers/load.js'
+import { scgiLimitsFromSettings } from '../scgi/limits.js'
+import { withProxyHeader } from './proxy-protocol.js'
+import { type BlockingProduce, createBlockingScgiHandler } from './scgi.js'
+import { type BlockingHandler, serveSequentially } from './serve-sequentially.js'
+
+export function attach({ startupInfo }: KidProcess): KidFeature {
+  return { serve: () => serveBlocking(startupInfo.settings) }
+}
+
+async function serveBlocking(settings: KidSettings): Promise<KidService> {
+  const { serves, proxyProtocol, trustedProxies } = settings
+  const { path, protocol } = serves as Extract<typeof serves, { kind: 'handler' }>
+  const module = await loadModule(path)
+  const exported = requireDefaultFunction(module, path)
+  let handler = exported as BlockingHandler
+  if (protocol === 'scgi')
+    handler = createBlockingScgiHandler(
+      exported as BlockingProduce,
+      scgiLimitsFromSettings(settings),
+    )
+  if (proxyProtocol === 'required')
+    handler = withProxyHeader(handler, parseTrustedProxies(trustedProxies))
+  return { serve: serveSequentially(handler), hooks: module }
+}

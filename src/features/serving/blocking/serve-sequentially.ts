@@ -1,0 +1,115 @@
+/** Serves connections with a blocking handler, one at a time (option `blocking`). */
+
+import { firstLineOfError } from '../../../common/errors.js'
+import type { ConnectionEvents, Serve } from '../../../kid/runtime/contract.js'
+import { type ErrorOrigin, forwardAppError } from '../../../kid/runtime/handler/app-errors.js'
+import type { Kid } from '../../../kid/runtime/handler/handler.js'
+import { isPromise } from '../../../kid/runtime/handler/promise.js'
+import { close, pollPeerState } from '../../../system/descriptors.js'
+import { formatHostPort } from '../../../system/sockets/client-name.js'
+import { type HandlerConfig, SocketConnection } from '../handlers/sockets/socket-connection.js'
+import { BlockingConnection } from './connection.js'
+import { ConnectionError } from './errors.js'
+
+/**
+ * Serves one connection, which ends when the handler returns or its promise settles. If the handler
+ * throws or rejects, the kid logs the error, closes the connection and continues.
+ */
+export type BlockingHandler = (connection: BlockingConnection, kid: Kid) => unknown
+
+/** Lingering close: discards what the client still sends, so that no RST destroys the response. */
+const lingeringCloseConfig: HandlerConfig = {
+  handler: (socket) => socket.end(),
+  halfOpen: 'on',
+  logDebug: () => {},
+}
+
+/** Runs the handler for one connection at a time, even if it is asynchronous. */
+export function serveSequentially(handler: BlockingHandler): Serve {
+  const waitingStarts: (() => void)[] = []
+  let isBusy = false
+  const startNext = () => {
+    const beginNext = waitingStarts.shift()
+    if (beginNext === undefined) isBusy = false
+    else beginNext()
+  }
+  return (fd, kid) => {
+    const connection = new BlockingConnection(fd)
+    let events: ConnectionEvents | undefined
+    let hasEnded = false
+    const end = () => {
+      if (hasEnded) return
+      hasEnded = true
+      const mustDrain = connection.complete()
+      if (!mustDrain) close(fd)
+      events?.complete()
+      const notifyClosed = () => events?.closed()
+      if (!mustDrain) notifyClosed()
+      else
+        new SocketConnection(fd, kid, lingeringCloseConfig).start({
+          complete() {},
+          clientGone() {},
+          closed: notifyClosed,
+        })
+      const queueIndex = waitingStarts.indexOf(runHandler)
+      if (queueIndex < 0) startNext()
+      else waitingStarts.splice(queueIndex, 1)
+    }
+    const handleError = (error: unknown, origin: ErrorOrigin = 'unhandledRejection') => {
+      const { log } = kid
+      if (hasEnded) return
+      // Any client can cause this, so log it at debug level only.
+      if (error instanceof ConnectionError) {
+        log.debug(
+          { event: 'preforkd.connection.failed' },
+          `the connection has ended: ${firstLineOfError(error)}`,
+        )
+      } else {
+        log.error(
+          { event: 'preforkd.handler.failed', err: error },
+          'the handler failed; its connection is closed',
+        )
+        forwardAppError(error, origin, kid)
+      }
+      end()
+    }
+    const runHandler = () => {
+      try {
+        const returnValue = handler(connection, kid)
+        if (isPromise(returnValue)) {
+          returnValue.then(end, handleError)
+          return
+        }
+      } catch (error) {
+        handleError(error, 'uncaughtException')
+        return
+      }
+      end()
+    }
+    return {
+      start(listeners) {
+        events = listeners
+        if (isBusy) waitingStarts.push(runHandler)
+        else {
+          isBusy = true
+          runHandler()
+        }
+      },
+      get client() {
+        const { remoteAddress, remotePort } = hasEnded ? {} : connection
+        return remoteAddress === undefined ? '' : formatHostPort(remoteAddress, remotePort ?? 0)
+      },
+      destroy() {
+        if (hasEnded) return
+        connection.reset()
+        end()
+      },
+      /**
+       * Runs only with an asynchronous handler, because a synchronous one blocks the event loop.
+       */
+      onTick() {
+        if (!hasEnded && pollPeerState(fd) === 'gone') events?.clientGone()
+      },
+    }
+  }
+}

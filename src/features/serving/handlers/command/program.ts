@@ -1,0 +1,223 @@
+/**
+ * Runs a program for each connection, like inetd and tcpserver. The socket is the program's stdin
+ * and stdout.
+ */
+
+import type { ChildProcess } from 'node:child_process'
+import { firstLineOfError } from '../../../../common/errors.js'
+import type { KidService } from '../../../../kid/lifecycle/feature.js'
+import type { Serve } from '../../../../kid/runtime/contract.js'
+import { close, setNonBlocking } from '../../../../system/descriptors.js'
+import {
+  findLauncher,
+  launchArguments,
+  launchEnvironment,
+  splitCommand,
+} from '../../../../system/processes/launcher.js'
+import { onSpawnError, startProcess } from '../../../../system/processes/start-process.js'
+import {
+  describeClient,
+  printableSocketPath,
+  unmapIPv4,
+} from '../../../../system/sockets/client-name.js'
+import {
+  type ConnectionEndpoints,
+  readConnectionEndpoints,
+} from '../../../../system/sockets/connection-ends.js'
+
+/** Time between SIGTERM and SIGKILL when a connection is dropped. */
+const killGraceMs = 500
+
+/** Exit codes by which the launcher, the shell and env(1) report a failed exec. */
+const execFailureReasons: Readonly<Record<number, string>> = {
+  126: 'it is not executable',
+  127: 'the command was not found',
+}
+
+/** A command line for the shell, or a program and its arguments. */
+export type ProgramCommand = string | readonly string[]
+
+/** A running program, including the rest of its process group. */
+interface RunningProgram {
+  readonly exited: Promise<void>
+  kill(): void
+}
+
+/**
+ * Prepares to serve each connection with a program.
+ * @throws SystemError if the launcher that starts the programs is missing
+ */
+export function prepareProgram(command: ProgramCommand): KidService {
+  findLauncher()
+  const runningPrograms = new Set<RunningProgram>()
+  // Kill the programs however the kid exits. Only SIGKILL skips this handler, and then Linux sends
+  // them the parent death signal.
+  process.once('exit', () => {
+    for (const program of runningPrograms) program.kill()
+  })
+  return {
+    serve: createProgramConnectionServer(command, runningPrograms),
+    // After a quick stop the kid exits as soon as this settles, so wait until every program has
+    // exited or been killed.
+    hooks: { teardown: () => Promise.all([...runningPrograms].map((program) => program.exited)) },
+  }
+}
+
+function createProgramConnectionServer(
+  command: ProgramCommand,
+  runningPrograms: Set<RunningProgram>,
+): Serve {
+  const env = commonEnvironment(process.env)
+  const commandText = JSON.stringify(typeof command === 'string' ? command : command.join(' '))
+  return (fd, kid) => {
+    let child: ChildProcess | undefined
+    let client = 'a client'
+    let killTimer: NodeJS.Timeout | undefined
+    const killGroup = () => signalGroup(child?.pid, 'SIGKILL')
+    const logStartFailure = (reason: string) => {
+      kid.log.error(
+        { event: 'preforkd.program.spawn_failed' },
+        `the program ${commandText} cannot be started for ${client}: ${reason}`,
+      )
+    }
+    const logExit = (code: number | null, signal: NodeJS.Signals | null) => {
+      const outcome = signal === null ? `exit status ${code}` : signal
+      if (killTimer !== undefined) {
+        const level = kid.signal.aborted ? 'info' : 'warn'
+        kid.log[level](
+          { event: 'preforkd.program.killed' },
+          `the program for ${client} was ended with its connection: ${outcome}`,
+        )
+        return
+      }
+      const reason = execFailureReasons[code ?? 0]
+      if (reason !== undefined) {
+        logStartFailure(`${outcome}, which means that ${reason}`)
+        return
+      }
+      // A client that disconnects early kills its program with SIGPIPE. That is normal, and clients
+      // must not be able to flood the log.
+      const level = code === 0 || signal === 'SIGPIPE' ? 'debug' : 'warn'
+      kid.log[level](
+        { event: 'preforkd.program.exited' },
+        `the program for ${client} ended: ${outcome}`,
+      )
+    }
+    /** Spawns the program synchronously. Settles when it has exited. */
+    const runProgram = async () => {
+      const endpoints = readConnectionEndpoints(fd)
+      if (endpoints === 'gone') return
+      client = describeClient(endpoints)
+      // Programs expect blocking I/O. O_NONBLOCK is shared by all copies of the descriptor.
+      setNonBlocking(fd, false)
+      const launchOptions = {
+        keptDescriptorCount: 3,
+        umask: undefined,
+        chdir: undefined,
+        filesToRead: [],
+      }
+      const args = launchArguments(
+        { ...launchOptions, identity: undefined },
+        ...splitCommand(command),
+      )
+      const startedProcess = startProcess(findLauncher(), args, {
+        env: launchEnvironment({ ...env, ...connectionEnvironment(endpoints) }),
+        stdio: [fd, fd, 2],
+        // A new session, so that the whole process group can be signalled.
+        detached: true,
+      })
+      child = startedProcess
+      await new Promise<void>((resolve, reject) => {
+        onSpawnError(startedProcess, reject)
+        startedProcess.once('exit', (code, signal) => {
+          // Kill the rest of the group now, before its id can be reused.
+          if (killTimer !== undefined) killGroup()
+          logExit(code, signal)
+          resolve()
+        })
+      })
+    }
+
+    return {
+      start(events) {
+        const endPromise = runProgram().catch((error) => logStartFailure(firstLineOfError(error)))
+        // Only the program holds the socket from here on, so the connection closes when the program
+        // exits.
+        close(fd)
+        const program = { exited: endPromise, kill: killGroup }
+        runningPrograms.add(program)
+        void endPromise.then(() => {
+          clearTimeout(killTimer)
+          runningPrograms.delete(program)
+          events.complete()
+          events.closed()
+        })
+      },
+      get client() {
+        return client
+      },
+      /** Sends SIGTERM, then SIGKILL after a grace period. */
+      destroy() {
+        if (killTimer !== undefined) return
+        killTimer = setTimeout(killGroup, killGraceMs)
+        signalGroup(child?.pid, 'SIGTERM')
+      },
+    }
+  }
+}
+
+function signalGroup(pid: number | undefined, signal: NodeJS.Signals): void {
+  if (pid === undefined) return
+  try {
+    process.kill(-pid, signal)
+  } catch (error) {
+    // ESRCH: the whole group has exited. EPERM: the remaining processes run as another user.
+    if (!['ESRCH', 'EPERM'].includes((error as NodeJS.ErrnoException).code ?? '')) throw error
+  }
+}
+
+/*
+ * The UCSPI environment variables that describe a connection to a program. Used by `program.ts`.
+ */
+
+/**
+ * Variables that a program must not inherit: stale connection details, and those that the parent
+ * sets for the kid.
+ */
+const withheldVariablePattern = /^(PREFORKD_|LISTEN_|PROTO$|(TCP6?|UNIX)(LOCAL|REMOTE))/
+
+/** The kid's own environment without those variables, shared by all its programs. */
+export function commonEnvironment(env: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
+  return Object.fromEntries(
+    Object.entries(env).filter(([name]) => !withheldVariablePattern.test(name)),
+  )
+}
+
+/**
+ * For TCP, the variables of tcpserver and s6 (UCSPI-TCP); for Unix sockets, those of ucspi-unix.
+ */
+export function connectionEnvironment(ends: ConnectionEndpoints): Record<string, string> {
+  const { local, remote, credentials } = ends
+  if (local.family !== 'unix') {
+    return {
+      PROTO: 'TCP',
+      TCPLOCALIP: unmapIPv4(local.host),
+      TCPLOCALPORT: String(local.port),
+      TCPREMOTEIP: unmapIPv4(remote.host),
+      TCPREMOTEPORT: String(remote.port),
+    }
+  }
+  const env: Record<string, string> = {
+    PROTO: 'UNIX',
+    UNIXLOCALPATH: printableSocketPath(local.path),
+  }
+  // Few clients bind their own end to a path.
+  if (remote.path !== '') env.UNIXREMOTEPATH = printableSocketPath(remote.path)
+  if (credentials !== undefined) {
+    const { pid, uid, gid } = credentials
+    if (pid !== 0) env.UNIXREMOTEPID = String(pid)
+    env.UNIXREMOTEEUID = String(uid)
+    env.UNIXREMOTEEGID = String(gid)
+  }
+  return env
+}

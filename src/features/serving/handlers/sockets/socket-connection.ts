@@ -1,0 +1,326 @@
+/**
+ * The lifecycle of a connection that a socket handler serves, from the handler call until the
+ * socket has closed.
+ */
+
+import type { Server } from 'node:net'
+import { setInterval } from 'node:timers'
+import { firstLineOfError } from '../../../../common/errors.js'
+import type { LogEvent } from '../../../../common/log-events.js'
+import { legacyNameOfOnSocketChange } from '../../../../compat/socket-owner.js'
+import { AbandonedWork, leakTimeoutMs } from '../../../../kid/runtime/abandoned-work.js'
+import type { ConnectionEvents, ServedConnection } from '../../../../kid/runtime/contract.js'
+import { type ErrorOrigin, forwardAppError } from '../../../../kid/runtime/handler/app-errors.js'
+import type { Handler, Kid } from '../../../../kid/runtime/handler/handler.js'
+import { isPromise } from '../../../../kid/runtime/handler/promise.js'
+import { pollPeerState } from '../../../../system/descriptors.js'
+import { formatHostPort } from '../../../../system/sockets/client-name.js'
+import { isClientAbortError } from '../client-abort.js'
+import { isHttpHandler } from '../detect-http-handler.js'
+import { ConnectionSocket, type SocketChange, type SocketOwner } from './connection-socket.js'
+import { lingeringSockets, MAX_LINGER_BYTES } from './lingering-close.js'
+import { socketSettingsOf, tcpKeepAliveDelayMs } from './server-settings.js'
+
+/**
+ * What happens when the client half-closes:
+ * - `on`: nothing; the handler must call `end()`.
+ * - `off`: as in plain Node.js, our side ends once all data has been read.
+ * - `auto`: like `on` while the handler's promise is pending or a stream is piped to the socket, so
+ *   that it can still respond. Otherwise like `off`, and also if the handler is waiting for
+ *   `close`, which would never come.
+ */
+export type HalfOpen = 'auto' | 'on' | 'off'
+
+/** Idle timeout of a socket that still has a reader after our side has ended. */
+export const HALF_CLOSED_IDLE_MS = 30_000
+/** The leak timeout if the client never sent anything, like a health check that only connects. */
+export const silentLeakTimeoutMs = 1_000
+
+/** Log messages for connections that preforkd closes because nothing else would. */
+const leakMessages = {
+  gone: 'the client has gone',
+  paused: 'the client has gone, and the handler does not read on: its socket stays paused',
+  returned: 'the client had ended its side, and the handler did not end its own',
+  silent: 'the client has said nothing and has ended its side: it sent FIN without any data',
+} as const
+
+const unsettledHandlerMessage =
+  'the connection has closed, and what the handler returned has not settled: its slot was released'
+
+/** Logs a message about a connection at debug level. */
+export type LogDebug = (kid: Kid, event: LogEvent, message: string) => void
+
+/** Any client can cause these messages, so they are logged only at debug and trace level. */
+export function createDebugLogger(logLevel: string): LogDebug {
+  if (logLevel !== 'debug' && logLevel !== 'trace') return () => {}
+  return (kid, event, message) => kid.log.debug({ event }, message)
+}
+
+/** The handler and socket options that all connections of a kid share. */
+export interface HandlerConfig {
+  readonly handler: Handler
+  readonly halfOpen: HalfOpen
+  readonly logDebug: LogDebug
+  /** In milliseconds. If undefined, the setting of the app's server applies. */
+  readonly tcpKeepAlive?: number | undefined
+}
+
+/*
+ * A connection is complete when both of these hold:
+ * 1. The handler's result has settled.
+ * 2. The socket has closed; or our side has ended, all data is flushed, and the socket has no
+ *    reader.
+ *
+ * In the latter case the socket lingers (lingering-close.ts), which only the kid's exit waits for.
+ * So a client that keeps sending, or never closes, does not hold a slot.
+ */
+export class SocketConnection implements ServedConnection, SocketOwner {
+  socket: ConnectionSocket
+  readonly #handler: Handler
+  readonly #kid: Kid
+  readonly #logDebug: LogDebug
+  #events: ConnectionEvents | undefined
+  #hasHandlerSettled = false
+  #isClosed = false
+  /** The handler has called `end()`. */
+  #hasResponded = false
+  /** The number of `close` listeners that Node.js added itself. */
+  #builtinCloseListeners = 0
+  #isClosing = false
+  #idleTimer: NodeJS.Timeout | undefined
+  /** When the connection first looked leaked. */
+  #leakedSince: number | undefined
+  #abandonedWork: AbandonedWork | undefined
+
+  /** `server` is the app's server, if any, whose options apply to the socket. */
+  constructor(fd: number, kid: Kid, config: HandlerConfig, server?: Server) {
+    const { handler, halfOpen, logDebug, tcpKeepAlive } = config
+    this.socket = new ConnectionSocket(fd, server && socketSettingsOf(server))
+    this.socket.halfOpen = halfOpen
+    this.socket.allowHalfOpen = halfOpen !== 'off'
+    this.socket.owner = this
+    this.#handler = handler
+    this.#kid = kid
+    this.#logDebug = logDebug
+    const keepAliveMs = tcpKeepAlive ?? (server && tcpKeepAliveDelayMs(server))
+    if (keepAliveMs !== undefined) this.socket.setKeepAlive(true, keepAliveMs)
+  }
+
+  start(events: ConnectionEvents): void {
+    this.#events = events
+    // Hot path: most handlers are synchronous, so avoid creating a promise.
+    try {
+      const returnValue: unknown = this.#handler(this.socket, this.#kid)
+      if (returnValue !== undefined && isPromise(returnValue)) {
+        Promise.resolve(returnValue).then(
+          () => this.#onHandlerSettled(),
+          (error: unknown) => {
+            this.#onHandlerError(error, 'unhandledRejection')
+            this.#onHandlerSettled()
+          },
+        )
+        return
+      }
+    } catch (error) {
+      this.#onHandlerError(error, 'uncaughtException')
+    }
+    this.#onHandlerSettled()
+  }
+
+  get client(): string {
+    const { remoteAddress, remotePort } = this.socket
+    return remoteAddress === undefined ? '' : formatHostPort(remoteAddress, remotePort ?? 0)
+  }
+
+  destroy(): void {
+    this.socket.wasDropped = true
+    this.socket.destroy()
+  }
+
+  onTick(): void {
+    if (this.#isHandlerAbandoned) this.#abandonedWork ??= this.#waitForAbandonedHandler()
+    const reason = this.#leakReason()
+    if (reason === undefined) {
+      this.#leakedSince = undefined
+      return
+    }
+    const now = performance.now()
+    this.#leakedSince ??= now
+    if (reason !== 'gone' && now - this.#leakedSince < this.#leakTimeoutMs) return
+    this.#logDebug(this.#kid, 'preforkd.connection.abandoned', leakMessages[reason])
+    if (reason === 'gone') this.socket.destroy()
+    else {
+      this.socket.allowHalfOpen = false
+      this.socket.end()
+    }
+  }
+
+  onSocketChange(change: SocketChange): void {
+    const { socket } = this
+    switch (change) {
+      case 'ended':
+        // Node.js also calls `end()` after the client's FIN, which does not count as a response.
+        if (!socket.readableEnded || socket.allowHalfOpen) this.#hasResponded = true
+        break
+      case 'clientEnded':
+        if (socket.halfOpen !== 'auto') return
+        // A pipe into the socket also listens for `close`, but it means that a response is on its
+        // way.
+        if (socket.listenerCount('unpipe') > 0) socket.allowHalfOpen = true
+        // A finished async iterator listens for `close` too, but removes its listener in this turn.
+        else if (!this.#hasHandlerSettled) setImmediate(() => this.#endIfHandlerAwaitsClose())
+        return
+      case 'closed':
+        this.#isClosed = true
+        if (!this.#hasResponded || !socket.writableFinished) this.#events?.clientGone()
+        lingeringSockets.remove(socket)
+        clearInterval(this.#idleTimer)
+        break
+    }
+    if (this.#hasHandlerSettled) this.#finishIfDone()
+  }
+
+  [legacyNameOfOnSocketChange](change: SocketChange): void {
+    this.onSocketChange(change)
+  }
+
+  failed(error: Error): void {
+    this.#logDebug(
+      this.#kid,
+      'preforkd.connection.failed',
+      `the connection failed: ${firstLineOfError(error)}`,
+    )
+  }
+
+  continuesIn(socket: ConnectionSocket): void {
+    this.socket = socket
+    this.#builtinCloseListeners = socket.listenerCount('close')
+  }
+
+  #onHandlerSettled(): void {
+    this.#hasHandlerSettled = true
+    this.#abandonedWork?.checkIfFinished()
+    const { socket } = this
+    if (socket.halfOpen === 'auto' && !this.#isClosed) {
+      socket.allowHalfOpen = false
+      if (socket.readableEnded && !socket.writableEnded) socket.end()
+    }
+    this.#finishIfDone()
+  }
+
+  /** Ends our side if the handler is waiting for `close`, which would otherwise never fire. */
+  #endIfHandlerAwaitsClose(): void {
+    const { socket } = this
+    if (this.#hasHandlerSettled || socket.writableEnded) return
+    const pipeCount = socket.listenerCount('unpipe')
+    if (socket.listenerCount('close') > pipeCount + this.#builtinCloseListeners) {
+      socket.allowHalfOpen = false
+      socket.end()
+    }
+  }
+
+  /**
+   * Called once the handler has settled. If our side has ended too, discards further input unless
+   * the socket has a reader, and completes the connection when all output is flushed.
+   */
+  #finishIfDone(): void {
+    const { socket } = this
+    if (this.#isClosed) {
+      this.#events?.closed()
+      return
+    }
+    if (!socket.writableEnded || socket.destroyed) return
+    // Such a socket closes within this turn, so it needs no timeout. TLS still sends an alert.
+    if (socket.isDestroyedSoon && socket.writableLength === 0 && !('encrypted' in socket)) return
+    // If the client has already sent its FIN, Node.js closes the socket itself.
+    if (!this.#isClosing && !socket.readableEnded) {
+      if (socket.isRead) this.#startIdleTimer()
+      else {
+        socket.dropRest(MAX_LINGER_BYTES)
+        lingeringSockets.add(socket)
+      }
+    }
+    this.#isClosing = true
+    if (!socket.writableFinished || this.#idleTimer !== undefined) return
+    lingeringSockets.add(socket)
+    this.#events?.complete()
+  }
+
+  #startIdleTimer(): void {
+    const { socket } = this
+    let lastBytesRead = socket.bytesRead
+    this.#idleTimer = setInterval(() => {
+      if (socket.bytesRead === lastBytesRead) socket.destroy()
+      lastBytesRead = socket.bytesRead
+    }, HALF_CLOSED_IDLE_MS)
+  }
+
+  /**
+   * Why the socket may never close, or undefined:
+   * - `gone`: the client disconnected, and the socket has no reader or is fully read.
+   * - `paused`: the client disconnected, and the reader is paused.
+   * - `returned`: the client half-closed, and the handler returned without reading or calling
+   *   `end()`. It may still do so from a timer or callback.
+   * - `silent`: the client half-closed without sending anything, and the handler is waiting for
+   *   data.
+   */
+  #leakReason(): keyof typeof leakMessages | undefined {
+    const { socket } = this
+    // Do not poll a destroyed socket: its descriptor may have been reused.
+    if (socket.destroyed) return undefined
+    const end = pollPeerState(socket.fd)
+    if (end === 'gone' && !socket.writableEnded) {
+      this.#events?.clientGone()
+      if (!socket.isRead || socket.readableEnded) return 'gone'
+      return socket.isPaused() && this.#hasHandlerSettled ? 'paused' : undefined
+    }
+    const clientHasEnded = end === 'ended' || socket.clientHasEnded
+    if (!clientHasEnded || socket.writableEnded || socket.halfOpen === 'on') return undefined
+    if (socket.writableLength > 0) return undefined
+    if (this.#hasHandlerSettled) return socket.isRead ? undefined : 'returned'
+    return this.#hasReceivedNothing && socket.isRead && socket.bytesWritten === 0
+      ? 'silent'
+      : undefined
+  }
+
+  /** Whether the client or a limit has closed the socket, and the handler's promise is pending. */
+  get #isHandlerAbandoned(): boolean {
+    // A handler that has responded, or destroyed the socket itself, is still running on purpose.
+    if (!this.#isClosed || this.#hasHandlerSettled || this.#hasResponded) return false
+    return this.socket.clientHasEnded || this.socket.wasDropped
+  }
+
+  #waitForAbandonedHandler(): AbandonedWork {
+    const onLeak = () => {
+      this.#logDebug(this.#kid, 'preforkd.connection.abandoned', unsettledHandlerMessage)
+      this.#events?.closed()
+    }
+    const task = { isAppWorking: () => this.#isHandlerAbandoned, onLeak }
+    return new AbandonedWork(task, { timeoutMs: this.#leakTimeoutMs })
+  }
+
+  get #leakTimeoutMs(): number {
+    return this.#hasReceivedNothing ? silentLeakTimeoutMs : leakTimeoutMs
+  }
+
+  get #hasReceivedNothing(): boolean {
+    return this.socket.bytesRead === 0
+  }
+
+  #onHandlerError(error: unknown, origin: ErrorOrigin): void {
+    if (isClientAbortError(error, this.#kid))
+      this.#logDebug(
+        this.#kid,
+        'preforkd.handler.aborted',
+        'the handler has stopped: its client has gone',
+      )
+    else {
+      const reason = isHttpHandler(this.#handler)
+        ? 'the handler failed: it expects HTTP requests, which needs --protocol http'
+        : 'the handler failed; its connection is closed'
+      this.#kid.log.error({ event: 'preforkd.handler.failed', err: error }, reason)
+      forwardAppError(error, origin, this.#kid)
+    }
+    this.socket.destroy()
+  }
+}

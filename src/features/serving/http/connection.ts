@@ -1,0 +1,397 @@
+/**
+ * One HTTP/1 connection in a kid: takes each request from the parser to the app, and closes the
+ * connection. Its parts keep the state: `ClientProgress` the phase and the timeouts,
+ * `DispatchQueue` the slot, `ConnectionResponses` the app's work, and `KeepAlive` whether another
+ * request may follow.
+ */
+
+import type { IncomingMessage } from 'node:http'
+import type { Socket } from 'node:net'
+import type { Slot } from '../../../kid/runtime/contract.js'
+import { afterNextPollPhase } from '../../../kid/runtime/handler/after-poll.js'
+import type { Kid } from '../../../kid/runtime/handler/handler.js'
+import { clientClosedStatus } from '../../../kid/runtime/requests.js'
+import type { ConnectionSocket } from '../handlers/sockets/connection-socket.js'
+import { onResponseClose } from './abandoned.js'
+import { currentConnectionContext } from './async-context.js'
+import { DispatchQueue, type QueueOwner } from './dispatch-queue.js'
+import { sendServiceUnavailable, timeoutError } from './error-responses.js'
+import { IsolatedRequest } from './isolated-request.js'
+import { KeepAlive, type ServerKeepAlive } from './keep-alive.js'
+import { ClientProgress } from './limits/client-progress.js'
+import { type ObservedHttpRequest, observeRequest } from './observed-request.js'
+import { isRequestComplete, isSafeMethod, validateRequestHead } from './request-headers.js'
+import type { Relay, RequestRouter, RequestSource } from './request-router.js'
+import { dispatchRequest } from './requests.js'
+import { ConnectionResponses, isFlushed, type Response } from './responses.js'
+
+/**
+ * A property of the socket, because a WeakMap of sockets costs the garbage collector 20 us a
+ * connection.
+ */
+export const httpConnectionKey = Symbol('preforkd.connection')
+
+/**
+ * Returns a socket's HTTP connection, or undefined if preforkd did not accept the socket. Apps
+ * may also emit server events themselves, even without a socket.
+ */
+export function httpConnectionOf(
+  socket: (Socket & { [httpConnectionKey]?: HttpConnection | undefined }) | undefined,
+): HttpConnection | undefined {
+  return socket?.[httpConnectionKey]
+}
+
+/**
+ * A client that closes this soon after an unsafe request, as a beacon does, never meant to read the
+ * response.
+ */
+const beaconCloseWindowMs = 200
+
+/** State shared by all connections of a server. */
+export interface SharedServerState extends ServerKeepAlive {
+  readonly router: RequestRouter | undefined
+}
+
+export class HttpConnection implements QueueOwner, RequestSource {
+  readonly socket: Socket &
+    Partial<Pick<ConnectionSocket, 'expectsNothing' | 'clientHasEnded' | 'wasDropped'>>
+  readonly kid: Kid
+  readonly clientProgress: ClientProgress
+  readonly queue: DispatchQueue
+  readonly #responses = new ConnectionResponses()
+  readonly #keepAlive: KeepAlive
+  readonly #serverState: SharedServerState
+  readonly #slot: Slot
+  readonly #context = currentConnectionContext()
+  /** Whether the router has handed the latest request to another kid. */
+  #isRelayed = false
+  /** Whether the latest request is a long poll or an event stream of a session. */
+  #isStream = false
+  #isolatedRequest: IsolatedRequest | undefined
+  /**
+   * The time of the latest request, cached during its synchronous handling. Reading the clock costs
+   * 0.1 us.
+   */
+  #cachedRequestTime: number | undefined
+  /** The status to log for requests that get no response. */
+  #fallbackStatus = clientClosedStatus
+
+  constructor(socket: Socket, kid: Kid, slot: Slot, serverState: SharedServerState) {
+    this.socket = socket
+    this.kid = kid
+    this.#slot = slot
+    this.#serverState = serverState
+    this.clientProgress = new ClientProgress(socket, serverState.limits)
+    this.queue = new DispatchQueue(this, slot, this.#responses)
+    this.#keepAlive = new KeepAlive(serverState, slot, this.clientProgress, this.#responses)
+    slot.activity = this.#responses
+  }
+
+  /** Whether another kid is serving the latest request. */
+  get isRelaying(): boolean {
+    return this.#isRelayed && this.#responses.latestResponse?.writableEnded === false
+  }
+
+  get hasResponse(): boolean {
+    const { latestResponse } = this.#responses
+    return (
+      this.clientProgress.phase !== 'busy' ||
+      this.#isStream ||
+      latestResponse?.headersSent !== false
+    )
+  }
+
+  /** Whether a response with `Connection: close` has been sent. */
+  get isClosing(): boolean {
+    const { clientProgress } = this
+    if (clientProgress.phase === 'busy' && this.#keepAlive.hasSentClose)
+      clientProgress.phase = 'over'
+    return clientProgress.phase === 'over'
+  }
+
+  get idleSince(): number | undefined {
+    return this.clientProgress.idleSince
+  }
+
+  isSilentAt(now: number): boolean {
+    return this.clientProgress.isSilentAt(now)
+  }
+
+  /**
+   * Called once the server has the connection. It needs no slot until the request headers are
+   * complete.
+   */
+  onAttached(): void {
+    const { phase } = this.clientProgress
+    if (phase === 'idle' || phase === 'head') this.#slot.release()
+  }
+
+  // Requests.
+
+  /**
+   * Handles a new request. `dispatch` passes it to the app, now or when a slot is free. Requests
+   * after a `Connection: close` response are ignored, and invalid ones are rejected.
+   */
+  handleRequest(request: IncomingMessage, response: Response, dispatch: () => boolean): void {
+    // Node.js may emit `request` after `checkContinue` for the same request.
+    if (this.#responses.has(response)) {
+      dispatchRequest(response, dispatch)
+      return
+    }
+    if (this.isClosing || this.#isolatedRequest?.acceptsRequest(request, response) === false) return
+    const now = performance.now()
+    this.#cachedRequestTime = now
+    if (this.#context !== undefined) this.#context.requestStartedAt = now
+    const error = validateRequestHead(request)
+    this.#isStream = false
+    const relay =
+      error === undefined
+        ? this.#serverState.router?.routeRequest(request, response, this)
+        : undefined
+    const observed = relay === undefined ? observeRequest(response, now, this.kid) : undefined
+    if (error !== undefined) {
+      onResponseClose(response, () => observed?.end(this.#fallbackStatus))
+      this.socket.emit('error', error)
+      return
+    }
+    this.clientProgress.markRequestReceived(now)
+    this.queue.onRequest()
+    if (relay === undefined) this.#slot.checkClient(this.queue, now)
+    this.#keepAlive.onRequest(request, response, this.kid)
+    this.#responses.latestResponse = response
+    this.#isRelayed = relay !== undefined
+    if (relay !== undefined) this.#startRelay(relay, response, dispatch)
+    else {
+      this.#dispatchWithSlot(response, dispatch)
+      // Fast path: most requests are answered synchronously.
+      if (this.clientProgress.phase === 'idle' || (response._last === true && isFlushed(response)))
+        observed?.end(this.#fallbackStatus, this.#cachedRequestTime)
+      else {
+        this.#responses.addOpenResponse(response)
+        this.#awaitResponse(response, observed)
+      }
+    }
+    this.#cachedRequestTime = undefined
+  }
+
+  /** Hands a request to another kid, which also records it. The relay may give it back. */
+  #startRelay(relay: Relay, response: Response, dispatch: () => boolean): void {
+    this.#closeAfterIfNeeded(response)
+    this.#awaitResponse(response, undefined)
+    relay(() => {
+      if (response === this.#responses.latestResponse) this.#isRelayed = false
+      const observed = observeRequest(response, performance.now(), this.kid)
+      response.once('close', () => observed?.end(this.#fallbackStatus))
+      this.#responses.addOpenResponse(response)
+      this.#dispatchWithSlot(response, dispatch)
+    })
+  }
+
+  markStream(releasesSlot: boolean): void {
+    this.#isStream = true
+    if (releasesSlot) this.queue.releaseAfterDispatch()
+  }
+
+  #dispatchWithSlot(response: Response, dispatch: () => boolean): void {
+    this.queue.recordMethodSafety(isSafeMethod(response.req.method))
+    this.queue.runWithSlot(() => {
+      // The client disconnected or was rejected during the wait. The app never sees the request, so
+      // do not wait for it to end.
+      if (!this.socket.writable) this.#responses.deleteOpenResponse(response)
+      else {
+        this.#closeAfterIfNeeded(response)
+        dispatchRequest(response, dispatch)
+      }
+    })
+  }
+
+  #closeAfterIfNeeded(response: Response): void {
+    this.#keepAlive.closeAfterIfNeeded(response, this.#cachedRequestTime ?? performance.now())
+  }
+
+  onDispatched(): void {
+    const now = performance.now()
+    if (this.#cachedRequestTime !== undefined) this.#cachedRequestTime = now
+    this.#releaseSlotIfFlushed(now)
+  }
+
+  #awaitResponse(response: Response, observed: ObservedHttpRequest | undefined): void {
+    onResponseClose(response, () => {
+      const responses = this.#responses
+      if (response.writableEnded) responses.deleteOpenResponse(response)
+      observed?.end(this.#fallbackStatus)
+      // Only relayed requests are left of a pipeline.
+      if (this.#isRelayed && responses.oldestOpenResponse === undefined) this.queue.release()
+      const { socket } = this
+      if (socket.destroyed) {
+        if (!response.writableFinished) this.#slot.clientGone()
+      } else if (!this.isClosing) this.#releaseSlotIfFlushed(performance.now())
+      // Node.js has already done this, unless the app set `Connection: keep-alive` itself.
+      else if (response === responses.latestResponse) socket.destroySoon()
+    })
+  }
+
+  /**
+   * Releases the slot once the latest response is flushed. Node.js sends responses in order, so
+   * earlier ones are flushed too. The request body may still be arriving.
+   */
+  #releaseSlotIfFlushed(now: number): void {
+    const { latestResponse } = this.#responses
+    if (this.clientProgress.phase !== 'busy' || latestResponse === undefined) return
+    if (!isFlushed(latestResponse) || this.isClosing) return
+    this.queue.release()
+    if (isRequestComplete(latestResponse.req)) this.clientProgress.waitForNextRequest('idle', now)
+  }
+
+  /**
+   * Sends a 503 if no response has started, as the parent does for connections in the backlog. With
+   * `hasSlot`, the request exceeded connectionTimeout; otherwise it got no slot within shedAfter.
+   */
+  refuse(hasSlot: boolean): boolean {
+    const response = this.#responses.oldestOpenResponse
+    // After an Upgrade only the app may write to the socket, and an Upgrade has no response object.
+    const isUpgraded = hasSlot && (this.clientProgress.phase !== 'busy' || response === undefined)
+    if (isUpgraded || response?.headersSent || !this.socket.writable) return false
+    this.clientProgress.phase = 'over'
+    this.#fallbackStatus = 503
+    // The app never saw the queued requests, so do not wait for them to end.
+    if (!hasSlot) this.#responses.clearOpenResponses()
+    sendServiceUnavailable(this.socket)
+    return true
+  }
+
+  // Upgrades.
+
+  /**
+   * Switches the connection to another protocol, which ends the HTTP timeouts. `begin` runs once a
+   * slot is free, unless `relay` hands the connection to another kid.
+   */
+  switchProtocol(begin: () => void, relay?: Relay): void {
+    this.clientProgress.markUpgraded()
+    this.queue.recordMethodSafety(true)
+    const serveHere = () =>
+      this.queue.runWithSlot(() => {
+        if (this.socket.writable) begin()
+      })
+    if (relay === undefined) serveHere()
+    else relay(serveHere)
+  }
+
+  /**
+   * Prepares to dispatch a request of `length` bytes without its Upgrade header. Does nothing and
+   * returns false if the request has already arrived in full.
+   */
+  isolate(request: IncomingMessage, length: number): boolean {
+    const endOffset = this.clientProgress.requestEndOffset(length)
+    if (this.socket.bytesRead >= endOffset) return false
+    this.#isolatedRequest ??= new IsolatedRequest(request, this.socket, endOffset, () => {
+      this.#isolatedRequest = undefined
+    })
+    return true
+  }
+
+  /** Handles a declined Upgrade. Calls `reparse` once all earlier responses have been sent. */
+  reparseAfterResponses(reparse: () => void): void {
+    const { latestResponse } = this.#responses
+    // A response may be fully sent before Node.js emits its `close`, so wait for that event.
+    if (latestResponse?.destroyed === false)
+      latestResponse.once('close', () => this.reparseAfterResponses(reparse))
+    else if (!this.isClosing && !this.socket.destroyed) {
+      this.clientProgress.waitForNextRequest('head', performance.now())
+      reparse()
+    }
+  }
+
+  // Closing.
+
+  /** Checks the timeouts. Called every `tickMs`. */
+  onTick(now: number, tickMs: number): void {
+    const { clientProgress } = this
+    if (this.#slot.isDetached) {
+      clientProgress.stopSendTimeout()
+      return
+    }
+    clientProgress.enforceSendTimeout(this)
+    if (this.queue.state === 'waits') clientProgress.excludeSlotWait(tickMs)
+    // The rest of the request body may have arrived after the response.
+    this.#releaseSlotIfFlushed(now)
+    // Otherwise everything that the app attached to the last request would live as long as the
+    // connection.
+    if (clientProgress.phase === 'idle') this.#responses.latestResponse = undefined
+    const { latestResponse } = this.#responses
+    if (!clientProgress.hasTimedOut(now, tickMs, latestResponse?.req)) return
+    if (clientProgress.phase === 'idle') {
+      this.#endIfStillIdle()
+      return
+    }
+    // The client timed out. As in Node.js, it gets a 408 or whatever a `clientError` listener
+    // sends, unless it already has its response.
+    this.#slot.markCut()
+    const isAnswered = clientProgress.phase === 'busy' && latestResponse?.writableFinished === true
+    if (!isAnswered) this.socket.emit('error', timeoutError())
+    this.#end()
+  }
+
+  extendTimeouts(delayMs: number): void {
+    this.clientProgress.extendTimeouts(delayMs)
+  }
+
+  /** Makes the pending response close the connection, unless its headers are already sent. */
+  onDrain(): void {
+    const { latestResponse } = this.#responses
+    if (this.queue.state !== 'waits' && latestResponse?.headersSent === false)
+      this.#closeAfterIfNeeded(latestResponse)
+  }
+
+  /**
+   * Closes the connection if it is idle between requests, or if its client connected a while ago
+   * and has sent nothing.
+   */
+  endIfIdle(): void {
+    if (this.idleSince !== undefined || this.isSilentAt(performance.now())) this.#endIfStillIdle()
+  }
+
+  /** Destroys the connection, because the kid has too many or the client has stopped reading. */
+  drop(): void {
+    this.#slot.markCut()
+    this.socket.wasDropped = true
+    this.socket.destroy()
+  }
+
+  /** Handles the close of the socket. Call it before the app's listeners run. */
+  onClose(): void {
+    this.#keepAlive.onClose()
+    if (this.queue.state === 'waits') return
+    const { clientHasEnded = true } = this.socket
+    if (clientHasEnded && this.#hasClientGivenUp) this.#slot.countAbandoned(this.queue)
+    this.#responses.markAbandoned(!clientHasEnded || this.#slot.isGoneSignalUsed)
+  }
+
+  /**
+   * Read after the client has closed. A beacon closes right after its POST and expects no response.
+   */
+  get #hasClientGivenUp(): boolean {
+    if (this.hasResponse || this.#isRelayed) return false
+    return (
+      this.queue.isSafe || this.clientProgress.phaseAgeMs(performance.now()) > beaconCloseWindowMs
+    )
+  }
+
+  /*
+   * A request may be in flight right now. If it has arrived, it is read first and served. If it
+   * arrives later, the app never sees it, so the client can retry as after any keep-alive close.
+   */
+  #endIfStillIdle(): void {
+    afterNextPollPhase(() => {
+      if (!this.clientProgress.isStillIdle) return
+      // The client already has its last response, so an RST loses nothing.
+      this.socket.expectsNothing = true
+      this.#end()
+    })
+  }
+
+  #end(): void {
+    this.clientProgress.phase = 'over'
+    this.socket.destroySoon()
+  }
+}

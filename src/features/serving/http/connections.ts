@@ -1,0 +1,219 @@
+/**
+ * The HTTP connections of one server in a kid. Checks their timeouts, and closes idle ones when
+ * there are too many or the kid drains.
+ */
+
+import type { Server } from 'node:http'
+import type { ServerHttp2Session } from 'node:http2'
+import type { Socket } from 'node:net'
+import type { TLSSocket } from 'node:tls'
+import { resolveSlot } from '../../../kid/runtime/compat/older-kid.js'
+import type { Parking } from '../../../kid/runtime/contract.js'
+import { ArraySet } from '../../../kid/runtime/handler/array-set.js'
+import type { Kid } from '../../../kid/runtime/handler/handler.js'
+import { socketKidKey } from '../../../kid/runtime/handler/shared-symbols.js'
+import type { ConnectionSocket } from '../handlers/sockets/connection-socket.js'
+import { adoptTlsSocket } from '../handlers/sockets/secure-socket.js'
+import { runInConnectionContext } from './async-context.js'
+import {
+  HttpConnection,
+  httpConnectionKey,
+  httpConnectionOf,
+  type SharedServerState,
+} from './connection.js'
+import { Http2Connection } from './http2-connection.js'
+import { type HttpLimits, tickIntervalMs } from './limits/limits.js'
+import { shortKeepAliveWarning } from './limits/proxy-keep-alive.js'
+import { defaultKeepAliveBufferMs } from './limits/server-limits.js'
+import { ProxyConnections } from './proxy-connections.js'
+import { type RequestRouter, routerOf } from './request-router.js'
+import { connectionEventName } from './server/server-kinds.js'
+
+interface TaggedSocket {
+  [httpConnectionKey]?: HttpConnection | undefined
+  [socketKidKey]?: Kid
+  /** Node's undocumented reference to the current response. */
+  _httpMessage?: unknown
+}
+
+type Connection = HttpConnection | Http2Connection
+
+/** `_parent` is Node's undocumented reference to the TCP socket under a TLS socket. */
+type TlsSocketWithParent = TLSSocket & { readonly _parent?: ConnectionSocket }
+
+export class HttpConnections implements SharedServerState {
+  readonly limits: HttpLimits
+  /** Called whenever the last open connection closes. */
+  onEmpty = () => {}
+  /** Undefined until the first connection. */
+  kid: Kid | undefined
+  readonly proxies = new ProxyConnections()
+  readonly #server: Server
+  readonly #openConnections = new ArraySet<Connection>()
+  #tickTimer: NodeJS.Timeout | undefined
+  /** Until then, a draining kid keeps idle connections open. */
+  #graceEndsAt = Number.POSITIVE_INFINITY
+  #hasWarnedAboutKeepAlive = false
+
+  constructor(server: Server, limits: HttpLimits) {
+    this.#server = server
+    this.limits = limits
+  }
+
+  /** The number of open connections. */
+  get count(): number {
+    return this.#openConnections.size
+  }
+
+  get router(): RequestRouter | undefined {
+    return routerOf(this.#server)
+  }
+
+  /** Passes an admitted connection, plain or TLS, to the server. */
+  serveConnection(socket: Socket, kid: Kid): void {
+    // In HTTP, a client that half-closes still expects its response.
+    ;(socket as Partial<ConnectionSocket>).halfOpen = 'on'
+    runInConnectionContext(() => {
+      const connection = this.#addConnection(socket, kid)
+      this.#server.emit(connectionEventName(this.#server, socket), socket)
+      connection.onAttached()
+    })
+  }
+
+  isKeepAliveDelay(delayMs: number): boolean {
+    const { keepAliveTimeout, timeout } = this.#server
+    return delayMs === keepAliveTimeout + defaultKeepAliveBufferMs && delayMs !== timeout
+  }
+
+  /** Each kid warns, because a proxy with little traffic may only ever reach one of them. */
+  warnIfKeepAliveIsShort(kid: Kid): void {
+    const warning = this.#hasWarnedAboutKeepAlive ? undefined : shortKeepAliveWarning(this.limits)
+    if (warning === undefined) return
+    this.#hasWarnedAboutKeepAlive = true
+    kid.log.warn({ event: 'preforkd.http.keep_alive_too_short' }, warning)
+  }
+
+  /** Tracks a connection until its socket closes. */
+  #addConnection(socket: Socket, kid: Kid): HttpConnection {
+    const slot = resolveSlot(kid)
+    this.#subscribeToKid(kid, slot.parking)
+    const connection = new HttpConnection(socket, kid, slot, this)
+    const taggedSocket = socket as TaggedSocket
+    taggedSocket[httpConnectionKey] = connection
+    taggedSocket[socketKidKey] = kid
+    // Node.js would add this at the first request. Sockets of one shape let V8 keep its code.
+    taggedSocket._httpMessage ??= null
+    this.#openConnections.add(connection)
+    socket.once('close', () => {
+      connection.onClose()
+      this.#removeConnection(connection)
+    })
+    if (this.#tickTimer === undefined) this.#scheduleTick()
+    return connection
+  }
+
+  /** Moves a connection from its TCP socket to the TLS socket that now wraps it. */
+  switchToTls(tlsSocket: TlsSocketWithParent): void {
+    const { _parent: accepted } = tlsSocket
+    const previousConnection = httpConnectionOf(accepted)
+    if (accepted === undefined || previousConnection === undefined) return
+    adoptTlsSocket(tlsSocket, accepted, tlsSocket.allowHalfOpen)
+    this.#addConnection(tlsSocket, previousConnection.kid)
+    this.#removeConnection(previousConnection)
+  }
+
+  /** Switches a connection to HTTP/2. Returns undefined if preforkd did not accept its socket. */
+  switchToHttp2(session: ServerHttp2Session): Http2Connection | undefined {
+    const previousConnection = httpConnectionOf(session.socket)
+    if (previousConnection === undefined) return undefined
+    const { socket, kid } = previousConnection
+    ;(socket as TaggedSocket)[httpConnectionKey] = undefined
+    const connection = new Http2Connection(session, socket, kid, this.limits, this.router)
+    this.#openConnections.add(connection)
+    socket.once('close', () => this.#removeConnection(connection))
+    this.#removeConnection(previousConnection)
+    return connection
+  }
+
+  #removeConnection(connection: Connection): void {
+    const taggedSocket = connection.socket as TaggedSocket
+    // Drop the reference, because V8 may retain a closed socket: see `closed` in
+    // kid/runtime/loop/connection.ts.
+    if (connection.socket.destroyed && taggedSocket[httpConnectionKey] === connection) {
+      taggedSocket[httpConnectionKey] = undefined
+    }
+    if (this.#openConnections.delete(connection) && this.#openConnections.size === 0) this.onEmpty()
+  }
+
+  /**
+   * Subscribes to the kid's events. All `kid` objects stand for the same process, but warm-up
+   * requests have no slot, so this runs for every connection.
+   */
+  #subscribeToKid(kid: Kid, parking: Parking): void {
+    if (!this.limits.given.includes('drainGrace')) parking.onUnpark(this.#endDrainGrace)
+    parking.onExcess(this.#closeExcessConnections)
+    parking.onDrainPoll(this.#closeIdleConnections)
+    if (this.kid !== undefined) return
+    this.kid = kid
+    const beginDrain = () => {
+      for (const connection of this.#openConnections) connection.onDrain()
+      // During the grace period, each client's next response can carry `Connection: close`, so that
+      // no request is lost.
+      this.#graceEndsAt = performance.now() + this.limits.drainGrace
+    }
+    if (kid.signal.aborted) beginDrain()
+    else kid.signal.addEventListener('abort', beginDrain, { once: true })
+  }
+
+  readonly #endDrainGrace = (): void => {
+    this.#graceEndsAt = 0
+    this.#closeIdleConnections()
+  }
+
+  /** Runs at each poll of a drain, because a client that has just connected is not idle yet. */
+  readonly #closeIdleConnections = (): void => {
+    if (performance.now() < this.#graceEndsAt) return
+    for (const connection of this.#openConnections) connection.endIfIdle()
+  }
+
+  /**
+   * Closes `excess` connections: first those that never sent anything, oldest first, because they
+   * lose nothing; then the longest idle.
+   */
+  readonly #closeExcessConnections = (excess: number): void => {
+    const now = performance.now()
+    const silentConnections = [...this.#openConnections].filter((connection) =>
+      connection.isSilentAt(now),
+    )
+    for (const connection of silentConnections.slice(0, excess)) connection.drop()
+    const remainingExcess = excess - silentConnections.length
+    if (remainingExcess <= 0) return
+    const idleConnections = [...this.#openConnections].filter(
+      ({ idleSince }) => idleSince !== undefined,
+    )
+    idleConnections.sort((a, b) => (a.idleSince ?? 0) - (b.idleSince ?? 0))
+    for (const connection of idleConnections.slice(0, remainingExcess)) connection.endIfIdle()
+  }
+
+  #scheduleTick(): void {
+    // Recomputed each time, because the app may change its server's timeouts.
+    const tickMs = tickIntervalMs(this.limits)
+    const dueAt = performance.now() + tickMs
+    this.#tickTimer = setTimeout(() => this.#onTick(tickMs, dueAt), tickMs).unref()
+  }
+
+  #onTick(tickMs: number, dueAt: number): void {
+    this.#tickTimer = undefined
+    const now = performance.now()
+    const blockedMs = now - dueAt
+    for (const connection of this.#openConnections) {
+      // The app may have removed all of the socket's listeners, including ours.
+      if (connection.socket.destroyed) this.#removeConnection(connection)
+      // The event loop was blocked. Data that clients sent meanwhile has not been read yet.
+      else if (blockedMs > tickMs) connection.extendTimeouts(blockedMs)
+      else connection.onTick(now, tickMs)
+    }
+    // No timer runs without connections, so an idle kid can sleep.
+    if (this.#openConnections.size > 0) this.#scheduleTick()
+  }
+}

@@ -1,0 +1,112 @@
+/** Holds back the requests of an HTTP/1 connection until the connection has a slot. */
+
+import { AsyncResource } from 'node:async_hooks'
+import type { Socket } from 'node:net'
+import type { WorkV2 } from '../../../kid/runtime/compat/slot-v2.js'
+import type { Slot, Work } from '../../../kid/runtime/contract.js'
+import { RequestWait } from './request-wait.js'
+import type { ConnectionResponses } from './responses.js'
+
+/** The connection that a queue works for. */
+export interface QueueOwner {
+  readonly socket: Socket
+  /** Whether the response to the latest request has started. */
+  readonly hasResponse: boolean
+  /** Called after the queued requests have reached the app. */
+  onDispatched(): void
+  /** See `Work`. */
+  refuse(hasSlot: boolean): boolean
+}
+
+/** Pipelined requests count as one unit of work. */
+export class DispatchQueue implements WorkV2 {
+  state: Work['state'] = 'over'
+  timer: Work['timer']
+  /** Whether all requests of the current unit of work have safe methods. */
+  isSafe = true
+  /** Set if the latest requests are waiting, or had to wait, for a slot. */
+  requestWait: RequestWait | undefined
+  readonly #owner: QueueOwner
+  readonly #slot: Slot
+  readonly #responses: ConnectionResponses
+  /** Callbacks that dispatch a request or an Upgrade. */
+  readonly #pendingDispatches: (() => void)[] = []
+  #releasesAfterDispatch = false
+
+  constructor(owner: QueueOwner, slot: Slot, responses: ConnectionResponses) {
+    this.#owner = owner
+    this.#slot = slot
+    this.#responses = responses
+  }
+
+  get hasResponse(): boolean {
+    return this.#owner.hasResponse
+  }
+
+  /** Forgets the wait of earlier requests, unless the new one joins their unit of work. */
+  onRequest(): void {
+    if (this.state === 'over') this.requestWait = undefined
+  }
+
+  /** Records whether the method of a request is safe. Call it before `runWithSlot`. */
+  recordMethodSafety(isSafe: boolean): void {
+    this.isSafe = isSafe && (this.isSafe || this.state === 'over')
+  }
+
+  /** Runs a callback now, or when a slot is free. */
+  runWithSlot(dispatch: () => void): void {
+    this.#pendingDispatches.push(dispatch)
+    if (this.state === 'runs') this.begin()
+    else if (this.state === 'over') this.#slot.acquire(this)
+    if (this.state !== 'waits') return
+    this.#responses.areQueued = true
+    // The callback will run when another request ends, and must not inherit that request's
+    // AsyncLocalStorage context.
+    this.#pendingDispatches[this.#pendingDispatches.length - 1] = AsyncResource.bind(dispatch)
+    if (this.#pendingDispatches.length === 1) this.#startWaiting()
+  }
+
+  #startWaiting(): void {
+    const responses = this.#responses
+    this.requestWait = new RequestWait(this.#owner.socket, {
+      isComplete: () => responses.latestResponse?.req.complete !== false,
+      hasResponse: () => this.hasResponse,
+      // A request that arrived only in part cannot run without its client.
+      runsWithoutClient: () =>
+        responses.oldestOpenResponse?.req.complete !== false && this.#slot.clientClosed(this),
+    })
+  }
+
+  /** Called when a slot has been assigned. */
+  begin(): void {
+    this.#stopWaiting()
+    // `pop` is the same as `shift` for a single entry, and much cheaper.
+    const queue = this.#pendingDispatches
+    while (queue.length > 0) (queue.length === 1 ? queue.pop() : queue.shift())?.()
+    if (this.#releasesAfterDispatch) this.release()
+    this.#releasesAfterDispatch = false
+    this.#owner.onDispatched()
+  }
+
+  refuse(hasSlot: boolean): boolean {
+    this.#pendingDispatches.length = 0
+    this.#stopWaiting()
+    return this.#owner.refuse(hasSlot)
+  }
+
+  release(): void {
+    this.#slot.release(this)
+    this.#responses.areQueued = false
+  }
+
+  /** Releases the slot as soon as the app has received the latest request. */
+  releaseAfterDispatch(): void {
+    if (this.state === 'runs') this.release()
+    else this.#releasesAfterDispatch = true
+  }
+
+  #stopWaiting(): void {
+    this.#responses.areQueued = false
+    this.requestWait?.end()
+  }
+}

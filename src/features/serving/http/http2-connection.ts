@@ -1,0 +1,200 @@
+/**
+ * One HTTP/2 connection in a kid: tracks its streams, checks its timeouts and closes it gracefully
+ * with GOAWAY.
+ */
+
+import type { IncomingHttpHeaders, ServerHttp2Session, ServerHttp2Stream } from 'node:http2'
+import type { Socket } from 'node:net'
+import { closeReason, type RequestFacts } from '../../../kid/runtime/close-reason.js'
+import { resolveSlot } from '../../../kid/runtime/compat/older-kid.js'
+import type { ConnectionActivity, ResponseKind, Slot } from '../../../kid/runtime/contract.js'
+import { afterNextPollPhase } from '../../../kid/runtime/handler/after-poll.js'
+import type { Kid } from '../../../kid/runtime/handler/handler.js'
+import { socketKidKey } from '../../../kid/runtime/handler/shared-symbols.js'
+import type { CloseReason } from '../../../protocol/close-reasons.js'
+import { LINGER_TIMEOUT_MS } from '../handlers/sockets/lingering-close.js'
+import { Http2Request } from './http2-request.js'
+import type { HttpLimits } from './limits/limits.js'
+import { proxyKeepAliveMs } from './limits/proxy-keep-alive.js'
+import type { RequestRouter } from './request-router.js'
+import { mostDemandingKind } from './response-kind.js'
+
+/**
+ * A GOAWAY with this stream id rejects none of the streams that the client has started (RFC 9113,
+ * 6.8).
+ */
+const maxStreamId = 2 ** 31 - 1
+const noErrorCode = 0
+/** How long to wait for the PING ack that confirms the first GOAWAY. */
+const goawayAckTimeoutMs = 1_000
+
+/** A stream's wait is not measured, and `onTick` enforces `keepAliveTimeout`. */
+const streamRequestFacts: RequestFacts = {
+  isKeepAliveDisabled: false,
+  waitedMs: 0,
+  exceedsProxyLimit: false,
+}
+
+/* Each stream needs a slot, like an HTTP/1 request. A connection without streams is parked. */
+export class Http2Connection implements ConnectionActivity {
+  readonly isSequential = false
+  readonly socket: Socket
+  readonly #kid: Kid
+  readonly #session: ServerHttp2Session
+  readonly #slot: Slot
+  readonly #limits: HttpLimits
+  readonly #router: RequestRouter | undefined
+  readonly #requests = new Set<Http2Request>()
+  /** Also includes requests that the app is still working on after their stream closed. */
+  readonly #requestsInProgress = new Set<Http2Request>()
+  /** When the connection last became idle. */
+  #idleSince = performance.now()
+  #hasSentGoaway = false
+  #timer: NodeJS.Timeout | undefined
+
+  constructor(
+    session: ServerHttp2Session,
+    socket: Socket,
+    kid: Kid,
+    limits: HttpLimits,
+    router?: RequestRouter,
+  ) {
+    this.socket = socket
+    this.#kid = kid
+    this.#session = session
+    this.#limits = limits
+    this.#router = router
+    this.#slot = resolveSlot(kid)
+    this.#slot.activity = this
+    if (kid.signal.aborted) this.#closeForReason('drain')
+  }
+
+  isAppWorking(): boolean {
+    return this.#requestsInProgress.size > 0
+  }
+
+  /** Each stream reports its own leak. */
+  onLeak(): void {}
+
+  responseKind(): ResponseKind | undefined {
+    return mostDemandingKind([...this.#requestsInProgress].map((request) => request.responseKind))
+  }
+
+  /** When the connection became idle; undefined if it is busy or closing. */
+  get idleSince(): number | undefined {
+    return this.#requests.size === 0 && !this.#hasSentGoaway ? this.#idleSince : undefined
+  }
+
+  /** Always false: a session exists only after the client has sent something. */
+  isSilentAt(): boolean {
+    return false
+  }
+
+  /** Handles a new stream. `dispatch` passes it to the app, now or when a slot is free. */
+  handleStream(
+    stream: ServerHttp2Stream & { [socketKidKey]?: Kid },
+    headers: IncomingHttpHeaders,
+    dispatch: () => void,
+  ): void {
+    // After the session has closed, `request.socket` is a proxy for the stream, so tag the stream
+    // too.
+    stream[socketKidKey] = this.#kid
+    const onDone = () => this.#requestsInProgress.delete(request)
+    const request = new Http2Request(stream, headers, this.#slot, this.#limits, onDone)
+    this.#requests.add(request)
+    this.#requestsInProgress.add(request)
+    stream.once('close', () => {
+      this.#requests.delete(request)
+      if (this.#requests.size === 0) this.#idleSince = performance.now()
+      request.onClose()
+    })
+    const serveLocally = () =>
+      request.dispatchWithSlot(() => {
+        dispatch()
+        const reason = closeReason(this.#slot, streamRequestFacts)
+        if (reason !== undefined) this.#closeForReason(reason)
+      })
+    const source = { kid: this.#kid, socket: this.socket, markStream: request.markStream }
+    const relay = this.#router?.routeStream(stream, headers, source)
+    if (relay === undefined) serveLocally()
+    else relay(serveLocally)
+  }
+
+  onDrain(): void {
+    afterNextPollPhase(() => this.#closeForReason('drain'))
+  }
+
+  /**
+   * If GOAWAY was already sent, close now: Node.js stops reading after a GOAWAY when there are no
+   * streams, so no ack will come.
+   */
+  endIfIdle(): void {
+    afterNextPollPhase(() => {
+      if (this.#requests.size > 0) return
+      if (this.#hasSentGoaway) this.#close()
+      else this.#sendGoaway()
+    })
+  }
+
+  drop(): void {
+    this.#slot.markCut()
+    this.#session.destroy()
+    this.socket.destroy()
+  }
+
+  onTick(now: number, tickMs: number): void {
+    for (const request of this.#requests) request.onTick(now, tickMs)
+    if (this.#requests.size > 0) return
+    const idleMs = now - this.#idleSince
+    const { keepAliveTimeout, sendTimeout, isDefaultKeepAlive } = this.#limits
+    if (this.#session.destroyed) {
+      // The client may keep its socket open after the session has ended.
+      if (idleMs >= LINGER_TIMEOUT_MS) this.socket.destroy()
+    } else if (this.#session.closed) {
+      // The session stays open until the client has read the remaining data.
+      if (idleMs >= sendTimeout) this.drop()
+    } else if (idleMs >= keepAliveTimeout) {
+      // A proxy should be the one to close the connection.
+      const keepOpen =
+        idleMs < proxyKeepAliveMs && isDefaultKeepAlive && this.#slot.peerKind !== 'remote'
+      if (!keepOpen) this.#sendGoaway()
+    }
+  }
+
+  extendTimeouts(delayMs: number): void {
+    this.#idleSince += delayMs
+    for (const request of this.#requests) request.extendTimeouts(delayMs)
+  }
+
+  #closeForReason(reason: CloseReason): void {
+    const { parking } = this.#slot
+    if (reason === 'rebalance') parking.onRebalanced()
+    if (!this.#isClosing) parking.countClose(reason)
+    this.#sendGoaway()
+  }
+
+  get #isClosing(): boolean {
+    return this.#hasSentGoaway || this.#session.closed || this.#session.destroyed
+  }
+
+  /**
+   * Graceful shutdown. The first GOAWAY rejects no streams, so requests in flight are still served.
+   * The PING ack proves that all of them have arrived. `close()` then sends the final GOAWAY and
+   * ends the connection after its last stream.
+   */
+  #sendGoaway(): void {
+    const session = this.#session
+    if (this.#isClosing) return
+    this.#hasSentGoaway = true
+    this.#timer = setTimeout(this.#close, goawayAckTimeoutMs)
+    session.goaway(noErrorCode, maxStreamId)
+    session.ping(this.#close)
+  }
+
+  readonly #close = (): void => {
+    clearTimeout(this.#timer)
+    if (this.#session.closed || this.#session.destroyed) return
+    this.#idleSince = performance.now()
+    this.#session.close()
+  }
+}

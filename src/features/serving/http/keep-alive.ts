@@ -1,0 +1,171 @@
+/**
+ * The keep-alive of one HTTP/1 connection: detects a reverse proxy, gathers the facts for
+ * `closeReason()`, and applies the result to each response.
+ */
+
+import type { IncomingMessage } from 'node:http'
+import type { Socket } from 'node:net'
+import { closeReason, longWaitMs, type RequestFacts } from '../../../kid/runtime/close-reason.js'
+import type { Slot } from '../../../kid/runtime/contract.js'
+import type { Kid } from '../../../kid/runtime/handler/handler.js'
+import type { CloseReason } from '../../../protocol/close-reasons.js'
+import type { ConnectionSocket } from '../handlers/sockets/connection-socket.js'
+import type { ClientProgress } from './limits/client-progress.js'
+import type { HttpLimits } from './limits/limits.js'
+import { isForwarded, proxyKeepAliveMs } from './limits/proxy-keep-alive.js'
+import type { ProxyConnections } from './proxy-connections.js'
+import { isRequestComplete } from './request-headers.js'
+import type { ConnectionResponses, Response } from './responses.js'
+
+/** The keep-alive state that all connections of a server share. */
+export interface ServerKeepAlive {
+  readonly limits: HttpLimits
+  readonly proxies: ProxyConnections
+  /** Whether Node.js uses this delay for its keep-alive timer, and for no other. */
+  isKeepAliveDelay(delayMs: number): boolean
+  /** Logs a warning, once, if the app's keepAliveTimeout is too short for common proxies. */
+  warnIfKeepAliveIsShort(kid: Kid): void
+}
+
+/** It holds the facts about the latest request itself, which saves an object per request. */
+export class KeepAlive implements RequestFacts {
+  isKeepAliveDisabled = false
+  waitedMs = 0
+  exceedsProxyLimit = false
+  readonly #server: ServerKeepAlive
+  readonly #slot: Slot
+  readonly #progress: ClientProgress
+  readonly #responses: ConnectionResponses
+  /** Whether we turned off the keep-alive that the client requested for the latest response. */
+  #isForcedClose = false
+  #isCloseCounted = false
+  /** True until the first request is dispatched. */
+  #isFirstRequest = true
+
+  constructor(
+    server: ServerKeepAlive,
+    slot: Slot,
+    progress: ClientProgress,
+    responses: ConnectionResponses,
+  ) {
+    this.#server = server
+    this.#slot = slot
+    this.#progress = progress
+    this.#responses = responses
+  }
+
+  /** Whether the latest response has been sent with `Connection: close`. */
+  get hasSentClose(): boolean {
+    const { latestResponse } = this.#responses
+    // The connection closes even if the app sets `Connection: keep-alive` itself.
+    return (
+      latestResponse?._last === true ||
+      (this.#isForcedClose && latestResponse?.headersSent === true)
+    )
+  }
+
+  /** Call this for a new request, before its response becomes the latest. */
+  onRequest(request: IncomingMessage, response: Response, kid: Kid): void {
+    const progress = this.#progress
+    if (progress.hasProxyKeepAlive === undefined && response.shouldKeepAlive)
+      this.#detectProxy(request, kid)
+    // Let Node.js write the `Keep-Alive` header. If we set it, the app would see it among its own
+    // headers.
+    if (progress.hasProxyKeepAlive && response._keepAliveTimeout !== undefined) {
+      response._keepAliveTimeout = proxyKeepAliveMs
+    }
+    // The request is pipelined, so the previous response must not close the connection after all.
+    const { latestResponse: previous } = this.#responses
+    if (this.#isForcedClose && previous?.headersSent === false) previous.shouldKeepAlive = true
+    this.#isForcedClose = false
+  }
+
+  /**
+   * Turns off keep-alive if the connection should close. Only the latest response may do that, or
+   * the pipelined requests behind it would be lost. Call this before the request is dispatched.
+   */
+  closeAfterIfNeeded(response: Response, now: number): void {
+    if (response !== this.#responses.latestResponse) return
+    if (!response.shouldKeepAlive) this.#skipLingering(response)
+    else {
+      const reason = this.#findCloseReason(now)
+      if (reason !== undefined) this.#closeAfterResponse(response, reason)
+    }
+    this.#isFirstRequest = false
+  }
+
+  onClose(): void {
+    this.#server.proxies.delete(this.#progress)
+  }
+
+  #findCloseReason(now: number): CloseReason | undefined {
+    const { limits, proxies } = this.#server
+    const slot = this.#slot
+    this.isKeepAliveDisabled = limits.keepAliveTimeout === 0
+    this.waitedMs = 0
+    this.exceedsProxyLimit = false
+    // Measuring prompts the parent and adapts the proxy limit, so skip it if the result is known.
+    const reason = closeReason(slot, this)
+    if (reason !== undefined) return reason
+    // Keep-alive did not cause the wait of a connection's first request.
+    if (!this.#isFirstRequest) this.waitedMs = slot.measureWaitMs(now)
+    this.exceedsProxyLimit =
+      this.waitedMs < longWaitMs &&
+      proxies.exceedsProxyLimit(this.#progress, this.waitedMs > 0, slot.parking.maxKids, now)
+    return closeReason(slot, this)
+  }
+
+  #closeAfterResponse(response: Response, reason: CloseReason): void {
+    const { parking } = this.#slot
+    response.shouldKeepAlive = false
+    this.#isForcedClose = true
+    if (reason === 'rebalance') parking.onRebalanced()
+    if (!this.#isCloseCounted) parking.countClose(reason)
+    this.#isCloseCounted = true
+  }
+
+  /** Decides at the first keep-alive request whether to treat the client as a reverse proxy. */
+  #detectProxy(request: IncomingMessage, kid: Kid): void {
+    const { limits, proxies } = this.#server
+    const progress = this.#progress
+    const { peerKind } = this.#slot
+    progress.hasProxyKeepAlive = peerKind !== 'remote' && limits.isDefaultKeepAlive
+    // A load balancer that uses the PROXY protocol opens one connection per client.
+    if (peerKind === 'local') proxies.add(progress)
+    if (progress.hasProxyKeepAlive) this.#socket.ignoresTimeout = this.#isKeepAliveTimer.bind(this)
+    // A local client may also be curl or a health check, which is no reason for a warning.
+    if (peerKind === 'proxyProtocol' || (peerKind === 'local' && isForwarded(request.headers)))
+      this.#server.warnIfKeepAliveIsShort(kid)
+  }
+
+  /**
+   * Whether `socket.setTimeout(timeoutMs)` is the keep-alive timer that Node.js starts after each
+   * response. It does not apply to a proxy, and was 2 % of a hello-world profile.
+   */
+  #isKeepAliveTimer(timeoutMs: number): boolean {
+    if (!this.#server.isKeepAliveDelay(timeoutMs)) return false
+    return (
+      this.#progress.phase !== 'upgraded' &&
+      this.#responses.latestResponse?.writableFinished === true
+    )
+  }
+
+  /**
+   * The client sent `Connection: close`, so the socket need not linger once the request is
+   * complete.
+   */
+  #skipLingering(response: Response): void {
+    const { req: request } = response
+    const socket = this.#socket
+    socket.expectsNothing = isRequestComplete(request)
+    if (socket.expectsNothing) return
+    // Runs before Node's own listener, which closes the connection.
+    response.prependOnceListener('finish', () => {
+      socket.expectsNothing = request.complete
+    })
+  }
+
+  get #socket(): Socket & Partial<Pick<ConnectionSocket, 'expectsNothing' | 'ignoresTimeout'>> {
+    return this.#progress.socket
+  }
+}

@@ -1,0 +1,93 @@
+/** Reports HTTP/1 and HTTP/2 requests to the kid's observers. */
+
+import type { IncomingHttpHeaders, ServerResponse } from 'node:http'
+import type { Socket } from 'node:net'
+import type { Kid } from '../../../kid/runtime/handler/handler.js'
+import {
+  type ObservedRequest,
+  reportRequest,
+  reportResponseEnd,
+  requestObservers,
+} from '../../../kid/runtime/requests.js'
+import { isResponseComplete, wasDestroyedByApp } from './destroyed-by-app.js'
+
+/** Reports a new request. Returns undefined if there are no observers. */
+export function observeRequest(
+  response: ServerResponse,
+  begun: number,
+  kid: Kid,
+): ObservedHttpRequest | undefined {
+  return requestObservers.length === 0 ? undefined : new ObservedHttpRequest(response, begun, kid)
+}
+
+export class ObservedHttpRequest implements ObservedRequest {
+  readonly startedAt: number
+  readonly kid: Kid
+  /** Saved, because with HTTP/2 it is no longer available when the response ends. */
+  readonly socket: Socket
+  /** Saved, because apps modify the request: routers strip their mount path from `url`. */
+  readonly method: string
+  readonly url: string
+  endedAt = 0
+  status = 0
+  readonly #response: ServerResponse
+  readonly #observerData: unknown[]
+
+  constructor(response: ServerResponse, startedAt: number, kid: Kid) {
+    const { method = '', url = '', socket } = response.req
+    this.startedAt = startedAt
+    this.kid = kid
+    this.socket = socket
+    this.method = method
+    this.url = url
+    this.#response = response
+    this.#observerData = reportRequest(this)
+  }
+
+  /** Reports the end of the response. `fallbackStatus` is used if no headers were sent. */
+  end(fallbackStatus: number, now = performance.now()): void {
+    this.endedAt = now
+    this.status = this.sentStatus ?? fallbackStatus
+    reportResponseEnd(this, this.#observerData)
+  }
+
+  get protocol(): string {
+    return `HTTP/${this.#response.req.httpVersion}`
+  }
+
+  get headers(): IncomingHttpHeaders {
+    return this.#response.req.headers
+  }
+
+  get id(): string | undefined {
+    // Use `rawHeaders`, because Node.js builds `headers` lazily on first access.
+    const { rawHeaders } = this.#response.req
+    let id: string | undefined
+    for (let i = 0; i < rawHeaders.length; i += 2) {
+      const name = rawHeaders[i] as string
+      if (name.length === 12 && name.toLowerCase() === 'x-request-id') id = rawHeaders[i + 1]
+    }
+    return id
+  }
+
+  get reportedAddress(): undefined {
+    return undefined
+  }
+
+  get queuedMs(): number | undefined {
+    return this.kid.waited
+  }
+
+  get sentStatus(): number | undefined {
+    const response = this.#response
+    return response.headersSent ? response.statusCode : undefined
+  }
+
+  get isComplete(): boolean {
+    return isResponseComplete(this.#response)
+  }
+
+  get wasDestroyedByApp(): boolean {
+    return wasDestroyedByApp(this.#response, this.socket)
+  }
+}

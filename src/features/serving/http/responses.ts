@@ -1,0 +1,96 @@
+/** The responses of an HTTP/1 connection, and whether the app is still working on them. */
+
+import type { ServerResponse } from 'node:http'
+import type { ConnectionActivity, ResponseKind } from '../../../kid/runtime/contract.js'
+import { AbandonedRequest } from './abandoned.js'
+import { classifyResponse, mostDemandingKind } from './response-kind.js'
+
+/**
+ * Undocumented Node.js fields: the timeout in the `Keep-Alive` header, whether `Connection: close`
+ * was sent, and the serialized headers.
+ */
+export type Response = ServerResponse & {
+  _keepAliveTimeout?: number
+  readonly _last?: boolean
+  readonly _header?: string | null
+}
+
+/**
+ * Whether the whole response has been handed to the kernel. `writableFinished` means the same up to
+ * Node.js 22, but in later releases it stays false until the next tick.
+ */
+export function isFlushed(response: ServerResponse): boolean {
+  return response.writableEnded && response.writableLength === 0
+}
+
+export class ConnectionResponses implements ConnectionActivity {
+  readonly isSequential = true
+  /** The response to the latest request. */
+  latestResponse: Response | undefined
+  /** Whether their requests wait for a slot, and so have not reached the app. */
+  areQueued = false
+  /**
+   * Responses that did not end synchronously and are still open, including those whose client has
+   * disconnected, but not those that another kid serves.
+   */
+  #openResponses: Set<Response> | undefined
+  /** Set once the client has disconnected. */
+  #abandonedRequests: AbandonedRequest[] | undefined
+
+  get oldestOpenResponse(): Response | undefined {
+    return this.#openResponses?.values().next().value
+  }
+
+  /** Whether the connection has seen this response before. */
+  has(response: Response): boolean {
+    return response === this.latestResponse || this.#openResponses?.has(response) === true
+  }
+
+  addOpenResponse(response: Response): void {
+    this.#openResponses ??= new Set()
+    this.#openResponses.add(response)
+  }
+
+  deleteOpenResponse(response: Response): void {
+    this.#openResponses?.delete(response)
+  }
+
+  clearOpenResponses(): void {
+    this.#openResponses = undefined
+  }
+
+  /**
+   * The client has disconnected. Call this before the app's listeners run. `isNotified`: the app
+   * caused the close, or learns of it through `kid.gone`.
+   */
+  markAbandoned(isNotified: boolean): void {
+    this.#abandonedRequests = this.#unfinishedResponses.map(
+      (response) => new AbandonedRequest(response, isNotified || response.destroyed),
+    )
+  }
+
+  isAppWorking(isGraceOver: boolean): boolean {
+    if (this.areQueued) return false
+    if (this.#abandonedRequests === undefined) return this.#unfinishedResponses.length > 0
+    return this.#abandonedRequests.some((request) => request.isAppWorking(isGraceOver))
+  }
+
+  onLeak(): void {
+    for (const request of this.#abandonedRequests ?? [])
+      if (request.isAppWorking(true)) request.onLeak()
+  }
+
+  responseKind(): ResponseKind | undefined {
+    return mostDemandingKind([...(this.#openResponses ?? [])].map(responseKindOf))
+  }
+
+  get #unfinishedResponses(): Response[] {
+    return [...(this.#openResponses ?? [])].filter(({ writableEnded }) => !writableEnded)
+  }
+}
+
+/** `getHeader()` does not return what was passed to `writeHead()`, so this reads `_header`. */
+function responseKindOf({ _header: header, req, writableEnded }: Response): ResponseKind {
+  if (!header || writableEnded) return 'result'
+  return classifyResponse(req, /^content-type:.*/im.exec(header)?.[0] ?? '')
+}

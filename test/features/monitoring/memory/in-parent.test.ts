@@ -1,0 +1,225 @@
+/** What the parent does about memory, on a machine whose /proc is scripted. */
+
+import childProcess from 'node:child_process'
+import { type Test, test } from 'tap'
+import { limitMemory } from '../../../../src/features/monitoring/memory/in-parent.js'
+import { measureKidMemory } from '../../../../src/features/monitoring/memory/kid-memory.js'
+import { measureMemory } from '../../../../src/features/monitoring/memory/memory.js'
+import {
+  heapWarning,
+  memoryAdvice,
+  probeHeapLimit,
+} from '../../../../src/features/monitoring/memory/memory-warnings.js'
+import { parseOptions } from '../../../../src/options/parse.js'
+import type { Options } from '../../../../src/options/registry.js'
+import { privateBytes } from '../../../../src/system/processes/process-memory.js'
+import { FakeClock } from '../../../harness/fake-clock.js'
+import { replaceProperties } from '../../../harness/replace.js'
+import { fakeCalls, fakeFiles, throwsErrno } from '../../../system/fakes.js'
+import { ScriptedServer } from '../../scripted-server.js'
+
+/**
+ * A machine on which a page has 1 MB, and on which only the processes 101 and 102 use memory. Each
+ * has 120 MB resident, of which 100 MB are anonymous and 51.2 MB private.
+ */
+function fakeMachine(t: Test, totalMb: number, files: Record<string, string> = {}): void {
+  const kib = (mb: number) => Math.ceil((mb * 1e6) / 1_024)
+  const filesOf = (pid: number) => ({
+    [`/proc/${pid}/stat`]: `${pid} (node) S ${'0 '.repeat(20)}120`,
+    [`/proc/${pid}/statm`]: '900 120 20 0',
+    [`/proc/${pid}/smaps_rollup`]: 'Rss: 9 kB\nPrivate_Clean: 10000 kB\nPrivate_Dirty: 40000 kB\n',
+  })
+  fakeCalls(t, { pageSize: () => 1e6 })
+  fakeFiles(t, {
+    '/proc/meminfo': `MemTotal: ${kib(totalMb)} kB\nMemAvailable: ${kib(totalMb - 100)} kB\n`,
+    '/proc/self/cgroup': '',
+    '/proc/103/stat': '',
+    '/proc/103/statm': '',
+    '/proc/103/smaps_rollup': '',
+    ...filesOf(101),
+    ...filesOf(102),
+    ...files,
+  })
+}
+
+function setUp(t: Test, totalMb: number, options: Partial<Options> = {}) {
+  fakeMachine(t, totalMb)
+  const [clock, server] = [new FakeClock(t), new ScriptedServer(options, { stopTimeout: 500 })]
+  Object.assign(server.parent ?? {}, {
+    options: server.options,
+    optionsOfGeneration: () => server.options,
+  })
+  server.pids.set(1, 101).set(2, 102)
+  const feature = limitMemory(server.view)
+  const tick = () => {
+    feature.onTick?.()
+    return server.dispatched.splice(0)
+  }
+  return { clock, server, feature, tick }
+}
+
+test('measureKidMemory: reads private memory only if RSS exceeds the limit and /proc provides it', async (t) => {
+  fakeMachine(t, 1_000, { '/proc/102/smaps_rollup': '' })
+  t.strictSame(
+    [measureKidMemory(101, false, 1), measureKidMemory(101, true, 120e6)],
+    [120e6, 120e6],
+  )
+  t.strictSame(
+    [101, 102, 103].map((pid) => measureKidMemory(pid, true, 120e6 - 1)),
+    [51.2e6, 100e6, undefined],
+  )
+  t.equal(privateBytes(103), undefined)
+})
+
+test('measureMemory: a kid that is starting or gone does not change the average', async (t) => {
+  fakeMachine(t, 1_000, { '/proc/102/statm': '900 30 20 0' })
+  const kids = [101, 102, 103].map((pid) => ({ pid, isUp: pid !== 102 }))
+  t.match(measureMemory(kids, 5), { kidsTotalBytes: 110e6, kidAverageBytes: 100e6 })
+  fakeFiles(t, { '/proc/meminfo': '' })
+  t.equal(measureMemory(kids), undefined)
+})
+
+test("limitMemory: rejects reloadStep 'all' unless there is memory for the whole new pool", async (t) => {
+  // Beside the two kids there is room for three.
+  const { server, feature } = setUp(t, 550)
+  const check = (changes: Partial<Options>) => () =>
+    feature.checkOptions?.({
+      ...server.options,
+      reloadStep: 'all',
+      maxKids: 9,
+      startKids: 4,
+      ...changes,
+    })
+  t.throws(check({}), /needs memory for 4 more kids, but there is only room for 3/)
+  for (const changes of [{ startKids: 3 }, { maxKids: 3 }, { reloadStep: 4 }]) {
+    t.strictSame(check(changes)(), [], JSON.stringify(changes))
+  }
+  fakeMachine(t, 350)
+  t.throws(check({ startKids: 1 }), /needs memory for 2 more kids/, 'the pool keeps its size')
+  server.parent = undefined
+  t.strictSame([check({})(), feature.readMemory(), feature.onTick?.()], [[], undefined, undefined])
+})
+
+test('limitMemory: a long drain is cut short only if there is no memory for another kid', async (t) => {
+  const { clock, server, tick } = setUp(t, 250)
+  server.setKid(2, { stage: 'leaving', since: clock.now })
+  t.strictSame(tick(), [])
+  clock.advance(500)
+  t.strictSame(tick(), [{ type: 'crowded' }])
+  fakeMachine(t, 350)
+  t.strictSame(tick(), [])
+})
+
+test('limitMemory: reports the figures of the pool and of each kid', async (t) => {
+  const { server, feature } = setUp(t, 250)
+  server.pids.delete(2)
+  const memory = feature.readMemory()
+  t.match(memory, { kidsTotalBytes: 100e6, kidAverageBytes: 100e6 })
+  t.strictSame(
+    [101, 103, undefined].map((pid) => feature.kidDetails?.({ pid } as never)),
+    [{ ownMemory: 51.2e6 }, { ownMemory: 0 }, { ownMemory: 0 }],
+  )
+  for (const type of ['overloadBegan', 'memoryShort']) {
+    feature.onEvent?.({ type, kids: 1, memory } as never)
+  }
+  t.strictSame(server.takeLines(), [
+    'warn: memory allows no more than 1 kid: other processes use 0 MB of 250 MB, and each kid may need 125 MB; maxKids overrides this',
+  ])
+})
+
+test('maxRss: recycles a serving kid above the limit, counting only private memory with preload', async (t) => {
+  for (const [options, kid, isRecycled] of [
+    [{}, {}, false],
+    [{ maxRss: 120e6 }, {}, false],
+    [{ maxRss: 120e6 - 1 }, {}, true],
+    [{ maxRss: 60e6, preload: 'on' }, {}, false],
+    [{ maxRss: 60e6 }, { slots: 0 }, false],
+    [{ maxRss: 60e6 }, { replaceReason: 'reload' }, false],
+  ] as const) {
+    const { server, tick } = setUp(t, 1_000, { preload: 'off', ...options } as Partial<Options>)
+    server.pids.delete(2)
+    server.setKid(1, kid)
+    const expected = isRecycled ? [{ type: 'recycle', kid: 1, reason: 'maxRss: 120 MB' }] : []
+    t.strictSame([tick(), server.lines], [expected, []], JSON.stringify([options, kid]))
+  }
+})
+
+test('maxRss: a canary runs under the limit of its own generation', async (t) => {
+  for (const [oldLimit, canaryLimit, recycledKids] of [
+    [60e6, 200e6, [1]],
+    [200e6, 60e6, [2]],
+  ] as const) {
+    const { server, tick } = setUp(t, 1_000, { maxRss: oldLimit, preload: 'off' })
+    const canaryOptions = { ...server.options, maxRss: canaryLimit }
+    Object.assign(server.parent ?? {}, {
+      optionsOfGeneration: (generation: number) =>
+        generation === 2 ? canaryOptions : server.options,
+    })
+    server.setKid(2, { generation: 2 })
+    t.strictSame(
+      tick(),
+      recycledKids.map((kid) => ({ type: 'recycle', kid, reason: 'maxRss: 120 MB' })),
+    )
+  }
+})
+
+test('maxRss: each generation has its own backoff, which is logged', async (t) => {
+  const { clock, server, tick } = setUp(t, 1_000, { maxRss: 60e6, preload: 'off' })
+  server.pids.delete(2)
+  const isNewKidRecycled = () => {
+    server.setKid(1, { upAt: clock.now + 1 })
+    clock.advance(1_000)
+    return tick().length > 0
+  }
+  for (const current of [1, 2]) {
+    server.scenario.state.generations.current = current
+    t.strictSame(Array.from({ length: 4 }, isNewKidRecycled), [true, true, true, false])
+    t.match(server.takeLines().join('\n'), /^warn: kids keep exceeding maxRss .* first 10 s, .*$/)
+  }
+})
+
+test('heapWarning: recommends a heap size, unless that is too small to work', async (t) => {
+  const memoryFor = (oldSpaceMib: number) => {
+    return {
+      limit: 2 * (100e6 + oldSpaceMib * 2 ** 20),
+      used: 0,
+      kidsTotalBytes: 0,
+      kidAverageBytes: 0,
+    }
+  }
+  t.match(heapWarning(memoryFor(32), 2, 1e9), /each grow to 1000 MB, .*-old-space-size=32, or/)
+  t.match(heapWarning(memoryFor(31), 2, 1e9), /: start fewer kids, or/)
+  t.equal(heapWarning(memoryFor(32), 2, 1e6), '')
+  t.equal(heapWarning(memoryFor(32), 2, undefined), '')
+})
+
+test('memoryAdvice: reports how many kids fit in memory, compared with maxKids', async (t) => {
+  fakeMachine(t, 550)
+  replaceProperties(t, childProcess, { execFileSync: () => '1000000000' })
+  const advise = (options: object, pid = 101) =>
+    memoryAdvice(pid, parseOptions({ handler: 'h.js', ...options }))
+  t.match(advise({ maxKids: 4 }), /^memory is enough for 4 kids: .*\nthe heaps of 4 kids /)
+  t.match(advise({ maxKids: 5 }), /^memory is enough for 4 kids, fewer than maxKids \(5\): /)
+  t.match(advise({ startKids: 2, minSpare: 1 }), /\nthe heaps of 2 kids /)
+  t.equal(advise({}, 103), '')
+})
+
+test("probeHeapLimit: runs Node.js with the kids' heap flags, and no others", async (t) => {
+  const env = { NODE_OPTIONS: ' --require ./a.js  --max-old-space-size=64' }
+  const options = parseOptions({ handler: 'h.js', env })
+  const calls: [program: string, args: string[], options: { env: object }][] = []
+  const execFileSync = (...call: (typeof calls)[number]) => {
+    calls.push(call)
+    return '123'
+  }
+  replaceProperties(t, childProcess, { execFileSync })
+  t.equal(probeHeapLimit(options), 123)
+  const [, args = [], spawnOptions] = calls[0] ?? []
+  t.ok(args.includes('--max-old-space-size=64') && !args.includes('--require'))
+  t.hasStrict(spawnOptions, { env: { NODE_OPTIONS: undefined } })
+  t.equal(probeHeapLimit(parseOptions({ kid: ['python3', 'kid.py'] })), undefined)
+  for (const execFileSync of [() => '', throwsErrno('ETIMEDOUT')]) {
+    replaceProperties(t, childProcess, { execFileSync })
+    t.equal(probeHeapLimit(options), undefined)
+  }
+})

@@ -1,0 +1,97 @@
+/** When a program's idle connection releases its slot, and how it gets one again. */
+
+import { once } from 'node:events'
+import { type Test, test } from 'tap'
+import { AppConnection } from '../../../../../src/features/serving/apps/kid/app-connection.js'
+import type { Work } from '../../../../../src/kid/runtime/contract.js'
+import { binding } from '../../../../../src/system/binding.js'
+import { close, openSocketPair, shutdownWrite } from '../../../../../src/system/descriptors.js'
+import { createFakeSlot } from '../../../../kid/runtime/fake-slot.js'
+
+function openConnection(
+  t: Test,
+  { isRead = true, allowsParking = true, isNearParkedLimit = false } = {},
+) {
+  const [fd, clientFd] = openSocketPair()
+  const config = { handler() {}, halfOpen: 'on', logDebug() {} } as const
+  const connection = new AppConnection(fd, {} as never, config)
+  const { socket } = connection
+  t.teardown(() => {
+    socket.destroy()
+    close(clientFd)
+  })
+  const calls: string[] = []
+  const [asked, ended]: [Work[], (Work | undefined)[]] = [[], []]
+  connection.onClosed = () => calls.push('onClosed')
+  connection.start({ complete() {}, clientGone() {}, closed: () => calls.push('closed') })
+  if (isRead) socket.on('data', (data) => calls.push(`data ${data}`))
+  const slot = createFakeSlot({
+    parking: { isNearParkedLimit },
+    acquire: (work) => asked.push(work),
+    release: (work) => ended.push(work),
+  })
+  if (allowsParking) connection.allowParking(slot)
+  /** Runs the kid's tick, with these ages of the last data in TCP_INFO. */
+  const tick = (sentMs = 5_000, receivedMs = 5_000) => {
+    const tcpInfo = t.capture(
+      binding,
+      'readOption',
+      (_fd: number, _name: string, bytes: Uint8Array) => {
+        Object.assign(new Uint32Array(bytes.buffer).fill(1), { 11: sentMs, 13: receivedMs })
+        return bytes.length
+      },
+    )
+    connection.onTick()
+    tcpInfo.restore()
+    return connection.isSilent
+  }
+  return { connection, socket, clientFd, calls, asked, ended, tick }
+}
+
+test('AppConnection: is parked once, after 5 s without data since its response', async (t) => {
+  const { ended, tick } = openConnection(t)
+  t.strictSame([tick(4_999), tick(6_000), tick(), tick()], [false, false, true, true])
+  t.strictSame(ended, [undefined])
+})
+
+test('AppConnection: is not parked while it is unread, writing, destroyed or due to close', async (t) => {
+  for (const options of [
+    { isRead: false },
+    { allowsParking: false },
+    { isNearParkedLimit: true },
+  ]) {
+    t.equal(openConnection(t, options).tick(), false, JSON.stringify(options))
+  }
+  const [writing, destroyed] = [openConnection(t), openConnection(t)]
+  writing.socket.cork()
+  writing.socket.write('a')
+  destroyed.socket.destroy()
+  t.strictSame([writing.tick(), destroyed.tick()], [false, false])
+})
+
+test('AppConnection: data on a parked connection waits for a slot, and a refusal closes it', async (t) => {
+  const { connection, socket, calls, asked, ended, tick } = openConnection(t)
+  tick()
+  t.strictSame([connection.onDataAfterIdle(Buffer.from('a')), connection.isSilent], [false, false])
+  t.equal(socket.readableLength + calls.length, 0)
+  const [work] = asked as [Work]
+  const received = once(socket, 'data')
+  work.begin()
+  await received
+  tick()
+  t.equal(ended[1], work)
+  t.strictSame([work.refuse(true), socket.destroyed], [false, false])
+  t.strictSame([work.refuse(false), socket.destroyed], [true, true])
+  await once(socket, 'close')
+  connection.onSocketChange('closed')
+  t.strictSame(calls.slice(0, 3), ['data a', 'onClosed', 'closed'])
+  t.equal(calls.lastIndexOf('onClosed'), 1, 'a server counts each close once')
+})
+
+test('AppConnection: is closed on a tick if its client is gone and nothing reads', async (t) => {
+  const { socket, clientFd, tick } = openConnection(t, { isRead: false })
+  // A Unix socket that is shut down in both directions counts as gone.
+  for (const fd of [clientFd, socket.fd]) shutdownWrite(fd)
+  tick()
+  t.ok(socket.destroyed)
+})

@@ -1,0 +1,376 @@
+/** Which timers, sockets, requests and child processes a draining program waits for. */
+
+import { spawn } from 'node:child_process'
+import cluster from 'node:cluster'
+import { channel } from 'node:diagnostics_channel'
+import { EventEmitter, once } from 'node:events'
+import { createServer as createHttpServer, get } from 'node:http'
+import { connect as connectHttp2, createServer as createHttp2Server } from 'node:http2'
+import { type AddressInfo, connect, createServer, type ListenOptions, Socket } from 'node:net'
+import { text } from 'node:stream/consumers'
+import timers from 'node:timers'
+import timerPromises, { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises'
+import { promisify } from 'node:util'
+import { Server } from 'socket.io'
+import { type Test, test } from 'tap'
+import { watchOutboundConnects } from '../../../../../src/features/serving/apps/kid/clientless-app.js'
+import { ChildProcesses } from '../../../../../src/features/serving/apps/kid/pending-work/child-processes.js'
+import {
+  isUnreferenced,
+  trackRefCalls,
+} from '../../../../../src/features/serving/apps/kid/pending-work/ref-tracking.js'
+import { OutboundRequests } from '../../../../../src/features/serving/apps/kid/pending-work/requests.js'
+import { OutboundSockets } from '../../../../../src/features/serving/apps/kid/pending-work/sockets.js'
+import { PendingTimers } from '../../../../../src/features/serving/apps/kid/pending-work/timers.js'
+import { findConnectionsAwaitingResponse } from '../../../../../src/features/serving/apps/system/awaited-responses.js'
+import { hasFacility } from '../../../../../src/system/facilities.js'
+import { shortTempDirectory } from '../../../../harness/addresses.js'
+import { FakeClock } from '../../../../harness/fake-clock.js'
+import { waitUntil } from '../../../../harness/processes.js'
+import { restoreProperties, restoreSubscriptions } from './restore-globals.js'
+
+const never = Number.POSITIVE_INFINITY
+const anyTime = { timersDeadline: never, childrenStartedSince: 0, includesBackground: false }
+const afterSignal = { ...anyTime, includesBackground: true }
+/** No other timer of this process has such a delay, and no test lasts that long. */
+const hourMs = 3_600_001
+
+function watchTimers(t: Test) {
+  for (const owner of [globalThis, timers, timerPromises])
+    restoreProperties(t, owner, ['setTimeout'])
+  restoreProperties(t, Object.getPrototypeOf(timerPromises.scheduler))
+  restoreProperties(t, Object.getPrototypeOf(setTimeout(() => {}).close()), ['refresh'])
+  const started: NodeJS.Timeout[] = []
+  const controller = new AbortController()
+  t.teardown(() => {
+    for (const timer of started) clearTimeout(timer)
+    controller.abort()
+  })
+  const keep = (timer: NodeJS.Timeout) => started[started.push(timer) - 1] as NodeJS.Timeout
+  const pending = new PendingTimers()
+  const count = (scope = anyTime) => pending.listPending(scope)[0]?.count ?? 0
+  return { pending, keep, count, signal: controller.signal }
+}
+
+test("PendingTimers: counts ref'd one-shot timers, and marks those that fire after the deadline", async (t) => {
+  const { pending, keep } = watchTimers(t)
+  for (const delayMs of [hourMs, hourMs, 3 * hourMs]) keep(setTimeout(() => {}, delayMs))
+  keep(setTimeout(() => {}, hourMs)).unref()
+  clearTimeout(setTimeout(() => {}, hourMs))
+  keep(setInterval(() => {}, hourMs))
+  const scope = { ...anyTime, timersDeadline: performance.now() + 2 * hourMs }
+  t.strictSame(pending.listPending(scope), [
+    { description: '2 timers', count: 2 },
+    { description: 'a timer', count: 1, isDueAfterDeadline: true },
+  ])
+  for (let i = 0; i < 1_000; i++) keep(setTimeout(() => {}, hourMs))
+  t.strictSame(pending.listPending(anyTime), [{ description: '1000 or more timers', count: 1_000 }])
+})
+
+test('PendingTimers: finds timers of every timer API, even among many cleared ones', async (t) => {
+  const { keep, count, signal } = watchTimers(t)
+  sleep(hourMs + 1, undefined, { signal }).catch(() => {})
+  timerPromises.scheduler.wait(hourMs + 2, { signal }).catch(() => {})
+  keep(timers.setTimeout(() => {}, hourMs + 3))
+  for (let delayMs = 1; delayMs < 600; delayMs++)
+    clearTimeout(setTimeout(() => {}, 2 * hourMs + delayMs))
+  t.equal(count(), 3)
+  t.equal(setTimeout, timers.setTimeout)
+  t.equal(await promisify(setTimeout)(1, 'value'), 'value')
+})
+
+test("PendingTimers: ignores a background loop's timers, up to the number it had at startup", async (t) => {
+  const { pending, keep, count } = watchTimers(t)
+  const renew = (delayMs: number) => keep(setTimeout(() => 'poll', delayMs))
+  const tick = () => {}
+  const first = [renew(hourMs), keep(setTimeout(tick, hourMs))]
+  pending.markAsBackgroundWork()
+  first.forEach(clearTimeout)
+  const counts = [
+    () => renew(2 * hourMs),
+    () => keep(setTimeout(tick, hourMs)),
+    () => renew(hourMs),
+    () => keep(setTimeout(() => 'poll', hourMs)),
+  ].map((startTimer) => startTimer() && count())
+  t.strictSame(counts, [0, 0, 1, 2], 'the same source text elsewhere is no part of the loop')
+  t.equal(count(afterSignal), 4)
+})
+
+test('PendingTimers: distinguishes the callers of a shared sleep() helper', async (t) => {
+  const { pending, keep, count } = watchTimers(t)
+  let last: NodeJS.Timeout | undefined
+  const nap = () => new Promise((resolve) => (last = keep(setTimeout(resolve, hourMs))))
+  const loop = () => void nap()
+  loop()
+  pending.markAsBackgroundWork()
+  clearTimeout(last)
+  loop()
+  t.equal(count(), 0)
+  clearTimeout(last)
+  void nap()
+  t.equal(count(), 1)
+})
+
+test('PendingTimers: a background timer counts as pending work once other code refreshes it', async (t) => {
+  const { pending, keep, count } = watchTimers(t)
+  const debounce = keep(setTimeout(() => {}, hourMs))
+  const fired = await new Promise<NodeJS.Timeout>((resolve) => {
+    const timer: NodeJS.Timeout = keep(setTimeout(() => resolve(timer), 3))
+  })
+  await nextTurn()
+  pending.markAsBackgroundWork()
+  const counts = [count(), debounce.refresh() && count(), fired.refresh() && count()]
+  t.strictSame(counts, [0, 1, 2])
+  await waitUntil(() => count() === 1, 'the refreshed timer to fire')
+  clearTimeout(fired)
+  t.equal(fired.refresh() && count(), 1, 'not after it was cleared')
+})
+
+test("PendingTimers: ignores Socket.IO's own timers, but not those of its event listeners", async (t) => {
+  const server = createHttpServer()
+  const io = new Server(server, { serveClient: false, pingInterval: hourMs })
+  await once(server.listen(0, '127.0.0.1'), 'listening')
+  const { keep, count } = watchTimers(t)
+  t.teardown(() => io.close())
+  const { port } = server.address() as AddressInfo
+  const connected = once(io.engine, 'connection')
+  const url = `http://127.0.0.1:${port}/socket.io/?EIO=4&transport=polling`
+  await text((await once(get(url, { agent: false }), 'response'))[0])
+  const [client] = await connected
+  client.resetPingTimeout()
+  client.pingIntervalTimer.refresh()
+  // Between two polls, Engine.IO waits for another one to deliver its close packet.
+  client.transport.close()
+  t.equal(count(afterSignal), 0)
+  client.once('heartbeat', () => keep(setTimeout(() => {}, hourMs)))
+  client.onPacket({ type: 'pong' })
+  t.equal(count(), 1)
+})
+
+test('trackRefCalls: tracks ref() and unref() of a handle, and still calls the originals', async (t) => {
+  const handle = { ref: () => 'ref', unref: () => 'unref' }
+  trackRefCalls(handle)
+  t.equal(isUnreferenced(handle), false)
+  t.strictSame([handle.unref(), isUnreferenced(handle)], ['unref', true])
+  t.strictSame([handle.ref(), isUnreferenced(handle)], ['ref', false])
+})
+
+/** Starts a server, and returns a function that opens a connection and resolves with both ends. */
+async function listen(t: Test, options: ListenOptions) {
+  const server = createServer().listen(options)
+  await once(server, 'listening')
+  server.on('connection', (peer) => t.teardown(() => void peer.destroy()))
+  t.teardown(() => void server.close())
+  const address = server.address()
+  return async () => {
+    const client =
+      typeof address === 'string'
+        ? new Socket().connect(address)
+        : connect((address as AddressInfo).port, '127.0.0.1')
+    const [[peer]] = await Promise.all([once(server, 'connection'), once(client, 'connect')])
+    for (const end of [client, peer]) end.on('error', () => {})
+    t.teardown(() => void client.destroy())
+    return { client, peer: peer as Socket }
+  }
+}
+
+const sendTo = (socket: Socket) => new Promise((resolve) => socket.write('a', resolve))
+
+test('OutboundSockets: a Unix socket counts as pending work from a write until the response', async (t) => {
+  restoreProperties(t, Socket.prototype)
+  const sockets = new OutboundSockets()
+  const awaitedPaths = () =>
+    sockets.socketsAwaitingResponse(false).flatMap((each) => sockets.pathOf(each) ?? [])
+  const path = `${shortTempDirectory(t)}/s`
+  const open = await listen(t, { path })
+  const [{ client, peer }, subscription] = [await open(), await open()]
+  await sendTo(subscription.client.resume())
+  sockets.markAsBackgroundWork()
+  await sendTo(client)
+  t.strictSame(awaitedPaths(), [], 'a socket without a reader expects nothing')
+  client.resume()
+  t.strictSame(awaitedPaths(), [path])
+  await Promise.all([sendTo(peer), once(client, 'data')])
+  t.strictSame(awaitedPaths(), [])
+  client.cork()
+  client.write('a')
+  t.strictSame(awaitedPaths(), [path], 'unsent data is work too')
+  client.unref()
+  t.strictSame(awaitedPaths(), [])
+  client.ref().destroy()
+  t.strictSame(awaitedPaths(), [])
+  await once(client.unref(), 'close')
+  t.equal(sockets.allSockets.length, 1)
+  const tcp = await (await listen(t, { port: 0, host: '127.0.0.1' }))()
+  await sendTo(tcp.client.resume())
+  t.strictSame(awaitedPaths(), [])
+})
+
+test('OutboundSockets: a TCP socket counts as pending work for 3 s after an unanswered write', async (t) => {
+  restoreProperties(t, Socket.prototype)
+  const sockets = new OutboundSockets()
+  const { client, peer } = await (await listen(t, { port: 0, host: '127.0.0.1' }))()
+  const clock = new FakeClock(t)
+  const counts: number[] = []
+  const count = () => counts.push(sockets.socketsAwaitingResponse(false).length)
+  await sendTo(client.resume())
+  count()
+  await Promise.all([sendTo(peer), once(client, 'data')])
+  count()
+  await sendTo(client)
+  for (const ms of [2_999, 1]) {
+    clock.advance(ms)
+    count()
+  }
+  t.strictSame(counts, [1, 0, 1, 0])
+
+  const { _write, remotePort } = client
+  await once(client.destroy(), 'close')
+  await once(client.connect(remotePort as number, '127.0.0.1'), 'connect')
+  await sendTo(client.resume())
+  t.equal(sockets.socketsAwaitingResponse(false).length, 1, 'also after a reconnect')
+  t.equal(client._write, _write, 'which adds no further wrapper')
+})
+
+test('findConnectionsAwaitingResponse: lists a connection with an unanswered write until its peer closes', {
+  skip: !hasFacility('tcpInfo') && 'needs TCP_INFO',
+}, async (t) => {
+  const { client, peer } = await (await listen(t, { port: 0, host: '127.0.0.1' }))()
+  const { localPort, remotePort } = client
+  const find = (port: number | undefined) =>
+    findConnectionsAwaitingResponse().filter((each) => each.localPort === port)
+  client.write('a')
+  t.strictSame(find(localPort), [{ localPort, remoteHost: '127.0.0.1', remotePort }])
+  peer.resume().end()
+  await once(client.resume(), 'end')
+  t.strictSame(find(localPort), [], 'a peer that has closed will not respond')
+})
+
+test('OutboundRequests: a request counts as pending work until its end, error or close', async (t) => {
+  restoreSubscriptions(t)
+  const requests = new OutboundRequests()
+  const socket = { localPort: 1, remoteAddress: '::1', remotePort: 2 }
+  const start = (name: string, fields: object = {}) => {
+    const request = Object.assign(new EventEmitter(), { socket }, fields)
+    channel(name).publish({ request, socket: request.socket })
+    return request
+  }
+  const [http, undici] = ['http.client.request.start', 'undici:client:sendHeaders']
+  for (const [first, last] of [
+    [http, 'close'],
+    [undici, 'undici:request:trailers'],
+    [undici, 'undici:request:error'],
+  ] as const) {
+    const request = start(first)
+    t.strictSame(requests.socketsAwaitingResponse([], false), [socket], first)
+    if (last === 'close') request.emit('close')
+    else channel(last).publish({ request })
+    t.strictSame(requests.socketsAwaitingResponse([], false), [], last)
+  }
+  start(http, { socket: null })
+  start(undici, { upgrade: 'websocket' })
+  t.strictSame(
+    requests.socketsAwaitingResponse([], false),
+    [],
+    'upgrades and requests without a socket do not count',
+  )
+  start(undici, { socket: { readableLength: 1 } })
+  start(http, { res: { complete: true } })
+  t.strictSame(
+    requests.socketsAwaitingResponse([], false),
+    [],
+    'nor do responses that nobody reads',
+  )
+  start(undici)
+  requests.markAsBackgroundWork([])
+  t.strictSame(
+    [requests.socketsAwaitingResponse([], false), requests.socketsAwaitingResponse([], true)],
+    [[], [socket]],
+  )
+})
+
+test('OutboundRequests: an HTTP/2 request counts as pending work until its response has ended', async (t) => {
+  restoreSubscriptions(t)
+  const requests = new OutboundRequests()
+  const server = createHttp2Server().listen(0, '127.0.0.1')
+  await once(server, 'listening')
+  const session = connectHttp2(`http://127.0.0.1:${(server.address() as AddressInfo).port}`)
+  t.teardown(() => void server.close(void session.destroy()))
+  const [, socket] = await once(session, 'connect')
+  const count = () => requests.socketsAwaitingResponse([socket], false).length
+  const counts = [count()]
+  const request = session.request().resume()
+  const [, response] = await once(server, 'request')
+  response.write('first part')
+  await once(request, 'data')
+  counts.push(count())
+  response.end()
+  await once(request, 'close')
+  t.strictSame([...counts, count()], [0, 1, 0])
+})
+
+test("ChildProcesses: lists running, ref'd children, but no cluster workers", async (t) => {
+  restoreSubscriptions(t)
+  restoreProperties(t, cluster, ['workers'])
+  const children = new ChildProcesses()
+  const start = () => {
+    const child = spawn('cat', { stdio: ['pipe', 'ignore', 'ignore'] })
+    const closed = once(child, 'close')
+    t.teardown(async () => {
+      child.ref()
+      child.stdin.destroy()
+      await closed
+    })
+    return child
+  }
+  start()
+  await nextTurn()
+  children.markAsBackgroundWork()
+  Reflect.set(cluster, 'workers', { 1: { process: start() } })
+  start().unref()
+  spawn('/nonexistent').on('error', () => {})
+  const child = start()
+  await new Promise((resolve) => process.nextTick(resolve))
+  t.match(children.listPending(anyTime), [
+    { description: 'the child process cat', isDueAfterDeadline: false },
+  ])
+  t.match(children.listPending({ ...anyTime, childrenStartedSince: never }), [
+    { isDueAfterDeadline: true },
+  ])
+  t.strictSame(
+    [anyTime, afterSignal].map((scope) => children.listPending(scope).length),
+    [1, 2],
+  )
+  child.stdin.end()
+  await once(child, 'close')
+  t.strictSame(children.listPending(anyTime), [])
+})
+
+test('ChildProcesses: forgets a child that has exited while its output stays open', async (t) => {
+  restoreSubscriptions(t)
+  const children = new ChildProcesses()
+  const child = Object.assign(new EventEmitter(), { pid: 1, spawnfile: 'sh', ref() {}, unref() {} })
+  channel('child_process').publish({ process: child })
+  await nextTurn()
+  child.emit('exit')
+  t.equal(children.listPending(anyTime).length, 1, 'its output may still arrive')
+  await waitUntil(() => children.listPending(anyTime).length === 0, 'the end of the grace period')
+})
+
+test('watchOutboundConnects: reports a connection that is pending or has failed', async (t) => {
+  const directory = shortTempDirectory(t)
+  const open = await listen(t, { path: `${directory}/s` })
+  const afterFailure = watchOutboundConnects()
+  await once(connect(`${directory}/missing`), 'error')
+  await nextTurn()
+  t.equal(afterFailure(), true)
+  const [whilePending, afterSuccess] = [watchOutboundConnects(), watchOutboundConnects()]
+  const connecting = open()
+  t.equal(whilePending(), true)
+  await connecting
+  const socket = connect(`${directory}/s`)
+  await once(socket, 'connect')
+  await nextTurn()
+  t.equal(afterSuccess(), false)
+  socket.destroy()
+})
