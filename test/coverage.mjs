@@ -19,11 +19,11 @@ const reporterArgs = [
 ]
 
 process.exitCode =
-  run(process.execPath, 'src/build.mjs', '--coverage') ||
+  run(process.execPath, 'src/scripts/build.mjs', '--coverage') ||
   run('npx', '--yes', 'monocart-coverage-reports@2', ...reporterArgs, tests)
 
 // Restore the ordinary build, so that no source map is packed.
 for (const file of readdirSync('dist', { recursive: true, encoding: 'utf8' })) {
   if (file.endsWith('.map')) rmSync(`dist/${file}`)
 }
-if (run(process.execPath, 'src/build.mjs') !== 0) process.exitCode = 1
+if (run(process.execPath, 'src/scripts/build.mjs') !== 0) process.exitCode = 1

@@ -15,7 +15,7 @@ const steps = {
     files: [/^src\/.*\.(c|h|gyp)$/, /^src\/native\/build\/Release\/[^/]+$/],
   },
   bundles: {
-    command: [process.execPath, 'src/build.mjs'],
+    command: [process.execPath, 'src/scripts/build.mjs'],
     files: [manifests, sources, /^dist\/.*\.c?js$/],
   },
   types: {

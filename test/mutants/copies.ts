@@ -88,7 +88,7 @@ function runAndGetFailure(
 /** Builds a copy without type checking, and returns the failure, if any. */
 export async function buildCopy(copy: string): Promise<string | undefined> {
   return (
-    (await runAndGetFailure(copy, [process.execPath, 'src/build.mjs'])) ??
+    (await runAndGetFailure(copy, [process.execPath, 'src/scripts/build.mjs'])) ??
     (await runAndGetFailure(copy, [process.execPath, 'test/modules.mjs']))
   )
 }

@@ -22,7 +22,7 @@ import { fileURLToPath } from 'node:url'
 import { build } from 'esbuild'
 import t from 'tap'
 import ts from 'typescript'
-import { removePrivateTypes } from '../../src/native/release/public-types.mjs'
+import { removePrivateTypes } from '../../src/scripts/public-types.mjs'
 import { lintPackage } from './lint.mjs'
 
 const root = fileURLToPath(new URL('../..', import.meta.url))

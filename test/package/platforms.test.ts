@@ -48,7 +48,7 @@ for (const [platform, status, steps] of [
         'build:js': 'echo js && mkdir dist src',
       }
       writeFileSync(join(clone, 'package.json'), JSON.stringify({ scripts, exports: {} }))
-      const result = runNodeAs(platform, [join(root, 'src/native/release/prepare.mjs')], clone)
+      const result = runNodeAs(platform, [join(root, 'src/scripts/prepare.mjs')], clone)
       t.equal(result.status, status, result.stderr)
       t.equal(result.stdout.trim().replaceAll('\n', ' '), steps)
       t.notOk(existsSync(join(clone, 'prebuilds')))

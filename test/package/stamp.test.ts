@@ -3,7 +3,7 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'tap'
-import { hasCurrentPrebuilds, stampPrebuilds } from '../../src/native/release/stamp.mjs'
+import { hasCurrentPrebuilds, stampPrebuilds } from '../../src/scripts/stamp.mjs'
 
 test('prebuilds: are up to date only until a native source file changes', async (t) => {
   const home = t.testdir({ prebuilds: {}, src: { native: {}, tools: {} } })

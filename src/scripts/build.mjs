@@ -10,9 +10,9 @@ import { createRequire } from 'node:module'
 import { dirname, join, relative } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import { build } from 'esbuild'
-import { legacyFiles, legacyModules } from './compat/dist-files.mjs'
+import { legacyFiles, legacyModules } from '../compat/dist-files.mjs'
 
-const root = fileURLToPath(new URL('..', import.meta.url))
+const root = fileURLToPath(new URL('../..', import.meta.url))
 const dist = join(root, 'dist')
 /** Coverage builds have source maps and use the real file names. */
 const isCoverageBuild = process.argv.includes('--coverage')
@@ -164,7 +164,7 @@ await build({
   packages: 'external',
 })
 
-const parentBundle = createRequire(import.meta.url)('../dist/parent.cjs')
+const parentBundle = createRequire(import.meta.url)('../../dist/parent.cjs')
 for (const [name] of parentExports.filter(([name]) => name !== 'command')) {
   writeDistFile(
     `${name}.js`,
