@@ -12,8 +12,8 @@ import { LogReader } from '../../src/cli/logs/log-reader.js'
 import { mergeByTime } from '../../src/cli/logs/merge.js'
 import { type LogSource, selectSources } from '../../src/cli/logs/sources.js'
 import { parseUnit } from '../../src/cli/state/log-destination.js'
-import fc from '../fast-check.js'
 import { shortTempDirectory } from '../harness/addresses.js'
+import fc from '../harness/fast-check.js'
 import { Account } from './account.js'
 
 const noon = new Date(2026, 0, 31, 12).getTime()

@@ -7,7 +7,7 @@ import { assignConnections } from '../../src/core/orders/assign-connections.js'
 import type { CoreSettings } from '../../src/core/settings.js'
 import { getListener, newState, type State } from '../../src/core/state.js'
 import { newStep } from '../../src/core/step.js'
-import fc from '../fast-check.js'
+import fc from '../harness/fast-check.js'
 import { Scenario, settingsWith } from './scenario.js'
 
 const never = Number.POSITIVE_INFINITY

@@ -7,7 +7,7 @@ import { strict as assert } from 'node:assert'
 import { test } from 'tap'
 import { isSideBySideCheck } from '../../src/core/rollout/rollout-record.js'
 import type { CoreSettings } from '../../src/core/settings.js'
-import fc from '../fast-check.js'
+import fc from '../harness/fast-check.js'
 import { busySimulation, type CanarySimulation, type ReleaseBehavior } from './canary-simulation.js'
 
 /** A simulated server and its reloads. Like the parent, it runs one reload at a time. */

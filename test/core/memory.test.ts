@@ -9,7 +9,7 @@ import {
   maxKidsForMemory,
   maxOldSpaceBytesPerKid,
 } from '../../src/core/pool/memory.js'
-import fc from '../fast-check.js'
+import fc from '../harness/fast-check.js'
 import { ofType, Scenario } from './scenario.js'
 import { testScripts } from './scripts.js'
 

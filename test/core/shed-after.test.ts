@@ -1,7 +1,7 @@
 /** Tests that `shedAfter` sheds exactly the connections that have waited too long. */
 
 import t from 'tap'
-import fc from '../fast-check.js'
+import fc from '../harness/fast-check.js'
 import { ofType, Scenario } from './scenario.js'
 
 const shedAfter = 1_000

@@ -10,7 +10,7 @@ import {
   type VerdictInput,
 } from '../../src/core/rollout/verdict.js'
 import { seededRandom } from '../../src/tools/herd/statistics/random.js'
-import fc from '../fast-check.js'
+import fc from '../harness/fast-check.js'
 
 function binomialCoefficient(n: number, k: number): bigint {
   let result = 1n

@@ -89,7 +89,7 @@ function runAndGetFailure(
 export async function buildCopy(copy: string): Promise<string | undefined> {
   return (
     (await runAndGetFailure(copy, [process.execPath, 'src/scripts/build.mjs'])) ??
-    (await runAndGetFailure(copy, [process.execPath, 'test/modules.mjs']))
+    (await runAndGetFailure(copy, [process.execPath, 'test/runner/modules.mjs']))
   )
 }
 
@@ -98,7 +98,7 @@ export async function runTests(
   { file, titles }: TestSelection,
   onLine?: (line: string) => void,
 ): Promise<string | undefined> {
-  const { compile, commandFor } = await import(join(copy, 'test/compile.mjs'))
+  const { compile, commandFor } = await import(join(copy, 'test/runner/compile.mjs'))
   // TAP escapes some characters with a backslash, so match each special character with a dot.
   const pattern = (title: string) => title.replace(/\\[\\#]|[^\w ]/g, '.')
   const levelPatterns = titles.map((level) => `/^(${level.map(pattern).join('|')})$/`)

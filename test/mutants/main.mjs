@@ -6,7 +6,7 @@
 
 import { chmodSync, cpSync, mkdirSync, symlinkSync } from 'node:fs'
 import { join, resolve } from 'node:path'
-import { run, withProjectCopy } from '../copy.mjs'
+import { run, withProjectCopy } from '../runner/copy.mjs'
 
 withProjectCopy('mutants', (folder, copy) => {
   for (const built of ['dist', '.tap/src', 'src/native/build']) {

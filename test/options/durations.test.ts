@@ -2,7 +2,7 @@
 
 import t from 'tap'
 import { MAX_DURATION_MS, parseDuration, stringifyDuration } from '../../src/options/durations.js'
-import fc from '../fast-check.js'
+import fc from '../harness/fast-check.js'
 import { usageErrorOf } from './usage-error.js'
 
 t.test('parseDuration: accepts every unit and common spelling', async (t) => {

@@ -3,7 +3,7 @@
 import t from 'tap'
 import { UsageError } from '../../src/common/errors.js'
 import { formatListenAddress, parseListenAddress } from '../../src/options/listen-address.js'
-import fc from '../fast-check.js'
+import fc from '../harness/fast-check.js'
 import { usageErrorOf } from './usage-error.js'
 
 const tcp = (name: string, host: string, port: number) => ({ kind: 'tcp', name, host, port })

@@ -5,7 +5,7 @@
 import t from 'tap'
 import { MAX_LINE_BYTES } from '../../src/protocol/limits.js'
 import { LineSplitter } from '../../src/protocol/line-splitter.js'
-import fc from '../fast-check.js'
+import fc from '../harness/fast-check.js'
 
 /** The result of feeding these chunks in order. */
 function split(chunks: readonly Uint8Array[]): { lines: string[]; tooLong: number } {

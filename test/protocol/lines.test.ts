@@ -11,8 +11,8 @@ import {
   PARKED_SEQ,
 } from '../../src/protocol/limits.js'
 import { formatStatus, parseStatus, type Status } from '../../src/protocol/statuses.js'
-import fc from '../fast-check.js'
-import { damaged, fuzzRuns, isPlainLine } from '../hostile-input.js'
+import fc from '../harness/fast-check.js'
+import { damaged, fuzzRuns, isPlainLine } from '../harness/hostile-input.js'
 
 const withoutNewline = (line: string): string => line.slice(0, -1)
 

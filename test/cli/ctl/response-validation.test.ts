@@ -11,10 +11,15 @@ import { initialView } from '../../../src/cli/ctl/top-view.js'
 import { isOtherProject } from '../../../src/cli/project-match.js'
 import { formatTable } from '../../../src/common/columns.js'
 import type { SocketKind } from '../../../src/features/admin/socket-path.js'
-import fc from '../../fast-check.js'
 import { FakeServer } from '../../features/admin/fake/reports.js'
 import { kidReport, now, serverReport } from '../../features/admin/fixed-reports.js'
-import { fuzzRuns, hostileJsonObject, hostileText, isPlainLine } from '../../hostile-input.js'
+import fc from '../../harness/fast-check.js'
+import {
+  fuzzRuns,
+  hostileJsonObject,
+  hostileText,
+  isPlainLine,
+} from '../../harness/hostile-input.js'
 import { describeFailure, refusal, startMockControl } from './mock-control.js'
 
 const fake = new FakeServer({ scene: 'trouble', kids: 1, requests: true })

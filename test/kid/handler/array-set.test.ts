@@ -3,7 +3,7 @@
 import { getHeapSpaceStatistics } from 'node:v8'
 import t from 'tap'
 import { ArraySet } from '../../../src/kid/runtime/handler/array-set.js'
-import fc from '../../fast-check.js'
+import fc from '../../harness/fast-check.js'
 import { collectGarbage } from '../../system/observe.js'
 
 t.test('ArraySet: has the same members as a Set, in the same order', async (t) => {

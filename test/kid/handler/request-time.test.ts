@@ -3,7 +3,7 @@
 import { test } from 'tap'
 import { extendTimeoutForBytes } from '../../../src/kid/runtime/handler/request-time.js'
 import { minRequestBytesPerSecond, requestLimits } from '../../../src/options/request-limits.js'
-import fc from '../../fast-check.js'
+import fc from '../../harness/fast-check.js'
 
 test('minimum rate: received bytes move the start time forward, but never past now', async (t) => {
   const rows: [since: number, bytes: number, now: number, rate: number, begun: number][] = [

@@ -8,10 +8,10 @@ import { UsageError } from '../../../src/common/errors.js'
 import { parseOptions } from '../../../src/options/parse.js'
 import { parseVariables, readEnvFiles } from '../../../src/parent/kids/spawn/env-files.js'
 import { pinRelease } from '../../../src/parent/kids/spawn/release.js'
-import fc from '../../fast-check.js'
 import { shortTempDirectory } from '../../harness/addresses.js'
+import fc from '../../harness/fast-check.js'
+import { damaged, fuzzRuns, hostileText, isPlainLine } from '../../harness/hostile-input.js'
 import { replaceProperties } from '../../harness/replace.js'
-import { damaged, fuzzRuns, hostileText, isPlainLine } from '../../hostile-input.js'
 
 test('env files: a later file wins, and only an optional file may be missing', async (t) => {
   const dir = shortTempDirectory(t)

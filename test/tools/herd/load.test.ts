@@ -14,7 +14,7 @@ import {
 } from '../../../src/tools/herd/statistics/histogram.js'
 import { seededRandom, shuffle } from '../../../src/tools/herd/statistics/random.js'
 import { strategyNames } from '../../../src/tools/herd/strategies.js'
-import fc from '../../fast-check.js'
+import fc from '../../harness/fast-check.js'
 
 test('histogram: a bucket is at most 1.6 % wide and starts at or below its values', async () => {
   fc.assert(

@@ -11,7 +11,7 @@ import { type Test, test } from 'tap'
 import { parseOptions } from '../../../src/options/parse.js'
 import { findTodoComments } from '../../../src/tools/migrate/generate-config.js'
 import { type MigrateFlags, migrate } from '../../../src/tools/migrate/migrate.js'
-import { isPlainLine } from '../../hostile-input.js'
+import { isPlainLine } from '../../harness/hostile-input.js'
 
 /** Migrates a file, and returns the configuration without its first line, or the error message. */
 async function migrateText(

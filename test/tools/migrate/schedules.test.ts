@@ -5,7 +5,7 @@ import { test } from 'tap'
 import { parseCron } from '../../../src/options/cron.js'
 import { ConfigBuilder } from '../../../src/tools/migrate/config-builder.js'
 import { addSchedule, addScheduledRestart } from '../../../src/tools/migrate/schedules.js'
-import fc from '../../fast-check.js'
+import fc from '../../harness/fast-check.js'
 
 const Pm2Cron = createRequire(import.meta.url)('croner-of-pm2')
 

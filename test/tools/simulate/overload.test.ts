@@ -9,7 +9,7 @@ import type { HandlerPhase, SimulatedRequest } from '../../../src/tools/simulate
 import { SimulatedServer } from '../../../src/tools/simulate/server.js'
 import { stateViolations } from '../../core/invariants.js'
 import { settingsWith, staticPool } from '../../core/scenario.js'
-import fc from '../../fast-check.js'
+import fc from '../../harness/fast-check.js'
 
 const wait = (durationMs: number): HandlerPhase => ({ kind: 'wait', durationMs })
 const compute = (durationMs: number): HandlerPhase => ({ kind: 'compute', durationMs })

@@ -9,7 +9,7 @@ import {
   formatAccessLine,
 } from '../../../../src/features/monitoring/access-log/access-lines.js'
 import { parseCgiStatus } from '../../../../src/features/serving/scgi/handler.js'
-import fc from '../../../fast-check.js'
+import fc from '../../../harness/fast-check.js'
 
 const timing = { startedAt: 0, durationMs: 1.5 }
 const plainRequest: CompletedRequest = {

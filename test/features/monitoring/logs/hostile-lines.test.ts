@@ -18,14 +18,14 @@ import {
   createOutputLogger,
   outputLogLine,
 } from '../../../../src/parent/reporting/output-record.js'
-import fc from '../../../fast-check.js'
+import fc from '../../../harness/fast-check.js'
 import {
   damaged,
   fuzzRuns,
   hostileJsonObject,
   hostileText,
   isPlainLine,
-} from '../../../hostile-input.js'
+} from '../../../harness/hostile-input.js'
 
 const keys = [
   ...'level severity log.level time pid hostname name kid stream msg message'.split(' '),

@@ -13,7 +13,7 @@ import {
   splitMessage,
 } from '../../../../src/features/monitoring/memory/protocol.js'
 import { formatStatus, parseStatus } from '../../../../src/protocol/statuses.js'
-import fc from '../../../fast-check.js'
+import fc from '../../../harness/fast-check.js'
 
 const mib = 2 ** 20
 const reading = { type: 'reading', used: 1, limit: 2, isOnReserve: false } as const

@@ -4,7 +4,7 @@ import { createRequire } from 'node:module'
 import t from 'tap'
 import { AggregatedMetrics } from '../../../../src/features/monitoring/metrics/aggregated-metrics.js'
 import { toReportedMetrics } from '../../../../src/features/monitoring/metrics/share-metrics.js'
-import fc from '../../../fast-check.js'
+import fc from '../../../harness/fast-check.js'
 
 const prom = createRequire(import.meta.url)('prom-client')
 

@@ -17,7 +17,7 @@ import {
   RequestTotals,
 } from '../../../../src/features/monitoring/scoreboard/parent/request-totals.js'
 import { durationBucketsMs } from '../../../../src/protocol/duration-buckets.js'
-import fc from '../../../fast-check.js'
+import fc from '../../../harness/fast-check.js'
 
 function createEntry() {
   const memory = new ArrayBuffer(entrySizeBytes)

@@ -7,8 +7,8 @@ import { isIP } from 'node:net'
 import { isDeepStrictEqual } from 'node:util'
 import t from 'tap'
 import { crc32c, parseProxyHeader } from '../../../../src/features/serving/proxy-protocol/parse.js'
-import fc from '../../../fast-check.js'
-import { damaged, fuzzRuns, isPlainLine } from '../../../hostile-input.js'
+import fc from '../../../harness/fast-check.js'
+import { damaged, fuzzRuns, isPlainLine } from '../../../harness/hostile-input.js'
 import { invalidHeaders, validHeaders, withChecksum } from './headers.js'
 
 t.test(

@@ -6,8 +6,8 @@ import {
   HeaderParser,
   type HeaderResult,
 } from '../../../../src/features/serving/scgi/header-parser.js'
-import fc from '../../../fast-check.js'
-import { damaged, fuzzRuns, hostileText, isPlainLine } from '../../../hostile-input.js'
+import fc from '../../../harness/fast-check.js'
+import { damaged, fuzzRuns, hostileText, isPlainLine } from '../../../harness/hostile-input.js'
 import {
   badRequests,
   encodePairs,

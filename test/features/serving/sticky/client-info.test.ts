@@ -8,8 +8,8 @@ import {
   applyClientInfo,
   decodeClientInfo,
 } from '../../../../src/features/serving/sticky/kid/client-info.js'
-import fc from '../../../fast-check.js'
-import { fuzzRuns, hostileJsonObject, isPlainLine } from '../../../hostile-input.js'
+import fc from '../../../harness/fast-check.js'
+import { fuzzRuns, hostileJsonObject, isPlainLine } from '../../../harness/hostile-input.js'
 
 const message = (properties: string, tls?: string) =>
   Buffer.from(`{"listener":"127.0.0.1:80","properties":${properties}${tls ? `,"tls":${tls}` : ''}}`)

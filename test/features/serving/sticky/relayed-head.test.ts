@@ -5,8 +5,8 @@ import { createServer, type IncomingMessage } from 'node:http'
 import { Duplex } from 'node:stream'
 import t from 'tap'
 import { serializeHead } from '../../../../src/features/serving/http/upgrades.js'
-import fc from '../../../fast-check.js'
-import { damaged, fuzzRuns } from '../../../hostile-input.js'
+import fc from '../../../harness/fast-check.js'
+import { damaged, fuzzRuns } from '../../../harness/hostile-input.js'
 
 const server = createServer()
 server.on('request', (request) => request.socket.emit('parsed', request))

@@ -2,8 +2,8 @@
 
 import t from 'tap'
 import { ResponseParser } from '../../../../src/features/serving/sticky/kid/response-parser.js'
-import fc from '../../../fast-check.js'
-import { damaged, fuzzRuns } from '../../../hostile-input.js'
+import fc from '../../../harness/fast-check.js'
+import { damaged, fuzzRuns } from '../../../harness/hostile-input.js'
 
 /** Parses the parts, then EOF, and returns the events as text. */
 function parse(parts: readonly string[], isHeadRequest = false): string {

@@ -9,7 +9,7 @@ import {
   maxClientHelloBytes,
   parseServerName,
 } from '../../../../src/features/serving/tls/kid/client-hello.js'
-import fc from '../../../fast-check.js'
+import fc from '../../../harness/fast-check.js'
 import { captureClientHello, splitIntoRecords } from './hellos.js'
 
 const manyProtocols = (count: number) => Array.from({ length: count }, (_, i) => `protocol-${i}`)

@@ -3,7 +3,7 @@
 import { test } from 'tap'
 import type { Work } from '../../../../src/kid/runtime/contract.js'
 import { MAX_CONNECTION_COUNT } from '../../../../src/protocol/limits.js'
-import fc from '../../../fast-check.js'
+import fc from '../../../harness/fast-check.js'
 import type { FakeClient } from './fake-world.js'
 import {
   appSettings,

@@ -39,7 +39,7 @@ import {
   drawTimelinePlot,
   timelineText,
 } from '../../../../src/tools/herd/show/plots/timeline-plot.js'
-import fc from '../../../fast-check.js'
+import fc from '../../../harness/fast-check.js'
 import { sampleMeasurement, sampleRun, sampleTimeline } from './sample.js'
 import { findElements, parseXml, type XmlNode } from './xml.js'
 

@@ -6,7 +6,7 @@ import {
   parseInheritedSockets,
   takeInheritedSockets,
 } from '../../../../../src/features/serving/listeners/socket-activation/environment.js'
-import fc from '../../../../fast-check.js'
+import fc from '../../../../harness/fast-check.js'
 import { usageErrorOf } from '../../../../options/usage-error.js'
 
 const pid = 4711

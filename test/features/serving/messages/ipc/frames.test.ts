@@ -5,7 +5,7 @@
 import t from 'tap'
 import { encodeFrame, type Frame } from '../../../../../src/features/serving/messages/ipc/frames.js'
 import type { Data } from '../../../../../src/protocol/messaging.js'
-import fc from '../../../../fast-check.js'
+import fc from '../../../../harness/fast-check.js'
 import { decodeChunks, fuzzFrames } from './mutate.js'
 
 const messageFrame = (type: string, data?: Data) =>

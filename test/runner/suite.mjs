@@ -5,19 +5,19 @@ import { spawnSync } from 'node:child_process'
 /** `isSelfContained`: the suite builds a copy of the project, or the package, itself. */
 // biome-ignore format: one row a line
 const suites = {
-  nodes: { file: 'test/nodes.mjs', about: 'all tests on Node.js 20, 22, 24 and 26' },
-  without: { file: 'test/without.mjs', about: 'the base server without any feature', isSelfContained: true },
+  nodes: { file: 'test/runner/nodes.mjs', about: 'all tests on Node.js 20, 22, 24 and 26' },
+  without: { file: 'test/runner/without.mjs', about: 'the base server without any feature', isSelfContained: true },
   faults: { file: 'test/faults/main.ts', about: 'faults injected into real servers' },
   explore: { file: 'test/explore/main.ts', about: 'events in every order' },
   mutants: { file: 'test/mutants/main.mjs', about: 'mutation tests on a copy of the source' },
-  coverage: { file: 'test/coverage.mjs', about: 'the lines of src that the tests run' },
+  coverage: { file: 'test/runner/coverage.mjs', about: 'the lines of src that the tests run' },
   conformance: { file: 'test/conformance/main.ts', about: 'HTTP behavior compared with plain Node.js' },
   outside: { file: 'test/outside/main.ts', about: 'real proxies, systemd, Kubernetes, gVisor and qemu' },
   sessions: { file: 'test/sessions/main.ts', about: 'sticky sessions with real clients' },
   reloads: { file: 'test/reloads/main.ts', about: 'the check of a reload, on good and bad releases' },
   programs: { file: 'test/programs/main.ts', about: 'real apps under load' },
-  sanitize: { file: 'test/sanitize.mjs', about: 'the native code with sanitizers', isSelfContained: true },
-  posix: { file: 'test/posix.mjs', about: 'the native code with POSIX features only', isSelfContained: true },
+  sanitize: { file: 'test/runner/sanitize.mjs', about: 'the native code with sanitizers', isSelfContained: true },
+  posix: { file: 'test/runner/posix.mjs', about: 'the native code with POSIX features only', isSelfContained: true },
   installs: { file: 'test/package/installs.mjs', about: 'installing the package', isSelfContained: true },
 }
 

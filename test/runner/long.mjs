@@ -147,7 +147,7 @@ export const longTests = [
   'test/kid/lifecycle/kid-process.test.ts',
   'test/kid/lifecycle/startup.test.ts',
   // Other slow tests.
-  'test/runner.test.ts',
+  'test/runner/runner.test.ts',
   'test/cli/watch.test.ts',
   'test/parent/kid-output.test.ts',
   'test/process/identity.test.ts',

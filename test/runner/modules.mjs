@@ -8,7 +8,7 @@ import { fileURLToPath } from 'node:url'
 import { build } from 'esbuild'
 import { writeChangedFiles } from './write-changed.mjs'
 
-const root = fileURLToPath(new URL('..', import.meta.url))
+const root = fileURLToPath(new URL('../..', import.meta.url))
 const modules = readdirSync(`${root}src`, { recursive: true, encoding: 'utf8' })
 
 const { outputFiles } = await build({

@@ -43,5 +43,5 @@ withProjectCopy('sanitize', (folder, copy) => {
   const system = readdirSync(join(copy, 'test/system')).filter((file) => file.endsWith('.test.ts'))
   const files = named.length > 0 ? named : system.map((file) => `test/system/${file}`)
   const runOptions = { cwd: copy, env: { ...process.env, ASAN_OPTIONS: asanOptions } }
-  run(createAsanNode(folder), ['test/all.mjs', ...files], runOptions)
+  run(createAsanNode(folder), ['test/runner/all.mjs', ...files], runOptions)
 })

@@ -5,7 +5,7 @@ import { test } from 'tap'
 import { groupIntoProcesses } from './groups.mjs'
 import { longTests } from './long.mjs'
 
-const files = readdirSync(new URL('.', import.meta.url), { recursive: true, encoding: 'utf8' })
+const files = readdirSync(new URL('..', import.meta.url), { recursive: true, encoding: 'utf8' })
   .filter((file) => file.endsWith('.test.ts'))
   .map((file) => `test/${file}`)
   .sort()

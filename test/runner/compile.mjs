@@ -9,7 +9,7 @@ import { fileURLToPath, pathToFileURL } from 'node:url'
 import { build } from 'esbuild'
 import { writeChangedFiles } from './write-changed.mjs'
 
-const root = fileURLToPath(new URL('..', import.meta.url))
+const root = fileURLToPath(new URL('../..', import.meta.url))
 
 /** Keeps imports from dist external, so that tests use the same modules as `preforkd` itself. */
 const externalDistPlugin = {
@@ -141,5 +141,5 @@ export async function compileAll(programs) {
  */
 export function commandFor(program) {
   const unsetFlags = ['NODE_OPTIONS', 'NODE_EXTRA_CA_CERTS'].flatMap((name) => ['-u', name])
-  return ['env', ...unsetFlags, process.execPath, join(root, 'test/start.mjs'), program]
+  return ['env', ...unsetFlags, process.execPath, join(root, 'test/runner/start.mjs'), program]
 }

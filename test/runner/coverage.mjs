@@ -9,7 +9,7 @@ import { readdirSync, rmSync } from 'node:fs'
 const run = (command, ...args) => spawnSync(command, args, { stdio: 'inherit' }).status ?? 1
 
 const named = process.argv.slice(2)
-const tests = ['node', 'test/all.mjs', ...(named.length > 0 ? named : ['--all'])].join(' ')
+const tests = ['node', 'test/runner/all.mjs', ...(named.length > 0 ? named : ['--all'])].join(' ')
 /** Scripts are selected by their own path, and then their sources by the source map. */
 const filter = { '**/node_modules/**': false, '**/{dist,.tap/compiled,src/**}/*': true }
 const reporterArgs = [

@@ -12,7 +12,7 @@ import { run, withProjectCopy } from './copy.mjs'
 const linuxOnlyTests = ['identity', 'inheritance', 'inventory']
 
 withProjectCopy('posix', (_, copy) => {
-  const header = join(copy, 'test/posix-only.h')
+  const header = join(copy, 'test/runner/posix-only.h')
   const flags = { ...process.env, CFLAGS: `-DPREFORKD_POSIX_ONLY -include ${header}` }
   run('npm', ['run', '--silent', 'build'], { cwd: copy, env: flags })
   const named = process.argv.slice(2)
@@ -23,5 +23,5 @@ withProjectCopy('posix', (_, copy) => {
   const files = named.length > 0 ? named : all.map((name) => `test/process/${name}.test.ts`)
   // Tests that need more than POSIX check this variable (test/harness/posix-only.ts).
   const env = { ...process.env, PREFORKD_POSIX_ONLY: '1' }
-  run(process.execPath, ['test/all.mjs', ...files], { cwd: copy, env })
+  run(process.execPath, ['test/runner/all.mjs', ...files], { cwd: copy, env })
 })

@@ -67,5 +67,5 @@ withProjectCopy('without', (_, copy) => {
   const tests = findRemainingTests(copy)
   if (tests.length === 0) throw new Error('no test compiles without the features')
   process.stdout.write(`without features: ${tests.length} test files\n`)
-  run('node', ['test/all.mjs', ...tests], { cwd: copy })
+  run('node', ['test/runner/all.mjs', ...tests], { cwd: copy })
 })

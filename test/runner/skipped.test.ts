@@ -10,11 +10,11 @@ import { fileURLToPath } from 'node:url'
 import { test } from 'tap'
 import { logSkipped, readSkipLog, titleFilterEnv, watchTests } from './skipped.mjs'
 
-const root = fileURLToPath(new URL('..', import.meta.url))
+const root = fileURLToPath(new URL('../..', import.meta.url))
 
 /** Files that check for root for a purpose other than skipping a test. */
 const allowedRootChecks: Readonly<Record<string, string>> = {
-  'start.mjs': 'root has no use for XDG_RUNTIME_DIR',
+  'runner/start.mjs': 'root has no use for XDG_RUNTIME_DIR',
   'faults/requirements.ts': 'it decides which fault rows are skipped',
   'features/admin/page.test.ts': 'Chromium needs a flag as root',
   'features/monitoring/logs/log-file.test.ts': 'skips one test as root, and one as another user',

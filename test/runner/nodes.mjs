@@ -32,7 +32,7 @@ function run(version) {
   const startedAt = performance.now()
   const named = process.argv.slice(2)
   const files = named.length > 0 ? named : ['--all']
-  const { status } = spawnSync(node, ['test/all.mjs', ...files], {
+  const { status } = spawnSync(node, ['test/runner/all.mjs', ...files], {
     stdio: ['ignore', out, 'inherit'],
     env: { ...process.env, TAP: '1', PATH: `${dirname(node)}:${process.env.PATH}` },
   })

@@ -4,7 +4,7 @@ import { spawnSync } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import { test } from 'tap'
 
-const root = fileURLToPath(new URL('..', import.meta.url))
+const root = fileURLToPath(new URL('../..', import.meta.url))
 const file = 'test/fixtures/mixed-results.ts'
 
 const cases = [
@@ -17,12 +17,16 @@ const cases = [
 
 for (const [args, variables, exitCode, pattern] of cases) {
   test(`test runner: ${args.join(' ')} ${JSON.stringify(variables)} exits with ${exitCode}`, async (t) => {
-    const { status, stdout, stderr } = spawnSync(process.execPath, ['test/all.mjs', ...args], {
-      cwd: root,
-      encoding: 'utf8',
-      env: { PATH: process.env.PATH, ...variables },
-      timeout: 300_000,
-    })
+    const { status, stdout, stderr } = spawnSync(
+      process.execPath,
+      ['test/runner/all.mjs', ...args],
+      {
+        cwd: root,
+        encoding: 'utf8',
+        env: { PATH: process.env.PATH, ...variables },
+        timeout: 300_000,
+      },
+    )
     t.equal(status, exitCode)
     t.match(stdout + stderr, pattern)
     t.notOk(stdout.includes('\x1b'), 'no escape sequences')
