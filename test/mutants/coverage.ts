@@ -14,7 +14,7 @@ import { applyProbe } from './mutations.js'
  * not mutated, or take minutes.
  */
 const excludedTests =
-  /^test\/(architecture|docs|mutants|package|compare|outside|tools|release\/(?!handover)|explore\/state-spaces|conformance\/corpus)/
+  /^test\/(architecture|docs|mutants|package|bench|outside|tools|release\/(?!handover)|explore\/state-spaces|conformance\/corpus)/
 /** The slowest file, which is started first. */
 const slowestFile = 'test/faults/quick.test.ts'
 /**

@@ -4,7 +4,7 @@
  */
 
 import { parseArgs } from 'node:util'
-import { describeMachine } from '../compare/environment.js'
+import { describeMachine } from '../bench/environment.js'
 import { runScenario, scenarioSkipReason } from './run.js'
 import { scenarios } from './scenarios.js'
 

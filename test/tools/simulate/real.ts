@@ -15,7 +15,7 @@ import {
   parseServiceModel,
   withBlockingRequests,
 } from '../../../src/tools/simulate/sizing/service-time.js'
-import { startPreforkd } from '../../compare/servers.js'
+import { startPreforkd } from '../../bench/servers.js'
 import { settingsWith } from '../../core/scenario.js'
 import { replayLoad } from './real-client.js'
 
