@@ -14,9 +14,8 @@ import ts from 'typescript'
  * a lower rank, so parts of equal rank, such as parent and kid, never import each other. Type
  * imports count too.
  *
- * src/compat adapts other releases of preforkd. It knows no feature, so the base server builds
- * without them. Its folders `kid` and `cli` adapt the interfaces of those parts, and count as
- * members of them.
+ * src/compat adapts the formats of other releases. An adapter that needs the code of a higher part
+ * is in a `compat` folder of that part instead.
  */
 const rankByPart: Readonly<Record<string, number>> = {
   common: 1,
@@ -42,12 +41,28 @@ const layersByPart: Readonly<Record<string, readonly string[]>> = {
   system: ['', 'files', 'processes', 'sockets'],
   parent: ['kids/spawn', 'kids', 'loop', 'reporting', 'server'],
   // The kid runtime knows no protocol. Its top-level files are the interface to the protocols.
-  kid: ['runtime/scheduler', 'runtime/handler', 'runtime', 'runtime/loop', 'lifecycle', ''],
+  kid: [
+    'runtime/scheduler',
+    'runtime/handler',
+    'runtime',
+    'runtime/compat',
+    'runtime/loop',
+    'lifecycle',
+    '',
+  ],
+}
+
+/** The folders of src/features, each with the other groups that it may import. */
+const importsByGroup: Readonly<Record<string, readonly string[]>> = {
+  serving: [],
+  operations: [],
+  monitoring: ['serving'],
+  admin: [],
 }
 
 /**
- * Features normally interact only through the base server. These are the exceptions, each with its
- * reason in `why`. Tools and the CLI may import any feature.
+ * Even where their groups allow it, features normally interact only through the base server. These
+ * are the exceptions, each with its reason in `why`. Tools and the CLI may import any feature.
  */
 const featureDependencies: readonly { feature: string; of: string; why: string }[] = [
   {
@@ -149,14 +164,13 @@ function loadsModule(callee: ts.Expression): boolean {
 }
 
 function partOf(path: string): string {
-  const [, adaptedPart] = /^compat\/(kid|cli)\//.exec(path) ?? []
-  if (adaptedPart !== undefined) return adaptedPart
   return path.includes('/') ? (path.split('/', 1)[0] as string) : path.replace(/\.ts$/, '')
 }
 
-/** The feature that a file belongs to. */
-function featureOf(path: string): string | undefined {
-  return /^features\/([^/]+)\//.exec(path)?.[1]
+/** The group and the feature that a file belongs to. `admin` is a group of one feature. */
+function featureOf(path: string): { group: string; name: string } | undefined {
+  const [, group, folder = ''] = /^features\/([^/]+)\/(?:([^/]+)\/)?/.exec(path) ?? []
+  return group === undefined ? undefined : { group, name: group === 'admin' ? group : folder }
 }
 
 /**
@@ -179,6 +193,7 @@ function findViolations(files: SourceFiles): string[] {
   }
   return [
     ...directionViolations(imports),
+    ...featureViolations(imports),
     ...findCycles(imports),
     ...kidViolations(imports),
     ...purityViolations(files, imports),
@@ -199,19 +214,37 @@ function directionViolations(imports: ReadonlyMap<string, Import[]>): string[] {
       if (file === undefined) continue
       if (!imports.has(file)) violations.push(`${path} imports ${module}, which is not in src`)
       const toPart = partOf(file)
-      const [own, other] = [featureOf(path), featureOf(file)]
-      if (own !== undefined && other !== undefined && own !== other && !mayDependOn(own, other)) {
-        violations.push(`${path} imports ${file}: ${own} does not need ${other}`)
-      }
       if (
         toPart !== fromPart &&
         !((rankByPart[toPart] ?? Infinity) < (rankByPart[fromPart] ?? -1))
       ) {
         violations.push(`${path} imports ${file}: ${fromPart} is not above ${toPart}`)
       }
-      const hasLayers = toPart === fromPart && !path.startsWith('compat/')
-      if (hasLayers && layerIndex(file) > layerIndex(path)) {
+      if (toPart === fromPart && layerIndex(file) > layerIndex(path)) {
         violations.push(`${path} imports ${file}, which is on a higher floor of ${fromPart}`)
+      }
+    }
+  }
+  return violations
+}
+
+function featureViolations(imports: ReadonlyMap<string, Import[]>): string[] {
+  const violations: string[] = []
+  for (const [path, list] of imports) {
+    const own = featureOf(path)
+    if (own === undefined) continue
+    const allowedGroups = importsByGroup[own.group]
+    if (allowedGroups === undefined || own.name === '') {
+      violations.push(`${path} is in no feature of a known group`)
+      continue
+    }
+    for (const { file = '' } of list) {
+      const other = featureOf(file)
+      if (other === undefined) continue
+      if (other.group !== own.group && !allowedGroups.includes(other.group)) {
+        violations.push(`${path} imports ${file}: ${own.group} may not import ${other.group}`)
+      } else if (other.name !== own.name && !mayDependOn(own.name, other.name)) {
+        violations.push(`${path} imports ${file}: ${own.name} does not need ${other.name}`)
       }
     }
   }
@@ -468,9 +501,14 @@ const fakeSourceTree: Readonly<Record<string, string>> = {
   'cli/e.ts': '',
   'protocol/up.ts': "import '../core/pure.js'",
   'odds/a.ts': "import './gone.js'",
-  // Adapters for other releases. Only those for the kid may import it.
-  'compat/up.ts': "import '../kid/across.js'",
-  'compat/kid/a.ts': "import '../../kid/across.js'\nimport '../../features/a/merges.js'",
+  'compat/kid/up.ts': "import '../../kid/across.js'",
+  // Features: between groups, within a group, and outside of any.
+  'features/monitoring/scoreboard/a.ts': "import type { A } from '../../serving/http/a.js'",
+  'features/serving/http/a.ts': "import type { B } from '../../monitoring/logs/b.js'",
+  'features/monitoring/logs/b.ts': "import type { C } from '../stacks/c.js'",
+  'features/monitoring/stacks/c.ts': '',
+  'features/threads/kid/a.ts': '',
+  'features/serving/a.ts': '',
   // An import cycle through type imports.
   'core/a.ts': "import { b } from './b.js'",
   'core/b.ts': "import type { C } from './c.js'",
@@ -503,10 +541,10 @@ const fakeSourceTree: Readonly<Record<string, string>> = {
   'parent/d.ts': 'log.error((error as Error).message)',
   'parent/e.ts': `log.error(\`no reload: \${firstLineOfError(error)}\`)`,
   // Hidden wiring.
-  'features/a/merges.ts': "declare module '../../options/parse.js' {}",
-  'features/a/loads.ts': "import './merges.js'",
-  'features/a/patches.ts': "Reflect.set(Server.prototype, 'send', send)",
-  'features/a/reads.ts': "import type { State } from '../../core/pure.js'",
+  'features/admin/merges.ts': "declare module '../../options/parse.js' {}",
+  'features/admin/loads.ts': "import './merges.js'",
+  'features/admin/patches.ts': "Reflect.set(Server.prototype, 'send', send)",
+  'features/admin/reads.ts': "import type { State } from '../../core/pure.js'",
   // Header comments and forbidden words.
   'common/package.ts': 'export const a = 1\n',
   'index.ts': '/** Made for the Helpers. */\n',
@@ -531,17 +569,20 @@ t.test(
       'cli/proc.ts uses /proc/: only src/system reads /proc',
       'cli/proc.ts uses /proc: only src/system reads /proc',
       'common/package.ts does not open with a line that says what it is',
-      'compat/kid/a.ts imports features/a/merges.ts: kid is not above features',
-      'compat/up.ts imports kid/across.ts: compat is not above kid',
+      'compat/kid/up.ts imports kid/across.ts: compat is not above kid',
       'core/looks.ts imports node:events: the core has only itself',
       'core/looks.ts uses Date: the core is told all it needs',
       'core/looks.ts uses Math.random: the core never guesses',
       'core/pid.ts uses process: the core is told all it needs',
       'core/up.ts imports parent/up.ts: core is not above parent',
-      'features/a/loads.ts runs a module only for its side effects',
-      'features/a/merges.ts augments another module',
-      'features/a/patches.ts patches a prototype of ours',
-      "features/a/reads.ts imports the parent's raw state instead of its view",
+      'features/admin/loads.ts runs a module only for its side effects',
+      'features/admin/merges.ts augments another module',
+      'features/admin/patches.ts patches a prototype of ours',
+      "features/admin/reads.ts imports the parent's raw state instead of its view",
+      'features/monitoring/logs/b.ts imports features/monitoring/stacks/c.ts: logs does not need stacks',
+      'features/serving/a.ts is in no feature of a known group',
+      'features/serving/http/a.ts imports features/monitoring/logs/b.ts: serving may not import monitoring',
+      'features/threads/kid/a.ts is in no feature of a known group',
       'index.ts contains "Helpers"',
       'kid/b.ts imports native/preforkd.node: src/system is the only door to the addon',
       "kid/b.ts reaches for Node's private _handle",

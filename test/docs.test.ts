@@ -4,7 +4,7 @@
  */
 
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
-import { dirname, join } from 'node:path'
+import { basename, dirname, join } from 'node:path'
 import t from 'tap'
 import { cliOnlyFlags, parseFlags } from '../src/cli/flags.js'
 import { variableName } from '../src/cli/variable-names.js'
@@ -254,15 +254,20 @@ ${markdownTable(['when', 'signal', 'while', 'does'], exceptionNotes)}`
 
 /** A table of the features: the file to read first, and the summary from its header comment. */
 function featuresTable(): string {
-  const rows = readdirSync(join(root, 'src/features'), { withFileTypes: true })
-    .filter((entry) => entry.isDirectory())
-    .map(({ name }) => {
-      const isThere = (file: string) => existsSync(join(root, 'src/features', name, file))
-      const first = ['in-parent.ts', 'in-kids.ts', `${name}.ts`].find(isThere)
-      const unwrappedSource = readText(`src/features/${name}/${first}`).replaceAll(/\n \*/g, '')
+  const foldersIn = (folder: string) =>
+    readdirSync(join(root, 'src/features', folder), { withFileTypes: true })
+      .filter((entry) => entry.isDirectory())
+      .map(({ name }) => join(folder, name))
+  const rows = foldersIn('')
+    .flatMap((group) => (group === 'admin' ? group : foldersIn(group)))
+    .map((folder) => {
+      const isThere = (file: string) => existsSync(join(root, 'src/features', folder, file))
+      const name = ['in-parent.ts', 'in-kids.ts', `${basename(folder)}.ts`].find(isThere)
+      const first = `${folder}/${name}`
+      const unwrappedSource = readText(`src/features/${first}`).replaceAll(/\n \*/g, '')
       const [, summary] = /^\/\*\* (.+?\.)[ /]/.exec(unwrappedSource) ?? []
-      if (summary === undefined) throw new Error(`${name}/${first} does not open with a sentence`)
-      return [`\`${name}/${first}\``, summary]
+      if (summary === undefined) throw new Error(`${first} does not open with a sentence`)
+      return [`\`${first}\``, summary]
     })
   return markdownTable(['Read first', 'What the feature does'], rows).trimEnd()
 }

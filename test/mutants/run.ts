@@ -19,7 +19,8 @@ const budgetMs = 240_000
 /** The words in a path, without those that most paths share. */
 function pathKeywords(file: string): string[] {
   const commonWords = ['features', 'kid', 'kids', 'parent', 'process', 'system', 'test', 'ts']
-  return file.split(/\W+/).filter((word) => !commonWords.includes(word))
+  const withoutGroup = file.replace(/features\/(serving|operations|monitoring)\//, '')
+  return withoutGroup.split(/\W+/).filter((word) => !commonWords.includes(word))
 }
 
 /**

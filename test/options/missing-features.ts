@@ -12,7 +12,7 @@ const optionsPage = readFileSync(`${root}docs/reference/options.md`, 'utf8')
 
 /** Whether every feature that design.md lists is present. */
 export const hasAllFeatures = [
-  ...readFileSync(`${root}docs/dev/design.md`, 'utf8').matchAll(/^\| `([\w-]+)\/in-/gm),
+  ...readFileSync(`${root}docs/dev/design.md`, 'utf8').matchAll(/^\| `([\w/-]+)\/in-/gm),
 ].every(([, name]) => existsSync(`${root}src/features/${name}`))
 
 /** The options that the manual lists but that are not registered. */
