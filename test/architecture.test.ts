@@ -489,6 +489,31 @@ t.test(
   },
 )
 
+t.test('architecture: the map in design.md has the folders of src, in import order', async (t) => {
+  const page = readFileSync(new URL('../docs/dev/design.md', import.meta.url), 'utf8')
+  const [, map = ''] = /^```text\nsrc\/\n(.*?)^```$/ms.exec(page) ?? []
+  const partNames: string[] = []
+  const mappedByFolder = new Map([['', partNames]])
+  for (const [, indent, name = ''] of map.matchAll(/^( +)([\w-]+)\//gm)) {
+    const folder = indent === '  ' ? '' : (partNames.at(-1) as string)
+    if (folder === '') partNames.push(name)
+    else mappedByFolder.set(folder, [...(mappedByFolder.get(folder) ?? []), name])
+  }
+  for (const [folder, names] of mappedByFolder) {
+    const entries = readdirSync(new URL(`../src/${folder}`, import.meta.url), {
+      withFileTypes: true,
+    })
+    const actualNames = entries.filter((entry) => entry.isDirectory()).map(({ name }) => name)
+    t.strictSame([...names].sort(), actualNames.sort(), `src/${folder}`)
+  }
+  const ranks = partNames.flatMap((name) => rankByPart[name] ?? [])
+  t.strictSame(
+    ranks,
+    [...ranks].sort((a, b) => b - a),
+    'each part is above those that it imports',
+  )
+})
+
 /**
  * A fake source tree with one violation of each kind. Files without a header comment get one below.
  */

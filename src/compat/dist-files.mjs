@@ -1,4 +1,7 @@
-/** The files in dist that only a running parent of the first release loads. For src/scripts/build.mjs. */
+/**
+ * The files in dist that only a running parent of the first release loads. For
+ * src/scripts/build.mjs.
+ */
 
 /** The modules to bundle: each path in dist, with its source. */
 export const legacyModules = { 'admin/desk': 'compat/admin-stub' }

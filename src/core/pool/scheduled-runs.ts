@@ -1,6 +1,7 @@
 /**
  * The pool of a server with `schedule`. It is empty between runs, and a run is one kid that is
- * never replaced. The wall clock is not the core's concern: features/operations/schedule sends `run`.
+ * never replaced. The wall clock is not the core's concern: features/operations/schedule sends
+ * `run`.
  */
 
 import { addKid } from '../kids/stages.js'

@@ -122,8 +122,8 @@ const maxStaleSocketRemovals = 64
 
 /**
  * Removes the sockets that killed processes or a reboot left behind. Testing a socket requires
- * connecting to it, which crashes some old servers (see cli/ctl/compat/crash-prone-server.ts). So sockets
- * whose process is alive are skipped.
+ * connecting to it, which crashes some old servers (see cli/ctl/compat/crash-prone-server.ts). So
+ * sockets whose process is alive are skipped.
  */
 export async function removeStaleSockets(directory: string): Promise<void> {
   const paths = (['server', 'list'] as const).flatMap((kind) =>
