@@ -4,7 +4,7 @@
  */
 
 import { execFile } from 'node:child_process'
-import { readFile } from 'node:fs/promises'
+import { promises as fs } from 'node:fs'
 import { promisify } from 'node:util'
 import { updatedVariables } from '../features/operations/service/environment-update.js'
 import { parseNodeFlags, unsupportedFlagReason } from '../options/node-flags.js'
@@ -68,7 +68,7 @@ export function originalEnvironment(): NodeJS.ProcessEnv {
  * An import that has set no variable so far may just have found its `.env` file empty or missing.
  */
 async function hasImports(file: string): Promise<boolean> {
-  return /\b(import|require|from)\b/.test(await readFile(file, 'utf8'))
+  return /\b(import|require|from)\b/.test(await fs.readFile(file, 'utf8'))
 }
 
 async function refreshVariables(url: string, timeoutMs: number): Promise<void> {

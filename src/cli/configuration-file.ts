@@ -1,8 +1,7 @@
 /** Finds the configuration file, loads it without caching, and validates what it exports. */
 
 import { execFile } from 'node:child_process'
-import { existsSync } from 'node:fs'
-import { readFile, realpath } from 'node:fs/promises'
+import { existsSync, promises as fs } from 'node:fs'
 import { createRequire } from 'node:module'
 import { basename, dirname, extname, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
@@ -184,7 +183,7 @@ function isJson(file: string): boolean {
 
 /** Allows comments and trailing commas, like tsconfig.json. */
 async function readJson(file: string): Promise<unknown> {
-  const text = decodeText(await readFile(file))
+  const text = decodeText(await fs.readFile(file))
   const errors: ParseError[] = []
   const parsed: unknown = parse(text, errors, { allowTrailingComma: true })
   const [error] = errors
@@ -209,7 +208,7 @@ async function evaluateConfigModule(file: string): Promise<unknown> {
   // The file may read other files by relative path, such as `.env`.
   followWorkingDirectorySymlink()
   // The module loader caches symlink targets, so it would keep loading the first release.
-  const realPath = await realpath(file)
+  const realPath = await fs.realpath(file)
   const url = pathToFileURL(realPath).href
   return withFreshVariables({ file, url, timeoutMs: loadTimeoutMs }, async () => {
     const exportedConfig = await importUncached(file, realPath)

@@ -24,7 +24,8 @@ export function computeStartIdentity(
   const { explicitOptions, options, origins, file, env, envFiles } = configuration
   const typedOptions = Object.entries(explicitOptions)
     .filter(([name]) => ['flag', 'environment'].includes(origins.get(name as OptionName) ?? ''))
-    .sort(([one], [other]) => one.localeCompare(other))
+    // The order of `localeCompare`, which other releases use. Its collator takes 25 ms to load.
+    .sort(([one], [other]) => (one.toLowerCase() < other.toLowerCase() ? -1 : 1))
   const port = explicitOptions.env?.PORT ?? env.PORT
   const parts = [
     file,

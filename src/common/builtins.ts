@@ -14,8 +14,10 @@ interface BuiltinModules {
   module: object
   net: typeof import('node:net')
   os: typeof import('node:os')
+  readline: typeof import('node:readline')
   timers: typeof import('node:timers')
   tls: typeof import('node:tls')
+  util: typeof import('node:util')
   v8: typeof import('node:v8')
   vm: typeof import('node:vm')
   zlib: typeof import('node:zlib')

@@ -89,6 +89,15 @@ const bundlePinoPlugin = {
   },
 }
 
+/** A transport of pino runs files of its package in a thread, so a bundle cannot use one. */
+const withoutTransportsPlugin = {
+  name: 'without-transports',
+  setup: ({ onLoad }) =>
+    onLoad({ filter: /[\\/]pino[\\/]lib[\\/]transport\.js$/ }, () => ({
+      contents: "module.exports = () => { throw new Error('transports are not bundled') }",
+    })),
+}
+
 /** The tools get their own bundle, because no server needs them. */
 const externalToolsPlugin = {
   name: 'without-tools',
@@ -112,8 +121,7 @@ const bundledPackages = [
     parentExports
       .map(([name, source]) => `exports.${name} = () => require('./${source}.js')`)
       .join('\n'),
-    // p-timeout cannot be external like these, because CommonJS cannot load it.
-    { external: ['commander', 'pino'], plugins: [externalToolsPlugin] },
+    { plugins: [externalToolsPlugin, withoutTransportsPlugin] },
   )),
   ...(await buildBundle('tools.cjs', "export * from './tools/all.js'", {
     external: ['commander', 'pino'],
@@ -124,7 +132,7 @@ const bundledPackages = [
     exports.app = (load) => require('./kid/main.js').app(known(), load)
     exports.main = () => require('./kid/main.js').main(known())`,
     {
-      plugins: [bundlePinoPlugin],
+      plugins: [bundlePinoPlugin, withoutTransportsPlugin],
       footer: {
         // Without sourceURL, stack traces would show the path of a file descriptor.
         js: `if (require.main === module) exports.main()\n//# sourceURL=${kidSourceUrl}`,

@@ -3,10 +3,11 @@
  * configured.
  */
 
-import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
+import type { IncomingMessage, Server, ServerResponse } from 'node:http'
 import { isIP } from 'node:net'
 import { performance } from 'node:perf_hooks'
 import { text as readText } from 'node:stream/consumers'
+import { loadBuiltinModule } from '../../common/builtins.js'
 import type { EventLogger } from '../../common/log-events.js'
 import type { ListenAddress } from '../../options/listen-address.js'
 import type { Options } from '../../options/registry.js'
@@ -42,7 +43,8 @@ interface AdminConnection {
 type RoutesByMethod = Readonly<Record<'GET' | 'POST', Routes>>
 
 export class AdminHttpServer {
-  readonly #httpServer: Server
+  /** Created for the first client: many servers never have one. */
+  #httpServer: Server | undefined
   readonly #server: AdminHost
   readonly #routes: RoutesByMethod
   readonly #clients = new WeakMap<object, AdminConnection>()
@@ -51,8 +53,6 @@ export class AdminHttpServer {
   constructor(server: AdminHost, routes: RoutesByMethod) {
     this.#server = server
     this.#routes = routes
-    this.#httpServer = createServer({ maxHeaderSize: maxHeaderBytes, keepAliveTimeout: 10_000 })
-    this.#httpServer.on('request', (request, response) => this.#onRequest(request, response))
   }
 
   /**
@@ -61,6 +61,10 @@ export class AdminHttpServer {
    */
   serveClient(client: AdminClient, statusAddress: ListenAddress | undefined): void {
     this.#clients.set(client.socket, { client, statusAddress })
+    this.#httpServer ??= loadBuiltinModule('http').createServer(
+      { maxHeaderSize: maxHeaderBytes, keepAliveTimeout: 10_000 },
+      (request, response) => this.#onRequest(request, response),
+    )
     this.#httpServer.emit('connection', client.socket)
   }
 

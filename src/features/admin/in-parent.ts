@@ -60,7 +60,7 @@ export function createAdminInterface(
     collector.takeSample(),
   )
 
-  /** Node's HTTP server costs memory and startup time, so it is loaded only if it is needed. */
+  /** The routes are loaded only if there is an address for them. */
   const createHttpServer = async () => {
     const [{ AdminHttpServer }, { createReadRoutes }, { createControlRoutes }] = await Promise.all([
       import('./http-server.js'),

@@ -3,8 +3,8 @@
  * `preforkd ctl` for profiles.
  */
 
-import { Agent } from 'node:http'
 import type { WebSocket } from 'ws'
+import { loadBuiltinModule } from '../../common/builtins.js'
 import { SystemError } from '../../common/errors.js'
 
 /** The inspector's response to a call. */
@@ -52,7 +52,7 @@ export class InspectorClient {
     const { WebSocket } = await import('ws')
     // A dedicated agent bypasses any global proxy.
     const socket = new WebSocket(address, {
-      agent: new Agent(),
+      agent: new (loadBuiltinModule('http').Agent)(),
       perMessageDeflate: false,
       maxPayload: maxMessageBytes,
     })

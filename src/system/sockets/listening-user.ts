@@ -4,7 +4,7 @@
  */
 
 import { createReadStream } from 'node:fs'
-import { createInterface } from 'node:readline'
+import { loadBuiltinModule } from '../../common/builtins.js'
 
 /** Enough for about 7,000 listeners. */
 const maxReadBytes = 1_048_576
@@ -19,7 +19,7 @@ export async function findListenerUid(port: number): Promise<number | undefined>
   const localAddress = `0100007F:${port.toString(16).toUpperCase().padStart(4, '0')}`
   const table = createReadStream('/proc/self/net/tcp', { end: maxReadBytes })
   try {
-    for await (const row of createInterface(table)) {
+    for await (const row of loadBuiltinModule('readline').createInterface(table)) {
       const [rowNumber, local, , state, , , , uid] = row.trim().split(/\s+/)
       if (rowNumber === 'sl') continue
       if (state !== tcpListenState) return undefined

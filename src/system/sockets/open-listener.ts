@@ -1,9 +1,9 @@
 /** Opens one listening socket for the parent. */
 
-import { lookup } from 'node:dns/promises'
 import { fchmodSync, lchownSync } from 'node:fs'
 import { isIP } from 'node:net'
 import { resolve } from 'node:path'
+import { loadBuiltinModule } from '../../common/builtins.js'
 import { InternalError, UsageError } from '../../common/errors.js'
 import { isSameHost } from '../../common/ip-address.js'
 import {
@@ -88,7 +88,7 @@ function openTcpAt(address: TcpAddress, host: string, options: OpenOptions): Lis
 async function resolveHost(address: TcpAddress): Promise<string> {
   if (isIP(address.host) !== 0) return address.host
   try {
-    return (await lookup(address.host)).address
+    return (await loadBuiltinModule('dns').promises.lookup(address.host)).address
   } catch (error) {
     throw toListenError(address, 'looking up the host name', error)
   }

@@ -41,6 +41,18 @@ export function maxSharedListeners(family: AddressFamily, limit = descriptorLimi
   return Math.max(12, family === 1 ? Math.floor(forTcp / 4) : forTcp)
 }
 
+/**
+ * Makes room for `count` more descriptors in one step. Linux doubles the table whenever it is full,
+ * and in a process with threads each doubling waits for an RCU grace period of about 10 ms.
+ */
+function growDescriptorTable(count: number): void {
+  const fd = binding.socket(1)
+  if (fd < 0) return
+  const highFd = binding.duplicate(fd, fd + count)
+  if (highFd >= 0) close(highFd)
+  close(fd)
+}
+
 export class UnboundSockets implements SocketSource {
   #freeSockets: readonly UnboundSocket[]
 
@@ -49,6 +61,7 @@ export class UnboundSockets implements SocketSource {
     const families = ([6, 4, 1] as const).flatMap((family) =>
       new Array<AddressFamily>(maxSharedListeners(family)).fill(family),
     )
+    growDescriptorTable(families.length)
     this.#freeSockets = families
       .map((family, id) => ({ id, family, fd: binding.socket(family) }))
       .filter(({ fd }) => fd >= 0)

@@ -1,6 +1,6 @@
 /** Rotates a log file by size: FILE becomes FILE.1, FILE.1 becomes FILE.2, and so on. */
 
-import { rename, stat } from 'node:fs/promises'
+import { promises as fs } from 'node:fs'
 import { defaultMaxFiles } from '../../../options/definitions/log-files.js'
 import { withPathLock } from '../../../system/sockets/socket-file.js'
 
@@ -41,7 +41,7 @@ export async function rotateIfFull(
   { maxBytes, maxFiles }: LogRotation,
 ): Promise<bigint | undefined> {
   const inspectFile = async () => {
-    const stats = await stat(path, { bigint: true }).catch(ignoreMissingFile)
+    const stats = await fs.stat(path, { bigint: true }).catch(ignoreMissingFile)
     const size = Number(stats?.size ?? 0)
     return { inode: stats?.ino, isFull: size > 0 && size + byteCount > maxBytes }
   }
@@ -58,9 +58,10 @@ export async function rotateIfFull(
 /** Shifts only up to the first free number, so that repeated failures do not push out old files. */
 async function shiftRotatedFiles(path: string, maxFiles: number): Promise<void> {
   let last = 1
-  while (last < maxFiles && (await stat(rotatedPath(path, last)).catch(ignoreMissingFile))) last++
+  while (last < maxFiles && (await fs.stat(rotatedPath(path, last)).catch(ignoreMissingFile)))
+    last++
   for (let number = last; number > 0; number--) {
-    await rename(rotatedPath(path, number - 1), rotatedPath(path, number))
+    await fs.rename(rotatedPath(path, number - 1), rotatedPath(path, number))
   }
 }
 

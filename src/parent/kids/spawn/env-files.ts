@@ -2,7 +2,7 @@
 
 import { readFileSync } from 'node:fs'
 import { resolve } from 'node:path'
-import * as util from 'node:util'
+import { loadBuiltinModule } from '../../../common/builtins.js'
 import { decodeText, isMisdecoded } from '../../../common/decode-text.js'
 import { UsageError } from '../../../common/errors.js'
 import { describeReadError } from '../../../system/files/unreadable.js'
@@ -32,7 +32,7 @@ export function readEnvFiles(
   label: string,
   trust = new FileTrust(),
 ): { paths: string[]; variables: Record<string, string> } {
-  if (files.length > 0 && util.parseEnv === undefined) {
+  if (files.length > 0 && loadBuiltinModule('util').parseEnv === undefined) {
     throw new UsageError(`${label} needs Node.js 20.12 or later, not ${process.versions.node}`)
   }
   const paths: string[] = []
@@ -63,7 +63,9 @@ export function parseVariables(
   warn: (message: string) => void = process.emitWarning,
 ): Record<string, string> {
   const variables: Record<string, string> = {}
-  for (const [key, value = ''] of Object.entries(util.parseEnv(decodeText(bytes)))) {
+  for (const [key, value = ''] of Object.entries(
+    loadBuiltinModule('util').parseEnv(decodeText(bytes)),
+  )) {
     // Node.js 20 makes a line of spaces, or an indented comment, part of the next name.
     const name = key
       .slice(key.lastIndexOf('\n') + 1)
