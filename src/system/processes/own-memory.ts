@@ -6,24 +6,27 @@ import { binding } from '../binding.js'
 /**
  * Returns the free pages of malloc to the system. V8's compiler threads leave them behind, 25 MB
  * for a small Express app, and glibc would keep them for good. Does nothing with another C library.
- * It is slow on a large native heap, so it gets at most 0.2 % of the time.
+ * It is slow on a large native heap, so it gets at most 0.2 % of the time. The compiler works in
+ * bursts, so the share of the last 30 s can be used at once.
  */
-export const releaseFreeMemory = throttleToTimeShare(() => binding.trimMalloc?.(), 0.002)
+export const releaseFreeMemory = throttleToTimeShare(() => binding.trimMalloc?.(), 0.002, 30_000)
 
 /**
- * Wraps `work`, so that a call is skipped if the previous one has used up its share of the time.
+ * Wraps `work`, so that a call is skipped if earlier ones have used up its share of the time. The
+ * unused share of up to `savedMs` is kept, as in a token bucket.
  */
 export function throttleToTimeShare(
   work: () => void,
   maxShare: number,
+  savedMs: number,
   now = () => performance.now(),
 ): () => void {
-  let nextCallAt = 0
+  let nextCallAt = Number.NEGATIVE_INFINITY
   return () => {
     const startedAt = now()
     if (startedAt < nextCallAt) return
     work()
-    nextCallAt = startedAt + (now() - startedAt) / maxShare
+    nextCallAt = Math.max(nextCallAt, startedAt - savedMs) + (now() - startedAt) / maxShare
   }
 }
 
