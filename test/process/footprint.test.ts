@@ -3,6 +3,7 @@
  * docs/reference/performance.md.
  */
 
+import { readFileSync } from 'node:fs'
 import { type Test, test } from 'tap'
 import { type CliRun, type RunOptions, startServer } from '../harness/run.js'
 import { DeployDirectory } from './deploy.js'
@@ -46,6 +47,29 @@ test('a kid of a plain HTTP app loads none of the large built-in modules', async
   await run.stop(t)
 })
 
+test('the parent loads no package from disk, and no built-in module that it does not use', async (t) => {
+  const deploy = new DeployDirectory(t)
+  const report = deploy.path('loaded.json')
+  const recordAtFirstSpawn = `
+    const childProcess = require('node:child_process')
+    const { spawn } = childProcess
+    childProcess.spawn = (...args) => {
+      childProcess.spawn = spawn
+      const loaded = [...process.moduleLoadList, ...Object.keys(require.cache)]
+      require('node:fs').writeFileSync(${JSON.stringify(report)}, JSON.stringify(loaded))
+      return spawn(...args)
+    }`
+  const { run } = await serveValue(t, '0', [], preload(t, recordAtFirstSpawn))
+  const loaded: string[] = JSON.parse(readFileSync(report, 'utf8'))
+  t.ok(loaded.includes('NativeModule net'), 'the list has the expected format')
+  const unwanted = /^NativeModule (http|http2|readline|tls|zlib)$|node_modules\/(pino|commander)\//
+  t.strictSame(
+    loaded.filter((name) => unwanted.test(name)),
+    [],
+  )
+  await run.stop(t)
+})
+
 const recordCodeCache = `
   const vm = require('node:vm')
   const { compileFunction } = vm
@@ -58,6 +82,7 @@ const recordCodeCache = `
 for (const [title, args, isRejected] of [
   ["a kid starts from the parent's code cache", [], false],
   ['a kid with other V8 flags starts without it', ['--node-args=--no-opt'], true],
+  ['none is made for kids with a heap limit', ['--node-args=--max-old-space-size=200'], null],
 ] as const) {
   test(`code cache: ${title}, and its stack traces have preforkd's function names`, async (t) => {
     const { run, ask } = await serveValue(

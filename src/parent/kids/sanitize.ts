@@ -11,12 +11,19 @@ const flagEmoji = String.raw`\u{1f3f4}[\u{e0061}-\u{e007a}]{4,6}\u{e007f}`
 const allowedFormatCharacters = String.raw`[\t\xad\u034f\u200c-\u200f\u061c\u0600-\u0605\u06dd\u070f\u08e2\p{VS}]`
 const invisibleCharacters = String.raw`[\p{Cc}\p{Cf}\p{Zl}\p{Zp}\p{Default_Ignorable_Code_Point}]`
 
-const invisiblePattern = new RegExp(
-  `(${flagEmoji})|(?!${allowedFormatCharacters})${invisibleCharacters}`,
-  'gu',
-)
+const invisibleSource = `(${flagEmoji})|(?!${allowedFormatCharacters})${invisibleCharacters}`
 const colorPattern = new RegExp(colorSequencePattern, 'g')
-const colorOrInvisible = new RegExp(`(${colorSequencePattern})|${invisiblePattern.source}`, 'gu')
+const getInvisiblePattern = compileOnFirstUse(invisibleSource)
+const getColorOrInvisible = compileOnFirstUse(`(${colorSequencePattern})|${invisibleSource}`)
+
+/** A pattern with Unicode properties loads their tables, which takes milliseconds. */
+function compileOnFirstUse(source: string): () => RegExp {
+  let pattern: RegExp | undefined
+  return () => {
+    pattern ??= new RegExp(source, 'gu')
+    return pattern
+  }
+}
 
 /**
  * Escaping costs the parent 0.2 us per character. Only binary data needs more escapes in one line.
@@ -29,13 +36,16 @@ const maxEscapedCharacters = 16_384
  * look different from what it wrote.
  */
 export function escapeInvisibleCharacters(text: string): string {
-  return text.replace(invisiblePattern, (match, flag?: string) => flag ?? escapeCharacter(match))
+  return text.replace(
+    getInvisiblePattern(),
+    (match, flag?: string) => flag ?? escapeCharacter(match),
+  )
 }
 
 /** Like `escapeInvisibleCharacters`, for a line of valid JSON, which keeps its meaning. */
 export function escapeInvisibleInJson(json: string): string {
   const escapeCodeUnit = (unit: string) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`
-  return json.replace(invisiblePattern, (match, flag?: string) => {
+  return json.replace(getInvisiblePattern(), (match, flag?: string) => {
     // JSON allows a carriage return only as white space.
     return match === '\r' ? '' : (flag ?? match.split('').map(escapeCodeUnit).join(''))
   })
@@ -54,6 +64,7 @@ export function sanitizeLine(line: string, colors: 'keep' | 'strip'): string {
   let result = ''
   let from = 0
   let escapes = 0
+  const colorOrInvisible = getColorOrInvisible()
   colorOrInvisible.lastIndex = 0
   for (
     let found = colorOrInvisible.exec(line);

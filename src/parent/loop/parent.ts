@@ -7,6 +7,7 @@ import { isFrozenUntilReload } from '../../core/pool/freeze.js'
 import type { Options } from '../../options/registry.js'
 import { usesBuiltinKid } from '../../options/serve-target.js'
 import { formatCommand, type HeapCommand } from '../../protocol/commands.js'
+import { rejectsCodeCache } from '../../system/processes/code-cache.js'
 import { closeKidFiles, type KidFiles, openKidFiles } from '../../system/processes/kid-files.js'
 import { releaseFreeMemory } from '../../system/processes/own-memory.js'
 import type { Listener } from '../../system/sockets/listeners.js'
@@ -59,7 +60,9 @@ export class Parent extends AcceptLoop implements ParentView {
     // The old parent waits for the result of an upgrade, and keeps serving if it fails.
     if (firstKid !== undefined) settings.retriesStart = false
     super(createSystemIo(), settings, listeners, on, firstKid ?? 1)
-    this.files = openKidFiles({ withCodeCache: releases.releaseOf(1).serves.kind === 'app' })
+    const { serves, options } = releases.releaseOf(1)
+    const withCodeCache = serves.kind === 'app' && !rejectsCodeCache(options.nodeArgs)
+    this.files = openKidFiles({ withCodeCache })
     this.#callbacks = on
     this.releases = releases
     this.#features = features

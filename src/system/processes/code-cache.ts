@@ -14,9 +14,14 @@ export const bundleParameters = ['module', 'exports', 'require', '__filename']
 export const codeCacheMarker = '\n//# codeCache='
 
 /**
- * The text to append to the bundle. A kid with other V8 flags, such as `--max-old-space-size`,
- * rejects the cache and parses the source.
+ * Whether a kid with these flags of its own would reject the parent's cache. Any V8 flag has that
+ * effect, but only the heap limits are common.
  */
+export function rejectsCodeCache(nodeArgs: readonly string[]): boolean {
+  return nodeArgs.some((arg) => /^--max[-_](old|semi)[-_]space[-_]size/.test(arg))
+}
+
+/** The text to append to the bundle. A kid that rejects the cache parses the source. */
 export function createCodeCacheComment(source: string): string {
   const { cachedData } = compileFunction(source, bundleParameters, { produceCachedData: true })
   return cachedData === undefined ? '' : codeCacheMarker + cachedData.toString('base64')
