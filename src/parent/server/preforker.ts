@@ -2,6 +2,7 @@
 
 import type { EventEmitter } from 'node:events'
 import type { Logger } from 'pino'
+import type { DeprecatedServingOptions } from '../../compat/serving-options.js'
 import type { ServerAddress } from '../../options/listen-address.js'
 import type { Options, PreforkerOptions } from '../../options/registry.js'
 import type { Answers, Data, KidAnswerer, ServerStore } from '../../protocol/messaging.js'
@@ -22,7 +23,7 @@ export interface Preforker extends EventEmitter<PreforkerEvents> {
    */
   readonly closed: Promise<void>
   /** The options in effect, with all defaults filled in. The object is frozen. */
-  readonly options: Options
+  readonly options: Options & DeprecatedServingOptions
   /** The address of the first listener. Undefined before `start`. */
   readonly address: ServerAddress | undefined
   /**
@@ -73,8 +74,8 @@ export interface Preforker extends EventEmitter<PreforkerEvents> {
   rollback(): Promise<RollbackResult>
   /**
    * Adds (1) or removes (-1) a kid. This changes the size of a fixed pool, or `maxKids` of an
-   * elastic one. During a reload, it applies to the new kids. If the app forks, it only
-   * logs a warning.
+   * elastic one. During a reload, it applies to the new kids. With `single`, or if the app forks,
+   * it only logs a warning.
    */
   resize(by: 1 | -1): void
   /** The server's pino logger. The embedding program may use it too. */

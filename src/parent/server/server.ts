@@ -3,6 +3,7 @@
 import { EventEmitter, once } from 'node:events'
 import type { Logger } from 'pino'
 import { type PreforkdError, UsageError } from '../../common/errors.js'
+import { withDeprecatedServingOptions } from '../../compat/serving-options.js'
 import { formatListenAddress, type SocketAddress } from '../../options/listen-address.js'
 import { namesServeTarget, parseOptionChanges, parseOptions } from '../../options/parse.js'
 import type { Options, PreforkerOptions } from '../../options/registry.js'
@@ -75,8 +76,8 @@ export class Server extends EventEmitter<PreforkerEvents> implements ServerView 
     this.#lifecycle.features = features
   }
 
-  get options(): Options {
-    return this.#lifecycle.options
+  get options(): Preforker['options'] {
+    return withDeprecatedServingOptions(this.#lifecycle.options)
   }
 
   get address(): SocketAddress | undefined {
