@@ -148,6 +148,24 @@ withServer(
 )
 
 withServer(
+  'access log: a reload that cannot turn it off keeps its format and exclusions',
+  (t) =>
+    withLogFile(t, { ...httpApp('express-health'), ...excludeOptions, accessLogFormat: 'json' }),
+  async (t, served) => {
+    await served.server.reload({ ...httpApp('express-health'), listen: '127.0.0.1:0' })
+    for (const url of healthCheckPaths) await sendRequest(served, url)
+    const lines = await waitForLines(logPathOf(served), 2)
+    t.strictSame(
+      lines.map((line) => JSON.parse(line)).map(({ url, kid }) => [url, kid]),
+      [
+        ['/healthz?fail', 2],
+        ['/healthz/more', 2],
+      ],
+    )
+  },
+)
+
+withServer(
   'access log: covers HTTPS and HTTP/2 servers of apps that call listen()',
   (t) => ({
     ...withLogFile(t, { kids: 1, accessLogFormat: 'json' }),

@@ -4,6 +4,8 @@ import { once } from 'node:events'
 import { KidError, UsageError } from 'preforkd'
 import { Site } from '../cli/releases.js'
 import { Traffic } from '../clients/traffic.js'
+import { request } from '../features/serving/scgi/requests.js'
+import { waitUntil } from '../harness/processes.js'
 import { withServer } from '../harness/test-server.js'
 
 const releaseFiles = (body: string) => ({
@@ -52,5 +54,49 @@ withServer(
       await traffic.stop()
     }
     t.same([...new Set(traffic.texts)], ['one', 'bad', 'two'], 'no request is lost')
+  },
+)
+
+const scgiFiles = (ending: string) => ({
+  'handler.mjs': `export default (env, body, out) =>
+    new Promise((resolve) => {
+      out.on('close', resolve).write('Status: 200 OK\\r\\n\\r\\n', () => out.${ending})
+    })`,
+})
+
+withServer(
+  'reload() counts an SCGI response with status 200 as good only if it is complete',
+  (t) => {
+    site = new Site(t)
+    site.link('one', scgiFiles("end('one')"))
+    return {
+      handler: site.path('current', 'handler.mjs'),
+      protocol: 'scgi',
+      kids: 1,
+      slowAfter: 'off',
+      logs: [/^reload failed/],
+    }
+  },
+  async (t, served) => {
+    const { server } = served
+    let responseCount = 0
+    let isStopped = false
+    const traffic = (async () => {
+      for (; !isStopped; responseCount++) {
+        const client = served.client()
+        client.socket.write(request('', { REQUEST_URI: '/' }))
+        await client.outcome
+      }
+    })()
+    try {
+      await waitUntil(() => responseCount > 20, 'traffic')
+      site.link('cut', scgiFiles('destroy()'))
+      await t.rejects(server.reload(), /failed the check, because \d+ of \d+ requests failed/)
+      site.link('two', scgiFiles("end('two')"))
+      await t.resolves(server.reload())
+    } finally {
+      isStopped = true
+      await traffic
+    }
   },
 )
