@@ -2,6 +2,7 @@
  * Records event loop utilization in memory that another process reads. A prepare handle runs before
  * each poll, and a check handle after it. Neither keeps the loop from sleeping, so an idle process
  * is never woken. src/system/event-loop.ts describes the layout.
+ * Also counts the requests that the loop waits for.
  */
 
 #include "calls.h"
@@ -82,7 +83,32 @@ static napi_value record_event_loop(napi_env env, napi_callback_info info) {
   return number(env, 0);
 }
 
+enum { REQUESTS, DNS_RESOLVERS, COUNTS };
+
+static void count_handle(uv_handle_t *handle, void *data) {
+  int64_t *counts = data;
+  /* Node.js has one write request at a time on a stream, and a client can stall it forever. */
+  bool is_stream = handle->type == UV_TCP || handle->type == UV_NAMED_PIPE || handle->type == UV_TTY;
+  if (is_stream && uv_stream_get_write_queue_size((uv_stream_t *)handle) > 0) counts[REQUESTS]--;
+  /* c-ares makes no libuv request, but Node.js runs a repeating timer while it has a query open. */
+  if (handle->type == UV_TIMER && uv_is_active(handle) && uv_has_ref(handle) &&
+      uv_timer_get_repeat((uv_timer_t *)handle) > 0) {
+    counts[DNS_RESOLVERS]++;
+  }
+}
+
+/* countLoopRequests(): returns [libuv requests other than stream writes, busy DNS resolvers]. */
+static napi_value count_loop_requests(napi_env env, napi_callback_info info) {
+  (void)info;
+  uv_loop_t *loop;
+  CHECK(napi_get_uv_event_loop(env, &loop));
+  int64_t counts[COUNTS] = { [REQUESTS] = loop->active_reqs.count };
+  uv_walk(loop, count_handle, counts);
+  return list(env, counts, COUNTS);
+}
+
 const struct function event_loop_calls[] = {
   { "recordEventLoop", record_event_loop },
+  { "countLoopRequests", count_loop_requests },
   { NULL },
 };

@@ -173,6 +173,8 @@ export interface Binding {
   pollFor(fd: number, events: number, milliseconds: number): SyscallResult
   /** Starts writing the record of event-loop.ts into this array. Missing in older addons. */
   recordEventLoop?(numbers: Float64Array): SyscallResult
+  /** Counts every libuv request except writes to streams. Missing in older addons. */
+  countLoopRequests?(): [requests: number, busyDnsResolvers: number]
   /** Adds V8's near-heap-limit callback. -ENOTSUP if V8 lacks it. Missing in older addons. */
   watchHeapLimit?(): SyscallResult
   /** Lets that callback raise the limit once, by a quarter or `minBytes`, and then call back. */

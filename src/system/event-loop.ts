@@ -66,3 +66,9 @@ export function readEventLoopRecord(bytes: Buffer): EventLoopRecord | undefined 
   }))
   return { busyMs, busySince, longestTurns }
 }
+
+/** Counts every libuv request except writes to streams. An older addon leaves it to Node.js. */
+export function countLoopRequests(): [requests: number, busyDnsResolvers: number] {
+  if (binding.countLoopRequests !== undefined) return binding.countLoopRequests()
+  return [process.getActiveResourcesInfo().filter((kind) => /Req|ConnectWrap/.test(kind)).length, 0]
+}

@@ -291,6 +291,23 @@ withServer(
 )
 
 withServer(
+  'newest-first mode: a draining kid whose queue is stuck signals its app before leaveTimeout',
+  serverOptions({
+    ...program,
+    leaveTimeout: 4_000,
+    env: { EXIT_ON_SIGTERM: '1' },
+    logs: [/^the shutdown is out of time: step "finish requests"/],
+  }),
+  async (t, served) => {
+    const answers = Promise.allSettled(await enterNewestFirst(served))
+    await served.server.reload(undefined, { force: true })
+    await served.event('gone')
+    await answers
+    t.equal(served.log.filter(({ msg }) => msg.includes('got SIGTERM')).length, 1)
+  },
+)
+
+withServer(
   'newest-first mode: kids queue at most backlog requests, and accept more as clients disconnect',
   serverOptions({ ...handler, backlog: 4 }),
   async (t, served) => {

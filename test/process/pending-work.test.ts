@@ -3,6 +3,7 @@
  * ends.
  */
 
+import { createSocket } from 'node:dgram'
 import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
 import { createServer as createHttp2Server } from 'node:http2'
@@ -45,8 +46,23 @@ const http2Service = createHttp2Server((request, response) => {
 })
   .on('sessionError', () => {})
   .listen(0, '127.0.0.1')
+/** Answers a DNS query after a delay: its id, a header, its question, and an A record. */
+const nameServer = createSocket('udp4')
+  .on('message', (query, { port, address }) => {
+    if (String(query) === 'metric') return
+    const answer = Buffer.concat([
+      query.subarray(0, 2),
+      Buffer.from('81800001000100000000', 'hex'),
+      query.subarray(12, query.indexOf(0, 12) + 5),
+      Buffer.from('c00c000100010000003c00047f000001', 'hex'),
+    ])
+    setTimeout(() => nameServer.send(answer, port, address), 2 * slowDelayMs).unref()
+  })
+  .bind(0, '127.0.0.1')
 await Promise.all(
-  [backendServer, secureService, http2Service].map((each) => once(each.unref(), 'listening')),
+  [backendServer, secureService, http2Service, nameServer].map((each) =>
+    once(each.unref(), 'listening'),
+  ),
 )
 
 /**
@@ -58,7 +74,7 @@ function withBackgroundWork(
   options: ServerOptions,
   body: (t: Test, served: TestServer, done: () => Promise<string[]>) => Promise<void>,
 ): void {
-  const ports = [backendServer, secureService, http2Service].map((each) =>
+  const ports = [backendServer, secureService, http2Service, nameServer].map((each) =>
     String((each.address() as AddressInfo).port),
   )
   let file = ''
@@ -73,9 +89,9 @@ function withBackgroundWork(
     return {
       ...app,
       ...longTimeouts,
-      env: { NODE_EXTRA_CA_CERTS: certificate },
       kids: 1,
       ...options,
+      env: { NODE_EXTRA_CA_CERTS: certificate, ...options.env },
     }
   }
   withServer(title, serverOptions, async (t, served) => {
@@ -109,11 +125,23 @@ const timerWorkKinds = [
   'sleep helper',
   'debounce',
 ]
-const otherWorkKinds = ['file', 'computes', 'child process', 'unix socket']
+/** These are also tested in a stop. */
+const ordinaryWorkKinds = [
+  'worker thread',
+  'zlib',
+  'computes',
+  'file stream',
+  'udp send',
+  'dns query',
+  'batch',
+  'cleared debounce',
+  'a function named schedulePing',
+]
+const otherWorkKinds = ['file', 'child process', 'unix socket', ...ordinaryWorkKinds]
 for (const what of [...timerWorkKinds, ...otherWorkKinds, ...Object.keys(backendByWork)]) {
   withBackgroundWork(
     `drain: waits for work after the response: ${what}`,
-    {},
+    { env: { JOB: what } },
     async (t, served, done) => {
       const backendCalled = backendByWork[what] && once(backendByWork[what], 'connection')
       t.equal(await fetchBody(served, encodeURI(`/${what}`)), 'accepted')
@@ -127,14 +155,29 @@ for (const what of [...timerWorkKinds, ...otherWorkKinds, ...Object.keys(backend
   )
 }
 
+for (const what of ordinaryWorkKinds) {
+  withBackgroundWork(
+    `stop: waits for work after the response: ${what}`,
+    // A loaded machine may use up the default of 3 s.
+    { env: { JOB: what }, waitForWork: 60_000 },
+    async (t, served, done) => {
+      await fetchBody(served, encodeURI(`/${what}`))
+      t.same(await done(), [what])
+    },
+  )
+}
+
 withBackgroundWork(
-  'loops, intervals, idle handles and long-lived child processes do not delay a drain',
-  { stopTimeout: 3_600_000 },
+  'loops, intervals, idle handles and long-lived child processes do not hold a drain open',
+  { stopTimeout: 3_600_000, env: { JOB: 'loops' } },
   async (t, served, done) => {
     for (const path of ['idle', 'profile', 'socket']) await fetchBody(served, `/${path}`)
     await served.server.reload()
     await served.event('gone')
     t.same(await done(), ['socket'])
+    const { msg } = await served.logged(/^background work ends with the kid/)
+    for (const name of ['2 intervals', 'timers from the startup', 'the child process cat'])
+      t.match(msg, name)
   },
 )
 

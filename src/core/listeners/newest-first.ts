@@ -3,6 +3,7 @@
  * the kids.
  */
 
+import { extendDrainDeadline } from '../../protocol/drain-deadline.js'
 import type { Status } from '../../protocol/statuses.js'
 import type { ListenerNumber } from '../id-types.js'
 import { isFull, type Kid, servesListener } from '../kids/kid-record.js'
@@ -67,20 +68,21 @@ export function onOverloadStatus(
         kid.queueingListeners.push(status.listener)
       return undefined
     case 'queued':
-      if (kid.stage === 'leaving' && status.count < kid.queued) extendDrainDeadline(state, kid, now)
+      if (kid.stage === 'leaving' && status.count < kid.queued) onQueueShrunk(state, kid, now)
       kid.queued = status.count
       return undefined
   }
 }
 
-/**
- * In the kernel's backlog these requests would have survived a reload. So a replaced kid gets more
- * time while its queue shrinks, up to ten times `leaveTimeout`, and never past a stop's deadline.
- */
-function extendDrainDeadline({ settings, shutdown }: State, kid: Kid, now: number): void {
+function onQueueShrunk({ settings, shutdown }: State, kid: Kid, now: number): void {
   if (kid.deadlineReason !== 'stop timeout') return
-  const latestAt = Math.min(shutdown.stopBy, kid.since + 10 * settings.leaveTimeout)
-  kid.deadline = Math.max(kid.deadline, Math.min(latestAt, now + settings.leaveTimeout))
+  kid.deadline = extendDrainDeadline({
+    startedAt: kid.since,
+    deadline: kid.deadline,
+    queueShrankAt: now,
+    leaveTimeout: settings.leaveTimeout,
+    stopBy: shutdown.stopBy,
+  })
 }
 
 /**

@@ -8,6 +8,8 @@ const maxSignalListenerReserveMs = 5_000
 const maxTeardownReserveMs = 500
 /** How long work may delay an exit that is being waited for. `docker stop` allows 10 s in total. */
 const urgentWorkTimeoutMs = 3_000
+/** Timers and threads from the startup get this long after the last client. */
+export const backgroundGraceMs = 3_000
 /** How long a replaced kid lets the long polls of sessions end by themselves. */
 const longPollGraceMs = 5_000
 

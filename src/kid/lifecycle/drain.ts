@@ -2,12 +2,14 @@
 
 import { exitCodes } from '../../common/errors.js'
 import type { LogEvent } from '../../common/log-events.js'
+import { extendDrainDeadline } from '../../protocol/drain-deadline.js'
 import type { Connection } from '../runtime/loop/connection.js'
 import type { Connections } from '../runtime/loop/connections.js'
 import type { DetachedConnections } from '../runtime/loop/detached.js'
 import type { Loop } from '../runtime/loop/loop.js'
 import type { KidStartupInfo } from '../runtime/loop/startup-info.js'
 import {
+  backgroundGraceMs,
   computeDrainDeadlines,
   type DrainDeadlines,
   signalListenerReserveMs,
@@ -16,8 +18,11 @@ import type { AppWork, KidFeature, KidService } from './feature.js'
 import { ShutdownSignal, type SignalledKid } from './shutdown-signal.js'
 import { StreamCloser } from './stream-closer.js'
 import {
+  canFinishInTime,
   type DrainStep,
   describePendingCount,
+  isAwaitedWork,
+  logBackgroundWork,
   logUnfinishedWork,
   type PendingItem,
 } from './unfinished-work.js'
@@ -63,8 +68,12 @@ export class DrainSequence {
   #startedAt = 0
   /** When the parent kills the kid. */
   #killDeadline = Number.POSITIVE_INFINITY
+  /** The deadline of the server's stop. */
+  #stopBy = Number.POSITIVE_INFINITY
   /** The time of the last response, or the start of the drain if that is later. */
   #lastResponseAt = 0
+  /** When the kid last served a client, which may be long before the drain. */
+  #lastClientAt = Number.NEGATIVE_INFINITY
   /** From this time on, each poll closes some of the streams of an app that was signalled. */
   #closeStreamsAt = Number.POSITIVE_INFINITY
   /** The work that was still pending when it could delay the signal no longer. */
@@ -117,7 +126,8 @@ export class DrainSequence {
     if (this.isStopping) return
     this.isStopping = true
     const { stopTimeout } = this.#kid.startupInfo.settings
-    this.#killDeadline = Math.min(this.#killDeadline, performance.now() + stopTimeout)
+    this.#stopBy = performance.now() + stopTimeout
+    this.#killDeadline = Math.min(this.#killDeadline, this.#stopBy)
     if (this.hasStarted)
       this.#kid.detached.terminateAll('drain', stopTimeout * detachedCloseTimeShare)
   }
@@ -142,6 +152,13 @@ export class DrainSequence {
   /** A response has ended, possibly between two polls. */
   onResponse(): void {
     this.#lastResponseAt = performance.now()
+    this.#lastClientAt = this.#lastResponseAt
+  }
+
+  /** The last connection has closed. In a drain it may have been idle, so that does not count. */
+  onLastConnectionClosed(): void {
+    if (this.hasStarted) this.pollNow()
+    else this.#lastClientAt = performance.now()
   }
 
   /**
@@ -186,6 +203,7 @@ export class DrainSequence {
     this.#phase = 'draining'
     this.#startedAt = performance.now()
     this.#lastResponseAt = this.#startedAt
+    if (this.#hasConnections) this.#lastClientAt = this.#startedAt
     this.#killDeadline = Math.min(this.#killDeadline, this.#startedAt + timeoutMs)
     this.#kid.stopAccepting()
     this.#kid.detached.terminateAll(reason, timeoutMs * detachedCloseTimeShare)
@@ -215,8 +233,10 @@ export class DrainSequence {
   async #waitForWork(): Promise<void> {
     // A job has no responses. It is signalled at once, and finishes its work itself.
     if (!this.#kid.startupInfo.settings.hasClients && this.shutdownSignal.hasListeners) return
+    // Long polls may go on until the signal, and must not restart the wait for intervals.
+    const lastClientAt = this.#lastClientAt
     let work: PendingItem[]
-    do work = await this.#pollPendingWork('workDeadline')
+    do work = await this.#pollPendingWork('workDeadline', lastClientAt)
     while (work.some(canFinishInTime) && !this.#isPastDeadline('workDeadline'))
     if (this.shutdownSignal.receivedAt === undefined) this.#unfinishedWork = work
   }
@@ -243,9 +263,12 @@ export class DrainSequence {
     for (;;) {
       // Closing a connection may start more work, so only a poll after the last one counts.
       const wasOpen = this.#hasConnections
+      const hadWebSockets = detached.count > 0
       work = await this.#pollPendingWork('timersDeadline')
-      const isWorking = work.some(canFinishInTime) && !this.#isPastDeadline('signalDeadline')
-      if (!wasOpen && !isWorking) break
+      if (hadWebSockets) this.#lastClientAt = performance.now()
+      const hasTime = !this.#isPastDeadline('signalDeadline')
+      if (!wasOpen && !(hasTime && work.some(canFinishInTime))) break
+      const isWorking = hasTime && work.some(isAwaitedWork)
       const streams = isWorking
         ? []
         : connections.eventStreams(this.#isPastDeadline('longPollsDeadline'))
@@ -261,6 +284,7 @@ export class DrainSequence {
       work,
       timersDeadline < signalDeadline && !work.some(canFinishInTime),
     )
+    this.#logBackgroundWork(work.filter(({ isBackground }) => isBackground))
   }
 
   /** Calls the app's listeners, and gives them all the time that is left. */
@@ -281,10 +305,11 @@ export class DrainSequence {
       signalledAt + signalListenerReserveMs(kid.startupInfo.settings[this.#timeoutOption])
     const isOver = () => shutdownSignal.isDone || this.#isPastDeadline('exitDeadline')
     await this.waitUntil(() => isOver() || performance.now() >= idleFrom)
+    let work: PendingItem[] = []
     let pending: PendingItem[] = []
     while (!shutdownSignal.isDone) {
       if (this.#appWork === undefined) await this.#sleepUntilNextPoll()
-      const work = await this.#pollPendingWork('exitDeadline')
+      work = await this.#pollPendingWork('exitDeadline')
       pending = [
         ...shutdownSignal.pendingItems,
         ...(kid.pendingWorkers?.() ?? []),
@@ -294,7 +319,10 @@ export class DrainSequence {
       if (pending.length === 0 || isOver()) break
     }
     kid.loop.commandWatcher.ref()
-    if (!shutdownSignal.isDone) this.#logUnfinishedWork('signal the app', pending)
+    if (!shutdownSignal.isDone) {
+      this.#logUnfinishedWork('signal the app', pending)
+      this.#logBackgroundWork(work.filter((each) => !isAwaitedWork(each)))
+    }
     // A listener that is done may have left connections open.
     await this.waitUntil(() => !this.#hasConnections)
   }
@@ -327,12 +355,16 @@ export class DrainSequence {
   #onPoll(): void {
     const { connections, detached, loop, startupInfo } = this.#kid
     const now = performance.now()
-    // The parent restarts the timeout of a replaced kid while its queue shrinks.
-    if (loop.overload.hasQueue && !this.isStopping)
-      this.#killDeadline = now + startupInfo.settings.leaveTimeout
+    this.#killDeadline = extendDrainDeadline({
+      startedAt: this.#startedAt,
+      deadline: this.#killDeadline,
+      queueShrankAt: loop.overload.queueShrankAt,
+      leaveTimeout: startupInfo.settings.leaveTimeout,
+      stopBy: this.#stopBy,
+    })
     connections.parking.pollDrain()
     const isServed = (each: Connection) => each.runningWork === 0 || connections.isIdle(each)
-    if (!connections.everyConnection(isServed)) this.#lastResponseAt = now
+    if (!connections.everyConnection(isServed)) this.onResponse()
     if (now >= this.#closeStreamsAt)
       this.#streamCloser.closeDueConnections(
         [...detached.allConnections, ...connections.longLivedConnections()],
@@ -351,10 +383,14 @@ export class DrainSequence {
   /** Pauses and polls once, and returns the app's pending work. Does not pause without an app. */
   async #pollPendingWork(
     limit: 'workDeadline' | 'timersDeadline' | 'exitDeadline',
+    lastClientAt = this.#lastClientAt,
   ): Promise<PendingItem[]> {
     let work: PendingItem[] = []
+    const timersDeadline = this.deadlines[limit]
     const scope = {
-      timersDeadline: this.deadlines[limit],
+      timersDeadline,
+      lastClientAt,
+      backgroundDeadline: Math.min(timersDeadline, lastClientAt + backgroundGraceMs),
       childrenStartedSince: 2 * this.#startedAt - this.deadlines.signalDeadline,
       includesBackground: this.#phase === 'signalled',
     }
@@ -399,7 +435,7 @@ export class DrainSequence {
   }
 
   #logUnfinishedWork(step: DrainStep, pending: readonly PendingItem[], isWorkLimit = false): void {
-    const known = pending.filter(({ isUncertain }) => !isUncertain)
+    const known = pending.filter(({ isUncertain, isBackground }) => !isUncertain && !isBackground)
     if (known.length === 0 || this.#isTearingDown) return
     logUnfinishedWork(
       this.#kid.handle.log,
@@ -408,8 +444,8 @@ export class DrainSequence {
       isWorkLimit ? 'waitForWork' : this.#timeoutOption,
     )
   }
-}
 
-function canFinishInTime({ isDueAfterDeadline }: PendingItem): boolean {
-  return isDueAfterDeadline !== true
+  #logBackgroundWork(pending: readonly PendingItem[]): void {
+    if (!this.#isTearingDown) logBackgroundWork(this.#kid.handle.log, pending)
+  }
 }

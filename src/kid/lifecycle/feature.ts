@@ -74,6 +74,10 @@ export interface KidService {
 export interface PendingWorkScope {
   /** A timer that is due later is too late. */
   readonly timersDeadline: number
+  /** When the kid last served a client, also before the drain. -Infinity if it never did. */
+  readonly lastClientAt: number
+  /** Background work is waited for until then, because a client may have given it data. */
+  readonly backgroundDeadline: number
   /** A child process that was started earlier is a long-lived helper. */
   readonly childrenStartedSince: number
   /** Whether the work that began before the first client counts too. */

@@ -98,7 +98,7 @@ export class KidProcess {
       isUnbounded && !settings.given.includes('maxDetached')
         ? Number.POSITIVE_INFINITY
         : settings.maxDetached
-    const onEmpty = () => this.drain.pollNow()
+    const onEmpty = () => this.drain.onLastConnectionClosed()
     this.detached = new DetachedConnections(
       systemIo,
       (status) => this.sendStatus(status),

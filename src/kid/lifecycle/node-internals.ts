@@ -47,7 +47,7 @@ export const nodeInternals: readonly NodeInternal[] = [
   { kind: 'private', name: 'pauseOnCreate and emitClose of net.Socket', purpose: 'pauseOnConnect, and the close event of connections', probe: readsSocketOptions },
   { kind: 'private', name: 'socket.server, and socket._read() from outside', purpose: 'sockets like those of a net.Server, and lingering close', probe: () => hasFunction(loadBuiltinModule('net').Socket.prototype, '_read') },
   { kind: 'patch', name: 'the addresses, bytesRead and TLS properties of an accepted socket', purpose: 'the PROXY protocol and sticky sessions' },
-  { kind: 'patch', name: 'connect(), ref() and unref() of net.Socket; _write() and _writev() of outbound sockets; ref() and unref() of child processes', purpose: 'waiting for pending work, and noticing a probe of our own port' },
+  { kind: 'patch', name: 'connect() of net.Socket; _write() and _writev() of outbound sockets', purpose: 'waiting for pending work, and noticing a probe of our own port' },
   { kind: 'patch', name: 'bind() and bindSync() of dgram.Socket', purpose: 'binding without a cluster primary' },
   { kind: 'private', name: 'reuseAddr in the state of a dgram.Socket', purpose: 'binding a fixed UDP port in every kid', probe: hasUdpState },
 
@@ -82,10 +82,12 @@ export const nodeInternals: readonly NodeInternal[] = [
   { kind: 'private', name: 'requestCert, rejectUnauthorized and ca as properties of tls.Server', purpose: 'separate session tickets for different client rules', probe: keepsTlsOptions },
 
   // Pending work
-  { kind: 'patch', name: 'setTimeout() in all its forms, scheduler.wait() and timer.refresh()', purpose: 'waiting for timers while a kid drains' },
-  { kind: 'private', name: '_idleNext, _idlePrev, _idleStart, _idleTimeout, _repeat, _destroyed and _onTimeout of timers', purpose: 'waiting for timers while a kid drains', probe: hasTimerLists },
+  { kind: 'private', name: 'timerListMap in the scope of the Timeout class', purpose: 'listing timers while a kid drains' },
+  { kind: 'private', name: 'process._getActiveHandles(), and hasRef() of the handle of a worker thread', purpose: "ignoring unref'd handles while a kid drains", probe: () => hasFunction(process, '_getActiveHandles') },
+  { kind: 'private', name: 'the repeating libuv timer of a busy DNS resolver', purpose: 'waiting for DNS queries while a kid drains' },
+  { kind: 'private', name: '_idlePrev, _idleStart, _idleTimeout, _repeat, _timerArgs and _onTimeout of timers', purpose: 'waiting for timers while a kid drains', probe: hasTimerLists },
   { kind: 'private', name: 'the session of an HTTP/2 socket, and the streams in its state', purpose: 'waiting for HTTP/2 requests while a kid drains' },
-  { kind: 'private', name: 'the names in process.getActiveResourcesInfo()', purpose: 'waiting for files, DNS and new connections while a kid drains', probe: reportsFileRequestNames },
+  { kind: 'private', name: 'the names in process.getActiveResourcesInfo()', purpose: 'noticing timers and pending connects', probe: reportsFileRequestNames },
 ]
 
 /**
@@ -247,16 +249,12 @@ function hasTimerLists(): boolean {
   const { setTimeout, clearTimeout } = loadBuiltinModule('timers')
   // No other timer has this delay, so it is alone in its list.
   const delayMs = 987_654_321
-  const timer = setTimeout(noop, delayMs)
+  const timer = setTimeout(noop, delayMs, 'argument')
   const list: object = Reflect.get(timer, '_idlePrev') ?? {}
   const isAsExpected =
-    hasAllProperties(timer, {
-      _idleNext: list,
-      _idleTimeout: delayMs,
-      _repeat: null,
-      _destroyed: false,
-    }) &&
-    hasAllProperties(list, { _idleNext: timer, _idlePrev: timer }) &&
+    hasAllProperties(timer, { _idleTimeout: delayMs, _repeat: null }) &&
+    hasAllProperties(list, { _idlePrev: timer }) &&
+    Reflect.get(timer, '_timerArgs')?.[0] === 'argument' &&
     hasFunction(timer, '_onTimeout') &&
     typeof Reflect.get(timer, '_idleStart') === 'number'
   clearTimeout(timer)

@@ -123,6 +123,7 @@ function hasOtherListeners(signal: NodeJS.Signals, kidListener: () => void): boo
   return process.listeners(signal).some((listener) => listener !== kidListener)
 }
 
-function countTimers(): number {
+/** The ref'd timers and intervals of this process. */
+export function countTimers(): number {
   return process.getActiveResourcesInfo().filter((kind) => kind === 'Timeout').length
 }

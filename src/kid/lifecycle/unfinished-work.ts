@@ -10,8 +10,19 @@ export interface PendingItem {
   readonly count: number
   /** It cannot finish in time, so it is logged but not waited for. */
   readonly isDueAfterDeadline?: boolean
+  /** It belongs to no request. It keeps no stream open, and its end is no reason for a warning. */
+  readonly isBackground?: boolean
   /** It may not be the app's work at all, so it is waited for but not logged. */
   readonly isUncertain?: boolean
+}
+
+export function canFinishInTime({ isDueAfterDeadline }: PendingItem): boolean {
+  return isDueAfterDeadline !== true
+}
+
+/** Whether it may be the work of a request, and is waited for. */
+export function isAwaitedWork(item: PendingItem): boolean {
+  return canFinishInTime(item) && item.isBackground !== true
 }
 
 /** Describes `count` things of one kind. Empty if there are none. */
@@ -27,8 +38,7 @@ export function logUnfinishedWork(
   option: string,
 ): void {
   const cut = pending.reduce((sum, { count }) => sum + count, 0)
-  const names = [...new Set(pending.map(({ description }) => description))].join(', ')
-  const details = `step "${drainStep}" is over (${option} gives more time); pending: ${names}`
+  const details = `step "${drainStep}" is over (${option} gives more time); pending: ${listNames(pending)}`
   if (drainStep === 'wait for work') {
     log.warn(
       { event: 'preforkd.shutdown.work_unfinished', cut, drainStep },
@@ -39,4 +49,17 @@ export function logUnfinishedWork(
       { event: 'preforkd.shutdown.timed_out', cut, drainStep },
       `the shutdown is out of time: ${details}`,
     )
+}
+
+/** Logs the intervals, loops and child processes that would have kept plain `node` running. */
+export function logBackgroundWork(log: EventLogger, pending: readonly PendingItem[]): void {
+  if (pending.length === 0) return
+  log.info(
+    { event: 'preforkd.shutdown.background_ended' },
+    `background work ends with the kid: ${listNames(pending)}`,
+  )
+}
+
+function listNames(pending: readonly PendingItem[]): string {
+  return [...new Set(pending.map(({ description }) => description))].join(', ')
 }

@@ -298,13 +298,14 @@ for (const [title, [options, expected]] of Object.entries(programCases)) {
   })
 }
 
-test('app drain: its deadline does not run while requests are queued', async (t) => {
+test('app drain: its deadline moves while its queue shrinks', async (t) => {
   const kid = await startKid(t, {
-    settings: { leaveTimeout: 40 },
+    settings: { leaveTimeout: 80 },
     script: ({ kid, print }) => {
       let polls = 0
       kid.runsApp = true
-      Object.defineProperty(kid.loop.overload, 'hasQueue', { get: () => ++polls <= 3 })
+      const get = () => (++polls <= 3 ? performance.now() : Number.NEGATIVE_INFINITY)
+      Object.defineProperty(kid.loop.overload, 'queueShrankAt', { get })
       process.on('SIGTERM', () => print(`SIGTERM with an empty queue: ${polls > 3}`))
     },
   })

@@ -67,12 +67,17 @@ export type KidIo = typeof systemFunctions & {
 const cpuWaitMs = new CpuWait()
 const oneByte = new Uint8Array(1)
 
+/** The argument of the kid's own timers, which a drain must not take for work of the app. */
+export const kidTimerMark = Symbol('kid timer')
+const nativeSetTimeout = setTimeout
+
 /** The implementation for real kids. */
 export const systemIo: KidIo = {
   ...systemFunctions,
   timeScale: readTimeScale(),
   now: () => performance.now(),
-  setTimeout,
+  setTimeout: (callback, milliseconds) =>
+    nativeSetTimeout<[symbol]>(callback, milliseconds, kidTimerMark),
   clearTimeout: clearTimeout as KidIo['clearTimeout'],
   setImmediate,
   watch: (fd, onReadable) => new FdWatcher(fd, onReadable),

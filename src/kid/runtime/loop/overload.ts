@@ -57,6 +57,8 @@ interface Loop {
 export class OverloadControl {
   /** Which listeners have HTTP clients. Set once the handler or the app is loaded. */
   httpKindAt: (listener: KidListener) => HttpKind = () => undefined
+  /** When the parent was last sent a shorter queue than before. That extends a drain. */
+  queueShrankAt = Number.NEGATIVE_INFINITY
   readonly #loop: Loop
   readonly #io: KidIo
   readonly #scheduler: Scheduler
@@ -382,6 +384,7 @@ export class OverloadControl {
     const unreadCount = this.#expectedRequestCount - this.#arrivedRequestCount
     const count = Math.min(MAX_CONNECTION_COUNT, (isNewestFirst ? queue.length : 0) + unreadCount)
     if (count === this.#reportedQueueLength) return
+    if (count < this.#reportedQueueLength) this.queueShrankAt = this.#io.now()
     this.#reportedQueueLength = count
     this.#sendStatus({ type: 'queued', count })
   }

@@ -10,19 +10,21 @@ import { type AddressInfo, connect, createServer, type ListenOptions, Socket } f
 import { text } from 'node:stream/consumers'
 import timers from 'node:timers'
 import timerPromises, { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises'
-import { promisify } from 'node:util'
+import { connect as connectTls } from 'node:tls'
+import { Worker } from 'node:worker_threads'
+import { gzip } from 'node:zlib'
 import { Server } from 'socket.io'
 import { type Test, test } from 'tap'
 import { watchOutboundConnects } from '../../../../../src/features/serving/apps/kid/clientless-app.js'
 import { ChildProcesses } from '../../../../../src/features/serving/apps/kid/pending-work/child-processes.js'
-import {
-  isUnreferenced,
-  trackRefCalls,
-} from '../../../../../src/features/serving/apps/kid/pending-work/ref-tracking.js'
+import { findReferencedHandles } from '../../../../../src/features/serving/apps/kid/pending-work/handles.js'
 import { OutboundRequests } from '../../../../../src/features/serving/apps/kid/pending-work/requests.js'
 import { OutboundSockets } from '../../../../../src/features/serving/apps/kid/pending-work/sockets.js'
 import { PendingTimers } from '../../../../../src/features/serving/apps/kid/pending-work/timers.js'
+import { WorkerThreads } from '../../../../../src/features/serving/apps/kid/pending-work/worker-threads.js'
 import { findConnectionsAwaitingResponse } from '../../../../../src/features/serving/apps/system/awaited-responses.js'
+import { systemIo } from '../../../../../src/kid/runtime/loop/kid-io.js'
+import { countLoopRequests } from '../../../../../src/system/event-loop.js'
 import { hasFacility } from '../../../../../src/system/facilities.js'
 import { shortTempDirectory } from '../../../../harness/addresses.js'
 import { FakeClock } from '../../../../harness/fake-clock.js'
@@ -30,16 +32,19 @@ import { waitUntil } from '../../../../harness/processes.js'
 import { restoreProperties, restoreSubscriptions } from './restore-globals.js'
 
 const never = Number.POSITIVE_INFINITY
-const anyTime = { timersDeadline: never, childrenStartedSince: 0, includesBackground: false }
+const anyTime = {
+  timersDeadline: never,
+  lastClientAt: -never,
+  backgroundDeadline: -never,
+  childrenStartedSince: 0,
+  includesBackground: false,
+}
 const afterSignal = { ...anyTime, includesBackground: true }
 /** No other timer of this process has such a delay, and no test lasts that long. */
 const hourMs = 3_600_001
 
-function watchTimers(t: Test) {
-  for (const owner of [globalThis, timers, timerPromises])
-    restoreProperties(t, owner, ['setTimeout'])
-  restoreProperties(t, Object.getPrototypeOf(timerPromises.scheduler))
-  restoreProperties(t, Object.getPrototypeOf(setTimeout(() => {}).close()), ['refresh'])
+/** `list` describes the timers that the test has added to those of the test runner. */
+function watchTimers(t: Test, pending = new PendingTimers()) {
   const started: NodeJS.Timeout[] = []
   const controller = new AbortController()
   t.teardown(() => {
@@ -47,83 +52,112 @@ function watchTimers(t: Test) {
     controller.abort()
   })
   const keep = (timer: NodeJS.Timeout) => started[started.push(timer) - 1] as NodeJS.Timeout
-  const pending = new PendingTimers()
-  const count = (scope = anyTime) => pending.listPending(scope)[0]?.count ?? 0
-  return { pending, keep, count, signal: controller.signal }
+  const list = (scope = anyTime, lastWorkAt = never) =>
+    pending
+      .listPending(scope, lastWorkAt)
+      .map(
+        ({ description, isDueAfterDeadline }) =>
+          `${isDueAfterDeadline ? 'cuts' : 'awaits'} ${description}`,
+      )
+      .sort()
+  const count = (scope = anyTime) =>
+    pending.listPending(scope, never).find(({ isBackground }) => !isBackground)?.count ?? 0
+  return { pending, keep, list, count, signal: controller.signal }
 }
 
-test("PendingTimers: counts ref'd one-shot timers, and marks those that fire after the deadline", async (t) => {
-  const { pending, keep } = watchTimers(t)
+test("PendingTimers: lists the app's ref'd timers, and marks those that fire after the deadline", async (t) => {
+  const { keep, list } = watchTimers(t)
   for (const delayMs of [hourMs, hourMs, 3 * hourMs]) keep(setTimeout(() => {}, delayMs))
   keep(setTimeout(() => {}, hourMs)).unref()
   clearTimeout(setTimeout(() => {}, hourMs))
-  keep(setInterval(() => {}, hourMs))
+  keep(systemIo.setTimeout(() => {}, hourMs) as NodeJS.Timeout)
   const scope = { ...anyTime, timersDeadline: performance.now() + 2 * hourMs }
-  t.strictSame(pending.listPending(scope), [
-    { description: '2 timers', count: 2 },
-    { description: 'a timer', count: 1, isDueAfterDeadline: true },
-  ])
+  t.strictSame(list(scope), ['awaits 2 timers', 'cuts a timer'])
   for (let i = 0; i < 1_000; i++) keep(setTimeout(() => {}, hourMs))
-  t.strictSame(pending.listPending(anyTime), [{ description: '1000 or more timers', count: 1_000 }])
+  t.strictSame(list(), ['awaits 1000 or more timers'])
 })
 
-test('PendingTimers: finds timers of every timer API, even among many cleared ones', async (t) => {
+test('PendingTimers: finds the timers of every timer API, and wraps none', async (t) => {
+  const before = [setTimeout, timerPromises.setTimeout, Reflect.ownKeys(globalThis)]
   const { keep, count, signal } = watchTimers(t)
   sleep(hourMs + 1, undefined, { signal }).catch(() => {})
   timerPromises.scheduler.wait(hourMs + 2, { signal }).catch(() => {})
   keep(timers.setTimeout(() => {}, hourMs + 3))
-  for (let delayMs = 1; delayMs < 600; delayMs++)
-    clearTimeout(setTimeout(() => {}, 2 * hourMs + delayMs))
   t.equal(count(), 3)
-  t.equal(setTimeout, timers.setTimeout)
-  t.equal(await promisify(setTimeout)(1, 'value'), 'value')
+  t.strictSame([setTimeout, timerPromises.setTimeout, Reflect.ownKeys(globalThis)], before)
 })
 
-test("PendingTimers: ignores a background loop's timers, up to the number it had at startup", async (t) => {
-  const { pending, keep, count } = watchTimers(t)
-  const renew = (delayMs: number) => keep(setTimeout(() => 'poll', delayMs))
-  const tick = () => {}
-  const first = [renew(hourMs), keep(setTimeout(tick, hourMs))]
-  pending.markAsBackgroundWork()
-  first.forEach(clearTimeout)
-  const counts = [
-    () => renew(2 * hourMs),
-    () => keep(setTimeout(tick, hourMs)),
-    () => renew(hourMs),
-    () => keep(setTimeout(() => 'poll', hourMs)),
-  ].map((startTimer) => startTimer() && count())
-  t.strictSame(counts, [0, 0, 1, 2], 'the same source text elsewhere is no part of the loop')
-  t.equal(count(afterSignal), 4)
+test('PendingTimers: awaits an interval that is due soon, until it has fired after the last work', async (t) => {
+  const { keep, list } = watchTimers(t)
+  keep(setInterval(() => {}, hourMs))
+  const now = performance.now()
+  const soon = { ...anyTime, backgroundDeadline: now + 2 * hourMs }
+  t.strictSame(list(soon, now), ['awaits an interval'])
+  t.strictSame(list(soon, now - 60_000), ['cuts an interval'])
+  t.strictSame(list({ ...anyTime, backgroundDeadline: now }, now), ['cuts an interval'])
 })
 
-test('PendingTimers: distinguishes the callers of a shared sleep() helper', async (t) => {
-  const { pending, keep, count } = watchTimers(t)
-  let last: NodeJS.Timeout | undefined
-  const nap = () => new Promise((resolve) => (last = keep(setTimeout(resolve, hourMs))))
-  const loop = () => void nap()
-  loop()
+test('PendingTimers: a loop from the startup is awaited only until the background deadline', async (t) => {
+  const { pending, keep, list } = watchTimers(t)
+  let onFired = () => {}
+  const renew = (delayMs: number) => keep(setTimeout(() => onFired(), delayMs))
+  renew(1)
   pending.markAsBackgroundWork()
-  clearTimeout(last)
-  loop()
-  t.equal(count(), 0)
-  clearTimeout(last)
-  void nap()
-  t.equal(count(), 1)
+  await new Promise<void>((resolve) => (onFired = resolve))
+  const renewed = renew(hourMs)
+  t.strictSame(list(), ['cuts a timer from the startup'])
+  t.strictSame(list({ ...anyTime, backgroundDeadline: never }), ['awaits a timer from the startup'])
+  t.strictSame(list(afterSignal), ['awaits a timer'])
+  renew(hourMs)
+  t.strictSame(list(), ['awaits a timer', 'cuts a timer from the startup'])
+  clearTimeout(renewed)
+  t.strictSame(list(), ['awaits a timer'], 'once there were two, either may be the work')
 })
 
-test('PendingTimers: a background timer counts as pending work once other code refreshes it', async (t) => {
+test('PendingTimers: a timer from the startup is work once the app clears or refreshes it', async (t) => {
   const { pending, keep, count } = watchTimers(t)
-  const debounce = keep(setTimeout(() => {}, hourMs))
-  const fired = await new Promise<NodeJS.Timeout>((resolve) => {
-    const timer: NodeJS.Timeout = keep(setTimeout(() => resolve(timer), 3))
-  })
-  await nextTurn()
+  const debounce = () => keep(setTimeout(() => 'save', hourMs))
+  const [cleared, refreshed] = [debounce(), keep(setTimeout(() => 'send', hourMs))]
   pending.markAsBackgroundWork()
-  const counts = [count(), debounce.refresh() && count(), fired.refresh() && count()]
-  t.strictSame(counts, [0, 1, 2])
-  await waitUntil(() => count() === 1, 'the refreshed timer to fire')
-  clearTimeout(fired)
-  t.equal(fired.refresh() && count(), 1, 'not after it was cleared')
+  await sleep(5)
+  const counts = [count(), refreshed.refresh() && count()]
+  clearTimeout(cleared)
+  t.strictSame([...counts, debounce() && count()], [0, 1, 2])
+})
+
+test('PendingTimers: without an inspector, counts the timers beyond those of the startup', async (t) => {
+  const { pending, keep, list } = watchTimers(t, new PendingTimers(() => undefined))
+  keep(setInterval(() => {}, hourMs))
+  pending.markAsBackgroundWork()
+  keep(setTimeout(() => {}, hourMs))
+  t.strictSame(list(), ['awaits a timer', 'cuts a timer from the startup'])
+})
+
+test('countLoopRequests: counts jobs in the thread pool, but no stalled write', async (t) => {
+  const { client } = await (await listen(t, { port: 0, host: '127.0.0.1' }))()
+  client.write(Buffer.alloc(2 ** 25))
+  await waitUntil(() => countLoopRequests()[0] === 0, 'earlier requests to end')
+  gzip('a', () => {})
+  t.strictSame(countLoopRequests(), [1, 0])
+})
+
+test("WorkerThreads: awaits a ref'd worker like a timer", async (t) => {
+  restoreSubscriptions(t)
+  const workers = new WorkerThreads()
+  const start = () =>
+    new Worker('setInterval(() => {}, 1_000)', { eval: true, execArgv: [], env: {} })
+  const started = [start()]
+  workers.markAsBackgroundWork()
+  started.push(start(), start())
+  started[2]?.unref()
+  const flags = () =>
+    workers.listPending(anyTime).map((each) => [each.isBackground, each.isDueAfterDeadline])
+  t.strictSame(flags(), [
+    [true, true],
+    [false, false],
+  ])
+  await Promise.all(started.map((worker) => worker.terminate()))
+  t.strictSame(flags(), [])
 })
 
 test("PendingTimers: ignores Socket.IO's own timers, but not those of its event listeners", async (t) => {
@@ -147,12 +181,17 @@ test("PendingTimers: ignores Socket.IO's own timers, but not those of its event 
   t.equal(count(), 1)
 })
 
-test('trackRefCalls: tracks ref() and unref() of a handle, and still calls the originals', async (t) => {
-  const handle = { ref: () => 'ref', unref: () => 'unref' }
-  trackRefCalls(handle)
-  t.equal(isUnreferenced(handle), false)
-  t.strictSame([handle.unref(), isUnreferenced(handle)], ['unref', true])
-  t.strictSame([handle.ref(), isUnreferenced(handle)], ['ref', false])
+test('findReferencedHandles: follows ref() and unref() of TCP and TLS sockets', async (t) => {
+  const { client } = await (await listen(t, { port: 0, host: '127.0.0.1' }))()
+  const secure = connectTls({ port: client.remotePort as number, host: '127.0.0.1' })
+  await once(
+    secure.on('error', () => {}),
+    'connect',
+  )
+  const isUnreferenced = (socket: Socket) => !findReferencedHandles().has(socket)
+  for (const socket of [client, secure])
+    t.strictSame([isUnreferenced(socket.unref()), isUnreferenced(socket.ref())], [true, false])
+  secure.destroy()
 })
 
 /** Starts a server, and returns a function that opens a connection and resolves with both ends. */
@@ -332,24 +371,28 @@ test("ChildProcesses: lists running, ref'd children, but no cluster workers", as
   const child = start()
   await new Promise((resolve) => process.nextTick(resolve))
   t.match(children.listPending(anyTime), [
+    { isBackground: true, isDueAfterDeadline: true },
     { description: 'the child process cat', isDueAfterDeadline: false },
   ])
   t.match(children.listPending({ ...anyTime, childrenStartedSince: never }), [
-    { isDueAfterDeadline: true },
+    { isBackground: true },
+    { isBackground: false, isDueAfterDeadline: true },
   ])
   t.strictSame(
-    [anyTime, afterSignal].map((scope) => children.listPending(scope).length),
+    [anyTime, afterSignal].map(
+      (scope) => children.listPending(scope).filter((each) => !each.isBackground).length,
+    ),
     [1, 2],
   )
   child.stdin.end()
   await once(child, 'close')
-  t.strictSame(children.listPending(anyTime), [])
+  t.equal(children.listPending(anyTime).length, 1)
 })
 
 test('ChildProcesses: forgets a child that has exited while its output stays open', async (t) => {
   restoreSubscriptions(t)
   const children = new ChildProcesses()
-  const child = Object.assign(new EventEmitter(), { pid: 1, spawnfile: 'sh', ref() {}, unref() {} })
+  const child = Object.assign(new EventEmitter(), { pid: 1, spawnfile: 'sh', exitCode: 0 })
   channel('child_process').publish({ process: child })
   await nextTurn()
   child.emit('exit')

@@ -5,7 +5,7 @@ import cluster from 'node:cluster'
 import { subscribe } from 'node:diagnostics_channel'
 import type { PendingWorkScope } from '../../../../../kid/lifecycle/feature.js'
 import type { PendingItem } from '../../../../../kid/lifecycle/unfinished-work.js'
-import { isUnreferenced, trackRefCalls } from './ref-tracking.js'
+import { findReferencedHandles } from './handles.js'
 
 /** How long after its exit a child's output may take to arrive. A grandchild may hold the pipe. */
 const outputGraceMs = 100
@@ -21,7 +21,6 @@ export class ChildProcesses {
   constructor() {
     subscribe('child_process', (message) => {
       const { process: child } = message as { process: ChildProcess }
-      trackRefCalls(child)
       // Node.js publishes the object before it spawns, which may fail.
       process.nextTick(() => this.#trackChild(child))
     })
@@ -33,14 +32,17 @@ export class ChildProcesses {
 
   /** The ref'd children. After the signal any of them may be running a job. */
   listPending({ childrenStartedSince, includesBackground }: PendingWorkScope): PendingItem[] {
+    if (this.#startTimeByChild.size === 0) return []
+    const referenced = findReferencedHandles()
     return [...this.#startTimeByChild]
-      .filter(([child]) => !isUnreferenced(child))
-      .filter(([, startedAt]) => includesBackground || startedAt > this.#backgroundStartedBefore)
-      .map(([child, startedAt]) => ({
-        description: `the child process ${child.spawnfile}`,
-        count: 1,
-        isDueAfterDeadline: !includesBackground && startedAt < childrenStartedSince,
-      }))
+      .filter(([child]) => referenced.has(child) || (child.exitCode ?? child.signalCode) !== null)
+      .map(([child, startedAt]) => {
+        const isBackground = !includesBackground && startedAt <= this.#backgroundStartedBefore
+        const isLongLived = !includesBackground && startedAt < childrenStartedSince
+        const description = `the child process ${child.spawnfile}`
+        const isDueAfterDeadline = isBackground || isLongLived
+        return { description, count: 1, isBackground, isDueAfterDeadline }
+      })
   }
 
   #trackChild(child: ChildProcess): void {

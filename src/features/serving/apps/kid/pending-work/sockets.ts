@@ -1,11 +1,12 @@
 /**
  * Tracks an app's outbound sockets where TCP_INFO does not help: Unix sockets, unref'd sockets,
- * and requests that follow a response at once.
+ * and requests that follow a response at once. Only a wrapper can know whether the app wrote or
+ * read last, so this is the one part of pending work that runs for each outbound write.
  */
 
 import { Socket } from 'node:net'
 import { performance } from 'node:perf_hooks'
-import { isUnreferenced, trackRefCalls } from './ref-tracking.js'
+import { findReferencedHandles } from './handles.js'
 
 /**
  * TCP_INFO cannot order a read and a write within one tick of the kernel's clock. Such a write may
@@ -28,7 +29,6 @@ export class OutboundSockets {
 
   /** Wraps `connect()`. Call it before the app runs: database pools connect at startup. */
   constructor() {
-    trackRefCalls(Socket.prototype)
     const { connect } = Socket.prototype
     const trackSocket = (socket: Socket, args: unknown[]) =>
       this.#trackSocket(socket, socketPathOf(args))
@@ -56,7 +56,9 @@ export class OutboundSockets {
   /** The sockets that have received nothing since the app's last write, if that still counts. */
   socketsAwaitingResponse(includesBackground: boolean): Socket[] {
     const since = performance.now() - recentWriteMs
+    const referenced = findReferencedHandles()
     return [...this.#sockets]
+      .filter(([socket]) => referenced.has(socket))
       .filter(([socket]) => includesBackground || !this.#subscriptionSockets.has(socket))
       .filter(([socket, outbound]) => isAwaitingResponse(socket, outbound))
       .filter(([, { path, lastWriteAt }]) => path !== undefined || lastWriteAt > since)
@@ -97,7 +99,7 @@ function isAwaitingResponse(
   socket: Socket,
   { bytesReadAtLastWrite }: OutboundSocketState,
 ): boolean {
-  if (bytesReadAtLastWrite === undefined || socket.destroyed || isUnreferenced(socket)) return false
+  if (bytesReadAtLastWrite === undefined || socket.destroyed) return false
   if (socket.writableLength > 0) return true
   return (
     socket.readable && socket.readableFlowing !== null && socket.bytesRead === bytesReadAtLastWrite

@@ -5,7 +5,8 @@ import type { Socket } from 'node:net'
 import { loadBuiltinModule } from '../../../../../common/builtins.js'
 import type { AppWork, PendingWorkScope } from '../../../../../kid/lifecycle/feature.js'
 import type { KidProcess } from '../../../../../kid/lifecycle/kid-process.js'
-import type { PendingItem } from '../../../../../kid/lifecycle/unfinished-work.js'
+import { isAwaitedWork, type PendingItem } from '../../../../../kid/lifecycle/unfinished-work.js'
+import { countLoopRequests } from '../../../../../system/event-loop.js'
 import { measureCpuUsage } from '../../../../../system/processes/busy-time.js'
 import { formatHostPort } from '../../../../../system/sockets/client-name.js'
 import {
@@ -13,16 +14,14 @@ import {
   type OutboundConnection,
 } from '../../system/awaited-responses.js'
 import { ChildProcesses } from './child-processes.js'
-import { isUnreferenced } from './ref-tracking.js'
+import { findReferencedHandles } from './handles.js'
 import { OutboundRequests } from './requests.js'
 import { OutboundSockets } from './sockets.js'
 import { PendingTimers } from './timers.js'
+import { WorkerThreads } from './worker-threads.js'
 
 /** The process counts as computing if its threads are busy for this share of the time. */
 const minBusyCpuShare = 0.2
-
-/** Matches libuv requests for file I/O, DNS lookups and connects. */
-const libuvRequestPattern = /^FSReq|^GetAddrInfo|^QueryReq|ConnectWrap$/
 
 /** With `waitForWork: 'off'` nothing shows that a listener is done, so it gets all the time. */
 export const untrackedAppWork: AppWork = {
@@ -36,10 +35,14 @@ export class PendingWork implements AppWork {
   readonly #timers = new PendingTimers()
   readonly #sockets = new OutboundSockets()
   readonly #children = new ChildProcesses()
+  readonly #workers = new WorkerThreads()
   readonly #requests = new OutboundRequests()
   /** Outbound TCP connections that were already waiting at startup, such as subscriptions. */
   #subscriptionConnections: ReadonlySet<string> = new Set()
   #wasBusy = false
+  #wasWorking = false
+  /** The first poll after work has ended. That work may have left data for an interval to flush. */
+  #lastWorkAt = Number.NEGATIVE_INFINITY
 
   /** Call it before the app runs. */
   constructor(kid: KidProcess, listeningPorts: ReadonlySet<number>) {
@@ -63,6 +66,7 @@ export class PendingWork implements AppWork {
   onFirstClient(): void {
     this.#timers.markAsBackgroundWork()
     this.#children.markAsBackgroundWork()
+    this.#workers.markAsBackgroundWork()
     this.#requests.markAsBackgroundWork(this.#sockets.allSockets)
   }
 
@@ -73,30 +77,44 @@ export class PendingWork implements AppWork {
     // One busy pause may be V8's compiler or collector, and so may a thread that waits for a CPU.
     const [wasBusy, isBusy] = [this.#wasBusy, busyShare > minBusyCpuShare]
     this.#wasBusy = isBusy
-    const requestCount = process
-      .getActiveResourcesInfo()
-      .filter((kind) => libuvRequestPattern.test(kind)).length
+    if (this.#wasWorking) this.#lastWorkAt = performance.now()
     const pending: PendingItem[] = [
-      { description: 'file I/O, DNS lookups or new connections', count: requestCount },
-      ...this.#peersAwaitingResponse(startedAt, scope.includesBackground).map((peer) => ({
-        description: `a response from ${peer}`,
-        count: 1,
-      })),
-      ...this.#timers.listPending(scope),
+      ...listLoopRequests(),
+      ...this.#listAwaitedResponses(startedAt, scope.includesBackground),
+      ...this.#timers.listPending(scope, Math.max(scope.lastClientAt, this.#lastWorkAt)),
       ...this.#children.listPending(scope),
+      ...this.#workers.listPending(scope),
     ].filter(({ count }) => count > 0)
+    this.#wasWorking = pending.some(isAwaitedWork)
     // Other work uses some CPU time too, so the threads are named only if nothing else explains it.
-    if (pending.some(({ isDueAfterDeadline }) => !isDueAfterDeadline)) return pending
+    if (this.#wasWorking) return pending
     if (isBusy || hasRunnableThread)
       pending.push({ description: 'a computation', count: 1, isUncertain: !(isBusy && wasBusy) })
     return pending
   }
 
+  /** The connections that were already waiting at startup are background work. */
+  #listAwaitedResponses(since: number, includesBackground: boolean): PendingItem[] {
+    const allPeers = this.#peersAwaitingResponse(since, true)
+    const awaitedPeers =
+      includesBackground || allPeers.length === 0
+        ? allPeers
+        : this.#peersAwaitingResponse(since, false)
+    const describe = (peer: string) => ({ description: `a response from ${peer}`, count: 1 })
+    return [
+      ...awaitedPeers.map(describe),
+      ...allPeers
+        .filter((peer) => !awaitedPeers.includes(peer))
+        .map((peer) => ({ ...describe(peer), isBackground: true, isDueAfterDeadline: true })),
+    ]
+  }
+
   /** The event loop has read all data that arrived before `since`. */
   #peersAwaitingResponse(since: number, includesBackground: boolean): string[] {
     const { allSockets } = this.#sockets
+    const referenced = findReferencedHandles()
     const unreferencedKeys = new Set(
-      connectionsOf(allSockets.filter(isUnreferenced)).map(connectionKey),
+      connectionsOf(allSockets.filter((socket) => !referenced.has(socket))).map(connectionKey),
     )
     const written = this.#sockets.socketsAwaitingResponse(includesBackground)
     const byTraffic = [
@@ -123,6 +141,18 @@ export class PendingWork implements AppWork {
       ...paths.map((path) => `unix:${path}`),
     ]
   }
+}
+
+/**
+ * Every libuv request counts, whoever made it: files, lookups, connects, UDP sends, and the jobs
+ * of zlib, crypto and addons in the thread pool. Node.js itself lists only the first three.
+ */
+function listLoopRequests(): PendingItem[] {
+  const [requestCount, resolverCount] = countLoopRequests()
+  return [
+    { description: 'file I/O, lookups, connects or thread pool jobs', count: requestCount },
+    { description: 'a DNS query', count: resolverCount },
+  ]
 }
 
 /** Leaves out the sockets that are not connected over TCP. */

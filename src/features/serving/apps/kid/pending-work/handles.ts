@@ -1,0 +1,7 @@
+/** Finds the sockets and child processes that are ref'd. These classes have no `hasRef()`. */
+
+/** The objects that would keep plain `node` alive, including the sockets below TLS sockets. */
+export function findReferencedHandles(): ReadonlySet<object> {
+  const owners: { _parent?: object | null }[] = Reflect.get(process, '_getActiveHandles')()
+  return new Set(owners.flatMap((owner) => [owner, owner._parent ?? owner]))
+}

@@ -1,0 +1,43 @@
+/** Tracks the worker threads of an app. */
+
+import { subscribe } from 'node:diagnostics_channel'
+import type { Worker } from 'node:worker_threads'
+import type { PendingWorkScope } from '../../../../../kid/lifecycle/feature.js'
+import type { PendingItem } from '../../../../../kid/lifecycle/unfinished-work.js'
+
+export class WorkerThreads {
+  readonly #workers = new Set<Worker>()
+  #startupWorkers = new WeakSet<Worker>()
+
+  /** Tracks every worker that is created from now on. */
+  constructor() {
+    subscribe('worker_threads', (message) => {
+      const { worker } = message as { worker: Worker }
+      this.#workers.add(worker.once('exit', () => this.#workers.delete(worker)))
+    })
+  }
+
+  markAsBackgroundWork(): void {
+    this.#startupWorkers = new WeakSet(this.#workers)
+  }
+
+  /**
+   * The ref'd workers. One that waits for I/O looks like an idle member of a pool, so a worker gets
+   * the time of a timer. One that computes also shows in the CPU time, and gets all the time.
+   */
+  listPending(scope: PendingWorkScope): PendingItem[] {
+    const now = performance.now()
+    return [...this.#workers].filter(isReferenced).map((worker) => {
+      const isBackground = this.#startupWorkers.has(worker)
+      const deadline = isBackground ? scope.backgroundDeadline : scope.timersDeadline
+      const isDueAfterDeadline = now >= deadline
+      return { description: 'a worker thread', count: 1, isBackground, isDueAfterDeadline }
+    })
+  }
+}
+
+/** A worker has no `hasRef()`, but its native part has. */
+function isReferenced(worker: Worker): boolean {
+  const key = Object.getOwnPropertySymbols(worker).find((each) => each.description === 'kHandle')
+  return key === undefined || Reflect.get(worker, key)?.hasRef?.() !== false
+}

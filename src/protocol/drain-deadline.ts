@@ -1,0 +1,25 @@
+/** How a queue extends a drain. The parent and the kid apply this rule to the same reports. */
+
+const maxLeaveTimeouts = 10
+
+/** All times are on the clock of the caller. */
+export interface QueueDrain {
+  readonly startedAt: number
+  /** When the parent kills the kid, so far. */
+  readonly deadline: number
+  /** When the kid last sent `queued` with a smaller count than before. */
+  readonly queueShrankAt: number
+  readonly leaveTimeout: number
+  /** The deadline of the server's stop, or Infinity. */
+  readonly stopBy: number
+}
+
+/**
+ * In the kernel's backlog these requests would have survived a reload. So a replaced kid gets more
+ * time while its queue shrinks, up to ten times `leaveTimeout`, and never past a stop's deadline.
+ */
+export function extendDrainDeadline(drain: QueueDrain): number {
+  const { startedAt, deadline, queueShrankAt, leaveTimeout, stopBy } = drain
+  const latestAt = Math.min(stopBy, startedAt + maxLeaveTimeouts * leaveTimeout)
+  return Math.max(deadline, Math.min(latestAt, queueShrankAt + leaveTimeout))
+}
