@@ -1,5 +1,7 @@
 /** An error that a kid catches still reaches the app's `process` listeners, as under `node`. */
 
+import { once } from 'node:events'
+import { connect as connectHttp2 } from 'node:http2'
 import { type Test, test } from 'tap'
 import { fetchBody, sendRequest } from '../clients/http.js'
 import { freePorts } from '../harness/addresses.js'
@@ -24,12 +26,12 @@ const paths = [
 ]
 const seenIn = (output: string) => output.match(/seen [^;]+/g) ?? []
 
-async function start(t: Test, args: string[]) {
+async function start(t: Test, args: string[], env = {}) {
   const port = await freePorts(1)
   const isHandler = args.includes('--handler')
   const run = new TestProcess(
     [process.execPath, ...args, ...(isHandler ? ['--listen', `127.0.0.1:${port}`] : [])],
-    { env: isHandler ? {} : { PORT: `${port}` } },
+    { env: isHandler ? {} : { PORT: `${port}`, ...env } },
   )
   t.teardown(() => run.killAll())
   await run.waitUntilListening(port)
@@ -62,6 +64,32 @@ test('errors of requests reach the same listeners with the same arguments as und
     await run.signalAndWait('SIGTERM')
     t.strictSame(seen(), expected.flat(), mode.join(' '))
   }
+})
+
+const bothFailures = [`/throws/${exception}`, `/rejects/${rejection}`]
+const bothSeen = [`seen [${exception},thrown,${exception}]`, `seen [${rejection},rejected,true]`]
+
+test("errors of an HTTP/2 request listener reach the app's listeners", async (t) => {
+  const { run, port, seen } = await start(t, [...preforkd, file], { HTTP2: '1' })
+  const session = connectHttp2(`http://127.0.0.1:${port}`)
+  for (const [i, path] of bothFailures.entries()) {
+    const [headers] = await once(session.request({ ':path': path }).resume(), 'response')
+    t.equal(headers[':status'], 500, path)
+    await run.waitForOutput('seen ', i + 1)
+  }
+  session.destroy()
+  await run.signalAndWait('SIGTERM')
+  t.strictSame(seen(), bothSeen)
+})
+
+test("errors of a handler's upgrade export reach the app's listeners", async (t) => {
+  const { run, port, seen } = await start(t, [...preforkd, '--protocol', 'http', '--handler', file])
+  for (const [i, path] of bothFailures.entries()) {
+    await sendRequest(port, { path, headers: { Connection: 'Upgrade', Upgrade: 'websocket' } })
+    await run.waitForOutput('seen ', i + 1)
+  }
+  await run.signalAndWait('SIGTERM')
+  t.strictSame(seen(), bothSeen)
 })
 
 test('the client gets its response even if the error comes after it, or the listener exits', async (t) => {

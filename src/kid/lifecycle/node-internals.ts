@@ -249,7 +249,7 @@ function hasTimerLists(): boolean {
   const { setTimeout, clearTimeout } = loadBuiltinModule('timers')
   // No other timer has this delay, so it is alone in its list.
   const delayMs = 987_654_321
-  const timer = setTimeout(noop, delayMs, 'argument')
+  const timer = setTimeout((_: string) => {}, delayMs, 'argument')
   const list: object = Reflect.get(timer, '_idlePrev') ?? {}
   const isAsExpected =
     hasAllProperties(timer, { _idleTimeout: delayMs, _repeat: null }) &&

@@ -271,6 +271,21 @@ test('OutboundSockets: a TCP socket counts as pending work for 3 s after an unan
   t.equal(client._write, _write, 'which adds no further wrapper')
 })
 
+test('OutboundSockets: a new connection counts as pending work until its greeting, for 3 s', async (t) => {
+  restoreProperties(t, Socket.prototype)
+  const sockets = new OutboundSockets()
+  const open = await listen(t, { port: 0, host: '127.0.0.1' })
+  const [greeted, unused] = [await open(), await open()]
+  for (const { client } of [greeted, unused]) client.resume()
+  const count = () => sockets.socketsAwaitingResponse(false).length
+  const counts = [count()]
+  await Promise.all([sendTo(greeted.peer), once(greeted.client, 'data')])
+  counts.push(count())
+  const later = performance.now() + 3_000
+  t.capture(performance, 'now', () => later)
+  t.strictSame([...counts, count()], [2, 1, 0])
+})
+
 test('findConnectionsAwaitingResponse: lists a connection with an unanswered write until its peer closes', {
   skip: !hasFacility('tcpInfo') && 'needs TCP_INFO',
 }, async (t) => {

@@ -11,7 +11,7 @@ import { findReferencedHandles } from './handles.js'
 /**
  * TCP_INFO cannot order a read and a write within one tick of the kernel's clock. Such a write may
  * be the next query, but also the reply to a heartbeat, which gets no response. So it counts for
- * only this long.
+ * only this long, and so does a new connection that has received nothing.
  */
 const recentWriteMs = 3_000
 
@@ -21,6 +21,7 @@ interface OutboundSocketState {
   /** `bytesRead` at the last write, and the time of that write. */
   bytesReadAtLastWrite: number | undefined
   lastWriteAt: number
+  connectedAt: number
 }
 
 export class OutboundSockets {
@@ -60,8 +61,11 @@ export class OutboundSockets {
     return [...this.#sockets]
       .filter(([socket]) => referenced.has(socket))
       .filter(([socket]) => includesBackground || !this.#subscriptionSockets.has(socket))
-      .filter(([socket, outbound]) => isAwaitingResponse(socket, outbound))
-      .filter(([, { path, lastWriteAt }]) => path !== undefined || lastWriteAt > since)
+      .filter(([socket, outbound]) =>
+        isAwaitingResponse(socket, outbound)
+          ? outbound.path !== undefined || outbound.lastWriteAt > since
+          : outbound.connectedAt > since && isAwaitingGreeting(socket),
+      )
       .map(([socket]) => socket)
   }
 
@@ -72,7 +76,12 @@ export class OutboundSockets {
 
   #trackSocket(socket: Socket, path: string | undefined): void {
     if (this.#sockets.has(socket)) return
-    this.#sockets.set(socket, { path, bytesReadAtLastWrite: undefined, lastWriteAt: 0 })
+    const connectedAt = Number.NEGATIVE_INFINITY
+    const outbound = { path, bytesReadAtLastWrite: undefined, lastWriteAt: 0, connectedAt }
+    this.#sockets.set(socket, outbound)
+    socket.once('connect', () => {
+      outbound.connectedAt = performance.now()
+    })
     socket.once('close', () => this.#sockets.delete(socket))
     for (const name of ['_write', '_writev'] as const) {
       const write = socket[name]
@@ -104,6 +113,11 @@ function isAwaitingResponse(
   return (
     socket.readable && socket.readableFlowing !== null && socket.bytesRead === bytesReadAtLastWrite
   )
+}
+
+/** In SMTP, FTP and MySQL the server sends first. An unused connection looks the same. */
+function isAwaitingGreeting(socket: Socket): boolean {
+  return socket.readable && socket.readableFlowing !== null && socket.bytesRead === 0
 }
 
 /** The path in the arguments of `connect()`. `net.connect()` passes them as one array. */
