@@ -76,7 +76,7 @@ export class Server extends EventEmitter<PreforkerEvents> implements ServerView 
     this.#lifecycle.features = features
   }
 
-  get options(): Preforker['options'] {
+  get options(): ReturnType<typeof withDeprecatedServingOptions> {
     return withDeprecatedServingOptions(this.#lifecycle.options)
   }
 
