@@ -17,6 +17,7 @@ const debianRelease = 'trixie'
 const keyring = '/usr/share/keyrings/debian-archive-keyring.gpg'
 /** Their dependencies are included too. base-files provides the symlinks in the root directory. */
 const packages = [
+  'sed',
   'base-files',
   'base-passwd',
   'bash',
