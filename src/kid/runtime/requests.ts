@@ -54,8 +54,10 @@ export const requestObservers: RequestObserver[] = []
 
 /** Reports a new request. Returns the observers' data for `reportResponseEnd`. */
 export function reportRequest(request: ObservedRequest): unknown[] {
-  const observerData: unknown[] = []
-  for (const observer of requestObservers) observerData.push(observer.onRequest(request))
+  // `push` on an empty array would allocate room for 17 elements.
+  const observerData = new Array<unknown>(requestObservers.length)
+  for (let i = 0; i < observerData.length; i++)
+    observerData[i] = requestObservers[i]?.onRequest(request)
   return observerData
 }
 

@@ -7,6 +7,7 @@
 
 import type { IncomingMessage } from 'node:http'
 import type { Socket } from 'node:net'
+import { performance } from 'node:perf_hooks'
 import type { Slot } from '../../../kid/runtime/contract.js'
 import { afterNextPollPhase } from '../../../kid/runtime/handler/after-poll.js'
 import type { Kid } from '../../../kid/runtime/handler/handler.js'

@@ -17,7 +17,8 @@ export function validateRequestHead({
   let hostCount = 0
   for (let i = 0; i < rawHeaders.length; i += 2) {
     const name = rawHeaders[i] as string
-    if (name.length === 4 && name.toLowerCase() === 'host') hostCount++
+    // `toLowerCase()` leaves optimized code and allocates, so try the usual spelling first.
+    if (name.length === 4 && (name === 'Host' || name.toLowerCase() === 'host')) hostCount++
   }
   if (hostCount < 2) return undefined
   return parseError('HPE_UNEXPECTED_HEADER', 'More than one Host header')

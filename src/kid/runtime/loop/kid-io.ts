@@ -2,6 +2,8 @@
  * The kid runtime's interface to clocks, timers and descriptors. Simulations substitute their own.
  */
 
+// The global `performance` is a getter, which costs more than reading the clock.
+import { performance } from 'node:perf_hooks'
 import {
   accept,
   close,

@@ -96,8 +96,10 @@ export class LoadMeter {
 
   /** Ends the current turn. `isHolding`: the kid is in newest-first mode. */
   takeSample(isHolding: boolean): void {
-    const [io, queues] = [this.#io, this.#queues]
-    const [now, totalIdleMs] = [io.now(), io.idleTimeMs()]
+    const io = this.#io
+    const queues = this.#queues
+    const now = io.now()
+    const totalIdleMs = io.idleTimeMs()
     const elapsedMs = now - this.sampledAt
     const idleMs = Math.min(elapsedMs, totalIdleMs - this.#idleMs)
     const turnMs = Math.max(0, now - this.#turnStartedAt - idleMs)
@@ -139,7 +141,8 @@ export class LoadMeter {
     const now = this.#io.now()
     const { timeScale } = this.#io
     const rates = this.#averageRates
-    const [counts, recent] = [this.eventCounts, this.#decayingSums]
+    const counts = this.eventCounts
+    const recent = this.#decayingSums
     // Streams start but do not finish. A recent rise in starts may not have shown its cost yet.
     const lastingStarts = Math.min(rates.started, this.#laggingAverages.started)
     const requests = Math.max(1, recent.requests + counts.requests)
@@ -168,18 +171,23 @@ export class LoadMeter {
   }
 
   #updateAverages(elapsedMs: number, busyMs: number): void {
-    const [rates, counts] = [this.#averageRates, this.eventCounts]
+    const rates = this.#averageRates
+    const counts = this.eventCounts
     const decay = Math.exp(-elapsedMs / movingAverageMs)
     const weight = elapsedMs > 0 ? (1 - decay) / elapsedMs : 1 / movingAverageMs
-    const increments = { ...counts, busyMs, cpuWaitMs: this.#takeCpuWaitMs() }
-    for (const name of Object.keys(rates) as (keyof typeof rates)[])
-      rates[name] = rates[name] * decay + increments[name] * weight
+    rates.started = rates.started * decay + counts.started * weight
+    rates.finished = rates.finished * decay + counts.finished * weight
+    rates.busyMs = rates.busyMs * decay + busyMs * weight
+    rates.cpuWaitMs = rates.cpuWaitMs * decay + this.#takeCpuWaitMs() * weight
+    const sums = this.#decayingSums
     const shareDecay = Math.max(decay, Math.exp(-counts.requests / minRequestsForShare))
-    for (const name of ['requests', 'writes', 'hangUps'] as const)
-      this.#decayingSums[name] = this.#decayingSums[name] * shareDecay + counts[name]
+    sums.requests = sums.requests * shareDecay + counts.requests
+    sums.writes = sums.writes * shareDecay + counts.writes
+    sums.hangUps = sums.hangUps * shareDecay + counts.hangUps
     this.eventCounts = { ...zeroCounts }
-    for (const name of ['started', 'busyMs'] as const)
-      this.#laggingAverages[name] = this.#laggingAverages[name] * decay + rates[name] * (1 - decay)
+    const lagging = this.#laggingAverages
+    lagging.started = lagging.started * decay + rates.started * (1 - decay)
+    lagging.busyMs = lagging.busyMs * decay + rates.busyMs * (1 - decay)
     this.#peakTurnMs = Math.max(this.#turnMs, this.#peakTurnMs * decay)
     if (this.behindForMs === 0 && this.#queueNonEmptySince === undefined)
       this.#averageRunningCount =

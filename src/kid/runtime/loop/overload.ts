@@ -166,7 +166,8 @@ export class OverloadControl {
   onAccepted(fd: number, listener: KidListener, isGone: boolean): boolean {
     const kind = this.httpKindAt(listener)
     if (kind === undefined) return isGone
-    const [io, meter] = [this.#io, this.#loadMeter]
+    const io = this.#io
+    const meter = this.#loadMeter
     meter.acceptedSinceLongTurn++
     const skipsTls = kind === 'tls' && this.#scheduler.isNewestFirst && this.#skipRule !== 'none'
     const isSkipped = isGone || (skipsTls && io.pollPeerState(fd) !== 'open')

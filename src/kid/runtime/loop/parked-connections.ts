@@ -36,6 +36,8 @@ interface ParkingDependencies {
 
 export class ParkedConnections implements Parking {
   readonly maxKids: number
+  /** A copy of `signal.aborted`, which is a slow getter, because every response reads it. */
+  isDraining: boolean
   /** Set by the parent's command `closing`. */
   isStopping = false
   /** Set by the scoreboard. */
@@ -45,7 +47,6 @@ export class ParkedConnections implements Parking {
   readonly #drainPollListeners = new Set<() => void>()
   readonly #scheduler: Scheduler
   readonly #queueDelay: QueueDelay
-  readonly #signal: AbortSignal
   readonly #getParkedLimit: () => number
   readonly #io: KidIo
   #trimTimer: object | undefined
@@ -58,16 +59,15 @@ export class ParkedConnections implements Parking {
     this.#io = io
     this.#scheduler = scheduler
     this.#queueDelay = queueDelay
-    this.#signal = signal
+    this.isDraining = signal.aborted
+    signal.addEventListener('abort', () => {
+      this.isDraining = true
+    })
     this.#getParkedLimit = getParkedLimit
     this.#softLimit = getParkedLimit() * softLimitFraction
   }
 
   // Called by protocols.
-
-  get isDraining(): boolean {
-    return this.#signal.aborted
-  }
 
   get isRebalancing(): boolean {
     return this.#remainingRebalanceCloses > 0

@@ -140,9 +140,21 @@ function interceptEmit(server: Server, interceptors: Interceptors): void {
   const innerEmitter: Pick<EventEmitter, 'emit'> = Object.hasOwn(server, 'emit')
     ? { emit: server.emit }
     : Object.getPrototypeOf(server)
-  server.emit = ((event: string, ...args: unknown[]) => {
+  const emitAnyEvent = (event: string, ...args: unknown[]) => {
     const interceptor = byName.get(event)
     if (interceptor === undefined) return innerEmitter.emit.call(server, event, ...args)
     return interceptor(() => innerEmitter.emit.call(server, event, ...args), ...args)
+  }
+  server.emit = ((event: string, ...args: unknown[]) => {
+    // Hot path: the same as the interceptor of `request`, without the lookup and the spreads.
+    const request = args[0] as IncomingMessage
+    const response = args[1] as ServerResponse
+    const connection =
+      event === 'request' && args.length === 2 ? httpConnectionOf(request.socket) : undefined
+    if (connection === undefined) return emitAnyEvent(event, ...args)
+    connection.handleRequest(request, response, () =>
+      innerEmitter.emit.call(server, 'request', request, response),
+    )
+    return true
   }) as Server['emit']
 }

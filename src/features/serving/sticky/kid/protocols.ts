@@ -1,6 +1,6 @@
 /** How each protocol names a session, in a request and in the response that creates it. */
 
-import type { IncomingHttpHeaders } from 'node:http'
+import type { IncomingHttpHeaders, IncomingMessage } from 'node:http'
 import { isSubscription } from '../../http/response-kind.js'
 
 /** `MCP` is the Streamable HTTP transport, and `MCP over SSE` the one that it replaced. */
@@ -26,6 +26,21 @@ const noSessions: readonly Session[] = []
 const engineIoPattern = /[?&]EIO=/
 const sidPattern = /[?&]sid=([^&\s]+)/
 const sessionIdPattern = /[?&]sessionId=([^&\s]+)/
+
+/**
+ * Whether an HTTP/1 request can neither name nor create a session, other than with a cookie. It
+ * reads `rawHeaders`, because Node.js builds `headers` on first access.
+ */
+export function isSessionless({ method, url = '', rawHeaders }: IncomingMessage): boolean {
+  if (method === 'POST' || url.includes('?') || url.endsWith('/sse')) return false
+  for (let i = 0; i < rawHeaders.length; i += 2) {
+    const name = rawHeaders[i] as string
+    if (name.length === 'accept'.length && isEventStream(rawHeaders[i + 1])) return false
+    if (name.length === mcpSessionHeader.length && name.toLowerCase() === mcpSessionHeader)
+      return false
+  }
+  return true
+}
 
 /**
  * The sessions that a request names, the most specific first. `cookie` is the name of the session

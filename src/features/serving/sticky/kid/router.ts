@@ -16,6 +16,7 @@ import {
   isEngineIo,
   isEngineIoHandshake,
   isLongPollOrStream,
+  isSessionless,
   mayOpenSession,
   type RequestHead,
   type Session,
@@ -71,6 +72,7 @@ export class SessionRouter implements RequestRouter {
     response: ServerResponse,
     source: RequestSource,
   ): Relay | undefined {
+    if (this.#isOrdinary(request, response, source)) return undefined
     const route = this.#findRoute(request, source)
     if (route === undefined) return undefined
     if (route.isInTunnel && !this.#acknowledgeHttp1(route)) return () => source.socket.destroy()
@@ -120,6 +122,16 @@ export class SessionRouter implements RequestRouter {
       })
       relayStream(stream, headers, target)
     }
+  }
+
+  /** Whether a request has nothing to do with sessions, and so needs no route. */
+  #isOrdinary(request: IncomingMessage, response: ServerResponse, source: RequestSource): boolean {
+    return (
+      this.#cookieName === undefined &&
+      response.socket !== null &&
+      isSessionless(request) &&
+      slotOf(source.kid)?.isAdopted !== true
+    )
   }
 
   /** Undefined for warm-up requests, and in an app that forks. */
@@ -175,7 +187,7 @@ export class SessionRouter implements RequestRouter {
   #serveLocally(route: SessionRoute, response: ServerResponse | ServerHttp2Stream): undefined {
     if (route.isInTunnel) this.#trackLocalRequest(route, response)
     if (route.isOwnedLocally && isLongPollOrStream(route.head)) this.#markStream(route, response)
-    // Most requests end here. Watching a response costs about 1% of the smallest request.
+    // Watching a response costs about 1% of the smallest request.
     if (this.#cookieName !== undefined || route.isOwnedLocally || mayOpenSession(route.head))
       watchResponse(response, route.head, this.#cookieName, this.#responseObserver, route)
     return undefined
