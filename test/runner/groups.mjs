@@ -7,7 +7,7 @@ import { createHash } from 'node:crypto'
 
 /** These tests count the open resources of their process, so each needs its own. */
 const isolatedPaths =
-  /^(system\/|parent\/server\/open-listeners|features\/(serving\/(listeners\/socket-activation\/adopt|http\/apps)|operations\/service\/notify))/
+  /^(system\/|parent\/server\/open-listeners|features\/(serving\/(listeners\/socket-activation\/adopt|http\/(apps|upgrade\.))|operations\/service\/notify))/
 
 const otherFiles = { name: 'other', processes: 4 }
 
