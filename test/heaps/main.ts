@@ -37,7 +37,7 @@ function findViolation(shape: string, outcome: Outcome, underNode: Outcome): str
   const leakName = leaks[shape]?.leak.name
   if (leakName === undefined && underNode.hasAborted) return undefined
   if (outcome.hasAborted) return 'a kid has aborted'
-  if (outcome.lostCount > 0) return 'requests were lost'
+  if (outcome.lostCount > 0) return `requests were lost: ${[...new Set(outcome.errors)]}`
   if (leakName === undefined)
     return outcome.replacedCount > 0 ? 'a kid was replaced' : outcome.findings[0]
   const isNamed = outcome.findings.some((line) => line.includes(leakName))

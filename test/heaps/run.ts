@@ -29,6 +29,7 @@ export interface Outcome {
   readonly findings: readonly string[]
   readonly requestCount: number
   readonly lostCount: number
+  readonly errors: readonly string[]
   readonly slowestMs: number
   readonly outputTail: string
 }
@@ -69,6 +70,7 @@ export async function runShape({ shape, mode, node, heapMb }: Run): Promise<Outc
       findings: server.lines(/is running out of heap/),
       requestCount: clients.endedCount,
       lostCount: clients.failedCount,
+      errors: clients.errors,
       slowestMs,
       outputTail: server.outputTail,
     }

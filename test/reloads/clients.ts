@@ -11,6 +11,8 @@ export class Clients {
   /** Requests that got no complete response with status 200. */
   failedCount = 0
   endedCount = 0
+  /** Why requests got no response at all. */
+  readonly errors: string[] = []
 
   constructor(port: number) {
     this.#port = port
@@ -24,7 +26,11 @@ export class Clients {
         response.on('close', () => resolve(response.complete && response.statusCode === 200))
       })
       const timer = setTimeout(() => request.destroy(new Error('timeout')), timeoutMs)
-      request.on('error', () => resolve(false)).on('close', () => clearTimeout(timer))
+      request.on('close', () => clearTimeout(timer))
+      request.on('error', ({ message }) => {
+        this.errors.push(`${message} on a ${request.reusedSocket ? 'reused' : 'new'} connection`)
+        resolve(false)
+      })
     }).then((isGood) => {
       this.endedCount++
       if (!isGood) this.failedCount++
