@@ -200,6 +200,24 @@ test('handler error: is logged with its likely cause, and a client abort only at
   for (const [handler, line] of table) t.match((await serve(t, handler)).lines.join(), line)
 })
 
+test("handlers: a client's reset that an iterator throws is logged only at level debug", async (t) => {
+  const foreignReset = Object.assign(new Error('read ECONNRESET'), { code: 'ECONNRESET' })
+  for (const [rethrow, level] of [
+    [(error: unknown) => error, 'debug'],
+    [() => foreignReset, 'error'],
+  ] as const) {
+    const { client, lines, events } = await serve(t, async (socket) => {
+      await socket.toArray().catch((error) => Promise.reject(rethrow(error)))
+    })
+    client.resetAndDestroy()
+    await waitUntil(() => events.includes('closed'), 'the socket to close')
+    t.same(
+      lines.map((line) => line.split(':')[0]),
+      [level],
+    )
+  }
+})
+
 test('isClientAbortError: needs both an AbortError and a client that has gone', async (t) => {
   const abortError = Object.assign(new Error('aborted'), { name: 'AbortError' })
   const [aborted, live] = [{ gone: AbortSignal.abort() }, { gone: new AbortController().signal }]

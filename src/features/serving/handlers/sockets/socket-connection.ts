@@ -308,7 +308,10 @@ export class SocketConnection implements ServedConnection, SocketOwner {
   }
 
   #onHandlerError(error: unknown, origin: ErrorOrigin): void {
-    if (isClientAbortError(error, this.#kid))
+    // An async iterator or a pipeline passes the socket's own ECONNRESET on to the handler.
+    const { errored, clientHasEnded } = this.socket
+    const isReset = errored !== null && error === errored && clientHasEnded
+    if (isReset || isClientAbortError(error, this.#kid))
       this.#logDebug(
         this.#kid,
         'preforkd.handler.aborted',
