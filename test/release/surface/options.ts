@@ -166,7 +166,8 @@ function sampleValues(name: string, takes: string): unknown[] {
 
 /** The resolved value of an option. Some options are merged into other fields. */
 function resolvedValue(name: string, options: Options): string {
-  if (name in options) return formatValue(options[name as keyof Options])
+  // The deprecated copies of `serves` are not enumerable, and must not hide it.
+  if (Object.keys(options).includes(name)) return formatValue(options[name as keyof Options])
   const { serves, fixed, minSpare, hooks } = options
   return formatValue({ serves, fixed, minSpare, hooks })
 }
