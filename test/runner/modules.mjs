@@ -19,6 +19,8 @@ const { outputFiles } = await build({
   format: 'esm',
   platform: 'node',
   target: 'node20',
+  // For `npm run suite -- coverage`.
+  sourcemap: process.env.NODE_V8_COVERAGE ? 'external' : false,
   logLevel: 'warning',
   write: false,
 })
