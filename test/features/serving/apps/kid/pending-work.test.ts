@@ -219,7 +219,9 @@ test('OutboundSockets: a Unix socket counts as pending work from a write until t
   restoreProperties(t, Socket.prototype)
   const sockets = new OutboundSockets()
   const awaitedPaths = () =>
-    sockets.socketsAwaitingResponse(false).flatMap((each) => sockets.pathOf(each) ?? [])
+    sockets
+      .socketsAwaitingResponse(false, findReferencedHandles())
+      .flatMap((each) => sockets.pathOf(each) ?? [])
   const path = `${shortTempDirectory(t)}/s`
   const open = await listen(t, { path })
   const [{ client, peer }, subscription] = [await open(), await open()]
@@ -251,7 +253,8 @@ test('OutboundSockets: a TCP socket counts as pending work for 3 s after an unan
   const { client, peer } = await (await listen(t, { port: 0, host: '127.0.0.1' }))()
   const clock = new FakeClock(t)
   const counts: number[] = []
-  const count = () => counts.push(sockets.socketsAwaitingResponse(false).length)
+  const count = () =>
+    counts.push(sockets.socketsAwaitingResponse(false, findReferencedHandles()).length)
   await sendTo(client.resume())
   count()
   await Promise.all([sendTo(peer), once(client, 'data')])
@@ -267,7 +270,11 @@ test('OutboundSockets: a TCP socket counts as pending work for 3 s after an unan
   await once(client.destroy(), 'close')
   await once(client.connect(remotePort as number, '127.0.0.1'), 'connect')
   await sendTo(client.resume())
-  t.equal(sockets.socketsAwaitingResponse(false).length, 1, 'also after a reconnect')
+  t.equal(
+    sockets.socketsAwaitingResponse(false, findReferencedHandles()).length,
+    1,
+    'also after a reconnect',
+  )
   t.equal(client._write, _write, 'which adds no further wrapper')
 })
 
@@ -277,7 +284,7 @@ test('OutboundSockets: a new connection counts as pending work until its greetin
   const open = await listen(t, { port: 0, host: '127.0.0.1' })
   const [greeted, unused] = [await open(), await open()]
   for (const { client } of [greeted, unused]) client.resume()
-  const count = () => sockets.socketsAwaitingResponse(false).length
+  const count = () => sockets.socketsAwaitingResponse(false, findReferencedHandles()).length
   const counts = [count()]
   await Promise.all([sendTo(greeted.peer), once(greeted.client, 'data')])
   counts.push(count())
@@ -385,23 +392,25 @@ test("ChildProcesses: lists running, ref'd children, but no cluster workers", as
   spawn('/nonexistent').on('error', () => {})
   const child = start()
   await new Promise((resolve) => process.nextTick(resolve))
-  t.match(children.listPending(anyTime), [
+  t.match(children.listPending(anyTime, findReferencedHandles()), [
     { isBackground: true, isDueAfterDeadline: true },
     { description: 'the child process cat', isDueAfterDeadline: false },
   ])
-  t.match(children.listPending({ ...anyTime, childrenStartedSince: never }), [
-    { isBackground: true },
-    { isBackground: false, isDueAfterDeadline: true },
-  ])
+  t.match(
+    children.listPending({ ...anyTime, childrenStartedSince: never }, findReferencedHandles()),
+    [{ isBackground: true }, { isBackground: false, isDueAfterDeadline: true }],
+  )
   t.strictSame(
     [anyTime, afterSignal].map(
-      (scope) => children.listPending(scope).filter((each) => !each.isBackground).length,
+      (scope) =>
+        children.listPending(scope, findReferencedHandles()).filter((each) => !each.isBackground)
+          .length,
     ),
     [1, 2],
   )
   child.stdin.end()
   await once(child, 'close')
-  t.equal(children.listPending(anyTime).length, 1)
+  t.equal(children.listPending(anyTime, findReferencedHandles()).length, 1)
 })
 
 test('ChildProcesses: forgets a child that has exited while its output stays open', async (t) => {
@@ -411,8 +420,15 @@ test('ChildProcesses: forgets a child that has exited while its output stays ope
   channel('child_process').publish({ process: child })
   await nextTurn()
   child.emit('exit')
-  t.equal(children.listPending(anyTime).length, 1, 'its output may still arrive')
-  await waitUntil(() => children.listPending(anyTime).length === 0, 'the end of the grace period')
+  t.equal(
+    children.listPending(anyTime, findReferencedHandles()).length,
+    1,
+    'its output may still arrive',
+  )
+  await waitUntil(
+    () => children.listPending(anyTime, findReferencedHandles()).length === 0,
+    'the end of the grace period',
+  )
 })
 
 test('watchOutboundConnects: reports a connection that is pending or has failed', async (t) => {

@@ -5,7 +5,7 @@ import cluster from 'node:cluster'
 import { subscribe } from 'node:diagnostics_channel'
 import type { PendingWorkScope } from '../../../../../kid/lifecycle/feature.js'
 import type { PendingItem } from '../../../../../kid/lifecycle/unfinished-work.js'
-import { findReferencedHandles } from './handles.js'
+import type { Handles } from './handles.js'
 
 /** How long after its exit a child's output may take to arrive. A grandchild may hold the pipe. */
 const outputGraceMs = 100
@@ -31,9 +31,10 @@ export class ChildProcesses {
   }
 
   /** The ref'd children. After the signal any of them may be running a job. */
-  listPending({ childrenStartedSince, includesBackground }: PendingWorkScope): PendingItem[] {
-    if (this.#startTimeByChild.size === 0) return []
-    const referenced = findReferencedHandles()
+  listPending(
+    { childrenStartedSince, includesBackground }: PendingWorkScope,
+    referenced: Handles,
+  ): PendingItem[] {
     return [...this.#startTimeByChild]
       .filter(([child]) => referenced.has(child) || (child.exitCode ?? child.signalCode) !== null)
       .map(([child, startedAt]) => {

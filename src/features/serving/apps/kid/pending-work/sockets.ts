@@ -6,7 +6,7 @@
 
 import { Socket } from 'node:net'
 import { performance } from 'node:perf_hooks'
-import { findReferencedHandles } from './handles.js'
+import type { Handles } from './handles.js'
 
 /**
  * TCP_INFO cannot order a read and a write within one tick of the kernel's clock. Such a write may
@@ -55,9 +55,8 @@ export class OutboundSockets {
   }
 
   /** The sockets that have received nothing since the app's last write, if that still counts. */
-  socketsAwaitingResponse(includesBackground: boolean): Socket[] {
+  socketsAwaitingResponse(includesBackground: boolean, referenced: Handles): Socket[] {
     const since = performance.now() - recentWriteMs
-    const referenced = findReferencedHandles()
     return [...this.#sockets]
       .filter(([socket]) => referenced.has(socket))
       .filter(([socket]) => includesBackground || !this.#subscriptionSockets.has(socket))

@@ -14,7 +14,7 @@ import {
   type OutboundConnection,
 } from '../../system/awaited-responses.js'
 import { ChildProcesses } from './child-processes.js'
-import { findReferencedHandles } from './handles.js'
+import { findReferencedHandles, type Handles } from './handles.js'
 import { OutboundRequests } from './requests.js'
 import { OutboundSockets } from './sockets.js'
 import { PendingTimers } from './timers.js'
@@ -78,11 +78,12 @@ export class PendingWork implements AppWork {
     const [wasBusy, isBusy] = [this.#wasBusy, busyShare > minBusyCpuShare]
     this.#wasBusy = isBusy
     if (this.#wasWorking) this.#lastWorkAt = performance.now()
+    const referenced = findReferencedHandles()
     const pending: PendingItem[] = [
       ...listLoopRequests(),
-      ...this.#listAwaitedResponses(startedAt, scope.includesBackground),
+      ...this.#listAwaitedResponses(startedAt, scope.includesBackground, referenced),
       ...this.#timers.listPending(scope, Math.max(scope.lastClientAt, this.#lastWorkAt)),
-      ...this.#children.listPending(scope),
+      ...this.#children.listPending(scope, referenced),
       ...this.#workers.listPending(scope),
     ].filter(({ count }) => count > 0)
     this.#wasWorking = pending.some(isAwaitedWork)
@@ -94,12 +95,16 @@ export class PendingWork implements AppWork {
   }
 
   /** The connections that were already waiting at startup are background work. */
-  #listAwaitedResponses(since: number, includesBackground: boolean): PendingItem[] {
-    const allPeers = this.#peersAwaitingResponse(since, true)
+  #listAwaitedResponses(
+    since: number,
+    includesBackground: boolean,
+    referenced: Handles,
+  ): PendingItem[] {
+    const allPeers = this.#peersAwaitingResponse(since, true, referenced)
     const awaitedPeers =
       includesBackground || allPeers.length === 0
         ? allPeers
-        : this.#peersAwaitingResponse(since, false)
+        : this.#peersAwaitingResponse(since, false, referenced)
     const describe = (peer: string) => ({ description: `a response from ${peer}`, count: 1 })
     return [
       ...awaitedPeers.map(describe),
@@ -110,13 +115,16 @@ export class PendingWork implements AppWork {
   }
 
   /** The event loop has read all data that arrived before `since`. */
-  #peersAwaitingResponse(since: number, includesBackground: boolean): string[] {
+  #peersAwaitingResponse(
+    since: number,
+    includesBackground: boolean,
+    referenced: Handles,
+  ): string[] {
     const { allSockets } = this.#sockets
-    const referenced = findReferencedHandles()
     const unreferencedKeys = new Set(
       connectionsOf(allSockets.filter((socket) => !referenced.has(socket))).map(connectionKey),
     )
-    const written = this.#sockets.socketsAwaitingResponse(includesBackground)
+    const written = this.#sockets.socketsAwaitingResponse(includesBackground, referenced)
     const byTraffic = [
       ...findConnectionsAwaitingResponse(since).filter(
         (each) => !unreferencedKeys.has(connectionKey(each)),
