@@ -2,9 +2,6 @@
 
 import type { CloseReason } from '../../protocol/close-reasons.js'
 
-/** A request that waited this long closes its connection, even if the client is remote. */
-export const longWaitMs = 200
-
 /** The facts about a kid that apply to all its connections. */
 export interface KidParkingState {
   readonly isDraining: boolean
@@ -24,29 +21,21 @@ export interface ConnectionFacts {
   readonly parking: KidParkingState
 }
 
-export interface RequestFacts {
-  /** `keepAliveTimeout` is off. */
-  readonly isKeepAliveDisabled: boolean
-  /** How long the request waited behind others while another kid had room. */
-  readonly waitedMs: number
-  /** The client is a local proxy, and the kid keeps enough of its idle connections already. */
-  readonly exceedsProxyLimit: boolean
-}
-
-/** The first reason that applies, or undefined if the connection stays open. */
+/**
+ * The first reason that applies to any response on a connection, or undefined if it may stay open.
+ * `isKeepAliveDisabled`: `keepAliveTimeout` is off.
+ */
 export function closeReason(
   { isDetached, parking: kid }: ConnectionFacts,
-  request: RequestFacts,
+  isKeepAliveDisabled = false,
 ): CloseReason | undefined {
   if (kid.isDraining) return 'drain'
-  if (request.isKeepAliveDisabled) return 'disabled'
+  if (isKeepAliveDisabled) return 'disabled'
   if (kid.isRebalancing) return 'rebalance'
   if (isDetached) return 'detached'
   if (kid.isStopping) return 'stopping'
   if (kid.isNearParkedLimit) return 'parkedLimit'
   if (kid.isOverfull) return 'overfull'
-  if (request.waitedMs >= longWaitMs) return 'longWait'
-  if (request.exceedsProxyLimit) return 'proxyLimit'
   return undefined
 }
 

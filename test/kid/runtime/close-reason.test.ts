@@ -12,14 +12,15 @@ const calm = {
   isStopping: false,
   isNearParkedLimit: false,
   isOverfull: false,
-  waitedMs: 199,
-  exceedsProxyLimit: false,
 }
 
 function decide(changes: Partial<typeof calm>) {
   const facts = { ...calm, ...changes }
   const connection = { isDetached: facts.isDetached, parking: facts }
-  return { reason: closeReason(connection, facts), canPark: canPark(connection) }
+  return {
+    reason: closeReason(connection, facts.isKeepAliveDisabled),
+    canPark: canPark(connection),
+  }
 }
 
 /** In order of precedence. */
@@ -31,8 +32,6 @@ const table: [CloseReason, Partial<typeof calm>, canPark: boolean][] = [
   ['stopping', { isStopping: true }, false],
   ['parkedLimit', { isNearParkedLimit: true }, false],
   ['overfull', { isOverfull: true }, false],
-  ['longWait', { waitedMs: 200 }, true],
-  ['proxyLimit', { exceedsProxyLimit: true }, true],
 ]
 
 test('closeReason: a connection stays open if no reason applies', async (t) => {
@@ -48,8 +47,5 @@ for (const [index, [reason, facts, canPark]] of table.entries()) {
 }
 
 test('closeReasons: keep their order, because other releases count them by position', async (t) => {
-  t.strictSame(
-    closeReasons,
-    table.map(([reason]) => reason),
-  )
+  t.strictSame(closeReasons, [...table.map(([reason]) => reason), 'longWait', 'proxyLimit'])
 })

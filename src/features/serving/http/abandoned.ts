@@ -3,32 +3,21 @@
  * has stopped working on it.
  */
 
-import { EventEmitter } from 'node:events'
 import type { ServerResponse } from 'node:http'
 import type { AppTask } from '../../../kid/runtime/abandoned-work.js'
 import { isPromise } from '../../../kid/runtime/handler/promise.js'
+import { http2StreamOf } from './http2-stream-of.js'
 
 /** Stored on the response, because a WeakMap would cost more in garbage collection. */
 const appPromiseKey = Symbol('preforkd.promise')
 const listenersBeforeKey = Symbol('preforkd.listenersBefore')
 const ownListenerKey = Symbol('preforkd.ownListener')
 
-/**
- * A response with the state recorded when the app received it. In HTTP/2, apps also listen on its
- * `stream`.
- */
+/** A response with the state recorded when the app received it. */
 type TrackedResponse = ServerResponse & {
-  readonly stream?: unknown
   [appPromiseKey]?: PromiseLike<unknown>
   [listenersBeforeKey]?: number
   [ownListenerKey]?: () => void
-}
-
-/** With HTTP/1, `stream` may be the app's own property. Total.js defines such a method. */
-function http2StreamOf(response: TrackedResponse): EventEmitter | undefined {
-  return response.req.httpVersionMajor === 2 && response.stream instanceof EventEmitter
-    ? response.stream
-    : undefined
 }
 
 /** Adds a `close` listener to a response, marked so that it is not counted as one of the app's. */

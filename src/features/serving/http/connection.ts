@@ -21,9 +21,9 @@ import { IsolatedRequest } from './isolated-request.js'
 import { KeepAlive, type ServerKeepAlive } from './keep-alive.js'
 import { ClientProgress } from './limits/client-progress.js'
 import { type ObservedHttpRequest, observeRequest } from './observed-request.js'
-import { isRequestComplete, isSafeMethod, validateRequestHead } from './request-headers.js'
+import { isRequestComplete, validateRequestHead } from './request-headers.js'
 import type { Relay, RequestRouter, RequestSource } from './request-router.js'
-import { dispatchRequest } from './requests.js'
+import { dispatchRequest, type EmitRequest } from './requests.js'
 import { ConnectionResponses, isFlushed, type Response } from './responses.js'
 
 /**
@@ -130,40 +130,39 @@ export class HttpConnection implements QueueOwner, RequestSource {
   // Requests.
 
   /**
-   * Handles a new request. `dispatch` passes it to the app, now or when a slot is free. Requests
-   * after a `Connection: close` response are ignored, and invalid ones are rejected.
+   * Handles a new request. `emit` passes it to the app, now or when a slot is free. Requests after a
+   * `Connection: close` response are ignored, and invalid ones are rejected.
+   *
+   * Every request runs this, so it creates no closure: V8 would allocate the captured variables
+   * even on the paths that do not use it.
    */
-  handleRequest(request: IncomingMessage, response: Response, dispatch: () => boolean): void {
+  handleRequest(request: IncomingMessage, response: Response, emit: EmitRequest): void {
     // Node.js may emit `request` after `checkContinue` for the same request.
     if (this.#responses.has(response)) {
-      dispatchRequest(response, dispatch)
+      dispatchRequest(request, response, emit)
       return
     }
     if (this.isClosing || this.#isolatedRequest?.acceptsRequest(request, response) === false) return
     const now = performance.now()
-    this.#cachedRequestTime = now
     if (this.#context !== undefined) this.#context.requestStartedAt = now
-    const error = validateRequestHead(request)
     this.#isStream = false
-    const relay =
-      error === undefined
-        ? this.#serverState.router?.routeRequest(request, response, this)
-        : undefined
-    const observed = relay === undefined ? observeRequest(response, now, this.kid) : undefined
+    const error = validateRequestHead(request)
     if (error !== undefined) {
-      onResponseClose(response, () => observed?.end(this.#fallbackStatus))
-      this.socket.emit('error', error)
+      this.#rejectRequest(response, error, now)
       return
     }
+    const relay = this.#serverState.router?.routeRequest(request, response, this)
+    const observed = relay === undefined ? observeRequest(response, now, this.kid) : undefined
+    this.#cachedRequestTime = now
     this.clientProgress.markRequestReceived(now)
     this.queue.onRequest()
     if (relay === undefined) this.#slot.checkClient(this.queue, now)
     this.#keepAlive.onRequest(request, response, this.kid)
     this.#responses.latestResponse = response
     this.#isRelayed = relay !== undefined
-    if (relay !== undefined) this.#startRelay(relay, response, dispatch)
+    if (relay !== undefined) this.#startRelay(relay, request, response, emit)
     else {
-      this.#dispatchWithSlot(response, dispatch)
+      this.queue.addRequest(request, response, emit)
       // Fast path: most requests are answered synchronously.
       if (this.clientProgress.phase === 'idle' || (response._last === true && isFlushed(response)))
         observed?.end(this.#fallbackStatus, this.#cachedRequestTime)
@@ -175,8 +174,14 @@ export class HttpConnection implements QueueOwner, RequestSource {
     this.#cachedRequestTime = undefined
   }
 
+  #rejectRequest(response: Response, error: Error, now: number): void {
+    const observed = observeRequest(response, now, this.kid)
+    onResponseClose(response, () => observed?.end(this.#fallbackStatus))
+    this.socket.emit('error', error)
+  }
+
   /** Hands a request to another kid, which also records it. The relay may give it back. */
-  #startRelay(relay: Relay, response: Response, dispatch: () => boolean): void {
+  #startRelay(relay: Relay, request: IncomingMessage, response: Response, emit: EmitRequest): void {
     this.#closeAfterIfNeeded(response)
     this.#awaitResponse(response, undefined)
     relay(() => {
@@ -184,7 +189,7 @@ export class HttpConnection implements QueueOwner, RequestSource {
       const observed = observeRequest(response, performance.now(), this.kid)
       response.once('close', () => observed?.end(this.#fallbackStatus))
       this.#responses.addOpenResponse(response)
-      this.#dispatchWithSlot(response, dispatch)
+      this.queue.addRequest(request, response, emit)
     })
   }
 
@@ -193,17 +198,14 @@ export class HttpConnection implements QueueOwner, RequestSource {
     if (releasesSlot) this.queue.releaseAfterDispatch()
   }
 
-  #dispatchWithSlot(response: Response, dispatch: () => boolean): void {
-    this.queue.recordMethodSafety(isSafeMethod(response.req.method))
-    this.queue.runWithSlot(() => {
-      // The client disconnected or was rejected during the wait. The app never sees the request, so
-      // do not wait for it to end.
-      if (!this.socket.writable) this.#responses.deleteOpenResponse(response)
-      else {
-        this.#closeAfterIfNeeded(response)
-        dispatchRequest(response, dispatch)
-      }
-    })
+  dispatch(request: IncomingMessage, response: Response, emit: EmitRequest): void {
+    // The client disconnected or was rejected during the wait. The app never sees the request, so
+    // do not wait for it to end.
+    if (!this.socket.writable) this.#responses.deleteOpenResponse(response)
+    else {
+      this.#closeAfterIfNeeded(response)
+      dispatchRequest(request, response, emit)
+    }
   }
 
   #closeAfterIfNeeded(response: Response): void {
@@ -269,11 +271,10 @@ export class HttpConnection implements QueueOwner, RequestSource {
    */
   switchProtocol(begin: () => void, relay?: Relay): void {
     this.clientProgress.markUpgraded()
-    this.queue.recordMethodSafety(true)
     const serveHere = () =>
       this.queue.runWithSlot(() => {
         if (this.socket.writable) begin()
-      })
+      }, true)
     if (relay === undefined) serveHere()
     else relay(serveHere)
   }

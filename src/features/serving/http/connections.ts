@@ -50,6 +50,8 @@ export class HttpConnections implements SharedServerState {
   readonly proxies = new ProxyConnections()
   readonly #server: Server
   readonly #openConnections = new ArraySet<Connection>()
+  /** That of the latest connection. */
+  #parking: Parking | undefined
   #tickTimer: NodeJS.Timeout | undefined
   /** Until then, a draining kid keeps idle connections open. */
   #graceEndsAt = Number.POSITIVE_INFINITY
@@ -96,7 +98,7 @@ export class HttpConnections implements SharedServerState {
   /** Tracks a connection until its socket closes. */
   #addConnection(socket: Socket, kid: Kid): HttpConnection {
     const slot = resolveSlot(kid)
-    this.#subscribeToKid(kid, slot.parking)
+    if (slot.parking !== this.#parking) this.#subscribeToKid(kid, slot.parking)
     const connection = new HttpConnection(socket, kid, slot, this)
     const taggedSocket = socket as TaggedSocket
     taggedSocket[httpConnectionKey] = connection
@@ -147,9 +149,10 @@ export class HttpConnections implements SharedServerState {
 
   /**
    * Subscribes to the kid's events. All `kid` objects stand for the same process, but warm-up
-   * requests have no slot, so this runs for every connection.
+   * requests have no slot, and so a `parking` of their own.
    */
   #subscribeToKid(kid: Kid, parking: Parking): void {
+    this.#parking = parking
     if (!this.limits.given.includes('drainGrace')) parking.onUnpark(this.#endDrainGrace)
     parking.onExcess(this.#closeExcessConnections)
     parking.onDrainPoll(this.#closeIdleConnections)

@@ -1,8 +1,9 @@
 /** Tells how a response has ended: in full, destroyed by the app, or for some other reason. */
 
 import type { ServerResponse } from 'node:http'
-import type { Http2ServerResponse, Http2Stream } from 'node:http2'
+import type { Http2Stream } from 'node:http2'
 import type { Socket } from 'node:net'
+import { http2StreamOf } from './http2-stream-of.js'
 
 /** The errors with which Node.js destroys a socket because of its client. */
 const clientErrorPattern =
@@ -10,12 +11,6 @@ const clientErrorPattern =
 
 const destroyedByAppKey = Symbol('preforkd.destroyedByApp')
 type MarkedStream = Http2Stream & { [destroyedByAppKey]?: true }
-
-function http2StreamOf(response: ServerResponse): MarkedStream | undefined {
-  return response.req.httpVersionMajor === 2
-    ? (response as unknown as Http2ServerResponse).stream
-    : undefined
-}
 
 /**
  * Call this on a stream's `aborted` event. After a client's RST_STREAM, Node.js emits it before it
@@ -35,7 +30,7 @@ export function isResponseComplete(response: ServerResponse): boolean {
 
 /** Call this when an incomplete response has closed. */
 export function wasDestroyedByApp(response: ServerResponse, socket: Socket | undefined): boolean {
-  const stream = http2StreamOf(response)
+  const stream: MarkedStream | undefined = http2StreamOf(response)
   if (stream !== undefined) return stream[destroyedByAppKey] === true
   if (socket === undefined) return Boolean(response.errored)
   const { clientHasEnded = socket.readableEnded, wasDropped = false } = socket as {

@@ -1,17 +1,22 @@
 /** Holds back the requests of an HTTP/1 connection until the connection has a slot. */
 
 import { AsyncResource } from 'node:async_hooks'
+import type { IncomingMessage } from 'node:http'
 import type { Socket } from 'node:net'
 import type { WorkV2 } from '../../../kid/runtime/compat/slot-v2.js'
 import type { Slot, Work } from '../../../kid/runtime/contract.js'
+import { isSafeMethod } from './request-headers.js'
 import { RequestWait } from './request-wait.js'
-import type { ConnectionResponses } from './responses.js'
+import type { EmitRequest } from './requests.js'
+import type { ConnectionResponses, Response } from './responses.js'
 
 /** The connection that a queue works for. */
 export interface QueueOwner {
   readonly socket: Socket
   /** Whether the response to the latest request has started. */
   readonly hasResponse: boolean
+  /** Passes a request to the app. */
+  dispatch(request: IncomingMessage, response: Response, emit: EmitRequest): void
   /** Called after the queued requests have reached the app. */
   onDispatched(): void
   /** See `Work`. */
@@ -29,7 +34,11 @@ export class DispatchQueue implements WorkV2 {
   readonly #owner: QueueOwner
   readonly #slot: Slot
   readonly #responses: ConnectionResponses
-  /** Callbacks that dispatch a request or an Upgrade. */
+  /** The request that is asking for a slot right now. Most get one at once, and need no callback. */
+  #request: IncomingMessage | undefined
+  #response: Response | undefined
+  #emit: EmitRequest | undefined
+  /** Callbacks that dispatch any other request, or an Upgrade. */
   readonly #pendingDispatches: (() => void)[] = []
   #releasesAfterDispatch = false
 
@@ -48,22 +57,46 @@ export class DispatchQueue implements WorkV2 {
     if (this.state === 'over') this.requestWait = undefined
   }
 
-  /** Records whether the method of a request is safe. Call it before `runWithSlot`. */
-  recordMethodSafety(isSafe: boolean): void {
-    this.isSafe = isSafe && (this.isSafe || this.state === 'over')
+  /** Dispatches a request now, or when a slot is free. */
+  addRequest(request: IncomingMessage, response: Response, emit: EmitRequest): void {
+    const isSafe = isSafeMethod(request.method)
+    if (this.state !== 'over' || this.#pendingDispatches.length > 0) {
+      this.runWithSlot(this.#dispatchCallback(request, response, emit), isSafe)
+      return
+    }
+    this.isSafe = isSafe
+    this.#request = request
+    this.#response = response
+    this.#emit = emit
+    this.#slot.acquire(this)
+    if (this.#request === undefined) return
+    this.#request = this.#response = this.#emit = undefined
+    this.#pendingDispatches.push(this.#dispatchCallback(request, response, emit))
+    this.#onQueued()
   }
 
-  /** Runs a callback now, or when a slot is free. */
-  runWithSlot(dispatch: () => void): void {
+  #dispatchCallback(request: IncomingMessage, response: Response, emit: EmitRequest): () => void {
+    return () => this.#owner.dispatch(request, response, emit)
+  }
+
+  /** Runs a callback now, or when a slot is free. `isSafe`: whether its method is safe. */
+  runWithSlot(dispatch: () => void, isSafe: boolean): void {
+    this.isSafe = isSafe && (this.isSafe || this.state === 'over')
     this.#pendingDispatches.push(dispatch)
     if (this.state === 'runs') this.begin()
     else if (this.state === 'over') this.#slot.acquire(this)
+    this.#onQueued()
+  }
+
+  /** Does nothing if the latest callback has run already. */
+  #onQueued(): void {
     if (this.state !== 'waits') return
+    const queue = this.#pendingDispatches
     this.#responses.areQueued = true
     // The callback will run when another request ends, and must not inherit that request's
     // AsyncLocalStorage context.
-    this.#pendingDispatches[this.#pendingDispatches.length - 1] = AsyncResource.bind(dispatch)
-    if (this.#pendingDispatches.length === 1) this.#startWaiting()
+    queue.push(AsyncResource.bind(queue.pop() as () => void))
+    if (queue.length === 1) this.#startWaiting()
   }
 
   #startWaiting(): void {
@@ -79,10 +112,16 @@ export class DispatchQueue implements WorkV2 {
 
   /** Called when a slot has been assigned. */
   begin(): void {
-    this.#stopWaiting()
-    // `pop` is the same as `shift` for a single entry, and much cheaper.
-    const queue = this.#pendingDispatches
-    while (queue.length > 0) (queue.length === 1 ? queue.pop() : queue.shift())?.()
+    const request = this.#request
+    if (request === undefined) {
+      this.#stopWaiting()
+      while (this.#pendingDispatches.length > 0) this.#pendingDispatches.shift()?.()
+    } else {
+      const response = this.#response as Response
+      const emit = this.#emit as EmitRequest
+      this.#request = this.#response = this.#emit = undefined
+      this.#owner.dispatch(request, response, emit)
+    }
     if (this.#releasesAfterDispatch) this.release()
     this.#releasesAfterDispatch = false
     this.#owner.onDispatched()

@@ -5,7 +5,7 @@
 
 import type { IncomingHttpHeaders, ServerHttp2Session, ServerHttp2Stream } from 'node:http2'
 import type { Socket } from 'node:net'
-import { closeReason, type RequestFacts } from '../../../kid/runtime/close-reason.js'
+import { closeReason } from '../../../kid/runtime/close-reason.js'
 import { resolveSlot } from '../../../kid/runtime/compat/older-kid.js'
 import type { ConnectionActivity, ResponseKind, Slot } from '../../../kid/runtime/contract.js'
 import { afterNextPollPhase } from '../../../kid/runtime/handler/after-poll.js'
@@ -27,13 +27,6 @@ const maxStreamId = 2 ** 31 - 1
 const noErrorCode = 0
 /** How long to wait for the PING ack that confirms the first GOAWAY. */
 const goawayAckTimeoutMs = 1_000
-
-/** A stream's wait is not measured, and `onTick` enforces `keepAliveTimeout`. */
-const streamRequestFacts: RequestFacts = {
-  isKeepAliveDisabled: false,
-  waitedMs: 0,
-  exceedsProxyLimit: false,
-}
 
 /* Each stream needs a slot, like an HTTP/1 request. A connection without streams is parked. */
 export class Http2Connection implements ConnectionActivity {
@@ -111,7 +104,8 @@ export class Http2Connection implements ConnectionActivity {
     const serveLocally = () =>
       request.dispatchWithSlot(() => {
         dispatch()
-        const reason = closeReason(this.#slot, streamRequestFacts)
+        // A stream's wait is not measured, and `onTick` enforces `keepAliveTimeout`.
+        const reason = closeReason(this.#slot)
         if (reason !== undefined) this.#closeForReason(reason)
       })
     const source = { kid: this.#kid, socket: this.socket, markStream: request.markStream }

@@ -1,11 +1,11 @@
 /**
- * The keep-alive of one HTTP/1 connection: detects a reverse proxy, gathers the facts for
- * `closeReason()`, and applies the result to each response.
+ * The keep-alive of one HTTP/1 connection: detects a reverse proxy, and decides for each response
+ * whether it closes the connection.
  */
 
 import type { IncomingMessage } from 'node:http'
 import type { Socket } from 'node:net'
-import { closeReason, longWaitMs, type RequestFacts } from '../../../kid/runtime/close-reason.js'
+import { closeReason } from '../../../kid/runtime/close-reason.js'
 import type { Slot } from '../../../kid/runtime/contract.js'
 import type { Kid } from '../../../kid/runtime/handler/handler.js'
 import type { CloseReason } from '../../../protocol/close-reasons.js'
@@ -17,6 +17,9 @@ import type { ProxyConnections } from './proxy-connections.js'
 import { isRequestComplete } from './request-headers.js'
 import type { ConnectionResponses, Response } from './responses.js'
 
+/** A request that waited this long closes its connection, even if the client is remote. */
+const longWaitMs = 200
+
 /** The keep-alive state that all connections of a server share. */
 export interface ServerKeepAlive {
   readonly limits: HttpLimits
@@ -27,11 +30,7 @@ export interface ServerKeepAlive {
   warnIfKeepAliveIsShort(kid: Kid): void
 }
 
-/** It holds the facts about the latest request itself, which saves an object per request. */
-export class KeepAlive implements RequestFacts {
-  isKeepAliveDisabled = false
-  waitedMs = 0
-  exceedsProxyLimit = false
+export class KeepAlive {
   readonly #server: ServerKeepAlive
   readonly #slot: Slot
   readonly #progress: ClientProgress
@@ -41,6 +40,8 @@ export class KeepAlive implements RequestFacts {
   #isCloseCounted = false
   /** True until the first request is dispatched. */
   #isFirstRequest = true
+  /** Whether the connection counts toward the kid's limit of idle proxy connections. */
+  #hasProxyLimit = false
 
   constructor(
     server: ServerKeepAlive,
@@ -95,24 +96,21 @@ export class KeepAlive implements RequestFacts {
   }
 
   onClose(): void {
-    this.#server.proxies.delete(this.#progress)
+    if (this.#hasProxyLimit) this.#server.proxies.delete(this.#progress)
   }
 
   #findCloseReason(now: number): CloseReason | undefined {
     const { limits, proxies } = this.#server
     const slot = this.#slot
-    this.isKeepAliveDisabled = limits.keepAliveTimeout === 0
-    this.waitedMs = 0
-    this.exceedsProxyLimit = false
     // Measuring prompts the parent and adapts the proxy limit, so skip it if the result is known.
-    const reason = closeReason(slot, this)
+    const reason = closeReason(slot, limits.keepAliveTimeout === 0)
     if (reason !== undefined) return reason
     // Keep-alive did not cause the wait of a connection's first request.
-    if (!this.#isFirstRequest) this.waitedMs = slot.measureWaitMs(now)
-    this.exceedsProxyLimit =
-      this.waitedMs < longWaitMs &&
-      proxies.exceedsProxyLimit(this.#progress, this.waitedMs > 0, slot.parking.maxKids, now)
-    return closeReason(slot, this)
+    const waitedMs = this.#isFirstRequest ? 0 : slot.measureWaitMs(now)
+    if (waitedMs >= longWaitMs) return 'longWait'
+    return this.#hasProxyLimit && proxies.exceedsProxyLimit(waitedMs > 0, slot.parking.maxKids, now)
+      ? 'proxyLimit'
+      : undefined
   }
 
   #closeAfterResponse(response: Response, reason: CloseReason): void {
@@ -130,8 +128,10 @@ export class KeepAlive implements RequestFacts {
     const progress = this.#progress
     const { peerKind } = this.#slot
     progress.hasProxyKeepAlive = peerKind !== 'remote' && limits.isDefaultKeepAlive
-    // A load balancer that uses the PROXY protocol opens one connection per client.
-    if (peerKind === 'local') proxies.add(progress)
+    // A load balancer that uses the PROXY protocol opens one connection per client, and reopening a
+    // TLS connection is expensive.
+    this.#hasProxyLimit = peerKind === 'local' && !('encrypted' in this.#socket)
+    if (this.#hasProxyLimit) proxies.add(progress)
     if (progress.hasProxyKeepAlive) this.#socket.ignoresTimeout = this.#isKeepAliveTimer.bind(this)
     // A local client may also be curl or a health check, which is no reason for a warning.
     if (peerKind === 'proxyProtocol' || (peerKind === 'local' && isForwarded(request.headers)))

@@ -7,12 +7,11 @@ import { createKeepAlivePolicy, shouldCloseAfterResponse } from './keep-alive-po
 import type { ClientProgress } from './limits/client-progress.js'
 
 export class ProxyConnections {
-  /** Plain connections only, because reopening a TLS connection is expensive. */
   readonly #connections = new Set<ClientProgress>()
   readonly #keepAlivePolicy = createKeepAlivePolicy(performance.now())
 
   add(connection: ClientProgress): void {
-    if (!('encrypted' in connection.socket)) this.#connections.add(connection)
+    this.#connections.add(connection)
   }
 
   delete(connection: ClientProgress): void {
@@ -20,16 +19,10 @@ export class ProxyConnections {
   }
 
   /**
-   * Records a request of any client. Returns whether it is from a proxy that has enough other idle
-   * connections to this kid. `kids` is the maximum number of kids.
+   * Records a request on one of the connections. Returns whether the kid has enough other idle
+   * ones.
    */
-  exceedsProxyLimit(
-    connection: ClientProgress,
-    hasWaited: boolean,
-    maxKids: number,
-    now: number,
-  ): boolean {
-    if (!this.#connections.has(connection)) return false
+  exceedsProxyLimit(hasWaited: boolean, maxKids: number, now: number): boolean {
     return shouldCloseAfterResponse(this.#keepAlivePolicy, {
       now,
       hasWaited,

@@ -33,11 +33,17 @@ export function kidOf(request: { readonly socket: Socket }): Kid {
 /** The server events that need a response. */
 const requestEvents = ['request', 'checkContinue', 'checkExpectation']
 
-/** Calls `dispatch`, which returns false if the app has no listener for the request. */
-export function dispatchRequest(response: ServerResponse, dispatch: () => boolean): void {
+/** Emits a request to the app. Returns false if the app has no listener for it. */
+export type EmitRequest = (request: IncomingMessage, response: ServerResponse) => boolean
+
+export function dispatchRequest(
+  request: IncomingMessage,
+  response: ServerResponse,
+  emit: EmitRequest,
+): void {
   try {
     // The app may serve only WebSockets. Without a 404 the client would wait forever.
-    if (dispatch() === false) response.writeHead(404, { 'Content-Length': 0 }).end()
+    if (emit(request, response) === false) response.writeHead(404, { 'Content-Length': 0 }).end()
   } catch (error) {
     failRequest(error, response, 'uncaughtException')
   }
@@ -75,7 +81,9 @@ export function trackListenerPromises(server: Server): void {
   server.removeAllListeners('request')
   for (const listener of listeners) {
     const wrapper = function (this: Server, ...args: Parameters<AppRequestListener>) {
-      const [request, response] = args
+      // Not destructured, which would run an iterator until V8 has optimized this.
+      const request = args[0]
+      const response = args[1]
       // Apps may emit server events themselves, with their own objects.
       if (!isPreforkdRequest(request)) return Reflect.apply(listener, this, args)
       const closeListenersBefore = countCloseListeners(response)

@@ -23,6 +23,8 @@ export function isFlushed(response: ServerResponse): boolean {
   return response.writableEnded && response.writableLength === 0
 }
 
+const noRequests: readonly AbandonedRequest[] = []
+
 export class ConnectionResponses implements ConnectionActivity {
   readonly isSequential = true
   /** The response to the latest request. */
@@ -30,33 +32,43 @@ export class ConnectionResponses implements ConnectionActivity {
   /** Whether their requests wait for a slot, and so have not reached the app. */
   areQueued = false
   /**
-   * Responses that did not end synchronously and are still open, including those whose client has
-   * disconnected, but not those that another kid serves.
+   * The first of the responses that did not end synchronously and are still open. That includes
+   * those whose client has disconnected, but not those that another kid serves.
    */
-  #openResponses: Set<Response> | undefined
+  oldestOpenResponse: Response | undefined
+  /** The others. Only a client that pipelines has any. */
+  #laterOpenResponses: Set<Response> | undefined
   /** Set once the client has disconnected. */
-  #abandonedRequests: AbandonedRequest[] | undefined
-
-  get oldestOpenResponse(): Response | undefined {
-    return this.#openResponses?.values().next().value
-  }
+  #abandonedRequests: readonly AbandonedRequest[] | undefined
 
   /** Whether the connection has seen this response before. */
   has(response: Response): boolean {
-    return response === this.latestResponse || this.#openResponses?.has(response) === true
+    return (
+      response === this.latestResponse ||
+      response === this.oldestOpenResponse ||
+      this.#laterOpenResponses?.has(response) === true
+    )
   }
 
   addOpenResponse(response: Response): void {
-    this.#openResponses ??= new Set()
-    this.#openResponses.add(response)
+    if (this.oldestOpenResponse === undefined) this.oldestOpenResponse = response
+    else {
+      this.#laterOpenResponses ??= new Set()
+      this.#laterOpenResponses.add(response)
+    }
   }
 
   deleteOpenResponse(response: Response): void {
-    this.#openResponses?.delete(response)
+    if (response !== this.oldestOpenResponse) this.#laterOpenResponses?.delete(response)
+    else {
+      this.oldestOpenResponse = this.#laterOpenResponses?.values().next().value
+      this.#laterOpenResponses?.delete(this.oldestOpenResponse as Response)
+    }
   }
 
   clearOpenResponses(): void {
-    this.#openResponses = undefined
+    this.oldestOpenResponse = undefined
+    this.#laterOpenResponses = undefined
   }
 
   /**
@@ -64,6 +76,10 @@ export class ConnectionResponses implements ConnectionActivity {
    * caused the close, or learns of it through `kid.gone`.
    */
   markAbandoned(isNotified: boolean): void {
+    if (this.oldestOpenResponse === undefined) {
+      this.#abandonedRequests = noRequests
+      return
+    }
     this.#abandonedRequests = this.#unfinishedResponses.map(
       (response) => new AbandonedRequest(response, isNotified || response.destroyed),
     )
@@ -81,11 +97,16 @@ export class ConnectionResponses implements ConnectionActivity {
   }
 
   responseKind(): ResponseKind | undefined {
-    return mostDemandingKind([...(this.#openResponses ?? [])].map(responseKindOf))
+    return mostDemandingKind(this.#openResponses.map(responseKindOf))
   }
 
   get #unfinishedResponses(): Response[] {
-    return [...(this.#openResponses ?? [])].filter(({ writableEnded }) => !writableEnded)
+    return this.#openResponses.filter(({ writableEnded }) => !writableEnded)
+  }
+
+  get #openResponses(): Response[] {
+    const oldest = this.oldestOpenResponse
+    return oldest === undefined ? [] : [oldest, ...(this.#laterOpenResponses ?? [])]
   }
 }
 

@@ -66,6 +66,8 @@ export class Connection implements scheduler.ConnectionRecord, Slot, ConnectionE
   isInChangedList = false
 
   readonly listener: KidListener
+  readonly parking: Parking
+  isDetached = false
   /** The connection's descriptor, valid while the connection is open. */
   readonly fd: number | undefined
   /** The protocol's side of the connection. Set by `start`. */
@@ -103,6 +105,7 @@ export class Connection implements scheduler.ConnectionRecord, Slot, ConnectionE
     this.#owner = owner
     this.seq = seq
     this.listener = listener
+    this.parking = owner.parking
     this.fd = fd
   }
 
@@ -137,7 +140,7 @@ export class Connection implements scheduler.ConnectionRecord, Slot, ConnectionE
   // Called by the protocol.
 
   acquire(work: Work): void {
-    const { supportsParking, loop, settings, io } = this.#owner
+    const { supportsParking, loop } = this.#owner
     if (!this.isOpen || !supportsParking) {
       work.begin()
       return
@@ -145,9 +148,14 @@ export class Connection implements scheduler.ConnectionRecord, Slot, ConnectionE
     work.state = 'waits'
     loop.overload.onRequest(this, work)
     loop.requestSlot(this, work)
+    if (work.state === 'waits') this.#startShedTimer(work)
+  }
+
+  /** The parent sheds connections in the backlog after the same time. */
+  #startShedTimer(work: Work): void {
+    const { settings, io } = this.#owner
     const { shedAfter } = settings
-    if (work.state !== 'waits' || shedAfter === undefined) return
-    // The parent sheds connections in the backlog after the same time.
+    if (shedAfter === undefined) return
     work.timer = io
       .setTimeout(() => {
         this.release(work)
@@ -158,7 +166,7 @@ export class Connection implements scheduler.ConnectionRecord, Slot, ConnectionE
 
   /** Called by the loop when the work has been assigned a slot. */
   beginWork(work: Work): void {
-    const { settings, io, loop } = this.#owner
+    const { io, loop } = this.#owner
     if (work.timer !== undefined) io.clearTimeout(work.timer)
     work.state = 'runs'
     loop.overload.onStart(work)
@@ -175,8 +183,12 @@ export class Connection implements scheduler.ConnectionRecord, Slot, ConnectionE
         throw error
       })
     }
-    if (work.state !== 'runs' || !this.isOpen) return
+    if (work.state === 'runs' && this.isOpen) this.#onAsyncWork(work)
+  }
+
+  #onAsyncWork(work: Work): void {
     this.reportRunning()
+    const { settings, io } = this.#owner
     const { connectionTimeout } = settings
     if (connectionTimeout === undefined) return
     work.timer = io.setTimeout(() => this.#closeOnTimeout(work), connectionTimeout)
@@ -224,6 +236,7 @@ export class Connection implements scheduler.ConnectionRecord, Slot, ConnectionE
   /** Releases the slot for good. `onEnd` is called when the connection is complete. */
   detach(onEnd: () => void): void {
     this.#onEnd = onEnd
+    this.isDetached = true
     this.reportRunning()
     this.#clearTimers()
     this.#owner.loop.dispatch({ type: 'detach', connection: this })
@@ -265,14 +278,6 @@ export class Connection implements scheduler.ConnectionRecord, Slot, ConnectionE
     if (waitedMs > 0 && queueDelay.mayReportWait(now))
       loop.dispatch({ type: 'waited', connection: this })
     return waitedMs > 0 && queueDelay.othersHaveFreeSlots ? waitedMs : 0
-  }
-
-  get parking(): Parking {
-    return this.#owner.parking
-  }
-
-  get isDetached(): boolean {
-    return this.#onEnd !== undefined
   }
 
   get isAdopted(): boolean {

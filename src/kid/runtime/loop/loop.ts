@@ -179,7 +179,7 @@ export class Loop {
       this.dispatch({ type: 'ask', connection, work, now: this.io.now() })
       return
     }
-    this.#startReadyWork({ connection, work })
+    this.#startReadyWork(connection, work)
   }
 
   /**
@@ -217,11 +217,11 @@ export class Loop {
     )
   }
 
-  /** Starts `first`, which skips the queue because that is empty, and then all queued work. */
-  #startReadyWork(first?: ReadyWork): void {
+  /** Starts `firstWork`, which skips the queue because that is empty, and then all queued work. */
+  #startReadyWork(firstConnection?: Connection, firstWork?: Work): void {
     this.#isStartingWork = true
     try {
-      first?.connection.beginWork(first.work)
+      firstConnection?.beginWork(firstWork as Work)
       // The queue may grow during the loop.
       while (this.#readyWork.length > 0) {
         const { connection, work } = this.#readyWork.shift() as ReadyWork

@@ -62,6 +62,7 @@ export class OverloadControl {
   readonly #loop: Loop
   readonly #io: KidIo
   readonly #scheduler: Scheduler
+  readonly #rules: Scheduler['rules']
   readonly #listeners: KidStartupInfo['listeners']
   readonly #settings: KidStartupInfo['settings']
   readonly #mayReorderQueue: boolean
@@ -92,6 +93,7 @@ export class OverloadControl {
     this.#loop = loop
     this.#io = io
     this.#scheduler = scheduler
+    this.#rules = scheduler.rules
     this.#listeners = listeners
     this.#settings = settings
     const { queueOrder, overload, maxOrders } = settings
@@ -100,7 +102,10 @@ export class OverloadControl {
     this.#loadMeter = new LoadMeter(io, {
       oldestQueuedAt: () => scheduler.queue[0]?.queuedAt,
       countWrites: () =>
-        scheduler.queue.reduce((sum, { work }) => sum + Number(this.#isWrite(work)), 0),
+        scheduler.queue.reduce(
+          (sum, { work }) => sum + Number(isWriteRequest(this.#rules, work)),
+          0,
+        ),
       countRunning: () => scheduler.activeConnectionCount,
       hasSlotLimit: !scheduler.rules.isUnbounded,
       hasBacklog: () => loop.isBacklogReadableCached(),
@@ -110,10 +115,6 @@ export class OverloadControl {
   /** Whether requests wait here that would otherwise be in the backlog. */
   get hasQueue(): boolean {
     return this.#scheduler.isNewestFirst && this.#scheduler.queue.length > 0
-  }
-
-  #isWrite(work: QueuedWork['work']): boolean {
-    return isWriteRequest(this.#scheduler.rules, work)
   }
 
   // The parent's commands.
@@ -223,7 +224,7 @@ export class OverloadControl {
     if (!meter.needsFrequentSamples && this.#io.now() - meter.sampledAt >= longTurnMs)
       this.#sampleLoad()
     meter.eventCounts.requests++
-    if (this.#isWrite(work)) meter.eventCounts.writes++
+    if (isWriteRequest(this.#rules, work)) meter.eventCounts.writes++
     if (!this.#scheduler.isNewestFirst) return
     if (connection.lastWork === undefined && this.#arrivedRequestCount < this.#expectedRequestCount)
       this.#arrivedRequestCount++
@@ -231,14 +232,14 @@ export class OverloadControl {
   }
 
   onStart(work: Work): void {
-    if (!this.#isWrite(work)) this.#loadMeter.eventCounts.started++
+    if (!isWriteRequest(this.#rules, work)) this.#loadMeter.eventCounts.started++
   }
 
   /**
    * Called when a request or its connection ends. `finishedWork`: the request, if it had started.
    */
   onEnd(finishedWork?: Work): void {
-    if (finishedWork !== undefined && !this.#isWrite(finishedWork))
+    if (finishedWork !== undefined && !isWriteRequest(this.#rules, finishedWork))
       this.#loadMeter.eventCounts.finished++
     if (this.#scheduler.isNewestFirst) this.#scheduleSample()
   }
@@ -266,7 +267,7 @@ export class OverloadControl {
     const request = queue.find((each) => each.work === work)
     if (request === undefined) return false
     if (request.isDeferred) return true
-    const isWrite = this.#isWrite(work)
+    const isWrite = isWriteRequest(this.#rules, work)
     const isSkipped = shouldSkipRequest(this.#skipRule, { isWrite, hasGivenUp })
     // Node.js aborts the request, as it would if the app had it.
     if (!isNewestFirst && (isSkipped || !isWrite)) return false

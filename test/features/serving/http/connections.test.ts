@@ -175,6 +175,23 @@ test('keep-alive: a connection is closed after a long wait, except on its first 
   t.strictSame(closeReasons, ['longWait'])
 })
 
+for (const [kind, encrypted, expected] of [
+  ['a plain', {}, ['proxyLimit']],
+  ['no TLS', { encrypted: true }, []],
+] as const) {
+  test(`keep-alive: short waits close ${kind} connection of a local proxy`, async (t) => {
+    const members = { peerKind: 'local', measureWaitMs: () => 20, parking: { maxKids: 2 } } as const
+    const { clock, closeReasons, connect } = setUp(t, {}, members)
+    clock.advance(6_000)
+    await connect(rawGet())
+    const { socket, peer } = await connect()
+    Object.assign(socket, encrypted)
+    peer.write(rawGet().repeat(4))
+    await pollUntil(() => peer.text.split('done').length > 4)
+    t.strictSame(closeReasons, expected)
+  })
+}
+
 test('keep-alive: pipelined requests count as one close, and their wait is not measured', async (t) => {
   const measureWaitMs = () => Number(t.fail('the result is already known'))
   const { closeReasons, connect } = setUp(t, {}, { measureWaitMs, parking: { isOverfull: true } })

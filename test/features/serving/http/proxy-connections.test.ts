@@ -8,23 +8,16 @@ import {
 import type { ClientProgress } from '../../../../src/features/serving/http/limits/client-progress.js'
 import { ProxyConnections } from '../../../../src/features/serving/http/proxy-connections.js'
 
-const connection = (idleSince?: number, socket = {}) => ({ idleSince, socket }) as ClientProgress
+const connection = (idleSince?: number) => ({ idleSince }) as ClientProgress
 
-function setUp() {
+test('proxy connections: after repeated short waits, one is closed if another is idle', async (t) => {
   const proxies = new ProxyConnections()
   const now = performance.now() + 6_000
-  const ask = (client: ClientProgress, waitedMs: number) =>
-    proxies.exceedsProxyLimit(client, waitedMs > 0, 2, now)
-  return { proxies, ask }
-}
-
-test('proxy connections: after repeated short waits, a non-TLS one is closed if another is idle', async (t) => {
-  const { proxies, ask } = setUp()
-  const [busy, idle, secure] = [connection(), connection(1), connection(1, { encrypted: true })]
-  for (const each of [busy, idle, secure]) proxies.add(each)
-  const closes = (waits: number[]) => waits.map((ms) => Number(ask(busy, ms))).join('')
+  const [busy, idle] = [connection(), connection(1)]
+  for (const each of [busy, idle]) proxies.add(each)
+  const closes = (waits: number[]) =>
+    waits.map((ms) => Number(proxies.exceedsProxyLimit(ms > 0, 2, now))).join('')
   t.equal(closes([0, 0, 0, 1, 1, 1, 0]), '0000011')
-  t.strictSame([ask(secure, 1), ask(connection(), 1)], [false, false])
   proxies.delete(idle)
   t.equal(closes([0]), '0')
 })

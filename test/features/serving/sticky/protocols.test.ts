@@ -7,6 +7,7 @@ import { test } from 'tap'
 import {
   findSessions,
   isLongPollOrStream,
+  isSessionless,
   mayOpenSession,
   type RequestHead,
 } from '../../../../src/features/serving/sticky/kid/protocols.js'
@@ -35,6 +36,32 @@ test('findSessions: finds the ids of each protocol, and no others', async (t) =>
     t.strictSame(found, expected, `${url} ${JSON.stringify(headers)}`)
   }
   t.strictSame(findSessions({ url: '/', headers: { cookie: 'connect.sid=a' } }, undefined), [])
+})
+
+test('isSessionless: is true only for requests that the full rules would leave alone', async (t) => {
+  const urls = ['/', '/sse', '/?a=1', '/?EIO=4', '/?EIO=4&sid=a', '/messages?sessionId=a']
+  const headerLists = [
+    [],
+    ['ACCEPT', 'text/event-stream'],
+    ['Mcp-Session-Id', 'a'],
+    ['Accept', '*/*'],
+  ]
+  const sessionless: string[] = []
+  for (const method of ['GET', 'POST', 'DELETE'])
+    for (const url of urls)
+      for (const rawHeaders of headerLists) {
+        const [name = '', value] = rawHeaders
+        const request = { method, url, rawHeaders, headers: { [name.toLowerCase()]: value } }
+        if (!isSessionless(request as IncomingMessage)) continue
+        const title = `${method} ${url} ${rawHeaders}`.trim()
+        sessionless.push(title)
+        t.strictSame(
+          [findSessions(request, undefined), mayOpenSession(request)],
+          [[], false],
+          title,
+        )
+      }
+  t.strictSame(sessionless, ['GET /', 'GET / Accept,*/*', 'DELETE /', 'DELETE / Accept,*/*'])
 })
 
 test('watchResponse: finds a new session however the app writes it', async (t) => {

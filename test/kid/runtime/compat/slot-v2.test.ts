@@ -12,8 +12,6 @@ import { FakeClock } from '../../../harness/fake-clock.js'
 import { createFakeSlot, type SlotMembers } from '../fake-slot.js'
 import { repeat, TestKid } from '../loop/test-kid.js'
 
-const request = { isKeepAliveDisabled: false, waitedMs: 0, exceedsProxyLimit: false }
-
 function underKidWith(slot: Partial<SlotV2> | undefined, signal = new AbortController().signal) {
   return resolveSlot({ signal, [slotV2Key]: slot } as never)
 }
@@ -74,7 +72,7 @@ test("slot v2 adapters: a connection's properties survive a round trip through b
   for (const slot of table.map(createFakeSlot)) t.strictSame(facts(roundTrip(slot)), facts(slot))
   for (const name of ['isStopping', 'isNearParkedLimit', 'isOverfull']) {
     const slot = roundTrip(createFakeSlot({ parking: { [name]: true } }))
-    t.equal(closeReason(slot, request), 'parkedLimit', name)
+    t.equal(closeReason(slot), 'parkedLimit', name)
   }
 })
 
@@ -132,7 +130,7 @@ test('older kid: without a usable slot, requests start at once and a drain is po
   for (const slot of repeat(2, () => underKidWith(undefined, drain.signal))) {
     slot.acquire({ begin: () => counts.begun++ } as never)
     slot.parking.onDrainPoll(onPoll)
-    t.strictSame([closeReason(slot, request), slot.peerKind], [undefined, 'remote'])
+    t.strictSame([closeReason(slot), slot.peerKind], [undefined, 'remote'])
   }
   clock.advance(1_000)
   drain.abort()

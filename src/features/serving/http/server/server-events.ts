@@ -16,6 +16,7 @@ import { recordHttp2Response } from '../http2-request.js'
 import {
   catchRejections,
   dispatchRequest,
+  type EmitRequest,
   isPreforkdRequest,
   trackListenerPromises,
 } from '../requests.js'
@@ -56,7 +57,7 @@ export function interceptServerEvents(
     // An HTTP/2 request already has its slot.
     else if (isPreforkdRequest(request)) {
       recordHttp2Response(response)
-      dispatchRequest(response, dispatch)
+      dispatchRequest(request, response, dispatch)
     } else return dispatch()
     return true
   }
@@ -145,16 +146,15 @@ function interceptEmit(server: Server, interceptors: Interceptors): void {
     if (interceptor === undefined) return innerEmitter.emit.call(server, event, ...args)
     return interceptor(() => innerEmitter.emit.call(server, event, ...args), ...args)
   }
+  const emitRequest: EmitRequest = (request, response) =>
+    innerEmitter.emit.call(server, 'request', request, response)
   server.emit = ((event: string, ...args: unknown[]) => {
-    // Hot path: the same as the interceptor of `request`, without the lookup and the spreads.
+    // An ordinary request skips the interceptors, which need a lookup and a closure for each event.
     const request = args[0] as IncomingMessage
-    const response = args[1] as ServerResponse
     const connection =
       event === 'request' && args.length === 2 ? httpConnectionOf(request.socket) : undefined
     if (connection === undefined) return emitAnyEvent(event, ...args)
-    connection.handleRequest(request, response, () =>
-      innerEmitter.emit.call(server, 'request', request, response),
-    )
+    connection.handleRequest(request, args[1] as ServerResponse, emitRequest)
     return true
   }) as Server['emit']
 }

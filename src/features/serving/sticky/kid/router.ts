@@ -130,7 +130,8 @@ export class SessionRouter implements RequestRouter {
       this.#cookieName === undefined &&
       response.socket !== null &&
       isSessionless(request) &&
-      slotOf(source.kid)?.isAdopted !== true
+      // Before its first session, a kid has no tunnels to adopt a connection from.
+      (this.#sessions.tunnels === undefined || slotOf(source.kid)?.isAdopted !== true)
     )
   }
 
