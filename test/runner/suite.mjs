@@ -17,6 +17,7 @@ const suites = {
   reloads: { file: 'test/reloads/main.ts', about: 'the check of a reload, on good and bad releases' },
   heaps: { file: 'test/heaps/main.ts', about: 'the leak guard beside plain Node.js, on healthy heaps and leaks' },
   programs: { file: 'test/programs/main.ts', about: 'real apps under load' },
+  ladder: { file: 'test/bench/ladder.ts', about: 'the instructions that each layer of a kid costs' },
   sanitize: { file: 'test/runner/sanitize.mjs', about: 'the native code with sanitizers', isSelfContained: true },
   posix: { file: 'test/runner/posix.mjs', about: 'the native code with POSIX features only', isSelfContained: true },
   installs: { file: 'test/package/installs.mjs', about: 'installing the package', isSelfContained: true },

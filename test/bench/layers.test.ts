@@ -1,0 +1,16 @@
+/** Keeps the edits of the cost ladder in step with the source. */
+
+import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { test } from 'tap'
+import { root } from '../docs/pages.js'
+import { applyEdit, layers } from './layers.js'
+
+void test('ladder: every edit applies to the current source', async (t) => {
+  for (const { name, edit } of layers) {
+    if (edit === undefined) continue
+    const source = readFileSync(join(root, 'src', edit.file), 'utf8')
+    t.not(applyEdit(source, edit), source, name)
+    t.throws(() => applyEdit('', edit), /must contain once/)
+  }
+})

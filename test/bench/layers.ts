@@ -1,0 +1,46 @@
+/** The layers that a kid puts on top of its connection wrapper, and how to take each one out. */
+
+export interface Layer {
+  readonly name: string
+  /** Flags that turn it off. */
+  readonly flags?: readonly string[]
+  /** For a layer without a flag: replacements in a file of src. */
+  readonly edit?: { readonly file: string; readonly replacements: readonly [string, string][] }
+}
+
+const returnAtOnce = (head: string, value = ''): [string, string] => [
+  head,
+  `${head} return ${value};`,
+]
+
+export const layers: readonly Layer[] = [
+  {
+    name: 'scoreboard',
+    edit: { file: 'features/in-kids.ts', replacements: [['cardFd !== undefined', 'false']] },
+  },
+  {
+    name: 'overload control',
+    edit: {
+      file: 'kid/runtime/loop/overload.ts',
+      replacements: [
+        returnAtOnce('undefined, count: number): number {', 'count'),
+        returnAtOnce('isGone: boolean): boolean {', 'isGone'),
+        returnAtOnce('work: Work, now: number): void {'),
+        returnAtOnce('onRequest(connection: Connection, work: Work): void {'),
+        returnAtOnce('onStart(work: Work): void {'),
+        returnAtOnce('onEnd(finishedWork?: Work): void {'),
+      ],
+    },
+  },
+  { name: 'sticky sessions', flags: ['--sticky', 'off'] },
+  { name: 'pending work', flags: ['--wait-for-work', 'off'] },
+  { name: 'leak guard', flags: ['--leak-guard', 'off'] },
+]
+
+/** @throws Error unless each text to replace occurs exactly once */
+export function applyEdit(source: string, { file, replacements }: NonNullable<Layer['edit']>) {
+  return replacements.reduce((text, [before, after]) => {
+    if (text.split(before).length !== 2) throw new Error(`src/${file} must contain once: ${before}`)
+    return text.replace(before, after)
+  }, source)
+}
