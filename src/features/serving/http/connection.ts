@@ -365,14 +365,14 @@ export class HttpConnection implements QueueOwner, RequestSource {
     this.#keepAlive.onClose()
     if (this.queue.state === 'waits') return
     const { clientHasEnded = true } = this.socket
-    if (clientHasEnded && this.#hasClientGivenUp) this.#slot.countAbandoned(this.queue)
+    if (clientHasEnded && this.#hasClientGivenUp()) this.#slot.countAbandoned(this.queue)
     this.#responses.markAbandoned(!clientHasEnded || this.#slot.isGoneSignalUsed)
   }
 
   /**
-   * Read after the client has closed. A beacon closes right after its POST and expects no response.
+   * Call it after the client has closed. A beacon closes right after its POST and expects no response.
    */
-  get #hasClientGivenUp(): boolean {
+  #hasClientGivenUp(): boolean {
     if (this.hasResponse || this.#isRelayed) return false
     return (
       this.queue.isSafe || this.clientProgress.phaseAgeMs(performance.now()) > beaconCloseWindowMs

@@ -34,6 +34,7 @@ export class KeepAlive {
   readonly #server: ServerKeepAlive
   readonly #slot: Slot
   readonly #progress: ClientProgress
+  readonly #socket: Socket & Partial<Pick<ConnectionSocket, 'expectsNothing' | 'ignoresTimeout'>>
   readonly #responses: ConnectionResponses
   /** Whether we turned off the keep-alive that the client requested for the latest response. */
   #isForcedClose = false
@@ -52,6 +53,7 @@ export class KeepAlive {
     this.#server = server
     this.#slot = slot
     this.#progress = progress
+    this.#socket = progress.socket
     this.#responses = responses
   }
 
@@ -163,9 +165,5 @@ export class KeepAlive {
     response.prependOnceListener('finish', () => {
       socket.expectsNothing = request.complete
     })
-  }
-
-  get #socket(): Socket & Partial<Pick<ConnectionSocket, 'expectsNothing' | 'ignoresTimeout'>> {
-    return this.#progress.socket
   }
 }

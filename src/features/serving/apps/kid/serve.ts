@@ -63,6 +63,7 @@ export class AppRuntime {
   /** The app's exports, if they are served instead of its own server. */
   #exportedModule: LoadedModule | undefined
   readonly #kid: KidProcess
+  readonly #settings: KidProcess['startupInfo']['settings']
   readonly #listenerClaims: ListenerClaims
   readonly #role: ClusterRole
   readonly #serverInterceptor: ServerInterceptor
@@ -94,6 +95,7 @@ export class AppRuntime {
     inheritedListeners: readonly InheritedListener[],
   ) {
     this.#kid = ownKid
+    this.#settings = ownKid.startupInfo.settings
     this.#listenerClaims = listenerClaims
     this.#role = role
     if (this.#settings.waitForWork !== 'off')
@@ -194,10 +196,6 @@ export class AppRuntime {
           : undefined
       },
     }
-  }
-
-  get #settings() {
-    return this.#kid.startupInfo.settings
   }
 
   get #isInUnit(): boolean {
