@@ -1,11 +1,17 @@
 /** How long and how often each benchmark measures. */
 
 import { type WorkloadName, workloadNames } from './workloads.js'
+import type { Connections } from './wrk.js'
 
 export interface Plan {
   readonly isQuick: boolean
-  /** Of each server, for each kind of connection. */
+  /** Of the benchmarks that measure latency and goodput. */
   readonly warmUpSeconds: number
+  /**
+   * Of those that measure CPU time. V8 optimizes code after a number of calls, so a warm-up of
+   * fixed duration would leave a slow machine compiling.
+   */
+  readonly warmUpRequests: Readonly<Record<Connections, number>>
   /** The highest load of `overload`, in several shorter rounds. */
   readonly spike: {
     readonly rounds: number
@@ -54,6 +60,7 @@ export interface Plan {
 export const fullPlan: Plan = {
   isQuick: false,
   warmUpSeconds: 3,
+  warmUpRequests: { 'keep-alive': 300_000, new: 100_000 },
   spike: { rounds: 7, load: 5, seconds: 9, settleSeconds: 5 },
   overload: { loads: [0.5, 1, 2, 5], seconds: 12, settleSeconds: 5, recoverySeconds: 3 },
   harm: { rounds: 3, workloads: workloadNames },
@@ -69,6 +76,7 @@ export const fullPlan: Plan = {
 export const quickPlan: Plan = {
   isQuick: true,
   warmUpSeconds: 1,
+  warmUpRequests: { 'keep-alive': 1, new: 1 },
   spike: { rounds: 1, load: 5, seconds: 4, settleSeconds: 3 },
   overload: { loads: [0.5, 5], seconds: 4, settleSeconds: 3, recoverySeconds: 2 },
   harm: { rounds: 1, workloads: workloadNames },

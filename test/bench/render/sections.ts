@@ -183,8 +183,9 @@ function renderThroughput(results: Results): string[] {
       ]
     })
   }
-  const caption = `After a warm-up of ${results.plan.warmUpSeconds} s, the servers take turns in
-    rounds of ${seconds} s.`
+  const { 'keep-alive': keepAlive, new: fresh } = results.plan.warmUpRequests
+  const caption = `After a warm-up of ${formatNumber(keepAlive)} requests, or ${formatNumber(fresh)}
+    on new connections, the servers take turns in rounds of ${seconds} s.`
   const freshCaption = `New workers have not been optimized by V8 yet, which every reload pays for.
     So here each round starts a new server, and measures ${freshSeconds} s on keep-alive connections
     from the moment that all its workers listen.`
