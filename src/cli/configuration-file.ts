@@ -6,7 +6,7 @@ import { createRequire } from 'node:module'
 import { basename, dirname, extname, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { promisify } from 'node:util'
-import { type ParseError, parse, printParseErrorCode } from 'jsonc-parser'
+import type { ParseError } from 'jsonc-parser'
 import pTimeout from 'p-timeout'
 import { decodeText, isMisdecoded } from '../common/decode-text.js'
 import { followWorkingDirectorySymlink } from '../common/directory.js'
@@ -184,6 +184,7 @@ function isJson(file: string): boolean {
 /** Allows comments and trailing commas, like tsconfig.json. */
 async function readJson(file: string): Promise<unknown> {
   const text = decodeText(await fs.readFile(file))
+  const { parse, printParseErrorCode } = await import('jsonc-parser')
   const errors: ParseError[] = []
   const parsed: unknown = parse(text, errors, { allowTrailingComma: true })
   const [error] = errors

@@ -43,7 +43,7 @@ export const cliOnlyFlags: readonly (readonly [flag: string, meaning: string])[]
 export function parseFlags(argv: readonly string[]): ParsedCommandLine {
   let printedText = ''
   let subcommand: ParsedCommandLine | undefined
-  const rootCommand = createRootCommand().configureOutput({
+  const rootCommand = createRootCommand(argv.some(isHelpFlag)).configureOutput({
     writeOut: (text) => {
       printedText += text
     },
@@ -57,7 +57,7 @@ export function parseFlags(argv: readonly string[]): ParsedCommandLine {
       envFiles.push({ name, isRequired: flag === 'env-file' })
     })
   }
-  for (const { create } of subcommands) {
+  for (const { create } of mayNeedSubcommands(argv) ? subcommands : []) {
     for (const command of create((run) => {
       subcommand = { action: 'run', run }
     })) {
@@ -83,6 +83,17 @@ export function parseFlags(argv: readonly string[]): ParsedCommandLine {
     throw new UsageError(`--daemon applies to a server, not to ${rootCommand.args[0]}`)
   }
   return subcommand
+}
+
+/** Whether an argument may name a subcommand, or ask for the help that lists them. */
+function mayNeedSubcommands(argv: readonly string[]): boolean {
+  const names = subcommands.flatMap((subcommand) => subcommand.names)
+  return argv.some((arg) => names.includes(arg) || isHelpFlag(arg))
+}
+
+/** `-h` may be combined with other short flags. */
+function isHelpFlag(arg: string): boolean {
+  return /^(--help|-\w*h)/.test(arg)
 }
 
 /**
@@ -112,7 +123,7 @@ export function parseCommand(command: Command, argv: readonly string[]): string 
 export function removeDaemonFlag(argv: readonly string[]): string[] {
   // A switch such as `--single` may be typed without its `on`.
   const takesValue = (flag: string | undefined) =>
-    createRootCommand().options.some(
+    createRootCommand(false).options.some(
       ({ long, required, flags }) => required && long === flag && !flags.endsWith('<on|off>'),
     )
   const words = argv[0] === 'start' ? argv.slice(1) : [...argv]
@@ -166,8 +177,11 @@ function toServerFlags(rootCommand: Command, envFiles: readonly EnvFile[]): Serv
   }
 }
 
-/** Creates the root command. Subcommands such as `preforkd conform` are added later. */
-function createRootCommand(): Command {
+/**
+ * Creates the root command. Subcommands such as `preforkd conform` are added later. Only the help
+ * needs `withDefaults`, which parses and formats the default of every option.
+ */
+function createRootCommand(withDefaults: boolean): Command {
   const rootCommand = new Command('preforkd')
     .description('A preforking server and process manager for Node.js. A kid is a worker process.')
     .usage('[options] --handler FILE | [options] SERVER.js [arguments]')
@@ -187,7 +201,7 @@ function createRootCommand(): Command {
     .helpCommand(false)
     // Without a subcommand preforkd runs a server, so commander must not report an error.
     .action(() => {})
-  for (const name of textOptionNames) rootCommand.addOption(createOption(name))
+  for (const name of textOptionNames) rootCommand.addOption(createOption(name, withDefaults))
   for (const [flag, meaning] of cliOnlyFlags) rootCommand.option(flag, meaning)
   return rootCommand.addHelpText(
     'after',
@@ -204,9 +218,9 @@ export function hasOptionalValue(name: OptionName): boolean {
   return getOptionDefinition(name).kind.placeholder?.startsWith('[') === true
 }
 
-function createOption(name: OptionName): Option {
+function createOption(name: OptionName, withDefault: boolean): Option {
   const { kind, description } = getOptionDefinition(name)
-  const defaultValue = formatDefaultValue(name)
+  const defaultValue = withDefault ? formatDefaultValue(name) : ''
   const placeholder = kind.placeholder ?? ''
   const option = new Option(
     `${flagName(name)} ${hasOptionalValue(name) ? placeholder : `<${placeholder}>`}`,

@@ -11,6 +11,7 @@ import { dirname, join, relative } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import { build } from 'esbuild'
 import { legacyFiles, legacyModules } from '../compat/dist-files.mjs'
+import { buildInParts } from './build-parts.mjs'
 
 const root = fileURLToPath(new URL('../..', import.meta.url))
 const dist = join(root, 'dist')
@@ -37,34 +38,58 @@ function writeDistFile(name, text) {
   writeFileSync(join(dist, name), text)
 }
 
-/** Undoes the line continuations of `lineLimit`, so that grep finds a message in a bundle. */
-function joinStrings(code) {
-  return code.replaceAll(/\\./gs, (sequence) => (sequence === '\\\n' ? '' : sequence))
+/** A coverage build has one part, because its source map describes one script. */
+async function buildWithSourceMap(options) {
+  const { metafile, outputFiles } = await build({ ...options, metafile: true })
+  const [map, { text }] = outputFiles
+  writeDistFile(relative(dist, map.path), map.text)
+  return { code: text, modules: Object.keys(metafile.inputs) }
 }
 
 /**
- * Bundles `contents` and its dependencies into one file. Returns the folders of the bundled
- * packages.
+ * Bundles `contents` and its dependencies into one file. For `deferred`, see build-parts.mjs.
+ * Returns the folders of the bundled packages.
  */
-async function buildBundle(name, contents, buildOptions) {
-  const { metafile, outputFiles } = await build({
+async function buildBundle(name, contents, { deferred = {}, footer = '', ...buildOptions }) {
+  const options = {
     ...commonBuildOptions,
     stdin: { contents, resolveDir: join(root, 'src') },
     outfile: `dist/${name}`,
     format: 'cjs',
-    metafile: true,
     write: false,
-    // A process keeps the source in memory, and parses all of it. Names are kept for stack traces,
-    // and lines stay short because Node.js prints the line of an uncaught exception.
+    // A process keeps the source in memory. Names are kept for stack traces, and lines stay short
+    // because Node.js prints the line of an uncaught exception.
     ...(!isCoverageBuild && { minifyWhitespace: true, lineLimit: 100 }),
     define: { 'import.meta.url': 'address' },
     banner: { js: "const address = require('node:url').pathToFileURL(__filename).href" },
     ...buildOptions,
-  })
-  for (const { path, text } of outputFiles)
-    writeDistFile(relative(dist, path), isCoverageBuild ? text : joinStrings(text))
-  const paths = Object.keys(metafile.inputs)
-  return paths.flatMap((path) => /^.*node_modules\/(@[^/]+\/)?[^/]+/.exec(path)?.[0] ?? [])
+  }
+  const { code, modules } = isCoverageBuild
+    ? await buildWithSourceMap(options)
+    : await buildInParts(options, deferred, `preforkd/dist/${name}`)
+  writeDistFile(name, code + footer)
+  return modules.flatMap((path) => /^.*node_modules\/(@[^/]+\/)?[^/]+/.exec(path)?.[0] ?? [])
+}
+
+/** What a server does not need for its start. Each pattern matches lazily imported modules. */
+const deferredInParent = {
+  commands: /^src\/cli\/(?!main|run-command|run-service)/,
+  jsonc: /node_modules\/jsonc-parser\//,
+  ws: /node_modules\/ws\//,
+}
+
+/** What the kid of a plain HTTP app does not need. */
+const deferredInKid = {
+  handlers: /^src\/features\/serving\/(handlers|http)\/in-kids/,
+  'warm-up': /^src\/features\/serving\/handlers\/warm-up/,
+  programs: /^src\/features\/serving\/handlers\/command\//,
+  scgi: /^src\/features\/serving\/scgi\//,
+  blocking: /^src\/features\/serving\/blocking\//,
+  tls: /^src\/features\/serving\/tls\//,
+  'proxy-protocol': /^src\/features\/serving\/proxy-protocol\//,
+  'access-log': /^src\/features\/monitoring\/access-log\//,
+  watch: /^src\/features\/operations\/watch\//,
+  pino: /node_modules\/pino\//,
 }
 
 /**
@@ -73,20 +98,16 @@ async function buildBundle(name, contents, buildOptions) {
  */
 const bundlePinoPlugin = {
   name: 'with-pino',
-  setup({ onLoad, onEnd }) {
-    let isFound = false
+  setup: ({ onLoad }) =>
     onLoad({ filter: /[\\/]kid[\\/]runtime[\\/]handler[\\/]log\.ts$/ }, ({ path }) => {
       const contents = readFileSync(path, 'utf8').replace(
         'createRequire(import.meta.url)',
         'require',
       )
-      isFound = contents.includes("require('pino')")
+      if (!contents.includes("require('pino')"))
+        throw new Error('cannot find the code that loads pino in a kid')
       return { contents, loader: 'ts' }
-    })
-    onEnd(() => {
-      if (!isFound) throw new Error('cannot find the code that loads pino in a kid')
-    })
-  },
+    }),
 }
 
 /** A transport of pino runs files of its package in a thread, so a bundle cannot use one. */
@@ -121,7 +142,7 @@ const bundledPackages = [
     parentExports
       .map(([name, source]) => `exports.${name} = () => require('./${source}.js')`)
       .join('\n'),
-    { plugins: [externalToolsPlugin, withoutTransportsPlugin] },
+    { plugins: [externalToolsPlugin, withoutTransportsPlugin], deferred: deferredInParent },
   )),
   ...(await buildBundle('tools.cjs', "export * from './tools/all.js'", {
     external: ['commander', 'pino'],
@@ -133,10 +154,9 @@ const bundledPackages = [
     exports.main = () => require('./kid/main.js').main(known())`,
     {
       plugins: [bundlePinoPlugin, withoutTransportsPlugin],
-      footer: {
-        // Without sourceURL, stack traces would show the path of a file descriptor.
-        js: `if (require.main === module) exports.main()\n//# sourceURL=${kidSourceUrl}`,
-      },
+      deferred: deferredInKid,
+      // Without sourceURL, stack traces would show the path of a file descriptor.
+      footer: `if (require.main === module) exports.main()\n//# sourceURL=${kidSourceUrl}\n`,
     },
   )),
 ]

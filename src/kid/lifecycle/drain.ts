@@ -446,6 +446,7 @@ export class DrainSequence {
   }
 
   #logBackgroundWork(pending: readonly PendingItem[]): void {
-    if (!this.#isTearingDown) logBackgroundWork(this.#kid.handle.log, pending)
+    // Reading `log` loads pino.
+    if (pending.length > 0 && !this.#isTearingDown) logBackgroundWork(this.#kid.handle.log, pending)
   }
 }

@@ -53,7 +53,6 @@ export function logUnfinishedWork(
 
 /** Logs the intervals, loops and child processes that would have kept plain `node` running. */
 export function logBackgroundWork(log: EventLogger, pending: readonly PendingItem[]): void {
-  if (pending.length === 0) return
   log.info(
     { event: 'preforkd.shutdown.background_ended' },
     `background work ends with the kid: ${listNames(pending)}`,
