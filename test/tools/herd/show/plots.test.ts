@@ -316,6 +316,13 @@ t.test('herd plots: markup and invalid characters in names are escaped', async (
   t.equal(findElements(svg, { name: 'title' })[0]?.text, shownName)
 })
 
+t.test('plot scales: 1.5 has a label only on a short logarithmic axis', async (t) => {
+  const labels = (values: number[]) =>
+    logScale(values, [50, 300], String).ticks.map(({ label }) => label)
+  t.strictSame(labels([30, 300]), ['30', '50', '70', '100', '', '200', '300'])
+  t.strictSame(labels([70, 200]), ['70', '100', '150', '200'])
+})
+
 t.test('plot scales: ticks are in range, ascending and few enough, for any values', async () => {
   const values = fc.array(fc.double({ min: 1e-9, max: 1e18, noNaN: true }), { maxLength: 20 })
   fc.assert(

@@ -107,7 +107,10 @@ function logTicks(low: number, high: number, format: AxisFormatter): Tick[] {
     for (const multiplier of multipliers) {
       const value = multiplier * 10 ** power
       if (value < low * 0.999 || value > high * 1.001) continue
-      const isLabelled = multiplier === 1 ? (power - first) % labelEvery === 0 : decades <= 2.5
+      // 1.5 is the closest to its neighbor, and their labels would touch on a whole decade.
+      const maxDecades = multiplier === 1.5 ? 0.8 : 2.5
+      const isLabelled =
+        multiplier === 1 ? (power - first) % labelEvery === 0 : decades <= maxDecades
       ticks.push({ value, label: isLabelled ? format(value) : '' })
     }
   }
