@@ -66,6 +66,17 @@ test('kidOutput raw: stdout and stderr have the same bytes as under node', async
   t.ok(logged.replace('oh\n', '') === expected.toString('latin1'), 'also in a log file')
 })
 
+test('kid output: nothing is lost if an app exits right after it has filled the pipe', async (t) => {
+  const job = `
+    for (let line = 0; line < 2_000; line++) console.log('x'.repeat(1_000))
+    console.log('the last line')
+    process.exit(0)`
+  const args = ['--listen', 'off', '--auto-restart', 'off', '--log-level', 'silent']
+  const { run } = startIn(t, { 'app.cjs': job }, [...args, '--kid-output', 'raw'])
+  t.equal(await run.ended, 0)
+  t.equal(run.stdout.slice(2_000 * 1_001), 'the last line\n')
+})
+
 test('hooks: an error that a hook leaves unhandled is logged, and any other crashes the parent', async (t) => {
   const configuration = `
     import { connect } from 'node:net'

@@ -253,6 +253,7 @@ test('systemUserDatabase: a missing file or tool gives empty text, and tools run
   const accounts = systemUserDatabase()
   fakeFiles(t, { '/etc/passwd': passwd, '/etc/group': errnoError('ENOENT') })
   t.strictSame([accounts.readEtcFile('passwd'), accounts.readEtcFile('group')], [passwd, ''])
-  t.match(accounts.runLookupCommand('env'), /^PATH=\/usr\/bin:[^\n]+\n$/)
+  // While coverage is measured, Node.js adds its variable to every child process.
+  t.match(accounts.runLookupCommand('env'), /^PATH=\/usr\/bin:.+\n(NODE_V8_COVERAGE=.+\n)?$/)
   t.equal(accounts.runLookupCommand('preforkd-has-no-such-tool'), '')
 })

@@ -141,6 +141,17 @@ test('retryStart: logs each failed attempt with its stack trace, until a kid is 
   t.equal(await outcomeOf(started), 'resolved')
 })
 
+test('retryStart with watch: the log names the delay, and does not claim to wait for a file', async (t) => {
+  const fake = createFakeServer(t, { retryStart: 'on', watch: 'on' })
+  fake.newKid = crashes
+  const started = fake.server.start()
+  await pollUntil(() => fake.calls.includes('event startFailed'))
+  t.match(fake.lines.at(-1), /; retrying in /)
+  fake.newKid = comesUp
+  await fake.advance(2_000)
+  t.equal(await outcomeOf(started), 'resolved')
+})
+
 for (const [codes, outcome] of [
   [[0, 0], 'resolved'],
   [[0, 1], 'a kid has failed, and autoRestart is off'],

@@ -214,6 +214,11 @@ const scenarios: readonly (readonly [
     'come 5; accept 1: accepted 1 1; next 2; end 1; pass 0: done 1 1, accepted 2 1; end 2; pass 0: done 2 1, accepted 2 1; end 3; pass 0: done 2 1',
   ],
   [
+    'kid scheduler: a standing order is not answered before the parent knows of the free slot',
+    { slots: 1 },
+    'come 2; accept 1: accepted 1 1; park 1; next 1; pass 2: park 1 1, accepted 2 1',
+  ],
+  [
     'kid scheduler: a standing order that empties the backlog ends with accepted 0',
     { slots: 3 },
     'come 1; next 5: accepted 1 1, accepted 1 0',
