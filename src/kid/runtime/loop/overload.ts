@@ -66,7 +66,6 @@ export class OverloadControl {
   readonly #listeners: KidStartupInfo['listeners']
   readonly #settings: KidStartupInfo['settings']
   readonly #mayReorderQueue: boolean
-  readonly #isAcceptTimeoutGiven: boolean
   readonly #skipRule: SkipRule
   readonly #loadMeter: LoadMeter
   readonly #clientTimeoutStats: ClientTimeoutStats = { clientTimeoutMs: 0, startsSinceOldest: 0 }
@@ -99,7 +98,6 @@ export class OverloadControl {
     this.#settings = settings
     const { queueOrder, overload, maxOrders } = settings
     this.#mayReorderQueue = canReorderQueue({ queueOrder, overload, maxOrders })
-    this.#isAcceptTimeoutGiven = settings.given.includes('acceptTimeout')
     this.#skipRule = skipRuleOf(settings)
     this.#loadMeter = new LoadMeter(io, {
       oldestQueuedAt: () => scheduler.queue[0]?.queuedAt,
@@ -149,7 +147,7 @@ export class OverloadControl {
    */
   limitAccepts(listener: KidListener | undefined, count: number): number {
     const isHttp = listener !== undefined && this.httpKindAt(listener) !== undefined
-    if (!isHttp || this.#isAcceptTimeoutGiven) return count
+    if (!isHttp || this.#settings.given.includes('acceptTimeout')) return count
     const meter = this.#loadMeter
     const now = this.#io.now()
     if (now - meter.sampledAt >= longTurnMs || Number.isFinite(this.#admission.acceptCount))
