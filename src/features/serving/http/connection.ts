@@ -130,8 +130,8 @@ export class HttpConnection implements QueueOwner, RequestSource {
   // Requests.
 
   /**
-   * Handles a new request. `emit` passes it to the app, now or when a slot is free. Requests after a
-   * `Connection: close` response are ignored, and invalid ones are rejected.
+   * Handles a new request. `emit` passes it to the app, now or when a slot is free. Requests after
+   * a `Connection: close` response are ignored, and invalid ones are rejected.
    *
    * Every request runs this, so it creates no closure: V8 would allocate the captured variables
    * even on the paths that do not use it.
@@ -370,7 +370,8 @@ export class HttpConnection implements QueueOwner, RequestSource {
   }
 
   /**
-   * Call it after the client has closed. A beacon closes right after its POST and expects no response.
+   * Call it after the client has closed. A beacon closes right after its POST and expects no
+   * response.
    */
   #hasClientGivenUp(): boolean {
     if (this.hasResponse || this.#isRelayed) return false

@@ -62,7 +62,6 @@ export class OverloadControl {
   readonly #loop: Loop
   readonly #io: KidIo
   readonly #scheduler: Scheduler
-  readonly #rules: Scheduler['rules']
   readonly #listeners: KidStartupInfo['listeners']
   readonly #settings: KidStartupInfo['settings']
   readonly #mayReorderQueue: boolean
@@ -93,7 +92,6 @@ export class OverloadControl {
     this.#loop = loop
     this.#io = io
     this.#scheduler = scheduler
-    this.#rules = scheduler.rules
     this.#listeners = listeners
     this.#settings = settings
     const { queueOrder, overload, maxOrders } = settings
@@ -103,7 +101,7 @@ export class OverloadControl {
       oldestQueuedAt: () => scheduler.queue[0]?.queuedAt,
       countWrites: () =>
         scheduler.queue.reduce(
-          (sum, { work }) => sum + Number(isWriteRequest(this.#rules, work)),
+          (sum, { work }) => sum + Number(isWriteRequest(scheduler.rules, work)),
           0,
         ),
       countRunning: () => scheduler.activeConnectionCount,
@@ -224,7 +222,7 @@ export class OverloadControl {
     if (!meter.needsFrequentSamples && this.#io.now() - meter.sampledAt >= longTurnMs)
       this.#sampleLoad()
     meter.eventCounts.requests++
-    if (isWriteRequest(this.#rules, work)) meter.eventCounts.writes++
+    if (isWriteRequest(this.#scheduler.rules, work)) meter.eventCounts.writes++
     if (!this.#scheduler.isNewestFirst) return
     if (connection.lastWork === undefined && this.#arrivedRequestCount < this.#expectedRequestCount)
       this.#arrivedRequestCount++
@@ -232,14 +230,14 @@ export class OverloadControl {
   }
 
   onStart(work: Work): void {
-    if (!isWriteRequest(this.#rules, work)) this.#loadMeter.eventCounts.started++
+    if (!isWriteRequest(this.#scheduler.rules, work)) this.#loadMeter.eventCounts.started++
   }
 
   /**
    * Called when a request or its connection ends. `finishedWork`: the request, if it had started.
    */
   onEnd(finishedWork?: Work): void {
-    if (finishedWork !== undefined && !isWriteRequest(this.#rules, finishedWork))
+    if (finishedWork !== undefined && !isWriteRequest(this.#scheduler.rules, finishedWork))
       this.#loadMeter.eventCounts.finished++
     if (this.#scheduler.isNewestFirst) this.#scheduleSample()
   }
@@ -267,7 +265,7 @@ export class OverloadControl {
     const request = queue.find((each) => each.work === work)
     if (request === undefined) return false
     if (request.isDeferred) return true
-    const isWrite = isWriteRequest(this.#rules, work)
+    const isWrite = isWriteRequest(this.#scheduler.rules, work)
     const isSkipped = shouldSkipRequest(this.#skipRule, { isWrite, hasGivenUp })
     // Node.js aborts the request, as it would if the app had it.
     if (!isNewestFirst && (isSkipped || !isWrite)) return false
