@@ -254,6 +254,7 @@ test('systemUserDatabase: a missing file or tool gives empty text, and tools run
   fakeFiles(t, { '/etc/passwd': passwd, '/etc/group': errnoError('ENOENT') })
   t.strictSame([accounts.readEtcFile('passwd'), accounts.readEtcFile('group')], [passwd, ''])
   // While coverage is measured, Node.js adds its variable to every child process.
-  t.match(accounts.runLookupCommand('env'), /^PATH=\/usr\/bin:.+\n(NODE_V8_COVERAGE=.+\n)?$/)
+  const coverageLine = `NODE_V8_COVERAGE=${process.env.NODE_V8_COVERAGE}\n`
+  t.match(accounts.runLookupCommand('env').replace(coverageLine, ''), /^PATH=\/usr\/bin:[^\n]+\n$/)
   t.equal(accounts.runLookupCommand('preforkd-has-no-such-tool'), '')
 })

@@ -175,12 +175,13 @@ test('keep-alive: a connection is closed after a long wait, except on its first 
   t.strictSame(closeReasons, ['longWait'])
 })
 
-for (const [kind, encrypted, expected] of [
-  ['a plain', {}, ['proxyLimit']],
-  ['no TLS', { encrypted: true }, []],
+for (const [title, peerKind, encrypted, expected] of [
+  ['a plain connection of a local proxy', 'local', {}, ['proxyLimit']],
+  ['no TLS connection of a local proxy', 'local', { encrypted: true }, []],
+  ['no connection of a remote client', 'remote', {}, []],
 ] as const) {
-  test(`keep-alive: short waits close ${kind} connection of a local proxy`, async (t) => {
-    const members = { peerKind: 'local', measureWaitMs: () => 20, parking: { maxKids: 2 } } as const
+  test(`keep-alive: waits of 199 ms close ${title}`, async (t) => {
+    const members = { peerKind, measureWaitMs: () => 199, parking: { maxKids: 2 } } as const
     const { clock, closeReasons, connect } = setUp(t, {}, members)
     clock.advance(6_000)
     await connect(rawGet())
