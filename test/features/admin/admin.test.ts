@@ -103,7 +103,11 @@ withServer(
     )
     t.match((await ask(status, '/server-status?auto')).text, /\nIdleWorkers: 2\nScoreboard: __\n$/)
     for (const path of ['/healthz', '/readyz']) t.equal((await ask(status, path)).status, 200)
-    t.equal(await readAgentCheck(served), 'up ready 100%\n')
+    // The weight dips for a moment if an update happened to find the client in the backlog.
+    await waitUntil(
+      async () => (await readAgentCheck(served)) === 'up ready 100%\n',
+      'the full weight in the agent-check',
+    )
 
     t.comment('what untrusted clients may read')
     const { json: publicStatus, headers } = await ask(status, '/status')
