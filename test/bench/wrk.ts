@@ -5,7 +5,6 @@ import { promisify } from 'node:util'
 
 /** How long wrk may run beyond the measurement time. */
 const extraTimeoutMs = 20_000
-const maxWarmUpSeconds = 120
 
 export type Connections = 'keep-alive' | 'new'
 
@@ -26,21 +25,6 @@ export async function runWrk(
   const timeout = seconds * 1_000 + extraTimeoutMs
   const { stdout } = await promisify(execFile)('wrk', args, { timeout })
   return parseWrkOutput(stdout)
-}
-
-/**
- * Sends at least `requestCount` requests.
- * @throws Error if that takes more than `maxWarmUpSeconds`
- */
-export async function warmUpWithWrk(
-  port: number,
-  connections: Connections,
-  requestCount: number,
-): Promise<void> {
-  for (let sent = 0, seconds = 0; sent < requestCount; seconds++) {
-    if (seconds === maxWarmUpSeconds) throw new Error(`it answered only ${sent} warm-up requests`)
-    sent += (await runWrk(port, connections, 1)).requests
-  }
 }
 
 export function parseWrkOutput(output: string): Throughput {

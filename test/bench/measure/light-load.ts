@@ -7,7 +7,7 @@ import type { Bench } from '../bench.js'
 import { offerLoad } from '../load.js'
 import { cpuMs } from '../process-costs.js'
 import { measuredServers, type Server } from '../results.js'
-import { warmUpWithWrk } from '../wrk.js'
+import { warmUp } from '../warm-up.js'
 
 const perSecond = 300
 
@@ -15,8 +15,7 @@ export async function measureLightLoad(bench: Bench): Promise<void> {
   const { rounds, seconds } = bench.plan.lightLoad
   const start = (server: Server) => bench.startApp(server, { file: 'hello.mjs', workers: 4 })
   await bench.withApps(measuredServers, start, async (apps) => {
-    for (const { server, port } of apps)
-      await bench.attempt(server, () => warmUpWithWrk(port, 'new', bench.plan.warmUpRequests.new))
+    await warmUp(bench, apps, 'new')
     for (let round = 0; round < rounds; round++) {
       const arrivals = generateArrivals([{ perSecond, seconds }], seededRandom(round))
       await bench.measureInTurns('hello', round, apps, async (app) => {

@@ -4,7 +4,8 @@ import type { Bench } from '../bench.js'
 import type { App } from '../candidates.js'
 import { type Figures, measuredServers, type Server } from '../results.js'
 import { freshServers } from '../scenarios.js'
-import { type Connections, runWrk, warmUpWithWrk } from '../wrk.js'
+import { warmUp } from '../warm-up.js'
+import { type Connections, runWrk } from '../wrk.js'
 
 export async function measureThroughput(bench: Bench): Promise<void> {
   const { rounds, seconds, freshRounds, freshSeconds } = bench.plan.throughput
@@ -12,10 +13,7 @@ export async function measureThroughput(bench: Bench): Promise<void> {
 
   await bench.withApps(measuredServers, start, async (apps) => {
     for (const connections of ['keep-alive', 'new'] as const) {
-      for (const { server, port } of apps)
-        await bench.attempt(server, () =>
-          warmUpWithWrk(port, connections, bench.plan.warmUpRequests[connections]),
-        )
+      await warmUp(bench, apps, connections)
       for (let round = 0; round < rounds; round++) {
         await bench.measureInTurns(connections, round, apps, (app) =>
           saturate(app, connections, seconds),
