@@ -87,6 +87,7 @@ const deferredInKid = {
   blocking: /^src\/features\/serving\/blocking\//,
   tls: /^src\/features\/serving\/tls\//,
   'proxy-protocol': /^src\/features\/serving\/proxy-protocol\//,
+  'http2-relay': /^src\/features\/serving\/sticky\/kid\/http2-relay/,
   'access-log': /^src\/features\/monitoring\/access-log\//,
   watch: /^src\/features\/operations\/watch\//,
   pino: /node_modules\/pino\//,

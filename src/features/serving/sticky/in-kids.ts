@@ -5,6 +5,7 @@ import type { KidProcess } from '../../../kid/lifecycle/kid-process.js'
 import { setCloseOnExec } from '../../../system/descriptors.js'
 import { setRouter } from '../http/request-router.js'
 import { serverHooks } from '../http/server/server-hooks.js'
+import { isHttp2Server } from '../http/server/server-kinds.js'
 import { SessionRouter } from './kid/router.js'
 import { SessionRegistry } from './kid/sessions.js'
 
@@ -15,6 +16,7 @@ export function attach(kid: KidProcess): KidFeature {
   const router = new SessionRouter(kid, sessions)
   serverHooks.push((server, isHttp) => {
     if (isHttp) setRouter(server, router)
+    if (isHttp2Server(server)) void router.loadHttp2Relay()
   })
   return {
     onHandlerLoaded: () => sessions.onLoaded(),

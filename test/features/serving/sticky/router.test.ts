@@ -175,6 +175,7 @@ test('sticky router: a relayed HTTP/2 stream is acknowledged, or refused once tu
   const { kid, sessions } = createKids(t)(1)
   sessions.claimSession({ protocol: 'MCP', id: 'm' })
   const router = new SessionRouter(kid as never, sessions)
+  await router.loadHttp2Relay()
   const source = { kid: { [slotKey]: { isAdopted: true } } } as never
   const route = (method: string) => {
     const events: string[] = []

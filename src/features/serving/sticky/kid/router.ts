@@ -10,7 +10,6 @@ import type { Relay, RequestRouter, RequestSource } from '../../http/request-rou
 import { BodyCopy } from './body-copy.js'
 import { SessionDrain, type SessionRequest } from './drain.js'
 import { acknowledgeRequest, RequestRelay, UpgradeRelay } from './http1-relay.js'
-import { acknowledgeStream, refuseStream, relayStream } from './http2-relay.js'
 import {
   findSessions,
   isEngineIo,
@@ -59,12 +58,18 @@ export class SessionRouter implements RequestRouter {
   readonly #upgradedTunnels = new WeakSet<Socket>()
   readonly #drain: SessionDrain
   readonly #nextLogAt = { info: 0, warn: 0 }
+  #http2Relay: typeof import('./http2-relay.js') | undefined
 
   constructor(kid: KidProcess, sessions: SessionRegistry) {
     this.#kid = kid
     this.#sessions = sessions
     this.#drain = new SessionDrain(kid, () => sessions.tunnels?.close())
     this.#cookieName = /^cookie:(.+)/.exec(kid.startupInfo.settings.sticky ?? '')?.[1]
+  }
+
+  /** Call it for an HTTP/2 server. In the bundle, it completes before the next I/O event. */
+  async loadHttp2Relay(): Promise<void> {
+    this.#http2Relay = await import('./http2-relay.js')
   }
 
   routeRequest(
@@ -107,6 +112,8 @@ export class SessionRouter implements RequestRouter {
     headers: IncomingHttpHeaders,
     source: RequestSource,
   ): Relay | undefined {
+    if (this.#http2Relay === undefined) return undefined
+    const { acknowledgeStream, refuseStream, relayStream } = this.#http2Relay
     const head = { method: headers[':method'], url: headers[':path'], headers }
     const route = head.method === 'CONNECT' ? undefined : this.#findRoute(head, source)
     if (route === undefined) return undefined
