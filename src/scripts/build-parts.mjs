@@ -47,19 +47,33 @@ function findCrossings(inputs, partOf) {
   )
 }
 
-/** Replaces each import from another part with a call of `requireFromPart`. */
-function crossingsPlugin(root, crossings, partOf) {
+/**
+ * Replaces each import from another part with a CommonJS stub that calls `requireFromPart`. The
+ * default import of CommonJS is all of its exports, so an ES module gets a second stub in front,
+ * which passes on its own default export.
+ */
+function crossingsPlugin(root, inputs, crossings, partOf) {
   const targets = new Map(crossings.map((c) => [`${c.importer} ${c.specifier}`, c.module]))
+  // The extension tells esbuild the format.
+  const stubOf = (module, ext) => ({
+    path: `${module}.${ext}`,
+    namespace: 'part',
+    pluginData: module,
+  })
   return {
     name: 'crossings',
     setup({ onResolve, onLoad }) {
+      onResolve({ filter: /./, namespace: 'part' }, ({ pluginData }) => stubOf(pluginData, 'cjs'))
       onResolve({ filter: /./ }, ({ importer, path }) => {
         const module = targets.get(`${relative(root, importer)} ${path}`)
         if (module === undefined) return undefined
-        // The extension tells esbuild the format.
-        return { path: `${module}.cjs`, namespace: 'part', pluginData: module }
+        return stubOf(module, inputs[module].format === 'esm' ? 'js' : 'cjs')
       })
-      onLoad({ filter: /./, namespace: 'part' }, ({ pluginData: module }) => ({
+      onLoad({ filter: /\.js$/, namespace: 'part' }, ({ pluginData }) => ({
+        contents: "export * from 'stub'; export { default } from 'stub'",
+        pluginData,
+      }))
+      onLoad({ filter: /\.cjs$/, namespace: 'part' }, ({ pluginData: module }) => ({
         contents: `module.exports = requireFromPart('${partOf.get(module)}', '${module}')`,
       }))
     },
@@ -116,7 +130,7 @@ export async function buildInParts(options, deferred, filename) {
       ...options,
       stdin: { ...options.stdin, contents },
       banner: { js: `${options.banner.js}${isMain ? ', partModules = {}' : ''};` },
-      plugins: [crossingsPlugin(root, crossings, partOf), ...(options.plugins ?? [])],
+      plugins: [crossingsPlugin(root, inputs, crossings, partOf), ...(options.plugins ?? [])],
     })
     return [part, joinStrings(outputFiles[0].text)]
   }
