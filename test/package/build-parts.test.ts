@@ -53,6 +53,7 @@ test('bundle parts: each form of import works from one part to another', async (
   const { code } = await buildInParts(options, { lazy: /^lazy/ }, 'bundle.cjs')
   t.match(code, "if (part === 'lazy')")
   writeFileSync(join(root, 'bundle.cjs'), code)
-  const run = (file) => JSON.parse(execFileSync(process.execPath, [join(root, file)]).toString())
+  const run = (file: string) =>
+    JSON.parse(execFileSync(process.execPath, [join(root, file)]).toString())
   t.strictSame(run('bundle.cjs'), run('main.js'))
 })
