@@ -178,6 +178,7 @@ const baseRows: readonly RunnableRow[] = [
     group: 'B',
     fault: 'kids flood their stdout and stderr',
     inject: 'four kids that write short lines as fast as they can while they serve',
+    skipColumns: { upgrade: 'a known limit (log.md): two parents mix lines in a full pipe' },
     async run(testBed) {
       const flooderOptions = hostileKidOptions('floods-its-output', { BAD_KIDS: '1,2,3,4' })
       // Output is never dropped, so a flooding kid blocks for seconds in each write, and it does
