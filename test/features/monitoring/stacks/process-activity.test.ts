@@ -3,7 +3,7 @@
 import { execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { closeSync, openSync, writeSync } from 'node:fs'
-import { type AddressInfo, createServer } from 'node:net'
+import { type AddressInfo, connect, createServer } from 'node:net'
 import { join } from 'node:path'
 import type { Readable } from 'node:stream'
 import { type Test, test } from 'tap'
@@ -95,4 +95,14 @@ test('findListenerUid: returns the owner of a loopback listener, or undefined if
   await once(server, 'listening')
   t.equal(await findListenerUid((server.address() as AddressInfo).port), process.geteuid?.())
   t.equal(await findListenerUid(0), undefined)
+})
+
+test('findListenerUid: a port with a connection, but without a listener, has no owner', async (t) => {
+  const server = createServer().listen(0, '127.0.0.1')
+  t.teardown(() => server.close())
+  await once(server, 'listening')
+  const client = connect((server.address() as AddressInfo).port, '127.0.0.1')
+  t.teardown(() => client.destroy())
+  await once(client, 'connect')
+  t.equal(await findListenerUid(Number(client.localPort)), undefined)
 })
