@@ -3,9 +3,15 @@
  * behind.
  */
 
-import { chmodSync, mkdirSync, readdirSync, symlinkSync, writeFileSync } from 'node:fs'
+import {
+  chmodSync,
+  mkdirSync,
+  readdirSync,
+  realpathSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs'
 import { dirname, join } from 'node:path'
-import { fileURLToPath } from 'node:url'
 import { type Test, test } from 'tap'
 import { shortTempDirectory } from '../harness/addresses.js'
 import { assertCheckFails, assertCliFails, CliRun, fixture, startServer } from '../harness/run.js'
@@ -85,7 +91,8 @@ const handlerErrors: ExpectedErrors = {
   './good.mjs --node-args=--no-such-flag': /: .*bad option: --no-such-flag$/,
 }
 
-const tsx = fileURLToPath(new URL('../../node_modules/.bin/tsx', import.meta.url))
+/** A start resolves symlinked directories, and in a suite's copy node_modules is one. */
+const tsx = join(realpathSync(new URL('../../node_modules/.bin', import.meta.url)), 'tsx')
 
 const notAProgramErrors: ExpectedErrors = {
   './gone.js': './gone.js does not exist',
