@@ -23,32 +23,41 @@ function pathKeywords(file: string): string[] {
   return withoutGroup.split(/\W+/).filter((word) => !commonWords.includes(word))
 }
 
+interface Outcome {
+  /** `undecided`: the time ran out before all tests that reach the mutant had run. */
+  readonly result: 'killed' | 'survived' | 'undecided'
+  readonly detail: string
+}
+
 /**
- * Returns the first test that detects a mutant, and its failure. Tries fast tests first, and those
- * with a name like the mutated file's.
+ * Runs tests until one detects a mutant. Tries fast tests first, and those with a name like the
+ * mutated file's.
  */
-async function findKillingTest(
+async function testMutant(
   copy: string,
   file: string,
   coveringTests: readonly CoveringTests[],
-) {
+): Promise<Outcome> {
+  if (coveringTests.length === 0) return { result: 'survived', detail: 'no test reaches it' }
   const sharedKeywords = (test: string) =>
     pathKeywords(test).filter((word) => pathKeywords(file).includes(word))
   const costOf = (each: CoveringTests) =>
     (startupCostMs + each.durationMs) / (1 + 10 * sharedKeywords(each.file).length)
   const buildFailure = await buildCopy(copy)
-  if (buildFailure !== undefined) return `the build ${buildFailure}`
+  if (buildFailure !== undefined) return { result: 'killed', detail: `the build ${buildFailure}` }
   let spentMs = 0
-  for (const tests of [...coveringTests].sort((one, other) => costOf(one) - costOf(other))) {
-    if (spentMs > budgetMs) break
+  const sortedTests = [...coveringTests].sort((one, other) => costOf(one) - costOf(other))
+  for (const [index, tests] of sortedTests.entries()) {
+    if (spentMs > budgetMs)
+      return { result: 'undecided', detail: `ran ${index} of ${sortedTests.length} test files` }
     spentMs += startupCostMs + tests.durationMs
     const failure = await runTests(copy, tests)
     if (failure === undefined) continue
     // A test that also fails without the mutation, for example on a busy machine, does not count.
     const passesUnmutated = (await runTests(process.cwd(), tests)) === undefined
-    if (passesUnmutated) return `${tests.file}: ${failure}`
+    if (passesUnmutated) return { result: 'killed', detail: `${tests.file}: ${failure}` }
   }
-  return undefined
+  return { result: 'survived', detail: `passed ${sortedTests.map(({ file }) => file).join(' ')}` }
 }
 
 const { values } = parseArgs({
@@ -59,10 +68,10 @@ const { values } = parseArgs({
   },
 })
 const chosenMutations = chooseMutations(Number(values.seed), Number(values.count), values.only)
-console.log(`${chosenMutations.length} breaks by seed ${values.seed}`)
+console.log(`${chosenMutations.length} mutants, seed ${values.seed}`)
 
 const abbreviate = (text: string) => text.replace(/\s+/g, ' ').slice(0, 100)
-const survivors: string[] = []
+const notKilled: string[] = []
 const coveringTestsByFile = await findCoveringTests(chosenMutations)
 
 await forEachInCopies(chosenMutations, async (each, copy) => {
@@ -71,21 +80,21 @@ await forEachInCopies(chosenMutations, async (each, copy) => {
   const coveringTests = coveringTestsByFile.get(file) ?? []
   const source = readFileSync(file, 'utf8')
   writeFileSync(join(copy, file), applyEdit(source, each))
-  const killedBy =
-    coveringTests.length === 0 ? undefined : await findKillingTest(copy, file, coveringTests)
+  const { result, detail } = await testMutant(copy, file, coveringTests)
   writeFileSync(join(copy, file), source)
-  if (killedBy === undefined) survivors.push(description)
-  const coverageSummary = `reached by ${coveringTests.length}: ${coveringTests.map(({ file }) => file).join(' ')}`
-  console.log(`${killedBy === undefined ? 'SURVIVED' : 'found   '} ${description}`)
-  console.log(`         ${abbreviate(killedBy === undefined ? coverageSummary : `by ${killedBy}`)}`)
+  const summary = `${result.padEnd(9)} ${description}`
+  if (result !== 'killed') notKilled.push(summary)
+  console.log(`${summary}\n          ${abbreviate(detail)}`)
 })
-console.log(
-  `${chosenMutations.length - survivors.length} of ${chosenMutations.length} breaks found, seed ${values.seed}`,
-)
-for (const each of survivors) console.log(each)
+const figures = {
+  mutants: chosenMutations.length,
+  killed: chosenMutations.length - notKilled.length,
+}
+console.log(`${figures.killed} of ${figures.mutants} mutants killed, seed ${values.seed}`)
+for (const each of notKilled) console.log(each)
 writeResult({
   name: 'mutants',
   command: `npm run suite -- mutants --seed ${values.seed}`,
-  figures: { breaks: chosenMutations.length, found: chosenMutations.length - survivors.length },
+  figures,
 })
-if (survivors.length > 0) process.exitCode = 1
+if (notKilled.length > 0) process.exitCode = 1
