@@ -38,6 +38,8 @@ export interface ObservedRequest {
   readonly status: number
   /** Whether the app has ended the response. Earlier releases lack this member. */
   readonly isComplete?: boolean
+  /** For a complete response: whether it is known to have fewer bytes than its Content-Length. */
+  readonly isBodyShort?: boolean
   /** For a missing or incomplete response: whether the app is the cause. */
   readonly wasDestroyedByApp: boolean
 }

@@ -10,6 +10,7 @@ import {
   requestObservers,
 } from '../../../kid/runtime/requests.js'
 import { isResponseComplete, wasDestroyedByApp } from './destroyed-by-app.js'
+import { isBodyShort } from './short-body.js'
 
 /** Reports a new request. Returns undefined if there are no observers. */
 export function observeRequest(
@@ -31,16 +32,19 @@ export class ObservedHttpRequest implements ObservedRequest {
   endedAt = 0
   status = 0
   readonly #response: ServerResponse
+  readonly #startOffset: number
   readonly #observerData: unknown[]
 
   constructor(response: ServerResponse, startedAt: number, kid: Kid) {
-    const { method = '', url = '', socket } = response.req
+    const { method = '', url = '', socket, httpVersionMajor } = response.req
     this.startedAt = startedAt
     this.kid = kid
     this.socket = socket
     this.method = method
     this.url = url
     this.#response = response
+    // An HTTP/2 socket is a slow proxy, and counts the bytes of all streams.
+    this.#startOffset = httpVersionMajor === 1 ? socket.bytesWritten : 0
     this.#observerData = reportRequest(this)
   }
 
@@ -85,6 +89,10 @@ export class ObservedHttpRequest implements ObservedRequest {
 
   get isComplete(): boolean {
     return isResponseComplete(this.#response)
+  }
+
+  get isBodyShort(): boolean {
+    return isBodyShort(this.#response, this.socket, this.#startOffset)
   }
 
   get wasDestroyedByApp(): boolean {

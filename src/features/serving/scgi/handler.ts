@@ -170,6 +170,7 @@ export function observeRequest(
     endedAt: 0,
     status: 0,
     isComplete: false,
+    isBodyShort: false,
     wasDestroyedByApp: false,
   }
   const observerData = reportRequest(request)
@@ -179,10 +180,22 @@ export function observeRequest(
     request.status = parseCgiStatus(response.firstBytes ?? '')
     if (request.status !== clientClosedStatus) request.sentStatus = request.status
     request.isComplete = response.writableFinished
+    request.isBodyShort = socket.bytesWritten < promisedCgiBytes(response.firstBytes ?? '', request)
     request.wasDestroyedByApp =
       !request.isComplete && !(response.errored instanceof ScgiClientError)
     reportResponseEnd(request, observerData)
   })
+}
+
+/** The size of a CGI response according to its Content-Length; 0 if it promises no body. */
+export function promisedCgiBytes(
+  responseStart: string,
+  { method, status }: { readonly method: string; readonly status: number },
+): number {
+  if (method === 'HEAD' || status === 204 || status === 304) return 0
+  const header = /^.*?\n\r?\n/s.exec(responseStart)?.[0] ?? ''
+  const contentLength = /^Content-Length:[ \t]*(\d+)/im.exec(header)?.[1]
+  return contentLength === undefined ? 0 : header.length + Number(contentLength)
 }
 
 /** The HTTP status that a web server derives from a CGI response (RFC 3875, section 6.3.3). */

@@ -44,6 +44,15 @@ const destroyOnWriteError: RequestListener = (request, response) =>
   response.write(Buffer.alloc(65_536), (error) =>
     error ? response.destroy(error) : setImmediate(destroyOnWriteError, request, response),
   )
+const declare =
+  (length: number, body: string, status = 200): RequestListener =>
+  (_, response) =>
+    response.writeHead(status, { 'Content-Length': length }).end(body)
+const sendLargeBody: RequestListener = (_, response) => {
+  const half = Buffer.alloc(16_000_000)
+  response.setHeader('Content-Length', 2 * half.length).write(half)
+  setImmediate(() => response.end(half))
+}
 const upstreamError = () => Object.assign(new Error(), { code: 'ECONNRESET', syscall: 'read' })
 
 test('OutcomeWriter: an HTTP/1 request counts as failed only if the app, not the client, caused it', async (t) => {
@@ -78,6 +87,12 @@ test('OutcomeWriter: an HTTP/1 request counts as failed only if the app, not the
     ['the client leaves a pipeline', sendForever, leave, 'none'],
     ['the app destroys a stream that its client left', destroyOnWriteError, leave, 'none'],
     ['preforkd cuts a stream', midStream(drop), wait, 'none'],
+    ['the client leaves a 500', (_, out) => out.writeHead(500).write('a'), leave, 'failed'],
+    ['the client resets a 502', (_, out) => out.writeHead(502).write('a'), reset, 'failed'],
+    ['a body as long as its Content-Length', declare(3, '\u20ac'), wait, 'good'],
+    ['a body that lacks one byte', declare(4, 'abc'), wait, 'failed'],
+    ['a missing body', declare(4, ''), wait, 'failed'],
+    ['304 with a Content-Length', declare(4, '', 304), wait, 'good'],
   ]
   for (const [title, app, actAsClient, expected] of table) {
     const server = createServer().listen(0, '127.0.0.1')
@@ -92,6 +107,40 @@ test('OutcomeWriter: an HTTP/1 request counts as failed only if the app, not the
     client.destroy()
     await once(server.close(), 'close')
   }
+})
+
+test('OutcomeWriter: a body is short only if the app has left bytes out', async (t) => {
+  const outcomes: Promise<string>[] = []
+  const server = createServer((request, response) => {
+    outcomes.push(classify(response))
+    if (request.url === '/large') sendLargeBody(request, response)
+    else declare(4, request.url ?? '')(request, response)
+  }).listen(0, '127.0.0.1')
+  await once(server, 'listening')
+  t.teardown(() => once(server.close(), 'close'))
+  const client = connect((server.address() as AddressInfo).port, '127.0.0.1')
+  const send = async (...lines: string[]) => {
+    client.write(lines.map((line) => `${line} HTTP/1.1\r\nHost: a\r\n\r\n`).join(''))
+    await once(server, 'request')
+    while (outcomes.length < lines.length) await new Promise(setImmediate)
+    return (await Promise.all(outcomes.splice(0))).join()
+  }
+  t.equal(await send('HEAD /'), 'good', 'HEAD')
+  t.equal(await send('GET /abc', 'GET /abc', 'GET /abc'), 'good,good,good', 'pipelined requests')
+  t.equal(await send('GET /ab'), 'failed', 'a short body after other responses')
+  server.once('request', () => setImmediate(() => client.destroy()))
+  t.not(await send('GET /large'), 'failed', 'a download that the client leaves after end()')
+})
+
+test('OutcomeWriter: a 500 fails once, while its body is still open', async (t) => {
+  const clock = new FakeClock(t)
+  const kid = new KidEntry()
+  const request = { startedAt: clock.now, method: 'GET', url: '/', sentStatus: 500 }
+  const open = kid.outcomes.onRequest(request)
+  clock.advance(250)
+  t.has(kid.readWithOutcomes().outcomes, { failed: 1, streams: 0 })
+  kid.outcomes.endRequest(open, 'failed', clock.now)
+  t.has(kid.readWithOutcomes().outcomes, { failed: 1, streams: 0 })
 })
 
 test('OutcomeWriter: an HTTP/2 request fails if the app destroys it, not if the client leaves', async (t) => {

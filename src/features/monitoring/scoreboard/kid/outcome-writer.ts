@@ -52,10 +52,15 @@ export class OutcomeWriter implements RequestObserver<OpenRequest> {
   onResponseEnd(request: OpenRequest, observed: ObservedRequest): void {
     const { sentStatus, endedAt } = observed
     if (sentStatus !== undefined && observed.isComplete !== false)
-      this.endRequest(request, classifyStatus(sentStatus), endedAt)
+      this.endRequest(
+        request,
+        observed.isBodyShort ? 'failed' : classifyStatus(sentStatus),
+        endedAt,
+      )
     else if (observed.wasDestroyedByApp) this.endRequest(request, 'failed', endedAt)
     else {
-      if (sentStatus !== undefined && request.openIndex >= 0) this.#beginStream(request, endedAt)
+      if (sentStatus !== undefined && request.openIndex >= 0)
+        this.#onOpenBody(request, sentStatus, endedAt)
       this.endRequest(request, undefined, endedAt)
     }
   }
@@ -90,11 +95,18 @@ export class OutcomeWriter implements RequestObserver<OpenRequest> {
     // Backwards, because `#endWait` fills the gap with the last request.
     for (let position = this.#openRequests.length - 1; position >= 0; position--) {
       const request = this.#openRequests[position] as OpenRequest
-      if (request.observed.sentStatus !== undefined) this.#beginStream(request, now)
-      else this.#updateWaitBucket(request, waitBucketIndex(now - request.observed.startedAt))
+      const { sentStatus, startedAt } = request.observed
+      if (sentStatus !== undefined) this.#onOpenBody(request, sentStatus, now)
+      else this.#updateWaitBucket(request, waitBucketIndex(now - startedAt))
     }
     if (this.#openRequests.length === 0) this.#scanTimer = undefined
     else this.#scanTimer?.refresh()
+  }
+
+  /** A status such as 500 has failed, whatever becomes of its body. */
+  #onOpenBody(request: OpenRequest, status: number, now: number): void {
+    if (classifyStatus(status) === 'failed') this.endRequest(request, 'failed', now)
+    else this.#beginStream(request, now)
   }
 
   /** A stream or a download is not overdue, however long it goes on. It counts once it ends. */
