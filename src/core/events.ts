@@ -231,6 +231,8 @@ export type Action =
   | { type: 'rebalance'; kid: KidNumber }
   /** The kid should close its idle connections, except those that were used last. */
   | { type: 'trim'; kid: KidNumber }
+  /** The kid should leave if all its connections are idle keep-alive connections. */
+  | { type: 'retire'; kid: KidNumber }
   /** `lifo`: clients are giving up, so serve the newest request first. `fifo` ends that mode. */
   | { type: 'lifo'; kid: KidNumber }
   | { type: 'fifo'; kid: KidNumber }

@@ -4,7 +4,7 @@
  */
 
 import { MAX_REPORTED_CONNECTIONS, PARKED_SEQ } from '../protocol/limits.js'
-import { STOPPED_LISTENING, type Status } from '../protocol/statuses.js'
+import { RETIRING, STOPPED_LISTENING, type Status } from '../protocol/statuses.js'
 import { hasSlotsFor, isFull, type Kid, type Order } from './kids/kid-record.js'
 import { markForConnectionLimit } from './kids/recycling.js'
 import { resetBudget } from './kids/restart-budget.js'
@@ -22,6 +22,7 @@ import { backOffListener, beginAcceptAttempt } from './listeners/backoff.js'
 import { onOverloadStatus } from './listeners/newest-first.js'
 import { consumeStandingOrder, endOrder } from './orders/orders.js'
 import { unfreezeIfKidStarted } from './pool/freeze.js'
+import { retireKid } from './pool/retirement.js'
 import { updateCanaryOnKidUp } from './rollout/canary.js'
 import { settingsForKid } from './rollout/canary-kids.js'
 import { onSuccessorUp, waitsForWholeGeneration } from './rollout/rollout.js'
@@ -163,6 +164,10 @@ export function onStatus(step: Step, kid: Kid, status: Status): string | undefin
     case 'leaving':
       if (kid.announcedLeaving) return 'sent leaving twice'
       kid.announcedLeaving = true
+      if (status.reason === RETIRING && kid.retireSentAt !== undefined) {
+        retireKid(step, kid)
+        return undefined
+      }
       // Not an expected exit: apps send themselves SIGTERM, or close their server, after a
       // fatal error.
       if (status.reason !== 'SIGTERM' && status.reason !== STOPPED_LISTENING)

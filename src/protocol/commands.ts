@@ -24,6 +24,7 @@ export interface OrderCommand {
  * - `report`: list the clients and the detached connections.
  * - `room`: other kids have had free slots for a while, although requests waited in this kid.
  * - `unpark`: close parked connections now, without drainGrace.
+ * - `retire`: answer `leaving retire` and drain, unless that would disconnect a client.
  * - `lifo`, `fifo`: start or stop serving the newest request first, because clients are giving up.
  *
  * Only for preforkd's own kids:
@@ -40,7 +41,7 @@ export interface OrderCommand {
  */
 const oneWordCommands = [
   ...(['leave', 'pressure', 'ping', 'report', 'room', 'unpark', 'interrupt'] as const),
-  ...(['closing', 'hurry', 'rebalance', 'trim', 'lifo', 'fifo'] as const),
+  ...(['closing', 'hurry', 'rebalance', 'trim', 'retire', 'lifo', 'fifo'] as const),
   ...(['sample', 'profile', 'unsample'] as const),
 ] as const
 

@@ -56,6 +56,9 @@ export type Status =
  */
 export const STOPPED_LISTENING = 'recycle: the program has stopped listening'
 
+/** The `leaving` reason of a surplus kid, and so the answer to `retire`. */
+export const RETIRING = 'retire'
+
 const ERRNO_PATTERN = /^E[A-Z0-9]{1,15}$/
 /** The words that may follow the slots in `idle`, in this order. */
 const capabilityWords = ['next', 'clients', 'pings', 'more'] as const

@@ -105,7 +105,9 @@ test('blocked kid: a fixed pool spawns no extra kid', async (t) => {
 
 test('blocked kid: is not chosen for retirement', async (t) => {
   const scenario = busyPool({ startKids: 3, maxKids: 3, minKids: 0, minSpare: 1, maxSpare: 1 })
-  scenario.advanceSeconds(28, 2)
+  scenario.advanceSeconds(3, 2)
+  scenario.finishConnection(3)
+  scenario.advanceSeconds(25, 2)
   t.strictSame(scenario.kidsInState('leaving'), [3], 'although kid 2 has been idle for longer')
 })
 

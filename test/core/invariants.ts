@@ -250,9 +250,25 @@ export function stepViolations(
   }
   if (event.type === 'turn')
     violations.push(...turnViolations(before, event.backlogLengths, now, effects, after))
+  if (event.type === 'turn') violations.push(...retirementViolations(before, effects, after))
   violations.push(...keepAliveViolations(before, event, now, effects, after))
   if (event.type === 'status') violations.push(...statusViolations(before, event, effects, after))
   return violations
+}
+
+/** Checks that a pool within its limit disconnects nobody when it shrinks. */
+function retirementViolations(before: State, effects: readonly Effect[], after: State): string[] {
+  if (countPoolMembers(before) > after.settings.maxKids) return []
+  return effects.flatMap((effect) => {
+    const isDrained = effect.type === 'leaving' && effect.reason === 'retire'
+    if (!isDrained && effect.type !== 'retire') return []
+    const { held, detached, waiting, parked, order, hasSessions } = after.kids.get(
+      effect.kid,
+    ) as Kid
+    // Only the kid can tell what its parked connections are.
+    const clientCount = held + detached + (isDrained ? parked : waiting) + (order?.count ?? 0)
+    return clientCount > 0 || hasSessions ? [`kid ${effect.kid} is retired with clients`] : []
+  })
 }
 
 /** Checks that two releases never serve at the same time (`reloadStep: 'all'`). */

@@ -147,6 +147,8 @@ export function newKid(
     /** When the kid was last sent `room`, and whether it was sent `unpark`. */
     roomSentAt: -never,
     unparkSent: false,
+    /** When the kid was last sent `retire`: see retirement.ts. */
+    retireSentAt: undefined as number | undefined,
     /** The number of detached connections. */
     detached: 0,
     /** Whether clients have used the kid's sticky sessions recently. */

@@ -4,8 +4,6 @@
  */
 
 import type { Kid } from '../kids/kid-record.js'
-import { isBlocked } from '../kids/kid-states.js'
-import { compareLoad } from '../kids/load-comparison.js'
 import { isPoolMember } from '../kids/pool-indexes.js'
 import { markForReplacement } from '../kids/recycling.js'
 import { minSpawnBackoffMs } from '../kids/restart-budget.js'
@@ -33,6 +31,7 @@ import {
   recordIdleKids,
   shouldShrinkPool,
 } from './pool.js'
+import { listRemovableKids, retireKid, retireSpareKid } from './retirement.js'
 
 const never = Number.POSITIVE_INFINITY
 
@@ -351,15 +350,16 @@ function shrinkPool(step: Step, kept: PoolCounts): void {
   }
   if (doesAppFork(step.state)) return
   if (step.state.isNewestFirst || (needsOldKid(step.state) && kept.stayingCount === 1)) return
-  if (shouldShrinkPool(settings, kept, pool.idleLowWater, step.now - kept.longestIdleSince)) {
-    const kid = pickKidToRetire(step.state)
-    // Do not retire a kid with detached connections or sessions merely because it is idle.
-    const isFree = (kid?.detached === 0 && !kid.hasSessions) || kept.stayingCount > settings.maxKids
-    if (kid !== undefined && isFree) {
-      drainKid(step, kid, 'retire')
-      pool.idleLowWater.currentMin--
-      pool.idleLowWater.previousMin--
-    }
+  const shouldShrink = shouldShrinkPool(
+    settings,
+    kept,
+    pool.idleLowWater,
+    step.now - kept.longestIdleSince,
+  )
+  if (shouldShrink && kept.stayingCount > settings.maxKids) {
+    // The user has lowered the limit, so even a kid with clients must go.
+    const [kid] = listRemovableKids(step.state)
+    if (kid !== undefined) retireKid(step, kid)
   } else if (
     !kept.hasIndexZero &&
     mustKeepFirstIndex(settings) &&
@@ -367,27 +367,9 @@ function shrinkPool(step: Step, kept: PoolCounts): void {
   ) {
     // The pool was shrunk while the kid with index 0 was draining. There is no room for a new one,
     // so replace another kid.
-    const kid = pickKidToRetire(step.state)
+    const [kid] = listRemovableKids(step.state)
     if (kid !== undefined) markForReplacement(kid, 'index')
-  }
-}
-
-/**
- * Picks the kid to retire: one without sessions first, then the least loaded, and among equals the
- * one idle longest. Never picks a blocked kid, which would have to finish within the drain timeout,
- * or index 0 if the pool guarantees it.
- */
-function pickKidToRetire({ kids, settings }: State): Kid | undefined {
-  const canRetire = (kid: Kid) => isPoolMember(kid) && kid.stage !== 'pending' && !isBlocked(kid)
-  const isKept = ({ index }: Kid) => index === 0 && mustKeepFirstIndex(settings)
-  return [...kids.values()]
-    .filter((kid) => canRetire(kid) && !isKept(kid))
-    .sort(
-      (a, b) =>
-        Number(a.hasSessions) - Number(b.hasSessions) ||
-        compareLoad(a, b) ||
-        a.idleSequence - b.idleSequence,
-    )[0]
+  } else if (shouldShrink) retireSpareKid(step)
 }
 
 /**

@@ -3,7 +3,7 @@
 import type { LogEvent } from '../../common/log-events.js'
 import { hasOwnProcessGroup } from '../../compat/older-parent.js'
 import type { HeapCommand } from '../../protocol/commands.js'
-import { STOPPED_LISTENING, type Status } from '../../protocol/statuses.js'
+import { RETIRING, STOPPED_LISTENING, type Status } from '../../protocol/statuses.js'
 import { slotOf } from '../runtime/contract.js'
 import type { Handler } from '../runtime/handler/handler.js'
 import { Connections } from '../runtime/loop/connections.js'
@@ -80,6 +80,9 @@ export class KidProcess {
       closing: () => this.connections.parking.stopParking(),
       rebalance: () => this.connections.parking.rebalance(),
       trim: () => this.connections.parking.closeMostIdle(),
+      retire: () => {
+        if (this.connections.areAllIdleKeepAlive) this.announceAndDrain('drain', RETIRING)
+      },
       hurry: () => this.drain.applyStopTimeout(),
       heap: (command) => this.onHeapCommand?.(command),
     })

@@ -98,6 +98,10 @@ export class Work {
 export interface ConnectionActivity extends AppTask {
   /** Whether it has one request at a time, so that the last data sent belongs to that request. */
   readonly isSequential: boolean
+  /**
+   * Whether every request has been answered, and no other has begun. Absent in older releases.
+   */
+  readonly isIdleKeepAlive?: boolean
   /** The most demanding kind of response that is in progress, if any. */
   responseKind(): ResponseKind | undefined
 }

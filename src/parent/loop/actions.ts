@@ -113,6 +113,7 @@ export class ActionExecutor {
     room: (command) => void this.#sendCommand(command.kid, command),
     rebalance: (command) => void this.#sendCommand(command.kid, command),
     trim: (command) => void this.#sendCommand(command.kid, command),
+    retire: (command) => void this.#sendCommand(command.kid, command),
     closing: (command) => void this.#sendCommand(command.kid, command),
     unpark: (command) => {
       if (this.#sendCommand(command.kid, command)) this.#callbacks.onEffect(command)

@@ -16,7 +16,7 @@ import type { KidStartupInfo } from '../../kid/runtime/loop/startup-info.js'
 import type { EndStatus, Event, Scheduler } from '../../kid/runtime/scheduler/types.js'
 import type { KidSettings } from '../../protocol/kid-settings.js'
 import { PROTOCOL_FEATURES } from '../../protocol/limits.js'
-import type { Status } from '../../protocol/statuses.js'
+import { RETIRING, type Status } from '../../protocol/statuses.js'
 import { fakeFds, type KidKernel, SimulatedKidIo } from './kid-io.js'
 
 const never = Number.POSITIVE_INFINITY
@@ -135,6 +135,13 @@ export class SimulatedKid {
       closing: () => this.runtimeConnections.parking.stopParking(),
       rebalance: () => this.runtimeConnections.parking.rebalance(),
       trim: () => this.runtimeConnections.parking.closeMostIdle(),
+      retire: () => {
+        // All parked connections of a simulation are keep-alive connections.
+        const { takesOrders, activeConnectionCount, waitingCount } = this.loop.scheduler
+        if (!takesOrders || activeConnectionCount + waitingCount > 0) return
+        sendStatus({ type: 'leaving', reason: RETIRING })
+        this.drain()
+      },
       hurry: () => {},
     })
     const sendStatus = (status: Status) => this.loop.dispatch({ type: 'sendStatus', status })

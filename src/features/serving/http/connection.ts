@@ -59,7 +59,7 @@ export class HttpConnection implements QueueOwner, RequestSource {
   readonly kid: Kid
   readonly clientProgress: ClientProgress
   readonly queue: DispatchQueue
-  readonly #responses = new ConnectionResponses()
+  readonly #responses: ConnectionResponses
   readonly #keepAlive: KeepAlive
   readonly #serverState: SharedServerState
   readonly #slot: Slot
@@ -83,6 +83,7 @@ export class HttpConnection implements QueueOwner, RequestSource {
     this.#slot = slot
     this.#serverState = serverState
     this.clientProgress = new ClientProgress(socket, serverState.limits)
+    this.#responses = new ConnectionResponses(this.clientProgress)
     this.queue = new DispatchQueue(this, slot, this.#responses)
     this.#keepAlive = new KeepAlive(serverState, slot, this.clientProgress, this.#responses)
     slot.activity = this.#responses

@@ -42,6 +42,7 @@ export class Http2Connection implements ConnectionActivity {
   readonly #requestsInProgress = new Set<Http2Request>()
   /** When the connection last became idle. */
   #idleSince = performance.now()
+  #hasHadRequest = false
   #hasSentGoaway = false
   #timer: NodeJS.Timeout | undefined
 
@@ -59,7 +60,7 @@ export class Http2Connection implements ConnectionActivity {
     this.#router = router
     this.#slot = resolveSlot(kid)
     this.#slot.activity = this
-    if (kid.signal.aborted) this.#closeForReason('drain')
+    if (this.#slot.parking.isDraining) this.#closeForReason('drain')
   }
 
   isAppWorking(): boolean {
@@ -71,6 +72,10 @@ export class Http2Connection implements ConnectionActivity {
 
   responseKind(): ResponseKind | undefined {
     return mostDemandingKind([...this.#requestsInProgress].map((request) => request.responseKind))
+  }
+
+  get isIdleKeepAlive(): boolean {
+    return this.#hasHadRequest && this.#requests.size === 0 && !this.isAppWorking()
   }
 
   /** When the connection became idle; undefined if it is busy or closing. */
@@ -94,6 +99,7 @@ export class Http2Connection implements ConnectionActivity {
     stream[socketKidKey] = this.#kid
     const onDone = () => this.#requestsInProgress.delete(request)
     const request = new Http2Request(stream, headers, this.#slot, this.#limits, onDone)
+    this.#hasHadRequest = true
     this.#requests.add(request)
     this.#requestsInProgress.add(request)
     stream.once('close', () => {

@@ -3,6 +3,7 @@
 import type { ServerResponse } from 'node:http'
 import type { ConnectionActivity, ResponseKind } from '../../../kid/runtime/contract.js'
 import { AbandonedRequest } from './abandoned.js'
+import type { ClientProgress } from './limits/client-progress.js'
 import { classifyResponse, mostDemandingKind } from './response-kind.js'
 
 /**
@@ -40,6 +41,15 @@ export class ConnectionResponses implements ConnectionActivity {
   #laterOpenResponses: Set<Response> | undefined
   /** Set once the client has disconnected. */
   #abandonedRequests: readonly AbandonedRequest[] | undefined
+  readonly #clientProgress: ClientProgress
+
+  constructor(clientProgress: ClientProgress) {
+    this.#clientProgress = clientProgress
+  }
+
+  get isIdleKeepAlive(): boolean {
+    return this.#clientProgress.idleSince !== undefined && this.#clientProgress.isStillIdle
+  }
 
   /** Whether the connection has seen this response before. */
   has(response: Response): boolean {

@@ -92,6 +92,13 @@ export class Connections implements ConnectionOwner {
     return true
   }
 
+  /** Whether the kid has nothing but HTTP connections between two requests. */
+  get areAllIdleKeepAlive(): boolean {
+    const isBetweenRequests = ({ activity, fd }: Connection) =>
+      activity?.isIdleKeepAlive === true && fd !== undefined && !this.io.isReadable(fd)
+    return this.#detachedConnections.count === 0 && this.everyConnection(isBetweenRequests)
+  }
+
   /** Whether a connection is known to only wait for events. */
   isStream(connection: Connection): boolean {
     if (this.sessionStreamOf(connection) !== undefined) return true

@@ -23,6 +23,7 @@ const noopEvents = {
   closing: noop,
   hurry: noop,
   rebalance: noop,
+  retire: noop,
   trim: noop,
 }
 

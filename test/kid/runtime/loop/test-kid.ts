@@ -156,6 +156,7 @@ export class TestKid {
       room: () => this.connections.queueDelay.onFreeSlotNotice(),
       closing: () => this.connections.parking.stopParking(),
       rebalance: () => this.connections.parking.rebalance(),
+      retire: record('retire'),
       trim: () => this.connections.parking.closeMostIdle(),
     })
     this.loop.overload.httpKindAt = ({ number }) => (['plain', 'tls'] as const)[number]

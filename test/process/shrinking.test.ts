@@ -1,0 +1,64 @@
+/** A pool that shrinks by itself disconnects nobody, and shrinks once its clients have left. */
+
+import { once } from 'node:events'
+import { connect } from 'node:http2'
+import { type Test, test } from 'tap'
+import { portOf } from '../clients/tcp.js'
+import { letTimePass, waitUntil } from '../harness/processes.js'
+import { CliRun, fixture } from '../harness/run.js'
+
+const retirement = /kid \d+ leaves: retire/
+const request = (path: string) => `GET ${path} HTTP/1.1\r\nHost: a\r\n\r\n`
+
+/** Starts an on-demand pool, and waits until its first kid has retired. */
+async function startEmptyPool(t: Test, protocol: string): Promise<CliRun> {
+  const flags = ['--listen', '127.0.0.1:0', '--min-spare', '0', '--idle-timeout', '100ms']
+  const run = new CliRun(t, [...flags, '--max-kids', '1', fixture('listening/long-lived.cjs')], {
+    env: { PROTOCOL: protocol },
+  })
+  await run.ready()
+  await waitUntil(() => run.kids.length === 0, 'the pool to be empty')
+  return run
+}
+
+/** Each waits for several of the pool's checks. A quiet raw connection is parked after 5 s. */
+const liveClients = [
+  ['a quiet raw connection', 'echo', 'ok', 9_000],
+  ['a download', 'http', request('/download'), 3_000],
+  ['a first request that has not arrived', 'http', '', 4_000],
+  ['half a request', 'http', 'GET / HT', 4_000],
+] as const
+
+test('shrinking pool', async (t) => {
+  t.jobs = 6
+  for (const [title, protocol, send, waitMs] of liveClients) {
+    void t.test(`shrinking pool: ${title} keeps its kid until the client leaves`, async (t) => {
+      const run = await startEmptyPool(t, protocol)
+      const retiredCount = run.lines(retirement).length
+      const client = run.client({ send })
+      await waitUntil(() => run.kids.length > 0, 'a kid to start')
+      await letTimePass(waitMs)
+      t.equal(run.lines(retirement).length, retiredCount, 'the kid stays', { log: run.outputTail })
+      t.notOk(client.socket.closed, 'the client is connected')
+      await client.end()
+      await run.logged(retirement, retiredCount + 1)
+      await run.stop(t)
+    })
+  }
+
+  void t.test('shrinking pool: an idle HTTP/1 connection does not keep its kid', async (t) => {
+    const run = await startEmptyPool(t, 'http')
+    t.match(await run.exchange({ send: request('/') }), /keep-alive.*ok$/s)
+    await waitUntil(() => run.kids.length === 0, 'the kid to retire')
+    await run.stop(t)
+  })
+
+  void t.test('shrinking pool: an idle HTTP/2 connection does not keep its kid', async (t) => {
+    const run = await startEmptyPool(t, 'http2')
+    const session = connect(`http://127.0.0.1:${portOf(run.address())}`)
+    t.teardown(() => session.destroy())
+    await once(session.request().resume(), 'end')
+    await waitUntil(() => run.kids.length === 0, 'the kid to retire')
+    await run.stop(t)
+  })
+})
