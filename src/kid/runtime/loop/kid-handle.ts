@@ -13,6 +13,7 @@ import type { Detached, Kid, KidListener } from '../handler/handler.js'
 import { openLog } from '../handler/log.js'
 import { exitHooksKey, slotKey } from '../handler/shared-symbols.js'
 import type { Connection } from './connection.js'
+import { signalForConnection } from './drain-signals.js'
 import type { KidStartupInfo } from './startup-info.js'
 
 /** A kid's channel to the parent. Implemented in features/serving/messages. */
@@ -46,6 +47,7 @@ const messagesDisabledText = 'messages are disabled: start the server with messa
 export class KidHandle implements Kid {
   readonly #dependencies: KidHandleDependencies
   readonly #connection: Connection | undefined
+  #signal: AbortSignal | undefined
 
   constructor(parts: KidHandleDependencies, connection?: Connection) {
     this.#dependencies = parts
@@ -74,7 +76,9 @@ export class KidHandle implements Kid {
   }
 
   get signal(): AbortSignal {
-    return this.#dependencies.signal
+    const { signal } = this.#dependencies
+    this.#signal ??= this.#connection === undefined ? signal : signalForConnection(signal)
+    return this.#signal
   }
 
   get gone(): AbortSignal {

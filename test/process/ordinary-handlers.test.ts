@@ -1,0 +1,20 @@
+/** Handlers as people write them: without cleaning up, and without reading the request. */
+
+import { waitUntil } from '../harness/processes.js'
+import { handlerOptions, withServer } from '../harness/test-server.js'
+
+withServer(
+  'kid.signal: a listener per connection keeps no closed socket, and fires for the open ones',
+  { ...handlerOptions('long-lived'), kids: 1, slots: 50, nodeArgs: ['--expose-gc'] },
+  async (t, served) => {
+    const openClients = Array.from({ length: 15 }, () => served.client())
+    await Promise.all(openClients.map(({ answered }) => answered))
+    for (let count = 0; count < 50; count++) await served.exchange({ halfClose: true })
+    const areCollected = async () =>
+      /kept \d\n/.test((await served.exchange({ send: 'kept' })).text)
+    await waitUntil(areCollected, 'the closed sockets to be collected')
+    await served.server.stop()
+    for (const { outcome } of openClients) t.equal((await outcome).text, 'hello\nbye\n')
+    t.notMatch(JSON.stringify(served.log), 'MaxListenersExceededWarning')
+  },
+)
