@@ -70,7 +70,8 @@ export function parseFlags(argv: readonly string[]): ParsedCommandLine {
   } catch (error) {
     if (!(error instanceof CommanderError)) throw error
     if (error.exitCode === 0) return { action: 'print', text: printedText }
-    const errorMessage = formatCommanderError(error)
+    const isSubcommand = subcommands.some(({ names }) => names.includes(argv[0] ?? ''))
+    const errorMessage = formatCommanderError(error, !isSubcommand)
     // A flag before the app may be meant for another version of Node.js.
     const mayBeNodeFlag = argv[0]?.startsWith('--') && /^unknown option '[^']+'$/.test(errorMessage)
     const nodeHint = mayBeNodeFlag
@@ -232,15 +233,30 @@ function createOption(name: OptionName, withDefault: boolean): Option {
     : option
 }
 
-function formatCommanderError(error: CommanderError): string {
+const listenHint = 'use --listen 3000 for localhost only, or --listen :3000 for all interfaces'
+
+/** What to use instead of the flags of other servers, such as gunicorn. */
+const serverFlagHints: ReadonlyMap<string, string> = new Map([
+  ['--port', listenHint],
+  ['-p', listenHint],
+  ['--bind', listenHint],
+  ['-b', listenHint],
+  ['--host', 'use --listen HOST:PORT'],
+  ['-w', 'use --kids for the number of workers, or --watch to reload on changes'],
+  [
+    '--timeout',
+    'use --hang-timeout for a blocked kid, or --connection-timeout for a slow connection',
+  ],
+  ['--graceful-timeout', 'use --stop-timeout'],
+])
+
+function formatCommanderError(error: CommanderError, startsServer = false): string {
   const missingArgMatch = /'(--\S+) [^']*' argument missing/.exec(error.message)
   if (missingArgMatch !== null) return `${missingArgMatch[1]} requires a value`
-  const port = /^error: unknown option '(--port|-p|--bind|-b)(=[^']*)?'/.exec(error.message)?.[1]
-  if (port !== undefined) {
-    return `unknown option ${port}: use --listen 3000 for localhost only, or --listen :3000 for all interfaces`
-  }
-  const [, flag = ''] = /^error: unknown option '([^'=]+)/.exec(error.message) ?? []
-  if (pm2FlagHints.has(flag)) return `unknown option ${flag}: ${pm2FlagHints.get(flag)}`
+  // A short flag may be joined to its value, as in `-w4`.
+  const [, flag = ''] = /^error: unknown option '(--[^'=]+|-\w(?![a-z]))/.exec(error.message) ?? []
+  const hint = (startsServer ? serverFlagHints.get(flag) : undefined) ?? pm2FlagHints.get(flag)
+  if (hint !== undefined) return `unknown option ${flag}: ${hint}`
   return error.message
     .replace(/^error: /, '')
     .replace(/\n\(Did you mean (one of )?(.*)\?\)$/, ', did you mean $1$2?')

@@ -230,9 +230,35 @@ function deepFreeze<T extends object>(value: T): Readonly<T> {
   return Object.freeze(value)
 }
 
+const listenHint = "use listen, such as '3000' for localhost only, or '0.0.0.0:3000'"
+
+/** What to use instead of the options of node:net, node:cluster, pm2 and gunicorn. */
+const foreignOptionHints: ReadonlyMap<string, string> = new Map([
+  ['port', listenHint],
+  ['host', listenHint],
+  ['hostname', listenHint],
+  ['address', listenHint],
+  ['bind', listenHint],
+  ['path', "use listen: 'unix:PATH'"],
+  ['workers', 'use kids'],
+  ['instances', 'use kids'],
+  ['exec', 'use app'],
+  ['script', 'use app'],
+  ['args', 'use appArgs'],
+  ['execArgv', 'use nodeArgs'],
+  ['cwd', 'use chdir'],
+  ['logger', 'use log'],
+  ['silent', "use logLevel: 'silent'"],
+  ['timeout', 'use hangTimeout for a blocked kid, or connectionTimeout for a slow connection'],
+])
+
 /** Creates the error for an unknown option. `where` describes its source, such as a file. */
 export function unknownOptionError(name: string, where = ''): UsageError {
+  const problem = `unknown option ${describeValue(name)}${where}`
+  const hint = foreignOptionHints.get(name)
+  if (hint !== undefined) return new UsageError(`${problem}: ${hint}`)
   const suggestion = findClosestWord(name, optionNames)
-  const hint = suggestion === undefined ? '' : `, did you mean ${suggestion}?`
-  return new UsageError(`unknown option ${describeValue(name)}${where}${hint}`)
+  return new UsageError(
+    suggestion === undefined ? problem : `${problem}, did you mean ${suggestion}?`,
+  )
 }

@@ -139,3 +139,20 @@ t.test('ctl COMMAND --help describes that command, with only the flags that appl
   t.notMatch(getHelp('profile'), '--force')
   t.match(getHelp(), /^Commands:\n {2}status .*^ {2}reload /ms)
 })
+
+t.test(
+  'the flags of other servers name the option to use, but not after a subcommand',
+  async (t) => {
+    for (const [line, message] of [
+      ['-w 2', /^unknown option -w: use --kids /],
+      ['-w2', /^unknown option -w: use --kids /],
+      ['-b 127.0.0.1:80', /^unknown option -b: use --listen /],
+      ['--port=80', /^unknown option --port: use --listen /],
+      ['--host ::', /^unknown option --host: use --listen /],
+      ['--timeout 30', /^unknown option --timeout: use --hang-timeout .* --connection-timeout /],
+      ['conform -w', /^unknown option '-w'$/],
+    ] as const) {
+      t.throws(() => parseFlags(line.split(' ')), { message }, line)
+    }
+  },
+)

@@ -383,7 +383,12 @@ t.test(
       [{ env: { A: '\0' } }, `env.A ${aVariable}`],
       [{ handlr: 'h.js' }, 'unknown option "handlr", did you mean handler?'],
       [{ 'max-kids': 1 }, 'unknown option "max-kids", did you mean maxKids?'],
-      [{ workers: 1 }, 'unknown option "workers"'],
+      [{ workers: 1 }, 'unknown option "workers": use kids'],
+      [
+        { port: 1 },
+        `unknown option "port": use listen, such as '3000' for localhost only, or '0.0.0.0:3000'`,
+      ],
+      [{ frobnicate: 1 }, 'unknown option "frobnicate"'],
     ] as const) {
       assertRejected(t, input, message)
     }
