@@ -9,7 +9,7 @@ import { promisify } from 'node:util'
 import type { ParseError } from 'jsonc-parser'
 import pTimeout from 'p-timeout'
 import { decodeText, isMisdecoded } from '../common/decode-text.js'
-import { followWorkingDirectorySymlink } from '../common/directory.js'
+import { followWorkingDirectorySymlink, tryStat } from '../common/directory.js'
 import { summarizeError, UsageError } from '../common/errors.js'
 import { describeValue } from '../options/option-kinds.js'
 import { checkOption, unknownOptionError } from '../options/parse.js'
@@ -26,6 +26,8 @@ const defaultFileNames = ['preforkd.config.mjs', 'preforkd.config.js', 'preforkd
 const fallbackFileNames = ['preforkd.config.cjs', 'preforkd.config.mts', 'preforkd.config.ts']
 /** How long the configuration file may take to load. */
 const loadTimeoutMs = 10_000
+/** Loading takes up to 35 times the file's size in memory. */
+const maxFileMiB = 4
 
 const require = createRequire(import.meta.url)
 let loadCount = 0
@@ -155,6 +157,9 @@ async function loadExportedConfig(file: string): Promise<object> {
   if (reason === isDirectoryMessage)
     throw new UsageError(`configuration file ${file} is not a file`)
   if (reason !== undefined) throw new UsageError(`configuration file ${file} ${reason}`)
+  if ((tryStat(file)?.size ?? 0) > maxFileMiB * 2 ** 20) {
+    throw new UsageError(`configuration file ${file} is larger than the limit of ${maxFileMiB} MiB`)
+  }
   let exportedConfig: unknown
   try {
     exportedConfig = isJson(file) ? await readJson(file) : await evaluateConfigModule(file)

@@ -377,6 +377,18 @@ test('configuration file: invalid contents get a one-sentence error that names t
   }
 })
 
+test('configuration file: one of more than 4 MiB is refused before it is parsed', async (t) => {
+  const getRefusal = async (name: string, text: string) =>
+    (await configure(t, { env: handlerEnv, files: { [name]: text } })).refusal
+  t.equal(await getRefusal('preforkd.config.json', '{}'.padEnd(4 * 2 ** 20)), undefined)
+  for (const name of ['preforkd.config.json', 'preforkd.config.mjs']) {
+    t.equal(
+      await getRefusal(name, '{'.padEnd(4 * 2 ** 20 + 1)),
+      `configuration file CWD/${name} is larger than the limit of 4 MiB`,
+    )
+  }
+})
+
 test('configuration file: a missing file, a directory, two candidates and bad JSON are errors', async (t) => {
   const getRefusal = async (sources: ConfigSources) =>
     (await configure(t, { env: handlerEnv, ...sources })).refusal
