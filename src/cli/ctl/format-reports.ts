@@ -16,9 +16,11 @@ import type { ChannelTraffic } from '../../protocol/messaging.js'
 import { formatCanaryHeadline, formatComparisonTable } from './canary-text.js'
 import {
   countKidsByState,
+  countServed,
   countWaitingClients,
   formatLatency,
   formatTimestamp,
+  getShownState,
   newestFirstExplanation,
   pluralize,
 } from './format.js'
@@ -263,7 +265,7 @@ export function kidColumns(now: number, kids: readonly KidReport[]): Column<KidR
     kids.some(({ hasSlotLimit }) => hasSlotLimit === false)
       ? { title: 'held', isRightAligned, text: ({ held }) => `${held}` }
       : { title: 'slots', isRightAligned, text: ({ held, slots }) => `${held}/${slots}` },
-    { title: 'served', isRightAligned, text: ({ served }) => `${served}` },
+    { title: 'served', isRightAligned, text: (kid) => `${countServed(kid)}` },
     { title: 'parked', isRightAligned, text: ({ parked }) => `${parked}` },
     { title: 'memory', isRightAligned, text: ({ rss }) => formatBytes(rss, 'short') },
     { title: 'cpu', isRightAligned, text: ({ load }) => formatPercent(load) },
@@ -286,11 +288,10 @@ export function kidColumns(now: number, kids: readonly KidReport[]): Column<KidR
   ]
 }
 
-/** A kid's state for display. Being blocked overrides whatever state the parent has for it. */
-function formatKidState({ state, blockedSince }: KidReport, now: number): string {
-  return blockedSince === undefined
-    ? state
-    : `blocked for ${formatDuration(now - blockedSince, 'short')}`
+function formatKidState(kid: KidReport, now: number): string {
+  return kid.blockedSince === undefined
+    ? getShownState(kid)
+    : `blocked for ${formatDuration(now - kid.blockedSince, 'short')}`
 }
 
 /** The output of `ctl kid`: the kid's row, then one line per group of connections. */

@@ -1,6 +1,7 @@
 /** Wording and figures that ctl and top share. Pure. */
 
 import { formatDuration } from '../../common/format.js'
+import type { KidReport } from '../../features/admin/report/report.js'
 import type { StatusResponse } from './status-response.js'
 
 /** `1 kid`, `2 kids`. */
@@ -29,13 +30,26 @@ export function formatLatency(milliseconds: number | null): string {
   return milliseconds === null ? '-' : formatDuration(milliseconds)
 }
 
-/** Counts kids by the state that people see: a kid whose event loop is stuck is `blocked`. */
-export function countKidsByState({ kids, states }: StatusResponse) {
-  const counts = { ...states, blocked: 0 }
-  for (const { state, blockedSince } of kids) {
-    if (blockedSince === undefined) continue
-    counts[state]--
-    counts.blocked++
+/** A kid's state as people see it. */
+export type ShownState = KidReport['state'] | 'serving' | 'blocked'
+
+/** To the parent, a kid is `idle` while it has a free slot, even if it is serving or blocked. */
+export function getShownState({ state, held, blockedSince }: KidReport): ShownState {
+  if (blockedSince !== undefined) return 'blocked'
+  return state === 'idle' && held > 0 ? 'serving' : state
+}
+
+/** Counts kids by the state that people see. */
+export function countKidsByState({ kids, states }: StatusResponse): Record<ShownState, number> {
+  const counts = { ...states, serving: 0, blocked: 0 }
+  for (const kid of kids) {
+    counts[kid.state]--
+    counts[getShownState(kid)]++
   }
   return counts
+}
+
+/** A kid's requests if it counts them, because a keep-alive connection may never complete. */
+export function countServed({ requests, served }: KidReport): number {
+  return requests?.total ?? served
 }

@@ -3,7 +3,6 @@
 import { sparklineBarFor } from '../../common/columns.js'
 import { formatBytes, formatDuration, formatPercent, formatRounded } from '../../common/format.js'
 import { assessHealth } from '../../features/admin/report/health.js'
-import type { KidReport } from '../../features/admin/report/report.js'
 import type { StatusSample } from '../../features/admin/report/samples.js'
 import { formatCanaryHeadline, formatComparisonTable } from './canary-text.js'
 import {
@@ -12,6 +11,7 @@ import {
   formatLatency,
   newestFirstExplanation,
   pluralize,
+  type ShownState,
 } from './format.js'
 import type { StatusResponse } from './status-response.js'
 import { type TextSpan, type TextStyle, wrapParagraph, wrapSpans } from './top-style.js'
@@ -21,13 +21,13 @@ import type { ViewState } from './top-view.js'
 const sparklineSeconds = 120
 
 /** The colour of each kid state, and its symbol for when there is no room for a table row. */
-export const stateStyles: Readonly<
-  Record<KidReport['state'], { style?: TextStyle; symbol: string }>
-> = {
+export const stateStyles: Readonly<Record<ShownState, { style?: TextStyle; symbol: string }>> = {
+  blocked: { style: 'late', symbol: '!' },
   late: { style: 'late', symbol: '!' },
   killed: { style: 'lost', symbol: 'x' },
   busy: { style: 'busy', symbol: '#' },
   ordered: { style: 'busy', symbol: '#' },
+  serving: { style: 'busy', symbol: 'o' },
   idle: { symbol: '.' },
   pending: { symbol: '+' },
   leaving: { style: 'dim', symbol: '-' },
@@ -111,13 +111,10 @@ function requestSpans(report: StatusResponse): TextSpan[] {
 function kidSpans(report: StatusResponse): TextSpan[] {
   const { kids, maxKids } = report
   const states = countKidsByState(report)
-  const names = Object.keys(stateStyles) as KidReport['state'][]
+  const names = Object.keys(stateStyles) as ShownState[]
   const presentStates = names.filter((state) => states[state] > 0)
   return [
     `${pluralize(kids.length, 'kid')}${report.programForks ? '' : ` of ${maxKids}`}`,
-    ...(states.blocked > 0
-      ? [{ text: `${states.blocked} blocked`, style: stateStyles.late.style }]
-      : []),
     ...presentStates.map((state) => ({
       text: `${states[state]} ${state}`,
       style: stateStyles[state].style,

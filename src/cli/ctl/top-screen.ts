@@ -5,6 +5,7 @@ import { formatDuration } from '../../common/format.js'
 import type { KidReport } from '../../features/admin/report/report.js'
 import type { StatusSample } from '../../features/admin/report/samples.js'
 import type { RequestRecord, RequestRecords } from '../../parent/reporting/feature-stats.js'
+import { getShownState } from './format.js'
 import { type EventReport, formatEventLine, kidColumns } from './format-reports.js'
 import type { StatusResponse } from './status-response.js'
 import { headerLines, stateStyles } from './top-header.js'
@@ -128,7 +129,7 @@ function kidLines(
 }
 
 function kidSymbolLines(kids: readonly KidReport[], screen: TerminalScreen): string[] {
-  const signs = kids.map(({ state }) => ({
+  const signs = kids.map(getShownState).map((state) => ({
     text: stateStyles[state]?.symbol ?? '?',
     style: stateStyles[state]?.style,
   }))
@@ -156,13 +157,13 @@ function kidTableLines(kids: readonly KidReport[], now: number, columns: number)
 }
 
 /** Colours the state in a table row, locating it by the column's header. */
-function colourState(text: string, { state }: KidReport, header: string): TextSpan[] {
+function colourState(text: string, kid: KidReport, header: string): TextSpan[] {
   const stateOffset = header.indexOf(' state') + 1
   // The text may be "hangs" instead of the state's name, so search for its end.
   const end = stateOffset + text.slice(stateOffset).search(/ |$/)
   return [
     text.slice(0, stateOffset),
-    { text: text.slice(stateOffset, end), style: stateStyles[state]?.style },
+    { text: text.slice(stateOffset, end), style: stateStyles[getShownState(kid)]?.style },
     text.slice(end),
   ]
 }

@@ -1,18 +1,27 @@
 /** The UI state of `preforkd top`, and how each key changes it. Pure. */
 
 import type { KidReport } from '../../features/admin/report/report.js'
+import { countServed, getShownState, type ShownState } from './format.js'
 
 /** When sorted by state, the kids that need attention come first. */
-const statesByUrgency: readonly KidReport['state'][] = [
-  ...(['late', 'killed', 'leaving', 'pending', 'busy', 'ordered', 'idle'] as const),
+const statesByUrgency: readonly ShownState[] = [
+  'blocked',
+  'late',
+  'killed',
+  'leaving',
+  'pending',
+  'busy',
+  'ordered',
+  'serving',
+  'idle',
 ]
 
 /** The sort key for each sort order. Lower values come first. */
 export const sortKeys = {
   kid: (kid: KidReport) => kid.number,
-  state: (kid: KidReport) => statesByUrgency.indexOf(kid.state),
+  state: (kid: KidReport) => statesByUrgency.indexOf(getShownState(kid)),
   held: (kid: KidReport) => -kid.held,
-  served: (kid: KidReport) => -kid.served,
+  served: (kid: KidReport) => -countServed(kid),
   memory: (kid: KidReport) => -kid.rss,
   cpu: (kid: KidReport) => -kid.load,
   oldest: (kid: KidReport) => (kid.oldest === 0 ? Number.POSITIVE_INFINITY : kid.oldest),

@@ -173,7 +173,7 @@ test('top screen: the footer shows the current keys or prompt, and the help scre
   t.equal(footer(handleKey(initialView, '-', []).view), 'remove one kid?')
   const help = screen({}, { showsHelp: true }, { rows: 5 })
   t.match(help, [/^preforkd shop/, /^$/, /select a kid/])
-  t.match(screen({}, { showsHelp: true }).at(-2), /kids: +! late/)
+  t.match(screen({}, { showsHelp: true }).at(-2), /kids: +! blocked +! late/)
 })
 
 test('top keys: the selection stays within the table, and ties are sorted by kid number', async (t) => {
@@ -190,4 +190,12 @@ test('top keys: the selection stays within the table, and ties are sorted by kid
     sortKids(kids, { ...initialView, sort: 'oldest' }).map(({ number }) => number),
     [2, 1, 3],
   )
+})
+
+test('top: a kid that holds a request is serving, and served counts its requests', async (t) => {
+  const kid = kidReport(1, { held: 1, slots: 9, requests: { total: 81, perSecond: 9 } })
+  const text = screen({ kids: [kid] }).join('\n')
+  t.match(text, '1 kid of 16  1 serving\n')
+  t.match(text, / serving +5s +1\/9 +9 +81 /)
+  t.notMatch(text, 'idle')
 })
