@@ -116,7 +116,9 @@ else {
       await signal(holder?.pid as number, 'SIGKILL')
       await waitForText('events', `Kid ${holder?.number} died with 1 connection: ${hostileMarkup}`)
       await waitForText('events', `Kid ${holder?.number} exited on SIGKILL`)
-      await waitForText('troubles', '1 lost connection, at ')
+      await waitForText('troubles', '1 lost connection. 1 crash since startup, at ')
+      t.equal(await page.locator('#troubles li', { hasText: 'crash' }).count(), 1)
+      t.equal(await page.locator('#crashes:visible').count(), 0, 'the crash is reported once')
       await waitForText('lifecycle', 'came up. The last was kid 3')
       await waitForText('kids', '3idle')
 
@@ -130,6 +132,19 @@ else {
     const { headers } = await ask({ kind: 'tcp', name: '', host, port: Number(port) }, '/')
     t.match(headers['content-security-policy'], /^default-src 'none'; script-src 'sha256-/)
   })
+
+  withServer(
+    'status page: a kid with a client and a free slot is serving',
+    { ...options, kids: 1, slots: 2, logs: [] },
+    async (t, served) => {
+      const { msg } = await served.logged(/^status at /)
+      await withPage(t, `http://${msg.replace('status at ', '')}/`, async (page) => {
+        const client = served.client({ send: 'a label', timeout: timeoutMs })
+        await textWaiter(t, page)('kids', 'Kid 1serving')
+        client.socket.destroy()
+      })
+    },
+  )
 
   test('status page: with 400 kids in trouble it names the problems, and works by keyboard', async (t) => {
     const pageServer = await servePage({ scene: 'trouble', kids: 400, requests: true })
