@@ -53,7 +53,7 @@ export interface Expiry {
 export interface StoreLimits {
   /** The number of values. */
   readonly entries: number
-  /** The size of all keys and their JSON-encoded values. */
+  /** The size of all keys and their JSON-encoded values, at two bytes per character. */
   readonly bytes: number
 }
 
