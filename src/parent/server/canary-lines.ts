@@ -114,7 +114,12 @@ function describeCounts(candidate: ResponseCounts, old: ResponseCounts): string 
   const oldOthers = listProblems(old).filter(([, each]) => each !== 'failed')
   const format = (problems: Problem[]) => problems.map((each) => `, ${each.join(' ')}`).join('')
   const oldCounts = `${old.failed} of ${old.requests}${outcome === 'failed' ? '' : ' failed'}`
-  return `${count} of ${candidate.requests} requests ${outcome}${format(others)} (old release: ${oldCounts}${format(oldOthers)})`
+  return `${count} of ${candidate.requests} requests ${outcome}${format(others)}${describeInProgress(candidate)} (old release: ${oldCounts}${format(oldOthers)}${describeInProgress(old)})`
+}
+
+/** Requests that take unusually long, but have not failed. */
+function describeInProgress({ overdue, stalled }: ResponseCounts): string {
+  return overdue > stalled ? `, ${overdue - stalled} still in progress` : ''
 }
 
 type Problem = readonly [count: number, outcome: string]
@@ -122,7 +127,7 @@ type Problem = readonly [count: number, outcome: string]
 function listProblems(counts: ResponseCounts): Problem[] {
   const problems: Problem[] = [
     [counts.failed, 'failed'],
-    [counts.timedOut + counts.overdue, 'got no response'],
+    [counts.timedOut + counts.stalled, 'got no response'],
     [counts.intentional5xx, 'got 503 or similar'],
     [counts.unfinished, 'got a response that had not ended'],
   ]

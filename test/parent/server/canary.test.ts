@@ -124,6 +124,16 @@ test('canary log lines: distinguish the default check, a canary and a promotion'
   }
 })
 
+test('describeCheck: a slow request has "no response" only once it has stalled', async (t) => {
+  const detailOf = (stalled: number) => {
+    const counts = responseCounts(97, 0, { succeeded: 51, overdue: 46, stalled })
+    return describeCheck({ candidate: { ...counts, crashes: 0 }, old, countsResponses: true })
+      .detail
+  }
+  t.match(detailOf(0), /^0 of 97 requests failed, 46 still in progress \(/)
+  t.match(detailOf(6), /^6 of 97 requests got no response, 40 still in progress \(/)
+})
+
 test('describeCheck: "not checked" comes with its reason and the counts', async (t) => {
   const detailOf = (counts: ResponseCounts, countsResponses = true) => {
     const { verdict, detail } = describeCheck({
@@ -137,7 +147,7 @@ test('describeCheck: "not checked" comes with its reason and the counts', async 
   t.equal(detailOf(responseCounts(0)), 'no request reached the new release (old release: 90)')
   t.equal(
     detailOf(responseCounts(6, 1, { succeeded: 0, overdue: 1, timedOut: 1, intentional5xx: 3 })),
-    'no good response; 1 of 6 requests failed, 2 got no response, 3 got 503 or similar (old release: 4 of 90)',
+    'no good response; 1 of 6 requests failed, 1 got no response, 3 got 503 or similar, 1 still in progress (old release: 4 of 90)',
   )
   t.match(detailOf(responseCounts(4, 3)), /^only 1 good response, and it takes more than half/)
   t.match(detailOf(responseCounts(9)), /^only 9 good responses, and it takes 10 to pass; 0 of 9/)
