@@ -263,7 +263,7 @@ function runEventLoopTurn(step: Step, backlogLengths: readonly number[]): void {
   if (state.settings.appsCallListen && state.phase === 'running') shutDownUnservedListeners(step)
   if (state.phase === 'running') {
     switchToNewGeneration(step)
-    evaluateCanary(step)
+    evaluateCanary(step, backlogLengths)
   }
   if (state.phase === 'running' || state.phase === 'draining') {
     const unservedCounts = orderKidsForAllListeners(step, backlogLengths)

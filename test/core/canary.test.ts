@@ -22,15 +22,57 @@ test('reload check: one new kid joins, and no old kid drains before 20 good resp
   t.equal(server.state.settings.slots, 9)
 })
 
-test('reload check: passes after 3 s with little traffic', async (t) => {
+test('reload check: ends after 10 s with too little traffic', async (t) => {
   const server = busySimulation()
   server.reload('good')
-  server.request(2, 1_000)
+  server.request(9, 1_000)
   server.request(1, 999)
   t.same(server.results, [])
   server.advance(1)
   t.same(server.results, ['reloaded'])
   t.match(ofType(server.effects, 'reloaded'), [{ check: { candidate: { failed: 0 } } }])
+})
+
+test('reload check: at 4 requests per second, goes on until the release has passed', async (t) => {
+  const server = busySimulation()
+  server.reload('good')
+  server.request(22, 250)
+  t.match(ofType(server.effects, 'reloaded'), [{ check: { candidate: { succeeded: 10 } } }])
+})
+
+test('reload check with a single kid: rejects a bad release, however long it took to start', async (t) => {
+  for (const startMs of [500, 3_000, 8_000, 25_000]) {
+    for (const [earlierRequests, queuedRequests] of [
+      [10, 0],
+      [10, 5],
+      [3, 5],
+    ] as const) {
+      const server = new CanarySimulation({
+        reloadStep: 0,
+        startKids: 1,
+        readyTimeout: minuteMs,
+        hangTimeout: Number.POSITIVE_INFINITY,
+      })
+      server.request(earlierRequests)
+      server.startsSlowly = true
+      server.reload('500')
+      server.request(queuedRequests)
+      server.advance(startMs)
+      server.startsSlowly = false
+      server.settle()
+      server.advance(1_000)
+      server.request(10, 250)
+      const title = `${startMs} ms, ${earlierRequests} earlier and ${queuedRequests} queued requests`
+      t.same(server.results, ['canaryFailed'], title)
+    }
+  }
+})
+
+test('reload check with a single kid: does not wait after a few manual requests', async (t) => {
+  const server = new CanarySimulation({ reloadStep: 0, startKids: 1 })
+  server.request(3)
+  server.reload('good')
+  t.same(server.results, ['reloaded'])
 })
 
 test('reload check: with little traffic, goes on until a failing release is rejected', async (t) => {

@@ -28,13 +28,14 @@ import {
   type Rollout,
   rolloutChangingPool,
 } from './rollout-record.js'
-import { rolloutStrategyOf } from './strategies.js'
+import { replacesInPlace, rolloutStrategyOf } from './strategies.js'
 import { isServing, rebalanceKeepAliveClients, updateTrafficShare } from './traffic-share.js'
 import {
   countEndedRequests,
   defaultCheckDurationMs,
   judgeRelease,
   maxCheckDurationMs,
+  maxLowTrafficCheckMs,
   minCrashesToFail,
   type VerdictInput,
 } from './verdict.js'
@@ -196,7 +197,7 @@ export function onResponseCounts(step: Step, event: Event & { type: 'responses' 
 }
 
 /** Computes the verdict and acts on it. Call this in every turn of a running server. */
-export function evaluateCanary(step: Step): void {
+export function evaluateCanary(step: Step, backlogLengths: readonly number[]): void {
   const { state, now } = step
   const { rollout } = state
   if (rollout?.canary === undefined) return
@@ -207,6 +208,8 @@ export function evaluateCanary(step: Step): void {
     abortCanary(step, 'another reload or an upgrade was requested')
     return
   }
+  // Clients that no kid has accepted yet are traffic too.
+  if (backlogLengths.some((length) => length > 0)) state.traffic.lastAt = now
   if (canary.upAt === undefined) return
   // After a crash, another new kid that is already serving counts as the second attempt.
   if (kids.some(isServing)) canary.currentAttempt ??= newCanaryAttempt(canary, now)
@@ -232,11 +235,12 @@ export function evaluateCanary(step: Step): void {
     acceptCanary(step, rollout, canary)
   } else if (verdict === 'wait') {
     canary.pingedAt = undefined
-    const attemptEnd = (canary.currentAttempt?.upAt ?? 0) + defaultCheckDurationMs
+    const attemptUpAt = canary.currentAttempt?.upAt ?? 0
     for (const wakeAt of [
       canary.upAt + canary.durationMs,
       canary.upAt + Math.max(canary.durationMs, maxCheckDurationMs),
-      attemptEnd,
+      attemptUpAt + defaultCheckDurationMs,
+      attemptUpAt + maxLowTrafficCheckMs,
       noTrafficDeadline(state, canary),
     ]) {
       if (wakeAt > now) scheduleTurn(step, wakeAt)
@@ -246,11 +250,14 @@ export function evaluateCanary(step: Step): void {
 
 /** When the server counts as having no traffic, unless another request comes. */
 function noTrafficDeadline(
-  { traffic: { lastAt } }: State,
-  { beganAt, hasResponseCounts, candidate }: Canary,
+  { traffic: { lastAt }, rollout }: State,
+  { beganAt, hasResponseCounts, candidate, currentAttempt }: Canary,
 ): number {
   const needsEvidence = hasResponseCounts && countEndedRequests(candidate) === 0 && lastAt > beganAt
-  return lastAt + (needsEvidence ? noTrafficWithoutDataMs : noTrafficAfterMs)
+  // While a kid is replaced in place, maybe none serves. That time says nothing about the traffic.
+  const isInPlace = rollout !== undefined && replacesInPlace(rollout.settings)
+  const quietSince = isInPlace ? Math.max(lastAt, currentAttempt?.upAt ?? lastAt) : lastAt
+  return quietSince + (needsEvidence ? noTrafficWithoutDataMs : noTrafficAfterMs)
 }
 
 function newCanaryAttempt(canary: Canary, now: number): NonNullable<Canary['currentAttempt']> {

@@ -91,6 +91,8 @@ export type ReleaseAssessment =
 /** An attempt may end after this time, or after this many good responses. */
 export const defaultCheckDurationMs = 3_000
 const goodResponsesToEnd = 20
+/** An attempt goes on for this long while it has good responses, but too few to pass. */
+export const maxLowTrafficCheckMs = 10_000
 /** A check goes on for this long while it is in doubt. */
 export const maxCheckDurationMs = 30_000
 /**
@@ -154,7 +156,17 @@ export function judgeRelease(input: VerdictInput): CanaryDecision {
   if (!countsResponses || ageMs >= maxCheckDurationMs) return 'deploy'
   const awaitsFirstResponse =
     !hasNoTraffic && countEndedRequests(candidate) === 0 && countEndedRequests(old) > 0
-  return awaitsFirstResponse || looksWorseThanOld(input) ? 'wait' : 'deploy'
+  const awaitsMoreResponses =
+    !hasNoTraffic && currentAttempt.ageMs < maxLowTrafficCheckMs && isOnCourseToPass(candidate)
+  return awaitsFirstResponse || awaitsMoreResponses || looksWorseThanOld(input) ? 'wait' : 'deploy'
+}
+
+/** Whether a release has too few good responses to pass, but more time is likely to bring them. */
+function isOnCourseToPass(candidate: ResponseCounts): boolean {
+  const { succeeded } = candidate
+  if (succeeded < minRequestsToJudge) return succeeded > countEndedRequests(candidate) / 2
+  // The kid may still be working off the requests that have queued up during its start.
+  return !isMostlyGood(candidate) && succeeded > countAnsweredRequests(candidate) / 2
 }
 
 export function assessRelease(evidence: CanaryEvidence): ReleaseAssessment {
