@@ -1,7 +1,7 @@
 /** The app of every release. `behavior.json`, next to it, says what is right or wrong with it. */
 
 const { createServer } = require('node:http')
-const { behavior } = require('./behavior.json')
+const { behavior, startMs } = require('./behavior.json')
 
 let firstRequestAt
 
@@ -17,6 +17,8 @@ const behaviors = {
   503: answerAfter(5, 503),
   reset: (request) => request.socket.destroy(),
   cut: (_, response) => response.write('a', () => response.destroy(new Error('no template'))),
+  shortBody: (_, response) => response.writeHead(200, { 'content-length': 9 }).end('a'),
+  open500: (_, response) => response.writeHead(500).write('a'),
   hang: () => {},
   hangInBody: (_, response) => response.write('a'),
   mostly503: (request, response) =>
@@ -38,6 +40,7 @@ const routes = {
   '/broken': answerAfter(5, 500),
 }
 
-createServer((request, response) =>
+const server = createServer((request, response) =>
   (routes[request.url] ?? behaviors[behavior])(request, response),
-).listen(0)
+)
+setTimeout(() => server.listen(0), startMs)

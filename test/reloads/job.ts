@@ -5,7 +5,7 @@
 
 import {
   badReleases,
-  deployBadRelease,
+  deployBadReleases,
   deployGoodReleases,
   goodReleases,
   type Load,
@@ -14,12 +14,12 @@ import {
 export interface Job {
   readonly name: string
   readonly load: Load
-  /** How many good releases to deploy. */
+  /** How many releases to deploy. */
   readonly reloads: number
 }
 
 const { name, load, reloads } = JSON.parse(process.argv[2] as string) as Job
 const [bad, good] = [badReleases[name], goodReleases[name]]
-if (bad !== undefined) console.log(JSON.stringify([await deployBadRelease(bad, load)]))
+if (bad !== undefined) console.log(JSON.stringify(await deployBadReleases(bad, load, reloads)))
 if (good !== undefined) console.log(JSON.stringify(await deployGoodReleases(good, load, reloads)))
 process.exit()

@@ -17,44 +17,64 @@ const { values, positionals: words } = parseArgs({
     parallel: { type: 'string', default: '12' },
     // For each scenario with good releases.
     reloads: { type: 'string', default: '3' },
+    'bad-reloads': { type: 'string', default: '1' },
   },
 })
 
-const loads: Load[] = [false, true].flatMap((isProxied) =>
-  [2, 15, 200].map((rate) => ({ isProxied, rate })),
-)
-const describeLoad = ({ isProxied, rate }: Load) => `${isProxied ? 'nginx' : 'direct'}, ${rate}/s`
+const loads: Load[] = [
+  ...[false, true].flatMap((isProxied) =>
+    [2, 4, 15, 200].map((rate) => ({ isProxied, rate, isSingle: false, startMs: 0 })),
+  ),
+  ...[500, 3_000, 8_000].flatMap((startMs) =>
+    [4, 15].map((rate) => ({ isProxied: false, rate, isSingle: true, startMs })),
+  ),
+]
+
+function describeLoad({ isProxied, isSingle, startMs, rate }: Load): string {
+  if (isSingle) return `single, ${startMs / 1_000} s start, ${rate}/s`
+  return `${isProxied ? 'nginx' : 'direct'}, ${rate}/s`
+}
 
 /** Resolves with its cell in the table. Rejects with what did not hold. */
 type Scenario = (load: Load) => Promise<string>
 
-async function runJob(name: string, load: Load): Promise<(ReloadResult & { cost?: number })[]> {
-  const job: Job = { name, load, reloads: Number(values.reloads) }
+async function runJob(job: Job): Promise<(ReloadResult & { cost?: number })[]> {
   const file = fileURLToPath(new URL('job.ts', import.meta.url))
   const args = [...process.execArgv, file, JSON.stringify(job)]
   return JSON.parse((await promisify(execFile)(process.execPath, args)).stdout)
 }
 
+function longestSeconds(results: readonly ReloadResult[]): number {
+  return Math.round(Math.max(...results.map(({ seconds }) => seconds)))
+}
+
 const goodVerdicts = { passed: 0, 'not checked': 0, failed: 0 }
+const badVerdicts = { ...goodVerdicts }
 const scenarios = new Map<string, Scenario>()
 for (const [name, { mayBeDeployed }] of Object.entries(badReleases)) {
   scenarios.set(`bad: ${name}`, async (load) => {
-    const [{ verdict = '', detail = '', seconds = 0, cost = 0 } = {}] = await runJob(name, load)
-    if (mayBeDeployed && verdict === 'not checked') return verdict
-    if (!detail.includes('failed the check')) throw new Error(`${verdict}: ${detail}`)
-    return `${cost} (${Math.round(seconds)} s)`
+    const results = await runJob({ name, load, reloads: Number(values['bad-reloads']) })
+    for (const { verdict } of results) badVerdicts[verdict]++
+    for (const { verdict, detail } of results) {
+      if (mayBeDeployed && verdict === 'not checked') continue
+      if (!detail.includes('failed the check')) throw new Error(`${verdict}: ${detail}`)
+    }
+    if (results.some(({ verdict }) => verdict === 'not checked')) return 'not checked'
+    return `${Math.max(...results.map(({ cost = 0 }) => cost))} (${longestSeconds(results)} s)`
   })
 }
-for (const name of Object.keys(goodReleases)) {
+for (const [name, { passesFromRate = Number.POSITIVE_INFINITY }] of Object.entries(goodReleases)) {
   scenarios.set(`good: ${name}`, async (load) => {
-    const results = await runJob(name, load)
+    const results = await runJob({ name, load, reloads: Number(values.reloads) })
     for (const { verdict } of results) goodVerdicts[verdict]++
     const falseAlarm = results.find(({ verdict }) => verdict === 'failed')
     if (falseAlarm !== undefined) throw new Error(falseAlarm.detail)
     for (const { verdict, detail } of results)
       if (verdict !== 'passed') console.log(`note  ${name}; ${describeLoad(load)}: ${detail}`)
     const passedCount = results.filter(({ verdict }) => verdict === 'passed').length
-    return `${passedCount} (${Math.round(Math.max(...results.map(({ seconds }) => seconds)))} s)`
+    if (load.rate >= passesFromRate && passedCount < results.length)
+      throw new Error(`only ${passedCount} of ${results.length} reloads passed`)
+    return `${passedCount} (${longestSeconds(results)} s)`
   })
 }
 
@@ -89,4 +109,7 @@ for (const name of scenarios.keys())
   printRow([name, ...loads.map((load) => cells.get(`${name}; ${describeLoad(load)}`) ?? '-')])
 const { passed, failed, 'not checked': notChecked } = goodVerdicts
 console.log(`\ngood releases: ${passed} passed, ${notChecked} not checked, ${failed} false alarms`)
+console.log(
+  `bad releases: ${badVerdicts.failed} rejected, ${badVerdicts['not checked']} not checked, ${badVerdicts.passed} passed`,
+)
 process.exit([...cells.values()].includes('FAIL') ? 1 : 0)

@@ -4,10 +4,9 @@ import { Agent } from 'node:http'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { waitUntil } from '../harness/processes.js'
 import type { Clients } from './clients.js'
-import { type ReloadResult, withSite } from './site.js'
+import { type ReloadResult, type SiteOptions, withSite } from './site.js'
 
-export interface Load {
-  readonly isProxied: boolean
+export interface Load extends SiteOptions {
   /** Ordinary requests per second. */
   readonly rate: number
 }
@@ -32,6 +31,8 @@ export const badReleases: Record<string, BadRelease> = {
   'answers 502': { behavior: '502', timeoutMs: 60_000 },
   resets: { behavior: 'reset', timeoutMs: 60_000 },
   'cuts its responses': { behavior: 'cut', timeoutMs: 60_000 },
+  'sends short bodies': { behavior: 'shortBody', timeoutMs: 1_000 },
+  'never ends its 500s': { behavior: 'open500', timeoutMs: 1_000 },
   'never answers, clients wait 5 s': { behavior: 'hang', timeoutMs: 5_000 },
   'never answers, clients wait 60 s': { behavior: 'hang', timeoutMs: 60_000 },
   'never ends a body': { behavior: 'hangInBody', timeoutMs: 5_000, mayBeDeployed: true },
@@ -39,18 +40,24 @@ export const badReleases: Record<string, BadRelease> = {
 }
 
 /** `cost` is the number of requests that clients saw fail. */
-export function deployBadRelease(
+export function deployBadReleases(
   { behavior, timeoutMs }: BadRelease,
-  { isProxied, rate }: Load,
-): Promise<ReloadResult & { cost: number }> {
-  return withSite('good', isProxied, async ({ clients, deploy }) => {
-    clients.repeat(rate, () => clients.request('/', timeoutMs))
-    await waitForTraffic(clients)
-    const result = await deploy(behavior)
-    // Failures after the verdict count too.
-    await sleep(2_000)
-    await clients.stop(5_000)
-    return { ...result, cost: clients.failedCount }
+  load: Load,
+  count: number,
+): Promise<(ReloadResult & { cost: number })[]> {
+  return withSite('good', load, async ({ clients, deploy, restore }) => {
+    clients.repeat(load.rate, () => clients.request('/', timeoutMs))
+    const results: (ReloadResult & { cost: number })[] = []
+    for (let left = count; left > 0; left--) {
+      await waitForTraffic(clients)
+      const failedBefore = clients.failedCount
+      const result = await deploy(behavior)
+      // Failures after the verdict count too.
+      await sleep(2_000)
+      await (left === 1 ? clients.stop(5_000) : restore())
+      results.push({ ...result, cost: clients.failedCount - failedBefore })
+    }
+    return results
   })
 }
 
@@ -58,11 +65,14 @@ interface GoodRelease {
   readonly first: string
   /** The behaviors of the releases that follow, in turn. */
   readonly next: readonly string[]
+  /** From this many requests per second, "not checked" is an error too. */
+  readonly passesFromRate?: number
   /** Starts the clients that come on top of the ordinary ones. */
   addClients?(clients: Clients, rate: number): void
 }
 
 export const goodReleases: Record<string, GoodRelease> = {
+  unchanged: { first: 'good', next: ['good'], passesFromRate: 4 },
   'cold cache': { first: 'cached', next: ['coldCache'] },
   'long polls': {
     first: 'good',
@@ -98,12 +108,12 @@ export const goodReleases: Record<string, GoodRelease> = {
 
 export function deployGoodReleases(
   { first, next, addClients }: GoodRelease,
-  { isProxied, rate }: Load,
+  load: Load,
   count: number,
 ): Promise<ReloadResult[]> {
-  return withSite(first, isProxied, async ({ clients, deploy }) => {
-    clients.repeat(rate, () => clients.request('/'))
-    addClients?.(clients, rate)
+  return withSite(first, load, async ({ clients, deploy }) => {
+    clients.repeat(load.rate, () => clients.request('/'))
+    addClients?.(clients, load.rate)
     const results: ReloadResult[] = []
     for (let index = 0; index < count; index++) {
       await (index === 0 ? waitForTraffic(clients) : sleep(2_000))

@@ -17,10 +17,20 @@ export interface ReloadResult {
   readonly seconds: number
 }
 
+export interface SiteOptions {
+  readonly isProxied: boolean
+  /** `--single` instead of two kids. */
+  readonly isSingle: boolean
+  /** How long each new release takes until it listens. */
+  readonly startMs: number
+}
+
 export interface Site {
   readonly clients: Clients
   /** Deploys a release with one of the behaviors in app.cjs. */
   deploy(behavior: string): Promise<ReloadResult>
+  /** Returns to the first behavior, without a check. */
+  restore(): Promise<unknown>
 }
 
 /** The `keepalive` of nginx. */
@@ -28,13 +38,14 @@ const proxyPoolSize = 64
 
 export async function withSite<Result>(
   behavior: string,
-  isProxied: boolean,
+  { isProxied, isSingle, startMs }: SiteOptions,
   use: (site: Site) => Promise<Result>,
 ): Promise<Result> {
   const root = mkdtempSync(join(tmpdir(), 'preforkd-reloads-'))
   linkRelease(root, behavior)
   const socket = join(root, 'control')
-  const flags = ['--no-config', '--listen', '127.0.0.1:0', '--kids', '2', '--control', socket]
+  const flags = ['--no-config', '--listen', '127.0.0.1:0', '--control', socket]
+  flags.push(isSingle ? '--single' : '--kids=2')
   // Many servers start at once.
   flags.push('--ready-timeout', '2m')
   const command = [process.execPath, cliPath, ...flags, 'current/app.cjs']
@@ -53,10 +64,14 @@ export async function withSite<Result>(
     }
     const control = new ControlClient(socket, timeoutMs)
     const deploy = (next: string) => {
-      linkRelease(root, next)
+      linkRelease(root, next, startMs)
       return reload(control)
     }
-    return await use({ clients, deploy })
+    const restore = () => {
+      linkRelease(root, behavior)
+      return control.postAndWait('/reload?force=yes')
+    }
+    return await use({ clients, deploy, restore })
   } finally {
     await clients?.stop()
     server.killAll()
@@ -65,10 +80,10 @@ export async function withSite<Result>(
   }
 }
 
-function linkRelease(root: string, behavior: string): void {
+function linkRelease(root: string, behavior: string, startMs = 0): void {
   const release = mkdtempSync(join(root, 'release-'))
   copyFileSync(new URL('app.cjs', import.meta.url), join(release, 'app.cjs'))
-  writeFileSync(join(release, 'behavior.json'), JSON.stringify({ behavior }))
+  writeFileSync(join(release, 'behavior.json'), JSON.stringify({ behavior, startMs }))
   symlinkSync(release, join(root, 'next'))
   renameSync(join(root, 'next'), join(root, 'current'))
 }
