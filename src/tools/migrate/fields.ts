@@ -1,6 +1,6 @@
 /** Reads the fields of a pm2 app as pm2 does, and translates those that stand alone. */
 
-import { availableParallelism, homedir } from 'node:os'
+import { homedir } from 'node:os'
 import { stringifyDuration } from '../../options/durations.js'
 import type { ConfigBuilder } from './config-builder.js'
 import type { Pm2Object } from './ecosystem.js'
@@ -88,7 +88,7 @@ const translatorsByField: ReadonlyMap<string, FieldTranslator> = new Map(
     ignore_watch: skipField,
     watch_options: skipField,
     watch_delay: skipField,
-    instances: translateInstances,
+    instances: skipField,
     max_memory_restart: (builder, value, field) =>
       builder.setOption('maxRss', toSize(value), field),
     kill_timeout: (builder, value, field) =>
@@ -117,9 +117,7 @@ const translatorsByField: ReadonlyMap<string, FieldTranslator> = new Map(
     watch: translateAsNote(
       'files are not watched: for development, start it with preforkd --watch',
     ),
-    listen_timeout: translateAsNote(
-      'a kid may take as long as it needs to start, and the old kids serve until then',
-    ),
+    listen_timeout: translateAsNote('a kid may take as long as it needs to start'),
     disable_logs: translateAsNote("the log is on: use logLevel 'silent'"),
     namespace: translateAsNote('commands take the name of one server, or apply to the whole file'),
     max_restarts: restartNote,
@@ -168,20 +166,6 @@ export function translateField(builder: ConfigBuilder, field: string, value: unk
   const translate =
     translatorsByField.get(field) ?? translateAsNote('omitted, because pm2 ignores it too')
   translate(builder, value, field)
-}
-
-/**
- * Translates `instances`, which pm2 counts from the number of CPUs: 0 or a word such as `max` is
- * one per CPU, and -1 leaves one CPU free.
- */
-function translateInstances(builder: ConfigBuilder, input: unknown, field: string): void {
-  const number = Number.parseInt(String(input), 10) || 0
-  if (number > 0) builder.setOption('kids', number, field)
-  else {
-    const code =
-      number === 0 ? 'availableParallelism()' : `Math.max(1, availableParallelism() - ${-number})`
-    builder.setOption('kids', Math.max(1, availableParallelism() + number), field, code)
-  }
 }
 
 /** Converts a number of milliseconds to a duration. Values with a unit are passed through. */

@@ -1,5 +1,6 @@
 /** Translates a pm2 app into preforkd options, with a comment on whatever changes its meaning. */
 
+import { availableParallelism } from 'node:os'
 import { basename, dirname, resolve } from 'node:path'
 import type { NodeApp } from '../../common/resolve-app.js'
 import { ConfigBuilder, toConfigPath } from './config-builder.js'
@@ -51,7 +52,7 @@ export function translateApp(
   addAppOptions(builder, fields, nodeApp, { cwd, directory })
   const isJob = isScheduledJob(fields) && !clearlyListens(source)
   if (isJob) addJobOptions(builder, fields, toConfigPath(nodeApp.path, directory))
-  else if (!fields.has('instances')) builder.setOption('kids', 1, 'instances')
+  else addPoolSize(builder, fields)
   const listens = !isJob && addListenOption(builder, fields, nodeApp, source, variables, cwd)
   if (isInClusterMode(fields) && hasClusterPrimaryBranch(source)) {
     builder.setOption('clusterPrimary', 'off', 'exec_mode')
@@ -102,6 +103,41 @@ function isInClusterMode(fields: Pm2Fields): boolean {
   return mode === undefined ? fields.has('instances') : /cluster/.test(String(mode))
 }
 
+/**
+ * Translates `instances`, which pm2 counts from the number of CPUs: 0 or a word such as `max` is
+ * one per CPU, and -1 leaves one CPU free.
+ */
+function addPoolSize(builder: ConfigBuilder, fields: Pm2Fields): void {
+  const count = Number.parseInt(String(fields.get('instances') ?? 1), 10) || 0
+  if (count === 1) addOneInstance(builder, fields)
+  else if (count > 1) builder.setOption('kids', count, 'instances')
+  else {
+    const code =
+      count === 0 ? 'availableParallelism()' : `Math.max(1, availableParallelism() - ${-count})`
+    builder.setOption('kids', Math.max(1, availableParallelism() + count), 'instances', code)
+  }
+}
+
+/**
+ * One instance overlaps with its successor only in `pm2 reload` in cluster mode. `instances: 1`
+ * alone selects that mode too, but does not show that the app can run twice.
+ */
+function addOneInstance(builder: ConfigBuilder, fields: Pm2Fields): void {
+  if (fields.has('exec_mode') && isInClusterMode(fields)) {
+    builder.setOption('kids', 1, 'instances')
+    builder.addNote(
+      'kids',
+      'two copies overlap in a restart, as in pm2 reload: if the app must not run twice, use single instead',
+    )
+  } else {
+    builder.setOption('single', true, 'instances')
+    builder.addNote(
+      'single',
+      'the old copy exits before the new one starts: if the app can run twice, set kids to 1 instead for overlapping reloads',
+    )
+  }
+}
+
 function hasAutoRestart(fields: Pm2Fields): boolean {
   return fields.get('autorestart') !== false && String(fields.get('max_restarts')) !== '0'
 }
@@ -113,7 +149,7 @@ export function isScheduledJob(fields: Pm2Fields): boolean {
 }
 
 /** The fields that `addJobOptions` translates for a job. */
-const jobFields = ['instances', 'max_restarts', 'stop_exit_codes']
+const jobFields = ['max_restarts', 'stop_exit_codes']
 
 function addJobOptions(builder: ConfigBuilder, fields: Pm2Fields, script: string): void {
   builder.setOption('listen', 'off', 'cron_restart')

@@ -87,6 +87,25 @@ test('migrate: guesses from code, port, mode and name whether an app listens', a
   }
 })
 
+test('migrate: one instance becomes single, unless the file asks for cluster mode', async (t) => {
+  for (const [fields, expected] of [
+    [{}, 'single: true'],
+    [{ instances: 1 }, 'single: true'],
+    [{ exec_mode: 'fork' }, 'single: true'],
+    [{ exec_mode: 'fork_mode', instances: '1' }, 'single: true'],
+    [{ name: 'mail-worker' }, 'single: true'],
+    [{ exec_mode: 'fork', instances: 2 }, 'kids: 2'],
+    [{ exec_mode: 'cluster' }, 'kids: 1'],
+    [{ exec_mode: 'cluster_mode', instances: 1 }, 'kids: 1'],
+    [{ autorestart: false, cron_restart: '0 * * * *' }, undefined],
+  ] as const) {
+    const written = await migrateApp(t, { script: 'a.js', ...fields })
+    const sizes = written.match(/(?<=^ +)(single|kids): \w+/gm)
+    t.equal(sizes?.join(), expected, JSON.stringify(fields))
+    t.equal(written.includes('for overlapping reloads'), expected === 'single: true')
+  }
+})
+
 test('migrate: drops wait_ready if the code never sends the message', async (t) => {
   const migrateCode = (code: string) =>
     migrateApp(t, { script: 'a.js', wait_ready: true }, { more: { 'a.js': code } })
@@ -165,7 +184,7 @@ export default {
   // GUESS wait_ready: remove waitReady if the app never calls process.send('ready')
   // script: the file does not exist here: build or install it before you start
   // max_restarts: a kid that exits is restarted with backoff, and preforkd never gives up
-  // listen_timeout: a kid may take as long as it needs to start, and the old kids serve until then
+  // listen_timeout: a kid may take as long as it needs to start
   // time: the log is JSON, with a timestamp in each line
   // invented: omitted, because pm2 ignores it too
   // error_file: all output goes to a single log: see logFile
@@ -184,7 +203,10 @@ test('migrate: translates each pm2 field to an option or a note', async (t) => {
     [{ instances: 0 }, 'kids: availableParallelism(),'],
     [{ instances: -availableParallelism() }, `kids: ${free},`],
     [{ instances: '4' }, 'kids: 4,'],
-    [{}, "name: 's',\n  app: './s.js',\n  kids: 1,\n  retryStart: 'on',\n  killChildren: 'on',\n"],
+    [
+      {},
+      "name: 's',\n  app: './s.js',\n  single: true,\n  retryStart: 'on',\n  killChildren: 'on',\n",
+    ],
     [{ instances: 'MAX' }, 'kids: availableParallelism(),'],
     [{ max_memory_restart: 'much' }, '// TODO max_memory_restart: omitted, because maxRss must be'],
     [{ max_memory_restart: 2_000_000 }, 'maxRss: 2000000,'],
@@ -235,7 +257,7 @@ test('migrate: translates each pm2 field to an option or a note', async (t) => {
     [{ interpreter: 'node@18' }, /TODO interpreter: .* run it with node@18/],
     [{ interpreter: process.execPath }, /^(?!.*interpreter)/s],
 
-    [{ autorestart: false }, "kids: 1,\n  autoRestart: 'off',\n  killChildren"],
+    [{ autorestart: false }, "single: true,\n  autoRestart: 'off',\n  killChildren"],
     [{ max_restarts: 0 }, "autoRestart: 'off',"],
     [{ restart_delay: 3_000 }, "retryStart: 'on',\n  retryDelay: '3s',"],
     [{ restart_delay: 3_000, name: 'job' }, '// TODO restart_delay: it applies only until'],
