@@ -102,6 +102,12 @@ export class ChangeQueue {
     this.#runAfterReloadCallbacks()
   }
 
+  /** Rejects the queued change of this kind, so that the next one is not coalesced with it. */
+  rejectQueued(kind: ChangeKind, reason: Error): void {
+    this.#queuedRequests.get(kind)?.done.settle(reason)
+    this.#queuedRequests.delete(kind)
+  }
+
   /** Cancels all reloads, including the current one. Their promises reject with `reason`. */
   cancelReloads(reason: Error): void {
     const queuedReloads = [...this.#queuedRequests.values()].filter(isReload)

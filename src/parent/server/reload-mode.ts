@@ -35,6 +35,20 @@ export function validateReloadMode(mode: ReloadMode): void {
   )
 }
 
+/**
+ * The mode of one reload that stands for a queued one and a later one. Both deploy the same code,
+ * so a canary carries over. Undefined if the later one asks for something else instead.
+ */
+export function mergeReloadModes(queued: ReloadMode, later: ReloadMode): ReloadMode | undefined {
+  if (requestedCanaryMs(queued) === undefined) return later
+  if (!later.force && later.canary === undefined) return queued
+  return requestedCanaryMs(later) === requestedCanaryMs(queued) ? queued : undefined
+}
+
+function requestedCanaryMs({ canary = 'off' }: ReloadMode): number | undefined {
+  return durationOrOffKind.parse(canary, 'canary')
+}
+
 /** The check that a reload asks for, or why it asks for none. */
 export type ReloadCheckPlan = CanaryCheck | { readonly skipReason: string }
 
@@ -45,7 +59,7 @@ export function resolveCanaryCheck(
   state: State,
 ): ReloadCheckPlan {
   if (mode.force) return { skipReason: 'the reload was forced' }
-  const requestedCanary = durationOrOffKind.parse(mode.canary ?? 'off', 'canary')
+  const requestedCanary = requestedCanaryMs(mode)
   if (requestedCanary !== undefined) {
     const callsAcceptItself = options.serves.kind === 'server' || !state.settings.takesOrders
     const unavailableReason =

@@ -8,6 +8,7 @@ import { mustKeepFirstIndex } from '../../core/pool/pool.js'
 import { isSideBySideCheck, rolloutChangingPool } from '../../core/rollout/rollout-record.js'
 import { applyOptionChanges, type OptionChanges } from '../../options/parse.js'
 import {
+  findRestartOptions,
   findUnreloadableChanges,
   keepRestartOptions,
   type Options,
@@ -25,9 +26,10 @@ import {
   describeCheck,
   describeWayToDeploy,
 } from './canary-lines.js'
-import type { ChangeQueue, PerformChange } from './change-queue.js'
+import type { ChangeQueue } from './change-queue.js'
 import type { ServerLifecycle } from './lifecycle.js'
 import {
+  mergeReloadModes,
   type ReloadCheckPlan,
   type ReloadMode,
   resolveCanaryCheck,
@@ -60,8 +62,9 @@ export interface ReloadReport {
 /** What a reload that has not begun will deploy. */
 interface QueuedReload {
   /** Undefined for the options that are in effect when it begins. */
-  readonly options: Options | undefined
+  readonly options?: Options | undefined
   readonly changes: OptionChanges
+  readonly mode: ReloadMode
 }
 
 export class ReloadController {
@@ -92,13 +95,8 @@ export class ReloadController {
     validateReloadMode(mode)
     const options = keepRestartOptions(this.#lifecycle.options, requested)
     const parent = this.#validateReloadOptions(options)
-    return this.#enqueueReload({ options, changes: new Map() }, (signal) =>
-      this.#beginReload(
-        parent,
-        this.#lifecycle.createRelease(options),
-        signal,
-        resolveCanaryCheck(options, mode, parent.state),
-      ),
+    return this.#enqueueReload({ options: requested, changes: new Map(), mode }, (signal, merged) =>
+      this.#deployOptions(parent, options, requested, signal, merged.mode),
     )
   }
 
@@ -106,10 +104,8 @@ export class ReloadController {
   requestReloadWithChanges(newChanges: OptionChanges, mode: ReloadMode = {}): Promise<void> {
     validateReloadMode(mode)
     const parent = this.#requireRunningParent()
-    // This reload replaces the queued one, whose caller gets its result. So it includes that one.
-    const { options, changes: queuedChanges = [] } = this.#queuedReload ?? {}
-    const changes = new Map([...queuedChanges, ...newChanges])
-    return this.#enqueueReload({ options, changes }, (signal) => {
+    return this.#enqueueReload({ changes: newChanges, mode }, (signal, merged) => {
+      const { options, changes } = merged
       // Read the options only now, because an earlier reload may have changed them. Always copy
       // them: data that is loaded from files for these options must not replace that of the old
       // kids.
@@ -118,31 +114,81 @@ export class ReloadController {
         changes.size === 0
           ? Object.freeze({ ...base })
           : applyOptionChanges(base, changes, usableCpus())
-      return this.reloadNow(requested, signal, mode)
+      return this.reloadNow(requested, signal, merged.mode)
     })
   }
 
-  #enqueueReload(reload: QueuedReload, perform: PerformChange): Promise<void> {
-    this.#queuedReload = reload
+  /** Queues a reload whose `perform` reads the options itself, and passes them to `reloadNow`. */
+  requestReloadFrom(
+    mode: ReloadMode,
+    perform: (signal: AbortSignal, mergedMode: ReloadMode) => Promise<void>,
+  ): Promise<void> {
+    validateReloadMode(mode)
+    return this.#enqueueReload({ changes: new Map(), mode }, (signal, merged) =>
+      perform(signal, merged.mode),
+    )
+  }
+
+  #enqueueReload(
+    reload: QueuedReload,
+    perform: (signal: AbortSignal, merged: QueuedReload) => Promise<unknown>,
+  ): Promise<void> {
+    const merged = this.#mergeWithQueuedReload(reload)
+    this.#queuedReload = merged
     return this.changeQueue.enqueue('reload', async (signal) => {
       this.#queuedReload = undefined
-      await perform(signal)
+      await perform(signal, merged)
     })
+  }
+
+  /** The queued reload's caller gets the result of `later`, so include that reload or reject it. */
+  #mergeWithQueuedReload(later: QueuedReload): QueuedReload {
+    const queued = this.#queuedReload
+    if (queued === undefined) return later
+    const mode = mergeReloadModes(queued.mode, later.mode)
+    if (mode === undefined) {
+      const reason = 'the canary did not run, because a later reload asked for another one or none'
+      this.changeQueue.rejectQueued('reload', new UsageError(reason))
+      return later
+    }
+    if (later.options !== undefined) return { ...later, mode }
+    return {
+      options: queued.options,
+      changes: new Map([...queued.changes, ...later.changes]),
+      mode,
+    }
   }
 
   /**
    * Reloads immediately, within the queued change that owns `signal`, for options that are only
-   * read at that point. Settles and throws like `requestReload`.
+   * read at that point. Fails like `requestReload`, and resolves with the warnings that it logged.
    */
-  reloadNow(requested: Options, signal: AbortSignal, mode: ReloadMode = {}): Promise<void> {
+  reloadNow(requested: Options, signal: AbortSignal, mode: ReloadMode = {}): Promise<string[]> {
     const options = keepRestartOptions(this.#lifecycle.options, requested)
     const parent = this.#validateReloadOptions(options)
-    return this.#beginReload(
+    return this.#deployOptions(parent, options, requested, signal, mode)
+  }
+
+  /** `options` are what a reload can apply of `requested`. Warns about the rest. */
+  async #deployOptions(
+    parent: Parent,
+    options: Options,
+    requested: Options,
+    signal: AbortSignal,
+    mode: ReloadMode,
+  ): Promise<string[]> {
+    const release = this.#lifecycle.createRelease(options)
+    await this.#beginReload(
       parent,
-      this.#lifecycle.createRelease(options),
+      release,
       signal,
       resolveCanaryCheck(options, mode, parent.state),
     )
+    const names = findRestartOptions(options, requested)
+    if (names.length === 0) return []
+    const warning = `a reload does not change ${names.join(', ')}: that requires a restart`
+    this.#lifecycle.reporter.logger.warn({ event: 'reload.restart_required' }, warning)
+    return [warning]
   }
 
   /** Implements `Preforker.promote`. */
@@ -198,7 +244,7 @@ export class ReloadController {
     // Restore the current release if possible, because a reload would follow the symlink to the one
     // that just failed.
     if (!isRestorable(release) || this.changeQueue.isPending('reload'))
-      await this.requestReloadWithChanges(new Map())
+      await this.requestReloadWithChanges(new Map(), { canary: 'off' })
     else
       await this.changeQueue.enqueue('rollback', (signal) => this.#restoreRelease(release, signal))
   }
@@ -395,11 +441,15 @@ export class ReloadController {
     this.#reloadAbortSignal = signal
     this.#deadCanary = undefined
     this.#checkSkipReason = 'skipReason' in plan ? plan.skipReason : undefined
+    const previousLogLevel = this.#lifecycle.options.logLevel
     parent.reload(release, 'skipReason' in plan ? undefined : plan)
     // A change that was queued while the options were being read must not wait for a canary.
     if (this.changeQueue.hasQueuedChange) parent.dispatch({ type: 'hurry' })
     this.changeQueue.markOptionsApplied()
-    return result.promise
+    await result.promise
+    const { log, logLevel } = release.options
+    if (log === undefined && logLevel !== previousLogLevel)
+      this.#lifecycle.reporter.logger.level = logLevel
   }
 }
 

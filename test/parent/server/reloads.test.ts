@@ -128,6 +128,57 @@ test('reload: coalesced reloads lose none of their options', async (t) => {
   t.has(server.options, { maxKids: 3, slots: 4, stopTimeout: 30_000 })
 })
 
+test('reload: warns about the options that need a restart, however they were given', async (t) => {
+  const site = await startSite(t)
+  const complete = { ...site.options, backlog: 77 }
+  const warningsOf = async (...all: (PreforkerOptions | undefined)[]) => {
+    await reloadAll(site, ...all)
+    return site.lines.splice(0).filter((line) => line.startsWith('warn'))
+  }
+  for (const all of [[complete], [{ backlog: 77 }], [undefined, complete, undefined]]) {
+    t.strictSame(await warningsOf(...all), [
+      'warn: a reload does not change backlog: that requires a restart',
+    ])
+    t.strictSame(await warningsOf(site.options), [])
+  }
+})
+
+test("reload: applies logLevel to the parent's own log", async (t) => {
+  const site = await startSite(t, { log: undefined, logLevel: 'fatal' })
+  await reloadAll(site, { logLevel: 'error' })
+  t.equal(site.server.log.level, 'error')
+})
+
+test('reload: a queued canary runs for the reloads that are coalesced with it', async (t) => {
+  for (const mode of [undefined, { force: false }, { canary: '600s' }] as const) {
+    for (const isComplete of [false, true]) {
+      await t.test(JSON.stringify({ mode, isComplete }), async (t) => {
+        const { server, options } = await startSite(t)
+        const reloads = Promise.all([
+          server.reload(),
+          server.reload({ slots: 3 }, { canary: '10m' }),
+          server.reload(isComplete ? options : undefined, mode),
+        ])
+        t.equal(await outcomeOf(reloads), 'pending')
+        t.equal(server.status().canary?.durationMs, 600_000)
+        t.equal(await outcomeOf(Promise.all([server.promote(), reloads])), 'resolved')
+      })
+    }
+  }
+})
+
+test('reload: a queued canary is rejected, with its options, if a later reload rules it out', async (t) => {
+  const { server, advance } = await startSite(t, { slots: 2 })
+  for (const mode of [{ force: true }, { canary: 'off' }, { canary: '1s' }] as const) {
+    void server.reload()
+    const canary = server.reload({ slots: 3 }, { canary: '10m' })
+    const later = server.reload(undefined, mode)
+    t.match(await outcomeOf(canary), /^the canary did not run, because a later reload/)
+    while ((await outcomeOf(later)) === 'pending') await advance(500)
+    t.strictSame([await outcomeOf(later), server.options.slots], ['resolved', 2])
+  }
+})
+
 test('reload: is aborted if the server is parked, even while features are still preparing', async (t) => {
   const prepared = new Deferred()
   const { server, kids, calls } = await startSite(t, {}, { prepareChange: () => prepared.promise })

@@ -6,14 +6,10 @@
 import { fileURLToPath } from 'node:url'
 import { firstLineOfError, KidError, UsageError } from '../../../common/errors.js'
 import type { LogEvent } from '../../../common/log-events.js'
-import {
-  findRestartOptions,
-  type Options,
-  type PreforkerOptions,
-} from '../../../options/registry.js'
+import type { Options, PreforkerOptions } from '../../../options/registry.js'
 import type { InstanceCountNotice } from '../../../parent/server/multiple-instances.js'
 import type { Preforker } from '../../../parent/server/preforker.js'
-import { type ReloadMode, validateReloadMode } from '../../../parent/server/reload-mode.js'
+import type { ReloadMode } from '../../../parent/server/reload-mode.js'
 import { CanaryAbortedError, type RollbackResult } from '../../../parent/server/reloads.js'
 import type { Server } from '../../../parent/server/server.js'
 import type { StartIdentity, UpgradeEnvironment } from '../../../parent/server/server-view.js'
@@ -91,7 +87,7 @@ export class Service {
   #pendingReloadCount = 0
   readonly #startEnv: NodeJS.ProcessEnv
   /** The variables that the next reload applies. Queued reloads are merged, and so are these. */
-  #pendingVariables: Variables = {}
+  readonly #pendingVariables = new Set<Variables>()
   /** The same for the next upgrade. */
   #pendingUpgrade: UpgradeEnvironment | undefined
   readonly #shadowedVariables = new ShadowedVariables()
@@ -177,12 +173,11 @@ export class Service {
    * serving, and the reason is logged.
    */
   reload(mode: ReloadMode = {}): Promise<void> {
-    const { changeQueue } = this.#server.reloads
+    const { reloads } = this.#server
     // At once, and even if the reload fails: most logrotate configurations send SIGHUP.
     this.#server.reopenLog()
     return this.#withReloadingStatus(async () => {
-      validateReloadMode(mode)
-      await changeQueue.enqueue('reload', (signal) => this.#reload(signal, mode))
+      await reloads.requestReloadFrom(mode, (signal, merged) => this.#reload(signal, merged))
     })
   }
 
@@ -194,11 +189,11 @@ export class Service {
     variables: Readonly<Record<string, string>>,
     mode: ReloadMode = {},
   ): Promise<void> {
-    const pendingVariables = { ...this.#pendingVariables, ...variables }
-    this.#pendingVariables = pendingVariables
+    const pendingVariables = { ...variables }
+    this.#pendingVariables.add(pendingVariables)
     return this.reload(mode).finally(() => {
       // A reload that was canceled in the queue must not leave them to a later one.
-      if (this.#pendingVariables === pendingVariables) this.#pendingVariables = {}
+      this.#pendingVariables.delete(pendingVariables)
     })
   }
 
@@ -312,9 +307,9 @@ export class Service {
 
   async #reload(signal: AbortSignal, mode: ReloadMode): Promise<void> {
     const server = this.#server
-    const updates = this.#pendingVariables
+    const updates: Variables = Object.assign({}, ...this.#pendingVariables)
     const undoUpdate = updateEnvironment(updates, this.#startEnv)
-    this.#pendingVariables = {}
+    this.#pendingVariables.clear()
     try {
       const options = await this.#readOptions(server.fileTrust)
       // The server may have been parked or stopped while the options were being read.
@@ -325,8 +320,8 @@ export class Service {
         ...this.#warn('config.command_changed', this.#source.warnings?.() ?? []),
         ...this.#warn('config.env_overridden', this.#checkVariables(options, updates)),
       ]
-      await server.reloads.reloadNow(options, signal, mode)
-      this.#warnAboutRestartOptions(options)
+      const reloadWarnings = await server.reloads.reloadNow(options, signal, mode)
+      this.#warnings = [...this.#warnings, ...reloadWarnings]
       this.#applyLogLevel()
     } catch (error) {
       undoUpdate()
@@ -355,13 +350,6 @@ export class Service {
   #warn(event: LogEvent, warnings: readonly string[]): readonly string[] {
     for (const warning of warnings) this.#server.log.warn({ event }, warning)
     return warnings
-  }
-
-  #warnAboutRestartOptions(requested: Options): void {
-    const names = findRestartOptions(this.#server.options, requested)
-    if (names.length === 0) return
-    const warning = `a reload does not change ${names.join(', ')}: that requires a restart`
-    this.#warnings = [...this.#warnings, ...this.#warn('reload.restart_required', [warning])]
   }
 
   #applyLogLevel(): void {

@@ -179,7 +179,7 @@ test('Service: notifies systemd of RELOADING until the last reload settles or a 
   t.strictSame(server.takeCalls(), ['start', 'reopenLog', 'reopenLog', 'reloadNow', 'reopenLog'])
 })
 
-test('Service: reload and rollback apply logLevel; a reload warns if it needs a restart', async (t) => {
+test('Service: reload and rollback apply logLevel', async (t) => {
   const { server, service, configuration } = createService(t, {}, { NOTIFY_SOCKET: '' })
   const first = server.options
   const reloadWith = async (changes: Partial<Options>) => {
@@ -187,10 +187,8 @@ test('Service: reload and rollback apply logLevel; a reload warns if it needs a 
     await service.reload()
     return [server.log.level, ...server.takeLines()]
   }
-  const warning = 'warn: a reload does not change pidFile: that requires a restart'
   t.strictSame(await reloadWith({ logLevel: 'warn', log: server.log }), ['info'], "the user's log")
   t.strictSame(await reloadWith({ logLevel: 'debug' }), ['debug'])
-  t.strictSame(await reloadWith({ logLevel: 'warn', pidFile: '/other' }), ['warn', warning])
   server.results.rollback = nextTurn().then(() => {
     server.options = first
     return { release: '/first' }

@@ -1,6 +1,7 @@
 /** A server without processes, which records what a service asks of it. */
 
 import { keepRestartOptions, type Options } from '../../../../src/options/registry.js'
+import { type ReloadMode, validateReloadMode } from '../../../../src/parent/server/reload-mode.js'
 import type { Server } from '../../../../src/parent/server/server.js'
 import { FileTrust } from '../../../../src/system/processes/file-trust.js'
 import { ScriptedServer } from '../../scripted-server.js'
@@ -31,9 +32,17 @@ export class ServiceServer extends ScriptedServer {
         return this.#lastChange
       },
     },
+    requestReloadFrom: (
+      mode: ReloadMode,
+      perform: (signal: AbortSignal, mode: ReloadMode) => Promise<void>,
+    ): Promise<void> => {
+      validateReloadMode(mode)
+      return this.reloads.changeQueue.enqueue('reload', (signal) => perform(signal, mode))
+    },
     reloadNow: async (options: Options) => {
       await this.record('reloadNow')
       this.options = keepRestartOptions(this.options, options)
+      return []
     },
     reportInvalidOptions: (reason: string) => this.record('rejected', reason),
     restartKids: () => this.record('restartKids'),
