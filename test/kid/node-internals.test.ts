@@ -64,7 +64,6 @@ test('node internals: a probe fails if Node.js behaves differently', async (t) =
     ['response._keepAliveTimeout', response, 'writeHead', respondWith('', true)],
     ['response._last', response, 'writeHead', respondWith('', true)],
     ['response._last', response, 'writeHead', respondWith('', false)],
-    ['calling EventEmitter again', EventEmitter, 'init', noop],
     ['the property listener', EventEmitter.prototype, 'listeners', () => []],
     ['a timeout event', net.Socket.prototype, 'emit', () => false],
     ['a timeout event', net.Socket.prototype, 'destroyed', true],

@@ -2,8 +2,10 @@
 
 import { once } from 'node:events'
 import { connect as connectHttp2 } from 'node:http2'
+import { connect } from 'node:net'
+import { text } from 'node:stream/consumers'
 import { type Test, test } from 'tap'
-import { fetchBody, sendRequest } from '../clients/http.js'
+import { Connection, fetchBody, sendRequest } from '../clients/http.js'
 import { freePorts } from '../harness/addresses.js'
 import { waitUntil } from '../harness/processes.js'
 import { cliPath, fixture, TestProcess } from '../harness/test-process.js'
@@ -55,15 +57,85 @@ test('errors of requests reach the same listeners with the same arguments as und
   for (const mode of [[file], ['--protocol', 'http', '--handler', file]]) {
     const { run, port, seen } = await start(t, [...preforkd, ...mode])
     const pid = await fetchBody(port, '/pid')
+    const requests = []
     for (const [i, path] of paths.entries()) {
-      t.equal((await sendRequest(port, { path })).status, 500, path)
+      requests.push(sendRequest(port, { path }))
       await run.waitForOutput('seen ', expected.slice(0, i + 1).flat().length)
     }
+    for (const { status, path } of await Promise.all(requests)) t.equal(status, 500, path)
     t.equal((await sendRequest(port, { path: '/throws/none' })).status, 500)
     t.equal(await fetchBody(port, '/pid'), pid, 'the kid is kept')
     await run.signalAndWait('SIGTERM')
     t.strictSame(seen(), expected.flat(), mode.join(' '))
   }
+})
+
+const handlingApp = fixture('listening/handles-errors.cjs')
+const handlingStyles = [
+  'catch',
+  'lateCatch',
+  'rejectionContext',
+  'rejectionAsException',
+  'exceptionContext',
+  'domain',
+  'domainRejection',
+  'nestedDomains',
+]
+
+test('an app that handles its errors sends the same responses as under node', async (t) => {
+  const plain = await start(t, [handlingApp])
+  const { run, port } = await start(t, [...preforkd, handlingApp])
+  for (const style of handlingStyles)
+    for (const path of [`/${style}/now`, `/${style}/later`]) {
+      const expected = await sendRequest(plain.port, { path })
+      const actual = await sendRequest(port, { path })
+      t.strictSame([actual.status, actual.text], [400, expected.text], `${path}: ${expected.text}`)
+    }
+  const connection = new Connection(port)
+  const [, next] = await Promise.all(
+    ['/domain/now', '/activeDomain'].map((path) => connection.request({ path })),
+  )
+  t.equal(next?.text, 'false', 'a pipelined request does not inherit the domain')
+  connection.disconnect()
+  await plain.run.signalAndWait('SIGKILL')
+  await run.signalAndWait('SIGTERM')
+  t.notMatch(run.stderr, /failed|ended with/)
+})
+
+for (const [name, args] of Object.entries({ node: [], preforkd })) {
+  test(`${name}: after a disconnect, only a rejection without a catch is reported`, async (t) => {
+    const { run, port } = await start(t, [...args, handlingApp])
+    for (const how of ['caught', 'unhandled']) {
+      const connection = new Connection(port)
+      await connection.request({
+        path: `/disconnected/${how}`,
+        onHeaders: () => connection.disconnect(),
+      })
+      await run.waitForOutput(`${how};`)
+    }
+    await run.signalAndWait('SIGTERM')
+    t.strictSame((run.stdout + run.stderr).match(/reported \w+;/g), ['reported unhandled;'])
+  })
+
+  test(`${name}: the domain of a TCP app answers its client`, async (t) => {
+    const { run, port } = await start(t, [...args, handlingApp], { TCP: '1' })
+    t.equal(await text(connect(port, '127.0.0.1')), 'sorry')
+    await run.signalAndWait('SIGTERM')
+  })
+}
+
+test('a failed request that nobody answers gets a 500, and the kid is kept', async (t) => {
+  const { run, port } = await start(t, [...preforkd, handlingApp])
+  const pid = await fetchBody(port, '/pid')
+  t.equal((await sendRequest(port, { path: '/replacesEmit' })).status, 500, 'with signal-exit')
+  await fetchBody(port, '/addsListener')
+  const request = { path: '/pid', headers: { Expect: '100-continue' } }
+  t.equal((await sendRequest(port, request)).status, 500, 'in a listener added after listen()')
+  t.equal((await sendRequest(port, request)).status, 200, 'which once() has removed')
+  t.equal((await sendRequest(port, { path: '/tooLate' })).status, 500, 'with a slow error page')
+  await run.waitForOutput('answered late')
+  t.equal(await fetchBody(port, '/pid'), pid)
+  await run.signalAndWait('SIGTERM')
 })
 
 const bothFailures = [`/throws/${exception}`, `/rejects/${rejection}`]

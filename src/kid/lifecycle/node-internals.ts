@@ -73,7 +73,9 @@ export const nodeInternals: readonly NodeInternal[] = [
   { kind: 'patch', name: 'push() of single requests', purpose: 'relaying a body without consuming it' },
   { kind: 'private', name: 'the event socket of a pipelined response', purpose: 'relaying pipelined requests of a session', probe: emitsSocketEvent },
   { kind: 'private', name: 'response._last', purpose: 'knowing the last response of a connection', probe: () => writeHead({ shouldKeepAlive: false })._last && !writeHead({})._last },
-  { kind: 'private', name: 'calling EventEmitter again for captureRejections', purpose: 'answering a rejected request with 500', probe: capturesRejectionsLater },
+  { kind: 'patch', name: 'process.emit, once a request listener has returned a promise', purpose: 'answering an unhandled rejection with 500' },
+  { kind: 'patch', name: 'the header methods of a response after our 500', purpose: "discarding the app's late answer" },
+  { kind: 'private', name: 'the text <pending> of an inspected promise', purpose: 'waiting for an abandoned request without handling its rejection', probe: () => loadBuiltinModule('util').inspect(new Promise(noop)).includes('<pending>') },
   { kind: 'private', name: 'the property listener of a wrapped listener', purpose: 'removing and listing the listeners of a server', probe: unwrapsListeners },
   { kind: 'private', name: 'the parser reads the body of an upgrade from Node.js 26 on; server.shouldUpgradeCallback', purpose: 'declining an upgrade to h2c' },
 
@@ -208,17 +210,6 @@ function writeHead(
   const request = new IncomingMessage(new (loadBuiltinModule('net').Socket)())
   Object.assign(request, { httpVersionMajor: 1, httpVersionMinor: 1 })
   return Object.assign(new ServerResponse(request), fields).writeHead(200, headers) as never
-}
-
-function capturesRejectionsLater(): boolean {
-  let isCaptured = false
-  const then = () => {
-    isCaptured = true
-  }
-  const emitter = new EventEmitter().on('event', () => ({ then }))
-  EventEmitter.call(emitter, { captureRejections: true })
-  emitter.emit('event')
-  return isCaptured
 }
 
 function unwrapsListeners(): boolean {

@@ -22,15 +22,9 @@ const intentionalDifferences: readonly IntentionalDifference[] = [
     reason: 'an app that throws ends no kid: its request is answered with 500',
     tests: [
       'http-exceptions',
-      'http2-capture-rejection',
       'http2-compat-write-early-hints-invalid-argument-type',
       'http2-compat-write-early-hints-invalid-argument-value',
     ],
-  },
-  {
-    reason:
-      'an app that rejects is answered with 500 in words of preforkd, whatever captureRejections says',
-    tests: ['http-server-capture-rejections'],
   },
   {
     reason: "keepAliveTimeout is an option of preforkd, and counts for the server's own",

@@ -4,8 +4,9 @@
  */
 
 import type { ServerResponse } from 'node:http'
-import type { AppTask } from '../../../kid/runtime/abandoned-work.js'
+import { type AppTask, leakTimeoutMs } from '../../../kid/runtime/abandoned-work.js'
 import { isPromise } from '../../../kid/runtime/handler/promise.js'
+import { watchSettlement } from '../../../kid/runtime/handler/promise-watch.js'
 import { http2StreamOf } from './http2-stream-of.js'
 
 /** Stored on the response, because a WeakMap would cost more in garbage collection. */
@@ -82,7 +83,7 @@ export class AbandonedRequest implements AppTask {
       this.#hasFinished = true
       onFinish()
     }
-    promise?.then(finish, finish)
+    if (promise !== undefined) watchSettlement(promise, leakTimeoutMs, finish)
     const { end } = response
     // In HTTP/2 this call emits no event, so intercept it. Other work must not start inside it.
     const endAndFinish = (...args: unknown[]) => {

@@ -1,16 +1,12 @@
-/**
- * Dispatches requests to the app, finds the kid of a request, and responds with a 500 when the app
- * fails.
- */
+/** Dispatches requests to the app, and finds the kid of a request. */
 
-import { EventEmitter } from 'node:events'
 import type { IncomingMessage, Server, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
-import { type ErrorOrigin, forwardAppError } from '../../../kid/runtime/handler/app-errors.js'
 import type { Kid } from '../../../kid/runtime/handler/handler.js'
+import { isPromise } from '../../../kid/runtime/handler/promise.js'
 import { socketKidKey } from '../../../kid/runtime/handler/shared-symbols.js'
-import { isClientAbortError } from '../handlers/client-abort.js'
 import { countCloseListeners, trackPendingResponse } from './abandoned.js'
+import { failRequest, failRequestIfUnhandled } from './failed-requests.js'
 
 interface TaggedSocket {
   readonly [socketKidKey]?: Kid
@@ -41,99 +37,65 @@ export function dispatchRequest(
   response: ServerResponse,
   emit: EmitRequest,
 ): void {
+  // `stream.pipeline()` sets `request.socket` to null when it destroys a request.
+  const { socket } = request
   try {
     // The app may serve only WebSockets. Without a 404 the client would wait forever.
     if (emit(request, response) === false) response.writeHead(404, { 'Content-Length': 0 }).end()
   } catch (error) {
-    failRequest(error, response, 'uncaughtException')
+    failRequest(error, response, kidOf({ socket }))
   }
 }
 
-/**
- * Catches rejected promises of the app's listeners by turning on `captureRejections`. Calling the
- * EventEmitter constructor again does that for an existing server and keeps its listeners.
- */
-export function catchRejections(server: Server): void {
-  // With this setting, Node.js answers 500 too, and reports no unhandled rejection.
-  const origin = EventEmitter.captureRejections ? undefined : 'unhandledRejection'
-  EventEmitter.call(server, { captureRejections: true })
-  const onRejection = (
-    error: unknown,
-    event: string,
-    ...args: [IncomingMessage, ServerResponse]
-  ) => {
-    if (requestEvents.includes(event) && isPreforkdRequest(args[0]))
-      failRequest(error, args[1], origin)
-    // For other events, keep it an unhandled rejection.
-    else void Promise.reject(error)
-  }
-  Object.assign(server, { [EventEmitter.captureRejectionSymbol]: onRejection })
+type AppRequestListener = ((...args: [IncomingMessage, ServerResponse]) => unknown) & {
+  /** Node.js uses this to find the original function in `listeners()` and `off()`. */
+  readonly listener?: unknown
 }
 
-type AppRequestListener = (...args: [IncomingMessage, ServerResponse]) => unknown
+/** Global, so that two copies of preforkd do not wrap each other's wrappers forever. */
+const wrapperKey = Symbol.for('preforkd.requestListener')
 
 /**
- * Wraps the app's existing `request` listeners to record their promises, which are the best sign
- * that a request is done.
+ * Wraps the app's request listeners, including later ones, to record their promises. A promise is
+ * the best sign that a request is done, or has failed.
  */
 export function trackListenerPromises(server: Server): void {
-  const listeners = server.rawListeners('request') as AppRequestListener[]
-  server.removeAllListeners('request')
-  for (const listener of listeners) {
-    const wrapper = function (this: Server, ...args: Parameters<AppRequestListener>) {
-      // Not destructured, which would run an iterator until V8 has optimized this.
-      const request = args[0]
-      const response = args[1]
-      // Apps may emit server events themselves, with their own objects.
-      if (!isPreforkdRequest(request)) return Reflect.apply(listener, this, args)
-      const closeListenersBefore = countCloseListeners(response)
-      const returnValue = Reflect.apply(listener, this, args)
-      // Most requests are answered synchronously.
-      if (!response.writableEnded) trackPendingResponse(response, closeListenersBefore, returnValue)
-      return returnValue
-    }
-    // Node.js uses the `listener` property to find the original function in `listeners()` and
-    // `off()`. Wrappers made by `once` already have it.
-    server.on('request', 'listener' in listener ? listener : Object.assign(wrapper, { listener }))
+  let isWrapping = false
+  const wrapListeners = (event: string): void => {
+    const listeners = server.rawListeners(event) as AppRequestListener[]
+    if (listeners.every((listener) => wrapperKey in listener)) return
+    isWrapping = true
+    server.removeAllListeners(event)
+    for (const listener of listeners)
+      server.on(event, wrapperKey in listener ? listener : wrapListener(listener))
+    isWrapping = false
   }
+  for (const event of requestEvents) wrapListeners(event)
+  server.on('newListener', (event: string) => {
+    // The listener is added after this event.
+    if (!isWrapping && requestEvents.includes(event)) process.nextTick(wrapListeners, event)
+  })
 }
 
-/**
- * An error in the app fails only its own request, just as an error in a socket handler closes only
- * its connection.
- */
-function failRequest(error: unknown, response: ServerResponse, origin?: ErrorOrigin): void {
-  const kid = kidOf(response.req)
-  if (isClientAbortError(error, kid)) {
-    response.destroy()
-    return
+function wrapListener(listener: AppRequestListener): AppRequestListener {
+  const isWrapped = 'listener' in listener
+  const wrapper = function (this: Server, ...args: Parameters<AppRequestListener>): unknown {
+    // A wrapper made by `once()` is about to remove itself, so `off()` must find it.
+    if (isWrapped) {
+      Object.assign(wrapper, { listener })
+      process.nextTick(Object.assign, wrapper, { listener: listener.listener })
+    }
+    // Not destructured, which would run an iterator until V8 has optimized this.
+    const response = args[1]
+    const kid = (args[0].socket as TaggedSocket | undefined)?.[socketKidKey]
+    // Apps may emit server events themselves, with their own objects.
+    if (kid === undefined) return Reflect.apply(listener, this, args)
+    const closeListenersBefore = countCloseListeners(response)
+    const returnValue = Reflect.apply(listener, this, args)
+    // Most requests are answered synchronously.
+    if (!response.writableEnded) trackPendingResponse(response, closeListenersBefore, returnValue)
+    if (isPromise(returnValue)) failRequestIfUnhandled(returnValue, response, kid)
+    return returnValue
   }
-  if (origin !== undefined) forwardAppError(error, origin, kid)
-  if (response.writableEnded) {
-    kid.log.error(
-      { event: 'preforkd.http.request_failed', err: error },
-      'the app failed after its response',
-    )
-    return
-  }
-  if (response.headersSent) {
-    kid.log.error(
-      { event: 'preforkd.http.response_aborted', err: error },
-      'the app failed in the middle of a response; it is cut off',
-    )
-    response.destroy()
-    return
-  }
-  kid.log.error(
-    { event: 'preforkd.http.request_failed', err: error },
-    'the app failed; its request is answered with 500',
-  )
-  for (const name of response.getHeaderNames()) response.removeHeader(name)
-  const reason = 'Internal Server Error'
-  const text = `${reason}\n`
-  const headers = { 'Content-Type': 'text/plain', 'Content-Length': text.length }
-  // Pass the reason phrase too, or the one that the app set would remain. HTTP/2 has none.
-  if (response.req.httpVersionMajor > 1) response.writeHead(500, headers)
-  else response.writeHead(500, reason, headers)
-  response.end(text)
+  return Object.assign(wrapper, { listener: listener.listener ?? listener, [wrapperKey]: true })
 }

@@ -1,8 +1,10 @@
 /**
- * Passes an error that the kid has caught to the app's `process` listeners, so that an error
- * tracker sees it as under plain `node`.
+ * Decides who handles an error of a request or a connection. If the app has a `process` listener or
+ * a domain for it, Node.js delivers it as under plain `node`. Otherwise that would end the kid, so
+ * only the monitors are called.
  */
 
+import type { Domain } from 'node:domain'
 import { inspect } from 'node:util'
 import type { Kid } from './handler.js'
 import { keepsErrorsKey } from './shared-symbols.js'
@@ -10,30 +12,108 @@ import { keepsErrorsKey } from './shared-symbols.js'
 /** Whether the app threw the error, or rejected a promise with it. */
 export type ErrorOrigin = NodeJS.UncaughtExceptionOrigin
 
+/** Answers or disconnects the client, unless the app has done so. */
+type Fallback = () => void
+
+/** How long a fallback waits for the app's error handler. */
+let answerTimeoutMs = 0
+
 /**
- * The listeners may exit the process. So they run in the next check phase, when the error response
- * for the client has been written.
+ * Gives error handlers time for I/O, such as rendering an error page. Only for apps that listen:
+ * a handler module has few slots, and each error would block one for that long.
  */
-export function forwardAppError(error: unknown, origin: ErrorOrigin, kid: Kid): void {
-  if (!(keepsErrorsKey in kid)) setImmediate(raiseError, error, origin)
+export function allowAsyncErrorHandlers(): void {
+  answerTimeoutMs = 1_000
 }
 
 /**
- * If the app handles the error, Node.js itself delivers it, with its own arguments and flags, and
- * to a domain. Otherwise that would end the kid, so only the monitors are called.
+ * Passes on an error that the kid has caught. It is raised again in the check phase, where it
+ * unwinds neither the scheduler nor the HTTP parser, with the same async context and domains.
  */
-function raiseError(error: unknown, origin: ErrorOrigin): void {
-  const handlesExceptions =
-    process.listenerCount('uncaughtException') > 0 || process.hasUncaughtExceptionCaptureCallback()
-  if (origin === 'uncaughtException') {
-    if (handlesExceptions) throw error
-    callMonitors(error, origin)
-  } else if (handlesExceptions || process.listenerCount('unhandledRejection') > 0)
-    void Promise.reject(error)
-  else callMonitors(toRejectionError(error), origin)
+export function forwardAppError(
+  error: unknown,
+  origin: ErrorOrigin,
+  kid: Kid,
+  fallback?: Fallback,
+): void {
+  const isForwarded = !(keepsErrorsKey in kid)
+  const isHandled = isForwarded && hasErrorHandler(origin)
+  const domains = exitDomains()
+  if (!isHandled) fallback?.()
+  if (!isForwarded) return
+  setImmediate(() => {
+    if (isHandled && fallback !== undefined) scheduleFallback(fallback)
+    for (const domain of domains) domain.enter()
+    if (!hasErrorHandler(origin)) callMonitors(error, origin)
+    else if (origin === 'uncaughtException') throw error
+    else void Promise.reject(error)
+    exitDomains()
+  })
 }
 
-function callMonitors(error: unknown, origin: ErrorOrigin): void {
+/**
+ * For a rejection that Node.js is about to report as unhandled. Returns true if it must go no
+ * further, and false if the app handles it.
+ */
+export function containRejection(reason: unknown, kid: Kid, fallback: Fallback): boolean {
+  const isForwarded = !(keepsErrorsKey in kid)
+  if (isForwarded && hasErrorHandler('unhandledRejection')) {
+    scheduleFallback(fallback)
+    return false
+  }
+  fallback()
+  if (isForwarded) callMonitors(reason, 'unhandledRejection')
+  return true
+}
+
+/** An active domain with an `error` listener sets the capture callback. */
+function hasErrorHandler(origin: ErrorOrigin): boolean {
+  return (
+    process.listenerCount(origin) > 0 ||
+    process.listenerCount('uncaughtException') > 0 ||
+    process.hasUncaughtExceptionCaptureCallback()
+  )
+}
+
+/** `exit()` does nothing if a library has assigned `process.domain` itself. */
+const maxDomainDepth = 32
+
+/**
+ * `domain.run()` stays active after an exception, and would adopt the requests of other clients.
+ * Returns the domains, the outermost first.
+ */
+function exitDomains(): Domain[] {
+  const domains: Domain[] = []
+  while (domains.length < maxDomainDepth) {
+    const { domain } = process as { domain?: Domain | null }
+    if (typeof domain?.exit !== 'function') break
+    domains.unshift(domain)
+    domain.exit()
+  }
+  return domains
+}
+
+const pendingFallbacks = new Set<Fallback>()
+
+/** Runs a fallback after the app's error handler, or when that handler exits the process. */
+function scheduleFallback(fallback: Fallback): void {
+  if (pendingFallbacks.size === 0) process.prependListener('exit', runPendingFallbacks)
+  pendingFallbacks.add(fallback)
+  setTimeout(runFallback, answerTimeoutMs, fallback).unref()
+}
+
+function runPendingFallbacks(): void {
+  for (const fallback of pendingFallbacks) runFallback(fallback)
+}
+
+function runFallback(fallback: Fallback): void {
+  pendingFallbacks.delete(fallback)
+  if (pendingFallbacks.size === 0) process.off('exit', runPendingFallbacks)
+  fallback()
+}
+
+function callMonitors(reason: unknown, origin: ErrorOrigin): void {
+  const error = origin === 'unhandledRejection' ? toRejectionError(reason) : reason
   ;(process as NodeJS.EventEmitter).emit('uncaughtExceptionMonitor', error, origin)
 }
 

@@ -7,6 +7,7 @@ import type { KidService } from '../../../../kid/lifecycle/feature.js'
 import type { KidProcess } from '../../../../kid/lifecycle/kid-process.js'
 import { exitWithStartupError } from '../../../../kid/lifecycle/startup.js'
 import { type ServedConnection, slotOf } from '../../../../kid/runtime/contract.js'
+import { allowAsyncErrorHandlers } from '../../../../kid/runtime/handler/app-errors.js'
 import type {
   Handler,
   Kid,
@@ -98,6 +99,7 @@ export class AppRuntime {
     this.#settings = ownKid.startupInfo.settings
     this.#listenerClaims = listenerClaims
     this.#role = role
+    allowAsyncErrorHandlers()
     if (this.#settings.waitForWork !== 'off')
       this.#pendingWork = new PendingWork(ownKid, this.#listeningPorts)
     this.#isConnectPending =

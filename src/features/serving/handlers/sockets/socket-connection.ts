@@ -309,21 +309,26 @@ export class SocketConnection implements ServedConnection, SocketOwner {
 
   #onHandlerError(error: unknown, origin: ErrorOrigin): void {
     // An async iterator or a pipeline passes the socket's own ECONNRESET on to the handler.
-    const { errored, clientHasEnded } = this.socket
+    const { socket } = this
+    const { errored, clientHasEnded, bytesWritten } = socket
     const isReset = errored !== null && error === errored && clientHasEnded
-    if (isReset || isClientAbortError(error, this.#kid))
+    if (isReset || isClientAbortError(error, this.#kid)) {
       this.#logDebug(
         this.#kid,
         'preforkd.handler.aborted',
         'the handler has stopped: its client has gone',
       )
-    else {
+      socket.destroy()
+      return
+    }
+    forwardAppError(error, origin, this.#kid, () => {
+      // The app's error handler has answered.
+      if (socket.bytesWritten > bytesWritten) return
       const reason = isHttpHandler(this.#handler)
         ? 'the handler failed: it expects HTTP requests, which needs --protocol http'
         : 'the handler failed; its connection is closed'
       this.#kid.log.error({ event: 'preforkd.handler.failed', err: error }, reason)
-      forwardAppError(error, origin, this.#kid)
-    }
-    this.socket.destroy()
+      socket.destroy()
+    })
   }
 }

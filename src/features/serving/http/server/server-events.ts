@@ -14,7 +14,6 @@ import type { HttpConnections } from '../connections.js'
 import type { Http2Connection } from '../http2-connection.js'
 import { recordHttp2Response } from '../http2-request.js'
 import {
-  catchRejections,
   dispatchRequest,
   type EmitRequest,
   isPreforkdRequest,
@@ -62,7 +61,6 @@ export function interceptServerEvents(
     return true
   }
   declineHttpVersionUpgrades(server)
-  catchRejections(server)
   trackListenerPromises(server)
   interceptEmit(server, {
     request: onRequest,

@@ -1,0 +1,116 @@
+/**
+ * Ends a request whose listener has thrown or rejected, unless the app answers it itself. The error
+ * fails only that request, just as an error in a socket handler closes only its connection.
+ */
+
+import type { ServerResponse } from 'node:http'
+import { containRejection, forwardAppError } from '../../../kid/runtime/handler/app-errors.js'
+import type { Kid } from '../../../kid/runtime/handler/handler.js'
+import { observeUnhandledRejections } from '../../../kid/runtime/handler/promise-watch.js'
+import { isClientAbortError } from '../handlers/client-abort.js'
+
+/** Handles an exception of a request's listener. */
+export function failRequest(error: unknown, response: ServerResponse, kid: Kid): void {
+  if (isClientAbortError(error, kid)) response.destroy()
+  else forwardAppError(error, 'uncaughtException', kid, createFallback(error, response, kid))
+}
+
+/** Lets a subclass add its private fields to an existing object. */
+class ExistingObject {
+  constructor(target: object) {
+    // biome-ignore lint/correctness/noConstructorReturn: the target becomes `this` of the subclass
+    return target
+  }
+}
+
+/**
+ * The request of a promise. A WeakMap would cost more in garbage collection, and a symbol would
+ * print the request, with its cookies, when the app logs the promise.
+ */
+class RequestTag extends ExistingObject {
+  #response: ServerResponse | undefined
+  #kid: Kid | undefined
+
+  static set(promise: object, response: ServerResponse, kid: Kid): void {
+    const tag = #response in promise ? promise : new RequestTag(promise)
+    tag.#response = response
+    tag.#kid = kid
+  }
+
+  /** Also clears the tag, because an event may pass through several wrappers of `process.emit`. */
+  static take(promise: object): { response: ServerResponse; kid: Kid } | undefined {
+    if (!(#response in promise)) return undefined
+    const response = promise.#response
+    const kid = promise.#kid
+    promise.#response = promise.#kid = undefined
+    return response && kid && { response, kid }
+  }
+}
+
+let isObservingRejections = false
+
+/** Fails the request if Node.js reports its listener's promise as an unhandled rejection. */
+export function failRequestIfUnhandled(promise: object, response: ServerResponse, kid: Kid): void {
+  RequestTag.set(promise, response, kid)
+  if (isObservingRejections) return
+  isObservingRejections = true
+  observeUnhandledRejections(onUnhandledRejection)
+}
+
+function onUnhandledRejection(reason: unknown, promise: unknown): boolean {
+  const request = RequestTag.take(Object(promise))
+  if (request === undefined) return false
+  const { response, kid } = request
+  if (!isClientAbortError(reason, kid))
+    return containRejection(reason, kid, createFallback(reason, response, kid))
+  response.destroy()
+  return true
+}
+
+/** Returns a function that logs the error and ends the response, unless the app has answered since. */
+function createFallback(err: unknown, response: ServerResponse, kid: Kid): () => void {
+  const { headersSent: hadStarted, writableEnded: hadEnded } = response
+  return () => {
+    if (response.headersSent !== hadStarted || response.writableEnded !== hadEnded) return
+    if (hadEnded) {
+      kid.log.error(
+        { event: 'preforkd.http.request_failed', err },
+        'the app failed after its response',
+      )
+    } else if (hadStarted) {
+      kid.log.error(
+        { event: 'preforkd.http.response_aborted', err },
+        'the app failed in the middle of a response; it is cut off',
+      )
+      response.destroy()
+    } else {
+      kid.log.error(
+        { event: 'preforkd.http.request_failed', err },
+        'the app failed; its request is answered with 500',
+      )
+      sendServerError(response)
+      discardLateAnswer(response)
+    }
+  }
+}
+
+function sendServerError(response: ServerResponse): void {
+  for (const name of response.getHeaderNames()) response.removeHeader(name)
+  const reason = 'Internal Server Error'
+  const text = `${reason}\n`
+  const headers = { 'Content-Type': 'text/plain', 'Content-Length': text.length }
+  // Pass the reason phrase too, or the one that the app set would remain. HTTP/2 has none.
+  if (response.req.httpVersionMajor > 1) response.writeHead(500, headers)
+  else response.writeHead(500, reason, headers)
+  response.end(text)
+}
+
+/** These throw ERR_HTTP_HEADERS_SENT once a response has started. */
+const headerMethods = ['writeHead', 'setHeader', 'setHeaders', 'appendHeader', 'removeHeader']
+
+/** The app does not know of the 500, and its own answer must not crash the kid. */
+function discardLateAnswer(response: ServerResponse): void {
+  for (const name of headerMethods) Reflect.set(response, name, () => response)
+  // ERR_STREAM_WRITE_AFTER_END.
+  response.on('error', () => {})
+}
