@@ -39,12 +39,23 @@ test('findSessions: finds the ids of each protocol, and no others', async (t) =>
 })
 
 test('isSessionless: is true only for requests that the full rules would leave alone', async (t) => {
-  const urls = ['/', '/sse', '/?a=1', '/?EIO=4', '/?EIO=4&sid=a', '/messages?sessionId=a']
+  const urls = [
+    '/',
+    '/sse',
+    '/?a=1',
+    '/?EIO=4',
+    '/?EIO=4&sid=a',
+    '/messages?sessionId=a',
+    '/?a=1&EIO=4',
+    '/?a=1&sessionId=a',
+  ]
   const headerLists = [
     [],
     ['ACCEPT', 'text/event-stream'],
     ['Mcp-Session-Id', 'a'],
+    ['accept', 'text/event-stream'],
     ['Accept', '*/*'],
+    ['Cookie', 'text/event-stream'],
   ]
   const sessionless: string[] = []
   for (const method of ['GET', 'POST', 'DELETE'])
@@ -61,7 +72,14 @@ test('isSessionless: is true only for requests that the full rules would leave a
           title,
         )
       }
-  t.strictSame(sessionless, ['GET /', 'GET / Accept,*/*', 'DELETE /', 'DELETE / Accept,*/*'])
+  t.strictSame(
+    sessionless,
+    ['GET /', 'GET /?a=1', 'DELETE /', 'DELETE /?a=1'].flatMap((line) => [
+      line,
+      `${line} Accept,*/*`,
+      `${line} Cookie,text/event-stream`,
+    ]),
+  )
 })
 
 test('watchResponse: finds a new session however the app writes it', async (t) => {

@@ -26,16 +26,20 @@ const noSessions: readonly Session[] = []
 const engineIoPattern = /[?&]EIO=/
 const sidPattern = /[?&]sid=([^&\s]+)/
 const sessionIdPattern = /[?&]sessionId=([^&\s]+)/
+/** Matches every URL that may name or create a session. */
+const sessionUrlPattern = /[?&](?:EIO|sessionId)=|\/sse$/
 
 /**
  * Whether an HTTP/1 request can neither name nor create a session, other than with a cookie. It
  * reads `rawHeaders`, because Node.js builds `headers` on first access.
  */
 export function isSessionless({ method, url = '', rawHeaders }: IncomingMessage): boolean {
-  if (method === 'POST' || url.includes('?') || url.endsWith('/sse')) return false
+  if (method === 'POST' || sessionUrlPattern.test(url)) return false
   for (let i = 0; i < rawHeaders.length; i += 2) {
     const name = rawHeaders[i] as string
-    if (name.length === 'accept'.length && isEventStream(rawHeaders[i + 1])) return false
+    // `Cookie` has as many letters as `Accept`, and may take kilobytes to search.
+    const mayBeAccept = name.length === 'accept'.length && (name[0] === 'A' || name[0] === 'a')
+    if (mayBeAccept && isEventStream(rawHeaders[i + 1])) return false
     if (name.length === mcpSessionHeader.length && name.toLowerCase() === mcpSessionHeader)
       return false
   }
