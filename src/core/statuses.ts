@@ -30,83 +30,36 @@ import { getListener } from './state.js'
 import type { Step } from './step.js'
 import { isClusterWorker, primaryOrSelf, workersOf } from './units/members.js'
 
-/**
- * Handles one status line. Returns the protocol violation, if any. Lines from a killed kid are
- * ignored.
- */
-export function onStatus(step: Step, kid: Kid, status: Status): string | undefined {
+type StatusOf<Type extends Status['type']> = Status & { type: Type }
+
+/** How a line breaks the protocol, or undefined if it is valid. */
+type Violation = string | undefined
+
+/** Handles one status line. Lines from a killed kid are ignored. */
+export function onStatus(step: Step, kid: Kid, status: Status): Violation {
   const { state, effects } = step
   if (kid.stage === 'killed') return undefined
-  const isFirst = kid.slots === 0
-  if (status.type === 'idle') {
-    if (!isFirst || kid.readySlots > 0) return 'sent idle twice'
-    kid.supportsStandingOrders = status.next === true
-    kid.reportsClients = status.clients === true
-    kid.supportsPing = status.pings === true
-    kid.canOvercommit = status.more === true
-    markKidUp(step, kid, status.slots)
-    return undefined
-  }
+  if (status.type === 'idle') return onIdle(step, kid, status)
   // A kid that is ready, but waits for its generation, has no slots yet.
-  if (isFirst && !(kid.readySlots > 0 && ['leaving', 'shutdown', 'heap'].includes(status.type)))
+  if (
+    kid.slots === 0 &&
+    !(kid.readySlots > 0 && ['leaving', 'shutdown', 'heap'].includes(status.type))
+  )
     return `sent ${status.type} before idle`
   switch (status.type) {
     case 'accepted':
-    case 'failed': {
-      const order = kid.order
-      if (order === undefined) return `answered order ${status.seq}, but no order is open`
-      if (order.seq !== status.seq) return `answered order ${status.seq} instead of ${order.seq}`
-      if (status.count > order.count) {
-        return `reported ${status.count} accepted, but the order was for ${order.count}`
-      }
-      if (!order.isForRequestQueue && !hasSlotsFor(kid, status.count)) {
-        return `reported ${status.count} accepted with ${kid.held} of ${kid.slots} slots in use`
-      }
-      onOrderAnswered(
-        step,
-        kid,
-        order,
-        status.count,
-        status.type === 'failed' ? status.code : undefined,
-      )
-      if (status.count > 0 && kid.acceptedCount >= kid.recycleThreshold) {
-        markForConnectionLimit(kid)
-        if (kid.acceptedCount >= kid.connectionLimit && kid.stage !== 'leaving') {
-          drainKid(step, kid, kid.replaceReason)
-        }
-      }
-      if (status.type === 'failed') onAcceptFailed(step, kid, order, status.code)
-      return undefined
-    }
+    case 'failed':
+      return onAnswer(step, kid, status)
     case 'done':
     case 'cut':
-    case 'skip': {
-      const isParked = status.seq === PARKED_SEQ
-      const violation = isParked
-        ? removeParkedConnections(kid, status)
-        : freeSlots(step, kid, status)
-      if (violation !== undefined) return violation
-      if (status.type === 'done') {
-        kid.served += status.count
-        state.counters.done += status.count
-      } else if (status.type === 'cut') state.counters.cut += status.count
-      else state.counters.skipped += status.count
-      effects.push({ type: status.type, kid: kid.number, count: status.count })
-      return undefined
-    }
-    case 'park': {
-      const violation = freeSlots(step, kid, status)
-      if (violation === undefined) kid.parked += status.count
-      return violation
-    }
+    case 'skip':
+      return onConnectionsEnded(step, kid, status)
+    case 'park':
+      return onParked(step, kid, status)
     case 'resume':
       return resumeParkedConnections(step, kid, status)
     case 'waiting':
-      if (status.count > kid.parked) {
-        return `reported ${status.count} waiting requests, but has only ${kid.parked} parked connections`
-      }
-      kid.waiting = status.count
-      return undefined
+      return onWaiting(kid, status)
     case 'abandoned':
     case 'overload':
     case 'queues':
@@ -120,67 +73,163 @@ export function onStatus(step: Step, kid: Kid, status: Status): string | undefin
       kid.hasSessions = status.isInUse
       kid.lastSessionAt = status.isInUse ? step.now : Number.NEGATIVE_INFINITY
       return undefined
-    case 'label': {
-      const hold = kid.activeBatches.find(({ seq }) => seq === status.seq)
-      if (hold === undefined)
-        return `sent a label for order ${status.seq}, but holds no connection from it`
-      hold.label = status.text
-      return undefined
-    }
-    case 'detach': {
-      const violation = freeSlots(step, kid, status)
-      if (violation !== undefined) return violation
-      state.counters.detached += status.count
-      kid.detached += status.count
-      return undefined
-    }
+    case 'label':
+      return onLabel(kid, status)
+    case 'detach':
+      return onDetach(step, kid, status)
     case 'ended':
-      if (status.count > kid.detached) {
-        return `reported ${status.count} ended, but has only ${kid.detached} detached`
-      }
-      kid.detached -= status.count
-      kid.served += status.count
-      state.counters.done += status.count
-      effects.push({ type: 'done', kid: kid.number, count: status.count })
-      return undefined
+      return onDetachedEnded(step, kid, status)
     case 'detached':
     case 'client':
-      if (kid.reportInProgress === undefined) return `sent ${status.type} without a report request`
-      if (kid.reportInProgress.listedCount === MAX_REPORTED_CONNECTIONS)
-        return `listed more than ${MAX_REPORTED_CONNECTIONS} entries in a report`
-      kid.reportInProgress.listedCount++
-      effects.push({ ...status, kid: kid.number })
-      return undefined
+      return onReportEntry(step, kid, status)
     case 'heap':
       effects.push({ ...status, kid: kid.number })
       return undefined
     case 'reported':
-      if (kid.reportInProgress === undefined) return 'sent reported without a report request'
-      kid.reportInProgress = undefined
-      effects.push({ type: 'reported', kid: kid.number, count: status.count })
-      return undefined
+      return onReportEnd(step, kid, status)
     case 'pong':
       return kid.supportsPing && kid.ping !== undefined ? undefined : 'sent pong without a ping'
     case 'leaving':
-      if (kid.announcedLeaving) return 'sent leaving twice'
-      kid.announcedLeaving = true
-      if (status.reason === RETIRING && kid.retireSentAt !== undefined) {
-        retireKid(step, kid)
-        return undefined
-      }
-      // Not an expected exit: apps send themselves SIGTERM, or close their server, after a
-      // fatal error.
-      if (status.reason !== 'SIGTERM' && status.reason !== STOPPED_LISTENING)
-        kid.isExitExpected = true
-      startDrainTimeout(step, kid)
-      effects.push({ type: 'leaving', kid: kid.number, reason: status.reason })
-      return undefined
+      return onLeaving(step, kid, status)
     case 'shutdown':
       effects.push({ type: 'shutdownAsked', kid: kid.number, graceful: status.graceful })
       return undefined
     default:
       return status satisfies never
   }
+}
+
+function onIdle(step: Step, kid: Kid, status: StatusOf<'idle'>): Violation {
+  if (kid.slots > 0 || kid.readySlots > 0) return 'sent idle twice'
+  kid.supportsStandingOrders = status.next === true
+  kid.reportsClients = status.clients === true
+  kid.supportsPing = status.pings === true
+  kid.canOvercommit = status.more === true
+  markKidUp(step, kid, status.slots)
+  return undefined
+}
+
+function onAnswer(step: Step, kid: Kid, status: StatusOf<'accepted' | 'failed'>): Violation {
+  const order = kid.order
+  if (order === undefined) return `answered order ${status.seq}, but no order is open`
+  const violation = validateAnswer(kid, order, status)
+  if (violation !== undefined) return violation
+  onOrderAnswered(
+    step,
+    kid,
+    order,
+    status.count,
+    status.type === 'failed' ? status.code : undefined,
+  )
+  if (status.count > 0 && kid.acceptedCount >= kid.recycleThreshold) {
+    markForConnectionLimit(kid)
+    if (kid.acceptedCount >= kid.connectionLimit && kid.stage !== 'leaving') {
+      drainKid(step, kid, kid.replaceReason)
+    }
+  }
+  if (status.type === 'failed') onAcceptFailed(step, kid, order, status.code)
+  return undefined
+}
+
+function validateAnswer(
+  kid: Kid,
+  order: Order,
+  { seq, count }: StatusOf<'accepted' | 'failed'>,
+): Violation {
+  if (order.seq !== seq) return `answered order ${seq} instead of ${order.seq}`
+  if (count > order.count) return `reported ${count} accepted, but the order was for ${order.count}`
+  if (!order.isForRequestQueue && !hasSlotsFor(kid, count))
+    return `reported ${count} accepted with ${kid.held} of ${kid.slots} slots in use`
+  return undefined
+}
+
+function onConnectionsEnded(
+  step: Step,
+  kid: Kid,
+  status: StatusOf<'done' | 'cut' | 'skip'>,
+): Violation {
+  const isParked = status.seq === PARKED_SEQ
+  const violation = isParked ? removeParkedConnections(kid, status) : freeSlots(step, kid, status)
+  if (violation !== undefined) return violation
+  if (status.type === 'done') {
+    kid.served += status.count
+    step.state.counters.done += status.count
+  } else if (status.type === 'cut') step.state.counters.cut += status.count
+  else step.state.counters.skipped += status.count
+  step.effects.push({ type: status.type, kid: kid.number, count: status.count })
+  return undefined
+}
+
+function onParked(step: Step, kid: Kid, status: StatusOf<'park'>): Violation {
+  const violation = freeSlots(step, kid, status)
+  if (violation === undefined) kid.parked += status.count
+  return violation
+}
+
+function onWaiting(kid: Kid, status: StatusOf<'waiting'>): Violation {
+  if (status.count > kid.parked) {
+    return `reported ${status.count} waiting requests, but has only ${kid.parked} parked connections`
+  }
+  kid.waiting = status.count
+  return undefined
+}
+
+function onLabel(kid: Kid, status: StatusOf<'label'>): Violation {
+  const hold = kid.activeBatches.find(({ seq }) => seq === status.seq)
+  if (hold === undefined)
+    return `sent a label for order ${status.seq}, but holds no connection from it`
+  hold.label = status.text
+  return undefined
+}
+
+function onDetach(step: Step, kid: Kid, status: StatusOf<'detach'>): Violation {
+  const violation = freeSlots(step, kid, status)
+  if (violation !== undefined) return violation
+  step.state.counters.detached += status.count
+  kid.detached += status.count
+  return undefined
+}
+
+function onDetachedEnded(step: Step, kid: Kid, status: StatusOf<'ended'>): Violation {
+  if (status.count > kid.detached) {
+    return `reported ${status.count} ended, but has only ${kid.detached} detached`
+  }
+  kid.detached -= status.count
+  kid.served += status.count
+  step.state.counters.done += status.count
+  step.effects.push({ type: 'done', kid: kid.number, count: status.count })
+  return undefined
+}
+
+function onReportEntry(step: Step, kid: Kid, status: StatusOf<'detached' | 'client'>): Violation {
+  if (kid.reportInProgress === undefined) return `sent ${status.type} without a report request`
+  if (kid.reportInProgress.listedCount === MAX_REPORTED_CONNECTIONS)
+    return `listed more than ${MAX_REPORTED_CONNECTIONS} entries in a report`
+  kid.reportInProgress.listedCount++
+  step.effects.push({ ...status, kid: kid.number })
+  return undefined
+}
+
+function onReportEnd(step: Step, kid: Kid, status: StatusOf<'reported'>): Violation {
+  if (kid.reportInProgress === undefined) return 'sent reported without a report request'
+  kid.reportInProgress = undefined
+  step.effects.push({ type: 'reported', kid: kid.number, count: status.count })
+  return undefined
+}
+
+function onLeaving(step: Step, kid: Kid, status: StatusOf<'leaving'>): Violation {
+  if (kid.announcedLeaving) return 'sent leaving twice'
+  kid.announcedLeaving = true
+  if (status.reason === RETIRING && kid.retireSentAt !== undefined) {
+    retireKid(step, kid)
+    return undefined
+  }
+  // Not an expected exit: apps send themselves SIGTERM, or close their server, after a
+  // fatal error.
+  if (status.reason !== 'SIGTERM' && status.reason !== STOPPED_LISTENING) kid.isExitExpected = true
+  startDrainTimeout(step, kid)
+  step.effects.push({ type: 'leaving', kid: kid.number, reason: status.reason })
+  return undefined
 }
 
 /** Marks a kid as up. Also called for servers without the protocol, after a fixed delay. */
