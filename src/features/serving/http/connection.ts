@@ -164,7 +164,7 @@ export class HttpConnection implements QueueOwner, RequestSource {
     if (relay !== undefined) this.#startRelay(relay, request, response, emit)
     else {
       this.queue.addRequest(request, response, emit)
-      // Fast path: most requests are answered synchronously.
+      // A response that is already sent needs no listener.
       if (this.clientProgress.phase === 'idle' || (response._last === true && isFlushed(response)))
         observed?.end(this.#fallbackStatus, this.#cachedRequestTime)
       else {
@@ -214,6 +214,8 @@ export class HttpConnection implements QueueOwner, RequestSource {
   }
 
   onDispatched(): void {
+    // The response will end later, so save reading the clock.
+    if (this.#responses.latestResponse?.writableEnded !== true) return
     const now = performance.now()
     if (this.#cachedRequestTime !== undefined) this.#cachedRequestTime = now
     this.#releaseSlotIfFlushed(now)
@@ -223,13 +225,14 @@ export class HttpConnection implements QueueOwner, RequestSource {
     onResponseClose(response, () => {
       const responses = this.#responses
       if (response.writableEnded) responses.deleteOpenResponse(response)
-      observed?.end(this.#fallbackStatus)
+      const now = performance.now()
+      observed?.end(this.#fallbackStatus, now)
       // Only relayed requests are left of a pipeline.
       if (this.#isRelayed && responses.oldestOpenResponse === undefined) this.queue.release()
       const { socket } = this
       if (socket.destroyed) {
         if (!response.writableFinished) this.#slot.clientGone()
-      } else if (!this.isClosing) this.#releaseSlotIfFlushed(performance.now())
+      } else if (!this.isClosing) this.#releaseSlotIfFlushed(now)
       // Node.js has already done this, unless the app set `Connection: keep-alive` itself.
       else if (response === responses.latestResponse) socket.destroySoon()
     })

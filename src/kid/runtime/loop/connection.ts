@@ -1,11 +1,7 @@
-/**
- * The runtime's side of one connection: its scheduler record, its slot, its timeouts and its
- * completion.
- */
+/** The runtime's side of one connection: its scheduler record, its slot and its completion. */
 
-import type { Socket } from 'node:net'
 import { ADOPTED_SEQ } from '../../../protocol/limits.js'
-import { AbandonedWork, stopGraceMs } from '../abandoned-work.js'
+import { AbandonedWork } from '../abandoned-work.js'
 import type {
   ConnectionActivity,
   ConnectionEvents,
@@ -17,27 +13,34 @@ import type {
 } from '../contract.js'
 import type { ArraySet } from '../handler/array-set.js'
 import type { KidListener } from '../handler/handler.js'
-import { returnSlot } from '../scheduler/scheduler.js'
+import { keepSlot, returnSlot } from '../scheduler/scheduler.js'
 import type * as scheduler from '../scheduler/types.js'
+import { ConnectionTimeouts, hasConnectionTimeouts } from './connection-timeouts.js'
 import type { KidIo } from './kid-io.js'
 import type { OverloadControl } from './overload.js'
 import type { ParkedConnections } from './parked-connections.js'
 import type { QueueDelay } from './queue-delay.js'
 import type { KidStartupInfo } from './startup-info.js'
+import type { StatusWriter } from './status-writer.js'
 
 /** How often to check whether the app has finished its work for a client that has disconnected. */
 const workPollIntervalMs = 10
+
 /**
- * With one slot, the parent kills the kid right at the timeout. So abandoned work releases its slot
- * after this share of it.
+ * A connection moves only forward, and most skip `detached`.
+ * - `open`: the scheduler counts it.
+ * - `detached`: it has released its slot for good, and goes on.
+ * - `complete`: its end has been reported. Its socket may still linger.
+ * - `closed`: its resources are released.
  */
-const killDeadlineShare = 0.9
+type Phase = 'open' | 'detached' | 'complete' | 'closed'
 
 /** State shared by all connections of a kid. */
 export interface ConnectionOwner {
   readonly loop: {
     readonly scheduler: scheduler.Scheduler
     readonly overload: OverloadControl
+    readonly statusWriter: StatusWriter
     dispatch(event: scheduler.Event): void
     requestSlot(connection: Connection, work: Work): void
   }
@@ -67,35 +70,29 @@ export class Connection implements scheduler.ConnectionRecord, Slot, ConnectionE
 
   readonly listener: KidListener
   readonly parking: Parking
-  isDetached = false
   /** The connection's descriptor, valid while the connection is open. */
   readonly fd: number | undefined
   /** The protocol's side of the connection. Set by `start`. */
   servedConnection: ServedConnection | undefined
-  /** False once the connection is complete or detached. */
-  isOpen = true
   /** Set by the first periodic check, so that the next one knows that the connection is not new. */
   wasChecked = false
   activity: ConnectionActivity | undefined
   /** The unit of work that started last. */
   lastWork: Work | undefined
   readonly #owner: ConnectionOwner
+  readonly #timeouts: ConnectionTimeouts | undefined
+  #phase: Phase = 'open'
   /** The latest work is still in its synchronous call, and has not been reported to the parent. */
   #isUnreported = false
-  /** Whether the connection's initial work is still running. The timers below limit it. */
+  /** Whether the connection's initial work is still running. */
   #isInitialWork = true
   #isStarting = false
-  #connectionTimer: object | undefined
-  #firstByteTimer: object | undefined
   /** Called when a detached connection is complete. */
   #onEnd: (() => void) | undefined
   /** The status with which the end is reported. */
   #endStatus: scheduler.EndStatus['type'] = 'done'
-  #isComplete = false
   /** Set if the app was still working when the client disconnected. Completion waits for it. */
   #abandonedWork: AbandonedWork | undefined
-  /** When the app must stop working if the client has disconnected. */
-  #appDeadline = Number.POSITIVE_INFINITY
   /** The socket closed while completion was waiting for the app. */
   #hasClosed = false
   #clientGoneController: AbortController | undefined
@@ -107,6 +104,17 @@ export class Connection implements scheduler.ConnectionRecord, Slot, ConnectionE
     this.listener = listener
     this.parking = owner.parking
     this.fd = fd
+    const { io, settings } = owner
+    if (hasConnectionTimeouts(settings)) this.#timeouts = new ConnectionTimeouts(this, io, settings)
+  }
+
+  get isOpen(): boolean {
+    return this.#phase === 'open'
+  }
+
+  /** Stays true after the connection is complete. */
+  get isDetached(): boolean {
+    return this.#onEnd !== undefined
   }
 
   /**
@@ -122,15 +130,7 @@ export class Connection implements scheduler.ConnectionRecord, Slot, ConnectionE
   /** Starts the timeouts and the protocol. */
   start(servedConnection: ServedConnection): void {
     this.servedConnection = servedConnection
-    const { settings, io } = this.#owner
-    const { connectionTimeout, firstByteTimeout } = settings
-    this.#resetAppDeadline()
-    if (connectionTimeout !== undefined && this.#isInitialWork) {
-      this.#connectionTimer = io.setTimeout(() => this.#closeOnTimeout(), connectionTimeout)
-    }
-    if (firstByteTimeout !== undefined && servedConnection.socket !== undefined) {
-      this.#firstByteTimer = io.setTimeout(() => this.#closeIfSilent(), firstByteTimeout)
-    }
+    this.#timeouts?.start(this.#isInitialWork)
     // Start last, because the handler may detach the connection at once.
     this.#isStarting = true
     servedConnection.start(this)
@@ -148,32 +148,17 @@ export class Connection implements scheduler.ConnectionRecord, Slot, ConnectionE
     work.state = 'waits'
     loop.overload.onRequest(this, work)
     loop.requestSlot(this, work)
-    if (work.state === 'waits') this.#startShedTimer(work)
-  }
-
-  /** The parent sheds connections in the backlog after the same time. */
-  #startShedTimer(work: Work): void {
-    const { settings, io } = this.#owner
-    const { shedAfter } = settings
-    if (shedAfter === undefined) return
-    work.timer = io
-      .setTimeout(() => {
-        this.release(work)
-        work.refuse(false)
-      }, shedAfter)
-      .unref()
+    if (work.state === 'waits') this.#timeouts?.onWorkQueued(work)
   }
 
   /** Called by the loop when the work has been assigned a slot. */
   beginWork(work: Work): void {
-    const { io, loop } = this.#owner
-    if (work.timer !== undefined) io.clearTimeout(work.timer)
+    this.#timeouts?.onWorkStart(work)
     work.state = 'runs'
-    loop.overload.onStart(work)
+    this.#owner.loop.overload.onStart(work)
     this.lastWork = work
     // Most work finishes synchronously, and then the parent need not know about it.
     this.#isUnreported = true
-    this.#resetAppDeadline()
     try {
       work.begin()
     } catch (error) {
@@ -183,35 +168,28 @@ export class Connection implements scheduler.ConnectionRecord, Slot, ConnectionE
         throw error
       })
     }
-    if (work.state === 'runs' && this.isOpen) this.#onAsyncWork(work)
-  }
-
-  #onAsyncWork(work: Work): void {
+    if (work.state !== 'runs' || !this.isOpen) return
     this.reportRunning()
-    const { settings, io } = this.#owner
-    const { connectionTimeout } = settings
-    if (connectionTimeout === undefined) return
-    work.timer = io.setTimeout(() => this.#closeOnTimeout(work), connectionTimeout)
+    this.#timeouts?.onAsyncWork(work)
   }
 
   /** Reports the current work to the parent, unless that has been done. */
   reportRunning(): void {
     if (!this.#isUnreported) return
     this.#isUnreported = false
-    this.#owner.loop.dispatch({ type: 'stays', connection: this })
+    const { scheduler, statusWriter } = this.#owner.loop
+    keepSlot(scheduler, this)
+    statusWriter.scheduleReport('later')
   }
 
   release(work?: Work): void {
-    const { supportsParking, loop, parking, io } = this.#owner
+    const { supportsParking, loop, parking } = this.#owner
     const state = work === undefined ? 'runs' : work.state
     if (work === undefined) {
       if (!this.#isInitialWork || !supportsParking) return
       this.#isInitialWork = false
-      io.clearTimeout(this.#connectionTimer)
-    } else {
-      if (work.timer !== undefined) io.clearTimeout(work.timer)
-      work.state = 'over'
-    }
+    } else work.state = 'over'
+    this.#timeouts?.onWorkEnd(work)
     if (!this.isOpen || state === 'over') return
     loop.overload.onEnd(state === 'runs' ? work : undefined)
     if (state === 'waits') {
@@ -221,10 +199,9 @@ export class Connection implements scheduler.ConnectionRecord, Slot, ConnectionE
     // Synchronous work leaves the connection parked, as it was before.
     const wasSynchronous = this.#isUnreported
     this.#isUnreported = false
-    if (!returnSlot(loop.scheduler, this)) {
+    if (!returnSlot(loop.scheduler, this))
       loop.dispatch({ type: 'end', connection: this, wasSynchronous: this.#isStarting })
-      if (!wasSynchronous) parking.checkLimit()
-    }
+    if (!wasSynchronous) parking.checkLimit()
   }
 
   /** Implements `kid.label()`. */
@@ -236,9 +213,8 @@ export class Connection implements scheduler.ConnectionRecord, Slot, ConnectionE
   /** Releases the slot for good. `onEnd` is called when the connection is complete. */
   detach(onEnd: () => void): void {
     this.#onEnd = onEnd
-    this.isDetached = true
     this.reportRunning()
-    this.#clearTimers()
+    this.#leaveOpenPhase('detached')
     this.#owner.loop.dispatch({ type: 'detach', connection: this })
   }
 
@@ -309,29 +285,31 @@ export class Connection implements scheduler.ConnectionRecord, Slot, ConnectionE
   }
 
   complete(): void {
-    if (this.#isComplete || this.#abandonedWork?.hasEnded === false) return
+    if (this.#phase === 'complete' || this.#phase === 'closed') return
+    if (this.#abandonedWork?.hasEnded === false) return
     if (this.#abandonedWork === undefined && this.activity?.isAppWorking(false)) {
       this.#waitForAppWork(this.activity)
       return
     }
-    this.#isComplete = true
-    if (this.#onEnd !== undefined) {
+    if (this.#phase === 'detached') {
+      this.#phase = 'complete'
       this.#owner.openConnections.add(this)
-      this.#onEnd()
+      this.#onEnd?.()
       return
     }
-    this.#clearTimers()
+    this.#leaveOpenPhase('complete')
     const outcome = this.#owner.supportsEndReasons ? this.#endStatus : 'done'
     this.#owner.loop.dispatch({ type: 'over', connection: this, outcome })
   }
 
   closed(): void {
     this.complete()
-    if (!this.#isComplete) {
+    if (this.#phase !== 'complete') {
       this.#hasClosed = true
       return
     }
-    if (!this.#owner.openConnections.delete(this)) return
+    this.#phase = 'closed'
+    this.#owner.openConnections.delete(this)
     // In Node.js 24, streams create a closure that V8 retains until the next major GC, along with
     // the socket and everything it references. So drop these references.
     this.activity = undefined
@@ -350,8 +328,7 @@ export class Connection implements scheduler.ConnectionRecord, Slot, ConnectionE
     const onEnd = () => (this.#hasClosed ? this.closed() : this.complete())
     const work = new AbandonedWork(activity, { onEnd, timers: io })
     this.#abandonedWork = work
-    if (Number.isFinite(this.#appDeadline))
-      work.endWithin(Math.max(0, this.#appDeadline - io.now()))
+    this.#timeouts?.onAbandoned(work)
     const poll = () => {
       work.checkIfFinished()
       if (!work.hasEnded) io.setTimeout(poll, workPollIntervalMs)
@@ -359,49 +336,9 @@ export class Connection implements scheduler.ConnectionRecord, Slot, ConnectionE
     io.setTimeout(poll, workPollIntervalMs)
   }
 
-  /**
-   * Sets the deadline of new work. With one slot, the parent kills the kid if the work takes too
-   * long.
-   */
-  #resetAppDeadline(): void {
-    const { settings, io } = this.#owner
-    const { killedAfter } = settings
-    if (killedAfter !== undefined) this.#appDeadline = io.now() + killedAfter * killDeadlineShare
-  }
-
-  /** Clears the connection's timers. Its socket may still be open. */
-  #clearTimers(): void {
-    const { io, loop } = this.#owner
-    loop.overload.onEnd(this.lastWork?.state === 'runs' ? this.lastWork : undefined)
-    io.clearTimeout(this.#firstByteTimer)
-    io.clearTimeout(this.#connectionTimer)
-    io.clearTimeout(this.lastWork?.timer)
-    this.isOpen = false
-  }
-
-  /**
-   * Cuts off a connection that has timed out. With `work`, sends the client an error first if that
-   * is still possible.
-   */
-  #closeOnTimeout(work?: Work): void {
-    if (!this.isOpen) return
-    // The client has already disconnected.
-    if (this.#abandonedWork !== undefined) {
-      this.#abandonedWork.endWithin(stopGraceMs)
-      return
-    }
-    this.#appDeadline = Math.min(this.#appDeadline, this.#owner.io.now() + stopGraceMs)
-    this.markCut()
-    if (work?.refuse(true) !== true) this.servedConnection?.destroy()
-  }
-
-  /** Enforces firstByteTimeout. */
-  #closeIfSilent(): void {
-    // Use the current socket: with TLS it has been replaced by one that counts only decrypted
-    // bytes.
-    const socket: Socket | undefined = this.servedConnection?.socket
-    // If the event loop was blocked, bytes may have arrived unread.
-    if (socket === undefined || socket.bytesRead > 0 || socket.destroyed) return
-    if (this.fd === undefined || !this.#owner.io.isReadable(this.fd)) this.#closeOnTimeout()
+  #leaveOpenPhase(next: 'detached' | 'complete'): void {
+    this.#owner.loop.overload.onEnd(this.lastWork?.state === 'runs' ? this.lastWork : undefined)
+    this.#timeouts?.stop()
+    this.#phase = next
   }
 }

@@ -73,10 +73,8 @@ export class OverloadControl {
   /** When the pace allows the next start. */
   #nextStartAt = Number.NEGATIVE_INFINITY
   /** When a client was last polled for a disconnect. */
-  readonly #clientCheckedAt = {
-    accept: Number.NEGATIVE_INFINITY,
-    request: Number.NEGATIVE_INFINITY,
-  }
+  readonly #acceptCheck = { lastAt: Number.NEGATIVE_INFINITY }
+  readonly #requestCheck = { lastAt: Number.NEGATIVE_INFINITY }
   /** How many connections were accepted for the queue, and how many have delivered a request. */
   #expectedRequestCount = 0
   #arrivedRequestCount = 0
@@ -170,7 +168,7 @@ export class OverloadControl {
     meter.acceptedSinceLongTurn++
     const skipsTls = kind === 'tls' && this.#scheduler.isNewestFirst && this.#skipRule !== 'none'
     const isSkipped = isGone || (skipsTls && io.pollPeerState(fd) !== 'open')
-    if (!isSkipped && !this.#isCheckDue('accept', io.now())) return false
+    if (!isSkipped && !this.#isCheckDue(this.#acceptCheck, io.now())) return false
     // A health check connects and closes without sending anything, so it does not count.
     const hasGivenUp = (isSkipped || io.isClientGone(fd, true)) && io.hasUnreadBytes(fd)
     meter.consecutiveDeadClients = hasGivenUp ? meter.consecutiveDeadClients + 1 : 0
@@ -207,13 +205,12 @@ export class OverloadControl {
 
   /** Polls the client of a request that has just been read, if that is due. */
   checkClient(connection: Connection, work: Work, now: number): void {
-    if (this.#isCheckDue('request', now) && connection.hasGivenUp) this.onAbandoned(work)
+    if (this.#isCheckDue(this.#requestCheck, now) && connection.hasGivenUp) this.onAbandoned(work)
   }
 
-  #isCheckDue(kind: 'accept' | 'request', now: number): boolean {
-    if (this.#loadMeter.hangUpCount === 0 && now - this.#clientCheckedAt[kind] < sampleIntervalMs)
-      return false
-    this.#clientCheckedAt[kind] = now
+  #isCheckDue(check: { lastAt: number }, now: number): boolean {
+    if (this.#loadMeter.hangUpCount === 0 && now - check.lastAt < sampleIntervalMs) return false
+    check.lastAt = now
     return true
   }
 

@@ -111,14 +111,6 @@ export function step(scheduler: Scheduler, event: Event): Action[] {
     case 'admit':
       scheduler.admittedWork = event.request
       return assignFreeSlots(scheduler)
-    case 'stays': {
-      const { connection } = event
-      connection.hasStartedNewWork ||=
-        scheduler.rules.restartsTimeoutPerRequest || connection.hasReportedLabel
-      connection.hasReportedLabel = false
-      markChanged(scheduler, connection)
-      return reportIfChanged(scheduler)
-    }
     case 'end':
       return endWork(scheduler, event.connection, event.wasSynchronous)
     case 'withdraw': {
@@ -131,8 +123,7 @@ export function step(scheduler: Scheduler, event: Event): Action[] {
       const seq = connection.reportedState === 'parked' ? PARKED_SEQ : connection.seq
       scheduler.unreportedEnds.push({ type: outcome, seq, count: 1 })
       removeConnection(scheduler, connection)
-      const startActions = scheduler.queue.length === 0 ? noActions : assignFreeSlots(scheduler)
-      return [...startActions, { type: 'reportSoon', when: reportUrgency(scheduler, 'now') }]
+      return passSlotOn(scheduler, 'now')
     }
     case 'detach': {
       const { connection } = event
@@ -274,8 +265,8 @@ function moveReadsToBack(scheduler: Scheduler, owner: ConnectionRecord): void {
 }
 
 /**
- * Takes a slot for a connection's work if one is free and nothing is waiting. This and `returnSlot`
- * are the fast path of most requests, so the loop calls them directly instead of creating events.
+ * Takes a slot for a connection's work if one is free and nothing is waiting. This, `keepSlot` and
+ * `returnSlot` are the fast path of most requests, so they are called directly, without events.
  */
 export function takeSlot(scheduler: Scheduler, connection: ConnectionRecord): boolean {
   if (!canTakeSlot(scheduler)) return false
@@ -299,15 +290,24 @@ export function hasFreeSlot(scheduler: Scheduler): boolean {
   return scheduler.activeConnectionCount + scheduler.extraSlots < scheduler.maxRunning
 }
 
+/** Marks work that did not finish synchronously. The caller must schedule a report. */
+export function keepSlot(scheduler: Scheduler, connection: ConnectionRecord): void {
+  connection.hasStartedNewWork ||=
+    scheduler.rules.restartsTimeoutPerRequest || connection.hasReportedLabel
+  connection.hasReportedLabel = false
+  markChanged(scheduler, connection)
+}
+
 /**
  * Releases a request's slot if nothing is waiting and the parent never learned that it was taken.
  * On false, dispatch `end` instead.
  */
 export function returnSlot(scheduler: Scheduler, connection: ConnectionRecord): boolean {
+  if (connection.runningWork > 1 || connection.reportedState !== 'parked') return false
+  // The parent would count too many slots as taken, which may make the pending report urgent.
   if (
-    connection.runningWork > 1 ||
-    connection.reportedState !== 'parked' ||
-    connection.isInChangedList
+    connection.isInChangedList &&
+    scheduler.reportedActiveCount >= scheduler.activeConnectionCount
   )
     return false
   if (scheduler.queue.length > 0 || scheduler.standingOrder !== undefined) return false
@@ -336,18 +336,17 @@ function endWork(scheduler: Scheduler, connection: ConnectionRecord, isBrief: bo
   }
   if (connection.reportedState === 'slot' && connection.runningWork === 0)
     markChanged(scheduler, connection)
-  const startActions = scheduler.queue.length === 0 ? noActions : assignFreeSlots(scheduler)
-  if (!connection.isInChangedList) {
-    return scheduler.standingOrder === undefined
-      ? startActions
-      : [...startActions, ...reportIfOrderDue(scheduler)]
-  }
   // The client may send its next request right away, so report the free slot promptly only if the
   // backlog is not empty.
-  return [
-    ...startActions,
-    { type: 'reportSoon', when: reportUrgency(scheduler, isBrief ? 'later' : 'ifAwaited') },
-  ]
+  if (connection.isInChangedList) return passSlotOn(scheduler, isBrief ? 'later' : 'ifAwaited')
+  return [...assignFreeSlots(scheduler), ...reportIfOrderDue(scheduler)]
+}
+
+/** Offers a slot that has become free to waiting work, and schedules the report. */
+function passSlotOn(scheduler: Scheduler, whenUrgent: ReportUrgency): Action[] {
+  const startActions = scheduler.queue.length === 0 ? undefined : assignFreeSlots(scheduler)
+  const report: Action = { type: 'reportSoon', when: reportUrgency(scheduler, whenUrgent) }
+  return startActions === undefined ? [report] : [...startActions, report]
 }
 
 /**

@@ -100,8 +100,6 @@ export type Event =
   | { type: 'reorder'; isNewestFirst: boolean }
   /** A request in the queue may start. It remains `admittedWork` if it gets no slot. */
   | { type: 'admit'; request: QueuedWork }
-  /** A unit of work did not finish synchronously, so it must be reported. */
-  | { type: 'stays'; connection: ConnectionRecord }
   /** A unit of work that held a slot has ended. `wasSynchronous`: it finished synchronously. */
   | { type: 'end'; connection: ConnectionRecord; wasSynchronous: boolean }
   /** A waiting unit of work is cancelled. */

@@ -1,7 +1,7 @@
 /** A kid reports only what has changed since its last report, and freed slots before taken ones. */
 
 import { test } from 'tap'
-import { returnSlot, takeSlot } from '../../../../src/kid/runtime/scheduler/scheduler.js'
+import { keepSlot, returnSlot, takeSlot } from '../../../../src/kid/runtime/scheduler/scheduler.js'
 import { SchedulerHarness } from './scheduler-harness.js'
 
 /** A scheduler with these named connections in slots, one per order from 1. */
@@ -21,7 +21,7 @@ function withConnections(...names: readonly string[]): SchedulerHarness {
 /** Starts asynchronous work, which must be reported. */
 function resume(harness: SchedulerHarness, name: string): void {
   harness.request(name)
-  harness.dispatch({ type: 'stays', connection: harness.connection(name) })
+  keepSlot(harness.scheduler, harness.connection(name))
 }
 
 test('kid status reports: nothing is sent without changes', async (t) => {
