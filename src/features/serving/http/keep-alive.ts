@@ -98,7 +98,7 @@ export class KeepAlive {
   }
 
   onClose(): void {
-    this.#server.proxies.delete(this.#progress)
+    if (this.#hasProxyLimit) this.#server.proxies.delete(this.#progress)
   }
 
   #findCloseReason(now: number): CloseReason | undefined {

@@ -3,6 +3,12 @@
 /** The array is not compacted while it has fewer holes than this. */
 const minHolesToCompact = 32
 
+/**
+ * The property in which a member stores its array index, so it can be in only one set at a time.
+ * A key for each set would make every access megamorphic.
+ */
+const indexKey = Symbol('at')
+
 /*
  * A `Set` allocates a new hash table every few changes, and the old table points to the new one.
  * After a major GC, an old table sits in V8's old generation and retains all later tables and their
@@ -12,8 +18,6 @@ const minHolesToCompact = 32
 export class ArraySet<T extends object> {
   /** The number of members. Read-only for callers. */
   size = 0
-  /** The property in which each member stores its array index. */
-  readonly #indexKey = Symbol('at')
   readonly #entries: (T | undefined)[] = []
   /** All entries before this index are holes. */
   #firstUsedIndex = 0
@@ -30,24 +34,24 @@ export class ArraySet<T extends object> {
   }
 
   has(member: T): boolean {
-    return (member as IndexedMember)[this.#indexKey] !== undefined
+    return (member as IndexedMember)[indexKey] !== undefined
   }
 
   /** Appends a member, unless it is already in the set. */
   add(member: T): void {
-    if ((member as IndexedMember)[this.#indexKey] !== undefined) return
+    if ((member as IndexedMember)[indexKey] !== undefined) return
     if (this.#entries.length >= 2 * this.size + minHolesToCompact) this.#compact()
-    ;(member as IndexedMember)[this.#indexKey] = this.#entries.length
+    ;(member as IndexedMember)[indexKey] = this.#entries.length
     this.#entries.push(member)
     this.size++
   }
 
   /** Returns false if it was not a member. */
   delete(member: T): boolean {
-    const index = (member as IndexedMember)[this.#indexKey]
+    const index = (member as IndexedMember)[indexKey]
     if (index === undefined) return false
     this.#entries[index] = undefined
-    ;(member as IndexedMember)[this.#indexKey] = undefined
+    ;(member as IndexedMember)[indexKey] = undefined
     this.size--
     return true
   }
@@ -71,7 +75,7 @@ export class ArraySet<T extends object> {
     for (const member of this.#entries) {
       if (member === undefined) continue
       this.#entries[length] = member
-      ;(member as IndexedMember)[this.#indexKey] = length++
+      ;(member as IndexedMember)[indexKey] = length++
     }
     // Truncating keeps the backing store, so clear the tail or it would retain those members.
     this.#entries.fill(undefined, length)

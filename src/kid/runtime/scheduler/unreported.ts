@@ -58,22 +58,24 @@ export function takeUnreportedChanges(scheduler: Scheduler): Status[] {
   return [...statuses, { type: 'waiting', count }]
 }
 
-/** Merges lines with the same type and order number into one. */
+/**
+ * Sorts lines by type, and merges neighbors with the same order number. The connections of an order
+ * mostly change one after another, so a `Map` would cost more than the few lines that it saves.
+ */
 function mergeLines(lines: readonly ConnectionCountStatus[]): ConnectionCountStatus[] {
-  const countStatuses: ConnectionCountStatus[] = []
+  const mergedLines: ConnectionCountStatus[] = []
   for (const type of statusLineOrder) {
-    // Created only for types that occur: most reports have one or two.
-    let counts: Map<number, number> | undefined
+    let previous: ConnectionCountStatus | undefined
     for (const line of lines) {
       if (line.type !== type) continue
-      counts ??= new Map()
-      counts.set(line.seq, (counts.get(line.seq) ?? 0) + line.count)
+      if (previous?.seq === line.seq) previous.count += line.count
+      else {
+        previous = line
+        mergedLines.push(line)
+      }
     }
-    counts?.forEach((count, seq) => {
-      countStatuses.push({ type, seq, count })
-    })
   }
-  return countStatuses
+  return mergedLines
 }
 
 /**

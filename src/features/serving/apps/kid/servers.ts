@@ -59,7 +59,7 @@ export class ServerInterceptor {
   /** The entries whose server has emitted `listening`. */
   readonly #serversThatEmittedListening = new WeakSet<ListeningServer>()
   /** Open connections per server, which may have been closed or reopened since. */
-  readonly #connectionCounts = new Map<Server, number>()
+  readonly #connectionCounts = new WeakMap<Server, number>()
   /** The `listen()` calls that wait for DNS. `close()` and another `listen()` cancel them. */
   readonly #listensAwaitingDns = new Map<Server, ListenRequest>()
   /** Whether a server gets a listener only if the port or path matches exactly. */
@@ -91,7 +91,7 @@ export class ServerInterceptor {
       close(this: Server, callback?: (error?: Error) => void): Server {
         servers.#listensAwaitingDns.delete(this)
         const sharedServer = servers.#listeningServers.get(this)
-        const hasSharedConnections = servers.#connectionCounts.has(this) && !this.listening
+        const hasSharedConnections = servers.#countConnections(this) > 0 && !this.listening
         if (sharedServer !== undefined || hasSharedConnections)
           servers.#interceptClose(this, sharedServer, callback)
         else close.call(this, callback)
@@ -104,7 +104,7 @@ export class ServerInterceptor {
           : serverAddress(sharedServer, listenerClaims.opensListenersOnRequest)
       },
       getConnections(this: Server, callback: (error: Error | null, count: number) => void): Server {
-        const sharedCount = servers.#connectionCounts.get(this) ?? 0
+        const sharedCount = servers.#countConnections(this)
         return getConnections.call(this, (error, others) => callback(error, sharedCount + others))
       },
       async [Symbol.asyncDispose](this: Server): Promise<void> {
@@ -150,7 +150,7 @@ export class ServerInterceptor {
    * `maxConnections`.
    */
   admitConnection(server: Server, socket: ConnectionSocket): boolean {
-    const count = this.#connectionCounts.get(server) ?? 0
+    const count = this.#countConnections(server)
     if (!admitConnection(server, count, socket)) return false
     this.#connectionCounts.set(server, count + 1)
     const connection = socket.owner as AppConnection
@@ -159,12 +159,14 @@ export class ServerInterceptor {
   }
 
   #onConnectionClosed(server: Server): void {
-    const count = (this.#connectionCounts.get(server) ?? 0) - 1
-    if (count > 0) this.#connectionCounts.set(server, count)
-    else {
-      this.#connectionCounts.delete(server)
-      this.#emitCloseIfDone(server)
-    }
+    const count = this.#countConnections(server) - 1
+    // The entry stays at 0, because V8 builds a new hash table whenever one becomes empty.
+    this.#connectionCounts.set(server, count)
+    if (count === 0) this.#emitCloseIfDone(server)
+  }
+
+  #countConnections(server: Server): number {
+    return this.#connectionCounts.get(server) ?? 0
   }
 
   #interceptListen(server: Server, request: ListenRequest): void {
@@ -264,7 +266,7 @@ export class ServerInterceptor {
   }
 
   #emitCloseIfDone(server: Server): void {
-    if (server.listening || this.#connectionCounts.has(server)) return
+    if (server.listening || this.#countConnections(server) > 0) return
     process.nextTick(() => server.emit('close'))
   }
 }

@@ -113,9 +113,11 @@ export class ConnectionSocket extends Socket {
     this.mayDrop = maxBytes
     // The HTTP parser reads from the handle directly, and releases it when a `data` listener is
     // added.
-    this.on('data', noop)
-    this.removeAllListeners('data')
-    this.removeAllListeners('readable')
+    if (this.isRead) {
+      this.on('data', noop)
+      this.removeAllListeners('data')
+      this.removeAllListeners('readable')
+    }
     this.resume()
     // If the request body was never read, the parser has stopped the handle. The stream does not
     // know that, and its pending read would never finish.

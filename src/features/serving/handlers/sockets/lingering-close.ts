@@ -3,6 +3,7 @@
  * limit is reached.
  */
 
+import { performance } from 'node:perf_hooks'
 import { ArraySet } from '../../../../kid/runtime/handler/array-set.js'
 import type { ConnectionSocket } from './connection-socket.js'
 

@@ -2,6 +2,7 @@
 
 import type { IncomingMessage } from 'node:http'
 import type { Socket } from 'node:net'
+import { performance } from 'node:perf_hooks'
 import { extendTimeoutForBytes } from '../../../../kid/runtime/handler/request-time.js'
 import type { HttpLimits } from './limits.js'
 import { proxyKeepAliveMs } from './proxy-keep-alive.js'
