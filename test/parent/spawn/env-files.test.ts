@@ -2,7 +2,6 @@
 
 import { spawnSync } from 'node:child_process'
 import { writeFileSync } from 'node:fs'
-import util from 'node:util'
 import { test } from 'tap'
 import { UsageError } from '../../../src/common/errors.js'
 import { parseOptions } from '../../../src/options/parse.js'
@@ -39,23 +38,42 @@ test('env files: a later file wins, and only an optional file may be missing', a
   t.throws(() => variablesOf({ envFile: `${dir}/missing` }), { name: 'UsageError' })
 })
 
-test('env files: blank lines and comments that Node.js 20 parses as names are removed', async (t) => {
-  const parsed = { '  \n export A': '1', ' # B': '2', ' \n': '3', C: 'caf\ufffd' }
-  const warnings: string[] = []
-  replaceProperties(t, util, { parseEnv: () => parsed })
-  replaceProperties(t, process, { emitWarning: (text: string) => warnings.push(text) })
-  const { variables } = readEnvFiles([{ name: 'null', isRequired: true }], '/dev', 'envFile')
-  t.strictSame(variables, { A: '1', C: 'caf\ufffd' })
-  t.strictSame(warnings, ['envFile null has invalid characters in "C": save the file as UTF-8'])
+// biome-ignore format: a table
+const syntaxCases: [text: string, variables: object, warning?: RegExp][] = [
+  ['A= \nB=1', { A: '', B: '1' }],
+  ['A=1\n=====\n== Database ==\n-----\nB=2', { A: '1', B: '2' }],
+  ['A=test\n  # B=1\n  \n export A = live ', { A: 'live' }],
+  ['A=a b\t# note\nB= # note\nC="#"# "note"', { A: 'a b', B: '', C: '#' }],
+  ['A="1\\n2\\r"\nB=\'1\\n2\'\nC=` "\' `', { A: '1\n2\\r', B: '1\\n2', C: ' "\' ' }],
+  ['A="1\r\n# 2\r\nB=3"\r\n', { A: '1\n# 2\nB=3' }],
+  ['A="{"a":1}"\nB="a\\"b"\nC="C:\\"\nD="d"', { A: '{"a":1}', B: 'a\\"b', C: 'C:\\', D: 'd' }],
+  ['A: a=1\ndb:host=b==\nexport=c', { A: 'a=1', 'db:host': 'b==', export: 'c' }],
+  ['FROM="Shop" <a@b>', { FROM: '"Shop" <a@b>' }, /^\.env, line 1: the quotes do not enclose/],
+  ['A="open\nB="b"', { A: '"open', B: 'b' }, /^\.env, line 1: the quotes do not enclose/],
+  ['\nA=pass#word', { A: 'pass' }, /^\.env, line 2: the value ends at #/],
+  ['A=#fff', { A: '' }, /^\.env, line 1: the value ends at #/],
+  ['A="1\n2"\nstray\nB=1', { A: '1\n2', B: '1' }, /^\.env, line 3: ignored/],
+  ['set A=1', { 'set A': '1' }, /^\.env, line 1: the name contains a space/],
+  ['C=caf\ufffd', { C: 'caf\ufffd' }, /^\.env has invalid characters in "C": save the file as/],
+]
+
+test('env files: each value arrives whole, or a warning names its line', async (t) => {
+  for (const [text, expected, warning] of syntaxCases) {
+    const warnings: string[] = []
+    const variables = parseVariables(Buffer.from(text), '.env', (each) => warnings.push(each))
+    t.strictSame(variables, expected, JSON.stringify(text))
+    t.equal(warnings.length, warning === undefined ? 0 : 1)
+    if (warning !== undefined) t.match(warnings[0], warning)
+  }
 })
 
-test('env files: a Node.js without util.parseEnv is refused only if there is a file', async (t) => {
-  replaceProperties(t, util, { parseEnv: undefined })
-  t.strictSame(readEnvFiles([], '/', 'envFile'), { paths: [], variables: {} })
-  t.throws(
-    () => readEnvFiles([{ name: 'null', isRequired: true }], '/dev', 'envFile'),
-    /envFile needs Node.js 20.12 or later/,
-  )
+test('env files: no line hides an assignment that follows it', async (t) => {
+  const line = fc.string({ unit: fc.constantFrom(...'A=: \t#"\'`\\', 'export ') })
+  const property = fc.property(fc.array(line), (lines) => {
+    const bytes = Buffer.from([...lines, 'LAST=1'].join('\n'))
+    return parseVariables(bytes, '.env', () => {}).LAST === '1'
+  })
+  t.doesNotThrow(() => fc.assert(property))
 })
 
 test('env files: a variable with a NUL character or over 128 KiB gets an error that names it', async (t) => {

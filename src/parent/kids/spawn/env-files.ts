@@ -1,18 +1,16 @@
-/** Reads .env files with Node's own parser, at startup and on each reload. */
+/** Reads .env files, at startup and on each reload. */
 
 import { readFileSync } from 'node:fs'
 import { resolve } from 'node:path'
-import { loadBuiltinModule } from '../../../common/builtins.js'
 import { decodeText, isMisdecoded } from '../../../common/decode-text.js'
 import { UsageError } from '../../../common/errors.js'
+import { isVariableTooLarge } from '../../../common/variable-size.js'
 import { describeReadError } from '../../../system/files/unreadable.js'
 import { FileTrust } from '../../../system/processes/file-trust.js'
+import { parseEnvText } from './env-syntax.js'
 
-/**
- * Linux passes at most 128 KiB for each variable (MAX_ARG_STRLEN). That includes the `=`, a NUL,
- * and the launcher's prefix.
- */
-const maxVariableBytes = process.platform === 'linux' ? 131_072 - 3 : Number.POSITIVE_INFINITY
+/** A file of another format would get a warning for each line. */
+const maxSyntaxWarnings = 10
 
 /** An env file as the user named it. `isRequired` is false if a missing file is ignored. */
 export interface EnvFile {
@@ -32,9 +30,6 @@ export function readEnvFiles(
   label: string,
   trust = new FileTrust(),
 ): { paths: string[]; variables: Record<string, string> } {
-  if (files.length > 0 && loadBuiltinModule('util').parseEnv === undefined) {
-    throw new UsageError(`${label} needs Node.js 20.12 or later, not ${process.versions.node}`)
-  }
   const paths: string[] = []
   const variables: Record<string, string> = {}
   for (const { name, isRequired } of files) {
@@ -62,22 +57,14 @@ export function parseVariables(
   description: string,
   warn: (message: string) => void = process.emitWarning,
 ): Record<string, string> {
-  const variables: Record<string, string> = {}
-  for (const [key, value = ''] of Object.entries(
-    loadBuiltinModule('util').parseEnv(decodeText(bytes)),
-  )) {
-    // Node.js 20 makes a line of spaces, or an indented comment, part of the next name.
-    const name = key
-      .slice(key.lastIndexOf('\n') + 1)
-      .trim()
-      .replace(/^export\s+/, '')
-    if (name === '' || name.startsWith('#')) continue
+  const { variables, problems } = parseEnvText(decodeText(bytes))
+  for (const [name, value] of variables) {
     if ((name + value).includes('\0')) {
       throw new UsageError(
         `${description} has a NUL character in ${describeName(name)}: save the whole file as UTF-8`,
       )
     }
-    if (Buffer.byteLength(name + value) > maxVariableBytes) {
+    if (isVariableTooLarge(name, value)) {
       throw new UsageError(
         `${description} has more than 128 KiB in ${describeName(name)}, which is the limit for an environment variable: put the value in a file of its own`,
       )
@@ -86,13 +73,15 @@ export function parseVariables(
       // Not an error, because `node --env-file` accepts it too.
       warn(`${description} has invalid characters in ${describeName(name)}: save the file as UTF-8`)
     }
-    variables[name] = value
   }
-  return variables
+  for (const { line, text } of problems.slice(0, maxSyntaxWarnings)) {
+    warn(`${description}, line ${line}: ${text}`)
+  }
+  return Object.fromEntries(variables)
 }
 
 /**
- * In a malformed file, what Node.js takes for a name may be part of a value, so it is not shown.
+ * In a malformed file, what looks like a name may be part of a value, so it is not shown.
  */
 function describeName(name: string): string {
   // UTF-16 that was appended to UTF-8 has a byte order mark, and a NUL after each letter.
