@@ -142,6 +142,20 @@ test('schedule: croner is loaded only by a server that has a schedule', async (t
   await server.stop(t)
 })
 
+test('schedule: no warning if TZ in env is a name of the local time zone', async (t) => {
+  const zones = [
+    ['Asia/Kolkata', 'Asia/Calcutta'],
+    ['Etc/UTC', 'UTC'],
+  ]
+  for (const [TZ, localZone] of zones) {
+    const user = new UserSession(t, { 'job.cjs': '', [file]: job(onLeapDays, { env: { TZ } }) })
+    const server = user.start('', { TZ: localZone })
+    await server.logged(/^next run at /)
+    t.strictSame(server.lines(/^the schedule follows the local time/), [], TZ)
+    await server.stop(t)
+  }
+})
+
 test('schedule: warns that TZ in env does not apply to it, unless timeZone is set', async (t) => {
   const env = { TZ: 'Asia/Tokyo' }
   const user = new UserSession(t, { 'job.cjs': '', [file]: job(onLeapDays, { env }) })

@@ -144,7 +144,7 @@ export class Schedule implements ParentFeature, StatusSource {
     const { schedule, timeZone } = options
     if (schedule === undefined) return
     const { TZ } = options.env
-    if (timeZone === undefined && TZ && TZ !== Intl.DateTimeFormat().resolvedOptions().timeZone) {
+    if (timeZone === undefined && TZ && !isLocalTimeZone(TZ)) {
       log.warn(
         { event: 'schedule.time_zone_ignored' },
         `the schedule follows the local time: TZ in env (${TZ}) applies only inside the job, so set timeZone too`,
@@ -204,5 +204,18 @@ export class Schedule implements ParentFeature, StatusSource {
     server.log.info({ event: 'upgrade.waiting' }, message)
     server.reporter.emit('slowStart', { kid: this.#currentRun?.kid, message })
     while (this.#isRunInProgress) await once(server, 'gone')
+  }
+}
+
+/** Compares canonical names, because a zone may have several: Asia/Kolkata is Asia/Calcutta. */
+function isLocalTimeZone(name: string): boolean {
+  if (name === process.env.TZ) return true
+  const resolveZone = (timeZone?: string) =>
+    Intl.DateTimeFormat('en', { timeZone }).resolvedOptions().timeZone
+  try {
+    return resolveZone(name.replace(/^:/, '')) === resolveZone()
+  } catch {
+    // TZ may also be a POSIX rule or a path, which Intl rejects.
+    return false
   }
 }
