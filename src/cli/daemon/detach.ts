@@ -72,9 +72,12 @@ export function detachWhenStarted(service: Service): void {
     detach()
     return
   }
-  server.once('slowStart', ({ message }) =>
-    sendReport({ type: 'slowStart', name, reason: message }),
-  )
+  // The other kids would repeat the messages of the first.
+  let firstSlowKid: number | undefined
+  server.on('slowStart', ({ kid, message }) => {
+    firstSlowKid ??= kid
+    if (kid === firstSlowKid) sendReport({ type: 'slowStart', name, reason: message })
+  })
   server.once('startFailed', ({ reason }) => detach({ type: 'retrying', name, reason }))
   server.once('ready', () => {
     const { address } = server

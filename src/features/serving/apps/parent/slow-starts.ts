@@ -22,27 +22,38 @@ import {
   type TcpListener,
 } from '../../../../system/sockets/tcp-listeners.js'
 
+/** A CMS may take half a minute to listen, and `listen: 'off'` would be the wrong advice for it. */
+export const listenAdviceDelayMs = 60_000
+
 /** Does nothing unless the server runs an app. */
 export function warnAboutSlowStarts(server: ServerView): ParentFeature {
   const warnedKids = new Set<KidNumber>()
+  const advisedKids = new Set<KidNumber>()
   return {
     onTick() {
       const { parent } = server
       if (parent === undefined) return
-      const warnAfterMs = slowStartMs * parent.state.settings.timeScale
+      const { timeScale } = parent.state.settings
       for (const kid of parent.state.kids.values()) {
         const { number, stage, since, workerOf, readySlots, unit, generation } = kid
-        if (stage !== 'pending' || performance.now() - since < warnAfterMs) continue
+        const waitedMs = (performance.now() - since) / timeScale
+        if (stage !== 'pending' || waitedMs < slowStartMs) continue
         // A kid that is ready only waits for the rest of its generation.
         const isReady = readySlots > 0 && unit?.hasStarted !== false
-        if (isReady || workerOf !== undefined || warnedKids.has(number)) continue
+        if (isReady || workerOf !== undefined || advisedKids.has(number)) continue
         const options = parent.optionsOfGeneration(generation)
         if (options.serves.kind !== 'app' || options.inspectBrk !== undefined) continue
+        if (!warnedKids.has(number)) warnAboutSlowKid(server, kid, options)
         warnedKids.add(number)
-        warnAboutSlowKid(server, kid, options)
+        if (waitedMs < listenAdviceDelayMs) continue
+        advisedKids.add(number)
+        adviseListenOff(server, kid, options)
       }
     },
-    onKidExit: (kid) => void warnedKids.delete(kid),
+    onKidExit(kid) {
+      warnedKids.delete(kid)
+      advisedKids.delete(kid)
+    },
   }
 }
 
@@ -66,15 +77,20 @@ function warnAboutSlowKid(
       : awaitsOnlyListen
         ? `its program has not called listen()${portsNote}`
         : `its program ${describePendingStartupStep(options, hasListened)}`
-  const text = `kid ${kid} is not up yet, because ${reason}`
-  log.warn({ event: 'kid.start_slow', kid }, `${text}: the app is still starting, or is stuck`)
-  const needsHint = hasClients(options) && !hasListened && !isKnownToListen(server)
-  if (needsHint)
-    log.warn(
-      { event: 'kid.not_listening', kid },
-      `still waiting for kid ${kid} to listen: ${listenOffHint}`,
-    )
-  reporter.emit('slowStart', { kid, message: needsHint ? `${text}; ${listenOffHint}` : text })
+  const message = `kid ${kid} is not up yet, because ${reason}: waiting for the app to start`
+  log.warn({ event: 'kid.start_slow', kid }, message)
+  reporter.emit('slowStart', { kid, message })
+}
+
+function adviseListenOff(
+  server: ServerView,
+  { number: kid, servedListeners }: KidView,
+  options: Options,
+): void {
+  if (!hasClients(options) || servedListeners?.size || isKnownToListen(server)) return
+  const message = `still waiting for kid ${kid} to listen: ${listenOffHint}`
+  server.log.warn({ event: 'kid.not_listening', kid }, message)
+  server.reporter.emit('slowStart', { kid, message })
 }
 
 /** Whether another kid has listened. In an upgrade, only its listeners show that. */

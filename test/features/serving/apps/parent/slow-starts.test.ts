@@ -6,7 +6,10 @@ import { createServer } from 'node:net'
 import { performance } from 'node:perf_hooks'
 import type { Readable } from 'node:stream'
 import { type Test, test } from 'tap'
-import { warnAboutSlowStarts } from '../../../../../src/features/serving/apps/parent/slow-starts.js'
+import {
+  listenAdviceDelayMs,
+  warnAboutSlowStarts,
+} from '../../../../../src/features/serving/apps/parent/slow-starts.js'
 import { parseOptions } from '../../../../../src/options/parse.js'
 import { listenOffHint, slowStartMs } from '../../../../../src/parent/server/startup-exits.js'
 import { listenAt } from '../../../../core/listen-at.js'
@@ -23,7 +26,7 @@ const fork = (server: SimulatedServer) =>
   server.dispatch({ type: 'fork', kid: 1, index: 0, listeners: [], rules })
 
 /** Runs two ticks at `ageMs` after the spawn of the first kid, and returns the warnings. */
-function warningsAfter(t: Test, server: SimulatedServer, ageMs = slowStartMs): string[] {
+function warningsAfter(t: Test, server: SimulatedServer, ageMs = listenAdviceDelayMs): string[] {
   const feature = warnAboutSlowStarts(server.view)
   const clock = t.capture(performance, 'now', () => server.now + ageMs)
   for (const _ of [1, 2]) feature.onTick?.()
@@ -65,10 +68,12 @@ for (const [options, prepare, reason, hasHint] of cases) {
     prepare(server)
     const text = `kid 1 is not up yet, because ${reason}`
     const hint = `still waiting for kid 1 to listen: ${listenOffHint}`
-    const line = `${text}: the app is still starting, or is stuck`
+    const line = `${text}: waiting for the app to start`
     t.strictSame(warningsAfter(t, server), hasHint ? [line, hint] : [line])
-    const message = hasHint ? `${text}; ${listenOffHint}` : text
-    t.strictSame(server.reported, [['slowStart', { kid: 1, message }]])
+    t.strictSame(
+      server.reported,
+      server.logged.map((message) => ['slowStart', { kid: 1, message }]),
+    )
   })
 }
 
@@ -113,9 +118,15 @@ test('slow start: lists the ports that only the kid has open', async (t) => {
 
 test('slow start: no advice to set listen off if other kids listen', async (t) => {
   const warning = (kid: number) =>
-    `kid ${kid} is not up yet, because its program has not called listen(): the app is still starting, or is stuck`
+    `kid ${kid} is not up yet, because its program has not called listen(): waiting for the app to start`
   t.strictSame(warningsAfter(t, new SimulatedServer().bringUp(1)), [warning(2), warning(3)])
   const newParent = new SimulatedServer()
   newParent.listeners.push({} as never)
   t.strictSame(warningsAfter(t, newParent), [warning(1)])
+})
+
+test('slow start: no advice to set listen off in the first minute', async (t) => {
+  for (const ageMs of [slowStartMs, listenAdviceDelayMs - 1]) {
+    t.match(warningsAfter(t, new SimulatedServer(), ageMs).join('\n'), /^kid 1 is not up yet.*$/)
+  }
 })
