@@ -23,6 +23,7 @@ export const logEvents = [
   'server.stopping_gracefully',
   'server.stopping_immediately',
   'server.stop_waiting',
+  'server.interrupt_waiting',
   'server.stop_incomplete',
   'server.stopped',
 

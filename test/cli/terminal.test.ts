@@ -116,6 +116,7 @@ test('Ctrl-C: drops no client until it is pressed again', { skip: noTerminal }, 
       // A second SIGINT within a second counts as the same one, because npm forwards what the group
       // already got.
       await waitUntil(() => performance.now() - startedAt > 1_100, 'a second to pass')
+      await session.terminal.waitForOutput(/press Ctrl-C again to stop at once/)
       session.terminal.type(controlC)
     }
     // After a second Ctrl-C, the server exits although its client is still connected.

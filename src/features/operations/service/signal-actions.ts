@@ -24,7 +24,7 @@ export type Signal = (typeof handledSignals)[number]
  * process group, and its members forward the signal. So a SIGTERM within this time of the first
  * counts as the same one.
  */
-const duplicateSigtermWindowMs = 1_000
+export const duplicateSigtermWindowMs = 1_000
 
 /**
  * When a terminal closes, the kernel and the shell send SIGHUP to everything started on it, and

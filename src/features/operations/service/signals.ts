@@ -2,11 +2,13 @@
  * A service's signal handlers. Each looks up the signal's action for the current state and runs it.
  */
 
+import { write } from 'node:fs'
 import { isatty } from 'node:tty'
 import type { Server } from '../../../parent/server/server.js'
 import type { ServerService } from '../../../parent/server/server-view.js'
 import {
   actionForSignal,
+  duplicateSigtermWindowMs,
   handledSignals,
   type Signal,
   type SignalAction,
@@ -73,6 +75,7 @@ export function handleSignals(
     isRetryingStart = true
   })
   let firstTerm: number | undefined
+  let ctrlCHintTimer: NodeJS.Timeout | undefined
   const isOnTerminal = isatty(0) || isatty(2)
   const terminal = new TerminalWatcher(() => onSignal('SIGHUP'))
   const onSignal = (received: Signal) => {
@@ -100,7 +103,11 @@ export function handleSignals(
     })
     if (action === 'nothing') return
     if (action === 'later') return bufferSignal(signal)
-    if (received === 'SIGINT' && action === 'stop') server.onInterrupt()
+    if (received === 'SIGINT' && action === 'stop') {
+      server.onInterrupt()
+      // Any earlier, a second Ctrl-C would count as a duplicate of the first.
+      ctrlCHintTimer ??= setTimeout(suggestSecondCtrlC, duplicateSigtermWindowMs, server).unref()
+    }
     actions[action]()
   }
   for (const signal of handledSignals) process.on(signal, onSignal)
@@ -109,6 +116,7 @@ export function handleSignals(
   server.once('ready', () => setImmediate(() => bufferedSignals.splice(0).forEach(onSignal)))
   return () => {
     bufferedSignals.length = 0
+    clearTimeout(ctrlCHintTimer)
     terminal.close()
     // Deferred, so that a program that exits now does so first. Otherwise a late signal could
     // change its exit code.
@@ -116,4 +124,13 @@ export function handleSignals(
       for (const signal of handledSignals) process.off(signal, onSignal)
     })
   }
+}
+
+function suggestSecondCtrlC({ state, reporter }: Server): void {
+  if (state !== 'draining') return
+  const text = 'still draining: press Ctrl-C again to stop at once'
+  reporter.logger.info({ event: 'server.interrupt_waiting' }, text)
+  const isShown = !reporter.log.isSeparateFromStderr && reporter.logger.isLevelEnabled('info')
+  // A terminal that is paused or closed must not block or crash the parent.
+  if (!isShown && isatty(2)) write(2, `${text}\n`, () => {})
 }
