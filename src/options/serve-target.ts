@@ -45,3 +45,7 @@ export function kidTraitsOf({ kind }: ServeTarget) {
 export function usesBuiltinKid(serves: ServeTarget): serves is BuiltinKidTarget {
   return serves.kind === 'handler' || serves.kind === 'app' || serves.kind === 'program'
 }
+
+/** The advice for a `handler` that cannot be served. */
+export const appHint =
+  'if it is an app that calls listen(), start it without --handler (library: use app)'

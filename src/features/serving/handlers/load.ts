@@ -3,7 +3,7 @@
 import { pathToFileURL } from 'node:url'
 import { KidError, summarizeError } from '../../../common/errors.js'
 import type { LoadedModule } from '../../../kid/runtime/handler/handler.js'
-import type { Protocol } from '../../../options/serve-target.js'
+import { appHint, type Protocol } from '../../../options/serve-target.js'
 import { explainUnreadableFile } from '../../../system/files/unreadable.js'
 import { isHttpHandler } from './detect-http-handler.js'
 import { explainLoadError } from './load-errors.js'
@@ -16,7 +16,7 @@ export async function loadModule(path: string): Promise<LoadedModule> {
   const handlerExports = unwrapExports(await importHandler(path))
   if (!('default' in handlerExports)) {
     throw new KidError(
-      `handler ${path} has no default export; it exports ${formatExportNames(handlerExports)}`,
+      `handler ${path} has no default export; it exports ${formatExportNames(handlerExports)}; ${appHint}`,
     )
   }
   for (const name of ['preload', 'warm', 'afterFork', 'setup', 'teardown']) {
@@ -55,16 +55,16 @@ export function requireDefaultFunction(
   path: string,
 ): (...args: never[]) => unknown {
   if (isHttpApp(module.default)) {
-    throw new KidError(`handler ${path} exports an HTTP app, which needs --protocol http`)
+    throw new KidError(
+      `handler ${path} exports an HTTP app, which needs --protocol http; ${appHint}`,
+    )
   }
   if (typeof module.default === 'function') return module.default as () => unknown
   if (hasNoExports(module.default)) {
-    throw new KidError(
-      `handler ${path} exports nothing; if it is an app that calls listen(), start it without --handler`,
-    )
+    throw new KidError(`handler ${path} exports nothing; ${appHint}`)
   }
   throw new KidError(
-    `handler ${path} has a default export that is not a function: ${typeof module.default}`,
+    `handler ${path} has a default export that is not a function: ${typeof module.default}; ${appHint}`,
   )
 }
 

@@ -37,17 +37,17 @@ test('loadModule: finds the handler and its hooks in each module format', async 
 
 test('loadModule: names what is wrong with a module', async (t) => {
   const table = [
-    ['', /has no default export; it exports nothing$/],
-    ['export const a = 1, b = 2', /has no default export; it exports a, b$/],
+    ['', /has no default export; it exports nothing; .* without --handler/],
+    ['export const a = 1, b = 2', /has no default export; it exports a, b; /],
     [`${handler}export const teardown = 1`, /exports teardown, but it is not a function: number$/],
     [`${handler}export const warmRequests = 'GET /'`, /exports warmRequests, but/],
     [`${handler}export const warmRequests = ['GET /', '/']`, /exports warmRequests, but/],
     [`${handler}export const allowHalfOpen = 'on'`, /neither true nor false: string$/],
     ['export default {}', /exports nothing; if it is an app that calls listen\(\)/],
-    ['export default { listen() {} }', /exports an HTTP app, which needs --protocol http$/],
-    ['export default { port: 80 }', /default export that is not a function: object$/],
-    ['export default null', /default export that is not a function: object$/],
-    ['export default 7', /default export that is not a function: number$/],
+    ['export default { listen() {} }', /exports an HTTP app, which needs --protocol http; /],
+    ['export default { port: 80 }', /default export that is not a function: object; /],
+    ['export default null', /default export that is not a function: object; /],
+    ['export default 7', /default export that is not a function: number; /],
     ['throw new Error("no database")', /failed to load: .*no database$/],
     [
       '\nimport "./gone.mjs"',

@@ -8,6 +8,7 @@ import t from 'tap'
 import { kidOf } from '../../../../src/features/serving/http/index.js'
 import { resolveHttpLimits } from '../../../../src/features/serving/http/limits/limits.js'
 import { http, prepareHttp } from '../../../../src/features/serving/http/server/http-service.js'
+import { appHint } from '../../../../src/options/serve-target.js'
 import { fetchBody, sendRequest } from '../../../clients/http.js'
 import { waitUntil, withTimeout } from '../../../harness/processes.js'
 import { fixture } from '../../../harness/test-server.js'
@@ -35,7 +36,7 @@ t.test('prepareHttp: an export that is not an app is described in the error', as
   ] as const) {
     await t.rejects(prepare({ default: found }), {
       name: 'KidError',
-      message: `the default export of handler ${path} is not an app: it is ${name}, but ${expectedKinds}`,
+      message: `the default export of handler ${path} is not an app: it is ${name}, but ${expectedKinds}; ${appHint}`,
     })
   }
   // A caller of http() can await a promise first. A CommonJS module cannot, so its promise is

@@ -2,6 +2,7 @@
 
 import { createServer, type RequestListener, Server } from 'node:http'
 import { KidError } from '../../../../common/errors.js'
+import { appHint } from '../../../../options/serve-target.js'
 import { isHttp2Server } from './server-kinds.js'
 
 /** An app, normalized to a server and lifecycle hooks. */
@@ -48,7 +49,7 @@ export function resolveApp(
       return wrapRequestListener(createFetchListener(value, appDescription, load))
   }
   throw new KidError(
-    `${appDescription} is not an app: it is ${describeValue(value)}, but must be ${expectedAppDescription}`,
+    `${appDescription} is not an app: it is ${describeValue(value)}, but must be ${expectedAppDescription}; ${appHint}`,
   )
 }
 
@@ -61,7 +62,7 @@ export function assertNotListening(app: App, appDescription: string): void {
     : process.getActiveResourcesInfo().includes('TCPServerWrap')
   if (!isListening) return
   throw new KidError(
-    `${appDescription} has called listen(): only export the app, and let preforkd listen (call unref() on any unrelated server)`,
+    `${appDescription} has called listen(): only export the app, and let preforkd listen (call unref() on any unrelated server), or start it without --handler`,
   )
 }
 
