@@ -4,6 +4,7 @@ import { fstatSync } from 'node:fs'
 import pTimeout from 'p-timeout'
 import { type DestinationStream, type Logger, type LoggerOptions, pino } from 'pino'
 import type { EventLogger } from '../../common/log-events.js'
+import { acceptForeignPinoSymbols } from '../../common/pino-symbols.js'
 import type { Options } from '../../options/registry.js'
 import { exitImmediately } from '../../system/processes/process.js'
 import type { OutputLine } from '../kids/kid-output.js'
@@ -127,7 +128,9 @@ export function createLogger(
   { logLevel, name }: LogOptions,
   lines?: LoggerOptions,
 ): Logger {
-  return pino({ level: logLevel, base: { name, pid: process.pid }, ...lines }, stream)
+  const logger = pino({ level: logLevel, base: { name, pid: process.pid }, ...lines }, stream)
+  acceptForeignPinoSymbols(logger, pino.symbols)
+  return logger
 }
 
 /** Waits for the last lines, with a timeout, because a hanging write must not prevent the exit. */

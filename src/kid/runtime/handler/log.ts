@@ -3,6 +3,7 @@
 import { createRequire } from 'node:module'
 import type { Logger, pino } from 'pino'
 import type { LogEvent } from '../../../common/log-events.js'
+import { acceptForeignPinoSymbols } from '../../../common/pino-symbols.js'
 
 let log: Logger | undefined
 
@@ -17,6 +18,7 @@ export function openLog(level: string): Logger {
       { level, base: null, timestamp: false },
       createPino.destination({ dest: 2, sync: true }),
     )
+    acceptForeignPinoSymbols(log, createPino.symbols)
   }
   return log
 }
