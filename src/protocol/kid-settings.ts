@@ -69,6 +69,8 @@ export interface KidSettings extends Pick<Options, OptionNamesReadBy<'kid'>>, Cr
   readonly unitPipes?: readonly [request: number, reply: number]
   /** The names of other descriptor settings that the kid's workers inherit. */
   readonly sharedWithWorkers?: readonly string[]
+  /** Set if the parent is itself a kid: see served-files.ts. */
+  readonly outerFiles?: readonly string[] | undefined
   /** For a node:cluster worker: the pid of its primary. */
   readonly primaryPid?: number | undefined
   /** For a worker: the Node.js flags that the app has set for it. */

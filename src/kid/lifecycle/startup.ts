@@ -2,6 +2,7 @@
 
 import { exitCodes, KidError, PreforkdError } from '../../common/errors.js'
 import { type KidSettings, startFailurePrefix } from '../../protocol/kid-settings.js'
+import { recordServedFiles } from '../../protocol/served-files.js'
 import { installInspectorSignal } from '../../system/processes/inspector-signal.js'
 import { closeInheritedKidFiles } from '../../system/processes/kid-files.js'
 import { releaseFreeMemory } from '../../system/processes/own-memory.js'
@@ -65,6 +66,7 @@ async function createKid(
   const startupInfo = takeStartupInfo(process.env)
   const { settings } = startupInfo
   const isWorker = settings.primaryPid !== undefined
+  recordServedFiles(settings)
   installInspectorSignal(settings.parent)
   // `pkill` may signal kids too, but only the parent should react. A worker's signals are left to
   // its app.

@@ -42,6 +42,7 @@ import {
   PartialStartDetector,
 } from './multiple-instances.js'
 import { activatedSocketsKey, openListeners } from './open-listeners.js'
+import { assertNotSelfStart } from './self-start.js'
 import { type DeadKid, StartupExitTracker } from './startup-exits.js'
 import {
   advanceStage,
@@ -171,12 +172,13 @@ export class ServerLifecycle {
       throw new UsageError('a preforker can be started only once: create a new one')
     if (!isMainThread) {
       throw new UsageError(
-        'preforkd must run in the main thread: when a worker thread exits, the kernel kills the kids that it spawned',
+        "preforkd must run in the main thread: when a worker thread exits, the kernel kills the kids that it spawned; in Vitest, set pool: 'forks'",
       )
     }
     this.#advanceStage('starting')
     const handover = this.features.takeHandover?.()
     try {
+      assertNotSelfStart(this.options.serves)
       findLauncher()
       this.checkOptions(this.options)
       this.#openedListeners = await openListeners(

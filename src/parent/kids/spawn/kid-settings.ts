@@ -4,6 +4,7 @@ import { hasClients } from '../../../options/listen-address.js'
 import { type Options, pickOptionsForConsumer } from '../../../options/registry.js'
 import { type BuiltinKidTarget, usesBuiltinKid } from '../../../options/serve-target.js'
 import type { KidSettings } from '../../../protocol/kid-settings.js'
+import { getServedFiles } from '../../../protocol/served-files.js'
 import { readTimeScale } from '../../../system/time-scale.js'
 import type { KidSpec } from './kid-spec.js'
 
@@ -52,5 +53,6 @@ export function buildKidSettings(
     lateAfter: scaledLateAfter(options, readTimeScale()) ?? slotReservationMs,
     undumpable: options.user !== undefined,
     parent: process.pid,
+    outerFiles: getServedFiles(),
   }
 }
