@@ -44,6 +44,8 @@ export function throwUsageErrorIf(condition: boolean, message: string): void {
  */
 export class ListenError extends PreforkdError {
   readonly exitCode = exitCodes.cannotListen
+  /** The system's error code, such as EADDRINUSE, if there is one. */
+  readonly code?: string | undefined = (this.cause as { code?: string } | undefined)?.code
 }
 
 /** No kid comes up, because the handler or the `kid` program fails. */
@@ -63,6 +65,8 @@ export class NoRestartError extends PreforkdError {
 
 /** Advice for the user when the system runs out of a resource, by errno. */
 const hintsByErrno: Readonly<Record<string, string>> = {
+  E2BIG:
+    'the arguments and environment variables exceed 128 KiB for one, or getconf ARG_MAX for all',
   EMFILE: 'too many open files; raise the limit with ulimit -n, or LimitNOFILE= in systemd',
   ENFILE: 'too many open files on this machine; raise fs.file-max',
   ENOSPC: 'the disk is full',

@@ -15,8 +15,8 @@ import { trackPipes } from './fakes.js'
 /** A kid that reports `idle` and then sleeps. */
 const idleKidCommand = ['sh', '-c', 'eval "echo idle 1 >&$PREFORKD_STATUS_FD"; exec sleep 60']
 
-function spawnKid(t: Test, env: Record<string, string> = {}) {
-  const options = parseOptions({ kid: idleKidCommand, env })
+function spawnKid(t: Test, extraArgs: string[] = []) {
+  const options = parseOptions({ kid: [...idleKidCommand, ...extraArgs] })
   const received: string[] = []
   const exits: KidExit[] = []
   const process = new KidProcess(
@@ -51,8 +51,8 @@ test('KidProcess: an exit counts as requested only if the parent sent the signal
 })
 
 test('KidProcess: a failed spawn is reported asynchronously, as an exit without a pid', async (t) => {
-  // execve() rejects such a long variable with E2BIG.
-  const { process: kid, ends } = spawnKid(t, { LONG: 'x'.repeat(1_000_000) })
+  // execve() rejects such a long argument with E2BIG.
+  const { process: kid, ends } = spawnKid(t, ['x'.repeat(1_000_000)])
   t.equal(kid.pid, undefined)
   t.equal(ends.length, 0)
   await waitUntil(() => ends.length > 0, 'its end')

@@ -1,6 +1,7 @@
 /** Options for the kid processes: user, environment and Node.js flags. */
 
 import { UsageError } from '../../common/errors.js'
+import { isVariableTooLarge } from '../../common/variable-size.js'
 import { validateNodeFlags } from '../node-flags.js'
 import { nodeKidsOnlyConflict, type OptionDefinitions } from '../option-definition.js'
 import {
@@ -67,6 +68,11 @@ const envKind: OptionKind<EnvironmentVariables, EnvironmentVariables> = {
       if (!/^[^=\0]+$/.test(name) || value.includes('\0')) {
         throw new UsageError(
           `${partLabel} must be a valid environment variable, without = in its name and without NUL`,
+        )
+      }
+      if (isVariableTooLarge(name, value)) {
+        throw new UsageError(
+          `${partLabel} has more than 128 KiB, which is the limit for an environment variable: put the value in a file of its own`,
         )
       }
       if (reservedEnvPattern.test(name)) {

@@ -145,8 +145,8 @@ const notificationHandlers: {
       return ['kill', { kid, reason, detail, stack }]
     },
     log: (kill, { parent }) => killLogLine(kill, getKidLogInfo(parent, kill.kid)),
-    apply: ({ kid, reason }, { lifecycle, connectionReports }) => {
-      if (reason === 'ready timeout') lifecycle.startupExits.onReadyTimeout(kid)
+    apply: ({ kid, reason, detail }, { lifecycle, connectionReports }) => {
+      lifecycle.startupExits.onKill(kid, reason, detail)
       connectionReports.completeReport(kid)
     },
   },
@@ -339,7 +339,8 @@ export function createParentEvents(
         lifecycle.unkillableProcesses.set(`process ${pid} (kid ${kid})`, end.unreaped.isAlive)
       const output = lifecycle.parent?.actions.processOf(kid)?.output
       const isWorker = lifecycle.parent?.state.kids.get(kid)?.workerOf !== undefined
-      const deadKid = { kid, pid, exit: end, label, output, isWorker }
+      const violation = startupExits.takeViolation(kid)
+      const deadKid = { kid, pid, exit: end, label, output, isWorker, violation }
       reloads.onKidEnded(deadKid)
       for (const exitedKid of startupExits.recordExit(deadKid, wasUp))
         reporter.write(exitLogLine(exitedKid))

@@ -6,6 +6,7 @@ import {
   NoRestartError,
   type PreforkdError,
 } from '../../common/errors.js'
+import type { KillReason } from '../../core/events.js'
 import { replacesInPlace } from '../../core/rollout/strategies.js'
 import { singleFlagHint } from '../../options/definitions/pool.js'
 import { hasClients } from '../../options/listen-address.js'
@@ -19,6 +20,8 @@ export interface DeadKid extends ExitedKid {
   readonly output?: OutputSummary | undefined
   /** A cluster worker. Its exit explains a failure only if it was passed to `blameWorker`. */
   readonly isWorker?: boolean
+  /** The rule that it was killed for, if it broke one. */
+  readonly violation?: string | undefined
 }
 
 /** The placeholder if no kid has exited. */
@@ -34,6 +37,7 @@ export class StartupExitTracker {
   #blamedWorkerDeath: DeadKid | undefined
   /** Kids that missed `readyTimeout`. */
   readonly #timedOutKids = new Set<number>()
+  readonly #violationsByKid = new Map<number, string>()
 
   /** Records a kid's exit. Returns the exits to log now: none until the first kid has been up. */
   recordExit(dead: DeadKid, wasUp: boolean): ExitedKid[] {
@@ -56,6 +60,21 @@ export class StartupExitTracker {
    */
   blameWorker(worker: number | undefined): void {
     this.#blamedWorkerNumber = worker
+  }
+
+  /** Records why the parent kills a kid, if that can explain a failed start. */
+  onKill(kid: number, reason: KillReason, detail: string): void {
+    if (reason === 'ready timeout') this.onReadyTimeout(kid)
+    else if (reason === 'protocol' || reason === 'bad message') {
+      this.#violationsByKid.set(kid, `${reason}: ${detail}`)
+    }
+  }
+
+  /** Returns the rule that a kid was killed for, and forgets it. */
+  takeViolation(kid: number): string | undefined {
+    const violation = this.#violationsByKid.get(kid)
+    this.#violationsByKid.delete(kid)
+    return violation
   }
 
   /** Records that a kid missed `readyTimeout`. */
@@ -171,7 +190,7 @@ function addressInUseHint(sentence: string, { serves, listen }: Options): string
   const port = /\bEADDRINUSE\b.*:(\d+)$/.exec(sentence)?.[1]
   const isOwnPort = listen.some((address) => 'port' in address && `${address.port}` === port)
   return isOwnPort && serves.kind === 'handler'
-    ? ', and preforkd itself is using it: only export the app, and let preforkd call listen()'
+    ? ', and preforkd itself is using it: only export the app, and let preforkd call listen(), or start it without --handler'
     : ''
 }
 
@@ -208,10 +227,14 @@ export const slowStartMs = 10_000
 const missingLibraryPattern = /: error while loading shared libraries: ([^:]+): cannot open/
 
 /** One sentence on why a kid did not come up. `timeoutText` is set if it missed `readyTimeout`. */
-export function describeStartFailure({ kid, exit, output }: DeadKid, timeoutText?: string): string {
+export function describeStartFailure(
+  { kid, exit, output, violation }: DeadKid,
+  timeoutText?: string,
+): string {
   if (exit.spawnError !== undefined) {
     return `kid ${kid} could not be spawned: ${firstLineOfError(exit.spawnError)}`
   }
+  if (violation !== undefined) return `kid ${kid} was killed before it was up: ${violation}`
   const { kind, message } = output?.lastError ?? {}
   if (timeoutText !== undefined && kind !== 'reported') {
     return `kid ${kid} ${timeoutText}${kind === 'error' ? `; its last error: ${message}` : ''}`

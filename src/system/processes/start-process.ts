@@ -22,7 +22,14 @@ export function startProcess(
   args: readonly string[],
   options: SpawnOptions,
 ): ChildProcess {
-  return spawn(program, args, options).on('error', () => {})
+  try {
+    return spawn(program, args, options).on('error', () => {})
+  } catch (error) {
+    // Node's own message names no limit.
+    throw (error as NodeJS.ErrnoException).code === 'E2BIG'
+      ? new SystemError('spawn', 'E2BIG')
+      : error
+  }
 }
 
 /** Calls `callback` asynchronously if the spawn failed, but never for a failed signal. */

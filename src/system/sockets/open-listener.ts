@@ -4,7 +4,7 @@ import { fchmodSync, lchownSync } from 'node:fs'
 import { isIP } from 'node:net'
 import { resolve } from 'node:path'
 import { loadBuiltinModule } from '../../common/builtins.js'
-import { InternalError, UsageError } from '../../common/errors.js'
+import { InternalError, SystemError, UsageError } from '../../common/errors.js'
 import { isSameHost } from '../../common/ip-address.js'
 import {
   formatListenAddress,
@@ -175,8 +175,11 @@ async function removeStaleSocket(address: UnixAddress, path: string): Promise<vo
   try {
     const state = await probePath(path)
     if (state.kind === 'stale') unlinkIfSameFile(state.file)
-    else if (state.kind !== 'nothing')
-      throw createListenError(address, occupiedPathMessages[state.kind])
+    else if (state.kind !== 'nothing') {
+      // That is how bind(2) fails on any existing path.
+      const cause = new SystemError('bind', 'EADDRINUSE')
+      throw createListenError(address, occupiedPathMessages[state.kind], cause)
+    }
   } catch (error) {
     throw toListenError(address, 'checking the path', error)
   }
