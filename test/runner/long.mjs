@@ -151,6 +151,7 @@ export const longTests = [
   'test/runner/runner.test.ts',
   'test/cli/watch.test.ts',
   'test/parent/kid-output.test.ts',
+  'test/process/first-tries.test.ts',
   'test/process/identity.test.ts',
   'test/process/messages.test.ts',
   'test/process/preload.test.ts',

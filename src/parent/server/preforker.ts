@@ -40,7 +40,8 @@ export interface Preforker extends EventEmitter<PreforkerEvents> {
   /**
    * Opens the listeners and spawns the first kids. Resolves when all of them are up, or after
    * `readyTimeout` if at least one is. Rejects with ListenError, with SystemError, or with KidError
-   * if no kid came up; no process or file is then left behind.
+   * if no kid came up; no process or file is then left behind. In JavaScript, the result is the
+   * server, for `await using`.
    */
   start(): Promise<void>
   /**

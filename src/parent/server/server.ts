@@ -30,6 +30,7 @@ import {
 } from './connection-reports.js'
 import { ServerLifecycle } from './lifecycle.js'
 import type { InstanceCountNotice } from './multiple-instances.js'
+import { warnAboutNetEvents } from './net-events.js'
 import { createParentEvents } from './notification-handlers.js'
 import type { ReloadMode } from './reload-mode.js'
 import { ReloadController, type ReloadReport, type RollbackResult } from './reloads.js'
@@ -60,6 +61,7 @@ export class Server extends EventEmitter<PreforkerEvents> implements ServerView 
     this.#lifecycle = new ServerLifecycle(options, this.reporter, fileTrust)
     this.reloads = new ReloadController(this.#lifecycle)
     this.closed = this.#lifecycle.closed.promise
+    warnAboutNetEvents(this as EventEmitter)
   }
 
   /** Call this before `start`. */
@@ -103,10 +105,13 @@ export class Server extends EventEmitter<PreforkerEvents> implements ServerView 
     return this.reporter.log.logger
   }
 
-  start(): Promise<void> {
-    return this.#lifecycle.start(
+  async start(): Promise<void> {
+    await this.#lifecycle.start(
       createParentEvents(this.#lifecycle, this.reloads, this.#connectionReports),
     )
+    // For `await using server = await createPreforker(options).start()`, which would silently
+    // accept undefined. The released type must stay, and makes TypeScript reject that line.
+    return this as unknown as undefined
   }
 
   stop({ graceful = true }: { graceful?: boolean } = {}): Promise<void> {
