@@ -276,3 +276,25 @@ withServerUnless(
     await served.until(() => served.counters.done === 2)
   },
 )
+
+withServer(
+  'inetd-style program: a client gets the whole response to a request that was not read',
+  { program: ['head', '-c', '3000000', '/dev/zero'], kids: 1 },
+  async (t, served) => {
+    for (const send of ['a request', 'x'.repeat(1_000_000)]) {
+      const { result, text } = await served.exchange({ send })
+      t.strictSame([result, text.length], ['ok', 3_000_000])
+    }
+  },
+)
+
+withServer(
+  'inetd-style program: a background process keeps the connection after the exit',
+  { program: 'cat <&1 &', kids: 1 },
+  async (t, served) => {
+    const client = served.client()
+    await served.until(() => served.counters.done === 1)
+    client.send('hello')
+    t.match(await client.end(), { result: 'ok', text: 'hello' })
+  },
+)

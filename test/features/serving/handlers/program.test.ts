@@ -41,7 +41,7 @@ async function connect(t: Test, script: string, isDraining = false) {
     waitForOutput: (text: string) => waitUntil(() => output.includes(text), `the output ${text}`),
     /** Waits until no process holds the socket any more. Returns the output and the log. */
     async result() {
-      await waitUntil(() => client.closed && names.length > 0, 'the connection to close')
+      await waitUntil(() => client.closed && names.includes('closed'), 'the connection to close')
       t.strictSame(names, ['complete', 'closed'])
       return [output, ...lines.map((line) => line.replace(name, 'CLIENT'))]
     },

@@ -24,6 +24,7 @@ import {
   type ConnectionEndpoints,
   readConnectionEndpoints,
 } from '../../../../system/sockets/connection-ends.js'
+import { closeWithLingering } from '../sockets/close-descriptor.js'
 
 /** Time between SIGTERM and SIGKILL when a connection is dropped. */
 const killGraceMs = 500
@@ -141,16 +142,23 @@ function createProgramConnectionServer(
     return {
       start(events) {
         const endPromise = runProgram().catch((error) => logStartFailure(firstLineOfError(error)))
-        // Only the program holds the socket from here on, so the connection closes when the program
-        // exits.
-        close(fd)
         const program = { exited: endPromise, kill: killGroup }
         runningPrograms.add(program)
         void endPromise.then(() => {
           clearTimeout(killTimer)
           runningPrograms.delete(program)
           events.complete()
-          events.closed()
+          // The kid has kept its descriptor, because the last close() resets a connection with
+          // unread input. But background processes may still use the socket, and then it is theirs.
+          const hasFinished =
+            child !== undefined && killTimer === undefined && !signalGroup(child.pid, 0)
+          // The id of the group may be reused while the connection lingers.
+          child = undefined
+          if (hasFinished) closeWithLingering(fd, kid, () => events.closed())
+          else {
+            close(fd)
+            events.closed()
+          }
         })
       },
       get client() {
@@ -166,13 +174,16 @@ function createProgramConnectionServer(
   }
 }
 
-function signalGroup(pid: number | undefined, signal: NodeJS.Signals): void {
-  if (pid === undefined) return
+/** Returns whether the group still has a process. */
+function signalGroup(pid: number | undefined, signal: NodeJS.Signals | 0): boolean {
+  if (pid === undefined) return false
   try {
-    process.kill(-pid, signal)
+    return process.kill(-pid, signal)
   } catch (error) {
     // ESRCH: the whole group has exited. EPERM: the remaining processes run as another user.
-    if (!['ESRCH', 'EPERM'].includes((error as NodeJS.ErrnoException).code ?? '')) throw error
+    const { code } = error as NodeJS.ErrnoException
+    if (code !== 'ESRCH' && code !== 'EPERM') throw error
+    return code === 'EPERM'
   }
 }
 

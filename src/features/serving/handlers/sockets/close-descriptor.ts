@@ -1,0 +1,19 @@
+/** The lingering close of a connection that was served without a `net.Socket`. */
+
+import type { Kid } from '../../../../kid/runtime/handler/handler.js'
+import { type HandlerConfig, SocketConnection } from './socket-connection.js'
+
+const lingeringCloseConfig: HandlerConfig = {
+  handler: (socket) => socket.end(),
+  halfOpen: 'on',
+  logDebug: () => {},
+}
+
+/** Sends FIN, and discards what the client still sends, so that no RST destroys the response. */
+export function closeWithLingering(fd: number, kid: Kid, onClosed: () => void): void {
+  new SocketConnection(fd, kid, lingeringCloseConfig).start({
+    complete() {},
+    clientGone() {},
+    closed: onClosed,
+  })
+}
