@@ -4,13 +4,14 @@ import { once } from 'node:events'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
+import { connect as connectTls } from 'node:tls'
 import type { Test } from 'tap'
 import { closeListener, type Listener } from '../../src/system/sockets/listeners.js'
 import { openListener } from '../../src/system/sockets/open-listener.js'
 import { connectTo, portOf, resolveEndpoint } from '../clients/tcp.js'
 import { shortTempDirectory } from '../harness/addresses.js'
 import { withTimeout } from '../harness/processes.js'
-import { handlerOptions, type TestServer, withServer } from '../harness/test-server.js'
+import { handlerOptions, socketPath, type TestServer, withServer } from '../harness/test-server.js'
 import { withServerUnless } from './helpers.js'
 import { skipIfMissing, startPeer } from './peers.js'
 
@@ -70,5 +71,25 @@ withServer(
     const payload = 'PROXY TCP4 1.1.1.1 2.2.2.2 1 2\r\nhello'
     t.match(await served.exchange({ send: payload }), { text: '', result: /^(closed|reset)$/ })
     await served.logged(/^the connection of 127.0.0.1 was closed: it is not in trustedProxies/)
+  },
+)
+
+withServer(
+  "PROXY protocol: a TLSSocket that the handler creates itself has the client's addresses",
+  (t) => ({
+    ...proxyRequiredOptions,
+    ...handlerOptions('wraps-in-tls'),
+    listen: ['127.0.0.1:0', `unix:${socketPath(t)}`],
+  }),
+  async (t, served) => {
+    for (const [listener, header, expected] of [
+      [0, 'TCP4 192.0.2.7 192.0.2.1 4000 465', 'IPv4 192.0.2.7 192.0.2.1 4000 465'],
+      [1, 'TCP6 2001:db8::7 2001:db8::1 4000 465', 'IPv6 2001:db8::7 2001:db8::1 4000 465'],
+      [0, 'UNKNOWN', 'IPv4 127.0.0.1 127.0.0.1 '],
+    ] as const) {
+      const socket = connectTo(resolveEndpoint(served, listener))
+      await new Promise((resolve) => socket.write(`PROXY ${header}\r\n`, resolve))
+      t.match(await text(connectTls({ socket, rejectUnauthorized: false })), expected)
+    }
   },
 )

@@ -54,6 +54,7 @@ export function receiveProxyHeader(
       if (buffered.length > parsed.headerLength)
         socket.unshift(buffered.subarray(parsed.headerLength))
       applyProxiedAddresses(socket, parsed.addresses)
+      applyToHandle(socket, parsed.addresses)
       excludeFromBytesRead(socket, parsed.headerLength)
       settle('ok')
     }
@@ -87,6 +88,23 @@ export function applyProxiedAddresses(
   for (const [name, value] of Object.entries(addresses)) {
     Object.defineProperty(connection, name, { value, configurable: true })
   }
+}
+
+/**
+ * A `TLSSocket` that wraps the socket takes over its handle, and reads the addresses from there.
+ * Like the methods that they shadow, these fill in their argument and return an errno.
+ */
+function applyToHandle(socket: Socket & { _handle?: object }, addresses: ProxiedAddresses): void {
+  if (addresses.kind === 'unknown' || !socket._handle) return
+  const { family, source, destination } = addresses
+  const reportEndpoint = (endpoint: typeof source) => (result: object) => {
+    Object.assign(result, { address: endpoint?.address, family, port: endpoint?.port })
+    return 0
+  }
+  Object.assign(socket._handle, {
+    getpeername: reportEndpoint(source),
+    getsockname: reportEndpoint(destination),
+  })
 }
 
 /**
