@@ -7,6 +7,12 @@ import { countUnansweredForListener } from './orders/orders.js'
 import { cancelReload } from './rollout/rollout.js'
 import { poolSnapshot, type Step, scheduleTurn } from './step.js'
 
+/**
+ * Clients that stay connected may never free a slot for the backlog. So the kids get `leave` this
+ * long before the deadline, or a third of `stopTimeout`, and can still run their shutdown code.
+ */
+const maxDrainReserveMs = 5_000
+
 /** Begins a stop. A quick stop overrides a graceful one, but not the other way round. */
 export function beginStop(step: Step, graceful: boolean, backlogLengths: readonly number[]): void {
   const { state, now } = step
@@ -43,19 +49,20 @@ function applyStopDeadline(step: Step): void {
 
 /**
  * Continues a graceful stop. Drains all kids and closes the listeners once the backlog is served,
- * no kid is left to serve it, or the deadline has passed. A backlog of unknown length counts as
+ * no kid is left to serve it, or the deadline is near. A backlog of unknown length counts as
  * served when it has been seen empty.
  */
 export function continueGracefulStop(step: Step, backlogLengths: readonly number[]): void {
-  const { listeners, shutdown } = step.state
+  const { listeners, shutdown, settings } = step.state
+  const drainBy = shutdown.stopBy - Math.min(maxDrainReserveMs, settings.stopTimeout / 3)
   const { orders, stayingCount } = poolSnapshot(step)
   const isAllTaken = listeners.every(
     ({ remainingToAccept }, number) =>
       (remainingToAccept <= 0 || (backlogLengths[number] ?? 0) <= 0) &&
       orders[number]?.openOrderCount === 0,
   )
-  if (!isAllTaken && stayingCount > 0 && step.now < shutdown.stopBy) {
-    scheduleTurn(step, shutdown.stopBy)
+  if (!isAllTaken && stayingCount > 0 && step.now < drainBy) {
+    scheduleTurn(step, drainBy)
     return
   }
   drainAllKids(step)

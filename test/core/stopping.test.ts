@@ -114,7 +114,7 @@ testScripts({
   'graceful stop: after stopTimeout, kids are killed and their connections count as lost': [
     { startKids: 1, maxKids: 1, stopTimeout: 30000 },
     `
-      1 takes; come 4; stop; pass 29999; pass 1: leave 1, closeListener;
+      1 takes; come 4; stop; pass 24999; pass 1: leave 1, closeListener; pass 4999;
       pass 1: kill 1 for stop timeout; 1 dies: lost 1 and 0 of 1, gone 1, stopped`,
   ],
   'graceful stop: spawns no kids': [
@@ -146,8 +146,8 @@ testScripts({
     { startKids: 1, maxKids: 1, stopTimeout: 3000 },
     `
       come 2: unwatch, order 1 x 1; 1 accepts 1; turn; stop;
-      pass 2999 (a client waits for the only slot); pass 1: leave 1, closeListener;
-      turn: kill 1 for stop timeout`,
+      pass 1999 (a client waits for the only slot); pass 1: leave 1, closeListener;
+      pass 999; pass 1: kill 1 for stop timeout`,
   ],
   'graceful stop: finishes in the next turn if no kid was spawned yet': [
     {},
