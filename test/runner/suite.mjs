@@ -15,6 +15,7 @@ const suites = {
   outside: { file: 'test/outside/main.ts', about: 'real proxies, systemd, Kubernetes, gVisor and qemu' },
   sessions: { file: 'test/sessions/main.ts', about: 'sticky sessions with real clients' },
   reloads: { file: 'test/reloads/main.ts', about: 'the check of a reload, on good and bad releases' },
+  drain: { file: 'test/drain/main.ts', about: 'the drain contract, with the measured waits' },
   heaps: { file: 'test/heaps/main.ts', about: 'the leak guard beside plain Node.js, on healthy heaps and leaks' },
   programs: { file: 'test/programs/main.ts', about: 'real apps under load' },
   ladder: { file: 'test/bench/ladder.ts', about: 'the instructions that each layer of a kid costs' },
