@@ -219,6 +219,7 @@ export const logEvents = [
   'preforkd.shutdown.timed_out',
   'preforkd.shutdown.work_unfinished',
   'preforkd.shutdown.background_ended',
+  'preforkd.shutdown.clients_waiting',
   'preforkd.shutdown.work_check_failed',
   'preforkd.shutdown.close_failed',
   'preforkd.shutdown.cluster_failed',

@@ -1,4 +1,4 @@
-/** How a queue extends a drain. The parent and the kid apply this rule to the same reports. */
+/** The rules on the length of a drain that both the parent and the kid apply. */
 
 const maxLeaveTimeouts = 10
 
@@ -22,4 +22,13 @@ export function extendDrainDeadline(drain: QueueDrain): number {
   const { startedAt, deadline, queueShrankAt, leaveTimeout, stopBy } = drain
   const latestAt = Math.min(stopBy, startedAt + maxLeaveTimeouts * leaveTimeout)
   return Math.max(deadline, Math.min(latestAt, queueShrankAt + leaveTimeout))
+}
+
+/** Whether new clients wait for a replaced kid to exit, so that its drain is an outage. */
+export function blocksClientsInDrain(settings: {
+  readonly reloadStep: unknown
+  readonly maxKids: number
+  readonly hasClients: boolean
+}): boolean {
+  return settings.reloadStep === 0 && settings.maxKids === 1 && settings.hasClients
 }

@@ -1,8 +1,8 @@
-/** The steps of a drain, as an app with a SIGTERM listener and its clients see them. */
+/** What test/drain/contract.ts leaves out: unusual listeners, and the wording of the log. */
 
 import { fetchBody, sendRequest } from '../clients/http.js'
 import { withTimeout } from '../harness/processes.js'
-import { fixture, type TestServer, withServer } from '../harness/test-server.js'
+import { fixture, socketPath, type TestServer, withServer } from '../harness/test-server.js'
 
 /** A step that used its whole time would outlast every timeout of these tests. */
 const app = (listener: string, options: object = {}) => ({
@@ -83,5 +83,83 @@ withServer(
     await served.server.reload()
     t.match(await served.event('gone'), { kid: 1, code: 0 })
     t.match(await served.logged(/^the program must end/), { cut: 1, drainStep: 'wait for work' })
+  },
+)
+
+/** Serves a row of the drain contract. */
+const contractRow = (ROW: string, LISTENER = '') => ({
+  app: fixture('drain/app.js'),
+  env: { ROW, LISTENER },
+  kids: 1,
+  stopTimeout: '10m',
+})
+
+async function holdConnection(served: TestServer) {
+  const client = served.client({ send: 'hello\n' })
+  await served.logged(/^holding/)
+  return client
+}
+
+withServer(
+  'stop: a chatty raw connection does not hold back the signal, and is still served after it',
+  contractRow('chatty connection', 'plain'),
+  async (t, served) => {
+    const client = await holdConnection(served)
+    const interval = setInterval(() => client.socket.write('ping\n'), 200)
+    t.teardown(() => clearInterval(interval))
+    const stopped = stop(served)
+    await served.logged(/^signalled/)
+    clearInterval(interval)
+    client.socket.end('bye\n')
+    t.match((await client.outcome).text, /bye\n$/)
+    await stopped
+  },
+)
+
+withServer(
+  "stop: a listener's timer that would force the exit keeps no quiet connection open",
+  contractRow('idle connection', 'forced'),
+  async (t, served) => {
+    await holdConnection(served)
+    await stop(served)
+    t.ok(await served.logged(/^saved/))
+  },
+)
+
+withServer(
+  'stop: closes a quiet connection on a Unix socket, which has no TCP_INFO',
+  (t) => ({ ...contractRow('idle connection'), listen: `unix:${socketPath(t)}` }),
+  async (t, served) => {
+    await holdConnection(served)
+    await stop(served)
+    t.match(served.seen('gone'), [{ code: 0 }])
+  },
+)
+
+const rawHandler = { handler: fixture('drain/handler.js'), env: { ROW: 'idle connection' } }
+
+withServer(
+  'stop: teardown runs although a client waits in the backlog for the only slot',
+  { ...rawHandler, kids: 1, stopTimeout: '9s', logs: [/out of time/], mayLog: [/slots/] },
+  async (t, served) => {
+    await holdConnection(served)
+    await served.client().connected
+    await stop(served)
+    t.ok(await served.logged(/^saved/))
+  },
+)
+
+withServer(
+  'single reload: the log names what holds the old kid, and advises no longer timeout',
+  {
+    ...rawHandler,
+    single: true,
+    leaveTimeout: '9s',
+    logs: [/"finish requests" is over; pending: an open connection$/],
+  },
+  async (t, served) => {
+    await holdConnection(served)
+    await served.server.reload()
+    t.ok(await served.logged(/^new clients wait .* held by: an open connection$/))
   },
 )

@@ -116,15 +116,7 @@ const backendByWork: Record<string, Server> = {
   'https download': secureService,
   http2: http2Service,
 }
-const timerWorkKinds = [
-  'timer',
-  'callback',
-  'promisified',
-  'scheduler',
-  'steps',
-  'sleep helper',
-  'debounce',
-]
+const timerWorkKinds = ['timer', 'callback', 'promisified', 'scheduler', 'sleep helper', 'debounce']
 /** These are also tested in a stop. */
 const ordinaryWorkKinds = [
   'worker thread',
@@ -133,8 +125,6 @@ const ordinaryWorkKinds = [
   'file stream',
   'udp send',
   'dns query',
-  'batch',
-  'cleared debounce',
   'a function named schedulePing',
 ]
 const otherWorkKinds = ['file', 'child process', 'unix socket', ...ordinaryWorkKinds]
@@ -181,26 +171,9 @@ withBackgroundWork(
   },
 )
 
-withBackgroundWork('reload: the old kid waits for a timer of 3 s', {}, async (t, served, done) => {
-  await fetchBody(served, '/long%20timer')
-  await served.server.reload()
-  await served.event('gone')
-  t.same(await done(), ['long timer'])
-})
-
 const cutTimer = /^the program must end although .*: a timer$/
 
-withBackgroundWork(
-  'stop: cuts off a forgotten timer and logs it',
-  { logs: [cutTimer] },
-  async (t, served, done) => {
-    await fetchBody(served, '/forgotten%20timer')
-    t.same(await done(), [])
-  },
-)
-
 for (const [title, options] of [
-  ['with reloadStep 0', { reloadStep: 0, logs: [cutTimer] }],
   ['if it is due after leaveTimeout', { leaveTimeout: 100_000, logs: [cutTimer] }],
   ['with waitForWork off', { waitForWork: 'off' }],
 ] as const) {

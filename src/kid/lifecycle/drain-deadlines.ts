@@ -6,6 +6,12 @@ import type { KidSettings } from '../../protocol/kid-settings.js'
 const maxSignalListenerReserveMs = 5_000
 /** Teardown has at least this long, or a tenth of the timeout. */
 const maxTeardownReserveMs = 500
+/** Shutdown code that waits for the last connection has this long, or a quarter of the timeout. */
+const maxCleanupReserveMs = 3_000
+/** Without such code, the exit itself has this long, or a tenth of the timeout. */
+const maxExitReserveMs = 1_000
+/** How long raw connections may delay the signal if the exit is being waited for. */
+const urgentRawTimeoutMs = 5_000
 /** How long work may delay an exit that is being waited for. `docker stop` allows 10 s in total. */
 const urgentWorkTimeoutMs = 3_000
 /** Timers and threads from the startup get this long after the last client. */
@@ -16,11 +22,15 @@ const longPollGraceMs = 5_000
 export interface DrainInputs {
   readonly startedAt: number
   readonly lastResponseAt: number
+  /** When a raw connection was last active, or has closed. */
+  readonly lastRawActivityAt: number
   /** When the parent kills the kid, and the value of the option that sets it. */
   readonly killDeadline: number
   readonly timeoutMs: number
   /** Whether somebody waits for the exit: in a stop, and with `reloadStep: 0`. */
   readonly isExitUrgent: boolean
+  /** Whether there is a SIGTERM listener, a `teardown` or an app to close. */
+  readonly hasShutdownCode: boolean
   readonly waitForWork: KidSettings['waitForWork']
 }
 
@@ -31,8 +41,12 @@ export interface DrainDeadlines {
   readonly timersDeadline: number
   /** Long polls are not closed before then. */
   readonly longPollsDeadline: number
+  /** Raw connections, and the work that follows them, delay the signal until then. */
+  readonly rawDeadline: number
   /** The latest time for the signal, whatever is open, and for work without a listener. */
   readonly signalDeadline: number
+  /** Whatever is still open is closed. */
+  readonly closeDeadline: number
   /** The end of the listener's time. */
   readonly exitDeadline: number
 }
@@ -42,12 +56,21 @@ export function computeDrainDeadlines(facts: DrainInputs): DrainDeadlines {
   const signalDeadline = killDeadline - signalListenerReserveMs(timeoutMs)
   const defaultWorkMs = isExitUrgent ? urgentWorkTimeoutMs : timeoutMs / 2
   const workMs = typeof waitForWork === 'number' ? waitForWork : defaultWorkMs
-  const workDeadline = Math.min(signalDeadline, lastResponseAt + workMs)
+  const rawDeadline = isExitUrgent
+    ? Math.min(signalDeadline, startedAt + urgentRawTimeoutMs)
+    : signalDeadline
+  const responseWorkEndsAt = Math.min(signalDeadline, lastResponseAt + workMs)
+  const rawWorkEndsAt = Math.min(signalDeadline, facts.lastRawActivityAt + workMs)
+  const closeReserveMs = facts.hasShutdownCode
+    ? Math.min(maxCleanupReserveMs, timeoutMs / 4)
+    : Math.min(maxExitReserveMs, timeoutMs / 10)
   return {
-    workDeadline,
-    timersDeadline: isExitUrgent ? workDeadline : signalDeadline,
+    workDeadline: Math.max(responseWorkEndsAt, Math.min(rawDeadline, rawWorkEndsAt)),
+    timersDeadline: isExitUrgent ? Math.max(responseWorkEndsAt, rawWorkEndsAt) : signalDeadline,
     longPollsDeadline: Math.min(signalDeadline, startedAt + (isExitUrgent ? 0 : longPollGraceMs)),
+    rawDeadline,
     signalDeadline,
+    closeDeadline: killDeadline - closeReserveMs,
     exitDeadline: killDeadline - Math.min(maxTeardownReserveMs, timeoutMs / 10),
   }
 }

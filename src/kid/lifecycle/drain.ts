@@ -2,10 +2,8 @@
 
 import { exitCodes } from '../../common/errors.js'
 import type { LogEvent } from '../../common/log-events.js'
-import { extendDrainDeadline } from '../../protocol/drain-deadline.js'
+import { blocksClientsInDrain, extendDrainDeadline } from '../../protocol/drain-deadline.js'
 import type { Connection } from '../runtime/loop/connection.js'
-import type { Connections } from '../runtime/loop/connections.js'
-import type { DetachedConnections } from '../runtime/loop/detached.js'
 import type { Loop } from '../runtime/loop/loop.js'
 import type { KidStartupInfo } from '../runtime/loop/startup-info.js'
 import {
@@ -14,15 +12,17 @@ import {
   type DrainDeadlines,
   signalListenerReserveMs,
 } from './drain-deadlines.js'
-import type { AppWork, KidFeature, KidService } from './feature.js'
+import { type ConnectionHolder, DrainingConnections } from './draining-connections.js'
+import type { AppWork, KidFeature, KidService, PendingWorkScope } from './feature.js'
 import { ShutdownSignal, type SignalledKid } from './shutdown-signal.js'
 import { StreamCloser } from './stream-closer.js'
 import {
   canFinishInTime,
   type DrainStep,
-  describePendingCount,
   isAwaitedWork,
+  isRequestWork,
   logBackgroundWork,
+  logBlockedReplacement,
   logUnfinishedWork,
   type PendingItem,
 } from './unfinished-work.js'
@@ -32,18 +32,19 @@ const pollIntervalMs = 50
 /** How long teardown may take after a quick stop. The parent kills the kid soon after that. */
 const quickTeardownMs = 500
 
-/** A handler's detached connections are asked to close within this share of the timeout. */
-const detachedCloseTimeShare = 0.5
+/** Clients that cannot reconnect before the exit gain nothing from being closed more slowly. */
+const blockingCloseSpreadMs = 1_000
+
+/** How often a kid that keeps new clients waiting logs what holds it. */
+const blockingLogIntervalMs = 4_000
 
 /** How long the app may send final messages on its streams before the kid starts to close them. */
 const streamCloseGraceMs = 1_000
 
 /** What the sequence needs of its kid. `KidProcess` documents the members. */
-interface DrainableKid extends SignalledKid {
+interface DrainableKid extends SignalledKid, ConnectionHolder {
   readonly startupInfo: KidStartupInfo
   readonly loop: Loop
-  readonly connections: Connections
-  readonly detached: DetachedConnections
   readonly features: readonly KidFeature[]
   readonly service: KidService | undefined
   readonly isSetUp: boolean
@@ -56,13 +57,18 @@ interface DrainableKid extends SignalledKid {
   runAndLogErrors(event: LogEvent, failure: string, action: () => unknown): Promise<void>
 }
 
+/** The deadlines that can limit a wait for work. */
+type WorkLimit = 'workDeadline' | 'timersDeadline' | 'closeDeadline' | 'exitDeadline'
+
 export class DrainSequence {
   /** The app's listeners for SIGTERM. */
   readonly shutdownSignal: ShutdownSignal
   /** Whether the whole server is stopping. */
   isStopping = false
   readonly #kid: DrainableKid
+  readonly #connections: DrainingConnections
   readonly #streamCloser = new StreamCloser()
+  readonly #quietCloser = new StreamCloser()
   /** `teardown` also ends a sequence that a quick stop has overtaken. */
   #phase: 'serving' | 'draining' | 'signalled' | 'teardown' = 'serving'
   #startedAt = 0
@@ -72,17 +78,25 @@ export class DrainSequence {
   #stopBy = Number.POSITIVE_INFINITY
   /** The time of the last response, or the start of the drain if that is later. */
   #lastResponseAt = 0
+  #lastRawActivityAt = 0
+  #hasRawConnections = false
   /** When the kid last served a client, which may be long before the drain. */
   #lastClientAt = Number.NEGATIVE_INFINITY
   /** From this time on, each poll closes some of the streams of an app that was signalled. */
   #closeStreamsAt = Number.POSITIVE_INFINITY
-  /** The work that was still pending when it could delay the signal no longer. */
-  #unfinishedWork: PendingItem[] = []
+  /** Set when the last connections were cut: until when their handlers may clean up. */
+  #cleanupDeadline: number | undefined
+  #nextBlockingLogAt = 0
+  /** The app's pending work at the last poll. */
+  #work: PendingItem[] = []
+  /** Whether the signal came before requests or their work had ended, and that is not logged yet. */
+  #isSignalEarly = false
   /** Ends the current pause. */
   #endPause: (() => void) | undefined
 
   constructor(kid: DrainableKid) {
     this.#kid = kid
+    this.#connections = new DrainingConnections(kid, () => this.#isExitUrgent)
     this.shutdownSignal = new ShutdownSignal(kid, () => this.pollNow())
   }
 
@@ -96,15 +110,43 @@ export class DrainSequence {
 
   /** The limits of the steps. They move, so read them at each poll. */
   get deadlines(): DrainDeadlines {
-    const { settings } = this.#kid.startupInfo
+    const { startupInfo, service, isInClusterUnit } = this.#kid
+    const { settings } = startupInfo
+    const hasHooks = (service?.end ?? service?.hooks?.teardown) !== undefined
     return computeDrainDeadlines({
       startedAt: this.#startedAt,
       lastResponseAt: this.#lastResponseAt,
+      lastRawActivityAt: this.#lastRawActivityAt,
       killDeadline: this.#killDeadline,
       timeoutMs: settings[this.#timeoutOption],
-      isExitUrgent: this.isStopping || settings.reloadStep === 0,
+      isExitUrgent: this.#isExitUrgent,
+      hasShutdownCode: hasHooks || isInClusterUnit || this.shutdownSignal.hasListeners,
       waitForWork: settings.waitForWork,
     })
+  }
+
+  /** Whether somebody waits for the exit. */
+  get #isExitUrgent(): boolean {
+    return this.isStopping || this.#kid.startupInfo.settings.reloadStep === 0
+  }
+
+  /** Whether nobody serves new clients until this kid has exited. */
+  get #isBlockingClients(): boolean {
+    return !this.isStopping && blocksClientsInDrain(this.#kid.startupInfo.settings)
+  }
+
+  /** The time over which long-lived connections are closed. */
+  get #closeSpreadMs(): number {
+    const halfOfTimeLeftMs = (this.#killDeadline - performance.now()) / 2
+    return Math.min(halfOfTimeLeftMs, this.#isBlockingClients ? blockingCloseSpreadMs : Infinity)
+  }
+
+  /** Whether there are raw connections, and those that are quiet are closed when no work is left. */
+  get #isClosingRaw(): boolean {
+    if (!this.#hasRawConnections || this.#appWork === undefined) return false
+    return this.#isAppHandlingShutdown
+      ? performance.now() >= this.#closeStreamsAt
+      : this.#isExitUrgent
   }
 
   /** Whether the app gets a signal, or a message within its unit, and so ends by itself. */
@@ -128,8 +170,7 @@ export class DrainSequence {
     const { stopTimeout } = this.#kid.startupInfo.settings
     this.#stopBy = performance.now() + stopTimeout
     this.#killDeadline = Math.min(this.#killDeadline, this.#stopBy)
-    if (this.hasStarted)
-      this.#kid.detached.terminateAll('drain', stopTimeout * detachedCloseTimeShare)
+    if (this.hasStarted) this.#kid.detached.terminateAll('drain', this.#closeSpreadMs)
   }
 
   /** A quick stop: drops all connections, and skips every step but teardown. */
@@ -166,18 +207,21 @@ export class DrainSequence {
    * at any time, and its `server.close()` would wait for the streams forever.
    */
   onSignal(): void {
-    const { workDeadline, signalDeadline } = this.deadlines
-    this.#logUnfinishedWork(
-      'wait for work',
-      this.#unfinishedWork.splice(0),
-      workDeadline < signalDeadline,
-    )
-    this.#closeStreamsAt = Math.min(this.#closeStreamsAt, performance.now() + streamCloseGraceMs)
+    if (this.#closeStreamsAt !== Number.POSITIVE_INFINITY) return
+    this.#isSignalEarly =
+      this.#work.some(isRequestWork) || this.#connections.describeResponses().length > 0
+    // A worker without a listener dies of its primary's signal, and so has no `exit` event.
+    if (this.shutdownSignal.hasListeners) process.once('exit', () => this.#logLeftovers())
+    else this.#logLeftovers()
+    this.#closeStreamsAt = performance.now() + streamCloseGraceMs
   }
 
   /** Polls until a condition holds. */
   async waitUntil(isDone: () => boolean): Promise<void> {
-    for (this.#onPoll(); !isDone(); this.#onPoll()) await this.#sleepUntilNextPoll()
+    for (this.#onPoll(); !isDone(); this.#onPoll())
+      await (this.#isClosingRaw
+        ? this.#pollPendingWork('exitDeadline')
+        : this.#sleepUntilNextPoll())
   }
 
   async #runSteps(): Promise<void> {
@@ -188,11 +232,7 @@ export class DrainSequence {
     if (!this.#isAppHandlingShutdown) await this.#closeStreamsAndFinishWork()
     // A quick stop has destroyed the connections, which must not look like the end of a step.
     if (this.#isTearingDown) return
-    await kid.runAndLogErrors(
-      'preforkd.shutdown.close_failed',
-      'the end of the app failed: closing the app threw an error',
-      () => kid.service?.end?.(),
-    )
+    if (kid.service?.end !== undefined) await this.#closeApp()
     if (this.shutdownSignal.hasListeners && !this.#isTearingDown) await this.#signalApp()
     await this.#tearDown(false)
   }
@@ -203,18 +243,20 @@ export class DrainSequence {
     this.#phase = 'draining'
     this.#startedAt = performance.now()
     this.#lastResponseAt = this.#startedAt
+    this.#nextBlockingLogAt = this.#startedAt + blockingLogIntervalMs
     if (this.#hasConnections) this.#lastClientAt = this.#startedAt
     this.#killDeadline = Math.min(this.#killDeadline, this.#startedAt + timeoutMs)
     this.#kid.stopAccepting()
-    this.#kid.detached.terminateAll(reason, timeoutMs * detachedCloseTimeShare)
+    this.#kid.detached.terminateAll(reason, this.#closeSpreadMs)
   }
 
   /** Waits until no client waits for a response. */
   async #finishRequests(): Promise<void> {
-    const { connections } = this.#kid
-    const isFinished = (each: Connection) => this.isFinished(each)
+    const { openConnections } = this.#kid.connections
     await this.waitUntil(
-      () => connections.everyConnection(isFinished) || this.#isPastDeadline('signalDeadline'),
+      () =>
+        [...openConnections].every((each) => this.isFinished(each)) ||
+        this.#isPastDeadline('signalDeadline'),
     )
   }
 
@@ -223,22 +265,23 @@ export class DrainSequence {
    * quiet may still get a response, so it stays as long as possible if no listener is waiting.
    */
   isFinished(connection: Connection): boolean {
-    const { connections } = this.#kid
-    return this.#isAppHandlingShutdown
-      ? connections.isIdle(connection)
-      : connections.isStream(connection)
+    const connections = this.#connections
+    const isRaw = connections.isRaw(connection)
+    if (!this.#isAppHandlingShutdown)
+      return isRaw ? this.#isExitUrgent : connection.isOpen && connections.isStream(connection)
+    if (connection.isOpen && connections.isIdle(connection)) return true
+    return isRaw && this.#isPastDeadline('rawDeadline')
   }
 
   /** Delays the signal for the work that follows responses, such as mail and webhooks. */
   async #waitForWork(): Promise<void> {
     // A job has no responses. It is signalled at once, and finishes its work itself.
     if (!this.#kid.startupInfo.settings.hasClients && this.shutdownSignal.hasListeners) return
-    // Long polls may go on until the signal, and must not restart the wait for intervals.
-    const lastClientAt = this.#lastClientAt
+    // Long polls may go on until the signal, and must not restart the wait for loops.
+    const lastClientAt = this.#findLastClientAt()
     let work: PendingItem[]
     do work = await this.#pollPendingWork('workDeadline', lastClientAt)
     while (work.some(canFinishInTime) && !this.#isPastDeadline('workDeadline'))
-    if (this.shutdownSignal.receivedAt === undefined) this.#unfinishedWork = work
   }
 
   /** The processes of a unit exit in a fixed order. */
@@ -258,7 +301,7 @@ export class DrainSequence {
    * all the time. The streams of sessions stay open meanwhile, because they carry its results.
    */
   async #closeStreamsAndFinishWork(): Promise<void> {
-    const { connections, detached, runsApp } = this.#kid
+    const { detached, runsApp } = this.#kid
     let work: PendingItem[]
     for (;;) {
       // Closing a connection may start more work, so only a poll after the last one counts.
@@ -271,10 +314,10 @@ export class DrainSequence {
       const isWorking = hasTime && work.some(isAwaitedWork)
       const streams = isWorking
         ? []
-        : connections.eventStreams(this.#isPastDeadline('longPollsDeadline'))
+        : this.#connections.listStreams(this.#isPastDeadline('longPollsDeadline'))
       this.#streamCloser.closeDueConnections(
         runsApp ? [...detached.allConnections, ...streams] : streams,
-        this.#killDeadline,
+        this.#closeSpreadMs,
       )
       if (this.#appWork === undefined && this.#hasConnections) await this.#sleepUntilNextPoll()
     }
@@ -287,36 +330,57 @@ export class DrainSequence {
     this.#logBackgroundWork(work.filter(({ isBackground }) => isBackground))
   }
 
+  /** Shuts down the app behind an HTTP handler. Teardown must run even if that never ends. */
+  async #closeApp(): Promise<void> {
+    let isClosed = false
+    void this.#kid
+      .runAndLogErrors(
+        'preforkd.shutdown.close_failed',
+        'the end of the app failed: closing the app threw an error',
+        () => this.#kid.service?.end?.(),
+      )
+      .then(() => {
+        isClosed = true
+        this.pollNow()
+      })
+    await this.waitUntil(() => isClosed || this.#isPastDeadline('exitDeadline'))
+    if (!isClosed)
+      this.#logUnfinishedWork('signal the app', [{ description: "the app's close()", count: 1 }])
+  }
+
   /** Calls the app's listeners, and gives them all the time that is left. */
   async #signalApp(): Promise<void> {
     const { shutdownSignal } = this
     const kid = this.#kid
-    this.#logUnfinishedWork(
-      'finish requests',
-      shutdownSignal.receivedAt === undefined ? this.#openResponses : [],
-    )
     this.#phase = 'signalled'
     // Otherwise the event loop would never be seen to be empty.
     kid.loop.commandWatcher.unref()
     this.onSignal()
-    const signalledAt = shutdownSignal.callListeners()
-    // What the listener waits for may not show, such as the next tick of an interval.
+    const signalledAt = shutdownSignal.receivedAt ?? performance.now()
+    void this.#checkWork(() => this.#appWork?.beforeListeners?.())
+    shutdownSignal.callListeners()
+    void this.#checkWork(() => this.#appWork?.afterListeners?.())
+    // What the listener waits for may not show, such as the next tick of an interval. A late signal
+    // leaves teardown half of the time.
+    const timeoutMs = kid.startupInfo.settings[this.#timeoutOption]
+    const hasTeardown = kid.service?.hooks?.teardown !== undefined
     const idleFrom =
-      signalledAt + signalListenerReserveMs(kid.startupInfo.settings[this.#timeoutOption])
+      signalledAt +
+      signalListenerReserveMs(hasTeardown ? this.#killDeadline - signalledAt : timeoutMs)
     const isOver = () => shutdownSignal.isDone || this.#isPastDeadline('exitDeadline')
     await this.waitUntil(() => isOver() || performance.now() >= idleFrom)
     let work: PendingItem[] = []
     let pending: PendingItem[] = []
     while (!shutdownSignal.isDone) {
+      const wasOpen = this.#hasConnections
       if (this.#appWork === undefined) await this.#sleepUntilNextPoll()
       work = await this.#pollPendingWork('exitDeadline')
       pending = [
         ...shutdownSignal.pendingItems,
         ...(kid.pendingWorkers?.() ?? []),
         ...work.filter(canFinishInTime),
-        ...this.#openConnections,
       ]
-      if (pending.length === 0 || isOver()) break
+      if ((pending.length === 0 && !wasOpen) || isOver()) break
     }
     kid.loop.commandWatcher.ref()
     if (!shutdownSignal.isDone) {
@@ -325,6 +389,7 @@ export class DrainSequence {
     }
     // A listener that is done may have left connections open.
     await this.waitUntil(() => !this.#hasConnections)
+    if (shutdownSignal.isDone || pending.length === 0) this.#logLeftovers()
   }
 
   async #tearDown(isQuickStop: boolean): Promise<void> {
@@ -353,7 +418,7 @@ export class DrainSequence {
 
   /** What every poll does, in every step. */
   #onPoll(): void {
-    const { connections, detached, loop, startupInfo } = this.#kid
+    const { connections, loop, startupInfo } = this.#kid
     const now = performance.now()
     this.#killDeadline = extendDrainDeadline({
       startedAt: this.#startedAt,
@@ -363,13 +428,38 @@ export class DrainSequence {
       stopBy: this.#stopBy,
     })
     connections.parking.pollDrain()
-    const isServed = (each: Connection) => each.runningWork === 0 || connections.isIdle(each)
-    if (!connections.everyConnection(isServed)) this.onResponse()
+    this.#recordActivity(now)
     if (now >= this.#closeStreamsAt)
-      this.#streamCloser.closeDueConnections(
-        [...detached.allConnections, ...connections.longLivedConnections()],
-        this.#killDeadline,
-      )
+      this.#streamCloser.closeDueConnections(this.#connections.endless, this.#closeSpreadMs)
+    if (this.#cleanupDeadline === undefined && this.#isPastDeadline('closeDeadline'))
+      this.#cutConnections(now)
+    if (this.#isBlockingClients && now >= this.#nextBlockingLogAt) this.#logBlocking(now)
+  }
+
+  #recordActivity(now: number): void {
+    const connections = this.#connections
+    const hadRawConnections = this.#hasRawConnections
+    this.#hasRawConnections = connections.hasRaw
+    if (connections.hasActive('response')) this.onResponse()
+    if (connections.hasActive('raw')) this.#lastRawActivityAt = now
+    // The end of a connection may start work too, such as saving a session.
+    if (hadRawConnections && !this.#hasRawConnections) {
+      this.#lastRawActivityAt = now
+      this.#lastClientAt = now
+    }
+  }
+
+  /** Costs a system call for each raw connection. */
+  #findLastClientAt(): number {
+    return Math.max(this.#lastClientAt, this.#connections.lastRawTrafficAt)
+  }
+
+  /** The parent would kill the kid with these connections, before its shutdown code has run. */
+  #cutConnections(now: number): void {
+    const open = this.#connections.describeOpen()
+    this.#cleanupDeadline = now + (this.#killDeadline - now) / 3
+    this.#connections.cutAll()
+    this.#logUnfinishedWork('finish requests', open)
   }
 
   /** Unref'd, because a process of a unit exits when its event loop is empty. */
@@ -381,49 +471,61 @@ export class DrainSequence {
   }
 
   /** Pauses and polls once, and returns the app's pending work. Does not pause without an app. */
-  async #pollPendingWork(
-    limit: 'workDeadline' | 'timersDeadline' | 'exitDeadline',
-    lastClientAt = this.#lastClientAt,
-  ): Promise<PendingItem[]> {
+  async #pollPendingWork(limit: WorkLimit, lastClientAt?: number): Promise<PendingItem[]> {
     let work: PendingItem[] = []
-    const timersDeadline = this.deadlines[limit]
-    const scope = {
-      timersDeadline,
-      lastClientAt,
-      backgroundDeadline: Math.min(timersDeadline, lastClientAt + backgroundGraceMs),
-      childrenStartedSince: 2 * this.#startedAt - this.deadlines.signalDeadline,
-      includesBackground: this.#phase === 'signalled',
+    const isClosingRaw = this.#isClosingRaw
+    const scope = isClosingRaw ? this.#rawConnectionScope : this.#scopeUntil(limit, lastClientAt)
+    await this.#checkWork(async () => {
+      work = (await this.#appWork?.poll(() => this.#sleepUntilNextPoll(), scope)) ?? []
+    })
+    this.#work = work
+    if (isClosingRaw) {
+      const quiet = work.some(isAwaitedWork) ? [] : this.#connections.quiet
+      this.#quietCloser.closeDueConnections(quiet, this.#closeSpreadMs)
     }
-    await this.#kid.runAndLogErrors(
-      'preforkd.shutdown.work_check_failed',
-      'the work of the program is not known: could not determine whether the app has pending work',
-      async () => {
-        work = (await this.#appWork?.poll(() => this.#sleepUntilNextPoll(), scope)) ?? []
-      },
-    )
     this.#onPoll()
     return work
+  }
+
+  /** Calls `action` at once. Its failure must not end the drain. */
+  #checkWork(action: () => unknown): Promise<void> {
+    return this.#kid.runAndLogErrors(
+      'preforkd.shutdown.work_check_failed',
+      'the work of the program is not known: could not determine whether the app has pending work',
+      action,
+    )
+  }
+
+  #scopeUntil(limit: WorkLimit, lastClientAt = this.#findLastClientAt()): PendingWorkScope {
+    const { [limit]: timersDeadline, signalDeadline } = this.deadlines
+    const graceMs = Math.min(backgroundGraceMs, timersDeadline - this.#lastResponseAt)
+    return {
+      timersDeadline,
+      lastClientAt,
+      backgroundDeadline: lastClientAt + graceMs,
+      // A listener can flush its own data, and the wait would start a job that the signal cuts.
+      flushGraceMs: this.shutdownSignal.hasListeners ? 0 : graceMs,
+      childrenStartedSince: 2 * this.#startedAt - signalDeadline,
+      includesBackground: this.#phase === 'signalled',
+    }
+  }
+
+  /** Any work that can end in time may be the result that a quiet client waits for. */
+  get #rawConnectionScope(): PendingWorkScope {
+    return {
+      ...this.#scopeUntil('closeDeadline'),
+      childrenStartedSince: 0,
+      includesBackground: false,
+    }
   }
 
   get #appWork(): AppWork | undefined {
     return this.#kid.service?.pendingWork?.(this.#phase === 'signalled')
   }
 
+  /** A handler may never finish with a connection that was cut, so that counts only for a while. */
   get #hasConnections(): boolean {
-    return this.#kid.connections.openConnections.size + this.#kid.detached.count > 0
-  }
-
-  get #openConnections(): PendingItem[] {
-    const count = this.#kid.connections.openConnections.size + this.#kid.detached.count
-    return describePendingCount(count, 'an open connection', 'open connections')
-  }
-
-  get #openResponses(): PendingItem[] {
-    return describePendingCount(
-      this.#kid.connections.countUnansweredClients(),
-      'a response',
-      'responses',
-    )
+    return this.#connections.count > 0 && performance.now() < (this.#cleanupDeadline ?? Infinity)
   }
 
   get #timeoutOption(): 'stopTimeout' | 'leaveTimeout' {
@@ -434,15 +536,34 @@ export class DrainSequence {
     return performance.now() >= this.deadlines[limit]
   }
 
+  /** Logs what the app's listener has neither finished nor cancelled. */
+  #logLeftovers(): void {
+    if (!this.#isSignalEarly || this.#isTearingDown) return
+    this.#isSignalEarly = false
+    const { workDeadline, signalDeadline } = this.deadlines
+    const scope = { ...this.#scopeUntil('workDeadline'), includesBackground: false }
+    if (this.#cleanupDeadline === undefined)
+      this.#logUnfinishedWork('finish requests', this.#connections.describeResponses())
+    void this.#checkWork(() => {
+      const work = this.#appWork?.listLeftovers?.(scope) ?? []
+      this.#logUnfinishedWork('wait for work', work, workDeadline < signalDeadline)
+    })
+  }
+
+  #logBlocking(now: number): void {
+    this.#nextBlockingLogAt = now + blockingLogIntervalMs
+    const pending = [...this.#connections.describeOpen(), ...this.#work.filter(canFinishInTime)]
+    if (pending.length === 0) pending.push({ description: "the app's shutdown code", count: 1 })
+    logBlockedReplacement(this.#kid.handle.log, pending)
+  }
+
   #logUnfinishedWork(step: DrainStep, pending: readonly PendingItem[], isWorkLimit = false): void {
-    const known = pending.filter(({ isUncertain, isBackground }) => !isUncertain && !isBackground)
+    const known = pending.filter(isRequestWork)
     if (known.length === 0 || this.#isTearingDown) return
-    logUnfinishedWork(
-      this.#kid.handle.log,
-      step,
-      known,
-      isWorkLimit ? 'waitForWork' : this.#timeoutOption,
-    )
+    const option = isWorkLimit ? 'waitForWork' : this.#timeoutOption
+    // More time would make the outage longer.
+    const advice = this.#isBlockingClients ? undefined : option
+    logUnfinishedWork(this.#kid.handle.log, step, known, advice)
   }
 
   #logBackgroundWork(pending: readonly PendingItem[]): void {

@@ -76,8 +76,10 @@ export interface PendingWorkScope {
   readonly timersDeadline: number
   /** When the kid last served a client, also before the drain. -Infinity if it never did. */
   readonly lastClientAt: number
-  /** Background work is waited for until then, because a client may have given it data. */
+  /** A thread from the startup is waited for until then: a client may have given it data. */
   readonly backgroundDeadline: number
+  /** How long an interval or a loop may take to flush such data. */
+  readonly flushGraceMs: number
   /** A child process that was started earlier is a long-lived helper. */
   readonly childrenStartedSince: number
   /** Whether the work that began before the first client counts too. */
@@ -87,4 +89,9 @@ export interface PendingWorkScope {
 export interface AppWork {
   /** Calls `pause`, during which it watches for computations. Then lists what is pending. */
   poll(pause: () => Promise<void>, scope: PendingWorkScope): Promise<PendingItem[]>
+  /** Called around the app's SIGTERM listeners, to tell their work from that of requests. */
+  beforeListeners?(): void
+  afterListeners?(): void
+  /** The work that was pending before the signal, and still is. Can be called during the exit. */
+  listLeftovers?(scope: PendingWorkScope): PendingItem[]
 }

@@ -59,12 +59,12 @@ export class ShutdownSignal {
     ]
   }
 
-  /** Calls the listeners, unless a real signal has done so. Returns when they were called. */
-  callListeners(): number {
+  /** Calls the listeners, unless a real signal has done so. */
+  callListeners(): void {
     void waitForEmptyLoop().then(this.#markDone)
-    if (this.receivedAt !== undefined) return this.receivedAt
+    if (this.receivedAt !== undefined) return
     const [signal, kidListener] = this.#chooseSignal
-    const receivedAt = this.#markReceived()
+    this.#markReceived()
     // Libraries such as signal-exit do nothing unless their listener is the only one.
     process.off(signal, kidListener)
     // A library may remove the last listener and signal itself to kill the process. But teardown
@@ -86,7 +86,6 @@ export class ShutdownSignal {
       this.#markDone()
     }
     process.on(signal, this.#markDone)
-    return receivedAt
   }
 
   /** pm2 stops apps with SIGINT, so one that was written for pm2 may listen only for that. */
@@ -95,10 +94,9 @@ export class ShutdownSignal {
     return expectsSigint ? ['SIGINT', ignoreSignal] : ['SIGTERM', this.onSigterm]
   }
 
-  #markReceived(): number {
+  #markReceived(): void {
     if (this.receivedAt === undefined) this.#timerCountBeforeSignal = countTimers()
     this.receivedAt ??= performance.now()
-    return this.receivedAt
   }
 
   #trackListenerResult(result: unknown): void {

@@ -8,6 +8,8 @@ export type DrainStep = 'finish requests' | 'wait for work' | 'signal the app'
 export interface PendingItem {
   readonly description: string
   readonly count: number
+  /** The description of a single one, if the description depends on the count. */
+  readonly kind?: string
   /** It cannot finish in time, so it is logged but not waited for. */
   readonly isDueAfterDeadline?: boolean
   /** It belongs to no request. It keeps no stream open, and its end is no reason for a warning. */
@@ -25,20 +27,31 @@ export function isAwaitedWork(item: PendingItem): boolean {
   return canFinishInTime(item) && item.isBackground !== true
 }
 
-/** Describes `count` things of one kind. Empty if there are none. */
-export function describePendingCount(count: number, one: string, many: string): PendingItem[] {
-  return count === 0 ? [] : [{ description: count === 1 ? one : `${count} ${many}`, count }]
+/** Whether its loss deserves a warning. */
+export function isRequestWork({ isUncertain, isBackground }: PendingItem): boolean {
+  return !isUncertain && !isBackground
 }
 
-/** The parent finds these lines by their fields, for `preforkd stop` and `reload`. */
+/** Describes `count` things of one kind. Empty if there are none. */
+export function describePendingCount(count: number, one: string, many: string): PendingItem[] {
+  return count === 0
+    ? []
+    : [{ description: count === 1 ? one : `${count} ${many}`, count, kind: one }]
+}
+
+/**
+ * The parent finds these lines by their fields, for `preforkd stop` and `reload`. `option` is the
+ * one to raise, if that is good advice.
+ */
 export function logUnfinishedWork(
   log: EventLogger,
   drainStep: DrainStep,
   pending: readonly PendingItem[],
-  option: string,
+  option: string | undefined,
 ): void {
   const cut = pending.reduce((sum, { count }) => sum + count, 0)
-  const details = `step "${drainStep}" is over (${option} gives more time); pending: ${listNames(pending)}`
+  const advice = option === undefined ? '' : ` (${option} gives more time)`
+  const details = `step "${drainStep}" is over${advice}; pending: ${listNames(pending)}`
   if (drainStep === 'wait for work') {
     log.warn(
       { event: 'preforkd.shutdown.work_unfinished', cut, drainStep },
@@ -56,6 +69,14 @@ export function logBackgroundWork(log: EventLogger, pending: readonly PendingIte
   log.info(
     { event: 'preforkd.shutdown.background_ended' },
     `background work ends with the kid: ${listNames(pending)}`,
+  )
+}
+
+/** Logs what holds a kid whose replacement cannot start beside it. */
+export function logBlockedReplacement(log: EventLogger, pending: readonly PendingItem[]): void {
+  log.info(
+    { event: 'preforkd.shutdown.clients_waiting' },
+    `new clients wait until this kid has exited; it is held by: ${listNames(pending)}`,
   )
 }
 

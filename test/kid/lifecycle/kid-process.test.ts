@@ -277,7 +277,7 @@ const programCases: Record<string, [KidOptions, string[]]> = {
     ['end', 'SIGTERM', 'done 1 1'],
   ],
   'a busy connection delays the signal until its time': [
-    { settings: { leaveTimeout: 20, logLevel: 'error' } },
+    { settings: { leaveTimeout: 6_000 } },
     ['end', 'SIGTERM', 'done 1 1'],
   ],
   'a detached connection does not delay the signal': [
@@ -311,7 +311,9 @@ test('app drain: its deadline moves while its queue shrinks', async (t) => {
   })
   await kid.accept()
   kid.send('leave')
-  t.strictSame(await kid.readUntil('SIGTERM'), ['end', 'SIGTERM with an empty queue: true'])
+  // The connection may be cut in the same poll.
+  const lines = (await kid.readUntil('SIGTERM')).filter((line) => !line.startsWith('cut'))
+  t.strictSame(lines, ['end', 'SIGTERM with an empty queue: true'])
 })
 
 test('app drain: a cluster unit ends first, and then its detached connections are dropped', async (t) => {

@@ -93,6 +93,7 @@ export class Connection implements scheduler.ConnectionRecord, Slot, ConnectionE
   #endStatus: scheduler.EndStatus['type'] = 'done'
   /** Set if the app was still working when the client disconnected. Completion waits for it. */
   #abandonedWork: AbandonedWork | undefined
+  #mayWaitForApp = true
   /** The socket closed while completion was waiting for the app. */
   #hasClosed = false
   #clientGoneController: AbortController | undefined
@@ -218,6 +219,12 @@ export class Connection implements scheduler.ConnectionRecord, Slot, ConnectionE
     this.#owner.loop.dispatch({ type: 'detach', connection: this })
   }
 
+  /** Closes the connection, and does not wait for the app to end its response. */
+  destroy(): void {
+    this.#mayWaitForApp = false
+    this.servedConnection?.destroy()
+  }
+
   markCut(): void {
     this.#endStatus = 'cut'
   }
@@ -287,7 +294,8 @@ export class Connection implements scheduler.ConnectionRecord, Slot, ConnectionE
   complete(): void {
     if (this.#phase === 'complete' || this.#phase === 'closed') return
     if (this.#abandonedWork?.hasEnded === false) return
-    if (this.#abandonedWork === undefined && this.activity?.isAppWorking(false)) {
+    if (this.#mayWaitForApp && this.activity?.isAppWorking(false)) {
+      this.#mayWaitForApp = false
       this.#waitForAppWork(this.activity)
       return
     }

@@ -37,6 +37,8 @@ export class Connections implements ConnectionOwner {
   serve: Serve | undefined
   /** Set by sticky sessions: whether a connection only waits for the events of a session. */
   sessionStreamOf: (connection: Connection) => 'long poll' | 'stream' | undefined = () => undefined
+  /** Set by sticky sessions: whether a connection carries a request that they track. */
+  hasSessionRequest: (connection: Connection) => boolean = () => false
   readonly #handleDependencies: KidHandleDependencies
   readonly #detachedConnections: DetachedConnections
   /** How many connections fit within the descriptor limit. */
@@ -108,36 +110,6 @@ export class Connections implements ConnectionOwner {
   /** Whether a connection is long-lived and its client is not waiting for a response. */
   isIdle(connection: Connection): boolean {
     return this.isStream(connection) || isIdle(connection, this.io)
-  }
-
-  /** The connections that are known to only wait for events. */
-  eventStreams(withLongPolls: boolean): ServedConnection[] {
-    return this.#selectConnections(
-      (each) =>
-        this.isStream(each) && (withLongPolls || this.sessionStreamOf(each) !== 'long poll'),
-    )
-  }
-
-  /** The connections that can be closed without cutting off a response that would end. */
-  longLivedConnections(): ServedConnection[] {
-    return this.#selectConnections((each) => {
-      if (this.isStream(each)) return true
-      const kind = each.activity?.responseKind()
-      return kind === undefined ? isIdle(each, this.io) : kind === 'events'
-    })
-  }
-
-  /** How many clients are waiting for a response. Those of server-sent events reconnect. */
-  countUnansweredClients(): number {
-    const isWaiting = (each: Connection) =>
-      !this.isIdle(each) && each.activity?.responseKind() !== 'events'
-    return this.#selectConnections((each) => each.runningWork > 0 && isWaiting(each)).length
-  }
-
-  #selectConnections(test: (connection: Connection) => boolean): ServedConnection[] {
-    return [...this.openConnections].flatMap((each) =>
-      each.isOpen && test(each) ? (each.servedConnection ?? []) : [],
-    )
   }
 
   /**

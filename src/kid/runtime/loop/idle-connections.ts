@@ -3,7 +3,7 @@
 import type { readTcpIdleTimes } from '../../../system/tcp-info.js'
 
 /** Pauses within a response are usually shorter than this. */
-const idleAfterMs = 5_000
+export const idleAfterMs = 5_000
 
 /**
  * Milliseconds since data was last sent and received, with a resolution of up to 10. Negative if

@@ -36,6 +36,7 @@ export class SessionDrain {
     this.#kid = kid
     this.#closeTunnelServer = closeTunnelServer
     kid.connections.parking.onDrainPoll(() => this.#onPoll())
+    kid.connections.hasSessionRequest = (connection) => this.#requestsBySlot.has(connection)
     kid.connections.sessionStreamOf = (connection) => {
       if (!this.#isClosed || !this.#hasOnlyStreams(connection)) return undefined
       return this.#hasOnlyMatchingRequests(connection, (each) => !each.isLongPoll)

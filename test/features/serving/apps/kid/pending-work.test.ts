@@ -36,9 +36,11 @@ const anyTime = {
   timersDeadline: never,
   lastClientAt: -never,
   backgroundDeadline: -never,
+  flushGraceMs: 0,
   childrenStartedSince: 0,
   includesBackground: false,
 }
+const noWork = { lastWorkAt: -never, lastRequestWorkAt: -never, firstPollAt: -never }
 const afterSignal = { ...anyTime, includesBackground: true }
 /** No other timer of this process has such a delay, and no test lasts that long. */
 const hourMs = 3_600_001
@@ -52,16 +54,16 @@ function watchTimers(t: Test, pending = new PendingTimers()) {
     controller.abort()
   })
   const keep = (timer: NodeJS.Timeout) => started[started.push(timer) - 1] as NodeJS.Timeout
-  const list = (scope = anyTime, lastWorkAt = never) =>
+  const list = (scope = anyTime, history = {}) =>
     pending
-      .listPending(scope, lastWorkAt)
+      .listPending(scope, { ...noWork, ...history })
       .map(
         ({ description, isDueAfterDeadline }) =>
           `${isDueAfterDeadline ? 'cuts' : 'awaits'} ${description}`,
       )
       .sort()
   const count = (scope = anyTime) =>
-    pending.listPending(scope, never).find(({ isBackground }) => !isBackground)?.count ?? 0
+    pending.listPending(scope, noWork).find(({ isBackground }) => !isBackground)?.count ?? 0
   return { pending, keep, list, count, signal: controller.signal }
 }
 
@@ -91,38 +93,47 @@ test('PendingTimers: awaits an interval that is due soon, until it has fired aft
   const { keep, list } = watchTimers(t)
   keep(setInterval(() => {}, hourMs))
   const now = performance.now()
-  const soon = { ...anyTime, backgroundDeadline: now + 2 * hourMs }
-  t.strictSame(list(soon, now), ['awaits an interval'])
-  t.strictSame(list(soon, now - 60_000), ['cuts an interval'])
-  t.strictSame(list({ ...anyTime, backgroundDeadline: now }, now), ['cuts an interval'])
+  const soon = { ...anyTime, lastClientAt: now - 60_000, flushGraceMs: 2 * hourMs }
+  t.strictSame(list(soon, { lastWorkAt: now }), ['awaits an interval'])
+  t.strictSame(list(soon), ['cuts an interval'])
+  t.strictSame(list({ ...soon, flushGraceMs: 0 }, { lastWorkAt: now }), ['cuts an interval'])
 })
 
-test('PendingTimers: a loop from the startup is awaited only until the background deadline', async (t) => {
+test('PendingTimers: a timer like one from the startup is a loop unless a request may have set it', async (t) => {
   const { pending, keep, list } = watchTimers(t)
-  let onFired = () => {}
-  const renew = (delayMs: number) => keep(setTimeout(() => onFired(), delayMs))
-  renew(1)
+  const renew = () => keep(setTimeout(() => 'tick', hourMs))
+  const first = renew()
   pending.markAsBackgroundWork()
-  await new Promise<void>((resolve) => (onFired = resolve))
-  const renewed = renew(hourMs)
-  t.strictSame(list(), ['cuts a timer from the startup'])
-  t.strictSame(list({ ...anyTime, backgroundDeadline: never }), ['awaits a timer from the startup'])
-  t.strictSame(list(afterSignal), ['awaits a timer'])
-  renew(hourMs)
-  t.strictSame(list(), ['awaits a timer', 'cuts a timer from the startup'])
-  clearTimeout(renewed)
-  t.strictSame(list(), ['awaits a timer'], 'once there were two, either may be the work')
+  clearTimeout(first)
+  const before = performance.now()
+  renew()
+  const now = performance.now()
+  const [work, loop] = ['awaits a timer', 'cuts a timer from the startup']
+  const flush = { flushGraceMs: 2 * hourMs }
+  // biome-ignore format: one per line
+  for (const [title, scope, history, expected] of [
+    ['no client', {}, {}, loop],
+    ['soon after a client', { lastClientAt: now - 2_000 }, {}, work],
+    ['long after a client', { lastClientAt: before - 6_000 }, {}, loop],
+    ['due too late', { lastClientAt: now, timersDeadline: now }, {}, loop],
+    ["during a request's work", {}, { lastRequestWorkAt: now }, work],
+    ['during other work', {}, { lastWorkAt: now }, loop],
+    ['before the drain, and due soon', flush, { firstPollAt: now }, 'awaits a timer from the startup'],
+    ['before the drain, and due later', {}, { firstPollAt: now }, loop],
+    ['during the drain', flush, { firstPollAt: before - 6_000 }, loop],
+    ['after the signal', afterSignal, {}, work],
+  ] as const)
+    t.strictSame(list({ ...anyTime, ...scope }, history), [expected], title)
 })
 
-test('PendingTimers: a timer from the startup is work once the app clears or refreshes it', async (t) => {
+test("PendingTimers: a timer of the SIGTERM listener is not a request's work", async (t) => {
   const { pending, keep, count } = watchTimers(t)
-  const debounce = () => keep(setTimeout(() => 'save', hourMs))
-  const [cleared, refreshed] = [debounce(), keep(setTimeout(() => 'send', hourMs))]
-  pending.markAsBackgroundWork()
-  await sleep(5)
-  const counts = [count(), refreshed.refresh() && count()]
-  clearTimeout(cleared)
-  t.strictSame([...counts, debounce() && count()], [0, 1, 2])
+  const start = () => keep(setTimeout(() => {}, hourMs))
+  start()
+  pending.beforeListeners()
+  start()
+  pending.afterListeners()
+  t.strictSame([count(), count(afterSignal)], [1, 2])
 })
 
 test('PendingTimers: without an inspector, counts the timers beyond those of the startup', async (t) => {

@@ -1,5 +1,6 @@
 /** Decides which timers of an app a draining kid waits for. Nothing here runs while it serves. */
 
+import { backgroundGraceMs } from '../../../../../kid/lifecycle/drain-deadlines.js'
 import type { PendingWorkScope } from '../../../../../kid/lifecycle/feature.js'
 import { countTimers } from '../../../../../kid/lifecycle/shutdown-signal.js'
 import {
@@ -31,6 +32,7 @@ const socketIoTimerPattern =
 const timerKinds = {
   due: { one: 'a timer', many: 'timers' },
   late: { one: 'a timer', many: 'timers', isDueAfterDeadline: true },
+  loopOrWork: { one: 'a timer', many: 'timers', isUncertain: true },
   dueLoop: { one: 'a timer from the startup', many: 'timers from the startup', isBackground: true },
   dueInterval: { one: 'an interval', many: 'intervals', isBackground: true },
   loop: {
@@ -44,18 +46,23 @@ const timerKinds = {
 
 type TimerKind = keyof typeof timerKinds
 
-interface StartupTimer {
-  readonly timer: Timer
-  readonly startedAt: number
-  readonly signature: string
+/** What the polls of a drain have seen. Each time is -Infinity if there is none. */
+export interface WorkHistory {
+  /** The first poll after any work has ended, which may have left data for an interval to flush. */
+  lastWorkAt: number
+  /** The same for work that has gone on without a break since the last client. */
+  lastRequestWorkAt: number
+  /** The first poll of a kid that has had a client. Work may have ended unseen until then. */
+  firstPollAt: number
 }
 
 export class PendingTimers {
   readonly #findLists: () => TimerLists | undefined
   #lists: TimerLists | 'unavailable' | undefined
-  #startupTimers: StartupTimer[] = []
-  /** The signatures that more timers have had than at startup. Any of them may be work. */
-  readonly #sharedSignatures = new Set<string>()
+  #startupSignatures = new Set<string>()
+  #timersBeforeSignal = new WeakSet<Timer>()
+  /** Set by the app's SIGTERM listeners, often to force an exit. They belong to no request. */
+  readonly #listenerTimers = new WeakSet<Timer>()
   /** Includes intervals. Used only if the timers cannot be listed. */
   #startupTimerCount = 0
 
@@ -66,28 +73,30 @@ export class PendingTimers {
   /** The timers that are pending now belong to no request. */
   markAsBackgroundWork(): void {
     this.#startupTimerCount = countTimers()
-    this.#startupTimers = []
-    if (this.#startupTimerCount === 0) return
-    for (const list of Object.values(this.#timerLists ?? {})) {
-      for (const timer of timersInList(list)) {
-        if (this.#startupTimers.length === maxCountedTimers) return
-        if (timer._repeat !== null) continue
-        this.#startupTimers.push({
-          timer,
-          startedAt: timer._idleStart,
-          signature: signatureOf(timer),
-        })
-      }
+    this.#startupSignatures = new Set()
+    let count = 0
+    for (const timer of this.#allTimers()) {
+      if (timer._repeat !== null) continue
+      this.#startupSignatures.add(signatureOf(timer))
+      if (++count === maxCountedTimers) return
     }
   }
 
-  /** An interval is waited for until it has fired after `lastWorkAt`. */
-  listPending(scope: PendingWorkScope, lastWorkAt: number): PendingItem[] {
+  beforeListeners(): void {
+    this.#timersBeforeSignal = new WeakSet(this.#allTimers())
+  }
+
+  afterListeners(): void {
+    for (const timer of this.#allTimers())
+      if (!this.#timersBeforeSignal.has(timer)) this.#listenerTimers.add(timer)
+  }
+
+  listPending(scope: PendingWorkScope, history: WorkHistory): PendingItem[] {
     const timerCount = countTimers()
     if (timerCount === 0) return []
     const lists = this.#timerLists
     const counts = lists
-      ? this.#countByKind(lists, scope, lastWorkAt)
+      ? this.#countByKind(lists, scope, history)
       : this.#countWithoutLists(timerCount, scope)
     return [...counts].flatMap(([kind, count]) => {
       const { one, many, ...flags } = timerKinds[kind]
@@ -98,26 +107,25 @@ export class PendingTimers {
 
   #countByKind(
     lists: TimerLists,
-    { timersDeadline, backgroundDeadline, includesBackground }: PendingWorkScope,
-    lastWorkAt: number,
+    scope: PendingWorkScope,
+    history: WorkHistory,
   ): Map<TimerKind, number> {
     const offsetMs = timerClockOffsetMs()
-    const loopCounts = includesBackground ? new Map<string, number>() : this.#countLoops()
+    const { timersDeadline, lastClientAt, flushGraceMs, includesBackground } = scope
     const kindOf = (timer: Timer): TimerKind | undefined => {
       const startedAt = timer._idleStart - offsetMs
       const dueAt = startedAt + timer._idleTimeout
       if (timer._repeat !== null) {
-        const hasFired = startedAt > lastWorkAt + clockErrorMs
-        const isAwaited = !hasFired && !includesBackground && dueAt <= backgroundDeadline
+        const hasFired = startedAt > Math.max(lastClientAt, history.lastWorkAt) + clockErrorMs
+        const isAwaited = !hasFired && !includesBackground && dueAt <= lastClientAt + flushGraceMs
         return isAwaited ? 'dueInterval' : 'interval'
       }
       const signature = signatureOf(timer)
       if (socketIoTimerPattern.test(signature)) return undefined
-      const loopCount = loopCounts.get(signature) ?? 0
-      if (loopCount === 0 && loopCounts.has(signature)) this.#sharedSignatures.add(signature)
-      if (loopCount === 0) return dueAt <= timersDeadline ? 'due' : 'late'
-      loopCounts.set(signature, loopCount - 1)
-      return dueAt <= backgroundDeadline ? 'dueLoop' : 'loop'
+      if (!includesBackground && this.#listenerTimers.has(timer)) return undefined
+      if (!includesBackground && this.#startupSignatures.has(signature))
+        return classifyStartupTimer(startedAt - clockErrorMs, dueAt, scope, history)
+      return dueAt <= timersDeadline ? 'due' : 'late'
     }
     const counts = new Map<TimerKind, number>()
     for (const list of Object.values(lists)) {
@@ -127,24 +135,15 @@ export class PendingTimers {
         const count = counts.get(kind) ?? 0
         if (count < maxCountedTimers) counts.set(kind, count + 1)
         // The rest of the list is due even later.
-        else if (kind === 'due' || kind === 'late') break
+        else if (kind === 'due' || kind === 'late' || kind === 'loopOrWork') break
       }
     }
     return counts
   }
 
-  /**
-   * Cron libraries and polling loops keep renewing the timer that they had at startup. A timer
-   * that the app has cleared or refreshed is no such loop: that is how a debounce works.
-   */
-  #countLoops(): Map<string, number> {
-    const counts = new Map<string, number>()
-    for (const { timer, startedAt, signature } of this.#startupTimers) {
-      const isUntouched = timer._idleTimeout !== -1 && timer._idleStart === startedAt
-      if (isUntouched && !this.#sharedSignatures.has(signature))
-        counts.set(signature, (counts.get(signature) ?? 0) + 1)
-    }
-    return counts
+  *#allTimers(): Generator<Timer> {
+    if (countTimers() === 0) return
+    for (const list of Object.values(this.#timerLists ?? {})) yield* timersInList(list)
   }
 
   /** Any timer may be due at any moment, so each is waited for until its deadline. */
@@ -153,7 +152,7 @@ export class PendingTimers {
     const loopCount = Math.min(timerCount, this.#startupTimerCount)
     return new Map([
       [now < scope.timersDeadline ? 'due' : 'late', timerCount - loopCount],
-      [now < scope.backgroundDeadline ? 'dueLoop' : 'loop', loopCount],
+      [now < scope.lastClientAt + scope.flushGraceMs ? 'dueLoop' : 'loop', loopCount],
     ])
   }
 
@@ -162,6 +161,22 @@ export class PendingTimers {
     this.#lists ??= this.#findLists() ?? 'unavailable'
     return this.#lists === 'unavailable' ? undefined : this.#lists
   }
+}
+
+/**
+ * A timer with the signature of one from the startup may be a heartbeat or a cron job, but also a
+ * debounced save. It is a loop only if it was set too late for a request to have caused it.
+ */
+function classifyStartupTimer(
+  startedAt: number,
+  dueAt: number,
+  { lastClientAt, timersDeadline, flushGraceMs }: PendingWorkScope,
+  { lastRequestWorkAt, firstPollAt }: WorkHistory,
+): TimerKind {
+  const followsRequest = startedAt <= Math.max(lastClientAt + backgroundGraceMs, lastRequestWorkAt)
+  if (followsRequest && dueAt <= timersDeadline) return 'loopOrWork'
+  const workEndedBy = Math.max(firstPollAt, lastRequestWorkAt)
+  return startedAt <= workEndedBy && dueAt <= workEndedBy + flushGraceMs ? 'dueLoop' : 'loop'
 }
 
 /** The code of the callback. The `resolve` of a promise has none, so its delay stands in. */

@@ -5,7 +5,12 @@ import type { Socket } from 'node:net'
 import { loadBuiltinModule } from '../../../../../common/builtins.js'
 import type { AppWork, PendingWorkScope } from '../../../../../kid/lifecycle/feature.js'
 import type { KidProcess } from '../../../../../kid/lifecycle/kid-process.js'
-import { isAwaitedWork, type PendingItem } from '../../../../../kid/lifecycle/unfinished-work.js'
+import {
+  canFinishInTime,
+  isAwaitedWork,
+  isRequestWork,
+  type PendingItem,
+} from '../../../../../kid/lifecycle/unfinished-work.js'
 import { countLoopRequests } from '../../../../../system/event-loop.js'
 import { measureCpuUsage } from '../../../../../system/processes/busy-time.js'
 import { formatHostPort } from '../../../../../system/sockets/client-name.js'
@@ -17,11 +22,15 @@ import { ChildProcesses } from './child-processes.js'
 import { findReferencedHandles, type Handles } from './handles.js'
 import { OutboundRequests } from './requests.js'
 import { OutboundSockets } from './sockets.js'
-import { PendingTimers } from './timers.js'
+import { PendingTimers, type WorkHistory } from './timers.js'
 import { WorkerThreads } from './worker-threads.js'
 
 /** The process counts as computing if its threads are busy for this share of the time. */
 const minBusyCpuShare = 0.2
+
+const computation: PendingItem = { description: 'a computation', count: 1 }
+
+const recentPollMs = 200
 
 /** With `waitForWork: 'off'` nothing shows that a listener is done, so it gets all the time. */
 export const untrackedAppWork: AppWork = {
@@ -41,8 +50,17 @@ export class PendingWork implements AppWork {
   #subscriptionConnections: ReadonlySet<string> = new Set()
   #wasBusy = false
   #wasWorking = false
-  /** The first poll after work has ended. That work may have left data for an interval to flush. */
-  #lastWorkAt = Number.NEGATIVE_INFINITY
+  /** Whether every poll since the last client has found work. */
+  #hasRequestWork = false
+  #lastPollAt = Number.NEGATIVE_INFINITY
+  readonly #history: WorkHistory = {
+    lastWorkAt: Number.NEGATIVE_INFINITY,
+    lastRequestWorkAt: Number.NEGATIVE_INFINITY,
+    firstPollAt: Number.NEGATIVE_INFINITY,
+  }
+  /** The kinds of work that the polls before the signal have found. */
+  readonly #kindsBeforeSignal = new Set<string>()
+  #isSignalled = false
 
   /** Call it before the app runs. */
   constructor(kid: KidProcess, listeningPorts: ReadonlySet<number>) {
@@ -77,21 +95,57 @@ export class PendingWork implements AppWork {
     // One busy pause may be V8's compiler or collector, and so may a thread that waits for a CPU.
     const [wasBusy, isBusy] = [this.#wasBusy, busyShare > minBusyCpuShare]
     this.#wasBusy = isBusy
-    if (this.#wasWorking) this.#lastWorkAt = performance.now()
+    const followsClient = scope.lastClientAt > this.#lastPollAt
+    this.#recordPoll(followsClient)
+    const pending = this.#listPending(scope, startedAt)
+    this.#wasWorking = pending.some(isAwaitedWork)
+    // Other work uses some CPU time too, so the threads are named only if nothing else explains it.
+    if (!this.#wasWorking && (isBusy || hasRunnableThread))
+      pending.push({ ...computation, isUncertain: !(isBusy && wasBusy) })
+    const requestWork = pending.filter(isRequestWork)
+    this.#hasRequestWork =
+      (this.#hasRequestWork || followsClient) && requestWork.some(canFinishInTime)
+    if (!this.#isSignalled)
+      for (const each of requestWork) this.#kindsBeforeSignal.add(kindOf(each))
+    return pending
+  }
+
+  beforeListeners(): void {
+    this.#isSignalled = true
+    this.#timers.beforeListeners()
+  }
+
+  afterListeners(): void {
+    this.#timers.afterListeners()
+  }
+
+  listLeftovers(scope: PendingWorkScope): PendingItem[] {
+    const now = performance.now()
+    const pending = this.#listPending(scope, now)
+    // CPU time cannot be measured without a pause, so only a recent poll shows a computation.
+    if (this.#wasBusy && now - this.#lastPollAt < recentPollMs) pending.push(computation)
+    return pending.filter((each) => this.#kindsBeforeSignal.has(kindOf(each)))
+  }
+
+  #recordPoll(followsClient: boolean): void {
+    const now = performance.now()
+    const history = this.#history
+    if (followsClient && !Number.isFinite(history.firstPollAt)) history.firstPollAt = now
+    if (this.#wasWorking) history.lastWorkAt = now
+    if (this.#hasRequestWork) history.lastRequestWorkAt = now
+    this.#lastPollAt = now
+  }
+
+  /** The event loop has read all data that arrived before `since`. */
+  #listPending(scope: PendingWorkScope, since: number): PendingItem[] {
     const referenced = findReferencedHandles()
-    const pending: PendingItem[] = [
+    return [
       ...listLoopRequests(),
-      ...this.#listAwaitedResponses(startedAt, scope.includesBackground, referenced),
-      ...this.#timers.listPending(scope, Math.max(scope.lastClientAt, this.#lastWorkAt)),
+      ...this.#listAwaitedResponses(since, scope.includesBackground, referenced),
+      ...this.#timers.listPending(scope, this.#history),
       ...this.#children.listPending(scope, referenced),
       ...this.#workers.listPending(scope),
     ].filter(({ count }) => count > 0)
-    this.#wasWorking = pending.some(isAwaitedWork)
-    // Other work uses some CPU time too, so the threads are named only if nothing else explains it.
-    if (this.#wasWorking) return pending
-    if (isBusy || hasRunnableThread)
-      pending.push({ description: 'a computation', count: 1, isUncertain: !(isBusy && wasBusy) })
-    return pending
   }
 
   /** The connections that were already waiting at startup are background work. */
@@ -114,7 +168,6 @@ export class PendingWork implements AppWork {
     ]
   }
 
-  /** The event loop has read all data that arrived before `since`. */
   #peersAwaitingResponse(
     since: number,
     includesBackground: boolean,
@@ -161,6 +214,10 @@ function listLoopRequests(): PendingItem[] {
     { description: 'file I/O, lookups, connects or thread pool jobs', count: requestCount },
     { description: 'a DNS query', count: resolverCount },
   ]
+}
+
+function kindOf({ kind, description }: PendingItem): string {
+  return kind ?? description
 }
 
 /** Leaves out the sockets that are not connected over TCP. */
