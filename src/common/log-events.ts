@@ -73,6 +73,7 @@ export const logEvents = [
   'overload.started',
   'overload.clients_giving_up',
   'overload.writes_abandoned',
+  'overload.slots_exhausted',
   'overload.queue_order_changed',
   'overload.ended',
 

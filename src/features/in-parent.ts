@@ -56,7 +56,11 @@ function addFeatures(server: Server, isTrial: boolean): HandoverFeatures {
   const appMetrics = new KidMetrics(messages)
   const apps = createAppFeature(server, messages, isTrial)
   const timings = new LatencyHistograms()
-  const overloadLog = new OverloadLog(server, () => timings.combinedWaitHistogram())
+  const overloadLog = new OverloadLog(
+    server,
+    () => timings.combinedWaitHistogram(),
+    (kid) => scoreboard.stats.readEventLoop(kid)?.busyMs,
+  )
   const listenerGuard = guardListeners(server)
   const memory = limitMemory(server)
   const schedule = new Schedule(server)

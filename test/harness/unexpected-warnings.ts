@@ -3,7 +3,7 @@
 /** The tests may run as root, and next to programs that starve them of CPU for seconds. */
 const machineWarnings = [
   /^kids run as root, like their parent/,
-  /^overload (begins|is over)/,
+  /^overload (begins|is over|goes on: every slot)/,
   /^goes on after \d/,
 ]
 

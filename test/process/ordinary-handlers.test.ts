@@ -2,6 +2,7 @@
 
 import { waitUntil } from '../harness/processes.js'
 import { handlerOptions, withServer } from '../harness/test-server.js'
+import { useRealTimeScale } from '../harness/time-scale.js'
 
 withServer(
   'kid.signal: a listener per connection keeps no closed socket, and fires for the open ones',
@@ -16,5 +17,20 @@ withServer(
     await served.server.stop()
     for (const { outcome } of openClients) t.equal((await outcome).text, 'hello\nbye\n')
     t.notMatch(JSON.stringify(served.log), 'MaxListenersExceededWarning')
+  },
+)
+
+withServer(
+  'slots: the log names the option if clients that stay connected fill an idle pool',
+  (t) => {
+    useRealTimeScale(t)
+    return { ...handlerOptions('long-lived'), kids: 1 }
+  },
+  async (t, served) => {
+    await served.client().answered
+    const waitingClient = served.client()
+    await served.logged(/event loops are mostly idle; raise slots/)
+    await served.server.reload({ slots: 10 })
+    t.equal(await waitingClient.answered, 'hello\n')
   },
 )

@@ -14,11 +14,11 @@ import { ScriptedServer } from '../../scripted-server.js'
 
 const begins = 'warn: overload begins: all kids are busy and connections are waiting'
 
-function setUp(t: Test) {
+function setUp(t: Test, readBusyMs: () => number | undefined = () => undefined) {
   const clock = new FakeClock(t)
   const server = new ScriptedServer()
   const waits = new Histogram()
-  const log = new OverloadLog(server.view, () => [...waits.counts])
+  const log = new OverloadLog(server.view, () => [...waits.counts], readBusyMs)
   const { state } = server.scenario
   const tickAfter = (ms: number) => {
     clock.advance(ms)
@@ -163,3 +163,24 @@ test('overload log lines: omit unknown figures, and requests that took under 10 
     ],
   )
 })
+
+for (const [title, utilization, changes, expectedCount] of [
+  ['kids that wait for I/O', 0.1, {}, 1],
+  ['kids that compute', 0.5, {}, 0],
+  ['kids that are blocked in one iteration', 0, { lastStatusAt: -1 }, 0],
+  ['kids that do not record their event loops', undefined, {}, 0],
+  ['kids without a limit on slots', 0.1, { canOvercommit: true }, 0],
+  ['kids that are all draining', 0.1, { stage: 'leaving' }, 0],
+] as const) {
+  test(`OverloadLog: names slots ${expectedCount} times for ${title}`, async (t) => {
+    const readBusyMs = () => utilization && utilization * performance.now()
+    const { state, begin, tickAfter } = setUp(t, readBusyMs)
+    begin()
+    const lines = Array.from({ length: 10 }, () => {
+      for (const kid of state.kids.values())
+        Object.assign(kid, { lastStatusAt: performance.now() }, changes)
+      return tickAfter(1_000)
+    })
+    t.equal(lines.flat().filter((line) => line.includes('raise slots')).length, expectedCount)
+  })
+}

@@ -38,6 +38,13 @@ export const writeOverloadLine: LogLine = [
   "overload goes on: clients are giving up on POST or other unsafe requests, which run in arrival order; if yours only read, as in GraphQL or RPC, set queueOrder to 'adaptive-all'",
 ]
 
+/** Logged once per overload, if the kids could serve more connections than they are allowed to. */
+export const slotShortageLine: LogLine = [
+  'warn',
+  { event: 'overload.slots_exhausted' },
+  "overload goes on: every slot is taken, but the kids' event loops are mostly idle; raise slots, the number of connections that a kid serves at once",
+]
+
 /** The summary of a finished overload. */
 export interface OverloadSummary {
   /** The duration in milliseconds. */

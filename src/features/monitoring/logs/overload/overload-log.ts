@@ -15,8 +15,15 @@ import {
   clientsGivingUpLine,
   overloadEndLine,
   overloadStartLine,
+  slotShortageLine,
   writeOverloadLine,
 } from './overload-lines.js'
+import {
+  areLoopsMostlyIdle,
+  type KidLoopSample,
+  type PoolLoopSample,
+  sampleIntervalMs,
+} from './slot-shortage.js'
 
 /** The most distinct request names to count. They are bounded because clients choose them. */
 const maxRequestNames = 1_000
@@ -24,20 +31,30 @@ const maxRequestNames = 1_000
 export class OverloadLog implements ParentFeature {
   readonly #server: ServerView
   readonly #readWaitHistogram: () => number[]
+  readonly #readBusyMs: (kid: number) => number | undefined
+  #loopSample: PoolLoopSample | undefined
   #episode: OverloadEpisode | undefined
   /** The counters at the start of the episode. */
   #baselineCounters = { shed: 0, gaveUp: 0, waits: [] as readonly number[] }
-  /** The lines about clients that give up which this episode has logged. */
+  /** The lines "overload goes on" which this episode has logged. */
   readonly #loggedLines = new Set<LogLine>()
   /** The oldest held connections, as of the last time that connections were waiting. */
   #oldestConnections: readonly OldConnection[] = []
   /** How often each request name was sampled in the kids while connections were waiting. */
   readonly #sampleCountByRequest = new Map<string, number>()
 
-  /** `readWaitHistogram` returns the histogram of all waiting times since startup. */
-  constructor(server: ServerView, readWaitHistogram: () => number[]) {
+  /**
+   * `readWaitHistogram` returns the histogram of all waiting times since startup, and `readBusyMs`
+   * how long a kid's event loop has been busy in total.
+   */
+  constructor(
+    server: ServerView,
+    readWaitHistogram: () => number[],
+    readBusyMs: (kid: number) => number | undefined,
+  ) {
     this.#server = server
     this.#readWaitHistogram = readWaitHistogram
+    this.#readBusyMs = readBusyMs
   }
 
   /** The current episode if it has been logged, or else undefined. */
@@ -107,6 +124,7 @@ export class OverloadLog implements ParentFeature {
         overloadStartLine(this.#oldestConnections, state.settings.overload),
       )
     }
+    if (this.#isShortOfSlots(parent, now)) lines.push(slotShortageLine)
     for (const line of lines) {
       if (this.#episode === undefined || this.#loggedLines.has(line)) continue
       this.#loggedLines.add(line)
@@ -117,9 +135,29 @@ export class OverloadLog implements ParentFeature {
 
   /** A stop ends an overload between two ticks, so the last tick has not seen all of it. */
   #recordEnd(): void {
+    this.#loopSample = undefined
     if (this.#episode === undefined) return
     const endedAt = this.#server.parent?.state.overload.lastSeenAt ?? 0
     this.#episode = { ...this.#episode, lastSeenAt: Math.max(this.#episode.lastSeenAt, endedAt) }
+  }
+
+  /** Samples the event loops while the overload lasts. Returns whether they were mostly idle. */
+  #isShortOfSlots({ state }: ParentView, now: number): boolean {
+    const { settings, overload } = state
+    // The event loop does not show the work of a program, and a blocking kid cannot use more slots.
+    if (this.#server.options.serves.kind === 'program' || settings.isSequential) return false
+    if (overload.reportedSince === undefined || this.#loggedLines.has(slotShortageLine))
+      return false
+    const earlier = this.#loopSample
+    if (earlier !== undefined && now - earlier.takenAt < sampleIntervalMs * settings.timeScale)
+      return false
+    const kids = new Map<number, KidLoopSample>()
+    for (const { number, stage, canOvercommit, lastStatusAt } of state.kids.values()) {
+      if (stage === 'up' && !canOvercommit)
+        kids.set(number, { busyMs: this.#readBusyMs(number), lastStatusAt })
+    }
+    this.#loopSample = { takenAt: now, kids }
+    return earlier !== undefined && areLoopsMostlyIdle(earlier, this.#loopSample)
   }
 
   #sampleActivity(parent: ParentView): void {

@@ -17,6 +17,7 @@ import type { ServerView } from '../../../../parent/server/server-view.js'
 import { type CloseReason, closeReasons } from '../../../../protocol/close-reasons.js'
 import { durationBucketsMs } from '../../../../protocol/duration-buckets.js'
 import {
+  type EventLoopRecord,
   eventLoopRecordBytes,
   monotonicOffsetMs,
   readEventLoopRecord,
@@ -55,8 +56,7 @@ export class ScoreboardStats implements StatusSource {
     for (const { number, ping } of this.#server.parent?.state.kids.values() ?? []) {
       // Read the clock first, so that a delay in the parent cannot make the kid's turn look longer.
       const now = performance.now()
-      const bytes = this.#scoreboard.readBytes(number, entrySizeBytes, eventLoopRecordBytes)
-      const record = bytes && readEventLoopRecord(bytes)
+      const record = this.readEventLoop(number)
       if (record === undefined) continue
       const history = addEventLoopSample(previousLoops.get(number), {
         now: monotonicOffsetMs + now,
@@ -66,6 +66,12 @@ export class ScoreboardStats implements StatusSource {
       })
       this.#eventLoops.set(number, history)
     }
+  }
+
+  /** Undefined for a kid that does not record its event loop. */
+  readEventLoop(kid: number): EventLoopRecord | undefined {
+    const bytes = this.#scoreboard.readBytes(kid, entrySizeBytes, eventLoopRecordBytes)
+    return bytes && readEventLoopRecord(bytes)
   }
 
   requestStatsOver(seconds: number): RequestsReport | undefined {
