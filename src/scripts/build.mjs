@@ -114,10 +114,16 @@ const bundlePinoPlugin = {
 /** A transport of pino runs files of its package in a thread, so a bundle cannot use one. */
 const withoutTransportsPlugin = {
   name: 'without-transports',
-  setup: ({ onLoad }) =>
+  setup({ onLoad }) {
     onLoad({ filter: /[\\/]pino[\\/]lib[\\/]transport\.js$/ }, () => ({
       contents: "module.exports = () => { throw new Error('transports are not bundled') }",
-    })),
+    }))
+    // Only transports need pino's callers. To find them on Node.js 20, it assigns
+    // Error.prepareStackTrace, which throws under --frozen-intrinsics.
+    onLoad({ filter: /[\\/]pino[\\/]lib[\\/]caller\.js$/ }, () => ({
+      contents: 'module.exports = () => []',
+    }))
+  },
 }
 
 /** The tools get their own bundle, because no server needs them. */

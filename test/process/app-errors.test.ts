@@ -138,6 +138,17 @@ test('a failed request that nobody answers gets a 500, and the kid is kept', asy
   await run.signalAndWait('SIGTERM')
 })
 
+test('a kid survives logging an odd error, also under --frozen-intrinsics', async (t) => {
+  const { run, port } = await start(t, [...preforkd, '--frozen-intrinsics', file])
+  const pid = await fetchBody(port, '/pid')
+  for (const [i, how] of ['throws', 'throwsFrozen', 'throwsGetter'].entries()) {
+    t.equal((await sendRequest(port, { path: `/${how}/none` })).status, 500, how)
+    t.match(await run.logged(/^the app failed/, i + 1), { err: { stack: new RegExp(how) } })
+  }
+  t.equal(await fetchBody(port, '/pid'), pid)
+  await run.signalAndWait('SIGTERM')
+})
+
 const bothFailures = [`/throws/${exception}`, `/rejects/${rejection}`]
 const bothSeen = [`seen [${exception},thrown,${exception}]`, `seen [${rejection},rejected,true]`]
 

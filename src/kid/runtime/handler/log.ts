@@ -1,7 +1,8 @@
 /** A kid's log: the logger behind `kid.log`, and a lighter way to write one line. */
 
 import { createRequire } from 'node:module'
-import type { Logger, pino } from 'pino'
+import { inspect } from 'node:util'
+import type { LogFn, Logger, pino } from 'pino'
 import type { LogEvent } from '../../../common/log-events.js'
 import { acceptForeignPinoSymbols } from '../../../common/pino-symbols.js'
 
@@ -15,12 +16,31 @@ export function openLog(level: string): Logger {
   if (log === undefined) {
     const createPino = createRequire(import.meta.url)('pino') as typeof pino
     log = createPino(
-      { level, base: null, timestamp: false },
+      { level, base: null, timestamp: false, hooks: { logMethod: logWithoutThrowing } },
       createPino.destination({ dest: 2, sync: true }),
     )
     acceptForeignPinoSymbols(log, createPino.symbols)
   }
   return log
+}
+
+/**
+ * pino throws for a frozen error, for a getter that throws, and if the write fails. The second try
+ * has only the event, and the error as text.
+ */
+function logWithoutThrowing(this: Logger, args: Parameters<LogFn>, method: LogFn): void {
+  try {
+    method.apply(this, args)
+  } catch {
+    try {
+      const [first, ...rest]: unknown[] = args
+      const { event, err = first } = Object(first)
+      const stack = typeof err?.stack === 'string' ? err.stack : inspect(err)
+      Reflect.apply(method, this, [{ event, err: { stack } }, ...rest])
+    } catch {
+      // Losing the line is better than losing the kid.
+    }
+  }
 }
 
 const levelNumbers = { info: 30, warn: 40 } as const
