@@ -20,23 +20,24 @@ FROM_V8 void remove_callback(void *isolate, limit_callback callback, size_t rest
 
 static struct {
   void *isolate;
-  size_t min_bytes, reached_limit;
+  size_t min_bytes, max_bytes, reached_limit;
   /* NULL until reserveHeap(), and once the environment is torn down. */
   napi_threadsafe_function notify;
-} reserve;
+} reserve = { .max_bytes = SIZE_MAX };
 
 /* Runs inside a garbage collection, so it must not call JavaScript. */
 static size_t on_heap_limit(void *data, size_t current_limit, size_t initial_limit) {
   (void)data;
   (void)initial_limit;
+  if (reserve.notify == NULL) return current_limit;
   /* V8 calls only the newest callback. Next time, that is whichever was there before this one. */
   remove_callback(reserve.isolate, on_heap_limit, 0);
-  if (reserve.notify == NULL) return current_limit;
   reserve.reached_limit = current_limit;
   if (napi_call_threadsafe_function(reserve.notify, NULL, napi_tsfn_nonblocking) != napi_ok) return current_limit;
   /* V8 gives up from 80 % of the limit, so a full heap needs at least a quarter more. */
   size_t quarter = current_limit / 4;
-  return current_limit + (quarter > reserve.min_bytes ? quarter : reserve.min_bytes);
+  size_t bytes = quarter > reserve.min_bytes ? quarter : reserve.min_bytes;
+  return current_limit + (bytes < reserve.max_bytes ? bytes : reserve.max_bytes);
 }
 
 /* watchHeapLimit(): Isolate::AddNearHeapLimitCallback. It changes nothing before reserveHeap(). */
@@ -46,6 +47,28 @@ static int watch_heap_limit(void) {
   reserve.isolate = current_isolate();
   add_callback(reserve.isolate, on_heap_limit, NULL);
   return 0;
+}
+
+/* restoreHeapLimit(): takes the reserve back, and keeps it for the next time. */
+static int restore_heap_limit(void) {
+  if (reserve.reached_limit == 0) return fail_with(EINVAL);
+  /* Only the removal of a callback lowers the limit, and V8 aborts if that callback is missing. */
+  add_callback(reserve.isolate, on_heap_limit, NULL);
+  remove_callback(reserve.isolate, on_heap_limit, reserve.reached_limit);
+  add_callback(reserve.isolate, on_heap_limit, NULL);
+  reserve.reached_limit = 0;
+  return 0;
+}
+
+/* capHeapReserve(maxBytes) */
+static napi_value cap_heap_reserve(napi_env env, napi_callback_info info) {
+  napi_value value;
+  int64_t max_bytes;
+  CHECK(arguments(env, info, 1, &value));
+  CHECK(napi_get_value_int64(env, value, &max_bytes));
+  if (max_bytes < 0) return number(env, -EINVAL);
+  reserve.max_bytes = (size_t)max_bytes;
+  return number(env, 0);
 }
 
 static void forget_notify(napi_env env, void *data, void *hint) {
@@ -84,5 +107,7 @@ static napi_value reserve_heap(napi_env env, napi_callback_info info) {
 const struct function heap_limit_calls[] = {
   { "watchHeapLimit", .none = watch_heap_limit },
   { "reserveHeap", reserve_heap },
+  { "capHeapReserve", cap_heap_reserve },
+  { "restoreHeapLimit", .none = restore_heap_limit },
   { NULL },
 };

@@ -179,6 +179,10 @@ export interface Binding {
   watchHeapLimit?(): SyscallResult
   /** Lets that callback raise the limit once, by a quarter or `minBytes`, and then call back. */
   reserveHeap?(minBytes: number, callback: (reachedLimit: number) => void): SyscallResult
+  /** Sets the most that the callback adds. Missing in older addons. */
+  capHeapReserve?(maxBytes: number): SyscallResult
+  /** Undoes the raise, and allows another. -EINVAL without one. Missing in older addons. */
+  restoreHeapLimit?(): SyscallResult
   watchOpen(
     fd: number,
     callback: (status: number, events: number) => void,

@@ -19,6 +19,7 @@ export const longTests = [
   'test/kid/runtime/loop/queue-delay.test.ts',
   // Kids that leak until their heap is nearly full.
   'test/cli/leaks.test.ts',
+  'test/cli/heap-reserve.test.ts',
   // Waits for the linger timeout.
   'test/process/overload-reply.test.ts',
   // Waits for samples, which are taken once per second.

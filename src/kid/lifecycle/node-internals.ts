@@ -39,6 +39,7 @@ export const nodeInternals: readonly NodeInternal[] = [
   { kind: 'private', name: 'the handler of SIGUSR1, and the text "Debugger listening on"', purpose: 'stack traces of blocked kids' },
   { kind: 'private', name: 'the V8 flags --expose-gc and --semi-space-growth-factor at run time', purpose: 'keeping the heap of the parent small' },
   { kind: 'private', name: "the symbols of V8's near-heap-limit callback", purpose: 'draining a kid that runs out of heap' },
+  { kind: 'private', name: 'process.moduleLoadList, and heapSnapshotNearHeapLimitCallbackAdded in the scope of node:v8', purpose: 'leaving the heap snapshot of a preloaded module alone' },
 
   // node:net and node:dgram
   { kind: 'patch', name: 'listen(), close(), address(), getConnections(), listening and asyncDispose of net.Server', purpose: 'serving the listeners of the parent' },

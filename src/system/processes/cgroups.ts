@@ -1,6 +1,6 @@
 /** Finds this process's cgroups and its CPU quota. Linux only. */
 
-import { availableParallelism } from 'node:os'
+import { loadBuiltinModule } from '../../common/builtins.js'
 import { readOrEmpty } from './proc.js'
 
 /**
@@ -33,5 +33,8 @@ export function cpuQuota(root = ''): number {
     const v1Quota = Number(readOrEmpty(`${folder}/cpu.cfs_quota_us`))
     return v1Quota > 0 ? v1Quota / Number(readOrEmpty(`${folder}/cpu.cfs_period_us`)) : Number.NaN
   })
-  return Math.min(availableParallelism(), ...quotas.filter((quota) => quota > 0))
+  return Math.min(
+    loadBuiltinModule('os').availableParallelism(),
+    ...quotas.filter((quota) => quota > 0),
+  )
 }

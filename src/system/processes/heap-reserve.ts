@@ -17,3 +17,13 @@ export function watchHeapLimit(): boolean {
 export function reserveHeap(minBytes: number, onUse: (reachedLimit: number) => void): void {
   binding.reserveHeap?.(minBytes, onUse)
 }
+
+/** Limits the size of the reserve, even below its `minBytes`. */
+export function capHeapReserve(maxBytes: number): void {
+  binding.capHeapReserve?.(maxBytes)
+}
+
+/** Returns to the old limit, and keeps the reserve for the next time. */
+export function restoreHeapLimit(): void {
+  binding.restoreHeapLimit?.()
+}

@@ -7,14 +7,23 @@
 import { loadBuiltinModule } from '../../../common/builtins.js'
 import type { KidFeature } from '../../../kid/lifecycle/feature.js'
 import type { KidProcess } from '../../../kid/lifecycle/kid-process.js'
-import { reserveHeap, watchHeapLimit } from '../../../system/processes/heap-reserve.js'
+import {
+  capHeapReserve,
+  reserveHeap,
+  restoreHeapLimit,
+  watchHeapLimit,
+} from '../../../system/processes/heap-reserve.js'
+import { lowestMemoryLimit } from '../../../system/processes/memory-limit.js'
 import {
   type HeapFlags,
+  isHeapFull,
+  maxReserveBytes,
   minDefaultOldSpaceBytes,
   oldSpaceLimit,
   readHeapFlags,
 } from './kid/heap-limit.js'
 import { HeapSampler } from './kid/heap-sampler.js'
+import { hasOtherHeapCallback } from './kid/other-heap-callbacks.js'
 import {
   type HeapMessage,
   type HeapReading,
@@ -34,10 +43,9 @@ export function attach(kid: KidProcess): KidFeature {
   let initial = 0
   let reachedLimit: number | undefined
   let sampler: HeapSampler | undefined
-  // V8 calls only the newest callback. One that the app adds wins, and so must that of this flag.
-  let isReserveDue =
-    !/--heapsnapshot[-_]near[-_]heap[-_]limit/.test(`${nodeOptions} ${execArgv}`) &&
-    watchHeapLimit()
+  let maxReserve: number | undefined
+  // V8 calls only the newest callback. One that the app adds wins, and so must an earlier one.
+  let isReserveDue = !hasOtherHeapCallback(`${nodeOptions} ${execArgv}`) && watchHeapLimit()
 
   const getFlags = () => {
     flags ??= readHeapFlags(nodeOptions, execArgv, readMemorySize)
@@ -60,20 +68,33 @@ export function attach(kid: KidProcess): KidFeature {
       reachedLimit ??
       oldSpaceLimit(getFlags(), v8.getHeapStatistics().heap_size_limit, process.versions.v8)
     const isOnReserve = reachedLimit !== undefined
-    return { type: 'reading', used, limit, isOnReserve, committed, large, initial }
+    return { type: 'reading', used, limit, isOnReserve, maxReserve, committed, large, initial }
+  }
+  const fitReserveToMemory = (bytesToLimit: number) => {
+    const memory = reachedLimit === undefined ? lowestMemoryLimit() : undefined
+    if (memory === undefined) return
+    maxReserve = maxReserveBytes(memory, bytesToLimit)
+    capHeapReserve(maxReserve)
   }
   const onLimitReached = ignoreErrors((limit: number) => {
+    if (!isHeapFull(readCommittedBytes(), limit)) return restoreHeapLimit()
     reachedLimit = limit
     send(readHeap())
   })
   const onMajorCollection = ignoreErrors(() => {
     // An app that runs out of heap while it starts must fail to start.
     if (!kid.isUp) return
-    if (isReserveDue) reserveHeap(minReserveBytes, onLimitReached)
+    const minLimit = getFlags().oldSpaceBytes ?? minDefaultOldSpaceBytes
+    if (isReserveDue) {
+      reserveHeap(minReserveBytes, onLimitReached)
+      // One request may fill the heap, with no further reading.
+      fitReserveToMemory(minLimit)
+    }
     isReserveDue = false
-    const minHighBytes = heapShareToReport * (getFlags().oldSpaceBytes ?? minDefaultOldSpaceBytes)
+    const minHighBytes = heapShareToReport * minLimit
     if (sampler === undefined && process.memoryUsage().heapUsed < minHighBytes) return
     const reading = readHeap()
+    fitReserveToMemory(reading.limit - reading.used)
     sampler?.recordGarbageCollection(reading.used)
     if (reading.used >= heapShareToReport * reading.limit) send(reading)
   })
@@ -101,6 +122,13 @@ function observeMajorCollections(callback: () => void): void {
     callback()
   })
   collections.register({}, undefined)
+}
+
+/** Includes new large objects, because one of them may be what has reached the limit. */
+function readCommittedBytes(): number {
+  return loadBuiltinModule('v8')
+    .getHeapSpaceStatistics()
+    .reduce((sum, space) => sum + (space.space_name === 'new_space' ? 0 : space.space_size), 0)
 }
 
 function readMemorySize(): number {

@@ -8,6 +8,8 @@ export interface HeapReading {
   readonly limit: number
   /** V8 would have aborted the kid, which now lives on its reserve. */
   readonly isOnReserve?: boolean
+  /** The most that free memory allows for the reserve, if known. */
+  readonly maxReserve?: number | undefined
   /**
    * Only for a parent of an earlier release: the size of the pages, of the large object space, and
    * of the heap when the app had loaded.
@@ -88,8 +90,18 @@ export class MessageJoiner {
 
 const isSize = (value: unknown) => Number.isSafeInteger(value) && (value as number) >= 0
 
-function isHeapReading({ type, used, limit, isOnReserve = false }: HeapReading): boolean {
-  return type === 'reading' && isSize(used) && isSize(limit) && typeof isOnReserve === 'boolean'
+function isHeapReading({
+  type,
+  used,
+  limit,
+  isOnReserve = false,
+  maxReserve = 0,
+}: HeapReading): boolean {
+  return (
+    type === 'reading' &&
+    [used, limit, maxReserve].every(isSize) &&
+    typeof isOnReserve === 'boolean'
+  )
 }
 
 function isHeapProfile(profile: HeapProfile): boolean {

@@ -3,10 +3,12 @@
 import { test } from 'tap'
 import { findLargestAllocationSites } from '../../../../src/features/monitoring/memory/kid/allocation-sites.js'
 import {
+  maxReserveBytes,
   oldSpaceLimit,
   readHeapFlags,
 } from '../../../../src/features/monitoring/memory/kid/heap-limit.js'
 import { listMemoryGrowth } from '../../../../src/features/monitoring/memory/leaks/describe-growth.js'
+import { isReserveLow } from '../../../../src/features/monitoring/memory/leaks/rules.js'
 import {
   type HeapProfile,
   MessageJoiner,
@@ -122,4 +124,21 @@ test('heap messages: a malformed or endless one is dropped, and the next is read
     t.equal(receive(message), undefined)
     t.strictSame(receive(reading), reading)
   }
+})
+
+test('maxReserveBytes: half of the memory that a full heap leaves free', async (t) => {
+  for (const [used, bytesToLimit, expected] of [
+    [600, 0, 200],
+    [600, 100, 150],
+    [600, -50, 200],
+    [600, 500, 0],
+    [1_100, 0, 0],
+  ] as const)
+    t.equal(maxReserveBytes({ limit: 1_000, used }, bytesToLimit), expected)
+})
+
+test('isReserveLow: a reserve that memory has capped is low sooner', async (t) => {
+  const onReserve = { ...reading, used: 110 * mib, limit: 100 * mib }
+  t.notOk(isReserveLow(onReserve))
+  t.ok(isReserveLow({ ...onReserve, maxReserve: 40 * mib }))
 })

@@ -4,6 +4,7 @@
  */
 
 import { parseNodeFlags, parseNodeOptions } from '../../../../options/node-flags.js'
+import type { MemoryLimit } from '../../../../system/processes/memory-limit.js'
 
 const bytesPerMib = 2 ** 20
 
@@ -45,4 +46,20 @@ export function oldSpaceLimit(flags: HeapFlags, heapLimit: number, v8Version: st
   if (flags.semiSpaceBytes !== undefined) return heapLimit - 3 * flags.semiSpaceBytes
   const [share, max] = Number.parseInt(v8Version, 10) < 13 ? [0.023, 48] : [0.086, 192]
   return heapLimit - Math.min(Math.ceil(share * heapLimit), max * bytesPerMib)
+}
+
+/**
+ * Whether V8 can have called back for lack of heap: it gives up from 80 % of the limit. Node.js 26
+ * also calls back when the system refuses the memory for a Buffer.
+ */
+export function isHeapFull(committedBytes: number, limit: number): boolean {
+  return committedBytes >= 0.8 * limit
+}
+
+/**
+ * Half of the memory that will be free when the heap has grown by `bytesToLimit`. The rest is for
+ * the other kids and the replacement. V8's abort ends one kid, but the OOM killer may end them all.
+ */
+export function maxReserveBytes({ limit, used }: MemoryLimit, bytesToLimit: number): number {
+  return Math.max(0, Math.floor((limit - used - Math.max(0, bytesToLimit)) / 2))
 }

@@ -78,8 +78,8 @@ export function isHeapTight({ used, limit }: HeapReading): boolean {
 }
 
 /** Whether a quarter of the reserve is gone. The rest is for the successor's start and the drain. */
-export function isReserveLow({ used, limit }: HeapReading): boolean {
-  return used >= limit + Math.max(limit / 4, minReserveBytes) / 4
+export function isReserveLow({ used, limit, maxReserve = Infinity }: HeapReading): boolean {
+  return used >= limit + Math.min(Math.max(limit / 4, minReserveBytes), maxReserve) / 4
 }
 
 /**
