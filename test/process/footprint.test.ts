@@ -180,3 +180,29 @@ test("V8's young generation stays small in the parent, but may grow in an app", 
   t.equal(gcType, 'undefined')
   await run.stop(t)
 })
+
+/** `countLiveTicks()` counts the finished entries of the `nextTick` queue that survive a GC. */
+const trackTicks = `
+  const ticks = []
+  const { createHook, executionAsyncResource } = require('node:async_hooks')
+  const after = () => {
+    const resource = executionAsyncResource()
+    if ('callback' in resource && 'args' in resource) ticks.push(new WeakRef(resource))
+  }
+  createHook({ after }).enable()
+  globalThis.countLiveTicks = () => {
+    require('node:v8').setFlagsFromString('--expose-gc')
+    require('node:vm').runInNewContext('gc')()
+    return ticks.filter((tick) => tick.deref()).length
+  }`
+
+test('a kid keeps an entry of the nextTick queue alive, and so its hidden class', async (t) => {
+  const { run, ask } = await serveValue(
+    t,
+    'countLiveTicks()',
+    ['--kids', '1'],
+    preload(t, trackTicks),
+  )
+  t.equal(await ask(), 1)
+  await run.stop(t)
+})

@@ -16,6 +16,7 @@ import { canAccept } from '../runtime/scheduler/scheduler.js'
 import { DrainSequence } from './drain.js'
 import type { KidFeature, KidService, ProtocolHandler } from './feature.js'
 import { ignoreSignal } from './shutdown-signal.js'
+import { retainTickShape } from './tick-shape.js'
 import type { PendingItem } from './unfinished-work.js'
 
 /**
@@ -114,6 +115,7 @@ export class KidProcess {
 
   /** Starts handling the parent's commands and signals. */
   start(): void {
+    retainTickShape()
     if (!this.#isWorker)
       process
         .on('SIGTERM', this.drain.shutdownSignal.onSigterm)
