@@ -320,3 +320,16 @@ test('kid scheduler: a connection with two running requests is not parked when o
     harness.dispatch({ type: 'end', connection, wasSynchronous: false })
   t.match(scheduler, { activeConnectionCount: 1, extraSlots: 0, parkedCount: 0 })
 })
+
+test('kid scheduler: asynchronous work returns its slot directly, unless a report may be urgent', async (t) => {
+  const harness = withConnections('a', 'b')
+  const [{ scheduler }, connection] = [harness, harness.connection('a')]
+  harness.end('a')
+  harness.report()
+  resume(harness, 'a')
+  t.ok(returnSlot(scheduler, connection))
+  t.equal(harness.report(), '')
+  resume(harness, 'a')
+  harness.end('b')
+  t.notOk(returnSlot(scheduler, connection), 'the kid becomes idle, and the parent does not know')
+})
