@@ -33,6 +33,8 @@ const commonBuildOptions = {
   sourcemap: isCoverageBuild,
 }
 
+const addressBanner = "const address = require('node:url').pathToFileURL(__filename).href"
+
 function writeDistFile(name, text) {
   mkdirSync(dirname(join(dist, name)), { recursive: true })
   writeFileSync(join(dist, name), text)
@@ -61,7 +63,7 @@ async function buildBundle(name, contents, { deferred = {}, footer = '', ...buil
     // because Node.js prints the line of an uncaught exception.
     ...(!isCoverageBuild && { minifyWhitespace: true, lineLimit: 100 }),
     define: { 'import.meta.url': 'address' },
-    banner: { js: "const address = require('node:url').pathToFileURL(__filename).href" },
+    banner: { js: addressBanner },
     ...buildOptions,
   }
   const { code, modules } = isCoverageBuild
@@ -126,6 +128,14 @@ const withoutTransportsPlugin = {
   },
 }
 
+/**
+ * The parent keeps the timers that exist when it loads. A user's test may turn on fake ones, but
+ * kids run in real time.
+ */
+const realTimersBanner = `{ setTimeout, clearTimeout, setInterval, clearInterval, setImmediate,
+  clearImmediate, queueMicrotask, performance } = globalThis`
+const realTimersAlias = { 'node:timers/promises': './src/scripts/real-timers.cjs' }
+
 /** The tools get their own bundle, because no server needs them. */
 const externalToolsPlugin = {
   name: 'without-tools',
@@ -149,7 +159,15 @@ const bundledPackages = [
     parentExports
       .map(([name, source]) => `exports.${name} = () => require('./${source}.js')`)
       .join('\n'),
-    { plugins: [externalToolsPlugin, withoutTransportsPlugin], deferred: deferredInParent },
+    {
+      plugins: [externalToolsPlugin, withoutTransportsPlugin],
+      deferred: deferredInParent,
+      alias: { ...commonBuildOptions.alias, ...realTimersAlias },
+      banner: { js: `${addressBanner}, ${realTimersBanner}` },
+      // The library throws to the user's program, and Node.js prints the line of an uncaught error.
+      minifyWhitespace: false,
+      lineLimit: 0,
+    },
   )),
   ...(await buildBundle('tools.cjs', "export * from './tools/all.js'", {
     external: ['commander', 'pino'],
@@ -208,6 +226,9 @@ import parent from './parent.cjs'
 export const { ${Object.keys(parentBundle[name]()).join(', ')} } = parent.${name}()
 `,
   )
+  // Jest cannot require() an ES module.
+  writeDistFile(`${name}.cjs`, `module.exports = require('./parent.cjs').${name}()\n`)
+  writeDistFile(`${name}.d.cts`, `export * from './${name}.js'\n`)
 }
 writeDistFile(
   'cli/main.js',

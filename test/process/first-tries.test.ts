@@ -137,3 +137,25 @@ test('library: a failed start names the limit that was exceeded', async (t) => {
     /protocol: .*64/,
   ])
 })
+
+test('library: an uncaught error begins with a readable line of code', async (t) => {
+  const programs: Record<string, string>[] = [
+    { 'main.cjs': "require('preforkd').createPreforker({ port: 1 })" },
+    { 'main.mjs': "await createPreforker({ ...options, listen: 'unix:/no/such' }).start()" },
+  ]
+  for (const files of programs) {
+    t.match((await runProgram(t, files)).stderr, /^.*:\d+\n +[^;\n]*Error\([^;\n]*;\n +\^/)
+  }
+})
+
+test('library: a server starts, reloads and stops under fake timers', async (t) => {
+  const { stdout } = await runProgram(t, {
+    'main.mjs': `import { mock } from 'node:test'
+      mock.timers.enable()
+      const server = await createPreforker(options).start()
+      await server.reload()
+      await server.stop()
+      console.log(server.status().phase)`,
+  })
+  t.equal(stdout, 'stopped\n')
+})
