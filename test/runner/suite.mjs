@@ -18,6 +18,7 @@ const suites = {
   drain: { file: 'test/drain/main.ts', about: 'the drain contract, with the measured waits' },
   heaps: { file: 'test/heaps/main.ts', about: 'the leak guard beside plain Node.js, on healthy heaps and leaks' },
   programs: { file: 'test/programs/main.ts', about: 'real apps under load' },
+  recipes: { file: 'test/recipes/main.ts', about: 'the library with node:test, Vitest, Jest, pino-http and dotenv' },
   ladder: { file: 'test/bench/ladder.ts', about: 'the instructions that each layer of a kid costs' },
   sanitize: { file: 'test/runner/sanitize.mjs', about: 'the native code with sanitizers', isSelfContained: true },
   posix: { file: 'test/runner/posix.mjs', about: 'the native code with POSIX features only', isSelfContained: true },
