@@ -151,6 +151,19 @@ test('reloadCheck: a failure with reloadStep 0 halts the reload and never rolls 
   await stop()
 })
 
+test('reloadCheck with --single: rejects a release that starts slowly and responds 500', async (t) => {
+  const site = new Site(t)
+  site.link('one', goodRelease('one'))
+  const run = await site.start(['--single', 'current/server.js'])
+  const traffic = new Traffic(run)
+  t.teardown(() => traffic.stop())
+  await traffic.next()
+  site.link('bad', { 'server.js': `setTimeout(() => { ${badRelease['server.js']} }, 2500)` })
+  t.match(await site.ctl('reload'), /^1: reload failed: \S+bad failed the check/)
+  await traffic.stop()
+  await run.stop(t)
+})
+
 test('rollback: never returns to a release that failed its check with reloadStep 0', async (t) => {
   const { site, traffic, stop } = await start(t, ['--reload-step', '0', '--kids', '1'])
   site.link('bad', badRelease)
@@ -193,6 +206,7 @@ test('reloadCheck: rejects a release that responds 502, resets its connections o
   for (const [name, body] of [
     ['gateway', "res.statusCode = 502; res.end('bad')"],
     ['resets', 'req.socket.destroy()'],
+    ['short', "res.setHeader('Content-Length', 9); res.end('bad')"],
     ['cuts', "res.write('b', () => res.destroy(new Error('no template')))"],
   ] as const) {
     site.link(name, releaseFiles(body))
@@ -220,7 +234,7 @@ test('reloadCheck: shows its progress, and rejects a release that never answers'
   t.match(reload.stderr, /generation 2 is being checked on real traffic, for .* still unanswered/)
   t.match(
     reload.stderr,
-    /because \d+ of \d+ requests got no response .*GET \/cart.* --wait-ready.* --force/,
+    /because \d+ of \d+ requests got no response\b.*GET \/cart.* --wait-ready.* --force/,
   )
   await clients.stop()
 })
