@@ -9,7 +9,7 @@ export const deployOptionDefinitions = {
     kind: choiceKind(['on', 'off']),
     default: 'on',
     description:
-      'A reload first tries one new kid on real traffic for 3 s, or up to 30 s if in doubt. It fails if that kid crashes, hangs or fails most requests.',
+      'A reload first tries one new kid on real traffic for a few seconds, or more if in doubt. It fails if that kid crashes, hangs or fails most requests.',
     consumers: ['parent'],
   },
   canary: {
