@@ -1,6 +1,7 @@
 /**
  * `npm run suite -- programs`: runs simulated users against small pools for ten minutes. Then
- * starts real programs that call listen(), and serves, reloads under load and stops each one.
+ * runs the servers of ./long-lived. Finally starts real programs that call listen(), and serves,
+ * reloads under load and stops each one.
  */
 
 import { parseArgs } from 'node:util'
@@ -8,6 +9,7 @@ import { percentile } from '../../src/tools/herd/statistics/statistics.js'
 import { runSeed } from '../faults/run-row.js'
 import { runAndReport } from '../simulated-users/report.js'
 import { installedVersion, prepareFolder } from './folder.js'
+import { longLivedNames, runLongLivedServers } from './long-lived/report.js'
 import { type Program, programs } from './programs.js'
 import { testProgram } from './run-program.js'
 
@@ -31,7 +33,7 @@ const { values } = parseArgs({
     help: { type: 'boolean', default: false },
   },
 })
-const names = [...programs.map(({ name }) => name), usersRunName]
+const names = [...programs.map(({ name }) => name), ...longLivedNames, usersRunName]
 if (values.help || values.list) {
   process.stdout.write(values.help ? usage : `${names.join('\n')}\n`)
   process.exit(0)
@@ -57,7 +59,8 @@ if (!(Number.isInteger(seconds) && seconds > 0)) {
 
 if (selectedNames?.includes(usersRunName) !== false && !(await runAndReport(seconds, runSeed())))
   process.exitCode = 1
-if (selectedNames?.every((name) => name === usersRunName)) process.exit()
+if (!(await runLongLivedServers(selectedNames))) process.exitCode = 1
+if (programs.every(({ name }) => selectedNames?.includes(name) === false)) process.exit()
 
 const folder = prepareFolder()
 const tableRows: string[] = []

@@ -1,0 +1,15 @@
+// An MQTT broker.
+
+import { createServer } from 'node:net'
+import { Aedes } from 'aedes'
+import { save } from './journal.mjs'
+
+const broker = await Aedes.createBroker()
+broker.on('publish', ({ payload }, client) => client && save(payload))
+
+export const server = createServer(broker.handle)
+
+export default function handle(socket, kid) {
+  kid.signal.addEventListener('abort', () => socket.end())
+  broker.handle(socket)
+}
