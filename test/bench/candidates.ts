@@ -3,6 +3,7 @@
 import { execFile } from 'node:child_process'
 import { cpSync, existsSync, mkdtempSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { root } from '../docs/pages.js'
 import { freePorts } from '../harness/addresses.js'
 import { waitUntil } from '../harness/processes.js'
 import { cliPath, type TestProcess } from '../harness/test-process.js'
@@ -17,11 +18,15 @@ import {
   startTimeoutMs,
   stopProgram,
 } from './servers.js'
+import { handlerArguments, handlerSlots } from './traffic.js'
+import { clientCount } from './wrk.js'
 
 /** What to run. */
 export interface AppSpec {
   /** A file in `served`. */
   readonly file: string
+  /** The same app as a TCP handler, which preforkd then runs instead. */
+  readonly handler?: string
   readonly workers: number
   /** Further flags for preforkd. */
   readonly flags?: readonly string[]
@@ -68,7 +73,8 @@ const fifoFlags = ['--queue-order', 'fifo']
 
 function commandsOf(
   server: Server,
-  { workers, flags = [] }: AppSpec,
+  { workers, handler, flags = [] }: AppSpec,
+  port: number,
   packagesFolder: string,
   preforkdCli: string,
 ): Commands {
@@ -88,7 +94,7 @@ function commandsOf(
           `${workers}`,
           ...flags,
           ...(server === 'fifo' ? fifoFlags : []),
-          'server.js',
+          ...(handler === undefined ? ['server.js'] : handlerArguments(`./${handler}`, port)),
         ],
         reload: (pid) => [preforkdCli, 'reload', '--pid', `${pid}`],
         stopSignal: 'SIGQUIT',
@@ -98,6 +104,19 @@ function commandsOf(
       return { start: ['cluster.mjs', 'rr', `${workers}`, 'server.js'] }
     case 'cluster-none':
       return { start: ['cluster.mjs', 'none', `${workers}`, 'server.js'] }
+    case 'cluster-tick':
+      return {
+        start: ['-r', './retain-tick.cjs', 'cluster.mjs', 'none', `${workers}`, 'server.js'],
+      }
+    case 'minimal': {
+      const addon = join(root, 'src/native/build/Release/preforkd.node')
+      const slots = handler === undefined ? clientCount : handlerSlots
+      const kid = `'${process.execPath}' minimal-kid.mjs '${addon}' ${slots}`
+      return {
+        start: [preforkdCli, '--kids', `${workers}`, '--listen', `127.0.0.1:${port}`, '--kid', kid],
+        stopSignal: 'SIGQUIT',
+      }
+    }
     case 'pm2': {
       // Like `pm2 start`, but in the foreground.
       const runtime = [findBin('pm2/bin/pm2-runtime'), 'start', '--no-auto-exit']
@@ -146,9 +165,9 @@ export async function startApp(
   packagesFolder: string,
   preforkdCli = cliPath,
 ): Promise<App> {
-  const { start, reload, stopSignal } = commandsOf(server, spec, packagesFolder, preforkdCli)
   const portCount = server === 'ports' ? spec.workers : 1
   const port = await freePorts(portCount)
+  const { start, reload, stopSignal } = commandsOf(server, spec, port, packagesFolder, preforkdCli)
   const ports = Array.from({ length: portCount }, (_, index) => port + index)
   const folder = createProject(packagesFolder, spec, port)
   const env = {

@@ -24,6 +24,7 @@ export async function inspectEnvironment(packagesFolder: string): Promise<Enviro
     pm2: packageVersion('pm2'),
     Watt: packageVersion('wattpm'),
     Express: packageVersion('express'),
+    Fastify: packageVersion('fastify'),
     nginx: programVersion('nginx'),
     wrk: programVersion('wrk'),
   }

@@ -1,5 +1,5 @@
 /**
- * `npm run suite -- ladder`: counts instructions from plain node:http up to a default kid, one
+ * `npm run suite -- ladder`: counts instructions from plain node up to a default kid, one
  * layer at a time. Prints the table of docs/dev/costs.md.
  */
 
@@ -10,13 +10,14 @@ import { join, resolve } from 'node:path'
 import { parseArgs } from 'node:util'
 import { markdownTable } from '../docs/markdown.js'
 import { root } from '../docs/pages.js'
-import { countInstructions, type InstructionCounts } from './instructions.js'
+import { countInstructions } from './instructions.js'
 import { applyEdit, type Layer, layers } from './layers.js'
+import { type Traffic, traffics } from './traffic.js'
 
 const usage = `npm run suite -- ladder    counts each layer, which takes a few minutes for each
 
-  --only DIR    counts only the built preforkd in DIR, such as .
-  --new         uses a new connection for each request
+  --only DIR      counts only the built preforkd in DIR, such as . (or "node", for plain node)
+  --traffic LIST  some of ${Object.keys(traffics).join(',')} (default: fastify)
 
 Needs valgrind and faketime.
 `
@@ -24,19 +25,27 @@ Needs valgrind and faketime.
 const { values } = parseArgs({
   options: {
     only: { type: 'string' },
-    new: { type: 'boolean', default: false },
+    traffic: { type: 'string', default: 'fastify' },
     help: { type: 'boolean', default: false },
   },
 })
-const connections = values.new ? 'new' : 'keep-alive'
 
-function countPreforkd(project: string, flags: readonly string[]): Promise<InstructionCounts> {
+function parseTraffic(name: string): Traffic {
+  if (Object.hasOwn(traffics, name)) return traffics[name as keyof typeof traffics]
+  throw new Error(`the traffic must be one of ${Object.keys(traffics).join(', ')}, not ${name}`)
+}
+
+function countPreforkd(
+  project: string,
+  flags: readonly string[],
+  traffic: Traffic,
+): Promise<number[]> {
   const cli = resolve(project, 'dist/cli/main.js')
-  return countInstructions([cli, '--no-config', '--kids', '1', ...flags], connections)
+  return countInstructions([cli, '--no-config', '--kids', '1', ...flags], traffic)
 }
 
 /** Builds and counts a copy of the project. */
-async function countWithout(missingLayers: readonly Layer[]): Promise<InstructionCounts> {
+async function countWithout(missingLayers: readonly Layer[], traffic: Traffic): Promise<number[]> {
   const copy = mkdtempSync(join(tmpdir(), 'preforkd-ladder-'))
   try {
     for (const path of ['src', 'package.json', 'tsconfig.json'])
@@ -50,33 +59,43 @@ async function countWithout(missingLayers: readonly Layer[]): Promise<Instructio
     return await countPreforkd(
       copy,
       missingLayers.flatMap(({ flags }) => flags ?? []),
+      traffic,
     )
   } finally {
     rmSync(copy, { recursive: true, force: true })
   }
 }
 
-type Rung = readonly [name: string, count: () => Promise<InstructionCounts>]
+type Rung = readonly [name: string, count: (traffic: Traffic) => Promise<number[]>]
 
 function listRungs(): Rung[] {
   const { only } = values
-  if (only !== undefined) return [['preforkd', () => countPreforkd(only, [])]]
+  const plainNode: Rung = ['node', (traffic) => countInstructions([], traffic)]
+  if (only === 'node') return [plainNode]
+  if (only !== undefined) return [['preforkd', (traffic) => countPreforkd(only, [], traffic)]]
   const names = ['connection wrapper', ...layers.map(({ name }) => name)]
   return [
-    ['node:http', () => countInstructions([], connections)],
-    ...names.map((name, index): Rung => [`+ ${name}`, () => countWithout(layers.slice(index))]),
+    plainNode,
+    ...names.map(
+      (name, index): Rung => [`+ ${name}`, (traffic) => countWithout(layers.slice(index), traffic)],
+    ),
   ]
 }
 
 async function printLadder(): Promise<void> {
+  const columns = values.traffic.split(',').map(parseTraffic)
   const rows: string[][] = []
   for (const [name, count] of listRungs()) {
-    const { start, cold, warm } = await count()
-    const row = [name, (start / 1e6).toFixed(0), (cold / 1e3).toFixed(0), (warm / 1e3).toFixed(1)]
-    console.error(row.join('  '))
+    const row = [name]
+    for (const traffic of columns) {
+      row.push((await count(traffic)).map((each) => (each / 1e3).toFixed(1)).join(' + '))
+      console.error(`${name}, ${traffic.title}: ${row.at(-1)}`)
+    }
     rows.push(row)
   }
-  console.log(markdownTable(['Layer', 'Start, M', 'Cold request, k', 'Warm request, k'], rows))
+  console.log(
+    markdownTable(['Thousands, parent + kid', ...columns.map(({ title }) => title)], rows),
+  )
 }
 
 if (values.help) process.stdout.write(usage)

@@ -13,12 +13,12 @@ import { startApp } from './candidates.js'
 import { inspectEnvironment } from './environment.js'
 import { measureDeploys } from './measure/deploys.js'
 import { measureHarm } from './measure/harm.js'
-import { measureLatency, measureTailLatency } from './measure/latency.js'
+import { measureLatency } from './measure/latency.js'
 import { measureLightLoad } from './measure/light-load.js'
 import { measureMemory } from './measure/memory.js'
-import { measureOverload, measureSpike } from './measure/overload.js'
+import { measureOverload } from './measure/overload.js'
 import { measureStart } from './measure/start.js'
-import { measureThroughput } from './measure/throughput.js'
+import { measureFirstSeconds, measureThroughput } from './measure/throughput.js'
 import { installPackages } from './packages.js'
 import { fullPlan, type Plan, quickPlan } from './plan.js'
 import { renderBlocks, renderPlots, replaceBlocks, updateHeadlines } from './render/page.js'
@@ -55,13 +55,12 @@ Needs Linux, nginx, wrk and an idle machine. Watt needs Node.js 22 or later.
 `
 
 const benchmarks: Readonly<Record<SectionName, (bench: Bench) => Promise<void>>> = {
-  spike: measureSpike,
   overload: measureOverload,
   harm: measureHarm,
-  tail: measureTailLatency,
   latency: measureLatency,
   deploys: measureDeploys,
   throughput: measureThroughput,
+  fresh: measureFirstSeconds,
   memory: measureMemory,
   start: measureStart,
   'light-load': measureLightLoad,
@@ -204,7 +203,7 @@ async function run(): Promise<void> {
     const blocks = renderBlocks(withoutOtherBuild(results))
     writeFile(page, replaceBlocks(readPage(page), blocks, sections))
     writeFile(readme, updateHeadlines(readPage(readme), results))
-    writePlots(results, sections)
+    writePlots(withoutOtherBuild(results), sections)
   }
   reportFailures(results)
 }

@@ -8,6 +8,8 @@ export const serverNames = {
   fifo: 'preforkd with fifo',
   'cluster-rr': 'node:cluster',
   'cluster-none': 'SCHED_NONE',
+  'cluster-tick': 'SCHED_NONE, tick retained',
+  minimal: 'A minimal kid',
   pm2: 'pm2',
   watt: 'Watt',
   fastify: 'under-pressure',
@@ -30,13 +32,12 @@ export const measuredServers: readonly Server[] = [...mainServers, 'before']
 
 /** The benchmarks, in the order of the page. */
 export const sectionNames = [
-  'spike',
   'overload',
   'harm',
-  'tail',
   'latency',
   'deploys',
   'throughput',
+  'fresh',
   'memory',
   'start',
   'light-load',
@@ -44,8 +45,8 @@ export const sectionNames = [
 
 export type SectionName = (typeof sectionNames)[number]
 
-/** These run only by name, because together they take longer than all the others. */
-export const extraSections: readonly SectionName[] = ['overload', 'harm', 'latency', 'deploys']
+/** These run only by name, because they take long. */
+export const extraSections: readonly SectionName[] = ['harm', 'deploys']
 
 export const defaultSections = sectionNames.filter((name) => !extraSections.includes(name))
 

@@ -1,6 +1,7 @@
 /** The scenarios of each benchmark, which its measurement and its rendering share. */
 
-import { mainServers, type Server } from './results.js'
+import { mainServers, measuredServers, type Server } from './results.js'
+import type { Traffic } from './traffic.js'
 
 /** How clients reach the app. */
 export interface Route {
@@ -10,7 +11,7 @@ export interface Route {
   readonly servers: readonly Server[]
 }
 
-const overloadServers: readonly Server[] = [...mainServers, 'fastify']
+const overloadServers: readonly Server[] = [...measuredServers, 'fastify']
 
 export const overloadRoutes = {
   direct: { title: 'Without a proxy', nginxWorkers: 0, servers: overloadServers },
@@ -28,9 +29,21 @@ const proxiedServers: readonly Server[] = [...mainServers, 'ports']
 
 export const latencyRoutes = {
   oneWorker: { title: '1 nginx worker', nginxWorkers: 1, servers: proxiedServers },
-  fourWorkers: { title: '4 nginx workers', nginxWorkers: 4, servers: proxiedServers },
+  fourWorkers: {
+    title: '4 nginx workers',
+    nginxWorkers: 4,
+    servers: [...proxiedServers, 'before'],
+  },
   direct: { title: 'No proxy, new connections', nginxWorkers: 0, servers: mainServers },
 } satisfies Record<string, Route>
+
+/** A fast request that takes longer has most likely waited behind one that blocks. */
+export const delayedAfterMs = 10
+
+/** The single rounds of a route. Its title alone names all its requests together. */
+export function roundsScenario(route: Route): string {
+  return `${route.title}, by round`
+}
 
 export const latencyPercentiles = [50, 75, 90, 95, 99] as const
 
@@ -48,6 +61,14 @@ export const releases = {
 
 /** The server to which throughput is compared. */
 export const baseline = 'cluster-none' satisfies Server
+
+/** Watt serves only HTTP. The last two are controls, which show where a difference comes from. */
+export function throughputServers({ app, connections }: Traffic): Server[] {
+  const servers = measuredServers.filter((server) => server !== 'watt' || app !== 'echo')
+  if (app === 'fastify') servers.push('cluster-tick')
+  if (connections === 'new') servers.push('minimal')
+  return servers
+}
 
 /** The first seconds are measured only for these, because each round needs a new server. */
 export const freshServers: readonly Server[] = ['preforkd', baseline, 'before']

@@ -7,12 +7,12 @@ import { warmUp } from './warm-up.js'
 async function warmUpServers(rates: Record<string, number | Error>) {
   const apps = Object.keys(rates).map((server, port) => ({ server, port }))
   const bench = new Bench({
-    plan: { ...quickPlan, warmUpRequests: { 'keep-alive': 300, new: 1 } },
+    plan: quickPlan,
     servers: Object.keys(rates),
     log() {},
   } as never)
   const turns: number[] = []
-  await warmUp(bench, apps as never, 'keep-alive', async (port) => {
+  await warmUp(bench, apps as never, 300, async (port) => {
     turns.push(port)
     const rate = Object.values(rates)[port] as number | Error
     if (rate instanceof Error) throw rate

@@ -3,10 +3,9 @@
 import { execFile } from 'node:child_process'
 import { promisify } from 'node:util'
 
-/** How long wrk may run beyond the measurement time. */
-const extraTimeoutMs = 20_000
-
-export type Connections = 'keep-alive' | 'new'
+/** How long a load generator may run beyond the measurement time. */
+export const extraTimeoutMs = 20_000
+export const clientCount = 32
 
 export interface Throughput {
   readonly requests: number
@@ -15,13 +14,23 @@ export interface Throughput {
   readonly failed: number
 }
 
+/** Sends requests as fast as they are answered. */
+export type Load = (port: number, seconds: number) => Promise<Throughput>
+
 export async function runWrk(
   port: number,
-  connections: Connections,
   seconds: number,
+  headers: readonly string[] = [],
+  path = '/',
 ): Promise<Throughput> {
-  const headers = connections === 'new' ? ['-H', 'Connection: close'] : []
-  const args = ['-t1', '-c32', `-d${seconds}s`, ...headers, `http://127.0.0.1:${port}/`]
+  const url = `http://127.0.0.1:${port}${path}`
+  const args = [
+    '-t1',
+    `-c${clientCount}`,
+    `-d${seconds}s`,
+    ...headers.flatMap((each) => ['-H', each]),
+    url,
+  ]
   const timeout = seconds * 1_000 + extraTimeoutMs
   const { stdout } = await promisify(execFile)('wrk', args, { timeout })
   return parseWrkOutput(stdout)

@@ -2,13 +2,25 @@
 
 import { seededRandom } from '../../../src/tools/herd/statistics/random.js'
 import { percentile } from '../../../src/tools/herd/statistics/statistics.js'
-import { type Arrival, countFailures, generateArrivals, latenciesMs } from '../arrivals.js'
+import {
+  type Arrival,
+  countFailures,
+  generateArrivals,
+  latenciesMs,
+  type Outcome,
+} from '../arrivals.js'
 import type { Bench } from '../bench.js'
 import type { App } from '../candidates.js'
 import { offerLoad, sendRequests } from '../load.js'
 import { putBehindNginx } from '../nginx.js'
-import type { Server } from '../results.js'
-import { headlineServers, latencyPercentiles, latencyRoutes, type Route } from '../scenarios.js'
+import type { Figures, Server } from '../results.js'
+import {
+  delayedAfterMs,
+  latencyPercentiles,
+  latencyRoutes,
+  type Route,
+  roundsScenario,
+} from '../scenarios.js'
 
 /** At this rate, the slow requests keep one of the four workers busy. */
 const perSecond = 200
@@ -22,25 +34,43 @@ function arrivalsOf(round: number, seconds: number): Arrival[] {
   )
 }
 
-export function measureLatency(bench: Bench): Promise<void> {
-  return measureRoutes(bench, Object.values(latencyRoutes))
+function summarize(outcomes: readonly Outcome[]): Figures {
+  const latencies = latenciesMs(outcomes.filter(({ request }) => request === 'GET /'))
+  const percentiles = latencyPercentiles.map((p) => [`p${p}Ms`, percentile(latencies, p / 100)])
+  return {
+    ...Object.fromEntries(percentiles),
+    delayedShare: latencies.filter((ms) => ms > delayedAfterMs).length / latencies.length,
+    failed: countFailures(outcomes),
+  }
 }
 
-/** Only the route and the servers of the README's table. */
-export function measureTailLatency(bench: Bench): Promise<void> {
-  return measureRoutes(bench, [{ ...latencyRoutes.fourWorkers, servers: headlineServers }])
+/**
+ * The percentiles are those of all rounds together. That of one round jumps between the fast and
+ * the delayed requests, and so would a median of rounds.
+ */
+async function measureRoute(bench: Bench, route: Route, apps: readonly App[]): Promise<void> {
+  const { rounds, seconds } = bench.plan.latency
+  const roundCount =
+    route === latencyRoutes.fourWorkers ? rounds : Math.max(1, Math.floor(rounds / 2))
+  const allOutcomes = new Map<App, Outcome[]>(apps.map((app) => [app, []]))
+  // One at a time, because servers that wait for the same CPU cores delay each other.
+  for (let round = 0; round < roundCount; round++) {
+    await bench.measureInTurns(roundsScenario(route), round, apps, async (app) => {
+      const outcomes = await offerLoad(app.port, arrivalsOf(round, seconds))
+      allOutcomes.get(app)?.push(...outcomes)
+      return summarize(outcomes)
+    })
+  }
+  await bench.measureInTurns(route.title, 0, apps, async (app) =>
+    summarize(allOutcomes.get(app) ?? []),
+  )
 }
 
-async function measureRoutes(bench: Bench, routes: readonly Route[]): Promise<void> {
-  const { rounds, seconds, settleSeconds } = bench.plan.latency
+export async function measureLatency(bench: Bench): Promise<void> {
+  const routes: readonly Route[] = Object.values(latencyRoutes)
+  const { rounds, settleSeconds } = bench.plan.latency
   const settle = ({ server, port }: App) =>
     bench.attempt(server, () => offerLoad(port, arrivalsOf(rounds, settleSeconds)))
-  const measure = async ({ port }: App, round: number) => {
-    const outcomes = await offerLoad(port, arrivalsOf(round, seconds))
-    const latencies = latenciesMs(outcomes.filter(({ request }) => request === 'GET /'))
-    const percentiles = latencyPercentiles.map((p) => [`p${p}Ms`, percentile(latencies, p / 100)])
-    return { ...Object.fromEntries(percentiles), failed: countFailures(outcomes) }
-  }
   const warmUp = async ({ ports }: App) => {
     const count = (1_000 * bench.plan.warmUpSeconds) / ports.length
     for (const port of ports) await sendRequests(port, count, 16)
@@ -51,7 +81,8 @@ async function measureRoutes(bench: Bench, routes: readonly Route[]): Promise<vo
   const allServers = [...new Set(routes.flatMap(({ servers }) => servers))]
   await bench.withApps(allServers, start, async (apps) => {
     for (const app of apps) await bench.attempt(app.server, () => warmUp(app))
-    for (const { title, nginxWorkers, servers } of routes) {
+    for (const route of routes) {
+      const { nginxWorkers, servers } = route
       const startFront = async (server: Server) => {
         const app = {
           ...(apps.find((each) => each.server === server) as App),
@@ -62,9 +93,7 @@ async function measureRoutes(bench: Bench, routes: readonly Route[]): Promise<vo
       const running = apps.map(({ server }) => server).filter((server) => servers.includes(server))
       await bench.withApps(running, startFront, async (fronts) => {
         await Promise.all(fronts.map(settle))
-        // One at a time, because servers that wait for the same CPU cores delay each other.
-        for (let round = 0; round < rounds; round++)
-          await bench.measureInTurns(title, round, fronts, (app) => measure(app, round))
+        await measureRoute(bench, route, fronts)
       })
     }
   })

@@ -8,14 +8,17 @@ import { offerLoad } from '../load.js'
 import { cpuMs } from '../process-costs.js'
 import { measuredServers, type Server } from '../results.js'
 import { warmUp } from '../warm-up.js'
+import { runWrk } from '../wrk.js'
 
 const perSecond = 300
 
 export async function measureLightLoad(bench: Bench): Promise<void> {
-  const { rounds, seconds } = bench.plan.lightLoad
+  const { rounds, seconds, warmUpRequests } = bench.plan.lightLoad
   const start = (server: Server) => bench.startApp(server, { file: 'hello.mjs', workers: 4 })
   await bench.withApps(measuredServers, start, async (apps) => {
-    await warmUp(bench, apps, 'new')
+    await warmUp(bench, apps, warmUpRequests, (port, turnSeconds) =>
+      runWrk(port, turnSeconds, ['Connection: close']),
+    )
     for (let round = 0; round < rounds; round++) {
       const arrivals = generateArrivals([{ perSecond, seconds }], seededRandom(round))
       await bench.measureInTurns('hello', round, apps, async (app) => {

@@ -8,36 +8,17 @@ import type { App } from '../candidates.js'
 import { offerLoad, sendRequests } from '../load.js'
 import { putBehindNginx } from '../nginx.js'
 import type { Server } from '../results.js'
-import { headlineServers, overloadRoutes, type Route, spikeScenario } from '../scenarios.js'
+import { overloadRoutes, type Route, spikeScenario } from '../scenarios.js'
 import { evaluateSpike } from '../spike.js'
 
 const workers = 2
 /** under-pressure samples once per second, and must forget the warm-up. */
 const cooldownMs = 1_200
 
-/** Each round needs new servers, because one that has collapsed has minutes of work queued. */
-export async function measureSpike(bench: Bench): Promise<void> {
-  const capacity = await measureCapacityWithRetry(bench)
-  const { rounds, load, seconds, settleSeconds } = bench.plan.spike
-  const spike = { capacity, seconds, settleSeconds, recoverySeconds: 0 }
-  for (let round = 0; round < rounds; round++) {
-    const phases = [{ perSecond: load * capacity, seconds }]
-    const arrivals = generateArrivals(phases, seededRandom(round + 1))
-    const measure = async ({ port }: App) => {
-      const { goodput, p50Ms } = evaluateSpike(spike, await offerLoad(port, arrivals))
-      return { goodput, p50Ms }
-    }
-    for (const route of Object.values(overloadRoutes)) {
-      await withWarmPages(bench, { ...route, servers: headlineServers }, (apps) =>
-        bench.measureSideBySide(spikeScenario(route, load), apps, measure, round),
-      )
-    }
-  }
-}
-
+/** Each spike needs new servers, because one that has collapsed has minutes of work queued. */
 export async function measureOverload(bench: Bench): Promise<void> {
   const capacity = await measureCapacityWithRetry(bench)
-  const { loads, seconds, settleSeconds } = bench.plan.overload
+  const { rounds, loads, seconds, settleSeconds } = bench.plan.overload
   // Loads up to the capacity leave no backlog, so they share their servers with the next load.
   const firstSpike = loads.findIndex((load) => load > 1)
   const loadGroups = [
@@ -45,24 +26,29 @@ export async function measureOverload(bench: Bench): Promise<void> {
     ...loads.slice(firstSpike + 1).map((load) => [load]),
   ]
 
-  const offerSpike = async (route: Route, load: number, apps: readonly App[]) => {
+  const offerSpike = async (route: Route, load: number, round: number, apps: readonly App[]) => {
     const recoverySeconds = load < 1 ? 0 : bench.plan.overload.recoverySeconds
     const phases = [
       { perSecond: load * capacity, seconds },
       { perSecond: 0.5 * capacity, seconds: recoverySeconds },
     ]
-    const arrivals = generateArrivals(phases, seededRandom(1))
+    const arrivals = generateArrivals(phases, seededRandom(round + 1))
     const spike = { capacity, seconds, settleSeconds, recoverySeconds }
-    await bench.measureSideBySide(spikeScenario(route, load), apps, async ({ port }) =>
-      evaluateSpike(spike, await offerLoad(port, arrivals)),
+    await bench.measureSideBySide(
+      spikeScenario(route, load),
+      apps,
+      async ({ port }) => evaluateSpike(spike, await offerLoad(port, arrivals)),
+      round,
     )
   }
   for (const route of Object.values(overloadRoutes)) {
-    for (const group of loadGroups) {
-      await withWarmPages(bench, route, async (apps) => {
-        await sleep(cooldownMs)
-        for (const load of group) await offerSpike(route, load, apps)
-      })
+    for (let round = 0; round < rounds; round++) {
+      for (const group of round === 0 ? loadGroups : [loads.slice(-1)]) {
+        await withWarmPages(bench, route, async (apps) => {
+          await sleep(cooldownMs)
+          for (const load of group) await offerSpike(route, load, round, apps)
+        })
+      }
     }
   }
 }

@@ -1,36 +1,47 @@
-/** Measures the maximum throughput of a hello-world app, when it is warm and right after a start. */
+/** Measures the maximum throughput of warm apps, and of a hello-world app right after its start. */
 
 import type { Bench } from '../bench.js'
 import type { App } from '../candidates.js'
-import { type Figures, measuredServers, type Server } from '../results.js'
-import { freshServers } from '../scenarios.js'
+import { compileEchoClient, runEchoClient } from '../echo-client.js'
+import type { Figures, Server } from '../results.js'
+import { freshServers, throughputServers } from '../scenarios.js'
+import { requestHeaders, requestPath, type Traffic, trafficApps, traffics } from '../traffic.js'
 import { warmUp } from '../warm-up.js'
-import { type Connections, runWrk } from '../wrk.js'
+import { type Load, runWrk } from '../wrk.js'
 
 export async function measureThroughput(bench: Bench): Promise<void> {
-  const { rounds, seconds, freshRounds, freshSeconds } = bench.plan.throughput
-  const start = (server: Server) => bench.startApp(server, { file: 'hello.mjs', workers: 4 })
-
-  await bench.withApps(measuredServers, start, async (apps) => {
-    for (const connections of ['keep-alive', 'new'] as const) {
-      await warmUp(bench, apps, connections)
-      for (let round = 0; round < rounds; round++) {
-        await bench.measureInTurns(connections, round, apps, (app) =>
-          saturate(app, connections, seconds),
+  const { rounds, seconds, warmUpRequests } = bench.plan.throughput
+  compileEchoClient()
+  for (const traffic of Object.values(traffics)) {
+    const start = (server: Server) => bench.startApp(server, trafficApps[traffic.app])
+    const load = loadOf(traffic)
+    await bench.withApps(throughputServers(traffic), start, async (apps) => {
+      await warmUp(bench, apps, warmUpRequests[traffic.connections], load)
+      for (let round = 0; round < rounds; round++)
+        await bench.measureInTurns(traffic.title, round, apps, (app) =>
+          saturate(app, load, seconds),
         )
-      }
-    }
-  })
-  for (let round = 0; round < freshRounds; round++) {
-    await bench.measureFresh('fresh', round, freshServers, start, (app) =>
-      saturate(app, 'keep-alive', freshSeconds),
-    )
+    })
   }
 }
 
-async function saturate(app: App, connections: Connections, seconds: number): Promise<Figures> {
+export async function measureFirstSeconds(bench: Bench): Promise<void> {
+  const { rounds, seconds } = bench.plan.fresh
+  const start = (server: Server) => bench.startApp(server, { file: 'hello.mjs', workers: 4 })
+  for (let round = 0; round < rounds; round++)
+    await bench.measureFresh('hello', round, freshServers, start, (app) =>
+      saturate(app, runWrk, seconds),
+    )
+}
+
+function loadOf({ app, connections }: Traffic): Load {
+  if (app === 'echo') return runEchoClient
+  return (port, seconds) => runWrk(port, seconds, requestHeaders(connections), requestPath)
+}
+
+async function saturate(app: App, load: Load, seconds: number): Promise<Figures> {
   const cpuBeforeUs = app.cpuTimeUs()
-  const { requests, perSecond, failed } = await runWrk(app.port, connections, seconds)
+  const { requests, perSecond, failed } = await load(app.port, seconds)
   if (requests === 0) throw new Error('it has answered no request')
   return { perSecond, cpuUs: (app.cpuTimeUs() - cpuBeforeUs) / requests, failed }
 }

@@ -1,10 +1,10 @@
-/** Renders the harm matrix, and judges each of its cells. Pure. */
+/** Judges each cell of the harm matrix, and renders a summary with the cells that show harm. Pure. */
 
 import { markdownTable, wrapText } from '../../docs/markdown.js'
 import type { Results } from '../results.js'
 import { harmServers } from '../scenarios.js'
 import { connectionsOf, harmScenario, workloadSeconds, workloads } from '../workloads.js'
-import { describeRun, formatMeasure, formatNumber, noFigure, Series } from './samples.js'
+import { describeRun, formatMeasure, formatNumber, Series } from './samples.js'
 
 /** The medians of one server's rounds. */
 interface Cell {
@@ -14,43 +14,60 @@ interface Cell {
   readonly p99Ms: number
 }
 
-/** Whether the default is worse than `fifo`, and in what. */
-function judgeCell(adaptive: Cell, fifo: Cell): string {
-  if (Number.isNaN(adaptive.served + fifo.served)) return noFigure
-  if (adaptive.served < 0.95 * fifo.served) return '**goodput**'
+const verdicts = {
+  better: 'Serves over 5% more in time',
+  same: 'No clear difference',
+  goodput: 'Harm: serves fewer',
+  p99: 'Harm: higher p99',
+  missing: 'Not measured',
+} as const
+
+function judgeCell(adaptive: Cell, fifo: Cell): keyof typeof verdicts {
+  if (Number.isNaN(adaptive.served + fifo.served)) return 'missing'
+  if (adaptive.served < 0.95 * fifo.served) return 'goodput'
   const maxP99Ms = Math.max(1.2 * fifo.p99Ms, fifo.p99Ms + 10)
-  return fifo.failed === 0 && adaptive.p99Ms > maxP99Ms ? '**p99**' : 'none'
+  if (fifo.failed === 0 && adaptive.p99Ms > maxP99Ms) return 'p99'
+  return adaptive.served > 1.05 * fifo.served ? 'better' : 'same'
+}
+
+function readCell(series: Series): Cell {
+  return {
+    sent: series.median('sent'),
+    served: series.median('served'),
+    failed: series.median('failed'),
+    p99Ms: series.median('p99Ms'),
+  }
 }
 
 export function renderHarm(results: Results): string[] {
   const { rounds, workloads: names } = results.plan.harm
-  const rows = names.flatMap((name) =>
+  const cases = names.flatMap((name) =>
     connectionsOf(workloads[name]).map((kind) => {
-      const [adaptive, fifo] = harmServers.map((server) => {
-        const series = new Series(results, 'harm', harmScenario(name, kind), server)
-        const median = (figure: string) => series.median(figure)
-        return {
-          sent: median('sent'),
-          served: median('served'),
-          failed: median('failed'),
-          p99Ms: median('p99Ms'),
-        }
-      }) as [Cell, Cell]
-      return [
-        workloads[name].title,
-        kind,
-        formatNumber(fifo.sent),
-        [adaptive, fifo].map(({ served }) => formatNumber(served)).join(' / '),
-        fifo.failed === 0
-          ? [adaptive, fifo].map(({ p99Ms }) => formatMeasure(p99Ms)).join(' / ')
-          : '',
-        judgeCell(adaptive, fifo),
-      ]
+      const pair = harmServers.map((server) =>
+        readCell(new Series(results, 'harm', harmScenario(name, kind), server)),
+      ) as [Cell, Cell]
+      return { title: workloads[name].title, kind, pair, verdict: judgeCell(...pair) }
     }),
   )
+  const counts = Object.entries(verdicts).map(([key, title]) => [
+    title,
+    formatNumber(cases.filter(({ verdict }) => verdict === key).length),
+  ])
+  const harms = cases
+    .filter(({ verdict }) => verdict === 'goodput' || verdict === 'p99')
+    .map(({ title, kind, pair }) => [
+      title,
+      kind,
+      formatNumber(pair[1].sent),
+      pair.map(({ served }) => formatNumber(served)).join(' / '),
+      pair.map(({ p99Ms }) => formatMeasure(p99Ms)).join(' / '),
+    ])
   const caption = `${describeRun(results)}
-    Each figure is ${rounds === 1 ? 'from one round' : `the median of ${rounds} rounds`} of ${workloadSeconds} s.
-    Pairs show the default first, then \`fifo\`.`
-  const head = ['Workload', 'Connections', 'Sent', 'Served in time', 'p99 in ms', 'Harm']
-  return [wrapText(caption), markdownTable(head, rows)]
+    Each figure is ${rounds === 1 ? 'from one round' : `the median of ${rounds} rounds`} of ${workloadSeconds} s.`
+  const head = ['Harm, default / `fifo`', 'Connections', 'Sent', 'Served in time', 'p99 in ms']
+  return [
+    wrapText(caption),
+    markdownTable(['The default, against `fifo`', 'Cases'], counts),
+    ...(harms.length === 0 ? [] : [markdownTable(head, harms)]),
+  ]
 }

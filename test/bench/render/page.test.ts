@@ -19,7 +19,7 @@ const rounds = (server: Server, rates: readonly (number | undefined)[]) =>
   rates.flatMap((perSecond, round) =>
     perSecond === undefined
       ? []
-      : sample('keep-alive', server, { perSecond, cpuUs: 20.04, failed: round }, round),
+      : sample('Fastify, keep-alive', server, { perSecond, cpuUs: 20.04, failed: round }, round),
   )
 const deploy = (failed: number, lastOldShare: number, lastNewShare: number) => ({
   sent: 2_000,
@@ -49,15 +49,6 @@ const results: Results = {
   },
   plan: fullPlan,
   sections: {
-    spike: section(
-      sample('Without a proxy, 5x', 'preforkd', { goodput: 0.874, p50Ms: 123.4 }),
-      sample('Without a proxy, 5x', 'pm2', { goodput: 0, p50Ms: null }),
-      sample('Behind nginx, 5x', 'pm2', { goodput: 0.84, p50Ms: 812.4 }),
-    ),
-    tail: section(
-      sample('4 nginx workers', 'preforkd', { p50Ms: 0.854, p90Ms: 1.97, p99Ms: 25, failed: 0 }),
-      sample('4 nginx workers', 'watt', { p50Ms: 1, p90Ms: 30, p99Ms: 1_234.5, failed: 3 }),
-    ),
     overload: section(
       sample('capacity', 'cluster-rr', { perSecond: 46.54 }),
       sample('Without a proxy, 5x', 'preforkd', { goodput: 0.874, p50Ms: 123.4, recoveryMs: 420 }),
@@ -68,11 +59,21 @@ const results: Results = {
       ...harmCell('cpu, new', [140, 0, 120], [140, 0, 100]),
       ...harmCell('cpu, kept-alive', [140, 0, 121], [140, 0, 100]),
       ...harmCell('export, new', [280, 0, 15], [280, 0, 5]),
+      ...harmCell('writes, new', [106, 10, 990], [100, 16, 990]),
       ...harmCell('pool, new', [95, 745, 990], [100, 740, 500]),
       ...harmCell('pool, kept-alive', [94, 746, 990], [100, 740, 990]),
     ),
     latency: section(
-      sample('4 nginx workers', 'preforkd', { p50Ms: 0.854, p90Ms: 1.97, p99Ms: 25, failed: 0 }),
+      sample('4 nginx workers', 'preforkd', {
+        p50Ms: 0.854,
+        p90Ms: 1.97,
+        p99Ms: 25,
+        delayedShare: 0.04,
+        failed: 0,
+      }),
+      ...[1.5, 31, 2].map((p90Ms, round) =>
+        sample('4 nginx workers, by round', 'preforkd', { p90Ms }, round),
+      ),
       sample('4 nginx workers', 'watt', { p50Ms: 1, p90Ms: 30, p99Ms: 1_234.5, failed: 3 }),
     ),
     deploys: section(
@@ -85,6 +86,7 @@ const results: Results = {
       ...rounds('cluster-none', [20_000, 40_000, 30_000, 10_000, 50_000]),
       ...rounds('watt', [undefined, 10_000]),
     ),
+    fresh: section(sample('hello', 'preforkd', { perSecond: 1_500 })),
     memory: section(
       sample('express', 'watt', { startMb: 300.4, peakMb: 410, totalMb: 350, supervisorMb: null }),
     ),
@@ -103,22 +105,24 @@ const emptyResults: Results = { ...results, sections: {} }
 const collapseSpaces = (text = '') => text.replaceAll(/\s+/g, ' ')
 
 const expectations: readonly [block: string, title: string, text: string][] = [
-  ['method', 'the date and the duration', 'on 2026-01-02 and took 10 min'],
+  ['method', 'the date and the duration', 'on 2026-01-02 and took 9 min'],
   ['method', 'the machine, in ASCII', '2 CPU cores (Chip 9). It used Node.js 22.1.0.'],
   ['overload', 'the capacity', 'The capacity is 46.5 requests/s'],
   ['overload', 'a server that copes', '| preforkd | - | - | - | 87%, 123 ms | 0.4 s |'],
   ['overload', 'a server that collapses', '| pm2 | - | - | - | 0% | over 2 s |'],
   ['overload', 'a server that was not measured', '| Watt | - | - | - | - | - |'],
-  ['spike', 'both routes', '| pm2 | 0% | - | 84% | 812 |'],
-  ['tail', 'percentiles and failures', '| Watt | 1.0 | 30.0 | 1,235 | 3 |'],
-  ['harm', 'a p99 within 20 %', '| new | 140 | 140 / 140 | 120 / 100 | none |'],
-  ['harm', 'a p99 beyond 20 %', '| kept-alive | 140 | 140 / 140 | 121 / 100 | **p99** |'],
-  ['harm', 'a p99 within 10 ms', '| 15.0 / 5.0 | none |'],
-  ['harm', 'goodput within 5 %', '| new | 840 | 95 / 100 | | none |'],
-  ['harm', 'goodput beyond 5 %', '| 94 / 100 | | **goodput** |'],
-  ['harm', 'a cell that was not measured', '| HTTP/2 | - | - / - | | - |'],
-  ['latency', 'percentiles', '| preforkd | - | 0.85 / 2.0 / 25.0 | - |'],
-  ['latency', 'failed requests', '| 1.0 / 30.0 / 1,235 (3 failed) |'],
+  ['harm', 'a gain', 'more in time | 1 |'],
+  ['harm', 'a p99 within 20 % or 10 ms, and goodput within 5 %', '| No clear difference | 3 |'],
+  ['harm', 'a p99 beyond 20 %', '| kept-alive | 140 | 140 / 140 | 121 / 100 |'],
+  ['harm', 'goodput beyond 5 %', '| kept-alive | 840 | 94 / 100 |'],
+  ['harm', 'the other counts', 'fewer | 1 | | Harm: higher p99 | 1 | | Not measured | 40 |'],
+  [
+    'latency',
+    'all rounds and single ones',
+    '| preforkd | 0.85 | 2.0 | 25.0 | 4% | 1.5-31.0 | 0 | 3 |',
+  ],
+  ['latency', 'failed requests', '| Watt | 1.0 | 30.0 | 1,235 | - | - | 3 |'],
+  ['fresh', 'the rate', '| preforkd | 1,500 |'],
   ['deploys', 'a rejected release', '| preforkd | 12 of 2,000 (old release) | - | - |'],
   ['deploys', 'an outage', '| pm2 | 1,800 of 2,000 (errors) |'],
   ['deploys', 'an unfinished reload', '| 0 of 2,000 (old release and new release) |'],
@@ -139,12 +143,12 @@ const expectations: readonly [block: string, title: string, text: string][] = [
   ['headlines', 'goodput', 'without a proxy | 87% | - | 0% | - |'],
   ['headlines', 'goodput behind nginx', 'capacity, behind nginx | - | - | 84% | - |'],
   ['headlines', 'latency in a spike', 'spike, behind nginx | - | - | 812 | - |'],
-  ['headlines', 'tail latency', 'block | 2.0 / 25.0 | - | - | 30.0 / 1,235 |'],
+  ['headlines', 'tail latency', 'block | 4% / 25.0 | - | - | - / 1,235 |'],
   ['headlines', 'lost requests', 'answers 500 | 12 | - | 1,800 | - |'],
   [
     'headlines',
     'throughput',
-    'Keep-alive throughput, relative to SCHED_NONE | 1.10 | - | - | 0.25 |',
+    'Fastify throughput, keep-alive / new connections | 1.10 / - | - | - | 0.25 / - |',
   ],
 ]
 
@@ -162,11 +166,7 @@ const failures = [
 const flawedRuns: readonly [title: string, changes: Partial<Results>, warning: string][] = [
   ['a quick run', { plan: quickPlan }, 'This was a quick run'],
   ['a busy machine', { environment: { ...results.environment, isBusy: true } }, 'Other programs'],
-  [
-    'an interrupted run',
-    { sections: { overload: section() } },
-    'missing: spike, tail, throughput,',
-  ],
+  ['an interrupted run', { sections: { overload: section() } }, 'missing: latency, throughput,'],
   [
     'a failed server',
     { sections: { ...results.sections, start: { ...section(), failures } } },

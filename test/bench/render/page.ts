@@ -4,6 +4,7 @@ import { markdownTable, wrapText } from '../../docs/markdown.js'
 import { extraSections, type Results, type Server, sectionNames, serverNames } from '../results.js'
 import {
   baseline,
+  delayedAfterMs,
   deployServers,
   latencyPercentiles,
   latencyRoutes,
@@ -11,8 +12,17 @@ import {
   releases,
   spikeScenario,
 } from '../scenarios.js'
+import { type Traffic, traffics } from '../traffic.js'
 import { drawPlot } from './plot.js'
-import { formatMeasure, formatNumber, formatPercent, median, noFigure, Series } from './samples.js'
+import {
+  formatMeasure,
+  formatNumber,
+  formatPercent,
+  listServers,
+  median,
+  noFigure,
+  Series,
+} from './samples.js'
 import { sectionRenderers } from './sections.js'
 
 /**
@@ -95,17 +105,21 @@ export function updateHeadlines(readme: string, results: Results): string {
 }
 
 function headlineRows(results: Results): string[][] {
-  const maxLoad = results.plan.spike.load
+  const maxLoad = Math.max(...results.plan.overload.loads)
   const spikeOf = (route: keyof typeof overloadRoutes, server: Server) =>
-    new Series(results, 'spike', spikeScenario(overloadRoutes[route], maxLoad), server)
+    new Series(results, 'overload', spikeScenario(overloadRoutes[route], maxLoad), server)
   const row = (title: string, cellOf: (server: Server) => string) => [
     title,
     ...deployServers.map(cellOf),
   ]
-  const throughputRow = (title: string, scenario: string) =>
-    row(`${title}, relative to ${serverNames[baseline]}`, (server) => {
-      const seriesOf = (each: Server) => new Series(results, 'throughput', scenario, each)
-      return formatNumber(median(seriesOf(server).ratiosTo(seriesOf(baseline), 'perSecond')), 2)
+  const throughputRow = (title: string, ...kinds: Traffic[]) =>
+    row(title, (server) => {
+      const ratios = kinds.map((traffic) => {
+        const seriesOf = (each: Server) => new Series(results, 'throughput', traffic.title, each)
+        return median(seriesOf(server).ratiosTo(seriesOf(baseline), 'perSecond'))
+      })
+      if (!ratios.some(Number.isFinite)) return noFigure
+      return ratios.map((ratio) => formatNumber(ratio, 2)).join(' / ')
     })
   return [
     row(`Goodput at ${maxLoad} times the capacity, without a proxy`, (server) =>
@@ -117,11 +131,11 @@ function headlineRows(results: Results): string[][] {
     row('Median latency in ms in that spike, behind nginx', (server) =>
       formatNumber(spikeOf('nginx', server).median('p50Ms')),
     ),
-    row('p90 / p99 in ms behind nginx, if some requests block', (server) => {
+    row(`Requests over ${delayedAfterMs} ms / p99 in ms, if others block`, (server) => {
       const { title } = latencyRoutes.fourWorkers
-      const series = new Series(results, 'tail', title, server)
+      const series = new Series(results, 'latency', title, server)
       if (series.rounds === 0) return noFigure
-      return ['p90Ms', 'p99Ms'].map((name) => formatMeasure(series.median(name))).join(' / ')
+      return `${formatPercent(series.median('delayedShare'))} / ${formatMeasure(series.median('p99Ms'))}`
     }),
     row(
       `Requests lost in ${results.plan.deploys.seconds} s to a release that answers 500`,
@@ -130,8 +144,17 @@ function headlineRows(results: Results): string[][] {
           new Series(results, 'deploys', releases.errors.title, server).median('failed'),
         ),
     ),
-    throughputRow('Keep-alive throughput', 'keep-alive'),
-    throughputRow('Throughput on new connections', 'new'),
+    throughputRow(
+      'Fastify throughput, keep-alive / new connections',
+      traffics.fastify,
+      traffics['fastify-new'],
+    ),
+    throughputRow(
+      'Express throughput, keep-alive / new connections',
+      traffics.express,
+      traffics['express-new'],
+    ),
+    throughputRow('TCP echo throughput, new connections', traffics.echo),
     row('Memory in MB with 4 Express workers, settled / peak', (server) => {
       const series = new Series(results, 'memory', 'express', server)
       if (series.rounds === 0) return noFigure
@@ -164,7 +187,7 @@ function plotOverload(results: Results): string {
     ],
     panels: Object.values(overloadRoutes).map((route) => ({
       title: route.title,
-      lines: route.servers.map((server) => ({
+      lines: listServers(results, route.servers).map((server) => ({
         server,
         points: loads.map((load) => [
           load,
@@ -178,7 +201,7 @@ function plotOverload(results: Results): string {
 function plotLatency(results: Results): string {
   const panels = [latencyRoutes.oneWorker, latencyRoutes.fourWorkers].map(({ title, servers }) => ({
     title,
-    lines: servers.map((server) => {
+    lines: listServers(results, servers).map((server) => {
       const series = new Series(results, 'latency', title, server)
       const points = latencyPercentiles.map(
         (p, at) => [at + 0.3, series.median(`p${p}Ms`)] as const,

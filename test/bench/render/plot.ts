@@ -39,6 +39,8 @@ const styles: Record<Server, { readonly color: string; readonly marker: string }
   pm2: { color: '#a062e8', marker: 'M0-5l4.5 8h-9z' },
   watt: { color: '#1f9d6b', marker: 'M0 5l4.5-8h-9z' },
   // No plot has more than one of these.
+  'cluster-tick': cross,
+  minimal: cross,
   fifo: cross,
   before: cross,
   fastify: cross,

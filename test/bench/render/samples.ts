@@ -40,6 +40,13 @@ export class Series {
   }
 }
 
+/** Leaves out the other build, unless the run has measured one. */
+export function listServers({ sections }: Results, servers: readonly Server[]): Server[] {
+  const samples = Object.values(sections).flatMap((section) => section.samples)
+  const hasOtherBuild = samples.some(({ server }) => server === 'before')
+  return servers.filter((server) => server !== 'before' || hasOtherBuild)
+}
+
 export function median(values: readonly number[]): number {
   return percentile(values, 0.5)
 }

@@ -10,14 +10,18 @@ import {
 } from '../results.js'
 import {
   baseline,
+  delayedAfterMs,
   deployServers,
   freshServers,
   headlineServers,
   latencyRoutes,
   overloadRoutes,
   releases,
+  roundsScenario,
   spikeScenario,
+  throughputServers,
 } from '../scenarios.js'
+import { traffics } from '../traffic.js'
 import { renderHarm } from './harm.js'
 import {
   describeRun,
@@ -25,6 +29,7 @@ import {
   formatNumber,
   formatPercent,
   formatQuartiles,
+  listServers,
   noFigure,
   Series,
 } from './samples.js'
@@ -41,41 +46,8 @@ function serverTable(
   )
 }
 
-/** Leaves out the other build, unless the run has measured one. */
-function listServers({ sections }: Results, servers: readonly Server[]): Server[] {
-  const samples = Object.values(sections).flatMap((section) => section.samples)
-  const hasOtherBuild = samples.some(({ server }) => server === 'before')
-  return servers.filter((server) => server !== 'before' || hasOtherBuild)
-}
-
-function renderSpike(results: Results): string[] {
-  const { rounds, load, seconds, settleSeconds } = results.plan.spike
-  const routes = Object.values(overloadRoutes)
-  const head = [`${load}x`, ...routes.flatMap(({ title }) => [title, 'Median latency, ms'])]
-  const table = serverTable(head, listServers(results, headlineServers), (server) =>
-    routes.flatMap((route) => {
-      const series = new Series(results, 'spike', spikeScenario(route, load), server)
-      return [formatPercent(series.median('goodput')), formatNumber(series.median('p50Ms'))]
-    }),
-  )
-  const caption = `${describeRun(results)} Rounds: ${rounds}. Each spike lasts ${seconds} s, of
-    which the first ${settleSeconds} s do not count.`
-  return [wrapText(caption), table]
-}
-
-function renderTail(results: Results): string[] {
-  const { title } = latencyRoutes.fourWorkers
-  const head = [title, 'p50 in ms', 'p90', 'p99', 'Failed']
-  const table = serverTable(head, listServers(results, headlineServers), (server) => {
-    const series = new Series(results, 'tail', title, server)
-    const latencies = ['p50Ms', 'p90Ms', 'p99Ms'].map((name) => formatMeasure(series.median(name)))
-    return [...latencies, formatNumber(series.sum('failed'))]
-  })
-  return [describeRounds(results, results.plan.latency.rounds), table]
-}
-
 function renderOverload(results: Results): string[] {
-  const { loads, seconds, settleSeconds, recoverySeconds } = results.plan.overload
+  const { rounds, loads, seconds, settleSeconds, recoverySeconds } = results.plan.overload
   const capacity = new Series(results, 'overload', 'capacity', 'cluster-rr').median('perSecond')
   const maxLoad = Math.max(...loads)
   const formatSpike = (spike: Series) => {
@@ -92,7 +64,7 @@ function renderOverload(results: Results): string[] {
   const tables = Object.values(overloadRoutes).map((route) =>
     serverTable(
       [route.title, ...loads.map((load) => `${load}x`), `Recovery from ${maxLoad}x`],
-      route.servers,
+      listServers(results, route.servers),
       (server) => {
         const spikeAt = (load: number) =>
           new Series(results, 'overload', spikeScenario(route, load), server)
@@ -101,29 +73,42 @@ function renderOverload(results: Results): string[] {
     ),
   )
   const caption = `${describeRun(results)} The capacity is ${formatMeasure(capacity)} requests/s. Each load lasts
-    ${seconds} s, of which the first ${settleSeconds} s do not count. The tables show the goodput,
+    ${seconds} s, of which the first ${settleSeconds} s do not count. ${maxLoad}x gets ${rounds} rounds,
+    and the others one. The tables show the goodput,
     and the median latency of the requests that were served.`
   return [wrapText(caption), ...tables]
 }
 
 function renderLatency(results: Results): string[] {
-  const { rounds, seconds, settleSeconds } = results.plan.latency
-  const routes = Object.values(latencyRoutes)
-  const table = serverTable(
-    ['p50 / p90 / p99 in ms', ...routes.map(({ title }) => title)],
-    latencyRoutes.oneWorker.servers,
-    (server) =>
-      routes.map(({ title }) => {
-        const series = new Series(results, 'latency', title, server)
-        if (series.rounds === 0) return noFigure
-        const latencies = ['p50Ms', 'p90Ms', 'p99Ms'].map((name) => series.median(name))
-        const failedCount = series.sum('failed')
-        const note = failedCount > 0 ? ` (${formatNumber(failedCount)} failed)` : ''
-        return latencies.map(formatMeasure).join(' / ') + note
-      }),
+  const { seconds, settleSeconds } = results.plan.latency
+  const head = [
+    'p50 in ms',
+    'p90',
+    'p99',
+    `Over ${delayedAfterMs} ms`,
+    'p90 of a round',
+    'Failed',
+    'Rounds',
+  ]
+  const tables = Object.values(latencyRoutes).map((route) =>
+    serverTable([route.title, ...head], listServers(results, route.servers), (server) => {
+      const all = new Series(results, 'latency', route.title, server)
+      const byRound = new Series(results, 'latency', roundsScenario(route), server)
+      const p90s = byRound.values('p90Ms')
+      return [
+        ...['p50Ms', 'p90Ms', 'p99Ms'].map((name) => formatMeasure(all.median(name))),
+        formatPercent(all.median('delayedShare')),
+        p90s.length === 0
+          ? noFigure
+          : [Math.min(...p90s), Math.max(...p90s)].map(formatMeasure).join('-'),
+        formatNumber(all.sum('failed')),
+        formatNumber(byRound.rounds),
+      ]
+    }),
   )
-  const caption = `${describeRun(results)} After ${settleSeconds} s of load to settle, the servers take turns in ${rounds} rounds of ${seconds} s.`
-  return [wrapText(caption), table]
+  const caption = `${describeRun(results)} After ${settleSeconds} s of load to settle, the servers
+    take turns in rounds of ${seconds} s. The percentiles are those of all rounds together.`
+  return [wrapText(caption), ...tables]
 }
 
 /** What the clients of a deploy got in its last second. */
@@ -155,46 +140,53 @@ function renderDeploys(results: Results): string[] {
   return [wrapText(caption), table]
 }
 
-function renderThroughput(results: Results): string[] {
-  const { seconds, freshSeconds } = results.plan.throughput
-  const table = (title: string, scenario: string, servers: readonly Server[]) => {
-    const seriesOf = (server: Server) => new Series(results, 'throughput', scenario, server)
-    const ratio = `Ratio to ${serverNames[baseline]}`
-    const head = [
-      title,
-      'Requests/s',
-      ratio,
-      'CPU per request, us',
-      'Failed',
-      'Rounds',
-      'CPU ratio',
+function throughputTable(
+  results: Results,
+  section: SectionName,
+  title: string,
+  scenario: string,
+  servers: readonly Server[],
+): string {
+  const seriesOf = (server: Server) => new Series(results, section, scenario, server)
+  const ratio = `Ratio to ${serverNames[baseline]}`
+  const head = [title, 'Requests/s', ratio, 'CPU per request, us', 'Failed', 'Rounds', 'CPU ratio']
+  return serverTable(head, listServers(results, servers), (server) => {
+    const series = seriesOf(server)
+    const ratiosOf = (figure: string) =>
+      server === baseline ? [] : series.ratiosTo(seriesOf(baseline), figure)
+    return [
+      formatNumber(series.median('perSecond')),
+      formatQuartiles(ratiosOf('perSecond')),
+      formatMeasure(series.median('cpuUs')),
+      formatNumber(series.sum('failed')),
+      formatNumber(series.rounds),
+      formatQuartiles(ratiosOf('cpuUs')),
     ]
-    return serverTable(head, servers, (server) => {
-      const series = seriesOf(server)
-      const ratiosOf = (figure: string) =>
-        server === baseline ? [] : series.ratiosTo(seriesOf(baseline), figure)
-      return [
-        formatNumber(series.median('perSecond')),
-        formatQuartiles(ratiosOf('perSecond')),
-        formatMeasure(series.median('cpuUs')),
-        formatNumber(series.sum('failed')),
-        formatNumber(series.rounds),
-        formatQuartiles(ratiosOf('cpuUs')),
-      ]
-    })
-  }
-  const { 'keep-alive': keepAlive, new: fresh } = results.plan.warmUpRequests
-  const caption = `After a warm-up of ${formatNumber(keepAlive)} requests, or ${formatNumber(fresh)}
+  })
+}
+
+function renderThroughput(results: Results): string[] {
+  const { seconds, warmUpRequests } = results.plan.throughput
+  const caption = `${describeRun(results)} After a warm-up of at least
+    ${formatNumber(warmUpRequests['keep-alive'])} requests, or ${formatNumber(warmUpRequests.new)}
     on new connections, the servers take turns in rounds of ${seconds} s.`
-  const freshCaption = `New workers have not been optimized by V8 yet, which every reload pays for.
-    So here each round starts a new server, and measures ${freshSeconds} s on keep-alive connections
-    from the moment that all its workers listen.`
+  const tables = Object.values(traffics).map((traffic) =>
+    throughputTable(
+      results,
+      'throughput',
+      traffic.title,
+      traffic.title,
+      throughputServers(traffic),
+    ),
+  )
+  return [wrapText(caption), ...tables]
+}
+
+function renderFirstSeconds(results: Results): string[] {
+  const title = `First ${results.plan.fresh.seconds} s`
   return [
-    wrapText(caption),
-    table('Keep-alive connections', 'keep-alive', listServers(results, measuredServers)),
-    table('New connections', 'new', listServers(results, measuredServers)),
-    wrapText(freshCaption),
-    table(`First ${freshSeconds} s`, 'fresh', listServers(results, freshServers)),
+    wrapText(describeRun(results)),
+    throughputTable(results, 'fresh', title, 'hello', freshServers),
   ]
 }
 
@@ -278,13 +270,12 @@ function describeRounds(results: Results, rounds: number): string {
 
 /** Each returns the paragraphs and tables of its section. */
 export const sectionRenderers: Readonly<Record<SectionName, (results: Results) => string[]>> = {
-  spike: renderSpike,
   overload: renderOverload,
   harm: renderHarm,
-  tail: renderTail,
   latency: renderLatency,
   deploys: renderDeploys,
   throughput: renderThroughput,
+  fresh: renderFirstSeconds,
   memory: renderMemory,
   start: renderStart,
   'light-load': renderLightLoad,
