@@ -56,7 +56,8 @@ export function watchSettlement(
   // Node.js does not track other thenables.
   if (!types.isPromise(promise)) promise.then(onSettled, onSettled)
   else if (isPending(promise)) schedulePoll(0)
-  else queueMicrotask(onSettled)
+  // Under --frozen-intrinsics, `inspect()` may show no state at all. Then the wait times out.
+  else if (isPending(new Promise(() => {}))) queueMicrotask(onSettled)
 }
 
 function isPending(promise: object): boolean {
