@@ -9,6 +9,7 @@ import { percentile } from '../../src/tools/herd/statistics/statistics.js'
 import { runSeed } from '../faults/run-row.js'
 import { runAndReport } from '../simulated-users/report.js'
 import { installedVersion, prepareFolder } from './folder.js'
+import { libraries, testLibraries } from './libraries/run.js'
 import { longLivedNames, runLongLivedServers } from './long-lived/report.js'
 import { type Program, programs } from './programs.js'
 import { testProgram } from './run-program.js'
@@ -22,6 +23,7 @@ const usage = `npm run suite -- programs [OPTIONS]
   --reloads N        of each program, under load (default 2; 10 and an upgrade if it forks)
   --seconds N        for how long mixed users visit small pools (default 600)
 The packages are installed in a folder of their own, outside the project.
+Database drivers need mongod, mysqld, postgres, initdb and redis-server on the PATH.
 `
 
 const { values } = parseArgs({
@@ -33,7 +35,11 @@ const { values } = parseArgs({
     help: { type: 'boolean', default: false },
   },
 })
-const names = [...programs.map(({ name }) => name), ...longLivedNames, usersRunName]
+const names = [
+  ...[...programs, ...libraries].map(({ name }) => name),
+  ...longLivedNames,
+  usersRunName,
+]
 if (values.help || values.list) {
   process.stdout.write(values.help ? usage : `${names.join('\n')}\n`)
   process.exit(0)
@@ -60,7 +66,9 @@ if (!(Number.isInteger(seconds) && seconds > 0)) {
 if (selectedNames?.includes(usersRunName) !== false && !(await runAndReport(seconds, runSeed())))
   process.exitCode = 1
 if (!(await runLongLivedServers(selectedNames))) process.exitCode = 1
-if (programs.every(({ name }) => selectedNames?.includes(name) === false)) process.exit()
+const isSelected = ({ name }: { name: string }) => selectedNames?.includes(name) !== false
+if (!(await testLibraries(libraries.filter(isSelected)))) process.exitCode = 1
+if (!programs.some(isSelected)) process.exit()
 
 const folder = prepareFolder()
 const tableRows: string[] = []
@@ -72,9 +80,8 @@ function describeVersions({ packages }: Program): string | undefined {
   return versions.map((each) => each.join(' ')).join(', ')
 }
 
-for (const program of programs) {
+for (const program of programs.filter(isSelected)) {
   const { name, warning } = program
-  if (selectedNames?.includes(name) === false) continue
   const versions = describeVersions(program)
   if (versions === undefined) {
     console.log(`skipped ${name}: its packages could not be installed`)
