@@ -34,11 +34,10 @@ const maxStreamId = 2 ** 31 - 1
 interface Settings {
   readonly options?: HttpOptions
   readonly slot?: SlotMembers
-  readonly isDraining?: boolean
 }
 
 /** `/wait` gets no slot. The router marks `/poll` as a stream, and relays `/relay`. */
-async function setUp(t: Test, { options, slot: more, isDraining = false }: Settings = {}) {
+async function setUp(t: Test, { options, slot: more }: Settings = {}) {
   const clock = new FakeClock(t)
   const [ours, theirs] = openSocketPair()
   const socket = openSocket(t, ours)
@@ -67,7 +66,7 @@ async function setUp(t: Test, { options, slot: more, isDraining = false }: Setti
   const accepted = once(server, 'session')
   server.emit('connection', socket)
   const [session] = (await accepted) as [ServerHttp2Session]
-  const kid = { signal: { aborted: isDraining }, [slotKey]: slot } as never
+  const kid = { [slotKey]: slot } as never
   const limits = resolveHttpLimits(options)
   const connection = new Http2Connection(session, socket, kid, limits, { routeStream } as never)
   const streams: ServerHttp2Stream[] = []
@@ -162,7 +161,7 @@ for (const [name, settings, reason] of goawayRows) {
 }
 
 test('HTTP/2: a connection that arrives during a drain gets GOAWAY at once', async (t) => {
-  const { connection } = await setUp(t, { isDraining: true })
+  const { connection } = await setUp(t, { slot: { parking: { isDraining: true } } })
   t.equal(connection.idleSince, undefined)
 })
 
