@@ -13,7 +13,7 @@ import type { ConnectionEvents, ServedConnection } from '../../../../kid/runtime
 import { type ErrorOrigin, forwardAppError } from '../../../../kid/runtime/handler/app-errors.js'
 import type { Handler, Kid } from '../../../../kid/runtime/handler/handler.js'
 import { isPromise } from '../../../../kid/runtime/handler/promise.js'
-import { pollPeerState } from '../../../../system/descriptors.js'
+import { pollPeerState, shutdownWrite } from '../../../../system/descriptors.js'
 import { formatHostPort } from '../../../../system/sockets/client-name.js'
 import { isClientAbortError } from '../client-abort.js'
 import { isHttpHandler } from '../detect-http-handler.js'
@@ -190,6 +190,10 @@ export class SocketConnection implements ServedConnection, SocketOwner {
       'preforkd.connection.failed',
       `the connection failed: ${firstLineOfError(error)}`,
     )
+  }
+
+  sendFin(): boolean {
+    return shutdownWrite(this.socket.fd) === 0
   }
 
   continuesIn(socket: ConnectionSocket): void {
