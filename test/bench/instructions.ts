@@ -1,6 +1,7 @@
 /**
  * Counts the instructions that a server executes for a request, under valgrind. Other
- * load on the machine hardly moves such a count. It leaves out the kernel and cache misses.
+ * load on the machine hardly moves such a count. It leaves out the kernel, cache misses and
+ * V8's optimizing compilers.
  */
 
 import { execFileSync } from 'node:child_process'
@@ -20,17 +21,33 @@ import {
   trafficApps,
 } from './traffic.js'
 
-/** V8 has optimized the path of a request after this many. */
-const warmUpRequests = 25_000
-const countedRequests = 3_000
+const requestsPerPass = 1_600
+/** Each opens and closes its connections, so that the counted pass takes no path that is new to V8. */
+const warmUpPasses = 5
 /** As many as a worker has in the throughput benchmark. */
 const clientCount = 16
 const timeoutMs = 30 * 60_000
 
-/** Valgrind is about this much slower. The clocks are too, or every guard would see an overload. */
-const slowdown = 50
-/** Otherwise V8 compiles and collects in threads, which finish at a different request each time. */
-const nodeFlags = ['--single-threaded']
+/**
+ * Valgrind on a busy machine is about this much slower. The clocks are too, or every guard would
+ * see an overload. The time scale covers the waits that the kernel measures.
+ */
+const slowdown = 500
+const timeScale = 100
+/**
+ * In threads, V8 would finish compiling and collecting at a different request each time. The lower
+ * thresholds shorten the warm-up.
+ */
+const nodeFlags = [
+  '--single-threaded',
+  '--invocation-count-for-maglev=100',
+  '--invocation-count-for-turbofan=500',
+]
+/** One late compilation would outweigh a whole layer. */
+const withoutCompilers = [
+  '--toggle-collect=v8::internal::Compiler::CompileOptimized*',
+  '--collect-atstart=yes',
+]
 
 const servedPath = (file: string) => fileURLToPath(new URL(`served/${file}`, import.meta.url))
 
@@ -45,13 +62,14 @@ export async function countInstructions(
   const folder = mkdtempSync(join(tmpdir(), 'preforkd-instructions-'))
   const port = await freePort()
   const env = {
+    PREFORKD_TIME_SCALE: `${timeScale}`,
     NODE_ENV: 'production',
     APP_PORT: `${port}`,
     LISTENING_FILE: join(folder, 'listening'),
   }
   writeFileSync(env.LISTENING_FILE, '')
   const valgrind = ['valgrind', '--quiet', '--tool=callgrind', '--trace-children=yes']
-  const callgrind = ['--instr-atstart=no', `--callgrind-out-file=${folder}/%p`]
+  const callgrind = ['--instr-atstart=no', ...withoutCompilers, `--callgrind-out-file=${folder}/%p`]
   const app = trafficApps[traffic.app]
   const served =
     'handler' in app && launcher.length > 0
@@ -68,10 +86,11 @@ export async function countInstructions(
     await waitUntil(isListening, 'the app to listen', timeoutMs)
     // The first process is faketime.
     const pids = listProcessTree(program).slice(1)
-    await sendRequests(port, traffic, warmUpRequests)
+    for (let pass = 0; pass < warmUpPasses; pass++)
+      await sendRequests(port, traffic, requestsPerPass)
     for (const pid of pids) commandValgrind(pid, 'instrumentation', 'on')
-    await sendRequests(port, traffic, countedRequests)
-    return pids.map((pid) => dumpCount(pid, folder) / countedRequests)
+    await sendRequests(port, traffic, requestsPerPass)
+    return pids.map((pid) => dumpCount(pid, folder) / requestsPerPass)
   } finally {
     await stopProgram(program)
     rmSync(folder, { recursive: true, force: true })

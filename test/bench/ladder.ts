@@ -19,7 +19,7 @@ const usage = `npm run suite -- ladder    counts each layer, which takes a few m
   --only DIR      counts only the built preforkd in DIR, such as . (or "node", for plain node)
   --traffic LIST  some of ${Object.keys(traffics).join(',')} (default: fastify)
 
-Needs valgrind and faketime.
+Needs valgrind, faketime and Node.js 22 or later.
 `
 
 const { values } = parseArgs({
