@@ -28,8 +28,8 @@ export const libraries: readonly Library[] = [
   { name: 'mysql2', database: 'mysqld', periodMs: 1_000 },
   // idleTimeoutMillis
   { name: 'pg', database: 'postgres', periodMs: 10_000 },
-  // drainDelay
-  { name: 'bullmq', database: 'redis-server', periodMs: 5_000 },
+  // stalledInterval, the longest of a worker's three timers
+  { name: 'bullmq', database: 'redis-server', periodMs: 30_000 },
 ]
 
 const marginMs = 5_000
