@@ -465,29 +465,39 @@ t.test(
   },
 )
 
-t.test(
-  'architecture: no signals by pid, no shared memory, and no signal handlers in C',
-  async (t) => {
-    // A program's group is signalled by the number of its first, before that is reaped; the lab
-    // measures itself. 0 stands for a kid's own group. The group of a unit outlives its first
-    // process.
-    const exemptPattern =
-      /^(tools\/herd\/|(parent\/kids\/process-tree|features\/serving\/handlers\/command\/program|features\/serving\/apps\/unit\/parent\/worker-process|cli\/scouting)\.ts$)/
-    for (const [path, text] of readSource()) {
-      if (exemptPattern.test(path)) continue
-      t.notMatch(
-        text,
-        /(^|[^#\w])process\.kill\((?!0,)/,
-        `${path} sends signals only through a ChildProcess`,
-      )
-      t.notMatch(text, /new SharedArrayBuffer/, `${path} creates no SharedArrayBuffer`)
-      // Few calls are async-signal-safe, so leave signal handlers to Node.js, whose handlers only
-      // record the signal. The one in inspector.c forwards to one of those.
-      if (!path.endsWith('.ts') && path !== 'native/inspector.c')
-        t.notMatch(text, /\b(signal|sigaction)\(/, path)
-    }
-  },
-)
+t.test('architecture: only kids map shared memory, never the parent', async (t) => {
+  // A kid could change mapped memory between two reads, or truncate its file to cause a SIGBUS.
+  const mappingFiles = [
+    'system/descriptors.ts',
+    'features/monitoring/scoreboard/in-kids.ts',
+    'features/serving/sticky/kid/sessions.ts',
+  ]
+  const otherFiles = [...readSource()]
+    .filter(([, text]) => /\bmapFile\b|\bbinding\.map\b|new SharedArrayBuffer/.test(text))
+    .map(([path]) => path)
+    .filter((path) => !mappingFiles.includes(path) && !path.startsWith('tools/herd/'))
+  t.strictSame(otherFiles, [])
+})
+
+t.test('architecture: no signals by pid, and no signal handlers in C', async (t) => {
+  // A program's group is signalled by the number of its first, before that is reaped; the lab
+  // measures itself. 0 stands for a kid's own group. The group of a unit outlives its first
+  // process.
+  const exemptPattern =
+    /^(tools\/herd\/|(parent\/kids\/process-tree|features\/serving\/handlers\/command\/program|features\/serving\/apps\/unit\/parent\/worker-process)\.ts$)/
+  for (const [path, text] of readSource()) {
+    if (exemptPattern.test(path)) continue
+    t.notMatch(
+      text,
+      /(^|[^#\w])process\.kill\((?!0,)/,
+      `${path} sends signals only through a ChildProcess`,
+    )
+    // Few calls are async-signal-safe, so leave signal handlers to Node.js, whose handlers only
+    // record the signal. The one in inspector.c forwards to one of those.
+    if (!path.endsWith('.ts') && path !== 'native/inspector.c')
+      t.notMatch(text, /\b(signal|sigaction)\(/, path)
+  }
+})
 
 t.test('architecture: the map in design.md has the folders of src, in import order', async (t) => {
   const page = readFileSync(new URL('../docs/dev/design.md', import.meta.url), 'utf8')
