@@ -153,7 +153,7 @@ test('CLI: when the parent is killed, kids exit even if the kernel has cleared P
   const calls = ['setuid', 'seteuid', 'setgid', 'setegid']
   const cases = calls.map((call): Case => [call, [dropsPrivileges, call]])
   const node = privilegedNode(t)
-  if (node === undefined) t.comment('not tried with capabilities: needs setcap')
+  if (node === undefined) t.pass('with capabilities', { skip: 'this host denies setcap' })
   else cases.push(['with capabilities', handlerFlags('loops-forever'), { node, uid: 65_534 }])
   await assertKidsDieWithParent(t, cases)
 })

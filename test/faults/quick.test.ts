@@ -59,6 +59,8 @@ void test('fault matrix: no quick scenario violates an invariant', {
   for (const row of rows) {
     if (!('run' in row) || !row.quick) continue
     for (const column of allColumnRows.includes(row.number) ? columns : (['plain'] as const)) {
+      // The fault does not apply to this column, on any machine.
+      if (row.skipColumns?.[column] !== undefined) continue
       const skip = skipReason(row, column) ?? false
       void t.test(rowTitle(row, column), { skip, buffered: true }, async (t) => {
         const rowSeed = deriveSeed(seed, row.number, 0)

@@ -1,5 +1,4 @@
 import { accessSync, constants } from 'node:fs'
-import { createRequire } from 'node:module'
 import { delimiter, join } from 'node:path'
 import type { Test } from 'tap'
 import { TestProcess } from '../harness/test-process.js'
@@ -25,16 +24,6 @@ export function findProgram(name: string): string | undefined {
 export function skipIfMissing(...names: string[]): string | false {
   const missingPrograms = names.filter((name) => findProgram(name) === undefined)
   return missingPrograms.length > 0 && `${missingPrograms.join(' and ')} not installed`
-}
-
-/** Whether a transitive dependency can be imported. */
-export function isInstalled(name: string): boolean {
-  try {
-    createRequire(import.meta.url).resolve(name)
-    return true
-  } catch {
-    return false
-  }
 }
 
 /**

@@ -1,6 +1,5 @@
 /** Clients that close in every possible way are all served, and leave no slot occupied. */
 
-import { test } from 'tap'
 import { rawGet } from '../features/serving/http/test-server.js'
 import { request } from '../features/serving/scgi/requests.js'
 import { adjustedNow } from '../harness/adjusted-timeout.js'
@@ -8,7 +7,6 @@ import { withTimeout } from '../harness/processes.js'
 import { fixture, handlerOptions, type ServerOptions, withServer } from '../harness/test-server.js'
 import { type ClientMixOptions, runClientMix } from './client-mix.js'
 import { isIdle } from './helpers.js'
-import { isInstalled } from './peers.js'
 
 /**
  * The limit for becoming idle, and for the graceful stop. A loaded machine needs four times as long
@@ -127,27 +125,21 @@ testNoSlotLeak(
 /** A client's WebSocket close frame with code 1000, masked with zeros. */
 const closeFrame = '\x88\x82\0\0\0\0\x03\xe8'
 
-if (isInstalled('ws')) {
-  testNoSlotLeak(
-    'no slot leaks with WebSockets closed by the ws package',
-    { handler: fixture('apps/ws.js'), protocol: 'http' },
-    {
-      request: Buffer.from(upgradeRequest + closeFrame, 'latin1'),
-      response: /^HTTP\/1\.1 101 .*\r\n\r\n\x88.{2}\xe8$/s,
-      count: 200,
-    },
-  )
-  testNoSlotLeak(
-    'no slot leaks with WebSockets rejected by the ws package',
-    { handler: fixture('apps/ws.js'), protocol: 'http' },
-    {
-      request: upgradeRequest.replace('Version: 13', 'Version: 1'),
-      response: /^HTTP\/1\.1 400 .*Sec-WebSocket-Version/s,
-      count: 100,
-    },
-  )
-} else {
-  void test('no slot leaks with WebSockets closed by the ws package', {
-    skip: 'ws not installed',
-  }, async () => {})
-}
+testNoSlotLeak(
+  'no slot leaks with WebSockets closed by the ws package',
+  { handler: fixture('apps/ws.js'), protocol: 'http' },
+  {
+    request: Buffer.from(upgradeRequest + closeFrame, 'latin1'),
+    response: /^HTTP\/1\.1 101 .*\r\n\r\n\x88.{2}\xe8$/s,
+    count: 200,
+  },
+)
+testNoSlotLeak(
+  'no slot leaks with WebSockets rejected by the ws package',
+  { handler: fixture('apps/ws.js'), protocol: 'http' },
+  {
+    request: upgradeRequest.replace('Version: 13', 'Version: 1'),
+    response: /^HTTP\/1\.1 400 .*Sec-WebSocket-Version/s,
+    count: 100,
+  },
+)

@@ -1,14 +1,16 @@
 /**
  * The test runner. Runs the tests of `npm test`, the long tests (`--long`), both (`--all`), or the
  * named files, and of those only the top-level tests that match `--grep`. TAP=1 prints raw TAP.
- * SKIP_LOG=FILE records the skipped tests, and `--skipped FILE` runs only those. `--build`, which
- * `npm test` passes, first rebuilds what the tests need.
+ * SKIP_LOG=FILE records the skipped tests, and `--skipped FILE` runs only those, and fails if one
+ * is skipped again for a reason that is not allowed. `--build`, which `npm test` passes, first
+ * rebuilds what the tests need.
  */
 
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
 import { relative } from 'node:path'
 import { parseArgs } from 'node:util'
+import { isAllowedSkip } from './allowed-skips.mjs'
 import { commandFor, compileAll } from './compile.mjs'
 import { groupIntoProcesses } from './groups.mjs'
 import { longTests } from './long.mjs'
@@ -85,6 +87,10 @@ async function run({ name: group = 'skipped', files, titles }, program) {
   if (SKIP_LOG !== undefined) logSkipped(SKIP_LOG, files, skipped)
   for (const title of titles ?? []) {
     if (!reported.has(title)) failRun(`"${title}" was skipped before, and is not in ${name} now`)
+    for (const reason of skipped.get(title) ?? []) {
+      if (isAllowedSkip(reason)) console.log(`# skipped "${title}": ${reason}`)
+      else failRun(`"${title}" was skipped, and allowed-skips.mjs does not list why: ${reason}`)
+    }
   }
   return reported.size
 }

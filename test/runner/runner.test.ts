@@ -15,18 +15,30 @@ const cases = [
   [['test/missing.test.ts'], {}, 2, /^there is no test file test\/missing.test.ts$/m],
 ] as const
 
+function runRunner(args: readonly string[], variables: object = {}) {
+  return spawnSync(process.execPath, ['test/runner/all.mjs', ...args], {
+    cwd: root,
+    encoding: 'utf8',
+    env: { PATH: process.env.PATH, ...variables },
+    timeout: 300_000,
+  })
+}
+
+for (const [title, exitCode, pattern] of [
+  ['listed', 0, /^# skipped "listed": this kernel lacks it$/m],
+  ['unlisted', 1, /^not ok "unlisted" was skipped, .*: nginx not installed$/m],
+] as const) {
+  test(`test runner: --skipped exits with ${exitCode} if the reason for a skip is ${title}`, async (t) => {
+    const log = JSON.stringify({ files: ['test/fixtures/skipped-results.ts'], titles: [title] })
+    const { status, stdout } = runRunner(['--skipped', `${t.testdir({ log })}/log`])
+    t.equal(status, exitCode)
+    t.match(stdout, pattern)
+  })
+}
+
 for (const [args, variables, exitCode, pattern] of cases) {
   test(`test runner: ${args.join(' ')} ${JSON.stringify(variables)} exits with ${exitCode}`, async (t) => {
-    const { status, stdout, stderr } = spawnSync(
-      process.execPath,
-      ['test/runner/all.mjs', ...args],
-      {
-        cwd: root,
-        encoding: 'utf8',
-        env: { PATH: process.env.PATH, ...variables },
-        timeout: 300_000,
-      },
-    )
+    const { status, stdout, stderr } = runRunner(args, variables)
     t.equal(status, exitCode)
     t.match(stdout + stderr, pattern)
     t.notOk(stdout.includes('\x1b'), 'no escape sequences')

@@ -7,36 +7,40 @@ import { appendFileSync, mkdirSync, readFileSync } from 'node:fs'
 import { dirname } from 'node:path'
 
 /**
- * Collects the titles of top-level tests from a process's TAP parser: `skipped` if wholly or partly
- * skipped, and `reported` if run or skipped. A test that TAP_GREP filtered out is in neither set,
- * because it appears as a bare "ok".
+ * Collects the titles of top-level tests from a process's TAP parser: `skipped`, with the reasons,
+ * if wholly or partly skipped, and `reported` if run or skipped. A test that TAP_GREP filtered out
+ * is in neither, because it appears as a bare "ok".
  */
 export function watchTests(parser) {
   const reported = new Set()
-  const skipped = new Set()
+  /** @type {Map<string, Set<string>>} */
+  const skipped = new Map()
   // The state of the current top-level test. Its result line, with the title, comes after its
   // subtests.
   let hasRun = false
-  let hasSkipped = false
+  let currentReasons = new Set()
+  const recordReason = ({ skip }) => {
+    if (skip) currentReasons.add(skip === true ? 'no reason given' : skip)
+  }
   const watchSubtest = (subtest) => {
     hasRun = true
-    subtest.on('child', watchSubtest).on('assert', ({ skip }) => {
-      if (skip) hasSkipped = true
-    })
+    subtest.on('child', watchSubtest).on('assert', recordReason)
   }
   parser.on('child', watchSubtest).on('assert', ({ name, skip }) => {
-    if (skip || hasSkipped) skipped.add(name)
+    recordReason({ skip })
+    if (currentReasons.size > 0) skipped.set(name, currentReasons)
     if (skip || hasRun) reported.add(name)
     hasRun = false
-    hasSkipped = false
+    currentReasons = new Set()
   })
   return { reported, skipped }
 }
 
 /** Appends one line to the log if the process skipped any tests. */
-export function logSkipped(path, files, titles) {
+export function logSkipped(path, files, skipped) {
   mkdirSync(dirname(path), { recursive: true })
-  if (titles.size > 0) appendFileSync(path, `${JSON.stringify({ files, titles: [...titles] })}\n`)
+  const titles = [...skipped.keys()]
+  if (titles.length > 0) appendFileSync(path, `${JSON.stringify({ files, titles })}\n`)
 }
 
 /** @returns {{ files: string[], titles: string[] }[]} */

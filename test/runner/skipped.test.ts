@@ -69,5 +69,5 @@ test('skipped tests: a rerun runs exactly the tests that were skipped', async (t
   const titles = ['a/b (c+) [d] # e', 'outer']
   t.strictSame(readSkipLog(log), [{ files: ['sample'], titles }])
   const rerun = runSample({ PRIVILEGED: '1', ...titleFilterEnv(titles) })
-  t.strictSame(rerun, { ran: ['top', 'nested'], reported: new Set(titles), skipped: new Set() })
+  t.strictSame(rerun, { ran: ['top', 'nested'], reported: new Set(titles), skipped: new Map() })
 })

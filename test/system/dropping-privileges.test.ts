@@ -4,7 +4,9 @@ import { test } from 'tap'
 import { canRun, isLinux, launch, skipUnlessRoot, unknownUser } from './launching.js'
 
 const skipUnlessCanRun = (...command: readonly string[]) =>
-  (!isLinux && 'needs Linux') || skipUnlessRoot || (!canRun(...command) && `needs ${command[0]}`)
+  (!isLinux && 'needs Linux') ||
+  skipUnlessRoot ||
+  (!canRun(...command) && `this host denies the setup with ${command[0]}`)
 
 test('dropping privileges: clears every capability set', {
   skip: skipUnlessCanRun('setpriv', '--inh-caps', '+chown', 'true'),

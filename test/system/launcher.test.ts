@@ -221,7 +221,8 @@ for (const [title, by, expectedError] of [
     'cannot drop root permanently: it can be regained; check the capabilities and securebits',
   ],
 ] as const) {
-  const skip = skipUnlessRoot || (canRun(...by, 'true') ? false : 'needs setpriv')
+  const skip =
+    skipUnlessRoot || (canRun(...by, 'true') ? false : 'this host denies the setup with setpriv')
   test(title, { skip }, async (t) => {
     const { code, out, said } = launch({ identity: unknownUser }, ['echo', 'started'], { by })
     t.equal(said, `preforkd kid: ${expectedError}\n`)

@@ -238,7 +238,7 @@ test('log file: when the disk has room again, a line reports how many were lost'
   try {
     execFileSync('mount', ['-t', 'tmpfs', '-o', 'size=16k', 'tmpfs', disk], { stdio: 'pipe' })
   } catch {
-    t.comment('skipped: no tmpfs can be mounted here')
+    t.pass('a full disk', { skip: 'this host denies mounting a tmpfs' })
     return
   }
   isMounted = true

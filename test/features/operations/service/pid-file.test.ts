@@ -55,7 +55,7 @@ test('PidFile: pgrep -L sees its lock', async (t) => {
     return error === undefined ? status === 0 : undefined
   }
   const file = await PidFile.acquire(path)
-  if (pgrepFindsLock() === undefined) t.comment('skipped: there is no pgrep here')
+  if (pgrepFindsLock() === undefined) t.pass('the lock', { skip: 'pgrep not installed' })
   else {
     t.equal(pgrepFindsLock(), true)
     file.remove()
