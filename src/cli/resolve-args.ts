@@ -69,7 +69,7 @@ async function resolveStartCommand(
   const request = parseStartRequest(args)
   if (request === undefined) return undefined
   const { name, isFlag, ctlFlags } = request
-  const [{ findSupervisors, belongsToCurrentUser }, { isOtherUsersList, isInWorkingDirectory }] =
+  const [{ findSupervisors, belongsToCurrentUser }, { isOtherProjectsList, isInWorkingDirectory }] =
     await Promise.all([import('./ctl/discovery.js'), import('./ctl/targets.js')])
   const isFile = !isFlag && isAppEntry(name, cwd)
   const isMeant = (await findSupervisors()).some((list) => {
@@ -77,7 +77,7 @@ async function resolveStartCommand(
     if (list.report.isStopping || ((isFile || isFlag) && !belongsToCurrentUser(list))) return false
     const member = list.report.servers.find((each) => each.name === name)
     const isStopped = member !== undefined && member.pid === undefined
-    if (isFile) return isStopped && !isOtherUsersList(list)
+    if (isFile) return isStopped && !isOtherProjectsList(list)
     // `start --name NAME` also names a new server, which the configuration file here may define.
     if (isFlag) return isInWorkingDirectory(list) || (isStopped && !findConfigurationFile(cwd))
     // The name may be new in the list's file.

@@ -193,7 +193,7 @@ async function chooseDefaultTargets(
     return lists.filter(({ report }) => isNoneRunning && report.servers.some(isAboutToStart))
   }
   const [supervisor, otherList] = findCandidates()
-  if (supervisor !== undefined && otherList === undefined && !isOtherUsersList(supervisor)) {
+  if (supervisor !== undefined && otherList === undefined && !isOtherProjectsList(supervisor)) {
     return { servers: listTargets(supervisor, servers), supervisor, selectionKind: 'nothing' }
   }
   const hint = localLists
@@ -254,7 +254,7 @@ export function isInWorkingDirectory({ report }: FoundSupervisor): boolean {
 }
 
 /** Whether the list belongs to another project than the working directory. */
-export function isOtherUsersList({ report }: FoundSupervisor): boolean {
+export function isOtherProjectsList({ report }: FoundSupervisor): boolean {
   const directory = workingDirectory()
   const ownProject = directory === undefined ? undefined : findProject(directory)
   const listProject = findProject(dirname(report.file))
