@@ -231,7 +231,7 @@ function toNodeArgs(word: string, next: string | undefined): string[] {
 
 /**
  * How Node.js parses a flag. `complete`: it needs no further argument. `open`: the next argument is
- * its value. `joinedBytes`: it needs a value after `=`. undefined: Node.js has no such flag.
+ * its value. `joined`: it needs a value after `=`. undefined: Node.js has no such flag.
  */
 export type NodeFlagKind = 'complete' | 'open' | 'joined' | undefined
 

@@ -23,7 +23,7 @@ export class TypedCommand {
   readonly #cwd: string
   #commandApp: CommandApp
 
-  /** `program` is what `words` stood for at startup. */
+  /** `commandApp` is what `commandWords` stood for at startup. */
   constructor(
     commandWords: readonly string[],
     cwd: string,

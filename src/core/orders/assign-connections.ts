@@ -19,7 +19,7 @@ export interface ConnectionAssignment {
 }
 
 /**
- * Distributes `waiting` connections of a listener over at most `maxKids` idle kids. After late
+ * Distributes a listener's `waitingCount` connections over at most `maxKids` idle kids. After late
  * orders it uses at least `minKids`, if that many are idle.
  *
  * Each kid gets one connection first, and more only if more connections wait than kids are idle.

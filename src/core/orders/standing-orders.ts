@@ -44,7 +44,7 @@ function allowsStandingOrders({ phase, settings, isNewestFirst }: State): boolea
 /**
  * The size of the standing order that an idle kid gets instead of a normal one; 0 for none. A quick
  * kid finishes its connection before the parent reads `accepted`, so it always appears idle. See
- * `standingOrderSize` for `fairShare` and `uncovered`.
+ * `standingOrderSize` for `fairShare` and `uncoveredCount`.
  */
 export function standingOrderSizeForIdleKid(
   state: State,
@@ -58,7 +58,7 @@ export function standingOrderSizeForIdleKid(
 }
 
 /**
- * Gives standing orders to busy kids. `unserved` has, per listener, the waiting connections that no
+ * Gives standing orders to busy kids. `unservedCounts` has, per listener, the connections that no
  * order covers.
  *
  * Each kid gets an equal share, rounded down. So with fewer connections than kids it gets none:
@@ -96,7 +96,7 @@ export function sendStandingOrders(step: Step, unservedCounts: readonly number[]
 }
 
 /**
- * The size of a standing order, given the kid's `fairShare` of the backlog and the `uncovered`
+ * The size of a standing order, given the kid's `fairShare` of the backlog and the `uncoveredCount`
  * connections that have no standing order yet. A quick kid gets half its share, because idle kids
  * accept too, so the backlog empties sooner than it seems.
  */

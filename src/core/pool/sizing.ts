@@ -36,8 +36,8 @@ import { listRemovableKids, retireKid, retireSpareKid } from './retirement.js'
 const never = Number.POSITIVE_INFINITY
 
 /**
- * Sizes the pool and handles overload. `unserved` has, per listener, the waiting connections that
- * no order covers.
+ * Sizes the pool and handles overload. `unservedCounts` has, per listener, the waiting connections
+ * that no order covers.
  */
 export function resizePoolAndShed(
   step: Step,

@@ -56,8 +56,8 @@ export class AdminHttpServer {
   }
 
   /**
-   * Serves a client until it disconnects. `status` is the address it connected to, or undefined for
-   * the control socket.
+   * Serves a client until it disconnects. `statusAddress` is the address it connected to, or
+   * undefined for the control socket.
    */
   serveClient(client: AdminClient, statusAddress: ListenAddress | undefined): void {
     this.#clients.set(client.socket, { client, statusAddress })

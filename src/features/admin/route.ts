@@ -85,7 +85,7 @@ export function parseVariables(body: string): Record<string, string> {
   throw new HttpError(400, 'the body must be a JSON object of environment variables')
 }
 
-/** Reads a query parameter that must be one of `allowed`. */
+/** Reads a query parameter that must be one of `allowedChoices`. */
 export function parseQueryChoice<Choice extends string>(
   query: URLSearchParams,
   name: string,

@@ -16,7 +16,7 @@ export class ProcessTree {
   /** False once the root's group was seen empty, after which its id may be reused. */
   #hasProcessGroup = true
 
-  /** `root` must be alive, or at least not reaped. */
+  /** `rootPid` must be alive, or at least not reaped. */
   constructor(rootPid: number) {
     this.#rootPid = rootPid
     this.#addProcess(rootPid)

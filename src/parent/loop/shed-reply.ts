@@ -22,7 +22,7 @@ const proxyV2Signature = '\r\n\r\n\0\r\nQUIT\n'
 const scgiFirstHeader = 'CONTENT_LENGTH\0'
 
 /**
- * `received` is what the client has sent so far, in latin1. With 'http' the reply waits for the
+ * `receivedText` is what the client has sent so far, in latin1. With 'http' the reply waits for the
  * request, for two reasons. Clients treat a response before their request as a protocol error. And
  * the parent does not know an app's protocol: an https.createServer listener looks like any
  * other, and plain text would look like a broken certificate setup.

@@ -134,7 +134,7 @@ function listProblems(counts: ResponseCounts): Problem[] {
   return problems.filter(([count]) => count > 0)
 }
 
-/** Describes the evidence against a release. `crashed` is the last of its kids that died. */
+/** Describes the evidence against a release. `crashedKid` is its last kid that died. */
 export function describeCanaryFailure(
   { failure, candidate, old, failingPath }: ReportedEffectOf<'canaryFailed'>,
   crashedKid: ExitedKid | undefined,

@@ -12,7 +12,7 @@ export type OpenFd = readonly [fd: number, target: string]
 
 /**
  * Determines which descriptors this process inherited. FD_CLOEXEC is no clue, because Node.js sets
- * it on them too. `watched` holds the descriptors that the event loop polls. Regular files count as
+ * it on them too. `watchedFds` holds those that the event loop polls. Regular files count as
  * inherited, because one may hold a lock.
  */
 export function findInheritedFds(

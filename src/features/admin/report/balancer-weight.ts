@@ -30,7 +30,7 @@ const minWeight = 0.01
 export class BalancerWeight {
   #currentWeight = 1
 
-  /** Updates the weight. `waiting` is the number of connections in the backlogs. */
+  /** Updates the weight. `waitingCount` is the number of connections in the backlogs. */
   update({ kids, settings }: StateView, waitingCount: number): void {
     const slots = settings.maxKids * settings.slots
     if (waitingCount === 0 && countOccupiedSlots(kids.values()) < slots) {

@@ -8,7 +8,7 @@ import { canServe } from '../../../core/units/members.js'
 /** An app has no `readyTimeout` by default, and may wait for its database forever. */
 const maxStartupMs = 10_000
 
-/** `waiting` is the number of connections in the backlogs. */
+/** `waitingCount` is the number of connections in the backlogs. */
 export function isPoolFailingToStart(state: StateView, waitingCount: number, now: number): boolean {
   const { phase, pool, settings } = state
   const isRelevant = (kid: KidView) =>

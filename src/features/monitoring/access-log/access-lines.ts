@@ -54,7 +54,7 @@ export function formatAccessLine(
 type FieldTruncator = (text: string) => string
 
 /**
- * Apache's `combinedPlot` fields, followed by the duration in seconds, the kid and the request
+ * Apache's `combined` fields, followed by the duration in seconds, the kid and the request
  * number. Log parsers ignore extra fields.
  */
 function formatCombinedLine(

@@ -145,16 +145,14 @@ export class QueueWaitEstimator {
     this.#waitHistogram = waits
   }
 
-  /**
-   * Records that `arrived` connections have arrived in total, whether accepted or still waiting.
-   */
+  /** Records that `arrivedCount` connections have arrived in total, accepted or still waiting. */
   recordArrivals(arrivedCount: number, now: number): void {
     if (arrivedCount <= (this.#arrivalSamples.at(-1)?.arrivedCount ?? 0)) return
     if (this.#arrivalSamples.length === maxSamples) this.#arrivalSamples.pop()
     this.#arrivalSamples.push({ sampledAt: now, arrivedCount })
   }
 
-  /** Records the waits of `count` connections that were accepted after `taken` earlier ones. */
+  /** Records the waits of `count` connections that were accepted after `takenCount` others. */
   recordAccepted(count: number, takenCount: number, now: number): void {
     for (let number = takenCount + 1; number <= takenCount + count; number++) {
       while ((this.#arrivalSamples[0]?.arrivedCount ?? number) < number)

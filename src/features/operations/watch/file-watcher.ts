@@ -62,7 +62,7 @@ export class FileWatcher {
   }
 
   /**
-   * Replaces the watched set with `targets` and the `loaded` files (see `addLoadedFiles`). No
+   * Replaces the watched set with `targets` and `loadedFiles` (see `addLoadedFiles`). No
    * change is missed during the switch.
    */
   startWatching(targets: WatchTargets, loadedFiles: Iterable<Iterable<string>> = []): void {

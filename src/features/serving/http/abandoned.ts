@@ -43,7 +43,7 @@ export function countCloseListeners(response: TrackedResponse): number {
 
 /**
  * Records the state of a request that the app did not answer synchronously. `before` is the
- * listener count before the app ran, and `returned` is the app's return value.
+ * listener count before the app ran, and `returnValue` is what the app returned.
  */
 export function trackPendingResponse(
   response: TrackedResponse,

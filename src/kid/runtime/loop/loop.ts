@@ -419,7 +419,7 @@ export class Loop {
 
 /* The kid's process title, which shows its number and how many connections it is serving. */
 
-/** `working` is the number of active connections, or undefined while the kid is starting. */
+/** `workingCount` is the number of active connections, or undefined while the kid is starting. */
 export function formatKidTitle(
   { number, settings }: KidStartupInfo,
   workingCount?: number,

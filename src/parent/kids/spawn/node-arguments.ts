@@ -66,7 +66,7 @@ function mergeFlags(inheritedFlags: readonly string[], explicit: readonly string
 }
 
 /**
- * Merges flags and resolves their paths. `inherited` are the flags of a parent that was started in
+ * Merges flags and resolves their paths. `inheritedFlags` are those of a parent that was started in
  * `from`; kids start in `to`.
  */
 export function resolveNodeArguments(

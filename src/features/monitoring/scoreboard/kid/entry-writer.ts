@@ -167,7 +167,7 @@ export class EntryWriter implements RequestObserver<number> {
   }
 
   /**
-   * Records the end of a request. `request.begun` is the `now` that was passed to `beginRequest`.
+   * Records the end of a request. `request.startedAt` is the time that was recorded at its start.
    */
   onResponseEnd(recordIndex: number, request: FinishedRequest): void {
     const { startedAt, endedAt, status } = request

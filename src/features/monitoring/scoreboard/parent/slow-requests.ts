@@ -84,7 +84,7 @@ const minReportedWaitMs = 50
 
 /**
  * Formats the line for a slow request. `others` is how many more became slow in the same second.
- * `doing` describes the blocked kid; it is undefined if the event loop is free or the request has
+ * `kidInfo` describes the blocked kid; it is undefined if the event loop is free or the request has
  * ended.
  */
 export function slowRequestLine(

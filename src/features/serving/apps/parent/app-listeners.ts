@@ -54,7 +54,7 @@ export class AppListeners {
 
   /**
    * The first `activatedListenerCount` listeners come from socket activation. In a trial run
-   * (`isTrial`), an address that another server holds is replaced with a free one.
+   * (`isTrialRun`), an address that another server holds is replaced with a free one.
    */
   constructor(parent: ParentView, activatedListenerCount: number, isTrialRun: boolean) {
     this.#parent = parent

@@ -23,8 +23,8 @@ const expectedAppDescription =
 const fetchAdapterPackage = '@hono/node-server'
 
 /**
- * Normalizes the export of any supported framework. Throws a KidError that starts with `where` if
- * it is not an app. `load` resolves a package relative to the app.
+ * Normalizes the export of any supported framework. Throws a KidError that starts with
+ * `appDescription` if it is not an app. `load` resolves a package relative to the app.
  */
 export function resolveApp(
   value: unknown,
