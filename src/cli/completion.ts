@@ -3,6 +3,7 @@
 import { UsageError } from '../common/errors.js'
 import { flagName } from '../options/option-text.js'
 import { getOptionDefinition, textOptionNames } from '../options/registry.js'
+import { commandNames } from './commands.js'
 import { cliOnlyFlags } from './flags.js'
 import { subcommands } from './subcommands.js'
 
@@ -16,9 +17,9 @@ const flagDescriptions: readonly (readonly [flag: string, meaning: string])[] = 
   ...cliOnlyFlags.map(([flag, meaning]) => [/--\S+/.exec(flag)?.[0] as string, meaning] as const),
 ]
 
-/** `commands` lists the subcommand names to complete. */
-export function completionScript(shell: string, commands: readonly string[]): string {
-  const words = [...commands, ...flagDescriptions.map(([flag]) => flag)].join(' ')
+/** @throws UsageError for an unknown shell */
+export function completionScript(shell: string): string {
+  const words = [...commandNames, ...flagDescriptions.map(([flag]) => flag)].join(' ')
   const ctlCommands = subcommands.flatMap((each) => each.argumentWords ?? []).join(' ')
   switch (shell) {
     case 'bash':
@@ -32,7 +33,7 @@ complete -o default -F _preforkd preforkd
 `
     case 'fish':
       return [
-        `complete -c preforkd -n __fish_use_subcommand -a '${commands.join(' ')}'`,
+        `complete -c preforkd -n __fish_use_subcommand -a '${commandNames.join(' ')}'`,
         `complete -c preforkd -n '__fish_seen_subcommand_from ctl' -f -a '${ctlCommands}'`,
         ...flagDescriptions.map(
           ([flag, meaning]) =>

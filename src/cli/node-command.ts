@@ -11,8 +11,9 @@ import {
   shellMetacharacters,
   splitArgs,
 } from '../common/resolve-app.js'
+import { isAppEntry } from './commands.js'
 import { findConfigurationFile } from './configuration-file.js'
-import { type ExpandedCommand, isAppEntry } from './normalize-args.js'
+import type { ExpandedCommand } from './normalize-args.js'
 
 /** Commands that run another program. Any other word counts only if a package provides it. */
 const runnerCommandPattern =

@@ -4,48 +4,15 @@
  */
 
 import { spawnSync } from 'node:child_process'
-import { createRequire } from 'node:module'
-import { join } from 'node:path'
 import { UsageError } from '../common/errors.js'
 import { isInstalledCommand } from '../common/resolve-app.js'
-import { findClosestWord } from '../options/did-you-mean.js'
 import { flagName } from '../options/option-text.js'
 import { getOptionDefinition, textOptionNames } from '../options/registry.js'
 import { nodeExecutable } from '../system/processes/start-process.js'
+import { findCommand, findCommandByName, isAppEntry, suggestCommand } from './commands.js'
 import { cliOnlyFlags, hasOptionalValue } from './flags.js'
 import { explainControlArgs, translatePm2Command } from './pm2-commands.js'
 import { subcommands } from './subcommands.js'
-
-/** Commands from pm2 and other tools that have a clear equivalent in preforkd. */
-const commandAliases: Readonly<Record<string, readonly string[]>> = {
-  status: ['ctl', 'status'],
-  stop: ['ctl', 'stop'],
-  reload: ['ctl', 'reload'],
-  restart: ['ctl', 'restart'],
-  ls: ['list'],
-  ps: ['list'],
-  monit: ['top'],
-  version: ['--version'],
-}
-/**
- * ctl shortcuts that yield to an app with the same name, because older versions would run that
- * app.
- */
-const shortcutsShadowedByFiles = ['rollback', 'promote']
-/** The common ctl commands, which also work without the `ctl` prefix. */
-export const ctlShortcuts = ['status', 'reload', 'stop', ...shortcutsShadowedByFiles]
-/** All subcommand names. */
-export const subcommandNames = [...subcommands.flatMap(({ names }) => names), 'completion']
-
-/** Whether Node.js can resolve `name` as an app. It may omit `.js` or be a directory. */
-export function isAppEntry(name: string, cwd: string): boolean {
-  try {
-    createRequire(join(cwd, '/')).resolve(name.startsWith('/') ? name : `./${name}`)
-    return true
-  } catch {
-    return false
-  }
-}
 
 /** What a command such as `npm start` stands for. */
 export interface ExpandedCommand {
@@ -59,9 +26,8 @@ export interface ExpandedCommand {
 type ExpandCommand = (words: readonly string[]) => ExpandedCommand | undefined
 
 /**
- * Returns the arguments in canonical form. A command wins over a file with the same name; use
- * `./status` for the file. Throws UsageError for an argument that is not a file and looks like a
- * misspelled command.
+ * Returns the arguments in canonical form. Throws UsageError for an argument that is not a file and
+ * looks like a misspelled command.
  */
 export function normalizeArgs(
   argv: readonly string[],
@@ -71,42 +37,39 @@ export function normalizeArgs(
   const [first = '', ...rest] = argv
   const asFlags = (words: readonly string[]) => normalizeFlags(words, cwd, expand)
   if (first === '' || first.startsWith('-')) return asFlags(argv)
-  if (first === 'help') {
-    const [topic = ''] = rest
-    const subcommand = subcommands.find(({ argumentWords }) => argumentWords?.includes(topic))
-    if (subcommand !== undefined) return [subcommand.names[0] as string, topic, '--help']
-    if (topic === 'completion') return [topic]
-    return subcommandNames.includes(topic) ? [topic, '--help'] : ['--help', ...rest]
-  }
-  if (first === 'start' && (rest.length > 0 || !isAppEntry(first, cwd))) return asFlags(rest)
-  const alias = Object.hasOwn(commandAliases, first) ? commandAliases[first] : undefined
-  if (alias !== undefined) {
-    const explanation = alias[0] === 'ctl' ? explainControlArgs(rest) : undefined
-    if (explanation !== undefined) throw new UsageError(explanation)
-    return [...alias, ...rest]
-  }
-  if (subcommandNames.includes(first)) return [...argv]
+  const command = findCommand(argv, cwd)
+  if (command?.kind === 'start') return asFlags(rest)
+  if (command?.kind === 'help') return toHelpArgs(rest)
+  if (command?.kind === 'alias') return expandAlias(command.expandsTo, rest)
+  if (command !== undefined) return [...argv]
   if (isAppEntry(first, cwd)) return asFlags(argv)
-  if (shortcutsShadowedByFiles.includes(first)) return ['ctl', ...argv]
   const args = isPm2Env(argv, cwd) ? [...argv] : asFlags(argv)
   if (args[0] !== first) return args
   const translation = translatePm2Command(argv)
   if (typeof translation === 'string') throw new UsageError(translation)
   if (translation !== undefined) return translation
   const isPath = /[./\\]/.test(first)
-  const suggestion = isPath
-    ? undefined
-    : findClosestWord(first, [
-        ...subcommandNames,
-        ...Object.keys(commandAliases),
-        ...shortcutsShadowedByFiles,
-        'logs',
-        'startup',
-      ])
+  const suggestion = isPath ? undefined : suggestCommand(first)
   if (suggestion !== undefined) {
     throw new UsageError(`no such file or command: ${first}, did you mean ${suggestion}?`)
   }
   return args
+}
+
+/** Translates the arguments of `preforkd help`. */
+function toHelpArgs(args: readonly string[]): string[] {
+  const [topic = ''] = args
+  const subcommand = subcommands.find(({ argumentWords }) => argumentWords?.includes(topic))
+  if (subcommand !== undefined) return [subcommand.names[0] as string, topic, '--help']
+  const kind = findCommandByName(topic)?.kind
+  if (kind === 'completion') return [topic]
+  return kind === 'subcommand' ? [topic, '--help'] : ['--help', ...args]
+}
+
+function expandAlias(expandsTo: readonly string[], args: readonly string[]): string[] {
+  const explanation = explainControlArgs(expandsTo[1], args)
+  if (explanation !== undefined) throw new UsageError(explanation)
+  return [...expandsTo, ...args]
 }
 
 /** pm2's `env ID`, as opposed to env(1), which runs a program. */

@@ -80,8 +80,12 @@ export function describeDifferenceFromPm2(command: string | undefined): string |
     : undefined
 }
 
-/** Explains an argument of pm2's `restart`, `reload` or `stop` that means nothing here. */
-export function explainControlArgs(args: readonly string[]): string | undefined {
+/** Explains an argument that only pm2's command of the same name takes. */
+export function explainControlArgs(
+  ctlCommand: string | undefined,
+  args: readonly string[],
+): string | undefined {
+  if (!['status', 'restart', 'reload', 'stop'].includes(ctlCommand ?? '')) return undefined
   const file = args.find((arg) => /^ecosystem\b.*\.([cm]?js|json|ya?ml)$/.test(arg))
   if (args.includes('--env')) {
     return `unknown option --env: set env in preforkd.config.mjs, as preforkd migrate --env NAME ${file ?? 'FILE'} prints it, and type preforkd reload`

@@ -1,9 +1,10 @@
 /** Interprets the command line where its meaning depends on what is running or installed. */
 
 import { UsageError } from '../common/errors.js'
+import { isAppEntry } from './commands.js'
 import { findConfigurationFile } from './configuration-file.js'
 import { expandCommand } from './node-command.js'
-import { isAppEntry, normalizeArgs } from './normalize-args.js'
+import { normalizeArgs } from './normalize-args.js'
 import { describeDifferenceFromPm2, findMisplacedFlags } from './pm2-commands.js'
 import type { CommandRecord } from './state/command-record.js'
 import { TypedCommand } from './typed-command.js'

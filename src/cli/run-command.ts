@@ -4,17 +4,16 @@ import { workingDirectory } from '../common/directory.js'
 import { exitCodes, UsageError } from '../common/errors.js'
 import { takeBufferedSignals } from '../features/operations/service/signals.js'
 import { isStartedByPreforkd } from '../features/operations/service/supervised.js'
+import { findStandaloneCommand } from './commands.js'
 import { originalEnvironment } from './configuration-environment.js'
 import { MultipleServersError } from './configuration-file.js'
 import { daemonVariable } from './daemon/reports.js'
 import { parseFlags, removeDaemonFlag } from './flags.js'
-import { ctlShortcuts, subcommandNames } from './normalize-args.js'
 import { catchOutputErrors } from './output-errors.js'
 import { describeMisplacedFlags } from './pm2-commands.js'
 import { resolveArgs } from './resolve-args.js'
 import { runServer } from './run-server.js'
 import type { ServerFlags } from './server-flags.js'
-import { findStandaloneCommand, standaloneCommandNames } from './standalone-commands.js'
 
 /** Runs the command, and resolves to the exit code. Throws PreforkdError. */
 export async function runCommand(typedArgv: readonly string[]): Promise<number> {
@@ -47,13 +46,7 @@ export async function runCommand(typedArgv: readonly string[]): Promise<number> 
   }
   if (args[0] === 'completion') {
     const { completionScript } = await import('./completion.js')
-    process.stdout.write(
-      completionScript(args[1] ?? '', [
-        ...ctlShortcuts,
-        ...subcommandNames,
-        ...standaloneCommandNames,
-      ]),
-    )
+    process.stdout.write(completionScript(args[1] ?? ''))
     return exitCodes.stopped
   }
   const flags = parseFlags(args)

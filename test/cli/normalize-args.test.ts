@@ -128,6 +128,6 @@ test('normalizeArgs: Node.js flags go to the kids, and take the next argument on
 test('completion: every shell completes the common commands', async (t) => {
   for (const shell of ['bash', 'zsh', 'fish']) {
     const script = await runForStdout(t, ['completion', shell])
-    t.match(script, /'status reload stop rollback promote ctl top list /, shell)
+    t.match(script, /'ctl top list .* start status stop reload restart .* logs startup/, shell)
   }
 })
