@@ -1,0 +1,94 @@
+/** Decides when an app has opened its ports and is ready, so that its kid can report that. */
+
+import { EventEmitter, once } from 'node:events'
+import type { KidProcess } from '../../../../kid/lifecycle/kid-process.js'
+import type { ListenerClaims } from './listener-claims.js'
+
+/** How long to wait for a first `listen()` after the app's module has been evaluated. */
+const firstListenTimeoutMs = 1_000
+
+/** The progress of an app's startup. */
+export class AppReadiness {
+  readonly #kid: KidProcess
+  readonly #listenerClaims: ListenerClaims
+  readonly #isListening: () => boolean
+  /** `complete`: the app listens on all expected addresses, or the wait for them has timed out. */
+  readonly #startupEvents = new EventEmitter<Record<'complete' | 'ready', []>>()
+  /** Settles when the app has called `process.send('ready')`, or does not need to. */
+  readonly readySignal: Promise<unknown> = once(this.#startupEvents, 'ready')
+  #listenTimer: NodeJS.Timeout | undefined
+
+  constructor(kid: KidProcess, listenerClaims: ListenerClaims, isListening: () => boolean) {
+    this.#kid = kid
+    this.#listenerClaims = listenerClaims
+    this.#isListening = isListening
+  }
+
+  markReady(): void {
+    this.#startupEvents.emit('ready')
+  }
+
+  /** Ends every wait, because the parent decides when a unit is up. */
+  onFirstFork(): void {
+    clearTimeout(this.#listenTimer)
+    this.#startupEvents.emit('complete')
+    this.markReady()
+  }
+
+  /** Called after each `listen()` of an app that is not part of a unit. */
+  onListening(isUp: boolean): void {
+    clearTimeout(this.#listenTimer)
+    if (this.#listenerClaims.hasClaimedAll) this.#startupEvents.emit('complete')
+    else if (!isUp) this.#waitForMoreListenCalls()
+  }
+
+  /** Settles when the app opens the last expected address, or the wait for that times out. */
+  waitForRemainingAddresses(): Promise<unknown> {
+    if (this.#isListening()) this.#waitForMoreListenCalls()
+    return once(this.#startupEvents, 'complete')
+  }
+
+  /** Gives an app whose module has been evaluated a moment to listen. */
+  waitForFirstListen(): Promise<void> {
+    return new Promise((resolve) => {
+      const timer = setTimeout(resolve, firstListenTimeoutMs)
+      // Clear the timer, or it would count as pending work of the app.
+      this.#startupEvents.once('complete', () => resolve(clearTimeout(timer)))
+    })
+  }
+
+  /**
+   * Waits for further `listen()` calls before the kid reports ready. In a reload the old kids keep
+   * serving until then, so the wait for their ports can be long.
+   */
+  #waitForMoreListenCalls(): void {
+    const claims = this.#listenerClaims
+    const portWaitMs = claims.missingAddresses.length > 0 ? this.#portWaitMs : 0
+    const stopWaiting = () => {
+      // The app may have closed the port again after probing it.
+      if (!this.#isListening()) return
+      if (portWaitMs > 0) {
+        const waitText = `${Math.round(portWaitMs / 1_000)} s`
+        const missingList = claims.missingAddresses.join(', ')
+        this.#kid.handle.log.warn(
+          { event: 'preforkd.listener.dropped' },
+          `the new release does not listen on ${missingList} after ${waitText}: the reload continues without it`,
+        )
+        claims.stopWaitingForMissing()
+      }
+      this.#startupEvents.emit('complete')
+    }
+    clearTimeout(this.#listenTimer)
+    this.#listenTimer = setTimeout(stopWaiting, Math.max(claims.nextListenTimeoutMs, portWaitMs))
+  }
+
+  /**
+   * A release that drops a port must still be up within `readyTimeout`, which counts from the
+   * spawn.
+   */
+  get #portWaitMs(): number {
+    const { portWaitMs = 0, readyTimeout, given } = this.#kid.startupInfo.settings
+    if (!given.includes('readyTimeout')) return portWaitMs
+    return Math.min(portWaitMs, (readyTimeout - performance.now()) / 2)
+  }
+}
