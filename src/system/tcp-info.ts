@@ -2,8 +2,18 @@
 
 import { binding } from './binding.js'
 
-/** `struct tcp_info` as 32-bit words. Linux only ever appends fields. */
-const tcpInfoWords = new Uint32Array(38)
+/** Offsets in `struct tcp_info`, in 32-bit words. Linux only ever appends fields. */
+const wordOffsets = {
+  unackedSegments: 6,
+  msSinceSent: 11,
+  msSinceReceived: 13,
+  msSinceAck: 14,
+  minRttUs: 37,
+  segmentsReceived: 38,
+  segmentsSent: 39,
+} as const
+
+const tcpInfoWords = new Uint32Array(wordOffsets.segmentsSent + 1)
 const tcpInfoBytes = new Uint8Array(tcpInfoWords.buffer)
 
 /**
@@ -12,17 +22,39 @@ const tcpInfoBytes = new Uint8Array(tcpInfoWords.buffer)
  */
 function tcpInfo(fd: number) {
   const size = binding.readOption(fd, 'TCP_INFO', tcpInfoBytes)
-  if (size < tcpInfoBytes.length || tcpInfoWords[37] === 0) return Math.min(size, -1)
+  // The smoothed RTT would include delayed ACKs.
+  const minRttUs = tcpInfoWords[wordOffsets.minRttUs] as number
+  if (size < 4 * (wordOffsets.minRttUs + 1) || minRttUs === 0) return Math.min(size, -1)
   return {
-    /**
-     * Milliseconds since data was last sent, data was last received, and an ACK was last received.
-     */
-    msSinceSent: tcpInfoWords[11] as number,
-    msSinceReceived: tcpInfoWords[13] as number,
-    acknowledged: tcpInfoWords[14] as number,
-    /** tcpi_min_rtt, in microseconds. The smoothed RTT would include delayed ACKs. */
-    minRttUs: tcpInfoWords[37] as number,
+    msSinceSent: tcpInfoWords[wordOffsets.msSinceSent] as number,
+    msSinceReceived: tcpInfoWords[wordOffsets.msSinceReceived] as number,
+    msSinceAck: tcpInfoWords[wordOffsets.msSinceAck] as number,
+    minRttUs,
   }
+}
+
+/** Fields of TCP_INFO. Ages are in milliseconds, with a resolution of up to 10. */
+export interface TcpActivity {
+  /** Time since data was last sent and last received. Both start at the connect. */
+  readonly msSinceSent: number
+  readonly msSinceReceived: number
+  /** Time since the peer's last ACK, with or without data. */
+  readonly msSinceAck: number
+  /** The number of unacknowledged segments. */
+  readonly unackedSegments: number
+  /** The number of data segments sent and received. */
+  readonly segmentsSent: number
+  readonly segmentsReceived: number
+}
+
+/**
+ * Returns undefined for a file, a pipe, or a descriptor that has just been closed. A system that
+ * reports only zeros is accepted, because they still identify a TCP socket.
+ */
+export function readTcpActivity(fd: number): TcpActivity | undefined {
+  if (binding.readOption(fd, 'TCP_INFO', tcpInfoBytes) < tcpInfoBytes.length) return undefined
+  const entries = Object.entries(wordOffsets).map(([name, word]) => [name, tcpInfoWords[word]])
+  return Object.fromEntries(entries) as TcpActivity
 }
 
 /** Whether the system reports real figures for this TCP socket, which need not be connected. */
@@ -65,6 +97,6 @@ export function hasClientGivenUp(fd: number): boolean {
   const info = tcpInfo(fd)
   if (typeof info === 'number') return false
   // The FIN carries an ACK, and no other ACK follows until we send data.
-  const finDelayMs = info.msSinceReceived - info.acknowledged
+  const finDelayMs = info.msSinceReceived - info.msSinceAck
   return finDelayMs - (3 * info.minRttUs) / 1_000 > clientGaveUpAfterMs
 }

@@ -8,31 +8,7 @@ import { binding } from '../../../../system/binding.js'
 import { pollPeerState } from '../../../../system/descriptors.js'
 import { listFds } from '../../../../system/processes/proc.js'
 import { readConnectionEndpoints } from '../../../../system/sockets/connection-ends.js'
-
-/** Fields of TCP_INFO. Ages are in milliseconds, with a resolution of up to 10. */
-export interface TcpActivity {
-  /** Time since data was last sent and last received. Both start at the connect. */
-  readonly msSinceSent: number
-  readonly msSinceReceived: number
-  /** Time since the peer's last ACK, with or without data. */
-  readonly msSinceAck: number
-  /** The number of unacknowledged segments. */
-  readonly unackedSegments: number
-  /** The number of data segments sent and received. */
-  readonly segmentsSent: number
-  readonly segmentsReceived: number
-}
-
-/** Offsets in `struct tcp_info`, in 32-bit words. Linux only ever appends fields. */
-const tcpInfoWordOffsets: Readonly<Record<keyof TcpActivity, number>> = {
-  unackedSegments: 6,
-  msSinceSent: 11,
-  msSinceReceived: 13,
-  msSinceAck: 14,
-  segmentsReceived: 38,
-  segmentsSent: 39,
-}
-const tcpInfoWords = 40
+import { readTcpActivity, type TcpActivity } from '../../../../system/tcp-info.js'
 
 /** The coarsest resolution of the kernel's clock. */
 const maxClockTickMs = 10
@@ -93,13 +69,4 @@ export function findConnectionsAwaitingResponse(
     awaitedConnections.push({ localPort: ends.local.port, remoteHost, remotePort })
   }
   return awaitedConnections
-}
-
-/** Returns undefined for a file, a pipe, or a descriptor that has just been closed. */
-function readTcpActivity(fd: number): TcpActivity | undefined {
-  const tcpInfo = new Uint32Array(tcpInfoWords)
-  const size = binding.readOption(fd, 'TCP_INFO', new Uint8Array(tcpInfo.buffer))
-  if (size < tcpInfo.byteLength) return undefined
-  const entries = Object.entries(tcpInfoWordOffsets).map(([name, word]) => [name, tcpInfo[word]])
-  return Object.fromEntries(entries) as TcpActivity
 }
