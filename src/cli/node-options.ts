@@ -3,10 +3,9 @@
  * without them.
  */
 
-import { parseNodeOptions } from '../options/node-flags.js'
+import { isPreloadFlag, parseNodeOptions } from '../options/node-flags.js'
 
-const preloadFlagPattern =
-  /^(-r|--require|--import|--(experimental-)?loader|--(inspect|debug)(-.*)?)$/
+const inspectorFlagPattern = /^--(inspect|debug)(-.*)?$/
 
 /**
  * Loaders that the parent still needs, to resolve Yarn PnP packages or to read a TypeScript
@@ -19,7 +18,9 @@ const requiredLoaderPattern =
 export function parentNodeOptions(nodeOptions: string): string | undefined {
   const flags = parseNodeOptions(nodeOptions)
   const parentFlags = flags.filter(
-    ({ name, value = '' }) => !preloadFlagPattern.test(name) || requiredLoaderPattern.test(value),
+    ({ name, value = '' }) =>
+      !(isPreloadFlag(name) || inspectorFlagPattern.test(name)) ||
+      requiredLoaderPattern.test(value),
   )
   return parentFlags.length === flags.length
     ? undefined

@@ -11,6 +11,22 @@ export interface NodeFlag {
   readonly originalArgs: readonly string[]
 }
 
+/** Flags that preload a CommonJS module. */
+export const requireFlags: ReadonlySet<string> = new Set(['-r', '--require'])
+
+/** Flags that preload an ES module or a loader. */
+export const importFlags: ReadonlySet<string> = new Set([
+  '--import',
+  '--loader',
+  '--experimental-loader',
+])
+
+/** Whether a flag, with or without `=VALUE`, preloads a module. */
+export function isPreloadFlag(flag: string): boolean {
+  const [name = ''] = flag.split('=', 1)
+  return requireFlags.has(name) || importFlags.has(name)
+}
+
 /** Flags whose value is a path. */
 export const pathFlags: ReadonlySet<string> = new Set([
   '--env-file',

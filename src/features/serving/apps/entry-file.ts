@@ -7,6 +7,7 @@ import { closeSync, existsSync, openSync, readSync, realpathSync } from 'node:fs
 import { createRequire } from 'node:module'
 import { resolveDirectorySymlinks } from '../../../common/directory.js'
 import { firstLineOfError } from '../../../common/errors.js'
+import { isPreloadFlag } from '../../../options/node-flags.js'
 import { explainUnreadableFile, isDirectoryMessage } from '../../../system/files/unreadable.js'
 
 const { resolve } = createRequire(import.meta.url)
@@ -30,16 +31,13 @@ function readFileStart(path: string): string {
   }
 }
 
-/** Node.js flags that preload a module or a loader. */
-const preloadFlagPattern = /^(-r|--require|--import|--(experimental-)?loader)(=|$)/
-
 /**
  * Returns why the app cannot run, or undefined if it can. As with `node`, the path may omit
  * `.js` or name a directory. The check is skipped if `flags` preload a module, which may resolve
  * the path in its own way.
  */
 export function checkAppEntryFile(path: string, flags: readonly string[]): string | undefined {
-  if (flags.some((flag) => preloadFlagPattern.test(flag))) return undefined
+  if (flags.some(isPreloadFlag)) return undefined
   let realPath = path
   try {
     // Resolve symlinks first, because `require.resolve` would cache their targets.

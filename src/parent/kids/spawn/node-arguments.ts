@@ -8,10 +8,12 @@ import { isAbsolute, join, resolve } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import { resolveDirectorySymlinks, workingDirectory } from '../../../common/directory.js'
 import {
+  importFlags,
   type NodeFlag,
   parseNodeFlags,
   parseNodeOptions,
   pathFlags,
+  requireFlags,
   unsupportedFlagReason,
 } from '../../../options/node-flags.js'
 import type { Options } from '../../../options/registry.js'
@@ -24,8 +26,6 @@ import type { PinnedPathResolver } from './pinned-paths.js'
  */
 const startupDirectory = workingDirectory() ?? '/'
 
-const requireFlags = new Set(['-r', '--require'])
-const importFlags = new Set(['--import', '--loader', '--experimental-loader'])
 /**
  * Kids inherit the variables from these files, and their user may not be allowed to read the files.
  */
