@@ -5,6 +5,7 @@
 import { firstLineOfError, PreforkdError, SystemError } from '../common/errors.js'
 import { assertNotWindows } from '../common/platform.js'
 import { startBufferingSignals } from '../features/operations/service/signals.js'
+import { isUpgrade } from '../features/operations/service/system/handover-variable.js'
 import { exitCommand } from './output-errors.js'
 import { reexecWithoutPreloads } from './reexec.js'
 
@@ -22,7 +23,7 @@ async function main(): Promise<number> {
  * If this process is the new parent of an upgrade, reports the startup failure to the old parent.
  */
 async function reportFailureToOldParent(reason: string): Promise<void> {
-  if (process.env.PREFORKD_BEQUEST === undefined) return
+  if (!isUpgrade(process.env)) return
   const { Handover } = await import('../features/operations/service/system/handover.js')
   Handover.takeFromEnvironment(process.env)?.discard(reason)
 }

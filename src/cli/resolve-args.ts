@@ -1,6 +1,7 @@
 /** Interprets the command line where its meaning depends on what is running or installed. */
 
 import { UsageError } from '../common/errors.js'
+import { isUpgrade } from '../features/operations/service/system/handover-variable.js'
 import { isAppEntry } from './commands.js'
 import { findConfigurationFile } from './configuration-file.js'
 import { expandCommand } from './node-command.js'
@@ -27,9 +28,10 @@ export interface ResolvedArgs {
  */
 export async function resolveArgs(argv: readonly string[], cwd: string): Promise<ResolvedArgs> {
   // The new parent of an upgrade repeats the command line of a server.
-  const isUpgrade = process.env.PREFORKD_BEQUEST !== undefined
   const start =
-    argv[0] === 'start' && !isUpgrade ? await resolveStartCommand(argv.slice(1), cwd) : undefined
+    argv[0] === 'start' && !isUpgrade(process.env)
+      ? await resolveStartCommand(argv.slice(1), cwd)
+      : undefined
   if (start !== undefined) return start
   const callerEnv = { ...process.env }
   let typedCommand: TypedCommand | undefined

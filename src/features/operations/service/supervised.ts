@@ -1,11 +1,13 @@
 /** A server's side of the link to the multi-server supervisor that started it. */
 
+import { isUpgrade } from './system/handover-variable.js'
+
 /** The environment variable that marks a supervised server. Its value is the server's name. */
 export const supervisedVariable = 'PREFORKD_SUPERVISED'
 
 /** Whether a list or an upgrade has started this process, and not a user. */
 export function isStartedByPreforkd(env: NodeJS.ProcessEnv): boolean {
-  return env[supervisedVariable] !== undefined || env.PREFORKD_BEQUEST !== undefined
+  return env[supervisedVariable] !== undefined || isUpgrade(env)
 }
 
 /** A server is up, or its first start has failed and it keeps trying. */

@@ -24,6 +24,7 @@ import { sendLostLineCounts } from './lost-log-lines.js'
 import { NewParent } from './new-parent.js'
 import type { PidFile } from './pid-file.js'
 import { describeSupervisorConflict, readProcess } from './supervisor.js'
+import { isUpgrade } from './system/handover-variable.js'
 import type { ServiceNotifier } from './system/notify.js'
 
 /** Added to `readyTimeout` for a new parent, because Node.js must start first. */
@@ -60,7 +61,7 @@ export class Upgrade {
   readonly #notifier: ServiceNotifier | undefined
   readonly #env: NodeJS.ProcessEnv
   /** The pid of the process that started this one; undefined if that was an upgrade. */
-  readonly #starterPid = process.env.PREFORKD_BEQUEST === undefined ? process.ppid : undefined
+  readonly #starterPid = isUpgrade(process.env) ? undefined : process.ppid
   /** A new parent that is not up yet. */
   #newParent: NewParent | undefined
   /** Whether our kids have drained, because the new parent's kids cannot run alongside them. */

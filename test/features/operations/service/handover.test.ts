@@ -7,9 +7,9 @@ import { Handover } from '../../../../src/features/operations/service/system/han
 import {
   decodeHandover,
   encodeHandover,
-  handoverVariable,
   inheritedAddresses,
 } from '../../../../src/features/operations/service/system/handover-format.js'
+import { handoverVariable } from '../../../../src/features/operations/service/system/handover-variable.js'
 import { read, setNonBlocking } from '../../../../src/system/descriptors.js'
 import type { Listener } from '../../../../src/system/sockets/listeners.js'
 import { listOpenFds } from '../../../harness/processes.js'

@@ -10,9 +10,7 @@ import type { KeyedListener } from '../../../../parent/loop/features.js'
 import { inodeOf } from '../../../../system/descriptors.js'
 import type { FileTrustRecord } from '../../../../system/processes/file-trust.js'
 import type { Listener } from '../../../../system/sockets/listeners.js'
-
-/** The environment variable that lists the listeners for the new parent. */
-export const handoverVariable = 'PREFORKD_BEQUEST'
+import { handoverVariable } from './handover-variable.js'
 
 /** The new parent's first inherited descriptor. */
 export const firstInheritedFd = 3

@@ -11,7 +11,8 @@ import { binding } from '../../../../system/binding.js'
 import { close, setCloseOnExec, write, writeText } from '../../../../system/descriptors.js'
 import type { Listener } from '../../../../system/sockets/listeners.js'
 import { isSameFileAtPath } from '../../../../system/sockets/socket-file.js'
-import { decodeHandover, firstInheritedFd, handoverVariable } from './handover-format.js'
+import { decodeHandover, firstInheritedFd } from './handover-format.js'
+import { handoverVariable } from './handover-variable.js'
 
 /** The line that the new parent writes when it is up. */
 export const newParentUpLine = 'up\n'
