@@ -1,6 +1,6 @@
 /** A histogram of durations with fixed buckets, for metrics. Adding a value allocates nothing. */
 
-import { durationBucketsMs } from '../../../protocol/duration-buckets.js'
+import { durationBucketsMs, findPercentileBucket } from '../../../protocol/duration-buckets.js'
 
 export class Histogram {
   /** The count per bucket. The last one is the overflow bucket. */
@@ -28,11 +28,6 @@ export function countsLongerThan(counts: readonly number[], minMs: number): numb
  * the histogram is empty or that is the overflow bucket.
  */
 export function percentile(fraction: number, counts: readonly number[]): number | undefined {
-  let remaining = fraction * counts.reduce((sum, count) => sum + count, 0)
-  if (remaining === 0) return undefined
-  const bucket = counts.findIndex((count) => {
-    remaining -= count
-    return remaining <= 0
-  })
-  return durationBucketsMs[bucket]
+  const bucket = findPercentileBucket(fraction, counts)
+  return bucket && durationBucketsMs[bucket.index]
 }

@@ -1,7 +1,7 @@
 /** Request totals over all kids, including exited ones. */
 
 import { closeReasons } from '../../../../protocol/close-reasons.js'
-import { durationBucketsMs } from '../../../../protocol/duration-buckets.js'
+import { durationBucketsMs, findPercentileBucket } from '../../../../protocol/duration-buckets.js'
 import { type ScoreboardEntry, subBucketCount } from '../entry.js'
 
 export class RequestTotals {
@@ -56,19 +56,14 @@ export function percentile(
   const counts = durationHistogram.map((count, index) =>
     Math.max(0, count - (previous?.durationHistogram[index] ?? 0)),
   )
-  const total = counts.reduce((sum, count) => sum + count, 0)
-  if (total === 0) return undefined
-  let remaining = fraction * total
-  const index = counts.findIndex((count) => {
-    remaining -= count
-    return remaining <= 0
-  })
+  const found = findPercentileBucket(fraction, counts)
+  if (found === undefined) return undefined
+  const { index, position } = found
   const bucket = Math.floor(index / subBucketCount)
   const end = durationBucketsMs[bucket]
   // The percentile is in the overflow bucket, which has no upper bound.
   if (end === undefined) return durationBucketsMs.at(-1)
   const start = durationBucketsMs[bucket - 1] ?? 0
   const width = (end - start) / subBucketCount
-  const position = 1 + remaining / (counts[index] as number)
   return start + width * ((index % subBucketCount) + position)
 }
