@@ -80,18 +80,18 @@ test('pinNodeOptions: only preloads behind a symlink change', async (t) => {
 test('PinnedPaths: remembers resolved paths, and detects a moved symlink and a deleted target', async (t) => {
   const { root, link, real } = createReleaseSymlink(t)
   const paths = new PinnedPaths()
-  const observe = () => [paths.hasSymlinks, paths.hasMovedSymlink(), paths.hasDeletedTarget()]
+  const observe = () => [paths.hasMovedSymlink(), paths.hasDeletedTarget()]
   t.equal(paths.pinPath(`${root}/plain.js`), `${root}/plain.js`)
-  t.strictSame(observe(), [false, false, false])
+  t.strictSame(observe(), [false, false])
   // The second is an entry file without its extension.
   for (const name of ['s.js', 'kid']) t.equal(paths.pinPath(`${link}/${name}`), `${real}/${name}`)
-  t.strictSame(observe(), [true, false, false])
+  t.strictSame(observe(), [false, false])
   rmSync(link)
   symlinkSync(root, link)
   t.equal(paths.pinPath(`${link}/s.js`), `${real}/s.js`)
-  t.strictSame(observe(), [true, true, false])
+  t.strictSame(observe(), [true, false])
   rmSync(`${real}/s.js`)
-  t.strictSame(observe(), [true, true, true])
+  t.strictSame(observe(), [true, true])
 })
 
 test('pinRelease: pins an executable without an extension, but no directory', async (t) => {
@@ -106,7 +106,10 @@ test('pinRelease: pins an executable without an extension, but no directory', as
 test('pinRelease: pins the preloads of NODE_OPTIONS when the release is created', async (t) => {
   const { root, link } = createReleaseSymlink(t)
   const env = { NODE_OPTIONS: `-r ${link}/s.js` }
-  t.ok(pinnedRelease({ handler: `${root}/h.js`, env }).pinnedPaths.hasSymlinks)
+  const { pinnedPaths } = pinnedRelease({ handler: `${root}/h.js`, env })
+  rmSync(link)
+  symlinkSync(root, link)
+  t.ok(pinnedPaths.hasMovedSymlink())
 })
 
 test('pinNodeOptions: leaves other flags, and paths without a symlink, as they were written', async (t) => {

@@ -23,11 +23,6 @@ export class PinnedPaths {
     return resolvedPath
   }
 
-  /** Whether any path went through a symlink. */
-  get hasSymlinks(): boolean {
-    return this.#symlinkTargets.length > 0
-  }
-
   /** Whether any symlink now points somewhere else. */
   hasMovedSymlink(): boolean {
     return [...this.#resolvedPaths].some(
