@@ -1,4 +1,4 @@
-/** Formats durations, percentages and sizes for people. Pure. */
+/** Formats counts, durations, percentages and sizes for people. Pure. */
 
 /**
  * Each unit, with the value from which the next one takes over. `short` is its name in a table.
@@ -55,4 +55,9 @@ export function formatBytes(bytes: number, style?: 'short'): string {
 /** Rounds to a whole number, or below 10 to one decimal: `0.4`, `120`. */
 export function formatRounded(value: number): string {
   return `${value < 10 ? Math.round(value * 10) / 10 : Math.round(value)}`
+}
+
+/** `1 kid`, `2 kids`. */
+export function pluralize(count: number, noun: string): string {
+  return `${count} ${noun}${count === 1 ? '' : 's'}`
 }

@@ -1,6 +1,6 @@
 /** Enforces the deadlines of kids, connections and orders. Runs at the start of a turn. */
 
-import { formatDuration } from '../common/format.js'
+import { formatDuration, pluralize } from '../common/format.js'
 import { blocksClientsInDrain } from '../protocol/drain-deadline.js'
 import type { KidNumber } from './id-types.js'
 import { pingKid } from './kids/blocked-kids.js'
@@ -127,7 +127,7 @@ function describeMissedDeadline(state: State, kid: Kid, now: number): string {
   const pending =
     open === 0
       ? 'with its own shutdown code pending'
-      : `in step "finish requests" with ${open} ${open === 1 ? 'connection' : 'connections'}`
+      : `in step "finish requests" with ${pluralize(open, 'connection')}`
   const isStop = shutdown.stopBy <= now && !shutdown.handedOver
   if (!isStop && blocksClientsInDrain(state.settings)) return `${missed}, ${pending}`
   return `${missed}, ${pending} (${isStop ? 'stopTimeout' : 'leaveTimeout'} gives more time)`

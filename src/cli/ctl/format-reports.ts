@@ -4,7 +4,13 @@
  */
 
 import { type Column, formatTable } from '../../common/columns.js'
-import { formatBytes, formatDuration, formatPercent, formatRounded } from '../../common/format.js'
+import {
+  formatBytes,
+  formatDuration,
+  formatPercent,
+  formatRounded,
+  pluralize,
+} from '../../common/format.js'
 import type { KidInspection } from '../../features/admin/inputs.js'
 import type { ListMemberReport } from '../../features/admin/list-report.js'
 import { assessHealth } from '../../features/admin/report/health.js'
@@ -22,7 +28,6 @@ import {
   formatTimestamp,
   getShownState,
   newestFirstExplanation,
-  pluralize,
 } from './format.js'
 import { phaseByState } from './member-states.js'
 import { lastRunText, nextRunText, scheduleLines } from './schedule-text.js'

@@ -4,11 +4,6 @@ import { formatDuration } from '../../common/format.js'
 import type { KidReport } from '../../features/admin/report/report.js'
 import type { StatusResponse } from './status-response.js'
 
-/** `1 kid`, `2 kids`. */
-export function pluralize(count: number, noun: string): string {
-  return `${count} ${noun}${count === 1 ? '' : 's'}`
-}
-
 /** Formats a timestamp as local time, with the date if it is 12 hours away or more. */
 export function formatTimestamp(at: number, now = Date.now()): string {
   const iso = new Date(at - new Date(at).getTimezoneOffset() * 60_000).toISOString()

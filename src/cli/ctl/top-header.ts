@@ -1,7 +1,13 @@
 /** The header of the `preforkd top` screen: server-wide figures, most important first. Pure. */
 
 import { sparklineBarFor } from '../../common/columns.js'
-import { formatBytes, formatDuration, formatPercent, formatRounded } from '../../common/format.js'
+import {
+  formatBytes,
+  formatDuration,
+  formatPercent,
+  formatRounded,
+  pluralize,
+} from '../../common/format.js'
 import { assessHealth } from '../../features/admin/report/health.js'
 import type { StatusSample } from '../../features/admin/report/samples.js'
 import { formatCanaryHeadline, formatComparisonTable } from './canary-text.js'
@@ -10,7 +16,6 @@ import {
   countWaitingClients,
   formatLatency,
   newestFirstExplanation,
-  pluralize,
   type ShownState,
 } from './format.js'
 import type { StatusResponse } from './status-response.js'

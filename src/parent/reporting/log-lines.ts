@@ -1,6 +1,7 @@
 /** Pure functions that format the more complex log lines. */
 
 import { firstLineOfError } from '../../common/errors.js'
+import { pluralize } from '../../common/format.js'
 import type { LogFields } from '../../common/log-events.js'
 import type { KillReason, OldConnection, ReportedEffect } from '../../core/events.js'
 import type { KidExit } from '../kids/kid-process.js'
@@ -138,7 +139,7 @@ export function lostConnectionsLogLine(
 
 /** Formats a count as "1 connection" or "N connections". */
 export function formatConnections(count: number): string {
-  return `${count} connection${count === 1 ? '' : 's'}`
+  return pluralize(count, 'connection')
 }
 
 /** A kid that has exited. */

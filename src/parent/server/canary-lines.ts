@@ -1,5 +1,6 @@
 /** Formats the messages about a canary, for the log and for the caller of the reload. */
 
+import { pluralize } from '../../common/format.js'
 import type { CheckResult, CheckSkipReason } from '../../core/rollout/rollout-record.js'
 import {
   assessRelease,
@@ -86,7 +87,7 @@ export function describeCheck(check: CheckResult, whyNotRequested = ''): CheckRe
   const counts = countsResponses
     ? describeCounts(candidate, old)
     : `connections: ${candidate.requests}`
-  const good = `${candidate.succeeded} good response${candidate.succeeded === 1 ? '' : 's'}`
+  const good = pluralize(candidate.succeeded, 'good response')
   const assessment = assessRelease(check)
   const details: Record<ReleaseAssessment, string> = {
     passed: counts,

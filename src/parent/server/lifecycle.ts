@@ -12,6 +12,7 @@ import {
   SystemError,
   UsageError,
 } from '../../common/errors.js'
+import { pluralize } from '../../common/format.js'
 import { oldestConnections } from '../../core/listeners/overload.js'
 import { isInClusterUnit } from '../../core/units/members.js'
 import {
@@ -360,7 +361,7 @@ export class ServerLifecycle {
     const addressesSuffix = hasClients(options) ? ` on ${addresses.join(', ')}` : ' without clients'
     log.info(
       { event: 'server.ready', addresses, kids },
-      `ready: ${kids} ${kids === 1 ? 'kid' : 'kids'}${addressesSuffix}, pid ${process.pid}${loopbackNote}`,
+      `ready: ${pluralize(kids, 'kid')}${addressesSuffix}, pid ${process.pid}${loopbackNote}`,
     )
     const warnings = [
       ['security.running_as_root', rootKidsWarning(options)],

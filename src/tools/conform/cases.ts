@@ -1,5 +1,6 @@
 /** The conformance test cases that a kid must pass. */
 
+import { pluralize } from '../../common/format.js'
 import { formatCommand } from '../../protocol/commands.js'
 import { MAX_SEQ } from '../../protocol/limits.js'
 import { acceptSilentClient, type ConformanceCase, skipIfOneSlot } from './case.js'
@@ -265,7 +266,7 @@ export const cases: readonly ConformanceCase[] = [
       await harness.waitUntilKidUp()
       const { slots } = harness.kid
       const elapsedMs = (performance.now() - startedAt).toFixed()
-      return `${slots} ${slots === 1 ? 'slot' : 'slots'}, after ${elapsedMs} ms`
+      return `${pluralize(slots, 'slot')}, after ${elapsedMs} ms`
     },
   },
   ...orderCases,

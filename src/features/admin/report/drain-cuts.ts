@@ -1,5 +1,6 @@
 /** Remembers what draining kids have left unfinished, for `preforkd stop` and `reload`. */
 
+import { pluralize } from '../../../common/format.js'
 import { sanitizeLine } from '../../../parent/kids/sanitize.js'
 import type { KidResource } from '../../../parent/kids/spawn/kid-resource.js'
 import type { ServerView } from '../../../parent/server/server-view.js'
@@ -54,10 +55,7 @@ export class DrainCuts {
   onKidExit(kid: number): void {
     const { stage, held = 0 } = this.#server.parent?.state.kids.get(kid) ?? {}
     if (stage === 'leaving' && this.#server.state !== 'quitting' && held > 0)
-      this.#recordCut(
-        kid,
-        `exited with ${held} active ${held === 1 ? 'connection' : 'connections'}`,
-      )
+      this.#recordCut(kid, `exited with ${pluralize(held, 'active connection')}`)
   }
 
   report(since: number): DrainReport {

@@ -4,7 +4,7 @@
  */
 
 import { execFileSync } from 'node:child_process'
-import { formatBytes } from '../../../common/format.js'
+import { formatBytes, pluralize } from '../../../common/format.js'
 import {
   bytesUsedByOthers,
   expectedKidBytes,
@@ -76,7 +76,7 @@ function describeMemory(memory: MemoryReading): string {
 }
 
 function formatKidCount(count: number): string {
-  return `${count} ${count === 1 ? 'kid' : 'kids'}`
+  return pluralize(count, 'kid')
 }
 
 /** Only flags that change the heap size are passed on, because others may load modules. */
