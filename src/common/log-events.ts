@@ -198,6 +198,7 @@ export const logEvents = [
   'preforkd.listener.dropped',
   'preforkd.handler.failed',
   'preforkd.handler.aborted',
+  'preforkd.handler.missing_end',
   'preforkd.handler.protocol_mismatch',
   'preforkd.handler.warm_up_failed',
   'preforkd.connection.failed',

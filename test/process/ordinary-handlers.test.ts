@@ -34,3 +34,15 @@ withServer(
     t.equal(await waitingClient.answered, 'hello\n')
   },
 )
+
+withServer(
+  'handler without end(): a client that has closed frees the slot, and still gets late data',
+  { ...handlerOptions('forgets-end'), kids: 1, logs: [/without calling socket\.end\(\)/] },
+  async (t, served) => {
+    const first = served.client({ send: 'hi', halfClose: true })
+    await first.answered
+    t.equal(await served.client().answered, 'hello\n')
+    t.equal((await first.outcome).text, 'hello\nlate\n')
+    await served.logged(/socket\.end/)
+  },
+)

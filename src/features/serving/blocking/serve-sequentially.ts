@@ -7,7 +7,7 @@ import type { Kid } from '../../../kid/runtime/handler/handler.js'
 import { isPromise } from '../../../kid/runtime/handler/promise.js'
 import { close, pollPeerState } from '../../../system/descriptors.js'
 import { formatHostPort } from '../../../system/sockets/client-name.js'
-import { type HandlerConfig, SocketConnection } from '../handlers/sockets/socket-connection.js'
+import { closeWithLingering } from '../handlers/sockets/close-descriptor.js'
 import { BlockingConnection } from './connection.js'
 import { ConnectionError } from './errors.js'
 
@@ -16,13 +16,6 @@ import { ConnectionError } from './errors.js'
  * throws or rejects, the kid logs the error, closes the connection and continues.
  */
 export type BlockingHandler = (connection: BlockingConnection, kid: Kid) => unknown
-
-/** Lingering close: discards what the client still sends, so that no RST destroys the response. */
-const lingeringCloseConfig: HandlerConfig = {
-  handler: (socket) => socket.end(),
-  halfOpen: 'on',
-  logDebug: () => {},
-}
 
 /** Runs the handler for one connection at a time, even if it is asynchronous. */
 export function serveSequentially(handler: BlockingHandler): Serve {
@@ -45,12 +38,7 @@ export function serveSequentially(handler: BlockingHandler): Serve {
       events?.complete()
       const notifyClosed = () => events?.closed()
       if (!mustDrain) notifyClosed()
-      else
-        new SocketConnection(fd, kid, lingeringCloseConfig).start({
-          complete() {},
-          clientGone() {},
-          closed: notifyClosed,
-        })
+      else closeWithLingering(fd, kid, notifyClosed)
       const queueIndex = waitingStarts.indexOf(runHandler)
       if (queueIndex < 0) startNext()
       else waitingStarts.splice(queueIndex, 1)

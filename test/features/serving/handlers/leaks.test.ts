@@ -150,6 +150,15 @@ test('connection leak: the timeout restarts when the handler uses its socket aga
   t.equal(tickAfter(1), '')
 })
 
+test('connection leak: a handler that keeps writing to a half-closed client is not cut off', async (t) => {
+  const served = await serve(t, noop)
+  await halfClose('x')(served)
+  served.tickAfter(0)
+  await new Promise((resolve) => served.socket.write('more', resolve))
+  t.equal(served.tickAfter(leakTimeoutMs), '')
+  t.match(served.tickAfter(leakTimeoutMs), /did not end its own/)
+})
+
 test('half-closed socket: stays open for a reader until its client has been silent for 30 s', async (t) => {
   const intervals: { check: () => void; delayMs: number; timer: NodeJS.Timeout }[] = []
   const { socket, client, connection } = await serve(t, (socket) => socket.on('data', noop))

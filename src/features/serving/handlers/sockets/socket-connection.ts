@@ -9,7 +9,11 @@ import { firstLineOfError } from '../../../../common/errors.js'
 import type { LogEvent } from '../../../../common/log-events.js'
 import { legacyNameOfOnSocketChange } from '../../../../compat/socket-owner.js'
 import { AbandonedWork, leakTimeoutMs } from '../../../../kid/runtime/abandoned-work.js'
-import type { ConnectionEvents, ServedConnection } from '../../../../kid/runtime/contract.js'
+import {
+  type ConnectionEvents,
+  type ServedConnection,
+  slotOf,
+} from '../../../../kid/runtime/contract.js'
 import { type ErrorOrigin, forwardAppError } from '../../../../kid/runtime/handler/app-errors.js'
 import type { Handler, Kid } from '../../../../kid/runtime/handler/handler.js'
 import { isPromise } from '../../../../kid/runtime/handler/promise.js'
@@ -46,6 +50,11 @@ const leakMessages = {
 
 const unsettledHandlerMessage =
   'the connection has closed, and what the handler returned has not settled: its slot was released'
+
+/** How often a connection without a slot is checked. The kid polls only those that have one. */
+const leakPollIntervalMs = 1_000
+/** Any client can cause that warning, so a kid logs it once. */
+let hasWarnedOfMissingEnd = false
 
 /** Logs a message about a connection at debug level. */
 export type LogDebug = (kid: Kid, event: LogEvent, message: string) => void
@@ -90,6 +99,9 @@ export class SocketConnection implements ServedConnection, SocketOwner {
   #idleTimer: NodeJS.Timeout | undefined
   /** When the connection first looked leaked. */
   #leakedSince: number | undefined
+  #bytesWrittenAtLastTick = 0
+  #leakPollTimer: NodeJS.Timeout | undefined
+  readonly #belongsToApp: boolean
   #abandonedWork: AbandonedWork | undefined
 
   /** `server` is the app's server, if any, whose options apply to the socket. */
@@ -101,6 +113,7 @@ export class SocketConnection implements ServedConnection, SocketOwner {
     this.socket.owner = this
     this.#handler = handler
     this.#kid = kid
+    this.#belongsToApp = server !== undefined
     this.#logDebug = logDebug
     const keepAliveMs = tcpKeepAlive ?? (server && tcpKeepAliveDelayMs(server))
     if (keepAliveMs !== undefined) this.socket.setKeepAlive(true, keepAliveMs)
@@ -145,8 +158,16 @@ export class SocketConnection implements ServedConnection, SocketOwner {
       return
     }
     const now = performance.now()
+    // A handler that still writes has not forgotten its socket.
+    const { bytesWritten } = this.socket
+    if (bytesWritten !== this.#bytesWrittenAtLastTick) this.#leakedSince = undefined
+    this.#bytesWrittenAtLastTick = bytesWritten
+    const wasLeaked = this.#leakedSince !== undefined
     this.#leakedSince ??= now
-    if (reason !== 'gone' && now - this.#leakedSince < this.#leakTimeoutMs) return
+    if (reason !== 'gone' && now - this.#leakedSince < this.#leakTimeoutMs) {
+      if (reason === 'returned' && wasLeaked) this.#releaseForgottenSlot()
+      return
+    }
     this.#logDebug(this.#kid, 'preforkd.connection.abandoned', leakMessages[reason])
     if (reason === 'gone') this.socket.destroy()
     else {
@@ -175,6 +196,7 @@ export class SocketConnection implements ServedConnection, SocketOwner {
         if (!this.#hasResponded || !socket.writableFinished) this.#events?.clientGone()
         lingeringSockets.remove(socket)
         clearInterval(this.#idleTimer)
+        clearInterval(this.#leakPollTimer)
         break
     }
     if (this.#hasHandlerSettled) this.#finishIfDone()
@@ -248,6 +270,23 @@ export class SocketConnection implements ServedConnection, SocketOwner {
     if (!socket.writableFinished || this.#idleTimer !== undefined) return
     lingeringSockets.add(socket)
     this.#events?.complete()
+  }
+
+  /**
+   * Frees the slot of a handler that has responded without `end()`. The socket stays open until the
+   * leak timeout: a FIN may be a half-close, and a callback may still write the rest.
+   */
+  #releaseForgottenSlot(): void {
+    if (this.#belongsToApp || this.#leakPollTimer !== undefined) return
+    if (this.socket.bytesWritten === 0) return
+    this.#leakPollTimer = setInterval(() => this.onTick(), leakPollIntervalMs).unref()
+    slotOf(this.#kid)?.release()
+    if (hasWarnedOfMissingEnd) return
+    hasWarnedOfMissingEnd = true
+    this.#kid.log.warn(
+      { event: 'preforkd.handler.missing_end' },
+      'the handler has returned without calling socket.end(), and its client has closed: the slot was released',
+    )
   }
 
   #startIdleTimer(): void {
