@@ -8,6 +8,7 @@ import { join } from 'node:path'
 import { type Test, test } from 'tap'
 import { childPids } from '../../../src/system/processes/proc.js'
 import type { MeasurementLine, ResultLine } from '../../../src/tools/herd/results.js'
+import { readResults } from '../../../src/tools/herd/show/read-results.js'
 import { shortTempDirectory } from '../../harness/addresses.js'
 import { defaultTimeoutMs, isAlive, pidsWithEnv, waitUntil } from '../../harness/processes.js'
 import { assertCliFails, CliRun } from '../../harness/run.js'
@@ -85,6 +86,11 @@ test('herd benchmark: context switches grow with the number of kids only for pol
     const line = measurements.find((line) => line.strategy === strategy)
     t.ok(Number(line?.perConnection.parentSwitchesVoluntary) > 0.5, `${strategy} has a parent`)
   }
+  t.strictSame(
+    readResults(join(outDirectory, 'results.jsonl')),
+    readResultLines(outDirectory),
+    'every field that was written reads back',
+  )
   t.match(run.stdout, /\ntrickle, 8 kids: /)
   t.ok(existsSync(join(outDirectory, 'report.html')))
 })

@@ -221,7 +221,7 @@ const toJsonLines = (lines: readonly object[]) =>
   lines.map((line) => `${JSON.stringify(line)}\n`).join('')
 
 t.test('parseResults: reads back what was written', async (t) => {
-  const lines = sampleRun(1)
+  const lines = [...sampleRun(1), sampleMeasurement('poll', 'open', 8, 2, { others: 0.9 })]
   t.strictSame(parseResults(toJsonLines(lines), 'f'), lines)
   const { format, ...first } = sampleRunLine
   t.equal(format, 1)
