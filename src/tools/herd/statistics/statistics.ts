@@ -14,9 +14,12 @@ export interface Summary {
   max: number
 }
 
+/** The median of an even number of values is the mean of the middle two. */
 export function summarize(values: readonly number[]): Summary {
+  const sorted = Float64Array.from(values).sort()
+  const middle = (sorted.length - 1) / 2
   return {
-    median: percentile(values, 0.5),
+    median: (Number(sorted[Math.floor(middle)]) + Number(sorted[Math.ceil(middle)])) / 2,
     min: Math.min(...values),
     max: Math.max(...values),
   }
