@@ -102,8 +102,8 @@ class ProgressLine {
   #hasWrittenProgress = false
 
   show({ unit, doneCount, totalCount, remainingMs }: Progress): void {
-    const { strategy, kids, round } = unit
-    const text = `${doneCount} of ${totalCount} done, ${formatDuration(remainingMs, 'short')} left: ${strategy}, ${kids} ${kids === 1 ? 'kid' : 'kids'}, round ${round}`
+    const { strategy, kids, rounds } = unit
+    const text = `${doneCount} of ${totalCount} done, ${formatDuration(remainingMs, 'short')} left: ${strategy}, ${kids} ${kids === 1 ? 'kid' : 'kids'}, round ${rounds.join(', ')}`
     if (process.stderr.isTTY) {
       process.stderr.write(`\r\x1b[K${text}`)
       this.#hasWrittenProgress = true

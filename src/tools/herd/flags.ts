@@ -19,10 +19,10 @@ export function herdCommand(onFlags: (flagValues: HerdFlags) => void): Command {
     `(default: ${labDefaults[name]}; with --quick: ${quickDefaults[name]})`
   // biome-ignore format: one flag per line
   const flags: readonly (readonly [flag: string, meaning: string])[] = [
-    ['--strategies <NAMES>', 'Strategies to compare, separated by commas (default: all that this machine supports).'],
+    ['--strategies <NAMES>', `Strategies to compare, separated by commas (default: all that this machine supports; with --quick: ${quickDefaults.strategies}).`],
     ['--shapes <NAMES>', `Load shapes to run (default: all; with --quick: ${quickDefaults.shapes}).`],
     ['--kids <NUMBERS>', `Numbers of kids, 1 to 64, for every shape except sweep ${describeDefault('kids')}.`],
-    ['--rounds <N>', `Number of rounds, each in a different order ${describeDefault('rounds')}.`],
+    ['--rounds <N>', `Number of rounds ${describeDefault('rounds')}.`],
     ['--seconds <N>', `Duration of each measurement ${describeDefault('seconds')}.`],
     ['--clients <N>', `For saturate: concurrent connections (default: ${labDefaults.clients}).`],
     ['--rate <N>', `For open and stall: connections per second (default: ${labDefaults.rate}).`],

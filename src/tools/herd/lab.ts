@@ -113,13 +113,14 @@ class LabRun {
     }
   }
 
-  async #measureOrThrow({ strategy, kids, round, shapes }: MeasurementUnit): Promise<void> {
+  async #measureOrThrow({ strategy, kids, rounds, shapes }: MeasurementUnit): Promise<void> {
     const { seconds, clients, rate, seed } = this.#options
     const herd = await startHerd(strategy, kids, this.#signal)
     try {
       if (strategyByName(strategy).kind === 'server')
         await warmUpServer(herd, this.#client, this.#options, this.#signal)
-      for (const shape of shapes) {
+      const steps = rounds.flatMap((round) => shapes.map((shape) => ({ round, shape })))
+      for (const { round, shape } of steps) {
         this.#measurementNumber++
         const measurement = {
           strategy,

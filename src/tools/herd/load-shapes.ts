@@ -13,7 +13,7 @@ export const loadShapes = [
   { name: 'saturate', description: 'clients in a closed loop: measures capacity only' },
   { name: 'burst', description: 'one simultaneous connection per kid, 1 ms of work each: time to the last reply' },
   { name: 'stall', description: 'Poisson arrivals, 1 % of them hold a kid for 50 ms: latency of the others' },
-  { name: 'sweep', description: 'trickle with 1, 2, 4 ... 64 kids' },
+  { name: 'sweep', description: 'trickle with 1 to 64 kids' },
 ] as const satisfies readonly LoadShape[]
 
 export type ShapeName = (typeof loadShapes)[number]['name']
@@ -22,6 +22,9 @@ export const shapeNames: readonly ShapeName[] = loadShapes.map(({ name }) => nam
 
 /** The kid counts that the `sweep` shape runs with. */
 export const sweepKidCounts: readonly number[] = [1, 2, 4, 8, 16, 32, 64]
+
+/** The same for --quick. */
+export const quickSweepKidCounts: readonly number[] = [1, 8, 64]
 
 /** The maximum number of kids in a measurement. */
 export const MAX_LAB_KIDS = 64

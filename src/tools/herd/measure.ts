@@ -114,6 +114,7 @@ export async function measureStrategy(
     failed: failedCount,
     accepted: acceptedPerKid,
     others: otherCpuShare,
+    shape,
   }
   return {
     type: 'measurement',
@@ -241,6 +242,7 @@ export function collectWarnings(stats: {
   readonly failed: number
   readonly accepted: readonly number[]
   readonly others: number
+  readonly shape?: ShapeName
 }): string[] {
   const { overflows, drops, saturated, answered, failed, accepted, others } = stats
   const total = accepted.reduce((sum, count) => sum + count, 0)
@@ -256,7 +258,8 @@ export function collectWarnings(stats: {
     )
   if (answered > 0 && total !== answered + failed && failed === 0)
     warnings.push(`Kids accepted ${total} connections, but the client completed ${answered}.`)
-  if (total > 0 && total < 20 * accepted.length)
+  // The sweep does not report the distribution.
+  if (stats.shape !== 'sweep' && total > 0 && total < 20 * accepted.length)
     warnings.push('Fewer than 20 connections per kid: their distribution is not meaningful.')
   return warnings
 }

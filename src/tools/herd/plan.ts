@@ -1,13 +1,13 @@
 /** Plans which measurements run in which order, and estimates their duration. Pure. */
 
-import { type ShapeName, sweepKidCounts } from './load-shapes.js'
+import { quickSweepKidCounts, type ShapeName, sweepKidCounts } from './load-shapes.js'
 import type { RunLine } from './results.js'
 import { seededRandom, shuffle } from './statistics/random.js'
-import { baselineStrategy, type StrategyName } from './strategies.js'
+import { baselineStrategy, type StrategyName, strategyByName } from './strategies.js'
 
 /** A unit of work: one herd that is started once and then measured under each of the shapes. */
 export interface MeasurementUnit {
-  readonly round: number
+  readonly rounds: readonly number[]
   readonly strategy: StrategyName
   readonly kids: number
   readonly shapes: readonly ShapeName[]
@@ -22,6 +22,14 @@ type PlanOptions = Pick<
 const strategiesToRunFirst: readonly StrategyName[] = [baselineStrategy, 'preforkd']
 
 /**
+ * Whether each herd is started only once, for all its rounds. Starting 64 kids takes ten times as
+ * long as a quick measurement. Counts stay comparable, but times drift with the machine's speed.
+ */
+export function hasConsecutiveRounds({ quick, shapes }: PlanOptions): boolean {
+  return quick && shapes.every((shape) => shape === 'sweep')
+}
+
+/**
  * Lists all units, round by round. Within a round and kid count, the strategies are shuffled, so
  * that drift in machine speed affects them equally. A quick run starts with the essential
  * strategies.
@@ -29,10 +37,21 @@ const strategiesToRunFirst: readonly StrategyName[] = [baselineStrategy, 'prefor
 export function planUnits(options: PlanOptions): MeasurementUnit[] {
   const random = seededRandom(options.seed)
   const sizes = loadShapesByKidCount(options)
-  return Array.from({ length: options.rounds }, (_, i) => i + 1).flatMap((round) =>
+  const rounds = Array.from({ length: options.rounds }, (_, i) => i + 1)
+  if (hasConsecutiveRounds(options)) {
+    // The real servers come first, in case the time runs out.
+    return ['server', 'lab'].flatMap((kind) =>
+      sizes.flatMap(([kids, shapes]) =>
+        options.strategies
+          .filter((strategy) => strategyByName(strategy).kind === kind)
+          .map((strategy) => ({ rounds, strategy, kids, shapes })),
+      ),
+    )
+  }
+  return rounds.flatMap((round) =>
     sizes.flatMap(([kids, shapes]) =>
       prioritizeStrategies(shuffle(options.strategies, random), options.quick && round === 1).map(
-        (strategy) => ({ round, strategy, kids, shapes }),
+        (strategy) => ({ rounds: [round], strategy, kids, shapes }),
       ),
     ),
   )
@@ -46,13 +65,14 @@ function prioritizeStrategies(strategies: readonly StrategyName[], essentialFirs
   return [...(first ?? []), ...(others ?? [])]
 }
 
-function loadShapesByKidCount({ kids, shapes }: PlanOptions): [number, ShapeName[]][] {
+function loadShapesByKidCount({ kids, shapes, quick }: PlanOptions): [number, ShapeName[]][] {
+  const sweepCounts = quick ? quickSweepKidCounts : sweepKidCounts
   const sizes = new Map<number, ShapeName[]>()
   const addShape = (count: number, shape: ShapeName) => {
     sizes.set(count, [...(sizes.get(count) ?? []), shape])
   }
   for (const shape of shapes) {
-    for (const count of shape === 'sweep' ? sweepKidCounts : kids) addShape(count, shape)
+    for (const count of shape === 'sweep' ? sweepCounts : kids) addShape(count, shape)
   }
   return [...sizes].sort(([a], [b]) => a - b)
 }
@@ -62,8 +82,15 @@ const startupMsPerKid = 60
 const measurementOverheadMs = 350
 
 /** Estimates how long a unit takes. */
-export function estimateDurationMs({ kids, shapes }: MeasurementUnit, seconds: number): number {
-  return 200 + kids * startupMsPerKid + shapes.length * (seconds * 1000 + measurementOverheadMs)
+export function estimateDurationMs(
+  { kids, shapes, rounds }: MeasurementUnit,
+  seconds: number,
+): number {
+  return (
+    200 +
+    kids * startupMsPerKid +
+    rounds.length * shapes.length * (seconds * 1000 + measurementOverheadMs)
+  )
 }
 
 /** Estimates the remaining time, scaled by how long the finished units actually took. */

@@ -19,6 +19,7 @@ import {
 import { describeMissingMeasurements } from './show/missing-measurements.js'
 import { noisyMachineWarning } from './show/noisy-machine.js'
 import { formatTimelines } from './show/plots/text-timelines.js'
+import { buildVerdict, formatVerdict } from './show/verdict.js'
 import type { Summary } from './statistics/statistics.js'
 
 type GroupColumn = Column<MeasurementGroup>
@@ -44,6 +45,11 @@ const headlinesByShape: Readonly<Record<MeasurementGroup['shape'], HeadlineMetri
   burst: { title: 'last reply ms (range)', metric: commonMetrics.lastReply },
 }
 
+const legend = [
+  'Per connection, median of the rounds; values for kids, with the parent in parentheses. Jain: 1 is even; in parentheses, the value for a random distribution.',
+  'x: the ratio to the baseline in the same round, median of the rounds; not resolved: the rounds disagree, or are fewer than 3.',
+].join('\n')
+
 /** Formats the tables for all measurements. */
 export function formatTables(lines: readonly ResultLine[]): string {
   const run = lines.find((line) => line.type === 'run')
@@ -62,11 +68,13 @@ export function formatTables(lines: readonly ResultLine[]): string {
   return [
     ...(noiseWarning === undefined ? [] : [noiseWarning]),
     ...(run === undefined ? [] : [formatRun(run)]),
+    ...(cells.some(({ shape }) => shape !== 'sweep') ? [legend] : []),
     ...tables,
     ...(timelines === undefined ? [] : [timelines]),
     ...formatWarnings(lines),
     ...formatUnavailable(lines),
     ...(run === undefined ? [] : describeMissingMeasurements(run, lines)),
+    formatVerdict(buildVerdict(lines)),
   ].join('\n\n')
 }
 
@@ -80,8 +88,6 @@ export function formatRun({ machine, kernel, node, commit, version, options }: R
   return [
     `${machine.cores} x ${machine.cpu}, ${gigabytes} GiB, ${kernel}, Node.js ${node}, ${build}`,
     `loopback, client on the same cores; ${options.rounds} rounds of ${options.seconds} s, seed ${options.seed}, ${options.clients} clients, ${options.rate}/s`,
-    'Per connection, median of the rounds; values for kids, with the parent in parentheses. Jain: 1 is even; in parentheses, the value for a random distribution.',
-    'x: the ratio to the baseline in the same round, median of the rounds; not resolved: the rounds disagree, or are fewer than 3.',
   ].join('\n')
 }
 

@@ -2,7 +2,12 @@
 
 import { test } from 'tap'
 import { loadForShape } from '../../../src/tools/herd/lab/lab-load.js'
-import { shapeNames, sweepKidCounts } from '../../../src/tools/herd/load-shapes.js'
+import { parseLabOptions } from '../../../src/tools/herd/lab/lab-options.js'
+import {
+  quickSweepKidCounts,
+  shapeNames,
+  sweepKidCounts,
+} from '../../../src/tools/herd/load-shapes.js'
 import { estimateDurationMs, estimateRemainingMs, planUnits } from '../../../src/tools/herd/plan.js'
 import { createArrivals } from '../../../src/tools/herd/statistics/arrivals.js'
 import { BurstRecorder } from '../../../src/tools/herd/statistics/bursts.js'
@@ -13,6 +18,7 @@ import {
   percentileOf,
 } from '../../../src/tools/herd/statistics/histogram.js'
 import { seededRandom, shuffle } from '../../../src/tools/herd/statistics/random.js'
+import { summarize } from '../../../src/tools/herd/statistics/statistics.js'
 import { strategyNames } from '../../../src/tools/herd/strategies.js'
 import fc from '../../harness/fast-check.js'
 
@@ -163,7 +169,7 @@ test('herd plan: each round runs every strategy once per kid count, in shuffled 
   for (const round of [1, 2, 3]) {
     for (const kids of sweepKidCounts) {
       const names = units
-        .filter((unit) => unit.round === round && unit.kids === kids)
+        .filter((unit) => unit.rounds.includes(round) && unit.kids === kids)
         .map(({ strategy }) => strategy)
       t.strictSame([...names].sort(), [...options.strategies].sort())
       orders.add(names.join())
@@ -181,8 +187,32 @@ test('herd plan: a quick run starts with the baseline and preforkd', async (t) =
     const units = planUnits({ ...options, strategies: strategyNames, kids: [8], quick: true, seed })
     const first = units.slice(0, 2).map(({ strategy }) => strategy)
     t.strictSame(first.sort(), ['accept', 'preforkd'])
-    t.equal(units.length, planUnits({ ...options, strategies: strategyNames }).length)
+    t.equal(units.length, 3 * quickSweepKidCounts.length * strategyNames.length)
   }
+})
+
+test('herd plan: --quick sweeps the servers first, with three rounds per start', async (t) => {
+  const units = planUnits(parseLabOptions({ quick: true }, () => 1))
+  t.strictSame(
+    units.slice(0, 9),
+    [1, 8, 64].flatMap((kids) =>
+      ['preforkd', 'cluster-rr', 'cluster-none'].map((strategy) => ({
+        rounds: [1, 2, 3],
+        strategy,
+        kids,
+        shapes: ['sweep'],
+      })),
+    ),
+  )
+  const { shapes } = parseLabOptions({ quick: true, kids: '4', rate: '50' }, () => 1)
+  t.strictSame(shapes, ['trickle', 'stall'], 'flags that the sweep ignores select other shapes')
+})
+
+test('summarize: the median of an even number of values lies between the middle two', async (t) => {
+  const medians = [[7], [10, 2], [3, 10, 2], [1, 100, 2, 3]].map(
+    (values) => summarize(values).median,
+  )
+  t.strictSame(medians, [7, 6, 3, 2.5])
 })
 
 test('shuffle: keeps all values', async () => {

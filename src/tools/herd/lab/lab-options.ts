@@ -24,6 +24,7 @@ export interface LabFlags {
 }
 
 interface FlagDefaults {
+  readonly strategies: string
   readonly shapes: string
   readonly kids: string
   readonly rounds: string
@@ -32,6 +33,7 @@ interface FlagDefaults {
 
 /** The default flag values. */
 export const labDefaults: FlagDefaults & { readonly clients: string; readonly rate: string } = {
+  strategies: strategyNames.join(','),
   shapes: shapeNames.join(','),
   kids: '8',
   rounds: '5',
@@ -42,9 +44,10 @@ export const labDefaults: FlagDefaults & { readonly clients: string; readonly ra
 
 /** The defaults with --quick, chosen so that a run ends within a minute. */
 export const quickDefaults: FlagDefaults = {
-  shapes: 'trickle,saturate,burst,stall',
+  strategies: 'accept,epoll,preforkd,cluster-rr,cluster-none',
+  shapes: 'sweep',
   kids: '8',
-  rounds: '2',
+  rounds: '3',
   seconds: '0.25',
 }
 
@@ -57,11 +60,14 @@ const maxKidCounts = 8
  */
 export function parseLabOptions(flagValues: LabFlags, randomSeed: () => number): LabOptions {
   const isQuick = flagValues.quick === true
-  const defaults = { ...labDefaults, ...(isQuick ? quickDefaults : {}) }
+  const defaults = {
+    ...labDefaults,
+    ...(isQuick ? { ...quickDefaults, shapes: chooseQuickShapes(flagValues) } : {}),
+  }
   const shapes = parseList('--shapes', flagValues.shapes ?? defaults.shapes, 'shape', shapeNames)
   const strategies = parseList(
     '--strategies',
-    flagValues.strategies ?? strategyNames.join(','),
+    flagValues.strategies ?? defaults.strategies,
     'strategy',
     strategyNames,
   )
@@ -84,6 +90,12 @@ export function parseLabOptions(flagValues: LabFlags, randomSeed: () => number):
         : parseInteger('--seed', flagValues.seed, 0, 2 ** 31 - 1),
     quick: isQuick,
   }
+}
+
+/** The sweep would ignore --kids, --clients and --rate, so each selects a shape that uses it. */
+function chooseQuickShapes({ kids, clients, rate }: LabFlags): string {
+  const shapes = [kids && 'trickle', clients && 'saturate', rate && 'stall'].filter(Boolean)
+  return shapes.join(',') || quickDefaults.shapes
 }
 
 function parseList<T extends string>(

@@ -3,6 +3,7 @@
  * hit its time limit. Pure.
  */
 
+import { MAX_LAB_KIDS } from '../load-shapes.js'
 import type { ResultLine, RunLine } from '../results.js'
 import { groupMeasurements } from './aggregate.js'
 
@@ -35,10 +36,19 @@ export function describeMissingMeasurements(
     incompleteStrategies.length === expectedStrategies.length
       ? 'all strategies'
       : incompleteStrategies.join(', ')
+  const sweep = cells.filter(({ shape }) => shape === 'sweep')
+  const shortSweeps = expectedStrategies.filter((strategy) => {
+    const sizes = sweep.filter((cell) => cell.strategy === strategy).map(({ kids }) => kids)
+    return sizes.length > 0 && !sizes.includes(MAX_LAB_KIDS)
+  })
+  const cause = options.quick ? 'ran out of time or was interrupted' : 'was interrupted'
   return [
+    ...(shortSweeps.length === 0
+      ? []
+      : [`The sweep ended before ${MAX_LAB_KIDS} kids: ${shortSweeps.join(', ')}.`]),
     ...(unmeasuredStrategies.length === 0
       ? []
-      : [`Not measured, because the run was interrupted: ${unmeasuredStrategies.join(', ')}.`]),
+      : [`Not measured, because the run ${cause}: ${unmeasuredStrategies.join(', ')}.`]),
     ...(incompleteStrategies.length === 0
       ? []
       : [`Measured in fewer than ${options.rounds} rounds: ${incompleteNames}.`]),

@@ -1,26 +1,26 @@
 /** Renders the lines of results.jsonl as a self-contained HTML report. */
 
 import { loadShapes } from '../load-shapes.js'
+import { hasConsecutiveRounds } from '../plan.js'
 import type { ResultLine, RunLine } from '../results.js'
 import { baselineStrategy, strategies } from '../strategies.js'
 import { groupMeasurements, type MeasurementGroup } from './aggregate.js'
 import { describeMissingMeasurements } from './missing-measurements.js'
-import { renderSvg } from './plots/plot.js'
+import { paragraph, renderFacts, renderPage, renderPlots, renderSummaryTable } from './page.js'
 import { buildPlots, type PlotGroup } from './plots/plots.js'
 import { formatNumber } from './plots/scales.js'
 import { escapeXml, renderElement } from './plots/svg.js'
-import { reportCss } from './report-style.js'
-import { buildSummarySentence } from './summary-sentence.js'
 import { renderTable, tableId } from './table.js'
+import { buildVerdict, type Verdict } from './verdict.js'
 
 /** Renders the whole page. */
 export function renderReport([run, ...rest]: readonly [RunLine, ...ResultLine[]]): string {
   const cells = groupMeasurements(rest)
-  const tables = renderTables(cells)
+  const tables = renderTables(cells, !hasConsecutiveRounds(run.options))
   const body = [
     renderElement('h1', {}, 'Thundering herd: who wakes for a connection'),
     renderMachineInfo(run),
-    renderElement('p', { class: 'verdict' }, escapeXml(buildSummarySentence(rest))),
+    renderVerdict(buildVerdict(rest)),
     renderIncompleteWarning(run, rest),
     ...buildPlots(rest).map((group) => renderPlotGroup(group, cells)),
     renderElement('h2', {}, 'Figures'),
@@ -30,20 +30,15 @@ export function renderReport([run, ...rest]: readonly [RunLine, ...ResultLine[]]
     ...tables,
     ...renderMethodology(run, rest),
   ]
-  const head = renderElement(
-    'head',
-    {},
-    renderElement('meta', { charset: 'utf-8' }),
-    renderElement('meta', { name: 'viewport', content: 'width=device-width, initial-scale=1' }),
-    renderElement('title', {}, escapeXml(`Thundering herd, ${run.startedAt}`)),
-    renderElement('style', {}, reportCss),
-  )
-  const main = renderElement('body', {}, renderElement('main', {}, ...body))
-  return `<!DOCTYPE html>\n${renderElement('html', { lang: 'en' }, head, '\n', main)}\n`
+  return renderPage(`Thundering herd, ${run.startedAt}`, body)
 }
 
-function paragraph(text: string, attributes: { class?: string } = {}): string {
-  return renderElement('p', attributes, escapeXml(text))
+function renderVerdict({ caption, rows, warning }: Verdict): string {
+  return [
+    paragraph(caption, { class: 'verdict' }),
+    renderSummaryTable(rows),
+    warning === undefined ? '' : paragraph(warning, { class: 'care' }),
+  ].join('')
 }
 
 function renderMachineInfo({
@@ -63,17 +58,8 @@ function renderMachineInfo({
     ['preforkd', commit === null ? version : `${version}, commit ${commit}`],
     ['started', startedAt],
     ['rounds', `${options.rounds} of ${formatNumber(options.seconds)} s`],
-    ['kids', options.kids.join(', ')],
   ]
-  const rows = facts.map(([name, value]) =>
-    renderElement(
-      'div',
-      {},
-      renderElement('dt', {}, name),
-      renderElement('dd', {}, escapeXml(value)),
-    ),
-  )
-  return renderElement('dl', { class: 'machine' }, ...rows)
+  return renderFacts(facts)
 }
 
 /** Renders a warning if the run is incomplete. */
@@ -82,7 +68,7 @@ function renderIncompleteWarning(run: RunLine, lines: readonly ResultLine[]): st
   return missingNotes.length === 0 ? '' : paragraph(missingNotes.join(' '), { class: 'care' })
 }
 
-function renderTables(cells: readonly MeasurementGroup[]): string[] {
+function renderTables(cells: readonly MeasurementGroup[], comparesTimes: boolean): string[] {
   const tableIds = [...new Set(cells.map(tableId))]
   return tableIds.flatMap((id) => {
     const tableCells = cells.filter((cell) => tableId(cell) === id)
@@ -101,7 +87,7 @@ function renderTables(cells: readonly MeasurementGroup[]): string[] {
     return [
       renderElement('h3', { id }, escapeXml(`${first.shape}, ${kids}`)),
       paragraph(`${description[0]?.toUpperCase()}${description.slice(1)}.`, { class: 'soft' }),
-      renderTable(tableCells),
+      renderTable(tableCells, comparesTimes),
       renderWarnings(tableCells, `care-${id}`),
     ].join('')
   })
@@ -167,11 +153,7 @@ function renderPlotGroup(
     renderElement('h2', {}, escapeXml(heading)),
     paragraph(caption),
     warningHtml,
-    renderElement(
-      'div',
-      { class: 'plots' },
-      ...plots.map(([, plot]) => renderElement('figure', {}, renderSvg(plot, false))),
-    ),
+    renderPlots(plots),
   ].join('')
 }
 
@@ -201,7 +183,9 @@ function renderMethodology({ options }: RunLine, rest: readonly ResultLine[]): s
       {},
       ...[
         'All lab strategies use the same kid: it accepts, reads a byte, writes a byte and closes, using raw system calls. They differ only in which kids wake up. The servers handle each connection with Node.js sockets, so they are compared only with each other.',
-        `Each round measures every strategy once, in random order (seed ${options.seed}), so a slowdown of the machine affects all strategies alike. Ratios are calculated within a round.`,
+        hasConsecutiveRounds(options)
+          ? 'A quick sweep starts each strategy once per number of kids, and measures its rounds in a row. The speed of the machine may drift between strategies, so only counts get a ratio.'
+          : `Each round measures every strategy once, in random order (seed ${options.seed}), so a slowdown of the machine affects all strategies alike. Ratios are calculated within a round.`,
         `The load client runs in a separate process, ends its connections with a reset, and reports how busy it was. The saturate shape runs ${options.clients} clients in a closed loop. The open and stall shapes have ${formatNumber(options.rate)} arrivals per second, and measure latency from the time when a connection should have started.`,
         "Counters are read from /proc before and after each measurement, following a warm-up. Context switches are the kernel's own count of wakeups, including those that never reach the program. All threads are counted for servers, but only the main thread for the lab's kids.",
         'Jain\'s index is 1 if all kids received the same number of connections. "If random" is the index that the same number of connections would give if they were assigned at random.',

@@ -40,6 +40,7 @@ const perConnectionMetric =
     perConnection[name]
 
 const hasMeaningfulLatency = (shape: ShapeName) => shape !== 'saturate' && shape !== 'burst'
+const hasMeaningfulSpread = (shape: ShapeName) => shape !== 'sweep'
 
 // biome-ignore format: one column per line
 const columns: readonly Column[] = [
@@ -55,23 +56,29 @@ const columns: readonly Column[] = [
   { heading: 'p99.9', tooltip: '99.9th percentile of latency', metric: ({ latencyUs }) => latencyUs.p999, format: formatMicroseconds, appliesTo: hasMeaningfulLatency },
   { heading: 'last reply', tooltip: 'from the start of a burst to its last reply, median of all bursts', metric: commonMetrics.lastReply, format: (ms) => formatMicroseconds(ms * 1000), showsRatio: true, appliesTo: (shape) => shape === 'burst' },
   { heading: 'connections/s', tooltip: 'connections answered per second', metric: ({ perSecond }) => perSecond, format: formatNumber, showsRatio: true, appliesTo: (shape) => shape === 'saturate' },
-  { heading: 'Jain', tooltip: "Jain's index of the spread over kids: 1 is even", metric: ({ jain }) => jain, format: formatNumber },
-  { heading: 'if random', tooltip: "Jain's index that a fair random split would have", metric: ({ jainExpected }) => jainExpected, format: formatNumber },
-  { heading: 'largest share', tooltip: 'the largest share of connections that went to one kid', metric: ({ largestShare }) => largestShare, format: (share) => formatPercent(share, 3) },
-  { heading: 'never used', tooltip: 'kids that got no connection', metric: ({ neverUsed }) => neverUsed, format: formatNumber },
+  { heading: 'Jain', tooltip: "Jain's index of the spread over kids: 1 is even", metric: ({ jain }) => jain, format: formatNumber, appliesTo: hasMeaningfulSpread },
+  { heading: 'if random', tooltip: "Jain's index that a fair random split would have", metric: ({ jainExpected }) => jainExpected, format: formatNumber, appliesTo: hasMeaningfulSpread },
+  { heading: 'largest share', tooltip: 'the largest share of connections that went to one kid', metric: ({ largestShare }) => largestShare, format: (share) => formatPercent(share, 3), appliesTo: hasMeaningfulSpread },
+  { heading: 'never used', tooltip: 'kids that got no connection', metric: ({ neverUsed }) => neverUsed, format: formatNumber, appliesTo: hasMeaningfulSpread },
   { heading: 'longest queue', tooltip: 'the maximum number of waiting connections', metric: commonMetrics.peakBacklog, format: formatNumber },
   { heading: 'client busy', tooltip: "the load client's CPU usage, relative to one core", metric: ({ client }) => client.busy, format: (share) => formatPercent(share, 3) },
 ]
 
 /** Renders the table for the cells of one shape and kid count. */
-export function renderTable(cells: readonly MeasurementGroup[]): string {
+export function renderTable(cells: readonly MeasurementGroup[], comparesTimes: boolean): string {
   const [first] = cells
   if (first === undefined) return ''
-  const shownColumns = columns.filter(
-    ({ appliesTo, metric }) =>
-      (appliesTo?.(first.shape) ?? true) &&
-      cells.some((cell) => summarizeMetric(cell, metric) !== null),
-  )
+  const shownColumns = columns
+    .filter(
+      ({ appliesTo, metric }) =>
+        (appliesTo?.(first.shape) ?? true) &&
+        cells.some((cell) => summarizeMetric(cell, metric) !== null),
+    )
+    .map((column) =>
+      comparesTimes || column.metric === commonMetrics.kidSwitches
+        ? column
+        : { ...column, showsRatio: false },
+    )
   const head = shownColumns.map(({ heading, tooltip }) =>
     renderElement('th', { scope: 'col', title: tooltip }, escapeXml(heading)),
   )

@@ -18,7 +18,7 @@ import { describeMissingMeasurements } from '../../../../src/tools/herd/show/mis
 import { colorClass, themeCss } from '../../../../src/tools/herd/show/plots/theme.js'
 import { parseResults, readResults } from '../../../../src/tools/herd/show/read-results.js'
 import { renderReport } from '../../../../src/tools/herd/show/report.js'
-import { buildSummarySentence } from '../../../../src/tools/herd/show/summary-sentence.js'
+import { buildVerdict, formatVerdict } from '../../../../src/tools/herd/show/verdict.js'
 import { writeReport } from '../../../../src/tools/herd/show/write-report.js'
 import { strategyNames } from '../../../../src/tools/herd/strategies.js'
 import { formatTables } from '../../../../src/tools/herd/text-tables.js'
@@ -60,8 +60,8 @@ t.test('herd report: is complete and loads no external resources', async (t) => 
   t.equal(findElements(html, { name: 'svg' }).length, 29)
   t.equal(
     findElements(html, { name: 'table' }).length,
-    7,
-    'a table for each shape, two for the sweep',
+    8,
+    'the verdict, a table for each shape, two for the sweep',
   )
   t.match(html.text, 'Node.js v20.20.2 has no listen({ reusePort: true })')
 })
@@ -86,9 +86,9 @@ t.test('herd report: shows ratios, or "not resolved" if the rounds disagree', as
     buildMeasurement('flock', round, round),
   ])
   const html = parseReport([sampleRunLine, ...lines])
-  const rows = findElements(html, { name: 'tr' }).filter(({ text }) =>
-    /^(accept|poll|flock)/.test(text),
-  )
+  const rows = findElements(findElements(html, { name: 'table' })[1] as XmlNode, {
+    name: 'tr',
+  }).filter(({ text }) => /^(accept|poll|flock)/.test(text))
   const firstColumn = rows.map((row) => findElements(row, { name: 'td' })[0]?.text)
   t.strictSame(firstColumn, ['2', '109 \u2013 11\u00d7 5', '21 \u2013 3not resolved'])
 
@@ -112,16 +112,22 @@ t.test('herd report: shows ratios, or "not resolved" if the rounds disagree', as
   t.equal(fewRoundsRatio?.isSignificant, false, 'two rounds are too few')
 })
 
-t.test('herd report: a busy machine gets a warning instead of a verdict', async (t) => {
+t.test('herd report: a busy machine gets a warning and a verdict without times', async (t) => {
   const lines = (others: number) =>
     ['poll', 'accept', 'queue'].map((name, at) =>
       sampleMeasurement(name as 'poll', 'trickle', 8, 1, { others: at === 0 ? 0 : others }),
     )
   const busyWarning =
     'The machine was too busy to measure: other programs used 60 % of its cores. Run this again when it is idle.'
-  t.equal(buildSummarySentence(lines(0.6)), busyWarning)
+  const { warning, rows } = buildVerdict(lines(0.6))
+  t.equal(warning, busyWarning)
+  t.strictSame(rows[0], ['strategy', 'herd', 'kids', 'switches', 'range'])
+  t.strictSame(
+    rows.slice(1).map(([, herd]) => herd),
+    ['unknown', 'yes', 'unknown'],
+  )
   t.ok(formatTables(lines(0.6)).startsWith(busyWarning))
-  t.notMatch(`${buildSummarySentence(lines(0.1))} ${formatTables(lines(0.1))}`, /too busy/)
+  t.notMatch(formatTables(lines(0.1)), /too busy/)
 })
 
 t.test('herd report: involuntary context switches do not count as wakeups', async (t) => {
@@ -170,7 +176,7 @@ t.test('herd report: an interrupted run shows its partial results', async (t) =>
     'Not measured, because the run was interrupted: accept, poll, epollexclusive, ',
   )
   t.match(html.text, 'Measured in fewer than 3 rounds: epoll. Nothing was measured under open, ')
-  t.equal(findElements(html, { name: 'table' }).length, 1)
+  t.equal(findElements(html, { name: 'table' }).length, 2)
   t.match(
     formatTables([sampleRunLine, sampleMeasurement('epoll', 'trickle')]),
     /interrupted: accept, poll, .*preforkd/,
@@ -179,10 +185,10 @@ t.test('herd report: an interrupted run shows its partial results', async (t) =>
 })
 
 t.test(
-  'herd report: plots come before tables, and each strategy has a distinct color',
+  'herd report: plots come before the detailed tables, and each strategy has a distinct color',
   async (t) => {
     const text = renderReport(sampleRun())
-    t.ok(text.lastIndexOf('<svg') < text.indexOf('<table'))
+    t.ok(text.lastIndexOf('<svg') < text.indexOf('<table', text.indexOf('</table')))
     const classes = strategyNames.map(colorClass)
     const css = themeCss(':root').split('@media')
     for (const theme of css) {
@@ -195,26 +201,27 @@ t.test(
 
 t.test('herd report: the verdict is derived from the measurements', async (t) => {
   const [, ...lines] = sampleRun()
-  const number = String.raw`\d+(\.\d+)?`
-  t.match(
-    buildSummarySentence(lines),
-    new RegExp(
-      `^Poll and epoll have a herd, ${number} to ${number} context switches per connection with 64 kids waiting; ` +
-        `flock lies in between, with ${number}; accept, epollexclusive, reuseport, command and queue need ${number} to ${number} regardless of the number of waiting kids; ` +
-        `among the servers, cluster-none has a herd, .*; preforkd and cluster-rr need .*; ` +
-        `when 1 % of the connections occupy a kid for a long time, p99 of the others is ${number} \u00b5s under accept but ${number} ms under reuseport.$`,
-    ),
-  )
+  const namesWith = (answer: string, from: readonly ResultLine[]) =>
+    buildVerdict(from).rows.flatMap(([name, herd]) => (herd === answer ? [name] : []))
+  t.strictSame(namesWith('yes', lines), ['cluster-none', 'poll', 'epoll'])
+  t.strictSame(namesWith('partly', lines), ['flock'])
   const trickle = lines.filter((line) => line.type === 'measurement' && line.shape === 'trickle')
-  t.match(
-    buildSummarySentence(trickle),
-    /^Poll and epoll have a herd, .* with 8 kids waiting; accept, /,
+  t.strictSame(namesWith('yes', trickle), ['cluster-none', 'poll', 'epoll'])
+  for (const tooFew of [[], [sampleMeasurement('epoll', 'trickle', 4)]])
+    t.match(formatVerdict(buildVerdict(tooFew)), /^This run is too small for a verdict/)
+})
+
+t.test('herd report: opens with the table that ends the terminal output', async (t) => {
+  const lines = sampleRun()
+  const verdict = buildVerdict(lines)
+  const text = formatVerdict(verdict)
+  t.ok(formatTables(lines).endsWith(text))
+  t.notMatch(text, /.{81}/, 'it fits in 80 columns')
+  t.match(text, /^ +reuseport +no .* \d+ ms$/m, 'it shows who waits behind slow connections')
+  t.equal(
+    findElements(parseReport(lines), { name: 'table' })[0]?.text,
+    verdict.rows.flat().join(''),
   )
-  t.match(
-    buildSummarySentence([sampleMeasurement('epoll', 'trickle', 4)]),
-    /^This run is too small for a verdict/,
-  )
-  t.match(buildSummarySentence([]), /^This run is too small/)
 })
 
 const toJsonLines = (lines: readonly object[]) =>

@@ -14,6 +14,9 @@ export interface Plot {
   readonly body: string
 }
 
+/** A plot with its file name, without `.svg`. */
+export type NamedPlot = readonly [file: string, plot: Plot]
+
 /** The width of every plot. Its text is still legible on a 375-pixel screen. */
 export const plotWidth = 440
 

@@ -7,7 +7,7 @@ import { groupMeasurements, type MeasurementGroup } from '../aggregate.js'
 import { drawBurstDrainPlot } from './drain-plot.js'
 import { drawParetoPlot } from './pareto-plot.js'
 import { drawPercentilesPlot } from './percentiles-plot.js'
-import type { Plot } from './plot.js'
+import type { NamedPlot, Plot } from './plot.js'
 import { drawBacklogPlot } from './queue-plot.js'
 import { drawConnectionSharesPlot, drawLorenzPlot } from './shares-plot.js'
 import { drawContextSwitchPlot } from './switches-plot.js'
@@ -19,8 +19,7 @@ export interface PlotGroup {
   readonly caption: string
   /** The shapes whose warnings apply to these plots. */
   readonly shapes: readonly ShapeName[]
-  /** Each plot with its file name, without `.svg`. */
-  readonly plots: readonly (readonly [file: string, plot: Plot])[]
+  readonly plots: readonly NamedPlot[]
 }
 
 type PlotRenderer = (cells: readonly MeasurementGroup[], title: string) => Plot
@@ -137,10 +136,13 @@ function plotsByShape(
 
 function sweepPlots(cells: readonly MeasurementGroup[]): [string, Plot][] {
   const sweep = cells.filter(({ shape }) => shape === 'sweep')
-  return groupByKind(sweep).map(([kind, group]) => [
-    `switches-${kind}`,
-    drawContextSwitchPlot(group, `sweep: ${kindLabels[kind]}`),
-  ])
+  // The real servers come first, as in the verdict.
+  return groupByKind(sweep)
+    .reverse()
+    .map(([kind, group]) => [
+      `switches-${kind}`,
+      drawContextSwitchPlot(group, `sweep: ${kindLabels[kind]}`),
+    ])
 }
 
 function groupByKind(

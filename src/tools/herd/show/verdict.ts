@@ -1,0 +1,130 @@
+/** The table that ends the lab's terminal output and opens its report: who has a herd. Pure. */
+
+import type { Column } from '../../../common/columns.js'
+import type { ResultLine } from '../results.js'
+import { strategies } from '../strategies.js'
+import {
+  commonMetrics,
+  groupMeasurements,
+  type MeasurementGroup,
+  type MetricExtractor,
+  summarizeMetric,
+} from './aggregate.js'
+import { noisyMachineWarning } from './noisy-machine.js'
+import { formatMicroseconds } from './plots/scales.js'
+import { formatSummaryTable, wrapText } from './terminal.js'
+
+/** The findings of a run, as plain text. */
+export interface Verdict {
+  readonly caption: string
+  /** The titles, and a row per strategy. Empty if the run is too small. */
+  readonly rows: readonly (readonly string[])[]
+  readonly warning: string | undefined
+}
+
+interface Finding {
+  readonly herd: 'yes' | 'partly' | 'no' | 'unknown'
+  /** The measurements with the most idle kids. */
+  readonly cell: MeasurementGroup
+}
+
+/** With fewer kids than this, one extra wakeup is indistinguishable from noise. */
+const minKids = 8
+/** Context switches per connection and kid. In a herd, nearly every kid wakes. */
+const minHerdSlope = 0.7
+const maxFlatSlope = 0.05
+/** Growth by this many context switches is noise, such as that of V8's compiler threads. */
+const maxFlatGrowth = 2
+
+/** Builds the verdict. On a busy machine it has only counts, because times would mislead. */
+export function buildVerdict(lines: readonly ResultLine[]): Verdict {
+  const warning = noisyMachineWarning(lines)
+  const isBusy = warning !== undefined
+  const cells = groupMeasurements(lines)
+  const findings = ['server', 'lab']
+    .flatMap((kind) => strategies.filter((strategy) => strategy.kind === kind))
+    .flatMap(({ name }) => {
+      const ownCells = cells.filter(({ strategy }) => strategy === name)
+      return classifySweep(ownCells, isBusy) ?? classifyTrickle(ownCells, isBusy) ?? []
+    })
+  if (findings.length === 0) {
+    const caption = `This run is too small for a verdict: it requires trickle or sweep with ${minKids} kids or more.`
+    return { caption, rows: [], warning }
+  }
+  const columns = [...countColumns, ...(isBusy ? [] : buildTimeColumns(cells))]
+  return {
+    caption: 'Verdict: what one connection costs while all kids are idle.',
+    rows: [
+      columns.map(({ title }) => title),
+      ...findings.map((finding) => columns.map(({ text }) => text(finding))),
+    ],
+    warning,
+  }
+}
+
+/** Formats the verdict in 80 columns. */
+export function formatVerdict({ caption, rows, warning = '' }: Verdict): string {
+  return [wrapText(warning), wrapText(caption), formatSummaryTable(rows)].filter(Boolean).join('\n')
+}
+
+const countColumns: readonly Column<Finding>[] = [
+  { title: 'strategy', text: ({ cell }) => cell.strategy },
+  { title: 'herd', text: ({ herd }) => herd },
+  { title: 'kids', text: ({ cell }) => `${cell.kids}` },
+  { title: 'switches', text: ({ cell }) => medianOf(cell, commonMetrics.switches).toFixed(1) },
+  {
+    title: 'range',
+    text: ({ cell }) => {
+      const summary = summarizeMetric(cell, commonMetrics.switches)
+      return `${summary?.min.toFixed(1)}..${summary?.max.toFixed(1)}`
+    },
+  },
+]
+
+function buildTimeColumns(cells: readonly MeasurementGroup[]): Column<Finding>[] {
+  const formatTime = (cell: MeasurementGroup | undefined, metric: MetricExtractor) => {
+    const summary = cell && summarizeMetric(cell, metric)
+    return summary ? formatMicroseconds(summary.median) : '-'
+  }
+  const stalls = cells.filter(({ shape }) => shape === 'stall')
+  const stallColumn: Column<Finding> = {
+    title: 'stall p99',
+    text: ({ cell }) =>
+      formatTime(
+        stalls.filter(({ strategy }) => strategy === cell.strategy).at(-1),
+        commonMetrics.p99,
+      ),
+  }
+  return [
+    { title: 'CPU', text: ({ cell }) => formatTime(cell, commonMetrics.cpu) },
+    ...(stalls.length === 0 ? [] : [stallColumn]),
+  ]
+}
+
+/** Classifies by the cost of each additional kid. The parent's cost is constant, so it cancels out. */
+function classifySweep(cells: readonly MeasurementGroup[], isBusy: boolean): Finding | undefined {
+  const sweep = cells.filter(({ shape }) => shape === 'sweep')
+  const [first, cell] = [sweep[0], sweep.at(-1)]
+  if (first === undefined || cell === undefined || cell.kids < first.kids * minKids)
+    return undefined
+  const growth = medianOf(cell, commonMetrics.switches) - medianOf(first, commonMetrics.switches)
+  const slope = growth / (cell.kids - first.kids)
+  if (slope >= minHerdSlope) return { cell, herd: 'yes' }
+  if (slope < maxFlatSlope) return { cell, herd: 'no' }
+  // A kid that still waits for a CPU cannot be woken again, so a busy machine shrinks a herd.
+  if (isBusy) return { cell, herd: 'unknown' }
+  return { cell, herd: growth > maxFlatGrowth ? 'partly' : 'no' }
+}
+
+/** Classifies by the kids' own context switches. */
+function classifyTrickle(cells: readonly MeasurementGroup[], isBusy: boolean): Finding | undefined {
+  const cell = cells.filter(({ shape }) => shape === 'trickle').at(-1)
+  if (cell === undefined || cell.kids < minKids) return undefined
+  if (medianOf(cell, commonMetrics.kidSwitches) >= minHerdSlope * cell.kids)
+    return { cell, herd: 'yes' }
+  return { cell, herd: isBusy ? 'unknown' : 'no' }
+}
+
+function medianOf(cell: MeasurementGroup, metric: MetricExtractor): number {
+  return summarizeMetric(cell, metric)?.median ?? 0
+}
