@@ -3,6 +3,7 @@
 import type { Subcommand } from '../common/subcommand.js'
 import { conformCommand } from '../tools/conform/flags.js'
 import { herdCommand } from '../tools/herd/flags.js'
+import { herdTestCommand } from '../tools/herd/probe/flags.js'
 import { createViewCommands } from '../tools/herd/view-flags.js'
 import { migrateCommand } from '../tools/migrate/flags.js'
 import { simulateCommand } from '../tools/simulate/flags.js'
@@ -28,6 +29,9 @@ export const subcommands: readonly Subcommand[] = [
       const herd = herdCommand((request) => run(async () => (await loadTools()).runHerd(request)))
       const viewCommands = createViewCommands((request) =>
         run(async () => (await loadTools()).runViewCommand(request)),
+      )
+      herd.addCommand(
+        herdTestCommand((request) => run(async () => (await loadTools()).runHerdTest(request))),
       )
       for (const viewCommand of viewCommands) herd.addCommand(viewCommand)
       return [herd]

@@ -5,6 +5,7 @@
 
 export { runConform } from './conform/command.js'
 export { runHerd } from './herd/command.js'
+export { runHerdTest } from './herd/probe/command.js'
 export { runViewCommand } from './herd/view-commands.js'
 export { runMigrate } from './migrate/command.js'
 export { runSimulate } from './simulate/command.js'

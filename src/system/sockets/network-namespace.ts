@@ -14,13 +14,28 @@ export function countEphemeralPorts(): number | undefined {
   return last === undefined ? undefined : Number(last) - Number(first) + 1
 }
 
-/** Each Unix socket with the path that it was bound to, if any. @throws without /proc */
-export function readUnixSockets(): { inode: number; path: string }[] {
-  const rows = readFileSync('/proc/net/unix', 'utf8').split('\n').slice(1, -1)
-  return rows.map((row) => {
-    const [, , , , , , inode, ...pathParts] = row.trim().split(/\s/)
-    return { inode: Number(inode), path: pathParts.join(' ') }
-  })
+/** A Unix socket. An accepted one has the path of its listener. */
+export interface UnixSocket {
+  /** 0 for a connection that waits in the backlog. */
+  readonly inode: number
+  /** As it was passed to bind(), so it may be relative. Empty if the socket has none. */
+  readonly path: string
+  readonly isListening: boolean
+}
+
+/** The value of __SO_ACCEPTCON in the Flags column. */
+const listeningFlags = '00010000'
+
+/** The Unix sockets of this network namespace. @throws without /proc */
+export function readUnixSockets(): UnixSocket[] {
+  const rows = readFileSync('/proc/net/unix', 'utf8').matchAll(
+    /^\w+: \w+ \w+ (\w+) \w+ \w+ +(\d+) ?(.*)$/gm,
+  )
+  return [...rows].map(([, flags, inode, path = '']) => ({
+    inode: Number(inode),
+    path,
+    isListening: flags === listeningFlags,
+  }))
 }
 
 /** The ListenOverflows and ListenDrops counters of a process's network namespace. */

@@ -1,4 +1,4 @@
-/** Reads the TCP listeners of a network namespace from /proc, with the length of each backlog. */
+/** Reads the TCP listeners and connections of a network namespace from /proc. */
 
 import { readOrEmpty } from '../processes/proc.js'
 
@@ -19,6 +19,28 @@ export function readTcpListeners(pid: number | 'self'): TcpListener[] {
   return ['tcp', 'tcp6'].flatMap((table) =>
     parseListeners(readOrEmpty(`/proc/${pid}/net/${table}`)),
   )
+}
+
+/** One end of a TCP connection. The addresses have the notation of `TcpListener`. */
+export interface TcpConnection {
+  /** 0 if no process holds it: it waits in the backlog, or has been closed. */
+  readonly inode: number
+  readonly address: string
+  readonly peerAddress: string
+}
+
+/** The connections to or from a port, including those in TIME_WAIT. Takes 5 ms or more. */
+export function readTcpConnections(port: number): TcpConnection[] {
+  const hexPort = `:${port.toString(16).toUpperCase().padStart(4, '0')} `
+  return ['tcp', 'tcp6']
+    .flatMap((table) => readOrEmpty(`/proc/self/net/${table}`).split('\n'))
+    .filter((line) => line.includes(hexPort))
+    .flatMap((line) => {
+      const [, local = '', remote = '', state, , , , , , inode] = line.trim().split(/\s+/)
+      const [address, peerAddress] = [local, remote].map(parseHexAddress)
+      if (state === listenState || address === undefined || peerAddress === undefined) return []
+      return [{ inode: Number(inode), address, peerAddress }]
+    })
 }
 
 /** The bound, unconnected UDP sockets in the network namespace of a process. */

@@ -55,7 +55,8 @@ but waiting for a core. Showing the queues of another user's processes requires 
   return [report, watch]
 }
 
-function singleArgument(
+/** Returns the only argument of the subcommand `name`. @throws UsageError */
+export function singleArgument(
   value: string | undefined,
   args: readonly string[],
   name: string,

@@ -60,7 +60,9 @@ function decadeTicks(max: number): number[] {
 const segmentsPerCurve = 90
 
 /** Returns [1 / (1 - p), microseconds] points, up to where only one connection is slower. */
-function latencyByPercentile(rounds: readonly MeasurementLine[]): [number, number][] {
+export function latencyByPercentile(
+  rounds: readonly Pick<MeasurementLine, 'histogram'>[],
+): [number, number][] {
   const buckets = new Map<number, number>()
   for (const { histogram } of rounds) {
     for (const [us, count] of histogram) buckets.set(us, (buckets.get(us) ?? 0) + count)

@@ -37,13 +37,42 @@ export function drawTimelinePlot(line: TimelineLine, title: string): Plot {
   const description =
     'One row for each kid, one column for each connection: filled if the kid woke and got it, hollow if it woke for nothing.'
   const connections = wakeupsByConnection(line)
+  const marks = connections.flatMap((connection) => [...connection.values()])
+  const needless = marks.filter((got) => got === 0).length
+  return drawWakeupGrid({
+    title,
+    description,
+    caption: `kid; ${marks.length} wakeups for ${connections.length} connections, ${needless} for nothing`,
+    axisTitle: 'connections, one after another',
+    className: colorClass(line.strategy),
+    kids: line.kids,
+    connections,
+  })
+}
+
+/** A grid with one row per process and one column per connection. */
+export interface WakeupGrid {
+  readonly title: string
+  readonly description: string
+  readonly caption: string
+  readonly axisTitle: string
+  /** The CSS class for the color of the marks. */
+  readonly className: string
+  readonly kids: number
+  readonly connections: readonly Wakeups[]
+}
+
+/** Draws a mark for each process that woke. */
+export function drawWakeupGrid(grid: WakeupGrid): Plot {
+  const { title, description, caption, axisTitle, className, kids } = grid
+  const connections = grid.connections.slice(0, maxConnectionsShown)
   if (connections.length === 0) return emptyPlot(title, description)
-  const rowHeight = line.kids <= 16 ? 13 : line.kids <= 32 ? 9 : 6
+  const rowHeight = kids <= 16 ? 13 : kids <= 32 ? 9 : 6
   const columnWidth = (plotRight - plotLeft) / Math.max(20, connections.length)
   const radius = Math.min(rowHeight, columnWidth) / 2 - 0.9
-  const bottom = plotTop + line.kids * rowHeight
+  const bottom = plotTop + kids * rowHeight
   const kidRowY = (kid: number) => plotTop + (kid + 0.5) * rowHeight
-  const rows = Array.from({ length: line.kids }, (_, kid) => {
+  const rows = Array.from({ length: kids }, (_, kid) => {
     const rule = renderElement('line', {
       class: 'grid',
       x1: plotLeft,
@@ -51,17 +80,14 @@ export function drawTimelinePlot(line: TimelineLine, title: string): Plot {
       y1: kidRowY(kid),
       y2: kidRowY(kid),
     })
-    const isLabeled = kid === 0 || (kid + 1) % (line.kids <= 8 ? 1 : 8) === 0
+    const isLabeled = kid === 0 || (kid + 1) % (kids <= 8 ? 1 : 8) === 0
     return isLabeled
       ? rule +
           renderLabel(plotLeft - 6, kidRowY(kid) + 4, `${kid + 1}`, { class: 'soft end small' })
       : rule
   })
-  let [wakes, got] = [0, 0]
   const marks = connections.flatMap((connection, i) =>
     [...connection].map(([kid, accepted]) => {
-      wakes++
-      got += accepted
       const cx = plotLeft + (i + 0.5) * columnWidth
       return renderElement('circle', {
         class: accepted === 1 ? 'dot' : 'hollow',
@@ -71,7 +97,6 @@ export function drawTimelinePlot(line: TimelineLine, title: string): Plot {
       })
     }),
   )
-  const caption = `kid; ${wakes} wakeups for ${connections.length} connections, ${wakes - got} for nothing`
   return {
     title,
     description,
@@ -80,10 +105,10 @@ export function drawTimelinePlot(line: TimelineLine, title: string): Plot {
     body: [
       renderLabel(10, plotTop - 10, caption, { class: 'soft small' }),
       ...rows,
-      renderLabel((plotLeft + plotRight) / 2, bottom + 16, 'connections, one after another', {
+      renderLabel((plotLeft + plotRight) / 2, bottom + 16, axisTitle, {
         class: 'soft middle small',
       }),
-      renderElement('g', { class: colorClass(line.strategy) }, ...marks),
+      renderElement('g', { class: className }, ...marks),
     ].join(''),
   }
 }

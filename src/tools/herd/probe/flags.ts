@@ -1,0 +1,41 @@
+/** Defines the flags of `preforkd herd test` for commander. */
+
+import { Command } from 'commander'
+import { singleArgument } from '../view-flags.js'
+
+/** The raw values from the command line. */
+export interface HerdTestFlags {
+  readonly address: string
+  readonly send?: string
+  readonly out?: string
+  readonly json?: boolean
+}
+
+/** Creates the `test` subcommand of `herd`. */
+export function herdTestCommand(onFlags: (flags: HerdTestFlags) => void): Command {
+  return new Command('test')
+    .description('Find out whether a server on this machine has a thundering herd.')
+    .usage('ADDRESS [options]')
+    .helpOption('--help', 'Print this help.')
+    .argument('[ADDRESS]')
+    .option(
+      '--send <TEXT>',
+      'What to send to a port or a Unix socket, with the escapes \\r, \\n, \\t, \\\\ and \\xHH (default: nothing).',
+    )
+    .option('--out <DIR>', 'Directory for report.html and its plots.')
+    .option('--json', 'Print the result as one JSON object.')
+    .addHelpText(
+      'after',
+      `
+ADDRESS is an http:// URL, a PORT, a HOST:PORT or the path of a Unix socket.
+The server may be written in any language. It gets fewer than 600 connections,
+at most 64 at a time, within 15 s. Run this as the server's user or as root.
+Every verdict exits with 0. Linux only.`,
+    )
+    .action(
+      (address: string | undefined, flags: Omit<HerdTestFlags, 'address'>, { args }: Command) => {
+        const description = 'the address of a server, such as http://localhost:8000/'
+        onFlags({ ...flags, address: singleArgument(address, args, 'test', description) })
+      },
+    )
+}

@@ -1,0 +1,321 @@
+/** Puts the load of `herd test` on a server, and records what its processes do. */
+
+import { cpus } from 'node:os'
+import { setTimeout as pause } from 'node:timers/promises'
+import { UsageError } from '../../../common/errors.js'
+import { readProcessTitle, readSocketInodes } from '../../../system/processes/process-info.js'
+import {
+  readSystemBusySeconds,
+  readTotalCost,
+  type SchedulingCost,
+  schedulingCostBetween,
+} from '../../../system/processes/scheduling-counters.js'
+import { hasRunnableThread } from '../../../system/processes/stat.js'
+import { readTimeScale } from '../../../system/time-scale.js'
+import { ProbeClient, type ProbeConnection } from './client.js'
+import type { Listener, ServerConnection } from './listener.js'
+import { findServerProcesses, type ServerProcess } from './processes.js'
+import type { Target } from './target.js'
+import type { Interval, Probe } from './wakeups.js'
+
+/** Everything that a test has recorded. */
+export interface Observations {
+  /** The title of the server's newest process. */
+  readonly program: string
+  readonly processes: readonly ServerProcess[]
+  /** The larger of the numbers of processes that started and that exited during the probes. */
+  readonly changedProcesses: number
+  readonly probes: readonly Probe[]
+  /** The outcome of each probe's connection, including those that could not be measured. */
+  readonly outcomes: readonly Outcome[]
+  readonly burstSize: number
+  /** For each burst, the pid that held each connection, as far as one did. */
+  readonly bursts: readonly (readonly number[])[]
+  /** Lower bounds for the connections of other clients: opened during the probes, and before. */
+  readonly otherConnections: { readonly opened: number; readonly kept: number }
+  /** The fraction of all CPUs that other programs used. */
+  readonly otherCpuShare: number
+}
+
+/** How a connection ended. */
+export interface Outcome {
+  readonly isFailed: boolean
+  readonly latencyUs: number | undefined
+  readonly httpStatus: number | undefined
+}
+
+/** Each phase ends after `count` steps, or this long after the start of this process. */
+const phases = {
+  warmUp: { count: 32, endMs: 2_500 },
+  probes: { count: 200, endMs: 8_500 },
+  bursts: { count: 5, endMs: 11_000 },
+} as const
+/** No reply is awaited beyond this. The rest of the 15 s is for the report. */
+const maxTestMs = 12_000
+const replyTimeoutMs = 3_000 * readTimeScale()
+/** Without --send, a server that sends nothing for this long is waiting for a request. */
+const greetingTimeoutMs = 1_000
+/** A server that fails this often gets no more load. */
+const maxFailures = 5
+/** Time for the server to clean up after a connection. */
+const cleanUpMs = 3
+const sleepTimeoutMs = 250 * readTimeScale()
+const maxIdleMs = 500
+const burstConnectionsPerProcess = 4
+/** Below the smallest common backlog, uWSGI's 100. */
+const maxBurstSize = 64
+/** Time for a burst to be accepted and passed on. */
+const burstAcceptMs = 50
+const maxBurstPolls = 10
+
+/** Runs the test. @throws UsageError if the first connection fails or gets no reply */
+export function observeServer(
+  target: Target,
+  listener: Listener,
+  processes: readonly ServerProcess[],
+): Promise<Observations> {
+  return new ServerObserver(target, listener, processes).run()
+}
+
+class ServerObserver {
+  readonly #target: Target
+  readonly #listener: Listener
+  readonly #client: ProbeClient
+  readonly #processes: readonly ServerProcess[]
+  #expectsReply = true
+  #keepsConnections = false
+  #failures = 0
+
+  constructor(target: Target, listener: Listener, processes: readonly ServerProcess[]) {
+    this.#processes = processes
+    this.#target = target
+    this.#listener = listener
+    this.#client = new ProbeClient(listener.endpoint)
+  }
+
+  async run(): Promise<Observations> {
+    const connectionsBefore = this.#listOtherConnections()
+    await this.#detectProtocol()
+    await this.#repeat('warmUp', () => this.#exchange())
+    const processes = this.#processes
+    const readOtherCpuShare = startOtherCpuMeter(processes)
+    const steps = await this.#repeat('probes', () => this.#probe())
+    const otherCpuShare = readOtherCpuShare()
+    const otherConnections = countConnections(connectionsBefore, this.#listOtherConnections())
+    const processesAfter = findServerProcesses(this.#listener.inodes)
+    const candidates = processes.filter(({ role }) => role !== 'parent')
+    const burstSize = Math.min(maxBurstSize, burstConnectionsPerProcess * candidates.length)
+    return {
+      program: readProcessTitle(processesAfter.at(-1)?.pid ?? 0),
+      processes,
+      changedProcesses: Math.max(
+        countMissing(processes, processesAfter),
+        countMissing(processesAfter, processes),
+      ),
+      probes: steps.flatMap(({ probe }) => probe ?? []),
+      outcomes: steps.map(({ outcome }) => outcome),
+      burstSize,
+      bursts: await this.#repeat('bursts', () => this.#traceBurst(burstSize)),
+      otherConnections,
+      otherCpuShare,
+    }
+  }
+
+  async #repeat<T>(phase: keyof typeof phases, step: () => Promise<T>): Promise<T[]> {
+    const { count, endMs } = phases[phase]
+    const results: T[] = []
+    while (results.length < count && timeLeftMs(endMs) > 0 && this.#failures < maxFailures)
+      results.push(await step())
+    return results
+  }
+
+  /** Finds out whether the server replies, and whether it then keeps the connection open. */
+  async #detectProtocol(): Promise<void> {
+    const { keepAliveRequest, label, isHttp } = this.#target
+    const hasRequest = keepAliveRequest.length > 0
+    const connection = this.#client.open(keepAliveRequest)
+    await connection.waitForReply(hasRequest ? replyTimeoutMs : greetingTimeoutMs)
+    this.#expectsReply = connection.latencyUs !== undefined
+    await connection.waitForClose()
+    this.#keepsConnections = !connection.isClosed
+    await connection.close()
+    if (!connection.isConnected)
+      throw new UsageError(`cannot connect to ${label}: ${connection.errorCode ?? 'ETIMEDOUT'}`)
+    if (this.#expectsReply || !hasRequest) return
+    const problem = this.#keepsConnections
+      ? `did not reply within ${replyTimeoutMs / 1000} s`
+      : 'closed the connection without a reply'
+    const advice = isHttp
+      ? 'try another URL, or only the port'
+      : 'check --send and its line ending, or omit it'
+    throw new UsageError(`${label} ${problem}: ${advice}`)
+  }
+
+  async #exchange(): Promise<Outcome> {
+    const connection = this.#client.open(this.#target.request)
+    await this.#waitForReply(connection)
+    if (this.#target.isHttp) await connection.waitForClose()
+    await connection.close()
+    const { latencyUs, httpStatus, isConnected } = connection
+    const isFailed = this.#expectsReply ? latencyUs === undefined : !isConnected
+    if (isFailed) this.#failures++
+    return { isFailed, latencyUs, httpStatus }
+  }
+
+  #waitForReply(connection: ProbeConnection): Promise<void> {
+    const remainingMs = Math.max(1, timeLeftMs(maxTestMs))
+    return connection.waitForReply(this.#expectsReply ? Math.min(replyTimeoutMs, remainingMs) : 1)
+  }
+
+  /** Measures one connection, and then an idle interval of the same length. */
+  async #probe(): Promise<{ outcome: Outcome; probe?: Probe }> {
+    const start = await this.#readCounters()
+    const outcome = await this.#exchange()
+    await pause(cleanUpMs)
+    const durationMs = performance.now() - start.takenAt
+    const middle = await this.#readCounters()
+    if (outcome.isFailed || !start.hasSlept || !middle.hasSlept) return { outcome }
+    await pause(Math.min(durationMs, maxIdleMs))
+    const end = await this.#readCounters()
+    return {
+      outcome,
+      probe: { loaded: intervalBetween(start, middle), idle: intervalBetween(middle, end) },
+    }
+  }
+
+  async #readCounters(): Promise<Reading> {
+    const hasSlept = await this.#waitUntilAsleep()
+    const costs = new Map(this.#processes.map(({ pid }) => [pid, readTotalCost([pid], 'all')]))
+    return { hasSlept, costs, takenAt: performance.now() }
+  }
+
+  /**
+   * Waits until each process has been seen asleep. The kernel counts a wakeup only then, and a
+   * worker that still waits for a CPU would miss the next connection. False on timeout.
+   */
+  async #waitUntilAsleep(): Promise<boolean> {
+    const deadline = performance.now() + sleepTimeoutMs
+    let awake = this.#processes
+    for (;;) {
+      awake = awake.filter(({ pid }) => hasRunnableThread(pid))
+      if (awake.length === 0) return true
+      if (performance.now() > deadline) return false
+      await pause(1)
+    }
+  }
+
+  /**
+   * Opens connections at once, and returns the pid that holds each. A server that closes after its
+   * reply would leave no trace, so it gets the end of each request only after /proc has been read.
+   */
+  async #traceBurst(size: number): Promise<number[]> {
+    const { keepAliveRequest: request, isHttp } = this.#target
+    // With TCP_DEFER_ACCEPT, a web server accepts only once the first bytes have arrived.
+    const harmlessBytes = isHttp ? request.length - '\r\n'.length : 0
+    const sentBytes = this.#keepsConnections ? request.length : harmlessBytes
+    const oldInodes = new Set(this.#listener.listConnections().map(({ inode }) => inode))
+    const connections = Array.from({ length: size }, () =>
+      this.#client.open(request.subarray(0, sentBytes)),
+    )
+    let pids: number[] = []
+    // Poll for as long as workers take more connections. Blocking workers take one each.
+    for (let polls = 0; polls < maxBurstPolls && timeLeftMs(maxTestMs) > 0; polls++) {
+      const lastCount = pids.length
+      await pause(burstAcceptMs)
+      await this.#waitUntilAsleep()
+      pids = this.#findConnectionHolders(oldInodes)
+      if (pids.length <= lastCount && !connections.some(({ isConnecting }) => isConnecting)) break
+    }
+    await Promise.all(
+      connections.map(async (connection) => {
+        connection.send(request.subarray(sentBytes))
+        await this.#waitForReply(connection)
+        await connection.close()
+      }),
+    )
+    await this.#waitUntilAsleep()
+    return pids
+  }
+
+  #findConnectionHolders(oldInodes: ReadonlySet<number>): number[] {
+    const holderByInode = new Map<number, number>()
+    for (const { pid, role } of this.#processes) {
+      for (const inode of readSocketInodes(pid, Number.POSITIVE_INFINITY) ?? []) {
+        // A parent may keep a copy of a connection that it has passed on.
+        if (role !== 'parent' || !holderByInode.has(inode)) holderByInode.set(inode, pid)
+      }
+    }
+    const ownInodes = this.#listener
+      .listConnections()
+      .filter(
+        ({ inode, clientPort }) =>
+          !oldInodes.has(inode) &&
+          (clientPort === undefined || this.#client.usedPorts.has(clientPort)),
+      )
+      .map(({ inode }) => inode)
+    // /proc may list a socket twice if the table changes while it is read.
+    return [...new Set(ownInodes)].flatMap((inode) => holderByInode.get(inode) ?? [])
+  }
+
+  #listOtherConnections(): ServerConnection[] {
+    return this.#listener
+      .listConnections()
+      .filter(({ clientPort }) => !this.#client.usedPorts.has(clientPort))
+  }
+}
+
+function timeLeftMs(endMs: number): number {
+  return endMs * readTimeScale() - performance.now()
+}
+
+interface Reading {
+  readonly hasSlept: boolean
+  readonly costs: ReadonlyMap<number, SchedulingCost>
+  readonly takenAt: number
+}
+
+function intervalBetween(before: Reading, after: Reading): Interval {
+  const activities = [...after.costs].map(([pid, cost]) => {
+    const { voluntarySwitches, cpuNs, runQueueDelayNs } = schedulingCostBetween(
+      before.costs.get(pid) ?? cost,
+      cost,
+    )
+    // The counters of a thread vanish when it exits, so a difference can be negative.
+    return [
+      pid,
+      {
+        wakeups: Math.max(0, voluntarySwitches),
+        cpuUs: Math.max(0, cpuNs ?? 0) / 1000,
+        runDelayUs: Math.max(0, runQueueDelayNs ?? 0) / 1000,
+      },
+    ] as const
+  })
+  return { durationMs: after.takenAt - before.takenAt, activityByPid: new Map(activities) }
+}
+
+function countMissing(processes: readonly ServerProcess[], from: readonly ServerProcess[]): number {
+  return processes.filter(({ pid }) => !from.some((other) => other.pid === pid)).length
+}
+
+function countConnections(
+  before: readonly ServerConnection[],
+  after: readonly ServerConnection[],
+): Observations['otherConnections'] {
+  const identify = ({ clientPort, inode }: ServerConnection) => clientPort ?? inode
+  const oldIds = new Set(before.map(identify))
+  return {
+    opened: new Set(after.map(identify).filter((id) => !oldIds.has(id))).size,
+    kept: after.filter((each) => each.inode !== 0 && oldIds.has(identify(each))).length,
+  }
+}
+
+/** Returns a function that gives the share of all CPUs that other programs have used since. */
+function startOtherCpuMeter(processes: readonly ServerProcess[]): () => number {
+  const pids = [process.pid, ...processes.map(({ pid }) => pid)]
+  const readSeconds = () => readSystemBusySeconds() - (readTotalCost(pids, 'all').cpuNs ?? 0) / 1e9
+  const [startSeconds, startedAt] = [readSeconds(), performance.now()]
+  return () => {
+    const capacitySeconds = ((performance.now() - startedAt) / 1000) * cpus().length
+    return Math.min(1, (readSeconds() - startSeconds) / capacitySeconds)
+  }
+}
