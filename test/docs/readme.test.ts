@@ -54,5 +54,6 @@ t.test('README: the lab prints its tables and writes its report', options, async
   const [command = ''] = commandsUnder('Load-test the thundering herd')
   t.match(await reader.type(command), /^ +preforkd +\d/m)
   t.ok(existsSync(join(reader.home, 'lab/report.html')))
+  t.ok(existsSync(join(reader.home, 'lab/plots/switches-server.svg')), 'the plot in the README')
   t.match(readme, `compares ${strategyNames.length} ways`)
 })

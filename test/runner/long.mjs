@@ -42,6 +42,7 @@ export const longTests = [
   'test/cli/conform.test.ts',
   'test/tools/conform/run.test.ts',
   'test/tools/herd/lab.test.ts',
+  'test/tools/herd/probe/command.test.ts',
   'test/process/kids-in-other-languages.test.ts',
   'test/process/server-options.test.ts',
   'test/process/slot-leaks.test.ts',
