@@ -76,7 +76,7 @@ export function assignRoles(
 /**
  * Selects the workers, given the pid that held each connection of the bursts. A child that had
  * none is a helper, or belongs to another app of a process manager. A parent may be a worker too,
- * as in uWSGI without --master. Pure.
+ * as by default in uWSGI. Pure.
  */
 export function selectWorkers(
   processes: readonly ServerProcess[],

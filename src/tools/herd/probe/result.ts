@@ -6,6 +6,7 @@ import { percentile } from '../statistics/statistics.js'
 import type { Observations } from './observe.js'
 import { selectWorkers } from './processes.js'
 import {
+  type Activity,
   type Estimate,
   estimateCost,
   estimateWorkersWoken,
@@ -74,7 +75,9 @@ export function buildResult(address: string, observed: Observations): HerdTestRe
     latencyUs === undefined ? [] : [Math.round(latencyUs)],
   )
   const toFigure = (value: number) => (probes.length === 0 ? null : Number(value.toFixed(2)))
-  const cpuUs = estimateCost(probes, allPids, 'cpuUs')
+  const estimateTotal = (key: keyof Activity) =>
+    estimateCost(probes, workerPids, key) + estimateCost(probes, parentPids, key)
+  const cpuUs = estimateTotal('cpuUs')
   return {
     address,
     program: (observed.program.split(/[: ]/)[0] ?? '').replace(/[^!-~]/g, '?'),
@@ -84,7 +87,7 @@ export function buildResult(address: string, observed: Observations): HerdTestRe
     parentPids,
     connections: probes.length,
     workersWokenPerConnection: toFigure(woken.value),
-    wakeupsPerConnection: toFigure(estimateCost(probes, allPids, 'wakeups')),
+    wakeupsPerConnection: toFigure(estimateTotal('wakeups')),
     cpuUsPerConnection: cpuUs === 0 ? null : toFigure(cpuUs),
     parentWakeupsPerConnection: toFigure(estimateCost(probes, parentPids, 'wakeups')),
     parentCpuUsPerConnection:
@@ -130,7 +133,8 @@ function decideVerdict(
     return cannotTell(
       'timers or other clients keep the workers so busy that a herd could go unnoticed',
     )
-  if (estimateCost(probes, workers, 'wakeups') < minWakeups)
+  const wereSeenServing = observed.bursts.flat().some((pid) => workers.includes(pid))
+  if (!wereSeenServing && estimateCost(probes, workers, 'wakeups') < minWakeups)
     return cannotTell('the connections caused no measurable wakeups in the workers')
   return { isHerd: false, verdict: `No herd: ${finding}.` }
 }
