@@ -217,6 +217,23 @@ await build({
   packages: 'external',
 })
 
+/** Inlines the status page's script, so that the page is one response. */
+async function buildStatusPage(template) {
+  const { outputFiles } = await build({
+    ...commonBuildOptions,
+    entryPoints: ['src/features/admin/browser/main.ts'],
+    platform: 'browser',
+    target: 'es2022',
+    sourcemap: false,
+    write: false,
+  })
+  const [before, after] = readFileSync(template, 'utf8').split('<script></script>')
+  writeDistFile('page.html', `${before}<script>\n${outputFiles[0].text}</script>${after}`)
+}
+
+const pageTemplate = join(root, 'src/features/admin/page.html')
+if (existsSync(pageTemplate)) await buildStatusPage(pageTemplate)
+
 const parentBundle = createRequire(import.meta.url)('../../dist/parent.cjs')
 for (const [name] of parentExports.filter(([name]) => name !== 'command')) {
   writeDistFile(

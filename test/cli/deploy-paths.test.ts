@@ -24,7 +24,7 @@ function link(target: string, path: string): void {
 function installPreforkd(directory: string, version = '0.0.1'): string {
   const files = ['dist/cli/main.js', 'dist/parent.cjs', 'dist/kid.cjs', 'dist/kid']
   const natives = ['preforkd.node', 'launch'].map((name) => `src/native/build/Release/${name}`)
-  for (const name of [...files, ...natives, 'src/features/admin/page.html']) {
+  for (const name of [...files, ...natives, 'dist/page.html']) {
     cpSync(join(packageRoot, name), join(directory, name), { recursive: true })
   }
   writeFileSync(

@@ -49,7 +49,7 @@ const brief: Variant = { ...restricted, name: 'brief', title: 'a brief run for C
 function install(): void {
   mkdirSync(`${folder}/node_modules`, { recursive: true })
   execFileSync('mount', ['--bind', 'node_modules', `${folder}/node_modules`])
-  for (const path of ['dist', 'package.json', 'src/features/admin/page.html']) {
+  for (const path of ['dist', 'package.json']) {
     cpSync(path, join(folder, path), { recursive: true })
   }
   cpSync('test/outside/platform-app.cjs', app)

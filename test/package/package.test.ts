@@ -49,7 +49,7 @@ t.test('package: runs no scripts on install', async (t) => {
 
 t.test('package: contains only the expected files', async (t) => {
   const expectedFiles =
-    /^(dist\/(.+\.(js|d\.c?ts)|(parent|kid|tools|index|service)\.cjs|LICENSES\.txt)|prebuilds\/.+|docs\/(page\.png|herd\.svg|reference\/(latency|overload)\.svg|(dev\/|reference\/)?[\w-]+\.md)|examples\/.+|src\/native\/(binding\.gyp|[\w-]+\.[ch])|src\/features\/admin\/page\.html|src\/tools\/herd\/lab\/native\/herd\.c|[A-Z]+(\.md)?|package\.json)$/
+    /^(dist\/(.+\.(js|d\.c?ts)|(parent|kid|tools|index|service)\.cjs|page\.html|LICENSES\.txt)|prebuilds\/.+|docs\/(page\.png|herd\.svg|reference\/(latency|overload)\.svg|(dev\/|reference\/)?[\w-]+\.md)|examples\/.+|src\/native\/(binding\.gyp|[\w-]+\.[ch])|src\/tools\/herd\/lab\/native\/herd\.c|[A-Z]+(\.md)?|package\.json)$/
   t.same([...packedFiles].filter((file) => !expectedFiles.test(file)).join('\n'), '')
 })
 

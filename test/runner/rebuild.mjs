@@ -16,7 +16,7 @@ const steps = {
   },
   bundles: {
     command: [process.execPath, 'src/scripts/build.mjs'],
-    files: [manifests, sources, /^dist\/.*\.c?js$/],
+    files: [manifests, sources, /^dist\/.*\.(c?js|html)$/],
   },
   types: {
     command: ['npm', 'run', '--silent', 'build:types'],

@@ -11,7 +11,7 @@ import type { AdminResponse } from './route.js'
  * whatever gets injected.
  */
 export function readPage(): AdminResponse {
-  const body = readFileSync(join(packageFolder(), 'src/features/admin/page.html'), 'utf8')
+  const body = readFileSync(join(packageFolder(), 'dist/page.html'), 'utf8')
   const cspHash = (tag: string) => {
     const [, text = ''] = new RegExp(`<${tag}>(.*?)</${tag}>`, 's').exec(body) ?? []
     return `'sha256-${createHash('sha256').update(text).digest('base64')}'`

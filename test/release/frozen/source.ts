@@ -15,7 +15,7 @@ const src = join(currentCheckout, 'src')
 /** Lists JSON keys, log fields, routes, metrics and what passes between releases. */
 export function listKeysInSource(): string[] {
   const files = readdirSync(src, { recursive: true, encoding: 'utf8' })
-    .filter((file) => file.endsWith('.ts'))
+    .filter((file) => file.endsWith('.ts') && !file.startsWith('features/admin/browser/'))
     .map((file) => join(src, file))
   const { config } = ts.readConfigFile(join(currentCheckout, 'tsconfig.json'), ts.sys.readFile)
   const { options } = ts.convertCompilerOptionsFromJson(config.compilerOptions, currentCheckout)
