@@ -2,13 +2,12 @@
 
 import { exitCodes } from '../../common/errors.js'
 import type { LogEvent } from '../../common/log-events.js'
-import { blocksClientsInDrain, extendDrainDeadline } from '../../protocol/drain-deadline.js'
 import type { Connection } from '../runtime/loop/connection.js'
 import type { Loop } from '../runtime/loop/loop.js'
 import type { KidStartupInfo } from '../runtime/loop/startup-info.js'
+import { DrainClock } from './drain-clock.js'
 import {
   backgroundGraceMs,
-  computeDrainDeadlines,
   type DrainDeadlines,
   signalListenerReserveMs,
 } from './drain-deadlines.js'
@@ -31,9 +30,6 @@ const pollIntervalMs = 50
 
 /** How long teardown may take after a quick stop. The parent kills the kid soon after that. */
 const quickTeardownMs = 500
-
-/** Clients that cannot reconnect before the exit gain nothing from being closed more slowly. */
-const blockingCloseSpreadMs = 1_000
 
 /** How often a kid that keeps new clients waiting logs what holds it. */
 const blockingLogIntervalMs = 4_000
@@ -63,25 +59,14 @@ type WorkLimit = 'workDeadline' | 'timersDeadline' | 'closeDeadline' | 'exitDead
 export class DrainSequence {
   /** The app's listeners for SIGTERM. */
   readonly shutdownSignal: ShutdownSignal
-  /** Whether the whole server is stopping. */
-  isStopping = false
   readonly #kid: DrainableKid
+  readonly #clock: DrainClock
   readonly #connections: DrainingConnections
   readonly #streamCloser = new StreamCloser()
   readonly #quietCloser = new StreamCloser()
   /** `teardown` also ends a sequence that a quick stop has overtaken. */
   #phase: 'serving' | 'draining' | 'signalled' | 'teardown' = 'serving'
-  #startedAt = 0
-  /** When the parent kills the kid. */
-  #killDeadline = Number.POSITIVE_INFINITY
-  /** The deadline of the server's stop. */
-  #stopBy = Number.POSITIVE_INFINITY
-  /** The time of the last response, or the start of the drain if that is later. */
-  #lastResponseAt = 0
-  #lastRawActivityAt = 0
   #hasRawConnections = false
-  /** When the kid last served a client, which may be long before the drain. */
-  #lastClientAt = Number.NEGATIVE_INFINITY
   /** From this time on, each poll closes some of the streams of an app that was signalled. */
   #closeStreamsAt = Number.POSITIVE_INFINITY
   /** Set when the last connections were cut: until when their handlers may clean up. */
@@ -96,7 +81,8 @@ export class DrainSequence {
 
   constructor(kid: DrainableKid) {
     this.#kid = kid
-    this.#connections = new DrainingConnections(kid, () => this.#isExitUrgent)
+    this.#clock = new DrainClock(kid.startupInfo.settings, () => this.#hasShutdownCode)
+    this.#connections = new DrainingConnections(kid, () => this.#clock.isExitUrgent)
     this.shutdownSignal = new ShutdownSignal(kid, () => this.pollNow())
   }
 
@@ -108,37 +94,18 @@ export class DrainSequence {
     return this.#phase === 'teardown'
   }
 
-  /** The limits of the steps. They move, so read them at each poll. */
+  get isStopping(): boolean {
+    return this.#clock.isStopping
+  }
+
   get deadlines(): DrainDeadlines {
-    const { startupInfo, service, isInClusterUnit } = this.#kid
-    const { settings } = startupInfo
+    return this.#clock.deadlines
+  }
+
+  get #hasShutdownCode(): boolean {
+    const { service, isInClusterUnit } = this.#kid
     const hasHooks = (service?.end ?? service?.hooks?.teardown) !== undefined
-    return computeDrainDeadlines({
-      startedAt: this.#startedAt,
-      lastResponseAt: this.#lastResponseAt,
-      lastRawActivityAt: this.#lastRawActivityAt,
-      killDeadline: this.#killDeadline,
-      timeoutMs: settings[this.#timeoutOption],
-      isExitUrgent: this.#isExitUrgent,
-      hasShutdownCode: hasHooks || isInClusterUnit || this.shutdownSignal.hasListeners,
-      waitForWork: settings.waitForWork,
-    })
-  }
-
-  /** Whether somebody waits for the exit. */
-  get #isExitUrgent(): boolean {
-    return this.isStopping || this.#kid.startupInfo.settings.reloadStep === 0
-  }
-
-  /** Whether nobody serves new clients until this kid has exited. */
-  get #isBlockingClients(): boolean {
-    return !this.isStopping && blocksClientsInDrain(this.#kid.startupInfo.settings)
-  }
-
-  /** The time over which long-lived connections are closed. */
-  get #closeSpreadMs(): number {
-    const halfOfTimeLeftMs = (this.#killDeadline - performance.now()) / 2
-    return Math.min(halfOfTimeLeftMs, this.#isBlockingClients ? blockingCloseSpreadMs : Infinity)
+    return hasHooks || isInClusterUnit || this.shutdownSignal.hasListeners
   }
 
   /** Whether there are raw connections, and those that are quiet are closed when no work is left. */
@@ -146,7 +113,7 @@ export class DrainSequence {
     if (!this.#hasRawConnections || this.#appWork === undefined) return false
     return this.#isAppHandlingShutdown
       ? performance.now() >= this.#closeStreamsAt
-      : this.#isExitUrgent
+      : this.#clock.isExitUrgent
   }
 
   /** Whether the app gets a signal, or a message within its unit, and so ends by itself. */
@@ -166,11 +133,8 @@ export class DrainSequence {
   /** The server stops, so `stopTimeout` applies from now on, also to a kid that already drains. */
   applyStopTimeout(): void {
     if (this.isStopping) return
-    this.isStopping = true
-    const { stopTimeout } = this.#kid.startupInfo.settings
-    this.#stopBy = performance.now() + stopTimeout
-    this.#killDeadline = Math.min(this.#killDeadline, this.#stopBy)
-    if (this.hasStarted) this.#kid.detached.terminateAll('drain', this.#closeSpreadMs)
+    this.#clock.applyStopTimeout()
+    if (this.hasStarted) this.#kid.detached.terminateAll('drain', this.#clock.closeSpreadMs)
   }
 
   /** A quick stop: drops all connections, and skips every step but teardown. */
@@ -192,14 +156,13 @@ export class DrainSequence {
 
   /** A response has ended, possibly between two polls. */
   onResponse(): void {
-    this.#lastResponseAt = performance.now()
-    this.#lastClientAt = this.#lastResponseAt
+    this.#clock.recordResponse()
   }
 
   /** The last connection has closed. In a drain it may have been idle, so that does not count. */
   onLastConnectionClosed(): void {
     if (this.hasStarted) this.pollNow()
-    else this.#lastClientAt = performance.now()
+    else this.#clock.recordClient()
   }
 
   /**
@@ -239,15 +202,12 @@ export class DrainSequence {
 
   /** Closes the listeners first, so that the parent can rely on this kid accepting nothing more. */
   #stopAccepting(reason: string): void {
-    const timeoutMs = this.#kid.startupInfo.settings[this.#timeoutOption]
     this.#phase = 'draining'
-    this.#startedAt = performance.now()
-    this.#lastResponseAt = this.#startedAt
-    this.#nextBlockingLogAt = this.#startedAt + blockingLogIntervalMs
-    if (this.#hasConnections) this.#lastClientAt = this.#startedAt
-    this.#killDeadline = Math.min(this.#killDeadline, this.#startedAt + timeoutMs)
+    this.#clock.start()
+    if (this.#hasConnections) this.#clock.recordClient()
+    this.#nextBlockingLogAt = this.#clock.startedAt + blockingLogIntervalMs
     this.#kid.stopAccepting()
-    this.#kid.detached.terminateAll(reason, this.#closeSpreadMs)
+    this.#kid.detached.terminateAll(reason, this.#clock.closeSpreadMs)
   }
 
   /** Waits until no client waits for a response. */
@@ -256,7 +216,7 @@ export class DrainSequence {
     await this.waitUntil(
       () =>
         [...openConnections].every((each) => this.isFinished(each)) ||
-        this.#isPastDeadline('signalDeadline'),
+        this.#clock.isPast('signalDeadline'),
     )
   }
 
@@ -268,9 +228,11 @@ export class DrainSequence {
     const connections = this.#connections
     const isRaw = connections.isRaw(connection)
     if (!this.#isAppHandlingShutdown)
-      return isRaw ? this.#isExitUrgent : connection.isOpen && connections.isStream(connection)
+      return isRaw
+        ? this.#clock.isExitUrgent
+        : connection.isOpen && connections.isStream(connection)
     if (connection.isOpen && connections.isIdle(connection)) return true
-    return isRaw && this.#isPastDeadline('rawDeadline')
+    return isRaw && this.#clock.isPast('rawDeadline')
   }
 
   /** Delays the signal for the work that follows responses, such as mail and webhooks. */
@@ -281,7 +243,7 @@ export class DrainSequence {
     const lastClientAt = this.#findLastClientAt()
     let work: PendingItem[]
     do work = await this.#pollPendingWork('workDeadline', lastClientAt)
-    while (work.some(canFinishInTime) && !this.#isPastDeadline('workDeadline'))
+    while (work.some(canFinishInTime) && !this.#clock.isPast('workDeadline'))
   }
 
   /** The processes of a unit exit in a fixed order. */
@@ -308,16 +270,16 @@ export class DrainSequence {
       const wasOpen = this.#hasConnections
       const hadWebSockets = detached.count > 0
       work = await this.#pollPendingWork('timersDeadline')
-      if (hadWebSockets) this.#lastClientAt = performance.now()
-      const hasTime = !this.#isPastDeadline('signalDeadline')
+      if (hadWebSockets) this.#clock.recordClient()
+      const hasTime = !this.#clock.isPast('signalDeadline')
       if (!wasOpen && !(hasTime && work.some(canFinishInTime))) break
       const isWorking = hasTime && work.some(isAwaitedWork)
       const streams = isWorking
         ? []
-        : this.#connections.listStreams(this.#isPastDeadline('longPollsDeadline'))
+        : this.#connections.listStreams(this.#clock.isPast('longPollsDeadline'))
       this.#streamCloser.closeDueConnections(
         runsApp ? [...detached.allConnections, ...streams] : streams,
-        this.#closeSpreadMs,
+        this.#clock.closeSpreadMs,
       )
       if (this.#appWork === undefined && this.#hasConnections) await this.#sleepUntilNextPoll()
     }
@@ -343,7 +305,7 @@ export class DrainSequence {
         isClosed = true
         this.pollNow()
       })
-    await this.waitUntil(() => isClosed || this.#isPastDeadline('exitDeadline'))
+    await this.waitUntil(() => isClosed || this.#clock.isPast('exitDeadline'))
     if (!isClosed)
       this.#logUnfinishedWork('signal the app', [{ description: "the app's close()", count: 1 }])
   }
@@ -362,12 +324,11 @@ export class DrainSequence {
     void this.#checkWork(() => this.#appWork?.afterListeners?.())
     // What the listener waits for may not show, such as the next tick of an interval. A late signal
     // leaves teardown half of the time.
-    const timeoutMs = kid.startupInfo.settings[this.#timeoutOption]
+    const { timeoutMs, killDeadline } = this.#clock
     const hasTeardown = kid.service?.hooks?.teardown !== undefined
     const idleFrom =
-      signalledAt +
-      signalListenerReserveMs(hasTeardown ? this.#killDeadline - signalledAt : timeoutMs)
-    const isOver = () => shutdownSignal.isDone || this.#isPastDeadline('exitDeadline')
+      signalledAt + signalListenerReserveMs(hasTeardown ? killDeadline - signalledAt : timeoutMs)
+    const isOver = () => shutdownSignal.isDone || this.#clock.isPast('exitDeadline')
     await this.waitUntil(() => isOver() || performance.now() >= idleFrom)
     let work: PendingItem[] = []
     let pending: PendingItem[] = []
@@ -418,46 +379,40 @@ export class DrainSequence {
 
   /** What every poll does, in every step. */
   #onPoll(): void {
-    const { connections, loop, startupInfo } = this.#kid
+    const { connections, loop } = this.#kid
     const now = performance.now()
-    this.#killDeadline = extendDrainDeadline({
-      startedAt: this.#startedAt,
-      deadline: this.#killDeadline,
-      queueShrankAt: loop.overload.queueShrankAt,
-      leaveTimeout: startupInfo.settings.leaveTimeout,
-      stopBy: this.#stopBy,
-    })
+    this.#clock.extendForQueue(loop.overload.queueShrankAt)
     connections.parking.pollDrain()
-    this.#recordActivity(now)
+    this.#recordActivity()
     if (now >= this.#closeStreamsAt)
-      this.#streamCloser.closeDueConnections(this.#connections.endless, this.#closeSpreadMs)
-    if (this.#cleanupDeadline === undefined && this.#isPastDeadline('closeDeadline'))
+      this.#streamCloser.closeDueConnections(this.#connections.endless, this.#clock.closeSpreadMs)
+    if (this.#cleanupDeadline === undefined && this.#clock.isPast('closeDeadline'))
       this.#cutConnections(now)
-    if (this.#isBlockingClients && now >= this.#nextBlockingLogAt) this.#logBlocking(now)
+    if (this.#clock.isBlockingClients && now >= this.#nextBlockingLogAt) this.#logBlocking(now)
   }
 
-  #recordActivity(now: number): void {
+  #recordActivity(): void {
     const connections = this.#connections
     const hadRawConnections = this.#hasRawConnections
     this.#hasRawConnections = connections.hasRaw
     if (connections.hasActive('response')) this.onResponse()
-    if (connections.hasActive('raw')) this.#lastRawActivityAt = now
+    if (connections.hasActive('raw')) this.#clock.recordRawActivity()
     // The end of a connection may start work too, such as saving a session.
     if (hadRawConnections && !this.#hasRawConnections) {
-      this.#lastRawActivityAt = now
-      this.#lastClientAt = now
+      this.#clock.recordRawActivity()
+      this.#clock.recordClient()
     }
   }
 
   /** Costs a system call for each raw connection. */
   #findLastClientAt(): number {
-    return Math.max(this.#lastClientAt, this.#connections.lastRawTrafficAt)
+    return Math.max(this.#clock.lastClientAt, this.#connections.lastRawTrafficAt)
   }
 
   /** The parent would kill the kid with these connections, before its shutdown code has run. */
   #cutConnections(now: number): void {
     const open = this.#connections.describeOpen()
-    this.#cleanupDeadline = now + (this.#killDeadline - now) / 3
+    this.#cleanupDeadline = now + (this.#clock.killDeadline - now) / 3
     this.#connections.cutAll()
     this.#logUnfinishedWork('finish requests', open)
   }
@@ -481,7 +436,7 @@ export class DrainSequence {
     this.#work = work
     if (isClosingRaw) {
       const quiet = work.some(isAwaitedWork) ? [] : this.#connections.quiet
-      this.#quietCloser.closeDueConnections(quiet, this.#closeSpreadMs)
+      this.#quietCloser.closeDueConnections(quiet, this.#clock.closeSpreadMs)
     }
     this.#onPoll()
     return work
@@ -498,14 +453,14 @@ export class DrainSequence {
 
   #scopeUntil(limit: WorkLimit, lastClientAt = this.#findLastClientAt()): PendingWorkScope {
     const { [limit]: timersDeadline, signalDeadline } = this.deadlines
-    const graceMs = Math.min(backgroundGraceMs, timersDeadline - this.#lastResponseAt)
+    const graceMs = Math.min(backgroundGraceMs, timersDeadline - this.#clock.lastResponseAt)
     return {
       timersDeadline,
       lastClientAt,
       backgroundDeadline: lastClientAt + graceMs,
       // A listener can flush its own data, and the wait would start a job that the signal cuts.
       flushGraceMs: this.shutdownSignal.hasListeners ? 0 : graceMs,
-      childrenStartedSince: 2 * this.#startedAt - signalDeadline,
+      childrenStartedSince: 2 * this.#clock.startedAt - signalDeadline,
       includesBackground: this.#phase === 'signalled',
     }
   }
@@ -526,14 +481,6 @@ export class DrainSequence {
   /** A handler may never finish with a connection that was cut, so that counts only for a while. */
   get #hasConnections(): boolean {
     return this.#connections.count > 0 && performance.now() < (this.#cleanupDeadline ?? Infinity)
-  }
-
-  get #timeoutOption(): 'stopTimeout' | 'leaveTimeout' {
-    return this.isStopping ? 'stopTimeout' : 'leaveTimeout'
-  }
-
-  #isPastDeadline(limit: keyof DrainDeadlines): boolean {
-    return performance.now() >= this.deadlines[limit]
   }
 
   /** Logs what the app's listener has neither finished nor cancelled. */
@@ -560,9 +507,9 @@ export class DrainSequence {
   #logUnfinishedWork(step: DrainStep, pending: readonly PendingItem[], isWorkLimit = false): void {
     const known = pending.filter(isRequestWork)
     if (known.length === 0 || this.#isTearingDown) return
-    const option = isWorkLimit ? 'waitForWork' : this.#timeoutOption
+    const option = isWorkLimit ? 'waitForWork' : this.#clock.timeoutOption
     // More time would make the outage longer.
-    const advice = this.#isBlockingClients ? undefined : option
+    const advice = this.#clock.isBlockingClients ? undefined : option
     logUnfinishedWork(this.#kid.handle.log, step, known, advice)
   }
 

@@ -34,7 +34,7 @@ export class KidProcess {
   readonly loop: Loop
   readonly connections: Connections
   readonly detached: DetachedConnections
-  readonly drain: DrainSequence = new DrainSequence(this)
+  readonly drain: DrainSequence
   readonly features: KidFeature[] = []
   /**
    * Set by a feature if an app runs in this process. Some connections can then be closed only by
@@ -63,6 +63,7 @@ export class KidProcess {
   constructor(startupInfo: KidStartupInfo, importModule: ImportModule) {
     this.startupInfo = startupInfo
     this.importModule = importModule
+    this.drain = new DrainSequence(this)
     const { settings, isUnbounded } = startupInfo
     // A worker keeps its title, so that `pkill preforkd` does not match a process without our
     // signal handlers.

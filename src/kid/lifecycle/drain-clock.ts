@@ -1,0 +1,107 @@
+/** Records when things happen in a drain, and derives its current limits from that. */
+
+import { blocksClientsInDrain, extendDrainDeadline } from '../../protocol/drain-deadline.js'
+import type { KidStartupInfo } from '../runtime/loop/startup-info.js'
+import { computeDrainDeadlines, type DrainDeadlines } from './drain-deadlines.js'
+
+/** Clients that cannot reconnect before the exit gain nothing from being closed more slowly. */
+const blockingCloseSpreadMs = 1_000
+
+export class DrainClock {
+  /** Whether the whole server is stopping. */
+  isStopping = false
+  startedAt = 0
+  /** When the parent kills the kid. */
+  killDeadline = Number.POSITIVE_INFINITY
+  /** The time of the last response, or the start of the drain if that is later. */
+  lastResponseAt = 0
+  /** When the kid last served a client, which may be long before the drain. */
+  lastClientAt = Number.NEGATIVE_INFINITY
+  #lastRawActivityAt = 0
+  /** The deadline of the server's stop. */
+  #stopBy = Number.POSITIVE_INFINITY
+  readonly #settings: KidStartupInfo['settings']
+  readonly #hasShutdownCode: () => boolean
+
+  constructor(settings: KidStartupInfo['settings'], hasShutdownCode: () => boolean) {
+    this.#settings = settings
+    this.#hasShutdownCode = hasShutdownCode
+  }
+
+  get timeoutOption(): 'stopTimeout' | 'leaveTimeout' {
+    return this.isStopping ? 'stopTimeout' : 'leaveTimeout'
+  }
+
+  get timeoutMs(): number {
+    return this.#settings[this.timeoutOption]
+  }
+
+  /** Whether somebody waits for the exit. */
+  get isExitUrgent(): boolean {
+    return this.isStopping || this.#settings.reloadStep === 0
+  }
+
+  /** Whether nobody serves new clients until this kid has exited. */
+  get isBlockingClients(): boolean {
+    return !this.isStopping && blocksClientsInDrain(this.#settings)
+  }
+
+  /** The time over which long-lived connections are closed. */
+  get closeSpreadMs(): number {
+    const halfOfTimeLeftMs = (this.killDeadline - performance.now()) / 2
+    return Math.min(halfOfTimeLeftMs, this.isBlockingClients ? blockingCloseSpreadMs : Infinity)
+  }
+
+  /** The limits of the steps. They move, so read them at each poll. */
+  get deadlines(): DrainDeadlines {
+    return computeDrainDeadlines({
+      startedAt: this.startedAt,
+      lastResponseAt: this.lastResponseAt,
+      lastRawActivityAt: this.#lastRawActivityAt,
+      killDeadline: this.killDeadline,
+      timeoutMs: this.timeoutMs,
+      isExitUrgent: this.isExitUrgent,
+      hasShutdownCode: this.#hasShutdownCode(),
+      waitForWork: this.#settings.waitForWork,
+    })
+  }
+
+  isPast(limit: keyof DrainDeadlines): boolean {
+    return performance.now() >= this.deadlines[limit]
+  }
+
+  start(): void {
+    this.startedAt = performance.now()
+    this.lastResponseAt = this.startedAt
+    this.killDeadline = Math.min(this.killDeadline, this.startedAt + this.timeoutMs)
+  }
+
+  applyStopTimeout(): void {
+    this.isStopping = true
+    this.#stopBy = performance.now() + this.#settings.stopTimeout
+    this.killDeadline = Math.min(this.killDeadline, this.#stopBy)
+  }
+
+  extendForQueue(queueShrankAt: number): void {
+    this.killDeadline = extendDrainDeadline({
+      startedAt: this.startedAt,
+      deadline: this.killDeadline,
+      queueShrankAt,
+      leaveTimeout: this.#settings.leaveTimeout,
+      stopBy: this.#stopBy,
+    })
+  }
+
+  recordClient(): void {
+    this.lastClientAt = performance.now()
+  }
+
+  recordResponse(): void {
+    this.recordClient()
+    this.lastResponseAt = this.lastClientAt
+  }
+
+  recordRawActivity(): void {
+    this.#lastRawActivityAt = performance.now()
+  }
+}
