@@ -5,7 +5,8 @@ import { join } from 'node:path'
 import { findClosestWord } from '../options/did-you-mean.js'
 import { subcommands } from './subcommands.js'
 
-type RunCommand = (args: readonly string[], cwd: string) => Promise<number>
+/** The commands that standalone-commands.ts runs. */
+export type StandaloneName = 'logs' | 'startup'
 
 /** A first word of the command line. */
 export type CliCommand = {
@@ -19,7 +20,7 @@ export type CliCommand = {
   | { readonly kind: 'subcommand' }
   | { readonly kind: 'alias'; readonly expandsTo: readonly string[] }
   /** It parses its own arguments, because commander would claim the word wherever it stands. */
-  | { readonly kind: 'standalone'; readonly load: () => Promise<RunCommand> }
+  | { readonly kind: 'standalone'; readonly name: StandaloneName }
   | { readonly kind: 'start' | 'help' | 'completion' }
 )
 
@@ -41,18 +42,8 @@ const commands: readonly CliCommand[] = [
   { name: 'version', kind: 'alias', expandsTo: ['--version'] },
   { name: 'rollback', kind: 'alias', expandsTo: ['ctl', 'rollback'], yieldsToApp: 'always' },
   { name: 'promote', kind: 'alias', expandsTo: ['ctl', 'promote'], yieldsToApp: 'always' },
-  {
-    name: 'logs',
-    kind: 'standalone',
-    load: async () => (await import('./logs/command.js')).runLogs,
-    yieldsToApp: 'always',
-  },
-  {
-    name: 'startup',
-    kind: 'standalone',
-    load: async () => (await import('./startup/command.js')).runStartup,
-    yieldsToApp: 'always',
-  },
+  { name: 'logs', kind: 'standalone', yieldsToApp: 'always' },
+  { name: 'startup', kind: 'standalone', yieldsToApp: 'always' },
 ]
 
 /** The first words that a shell completes. */
@@ -69,21 +60,6 @@ export function findCommand(argv: readonly string[], cwd: string): CliCommand | 
   if (command?.yieldsToApp === undefined) return command
   if (command.yieldsToApp === 'withoutArgs' && argv.length > 1) return command
   return isAppEntry(command.name, cwd) ? undefined : command
-}
-
-/**
- * If `argv` is a standalone command, returns a function that resolves to its exit code. After `ctl`
- * or `help`, the word always means the command.
- */
-export function findStandaloneCommand(
-  argv: readonly string[],
-  cwd: string,
-): (() => Promise<number>) | undefined {
-  const hasPrefix = argv[0] === 'ctl' || argv[0] === 'help'
-  const command = hasPrefix ? findCommandByName(argv[1]) : findCommand(argv, cwd)
-  if (command?.kind !== 'standalone') return undefined
-  const args = argv[0] === 'help' ? ['--help'] : argv.slice(hasPrefix ? 2 : 1)
-  return async () => (await command.load())(args, cwd)
 }
 
 /**

@@ -4,7 +4,6 @@ import { workingDirectory } from '../common/directory.js'
 import { exitCodes, UsageError } from '../common/errors.js'
 import { takeBufferedSignals } from '../features/operations/service/signals.js'
 import { isStartedByPreforkd } from '../features/operations/service/supervised.js'
-import { findStandaloneCommand } from './commands.js'
 import { originalEnvironment } from './configuration-environment.js'
 import { MultipleServersError } from './configuration-file.js'
 import { daemonVariable } from './daemon/reports.js'
@@ -14,6 +13,7 @@ import { describeMisplacedFlags } from './pm2-commands.js'
 import { resolveArgs } from './resolve-args.js'
 import { runServer } from './run-server.js'
 import type { ServerFlags } from './server-flags.js'
+import { findStandaloneCommand } from './standalone-commands.js'
 
 /** Runs the command, and resolves to the exit code. Throws PreforkdError. */
 export async function runCommand(typedArgv: readonly string[]): Promise<number> {

@@ -1,8 +1,9 @@
 /** What each first word means, with and without an app of that name. */
 
 import { test } from 'tap'
-import { commandNames, findStandaloneCommand } from '../../src/cli/commands.js'
+import { commandNames } from '../../src/cli/commands.js'
 import { normalizeArgs } from '../../src/cli/normalize-args.js'
+import { findStandaloneCommand } from '../../src/cli/standalone-commands.js'
 
 /** The typed line, its meaning, and its meaning beside such an app if that differs. */
 const meanings: readonly (readonly [string, string, string?])[] = [
