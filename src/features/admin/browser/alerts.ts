@@ -88,7 +88,9 @@ export function describeCrashes({ crashes, now }: Status): string {
     number === 1
       ? '1 crash since startup, at'
       : `${formatNumber(number)} crashes since startup, most recently at`
-  return `${all} ${formatDateTime(last.at, now)}${last.how ? `. Kid ${last.kid} ended ${last.how}` : ''}${last.message ? `: ${last.message}` : '.'}`
+  const { at, kid, how, message } = last
+  const cause = how ? `. Kid ${kid} ended ${how}` : ''
+  return `${all} ${formatDateTime(at, now)}${cause}${message ? `: ${message}` : '.'}`
 }
 
 export function renderBanner(kind: string, text: string, alerts: readonly Alert[]): void {
