@@ -6,7 +6,7 @@
 import { appendFileSync, existsSync, mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { exitCodes, SystemError, UsageError } from '../../common/errors.js'
-import { formatDuration } from '../../common/format.js'
+import { formatDuration, pluralize } from '../../common/format.js'
 import type { HerdFlags } from './flags.js'
 import { checkSystemLimits, parseLabOptions } from './lab/lab-options.js'
 import { type Progress, runLab } from './lab.js'
@@ -103,7 +103,7 @@ class ProgressLine {
 
   show({ unit, doneCount, totalCount, remainingMs }: Progress): void {
     const { strategy, kids, rounds } = unit
-    const text = `${doneCount} of ${totalCount} done, ${formatDuration(remainingMs, 'short')} left: ${strategy}, ${kids} ${kids === 1 ? 'kid' : 'kids'}, round ${rounds.join(', ')}`
+    const text = `${doneCount} of ${totalCount} done, ${formatDuration(remainingMs, 'short')} left: ${strategy}, ${pluralize(kids, 'kid')}, round ${rounds.join(', ')}`
     if (process.stderr.isTTY) {
       process.stderr.write(`\r\x1b[K${text}`)
       this.#hasWrittenProgress = true

@@ -4,7 +4,7 @@
  */
 
 import { type Column, formatTable, sparklineBarFor } from '../../common/columns.js'
-import { formatPercent } from '../../common/format.js'
+import { formatPercent, pluralize } from '../../common/format.js'
 import { loadShapes } from './load-shapes.js'
 import type { ResultLine, RunLine } from './results.js'
 import {
@@ -102,7 +102,7 @@ function formatGroup(
     group.filter(({ kind }) => kind === 'server'),
   ]
   return [
-    `${shape}, ${kids} ${kids === 1 ? 'kid' : 'kids'}: ${shapeDescription}`,
+    `${shape}, ${pluralize(kids, 'kid')}: ${shapeDescription}`,
     // Separate tables, because the overhead of Node.js exceeds the differences between the lab's
     // strategies.
     ...kinds

@@ -1,5 +1,6 @@
 /** Renders the lines of results.jsonl as a self-contained HTML report. */
 
+import { pluralize } from '../../../common/format.js'
 import { loadShapes } from '../load-shapes.js'
 import { hasConsecutiveRounds } from '../plan.js'
 import type { ResultLine, RunLine } from '../results.js'
@@ -83,7 +84,7 @@ function renderTables(cells: readonly MeasurementGroup[], comparesTimes: boolean
     )
       return []
     const description = loadShapes.find(({ name }) => name === first.shape)?.description ?? ''
-    const kids = `${first.kids} ${first.kids === 1 ? 'kid' : 'kids'}`
+    const kids = pluralize(first.kids, 'kid')
     return [
       renderElement('h3', { id }, escapeXml(`${first.shape}, ${kids}`)),
       paragraph(`${description[0]?.toUpperCase()}${description.slice(1)}.`, { class: 'soft' }),

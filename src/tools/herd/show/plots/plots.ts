@@ -1,5 +1,6 @@
 /** Selects the plots for a run, and gives each a file name, a section and a caption. */
 
+import { pluralize } from '../../../../common/format.js'
 import type { ShapeName } from '../../load-shapes.js'
 import type { ResultLine, TimelineLine } from '../../results.js'
 import { strategyNames } from '../../strategies.js'
@@ -127,7 +128,7 @@ function plotsByShape(
       groupByKind(cells.filter((cell) => cell.shape === shape && cell.kids === kids)).map(
         ([kind, group]): [string, Plot] => [
           `${filePrefix}-${shape}-${kids}-${kind}`,
-          draw(group, `${shape}, ${kids} ${kids === 1 ? 'kid' : 'kids'}: ${kindLabels[kind]}`),
+          draw(group, `${shape}, ${pluralize(kids, 'kid')}: ${kindLabels[kind]}`),
         ],
       ),
     )
