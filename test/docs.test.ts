@@ -20,10 +20,7 @@ import {
   type SignalAction,
   type SignalContext,
 } from '../src/features/operations/service/signal-actions.js'
-import {
-  LINGER_TIMEOUT_MS,
-  MAX_LINGER_BYTES,
-} from '../src/features/serving/handlers/sockets/lingering-close.js'
+import { LINGER_TIMEOUT_MS } from '../src/features/serving/handlers/sockets/lingering-close.js'
 import { defaultScgiLimits } from '../src/features/serving/scgi/limits.js'
 import { hookOptionDefinitions } from '../src/options/definitions/hooks.js'
 import {
@@ -49,6 +46,7 @@ import {
   MAX_SEQ,
   PROTOCOL_FEATURES,
 } from '../src/protocol/limits.js'
+import { MAX_LINGER_BYTES } from '../src/protocol/linger-limit.js'
 import { parseStatus } from '../src/protocol/statuses.js'
 import { settingsWith } from './core/scenario.js'
 import { apiDoc } from './docs/api.js'

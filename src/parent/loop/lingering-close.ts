@@ -1,6 +1,7 @@
 /** Sends `overloadReply` to connections that are shed, and closes them without a reset. */
 
 import { SystemError } from '../../common/errors.js'
+import { MAX_LINGER_BYTES } from '../../protocol/linger-limit.js'
 import {
   closeAcceptedSocket,
   read,
@@ -12,9 +13,8 @@ import { descriptorLimit } from '../../system/processes/descriptor-limits.js'
 import { FdWatcher } from '../../system/watch.js'
 import { chooseShedReply, maxFirstBytes } from './shed-reply.js'
 
-/** The same two limits as for lingering close in kids. The timeout counts from accept(). */
+/** As long as in kids, but it counts from accept(). */
 const lingerTimeoutMs = 2_000
-const maxLingerBytes = 16 * 1024 * 1024
 /** Beyond this many connections, the oldest is closed. */
 const maxLingeringConnections = 512
 /** Leave most of the parent's file descriptors for its kids. */
@@ -128,5 +128,5 @@ function readAndReply(connection: LingeringConnection): boolean {
       shutdownWrite(fd)
     }
   }
-  return result > 0 ? connection.bytesRead < maxLingerBytes : shouldRetryRead(result)
+  return result > 0 ? connection.bytesRead < MAX_LINGER_BYTES : shouldRetryRead(result)
 }

@@ -5,7 +5,6 @@ import { connect, type Socket } from 'node:net'
 import { type Test, test } from 'tap'
 import {
   LINGER_TIMEOUT_MS,
-  MAX_LINGER_BYTES,
   MAX_LINGERING_SOCKETS,
 } from '../../../src/features/serving/handlers/sockets/lingering-close.js'
 import type { HalfOpen } from '../../../src/features/serving/handlers/sockets/socket-connection.js'
@@ -13,6 +12,7 @@ import type { ConnectionEvents } from '../../../src/kid/runtime/contract.js'
 import type { Handler, Kid } from '../../../src/kid/runtime/handler/handler.js'
 import { keepsErrorsKey } from '../../../src/kid/runtime/handler/shared-symbols.js'
 import type { ListenAddress } from '../../../src/options/listen-address.js'
+import { MAX_LINGER_BYTES } from '../../../src/protocol/linger-limit.js'
 import { letTimePass, waitUntil, withTimeout } from '../../harness/processes.js'
 import { anyPath, anyPort } from '../../system/sockets.js'
 import { startAccepting } from './accepting.js'

@@ -13,8 +13,6 @@ import type { ConnectionSocket } from './connection-socket.js'
  * (`MAX_SECS_TO_LINGER` is 30).
  */
 export const LINGER_TIMEOUT_MS = 2_000
-/** How many bytes are read and discarded after the response. */
-export const MAX_LINGER_BYTES = 16 * 1024 * 1024
 /**
  * Limit per process, because each lingering socket holds a descriptor. Exceeding it closes the
  * oldest.

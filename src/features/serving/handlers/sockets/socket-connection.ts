@@ -17,12 +17,13 @@ import {
 import { type ErrorOrigin, forwardAppError } from '../../../../kid/runtime/handler/app-errors.js'
 import type { Handler, Kid } from '../../../../kid/runtime/handler/handler.js'
 import { isPromise } from '../../../../kid/runtime/handler/promise.js'
+import { MAX_LINGER_BYTES } from '../../../../protocol/linger-limit.js'
 import { pollPeerState, shutdownWrite } from '../../../../system/descriptors.js'
 import { formatHostPort } from '../../../../system/sockets/client-name.js'
 import { isClientAbortError } from '../client-abort.js'
 import { isHttpHandler } from '../detect-http-handler.js'
 import { ConnectionSocket, type SocketChange, type SocketOwner } from './connection-socket.js'
-import { lingeringSockets, MAX_LINGER_BYTES } from './lingering-close.js'
+import { lingeringSockets } from './lingering-close.js'
 import { socketSettingsOf, tcpKeepAliveDelayMs } from './server-settings.js'
 
 /**
