@@ -202,7 +202,7 @@ export type NodeFlagKind = 'complete' | 'open' | 'joined' | undefined
  * Runs node with the flag, because no list covers all Node.js and V8 flags and their values.
  * Node.js exits before it loads any code, within 15 ms of CPU time.
  */
-export function probeNodeFlag(flag: string): NodeFlagKind {
+function probeNodeFlag(flag: string): NodeFlagKind {
   const isAllowed = process.allowedNodeEnvironmentFlags.has(flag)
   if (isAllowed && flag.includes('=')) return 'complete'
   // Ignore other short flags: they mean something else to people who start servers.

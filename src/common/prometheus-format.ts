@@ -50,6 +50,6 @@ export function formatLabels(labels: Readonly<Record<string, string | number>>):
 }
 
 /** Escapes backslashes and newlines in a help text or label value. */
-export function escapeText(text: string): string {
+function escapeText(text: string): string {
   return text.replaceAll('\\', '\\\\').replaceAll('\n', '\\n')
 }

@@ -57,7 +57,7 @@ function describeOption(name: string, givenOptions: OptionValues): string {
 /**
  * The pairs of mutually exclusive options that involve `name`, in message order, with the reason.
  */
-export function findExclusivePairs(name: OptionName): { pair: [string, string]; reason: string }[] {
+function findExclusivePairs(name: OptionName): { pair: [string, string]; reason: string }[] {
   const { excludes = [], excludedBy = [] } = getOptionDefinition(name)
   return [
     ...excludes.flatMap(({ options, reason }) =>
@@ -139,7 +139,7 @@ export function assertNoContradictions(givenOptions: OptionValues, pool: PoolSiz
 }
 
 /** Describes the options that another one requires, such as `handler and protocol "tcp"`. */
-export function describeRequiredOptions(
+function describeRequiredOptions(
   options: Readonly<Record<string, readonly string[] | 'any'>>,
 ): string {
   return Object.entries(options)

@@ -304,7 +304,7 @@ export function pageUrl(status: string): string {
 }
 
 /** Opens the URL in the default browser. Does nothing without a display or a browser. */
-export async function openInBrowser(url: string): Promise<void> {
+async function openInBrowser(url: string): Promise<void> {
   const { platform, env } = process
   const hasDisplay = platform === 'darwin' || env.DISPLAY || env.WAYLAND_DISPLAY
   if (!hasDisplay) return

@@ -17,7 +17,7 @@ const statesByUrgency: readonly ShownState[] = [
 ]
 
 /** The sort key for each sort order. Lower values come first. */
-export const sortKeys = {
+const sortKeys = {
   kid: (kid: KidReport) => kid.number,
   state: (kid: KidReport) => statesByUrgency.indexOf(getShownState(kid)),
   held: (kid: KidReport) => -kid.held,

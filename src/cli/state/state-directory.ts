@@ -20,7 +20,7 @@ const maxRecords = 200
 type RecordFolder = 'servers' | 'commands'
 
 /** `$XDG_STATE_HOME/preforkd`. Undefined for a user without a home directory. */
-export function findStateDirectory(env: NodeJS.ProcessEnv): string | undefined {
+function findStateDirectory(env: NodeJS.ProcessEnv): string | undefined {
   const { XDG_STATE_HOME = '', HOME = '' } = env
   // The XDG specification says to ignore a relative path.
   if (isAbsolute(XDG_STATE_HOME)) return join(XDG_STATE_HOME, 'preforkd')

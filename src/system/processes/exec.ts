@@ -15,10 +15,7 @@ export type OpenFd = readonly [fd: number, target: string]
  * it on them too. `watchedFds` holds those that the event loop polls. Regular files count as
  * inherited, because one may hold a lock.
  */
-export function findInheritedFds(
-  openFds: readonly OpenFd[],
-  watchedFds: ReadonlySet<number>,
-): number[] {
+function findInheritedFds(openFds: readonly OpenFd[], watchedFds: ReadonlySet<number>): number[] {
   const countByTarget = new Map<string, number>()
   for (const [fd, target] of openFds)
     if (fd > 2) countByTarget.set(target, (countByTarget.get(target) ?? 0) + 1)

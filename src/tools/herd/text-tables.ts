@@ -82,7 +82,7 @@ export function formatTables(lines: readonly ResultLine[]): string {
  * Formats the header with machine, kernel, Node.js, commit and seed, which readers need to
  * interpret the numbers.
  */
-export function formatRun({ machine, kernel, node, commit, version, options }: RunLine): string {
+function formatRun({ machine, kernel, node, commit, version, options }: RunLine): string {
   const gigabytes = (machine.memoryBytes / 2 ** 30).toFixed(0)
   const build = commit === null ? `preforkd ${version}` : `preforkd ${version} at ${commit}`
   return [

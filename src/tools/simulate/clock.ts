@@ -20,7 +20,7 @@ interface ScheduledCallback {
 export const tickMs = 1 / 1_024
 
 /** Rounds a time up to a multiple of `tickMs`. */
-export function roundUpToTick(milliseconds: number): number {
+function roundUpToTick(milliseconds: number): number {
   return Math.ceil(milliseconds / tickMs) * tickMs
 }
 

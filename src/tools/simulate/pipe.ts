@@ -6,7 +6,7 @@ import { negatedErrno } from '../../system/errno.js'
 export const wouldBlockResult = negatedErrno('EAGAIN')
 
 /** A value of `maxReadBytes` that makes each read return one line. */
-export const oneLinePerRead = 0
+const oneLinePerRead = 0
 
 export class SimulatedPipe {
   bufferedText = ''

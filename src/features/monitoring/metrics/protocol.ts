@@ -10,7 +10,7 @@
 export const metricsMessageType = 'preforkd.metrics'
 
 /** The ways to combine the gauges of several kids. */
-export const aggregators = ['sum', 'first', 'min', 'max', 'average'] as const
+const aggregators = ['sum', 'first', 'min', 'max', 'average'] as const
 export type Aggregator = (typeof aggregators)[number]
 
 const metricTypes = ['counter', 'gauge', 'histogram', 'summary'] as const

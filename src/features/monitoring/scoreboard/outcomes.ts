@@ -14,7 +14,7 @@ export const outcomesSizeBytes = 4_096
 
 /** Only waits of at least this long are counted. Each bucket begins at twice the one before. */
 const minWaitMs = 500
-export const waitBucketCount = 10
+const waitBucketCount = 10
 
 /** The index of each field, in units of 8 bytes. Those up to 255 are free, and 0 until used. */
 export const outcomeFieldIndex = {

@@ -149,6 +149,6 @@ export function debuggerWarning({ inspectKids }: Options): string | undefined {
  * Silences Node's own inspector messages, which would be logged as warnings. The kid reports its
  * debugger's address itself.
  */
-export function debuggerFlags({ host, port }: DebuggerAddress, pauses = false): string[] {
+function debuggerFlags({ host, port }: DebuggerAddress, pauses = false): string[] {
   return [`--inspect${pauses ? '-brk' : ''}=${host}:${port}`, '--inspect-publish-uid=http']
 }

@@ -58,7 +58,7 @@ const v1Prefixes = ['PROXY TCP4 ', 'PROXY TCP6 ', 'PROXY UNKNOWN'] as const
 /**
  * Parses version 1, a line of text. Returns undefined if `bytes` cannot be the start of `PROXY `.
  */
-export function parseVersion1(bytes: Buffer): ParseResult | undefined {
+function parseVersion1(bytes: Buffer): ParseResult | undefined {
   const text = bytes.toString('latin1', 0, maxV1LineBytes)
   if (!'PROXY '.startsWith(text.slice(0, 6))) return undefined
   const prefix = v1Prefixes.find((each) => each.startsWith(text.slice(0, each.length)))
@@ -132,7 +132,7 @@ const crc32cTlvType = 0x03
 /**
  * Parses version 2, which is binary. Returns undefined if `header` does not match the signature.
  */
-export function parseVersion2(header: Buffer): ParseResult | undefined {
+function parseVersion2(header: Buffer): ParseResult | undefined {
   const prefix = header.subarray(0, v2Signature.length)
   if (!v2Signature.subarray(0, prefix.length).equals(prefix)) return undefined
   const [versionAndCommand, familyAndTransport] = header.subarray(v2Signature.length)

@@ -140,7 +140,7 @@ const scriptNamePattern = /\.([cm]?[jt]s|py|rb|pl|php|lua|sh|jar)$/
 /**
  * Pins the words that name an executable or a script. Other paths may be data, and are left alone.
  */
-export function pinCommand(command: Command, cwd: string, pin: PinnedPathResolver): Command {
+function pinCommand(command: Command, cwd: string, pin: PinnedPathResolver): Command {
   const changesDirectory = typeof command === 'string' && /\bcd\s/.test(command)
   const pinWord = (word: string): string => {
     if (!(changesDirectory ? word.startsWith('/') : word.includes('/'))) return word

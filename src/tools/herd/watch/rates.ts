@@ -40,7 +40,7 @@ export function computeRates(
   }
 }
 
-export function sumRates(allRates: readonly SchedulingRates[]): SchedulingRates {
+function sumRates(allRates: readonly SchedulingRates[]): SchedulingRates {
   const sum = (values: readonly (number | null)[]) =>
     values.some((value) => value === null) ? null : values.reduce<number>((a, b) => a + (b ?? 0), 0)
   return {

@@ -70,7 +70,7 @@ function percentileText(sortedMs: SimulationResult['waitTimesMs'], fraction: num
   return ms < 9_999.5 ? formatNumber(ms) : formatDuration(ms, 'short')
 }
 
-export function kidCountRange(samples: SimulationResult['samples']): [least: number, most: number] {
+function kidCountRange(samples: SimulationResult['samples']): [least: number, most: number] {
   const counts = samples.map(({ kidsUp }) => kidsUp)
   return [Math.min(...counts), Math.max(...counts)]
 }

@@ -404,7 +404,7 @@ export class AddressChanges {
  * `handleRequest` resolves with the reply. If the kid sends an invalid request, `onProtocolError`
  * gets the explanation.
  */
-export function openListenPipes(
+function openListenPipes(
   openPipe: OpenPipe,
   handleRequest: (request: ListenerRequest) => Promise<ListenerReply>,
   onProtocolError: (detail: string) => void,

@@ -326,7 +326,7 @@ let deliveryQueueTail: Promise<void> | undefined
  * Whether a channel that has just received data may deliver it now, or must queue behind other
  * channels.
  */
-export function mayStartDelivery(): boolean {
+function mayStartDelivery(): boolean {
   if (deliveryQueueTail !== undefined) return false
   const now = performance.now()
   if (now >= timeSliceEndsAt) timeSliceEndsAt = now + timeSliceMs
@@ -334,7 +334,7 @@ export function mayStartDelivery(): boolean {
 }
 
 /** Whether the current time slice has time left. */
-export function mayContinueDelivery(): boolean {
+function mayContinueDelivery(): boolean {
   return performance.now() < timeSliceEndsAt
 }
 

@@ -18,7 +18,7 @@ const hollowMark = '\u25cb'
 type Wakeups = ReadonlyMap<number, 0 | 1>
 
 /** Groups the wakeups of the first connections by timestamp, which identifies the connection. */
-export function wakeupsByConnection({ wakes }: Pick<TimelineLine, 'wakes'>): Wakeups[] {
+function wakeupsByConnection({ wakes }: Pick<TimelineLine, 'wakes'>): Wakeups[] {
   const connections = new Map<number, Map<number, 0 | 1>>()
   for (const [kid, us, got] of wakes) {
     const wakeups = connections.get(us) ?? new Map<number, 0 | 1>()
