@@ -93,11 +93,13 @@ export class EntryWriter implements RequestObserver<number> {
    */
   #appendText(offset: number, length: number, text: string): number {
     const maxLength = Math.min(text.length, maxRequestTextLength - length)
+    const bytes = this.#entryBytes
+    const start = offset + runningRequestsLayout.text + length
     let read = 0
     for (; read < maxLength; read++) {
       const code = text.charCodeAt(read)
       if (code === questionMark) break
-      this.#entryBytes[offset + runningRequestsLayout.text + length + read] = code
+      bytes[start + read] = code
     }
     return length + read
   }
