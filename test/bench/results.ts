@@ -8,7 +8,7 @@ export const serverNames = {
   fifo: 'preforkd with fifo',
   'cluster-rr': 'node:cluster',
   'cluster-none': 'SCHED_NONE',
-  'cluster-tick': 'SCHED_NONE, tick retained',
+  'cluster-tick': 'SCHED_NONE, fast nextTick',
   minimal: 'A minimal kid',
   pm2: 'pm2',
   watt: 'Watt',

@@ -16,7 +16,6 @@ import { canAccept } from '../runtime/scheduler/scheduler.js'
 import { DrainSequence } from './drain.js'
 import type { KidFeature, KidService, ProtocolHandler } from './feature.js'
 import { ignoreSignal } from './shutdown-signal.js'
-import { retainTickShape } from './tick-shape.js'
 import type { PendingItem } from './unfinished-work.js'
 
 /**
@@ -116,7 +115,6 @@ export class KidProcess {
 
   /** Starts handling the parent's commands and signals. */
   start(): void {
-    retainTickShape()
     if (!this.#isWorker)
       process
         .on('SIGTERM', this.drain.shutdownSignal.onSigterm)

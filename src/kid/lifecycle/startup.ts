@@ -14,6 +14,7 @@ import { type ImportModule, KidProcess } from './kid-process.js'
 import { warningsAboutInternals } from './node-internals.js'
 import { dieWithParent } from './parent-death.js'
 import { ignoreSignal } from './shutdown-signal.js'
+import { stabilizeTickShapes } from './tick-shape.js'
 
 /**
  * A predicate for the kids that need a feature, and its lazy loader. `attach` runs before the
@@ -46,6 +47,7 @@ export async function runKid(
   available: readonly FeatureEntry[],
   load: ImportModule = (url) => import(url),
 ): Promise<void> {
+  stabilizeTickShapes()
   try {
     const kid = await createKid(available, load)
     const started = startServing(kid).catch(exitWithStartupError)

@@ -1,15 +1,18 @@
 /** Keeps `process.nextTick` fast, which Node.js calls several times for every request. */
 
-import { executionAsyncResource } from 'node:async_hooks'
+import { AsyncLocalStorage, executionAsyncResource } from 'node:async_hooks'
 
 const retainedTicks: object[] = []
 
 /**
- * `nextTick` creates its queue entry with a literal that has computed keys. If a major GC finds no
- * entry alive, as when an app loads or is idle, V8 may collect their hidden class. From then on it
- * builds every entry in its runtime, and a tick takes three to four times as long (Node.js 20 to
- * 26). That cost a Fastify app a tenth of its CPU time. One live entry keeps the class.
+ * Two hidden classes can change under `nextTick`, and each change makes it two to four times slower
+ * for good. Call this before anything else schedules ticks.
  */
-export function retainTickShape(): void {
+export function stabilizeTickShapes(): void {
+  // In Node.js 24, the first AsyncLocalStorage replaces the prototype of a class that every tick
+  // and timer calls. V8 does not inline a call that has seen both versions.
+  new AsyncLocalStorage()
+  // A queue entry is a literal with computed keys. If a major GC finds none alive, as when an app
+  // loads, V8 may collect their class, and then builds every entry in its runtime.
   process.nextTick(() => retainedTicks.push(executionAsyncResource()))
 }

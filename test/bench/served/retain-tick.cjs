@@ -1,7 +1,8 @@
 /** Gives another server what src/kid/lifecycle/tick-shape.ts gives a kid. */
 
-const { executionAsyncResource } = require('node:async_hooks')
+const { AsyncLocalStorage, executionAsyncResource } = require('node:async_hooks')
 
+new AsyncLocalStorage()
 process.nextTick(() => {
   exports.tick = executionAsyncResource()
 })
