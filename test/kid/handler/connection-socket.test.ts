@@ -270,3 +270,35 @@ for (const [title, queuedBytes, succeeds, expectedCalls] of [
     t.strictSame([await withDefaultTimeout(closed), calls], [[false], expectedCalls])
   })
 }
+
+test('ConnectionSocket: corked writes arrive unchanged, whether they are joined or not', async (t) => {
+  const { fd, theirs } = await acceptConnection(t)
+  const socket = new ConnectionSocket(fd)
+  const received = buffer(theirs)
+  const allBytes = Buffer.from(Array.from({ length: 256 }, (_, byte) => byte))
+  const pieces: readonly (readonly [string | Buffer, BufferEncoding])[] = [
+    ['', 'latin1'],
+    ['caf\u00e9', 'latin1'],
+    ['\u20ac', 'utf8'],
+    [allBytes, 'latin1'],
+    [Buffer.alloc(5_000, 0xff), 'utf8'],
+  ]
+  const pairs = pieces.flatMap((first) => pieces.map((second) => [first, second]))
+  const batches = [...pairs, ...pairs.flatMap((pair) => pieces.map((third) => [...pair, third]))]
+  for (const batch of batches) {
+    socket.cork()
+    const writes = batch.map((piece) => new Promise((resolve) => socket.write(...piece, resolve)))
+    socket.uncork()
+    await Promise.all(writes)
+  }
+  const expected = Buffer.concat(
+    batches
+      .flat()
+      .map(([chunk, encoding]) =>
+        typeof chunk === 'string' ? Buffer.from(chunk, encoding) : chunk,
+      ),
+  )
+  t.equal(socket.bytesWritten, expected.length)
+  socket.end()
+  t.ok(expected.equals(await withDefaultTimeout(received)))
+})

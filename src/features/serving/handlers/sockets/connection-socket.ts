@@ -3,6 +3,7 @@
  * listeners are removed.
  */
 
+import { Buffer } from 'node:buffer'
 import { Socket } from 'node:net'
 
 /**
@@ -171,14 +172,10 @@ export class ConnectionSocket extends Socket {
     return this.timeout === 0 ? this : super.setTimeout(0)
   }
 
-  /**
-   * `response.end(text)` writes the whole response and then an empty string. A single write takes a
-   * shorter path through Node.js, whose `writev` binding was 5 % of a hello-world profile.
-   */
+  /** A single write takes a third of the instructions of Node's `writev` binding. */
   override _writev(chunks: BufferedWrite[], callback: (error?: Error | null) => void): void {
-    const first = chunks[0]
-    if (first !== undefined && chunks.length === 2 && chunks[1]?.chunk === '')
-      this._write(first.chunk, first.encoding, callback)
+    const joined = joinResponseWrites(chunks)
+    if (joined !== undefined) this._write(joined.chunk, joined.encoding, callback)
     else super._writev?.(chunks, callback)
   }
 
@@ -221,6 +218,23 @@ export class ConnectionSocket extends Socket {
 }
 
 function noop(): void {}
+
+/** Copying a larger body would cost more than it saves. */
+const maxJoinedBodyBytes = 4_096
+
+/**
+ * The writes of `response.end(body)` as one, or undefined for any others. They are the head with a
+ * text, or the head and then a Buffer, as in Express. An empty string may follow.
+ */
+function joinResponseWrites(writes: readonly BufferedWrite[]): BufferedWrite | undefined {
+  const count = writes.at(-1)?.chunk === '' ? writes.length - 1 : writes.length
+  const head = writes[0]
+  if (count === 1) return head
+  if (count !== 2 || head?.encoding !== 'latin1' || typeof head.chunk !== 'string') return undefined
+  const body = writes[1]?.chunk
+  if (!Buffer.isBuffer(body) || body.length > maxJoinedBodyBytes) return undefined
+  return { chunk: head.chunk + body.toString('latin1'), encoding: 'latin1' }
+}
 
 /**
  * Whether the error is Node's own ECONNRESET from a read, with no added properties and so no user
