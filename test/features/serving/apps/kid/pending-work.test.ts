@@ -289,6 +289,20 @@ test('OutboundSockets: a TCP socket counts as pending work for 3 s after an unan
   t.equal(client._write, _write, 'which adds no further wrapper')
 })
 
+test('OutboundSockets: a blocking pop on a Redis connection from the startup is background work', async (t) => {
+  restoreProperties(t, Socket.prototype)
+  const sockets = new OutboundSockets()
+  const { client } = await (await listen(t, { path: `${shortTempDirectory(t)}/s` }))()
+  const counts: number[] = []
+  for (const command of ['blpop', 'bzpopmin', 'set', 'BRPOP', 'bitcount']) {
+    const text = `*2\r\n$${command.length}\r\n${command}\r\n$5\r\nbrpop\r\n`
+    await new Promise((resolve) => client.resume().write(text, resolve))
+    counts.push(sockets.socketsAwaitingResponse(false, findReferencedHandles()).length)
+    sockets.onFirstClient()
+  }
+  t.strictSame(counts, [1, 0, 1, 0, 1])
+})
+
 test('OutboundSockets: a new connection counts as pending work until its greeting, for 3 s', async (t) => {
   restoreProperties(t, Socket.prototype)
   const sockets = new OutboundSockets()

@@ -15,18 +15,26 @@ import type { Handles } from './handles.js'
  */
 const recentWriteMs = 3_000
 
+/** The Redis commands with which a queue worker waits for its next job. */
+const blockingPopPattern = /^\*\d+\r\n\$\d+\r\nb(?:[lr]pop|rpoplpush|lmove|zpopmin|zpopmax)\r\n/i
+/** Longer writes are no such command, and are not kept. */
+const maxCommandLength = 512
+
 interface OutboundSocketState {
   /** Set for a Unix socket. */
   readonly path: string | undefined
   /** `bytesRead` at the last write, and the time of that write. */
   bytesReadAtLastWrite: number | undefined
   lastWriteAt: number
+  /** The text of that write, if it is short. */
+  lastCommand: string
   connectedAt: number
 }
 
 export class OutboundSockets {
   readonly #sockets = new Map<Socket, OutboundSocketState>()
   readonly #subscriptionSockets = new WeakSet<Socket>()
+  #startupSockets = new WeakSet<Socket>()
 
   /** Wraps `connect()`. Call it before the app runs: database pools connect at startup. */
   constructor() {
@@ -50,8 +58,18 @@ export class OutboundSockets {
     }
   }
 
+  /** A blocking pop on a later connection may be a request's wait for its result. */
+  onFirstClient(): void {
+    this.#startupSockets = new WeakSet(this.#sockets.keys())
+  }
+
   get allSockets(): Socket[] {
     return [...this.#sockets.keys()]
+  }
+
+  /** A worker sends its first blocking pop only after the startup, and then one after another. */
+  get socketsAwaitingJobs(): Socket[] {
+    return this.allSockets.filter((socket) => this.#isAwaitingJob(socket))
   }
 
   /** The sockets that have received nothing since the app's last write, if that still counts. */
@@ -60,6 +78,7 @@ export class OutboundSockets {
     return [...this.#sockets]
       .filter(([socket]) => referenced.has(socket))
       .filter(([socket]) => includesBackground || !this.#subscriptionSockets.has(socket))
+      .filter(([socket]) => includesBackground || !this.#isAwaitingJob(socket))
       .filter(([socket, outbound]) =>
         isAwaitingResponse(socket, outbound)
           ? outbound.path !== undefined || outbound.lastWriteAt > since
@@ -73,10 +92,21 @@ export class OutboundSockets {
     return this.#sockets.get(socket)?.path
   }
 
+  #isAwaitingJob(socket: Socket): boolean {
+    if (!this.#startupSockets.has(socket)) return false
+    return blockingPopPattern.test(this.#sockets.get(socket)?.lastCommand ?? '')
+  }
+
   #trackSocket(socket: Socket, path: string | undefined): void {
     if (this.#sockets.has(socket)) return
     const connectedAt = Number.NEGATIVE_INFINITY
-    const outbound = { path, bytesReadAtLastWrite: undefined, lastWriteAt: 0, connectedAt }
+    const outbound = {
+      path,
+      bytesReadAtLastWrite: undefined,
+      lastWriteAt: 0,
+      lastCommand: '',
+      connectedAt,
+    }
     this.#sockets.set(socket, outbound)
     socket.once('connect', () => {
       outbound.connectedAt = performance.now()
@@ -87,18 +117,20 @@ export class OutboundSockets {
       // A socket that connects again is already wrapped. A library's own method is left alone.
       if (typeof write !== 'function' || Object.hasOwn(socket, name)) continue
       const value = (...args: unknown[]) => {
-        this.#recordWrite(socket)
+        this.#recordWrite(socket, args[0])
         return Reflect.apply(write, socket, args)
       }
       Object.defineProperty(socket, name, { value, writable: true, configurable: true })
     }
   }
 
-  #recordWrite(socket: Socket): void {
+  #recordWrite(socket: Socket, chunk: unknown): void {
     const outbound = this.#sockets.get(socket)
     if (outbound === undefined) return
     outbound.bytesReadAtLastWrite = socket.bytesRead
     outbound.lastWriteAt = performance.now()
+    outbound.lastCommand =
+      typeof chunk === 'string' && chunk.length <= maxCommandLength ? chunk : ''
   }
 }
 

@@ -22,11 +22,11 @@ const maxCountedTimers = 1_000
 const clockErrorMs = 2
 
 /**
- * Socket.IO keeps a timer for each client: to send a ping, or to drop a client that does not
- * respond. They would hold a drain open for those clients, so they are known by their code.
+ * Timers that only look after an idle connection: Socket.IO's pings and timeouts, and the idle
+ * timeout of pg's pool. Clients cause them, so only their code tells them from a delayed mail.
  */
-const socketIoTimerPattern =
-  /\.sendPacket\(["']ping["']\)|\.onClose\(["']ping timeout["']\)|clearTimeout\(closeTimeoutTimer\)|no namespace joined yet/
+const connectionTimerPattern =
+  /\.sendPacket\(["']ping["']\)|\.onClose\(["']ping timeout["']\)|clearTimeout\(closeTimeoutTimer\)|no namespace joined yet|remove idle client/
 
 /** How each kind of timer is reported. Only those that are due in time are waited for. */
 const timerKinds = {
@@ -121,7 +121,7 @@ export class PendingTimers {
         return isAwaited ? 'dueInterval' : 'interval'
       }
       const signature = signatureOf(timer)
-      if (socketIoTimerPattern.test(signature)) return undefined
+      if (connectionTimerPattern.test(signature)) return undefined
       if (!includesBackground && this.#listenerTimers.has(timer)) return undefined
       if (!includesBackground && this.#startupSignatures.has(signature))
         return classifyStartupTimer(startedAt - clockErrorMs, dueAt, scope, history)

@@ -82,6 +82,7 @@ export class PendingWork implements AppWork {
    * have fired.
    */
   onFirstClient(): void {
+    this.#sockets.onFirstClient()
     this.#timers.markAsBackgroundWork()
     this.#children.markAsBackgroundWork()
     this.#workers.markAsBackgroundWork()
@@ -178,14 +179,16 @@ export class PendingWork implements AppWork {
       connectionsOf(allSockets.filter((socket) => !referenced.has(socket))).map(connectionKey),
     )
     const written = this.#sockets.socketsAwaitingResponse(includesBackground, referenced)
+    const backgroundKeys = new Set([
+      ...this.#subscriptionConnections,
+      ...connectionsOf(this.#sockets.socketsAwaitingJobs).map(connectionKey),
+    ])
     const byTraffic = [
       ...findConnectionsAwaitingResponse(since).filter(
         (each) => !unreferencedKeys.has(connectionKey(each)),
       ),
       ...connectionsOf(written),
-    ].filter(
-      (each) => includesBackground || !this.#subscriptionConnections.has(connectionKey(each)),
-    )
+    ].filter((each) => includesBackground || !backgroundKeys.has(connectionKey(each)))
     // HTTP requests count even on unref'd sockets, because libraries such as fetch() unref them.
     const requested = this.#requests.socketsAwaitingResponse(allSockets, includesBackground)
     // Ignore the inspector connection, which the parent opens to a blocked kid.
