@@ -4,8 +4,7 @@ import { blocksClientsInDrain, extendDrainDeadline } from '../../protocol/drain-
 import type { KidStartupInfo } from '../runtime/loop/startup-info.js'
 import { computeDrainDeadlines, type DrainDeadlines } from './drain-deadlines.js'
 
-/** Clients that cannot reconnect before the exit gain nothing from being closed more slowly. */
-const blockingCloseSpreadMs = 1_000
+const shortCloseSpreadMs = 1_000
 
 export class DrainClock {
   /** Whether the whole server is stopping. */
@@ -46,10 +45,15 @@ export class DrainClock {
     return !this.isStopping && blocksClientsInDrain(this.#settings)
   }
 
-  /** The time over which long-lived connections are closed. */
+  /** The time over which streams are closed. Clients that cannot reconnect yet gain nothing by it. */
   get closeSpreadMs(): number {
     const halfOfTimeLeftMs = (this.killDeadline - performance.now()) / 2
-    return Math.min(halfOfTimeLeftMs, this.isBlockingClients ? blockingCloseSpreadMs : Infinity)
+    return Math.min(halfOfTimeLeftMs, this.isBlockingClients ? shortCloseSpreadMs : Infinity)
+  }
+
+  /** The same for raw connections, which may have used most of Docker's 10 s to become quiet. */
+  get rawCloseSpreadMs(): number {
+    return Math.min(this.closeSpreadMs, this.isExitUrgent ? shortCloseSpreadMs : Infinity)
   }
 
   /** The limits of the steps. They move, so read them at each poll. */

@@ -436,7 +436,7 @@ export class DrainSequence {
     this.#work = work
     if (isClosingRaw) {
       const quiet = work.some(isAwaitedWork) ? [] : this.#connections.quiet
-      this.#quietCloser.closeDueConnections(quiet, this.#clock.closeSpreadMs)
+      this.#quietCloser.closeDueConnections(quiet, this.#clock.rawCloseSpreadMs)
     }
     this.#onPoll()
     return work
