@@ -151,7 +151,7 @@ test('schedule: no warning if TZ in env is a name of the local time zone', async
     const user = new UserSession(t, { 'job.cjs': '', [file]: job(onLeapDays, { env: { TZ } }) })
     const server = user.start('', { TZ: localZone })
     await server.logged(/^next run at /)
-    t.strictSame(server.lines(/^the schedule follows the local time/), [], TZ)
+    t.strictSame(server.lines(/^the schedule follows the local time/), [])
     await server.stop(t)
   }
 })
