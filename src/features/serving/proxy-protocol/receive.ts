@@ -54,7 +54,7 @@ export function receiveProxyHeader(
       if (buffered.length > parsed.headerLength)
         socket.unshift(buffered.subarray(parsed.headerLength))
       applyProxiedAddresses(socket, parsed.addresses)
-      applyToHandle(socket, parsed.addresses)
+      shareAddressesWithTlsSockets()
       excludeFromBytesRead(socket, parsed.headerLength)
       settle('ok')
     }
@@ -90,21 +90,32 @@ export function applyProxiedAddresses(
   }
 }
 
+/** Undocumented in Node.js: `_parent` is the socket that a `TLSSocket` wraps. */
+type WrappingSocket = Socket & { readonly _parent?: WrappingSocket | null }
+
+const addressMethods = { remote: '_getpeername', local: '_getsockname' } as const
+let areAddressMethodsPatched = false
+
 /**
- * A `TLSSocket` that wraps the socket takes over its handle, and reads the addresses from there.
- * Like the methods that they shadow, these fill in their argument and return an errno.
+ * A `TLSSocket` that the app creates would ask the kernel, and get the proxy's address. The getters
+ * of `net.Socket` are not configurable, so this patches the methods that they call.
  */
-function applyToHandle(socket: Socket & { _handle?: object }, addresses: ProxiedAddresses): void {
-  if (addresses.kind === 'unknown' || !socket._handle) return
-  const { family, source, destination } = addresses
-  const reportEndpoint = (endpoint: typeof source) => (result: object) => {
-    Object.assign(result, { address: endpoint?.address, family, port: endpoint?.port })
-    return 0
+function shareAddressesWithTlsSockets(): void {
+  if (areAddressMethodsPatched) return
+  areAddressMethodsPatched = true
+  for (const side of ['remote', 'local'] as const) {
+    const original = Reflect.get(Socket.prototype, addressMethods[side]) as () => object
+    Reflect.set(Socket.prototype, addressMethods[side], function (this: WrappingSocket): object {
+      let wrapped = this._parent
+      while (wrapped && !Object.hasOwn(wrapped, `${side}Address`)) wrapped = wrapped._parent
+      if (!wrapped) return original.call(this)
+      return {
+        address: wrapped[`${side}Address`],
+        family: wrapped[`${side}Family`],
+        port: wrapped[`${side}Port`],
+      }
+    })
   }
-  Object.assign(socket._handle, {
-    getpeername: reportEndpoint(source),
-    getsockname: reportEndpoint(destination),
-  })
 }
 
 /**
