@@ -86,6 +86,18 @@ withServer(
   },
 )
 
+withServer(
+  'stop: does not wait for the app to end an event stream whose client has left',
+  app('none'),
+  async (t, served) => {
+    const client = served.client({ send: 'GET /events HTTP/1.1\r\nHost: localhost\r\n\r\n' })
+    await client.answered
+    await client.drop()
+    await stop(served)
+    await served.assertCounters(t, { done: 1, lost: 0 })
+  },
+)
+
 /** Serves a row of the drain contract. */
 const contractRow = (ROW: string, LISTENER = '') => ({
   app: fixture('drain/app.js'),
@@ -153,7 +165,7 @@ withServer(
   'single reload: the log names what holds the old kid, and advises no longer timeout',
   {
     ...rawHandler,
-    single: true,
+    single: 'on',
     leaveTimeout: '9s',
     logs: [/"finish requests" is over; pending: an open connection$/],
   },

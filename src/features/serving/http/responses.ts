@@ -91,7 +91,8 @@ export class ConnectionResponses implements ConnectionActivity {
       return
     }
     this.#abandonedRequests = this.#unfinishedResponses.map(
-      (response) => new AbandonedRequest(response, isNotified || response.destroyed),
+      (response) =>
+        new AbandonedRequest(response, isNotified || response.destroyed || isEndless(response)),
     )
   }
 
@@ -118,6 +119,12 @@ export class ConnectionResponses implements ConnectionActivity {
     const oldest = this.oldestOpenResponse
     return oldest === undefined ? [] : [oldest, ...(this.#laterOpenResponses ?? [])]
   }
+}
+
+/** An app has no reason to ever end such a response, so that is not worth waiting for. */
+function isEndless(response: Response): boolean {
+  const kind = responseKindOf(response)
+  return kind === 'events' || kind === 'subscription'
 }
 
 /** `getHeader()` does not return what was passed to `writeHead()`, so this reads `_header`. */
