@@ -17,7 +17,7 @@ interface OptionalHandoverFields {
 
 /**
  * Fills in what the old parent did not write. `firstFd` is the first inherited descriptor.
- * Before the first release, the handover was only the list of listeners, and had no store socket.
+ * The first release, cd861ca, writes only the list of listeners, and passes no store socket.
  */
 export function normalizeHandover(
   written: Partial<OptionalHandoverFields> | Listener[],

@@ -7,7 +7,13 @@ import { execFileSync } from 'node:child_process'
 import { test } from 'tap'
 import { selectCases } from '../../src/tools/conform/run.js'
 import { useRealTimeScale } from '../harness/time-scale.js'
-import { buildRelease, currentCheckout, releases, skipWithoutHistory } from './releases.js'
+import {
+  buildRelease,
+  currentCheckout,
+  firstRelease,
+  releases,
+  skipWithoutHistory,
+} from './releases.js'
 import { listPublicSurface } from './surface/all.js'
 import { declarationsOfBuild } from './surface/declarations.js'
 import { listLogLines, listStrings } from './surface/log-lines.js'
@@ -43,6 +49,22 @@ const intentionalRemovals: Readonly<Record<string, readonly string[]>> = {
 }
 const removedNames = new Set(Object.values(intentionalRemovals).flat())
 
+/** What ed51a5a had already changed since the first release, by reason. */
+const changesAfterFirstRelease: Readonly<Record<string, RegExp>> = {
+  'these moved into options.serves, and their copies are neither enumerable nor typed':
+    /^((option|default) of [\w ]+: |preforkd: Options\.)(handler|program|kid|server|protocol) /,
+  'these lines include options.serves now': /^option of \w+: (kids|on[A-Z]\w+) /,
+  'the default was 127.0.0.1:8000 alone': /^default of \w+: listen /,
+  'only the CLI called these, for an upgrade': /\.(bequest|handOver) is missing$/,
+  'a kid that is gone is not in the status': /\.state = "gone" is missing$/,
+  'a Socket is a Duplex': /: Upgrade\(socket\) was Duplex, and is Socket$/,
+}
+
+function hasChangedAfterFirstRelease(commit: string, line: string): boolean {
+  const patterns = Object.values(changesAfterFirstRelease)
+  return commit === firstRelease && patterns.some((pattern) => pattern.test(line))
+}
+
 test('compatibility: the public surface of every release still exists, except for intentional removals', {
   skip: skipWithoutHistory,
 }, async (t) => {
@@ -50,10 +72,13 @@ test('compatibility: the public surface of every release still exists, except fo
   for (const commit of releases) {
     const folder = buildRelease(commit)
     const lines = [...(await listPublicSurface(t, folder)), ...listLogLines(folder)]
-    t.ok(lines.length > 1_500, `${commit} offers ${lines.length} things`)
+    t.ok(
+      lines.length > (commit === firstRelease ? 600 : 1_500),
+      `${commit} offers ${lines.length} things`,
+    )
     surfaces.set(
       commit,
-      lines.filter((line) => !removedNames.has(line)),
+      lines.filter((line) => !removedNames.has(line) && !hasChangedAfterFirstRelease(commit, line)),
     )
   }
   // Compare with all strings, because a message may be built in one place and logged in another.
@@ -86,7 +111,9 @@ test('compatibility: the types of every release still exist, except for intentio
   for (const commit of releases) {
     const changes = findTypeChanges(declarationsOfBuild(t, buildRelease(commit)), currentTypes)
     t.same(
-      changes.filter((change) => !isIntentional(change)),
+      changes.filter(
+        (change) => !isIntentional(change) && !hasChangedAfterFirstRelease(commit, change),
+      ),
       [],
       `the types of ${commit}`,
     )
@@ -100,7 +127,7 @@ test('compatibility: conform --only accepts every title of every release', {
     const args = ['grep', '-hE', "^ +title: '", commit, '--', 'src/*conform*']
     const source = execFileSync('git', args, { cwd: currentCheckout, encoding: 'utf8' })
     const titles = [...source.matchAll(/'(.+)'/g)].map(([, title = '']) => title)
-    t.ok(titles.length > 30, `${commit} has ${titles.length} titles`)
+    t.ok(titles.length > 25, `${commit} has ${titles.length} titles`)
     t.same(
       titles.filter((title) => selectCases(title).length === 0),
       [],

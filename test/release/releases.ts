@@ -9,6 +9,7 @@ import {
   renameSync,
   rmSync,
   symlinkSync,
+  writeFileSync,
 } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
@@ -17,7 +18,25 @@ import { fileURLToPath } from 'node:url'
 export const currentCheckout = fileURLToPath(new URL('../..', import.meta.url))
 
 /** The released commits, oldest first. */
-export const releases = ['ed51a5a', '7660b66', '22686495', 'd96444e4', '5ebef7ef'] as const
+export const releases = [
+  'cd861ca',
+  'ed51a5a',
+  '7660b66',
+  '22686495',
+  'd96444e4',
+  '5ebef7ef',
+  '9df8080e',
+] as const
+
+/** It has no admin interface, no messages, and only the entry points for HTTP and SCGI. */
+export const firstRelease = releases[0]
+
+/** Stand-ins for two packages that only the first release loads. Tests read its log as JSON. */
+const retiredPackages = {
+  'node-gyp-build': `module.exports = (folder) => require(module.exports.path(folder))
+    module.exports.path = (folder) => folder + '/build/Release/preforkd.node'`,
+  'pino-pretty': '',
+}
 
 /** The paths that make up an installed and built package. page.html has moved between releases. */
 const packagePaths = [
@@ -50,14 +69,20 @@ export function buildRelease(commit: (typeof releases)[number]): string {
     })
     execFileSync('tar', ['-x', '-C', staging], { input })
     symlinkSync(join(currentCheckout, 'node_modules'), join(staging, 'node_modules'))
-    // The build of ed51a5a ends with tsc, which would fail on the types of a package that we no
-    // longer have.
-    const noCheckArgs = commit === 'ed51a5a' ? ['--', '--noCheck'] : []
-    execFileSync('npm', ['run', 'build', ...noCheckArgs], {
-      cwd: staging,
-      stdio: 'pipe',
-      encoding: 'utf8',
-    })
+    const runNpm = (...args: string[]) =>
+      execFileSync('npm', args, { cwd: staging, stdio: 'pipe', encoding: 'utf8' })
+    if (commit === firstRelease) {
+      runNpm('exec', '--call', 'cd src/native && node-gyp configure')
+      // In dist, so that `install` copies them.
+      mkdirSync(join(staging, 'dist/node_modules'), { recursive: true })
+      for (const [name, source] of Object.entries(retiredPackages)) {
+        mkdirSync(join(staging, 'dist/node_modules', name))
+        writeFileSync(join(staging, 'dist/node_modules', name, 'index.js'), source)
+      }
+    }
+    // These builds end with tsc, which would fail on the types of a package that we no longer have.
+    const isUnchecked = commit === firstRelease || commit === 'ed51a5a'
+    runNpm('run', 'build', ...(isUnchecked ? ['--', '--noCheck'] : []))
     if (!existsSync(folder)) renameSync(staging, folder)
     return folder
   } finally {

@@ -19,6 +19,7 @@ import {
   buildRelease,
   cliPathOf,
   currentCheckout,
+  firstRelease,
   install,
   releases,
   skipWithoutHistory,
@@ -26,6 +27,8 @@ import {
 
 /** How many times a server is upgraded and downgraded. Use `ROUNDS=5` for measurements. */
 const rounds = Number(process.env.ROUNDS ?? 1)
+
+const laterReleases = releases.filter((commit) => commit !== firstRelease)
 
 /** A directory whose `current` symlink points to one of several releases. */
 class ReleaseDirectory extends DeployDirectory {
@@ -52,7 +55,31 @@ const storeHandler = `export default async (socket, { store }) => {
   socket.end('first ' + (await store.get('first')))
 }\n`
 
-for (const commit of releases) {
+// The first release cannot read today's handover, so there is no way back to it.
+test(`upgrade: from ${firstRelease} to this release, without a failed client`, {
+  skip: skipWithoutHistory,
+}, async (t) => {
+  const deploy = new ReleaseDirectory(t, {
+    old: buildRelease(firstRelease),
+    today: currentCheckout,
+  })
+  deploy.use('old')
+  const pidFile = deploy.path('pid')
+  const args = ['--handler', deploy.handler, '--kids', '2', '--pid-file', pidFile]
+  const server = new ServerUnderLoad(t, args, undefined, { program: deploy.program })
+  await server.waitForLog(/^ready: /)
+  const oldParent = server.parent
+  server.clients.begin(8)
+  await server.clients.waitForMore(50)
+  deploy.use('today')
+  server.signal('SIGUSR2')
+  t.match(await server.waitForLog(/^(ready: |upgrade failed)/, 2), /^ready: /)
+  await waitUntil(() => !isAlive(oldParent), 'the old parent to end')
+  await server.clients.waitForMore(50)
+  await server.end(t, [pidFile, `${pidFile}.old`])
+})
+
+for (const commit of laterReleases) {
   test(`upgrade: from ${commit} to this release and back, without a failed client`, {
     skip: skipWithoutHistory,
   }, async (t) => {
@@ -129,7 +156,7 @@ const apps: Record<string, [text: string, flags: string[], ask: (run: CliRun) =>
     ],
   }
 
-for (const commit of releases) {
+for (const commit of laterReleases) {
   for (const [name, [text, flags, ask]] of Object.entries(apps)) {
     const title = `mixed releases (${name}): the app, the server and ctl may each be ${commit} or this release`
     test(title, { skip: skipWithoutHistory }, async (t) => {

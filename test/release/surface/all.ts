@@ -17,13 +17,14 @@ export async function listPublicSurface(
 ): Promise<string[]> {
   const help = await listHelp(folder)
   const flags = optionFlags(help)
+  const hasAdmin = flags.some(({ name }) => name === 'control')
   return [
     ...(await listExports(folder)),
     ...(await listOptions(folder, flags)),
     // Ignore a flag's values here, because new ones may be added.
     ...help.map((line) => line.replace(/ [<[].*/, ' VALUE')),
     ...(await listCliValues(folder, await serversCoveringAllOptions(folder, flags))),
-    ...(await listExitCodes(folder)),
-    ...(await listRuntimeSurface(t, folder, expected)),
+    ...(await listExitCodes(folder)).filter((line) => hasAdmin || !line.includes(' ctl ')),
+    ...(hasAdmin ? await listRuntimeSurface(t, folder, expected) : []),
   ]
 }

@@ -24,7 +24,9 @@ const isLogger = /\blog(ger)?(\.\w+|\[.*\])$/
  * built far from where they are logged.
  */
 function documentedLogLines(folder: string): string[] {
-  const page = readFileSync(join(folder, 'docs/troubleshooting.md'), 'utf8')
+  const path = join(folder, 'docs/troubleshooting.md')
+  if (!existsSync(path)) return []
+  const page = readFileSync(path, 'utf8')
   // Other tables have the names of fields, such as `kid`, with which many other texts begin.
   const section =
     page.split(/^## /m).find((each) => /^(Log lines|What a log line means)\n/.test(each)) ?? ''

@@ -46,6 +46,13 @@ const specialServers: Readonly<Record<string, OptionInput>> = {
   scheduled: { ...serverKinds.app, listen: 'off', schedule: '0 3 * * *' },
 }
 
+/** The first release has neither TLS nor an access log. */
+function specialServersFor(flags: readonly Flag[]): Readonly<Record<string, OptionInput>> {
+  if (flags.some(({ name }) => name === 'tlsCert')) return specialServers
+  const muchMore = { ...serverKinds.http, proxyProtocol: 'required', overload: 'abrupt' }
+  return { ...specialServers, 'much more': muchMore }
+}
+
 /**
  * A sample value for each placeholder in `--help`, and for options that need a specific one. No
  * default equals these numbers.
@@ -106,13 +113,14 @@ export async function listOptions(folder: string, flags: readonly Flag[]): Promi
     ...Object.entries(codeOnlySamples),
   ]
   const refusedOptions = givenOptions.filter(
-    ([name, value]) => !tryAll(name, value, serverKinds) && !tryAll(name, value, specialServers),
+    ([name, value]) =>
+      !tryAll(name, value, serverKinds) && !tryAll(name, value, specialServersFor(flags)),
   )
   if (refusedOptions.length > 0)
     throw new Error(`no server takes these options: ${formatValue(refusedOptions)}`)
   const names = new Set(givenOptions.map(([name]) => name))
   for (const [kind, given] of Object.entries(serverKinds)) {
-    for (const [name, value] of Object.entries(resolveOptions(given) as Options)) {
+    for (const [name, value] of Object.entries(resolveOptions(given) ?? {})) {
       // These depend on the machine.
       if (name === 'startKids' || name === 'maxKids') continue
       if (names.has(name)) optionLines.add(`default of ${kind}: ${name} ${formatValue(value)}`)
@@ -127,7 +135,7 @@ export async function serversCoveringAllOptions(
   flags: readonly Flag[],
 ): Promise<OptionInput[]> {
   const resolveOptions = await loadOptionResolver(folder)
-  const servers: OptionInput[] = Object.values({ ...serverKinds, ...specialServers })
+  const servers: OptionInput[] = Object.values({ ...serverKinds, ...specialServersFor(flags) })
   const changed = new Set<number>()
   for (const { name, takes } of flags) {
     const [value] = sampleValues(name, takes)
