@@ -4,6 +4,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { freePorts } from '../harness/addresses.js'
+import { nginxConfig } from '../process/peers.js'
 import type { App } from './candidates.js'
 import { startProgram, stopProgram } from './servers.js'
 
@@ -15,7 +16,10 @@ export async function putBehindNginx(app: App, workers: number): Promise<App> {
   const port = await freePorts()
   const folder = mkdtempSync(join(tmpdir(), 'preforkd-proxy-'))
   const file = join(folder, 'nginx.conf')
-  writeFileSync(file, nginxConfig(folder, port, app.ports, workers))
+  writeFileSync(
+    file,
+    nginxConfig(folder, proxyConfig(port, app.ports), { workers, connections: 4_096 }),
+  )
   const nginx = startProgram(['nginx', '-c', file, '-p', folder])
   const stop = async () => {
     await stopProgram(nginx).finally(app.stop)
@@ -30,23 +34,10 @@ export async function putBehindNginx(app: App, workers: number): Promise<App> {
   }
 }
 
-function nginxConfig(
-  folder: string,
-  port: number,
-  upstreamPorts: readonly number[],
-  workers: number,
-): string {
-  const tempPaths = ['client_body', 'proxy', 'fastcgi', 'uwsgi', 'scgi']
+function proxyConfig(port: number, upstreamPorts: readonly number[]): string {
   // reuseport spreads the clients over the workers. keepalive_timeout is shorter than that of
   // Node.js, so that no request meets a connection that the app is closing.
-  return `daemon off;
-worker_processes ${workers};
-pid ${folder}/pid;
-error_log ${folder}/error.log error;
-events { worker_connections 4096; }
-http {
-  access_log off;
-  ${tempPaths.map((name) => `${name}_temp_path ${folder}/${name};`).join('\n  ')}
+  return `
   upstream app {
     least_conn;
     ${upstreamPorts.map((each) => `server 127.0.0.1:${each};`).join(' ')}
@@ -61,7 +52,5 @@ http {
       proxy_set_header Connection "";
       proxy_set_header Host $host;
     }
-  }
-}
-`
+  }`
 }

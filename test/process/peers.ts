@@ -28,15 +28,19 @@ export function skipIfMissing(...names: string[]): string | false {
 
 /**
  * A configuration for a foreground nginx that writes only to `directory`. `http` is the body of its
- * http block.
+ * http block. Without `workers`, it is a single process.
  */
-export function nginxConfig(directory: string, http: string): string {
+export function nginxConfig(
+  directory: string,
+  http: string,
+  { workers = 0, connections = 512 } = {},
+): string {
   const tempPathKinds = ['client_body', 'proxy', 'fastcgi', 'uwsgi', 'scgi']
   return `daemon off;
-    master_process off;
+    ${workers === 0 ? 'master_process off' : `worker_processes ${workers}`};
     pid ${directory}/pid;
     error_log stderr;
-    events {}
+    events { worker_connections ${connections}; }
     http {
       access_log off;
       ${tempPathKinds.map((name) => `${name}_temp_path ${directory}/${name};`).join('\n')}

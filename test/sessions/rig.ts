@@ -8,6 +8,7 @@ import { freePort } from '../harness/addresses.js'
 import { isAlive, waitUntil } from '../harness/processes.js'
 import { cliPath, TestProcess } from '../harness/test-process.js'
 import { unexpectedWarnings } from '../harness/unexpected-warnings.js'
+import { nginxConfig } from '../process/peers.js'
 
 export const kidCount = 4
 /** For any single wait. A thousand clients and their server share the CPUs. */
@@ -78,31 +79,22 @@ async function reload(server: TestProcess): Promise<number> {
 
 /** nginx with keep-alive to its upstream, and no affinity. */
 export function startNginx(folder: string, port: number, upstreamPort: number): TestProcess {
-  const tempPaths = ['client_body', 'proxy', 'fastcgi', 'uwsgi', 'scgi']
-  const configuration = `
-    daemon off;
-    master_process off;
-    pid ${folder}/pid;
-    events { worker_connections 16384; }
-    http {
-      access_log off;
-      ${tempPaths.map((name) => `${name}_temp_path ${folder};`).join(' ')}
-      map $http_upgrade $upstream_connection { default upgrade; '' ''; }
-      upstream app { server 127.0.0.1:${upstreamPort}; keepalive 64; }
-      server {
-        listen 127.0.0.1:${port} backlog=4096;
-        location / {
-          proxy_pass http://app;
-          proxy_http_version 1.1;
-          proxy_buffering off;
-          proxy_set_header Host $http_host;
-          proxy_set_header Upgrade $http_upgrade;
-          proxy_set_header Connection $upstream_connection;
-        }
+  const http = `
+    map $http_upgrade $upstream_connection { default upgrade; '' ''; }
+    upstream app { server 127.0.0.1:${upstreamPort}; keepalive 64; }
+    server {
+      listen 127.0.0.1:${port} backlog=4096;
+      location / {
+        proxy_pass http://app;
+        proxy_http_version 1.1;
+        proxy_buffering off;
+        proxy_set_header Host $http_host;
+        proxy_set_header Upgrade $http_upgrade;
+        proxy_set_header Connection $upstream_connection;
       }
     }`
   const file = join(folder, 'nginx.conf')
-  writeFileSync(file, configuration)
+  writeFileSync(file, nginxConfig(folder, http, { connections: 16_384 }))
   const env = { PATH: `${process.env.PATH}:/usr/sbin` }
   return new TestProcess(['nginx', '-e', 'stderr', '-p', folder, '-c', file], { env })
 }
