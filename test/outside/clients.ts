@@ -3,7 +3,8 @@
  * in a ledger.
  */
 
-import { Connection, type Endpoint, type HttpResult, now } from '../clients/http.js'
+import { startArrivals } from '../clients/arrivals.js'
+import { Connection, type Endpoint, type HttpResult } from '../clients/http.js'
 import { type Entry, Ledger } from '../clients/ledger.js'
 import { letTimePass, waitUntil } from '../harness/processes.js'
 
@@ -37,8 +38,6 @@ export interface RequestInfo {
   isKept?: boolean
 }
 
-/** How often to check for requests that are due. */
-const pollIntervalMs = 1
 /** Longer than the balancers' timeouts, so that their error responses show what failed. */
 const requestTimeoutMs = 60_000
 /** The maximum number of idle connections per address. */
@@ -50,21 +49,17 @@ export class LoadClients {
   targets: readonly Endpoint[]
   readonly #plan: LoadPlan
   readonly #idleConnections = new Map<Endpoint, Connection[]>()
-  readonly #timer: NodeJS.Timeout
+  readonly #stopArrivals: () => void
 
   constructor(plan: LoadPlan) {
     this.#plan = plan
     this.targets = plan.to
     const { rate, seconds, slow = 0 } = plan
-    const end = now() + seconds * 1_000
     // Poisson arrivals, so that requests are not synchronized.
-    const nextArrival = (time: number) => time + (-Math.log(1 - Math.random()) / rate) * 1_000
-    let nextArrivalAt = nextArrival(now())
-    this.#timer = setInterval(() => {
-      if (now() > end) clearInterval(this.#timer)
-      for (; nextArrivalAt < Math.min(now(), end); nextArrivalAt = nextArrival(nextArrivalAt))
-        this.send(Math.random() < slow ? '/slow' : '/fast')
-    }, pollIntervalMs)
+    const nextGapMs = () => (-Math.log(1 - Math.random()) / rate) * 1_000
+    this.#stopArrivals = startArrivals({ nextGapMs, durationMs: seconds * 1_000 }, () =>
+      this.send(Math.random() < slow ? '/slow' : '/fast'),
+    )
   }
 
   /** Sends one extra request. */
@@ -136,7 +131,7 @@ export class LoadClients {
 
   /** Stops sending, and waits for the outstanding responses. */
   async end(): Promise<void> {
-    clearInterval(this.#timer)
+    this.#stopArrivals()
     const isOpen = () => this.ledger.entries.some(({ outcome }) => outcome === undefined)
     await waitUntil(() => !isOpen(), 'the last answers', 2 * requestTimeoutMs)
     for (const connection of [...this.#idleConnections.values()].flat())

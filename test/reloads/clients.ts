@@ -1,11 +1,12 @@
 /** Clients that send requests at their own pace, whether or not earlier ones were answered. */
 
 import { Agent, get } from 'node:http'
+import { startArrivals } from '../clients/arrivals.js'
 
 export class Clients {
   readonly #port: number
   readonly #agent = new Agent({ keepAlive: true })
-  readonly #timers = new Set<NodeJS.Timeout>()
+  readonly #stopFunctions: (() => void)[] = []
   readonly #open = new Set<Promise<boolean>>()
   #isStopped = false
   /** Requests that got no complete response with status 200. */
@@ -43,19 +44,9 @@ export class Clients {
 
   /** Calls `send` `rate` times per second. Each gap varies by up to half. */
   repeat(rate: number, send: () => unknown): void {
-    let dueAt = performance.now()
-    const tick = () => {
-      const now = performance.now()
-      // On a busy machine, catching up on a long delay would cause the next one.
-      dueAt = Math.max(dueAt, now - 100)
-      for (; dueAt <= now; dueAt += ((0.5 + Math.random()) * 1_000) / rate) send()
-      const timer = setTimeout(() => {
-        this.#timers.delete(timer)
-        tick()
-      }, dueAt - performance.now())
-      this.#timers.add(timer)
-    }
-    tick()
+    const nextGapMs = () => ((0.5 + Math.random()) * 1_000) / rate
+    // On a busy machine, catching up on a long delay would cause the next one.
+    this.#stopFunctions.push(startArrivals({ nextGapMs, firstDelayMs: 0, maxCatchUpMs: 100 }, send))
   }
 
   /** Starts a client that sends its next request when the last one has ended. */
@@ -66,7 +57,7 @@ export class Clients {
   /** Stops sending. Requests that stay open for `graceMs` count as failed. */
   async stop(graceMs = 0): Promise<void> {
     this.#isStopped = true
-    for (const timer of this.#timers) clearTimeout(timer)
+    for (const stopArrivals of this.#stopFunctions) stopArrivals()
     const deadline = setTimeout(() => this.#agent.destroy(), graceMs)
     await Promise.all(this.#open)
     clearTimeout(deadline)
