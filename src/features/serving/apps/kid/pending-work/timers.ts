@@ -22,11 +22,12 @@ const maxCountedTimers = 1_000
 const clockErrorMs = 2
 
 /**
- * Timers that only look after an idle connection: Socket.IO's pings and timeouts, and the idle
- * timeout of pg's pool. Clients cause them, so only their code tells them from a delayed mail.
+ * Timers that only look after an idle connection: Socket.IO's pings and timeouts, the idle timeout
+ * of pg's pool, and the MongoDB driver's ping. They start after the first client, so only their code
+ * tells them from a delayed mail.
  */
 const connectionTimerPattern =
-  /\.sendPacket\(["']ping["']\)|\.onClose\(["']ping timeout["']\)|clearTimeout\(closeTimeoutTimer\)|no namespace joined yet|remove idle client/
+  /\.sendPacket\(["']ping["']\)|\.onClose\(["']ping timeout["']\)|clearTimeout\(closeTimeoutTimer\)|no namespace joined yet|remove idle client|this\.measureRoundTripTime\(\)/
 
 /** How each kind of timer is reported. Only those that are due in time are waited for. */
 const timerKinds = {
