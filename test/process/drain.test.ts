@@ -129,7 +129,7 @@ withServer(
 )
 
 withServer(
-  "stop: a listener's timer that would force the exit keeps no quiet connection open",
+  "stop: neither a cron job nor a listener's forced exit keeps a quiet connection open",
   contractRow('idle connection', 'forced'),
   async (t, served) => {
     await holdConnection(served)
@@ -145,6 +145,16 @@ withServer(
     await holdConnection(served)
     await stop(served)
     t.match(served.seen('gone'), [{ code: 0 }])
+  },
+)
+
+withServer(
+  'stop: an interval still flushes its batch if the only listener is that of signal-exit',
+  contractRow('batch', 'signal-exit'),
+  async (t, served) => {
+    await fetchBody(served)
+    await stop(served)
+    t.ok(await served.logged(/^done/))
   },
 )
 

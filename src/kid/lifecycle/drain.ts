@@ -435,7 +435,9 @@ export class DrainSequence {
     })
     this.#work = work
     if (isClosingRaw) {
-      const quiet = work.some(isAwaitedWork) ? [] : this.#connections.quiet
+      // A listener's `server.close()` must not wait for what may be the next run of a cron job.
+      const awaited = this.#isAppHandlingShutdown ? work.filter(isRequestWork) : work
+      const quiet = awaited.some(isAwaitedWork) ? [] : this.#connections.quiet
       this.#quietCloser.closeDueConnections(quiet, this.#clock.rawCloseSpreadMs)
     }
     this.#onPoll()
@@ -459,7 +461,7 @@ export class DrainSequence {
       lastClientAt,
       backgroundDeadline: lastClientAt + graceMs,
       // A listener can flush its own data, and the wait would start a job that the signal cuts.
-      flushGraceMs: this.shutdownSignal.hasListeners ? 0 : graceMs,
+      flushGraceMs: this.shutdownSignal.hasOwnListeners ? 0 : graceMs,
       childrenStartedSince: 2 * this.#clock.startedAt - signalDeadline,
       includesBackground: this.#phase === 'signalled',
     }
@@ -508,8 +510,9 @@ export class DrainSequence {
     const known = pending.filter(isRequestWork)
     if (known.length === 0 || this.#isTearingDown) return
     const option = isWorkLimit ? 'waitForWork' : this.#clock.timeoutOption
-    // More time would make the outage longer.
-    const advice = this.#clock.isBlockingClients ? undefined : option
+    // More time would make an outage longer, and gives raw connections none before the signal.
+    const isRawLimit = step === 'finish requests' && !this.#clock.isPast('signalDeadline')
+    const advice = this.#clock.isBlockingClients || isRawLimit ? undefined : option
     logUnfinishedWork(this.#kid.handle.log, step, known, advice)
   }
 

@@ -96,7 +96,10 @@ export class DrainingConnections {
   /** The responses that clients wait for. Those of server-sent events reconnect. */
   describeResponses(): PendingItem[] {
     const responses = this.#open.filter(
-      (each) => this.#isActive(each) && !this.isRaw(each) && !isEventStream(each),
+      (each) =>
+        this.#isActive(each) &&
+        !isEventStream(each) &&
+        each.servedConnection?.socket?.writable !== false,
     )
     return describePendingCount(responses.length, 'a response', 'responses')
   }

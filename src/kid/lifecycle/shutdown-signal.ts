@@ -46,6 +46,14 @@ export class ShutdownSignal {
     return this.receivedAt !== undefined || hasOtherListeners(...this.#chooseSignal)
   }
 
+  /** The same, without signal-exit, which many packages load and which only ends the process. */
+  get hasOwnListeners(): boolean {
+    if (this.receivedAt !== undefined) return true
+    const [signal, kidListener] = this.#chooseSignal
+    const listeners = process.listeners(signal).filter((each) => each !== kidListener)
+    return listeners.length > countSignalExitListeners()
+  }
+
   /** What shows that the listeners are still running, even if no work of the app is tracked. */
   get pendingItems(): PendingItem[] {
     const newTimers = Math.max(0, countTimers() - this.#timerCountBeforeSignal)
@@ -119,6 +127,15 @@ export function waitForEmptyLoop(): Promise<unknown> {
 
 function hasOtherListeners(signal: NodeJS.Signals, kidListener: () => void): boolean {
   return process.listeners(signal).some((listener) => listener !== kidListener)
+}
+
+/** Versions 3 and 4 of signal-exit publish this, so that their copies recognize each other. */
+function countSignalExitListeners(): number {
+  const emitters: ({ count?: number } | undefined)[] = [
+    Reflect.get(process, '__signal_exit_emitter__'),
+    Reflect.get(globalThis, Symbol.for('signal-exit emitter')),
+  ]
+  return emitters.reduce((sum, each) => sum + (each?.count ?? 0), 0)
 }
 
 /** The ref'd timers and intervals of this process. */

@@ -118,8 +118,9 @@ test('PendingTimers: a timer like one from the startup is a loop unless a reques
     ['due too late', { lastClientAt: now, timersDeadline: now }, {}, loop],
     ["during a request's work", {}, { lastRequestWorkAt: now }, work],
     ['during other work', {}, { lastWorkAt: now }, loop],
-    ['before the drain, and due soon', flush, { firstPollAt: now }, 'awaits a timer from the startup'],
-    ['before the drain, and due later', {}, { firstPollAt: now }, loop],
+    ['before the drain, and due soon', { ...flush, timersDeadline: now }, { firstPollAt: now }, 'awaits a timer from the startup'],
+    ['before the drain, and due in time', { flushGraceMs: 1 }, { firstPollAt: now }, 'awaits a timer from the startup'],
+    ['before the drain, with a listener', {}, { firstPollAt: now }, loop],
     ['during the drain', flush, { firstPollAt: before - 6_000 }, loop],
     ['after the signal', afterSignal, {}, work],
   ] as const)
@@ -289,16 +290,15 @@ test('OutboundSockets: a TCP socket counts as pending work for 3 s after an unan
   t.equal(client._write, _write, 'which adds no further wrapper')
 })
 
-test('OutboundSockets: a blocking pop on a Redis connection from the startup is background work', async (t) => {
+test('OutboundSockets: the blocking pop of a queue worker is background work', async (t) => {
   restoreProperties(t, Socket.prototype)
   const sockets = new OutboundSockets()
   const { client } = await (await listen(t, { path: `${shortTempDirectory(t)}/s` }))()
   const counts: number[] = []
-  for (const command of ['blpop', 'bzpopmin', 'set', 'BRPOP', 'bitcount']) {
+  for (const command of ['blpop', 'bzpopmin', 'set', 'BRPOPLPUSH', 'bitcount']) {
     const text = `*2\r\n$${command.length}\r\n${command}\r\n$5\r\nbrpop\r\n`
     await new Promise((resolve) => client.resume().write(text, resolve))
     counts.push(sockets.socketsAwaitingResponse(false, findReferencedHandles()).length)
-    sockets.onFirstClient()
   }
   t.strictSame(counts, [1, 0, 1, 0, 1])
 })

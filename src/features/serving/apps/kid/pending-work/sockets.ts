@@ -15,8 +15,8 @@ import type { Handles } from './handles.js'
  */
 const recentWriteMs = 3_000
 
-/** The Redis commands with which a queue worker waits for its next job. */
-const blockingPopPattern = /^\*\d+\r\n\$\d+\r\nb(?:[lr]pop|rpoplpush|lmove|zpopmin|zpopmax)\r\n/i
+/** How BullMQ and Bull wait for the next job. Not BLPOP, which may await a request's result. */
+const blockingPopPattern = /^\*\d+\r\n\$\d+\r\n(?:bzpopmin|brpoplpush)\r\n/i
 /** Longer writes are no such command, and are not kept. */
 const maxCommandLength = 512
 
@@ -34,7 +34,6 @@ interface OutboundSocketState {
 export class OutboundSockets {
   readonly #sockets = new Map<Socket, OutboundSocketState>()
   readonly #subscriptionSockets = new WeakSet<Socket>()
-  #startupSockets = new WeakSet<Socket>()
 
   /** Wraps `connect()`. Call it before the app runs: database pools connect at startup. */
   constructor() {
@@ -56,11 +55,6 @@ export class OutboundSockets {
     for (const [socket, outbound] of this.#sockets) {
       if (isAwaitingResponse(socket, outbound)) this.#subscriptionSockets.add(socket)
     }
-  }
-
-  /** A blocking pop on a later connection may be a request's wait for its result. */
-  onFirstClient(): void {
-    this.#startupSockets = new WeakSet(this.#sockets.keys())
   }
 
   get allSockets(): Socket[] {
@@ -93,7 +87,6 @@ export class OutboundSockets {
   }
 
   #isAwaitingJob(socket: Socket): boolean {
-    if (!this.#startupSockets.has(socket)) return false
     return blockingPopPattern.test(this.#sockets.get(socket)?.lastCommand ?? '')
   }
 

@@ -177,7 +177,8 @@ function classifyStartupTimer(
   const followsRequest = startedAt <= Math.max(lastClientAt + backgroundGraceMs, lastRequestWorkAt)
   if (followsRequest && dueAt <= timersDeadline) return 'loopOrWork'
   const workEndedBy = Math.max(firstPollAt, lastRequestWorkAt)
-  return startedAt <= workEndedBy && dueAt <= workEndedBy + flushGraceMs ? 'dueLoop' : 'loop'
+  const isDue = dueAt <= Math.max(timersDeadline, workEndedBy + flushGraceMs)
+  return flushGraceMs > 0 && startedAt <= workEndedBy && isDue ? 'dueLoop' : 'loop'
 }
 
 /** The code of the callback. The `resolve` of a promise has none, so its delay stands in. */

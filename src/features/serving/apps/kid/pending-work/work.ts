@@ -82,7 +82,6 @@ export class PendingWork implements AppWork {
    * have fired.
    */
   onFirstClient(): void {
-    this.#sockets.onFirstClient()
     this.#timers.markAsBackgroundWork()
     this.#children.markAsBackgroundWork()
     this.#workers.markAsBackgroundWork()
