@@ -23,6 +23,9 @@ interface ParsedValue {
 const assignmentPattern = /^\s*(?:export\s+)?(?:([\w.-]+):\s|([^\s=#][^=#]*)=)\s*/
 /** A comment, a ruler such as `== Database ==`, or a line without a word. */
 const decorationPattern = /^\s*[#=]|^[^\p{L}\p{N}]*$/u
+const lineEndPattern = /[^\S\n]*(#|\n|$)/y
+/** A line that ends as in a shell or in JavaScript. Node.js drops that part, and dotenv keeps it. */
+const foreignLineEndPattern = /[^\S\n]*[;,][^\S\n]*(#|\/\/|\n|$)|[^\S\n]+\/\//y
 const quotes: readonly (string | undefined)[] = ['"', "'", '`']
 
 /** Lines of `text` end with \n. A later assignment overrides an earlier one. */
@@ -55,21 +58,31 @@ export function parseEnvText(text: string): {
 }
 
 /**
- * A quoted value may span lines. Undefined unless only a comment follows the closing quote. A quote
+ * A quoted value may span lines. Undefined if more of the value follows the closing quote. A quote
  * after a backslash closes the value only if no later one does, as in "C:\".
  */
 function parseQuotedValue(text: string, start: number): ParsedValue | undefined {
   const quote = text.charAt(start)
   if (!quotes.includes(quote)) return undefined
-  const restOfLinePattern = /[^\S\n]*(#|\n|$)/y
   let closing: number | undefined
   for (let at = text.indexOf(quote, start + 1); at !== -1; at = text.indexOf(quote, at + 1)) {
-    restOfLinePattern.lastIndex = at + 1
-    if (restOfLinePattern.test(text)) closing = at
+    if (matchesAt(lineEndPattern, text, at + 1) || matchesAt(foreignLineEndPattern, text, at + 1))
+      closing = at
     if (text[at - 1] !== '\\') break
   }
   if (closing === undefined) return undefined
-  return { value: unquote(text.slice(start, closing + 1)), end: findLineEnd(text, closing) }
+  return {
+    value: unquote(text.slice(start, closing + 1)),
+    end: findLineEnd(text, closing),
+    problem: matchesAt(lineEndPattern, text, closing + 1)
+      ? undefined
+      : 'the text after the closing quote is ignored',
+  }
+}
+
+function matchesAt(stickyPattern: RegExp, text: string, index: number): boolean {
+  stickyPattern.lastIndex = index
+  return stickyPattern.test(text)
 }
 
 /** Takes the rest of the line, up to a comment. */
