@@ -9,7 +9,8 @@ import type { Socket } from 'node:net'
  */
 type SerializedResponse = ServerResponse & {
   readonly _header?: string | null
-  readonly _contentLength?: number | null
+  /** Some releases, such as 22.12, keep a header's value as text. */
+  readonly _contentLength?: number | string | null
   /** False for HEAD, 204 and 304. */
   readonly _hasBody?: boolean
 }
@@ -25,7 +26,7 @@ export function isBodyShort(
 ): boolean {
   const { _header: header, _contentLength: contentLength } = response
   if (!header || !contentLength || !response._hasBody) return false
-  const isShort = socket.bytesWritten - startOffset < header.length + contentLength
+  const isShort = socket.bytesWritten - startOffset < header.length + Number(contentLength)
   // A connection that was cut has discarded what the app wrote last.
   return isShort && !socket.destroyed && !socket.errored && !response.chunkedEncoding
 }

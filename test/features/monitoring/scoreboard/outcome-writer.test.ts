@@ -48,6 +48,11 @@ const declare =
   (length: number, body: string, status = 200): RequestListener =>
   (_, response) =>
     response.writeHead(status, { 'Content-Length': length }).end(body)
+/** What Node.js 22.12 stores for the Content-Length of Express. */
+const declareAsText: RequestListener = (_, response) =>
+  Object.assign(response.writeHead(200, { 'Content-Length': '1' }), { _contentLength: '1' }).end(
+    'a',
+  )
 const sendLargeBody: RequestListener = (_, response) => {
   const half = Buffer.alloc(16_000_000)
   response.setHeader('Content-Length', 2 * half.length).write(half)
@@ -90,6 +95,7 @@ test('OutcomeWriter: an HTTP/1 request counts as failed only if the app, not the
     ['the client leaves a 500', (_, out) => out.writeHead(500).write('a'), leave, 'failed'],
     ['the client resets a 502', (_, out) => out.writeHead(502).write('a'), reset, 'failed'],
     ['a body as long as its Content-Length', declare(3, '\u20ac'), wait, 'good'],
+    ['a Content-Length that is stored as text', declareAsText, wait, 'good'],
     ['a body that lacks one byte', declare(4, 'abc'), wait, 'failed'],
     ['a missing body', declare(4, ''), wait, 'failed'],
     ['304 with a Content-Length', declare(4, '', 304), wait, 'good'],
