@@ -10,6 +10,11 @@ import type { Kid } from './handler/handler.js'
 /** The status that nginx logs when a client disconnects before its response. */
 export const clientClosedStatus = 499
 
+/** Whether a response's header asks the web server in front to supply the body. */
+export function delegatesBody(header: string): boolean {
+  return /^X-(Accel-Redirect|Sendfile2?|LIGHTTPD-send-file|LiteSpeed-Location):/im.test(header)
+}
+
 /**
  * A request of any protocol. Strings are as sent by the client, and times are on the
  * `performance.now()` clock. Protocols may compute a member on demand, so read only what you need.

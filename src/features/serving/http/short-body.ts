@@ -2,6 +2,7 @@
 
 import type { ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
+import { delegatesBody } from '../../../kid/runtime/requests.js'
 
 /**
  * Undocumented Node.js fields. `getHeader()` does not return what was passed to `writeHead()`, and
@@ -27,6 +28,7 @@ export function isBodyShort(
   const { _header: header, _contentLength: contentLength } = response
   if (!header || !contentLength || !response._hasBody) return false
   const isShort = socket.bytesWritten - startOffset < header.length + Number(contentLength)
+  if (!isShort || response.chunkedEncoding || delegatesBody(header)) return false
   // A connection that was cut has discarded what the app wrote last.
-  return isShort && !socket.destroyed && !socket.errored && !response.chunkedEncoding
+  return !socket.destroyed && !socket.errored
 }

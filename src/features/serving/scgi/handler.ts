@@ -10,6 +10,7 @@ import { type ErrorOrigin, forwardAppError } from '../../../kid/runtime/handler/
 import type { Handler, Kid } from '../../../kid/runtime/handler/handler.js'
 import {
   clientClosedStatus,
+  delegatesBody,
   reportRequest,
   reportResponseEnd,
   requestObservers,
@@ -195,7 +196,8 @@ export function promisedCgiBytes(
   if (method === 'HEAD' || status === 204 || status === 304) return 0
   const header = /^.*?\n\r?\n/s.exec(responseStart)?.[0] ?? ''
   const contentLength = /^Content-Length:[ \t]*(\d+)/im.exec(header)?.[1]
-  return contentLength === undefined ? 0 : header.length + Number(contentLength)
+  if (contentLength === undefined || delegatesBody(header)) return 0
+  return header.length + Number(contentLength)
 }
 
 /** The HTTP status that a web server derives from a CGI response (RFC 3875, section 6.3.3). */

@@ -53,6 +53,8 @@ const declareAsText: RequestListener = (_, response) =>
   Object.assign(response.writeHead(200, { 'Content-Length': '1' }), { _contentLength: '1' }).end(
     'a',
   )
+const delegateToNginx: RequestListener = (_, response) =>
+  response.writeHead(200, { 'Content-Length': 4, 'x-accel-redirect': '/file' }).end()
 const sendLargeBody: RequestListener = (_, response) => {
   const half = Buffer.alloc(16_000_000)
   response.setHeader('Content-Length', 2 * half.length).write(half)
@@ -98,6 +100,7 @@ test('OutcomeWriter: an HTTP/1 request counts as failed only if the app, not the
     ['a Content-Length that is stored as text', declareAsText, wait, 'good'],
     ['a body that lacks one byte', declare(4, 'abc'), wait, 'failed'],
     ['a missing body', declare(4, ''), wait, 'failed'],
+    ['a body that nginx supplies', delegateToNginx, wait, 'good'],
     ['304 with a Content-Length', declare(4, '', 304), wait, 'good'],
   ]
   for (const [title, app, actAsClient, expected] of table) {

@@ -11,6 +11,7 @@ test('promisedCgiBytes: adds the header to the Content-Length, if there must be 
     ['Content-Length: 100\r\n', 'GET', 200, 0],
     ['Content-Length: 100\r\n\r\n', 'HEAD', 200, 0],
     ['Content-Length: 100\r\n\r\n', 'GET', 304, 0],
+    ['X-Sendfile: /file\r\nContent-Length: 100\r\n\r\n', 'GET', 200, 0],
   ] as const)
     t.equal(promisedCgiBytes(text, { method, status }), bytes, JSON.stringify([text, method]))
 })
