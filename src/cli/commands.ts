@@ -9,7 +9,7 @@ import { subcommands } from './subcommands.js'
 export type StandaloneName = 'logs' | 'startup'
 
 /** A first word of the command line. */
-export type CliCommand = {
+type CliCommand = {
   readonly name: string
   /**
    * When an app of this name runs instead, as it did before the command existed. By default the

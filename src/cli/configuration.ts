@@ -35,7 +35,7 @@ import { findConfigurationFile, loadConfigurationFile, resolvePaths } from './co
 import type { ServerFlags } from './server-flags.js'
 import { variableName } from './variable-names.js'
 
-export type OptionOrigin = 'flag' | 'environment' | 'file' | 'default'
+type OptionOrigin = 'flag' | 'environment' | 'file' | 'default'
 
 type OptionText = Parameters<typeof parseOptionText>[1]
 

@@ -20,7 +20,7 @@ import type { ServerFlags } from './server-flags.js'
 import { subcommands } from './subcommands.js'
 
 /** The parsed command line: text to print, a subcommand to run, or flags for a server. */
-export type ParsedCommandLine =
+type ParsedCommandLine =
   | { action: 'print'; text: string }
   /** A subcommand, which resolves to the exit code. */
   | { action: 'run'; run: () => Promise<number> }

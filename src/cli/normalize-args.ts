@@ -196,7 +196,7 @@ function toNodeArgs(word: string, next: string | undefined): string[] {
  * How Node.js parses a flag. `complete`: it needs no further argument. `open`: the next argument is
  * its value. `joined`: it needs a value after `=`. undefined: Node.js has no such flag.
  */
-export type NodeFlagKind = 'complete' | 'open' | 'joined' | undefined
+type NodeFlagKind = 'complete' | 'open' | 'joined' | undefined
 
 /**
  * Runs node with the flag, because no list covers all Node.js and V8 flags and their values.

@@ -12,7 +12,7 @@ import { TypedCommand } from './typed-command.js'
 
 const daemonFlagNames = ['-d', '--daemon']
 
-export interface ResolvedArgs {
+interface ResolvedArgs {
   readonly args: string[]
   /** Set if the app in `args` comes from a command such as `npm start`. */
   readonly typedCommand?: TypedCommand | undefined

@@ -11,7 +11,7 @@ import { findLogDestination } from './state/log-destination.js'
 import { readServerRecords, type ServerRecord } from './state/server-record.js'
 
 /** How to start it: by the configuration file in the working directory, or by its last command. */
-export type StoppedServer = 'single' | 'listed' | CommandRecord
+type StoppedServer = 'single' | 'listed' | CommandRecord
 
 /** The last command of a daemon with this name that was started in `cwd`. */
 export function findLocalDaemon(name: string, cwd: string): CommandRecord | undefined {

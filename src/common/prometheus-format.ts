@@ -1,7 +1,7 @@
 /** Formats metrics in the Prometheus text format. Pure. */
 
 /** What the HELP and TYPE lines of a metric need. */
-export interface MetricMetadata {
+interface MetricMetadata {
   readonly name: string
   readonly help: string
   readonly type: 'counter' | 'gauge' | 'histogram' | 'summary'

@@ -31,7 +31,7 @@ export interface NodeApp {
 }
 
 /** A `pre` or `post` script in package.json. */
-export interface LifecycleScript {
+interface LifecycleScript {
   readonly name: string
   readonly command: string
 }

@@ -256,7 +256,7 @@ export type Action =
   | { type: 'again' }
 
 /** An effect that needs no action. It is only reported to the log and to the embedding program. */
-export type Notification =
+type Notification =
   | { type: 'up'; kid: KidNumber }
   | { type: 'done' | 'cut' | 'skip'; kid: KidNumber; count: number }
   | { type: 'detached'; kid: KidNumber; id: number; text: string }

@@ -3,7 +3,7 @@
 const maxLeaveTimeouts = 10
 
 /** All times are on the clock of the caller. */
-export interface QueueDrain {
+interface QueueDrain {
   readonly startedAt: number
   /** When the parent kills the kid, so far. */
   readonly deadline: number

@@ -24,7 +24,7 @@ export const primaryPidEnvName = 'PREFORKD_PRIMARY_PID'
 export const commonJsEntryMark = 'preforkd.commonJsEntry'
 
 /** The part of the settings that matters only between two releases. Only src/compat reads it. */
-export interface CrossReleaseSettings {
+interface CrossReleaseSettings {
   /** Whether the parent understands the status `overload writes`. */
   readonly reportsWrites: boolean
   /** Whether keepAliveTimeout was set, for kids that do not read `given`. */

@@ -3,7 +3,7 @@
 import { MAX_LINE_BYTES } from './limits.js'
 
 /** Receives one line, without its newline. Bytes above 127 are decoded as Latin-1. */
-export type OnLine = (line: string) => void
+type OnLine = (line: string) => void
 
 const NEWLINE = '\n'
 

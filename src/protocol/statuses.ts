@@ -14,7 +14,7 @@ import { MAX_CONNECTION_COUNT, MAX_LINE_BYTES, MAX_SEQ } from './limits.js'
  * A kid's optional capabilities: standing orders (`next`), listing its clients in a report
  * (`clients`), answering pings (`pings`), and serving more connections than it has slots (`more`).
  */
-export type KidCapabilities = { readonly [Word in (typeof capabilityWords)[number]]?: boolean }
+type KidCapabilities = { readonly [Word in (typeof capabilityWords)[number]]?: boolean }
 
 /**
  * Whether a kid's clients are giving up in a standing queue. `grow`: they are, and there is CPU for

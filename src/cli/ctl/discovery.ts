@@ -47,7 +47,7 @@ export type FoundServer = FoundProcess<StatusResponse>
 export type FoundSupervisor = FoundProcess<ListReport>
 
 /** A running server whose status could not be read. */
-export interface UnresponsiveServer {
+interface UnresponsiveServer {
   readonly pid: number
   readonly directory: SocketDirectory
   readonly error: PreforkdError

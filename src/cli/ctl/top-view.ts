@@ -26,7 +26,7 @@ const sortKeys = {
   cpu: (kid: KidReport) => -kid.load,
   oldest: (kid: KidReport) => (kid.oldest === 0 ? Number.POSITIVE_INFINITY : kid.oldest),
 } as const
-export type SortKey = keyof typeof sortKeys
+type SortKey = keyof typeof sortKeys
 
 const sortOrders = Object.keys(sortKeys) as SortKey[]
 

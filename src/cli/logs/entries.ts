@@ -58,7 +58,7 @@ export function formatAsJson({ line, fields }: LogEntry): string {
 }
 
 /** How to show an entry to people. */
-export interface EntryStyle {
+interface EntryStyle {
   /** Names the server, if the output has several. */
   readonly label: string
   readonly hasColors: boolean

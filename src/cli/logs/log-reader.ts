@@ -42,14 +42,14 @@ interface FileSegment {
 }
 
 /** Which old entries to read. */
-export interface ExistingEntriesQuery {
+interface ExistingEntriesQuery {
   /** Epoch milliseconds. */
   readonly sinceEpochMs: number
   readonly minCount: number
   matchesFilters(entry: LogEntry): boolean
 }
 
-export interface ExistingEntries {
+interface ExistingEntries {
   /** May exceed `minCount`. 0 if that is infinite, because they were not counted. */
   readonly count: number
   /** Oldest first. */

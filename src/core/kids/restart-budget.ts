@@ -12,7 +12,7 @@ export const minSpawnBackoffMs = 1_000
 const maxSpawnBackoffMs = 30_000
 
 /** Recent deaths and the current backoff. Timestamps are on the parent's monotonic clock. */
-export interface RestartBudget extends ReturnType<typeof newRestartBudget> {}
+interface RestartBudget extends ReturnType<typeof newRestartBudget> {}
 
 /** Creates an unused budget. */
 export function newRestartBudget() {
@@ -30,7 +30,7 @@ export function newRestartBudget() {
  * The budget for kids that come up and then misbehave. Coming up does not reset it: only an
  * accepted connection does, by a kid spawned after the last backoff began.
  */
-export interface MisbehaviorBudget extends ReturnType<typeof newMisbehaviorBudget> {}
+interface MisbehaviorBudget extends ReturnType<typeof newMisbehaviorBudget> {}
 
 /** Creates an unused fault budget. `firstNewKid` is the first kid spawned after the backoff. */
 export function newMisbehaviorBudget() {

@@ -7,7 +7,7 @@
  * - `system`: the whole system is short of a resource. The listener backs off.
  * - `listener`: the kid's fd is no longer a listening socket. The kid is killed.
  */
-export type AcceptErrorClass = 'nothing' | 'kid' | 'system' | 'listener'
+type AcceptErrorClass = 'nothing' | 'kid' | 'system' | 'listener'
 
 /*
  * Linux reports pending network errors of the new socket through accept(); accept(2) says to treat

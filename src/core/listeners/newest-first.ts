@@ -42,10 +42,7 @@ const maxConnectionsPerOrder = 64
  */
 const stuckAfterMs = 500
 
-export type OverloadStatus = Extract<
-  Status,
-  { type: 'abandoned' | 'overload' | 'queues' | 'queued' }
->
+type OverloadStatus = Extract<Status, { type: 'abandoned' | 'overload' | 'queues' | 'queued' }>
 
 /** Handles an overload-related status line. Returns the protocol violation, if any. */
 export function onOverloadStatus(

@@ -44,7 +44,7 @@ const lowWaterWindowMs = 10_000
  * The recent low-water mark of idle kids. Even on a busy server most kids may be idle for a moment;
  * sizing on that moment would retire and respawn kids constantly.
  */
-export interface IdleLowWaterMark extends ReturnType<typeof newIdleLowWaterMark> {}
+interface IdleLowWaterMark extends ReturnType<typeof newIdleLowWaterMark> {}
 
 /** Creates the low-water mark of a new pool, which has no spare kids yet. */
 export function newIdleLowWaterMark() {

@@ -5,7 +5,7 @@ import type { CoreSettings } from '../settings.js'
 import type { Canary } from './canary-record.js'
 import type { CanaryEvidence } from './verdict.js'
 
-export type RolloutPhase =
+type RolloutPhase =
   | 'starting' // no new kid serves yet, so a failure undoes the reload
   | 'checking' // new kids serve, and the rollout waits for the verdict on them
   | 'replacing' // the remaining old kids are being replaced

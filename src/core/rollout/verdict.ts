@@ -75,7 +75,7 @@ export interface VerdictInput extends CanaryEvidence {
 }
 
 export type CanaryFailure = 'crashes' | 'failures' | 'errorRate'
-export type CanaryDecision = 'wait' | 'deploy' | CanaryFailure
+type CanaryDecision = 'wait' | 'deploy' | CanaryFailure
 
 /** What a finished check knows about a release that is deployed. Only `passed` vouches for it. */
 export type ReleaseAssessment =

@@ -11,7 +11,7 @@ import { loadBuiltinModule } from '../../common/builtins.js'
 /** The releases on which `npm run suite -- nodes` has passed. Minor releases get backports. */
 const testedNodeVersions = ['20.20', '22.24', '24.24', '26.15']
 
-export interface NodeInternal {
+interface NodeInternal {
   readonly name: string
   /** `patch`: we replace or wrap it. `private`: we rely on it, and Node.js does not document it. */
   readonly kind: 'patch' | 'private'

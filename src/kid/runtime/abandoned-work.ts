@@ -24,7 +24,7 @@ interface Timers {
   clearTimeout(timer: object | undefined): void
 }
 
-export interface AbandonedWorkOptions {
+interface AbandonedWorkOptions {
   /** Called once, when the work no longer keeps its slot. */
   readonly onEnd?: () => void
   /** Replaces `leakTimeoutMs`. */

@@ -35,7 +35,7 @@ export interface OutputLine {
   readonly bytes?: Buffer
 }
 
-export interface OutputSettings {
+interface OutputSettings {
   /** Whether lines get their `bytes`. */
   readonly isRaw?: boolean
   /** Receives an exception from handling a line. Later lines are still handled. */

@@ -18,7 +18,7 @@ const targetReadBytes = 16_384
 const newline = 0x0a
 
 /** Receives complete lines, and their number. */
-export type OnLines = (lines: string, count: number) => void
+type OnLines = (lines: string, count: number) => void
 
 /**
  * Opens the pipe, whose fd the kid finds under `name` in its settings. @throws SystemError if the

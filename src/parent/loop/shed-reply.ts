@@ -6,7 +6,7 @@
 import { retryAfterSeconds } from '../../protocol/retry-after.js'
 
 /** The text to send, which may be empty; undefined if more data from the client is needed. */
-export type ShedReplyText = string | undefined
+type ShedReplyText = string | undefined
 
 /** A longer request line is assumed to be HTTP without waiting for its end. */
 const maxRequestLineBytes = 1_024

@@ -13,7 +13,7 @@ export interface ShedResult {
 }
 
 /** The reply for shed connections, and the object that sends it. */
-export interface ShedReply {
+interface ShedReply {
   readonly overloadReply: string
   readonly lingeringClose: LingeringClose
 }

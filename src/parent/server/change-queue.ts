@@ -15,7 +15,7 @@ const isReload = (request: ChangeRequest | undefined): boolean =>
  * Performs a change, and settles when it is done. If `signal` is aborted, it was canceled and must
  * stop.
  */
-export type PerformChange = (signal: AbortSignal) => Promise<void>
+type PerformChange = (signal: AbortSignal) => Promise<void>
 
 interface ChangeRequest {
   change: PerformChange

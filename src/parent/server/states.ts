@@ -102,7 +102,7 @@ const outcomesByRequest = {
 } satisfies Record<string, OutcomesFor<typeof serverStates>>
 
 /** A signal, or a command of `preforkd ctl`. */
-export type ServerRequest = keyof typeof outcomesByRequest
+type ServerRequest = keyof typeof outcomesByRequest
 export const serverRequests = Object.keys(outcomesByRequest) as readonly ServerRequest[]
 
 export function outcomeOf(request: ServerRequest, state: ServerState): RequestOutcome {

@@ -46,7 +46,7 @@ export function assertEnoughDescriptors(purpose: keyof typeof minDescriptors): v
 }
 
 /** The options that determine how many descriptors are needed. */
-export interface DescriptorDemand {
+interface DescriptorDemand {
   readonly maxKids: number
   readonly slots: number
   readonly listen: readonly unknown[]

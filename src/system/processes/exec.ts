@@ -8,7 +8,7 @@ import { binding } from '../binding.js'
 import { openFilesOf } from './proc.js'
 
 /** An open file descriptor and its link target in /proc/self/fd. */
-export type OpenFd = readonly [fd: number, target: string]
+type OpenFd = readonly [fd: number, target: string]
 
 /**
  * Determines which descriptors this process inherited. FD_CLOEXEC is no clue, because Node.js sets

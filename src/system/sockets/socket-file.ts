@@ -24,7 +24,7 @@ export interface SocketFile {
 }
 
 /** What occupies a path: nothing, a socket in use, a stale socket, or another kind of file. */
-export type PathOccupant =
+type PathOccupant =
   | { readonly kind: 'nothing' | 'running' | 'unclear' | 'no socket' | 'symbolic link' }
   | { readonly kind: 'stale'; readonly file: SocketFile }
 

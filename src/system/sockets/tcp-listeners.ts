@@ -22,7 +22,7 @@ export function readTcpListeners(pid: number | 'self'): TcpListener[] {
 }
 
 /** One end of a TCP connection. The addresses have the notation of `TcpListener`. */
-export interface TcpConnection {
+interface TcpConnection {
   /** 0 if no process holds it: it waits in the backlog, or has been closed. */
   readonly inode: number
   readonly address: string

@@ -25,7 +25,7 @@ export const freshSocketSource: SocketSource = {
   takeBack: close,
 }
 
-export interface UnboundSocket {
+interface UnboundSocket {
   readonly id: number
   readonly family: AddressFamily
   readonly fd: number

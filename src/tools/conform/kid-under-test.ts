@@ -23,7 +23,7 @@ import { ProtocolChecker } from './protocol-checker.js'
 export class ConformanceFailure extends Error {}
 
 /** A kid's reply to an order. */
-export type OrderReply = Extract<Status, { type: 'accepted' | 'failed' }>
+type OrderReply = Extract<Status, { type: 'accepted' | 'failed' }>
 
 /** Polling interval for conditions that have no event. */
 const pollIntervalMs = 10

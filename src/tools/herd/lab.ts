@@ -22,7 +22,7 @@ export interface Progress {
   readonly remainingMs: number
 }
 
-export interface LabCallbacks {
+interface LabCallbacks {
   /** Called with each record. The first record describes the run. */
   onResultLine(line: ResultLine): void
   /** Called before each unit. */

@@ -1,6 +1,6 @@
 /** The load shapes (traffic patterns) of the lab, and what each one shows. */
 
-export interface LoadShape {
+interface LoadShape {
   readonly name: string
   /** A short description for tables and plots. */
   readonly description: string

@@ -24,7 +24,7 @@ import { measureFairness } from './statistics/fairness.js'
 import { type StrategyName, strategyByName } from './strategies.js'
 
 /** The parameters of one measurement. */
-export interface MeasurementParams {
+interface MeasurementParams {
   readonly strategy: StrategyName
   readonly shape: ShapeName
   readonly kids: number

@@ -195,7 +195,7 @@ const measurementSchema = z
   })
 
 /** A strategy that could not run on this system, and the reason. */
-export type UnavailableLine = Infer<typeof unavailableSchema>
+type UnavailableLine = Infer<typeof unavailableSchema>
 
 const unavailableSchema = z.object({
   type: z.literal('unavailable'),

@@ -12,7 +12,7 @@ import { text } from 'node:stream/consumers'
  * What the file gets when it reads a variable: its real value, undefined, or a marker that contains
  * the variable's name.
  */
-export type EnvironmentMode = 'real' | 'unset' | 'marked'
+type EnvironmentMode = 'real' | 'unset' | 'marked'
 
 export interface Evaluation {
   /** What the file exports. `undefined` inside it has become `null`. */

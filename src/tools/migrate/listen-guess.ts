@@ -5,7 +5,7 @@
 
 import type { AppSource } from './source-scan.js'
 
-export interface ListenEvidence {
+interface ListenEvidence {
   /** The app's name and the name of its script. */
   readonly appAndScriptNames: string
   /** Whether its variables or arguments name a port. */
@@ -19,7 +19,7 @@ export interface ListenEvidence {
   readonly reachableSource: AppSource | undefined
 }
 
-export interface ListenGuess {
+interface ListenGuess {
   readonly isServer: boolean
   /** Why this is likely. Undefined if the app clearly listens. */
   readonly reason?: string

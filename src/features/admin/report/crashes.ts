@@ -19,7 +19,7 @@ export interface CrashReport {
   readonly afterStart?: number
 }
 
-export interface Crash {
+interface Crash {
   /** Epoch milliseconds. */
   readonly at: number
   readonly kid: number

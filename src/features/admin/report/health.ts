@@ -18,7 +18,7 @@ export interface Health {
 }
 
 /** The part of a server's report that decides its health. */
-export interface HealthInput {
+interface HealthInput {
   readonly phase: string
   readonly reloading: boolean
   readonly failing: boolean

@@ -18,7 +18,7 @@ const fieldsWithFixedPosition = new Set([
   'msg',
 ])
 
-export interface RecordStyle {
+interface RecordStyle {
   /** Whether to keep the colors in a kid's output. */
   readonly colors: 'keep' | 'strip'
   /** Whether `name` is the server's name. If the server has none, it is a field of the app. */

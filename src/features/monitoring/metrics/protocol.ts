@@ -37,7 +37,7 @@ export interface ReportedMetric extends MetricDefinition {
 }
 
 /** A number, or Prometheus's spelling of a value that JSON cannot represent. */
-export type ReportedNumber = number | keyof typeof nonFiniteValues
+type ReportedNumber = number | keyof typeof nonFiniteValues
 
 const nonFiniteValues = { NaN: Number.NaN, '+Inf': Infinity, '-Inf': -Infinity }
 

@@ -94,7 +94,7 @@ export const maxRequestTextLength = runningRequestsLayout.size - runningRequests
 export const failedRequestsLayout = { first: 4_096, count: 16, from: 500 } as const
 
 /** A request in progress. */
-export interface RunningRequest {
+interface RunningRequest {
   /** Epoch milliseconds. */
   readonly startedAt: number
   /** A lower bound for the milliseconds that it waited before it started; 0 if unknown. */

@@ -8,7 +8,7 @@ import { CanarySampler } from './parent/canary-sampler.js'
 import { Scoreboard } from './parent/scoreboard.js'
 import { ScoreboardStats } from './parent/scoreboard-stats.js'
 
-export interface RequestTracking {
+interface RequestTracking {
   readonly hooks: readonly ParentFeature[]
   readonly stats: ScoreboardStats
 }

@@ -21,7 +21,7 @@ const maxCapturesPerWindow = 3
 const captureWindowMs = 10_000
 
 /** When each kid's last examination began. */
-export type CaptureTimes = ReadonlyMap<KidNumber, number>
+type CaptureTimes = ReadonlyMap<KidNumber, number>
 
 /**
  * Returns the kids to examine now, and the time at which the next one becomes due (Infinity if none

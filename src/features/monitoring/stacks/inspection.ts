@@ -26,7 +26,7 @@ const defaultSessionTimeoutMs = 5_000
 const maxMessageBytes = 1_048_576
 
 /** What a kid was doing when it was examined. */
-export interface InspectionResult {
+interface InspectionResult {
   /** When it was examined, on the `performance.now` clock. */
   readonly capturedAt: number
   /** Innermost frame first; empty if no JavaScript was running or the stack could not be taken. */

@@ -46,12 +46,12 @@ const interpreterPattern = /^(node|perl|python[\d.]*|ruby)$/
 const maxWrapperDepth = 8
 
 /** A process's parent pid and command line. */
-export interface ProcessInfo {
+interface ProcessInfo {
   readonly parentPid: number
   readonly argv: readonly string[]
 }
 
-export interface LaunchContext {
+interface LaunchContext {
   readonly pid: number
   /** The process that started this one, if it is still the parent. */
   readonly starterPid: number | undefined

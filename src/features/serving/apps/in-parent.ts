@@ -14,7 +14,7 @@ import { ClusterRelay } from './parent/cluster.js'
 import { warnAboutSlowStarts } from './parent/slow-starts.js'
 import { UnitRegistry } from './unit/parent/units.js'
 
-export interface AppFeature extends AppSupport {
+interface AppFeature extends AppSupport {
   readonly hooks: readonly ParentFeature[]
   /** The warnings about addresses that the serving generation could not change, if any. */
   readonly reloadWarnings: readonly string[] | undefined

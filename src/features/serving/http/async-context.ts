@@ -8,7 +8,7 @@ import { AsyncLocalStorage } from 'node:async_hooks'
  * When the connection's latest request started. Kept small, because a timer or socket created by
  * the request may retain it forever.
  */
-export interface ConnectionContext {
+interface ConnectionContext {
   requestStartedAt: number
 }
 

@@ -8,7 +8,7 @@ import { afterNextPollPhase } from '../../../kid/runtime/handler/after-poll.js'
 import type { ConnectionSocket } from '../handlers/sockets/connection-socket.js'
 
 /** What `RequestWait` needs to know about its request. */
-export interface WaitingRequest {
+interface WaitingRequest {
   /** Whether the whole request has arrived. */
   isComplete(): boolean
   /** Whether the response has started. */

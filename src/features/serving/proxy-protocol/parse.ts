@@ -42,7 +42,7 @@ export type ProxiedAddresses =
    */
   | { readonly kind: 'unknown' }
 
-export type ParseResult =
+type ParseResult =
   /** The header is not complete yet. */
   | 'more'
   /** The bytes are not a valid header. */

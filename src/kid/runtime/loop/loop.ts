@@ -46,7 +46,7 @@ const nextOrderTimeoutMs = 1
 const titleIntervalMs = 500
 
 /** The receiver of accepted connections. */
-export interface ConnectionSink {
+interface ConnectionSink {
   /**
    * How many more connections fit within the descriptor limit. Read only when slots are not the
    * limit.

@@ -37,7 +37,7 @@ export interface LoadSample {
   readonly writeShare: number
 }
 
-export interface Admission {
+interface Admission {
   /** What to report to the parent. */
   readonly level: OverloadLevel
   /** When the signs of an overload were last seen. */

@@ -68,7 +68,7 @@ export function averageTimeoutMs(averageMs: number, waitedMs: number): number {
 export type SkipRule = 'given up' | 'reads' | 'none'
 
 /** A queued request whose client has closed its side. */
-export interface RequestOfClosedClient {
+interface RequestOfClosedClient {
   readonly isWrite: boolean
   /** The client has reset the connection, or closed it a while after it sent the request. */
   readonly hasGivenUp: boolean

@@ -21,7 +21,7 @@ export type ArrivalPlan =
  * The ASCII payloads of a light request and of a request that makes the kid work. The server closes
  * the connection.
  */
-export interface RequestPayloads {
+interface RequestPayloads {
   readonly lightRequest: string
   readonly heavyRequest: string
 }

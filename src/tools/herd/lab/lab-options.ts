@@ -8,7 +8,7 @@ import type { RunLine } from '../results.js'
 import { strategyNames } from '../strategies.js'
 import { MAX_OPEN_CONNECTIONS } from './lab-load.js'
 
-export type LabOptions = RunLine['options']
+type LabOptions = RunLine['options']
 
 /** The raw values of the flags that select what to run. */
 export interface LabFlags {
@@ -144,7 +144,7 @@ function parseDecimal(flag: string, text: string, min: number, max: number): num
 }
 
 /** The resource limits of this system. */
-export interface SystemLimits {
+interface SystemLimits {
   /** The limit on open file descriptors per process. */
   readonly maxDescriptors: number
   /** The number of ephemeral ports. */

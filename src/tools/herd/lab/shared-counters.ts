@@ -75,7 +75,7 @@ export class SharedCounters {
 }
 
 /** The shared memory of a new herd, as seen by the process that owns it. */
-export interface OwnedCounters {
+interface OwnedCounters {
   readonly sharedCounters: SharedCounters
   /** The /proc path by which kids open the memory. Valid until `close`. */
   readonly path: string

@@ -27,7 +27,7 @@ export interface MeasurementGroup {
 export type MetricExtractor = (line: MeasurementLine) => number | null
 
 /** A ratio to the baseline, computed for each round. */
-export interface BaselineRatio extends Summary {
+interface BaselineRatio extends Summary {
   /** Whether there were enough rounds, and all of them agree on which value is larger. */
   readonly isSignificant: boolean
 }

@@ -1,7 +1,7 @@
 /** Measures how evenly connections are distributed over the kids. Pure. */
 
 /** Statistics on the number of connections per kid. */
-export interface Fairness {
+interface Fairness {
   readonly jain: number
   readonly jainExpected: number
   readonly largestShare: number

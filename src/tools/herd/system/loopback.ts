@@ -7,7 +7,7 @@ import { throwIfErrno } from '../../../system/errno.js'
 const loopbackHost = '127.0.0.1'
 
 /** A TCP socket on loopback, and its port. */
-export interface LoopbackSocket {
+interface LoopbackSocket {
   readonly fd: number
   readonly port: number
 }

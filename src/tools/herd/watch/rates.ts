@@ -10,7 +10,7 @@ import type { Sample } from './sample.js'
 /**
  * The rates of one process, or of several combined. null if the kernel does not report the value.
  */
-export interface SchedulingRates {
+interface SchedulingRates {
   /** Context switches per second. */
   readonly voluntarySwitchRate: number
   readonly involuntarySwitchRate: number

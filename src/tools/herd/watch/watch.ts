@@ -7,7 +7,7 @@ import { UsageError } from '../../../common/errors.js'
 import { describeLimitations, formatInterval, headerRow } from './rates.js'
 import { processStartTime, type Sample, takeSample } from './sample.js'
 
-export interface WatchOptions {
+interface WatchOptions {
   /** The number of samples to print; Infinity to run until `signal` aborts. */
   readonly seconds: number
   readonly write: (text: string) => void

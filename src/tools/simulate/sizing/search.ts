@@ -8,7 +8,7 @@ import { parseTime } from './service-time.js'
 export const maxKidsToTry = 256
 
 /** Whether a simulation result meets the target. */
-export type LatencyTarget = (result: SimulationResult) => boolean
+type LatencyTarget = (result: SimulationResult) => boolean
 
 /** Parses the value of `--target`. Throws UsageError. */
 export function parseTarget(text: string): LatencyTarget {

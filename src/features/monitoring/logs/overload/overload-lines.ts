@@ -46,7 +46,7 @@ export const slotShortageLine: LogLine = [
 ]
 
 /** The summary of a finished overload. */
-export interface OverloadSummary {
+interface OverloadSummary {
   /** The duration in milliseconds. */
   readonly durationMs: number
   /** A histogram of the waiting times of connections and requests. */

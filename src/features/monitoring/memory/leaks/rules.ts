@@ -28,7 +28,7 @@ const stepsPerReport = 3
  * - `suspect`: one more step, and it `keepsRising`.
  * - `pastMark`: it was at the mark of a pool, and has risen further.
  */
-export type HeapVerdict = 'suspect' | 'keepsRising' | 'pastMark'
+type HeapVerdict = 'suspect' | 'keepsRising' | 'pastMark'
 
 /** Follows the floor of a heap. Only a new high counts, so one that goes up and down is level. */
 export class HeapTrend {

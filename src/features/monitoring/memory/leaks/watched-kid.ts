@@ -9,7 +9,7 @@ import { HeapTrend, isHeapTight, PeakTracker } from './rules.js'
 const minSamplingMs = 60_000
 
 /** A kid that is running out of heap, and is sampled to name the cause. */
-export interface Diagnosis {
+interface Diagnosis {
   readonly reading: HeapReading
   /** When to take a profile, until one has found growth. Empty while the last is awaited. */
   readonly profileTimes: number[]

@@ -21,7 +21,7 @@ const streaming = -2
 
 type StartedRequest = Pick<ObservedRequest, 'startedAt' | 'method' | 'url' | 'sentStatus'>
 
-export interface OpenRequest {
+interface OpenRequest {
   readonly observed: StartedRequest
   /** Its index among the requests that wait for their headers; later `streaming` or `ended`. */
   openIndex: number

@@ -11,7 +11,7 @@ const averagingWindowMs = 5_000
 const blockedAfterMs = 1_000
 
 /** All times are monotonic milliseconds. */
-export interface EventLoopSample {
+interface EventLoopSample {
   readonly now: number
   readonly record: EventLoopRecord
   /** The CPU time of the main thread, if it was read just now. */

@@ -6,7 +6,7 @@ import { EventEmitter } from 'node:events'
 import type { ClusterMemberEvent } from '../cluster.js'
 
 /** The operations that a primary can perform on another kid. */
-export interface MemberActions {
+interface MemberActions {
   /** Sends a message to the kid. Returns false if that failed. */
   send(id: number, args: readonly unknown[]): boolean
   /** Requests the kid's replacement. The pool starts a successor first. */

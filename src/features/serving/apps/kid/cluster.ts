@@ -30,7 +30,7 @@ export interface ClusterRole extends Pick<ClusterMemberRole, 'id' | 'isPrimary'>
 }
 
 /** Callbacks for the app's calls to the cluster API. */
-export interface ClusterEvents {
+interface ClusterEvents {
   /** The app has called `process.send('ready')`, as for pm2. */
   onReady(): void
   /** The app has disconnected from the cluster. */

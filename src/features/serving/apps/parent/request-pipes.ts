@@ -7,7 +7,7 @@ import type { KidResource } from '../../../../parent/kids/spawn/kid-resource.js'
 import { type OpenPipe, openPipePair } from '../../../../parent/kids/spawn/pipes.js'
 import { close, setNonBlocking, write } from '../../../../system/descriptors.js'
 
-export interface RequestHandler<Request> {
+interface RequestHandler<Request> {
   /** The name of such a request in log messages. */
   readonly logName: string
   readonly maxBytes: number

@@ -53,7 +53,7 @@ export interface WorkerPlan {
   readonly programFd: number | undefined
 }
 
-export interface WorkerPipe {
+interface WorkerPipe {
   /** Its descriptor in the worker. */
   readonly fd: number
   readonly isNonBlocking: boolean

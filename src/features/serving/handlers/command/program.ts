@@ -36,7 +36,7 @@ const execFailureReasons: Readonly<Record<number, string>> = {
 }
 
 /** A command line for the shell, or a program and its arguments. */
-export type ProgramCommand = string | readonly string[]
+type ProgramCommand = string | readonly string[]
 
 /** A running program, including the rest of its process group. */
 interface RunningProgram {

@@ -58,7 +58,7 @@ const leakPollIntervalMs = 1_000
 let hasWarnedOfMissingEnd = false
 
 /** Logs a message about a connection at debug level. */
-export type LogDebug = (kid: Kid, event: LogEvent, message: string) => void
+type LogDebug = (kid: Kid, event: LogEvent, message: string) => void
 
 /** Any client can cause these messages, so they are logged only at debug and trace level. */
 export function createDebugLogger(logLevel: string): LogDebug {

@@ -22,7 +22,7 @@ import { SendTimeout } from './send-timeout.js'
  * - over: `Connection: close` was sent, and further requests are ignored.
  * - upgraded: the connection has switched to another protocol, or is a tunnel.
  */
-export type HttpPhase = 'idle' | 'head' | 'busy' | 'over' | 'upgraded'
+type HttpPhase = 'idle' | 'head' | 'busy' | 'over' | 'upgraded'
 
 /** A new connection counts as silent if it has sent nothing for this long. */
 export const silentClientAfterMs = 1_000

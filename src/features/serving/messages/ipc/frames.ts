@@ -15,7 +15,7 @@ const frameKinds = ['message', 'question', 'answer', 'refusal', 'relay'] as cons
  * A `message` expects no reply. A `question` gets an `answer` or a `refusal`. A `relay` is a
  * message for the other side to forward.
  */
-export type FrameKind = (typeof frameKinds)[number]
+type FrameKind = (typeof frameKinds)[number]
 
 /** The data encodings, with their numbers on the wire. */
 const dataEncodings = { none: 0, json: 1, bytes: 2 } as const

@@ -33,7 +33,7 @@ export const noResponseReason =
   'the owner of the session has exited, or its app has closed the connection without a response'
 
 /** Connects to a kid, and returns the descriptor. */
-export type ConnectToKid = (kid: number) => number | ConnectFailure
+type ConnectToKid = (kid: number) => number | ConnectFailure
 
 /** Where to relay a request. */
 export interface RelayTarget {

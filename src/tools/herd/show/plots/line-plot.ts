@@ -29,7 +29,7 @@ export interface Series {
 }
 
 /** The data and options of a line chart. */
-export interface LinePlot {
+interface LinePlot {
   readonly title: string
   readonly description: string
   readonly axisTitles: AxisTitles

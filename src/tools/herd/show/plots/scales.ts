@@ -3,7 +3,7 @@
 import { formatDuration } from '../../../../common/format.js'
 
 /** Formats an axis value, with its unit if it has one. */
-export type AxisFormatter = (value: number) => string
+type AxisFormatter = (value: number) => string
 
 /** Maps the values of an axis to pixels. */
 export interface Scale {
@@ -12,7 +12,7 @@ export interface Scale {
   readonly ticks: readonly Tick[]
 }
 
-export interface Tick {
+interface Tick {
   readonly value: number
   /** Empty for an unlabeled tick. */
   readonly label: string

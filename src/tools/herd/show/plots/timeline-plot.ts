@@ -51,7 +51,7 @@ export function drawTimelinePlot(line: TimelineLine, title: string): Plot {
 }
 
 /** A grid with one row per process and one column per connection. */
-export interface WakeupGrid {
+interface WakeupGrid {
   readonly title: string
   readonly description: string
   readonly caption: string
