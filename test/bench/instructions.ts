@@ -80,7 +80,7 @@ export async function countInstructions(
   const program = startProgram([...faketime, ...valgrind, ...callgrind, ...node], env, folder)
   try {
     const isListening = () => {
-      if (program.exit !== undefined) throw new Error(`the server exited:\n${program.outputTail}`)
+      if (program.exit !== undefined) throw new Error('the server has exited')
       return statSync(env.LISTENING_FILE).size > 0
     }
     await waitUntil(isListening, 'the app to listen', timeoutMs)
@@ -89,17 +89,26 @@ export async function countInstructions(
     for (let pass = 0; pass < warmUpPasses; pass++)
       await sendRequests(port, traffic, requestsPerPass)
     for (const pid of pids) commandValgrind(pid, 'instrumentation', 'on')
-    await sendRequests(port, traffic, requestsPerPass)
-    return pids.map((pid) => dumpCount(pid, folder) / requestsPerPass)
+    const countPass = async (dumpNumber: number) => {
+      await sendRequests(port, traffic, requestsPerPass)
+      return pids.map((pid) => dumpCount(pid, folder, dumpNumber) / requestsPerPass)
+    }
+    // The lower of two, because one may contain a major GC or a late step of the start.
+    const [first, second] = [await countPass(1), await countPass(2)]
+    return first.map((count, index) => Math.min(count, second[index] as number))
+  } catch (cause) {
+    throw new Error(`the count has failed. The server wrote:\n${program.outputTail}`, { cause })
   } finally {
     await stopProgram(program)
     rmSync(folder, { recursive: true, force: true })
   }
 }
 
-function dumpCount(pid: number, folder: string): number {
+function dumpCount(pid: number, folder: string, dumpNumber: number): number {
   commandValgrind(pid, 'dump')
-  const count = /^totals: (\d+)/m.exec(readFileSync(join(folder, `${pid}.1`), 'latin1'))?.[1]
+  const count = /^totals: (\d+)/m.exec(
+    readFileSync(join(folder, `${pid}.${dumpNumber}`), 'latin1'),
+  )?.[1]
   if (count === undefined) throw new Error(`valgrind wrote no count for the process ${pid}`)
   return Number(count)
 }
