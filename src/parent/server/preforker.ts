@@ -100,8 +100,8 @@ export interface Preforker extends EventEmitter<PreforkerEvents> {
    */
   [Symbol.asyncDispose](): Promise<void>
   /**
-   * Sends a message to a kid, which receives it with `kid.on`. This and the following methods need
-   * the `messages` option, and throw UsageError without it. `data` is a JSON value or bytes.
+   * Sends a message to a kid, which receives it with `kid.on`. Without the `messages` option, this,
+   * `broadcast`, `ask` and `askAll` fail with UsageError. `data` is a JSON value or bytes.
    * Returns false on backpressure, or if there is no such kid. If more than 16 MiB are buffered for
    * a kid, further messages to it are dropped, and that is logged.
    */
