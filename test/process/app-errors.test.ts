@@ -138,6 +138,15 @@ test('a failed request that nobody answers gets a 500, and the kid is kept', asy
   await run.signalAndWait('SIGTERM')
 })
 
+test('--unhandled-rejections=strict: an app without listeners keeps its kid', async (t) => {
+  const env = { NODE_OPTIONS: '--unhandled-rejections=strict' }
+  const { run, port } = await start(t, [...preforkd, file], env)
+  const pid = await fetchBody(port, '/pid')
+  t.equal((await sendRequest(port, { path: '/rejects/none' })).status, 500)
+  t.equal(await fetchBody(port, '/pid'), pid)
+  await run.signalAndWait('SIGTERM')
+})
+
 test('a kid survives logging an odd error, also under --frozen-intrinsics', async (t) => {
   const { run, port } = await start(t, [...preforkd, '--frozen-intrinsics', file])
   const pid = await fetchBody(port, '/pid')

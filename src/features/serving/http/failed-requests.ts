@@ -4,15 +4,25 @@
  */
 
 import type { ServerResponse } from 'node:http'
-import { containRejection, forwardAppError } from '../../../kid/runtime/handler/app-errors.js'
+import {
+  containRejection,
+  type ErrorOrigin,
+  forwardAppError,
+  mustCatchRejections,
+} from '../../../kid/runtime/handler/app-errors.js'
 import type { Kid } from '../../../kid/runtime/handler/handler.js'
 import { observeUnhandledRejections } from '../../../kid/runtime/handler/promise-watch.js'
 import { isClientAbortError } from '../handlers/client-abort.js'
 
-/** Handles an exception of a request's listener. */
-export function failRequest(error: unknown, response: ServerResponse, kid: Kid): void {
+/** Handles an error that the kid has caught from a request's listener. */
+export function failRequest(
+  error: unknown,
+  response: ServerResponse,
+  kid: Kid,
+  origin: ErrorOrigin = 'uncaughtException',
+): void {
   if (isClientAbortError(error, kid)) response.destroy()
-  else forwardAppError(error, 'uncaughtException', kid, createFallback(error, response, kid))
+  else forwardAppError(error, origin, kid, createFallback(error, response, kid))
 }
 
 /** Lets a subclass add its private fields to an existing object. */
@@ -51,6 +61,12 @@ let isObservingRejections = false
 
 /** Fails the request if Node.js reports its listener's promise as an unhandled rejection. */
 export function failRequestIfUnhandled(promise: object, response: ServerResponse, kid: Kid): void {
+  if (mustCatchRejections()) {
+    Promise.resolve(promise).catch((error) =>
+      failRequest(error, response, kid, 'unhandledRejection'),
+    )
+    return
+  }
   RequestTag.set(promise, response, kid)
   if (isObservingRejections) return
   isObservingRejections = true

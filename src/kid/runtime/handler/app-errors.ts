@@ -66,6 +66,21 @@ export function containRejection(reason: unknown, kid: Kid, fallback: Fallback):
   return true
 }
 
+let isStrictMode: boolean | undefined
+
+/**
+ * Whether a rejection would end the kid before `containRejection` is called. With
+ * `--unhandled-rejections=strict`, Node.js raises it before it names the promise.
+ */
+export function mustCatchRejections(): boolean {
+  if (isStrictMode === undefined) {
+    const flags = [process.env.NODE_OPTIONS, ...process.execArgv].join(' ')
+    const modes = [...flags.matchAll(/--unhandled[-_]rejections[= "]+(\w+)/g)]
+    isStrictMode = modes.at(-1)?.[1] === 'strict'
+  }
+  return isStrictMode && !hasErrorHandler('unhandledRejection')
+}
+
 /** An active domain with an `error` listener sets the capture callback. */
 function hasErrorHandler(origin: ErrorOrigin): boolean {
   return (
