@@ -288,13 +288,26 @@ withServer(
   },
 )
 
+for (const program of ['cat <&1 &', 'setsid cat <&1 &', 'setsid -f setsid -f cat'])
+  withServer(
+    `inetd-style program: a background process keeps the connection after the exit: ${program}`,
+    { program, kids: 1 },
+    async (t, served) => {
+      const client = served.client()
+      await served.until(() => served.counters.done === 1)
+      client.send('hello')
+      t.match(await client.end(), { result: 'ok', text: 'hello' })
+    },
+  )
+
 withServer(
-  'inetd-style program: a background process keeps the connection after the exit',
-  { program: 'cat <&1 &', kids: 1 },
+  'inetd-style program: closing stdin and stdout ends the connection, without a reset',
+  { program: 'echo $$; exec <&- >&-; exec sleep 600', kids: 1, logs: [/^the program for/] },
   async (t, served) => {
-    const client = served.client()
+    const { result, text } = await served.exchange({ send: 'not read' })
+    t.equal(result, 'ok')
+    t.equal(served.counters.done, 0, 'the program keeps its slot')
+    signal(Number.parseInt(text, 10), 'SIGTERM')
     await served.until(() => served.counters.done === 1)
-    client.send('hello')
-    t.match(await client.end(), { result: 'ok', text: 'hello' })
   },
 )

@@ -24,7 +24,7 @@ import {
   type ConnectionEndpoints,
   readConnectionEndpoints,
 } from '../../../../system/sockets/connection-ends.js'
-import { closeWithLingering } from '../sockets/close-descriptor.js'
+import { closeSharedSocket, waitUntilReleased } from './shared-socket.js'
 
 /** Time between SIGTERM and SIGKILL when a connection is dropped. */
 const killGraceMs = 500
@@ -138,27 +138,27 @@ function createProgramConnectionServer(
         })
       })
     }
+    const closeSocket = async (exited: Promise<void>): Promise<void> => {
+      const pid = child?.pid
+      if (pid !== undefined) await waitUntilReleased(fd, pid, exited)
+      if (pid === undefined || killTimer !== undefined) close(fd)
+      else await closeSharedSocket(fd, pid, kid)
+    }
 
     return {
       start(events) {
         const endPromise = runProgram().catch((error) => logStartFailure(firstLineOfError(error)))
         const program = { exited: endPromise, kill: killGroup }
         runningPrograms.add(program)
-        void endPromise.then(() => {
+        const socketClosed = closeSocket(endPromise)
+        void endPromise.then(async () => {
           clearTimeout(killTimer)
           runningPrograms.delete(program)
           events.complete()
-          // The kid has kept its descriptor, because the last close() resets a connection with
-          // unread input. But background processes may still use the socket, and then it is theirs.
-          const hasFinished =
-            child !== undefined && killTimer === undefined && !signalGroup(child.pid, 0)
           // The id of the group may be reused while the connection lingers.
           child = undefined
-          if (hasFinished) closeWithLingering(fd, kid, () => events.closed())
-          else {
-            close(fd)
-            events.closed()
-          }
+          await socketClosed
+          events.closed()
         })
       },
       get client() {
@@ -174,16 +174,14 @@ function createProgramConnectionServer(
   }
 }
 
-/** Returns whether the group still has a process. */
-function signalGroup(pid: number | undefined, signal: NodeJS.Signals | 0): boolean {
-  if (pid === undefined) return false
+function signalGroup(pid: number | undefined, signal: NodeJS.Signals): void {
+  if (pid === undefined) return
   try {
-    return process.kill(-pid, signal)
+    process.kill(-pid, signal)
   } catch (error) {
     // ESRCH: the whole group has exited. EPERM: the remaining processes run as another user.
     const { code } = error as NodeJS.ErrnoException
     if (code !== 'ESRCH' && code !== 'EPERM') throw error
-    return code === 'EPERM'
   }
 }
 

@@ -1,0 +1,93 @@
+/**
+ * The kid's copy of a program's socket. The last close() resets a connection with unread input, so
+ * the kid keeps its copy for as long as the program does, and then lingers if nobody else has one.
+ */
+
+import { readdirSync } from 'node:fs'
+import type { Kid } from '../../../../kid/runtime/handler/handler.js'
+import { close, peek, pollPeerState } from '../../../../system/descriptors.js'
+import {
+  listPids,
+  openFilesOf,
+  readFdTarget,
+  readSmallProcFile,
+} from '../../../../system/processes/proc.js'
+import { readProcessStat } from '../../../../system/processes/stat.js'
+import { closeWithLingering } from '../sockets/close-descriptor.js'
+
+const minPollIntervalMs = 10
+const maxPollIntervalMs = 1_000
+/** Bounds the search on a machine that starts processes faster than they can be checked. */
+const maxScans = 8
+
+/**
+ * Resolves when the program has exited or closed the socket. No event reports the latter, so this
+ * polls, and is late by up to a tenth of the wait.
+ */
+export function waitUntilReleased(fd: number, pid: number, exited: Promise<void>): Promise<void> {
+  const target = readFdTarget('self', fd)
+  if (target === undefined) return Promise.resolve()
+  return new Promise((resolve) => {
+    let timer: NodeJS.Timeout
+    const schedulePoll = (waitedMs: number): void => {
+      const delayMs = Math.min(maxPollIntervalMs, Math.max(minPollIntervalMs, waitedMs / 10))
+      timer = setTimeout(() => {
+        if (mayHoldSocket(pid, target, pid)) schedulePoll(waitedMs + delayMs)
+        else resolve()
+      }, delayMs)
+    }
+    schedulePoll(0)
+    void exited.then(() => {
+      clearTimeout(timer)
+      resolve()
+    })
+  })
+}
+
+/** Closes the kid's copy. Lingering would take input and output away from any other holder. */
+export async function closeSharedSocket(fd: number, programPid: number, kid: Kid): Promise<void> {
+  const isFullyRead = pollPeerState(fd) !== 'open' && peek(fd, new Uint8Array(1)) === 0
+  if (isFullyRead || mayHaveOtherHolder(fd, programPid)) close(fd)
+  else await new Promise<void>((resolve) => closeWithLingering(fd, kid, resolve))
+}
+
+/** Checks every process since the program, because a daemon leaves its group and its parent. */
+function mayHaveOtherHolder(fd: number, programPid: number): boolean {
+  const target = readFdTarget('self', fd)
+  if (target === undefined) return true
+  const checkedPids = new Set([process.pid])
+  // A holder may fork and exit during a scan.
+  for (let scan = 0; scan < maxScans; scan++) {
+    const pids = listPidsSince(programPid).filter((pid) => !checkedPids.has(pid))
+    if (pids.length === 0) return false
+    if (pids.some((pid) => mayHoldSocket(pid, target, programPid))) return true
+    for (const pid of pids) checkedPids.add(pid)
+  }
+  return true
+}
+
+/** Linux assigns pids in ascending order, and wraps around at `pid_max`. */
+function listPidsSince(first: number): number[] {
+  const pids = listPids()
+  const last = Number(readSmallProcFile('/proc/loadavg').split(' ')[4])
+  return pids.filter((pid) =>
+    first <= last ? pid >= first && pid <= last : pid >= first || pid <= last,
+  )
+}
+
+function mayHoldSocket(pid: number, target: string, programPid: number): boolean {
+  if (readFdTarget(pid, 1) === target) return true
+  const files = openFilesOf(pid)
+  if (files.length > 0) return files.some(([, each]) => each === target)
+  // The descriptors of a setuid process are hidden.
+  return areFdsHidden(pid) && readProcessStat(pid)?.group === programPid
+}
+
+function areFdsHidden(pid: number): boolean {
+  try {
+    readdirSync(`/proc/${pid}/fd`)
+    return false
+  } catch {
+    return true
+  }
+}
