@@ -354,9 +354,13 @@ export class SocketConnection implements ServedConnection, SocketOwner {
   #onHandlerError(error: unknown, origin: ErrorOrigin): void {
     // An async iterator or a pipeline passes the socket's own ECONNRESET on to the handler.
     const { socket } = this
-    const { errored, clientHasEnded, bytesWritten } = socket
+    const { errored, clientHasEnded, wasDropped } = socket
     const isReset = errored !== null && error === errored && clientHasEnded
-    if (isReset || isClientAbortError(error, this.#kid)) {
+    // They also throw if a drain or a timeout has closed the socket.
+    const isCut =
+      wasDropped &&
+      (error as NodeJS.ErrnoException | undefined)?.code === 'ERR_STREAM_PREMATURE_CLOSE'
+    if (isReset || isCut || isClientAbortError(error, this.#kid)) {
       this.#logDebug(
         this.#kid,
         'preforkd.handler.aborted',
@@ -365,9 +369,10 @@ export class SocketConnection implements ServedConnection, SocketOwner {
       socket.destroy()
       return
     }
+    const hadResponded = this.#hasResponded
     forwardAppError(error, origin, this.#kid, () => {
-      // The app's error handler has answered.
-      if (socket.bytesWritten > bytesWritten) return
+      // The app's error handler has ended the connection itself.
+      if (this.#hasResponded && !hadResponded) return
       const reason = isHttpHandler(this.#handler)
         ? 'the handler failed: it expects HTTP requests, which needs --protocol http'
         : 'the handler failed; its connection is closed'
