@@ -46,3 +46,35 @@ withServer(
     await served.logged(/socket\.end/)
   },
 )
+
+withServer(
+  'kid.signal: work that outlives its connection is notified once, also after garbage collection',
+  { ...handlerOptions('outlives-connection'), kids: 1, nodeArgs: ['--expose-gc'] },
+  async (t, served) => {
+    const names = ['batch', 'batch', 'combined', 'pool', 'timer']
+    for (const send of ['ping', ...names, 'removed', 'removed', 'ping', 'ping'])
+      await served.exchange({ send })
+    await served.server.stop()
+    const notified = served.log.flatMap(({ msg }) => /^notified (\w+)/.exec(msg)?.[1] ?? [])
+    t.strictSame(notified.sort(), [...names, 'shared'].sort())
+  },
+)
+
+withServer(
+  'failed handler: is logged and loses its connection, even if something still writes',
+  { ...handlerOptions('iterates'), kids: 1, logs: [/^the handler failed/] },
+  async (t, served) => {
+    t.equal((await served.exchange({ send: 'fail' })).text, 'part')
+    await served.logged(/^the handler failed/)
+  },
+)
+
+withServer(
+  'for await handler: has not failed if a stop closes its connection',
+  { ...handlerOptions('iterates'), kids: 1, stopTimeout: 2_000, logs: [/connection/] },
+  async (t, served) => {
+    await served.client({ send: 'hello' }).answered
+    await served.server.stop()
+    t.notMatch(JSON.stringify(served.log), 'the handler failed')
+  },
+)

@@ -1,48 +1,85 @@
-/** The `kid.signal` of each connection. */
-
 /**
- * Handlers add a listener per connection, and rarely remove it. On the kid's own signal, it would
- * keep its socket until the kid exits. So each connection gets a signal of its own, which is
- * referenced weakly: it still fires for work that outlives the connection and has kept the signal,
- * the `kid` object or the socket. `AbortSignal.any()` would retain every signal with a listener.
+ * Keeps `kid.signal` from retaining closed sockets. Handlers add `() => socket.end()` for each
+ * connection, and rarely remove it. Only such listeners are collected with their connection: any
+ * other one may have data to save.
  */
-class DependentSignals {
-  readonly #signals = new Set<WeakRef<AbortSignal>>()
-  readonly #controllers = new WeakMap<AbortSignal, AbortController>()
-  readonly #registry = new FinalizationRegistry<WeakRef<AbortSignal>>((reference) =>
-    this.#signals.delete(reference),
+
+type AddArguments = Parameters<AbortSignal['addEventListener']>
+
+const closingCallPattern =
+  /^(\(\)=>|function[\w$]*\(\))\{?[\w$.]+\.(end|destroy|destroySoon)\(('[^']*'|"[^"]*"|`[^`$]*`)?\);?\}?$/
+
+/** Whether a function does nothing but close a stream, at most with a fixed text. */
+function onlyClosesStream(sourceText: string): boolean {
+  return closingCallPattern.test(sourceText.replace(/\s/g, ''))
+}
+
+class ClosingListeners {
+  /** The `kid` object whose `signal` the running code has just read. */
+  #reader: object | undefined
+  readonly #firstBySourceText = new Map<string, object>()
+  /** Keyed by a connection's `kid` object, and by each of its closing listeners. */
+  readonly #targetsByOwner = new WeakMap<object, EventTarget>()
+  readonly #targets = new Set<WeakRef<EventTarget>>()
+  readonly #registry = new FinalizationRegistry<WeakRef<EventTarget>>((reference) =>
+    this.#targets.delete(reference),
   )
 
-  constructor(source: AbortSignal) {
-    source.addEventListener('abort', () => {
-      for (const reference of this.#signals) {
-        const signal = reference.deref()
-        if (signal !== undefined) this.#controllers.get(signal)?.abort(source.reason)
-      }
-    })
+  constructor(signal: AbortSignal) {
+    const add = signal.addEventListener.bind(signal)
+    const remove = signal.removeEventListener.bind(signal)
+    const dispatch = (): void => {
+      for (const target of this.#targets) target.deref()?.dispatchEvent(new Event('abort'))
+    }
+    signal.addEventListener = (...args: AddArguments): void => {
+      const target = this.#chooseTarget(args[1])
+      if (target !== undefined) target.addEventListener(...args)
+      else add(...args)
+      if (signal.aborted) return
+      // Close last, because other listeners may still write.
+      remove('abort', dispatch)
+      add('abort', dispatch)
+    }
+    signal.removeEventListener = (...args: AddArguments): void => {
+      this.#targetsByOwner.get(args[1])?.removeEventListener(...args)
+      remove(...args)
+    }
   }
 
-  createSignal(): AbortSignal {
-    const controller = new AbortController()
-    const { signal } = controller
-    const reference = new WeakRef(signal)
-    this.#controllers.set(signal, controller)
-    this.#signals.add(reference)
-    this.#registry.register(signal, reference)
-    return signal
+  setReader(kid: object): void {
+    if (this.#reader === undefined) queueMicrotask(() => (this.#reader = undefined))
+    this.#reader = kid
+  }
+
+  /** Returns the weakly held target for a listener, or undefined if the signal must keep it. */
+  #chooseTarget(listener: unknown): EventTarget | undefined {
+    const kid = this.#reader
+    this.#reader = undefined
+    if (kid === undefined || typeof listener !== 'function') return undefined
+    const sourceText = Function.prototype.toString.call(listener)
+    if (!onlyClosesStream(sourceText)) return undefined
+    // The first may close something that all connections share, such as a database pool.
+    if (!this.#firstBySourceText.has(sourceText)) this.#firstBySourceText.set(sourceText, listener)
+    if (this.#firstBySourceText.get(sourceText) === listener) return undefined
+    const target = this.#targetsByOwner.get(kid) ?? this.#createTarget()
+    this.#targetsByOwner.set(kid, target).set(listener, target)
+    return target
+  }
+
+  #createTarget(): EventTarget {
+    const target = new EventTarget()
+    const reference = new WeakRef(target)
+    this.#targets.add(reference)
+    this.#registry.register(target, reference)
+    return target
   }
 }
 
-const dependentsBySource = new WeakMap<AbortSignal, DependentSignals>()
+const listenersBySignal = new WeakMap<AbortSignal, ClosingListeners>()
 
-/**
- * Returns a signal for one connection, which aborts with `source`. The first caller gets `source`
- * itself, because a handler without `setup` starts its kid's timers at its first connection.
- */
-export function signalForConnection(source: AbortSignal): AbortSignal {
-  if (source.aborted) return source
-  const dependents = dependentsBySource.get(source)
-  if (dependents !== undefined) return dependents.createSignal()
-  dependentsBySource.set(source, new DependentSignals(source))
-  return source
+/** Ties a closing listener that is added next, in this turn, to the `kid` object of a connection. */
+export function recordSignalReader(signal: AbortSignal, kid: object): void {
+  const listeners = listenersBySignal.get(signal) ?? new ClosingListeners(signal)
+  listenersBySignal.set(signal, listeners)
+  listeners.setReader(kid)
 }

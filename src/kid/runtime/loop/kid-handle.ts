@@ -13,7 +13,7 @@ import type { Detached, Kid, KidListener } from '../handler/handler.js'
 import { openLog } from '../handler/log.js'
 import { exitHooksKey, slotKey } from '../handler/shared-symbols.js'
 import type { Connection } from './connection.js'
-import { signalForConnection } from './drain-signals.js'
+import { recordSignalReader } from './drain-signals.js'
 import type { KidStartupInfo } from './startup-info.js'
 
 /** A kid's channel to the parent. Implemented in features/serving/messages. */
@@ -47,7 +47,6 @@ const messagesDisabledText = 'messages are disabled: start the server with messa
 export class KidHandle implements Kid {
   readonly #dependencies: KidHandleDependencies
   readonly #connection: Connection | undefined
-  #signal: AbortSignal | undefined
 
   constructor(parts: KidHandleDependencies, connection?: Connection) {
     this.#dependencies = parts
@@ -77,8 +76,8 @@ export class KidHandle implements Kid {
 
   get signal(): AbortSignal {
     const { signal } = this.#dependencies
-    this.#signal ??= this.#connection === undefined ? signal : signalForConnection(signal)
-    return this.#signal
+    if (this.#connection !== undefined) recordSignalReader(signal, this)
+    return signal
   }
 
   get gone(): AbortSignal {
