@@ -71,7 +71,7 @@ export const nodeInternals: readonly NodeInternal[] = [
   { kind: 'private', name: 'socket._httpMessage, which is null between responses', purpose: 'giving all sockets one shape in V8', probe: clearsCurrentResponse },
   { kind: 'private', name: 'response._keepAliveTimeout', purpose: 'the Keep-Alive header for proxies', probe: () => writeHead({ _keepAliveTimeout: 7_000 })._header.includes('timeout=7') },
   { kind: 'private', name: 'response._header', purpose: 'recognizing server-sent events while a kid drains, and relaying a response unchanged', probe: () => writeHead({})._header.startsWith('HTTP/1.1 200') },
-  { kind: 'private', name: 'response._contentLength, response._hasBody', purpose: 'noticing a body that is shorter than its Content-Length', probe: () => hasAllProperties(writeHead({}, { 'Content-Length': '7' }), { _contentLength: 7, _hasBody: true }) },
+  { kind: 'private', name: 'response._contentLength, response._hasBody', purpose: 'noticing a body that is shorter than its Content-Length', probe: () => hasAllProperties(writeHead({}, { 'Content-Length': 7 }), { _contentLength: 7, _hasBody: true }) },
   { kind: 'private', name: 'response.shouldKeepAlive', purpose: 'Connection: close while a kid drains', probe: () => writeHead({ shouldKeepAlive: false })._header.includes('Connection: close') },
   { kind: 'patch', name: 'push() of single requests', purpose: 'relaying a body without consuming it' },
   { kind: 'private', name: 'the event socket of a pipelined response', purpose: 'relaying pipelined requests of a session', probe: emitsSocketEvent },
@@ -207,7 +207,7 @@ function clearsCurrentResponse(): boolean {
 /** Creates a response with these fields, and makes it build its header. */
 function writeHead(
   fields: object,
-  headers: Record<string, string> = {},
+  headers: Record<string, string | number> = {},
 ): { _header: string; _last: boolean } {
   const { IncomingMessage, ServerResponse } = loadBuiltinModule('http')
   const request = new IncomingMessage(new (loadBuiltinModule('net').Socket)())
