@@ -72,6 +72,17 @@ test('library: an event of node:net gets one warning that says what to use', asy
   t.match(stderr, /'connection': .* handler.*'listening': use 'ready'/s)
 })
 
+test('library: an argument that would be ignored or misread gets a message', async (t) => {
+  const { stdout, stderr } = await runProgram(t, {
+    'main.mjs': `const server = createPreforker({ ...options, messages: 'on' })
+      await server.start(() => {})
+      try { server.broadcast({ a: 1 }) } catch ({ message }) { console.log(message) }
+      await server.stop({ timeout: 500 })`,
+  })
+  t.match(stdout, /^a message needs a type before its data/)
+  t.match(stderr, /start\(\) takes no callback.*set stopTimeout/s)
+})
+
 test("library: server.log and kid.log accept the symbols of the user's pino, as pino-http needs", async (t) => {
   const { stdout, stderr } = await runProgram(t, {
     'main.mjs': `import { setup } from './h.mjs'

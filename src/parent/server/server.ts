@@ -30,7 +30,6 @@ import {
 } from './connection-reports.js'
 import { ServerLifecycle } from './lifecycle.js'
 import type { InstanceCountNotice } from './multiple-instances.js'
-import { warnAboutNetEvents } from './net-events.js'
 import { createParentEvents } from './notification-handlers.js'
 import type { ReloadMode } from './reload-mode.js'
 import { ReloadController, type ReloadReport, type RollbackResult } from './reloads.js'
@@ -38,6 +37,11 @@ import { findResizeRefusal } from './resize-refusal.js'
 import type { ServerService, ServerView } from './server-view.js'
 import type { ServerState } from './states.js'
 import { readStatus, type ServerStatus } from './status.js'
+import {
+  warnAboutForeignEvents,
+  warnAboutStartArgument,
+  warnAboutStopArgument,
+} from './usage-warnings.js'
 import { assertNotKidWritable } from './writable-paths.js'
 
 /** `Preforker` and `ServerView` document their members. */
@@ -61,7 +65,7 @@ export class Server extends EventEmitter<PreforkerEvents> implements ServerView 
     this.#lifecycle = new ServerLifecycle(options, this.reporter, fileTrust)
     this.reloads = new ReloadController(this.#lifecycle)
     this.closed = this.#lifecycle.closed.promise
-    warnAboutNetEvents(this as EventEmitter)
+    warnAboutForeignEvents(this as EventEmitter)
   }
 
   /** Call this before `start`. */
@@ -105,7 +109,8 @@ export class Server extends EventEmitter<PreforkerEvents> implements ServerView 
     return this.reporter.log.logger
   }
 
-  async start(): Promise<void> {
+  async start(unexpected?: unknown): Promise<void> {
+    warnAboutStartArgument(unexpected)
     await this.#lifecycle.start(
       createParentEvents(this.#lifecycle, this.reloads, this.#connectionReports),
     )
@@ -114,7 +119,9 @@ export class Server extends EventEmitter<PreforkerEvents> implements ServerView 
     return this as unknown as undefined
   }
 
-  stop({ graceful = true }: { graceful?: boolean } = {}): Promise<void> {
+  stop(options: { graceful?: boolean } = {}): Promise<void> {
+    warnAboutStopArgument(options)
+    const { graceful = true } = options
     const closed = this.#lifecycle.stop(graceful)
     // End the canary now, because the server may keep running for stopDelay.
     this.reloads.abortCanary('the server is stopping')

@@ -43,6 +43,8 @@ const validTypePattern = /^[\x20-\x7e]{1,255}$/
  */
 export function encodeFrame(kind: FrameKind, type: string, id: number, data: Data): Buffer[] {
   const isReply = kind === 'answer' || kind === 'refusal'
+  if (typeof type !== 'string')
+    throw new TypeError("a message needs a type before its data, as in broadcast('update', data)")
   if (!isReply && !validTypePattern.test(type)) {
     throw new TypeError(
       `a message type must be 1 to 255 printable ASCII characters, not ${JSON.stringify(type)}`,
