@@ -47,7 +47,6 @@ export const nodeInternals: readonly NodeInternal[] = [
   { kind: 'private', name: 'the list of options of net.createServer()', purpose: 'applying every option to accepted connections', probe: hasNoNewServerOption },
   { kind: 'private', name: 'pauseOnCreate and emitClose of net.Socket', purpose: 'pauseOnConnect, and the close event of connections', probe: readsSocketOptions },
   { kind: 'private', name: 'socket.server, and socket._read() from outside', purpose: 'sockets like those of a net.Server, and lingering close', probe: () => hasFunction(loadBuiltinModule('net').Socket.prototype, '_read') },
-  { kind: 'private', name: 'socket._final() and socket._handle.writeQueueSize', purpose: 'sending a FIN without waiting for libuv' },
   { kind: 'patch', name: 'the addresses, bytesRead and TLS properties of an accepted socket', purpose: 'the PROXY protocol and sticky sessions' },
   { kind: 'patch', name: '_getpeername() and _getsockname() of net.Socket', purpose: "a proxied client's address on a TLSSocket that the app creates", probe: () => ['_getpeername', '_getsockname'].every((name) => hasFunction(loadBuiltinModule('net').Socket.prototype, name)) },
   { kind: 'patch', name: 'connect() of net.Socket; _write() and _writev() of outbound sockets', purpose: 'waiting for pending work, and noticing a probe of our own port' },

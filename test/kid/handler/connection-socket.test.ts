@@ -7,7 +7,7 @@ import { constants } from 'node:os'
 import { buffer } from 'node:stream/consumers'
 import { type Test, test } from 'tap'
 import { ConnectionSocket } from '../../../src/features/serving/handlers/sockets/connection-socket.js'
-import { close, shutdownWrite } from '../../../src/system/descriptors.js'
+import { close } from '../../../src/system/descriptors.js'
 import { waitUntil } from '../../harness/processes.js'
 import { withDefaultTimeout } from '../../system/observe.js'
 import { acceptConnection } from '../../system/sockets.js'
@@ -247,29 +247,6 @@ test('ConnectionSocket: setTimeout disables the timer for a value that ignoresTi
   t.equal(socket.setTimeout(500_000, () => {}).timeout, 500_000, "a callback is the app's own")
   t.equal(socket.listenerCount('timeout'), 1)
 })
-
-/** The native handle, to which HTTP/2 and a TLS wrapper write without the stream's knowledge. */
-type Handle = { writeQueueSize: number }
-
-for (const [title, queuedBytes, succeeds, expectedCalls] of [
-  ['its owner sends the FIN', 0, true, 1],
-  ['Node.js sends the FIN if the owner fails to', 0, false, 1],
-  ['Node.js sends the FIN if the handle has queued bytes', 1, true, 0],
-] as const) {
-  test(`ConnectionSocket: after a large response, ${title}`, async (t) => {
-    const { fd, theirs } = await acceptConnection(t)
-    const socket = new ConnectionSocket(fd)
-    let calls = 0
-    const sendFin = () => ++calls > 0 && succeeds && shutdownWrite(fd) === 0
-    socket.owner = { onSocketChange() {}, failed: (error) => t.error(error), sendFin }
-    const handle = Reflect.get(socket, '_handle') as Handle
-    if (queuedBytes > 0) Object.defineProperty(handle, 'writeQueueSize', { value: queuedBytes })
-    const closed = once(socket, 'close')
-    socket.end(Buffer.alloc(8e6))
-    t.equal((await withDefaultTimeout(buffer(theirs))).length, 8e6)
-    t.strictSame([await withDefaultTimeout(closed), calls], [[false], expectedCalls])
-  })
-}
 
 test('ConnectionSocket: corked writes arrive unchanged, whether they are joined or not', async (t) => {
   const { fd, theirs } = await acceptConnection(t)

@@ -25,8 +25,6 @@ export interface SocketOwner {
   failed(error: Error): void
   /** The TLS handshake is done, and the owner now owns `socket`, which decrypts. */
   continuesIn?(socket: ConnectionSocket): void
-  /** Calls shutdown(SHUT_WR), and returns whether that succeeded. */
-  sendFin?(): boolean
   /** Called with the first bytes after an idle period. Returns whether to keep reading. */
   onDataAfterIdle?(bytes: unknown): boolean
 }
@@ -177,18 +175,6 @@ export class ConnectionSocket extends Socket {
     const joined = joinResponseWrites(chunks)
     if (joined !== undefined) this._write(joined.chunk, joined.encoding, callback)
     else super._writev?.(chunks, callback)
-  }
-
-  /**
-   * Sends the FIN at once, where Node.js would create a request and wait for libuv's callback. That
-   * is still needed for TLS, for bytes that a wrapper such as HTTP/2 has queued in the handle, and
-   * to report an error. A socket that was sent to another process has no handle.
-   */
-  override _final(callback: (error?: Error | null) => void): void {
-    const { _handle: handle } = this as { _handle?: { readonly writeQueueSize?: number } | null }
-    const isFlushed = !('encrypted' in this) && handle?.writeQueueSize === 0
-    if (isFlushed && this.owner?.sendFin?.()) callback()
-    else super._final(callback)
   }
 
   override push(chunk: unknown, encoding?: BufferEncoding): boolean {

@@ -18,7 +18,7 @@ import { type ErrorOrigin, forwardAppError } from '../../../../kid/runtime/handl
 import type { Handler, Kid } from '../../../../kid/runtime/handler/handler.js'
 import { isPromise } from '../../../../kid/runtime/handler/promise.js'
 import { MAX_LINGER_BYTES } from '../../../../protocol/linger-limit.js'
-import { pollPeerState, shutdownWrite } from '../../../../system/descriptors.js'
+import { pollPeerState } from '../../../../system/descriptors.js'
 import { formatHostPort } from '../../../../system/sockets/client-name.js'
 import { isClientAbortError } from '../client-abort.js'
 import { isHttpHandler } from '../detect-http-handler.js'
@@ -213,10 +213,6 @@ export class SocketConnection implements ServedConnection, SocketOwner {
       'preforkd.connection.failed',
       `the connection failed: ${firstLineOfError(error)}`,
     )
-  }
-
-  sendFin(): boolean {
-    return shutdownWrite(this.socket.fd) === 0
   }
 
   continuesIn(socket: ConnectionSocket): void {
