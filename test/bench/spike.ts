@@ -4,7 +4,7 @@ import { percentile } from '../../src/tools/herd/statistics/statistics.js'
 import { latenciesMs, type Outcome } from './arrivals.js'
 import type { Plan } from './plan.js'
 
-export interface Spike extends Omit<Plan['overload'], 'loads'> {
+export interface Spike extends Omit<Plan['overload'], 'loads' | 'rounds'> {
   /** In requests per second. */
   readonly capacity: number
 }
