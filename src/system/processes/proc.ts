@@ -89,3 +89,22 @@ export function openFilesOf(pid: number | 'self'): (readonly [fd: number, target
     return target === undefined ? [] : [[fd, target] as const]
   })
 }
+
+/** Linux assigns pids in ascending order, and wraps around at `pid_max`. */
+export function listPidsSince(first: number): number[] {
+  const pids = listPids()
+  const last = Number(readSmallProcFile('/proc/loadavg').split(' ')[4])
+  return pids.filter((pid) =>
+    first <= last ? pid >= first && pid <= last : pid >= first || pid <= last,
+  )
+}
+
+/** Whether the descriptors of a process cannot be listed. */
+export function areFdsHidden(pid: number): boolean {
+  try {
+    readdirSync(`/proc/${pid}/fd`)
+    return false
+  } catch {
+    return true
+  }
+}

@@ -3,14 +3,13 @@
  * the kid keeps its copy for as long as the program does, and then lingers if nobody else has one.
  */
 
-import { readdirSync } from 'node:fs'
 import type { Kid } from '../../../../kid/runtime/handler/handler.js'
 import { close, peek, pollPeerState } from '../../../../system/descriptors.js'
 import {
-  listPids,
+  areFdsHidden,
+  listPidsSince,
   openFilesOf,
   readFdTarget,
-  readSmallProcFile,
 } from '../../../../system/processes/proc.js'
 import { readProcessStat } from '../../../../system/processes/stat.js'
 import { closeWithLingering } from '../sockets/close-descriptor.js'
@@ -66,28 +65,10 @@ function mayHaveOtherHolder(fd: number, programPid: number): boolean {
   return true
 }
 
-/** Linux assigns pids in ascending order, and wraps around at `pid_max`. */
-function listPidsSince(first: number): number[] {
-  const pids = listPids()
-  const last = Number(readSmallProcFile('/proc/loadavg').split(' ')[4])
-  return pids.filter((pid) =>
-    first <= last ? pid >= first && pid <= last : pid >= first || pid <= last,
-  )
-}
-
 function mayHoldSocket(pid: number, target: string, programPid: number): boolean {
   if (readFdTarget(pid, 1) === target) return true
   const files = openFilesOf(pid)
   if (files.length > 0) return files.some(([, each]) => each === target)
   // The descriptors of a setuid process are hidden.
   return areFdsHidden(pid) && readProcessStat(pid)?.group === programPid
-}
-
-function areFdsHidden(pid: number): boolean {
-  try {
-    readdirSync(`/proc/${pid}/fd`)
-    return false
-  } catch {
-    return true
-  }
 }
