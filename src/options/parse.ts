@@ -249,6 +249,7 @@ const foreignOptionHints: ReadonlyMap<string, string> = new Map([
   ['cwd', 'use chdir'],
   ['logger', 'use log'],
   ['silent', "use logLevel: 'silent'"],
+  ['workerData', 'use env'],
   ['signal', 'call server.stop() when the signal aborts'],
   ['timeout', 'use hangTimeout for a blocked kid, or connectionTimeout for a slow connection'],
 ])
