@@ -150,7 +150,12 @@ withServer(
 withServer(
   'access log: a reload that cannot turn it off keeps its format and exclusions',
   (t) =>
-    withLogFile(t, { ...httpApp('express-health'), ...excludeOptions, accessLogFormat: 'json' }),
+    withLogFile(t, {
+      ...httpApp('express-health'),
+      ...excludeOptions,
+      accessLogFormat: 'json',
+      logs: [/^a reload does not change accessLog/],
+    }),
   async (t, served) => {
     await served.server.reload({ ...httpApp('express-health'), listen: '127.0.0.1:0' })
     for (const url of healthCheckPaths) await sendRequest(served, url)
