@@ -11,7 +11,6 @@ import { dirname, join, relative } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import { build } from 'esbuild'
 import { legacyFiles, legacyModules } from '../compat/dist-files.mjs'
-import { buildInParts } from './build-parts.mjs'
 
 const root = fileURLToPath(new URL('../..', import.meta.url))
 const dist = join(root, 'dist')
@@ -40,59 +39,31 @@ function writeDistFile(name, text) {
   writeFileSync(join(dist, name), text)
 }
 
-/** A coverage build has one part, because its source map describes one script. */
-async function buildWithSourceMap(options) {
-  const { metafile, outputFiles } = await build({ ...options, metafile: true })
-  const [map, { text }] = outputFiles
-  writeDistFile(relative(dist, map.path), map.text)
-  return { code: text, modules: Object.keys(metafile.inputs) }
+/** Undoes the line continuations of `lineLimit`, so that grep finds a message in a bundle. */
+function joinStrings(code) {
+  return code.replaceAll(/\\./gs, (sequence) => (sequence === '\\\n' ? '' : sequence))
 }
 
-/**
- * Bundles `contents` and its dependencies into one file. For `deferred`, see build-parts.mjs.
- * Returns the folders of the bundled packages.
- */
-async function buildBundle(name, contents, { deferred = {}, footer = '', ...buildOptions }) {
-  const options = {
+/** Bundles `contents` and its dependencies into one file. Returns the bundled packages' folders. */
+async function buildBundle(name, contents, { footer = '', ...buildOptions }) {
+  const { metafile, outputFiles } = await build({
     ...commonBuildOptions,
     stdin: { contents, resolveDir: join(root, 'src') },
     outfile: `dist/${name}`,
     format: 'cjs',
     write: false,
+    metafile: true,
     // A process keeps the source in memory. Names are kept for stack traces, and lines stay short
     // because Node.js prints the line of an uncaught exception.
     ...(!isCoverageBuild && { minifyWhitespace: true, lineLimit: 100 }),
     define: { 'import.meta.url': 'address' },
     banner: { js: addressBanner },
     ...buildOptions,
-  }
-  const { code, modules } = isCoverageBuild
-    ? await buildWithSourceMap(options)
-    : await buildInParts(options, deferred, `preforkd/dist/${name}`)
-  writeDistFile(name, code + footer)
+  })
+  for (const { path, text } of outputFiles)
+    writeDistFile(relative(dist, path), path.endsWith('.map') ? text : joinStrings(text) + footer)
+  const modules = Object.keys(metafile.inputs)
   return modules.flatMap((path) => /^.*node_modules\/(@[^/]+\/)?[^/]+/.exec(path)?.[0] ?? [])
-}
-
-/** What a server does not need for its start. Each pattern matches lazily imported modules. */
-const deferredInParent = {
-  commands: /^src\/cli\/(?!main|run-command|run-service)/,
-  jsonc: /node_modules\/jsonc-parser\//,
-  ws: /node_modules\/ws\//,
-}
-
-/** What the kid of a plain HTTP app does not need. */
-const deferredInKid = {
-  handlers: /^src\/features\/serving\/(handlers|http)\/in-kids/,
-  'warm-up': /^src\/features\/serving\/handlers\/warm-up/,
-  programs: /^src\/features\/serving\/handlers\/command\//,
-  scgi: /^src\/features\/serving\/scgi\//,
-  blocking: /^src\/features\/serving\/blocking\//,
-  tls: /^src\/features\/serving\/tls\//,
-  'proxy-protocol': /^src\/features\/serving\/proxy-protocol\//,
-  'http2-relay': /^src\/features\/serving\/sticky\/kid\/http2-relay/,
-  'access-log': /^src\/features\/monitoring\/access-log\//,
-  watch: /^src\/features\/operations\/watch\//,
-  pino: /node_modules\/pino\//,
 }
 
 /**
@@ -161,7 +132,6 @@ const bundledPackages = [
       .join('\n'),
     {
       plugins: [externalToolsPlugin, withoutTransportsPlugin],
-      deferred: deferredInParent,
       alias: { ...commonBuildOptions.alias, ...realTimersAlias },
       banner: { js: `${addressBanner}, ${realTimersBanner}` },
       // The library throws to the user's program, and Node.js prints the line of an uncaught error.
@@ -179,7 +149,6 @@ const bundledPackages = [
     exports.main = () => require('./kid/main.js').main(known())`,
     {
       plugins: [bundlePinoPlugin, withoutTransportsPlugin],
-      deferred: deferredInKid,
       // Without sourceURL, stack traces would show the path of a file descriptor.
       footer: `if (require.main === module) exports.main()\n//# sourceURL=${kidSourceUrl}\n`,
     },

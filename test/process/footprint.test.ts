@@ -70,49 +70,6 @@ test('the parent loads no package from disk, and no built-in module that it does
   await run.stop(t)
 })
 
-/** Logs each deferred part of a bundle that the process compiles. */
-const logCompiledParts = `
-  const vm = require('node:vm')
-  const { compileFunction } = vm
-  vm.compileFunction = (source, parameters, options) => {
-    if (options?.lineOffset > 0) console.error('compiled ' + /partModules\\["([^"]+)/.exec(source)[1])
-    return compileFunction(source, parameters, options)
-  }`
-const compiledPartsOf = (run: CliRun) =>
-  [...run.stderr.matchAll(/compiled ([\w-]+)/g)].map(([, part]) => part)
-
-test('a plain HTTP app compiles no deferred part, in the parent or in a kid', async (t) => {
-  const { run, ask } = await serveValue(t, '0', [], preload(t, logCompiledParts))
-  await ask()
-  await run.stop(t)
-  // The parent takes the stack of a kid that starts slowly.
-  t.strictSame(
-    compiledPartsOf(run).filter((part) => part !== 'ws'),
-    [],
-  )
-})
-
-test("a deferred part is compiled at its first use, and has its bundle's line numbers", async (t) => {
-  const deploy = new DeployDirectory(t)
-  deploy.write(
-    `export default (socket, { log }) => {
-      log.info({ value: { toJSON: () => void socket.end(new Error().stack) } })
-    }`,
-    'handler.mjs',
-  )
-  const args = ['--kids', '1', '--handler', deploy.path('handler.mjs')]
-  const run = await startServer(t, args, preload(t, logCompiledParts))
-  const stack = await run.exchange({})
-  await run.stop(t)
-  t.strictSame(
-    compiledPartsOf(run).filter((part) => part !== 'ws'),
-    ['handlers', 'pino'],
-  )
-  const line = /at Pino\.write \(preforkd\/dist\/kid\.cjs:(\d+)/.exec(stack)?.[1]
-  const lines = readFileSync(new URL('../../dist/kid.cjs', import.meta.url), 'utf8').split('\n')
-  t.match(lines[Number(line) - 1], /this\[asJsonSym\]\(/)
-})
-
 const recordCodeCache = `
   const vm = require('node:vm')
   const { compileFunction } = vm

@@ -59,7 +59,7 @@ function findPrefixes(folder: string, select: (node: ts.Node) => ts.Node | undef
     const text = select(node)
     for (const words of text === undefined ? [] : firstWordsOf(text))
       prefixes.add(`log line: ${words}`)
-    // A deferred part of a bundle is code in a string: see src/scripts/build-parts.mjs.
+    // The bundles of earlier releases keep some of their code in strings.
     if (ts.isNoSubstitutionTemplateLiteral(node) && node.text.includes('partModules['))
       visit(ts.createSourceFile('part.cjs', node.text, ts.ScriptTarget.Latest, true))
     ts.forEachChild(node, visit)
