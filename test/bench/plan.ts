@@ -59,7 +59,7 @@ export const fullPlan: Plan = {
   harm: { rounds: 3, workloads: workloadNames },
   latency: { rounds: 7, seconds: 2, settleSeconds: 5 },
   deploys: { rounds: 7, seconds: 10 },
-  throughput: { rounds: 9, seconds: 1, warmUpRequests: { 'keep-alive': 50_000, new: 20_000 } },
+  throughput: { rounds: 9, seconds: 1, warmUpRequests: { 'keep-alive': 50_000, new: 15_000 } },
   fresh: { rounds: 7, seconds: 3 },
   memory: { rounds: 3, requests: 4_000, settleSeconds: 2 },
   start: { rounds: 7 },

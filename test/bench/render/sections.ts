@@ -73,8 +73,8 @@ function renderOverload(results: Results): string[] {
     ),
   )
   const caption = `${describeRun(results)} The capacity is ${formatMeasure(capacity)} requests/s. Each load lasts
-    ${seconds} s, of which the first ${settleSeconds} s do not count. ${maxLoad}x gets ${rounds} rounds,
-    and the others one. The tables show the goodput,
+    ${seconds} s, of which the first ${settleSeconds} s do not count. Rounds: ${rounds} at ${maxLoad}x,
+    and 1 at each other load. The tables show the goodput,
     and the median latency of the requests that were served.`
   return [wrapText(caption), ...tables]
 }
