@@ -24,7 +24,7 @@ testScripts({
     single,
     `
       check 60000: canaryBegan; turn: spawn 2; 2 says idle 1: up 2, canaryUp 2; pass 1000; due: 2000;
-      pass 2000; due: 57000`,
+      pass 2000; due: 7000; pass 7000; due: 50000`,
   ],
   'core timer: is set for the restart of a crashed canary': [
     single,

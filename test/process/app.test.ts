@@ -166,6 +166,7 @@ withServer(
   {
     ...longLivedOptions,
     stopTimeout: 3_000,
+    logs: [/step "finish requests" is over \(stopTimeout .*: a response$/],
     mayLog: [/^kid 1 died: . connections? lost/],
   },
   async (t, served) => {

@@ -19,6 +19,7 @@ const allowedRootChecks: Readonly<Record<string, string>> = {
   'features/admin/page.test.ts': 'Chromium needs a flag as root',
   'features/monitoring/logs/log-file.test.ts': 'skips one test as root, and one as another user',
   'sessions/socket-io.ts': 'Chromium needs a flag as root',
+  'programs/libraries/databases.ts': 'database servers refuse to run as root',
   'cli/user-session.ts': 'root switches to an ordinary user, and then runs the same tests',
   'system/identity.test.ts': 'it works for any user except root',
 }
