@@ -117,7 +117,7 @@ withServer(
 )
 
 withServer(
-  'stopTimeout: bounds how long a graceful stop waits for connections',
+  'stopTimeout: bounds how long a graceful stop waits for a kid that cannot drain',
   {
     handler: fixture('handlers/never-ends.js'),
     kids: 1,
@@ -127,6 +127,8 @@ withServer(
   async (t, served) => {
     const heldClient = served.client()
     await heldClient.answered
+    await served.until(() => JSON.stringify(served.server.status().kids).includes('never ends'))
+    await signal(served.pid(1), 'SIGSTOP')
     const startedAt = performance.now()
     await withTimeout(served.server.stop(), 'a graceful stop')
     const elapsedMs = performance.now() - startedAt
