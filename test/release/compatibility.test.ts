@@ -58,6 +58,7 @@ const changesAfterFirstRelease: Readonly<Record<string, RegExp>> = {
   'only the CLI called these, for an upgrade': /\.(bequest|handOver) is missing$/,
   'a kid that is gone is not in the status': /\.state = "gone" is missing$/,
   'a Socket is a Duplex': /: Upgrade\(socket\) was Duplex, and is Socket$/,
+  'it varied between 1 and 3': /^exit code if a kid stops the server: 3$/,
 }
 
 function hasChangedAfterFirstRelease(commit: string, line: string): boolean {
