@@ -4,7 +4,7 @@
  */
 
 /** Longer requests are rejected. A socket path has at most 107 bytes. */
-export const maxListenRequestBytes = 512
+export const maxListenRequestBytes = 1_024
 
 export type ListenerRequest =
   /**

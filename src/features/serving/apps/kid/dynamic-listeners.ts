@@ -19,6 +19,7 @@ import {
   formatListenerRequest,
   type ListenerReply,
   type ListenerRequest,
+  maxListenRequestBytes,
 } from '../listen-requests.js'
 import type { ListenRequest } from './listen-arguments.js'
 import type { ClaimResult, ListenerAddress, ListenerClaims } from './listener-claims.js'
@@ -153,10 +154,11 @@ export class DynamicListeners implements ListenerClaims {
    * `listen()` returns.
    */
   #sendRequest(request: ListenerRequest): ListenerReply {
-    return (
-      sendRequestSync<ListenerReply>(this.#settings.pipes, formatListenerRequest(request)) ??
-      deadParentReply
-    )
+    const line = formatListenerRequest(request)
+    // The parent kills a kid that sends a longer line.
+    if (Buffer.byteLength(line) > maxListenRequestBytes)
+      return { type: 'failed', code: 'ENAMETOOLONG' }
+    return sendRequestSync<ListenerReply>(this.#settings.pipes, line) ?? deadParentReply
   }
 }
 

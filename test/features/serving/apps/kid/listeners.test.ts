@@ -146,6 +146,14 @@ test('DynamicListeners: each form of listen() becomes an address for the parent'
   }
 })
 
+test('DynamicListeners: a path that is too long for a request fails in the kid', async (t) => {
+  const { claim } = await createDynamic(t)
+  t.strictSame(claim({ path: '\u00e9'.repeat(512) }), {
+    line: '',
+    result: { code: 'ENAMETOOLONG' },
+  })
+})
+
 test('DynamicListeners: a kid serves a listener from when it claims it until it releases it', async (t) => {
   const { claims, listeners, exchange, claim, port, sparePort } = await createDynamic(t)
   const progress = () => [Object.keys(listeners), claims.missingAddresses, claims.hasClaimedAll]
