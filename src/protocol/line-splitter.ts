@@ -8,22 +8,22 @@ type OnLine = (line: string) => void
 const NEWLINE = '\n'
 
 /**
- * Buffers only an incomplete line between feeds. A line longer than `MAX_LINE_BYTES` stops it: it
+ * Buffers only an incomplete line between feeds. A line longer than `maxLineBytes` stops it: it
  * delivers the valid lines before it, calls `onTooLong` once, and ignores all later data.
  */
 export class LineSplitter {
   readonly #onLine: OnLine
   readonly #onTooLong: () => void
-  /**
-   * The incomplete line from the last feed. Always shorter than MAX_LINE_BYTES, and without a
-   * newline.
-   */
+  /** Includes the newline. */
+  readonly #maxLineBytes: number
+  /** The incomplete line from the last feed. Always shorter than the limit. */
   #partialLine = ''
   #isStopped = false
 
-  constructor(onLine: OnLine, onTooLong: () => void) {
+  constructor(onLine: OnLine, onTooLong: () => void, maxLineBytes: number = MAX_LINE_BYTES) {
     this.#onLine = onLine
     this.#onTooLong = onTooLong
+    this.#maxLineBytes = maxLineBytes
   }
 
   /**
@@ -50,7 +50,7 @@ export class LineSplitter {
     for (;;) {
       const end = text.indexOf(NEWLINE, start)
       if (end === -1) break
-      if (end - start >= MAX_LINE_BYTES) {
+      if (end - start >= this.#maxLineBytes) {
         this.#reportTooLong()
         return
       }
@@ -60,7 +60,7 @@ export class LineSplitter {
     }
     if (start === text.length) return
     // Reject the line as soon as its newline cannot fit, which bounds the buffered text.
-    if (text.length - start >= MAX_LINE_BYTES) this.#reportTooLong()
+    if (text.length - start >= this.#maxLineBytes) this.#reportTooLong()
     else this.#partialLine = text.slice(start)
   }
 

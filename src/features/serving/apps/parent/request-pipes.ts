@@ -5,11 +5,13 @@
 import { OutputPipe } from '../../../../parent/kids/output-pipe.js'
 import type { KidResource } from '../../../../parent/kids/spawn/kid-resource.js'
 import { type OpenPipe, openPipePair } from '../../../../parent/kids/spawn/pipes.js'
+import { LineSplitter } from '../../../../protocol/line-splitter.js'
 import { close, setNonBlocking, write } from '../../../../system/descriptors.js'
 
 interface RequestHandler<Request> {
   /** The name of such a request in log messages. */
   readonly logName: string
+  /** The longest request, including its newline. */
   readonly maxBytes: number
   /** Returns undefined for an invalid line. */
   parse(line: string): Request | undefined
@@ -27,14 +29,14 @@ export function openRequestPipes<Request>(openPipe: OpenPipe, handler: RequestHa
   const { toKid, toParent } = openPipePair(openPipe)
   const replyFd = toKid.writeFd
   setNonBlocking(replyFd, true)
-  let partial = ''
   let isClosed = false
   const rejectRequest = (fault: string) => {
+    splitter.stop()
     requests.close()
     handler.onInvalidRequest(`${handler.logName} ${fault}`)
   }
   const onLine = (line: string) => {
-    const request = handler.parse(line)
+    const request = handler.parse(Buffer.from(line, 'latin1').toString())
     if (request === undefined) {
       rejectRequest('is malformed')
       return
@@ -44,12 +46,8 @@ export function openRequestPipes<Request>(openPipe: OpenPipe, handler: RequestHa
       if (!isClosed) write(replyFd, Buffer.from(`${JSON.stringify(reply)}\n`))
     })
   }
-  const onBytes = (chunk: Buffer) => {
-    const lines = (partial + chunk.toString('latin1')).split('\n')
-    partial = lines.pop() as string
-    if (partial.length > handler.maxBytes) rejectRequest('is too long')
-    else for (const line of lines) onLine(Buffer.from(line, 'latin1').toString())
-  }
+  const splitter = new LineSplitter(onLine, () => rejectRequest('is too long'), handler.maxBytes)
+  const onBytes = (chunk: Buffer) => splitter.feed(chunk)
   const requests = new OutputPipe({ onBytes, isBulkMode: () => false }, () => toParent)
   const end = () => {
     if (isClosed) return

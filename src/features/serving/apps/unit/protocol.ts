@@ -6,7 +6,7 @@ import { constants } from 'node:os'
 import { MAX_CONNECTION_COUNT } from '../../../../protocol/limits.js'
 
 /** A request names at most a few hundred listeners. */
-export const maxRequestBytes = 4_096
+export const maxRequestBytes = 5_120
 
 export type UnitRequest =
   /**

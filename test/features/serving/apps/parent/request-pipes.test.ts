@@ -14,7 +14,7 @@ import {
 import { waitUntil } from '../../../../harness/processes.js'
 import { connectKid, isOpen } from '../pipe-client.js'
 
-/** Pipes that accept lines of up to 8 bytes, except "bad". */
+/** Pipes that accept lines of up to 10 bytes with the newline, except "bad". */
 function openEchoPipes(handle = async (line: string): Promise<unknown> => line) {
   const fds: number[] = []
   const faults: string[] = []
@@ -25,7 +25,7 @@ function openEchoPipes(handle = async (line: string): Promise<unknown> => line) 
   }
   const pipes = openRequestPipes(recordPipe, {
     logName: 'request',
-    maxBytes: 8,
+    maxBytes: 10,
     parse: (line) => (line === 'bad' ? undefined : line),
     handle,
     onInvalidRequest: (detail) => faults.push(detail),
@@ -41,12 +41,12 @@ test('request pipes: lines may be batched, or split within a character', async (
   t.strictSame([await kid.nextReply(), await kid.nextReply()], ['a', 'b'])
   kid.send(bytes.subarray(12))
   t.equal(await kid.nextReply(), '1234567é')
-  t.strictSame(faults, [], 'an unfinished line of exactly maxBytes is allowed')
+  t.strictSame(faults, [], 'a line of exactly maxBytes is allowed')
 })
 
 for (const [data, fault] of [
-  ['bad\n', 'request is malformed'],
-  ['123456789', 'request is too long'],
+  ['bad\nnext\n', 'request is malformed'],
+  ['1234567890', 'request is too long'],
 ] as const) {
   test(`request pipes: nothing more is read once a ${fault}`, async (t) => {
     const handled: string[] = []
