@@ -1,6 +1,7 @@
 /** A clock that moves only when a test advances it, and ways to wait while it stands still. */
 
 import timerPromises, { setImmediate as nextTurn } from 'node:timers/promises'
+import { type Clock, createClock } from '@sinonjs/fake-timers'
 import type { Test } from 'tap'
 import { adjustedNow } from './adjusted-timeout.js'
 import { defaultTimeoutMs } from './processes.js'
@@ -14,13 +15,6 @@ const realSleep = timerPromises.setTimeout
 /** For how many turns of the event loop `pollUntil` checks in every turn. */
 const eagerTurns = 20
 const pollIntervalMs = 2
-
-interface FakeTimer {
-  dueAt: number
-  fire(): void
-  refresh(): FakeTimer
-  unref(): FakeTimer
-}
 
 export interface FakeClockOptions {
   /**
@@ -36,83 +30,68 @@ export interface FakeClockOptions {
  * node:test do not cover `performance.now`.
  */
 export class FakeClock {
-  /**
-   * The value of `performance.now`. A `Scenario` starts at the same time. Adding to it runs no
-   * timers, as when the event loop is blocked.
-   */
-  now = 1_000
-  readonly #timers = new Set<FakeTimer>()
+  readonly #clock: Clock = createClock(1_000)
 
   constructor(t: Test, { timersOnly = false }: FakeClockOptions = {}) {
+    const clock = this.#clock
     const createTimer =
-      (repeats: boolean) =>
-      (callback: (...args: unknown[]) => void, delayMs: number, ...args: unknown[]) =>
-        this.#addTimer(() => callback(...args), delayMs, repeats)
+      (create: Clock['setTimeout']) =>
+      (callback: () => void, delayMs: number, ...args: unknown[]) =>
+        // Node.js also turns an invalid delay into 1 ms.
+        create(callback, delayMs >= 1 ? delayMs : 1, ...args)
     const clearRealTimer = clearTimeout
-    const clearTimer = (timer: FakeTimer & NodeJS.Timeout) => {
-      if (!this.#timers.delete(timer)) clearRealTimer(timer)
+    const clearTimer = (timer: NodeJS.Timeout | undefined) => {
+      // Fake timers are plain objects.
+      if (timer?.constructor === Object) clock.clearTimeout(timer)
+      else clearRealTimer(timer)
     }
     replaceProperties(t, globalThis, {
-      setTimeout: createTimer(false),
-      setInterval: createTimer(true),
+      setTimeout: createTimer(clock.setTimeout),
+      setInterval: createTimer(clock.setInterval),
       clearTimeout: clearTimer,
       clearInterval: clearTimer,
     })
     replaceProperties(t, timerPromises, {
       setTimeout: (delayMs: number, value: unknown) =>
-        new Promise((resolve) => this.#addTimer(() => resolve(value), delayMs, false)),
+        new Promise((resolve) => setTimeout(resolve, delayMs, value)),
     })
     if (timersOnly) return
     replaceProperties(t, performance, { now: () => this.now })
     replaceProperties(t, Date, { now: () => epoch + this.now })
   }
 
+  /**
+   * The value of `performance.now`. A `Scenario` starts at the same time. Adding to it runs no
+   * timers, as when the event loop is blocked.
+   */
+  get now(): number {
+    return this.#clock.now
+  }
+
+  set now(time: number) {
+    this.#clock.now = time
+  }
+
   /** The number of timers that have neither fired nor been cleared. */
   get timerCount(): number {
-    return this.#timers.size
+    return this.#clock.countTimers()
   }
 
   /** Moves the time forward, and runs the timers that become due, in order. */
   advance(durationMs: number): void {
-    const endAt = this.now + durationMs
-    while (this.#stepTowards(endAt));
+    this.#runOverdueTimers()
+    this.#clock.tick(durationMs)
   }
 
   /** Like `advance`, with a turn of the event loop before the first timer and after each one. */
   async advanceAsync(durationMs: number): Promise<void> {
-    const endAt = this.now + durationMs
-    do await nextTurn()
-    while (this.#stepTowards(endAt))
+    this.#runOverdueTimers()
+    await this.#clock.tickAsync(durationMs)
   }
 
-  /** Runs the next timer that is due by `endAt`. If there is none, moves there and returns false. */
-  #stepTowards(endAt: number): boolean {
-    const [timer] = [...this.#timers]
-      .filter(({ dueAt }) => dueAt <= endAt)
-      .sort((a, b) => a.dueAt - b.dueAt)
-    this.now = Math.max(this.now, timer?.dueAt ?? endAt)
-    timer?.fire()
-    return timer !== undefined
-  }
-
-  #addTimer(callback: () => void, delayMs: number, repeats: boolean): FakeTimer {
-    // Node.js also turns an invalid delay into 1 ms.
-    const validDelayMs = delayMs >= 1 && delayMs < 2 ** 31 ? delayMs : 1
-    const timer: FakeTimer = {
-      dueAt: 0,
-      fire: () => {
-        if (repeats) timer.refresh()
-        else this.#timers.delete(timer)
-        callback()
-      },
-      refresh: () => {
-        timer.dueAt = this.now + validDelayMs
-        this.#timers.add(timer)
-        return timer
-      },
-      unref: () => timer,
-    }
-    return timer.refresh()
+  /** `tick` skips the timers that an assignment to `now` has left in the past. */
+  #runOverdueTimers(): void {
+    this.#clock.jump(0)
   }
 }
 
