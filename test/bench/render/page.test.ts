@@ -191,7 +191,7 @@ void test('bench rendering: missing figures never show as NaN, in a table or a p
 
 void test('bench rendering: a plot has a marker for each figure', async (t) => {
   const countMarkers = (each: Results) =>
-    Object.values(renderPlots(each)).map((svg) => svg.split('<path ').length - 1)
+    Object.values(renderPlots(each)).map((svg) => svg.match(/<path [^>]*fill="#/g)?.length)
   t.strictSame(countMarkers(emptyResults), [6, 6], 'only those of the legend')
   t.strictSame(countMarkers(results), [6 + 3, 6 + 6])
 })

@@ -1,5 +1,11 @@
 /** Draws line charts as SVG, with panels side by side and a line for each server. Pure. */
 
+import {
+  escapeXml,
+  renderElement,
+  renderLabel,
+  renderPath,
+} from '../../../src/tools/herd/show/plots/svg.js'
 import { type Server, serverNames } from '../results.js'
 
 export type Point = readonly [x: number, y: number]
@@ -52,7 +58,8 @@ const legend = { width: 195, lineHeight: 22 }
 const margin = 26
 /** A value may exceed the last tick by this factor before it is clipped. */
 const maxOvershoot = 1.1
-const centered = 'text-anchor="middle"'
+const centered = { 'text-anchor': 'middle' }
+const lineStyle = { fill: 'none', 'stroke-linejoin': 'round' }
 
 export function drawPlot(plot: Plot): string {
   const width = margin + box.width * plot.panels.length
@@ -62,7 +69,7 @@ export function drawPlot(plot: Plot): string {
   const height = top + box.height + margin
   const elements = [
     `<svg xmlns="http://www.w3.org/2000/svg" width="${width}" height="${height}" viewBox="0 0 ${width} ${height}" role="img" font-family="system-ui, sans-serif" font-size="13" fill="${textColor}">`,
-    `<title>${plot.title}</title>`,
+    `<title>${escapeXml(plot.title)}</title>`,
     ...keys.map((key, at) =>
       translate(
         margin + legend.width * (at % keysPerLine),
@@ -73,8 +80,11 @@ export function drawPlot(plot: Plot): string {
     ...plot.panels.map((panel, at) =>
       translate(margin + box.width * at, top, drawPanel(plot, panel)),
     ),
-    svgText((width + margin) / 2, height - 8, plot.x.title, centered),
-    svgText(-(top + height - margin) / 2, 14, plot.y.title, `${centered} transform="rotate(-90)"`),
+    renderLabel((width + margin) / 2, height - 8, plot.x.title, centered),
+    renderLabel(-(top + height - margin) / 2, 14, plot.y.title, {
+      ...centered,
+      transform: 'rotate(-90)',
+    }),
     '</svg>',
   ]
   return `${elements.join('\n')}\n`
@@ -87,9 +97,9 @@ function drawLegendKeys({ panels, ideal }: Plot): string[] {
   ]
   const servers = new Set(panels.flatMap(({ lines }) => lines.map(({ server }) => server)))
   const keys = [...servers].map(
-    (server) => svgSeries(server, dash, [[13, 0]]) + svgText(34, 4, serverNames[server]),
+    (server) => svgSeries(server, dash, [[13, 0]]) + renderLabel(34, 4, serverNames[server]),
   )
-  return ideal === undefined ? keys : [...keys, idealLine(dash) + svgText(34, 4, 'ideal')]
+  return ideal === undefined ? keys : [...keys, idealLine(dash) + renderLabel(34, 4, 'ideal')]
 }
 
 function drawPanel(plot: Plot, panel: Panel): string {
@@ -109,18 +119,18 @@ function drawPanel(plot: Plot, panel: Panel): string {
   })
   const gridLines = plot.y.ticks.map(
     ([value, label]) =>
-      svgLine(
+      renderPath(
         [
           [box.left, y(value)],
           [right, y(value)],
         ],
-        `stroke="${textColor}" stroke-opacity="0.25"`,
-      ) + svgText(box.left - 8, y(value) + 4, label, 'text-anchor="end"'),
+        { stroke: textColor, 'stroke-opacity': 0.25 },
+      ) + renderLabel(box.left - 8, y(value) + 4, label, { 'text-anchor': 'end' }),
   )
   return [
-    svgText(box.left, 22, panel.title, 'font-weight="600" font-size="14"'),
+    renderLabel(box.left, 22, panel.title, { 'font-weight': 600, 'font-size': 14 }),
     ...gridLines,
-    ...plot.x.ticks.map(([value, label]) => svgText(x(value), bottom + 20, label, centered)),
+    ...plot.x.ticks.map(([value, label]) => renderLabel(x(value), bottom + 20, label, centered)),
     ...(plot.ideal ? [idealLine(plot.ideal.map((point) => [x(point[0]), y(point[1])]))] : []),
     // The first server is drawn on top.
     ...lines.reverse(),
@@ -129,32 +139,17 @@ function drawPanel(plot: Plot, panel: Panel): string {
 
 function svgSeries(server: Server, points: readonly Point[], markers: readonly Point[]): string {
   const { color, marker } = styles[server]
-  const markerElements = markers.map(([x, y]) =>
-    translate(x, y, `<path d="${marker}" fill="${color}"/>`),
-  )
   const strokeWidth = server === 'preforkd' ? 3 : 1.5
-  return (
-    svgLine(points, `stroke="${color}" stroke-width="${strokeWidth}"`) + markerElements.join('')
-  )
+  return [
+    renderPath(points, { ...lineStyle, stroke: color, 'stroke-width': strokeWidth }),
+    ...markers.map(([x, y]) => translate(x, y, renderElement('path', { d: marker, fill: color }))),
+  ].join('')
 }
 
 function idealLine(points: readonly Point[]): string {
-  return svgLine(points, `stroke="${textColor}" stroke-dasharray="4 4"`)
-}
-
-function svgLine(points: readonly Point[], attributes: string): string {
-  const pointList = points.map(([x, y]) => `${round(x)},${round(y)}`).join(' ')
-  return `<polyline points="${pointList}" fill="none" stroke-linejoin="round" ${attributes}/>`
-}
-
-function svgText(x: number, y: number, content: string, attributes = ''): string {
-  return `<text x="${round(x)}" y="${round(y)}" ${attributes}>${content}</text>`
+  return renderPath(points, { ...lineStyle, stroke: textColor, 'stroke-dasharray': '4 4' })
 }
 
 function translate(x: number, y: number, content: string): string {
-  return `<g transform="translate(${round(x)} ${round(y)})">${content}</g>`
-}
-
-function round(value: number): number {
-  return Math.round(10 * value) / 10
+  return renderElement('g', { transform: `translate(${x.toFixed(1)} ${y.toFixed(1)})` }, content)
 }
