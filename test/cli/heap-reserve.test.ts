@@ -56,7 +56,15 @@ test('heap reserve: neither a refused Buffer nor a preload of node:v8 uses it up
     await waitUntil(async () => (await fetchBody(port, '/')) === initialLimit, 'the old limit')
   }
   t.equal(await leakToLimit(), 128)
-  await run.logged(/^kid 1 is running out of heap \([2-4]\d MB of 34 MB/)
+  // The parent reports a leak once its samples show growth, and otherwise only after 30 s.
+  await waitUntil(async () => {
+    await sendRequest(port, { path: '/leak' })
+    return run.lines(/running out of heap/).length > 0
+  }, 'the report of the leak')
+  t.match(
+    run.lines(/running out of heap/)[0],
+    /^kid 1 is running out of heap \([2-4]\d MB of 34 MB/,
+  )
 })
 
 test('heap reserve: it takes at most half of what is free in a cgroup', async (t) => {
