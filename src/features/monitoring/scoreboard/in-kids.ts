@@ -14,6 +14,7 @@ import { serverHooks } from '../../serving/http/server/server-hooks.js'
 import { entryFileSize, entrySizeBytes, eventLoopRecordEnd, recordsRequests } from './entry.js'
 import { EntryWriter, resetRequestCounts } from './kid/entry-writer.js'
 import { OutcomeWriter } from './kid/outcome-writer.js'
+import { createRecorderForOlderParent, createRequestRecorder } from './kid/request-recorder.js'
 
 export function attach({ startupInfo, connections }: KidProcess): KidFeature | undefined {
   // `cardFd` and `cardOffset` locate the entry. The names pass between releases.
@@ -38,8 +39,11 @@ export function attach({ startupInfo, connections }: KidProcess): KidFeature | u
   const startRecording = () => {
     if (entry !== undefined) return
     entry = new EntryWriter(memory, isScgi || slowAfter !== undefined, eventLoop)
-    requestObservers.push(entry)
-    if (outcomes !== undefined) requestObservers.push(outcomes)
+    requestObservers.push(
+      outcomes === undefined
+        ? createRecorderForOlderParent(entry, memory)
+        : createRequestRecorder(entry, outcomes),
+    )
   }
   if (isScgi) startRecording()
   serverHooks.push((_, isHttp) => {

@@ -23,8 +23,6 @@ test('EntryWriter: counts responses by status, until the end of a warm-up resets
     failures: 4,
     lastEndedAt: performance.timeOrigin + 50,
   })
-  const fields = new Float64Array(kid.memory)
-  t.strictSame([fields[123], fields[124], fields[126]], [2, 1, 0b1100], 'older parents read these')
   resetRequestCounts(kid.memory)
   t.strictSame(kid.read(), empty)
 })

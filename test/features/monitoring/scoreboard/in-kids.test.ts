@@ -46,8 +46,8 @@ function startKid(t: Test, protocol: string, fileSize = entryFileSize, slowAfter
 }
 
 /** Reports a request whose response will have this status. */
-function startRequest(statusCode: number) {
-  const req = { method: 'GET', url: '/a', rawHeaders: [] }
+function startRequest(statusCode: number, url = '/a') {
+  const req = { method: 'GET', url, rawHeaders: [] }
   const response = { req, headersSent: true, statusCode } as unknown as ServerResponse
   return observeRequest(response, 1, { waited: 7 } as Kid)
 }
@@ -79,9 +79,22 @@ test('scoreboard in a kid: a TCP kid records no requests, and an empty file disa
 })
 
 test("scoreboard in a kid: records requests in an older parent's shorter file", async (t) => {
-  const { read } = startKid(t, 'scgi', eventLoopRecordEnd)
+  const { read, path } = startKid(t, 'scgi', eventLoopRecordEnd)
+  for (const status of [200, 500, 500, 503, 999]) startRequest(status)?.end(499)
+  t.strictSame(read()?.countsByStatusClass, [0, 1, 0, 0, 4])
+  const fields = [123, 124, 126].map((index) => readFileSync(path).readDoubleLE(8 * index))
+  t.strictSame(fields, [2, 1, 0b1100], 'that parent judges a reload by these')
+})
+
+test('scoreboard in a kid: a request that ends leaves both records, and the others stay', async (t) => {
+  const { read, path } = startKid(t, 'scgi')
+  startRequest(200, '/open')
   startRequest(500)?.end(499)
-  t.strictSame(read()?.countsByStatusClass, [0, 0, 0, 0, 1])
+  t.strictSame(
+    read()?.running.map(({ text }) => text),
+    ['GET /open'],
+  )
+  t.has(readOutcomes(readFileSync(path).subarray(outcomesOffset)), { received: 2, failed: 1 })
 })
 
 test('scoreboard in a kid: counts each keep-alive close under its reason', async (t) => {

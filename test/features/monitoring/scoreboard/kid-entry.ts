@@ -34,7 +34,7 @@ export class KidEntry {
 
   /** Opens a request in the outcome record. */
   startRequest(url: string, startedAt = performance.now()) {
-    return this.outcomes.onRequest({ startedAt, method: 'GET', url, sentStatus: undefined })
+    return this.outcomes.onRequest({ startedAt, method: 'GET', url, sentStatus: undefined }, 0)
   }
 
   readWithOutcomes() {

@@ -15,7 +15,7 @@ import { KidEntry } from './kid-entry.js'
 async function classify(response: ServerResponse): Promise<string> {
   const kid = new KidEntry()
   const observed = new ObservedHttpRequest(response, 0, {} as never)
-  const open = kid.outcomes.onRequest(observed)
+  const open = kid.outcomes.onRequest(observed, 0)
   await once(response, 'close')
   kid.outcomes.onResponseEnd(open, observed)
   const { outcomes } = kid.readWithOutcomes()
@@ -145,7 +145,7 @@ test('OutcomeWriter: a 500 fails once, while its body is still open', async (t) 
   const clock = new FakeClock(t)
   const kid = new KidEntry()
   const request = { startedAt: clock.now, method: 'GET', url: '/', sentStatus: 500 }
-  const open = kid.outcomes.onRequest(request)
+  const open = kid.outcomes.onRequest(request, 0)
   clock.advance(250)
   t.has(kid.readWithOutcomes().outcomes, { failed: 1, streams: 0 })
   kid.outcomes.endRequest(open, 'failed', clock.now)
@@ -191,7 +191,7 @@ test('OutcomeWriter: a request is in one count at a time, and a stream counts on
   const kid = new KidEntry()
   const events = { startedAt: clock.now, method: 'GET', url: '/b', sentStatus: undefined }
   const slow = kid.startRequest('/a')
-  const stream = kid.outcomes.onRequest(events)
+  const stream = kid.outcomes.onRequest(events, 0)
   const abandoned = kid.startRequest('/c')
   const read = () => {
     const { good, streams, endedStreams, ...waits } = kid.readWithOutcomes().outcomes

@@ -3,8 +3,7 @@
  * than a microsecond.
  */
 
-import { countStatusForOlderParent } from '../../../../compat/older-parent.js'
-import type { ObservedRequest, RequestObserver } from '../../../../kid/runtime/requests.js'
+import type { ObservedRequest } from '../../../../kid/runtime/requests.js'
 import type { EventLoopRecorder } from '../../../../system/event-loop.js'
 import {
   entryFieldIndex,
@@ -28,7 +27,7 @@ const slowestRequestRetentionMs = 2_000
 
 type FinishedRequest = Pick<ObservedRequest, 'startedAt' | 'endedAt' | 'status' | 'method' | 'url'>
 
-export class EntryWriter implements RequestObserver<number> {
+export class EntryWriter {
   /** Whether to measure how long requests waited before they started. It costs a system call. */
   readonly #measuresWaitTimes: boolean
   readonly #eventLoop: EventLoopRecorder | undefined
@@ -189,7 +188,6 @@ export class EntryWriter implements RequestObserver<number> {
     fields[durationsIndex] = (fields[durationsIndex] as number) + 1
     fields[entryFieldIndex.sum] = (fields[entryFieldIndex.sum] as number) + duration
     fields[entryFieldIndex.lastEnded] = endedAt
-    countStatusForOlderParent(fields, entryFieldIndex, status)
   }
 }
 

@@ -1,6 +1,6 @@
 /** Writes a kid's outcome record: classifies each request once, and counts keep-alive closes. */
 
-import type { ObservedRequest, RequestObserver } from '../../../../kid/runtime/requests.js'
+import type { ObservedRequest } from '../../../../kid/runtime/requests.js'
 import { type CloseReason, closeReasons } from '../../../../protocol/close-reasons.js'
 import {
   classifyStatus,
@@ -21,15 +21,17 @@ const streaming = -2
 
 type StartedRequest = Pick<ObservedRequest, 'startedAt' | 'method' | 'url' | 'sentStatus'>
 
-interface OpenRequest {
+export interface OpenRequest {
   readonly observed: StartedRequest
+  /** Its record among the running requests of the scoreboard entry. */
+  readonly entryRecordIndex: number
   /** Its index among the requests that wait for their headers; later `streaming` or `ended`. */
   openIndex: number
   /** Where it is counted in the `waiting` histogram; -1 if it is not. */
   waitBucket: number
 }
 
-export class OutcomeWriter implements RequestObserver<OpenRequest> {
+export class OutcomeWriter {
   readonly #numericFields: Float64Array
   readonly #recordBytes: Buffer
   readonly #openRequests: OpenRequest[] = []
@@ -41,8 +43,9 @@ export class OutcomeWriter implements RequestObserver<OpenRequest> {
     this.#recordBytes = Buffer.from(memory, outcomesOffset, outcomesSizeBytes)
   }
 
-  onRequest(observed: StartedRequest): OpenRequest {
-    const request = { observed, openIndex: this.#openRequests.length, waitBucket: -1 }
+  onRequest(observed: StartedRequest, entryRecordIndex: number): OpenRequest {
+    const openIndex = this.#openRequests.length
+    const request = { observed, entryRecordIndex, openIndex, waitBucket: -1 }
     this.#openRequests.push(request)
     this.#addToField(outcomeFieldIndex.received, 1)
     this.#scanTimer ??= setTimeout(this.#scanOpenRequests, scanIntervalMs).unref()

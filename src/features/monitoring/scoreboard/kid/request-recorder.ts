@@ -1,0 +1,37 @@
+/** Observes each request once, for the status displays and the reload check together. */
+
+import { countStatusForOlderParent } from '../../../../compat/older-parent.js'
+import type { ObservedRequest, RequestObserver } from '../../../../kid/runtime/requests.js'
+import { entryFieldIndex } from '../entry.js'
+import type { EntryWriter } from './entry-writer.js'
+import type { OpenRequest, OutcomeWriter } from './outcome-writer.js'
+
+/** A kid usually has no other observer, so V8 can inline these calls. */
+export function createRequestRecorder(
+  entry: EntryWriter,
+  outcomes: OutcomeWriter,
+): RequestObserver<OpenRequest> {
+  return {
+    onRequest: (observed: ObservedRequest): OpenRequest =>
+      outcomes.onRequest(observed, entry.onRequest(observed)),
+    onResponseEnd(request: OpenRequest, observed: ObservedRequest): void {
+      entry.onResponseEnd(request.entryRecordIndex, observed)
+      outcomes.onResponseEnd(request, observed)
+    },
+  }
+}
+
+/** For a parent whose scoreboard file has no outcome record. */
+export function createRecorderForOlderParent(
+  entry: EntryWriter,
+  memory: ArrayBuffer,
+): RequestObserver<number> {
+  const fields = new Float64Array(memory)
+  return {
+    onRequest: (observed: ObservedRequest): number => entry.onRequest(observed),
+    onResponseEnd(recordIndex: number, observed: ObservedRequest): void {
+      entry.onResponseEnd(recordIndex, observed)
+      countStatusForOlderParent(fields, entryFieldIndex, observed.status)
+    },
+  }
+}
