@@ -120,7 +120,7 @@ export class Bench {
 }
 
 /** Gives each round another order, so that drift in the machine's speed affects all equally. */
-function rotate<T>(items: readonly T[], round: number): T[] {
+export function rotate<T>(items: readonly T[], round: number): T[] {
   const first = round % items.length
   return [...items.slice(first), ...items.slice(0, first)]
 }

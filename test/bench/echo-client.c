@@ -3,11 +3,13 @@
  * starts again. A client in Node.js would need as much CPU time as the server.
  *
  * Usage: echo-client PORT CLIENTS SECONDS. Prints how many exchanges succeeded and how many failed.
+ * SIGINT ends it early.
  */
 
 #include <arpa/inet.h>
 #include <err.h>
 #include <errno.h>
+#include <signal.h>
 #include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -24,6 +26,13 @@ struct client {
 
 static const char line[] = "hello world\n";
 static const size_t line_length = sizeof line - 1;
+
+static volatile sig_atomic_t is_interrupted;
+
+static void on_interrupt(int number) {
+  (void)number;
+  is_interrupted = true;
+}
 
 static double now_seconds(void) {
   struct timespec now;
@@ -49,6 +58,7 @@ int main(int argc, char **argv) {
       .sin_port = htons(atoi(argv[1])),
       .sin_addr.s_addr = htonl(INADDR_LOOPBACK),
   };
+  if (signal(SIGINT, on_interrupt) == SIG_ERR) err(1, "signal");
   int epoll = epoll_create1(0);
   if (epoll < 0) err(1, "epoll_create1");
 
@@ -56,7 +66,7 @@ int main(int argc, char **argv) {
   long succeeded = 0, failed = 0;
   double deadline = now_seconds() + atof(argv[3]);
   for (int i = 0; i < client_count; i++) start_exchange(&clients[i], epoll, &server);
-  while (now_seconds() < deadline) {
+  while (!is_interrupted && now_seconds() < deadline) {
     struct epoll_event events[MAX_CLIENTS];
     int ready_count = epoll_wait(epoll, events, MAX_CLIENTS, MAX_WAIT_MS);
     if (ready_count < 0 && errno != EINTR) err(1, "epoll_wait");

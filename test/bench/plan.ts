@@ -34,7 +34,9 @@ export interface Plan {
   }
   readonly throughput: {
     readonly rounds: number
-    readonly seconds: number
+    /** How often each server gets its turn in a round, and for how long. */
+    readonly slices: number
+    readonly sliceMs: number
     readonly warmUpRequests: Readonly<Record<Connections, number>>
   }
   readonly fresh: { readonly rounds: number; readonly seconds: number }
@@ -59,7 +61,12 @@ export const fullPlan: Plan = {
   harm: { rounds: 3, workloads: workloadNames },
   latency: { rounds: 7, seconds: 2, settleSeconds: 5 },
   deploys: { rounds: 7, seconds: 10 },
-  throughput: { rounds: 9, seconds: 1, warmUpRequests: { 'keep-alive': 50_000, new: 15_000 } },
+  throughput: {
+    rounds: 11,
+    slices: 12,
+    sliceMs: 100,
+    warmUpRequests: { 'keep-alive': 150_000, new: 30_000 },
+  },
   fresh: { rounds: 7, seconds: 3 },
   memory: { rounds: 3, requests: 4_000, settleSeconds: 2 },
   start: { rounds: 7 },
@@ -74,7 +81,7 @@ export const quickPlan: Plan = {
   harm: { rounds: 1, workloads: workloadNames },
   latency: { rounds: 1, seconds: 1, settleSeconds: 1 },
   deploys: { rounds: 1, seconds: 3 },
-  throughput: { rounds: 1, seconds: 1, warmUpRequests: { 'keep-alive': 1, new: 1 } },
+  throughput: { rounds: 1, slices: 2, sliceMs: 500, warmUpRequests: { 'keep-alive': 1, new: 1 } },
   fresh: { rounds: 1, seconds: 1 },
   memory: { rounds: 1, requests: 200, settleSeconds: 1 },
   start: { rounds: 1 },

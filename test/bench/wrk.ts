@@ -1,10 +1,10 @@
 /** Runs wrk, the load generator for maximum throughput. */
 
-import { execFile } from 'node:child_process'
+import { execFile, type PromiseWithChild } from 'node:child_process'
 import { promisify } from 'node:util'
 
 /** How long a load generator may run beyond the measurement time. */
-export const extraTimeoutMs = 20_000
+const extraTimeoutMs = 20_000
 export const clientCount = 32
 
 export interface Throughput {
@@ -14,26 +14,42 @@ export interface Throughput {
   readonly failed: number
 }
 
+/** On SIGINT, the generator ends early and still reports. */
+export type RunningLoad = PromiseWithChild<Throughput>
+
 /** Sends requests as fast as they are answered. */
 export type Load = (port: number, seconds: number) => Promise<Throughput>
 
-export async function runWrk(
+export function runLoadGenerator(
+  program: string,
+  args: readonly string[],
+  seconds: number,
+  parseOutput: (output: string) => Throughput,
+): RunningLoad {
+  const timeout = seconds * 1_000 + extraTimeoutMs
+  // A paused process would not react to SIGTERM.
+  const run = promisify(execFile)(program, args, { timeout, killSignal: 'SIGKILL' })
+  const result = run.then(({ stdout }) => parseOutput(stdout))
+  return Object.assign(result, { child: run.child })
+}
+
+export function runWrk(
   port: number,
   seconds: number,
   headers: readonly string[] = [],
   path = '/',
-): Promise<Throughput> {
+): RunningLoad {
   const url = `http://127.0.0.1:${port}${path}`
   const args = [
     '-t1',
     `-c${clientCount}`,
     `-d${seconds}s`,
+    // The default of 2 s is too close to the pause between two time slices.
+    '--timeout=5s',
     ...headers.flatMap((each) => ['-H', each]),
     url,
   ]
-  const timeout = seconds * 1_000 + extraTimeoutMs
-  const { stdout } = await promisify(execFile)('wrk', args, { timeout })
-  return parseWrkOutput(stdout)
+  return runLoadGenerator('wrk', args, seconds, parseWrkOutput)
 }
 
 export function parseWrkOutput(output: string): Throughput {

@@ -166,10 +166,10 @@ function throughputTable(
 }
 
 function renderThroughput(results: Results): string[] {
-  const { seconds, warmUpRequests } = results.plan.throughput
+  const { slices, sliceMs, warmUpRequests } = results.plan.throughput
   const caption = `${describeRun(results)} After a warm-up of at least
     ${formatNumber(warmUpRequests['keep-alive'])} requests, or ${formatNumber(warmUpRequests.new)}
-    on new connections, the servers take turns in rounds of ${seconds} s.`
+    on new connections, each server gets ${slices} turns of ${sliceMs} ms in a round.`
   const tables = Object.values(traffics).map((traffic) =>
     throughputTable(
       results,
