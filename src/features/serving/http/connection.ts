@@ -321,9 +321,12 @@ export class HttpConnection implements QueueOwner, RequestSource {
     if (this.queue.state === 'waits') clientProgress.excludeSlotWait(tickMs)
     // The rest of the request body may have arrived after the response.
     this.#releaseSlotIfFlushed(now)
-    // Otherwise everything that the app attached to the last request would live as long as the
-    // connection.
-    if (clientProgress.phase === 'idle') this.#responses.latestResponse = undefined
+    if (clientProgress.phase === 'idle') {
+      // Otherwise everything that the app attached to the last request would live as long as the
+      // connection.
+      this.#responses.latestResponse = undefined
+      this.#keepAlive.startPostponedTimer()
+    }
     const { latestResponse } = this.#responses
     if (!clientProgress.hasTimedOut(now, tickMs, latestResponse?.req)) return
     if (clientProgress.phase === 'idle') {

@@ -20,6 +20,12 @@ import type { ConnectionResponses, Response } from './responses.js'
 /** A request that waited this long closes its connection, even if the client is remote. */
 const longWaitMs = 200
 
+/**
+ * A keep-alive timer that is this long starts at the connection's next tick, up to a second late.
+ * A busy connection has its next request by then.
+ */
+const minPostponedTimeoutMs = 30_000
+
 /** The keep-alive state that all connections of a server share. */
 export interface ServerKeepAlive {
   readonly limits: HttpLimits
@@ -43,6 +49,8 @@ export class KeepAlive {
   #isFirstRequest = true
   /** Whether the connection counts toward the kid's limit of idle proxy connections. */
   #hasProxyLimit = false
+  /** The delay of a keep-alive timer that is yet to be started, or 0. */
+  #postponedTimeoutMs = 0
 
   constructor(
     server: ServerKeepAlive,
@@ -81,6 +89,15 @@ export class KeepAlive {
     const { latestResponse: previous } = this.#responses
     if (this.#isForcedClose && previous?.headersSent === false) previous.shouldKeepAlive = true
     this.#isForcedClose = false
+    this.#postponedTimeoutMs = 0
+  }
+
+  /** Call this at a tick between two requests, once the latest response has been dropped. */
+  startPostponedTimer(): void {
+    // The app may have set a timeout of its own since.
+    if (this.#postponedTimeoutMs > 0 && !this.#socket.timeout)
+      this.#socket.setTimeout(this.#postponedTimeoutMs)
+    this.#postponedTimeoutMs = 0
   }
 
   /**
@@ -134,22 +151,30 @@ export class KeepAlive {
     // TLS connection is expensive.
     this.#hasProxyLimit = peerKind === 'local' && !('encrypted' in this.#socket)
     if (this.#hasProxyLimit) proxies.add(progress)
-    if (progress.hasProxyKeepAlive) this.#socket.ignoresTimeout = this.#isKeepAliveTimer.bind(this)
+    this.#socket.ignoresTimeout = this.#interceptKeepAliveTimer.bind(this)
     // A local client may also be curl or a health check, which is no reason for a warning.
     if (peerKind === 'proxyProtocol' || (peerKind === 'local' && isForwarded(request.headers)))
       this.#server.warnIfKeepAliveIsShort(kid)
   }
 
   /**
-   * Whether `socket.setTimeout(timeoutMs)` is the keep-alive timer that Node.js starts after each
-   * response. It does not apply to a proxy, and was 2 % of a hello-world profile.
+   * Returns whether to skip `socket.setTimeout(timeoutMs)`. Node.js creates a keep-alive timer after
+   * each response, for 3 % of Fastify's time. It does not apply to a proxy, and a long one can wait.
    */
-  #isKeepAliveTimer(timeoutMs: number): boolean {
+  #interceptKeepAliveTimer(timeoutMs: number): boolean {
+    const { latestResponse } = this.#responses
+    const { phase, hasProxyKeepAlive } = this.#progress
     if (!this.#server.isKeepAliveDelay(timeoutMs)) return false
-    return (
-      this.#progress.phase !== 'upgraded' &&
-      this.#responses.latestResponse?.writableFinished === true
-    )
+    if (phase === 'upgraded' || latestResponse?.writableFinished !== true) return false
+    if (hasProxyKeepAlive) return true
+    // The connection must be about to become idle, and only Node.js may listen for the timeout.
+    const canWait =
+      timeoutMs >= minPostponedTimeoutMs &&
+      latestResponse.req.complete &&
+      !this.#slot.isDetached &&
+      this.#socket.listenerCount('timeout') === 1
+    if (canWait) this.#postponedTimeoutMs = timeoutMs
+    return canWait
   }
 
   /**
