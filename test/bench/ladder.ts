@@ -4,7 +4,15 @@
  */
 
 import { execFileSync } from 'node:child_process'
-import { cpSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import {
+  cpSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { parseArgs } from 'node:util'
@@ -18,6 +26,7 @@ const usage = `npm run suite -- ladder    counts each layer, which takes a few m
 
   --only DIR      counts only the built preforkd in DIR, such as . (or "node", for plain node)
   --traffic LIST  some of ${Object.keys(traffics).join(',')} (default: fastify)
+  --bare DIR      only builds preforkd without request tracking, for the benchmarks' --before DIR
 
 Needs valgrind, faketime and Node.js 22 or later.
 `
@@ -25,6 +34,7 @@ Needs valgrind, faketime and Node.js 22 or later.
 const { values } = parseArgs({
   options: {
     only: { type: 'string' },
+    bare: { type: 'string' },
     traffic: { type: 'string', default: 'fastify' },
     help: { type: 'boolean', default: false },
   },
@@ -44,18 +54,22 @@ function countPreforkd(
   return countInstructions([cli, '--no-config', '--kids', '1', ...flags], traffic)
 }
 
-/** Builds and counts a copy of the project. */
+/** Copies the project to `copy`, and builds it there. */
+function buildWithout(missingLayers: readonly Layer[], copy: string): void {
+  for (const path of ['src', 'package.json', 'tsconfig.json'])
+    cpSync(join(root, path), join(copy, path), { recursive: true })
+  symlinkSync(join(root, 'node_modules'), join(copy, 'node_modules'))
+  for (const edit of missingLayers.flatMap(({ edit }) => edit ?? [])) {
+    const file = join(copy, 'src', edit.file)
+    writeFileSync(file, applyEdit(readFileSync(file, 'utf8'), edit))
+  }
+  execFileSync(process.execPath, ['src/scripts/build.mjs'], { cwd: copy })
+}
+
 async function countWithout(missingLayers: readonly Layer[], traffic: Traffic): Promise<number[]> {
   const copy = mkdtempSync(join(tmpdir(), 'preforkd-ladder-'))
   try {
-    for (const path of ['src', 'package.json', 'tsconfig.json'])
-      cpSync(join(root, path), join(copy, path), { recursive: true })
-    symlinkSync(join(root, 'node_modules'), join(copy, 'node_modules'))
-    for (const edit of missingLayers.flatMap(({ edit }) => edit ?? [])) {
-      const file = join(copy, 'src', edit.file)
-      writeFileSync(file, applyEdit(readFileSync(file, 'utf8'), edit))
-    }
-    execFileSync(process.execPath, ['src/scripts/build.mjs'], { cwd: copy })
+    buildWithout(missingLayers, copy)
     return await countPreforkd(
       copy,
       missingLayers.flatMap(({ flags }) => flags ?? []),
@@ -99,4 +113,9 @@ async function printLadder(): Promise<void> {
 }
 
 if (values.help) process.stdout.write(usage)
-else await printLadder()
+else if (values.bare === undefined) await printLadder()
+else {
+  // Fails if it exists, so that nothing is overwritten.
+  mkdirSync(values.bare)
+  buildWithout(layers, values.bare)
+}

@@ -15,6 +15,16 @@ const returnAtOnce = (head: string, value = ''): [string, string] => [
 
 export const layers: readonly Layer[] = [
   {
+    name: 'request tracking',
+    edit: {
+      file: 'features/serving/http/server/server-events.ts',
+      replacements: [
+        ['connection.handleRequest(request, args[1]', 'emitRequest(request, args[1]'],
+        ['trackListenerPromises(server)', ''],
+      ],
+    },
+  },
+  {
     name: 'scoreboard',
     edit: { file: 'features/in-kids.ts', replacements: [['cardFd !== undefined', 'false']] },
   },
