@@ -12,6 +12,7 @@ import { isAlive, letTimePass, readProcStat, signal, waitUntil } from '../harnes
 import { CliRun, fixture, type RunOptions, startServer } from '../harness/run.js'
 import { unexpectedWarnings } from '../harness/unexpected-warnings.js'
 import { noOtherUser } from '../process/another-user.js'
+import { skipIfNodeIsShared } from '../process/peers.js'
 
 const handlerFlags = (name: string) => ['--handler', fixture(`handlers/${name}.js`)]
 
@@ -152,8 +153,9 @@ test('CLI: when the parent is killed, kids exit even if the kernel has cleared P
   const dropsPrivileges = fixture('listening/becomes-nobody.js')
   const calls = ['setuid', 'seteuid', 'setgid', 'setegid']
   const cases = calls.map((call): Case => [call, [dropsPrivileges, call]])
-  const node = privilegedNode(t)
-  if (node === undefined) t.pass('with capabilities', { skip: 'this host denies setcap' })
+  const node = skipIfNodeIsShared ? undefined : privilegedNode(t)
+  if (node === undefined)
+    t.pass('with capabilities', { skip: skipIfNodeIsShared || 'this host denies setcap' })
   else cases.push(['with capabilities', handlerFlags('loops-forever'), { node, uid: 65_534 }])
   await assertKidsDieWithParent(t, cases)
 })

@@ -115,7 +115,10 @@ function allPids(): number[] {
     .map(Number)
 }
 
-/** The open file descriptors of a process, each with its target. */
+/**
+ * The open file descriptors of a process, each with its target. Leaves out /dev/urandom, which some
+ * builds of OpenSSL open at their first use and never close.
+ */
 export function listOpenFds(pid: number | 'self' = 'self'): string[] {
   const found: string[] = []
   for (const fd of readdirSync(`/proc/${pid}/fd`)) {
@@ -125,7 +128,7 @@ export function listOpenFds(pid: number | 'self' = 'self'): string[] {
       // That was the fd of the directory listing itself.
     }
   }
-  return found
+  return found.filter((fd) => !fd.endsWith('/dev/urandom'))
 }
 
 /** The fds of an idle kid with one listener: stdio, the listener and its two pipes. */

@@ -5,6 +5,7 @@
 
 import { readFileSync } from 'node:fs'
 import { type Test, test } from 'tap'
+import { isTestedNodeVersion } from '../../src/kid/lifecycle/node-internals.js'
 import { type CliRun, type RunOptions, startServer } from '../harness/run.js'
 import { DeployDirectory } from './deploy.js'
 
@@ -36,7 +37,9 @@ function preload(t: Test, source: string): RunOptions {
 test('a kid of a plain HTTP app loads none of the large built-in modules', async (t) => {
   const { run, ask } = await serveValue(t, 'process.moduleLoadList')
   const loaded: string[] = await ask()
-  const unwanted = ['crypto', 'http2', 'https', 'inspector', 'readline', 'tls', 'tty', 'zlib']
+  const unwanted = ['http2', 'https', 'inspector', 'readline', 'tty', 'zlib']
+  // On any other release, the first kid loads these to probe their internals.
+  if (isTestedNodeVersion(process.versions.node)) unwanted.push('crypto', 'tls')
   // An `import` of node:fs would load it.
   unwanted.push('internal/fs/streams')
   t.ok(loaded.includes('NativeModule http'), 'the list has the expected format')

@@ -9,7 +9,7 @@ import { Connection, fetchBody } from '../clients/http.js'
 import { CliRun, fixture, startServer } from '../harness/run.js'
 import { cliPath, TestProcess } from '../harness/test-process.js'
 import { unexpectedWarnings } from '../harness/unexpected-warnings.js'
-import { skipIfMissing } from './peers.js'
+import { skipIfMissing, skipIfNodeIsShared } from './peers.js'
 
 const skip = skipIfMissing('cc')
 const app = fixture('apps/own-pid.cjs')
@@ -52,7 +52,7 @@ for (const limits of ['zero-tcp-info binfmt', 'short-tcp-info no-execveat no-tim
 }
 
 test('limited host: without execveat, kids still start after the Node.js binary was deleted', {
-  skip,
+  skip: skip || skipIfNodeIsShared,
 }, async (t) => {
   const { env, folder } = hostWith(t, 'no-execveat')
   const node = join(folder, 'node')

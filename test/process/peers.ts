@@ -20,6 +20,10 @@ export function findProgram(name: string): string | undefined {
     })
 }
 
+/** A `skip` reason for tests that run a copy of Node.js, which would not find its libnode. */
+export const skipIfNodeIsShared: string | false =
+  Reflect.get(process.config.variables, 'node_shared') === true && 'this Node.js is a shared build'
+
 /** A `skip` reason if any of the programs is missing, otherwise false. */
 export function skipIfMissing(...names: string[]): string | false {
   const missingPrograms = names.filter((name) => findProgram(name) === undefined)

@@ -9,6 +9,7 @@ import { shortTempDirectory } from '../harness/addresses.js'
 import { waitUntil } from '../harness/processes.js'
 import { CliRun } from '../harness/run.js'
 import { DeployDirectory, handlerSource, ServerUnderLoad } from '../process/deploy.js'
+import { skipIfNodeIsShared } from '../process/peers.js'
 import {
   buildRelease,
   cliPathOf,
@@ -40,7 +41,9 @@ function fetchPage(socketPath: string, path: string): Promise<string> {
   })
 }
 
-test('removed installation: the server keeps serving and answers ctl, even without its Node.js binary', async (t) => {
+test('removed installation: the server keeps serving and answers ctl, even without its Node.js binary', {
+  skip: skipIfNodeIsShared,
+}, async (t) => {
   const deploy = new DeployDirectory(t)
   install(currentCheckout, deploy.path('release'))
   const node = deploy.path('node')
