@@ -10,7 +10,8 @@ const generousScale = '10'
 
 /** The test runner calls this before it loads each file. */
 export function useGenerousTimeScale(): void {
-  root.before(() => setScale(generousScale))
+  // Asynchronous, so that the first test cannot fake globals while later files are still loading.
+  root.before(async () => setScale(generousScale))
 }
 
 /**
