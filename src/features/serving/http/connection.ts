@@ -330,7 +330,8 @@ export class HttpConnection implements QueueOwner, RequestSource {
     const { latestResponse } = this.#responses
     if (!clientProgress.hasTimedOut(now, tickMs, latestResponse?.req)) return
     if (clientProgress.phase === 'idle') {
-      this.#endIfStillIdle()
+      // That timer is about to close the connection, with the `timeout` event that an app expects.
+      if (!this.#keepAlive.isTimerPostponed) this.#endIfStillIdle()
       return
     }
     // The client timed out. As in Node.js, it gets a 408 or whatever a `clientError` listener

@@ -49,7 +49,7 @@ export class KeepAlive {
   #isFirstRequest = true
   /** Whether the connection counts toward the kid's limit of idle proxy connections. */
   #hasProxyLimit = false
-  /** The delay of a keep-alive timer that is yet to be started, or 0. */
+  /** The delay of the latest response's keep-alive timer if that was postponed, otherwise 0. */
   #postponedTimeoutMs = 0
 
   constructor(
@@ -75,6 +75,10 @@ export class KeepAlive {
     )
   }
 
+  get isTimerPostponed(): boolean {
+    return this.#postponedTimeoutMs > 0
+  }
+
   /** Call this for a new request, before its response becomes the latest. */
   onRequest(request: IncomingMessage, response: Response, kid: Kid): void {
     const progress = this.#progress
@@ -94,10 +98,9 @@ export class KeepAlive {
 
   /** Call this at a tick between two requests, once the latest response has been dropped. */
   startPostponedTimer(): void {
-    // The app may have set a timeout of its own since.
-    if (this.#postponedTimeoutMs > 0 && !this.#socket.timeout)
+    // It may be running already, or the app may have set a timeout of its own.
+    if (this.isTimerPostponed && !this.#socket.timeout)
       this.#socket.setTimeout(this.#postponedTimeoutMs)
-    this.#postponedTimeoutMs = 0
   }
 
   /**

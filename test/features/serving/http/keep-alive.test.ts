@@ -10,6 +10,7 @@ import { runInNewContext } from 'node:vm'
 import { type Test, test } from 'tap'
 import { createAccessLog } from '../../../../src/features/monitoring/access-log/kid/access-log.js'
 import { RequestLogger } from '../../../../src/features/monitoring/access-log/kid/request-logger.js'
+import { httpConnectionOf } from '../../../../src/features/serving/http/connection.js'
 import { requestObservers } from '../../../../src/kid/runtime/requests.js'
 import { letTimePass, waitUntil } from '../../../harness/processes.js'
 import { countMatches, rawGet, rawPost, serve } from './test-server.js'
@@ -81,6 +82,16 @@ test('keep-alive: a long timer starts only once the connection has been idle at 
   t.equal(timeoutMs, 0)
   await waitUntil(() => socket.timeout === 73_000, 'the timer to start')
   t.equal(own.socket.timeout, 99_000, "it does not replace the app's own timeout")
+})
+
+test('keep-alive: a tick leaves the close to a postponed timer and its event', async (t) => {
+  const { socket } = await respondOnce(t, 72_000, rawGet())
+  await waitTurns()
+  httpConnectionOf(socket)?.onTick(performance.now() + 73_500, 1_000)
+  await waitTurns()
+  t.equal(socket.writable, true)
+  socket.emit('timeout')
+  await waitUntil(() => socket.destroyed, 'the connection to close')
 })
 
 test('keep-alive: the timer starts at once where a delay could be noticed', async (t) => {
