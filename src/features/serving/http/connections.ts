@@ -165,7 +165,7 @@ export class HttpConnections implements SharedServerState {
       this.#graceEndsAt = performance.now() + this.limits.drainGrace
     }
     if (kid.signal.aborted) beginDrain()
-    else kid.signal.addEventListener('abort', beginDrain, { once: true })
+    else onDrainStart(kid.signal, beginDrain)
   }
 
   readonly #endDrainGrace = (): void => {
@@ -219,4 +219,16 @@ export class HttpConnections implements SharedServerState {
     // No timer runs without connections, so an idle kid can sleep.
     if (this.#openConnections.size > 0) this.#scheduleTick()
   }
+}
+
+const drainCallbacks = new WeakMap<AbortSignal, (() => void)[]>()
+
+/** All servers share one listener, because Node.js 20 warns about more than ten on a signal. */
+function onDrainStart(signal: AbortSignal, callback: () => void): void {
+  const callbacks = drainCallbacks.get(signal) ?? []
+  if (callbacks.push(callback) > 1) return
+  drainCallbacks.set(signal, callbacks)
+  signal.addEventListener('abort', () => {
+    for (const each of callbacks) each()
+  })
 }

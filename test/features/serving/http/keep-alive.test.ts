@@ -3,6 +3,7 @@
  * request that has arrived.
  */
 
+import { getEventListeners } from 'node:events'
 import { createServer, type RequestListener, type ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
 import { setFlagsFromString } from 'node:v8'
@@ -11,9 +12,10 @@ import { type Test, test } from 'tap'
 import { createAccessLog } from '../../../../src/features/monitoring/access-log/kid/access-log.js'
 import { RequestLogger } from '../../../../src/features/monitoring/access-log/kid/request-logger.js'
 import { httpConnectionOf } from '../../../../src/features/serving/http/connection.js'
+import { http } from '../../../../src/features/serving/http/server/http-service.js'
 import { requestObservers } from '../../../../src/kid/runtime/requests.js'
 import { letTimePass, waitUntil } from '../../../harness/processes.js'
-import { countMatches, rawGet, rawPost, serve } from './test-server.js'
+import { countMatches, HttpTestServer, rawGet, rawPost, serve } from './test-server.js'
 
 /**
  * An app that responds at once, except that /late and /begun wait for the test, and /stubborn
@@ -473,4 +475,15 @@ test('keep-alive: an early last response is not cut off by the rest of the reque
   t.match(await client.answered, closeHeader)
   client.send('andsix')
   t.equal((await client.outcome).result, 'ok')
+})
+
+test('keep-alive: any number of servers learn of a drain through one listener', async (t) => {
+  const { app, late } = createApp()
+  const testServer = await HttpTestServer.start(t, (socket, kid) => http(app)(socket, kid))
+  const clients = Array.from({ length: 12 }, () => testServer.client(rawGet('/late')))
+  await waitUntil(() => late.length === clients.length, 'all requests')
+  t.ok(getEventListeners(testServer.drain.signal, 'abort').length < 10)
+  testServer.drain.abort()
+  for (const response of late) response.end()
+  for (const client of clients) await client.waitFor(closeHeader)
 })
