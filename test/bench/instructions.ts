@@ -42,6 +42,8 @@ const nodeFlags = [
   '--single-threaded',
   '--invocation-count-for-maglev=100',
   '--invocation-count-for-turbofan=500',
+  // In some runs, V8 decides that a connection's objects live long. Major GCs then dominate.
+  '--no-allocation-site-pretenuring',
 ]
 /** One late compilation would outweigh a whole layer. */
 const withoutCompilers = [
