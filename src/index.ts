@@ -16,7 +16,7 @@ export type { Counters } from './core/counters.js'
 export type { KillReason } from './core/events.js'
 export type { KidState } from './core/kids/kid-states.js'
 export type { Phase } from './core/state.js'
-export { createPreforker } from './features/in-parent.js'
+export { createPreforker } from './features/create-preforker.js'
 export type {
   Detached,
   Handler,

@@ -2,5 +2,5 @@
 
 import './common/unbundled.js'
 
-export { createService } from './features/in-parent.js'
+export { createService } from './features/create-preforker.js'
 export type { Service, ServiceSource } from './features/operations/service/service.js'

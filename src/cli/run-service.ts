@@ -1,7 +1,7 @@
 /** `preforkd --handler FILE`: runs the server until it is stopped. Resolves to the exit code. */
 
 import { exitCodes, PreforkdError } from '../common/errors.js'
-import { createServiceFromOptions } from '../features/in-parent.js'
+import { createServiceFromOptions } from '../features/create-preforker.js'
 import { logUncaughtHookErrors } from '../features/operations/service/hooks.js'
 import type { Service } from '../features/operations/service/service.js'
 import {

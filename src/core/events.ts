@@ -19,13 +19,13 @@ export type Event =
   /**
    * The once-per-second tick. The core uses it to detect a suspended parent and to check on kids.
    */
-  | { type: 'awake' }
+  | { type: 'tick' }
   /** The poller reports that the listener has pending connections. */
   | { type: 'readable'; listener: ListenerNumber }
   /** A complete, well-formed status line from a kid. */
   | { type: 'status'; kid: KidNumber; status: Status }
   /** A kid sent an invalid protocol line or message. `detail` is the explanation for the log. */
-  | { type: 'broke'; kid: KidNumber; reason?: 'bad message'; detail: string }
+  | { type: 'protocolViolation'; kid: KidNumber; reason?: 'bad message'; detail: string }
   /** A kid closed its status pipe or its command pipe. Most likely it is exiting. */
   | { type: 'hangup'; kid: KidNumber }
   /**
@@ -58,14 +58,20 @@ export type Event =
    */
   | { type: 'shed'; listener: ListenerNumber; count: number; code?: string }
   /** A kid tampered with a listener. `code` is set if the repair failed. */
-  | ({ type: 'meddled' } & TamperReport)
+  | ({ type: 'listenerTampered' } & TamperReport)
   /** An app opened a listener. It gets the next number, or the one that it had before. */
   | { type: 'opened'; listener: ListenerNumber; depthKnown: boolean }
   /**
    * A kid's app started or stopped serving a listener. `atOnce`: shut the listener immediately,
    * because the app that closed its server needs the address.
    */
-  | { type: 'listens'; kid: KidNumber; listener: ListenerNumber; on: boolean; atOnce?: boolean }
+  | {
+      type: 'listeningChanged'
+      kid: KidNumber
+      listener: ListenerNumber
+      on: boolean
+      atOnce?: boolean
+    }
   /**
    * A kid's app forks a worker with this index. `listeners` are the ones that the kid serves
    * itself. `listeners` and `rules` are used only at the first fork.
@@ -87,7 +93,7 @@ export type Event =
   /** The latest memory reading; undefined if memory does not limit the pool. */
   | { type: 'memory'; memory: MemoryReading | undefined }
   /** There is no memory for another kid, while some kids have been draining for a long time. */
-  | { type: 'crowded' }
+  | { type: 'noMemoryForKid' }
   /**
    * Replace a kid, which may already be gone. Only the memory guards give a `reason`. There is an
    * `urgency` if the kid is about to crash: `drain first` if its successor does not fit beside it.
@@ -125,7 +131,7 @@ export type Event =
   /**
    * Another reload is waiting for this one, so apps may no longer take unlimited time to start.
    */
-  | { type: 'hurry' }
+  | { type: 'reloadQueued' }
   /** A reload failed, and new kids of the old generation would load the rejected code too. */
   | { type: 'freeze'; thawsOnStart?: boolean }
   /** Starts a run of a scheduled job. */
@@ -285,7 +291,7 @@ type Notification =
   /**
    * A kid tampered with a listener. If `code` is set, the repair failed and the server should stop.
    */
-  | ({ type: 'meddled' } & TamperReport)
+  | ({ type: 'listenerTampered' } & TamperReport)
   /**
    * Kids keep failing, so spawns back off for `backoffMs` ms. `diedBeforeUp`: they died before they
    * were up.

@@ -3,6 +3,7 @@
  */
 
 import type { Status } from '../protocol/statuses.js'
+import { resizePoolAndShed } from './capacity.js'
 import { enforceDeadlines, limitStartTimeForQueuedReload } from './deadlines.js'
 import type { Effect, Event } from './events.js'
 import {
@@ -48,7 +49,7 @@ import {
   reloadBetweenRuns,
   superviseScheduledRun,
 } from './pool/scheduled-runs.js'
-import { drainBeforeSuccessor, resizePoolAndShed, resizePoolByOne } from './pool/sizing.js'
+import { drainBeforeSuccessor, resizePoolByOne } from './pool/sizing.js'
 import type { OpenOrders } from './pool-snapshot.js'
 import {
   abortCanary,
@@ -123,7 +124,7 @@ const eventHandlers: {
     countListenerWakeup(step, listener)
   },
   status: (step, { kid, status }) => receiveStatus(step, getKid(step.state, kid), status),
-  broke: (step, { kid, reason, detail }) =>
+  protocolViolation: (step, { kid, reason, detail }) =>
     killKid(step, getKid(step.state, kid), reason ?? 'protocol', detail),
   hangup: (step, { kid }) => onPipeClosed(step, getKid(step.state, kid)),
   unsent(step, { kid: number, seq, reason }) {
@@ -132,7 +133,7 @@ const eventHandlers: {
     if (reason === 'gone') onPipeClosed(step, kid)
     else killKid(step, kid, 'reads nothing', 'its command pipe is full')
   },
-  awake: (step) => checkForBlockedKids(step),
+  tick: (step) => checkForBlockedKids(step),
   pingAll: (step) => checkForBlockedKids(step, true),
   starved: ({ state, now }, { kid, cpuWaitMs }) =>
     extendDeadlinesForCpuWait(state, getKid(state, kid), cpuWaitMs, now),
@@ -150,16 +151,16 @@ const eventHandlers: {
     finishReloadIfDone(step)
     finishStopIfDone(step)
   },
-  meddled: onListenerTampered,
+  listenerTampered: onListenerTampered,
   opened: onListenerOpened,
-  listens: onListeningChanged,
+  listeningChanged: onListeningChanged,
   fork: onFork,
   appReady: onAppReady,
   workerExit: onWorkerExit,
   memory({ state }, { memory }) {
     state.pool.memory = memory
   },
-  crowded: quitOldestDrainingKid,
+  noMemoryForKid: quitOldestDrainingKid,
   recycle(step, { kid: number, reason = 'asked', urgency }) {
     const { state } = step
     const kid = state.kids.get(number)
@@ -196,7 +197,7 @@ const eventHandlers: {
     const kid = state.kids.get(number)
     if (kid !== undefined && canRequestReport(kid)) requestConnectionReport(effects, kid)
   },
-  hurry: limitStartTimeForQueuedReload,
+  reloadQueued: limitStartTimeForQueuedReload,
   freeze: freezePool,
   resize: (step, { by }) => resizePoolByOne(step, by),
   park: parkServer,

@@ -1,6 +1,6 @@
 /**
  * The composition root of a kid: its features in order, each with the condition for loading it.
- * Each `attach` function receives the kid. in-parent.ts does the same for the parent.
+ * Each `attach` function receives the kid. create-preforker.ts is the same for the parent.
  */
 
 import type { FeatureEntry } from '../kid/lifecycle/startup.js'

@@ -44,7 +44,7 @@ test('app listeners: only kids whose app listens there are ordered', async (t) =
 test('app listeners: clients are refused after the last app has closed its server', async (t) => {
   const scenario = withListeners([0, 1], [0, 1])
   const closeListener = (kid: number) =>
-    scenario.dispatch({ type: 'listens', kid, listener: 1, on: false })
+    scenario.dispatch({ type: 'listeningChanged', kid, listener: 1, on: false })
   t.strictSame(effectTypes(closeListener(1)), [])
   t.strictSame(effectTypes(closeListener(2)), [], 'the program may be about to exit')
   scenario.advance(1_000)
@@ -63,14 +63,14 @@ for (const listeners of [[0], [0, 1]]) {
   test(`app listeners: stay open if an app closes one of ${listeners.length} servers and exits`, async (t) => {
     const scenario = withListeners(listeners)
     scenario.advance(60_000)
-    scenario.dispatch({ type: 'listens', kid: 1, listener: 0, on: false })
+    scenario.dispatch({ type: 'listeningChanged', kid: 1, listener: 0, on: false })
     scenario.advance(listeners.length === 1 ? 20_000 : 900)
     scenario.turn()
     scenario.reap(1)
     scenario.turn()
     // The successor fails in the same way before it is up.
     listenAt(scenario, 2, [0])
-    scenario.dispatch({ type: 'listens', kid: 2, listener: 0, on: false })
+    scenario.dispatch({ type: 'listeningChanged', kid: 2, listener: 0, on: false })
     scenario.advance(2_000)
     scenario.turn()
     t.ok(scenario.listener(0).open)
@@ -79,7 +79,13 @@ for (const listeners of [[0], [0, 1]]) {
 
 test('app listeners: one is shut down immediately if the app needs its port to be free', async (t) => {
   const scenario = withListeners([0])
-  const closeEvent = { type: 'listens', kid: 1, listener: 0, on: false, atOnce: true } as const
+  const closeEvent = {
+    type: 'listeningChanged',
+    kid: 1,
+    listener: 0,
+    on: false,
+    atOnce: true,
+  } as const
   t.strictSame(effectTypes(scenario.dispatch(closeEvent)), ['unwatch', 'shutListener', 'unserved'])
 })
 

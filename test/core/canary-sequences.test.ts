@@ -26,7 +26,7 @@ class ReloadSequence {
   }
 
   reload(behavior: ReleaseBehavior, durationMs = 0): void {
-    if (this.unfinished > 0) this.server.dispatch({ type: 'hurry' })
+    if (this.unfinished > 0) this.server.dispatch({ type: 'reloadQueued' })
     if (this.unfinished > 0 || !['running', 'parked'].includes(this.server.state.phase)) return
     this.#startedReloads++
     this.server.reload(behavior, durationMs)

@@ -100,7 +100,7 @@ export class CanarySimulation {
     while (scenario.now < end) {
       const nextTick = (Math.floor(scenario.now / 1_000) + 1) * 1_000
       scenario.now = Math.max(scenario.now + 1, Math.min(end, nextTick, scenario.nextDeadline()))
-      if (scenario.now === nextTick) this.#recordEffects(scenario.dispatch({ type: 'awake' }))
+      if (scenario.now === nextTick) this.#recordEffects(scenario.dispatch({ type: 'tick' }))
       this.settle()
     }
   }

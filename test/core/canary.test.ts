@@ -231,7 +231,7 @@ test('reload check: a queued reload aborts the check only if its kid is blocked'
   ] as const) {
     const server = busySimulation({ hangTimeout: 30_000 })
     server.reload(behavior)
-    server.dispatch({ type: 'hurry' })
+    server.dispatch({ type: 'reloadQueued' })
     server.request(20, 200)
     t.same(server.results, [result])
   }
@@ -339,7 +339,7 @@ test('canary: a queued reload aborts it immediately, even while its kid is start
     const server = new CanarySimulation()
     server.startsSlowly = startsSlowly
     server.reload('good', minuteMs)
-    server.dispatch({ type: 'hurry' })
+    server.dispatch({ type: 'reloadQueued' })
     t.same(
       [server.results, server.serving, server.state.kids.size],
       [['canaryAborted'], oldKids, 2],

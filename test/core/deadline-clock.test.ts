@@ -43,10 +43,10 @@ test('suspended parent: a short pause extends deadlines only by that pause', asy
   scenario.answerOrder(1, 1)
   scenario.turn()
   scenario.advance(59_500)
-  scenario.dispatch({ type: 'awake' })
+  scenario.dispatch({ type: 'tick' })
   scenario.now += 1_000
   t.strictSame(ofType(scenario.turn(), 'kill'), [])
-  scenario.dispatch({ type: 'awake' })
+  scenario.dispatch({ type: 'tick' })
   t.equal(ofType(scenario.advance(1_000), 'kill').length, 1)
 })
 

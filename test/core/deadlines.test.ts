@@ -146,7 +146,7 @@ test('hurried start: a kid that has already been starting for too long times out
   const scenario = new Scenario(unlimited)
   scenario.turn()
   scenario.advance(20_000)
-  scenario.dispatch({ type: 'hurry' })
+  scenario.dispatch({ type: 'reloadQueued' })
   t.equal(scenario.state.nextTurnAt, scenario.now)
   t.match(ofType(scenario.turn(), 'tooSlow'), [{ detail: 'did not start within 20000 ms' }])
 })

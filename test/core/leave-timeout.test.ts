@@ -71,7 +71,7 @@ t.test(
     scenario.advance(10_000)
     const [, second = 0] = reload(scenario)
     const quitsOnMemoryShortage = () =>
-      ofType(scenario.dispatch({ type: 'crowded' }), 'quit').map(({ kid }) => kid)
+      ofType(scenario.dispatch({ type: 'noMemoryForKid' }), 'quit').map(({ kid }) => kid)
     t.same(quitsOnMemoryShortage(), [])
     scenario.advance(20_000)
     t.same(quitsOnMemoryShortage(), [first])

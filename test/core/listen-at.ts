@@ -9,6 +9,6 @@ export function listenAt(scenario: Scenario, kid: number, listeners: readonly nu
       scenario.backlogs[listener] = 0
       scenario.dispatch({ type: 'opened', listener, depthKnown: true })
     }
-    scenario.dispatch({ type: 'listens', kid, listener, on: true })
+    scenario.dispatch({ type: 'listeningChanged', kid, listener, on: true })
   }
 }

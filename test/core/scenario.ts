@@ -153,7 +153,8 @@ export class Scenario {
   /** Delivers a raw status line from a kid. */
   receiveLine(kid: number, line: string): Effect[] {
     const status = parseStatus(line)
-    if (typeof status === 'string') return this.dispatch({ type: 'broke', kid, detail: status })
+    if (typeof status === 'string')
+      return this.dispatch({ type: 'protocolViolation', kid, detail: status })
     return this.dispatch({ type: 'status', kid, status })
   }
 
@@ -237,7 +238,7 @@ export class Scenario {
   advanceSeconds(count: number, ...blockedKids: number[]): Effect[] {
     const effects: Effect[] = []
     for (let second = 0; second < count; second++) {
-      effects.push(...this.advance(1_000), ...this.dispatch({ type: 'awake' }))
+      effects.push(...this.advance(1_000), ...this.dispatch({ type: 'tick' }))
       for (const [number, { ping, supportsPing }] of this.state.kids) {
         if (ping === undefined || blockedKids.includes(number)) continue
         effects.push(...this.receiveLine(number, supportsPing ? 'pong' : 'reported 0'))

@@ -57,11 +57,12 @@ const actions: Readonly<
   hangup: (scenario, _, kid) => scenario.dispatch({ type: 'hangup', kid }),
   recycle: (scenario, _, kid) => scenario.dispatch({ type: 'recycle', kid }),
   ask: (scenario, _, kid) => scenario.dispatch({ type: 'ask', kid }),
-  broke: (scenario, _, kid) => scenario.dispatch({ type: 'broke', kid, detail: 'no line' }),
+  broke: (scenario, _, kid) =>
+    scenario.dispatch({ type: 'protocolViolation', kid, detail: 'no line' }),
   kill: (scenario, _, kid) => scenario.dispatch({ type: 'kill', kid }),
-  tick: (scenario) => scenario.dispatch({ type: 'awake' }),
+  tick: (scenario) => scenario.dispatch({ type: 'tick' }),
   pingAll: (scenario) => scenario.dispatch({ type: 'pingAll' }),
-  hurry: (scenario) => scenario.dispatch({ type: 'hurry' }),
+  hurry: (scenario) => scenario.dispatch({ type: 'reloadQueued' }),
   freeze: (scenario) => scenario.dispatch({ type: 'freeze' }),
   inspected: (scenario, [state], kid) =>
     scenario.dispatch({ type: 'inspected', kid, on: state === 'on' }),
@@ -87,12 +88,12 @@ const actions: Readonly<
   },
   abort: (scenario) => scenario.dispatch({ type: 'abortCanary', reason: 'asked' }),
   listens: (scenario, [listener = '0'], kid) =>
-    scenario.dispatch({ type: 'listens', kid, listener: Number(listener), on: true }),
+    scenario.dispatch({ type: 'listeningChanged', kid, listener: Number(listener), on: true }),
   closes: (scenario, [listener = '0'], kid) =>
-    scenario.dispatch({ type: 'listens', kid, listener: Number(listener), on: false }),
+    scenario.dispatch({ type: 'listeningChanged', kid, listener: Number(listener), on: false }),
   frees: (scenario, [listener = '0'], kid) =>
     scenario.dispatch({
-      type: 'listens',
+      type: 'listeningChanged',
       kid,
       listener: Number(listener),
       on: false,

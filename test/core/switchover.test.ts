@@ -42,7 +42,7 @@ test('reloadStep all: stopping or parking the server does not wait for the last 
 test('reloadStep all: a queued reload sets no timeout for kids that are ready', async (t) => {
   const scenario = reloadingPool(2)
   scenario.receiveLine(3, 'idle 1')
-  scenario.dispatch({ type: 'hurry' })
+  scenario.dispatch({ type: 'reloadQueued' })
   scenario.advance(30_000)
   t.same(scenario.kidsInState('killed'), [])
 })

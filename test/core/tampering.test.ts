@@ -54,8 +54,13 @@ t.test(
       scenario.arrive()
       scenario.dispatch({ type: 'turn', backlogLengths: [-22] })
       t.strictSame(scenario.turn(), [], 'the listener is backing off')
-      const effects = scenario.dispatch({ type: 'meddled', listener: 0, done: ['shut'], code })
-      t.match(effects, [{ type: 'meddled', done: ['shut'], code }])
+      const effects = scenario.dispatch({
+        type: 'listenerTampered',
+        listener: 0,
+        done: ['shut'],
+        code,
+      })
+      t.match(effects, [{ type: 'listenerTampered', done: ['shut'], code }])
       if (code === undefined) t.strictSame(describeOrders(scenario.turn()), ['2 x 1'])
       else t.strictSame(scenario.turn(), [])
       t.equal(scenario.counters.meddled, 1)
@@ -68,7 +73,7 @@ t.test('tampering: is not reported for a listener that the server has closed', a
   scenario.stop()
   scenario.turn()
   t.strictSame(
-    scenario.dispatch({ type: 'meddled', listener: 0, done: ['shut'], code: undefined }),
+    scenario.dispatch({ type: 'listenerTampered', listener: 0, done: ['shut'], code: undefined }),
     [],
   )
   t.equal(scenario.counters.meddled, 0)

@@ -56,7 +56,7 @@ class UnitScene extends Scenario {
   }
 
   listen(kid: number, listener = 0): Effect[] {
-    this.dispatch({ type: 'listens', kid, listener, on: true })
+    this.dispatch({ type: 'listeningChanged', kid, listener, on: true })
     return [...(this.kid(kid).readySlots > 0 ? [] : this.load(kid)), ...this.turn()]
   }
 

@@ -113,10 +113,10 @@ t.test(
     }
     const loop = createLoop('park')
     t.strictSame(loop.backlogLengths(), [0], 'an error is no backlog')
-    for (const type of ['hurry', 'freeze'] as const) loop.dispatch({ type })
+    for (const type of ['reloadQueued', 'freeze'] as const) loop.dispatch({ type })
     t.equal(runIteration(), 'hurry, freeze, turn, set alarm, round')
     loop.tick()
-    t.equal(runIteration(), 'awake')
+    t.equal(runIteration(), 'tick')
     loop.dispatch({ type: 'park' })
     t.equal(runIteration(), 'park, close alarm')
     createLoop('turn').requestTurn()

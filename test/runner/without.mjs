@@ -13,7 +13,7 @@ const testFolders = ['test/options', 'test/parent']
 
 /** The composition roots, with nothing to compose. */
 const emptyRoots = {
-  'in-parent.ts': `
+  'create-preforker.ts': `
     import { parseOptions } from '../options/parse.js'
     import type { PreforkerOptions } from '../options/registry.js'
     import type { Preforker } from '../parent/server/preforker.js'

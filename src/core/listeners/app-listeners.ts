@@ -34,7 +34,10 @@ export const minPortWaitMs = 10_000
 const maxListenDelayMs = 60_000
 
 /** Handles a kid's app that starts or stops serving a listener. */
-export function onListeningChanged(step: Step, event: Extract<Event, { type: 'listens' }>): void {
+export function onListeningChanged(
+  step: Step,
+  event: Extract<Event, { type: 'listeningChanged' }>,
+): void {
   const { state, now } = step
   const kid = getKid(state, event.kid)
   const listener = getListener(state, event.listener)

@@ -42,7 +42,7 @@ export function onListenerTampered({ state, now, effects }: Step, report: Tamper
   const listener = getListener(state, report.listener)
   if (!listener.open) return
   state.counters.meddled++
-  effects.push({ type: 'meddled', ...report })
+  effects.push({ type: 'listenerTampered', ...report })
   if (report.code !== undefined || !report.done.includes('shut')) return
   // The listener was backing off because its backlog length was unreadable. Read it again in this
   // turn.

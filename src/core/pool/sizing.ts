@@ -1,7 +1,4 @@
-/**
- * The last part of every turn: resizes the pool, and decides whether waiting connections cause a
- * spawn, are shed or keep waiting.
- */
+/** Spawns and retires kids, so that the pool has the size that it needs. */
 
 import type { Kid } from '../kids/kid-record.js'
 import { isPoolMember } from '../kids/pool-indexes.js'
@@ -9,14 +6,12 @@ import { markForReplacement } from '../kids/recycling.js'
 import { minSpawnBackoffMs } from '../kids/restart-budget.js'
 import { addKid } from '../kids/stages.js'
 import { drainKid } from '../kids/termination.js'
-import { canGrowPoolForQueues, countQueuedInKids } from '../listeners/newest-first.js'
-import { countExpiredConnections, maxShedPerTurn, updateOverload } from '../listeners/overload.js'
 import { addCanaryKid, needsCanaryKid, needsOldKid } from '../rollout/canary.js'
 import { drainOneReplacedKid, finishReloadIfDone } from '../rollout/rollout.js'
 import { mustDelaySpawn } from '../rollout/spawn-throttle.js'
 import { replacesInPlace, switchesAtOnce } from '../rollout/strategies.js'
 import type { CoreSettings } from '../settings.js'
-import { needsBacklogLength, type State } from '../state.js'
+import type { State } from '../state.js'
 import { poolSnapshot, type Step, scheduleTurn } from '../step.js'
 import { doesAppFork, isInClusterUnit } from '../units/members.js'
 import { remainingPoolSize, reportIfAllKidsFinished } from './auto-restart.js'
@@ -32,93 +27,13 @@ import {
   shouldShrinkPool,
 } from './pool.js'
 import { listRemovableKids, retireKid, retireSpareKid } from './retirement.js'
-
-const never = Number.POSITIVE_INFINITY
-
-/**
- * Sizes the pool and handles overload. `unservedCounts` has, per listener, the waiting connections
- * that no order covers.
- */
-export function resizePoolAndShed(
-  step: Step,
-  backlogLengths: readonly number[],
-  unservedCounts: readonly number[],
-): void {
-  const { settings, pool } = step.state
-  const {
-    idleCount,
-    orderedCount,
-    overcommittableCount,
-    waitingCount: waitingInKids,
-  } = poolSnapshot(step)
-  // Requests waiting inside kids cannot be ordered elsewhere, but another kid still relieves them.
-  let waitingCount = waitingInKids
-  for (const unservedCount of unservedCounts) waitingCount += unservedCount
-  const queuedCount = step.state.isNewestFirst ? countQueuedInKids(step.state) : 0
-  if (queuedCount > 0) {
-    // Kids have free slots and take orders, but requests wait for their event loops. Grow by one
-    // kid at a time, because each may use up the remaining CPU.
-    pool.excess = 0
-    adjustPoolSize(step, backlogLengths, Number(canGrowPoolForQueues(step.state)))
-    updateOverload(step, { isPoolFull: true, isOverloaded: true })
-    if (settings.shedAfter !== never)
-      shedConnections(step, backlogLengths, unservedCounts, waitingCount)
-    return
-  }
-  // A kid that is idle or about to answer may soon take the remaining connections.
-  const hasCapacitySoon = idleCount + orderedCount + overcommittableCount > 0
-  if (hasCapacitySoon) waitingCount = 0
-  // Overcommitted connections are not waiting, but they show that the pool needs another kid.
-  const excess = idleCount > 0 ? 0 : pool.excess
-  pool.excess = 0
-  const isGrowing = adjustPoolSize(step, backlogLengths, waitingCount + excess)
-  const { startingCount, lateFreeSlots } = poolSnapshot(step)
-  const isFull = !hasCapacitySoon && startingCount === 0 && !isGrowing
-  const { overload } = step.state
-  if (isFull && waitingCount > 0) overload.unattendedSince ??= step.now
-  else overload.unattendedSince = undefined
-  const overCapacity = isFull ? waitingCount - lateFreeSlots : 0
-  updateOverload(step, {
-    isPoolFull: isFull && lateFreeSlots === 0,
-    isOverloaded: overCapacity > 0,
-  })
-  if (overCapacity > 0 || settings.shedAfter !== never)
-    shedConnections(step, backlogLengths, unservedCounts, overCapacity)
-}
-
-/**
- * Sheds up to `overCapacity` connections: all with `overload: 'abrupt'`, else those older than
- * shedAfter.
- */
-function shedConnections(
-  step: Step,
-  backlogLengths: readonly number[],
-  unservedCounts: readonly number[],
-  overCapacity: number,
-): void {
-  const { state, now, effects } = step
-  let remainingCount = Math.max(0, overCapacity)
-  state.listeners.forEach((listener, number) => {
-    if (!needsBacklogLength(state, number, now)) return
-    const max = Math.min(remainingCount, unservedCounts[number] ?? 0)
-    const expiredCount = countExpiredConnections(
-      step,
-      listener,
-      Math.max(0, backlogLengths[number] ?? 0),
-    )
-    const wantedCount = state.settings.overload === 'abrupt' ? max : Math.min(expiredCount, max)
-    const count = Math.min(wantedCount, maxShedPerTurn)
-    if (count <= 0) return
-    remainingCount -= count
-    effects.push({ type: 'shedConnections', listener: number, count }, { type: 'again' })
-  })
-}
+import { spawnBackoffEndsAt } from './spawn-backoff.js'
 
 /**
  * Spawns or retires at most one kid per turn, because a spawn blocks the parent. Returns whether
  * the pool can still grow.
  */
-function adjustPoolSize(
+export function adjustPoolSize(
   step: Step,
   backlogLengths: readonly number[],
   unservedCount: number,
@@ -259,18 +174,6 @@ export function drainBeforeSuccessor(step: Step, kid: Kid, reason: string): void
   kid.delaysSuccessor = true
   markForReplacement(kid, reason)
   drainKid(step, kid, reason)
-}
-
-/**
- * When the restart backoff ends. If no kid is left serving, the fault backoff is capped at one
- * second, because the next kid may work and clients have no alternative.
- */
-function spawnBackoffEndsAt(step: Step): number {
-  const { budget, misbehaviorBudget, lastSpawnAt } = step.state.pool
-  if (step.now < budget.backoffUntil) return budget.backoffUntil
-  return poolSnapshot(step).stayingCount > 0
-    ? misbehaviorBudget.backoffUntil
-    : Math.min(misbehaviorBudget.backoffUntil, lastSpawnAt + minSpawnBackoffMs)
 }
 
 /**

@@ -1,4 +1,4 @@
-/** What the admin interface needs from other features. src/features/in-parent.ts supplies it. */
+/** What the admin interface needs from other features. src/features/create-preforker.ts supplies it. */
 
 import type { MemoryReading } from '../../core/pool/memory.js'
 import type {

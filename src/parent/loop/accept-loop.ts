@@ -129,7 +129,7 @@ export abstract class AcceptLoop extends ActionsHost {
   /** Runs the periodic checks. Call this about once per second. */
   tick(): void {
     refreshPingedKids(this, this.actions)
-    this.#runStepsUntilIdle({ type: 'awake' }, this.io.now())
+    this.#runStepsUntilIdle({ type: 'tick' }, this.io.now())
   }
 
   readonly #runTurn = (): void => {

@@ -224,7 +224,8 @@ export class ActionExecutor {
     const parent = this.#parent
     const kidEvents: KidEvents = {
       onStatus: (status) => parent.dispatch({ type: 'status', kid: number, status }),
-      onProtocolViolation: (detail) => parent.dispatch({ type: 'broke', kid: number, detail }),
+      onProtocolViolation: (detail) =>
+        parent.dispatch({ type: 'protocolViolation', kid: number, detail }),
       onHangup: () => parent.dispatch({ type: 'hangup', kid: number }),
       onExit: (end) => this.#onKidExit(number, end),
       onOutputLine: (line) => this.#callbacks.onKidOutput(number, line),

@@ -83,7 +83,7 @@ export interface KidActivity {
 
 /**
  * The hooks that several features need. Each is called for all features, in the order of the list
- * in src/features/in-parent.ts. What only one feature needs is a collaborator: see
+ * in src/features/create-preforker.ts. What only one feature needs is a collaborator: see
  * `ServerFeatures`.
  */
 export interface ParentFeature extends KidResourceFactory {

@@ -14,13 +14,13 @@ export type FeatureEvent = Extract<
   Event,
   {
     type:
-      | 'broke'
+      | 'protocolViolation'
       | 'recycle'
-      | 'crowded'
+      | 'noMemoryForKid'
       | 'run'
       | 'inspected'
-      | 'meddled'
-      | 'listens'
+      | 'listenerTampered'
+      | 'listeningChanged'
       | 'traffic'
       | 'responses'
       | 'fork'

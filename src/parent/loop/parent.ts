@@ -178,7 +178,7 @@ export class Parent extends AcceptLoop implements ParentView {
 
   /** Records that a kid's app has started or stopped serving a listener. */
   setKidListening(kid: KidNumber, listener: ListenerNumber, on: boolean): void {
-    this.dispatch({ type: 'listens', kid, listener, on })
+    this.dispatch({ type: 'listeningChanged', kid, listener, on })
   }
 
   /** The options in effect: those of the current generation. */

@@ -11,7 +11,7 @@ import type { CloseReason } from '../../protocol/close-reasons.js'
 import type { ChannelTraffic } from '../../protocol/messaging.js'
 import type { Metric } from './metric-rows.js'
 
-/** A feature with figures. src/features/in-parent.ts passes each one to the admin interface. */
+/** A feature with figures. src/features/create-preforker.ts passes each one to the admin interface. */
 export interface StatusSource {
   serverStats?(): ServerStats
   kidStats?(kid: KidIdentity): KidStats

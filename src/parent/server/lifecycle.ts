@@ -71,7 +71,7 @@ export class ServerLifecycle {
   parent: Parent | undefined
   readonly reporter: Reporter
   /** The queue of all reloads, and of a service's upgrades. */
-  readonly changeQueue = new ChangeQueue(() => this.parent?.dispatch({ type: 'hurry' }))
+  readonly changeQueue = new ChangeQueue(() => this.parent?.dispatch({ type: 'reloadQueued' }))
   readonly startupExits = new StartupExitTracker()
   features: ServerFeatures = { hooks: [] }
   /** Set before the event `ready`, if there is one. It has been logged. */

@@ -194,7 +194,7 @@ const notificationHandlers: {
       `ignoring the backlog length of ${listenerAddress(lifecycle, listener)}: the kernel reports 0 while connections wait, so they are accepted one at a time`,
     ],
   },
-  meddled: {},
+  listenerTampered: {},
   spawnBackoff: {
     log: ({ diedBeforeUp, backoffMs }) => {
       const message = diedBeforeUp

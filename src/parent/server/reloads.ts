@@ -444,7 +444,7 @@ export class ReloadController {
     const previousLogLevel = this.#lifecycle.options.logLevel
     parent.reload(release, 'skipReason' in plan ? undefined : plan)
     // A change that was queued while the options were being read must not wait for a canary.
-    if (this.changeQueue.hasQueuedChange) parent.dispatch({ type: 'hurry' })
+    if (this.changeQueue.hasQueuedChange) parent.dispatch({ type: 'reloadQueued' })
     this.changeQueue.markOptionsApplied()
     await result.promise
     const { log, logLevel } = release.options

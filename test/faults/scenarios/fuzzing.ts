@@ -83,7 +83,7 @@ function survivesRandomStream(random: Random): boolean {
   }
   const lines = new LineSplitter(onLine, () => {
     isTooLong = true
-    scene.dispatch({ type: 'broke', kid: 1, detail: 'a line is too long' })
+    scene.dispatch({ type: 'protocolViolation', kid: 1, detail: 'a line is too long' })
   })
   for (let chunksLeft = randomInt(random, 1, 12); chunksLeft > 0; chunksLeft--) {
     const bytes = Buffer.from(randomChunk(scene, random), 'latin1')

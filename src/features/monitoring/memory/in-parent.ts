@@ -55,7 +55,7 @@ function checkMemory(parent: ParentView): void {
     oldestDrainingKid(parent.state, performance.now()) !== undefined &&
     availableBytesForKids(parent) === 0
   ) {
-    parent.dispatch({ type: 'crowded' })
+    parent.dispatch({ type: 'noMemoryForKid' })
   }
 }
 

@@ -92,7 +92,12 @@ export class ServerMessages implements ParentFeature, ServerMessaging, StatusSou
       openPipe,
       (channel) => this.#attachChannel(kid, channel),
       (detail) =>
-        this.#server.parent?.dispatch({ type: 'broke', kid, reason: 'bad message', detail }),
+        this.#server.parent?.dispatch({
+          type: 'protocolViolation',
+          kid,
+          reason: 'bad message',
+          detail,
+        }),
     )
   }
 

@@ -105,7 +105,7 @@ test('limitMemory: a long drain is cut short only if there is no memory for anot
   server.setKid(2, { stage: 'leaving', since: clock.now })
   t.strictSame(tick(), [])
   clock.advance(500)
-  t.strictSame(tick(), [{ type: 'crowded' }])
+  t.strictSame(tick(), [{ type: 'noMemoryForKid' }])
   fakeMachine(t, 350)
   t.strictSame(tick(), [])
 })

@@ -96,7 +96,8 @@ export class SimulatedServer extends Scenario {
       optionsOfGeneration: () => this.options,
       pidOf: () => undefined,
       processOf: () => ({ pid: process.pid, spawnedAt: 0, output: {} as never }),
-      setKidListening: (kid, listener, on) => dispatch({ type: 'listens', kid, listener, on }),
+      setKidListening: (kid, listener, on) =>
+        dispatch({ type: 'listeningChanged', kid, listener, on }),
       addListener(listener, replaces) {
         if (replaces !== undefined) listeners[replaces] = listener
         if (!listeners.includes(listener)) listeners.push(listener)

@@ -274,7 +274,7 @@ test('guardListeners: logs tampering with a listener, and stops the server only 
   feature.watchListener(2, sockets[2] as Listener)
   for (const { fd } of sockets) setNonBlocking(fd, false)
   feature.onTick?.()
-  const repaired = { type: 'meddled', done: ['blocking'], code: undefined }
+  const repaired = { type: 'listenerTampered', done: ['blocking'], code: undefined }
   t.strictSame(
     server.dispatched,
     [0, 2].map((listener) => ({ ...repaired, listener })),
@@ -284,7 +284,7 @@ test('guardListeners: logs tampering with a listener, and stops the server only 
   for (const event of [
     { type: 'overloadBegan' },
     { ...repaired, listener: 9 },
-    { type: 'meddled', listener: 0, done: ['backlog'], code: 'EINVAL' },
+    { type: 'listenerTampered', listener: 0, done: ['backlog'], code: 'EINVAL' },
   ]) {
     feature.onEvent?.(event as never)
   }

@@ -173,7 +173,12 @@ test('message pipes: malformed data is a protocol violation only if the kid is s
   await ended
   await pollUntil(() => feature.channels.size === 0)
   t.equal(seen.events.length, 1)
-  t.match(seen.events[0], { type: 'broke', kid: 1, reason: 'bad message', detail: /limit/ })
+  t.match(seen.events[0], {
+    type: 'protocolViolation',
+    kid: 1,
+    reason: 'bad message',
+    detail: /limit/,
+  })
 })
 
 test("message pipes: a dead kid's pipe is read for as long as messages arrive", async (t) => {

@@ -67,7 +67,7 @@ export class AppListeners {
     const { kidFds, ...pipes } = openListenPipes(
       openPipe,
       (request) => this.#enqueueRequest(kid, request),
-      (detail) => this.#parent.dispatch({ type: 'broke', kid, detail }),
+      (detail) => this.#parent.dispatch({ type: 'protocolViolation', kid, detail }),
     )
     // A worker inherits the spare sockets from its primary, and the unit waits for the expected
     // ports.
@@ -151,7 +151,13 @@ export class AppListeners {
   #closeListener(kid: KidNumber, listener: ListenerNumber, immediately: boolean): void {
     this.addressChanges.onClose(kid, listener)
     if (!this.#parent.state.kids.has(kid)) return
-    this.#parent.dispatch({ type: 'listens', kid, listener, on: false, atOnce: immediately })
+    this.#parent.dispatch({
+      type: 'listeningChanged',
+      kid,
+      listener,
+      on: false,
+      atOnce: immediately,
+    })
   }
 
   /** Opens an address, or returns the listener that already has its port. */

@@ -25,10 +25,11 @@ export function guardListeners(server: ServerView): ParentFeature & ListenerWatc
       const tamperings = guard?.checkAndRepair(
         (number) => parent?.state.listeners[number]?.open === true,
       )
-      for (const tampering of tamperings ?? []) parent?.dispatch({ type: 'meddled', ...tampering })
+      for (const tampering of tamperings ?? [])
+        parent?.dispatch({ type: 'listenerTampered', ...tampering })
     },
     onEvent(event) {
-      if (event.type !== 'meddled') return
+      if (event.type !== 'listenerTampered') return
       const listener = server.allListeners[event.listener]
       const address = listener === undefined ? '' : formatListenAddress(listener.address)
       server.reporter.write(tamperingLogLine(event, address))

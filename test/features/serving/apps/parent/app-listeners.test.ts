@@ -109,7 +109,7 @@ test('listen requests: nothing is shared for an fd or an invalid address, or dur
   t.strictSame(await kid.ask(anyPort), [])
   kid.raw.send('nonsense\n')
   await waitUntil(() => server.kidState(1) === 'killed', 'the kill')
-  t.match(server.events, [{ type: 'broke', detail: 'listen request is malformed' }])
+  t.match(server.events, [{ type: 'protocolViolation', detail: 'listen request is malformed' }])
 })
 
 test('listen requests: a port in use fails with EADDRINUSE, but a trial start gets another port', async (t) => {

@@ -269,8 +269,8 @@ test('UnitRegistry: only a cluster primary may fork workers and report on them',
   t.strictSame(server.events, [
     { type: 'appReady', kid: 1 },
     { type: 'appReady', kid: 2 },
-    { type: 'listens', kid: 2, listener: 0, on: true },
-    { type: 'broke', kid: 1, detail: 'named a worker that is not its child' },
+    { type: 'listeningChanged', kid: 2, listener: 0, on: true },
+    { type: 'protocolViolation', kid: 1, detail: 'named a worker that is not its child' },
   ])
 })
 

@@ -68,7 +68,8 @@ export class UnitRegistry implements ParentFeature {
       maxBytes: maxRequestBytes,
       parse: parseUnitRequest,
       handle: async (request) => this.#handleRequest(kid, request),
-      onInvalidRequest: (detail) => this.#server.parent?.dispatch({ type: 'broke', kid, detail }),
+      onInvalidRequest: (detail) =>
+        this.#server.parent?.dispatch({ type: 'protocolViolation', kid, detail }),
     })
     return {
       ...pipes,
@@ -105,7 +106,7 @@ export class UnitRegistry implements ParentFeature {
     if (unit === undefined || worker === undefined) return {}
     if (request.type === 'spawned' && !worker.attachToPid(request.pid, unit.primaryPid)) {
       parent.dispatch({
-        type: 'broke',
+        type: 'protocolViolation',
         kid: sender,
         detail: 'named a worker that is not its child',
       })
