@@ -377,7 +377,7 @@ t.test('docs: common search terms are in the index and in a heading of the page'
     stdin: 'development',
     uninstall: 'tutorial',
     'file descriptor': 'reference/capacity',
-    pm2: 'migrating',
+    pm2: 'from-pm2',
     TCP: 'tcp',
     'thundering herd': 'herd',
   }
