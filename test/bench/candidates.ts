@@ -27,6 +27,8 @@ export interface AppSpec {
   readonly file: string
   /** The same app as a TCP handler, which preforkd then runs instead. */
   readonly handler?: string
+  /** The same app as an executable that speaks the kid protocol, which preforkd prefers to both. */
+  readonly kid?: string
   readonly workers: number
   /** Further flags for preforkd. */
   readonly flags?: readonly string[]
@@ -71,13 +73,23 @@ const noTelemetry = {
 
 const fifoFlags = ['--queue-order', 'fifo']
 
+/** The arguments that tell preforkd what its kids run. */
+function kidArguments({ kid, handler }: AppSpec, port: number): string[] {
+  if (kid !== undefined) {
+    const command = `sh -c 'printf . >>"$LISTENING_FILE"; exec "$0"' '${kid}'`
+    return ['--listen', `127.0.0.1:${port}`, '--kid', command]
+  }
+  return handler === undefined ? ['server.js'] : handlerArguments(`./${handler}`, port)
+}
+
 function commandsOf(
   server: Server,
-  { workers, handler, flags = [] }: AppSpec,
+  spec: AppSpec,
   port: number,
   packagesFolder: string,
   preforkdCli: string,
 ): Commands {
+  const { workers, handler, flags = [] } = spec
   const findBin = (path: string) => {
     const file = join(packagesFolder, 'node_modules', path)
     if (existsSync(file)) return file
@@ -94,7 +106,7 @@ function commandsOf(
           `${workers}`,
           ...flags,
           ...(server === 'fifo' ? fifoFlags : []),
-          ...(handler === undefined ? ['server.js'] : handlerArguments(`./${handler}`, port)),
+          ...kidArguments(spec, port),
         ],
         reload: (pid) => [preforkdCli, 'reload', '--pid', `${pid}`],
         stopSignal: 'SIGQUIT',

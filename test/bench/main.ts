@@ -17,6 +17,7 @@ import { measureLatency } from './measure/latency.js'
 import { measureLightLoad } from './measure/light-load.js'
 import { measureMemory } from './measure/memory.js'
 import { measureOverload } from './measure/overload.js'
+import { measureHerd, measureParent } from './measure/pool-sizes.js'
 import { measureStart } from './measure/start.js'
 import { measureFirstSeconds, measureThroughput } from './measure/throughput.js'
 import { installPackages } from './packages.js'
@@ -63,6 +64,8 @@ const benchmarks: Readonly<Record<SectionName, (bench: Bench) => Promise<void>>>
   fresh: measureFirstSeconds,
   memory: measureMemory,
   start: measureStart,
+  herd: measureHerd,
+  parent: measureParent,
   'light-load': measureLightLoad,
 }
 

@@ -3,6 +3,13 @@
 import type { Connections } from './traffic.js'
 import { type WorkloadName, workloadNames } from './workloads.js'
 
+interface PoolSizesPlan {
+  readonly sizes: readonly number[]
+  readonly rounds: number
+  /** For each pool in each round. */
+  readonly connections: number
+}
+
 export interface Plan {
   readonly isQuick: boolean
   /** Of the benchmarks that measure latency and goodput. */
@@ -46,6 +53,14 @@ export interface Plan {
     readonly settleSeconds: number
   }
   readonly start: { readonly rounds: number }
+  readonly herd: PoolSizesPlan & {
+    /** Lets a herd go back to sleep. A worker that is still awake would save a wakeup. */
+    readonly pauseMs: number
+    /** In connections. */
+    readonly minWarmUp: number
+    readonly warmUpPerWorker: number
+  }
+  readonly parent: PoolSizesPlan & { readonly warmUpRounds: number }
   readonly lightLoad: {
     readonly warmUpRequests: number
     readonly rounds: number
@@ -70,6 +85,15 @@ export const fullPlan: Plan = {
   fresh: { rounds: 7, seconds: 3 },
   memory: { rounds: 3, requests: 4_000, settleSeconds: 2 },
   start: { rounds: 7 },
+  herd: {
+    sizes: [1, 8, 16, 32, 64],
+    rounds: 11,
+    connections: 150,
+    pauseMs: 2,
+    minWarmUp: 20_000,
+    warmUpPerWorker: 1_500,
+  },
+  parent: { sizes: [8, 64, 256, 1_024], rounds: 21, connections: 250, warmUpRounds: 40 },
   lightLoad: { warmUpRequests: 100_000, rounds: 7, seconds: 1 },
 }
 
@@ -85,5 +109,7 @@ export const quickPlan: Plan = {
   fresh: { rounds: 1, seconds: 1 },
   memory: { rounds: 1, requests: 200, settleSeconds: 1 },
   start: { rounds: 1 },
+  herd: { sizes: [1, 8], rounds: 1, connections: 50, pauseMs: 2, minWarmUp: 1, warmUpPerWorker: 1 },
+  parent: { sizes: [8, 64], rounds: 1, connections: 200, warmUpRounds: 1 },
   lightLoad: { warmUpRequests: 1, rounds: 1, seconds: 1 },
 }

@@ -40,6 +40,8 @@ export const sectionNames = [
   'fresh',
   'memory',
   'start',
+  'herd',
+  'parent',
   'light-load',
 ] as const
 

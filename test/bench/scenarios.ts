@@ -72,3 +72,13 @@ export function throughputServers({ app, connections }: Traffic): Server[] {
 
 /** The first seconds are measured only for these, because each round needs a new server. */
 export const freshServers: readonly Server[] = ['preforkd', baseline, 'before']
+
+/** An order, round-robin and a thundering herd. */
+export const herdServers: readonly Server[] = ['preforkd', 'cluster-rr', 'cluster-none']
+
+/** The servers that can run a kid in C. */
+export const parentServers: readonly Server[] = ['preforkd', 'before']
+
+export function poolScenario(workers: number): string {
+  return `pool of ${workers}`
+}

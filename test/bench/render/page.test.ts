@@ -93,6 +93,14 @@ const results: Results = {
     start: section(
       sample('hello', 'pm2', { startMs: 1_234, supervisorCpuMs: 300.4, workerMb: 12.34 }),
     ),
+    herd: section(
+      sample('pool of 8', 'preforkd', { cpuUs: 300, switches: 4.26 }),
+      sample('pool of 8', 'cluster-none', { cpuUs: 200, switches: 8.5 }),
+    ),
+    parent: section(
+      sample('pool of 8', 'preforkd', { cpuUs: 50 }),
+      sample('pool of 256', 'preforkd', { cpuUs: 60 }),
+    ),
     'light-load': section(
       sample('hello', 'preforkd', { cpuUs: 456.7, supervisorUs: 120, p50Ms: 0.5 }),
       sample('hello', 'cluster-rr', { cpuUs: 400 }),
@@ -105,7 +113,7 @@ const emptyResults: Results = { ...results, sections: {} }
 const collapseSpaces = (text = '') => text.replaceAll(/\s+/g, ' ')
 
 const expectations: readonly [block: string, title: string, text: string][] = [
-  ['method', 'the date and the duration', 'on 2026-01-02 and took 9 min'],
+  ['method', 'the date and the duration', 'on 2026-01-02 and took 11 min'],
   ['method', 'the machine, in ASCII', '2 CPU cores (Chip 9). It used Node.js 22.1.0.'],
   ['overload', 'the capacity', 'The capacity is 46.5 requests/s'],
   ['overload', 'a server that copes', '| preforkd | - | - | - | 87%, 123 ms | 0.4 s |'],
@@ -139,6 +147,9 @@ const expectations: readonly [block: string, title: string, text: string][] = [
   ],
   ['memory', 'a server without worker processes', '| Watt | 300 | 410 | 350 | - | - |'],
   ['start', 'time, CPU time and memory', '| pm2 | 1.23 (1.23-1.23) | 300 | - | - | 12.3 |'],
+  ['herd', 'context switches', '| preforkd | - | 4.3 | - |'],
+  ['herd', 'CPU time against the herd', '| preforkd / SCHED_NONE | - | 1.50 (1.50-1.50) | - |'],
+  ['parent', 'the growth', '| 50 | - | 60 | - | | Ratio to 8 kids | - | - | 1.20 (1.20-1.20) |'],
   ['light-load', 'CPU time and latency', '| preforkd | 457 | 120 | 1.14 (1.14-1.14) | 0.50 |'],
   ['headlines', 'goodput', 'without a proxy | 87% | - | 0% | - |'],
   ['headlines', 'goodput behind nginx', 'capacity, behind nginx | - | - | 84% | - |'],

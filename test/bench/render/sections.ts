@@ -23,6 +23,7 @@ import {
 } from '../scenarios.js'
 import { traffics } from '../traffic.js'
 import { renderHarm } from './harm.js'
+import { renderHerd, renderParent } from './pool-sizes.js'
 import {
   describeRun,
   formatMeasure,
@@ -278,5 +279,7 @@ export const sectionRenderers: Readonly<Record<SectionName, (results: Results) =
   fresh: renderFirstSeconds,
   memory: renderMemory,
   start: renderStart,
+  herd: renderHerd,
+  parent: renderParent,
   'light-load': renderLightLoad,
 }
