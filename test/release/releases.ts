@@ -26,6 +26,7 @@ export const releases = [
   'd96444e4',
   '5ebef7ef',
   '9df8080e',
+  '35bf462c',
 ] as const
 
 /** It has no admin interface, no messages, and only the entry points for HTTP and SCGI. */
