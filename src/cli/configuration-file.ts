@@ -146,7 +146,8 @@ function trimStrings(value: unknown): unknown {
  */
 export function resolvePaths(name: OptionName, value: unknown, directory: string): unknown {
   if (Array.isArray(value)) return value.map((each) => resolvePaths(name, each, directory))
-  const { isPath, pathKeywords = [] } = getOptionDefinition(name).kind
+  const { isPath, pathKeywords = [], resolvePathIn } = getOptionDefinition(name).kind
+  if (resolvePathIn && typeof value === 'string') return resolvePathIn(value, directory)
   if (!isPath || typeof value !== 'string' || value.startsWith('file:')) return value
   if (pathKeywords.includes(value)) return value
   return resolve(directory, value)

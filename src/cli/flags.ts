@@ -77,7 +77,9 @@ export function parseFlags(argv: readonly string[]): ParsedCommandLine {
     const nodeHint = mayBeNodeFlag
       ? `: it is not an option of Node.js ${process.versions.node} either`
       : ''
-    throw new UsageError(`${errorMessage}${nodeHint}`)
+    const served = servingOptionNames.find((name) => rootCommand.opts()[name] !== undefined)
+    const argumentHint = mayBeNodeFlag && served ? `; ${argumentHints[served]}` : ''
+    throw new UsageError(`${errorMessage}${nodeHint}${argumentHint}`)
   }
   if (subcommand === undefined) return toServerFlags(rootCommand, envFiles)
   if (rootCommand.opts().daemon) {
@@ -136,6 +138,19 @@ export function removeDaemonFlag(argv: readonly string[]): string[] {
   return words[0] === undefined || words[0].startsWith('-') ? words : ['start', ...words]
 }
 
+const commandHint = (flag: string): string =>
+  `put the whole command in quotes, as in ${flag} 'COMMAND ARGUMENT'`
+
+/** How to pass a setting to what a flag serves. */
+const argumentHints: Readonly<Record<(typeof servingOptionNames)[number], string>> = {
+  handler:
+    'a handler takes no arguments, but can read process.env, as in NAME=value preforkd --handler FILE',
+  app: 'to pass arguments to an app, leave out --app, as in preforkd server.js ARGUMENT',
+  program: commandHint('--program'),
+  kid: commandHint('--kid'),
+  server: commandHint('--server'),
+}
+
 /** `preforkd server.js a b` is `--app server.js` with the arguments a and b. */
 function appOptionTexts(
   [app, ...args]: readonly string[],
@@ -145,7 +160,7 @@ function appOptionTexts(
   const servingOption = servingOptionNames.find((name) => texts.has(name))
   if (servingOption !== undefined) {
     throw new UsageError(
-      `unexpected argument ${JSON.stringify(app)}: an app cannot be combined with ${flagName(servingOption)}`,
+      `unexpected argument ${JSON.stringify(app)}: ${argumentHints[servingOption]}`,
     )
   }
   const appTexts: [string, string | string[]][] = [['app', app]]

@@ -1,6 +1,8 @@
 /** Parses and formats listen addresses. */
 
 import { isIPv4, isIPv6 } from 'node:net'
+import { resolve } from 'node:path'
+import { absolutePath } from '../common/directory.js'
 import { UsageError } from '../common/errors.js'
 import { canonicalHost } from '../common/ip-address.js'
 
@@ -64,6 +66,28 @@ const FD_NUMBER = /^\d{1,7}$/
 const SYSTEMD_ADDRESS = /^systemd(?::(.*))?$/s
 /** The socket names that systemd allows, and the addresses that Server::Starter uses as names. */
 const SYSTEMD_NAME = /^[ -~]{1,255}$/
+/** Without `unix:`, a path must look like one, so that a mistyped host does not become a file. */
+const BARE_SOCKET_PATH = /^(\.\.?\/|\/(?!\/))|^[^:]+\.sock(et)?$/s
+/** An abstract name, text that a shell should have expanded, or a directory. */
+const UNRESOLVABLE_PATH = /^[@~]|\$|(^|\/)\.{0,2}$/s
+
+/**
+ * Rewrites the path of a socket as users type it, such as `./x.sock` or `unix:x`, to `unix:/PATH`.
+ * Any other text is returned unchanged, for `parseListenAddress` to accept or reject.
+ * @throws UsageError if the directory cannot be part of an address
+ */
+export function resolveSocketPath(text: string, directory = absolutePath('.')): string {
+  const [, name, address = text] = NAMED_ADDRESS_PATTERN.exec(text) ?? []
+  const [, scheme, path = '', query] = /^(unix:)?([^?]*)(.*)$/s.exec(address) ?? []
+  if (scheme === undefined && !BARE_SOCKET_PATH.test(path)) return text
+  const isAbsolute = path.startsWith('/')
+  if (!isAbsolute && UNRESOLVABLE_PATH.test(path)) return text
+  const fullPath = isAbsolute ? path : resolve(directory, path)
+  if (fullPath.includes('?')) {
+    throw new UsageError(`the path of a socket must not contain ?, but ${path} is ${fullPath}`)
+  }
+  return `${name === undefined ? '' : `${name}=`}unix:${fullPath}${query}`
+}
 
 /**
  * Parses `PORT` (loopback only), `HOST:PORT`, `[IPV6]:PORT`, `:PORT` or `*:PORT` (all addresses),
@@ -147,7 +171,7 @@ function parseUnix(rest: string, name: string | undefined, refuse: RejectAddress
   const queryStart = rest.indexOf('?')
   const path = queryStart === -1 ? rest : rest.slice(0, queryStart)
   if (!path.startsWith('/') || path.endsWith('/') || path.includes('\0')) {
-    refuse('have the absolute path of a socket after unix:')
+    refuse('have the path of a socket file after unix:')
   }
   const address: UnixAddress = { kind: 'unix', name: name ?? `unix:${path}`, path }
   if (queryStart === -1) return address

@@ -46,6 +46,8 @@ export interface OptionKind<Input, Value> {
    * Whether the value is a path, resolved relative to the file or directory in which it was set.
    */
   readonly isPath?: boolean
+  /** Like `isPath`, for text of which only a part may be a path. */
+  resolvePathIn?(text: string, directory: string): string
   /** Keywords that are accepted instead of a path. */
   readonly pathKeywords?: readonly string[]
   /** Phantom member that carries the `Input` type. Never set. */

@@ -83,6 +83,8 @@ t.test('flagName and variableName: derive their names from the option', async (t
 
 t.test('parseFlags: unknown flags and stray arguments are rejected', async (t) => {
   const nodeHint = `: it is not an option of Node.js ${process.versions.node} either`
+  const handlerHint =
+    'a handler takes no arguments, but can read process.env, as in NAME=value preforkd --handler FILE'
   for (const [argv, message] of [
     [['--slts', '1'], "unknown option '--slts', did you mean --slots?"],
     [['--frobnicate', '1'], `unknown option '--frobnicate'${nodeHint}`],
@@ -93,9 +95,19 @@ t.test('parseFlags: unknown flags and stray arguments are rejected', async (t) =
     [['--on-ready', 'a'], `unknown option '--on-ready'${nodeHint}`],
     [['-x'], "unknown option '-x'"],
     [['--slots'], '--slots requires a value'],
+    [['--handler', 'a.js', 'h.js'], `unexpected argument "h.js": ${handlerHint}`],
+    [['--handler', 'a.js', '--', '--db'], `unexpected argument "--db": ${handlerHint}`],
     [
-      ['--handler', 'a.js', 'h.js'],
-      'unexpected argument "h.js": an app cannot be combined with --handler',
+      ['--handler', 'a.js', '--database', 'x'],
+      `unknown option '--database'${nodeHint}; ${handlerHint}`,
+    ],
+    [
+      ['--program', 'cat', 'x'],
+      `unexpected argument "x": put the whole command in quotes, as in --program 'COMMAND ARGUMENT'`,
+    ],
+    [
+      ['--app', 'a.js', 'x'],
+      'unexpected argument "x": to pass arguments to an app, leave out --app, as in preforkd server.js ARGUMENT',
     ],
   ] as const) {
     t.equal(parseOrError(...argv), message)

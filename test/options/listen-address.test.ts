@@ -2,7 +2,11 @@
 
 import t from 'tap'
 import { UsageError } from '../../src/common/errors.js'
-import { formatListenAddress, parseListenAddress } from '../../src/options/listen-address.js'
+import {
+  formatListenAddress,
+  parseListenAddress,
+  resolveSocketPath,
+} from '../../src/options/listen-address.js'
 import fc from '../harness/fast-check.js'
 import { usageErrorOf } from './usage-error.js'
 
@@ -110,7 +114,7 @@ const invalidAddresses: Readonly<Record<string, readonly string[]>> = {
   'have a port from 0 to 65535': ['65536', 'localhost:99999'],
   'have an IPv6 address in the brackets': ['[foo]:80', '[127.0.0.1]:80'],
   'have its IPv6 address in brackets, as in [::1]:8000': ['::1:80'],
-  'have the absolute path of a socket after unix:': [
+  'have the path of a socket file after unix:': [
     'unix:',
     'unix:x',
     'unix:/',
@@ -205,3 +209,24 @@ t.test('parseListenAddress: any string is either parsed or rejected with UsageEr
     { numRuns: 2_000 },
   )
 })
+
+t.test(
+  'resolveSocketPath: makes the path of a socket absolute, and changes nothing else',
+  async (t) => {
+    for (const [text, expected] of [
+      ['./x', 'unix:/srv/shop/x'],
+      ['../x', 'unix:/srv/x'],
+      ['/run/x', 'unix:/run/x'],
+      ['tmp/x.sock', 'unix:/srv/shop/tmp/x.sock'],
+      ['unix:x', 'unix:/srv/shop/x'],
+      ['web=unix:./x.sock?mode=0660&tls', 'web=unix:/srv/shop/x.sock?mode=0660&tls'],
+    ] as const) {
+      t.equal(resolveSocketPath(text, '/srv/shop'), expected)
+    }
+    const otherAddresses = ['8000', 'x.sock:80', 'systemd:web.socket', 'fd://3', 'unix:/a/../x']
+    const mistakes = ['localhost/80', '//host:80', 'unix:', './', 'unix:@x', '~/x.sock', 'unix:$X']
+    for (const text of [...otherAddresses, ...mistakes])
+      t.equal(resolveSocketPath(text, '/a'), text)
+    t.throws(() => resolveSocketPath('./x', '/a?tls'), /must not contain \?/)
+  },
+)

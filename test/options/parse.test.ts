@@ -376,7 +376,14 @@ t.test(
         { inspectKids: 65_533, kids: 4 },
         'inspectKids (from port 65533) must leave a port for each of 4 kids: 65535 is the last',
       ],
-      [{ log: {} }, 'log must be a pino logger, not an object'],
+      [
+        { log: {} },
+        "log must be a pino logger, not an object: the built-in log is set with logLevel and logFile, and logLevel: 'silent' turns it off",
+      ],
+      [
+        { logger: false },
+        `unknown option "logger": use logLevel: 'silent' for no log, or log for your own pino logger`,
+      ],
       [{ env: [] }, 'env must be an object with string values, not an empty list'],
       [{ env: { A: 1 } }, 'env.A must be text, not 1'],
       [{ env: { 'A=': '' } }, `env.A= ${aVariable}`],

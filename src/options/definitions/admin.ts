@@ -2,7 +2,12 @@
 
 import { absolutePath } from '../../common/directory.js'
 import { UsageError } from '../../common/errors.js'
-import { formatListenAddress, type ListenAddress, parseListenAddress } from '../listen-address.js'
+import {
+  formatListenAddress,
+  type ListenAddress,
+  parseListenAddress,
+  resolveSocketPath,
+} from '../listen-address.js'
 import type { OptionDefinitions } from '../option-definition.js'
 import {
   choiceKind,
@@ -42,13 +47,14 @@ type BindableAddress = Exclude<ListenAddress, { kind: 'fd' | 'handed' }>
 /** An address, or `off`. */
 const addressKind: OptionKind<string | number, BindableAddress | undefined> = {
   placeholder: 'ADDRESS|off',
+  resolvePathIn: resolveSocketPath,
   canBeOff: true,
   parse(input, label) {
     if (input === 'off') return undefined
     if (typeof input !== 'string' && !Number.isInteger(input)) {
       return throwInvalidValue(label, 'an address or off', input)
     }
-    const address = parseListenAddress(String(input), label)
+    const address = parseListenAddress(resolveSocketPath(String(input)), label)
     if (address.tls) throwInvalidValue(label, 'an address without ?tls', input)
     if (address.kind !== 'fd' && address.kind !== 'handed') return address
     throw new UsageError(

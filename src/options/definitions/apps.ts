@@ -27,7 +27,7 @@ export const appOptionDefinitions = {
     default: [],
     description: 'An argument to pass to app.',
     consumers: ['parent'],
-    requiredOptions: { options: { app: 'any' }, reason: 'only app takes arguments' },
+    requiredOptions: { options: { app: 'any' }, reason: 'only app takes arguments, so use env' },
   },
   waitReady: {
     kind: choiceKind(['on', 'off']),

@@ -1,8 +1,9 @@
 /** Options for the server's log. */
 
 import type { Logger } from 'pino'
+import { UsageError } from '../../common/errors.js'
 import type { OptionDefinitions } from '../option-definition.js'
-import { choiceKind, codeOnlyKind } from '../option-kinds.js'
+import { choiceKind, describeValue, type OptionKind } from '../option-kinds.js'
 
 function isLogger(value: unknown): boolean {
   if (typeof value !== 'object' || value === null) return false
@@ -10,6 +11,18 @@ function isLogger(value: unknown): boolean {
   return ['child', 'debug', 'info', 'warn', 'error'].every(
     (key) => typeof logger[key] === 'function',
   )
+}
+
+/** Other libraries take `false`, a level or a path here, so the error names our options for those. */
+const loggerKind: OptionKind<Logger, Logger> = {
+  placeholder: undefined,
+  parse(input, label) {
+    if (isLogger(input)) return input as Logger
+    throw new UsageError(
+      `${label} must be a pino logger, not ${describeValue(input)}: the built-in log is set with logLevel and logFile, and logLevel: 'silent' turns it off`,
+    )
+  },
+  format: () => 'a pino logger',
 }
 
 const logLevels = ['trace', 'debug', 'info', 'warn', 'error', 'fatal', 'silent'] as const
@@ -32,7 +45,7 @@ export const logOptionDefinitions = {
     isIgnoredByCheck: true,
   },
   log: {
-    kind: codeOnlyKind<Logger>('a pino logger', isLogger),
+    kind: loggerKind,
     description: 'A pino logger for the parent to use instead of its own.',
     consumers: ['parent'],
     isIgnoredByCheck: true,

@@ -6,6 +6,7 @@ import {
   formatListenAddress,
   type ListenAddress,
   parseListenAddress,
+  resolveSocketPath,
 } from '../listen-address.js'
 import type { OptionDefinitions } from '../option-definition.js'
 import {
@@ -34,13 +35,16 @@ const addressesKind: OptionKind<
 > = {
   placeholder: 'ADDRESS',
   isList: true,
+  resolvePathIn: resolveSocketPath,
   parse(input, label) {
     const inputs: unknown[] = Array.isArray(input) ? input : [input]
     if (inputs.length === 1 && inputs[0] === listenChosenByApp) return []
     if (inputs.length === 0 || !inputs.every(isAddressInput)) {
       return throwInvalidValue(label, 'an address or a list of addresses', input)
     }
-    const addresses = inputs.map((address) => parseListenAddress(String(address), label))
+    const addresses = inputs.map((address) =>
+      parseListenAddress(resolveSocketPath(String(address)), label),
+    )
     if (addresses.length > 1 && addresses.some(({ kind }) => kind === 'none')) {
       throw new UsageError(`${label} must be either addresses or off, not both`)
     }

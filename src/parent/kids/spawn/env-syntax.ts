@@ -44,17 +44,27 @@ export function parseEnvText(text: string): {
       const name = nameBeforeColon ?? nameBeforeEquals.trimEnd()
       const valueStart = start + prefix.length
       const parsed = parseQuotedValue(text, valueStart) ?? parseBareValue(text, valueStart)
-      const problem = /\s/.test(name) ? 'the name contains a space' : parsed.problem
+      const problem = findNameProblem(name) ?? parsed.problem
       if (problem !== undefined) problems.push({ line, text: problem })
       variables.set(name, parsed.value)
       end = parsed.end
-    } else if (!decorationPattern.test(lineText)) {
+    } else if (!decorationPattern.test(lineText) || startsWithQuote(lineText)) {
       problems.push({ line, text: 'ignored, because it is not NAME=VALUE or a comment' })
     }
     line += text.slice(start, end).split('\n').length
     start = end + 1
   }
   return { variables, problems }
+}
+
+function findNameProblem(name: string): string | undefined {
+  if (/\s/.test(name)) return 'the name contains a space'
+  return startsWithQuote(name) ? 'the name starts with a quote' : undefined
+}
+
+/** dotenv takes such a line for the value of an empty `NAME=` above it. */
+function startsWithQuote(line: string): boolean {
+  return quotes.includes(line.trimStart()[0])
 }
 
 /**
@@ -71,11 +81,12 @@ function parseQuotedValue(text: string, start: number): ParsedValue | undefined 
     if (text[at - 1] !== '\\') break
   }
   if (closing === undefined) return undefined
+  const quoted = text.slice(start, closing + 1)
   return {
-    value: unquote(text.slice(start, closing + 1)),
+    value: unquote(quoted),
     end: findLineEnd(text, closing),
     problem: matchesAt(lineEndPattern, text, closing + 1)
-      ? undefined
+      ? findEscapeProblem(quoted)
       : 'the text after the closing quote is ignored',
   }
 }
@@ -97,7 +108,8 @@ function parseBareValue(text: string, start: number): ParsedValue {
     : undefined
   if (!quotes.includes(value[0])) return { value, end, problem }
   // Such as "{"a":1}".
-  if (value.length > 1 && value.at(-1) === value[0]) return { value: unquote(value), end, problem }
+  if (value.length > 1 && value.at(-1) === value[0])
+    return { value: unquote(value), end, problem: problem ?? findEscapeProblem(value) }
   return {
     value,
     end,
@@ -109,6 +121,13 @@ function parseBareValue(text: string, start: number): ParsedValue {
 function unquote(quoted: string): string {
   const value = quoted.slice(1, -1)
   return quoted.startsWith('"') ? value.replaceAll('\\n', '\n') : value
+}
+
+/** Node.js and dotenv disagree, and either may be meant: "C:\repo" or "a\r\nb". */
+function findEscapeProblem(quoted: string): string | undefined {
+  return quoted.startsWith('"') && quoted.includes('\\r')
+    ? '\\r stays a backslash and an r, as in Node.js, but dotenv reads a carriage return; use single quotes for the former, or the option env for the latter'
+    : undefined
 }
 
 function findLineEnd(text: string, from: number): number {
