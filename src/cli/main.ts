@@ -6,6 +6,7 @@ import { firstLineOfError, PreforkdError, SystemError } from '../common/errors.j
 import { assertNotWindows } from '../common/platform.js'
 import { startBufferingSignals } from '../features/operations/service/signals.js'
 import { isUpgrade } from '../features/operations/service/system/handover-variable.js'
+import { writeErrorLines } from '../system/processes/journal.js'
 import { exitCommand } from './output-errors.js'
 import { reexecWithoutPreloads } from './reexec.js'
 
@@ -43,9 +44,8 @@ export function command(): void {
     if (!(error instanceof PreforkdError)) throw error
     await reportFailureToOldParent(error.message).catch(() => {})
     // Print the details first and the summary last, where people read first.
-    if (typeof error.cause === 'string' && error.cause !== '')
-      process.stderr.write(`${error.cause}\n`)
-    process.stderr.write(`preforkd: ${firstLineOfError(error)}\n`)
+    if (typeof error.cause === 'string' && error.cause !== '') writeErrorLines(error.cause)
+    writeErrorLines(`preforkd: ${firstLineOfError(error)}`)
     process.exit(error.exitCode)
   })
 }

@@ -63,7 +63,7 @@ function expandTypedCommand(words: readonly string[], cwd: string) {
 /**
  * Turns `start NAME` into `ctl start`, if a running list is meant, or into the start of a stopped
  * server. An app of that name wins, unless this project's list has such a server and it is not
- * running, or a daemon of that name was started here.
+ * running, or a daemon or a systemd unit has run a server of that name here.
  */
 async function resolveStartCommand(
   args: readonly string[],
@@ -86,16 +86,16 @@ async function resolveStartCommand(
     // The name may be new in the list's file.
     return member !== undefined || (isInWorkingDirectory(list) && !/[./\s]/.test(name))
   })
-  const { findLocalDaemon, findStoppedServer } = await import('./stopped-server.js')
-  const localDaemon = findLocalDaemon(name, cwd)
+  const { findLocalServer, findStoppedServer, startCommandOf } = await import('./stopped-server.js')
+  const localServer = findLocalServer(name, cwd)
   // A server is often named after its file, as `worker` is after worker.js.
-  const isBareName = !isFlag && (localDaemon !== undefined || (!isFile && !/[./]/.test(name)))
+  const isBareName = !isFlag && (localServer !== undefined || (!isFile && !/[./]/.test(name)))
   const isJob = isFile && (await isScheduledJob(name, cwd))
   if (isMeant || isJob || (isBareName && (await isRunning(name)))) {
     return { args: ['ctl', 'start', '--name', name, ...ctlFlags] }
   }
   if (!isBareName) return undefined
-  const stopped = localDaemon ?? (await findStoppedServer(name, cwd))
+  const stopped = localServer ? startCommandOf(localServer) : await findStoppedServer(name, cwd)
   if (typeof stopped === 'object') return { args: [], lastCommand: stopped }
   if (stopped === undefined) return undefined
   const daemonFlags = args.filter((arg) => daemonFlagNames.includes(arg))

@@ -8,6 +8,7 @@ import {
   UsageError,
 } from '../common/errors.js'
 import { flagName } from '../options/option-text.js'
+import { writeErrorLines } from '../system/processes/journal.js'
 import type { MultipleServersError } from './configuration-file.js'
 import { prepareDaemonList } from './daemon/detach.js'
 import { daemonVariable } from './daemon/reports.js'
@@ -65,7 +66,7 @@ export async function runMultipleServers(
       await runServer({ ...flags, only: name }, { ...start, env: { ...start.env } })
     } catch (error) {
       if (!(error instanceof PreforkdError)) throw error
-      process.stderr.write(`preforkd: ${name}: ${firstLineOfError(error)}\n`)
+      writeErrorLines(`preforkd: ${name}: ${firstLineOfError(error)}`)
       exitCode ||= error.exitCode
     }
   }

@@ -7,20 +7,26 @@ import { findConfigurationFile, readDefinedNames } from './configuration-file.js
 import { launchDaemon } from './daemon/launch.js'
 import { daemonVariable } from './daemon/reports.js'
 import { type CommandRecord, pickServerVariables } from './state/command-record.js'
-import { findLogDestination } from './state/log-destination.js'
 import { readServerRecords, type ServerRecord } from './state/server-record.js'
+import { createStartCommand, findOwningUnit, isUnitRemoved } from './state/systemd-unit.js'
 
 /** How to start it: by the configuration file in the working directory, or by its last command. */
 type StoppedServer = 'single' | 'listed' | CommandRecord
 
-/** The last command of a daemon with this name that was started in `cwd`. */
-export function findLocalDaemon(name: string, cwd: string): CommandRecord | undefined {
-  // systemd would kill a daemon as soon as this command exits.
-  if (findLogDestination(process.pid, undefined).kind === 'journal') return undefined
-  const record = readRecords().find(
-    (each) => each.name === name && each.command && isSameFile(each.command.cwd, cwd),
-  )
-  return record?.isDaemon ? record.command : undefined
+/** The record of the server with this name, if it last ran in `cwd` as a daemon or in a unit. */
+export function findLocalServer(name: string, cwd: string): ServerRecord | undefined {
+  // This command is then the unit's own. systemd would also kill a daemon as soon as it exits.
+  if (findOwningUnit(process.pid) !== undefined) return undefined
+  const record = readRecords().find((each) => each.name === name && isLocal(each, cwd))
+  return record?.isDaemon || (record?.systemd && !isUnitRemoved(record.systemd))
+    ? record
+    : undefined
+}
+
+function isLocal({ command, systemd, projects }: ServerRecord, cwd: string): boolean {
+  if (command !== undefined && isSameFile(command.cwd, cwd)) return true
+  // A unit without WorkingDirectory= names its files by their absolute paths.
+  return systemd !== undefined && projects.some(({ path }) => isSameFile(path, cwd))
 }
 
 /** A daemon gets none: it is the result of a repeated command, and must not repeat it again. */
@@ -47,14 +53,17 @@ export async function findStoppedServer(
   )
 }
 
-function startCommandOf({ name, log, projects, command }: ServerRecord): CommandRecord {
-  if (log.kind !== 'journal' && command && tryStat(command.cwd)?.isDirectory()) return command
-  const advice =
-    log.kind === 'journal'
-      ? `type systemctl ${log.isUserUnit ? '--user ' : ''}start ${log.unit}`
-      : command
-        ? `its directory ${command.cwd} is gone, so repeat its command in the new one`
-        : `repeat its command in ${projects[0]?.path ?? 'its directory'}, such as preforkd --daemon`
+/** The command that starts a server again as a daemon. @throws UsageError with what to type */
+export function startCommandOf({ name, systemd, projects, command }: ServerRecord): CommandRecord {
+  if (systemd !== undefined && !isUnitRemoved(systemd)) {
+    throw new UsageError(
+      `the server ${name} is stopped, and belongs to systemd: type ${createStartCommand(systemd)}`,
+    )
+  }
+  if (command && tryStat(command.cwd)?.isDirectory()) return command
+  const advice = command
+    ? `its directory ${command.cwd} is gone, so repeat its command in the new one`
+    : `repeat its command in ${projects[0]?.path ?? 'its directory'}, such as preforkd --daemon`
   throw new UsageError(`the server ${name} is stopped, and no running list has it: ${advice}`)
 }
 

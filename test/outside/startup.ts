@@ -119,6 +119,10 @@ async function testUnit(login: Login, isList: boolean, startLoad: () => LoadClie
   await login.systemctl(`stop ${unit}`)
   assert.equal(await login.systemctl(`show --value --property Result ${unit}`), 'success\n')
   assert.match(await login.readJournal(project), /ready: 2 kids/)
+  const errors = await login.container.exec('journalctl', '--priority=err', '--output=cat')
+  assert.match(errors, /^\{"level":50,.*reload.*\}$/m)
+  assert.match(errors, /^preforkd: /m)
+  assert.doesNotMatch(errors, /^<\d>|"level":[34]0/m)
   return { seen: 'starts at boot; a broken app fails the reload; logs names journalctl' }
 }
 
@@ -141,6 +145,34 @@ async function testTutorial(login: Login, startLoad: () => LoadClients): Promise
   await clients.waitForResponses(50, 'answers')
   assert.match(await login.readJournal('shop'), /ready: 2 kids/)
   return { seen: `${steps.length} steps print what the page shows` }
+}
+
+/** `start NAME` must not bypass the unit, wherever the log goes and however the server is defined. */
+async function testStartByName(login: Login, startLoad: () => LoadClients): Promise<Outcome> {
+  const inProject = (script: string) => login.run(`cd ${project}; ${script}`)
+  await login.run(`mkdir ${project}`)
+  await inProject(`echo '${appSource(3000)}' > api.mjs; cp api.mjs shop.js`)
+  const server = { name: 'shop', app: 'api.mjs', kids: 1 }
+  const withFile = { ...server, logFile: 'shop.log' }
+  const advice = new RegExp(`type systemctl ${login.isRoot ? '' : '--user '}start ${unit}`)
+  for (const config of [server, withFile, [withFile]]) {
+    await inProject(`echo '${JSON.stringify(config)}' > preforkd.config.json`)
+    await inProject(`preforkd startup --install --unit ${unit}`)
+    await login.systemctl(`start ${unit}`)
+    if (config === withFile) await inProject('preforkd ctl upgrade')
+    await inProject('preforkd stop shop')
+    await login.systemctl(`stop ${unit}`)
+    await assert.rejects(inProject('preforkd start shop'), advice)
+    await assert.rejects(login.run('preforkd start -d shop'), advice)
+    await inProject('rm -f shop.js')
+  }
+  const unitFile = await login.systemctl(`show --value --property FragmentPath ${unit}`)
+  await login.systemctl(`disable ${unit}`)
+  await login.run(`rm ${unitFile}`)
+  await login.systemctl('daemon-reload')
+  await inProject('preforkd start -d shop')
+  await startLoad().waitForResponses(50, 'answers')
+  return { seen: 'start NAME names systemctl, until the unit is removed' }
 }
 
 function createScenario(
@@ -182,6 +214,14 @@ export const startupScenarios: readonly Scenario[] = [
         scope === 'system',
         (login, startLoad) => testUnit(login, kind === 'list', startLoad),
       ),
+    ),
+  ),
+  ...['system', 'user'].map((scope) =>
+    createScenario(
+      `${scope}-by-name`,
+      `preforkd start NAME: the server of a ${scope} unit`,
+      scope === 'system',
+      testStartByName,
     ),
   ),
   createScenario('tutorial', 'the tutorial, as an ordinary user', false, testTutorial),

@@ -6,6 +6,7 @@
 import { createInterface } from 'node:readline/promises'
 import { firstLineOfError, PreforkdError, throwUsageErrorIf } from '../../common/errors.js'
 import { validateReloadMode } from '../../parent/server/reload-mode.js'
+import { writeErrorLines } from '../../system/processes/journal.js'
 import { exitOnStdoutError } from '../output-errors.js'
 import { type ControlClient, ctlExitCodes, NoServerError } from './client.js'
 import { assertValidCommand, runCtlCommand } from './commands.js'
@@ -85,7 +86,7 @@ export async function runList({ json = false, all = false }: AdminInvocation): P
   const members = allMembers.filter(({ pid }) => all || pid !== undefined)
   const stopped = members.filter(({ pid }) => pid === undefined)
   for (const { error } of unresponsiveServers)
-    process.stderr.write(`preforkd: ${firstLineOfError(error)}\n`)
+    writeErrorLines(`preforkd: ${firstLineOfError(error)}`)
   if (json) {
     const entries = [
       ...reports.map((report) => ({ ...report.raw, restarts: countRestarts(report, members) })),

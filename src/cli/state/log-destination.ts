@@ -4,9 +4,15 @@ import { tryStat } from '../../common/directory.js'
 import { listOrEmpty, readFdTarget } from '../../system/processes/proc.js'
 import { readCgroups, readInitialVariable } from '../../system/processes/process-info.js'
 
+export interface SystemdUnit {
+  /** The name, with its suffix. */
+  readonly unit: string
+  readonly isUserUnit: boolean
+}
+
 export type LogDestination =
   | { readonly kind: 'file'; readonly path: string }
-  | { readonly kind: 'journal'; readonly unit: string; readonly isUserUnit: boolean }
+  | ({ readonly kind: 'journal' } & SystemdUnit)
   /** A terminal, a pipe or a device. `target` is its link in /proc; empty if unknown. */
   | { readonly kind: 'stream'; readonly fd: 1 | 2; readonly target: string }
 
@@ -19,8 +25,8 @@ export function findLogDestination(pid: number, logFile: string | undefined): Lo
   // systemd puts the device and inode of the journal's socket into this variable.
   const [, inode] = readInitialVariable(pid, 'JOURNAL_STREAM')?.split(':') ?? []
   const isJournal = target === `socket:[${inode}]`
-  const journal = isJournal ? parseUnit(readCgroups(pid)) : undefined
-  return journal ?? { kind: 'stream', fd, target }
+  const unit = isJournal ? parseUnit(readCgroups(pid)) : undefined
+  return unit ? { kind: 'journal', ...unit } : { kind: 'stream', fd, target }
 }
 
 /** The command that prints a unit's journal. `unit` includes its suffix. */
@@ -36,11 +42,11 @@ export function createJournalCommand(unit: string, isUserUnit: boolean): string 
 }
 
 /** Finds the innermost systemd unit in the text of /proc/PID/cgroup. */
-export function parseUnit(cgroups: string): LogDestination | undefined {
+export function parseUnit(cgroups: string): SystemdUnit | undefined {
   // With both cgroup versions mounted, systemd may use either hierarchy.
   const [, path = ''] = /^\d+:(?:name=systemd)?:(.*\.(?:service|scope).*)$/m.exec(cgroups) ?? []
   const units = path.split('/').filter((name) => /\.(service|scope)$/.test(name))
   const unit = units.pop()
   if (unit === undefined) return undefined
-  return { kind: 'journal', unit, isUserUnit: units.some((name) => name.startsWith('user@')) }
+  return { unit, isUserUnit: units.some((name) => name.startsWith('user@')) }
 }

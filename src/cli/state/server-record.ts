@@ -15,13 +15,14 @@ import { supervisedVariable } from '../../features/operations/service/supervised
 import type { Configuration } from '../configuration.js'
 import { daemonVariable } from '../daemon/reports.js'
 import { type CommandRecord, parseCommandRecord, pickServerVariables } from './command-record.js'
-import { findLogDestination, type LogDestination } from './log-destination.js'
+import { findLogDestination, type LogDestination, type SystemdUnit } from './log-destination.js'
 import {
   appNameForDirectory,
   createStateFileName,
   readRecords,
   writeRecord,
 } from './state-directory.js'
+import { findOwningUnit } from './systemd-unit.js'
 
 /** Later releases read these fields, so they may only be extended. */
 export interface ServerRecord {
@@ -34,6 +35,8 @@ export interface ServerRecord {
   /** What starts a named server again. Older releases do not record it. */
   readonly command?: CommandRecord | undefined
   readonly isDaemon?: boolean
+  /** The unit that ran a named server, or its list. */
+  readonly systemd?: SystemdUnit | undefined
 }
 
 /** Names a server's record and default log. The same command gets the same name every time. */
@@ -57,7 +60,9 @@ export function recordServer(service: Service, env: NodeJS.ProcessEnv, stateName
   if (projects.length === 0) projects.push(findProjectOrDirectory(workingDirectory() ?? '/'))
   const command = name === '' ? undefined : currentCommand(name, env)
   const isDaemon = env[daemonVariable] !== undefined
-  const fields = { name, isSupervisor: false, projects, command, isDaemon }
+  const mainPid = env[supervisedVariable] === undefined ? process.pid : process.ppid
+  const systemd = name === '' || isDaemon ? undefined : findOwningUnit(mainPid)
+  const fields = { name, isSupervisor: false, projects, command, isDaemon, systemd }
   writeServerRecord(env, stateName, fields, logFile)
 }
 
@@ -98,8 +103,16 @@ function writeServerRecord(
 /** Returns the newest record first. */
 export function readServerRecords(env: NodeJS.ProcessEnv): ServerRecord[] {
   return readRecords(env, 'servers').flatMap((record) =>
-    isServerRecord(record) ? [{ ...record, command: parseCommandRecord(record.command) }] : [],
+    isServerRecord(record)
+      ? [{ ...record, command: parseCommandRecord(record.command), systemd: readUnit(record) }]
+      : [],
   )
+}
+
+/** Older releases record a unit only as the destination of the log. */
+function readUnit({ systemd, log }: ServerRecord): SystemdUnit | undefined {
+  if (typeof systemd?.unit === 'string') return systemd
+  return log.kind === 'journal' && log.unit.endsWith('.service') ? log : undefined
 }
 
 function isServerRecord(record: object): record is ServerRecord {

@@ -16,18 +16,25 @@ import {
   logDroppedLines,
   openOnStderr,
 } from '../../../parent/reporting/log.js'
+import { addJournalPriorities } from './journal-priorities.js'
 import { type LogFile, openLogFile } from './log-file.js'
 import { prettyPrint } from './pretty-print.js'
 import { createRotation } from './rotation.js'
 
 /** The log goes to stderr unless `logFile` is set. */
 const stderrFd = 2
+const stdoutFd = 1
 
 /** @throws UsageError if the file cannot be opened safely */
 export function openLog(options: LogOptions): Log {
   const pinoOptions = options.logSeverity === 'on' ? severityPinoOptions : {}
   if (options.logFile !== undefined) return openFileLog(options.logFile, options, pinoOptions)
-  if (!isatty(stderrFd)) return openOnStderr(options, { pinoOptions })
+  if (!isatty(stderrFd)) {
+    return openOnStderr(options, {
+      pinoOptions,
+      wrapDestination: (destination) => addJournalPriorities(destination, stderrFd),
+    })
+  }
   const hasColors = !process.env.NO_COLOR
   return {
     ...openOnStderr(options, {
@@ -64,7 +71,8 @@ function openFileLog(path: string, options: LogOptions, lines: LoggerOptions): L
   )
   const onLinesLost = (lost: number, cause: string) => logDroppedLines(logger, lost, cause)
   const file = openLogFile(path, onLinesLost, 'logFile', rotation)
-  const logger = createLogger(file, options, lines)
+  const destination = path === '-' ? addJournalPriorities(file, stdoutFd) : file
+  const logger = createLogger(destination, options, lines)
   return {
     logger,
     isSeparateFromStderr: true,
