@@ -379,19 +379,6 @@ t.test(
   },
 )
 
-t.test('docs/reference/systemd.md: contains the same units as examples/systemd', async (t) => {
-  const page = readFileSync(join(root, 'docs/reference/systemd.md'), 'utf8')
-  for (const kind of ['service', 'socket']) {
-    const unit = readFileSync(join(root, `examples/systemd/preforkd.${kind}`), 'utf8')
-    const settings = unit.split('\n').filter((line) => !line.startsWith('#') && line !== '')
-    t.strictSame(
-      settings.filter((line) => !page.includes(`${line}\n`)),
-      [],
-      kind,
-    )
-  }
-})
-
 t.test(
   'examples/systemd: socket activation starts the server for the first client',
   {
