@@ -10,6 +10,7 @@ import {
   UsageError,
 } from '../../common/errors.js'
 import type { ListChanges } from '../../features/admin/list-report.js'
+import { writeErrorLines } from '../../system/processes/journal.js'
 import { ctlExitCodes, NoServerError, SlowServerError } from './client.js'
 import { type CommandContext, printSlowStarts, runCtlCommand } from './commands.js'
 import { type FoundSupervisor, findServers, haveSameOwner } from './discovery.js'
@@ -68,7 +69,9 @@ export async function runOnServerGroups(
     const groupExitCode = await runOnTargets(group, command, context).catch((error: unknown) => {
       if (!(error instanceof PreforkdError) || error instanceof UsageError) throw error
       const [only, other] = group.servers
-      printNotice(`preforkd: ${only && !other ? `${only.name}: ` : ''}${firstLineOfError(error)}`)
+      writeErrorLines(
+        `preforkd: ${only && !other ? `${only.name}: ` : ''}${firstLineOfError(error)}`,
+      )
       return error.exitCode
     })
     exitCode ||= groupExitCode
@@ -111,7 +114,7 @@ async function reloadList(
   } catch (error) {
     if (!(error instanceof PreforkdError)) throw error
     // The servers are still asked, so that their logs and status show the failed reload too.
-    printNotice(`preforkd: ${firstLineOfError(error)}`)
+    writeErrorLines(`preforkd: ${firstLineOfError(error)}`)
     listExitCode = error.exitCode
   }
   const tasks: ServerTask[] = changes.started.map((name) => ({
@@ -153,7 +156,7 @@ async function runTasks(
       return ctlExitCodes.done
     } catch (error) {
       if (!(error instanceof PreforkdError)) throw error
-      printNotice(`preforkd: ${name}: ${firstLineOfError(error)}`)
+      writeErrorLines(`preforkd: ${name}: ${firstLineOfError(error)}`)
       return error.exitCode
     }
   }
