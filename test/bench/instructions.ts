@@ -122,7 +122,7 @@ function commandValgrind(pid: number, ...command: string[]): void {
 /** Sends exactly `count` requests, which wrk cannot. Rejects unless all are answered. */
 async function sendRequests(
   port: number,
-  { app, connections }: Traffic,
+  { app, connections, endsWithReset }: Traffic,
   count: number,
 ): Promise<void> {
   const head = [`GET ${requestPath} HTTP/1.1`, 'Host: 127.0.0.1', ...requestHeaders(connections)]
@@ -138,6 +138,7 @@ async function sendRequests(
     for await (const chunk of socket) {
       response += chunk
       if (!response.endsWith(responseEnd)) continue
+      if (endsWithReset) return void socket.resetAndDestroy()
       if (unsent === 0 || connections === 'new' || response.includes('Connection: close')) return
       response = ''
       unsent--

@@ -19,13 +19,14 @@ import { parseArgs } from 'node:util'
 import { markdownTable } from '../docs/markdown.js'
 import { root } from '../docs/pages.js'
 import { countInstructions } from './instructions.js'
-import { applyEdit, type Layer, layers } from './layers.js'
+import { applyEdit, type Layer, layers, speedPatches } from './layers.js'
 import { type Traffic, traffics } from './traffic.js'
 
 const usage = `npm run suite -- ladder    counts each layer, which takes a few minutes for each
 
   --only DIR      counts only the built preforkd in DIR, such as . (or "node", for plain node)
   --traffic LIST  some of ${Object.keys(traffics).join(',')} (default: fastify)
+  --patches       counts a kid with and without each patch that exists only for speed
   --bare DIR      only builds preforkd without request tracking, for the benchmarks' --before DIR
 
 Needs valgrind, faketime and Node.js 22 or later.
@@ -34,6 +35,7 @@ Needs valgrind, faketime and Node.js 22 or later.
 const { values } = parseArgs({
   options: {
     only: { type: 'string' },
+    patches: { type: 'boolean', default: false },
     bare: { type: 'string' },
     traffic: { type: 'string', default: 'fastify' },
     help: { type: 'boolean', default: false },
@@ -112,7 +114,23 @@ async function printLadder(): Promise<void> {
   )
 }
 
+async function printPatches(): Promise<void> {
+  const countKid = async (missing: readonly Layer[], traffic: Traffic) =>
+    ((await countWithout(missing, traffic)).at(-1) as number) / 1e3
+  const patchedCounts = new Map<Traffic, number>()
+  for (const patch of speedPatches) {
+    const { name, traffic } = patch
+    const patched = patchedCounts.get(traffic) ?? (await countKid([], traffic))
+    patchedCounts.set(traffic, patched)
+    const unpatched = await countKid([patch], traffic)
+    const percent = (100 * (1 - patched / unpatched)).toFixed(1)
+    const counts = `${patched.toFixed(1)} instead of ${unpatched.toFixed(1)} thousand`
+    console.log(`${name} (${traffic.title}): saves ${percent} %, ${counts}`)
+  }
+}
+
 if (values.help) process.stdout.write(usage)
+else if (values.patches) await printPatches()
 else if (values.bare === undefined) await printLadder()
 else {
   // Fails if it exists, so that nothing is overwritten.

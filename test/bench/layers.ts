@@ -1,5 +1,7 @@
 /** The layers that a kid puts on top of its connection wrapper, and how to take each one out. */
 
+import { type Traffic, traffics } from './traffic.js'
+
 export interface Layer {
   readonly name: string
   /** Flags that turn it off. */
@@ -45,6 +47,51 @@ export const layers: readonly Layer[] = [
   { name: 'sticky sessions', flags: ['--sticky', 'off'] },
   { name: 'pending work', flags: ['--wait-for-work', 'off'] },
   { name: 'leak guard', flags: ['--leak-guard', 'off'] },
+]
+
+const socketFile = 'features/serving/handlers/sockets/connection-socket.ts'
+const keepAliveFile = 'features/serving/http/keep-alive.ts'
+
+/** What a kid does to Node.js only for speed, and the traffic that each was written for. */
+export const speedPatches: readonly (Layer & { readonly traffic: Traffic })[] = [
+  {
+    name: 'joined writes',
+    traffic: traffics.fastify,
+    edit: { file: socketFile, replacements: [['override _writev(', 'unused(']] },
+  },
+  {
+    name: 'postponed keep-alive timer',
+    traffic: traffics.fastify,
+    edit: { file: keepAliveFile, replacements: [['timeoutMs >= minPostponedTimeoutMs', 'false']] },
+  },
+  {
+    name: 'short ECONNRESET stack',
+    traffic: { ...traffics.fastify, title: 'Fastify, resets', endsWithReset: true },
+    edit: { file: socketFile, replacements: [['error.stack = String(error)', '{}']] },
+  },
+  {
+    name: 'no keep-alive timer for a proxy',
+    traffic: traffics.express,
+    edit: { file: keepAliveFile, replacements: [['if (hasProxyKeepAlive) return true', '']] },
+  },
+  {
+    name: 'joined Buffer',
+    traffic: traffics.express,
+    edit: { file: socketFile, replacements: [['count !== 2', 'true']] },
+  },
+  {
+    name: 'shape of ticks',
+    traffic: traffics.fastify,
+    edit: { file: 'kid/lifecycle/startup.ts', replacements: [['stabilizeTickShapes()', '']] },
+  },
+  {
+    name: 'shape of sockets',
+    traffic: traffics.fastify,
+    edit: {
+      file: 'features/serving/http/connections.ts',
+      replacements: [['taggedSocket._httpMessage ??= null', '']],
+    },
+  },
 ]
 
 /** @throws Error unless each text to replace occurs exactly once */

@@ -6,6 +6,8 @@ export interface Traffic {
   readonly title: string
   readonly app: keyof typeof trafficApps
   readonly connections: Connections
+  /** Each client resets its connection after one response. Only for instruction counts. */
+  readonly endsWithReset?: boolean
 }
 
 export const trafficApps = {
