@@ -5,7 +5,7 @@ import { handlerOptions, withServer } from '../harness/test-server.js'
 import { useRealTimeScale } from '../harness/time-scale.js'
 
 withServer(
-  'kid.signal: a listener per connection keeps no closed socket, and fires for the open ones',
+  "kid.signal: the manual's recipe keeps no closed socket, and fires for the open ones",
   { ...handlerOptions('long-lived'), kids: 1, slots: 50, nodeArgs: ['--expose-gc'] },
   async (t, served) => {
     const openClients = Array.from({ length: 15 }, () => served.client())
@@ -51,7 +51,7 @@ withServer(
   'kid.signal: work that outlives its connection is notified once, also after garbage collection',
   { ...handlerOptions('outlives-connection'), kids: 1, nodeArgs: ['--expose-gc'] },
   async (t, served) => {
-    const names = ['batch', 'batch', 'combined', 'pool', 'timer']
+    const names = ['batch', 'batch', 'combined', 'pool', 'pool', 'pool', 'timer']
     for (const send of ['ping', ...names, 'removed', 'removed', 'ping', 'ping'])
       await served.exchange({ send })
     await served.server.stop()

@@ -1,5 +1,6 @@
 /** The state of a Node.js kid process, and its reactions to commands and signals. */
 
+import { setMaxListeners } from 'node:events'
 import type { LogEvent } from '../../common/log-events.js'
 import { hasOwnProcessGroup } from '../../compat/older-parent.js'
 import type { HeapCommand } from '../../protocol/commands.js'
@@ -87,6 +88,8 @@ export class KidProcess {
       hurry: () => this.drain.applyStopTimeout(),
       heap: (command) => this.onHeapCommand?.(command),
     })
+    // Each connection may listen, and Node.js 20 would warn of the eleventh.
+    setMaxListeners(0, this.#drainController.signal)
     this.handleDependencies = {
       startupInfo,
       shutdown: (graceful) => this.sendStatus({ type: 'shutdown', graceful }),

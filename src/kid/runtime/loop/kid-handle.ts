@@ -13,7 +13,6 @@ import type { Detached, Kid, KidListener } from '../handler/handler.js'
 import { openLog } from '../handler/log.js'
 import { exitHooksKey, slotKey } from '../handler/shared-symbols.js'
 import type { Connection } from './connection.js'
-import { recordSignalReader } from './drain-signals.js'
 import type { KidStartupInfo } from './startup-info.js'
 
 /** A kid's channel to the parent. Implemented in features/serving/messages. */
@@ -75,9 +74,7 @@ export class KidHandle implements Kid {
   }
 
   get signal(): AbortSignal {
-    const { signal } = this.#dependencies
-    if (this.#connection !== undefined) recordSignalReader(signal, this)
-    return signal
+    return this.#dependencies.signal
   }
 
   get gone(): AbortSignal {

@@ -10,6 +10,8 @@ broker.on('publish', ({ payload }, client) => client && save(payload))
 export const server = createServer(broker.handle)
 
 export default function handle(socket, kid) {
-  kid.signal.addEventListener('abort', () => socket.end())
+  const end = () => socket.end()
+  kid.signal.addEventListener('abort', end)
+  socket.once('close', () => kid.signal.removeEventListener('abort', end))
   broker.handle(socket)
 }
