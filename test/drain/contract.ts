@@ -9,6 +9,7 @@
  *
  * In every cell the app's shutdown code runs to its end, and the parent kills no kid. The apps are
  * in test/fixtures/drain. Only an app's pending work is tracked, so those rows have no handler.
+ * A long debounce takes 22 s, and an awaited one is the same with a duration in `waitForWork`.
  */
 
 const table = `
@@ -34,6 +35,8 @@ one-way connection | handler     | done   | done timeout warns | done timeout wa
 chatty connection  | listener    | open   | ends timeout warns | ends timeout warns | ends timeout warns | ends timeout warns
 chatty connection  | no listener | open   | ends timeout warns | ends timeout warns | ends timeout warns | ends timeout warns
 chatty connection  | handler     | open   | ends timeout warns | ends timeout warns | ends timeout warns | ends timeout warns
+pinged connection  | listener    | open   | ends timeout warns | ends timeout warns | ends timeout warns | ends timeout warns
+pinged connection  | no listener | open   | ends timeout warns | ends timeout warns | ends timeout warns | ends timeout warns
 slow result        | listener    | done   | done 9             | done 9             | done 9             | done 9
 slow result        | no listener | done   | done 9             | done 9             | done 9             | done 9
 slow result        | handler     | done   | done 9             | done 9             | done 9             | done 9
@@ -45,12 +48,18 @@ debounce           | listener    | done   | done 2             | done 2         
 debounce           | no listener | done   | done 2             | done 2             | done 2             | done 2
 late debounce      | listener    | done   | done 11            | done 11            | cut 3 warns        | cut 3 warns
 late debounce      | no listener | done   | done 11            | done 11            | done 11            | done 11
+long debounce      | listener    | cut    | cut 1              | cut 1              | cut 1              | cut 1
+long debounce      | no listener | cut    | cut 1              | cut 1              | cut 1              | cut 1
+awaited debounce   | listener    | done   | done 22            | done 22            | done 22            | done 22
+awaited debounce   | no listener | done   | done 22            | done 22            | done 22            | done 22
 batch              | listener    | done   | done 1             | done 1             | done 1             | done 1
 batch              | no listener | done   | done 3             | done 3             | done 3             | done 3
 heartbeat          | listener    | ends   | ends 4             | ends 4             | ends 3             | ends 3
 heartbeat          | no listener | ends   | ends 4             | ends 4             | ends 3             | ends 3
 cron job           | listener    | ends   | ends 1             | ends 1             | ends 1             | ends 1
 cron job           | no listener | ends   | ends 1             | ends 1             | ends 1             | ends 1
+imminent cron job  | listener    | ends   | ends 1             | ends 1             | ends 1             | ends 1
+imminent cron job  | no listener | ends   | ends 1             | ends 1             | ends 1             | ends 1
 queue poller       | listener    | ends timeout       | ends timeout       | ends timeout       | ends 3       | ends 3
 queue poller       | no listener | ends timeout warns | ends timeout warns | ends timeout warns | ends 3 warns | ends 3 warns
 idle thread        | listener    | ends   | ends 3             | ends 3             | ends 3             | ends 3

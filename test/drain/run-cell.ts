@@ -125,6 +125,7 @@ async function runCell(cell: Cell, command: Command, onStarted: () => void): Pro
 
 function startServer({ row, serves, cause }: Cell, command: Command): TestProcess {
   const flags = command.length === 0 ? [] : flagsByCause[cause].split(' ')
+  if (command.length > 0 && row === 'awaited debounce') flags.push('--wait-for-work', '25s')
   const handlerFlags = `--listen 127.0.0.1:0 --slots 8 --protocol ${isRawRow(row) ? 'tcp' : 'http'}`
   const target =
     serves === 'handler'

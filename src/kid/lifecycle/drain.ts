@@ -67,6 +67,7 @@ export class DrainSequence {
   /** `teardown` also ends a sequence that a quick stop has overtaken. */
   #phase: 'serving' | 'draining' | 'signalled' | 'teardown' = 'serving'
   #hasRawConnections = false
+  #hasCutRawConnections = false
   /** From this time on, each poll closes some of the streams of an app that was signalled. */
   #closeStreamsAt = Number.POSITIVE_INFINITY
   /** Set when the last connections were cut: until when their handlers may clean up. */
@@ -244,6 +245,8 @@ export class DrainSequence {
     let work: PendingItem[]
     do work = await this.#pollPendingWork('workDeadline', lastClientAt)
     while (work.some(canFinishInTime) && !this.#clock.isPast('workDeadline'))
+    // Now, because the listener may end the process.
+    this.#logBackgroundWork(work.filter(({ isDropped }) => isDropped))
   }
 
   /** The processes of a unit exit in a fixed order. */
@@ -413,6 +416,7 @@ export class DrainSequence {
   #cutConnections(now: number): void {
     const open = this.#connections.describeOpen()
     this.#cleanupDeadline = now + (this.#clock.killDeadline - now) / 3
+    this.#hasCutRawConnections = this.#hasRawConnections
     this.#connections.cutAll()
     this.#logUnfinishedWork('finish requests', open)
   }
@@ -462,6 +466,7 @@ export class DrainSequence {
       backgroundDeadline: lastClientAt + graceMs,
       // A listener can flush its own data, and the wait would start a job that the signal cuts.
       flushGraceMs: this.shutdownSignal.hasOwnListeners ? 0 : graceMs,
+      awaitsLongTimers: typeof this.#kid.startupInfo.settings.waitForWork === 'number',
       childrenStartedSince: 2 * this.#clock.startedAt - signalDeadline,
       includesBackground: this.#phase === 'signalled',
     }
@@ -509,11 +514,16 @@ export class DrainSequence {
   #logUnfinishedWork(step: DrainStep, pending: readonly PendingItem[], isWorkLimit = false): void {
     const known = pending.filter(isRequestWork)
     if (known.length === 0 || this.#isTearingDown) return
+    logUnfinishedWork(this.#kid.handle.log, step, known, this.#chooseAdvice(step, isWorkLimit))
+  }
+
+  #chooseAdvice(step: DrainStep, isWorkLimit: boolean): string | undefined {
+    // One with a heartbeat would outlast any timeout.
+    if (this.#hasCutRawConnections) return 'close long-lived connections in a SIGTERM listener'
     const option = isWorkLimit ? 'waitForWork' : this.#clock.timeoutOption
     // More time would make an outage longer, and gives raw connections none before the signal.
     const isRawLimit = step === 'finish requests' && !this.#clock.isPast('signalDeadline')
-    const advice = this.#clock.isBlockingClients || isRawLimit ? undefined : option
-    logUnfinishedWork(this.#kid.handle.log, step, known, advice)
+    return this.#clock.isBlockingClients || isRawLimit ? undefined : `${option} gives more time`
   }
 
   #logBackgroundWork(pending: readonly PendingItem[]): void {

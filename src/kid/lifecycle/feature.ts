@@ -80,6 +80,8 @@ export interface PendingWorkScope {
   readonly backgroundDeadline: number
   /** How long an interval or a loop may take to flush such data. */
   readonly flushGraceMs: number
+  /** Whether a long timer from the startup may be a debounce: `waitForWork` is a duration. */
+  readonly awaitsLongTimers: boolean
   /** A child process that was started earlier is a long-lived helper. */
   readonly childrenStartedSince: number
   /** Whether the work that began before the first client counts too. */

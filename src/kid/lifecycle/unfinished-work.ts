@@ -16,6 +16,8 @@ export interface PendingItem {
   readonly isBackground?: boolean
   /** It may not be the app's work at all, so it is waited for but not logged. */
   readonly isUncertain?: boolean
+  /** A timer that would be due in time, but is taken for a scheduler's. */
+  readonly isDropped?: boolean
 }
 
 export function canFinishInTime({ isDueAfterDeadline }: PendingItem): boolean {
@@ -39,19 +41,16 @@ export function describePendingCount(count: number, one: string, many: string): 
     : [{ description: count === 1 ? one : `${count} ${many}`, count, kind: one }]
 }
 
-/**
- * The parent finds these lines by their fields, for `preforkd stop` and `reload`. `option` is the
- * one to raise, if that is good advice.
- */
+/** The parent finds these lines by their fields, for `preforkd stop` and `reload`. */
 export function logUnfinishedWork(
   log: EventLogger,
   drainStep: DrainStep,
   pending: readonly PendingItem[],
-  option: string | undefined,
+  advice: string | undefined,
 ): void {
   const cut = pending.reduce((sum, { count }) => sum + count, 0)
-  const advice = option === undefined ? '' : ` (${option} gives more time)`
-  const details = `step "${drainStep}" is over${advice}; pending: ${listNames(pending)}`
+  const hint = advice === undefined ? '' : ` (${advice})`
+  const details = `step "${drainStep}" is over${hint}; pending: ${listNames(pending)}`
   if (drainStep === 'wait for work') {
     log.warn(
       { event: 'preforkd.shutdown.work_unfinished', cut, drainStep },
@@ -66,9 +65,12 @@ export function logUnfinishedWork(
 
 /** Logs the intervals, loops and child processes that would have kept plain `node` running. */
 export function logBackgroundWork(log: EventLogger, pending: readonly PendingItem[]): void {
+  const hint = pending.some(({ isDropped }) => isDropped)
+    ? ' (to wait for long timers, set waitForWork to a duration)'
+    : ''
   log.info(
     { event: 'preforkd.shutdown.background_ended' },
-    `background work ends with the kid: ${listNames(pending)}`,
+    `background work ends with the kid: ${listNames(pending)}${hint}`,
   )
 }
 

@@ -3,8 +3,12 @@
  * and a kid must exit within one period of the library's timer, plus a margin.
  */
 
-import { copyFileSync, readFileSync } from 'node:fs'
+import { copyFileSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
+import {
+  connectionTimers,
+  normalizeCode,
+} from '../../../src/features/serving/apps/kid/pending-work/timers.js'
 import { fetchBody } from '../../clients/http.js'
 import { freePorts } from '../../harness/addresses.js'
 import { waitUntil } from '../../harness/processes.js'
@@ -42,7 +46,7 @@ export async function testLibraries(selected: readonly Library[]): Promise<boole
   const manifest = readFileSync(new URL('./packages.json', import.meta.url), 'utf8')
   const folder = installManifest('preforkd-libraries', manifest)
   copyFileSync(new URL('./app.cjs', import.meta.url), join(folder, 'app.cjs'))
-  const results: boolean[] = []
+  const results = connectionTimers.map(({ library, code }) => checkCode(folder, library, code))
   for (const library of selected) {
     const { name, database } = library
     const testApps = (port: number) =>
@@ -52,6 +56,20 @@ export async function testLibraries(selected: readonly Library[]): Promise<boole
     else console.log(`skipped ${name}: ${database} is not on the PATH`)
   }
   return results.every(Boolean)
+}
+
+/** Whether a library still has the code by which a kid recognizes its timer. */
+function checkCode(folder: string, library: string, code: string): boolean {
+  const root = join(folder, 'node_modules', library)
+  const isFound = readdirSync(root, { recursive: true, encoding: 'utf8' })
+    .filter((file) => file.endsWith('.js'))
+    .some((file) =>
+      normalizeCode(readFileSync(join(root, file), 'utf8')).includes(normalizeCode(code)),
+    )
+  console.log(
+    `${isFound ? 'ok     ' : 'FAILED '} ${library} ${installedVersion(folder, library)} has ${code}`,
+  )
+  return isFound
 }
 
 async function testApp(

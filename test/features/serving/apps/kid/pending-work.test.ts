@@ -37,6 +37,7 @@ const anyTime = {
   lastClientAt: -never,
   backgroundDeadline: -never,
   flushGraceMs: 0,
+  awaitsLongTimers: true,
   childrenStartedSince: 0,
   includesBackground: false,
 }
@@ -109,6 +110,8 @@ test('PendingTimers: a timer like one from the startup is a loop unless a reques
   renew()
   const now = performance.now()
   const [work, loop] = ['awaits a timer', 'cuts a timer from the startup']
+  const dropped = 'cuts a timer of 60 min for an anonymous function'
+  const byDefault = { awaitsLongTimers: false, lastClientAt: now }
   const flush = { flushGraceMs: 2 * hourMs }
   // biome-ignore format: one per line
   for (const [title, scope, history, expected] of [
@@ -123,8 +126,31 @@ test('PendingTimers: a timer like one from the startup is a loop unless a reques
     ['before the drain, with a listener', {}, { firstPollAt: now }, loop],
     ['during the drain', flush, { firstPollAt: before - 6_000 }, loop],
     ['after the signal', afterSignal, {}, work],
+    ['a long delay', { ...byDefault, flushGraceMs: 3_000 }, { firstPollAt: now }, dropped],
+    ['a long delay, but due within the grace', { ...byDefault, ...flush }, { firstPollAt: now }, work],
+    ['a long delay, and due too late anyway', { ...byDefault, timersDeadline: now }, {}, loop],
   ] as const)
     t.strictSame(list({ ...anyTime, ...scope }, history), [expected], title)
+})
+
+test("PendingTimers: a library's phrase in an app's timer does not hide it", async (t) => {
+  const { keep, count } = watchTimers(t)
+  const phrases = ['remove idle clients', 'no namespace joined yet', 'ping timeout']
+  for (const phrase of phrases)
+    keep(setTimeout(new Function(`console.log('${phrase}') // ${phrase}`) as () => void, hourMs))
+  t.equal(count(), phrases.length)
+})
+
+test('PendingTimers: a wrapper around every callback does not make all timers look alike', async (t) => {
+  const { pending, keep, list } = watchTimers(t)
+  const wrapping = (callback: () => void, ms: number) => timers.setTimeout(() => callback(), ms)
+  const { restore } = t.capture(globalThis, 'setTimeout', wrapping)
+  keep(setTimeout(() => 'cron job', 2 * hourMs))
+  pending.markAsBackgroundWork()
+  keep(setTimeout(() => 'mail', hourMs))
+  const listed = list()
+  restore()
+  t.strictSame(listed, ['awaits a timer', 'cuts a timer from the startup'])
 })
 
 test("PendingTimers: a timer of the SIGTERM listener is not a request's work", async (t) => {

@@ -47,6 +47,15 @@ export function timerClockOffsetMs(): number {
   return probeTimer()._idleStart - performance.now()
 }
 
+/** The function in which a library such as zone.js wraps every timer's callback, if any. */
+export function findTimerWrapper(): unknown {
+  const callback = () => {}
+  const probe = globalThis.setTimeout(callback, 1)
+  const { _onTimeout: actual } = Object(probe) as Partial<Timer>
+  globalThis.clearTimeout(probe)
+  return actual === callback ? undefined : actual
+}
+
 function probeTimer(): Timer {
   const probe = setTimeout(() => {}, 1)
   clearTimeout(probe)

@@ -1,5 +1,6 @@
 /** Decides which timers of an app a draining kid waits for. Nothing here runs while it serves. */
 
+import { formatDuration } from '../../../../../common/format.js'
 import { backgroundGraceMs } from '../../../../../kid/lifecycle/drain-deadlines.js'
 import type { PendingWorkScope } from '../../../../../kid/lifecycle/feature.js'
 import { countTimers } from '../../../../../kid/lifecycle/shutdown-signal.js'
@@ -9,6 +10,7 @@ import {
 } from '../../../../../kid/lifecycle/unfinished-work.js'
 import {
   findTimerLists,
+  findTimerWrapper,
   type Timer,
   type TimerLists,
   timerClockOffsetMs,
@@ -21,13 +23,30 @@ const maxCountedTimers = 1_000
 /** The clock of timers is truncated to milliseconds, and so is its offset. */
 const clockErrorMs = 2
 
+/** A startup timer with a longer delay is taken for a scheduler's, which the next kid has too. */
+const maxDebounceMs = 10_000
+
+/** How many of those the log names. */
+const maxNamedTimers = 5
+
 /**
- * Timers that only look after an idle connection: Socket.IO's pings and timeouts, the idle timeout
- * of pg's pool, and the MongoDB driver's ping. They start after the first client, so only their code
- * tells them from a delayed mail.
+ * Timers that only look after an idle connection. They start after the first client, so only their
+ * code tells them from a delayed mail. The table is closed: other libraries cost time, not data.
+ * `npm run suite -- programs` checks each row against its library.
  */
-const connectionTimerPattern =
-  /\.sendPacket\(["']ping["']\)|\.onClose\(["']ping timeout["']\)|clearTimeout\(closeTimeoutTimer\)|no namespace joined yet|remove idle client|this\.measureRoundTripTime\(\)/
+export const connectionTimers = [
+  { library: 'engine.io', code: 'this.sendPacket("ping"); this.resetPingTimeout()' },
+  { library: 'engine.io', code: 'this.onClose("ping timeout")' },
+  { library: 'engine.io', code: 'clearTimeout(closeTimeoutTimer); fn(); this.onClose()' },
+  { library: 'socket.io', code: 'this.nsps.size === 0' },
+  { library: 'pg-pool', code: 'this.log("remove idle client"); this._remove(' },
+  { library: 'mongodb', code: '() => this.measureRoundTripTime()' },
+] as const
+
+/** Removes the differences that a bundler makes in spaces, separators and quotes. */
+export function normalizeCode(code: string): string {
+  return code.replace(/[\s;,]/g, '').replaceAll("'", '"')
+}
 
 /** How each kind of timer is reported. Only those that are due in time are waited for. */
 const timerKinds = {
@@ -61,6 +80,8 @@ export class PendingTimers {
   readonly #findLists: () => TimerLists | undefined
   #lists: TimerLists | 'unavailable' | undefined
   #startupSignatures = new Set<string>()
+  /** Cached, because each client of Socket.IO has a timer, and each poll visits them all. */
+  readonly #isConnectionTimerBySignature = new Map<string, boolean>()
   #timersBeforeSignal = new WeakSet<Timer>()
   /** Set by the app's SIGTERM listeners, often to force an exit. They belong to no request. */
   readonly #listenerTimers = new WeakSet<Timer>()
@@ -75,10 +96,12 @@ export class PendingTimers {
   markAsBackgroundWork(): void {
     this.#startupTimerCount = countTimers()
     this.#startupSignatures = new Set()
+    if (this.#startupTimerCount === 0) return
+    const wrapperCode = codeOf(findTimerWrapper())
     let count = 0
     for (const timer of this.#allTimers()) {
       if (timer._repeat !== null) continue
-      this.#startupSignatures.add(signatureOf(timer))
+      this.#startupSignatures.add(signatureOf(timer, wrapperCode))
       if (++count === maxCountedTimers) return
     }
   }
@@ -96,24 +119,16 @@ export class PendingTimers {
     const timerCount = countTimers()
     if (timerCount === 0) return []
     const lists = this.#timerLists
-    const counts = lists
-      ? this.#countByKind(lists, scope, history)
-      : this.#countWithoutLists(timerCount, scope)
-    return [...counts].flatMap(([kind, count]) => {
-      const { one, many, ...flags } = timerKinds[kind]
-      const plural = count === maxCountedTimers ? `or more ${many}` : many
-      return describePendingCount(count, one, plural).map((item) => ({ ...item, ...flags }))
-    })
+    return lists
+      ? this.#describeLists(lists, scope, history)
+      : describeCounts(this.#countWithoutLists(timerCount, scope))
   }
 
-  #countByKind(
-    lists: TimerLists,
-    scope: PendingWorkScope,
-    history: WorkHistory,
-  ): Map<TimerKind, number> {
+  #describeLists(lists: TimerLists, scope: PendingWorkScope, history: WorkHistory): PendingItem[] {
+    const wrapperCode = codeOf(findTimerWrapper())
     const offsetMs = timerClockOffsetMs()
     const { timersDeadline, lastClientAt, flushGraceMs, includesBackground } = scope
-    const kindOf = (timer: Timer): TimerKind | undefined => {
+    const kindOf = (timer: Timer): TimerKind | 'dropped' | undefined => {
       const startedAt = timer._idleStart - offsetMs
       const dueAt = startedAt + timer._idleTimeout
       if (timer._repeat !== null) {
@@ -121,25 +136,37 @@ export class PendingTimers {
         const isAwaited = !hasFired && !includesBackground && dueAt <= lastClientAt + flushGraceMs
         return isAwaited ? 'dueInterval' : 'interval'
       }
-      const signature = signatureOf(timer)
-      if (connectionTimerPattern.test(signature)) return undefined
+      const signature = signatureOf(timer, wrapperCode)
+      if (this.#isConnectionTimer(signature)) return undefined
       if (!includesBackground && this.#listenerTimers.has(timer)) return undefined
-      if (!includesBackground && this.#startupSignatures.has(signature))
-        return classifyStartupTimer(startedAt - clockErrorMs, dueAt, scope, history)
-      return dueAt <= timersDeadline ? 'due' : 'late'
+      if (includesBackground || !this.#startupSignatures.has(signature))
+        return dueAt <= timersDeadline ? 'due' : 'late'
+      const kind = classifyStartupTimer(startedAt - clockErrorMs, dueAt, scope, history)
+      return kind !== 'loop' && isScheduledJob(timer, dueAt, scope, history) ? 'dropped' : kind
     }
     const counts = new Map<TimerKind, number>()
+    const dropped: PendingItem[] = []
     for (const list of Object.values(lists)) {
       for (const timer of timersInList(list)) {
         const kind = kindOf(timer)
-        if (kind === undefined) continue
+        if (kind === 'dropped' && dropped.length < maxNamedTimers)
+          dropped.push(describeDropped(timer))
+        if (kind === undefined || kind === 'dropped') continue
         const count = counts.get(kind) ?? 0
         if (count < maxCountedTimers) counts.set(kind, count + 1)
         // The rest of the list is due even later.
         else if (kind === 'due' || kind === 'late' || kind === 'loopOrWork') break
       }
     }
-    return counts
+    return [...describeCounts(counts), ...dropped]
+  }
+
+  #isConnectionTimer(signature: string): boolean {
+    const isListed =
+      this.#isConnectionTimerBySignature.get(signature) ??
+      connectionTimers.some(({ code }) => normalizeCode(signature).includes(normalizeCode(code)))
+    this.#isConnectionTimerBySignature.set(signature, isListed)
+    return isListed
   }
 
   *#allTimers(): Generator<Timer> {
@@ -181,8 +208,37 @@ function classifyStartupTimer(
   return flushGraceMs > 0 && startedAt <= workEndedBy && isDue ? 'dueLoop' : 'loop'
 }
 
-/** The code of the callback. The `resolve` of a promise has none, so its delay stands in. */
-function signatureOf({ _onTimeout: callback, _idleTimeout: delayMs }: Timer): string {
-  const code = typeof callback === 'function' ? Function.prototype.toString.call(callback) : ''
-  return code.endsWith('{ [native code] }') ? String(delayMs) : code
+/** Whether waiting for a startup timer would probably run a job in two kids. */
+function isScheduledJob(
+  { _idleTimeout: delayMs }: Timer,
+  dueAt: number,
+  { awaitsLongTimers, flushGraceMs }: PendingWorkScope,
+  { lastRequestWorkAt, firstPollAt }: WorkHistory,
+): boolean {
+  if (awaitsLongTimers || delayMs <= maxDebounceMs) return false
+  return dueAt > Math.max(firstPollAt, lastRequestWorkAt) + flushGraceMs
+}
+
+function describeCounts(counts: ReadonlyMap<TimerKind, number>): PendingItem[] {
+  return [...counts].flatMap(([kind, count]) => {
+    const { one, many, ...flags } = timerKinds[kind]
+    const plural = count === maxCountedTimers ? `or more ${many}` : many
+    return describePendingCount(count, one, plural).map((item) => ({ ...item, ...flags }))
+  })
+}
+
+function describeDropped({ _onTimeout: callback, _idleTimeout: delayMs }: Timer): PendingItem {
+  const description = `a timer of ${formatDuration(delayMs)} for ${callback?.name || 'an anonymous function'}`
+  return { description, count: 1, isBackground: true, isDueAfterDeadline: true, isDropped: true }
+}
+
+/** The code of the callback. The delay stands in for a promise's `resolve`, and for a wrapper. */
+function signatureOf(timer: Timer, wrapperCode: string): string {
+  const code = codeOf(timer._onTimeout)
+  const isOpaque = code === wrapperCode || code.endsWith('{ [native code] }')
+  return isOpaque ? String(timer._idleTimeout) : code
+}
+
+function codeOf(callback: unknown): string {
+  return typeof callback === 'function' ? Function.prototype.toString.call(callback) : ''
 }
