@@ -34,6 +34,9 @@ const commonBuildOptions = {
 
 const addressBanner = "const address = require('node:url').pathToFileURL(__filename).href"
 
+/** An app may replace the global, as zone.js and users of Bluebird do, even before our code loads. */
+const nativePromiseBanner = 'const Promise = (async () => {})().constructor;'
+
 function writeDistFile(name, text) {
   mkdirSync(dirname(join(dist, name)), { recursive: true })
   writeFileSync(join(dist, name), text)
@@ -149,6 +152,7 @@ const bundledPackages = [
     exports.main = () => require('./kid/main.js').main(known())`,
     {
       plugins: [bundlePinoPlugin, withoutTransportsPlugin],
+      banner: { js: `${nativePromiseBanner} ${addressBanner}` },
       // Without sourceURL, stack traces would show the path of a file descriptor.
       footer: `if (require.main === module) exports.main()\n//# sourceURL=${kidSourceUrl}\n`,
     },
@@ -184,6 +188,7 @@ await build({
   outdir: 'dist',
   format: 'esm',
   packages: 'external',
+  banner: { js: nativePromiseBanner },
 })
 
 /** Inlines the status page's script, so that the page is one response. */

@@ -3,18 +3,21 @@
  * 1 if there is an unexplained difference.
  */
 
+import { createRequire } from 'node:module'
 import { parseArgs } from 'node:util'
+import { installManifest } from '../programs/folder.js'
 import { compareApp } from './compare-app.js'
 import { corpusSkipReason, readCorpus } from './corpus.js'
 import { generateProbes } from './generate.js'
 import { formatDifference, formatExceptionCounts, formatSummaryTable } from './report.js'
-import { type AppName, appNames } from './servers.js'
+import { type AppName, appNames, nodeFlags } from './servers.js'
 import { runSuites } from './suites/run.js'
 
 const usage = `npm run suite -- conformance [OPTIONS]
   --apps NAMES      only these, of ${appNames.join(',')}
   --seed N          the first of the generated probes (default: by the clock)
   --count N         how many of them (default 5000)
+  --zone            loads zone.js into both servers, which replaces Promise and patches EventEmitter
   --suites DIR      runs the suites of node, express, koa, fastify and ws that are found there
   --by http|program only suites that are served so: by http(), or as programs that listen
 `
@@ -24,6 +27,7 @@ const { values } = parseArgs({
     apps: { type: 'string', default: appNames.join(',') },
     seed: { type: 'string', default: String(Date.now() % 2 ** 31) },
     count: { type: 'string', default: '5000' },
+    zone: { type: 'boolean', default: false },
     suites: { type: 'string' },
     by: { type: 'string' },
     help: { type: 'boolean', default: false },
@@ -43,6 +47,11 @@ for (const name of apps) {
     process.stderr.write(`--apps has ${name}, which is none of ${appNames.join(', ')}\n`)
     process.exit(2)
   }
+}
+if (values.zone) {
+  const manifest = JSON.stringify({ private: true, dependencies: { 'zone.js': '0.16.4' } })
+  const folder = installManifest('preforkd-zone', manifest)
+  nodeFlags.push('--require', createRequire(`${folder}/`).resolve('zone.js/node'))
 }
 const probes = generateProbes(Number(values.seed), Number(values.count))
 let unexplainedCount = 0

@@ -17,16 +17,28 @@ const poolFlags = ['--kids', '1', '--slots', '256']
 /** The same timeout as in plain.js. */
 const keepAliveFlags = ['--keep-alive-timeout', '60s']
 
+/** Flags of Node.js for the process that runs the app, in both servers. */
+export const nodeFlags: string[] = []
+
 export class AppServer extends TestProcess {
   /** Starts the app standalone. */
   static plain(app: AppName): AppServer {
-    return new AppServer([process.execPath, plainScript, appPath(app)], { inherits: { 3: 'ipc' } })
+    return new AppServer([process.execPath, ...nodeFlags, plainScript, appPath(app)], {
+      inherits: { 3: 'ipc' },
+    })
   }
 
   /** Starts the app under preforkd. */
   static preforkd(app: AppName): AppServer {
     const args = ['--protocol', 'http', '--handler', appPath(app), '--listen', '127.0.0.1:0']
-    return new AppServer([process.execPath, cliPath, ...args, ...poolFlags, ...keepAliveFlags])
+    return new AppServer([
+      process.execPath,
+      cliPath,
+      ...nodeFlags,
+      ...args,
+      ...poolFlags,
+      ...keepAliveFlags,
+    ])
   }
 
   get port(): number {

@@ -52,6 +52,16 @@ export function buildNext(folder: string): string {
   return program
 }
 
+/** Builds the Angular app. It has its own packages, because its compiler pins their versions. */
+export function buildAngular(): void {
+  const manifest = readFileSync(siblingPath('./angular-app/packages.json'), 'utf8')
+  const cwd = installManifest('preforkd-programs/angular-app', manifest)
+  cpSync(siblingPath('./angular-app'), cwd, { recursive: true })
+  const args = ['node_modules/@angular/cli/bin/ng.js', 'build']
+  const env = { ...process.env, NG_CLI_ANALYTICS: 'false' }
+  execFileSync(process.execPath, args, { cwd, env, stdio: ['ignore', 'ignore', 'inherit'] })
+}
+
 /** The installed version of a package; undefined if it could not be installed. */
 export function installedVersion(folder: string, name: string): string | undefined {
   const file = join(folder, 'node_modules', name, 'package.json')

@@ -4,7 +4,7 @@
  */
 
 import type { Protocol } from './clients.js'
-import { buildNext } from './folder.js'
+import { buildAngular, buildNext } from './folder.js'
 
 export interface Program {
   readonly name: string
@@ -130,6 +130,14 @@ export const programs: readonly Program[] = [
     protocol: 'http',
     args: [],
     prepare: buildNext,
+  },
+  {
+    name: 'angular',
+    file: 'angular-app/dist/server/server.mjs',
+    packages: [],
+    protocol: 'http',
+    args: [],
+    prepare: buildAngular,
   },
   localProgram('http.cjs', [], { posts: true }),
   localProgram('unix.cjs', [], { posts: true }),

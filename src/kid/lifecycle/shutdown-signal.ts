@@ -4,7 +4,9 @@
 
 import { once } from 'node:events'
 import { constants } from 'node:os'
+import { types } from 'node:util'
 import type { Kid } from '../runtime/handler/handler.js'
+import { findListeners } from '../runtime/handler/listeners.js'
 import { describePendingCount, type PendingItem } from './unfinished-work.js'
 
 /** The listener for signals that only the parent handles. */
@@ -49,9 +51,7 @@ export class ShutdownSignal {
   /** The same, without signal-exit, which many packages load and which only ends the process. */
   get hasOwnListeners(): boolean {
     if (this.receivedAt !== undefined) return true
-    const [signal, kidListener] = this.#chooseSignal
-    const listeners = process.listeners(signal).filter((each) => each !== kidListener)
-    return listeners.length > countSignalExitListeners()
+    return countOtherListeners(...this.#chooseSignal) > countSignalExitListeners()
   }
 
   /** What shows that the listeners are still running, even if no work of the app is tracked. */
@@ -108,7 +108,8 @@ export class ShutdownSignal {
   }
 
   #trackListenerResult(result: unknown): void {
-    if (!(result instanceof Promise)) return
+    // Not any thenable, because a query builder would run its query.
+    if (!(types.isPromise(result) || result instanceof globalThis.Promise)) return
     this.#runningListenerCount++
     // A rejection stays unhandled, as under `node`.
     void result.finally(() => this.#runningListenerCount--)
@@ -126,7 +127,11 @@ export function waitForEmptyLoop(): Promise<unknown> {
 }
 
 function hasOtherListeners(signal: NodeJS.Signals, kidListener: () => void): boolean {
-  return process.listeners(signal).some((listener) => listener !== kidListener)
+  return countOtherListeners(signal, kidListener) > 0
+}
+
+function countOtherListeners(signal: NodeJS.Signals, kidListener: () => void): number {
+  return process.listenerCount(signal) - Number(findListeners(process, signal).has(kidListener))
 }
 
 /** Versions 3 and 4 of signal-exit publish this, so that their copies recognize each other. */

@@ -3,6 +3,7 @@
 import type { IncomingMessage, Server, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
 import type { Kid } from '../../../kid/runtime/handler/handler.js'
+import { replaceListeners, type StoredListener } from '../../../kid/runtime/handler/listeners.js'
 import { isPromise } from '../../../kid/runtime/handler/promise.js'
 import { socketKidKey } from '../../../kid/runtime/handler/shared-symbols.js'
 import { countCloseListeners, trackPendingResponse } from './abandoned.js'
@@ -47,11 +48,6 @@ export function dispatchRequest(
   }
 }
 
-type AppRequestListener = ((...args: [IncomingMessage, ServerResponse]) => unknown) & {
-  /** Node.js uses this to find the original function in `listeners()` and `off()`. */
-  readonly listener?: unknown
-}
-
 /** Global, so that two copies of preforkd do not wrap each other's wrappers forever. */
 const wrapperKey = Symbol.for('preforkd.requestListener')
 
@@ -60,26 +56,18 @@ const wrapperKey = Symbol.for('preforkd.requestListener')
  * the best sign that a request is done, or has failed.
  */
 export function trackListenerPromises(server: Server): void {
-  let isWrapping = false
-  const wrapListeners = (event: string): void => {
-    const listeners = server.rawListeners(event) as AppRequestListener[]
-    if (listeners.every((listener) => wrapperKey in listener)) return
-    isWrapping = true
-    server.removeAllListeners(event)
-    for (const listener of listeners)
-      server.on(event, wrapperKey in listener ? listener : wrapListener(listener))
-    isWrapping = false
-  }
+  const wrapListeners = (event: string): void => replaceListeners(server, event, wrapListener)
   for (const event of requestEvents) wrapListeners(event)
   server.on('newListener', (event: string) => {
     // The listener is added after this event.
-    if (!isWrapping && requestEvents.includes(event)) process.nextTick(wrapListeners, event)
+    if (requestEvents.includes(event)) process.nextTick(wrapListeners, event)
   })
 }
 
-function wrapListener(listener: AppRequestListener): AppRequestListener {
+function wrapListener(listener: StoredListener): StoredListener {
+  if (Object.hasOwn(listener, wrapperKey)) return listener
   const isWrapped = 'listener' in listener
-  const wrapper = function (this: Server, ...args: Parameters<AppRequestListener>): unknown {
+  const wrapper = function (this: Server, ...args: [IncomingMessage, ServerResponse]): unknown {
     // A wrapper made by `once()` is about to remove itself, so `off()` must find it.
     if (isWrapped) {
       Object.assign(wrapper, { listener })

@@ -9,6 +9,7 @@ import { constants } from 'node:os'
 import { getSystemErrorMap } from 'node:util'
 import { loadBuiltinModule } from '../../../../common/builtins.js'
 import { isSameHost } from '../../../../common/ip-address.js'
+import { replaceListeners, type StoredListener } from '../../../../kid/runtime/handler/listeners.js'
 import type { ConnectionSocket } from '../../handlers/sockets/connection-socket.js'
 import { admitConnection } from '../../handlers/sockets/server-settings.js'
 import type { AppConnection } from './app-connection.js'
@@ -280,15 +281,19 @@ function matchesAddressExactly(
   )
 }
 
-/** Detaches the server's `listening` listeners until its next `listen()` has an outcome. */
+/** Mutes the server's `listening` listeners until its next `listen()` has an outcome. */
 function skipNextListeningEvent(server: EventEmitter): void {
-  const listeners = server.rawListeners('listening') as (() => void)[]
+  const originals = new Map<StoredListener, StoredListener>()
   const outcomes = ['listening', 'close', errorMonitor]
   const restore = () => {
     for (const outcome of outcomes) server.off(outcome, restore)
-    for (const listener of listeners) server.on('listening', listener)
+    replaceListeners(server, 'listening', (each) => originals.get(each) ?? each)
   }
-  server.removeAllListeners('listening')
+  replaceListeners(server, 'listening', (original) => {
+    const placeholder = Object.assign(() => {}, { listener: original.listener ?? original })
+    originals.set(placeholder, original)
+    return placeholder
+  })
   for (const outcome of outcomes) server.on(outcome, restore)
 }
 

@@ -1,6 +1,7 @@
 /** Spawns a worker through the real `cluster.fork()`, with everything that it needs to be a kid. */
 
 import cluster, { type ClusterSettings, type Worker } from 'node:cluster'
+import { findListeners } from '../../../../../kid/runtime/handler/listeners.js'
 import {
   type KidSettings,
   kidSettingsEnvName,
@@ -87,7 +88,7 @@ export function spawnWorker(
  */
 function keepInspectorsClosed(): void {
   const emitter: NodeJS.EventEmitter = process
-  for (const listener of emitter.listeners('internalMessage')) {
+  for (const listener of findListeners(emitter, 'internalMessage')) {
     if (!String(listener).includes('NODE_DEBUG_ENABLED')) continue
     emitter.off('internalMessage', listener as () => void)
   }
