@@ -11,7 +11,7 @@ export type Peer = Socket & { text: string }
 export function openSocket(t: Test, fd: number): Socket {
   const socket = new Socket({ fd, readable: true, writable: true, allowHalfOpen: true })
   t.teardown(() => void socket.destroy())
-  return Object.assign(socket, { fd }).on('error', () => {})
+  return Object.assign(socket, { descriptor: fd }).on('error', () => {})
 }
 
 /** Wraps a descriptor in a peer, which closes when the other side does. */

@@ -73,7 +73,7 @@ async function floodAndReset({ client, socket }: Served): Promise<void> {
   client.write(Buffer.alloc(300_000))
   await waitUntil(() => socket.readableLength >= socket.readableHighWaterMark, 'a full buffer')
   client.resetAndDestroy()
-  await waitUntil(() => pollPeerState(socket.fd) === 'gone', 'the reset')
+  await waitUntil(() => pollPeerState(socket.descriptor) === 'gone', 'the reset')
 }
 
 const reset = closeBy(({ client }) => client.resetAndDestroy())

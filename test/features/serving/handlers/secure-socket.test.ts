@@ -25,8 +25,8 @@ test('adoptTlsSocket: moves the owner and the proxied addresses to the TLS socke
   }
   Object.defineProperty(socket, 'remoteAddress', { value: '192.0.2.1' })
   const adopted = adoptTlsSocket(secure, socket)
-  const { fd, clientHasEnded, expectsNothing, remoteAddress, localAddress } = adopted
-  t.strictSame([fd, clientHasEnded, expectsNothing], [socket.fd, false, false])
+  const { descriptor, clientHasEnded, expectsNothing, remoteAddress, localAddress } = adopted
+  t.strictSame([descriptor, clientHasEnded, expectsNothing], [socket.descriptor, false, false])
   t.strictSame([remoteAddress, localAddress], ['192.0.2.1', '127.0.0.1'])
   t.ok(adopted instanceof TLSSocket)
   t.equal(socket.owner, undefined)

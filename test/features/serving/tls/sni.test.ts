@@ -14,7 +14,7 @@ const hello = await captureClientHello({ servername: 'a.test' })
  * Starts reading the name from a new stream. Returns the stream and the names that were reported.
  */
 function startReading() {
-  const stream = Object.assign(new PassThrough(), { fd: -1 })
+  const stream = Object.assign(new PassThrough(), { descriptor: -1 })
   const names: string[] = []
   readServerName(stream as unknown as ConnectionSocket, (name) => names.push(name))
   return { stream, names }

@@ -8,10 +8,14 @@ import { isIdleConnection } from '../../../../kid/runtime/loop/idle-connections.
 import { readTcpIdleTimes } from '../../../../system/tcp-info.js'
 import { SocketConnection } from '../../handlers/sockets/socket-connection.js'
 
+/** How long data on a parked connection waits for a slot. Checked at each tick. */
+const maxResumeWaitMs = 1_000
+
 /*
  * Clients of message brokers and similar servers are often idle for minutes, and 450 of them would
  * fill a kid with 400 slots. So an idle connection is parked, like an HTTP connection between
- * requests. The next data from its client waits for a slot.
+ * requests. The next data from its client waits for a slot, but not for long: connections that are
+ * never idle keep theirs forever. It then goes on without one, and stays in line for the next.
  */
 export class AppConnection extends SocketConnection {
   /** Called once, when the connection has closed. */
@@ -23,6 +27,8 @@ export class AppConnection extends SocketConnection {
    * resumed.
    */
   #work: Work | undefined
+  /** The data that waits for a slot. */
+  #held: { readonly bytes: unknown; readonly since: number } | undefined
 
   get isSilent(): boolean {
     return this.socket.isSilent
@@ -47,12 +53,18 @@ export class AppConnection extends SocketConnection {
 
   override onTick(): void {
     super.onTick()
+    if (this.#held !== undefined) {
+      if (performance.now() - this.#held.since >= maxResumeWaitMs)
+        // Deferred, so that an exception of the app does not end the kid's poll.
+        process.nextTick(() => this.#deliverHeldData())
+      return
+    }
     const { socket } = this
     // If the app reads through a wrapper, such as a TLS socket, the next bytes would bypass
     // `push` and never resume the connection.
     if (this.#slot === undefined || socket.isSilent || socket.destroyed || !socket.isRead) return
     if (!canPark(this.#slot) || socket.writableLength > 0) return
-    if (!isIdleConnection(readTcpIdleTimes(socket.fd), false)) return
+    if (!isIdleConnection(readTcpIdleTimes(this.fd), false)) return
     socket.isSilent = true
     this.#slot.release(this.#work)
   }
@@ -60,15 +72,27 @@ export class AppConnection extends SocketConnection {
   onDataAfterIdle(bytes: unknown): boolean {
     let wantsMore = false
     const begin = () => {
-      wantsMore = this.socket.push(bytes)
+      wantsMore = this.#deliverHeldData()
     }
     const refuseWithoutSlot = (hasSlot: boolean) => {
-      if (!hasSlot) this.socket.destroy()
-      return !hasSlot
+      if (hasSlot) return false
+      // `shedAfter` is only for clients that still wait.
+      if (this.#held === undefined) this.#slot?.acquire(work)
+      else this.socket.destroy()
+      return true
     }
     this.socket.isSilent = false
-    this.#work = new Work(begin, refuseWithoutSlot)
-    this.#slot?.acquire(this.#work)
+    this.#held = { bytes, since: performance.now() }
+    const work: Work = new Work(begin, refuseWithoutSlot)
+    this.#work = work
+    this.#slot?.acquire(work)
     return wantsMore
+  }
+
+  /** Returns whether the socket wants more. */
+  #deliverHeldData(): boolean {
+    const held = this.#held
+    this.#held = undefined
+    return held !== undefined && this.socket.push(held.bytes)
   }
 }

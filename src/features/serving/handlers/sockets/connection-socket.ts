@@ -52,8 +52,11 @@ interface BufferedWrite {
  * Like `net.Socket`, throws ERR_INVALID_FD_TYPE if the descriptor is neither a socket nor a pipe.
  */
 export class ConnectionSocket extends Socket {
-  /** Valid only until the socket is destroyed; after that the number may be reused. */
-  readonly fd: number
+  /**
+   * Valid only until the socket is destroyed. Not named `fd`, or `spawn()` would take the socket for
+   * a file, and leave it reading the child's input.
+   */
+  readonly descriptor: number
   owner: SocketOwner | undefined
   /** Whether the client's FIN has arrived. Earlier bytes may still be unread. */
   clientHasEnded = false
@@ -99,7 +102,7 @@ export class ConnectionSocket extends Socket {
       decodeStrings: false,
     }
     super(settings === undefined ? options : { ...options, ...settings })
-    this.fd = fd
+    this.descriptor = fd
     // Node.js would add this property later. Sockets of one shape let V8 keep its optimized code.
     ;(this as { timeout?: unknown }).timeout = undefined
   }

@@ -37,9 +37,10 @@ export function adoptTlsSocket(
 ): SecureSocket {
   secureSocketPrototype ??= Object.create(Object.getPrototypeOf(secure), methods) as object
   Object.setPrototypeOf(secure, secureSocketPrototype)
-  const { fd, halfOpen } = socket
+  // The sockets of a kid up to 0.4.0 have `fd`, and it reads that from this one too.
+  const { fd, descriptor, halfOpen } = socket as ConnectionSocket & { fd?: number }
   const owner = socket.owner && adaptSocketOwner(socket.owner)
-  const fields = { fd, halfOpen, owner, clientHasEnded: false, expectsNothing: false }
+  const fields = { fd, descriptor, halfOpen, owner, clientHasEnded: false, expectsNothing: false }
   const adoptedSocket = Object.assign(secure, fields, {
     allowHalfOpen,
     mayDrop: undefined,

@@ -66,6 +66,14 @@ export function createDebugLogger(logLevel: string): LogDebug {
   return (kid, event, message) => kid.log.debug({ event }, message)
 }
 
+/** Whether `spawn()` has paused the socket and given it to a child process. */
+function isChildStdio(socket: ConnectionSocket): boolean {
+  return (
+    socket.readableFlowing === false &&
+    Object.getOwnPropertySymbols(socket).some(({ description }) => description === 'kIsUsedAsStdio')
+  )
+}
+
 /** The handler and socket options that all connections of a kid share. */
 export interface HandlerConfig {
   readonly handler: Handler
@@ -86,6 +94,8 @@ export interface HandlerConfig {
  */
 export class SocketConnection implements ServedConnection, SocketOwner {
   socket: ConnectionSocket
+  /** Kept here, because a TLS socket may come from another release's `preforkd/http`. */
+  protected readonly fd: number
   readonly #handler: Handler
   readonly #kid: Kid
   readonly #logDebug: LogDebug
@@ -109,6 +119,7 @@ export class SocketConnection implements ServedConnection, SocketOwner {
   constructor(fd: number, kid: Kid, config: HandlerConfig, server?: Server) {
     const { handler, halfOpen, logDebug, tcpKeepAlive } = config
     this.socket = new ConnectionSocket(fd, server && socketSettingsOf(server))
+    this.fd = fd
     this.socket.halfOpen = halfOpen
     this.socket.allowHalfOpen = halfOpen !== 'off'
     this.socket.owner = this
@@ -170,7 +181,8 @@ export class SocketConnection implements ServedConnection, SocketOwner {
       return
     }
     this.#logDebug(this.#kid, 'preforkd.connection.abandoned', leakMessages[reason])
-    if (reason === 'gone') this.socket.destroy()
+    // `end()` would also shut down the copy of an unref'd child.
+    if (reason === 'gone' || isChildStdio(this.socket)) this.socket.destroy()
     else {
       this.socket.allowHalfOpen = false
       this.socket.end()
@@ -259,7 +271,7 @@ export class SocketConnection implements ServedConnection, SocketOwner {
     if (!this.#isClosing && !socket.readableEnded) {
       if (socket.isRead) this.#startIdleTimer()
       else {
-        socket.dropRest(MAX_LINGER_BYTES)
+        if (!isChildStdio(socket)) socket.dropRest(MAX_LINGER_BYTES)
         lingeringSockets.add(socket)
       }
     }
@@ -308,7 +320,7 @@ export class SocketConnection implements ServedConnection, SocketOwner {
     const { socket } = this
     // Do not poll a destroyed socket: its descriptor may have been reused.
     if (socket.destroyed) return undefined
-    const end = pollPeerState(socket.fd)
+    const end = pollPeerState(this.fd)
     if (end === 'gone' && !socket.writableEnded) {
       this.#events?.clientGone()
       if (!socket.isRead || socket.readableEnded) return 'gone'
@@ -317,6 +329,9 @@ export class SocketConnection implements ServedConnection, SocketOwner {
     const clientHasEnded = end === 'ended' || socket.clientHasEnded
     if (!clientHasEnded || socket.writableEnded || socket.halfOpen === 'on') return undefined
     if (socket.writableLength > 0) return undefined
+    // A child's reads and writes do not show here.
+    if (isChildStdio(socket) && process.getActiveResourcesInfo().includes('ProcessWrap'))
+      return undefined
     if (this.#hasHandlerSettled) return socket.isRead ? undefined : 'returned'
     return this.#hasReceivedNothing && socket.isRead && socket.bytesWritten === 0
       ? 'silent'

@@ -26,8 +26,8 @@ import {
  * stream, so the byte has left before the app can crash, and the access log does not count it.
  */
 export function acknowledgeRequest(tunnel: Socket): boolean {
-  const { fd } = tunnel as Socket & { readonly fd: number }
-  return writeText(fd, String.fromCharCode(ackByte)) === 1
+  const { descriptor } = tunnel as Socket & { readonly descriptor: number }
+  return writeText(descriptor, String.fromCharCode(ackByte)) === 1
 }
 
 /** Sends the head of a request to one owner after another, until one takes it. */

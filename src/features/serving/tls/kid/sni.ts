@@ -17,7 +17,7 @@ const peekBuffer = Buffer.allocUnsafeSlow(maxClientHelloBytes)
 export function readServerName(socket: ConnectionSocket, callback: (name: string) => void): void {
   // The ClientHello has nearly always arrived by now. MSG_PEEK leaves it in the kernel for OpenSSL
   // to read.
-  const peekedBytes = socket.readableLength === 0 ? peek(socket.fd, peekBuffer) : 0
+  const peekedBytes = socket.readableLength === 0 ? peek(socket.descriptor, peekBuffer) : 0
   const name = parseServerName(peekBuffer.subarray(0, peekedBytes))
   if (name !== undefined) {
     callback(name)

@@ -6,6 +6,7 @@ import { AppConnection } from '../../../../../src/features/serving/apps/kid/app-
 import type { Work } from '../../../../../src/kid/runtime/contract.js'
 import { binding } from '../../../../../src/system/binding.js'
 import { close, openSocketPair, shutdownWrite } from '../../../../../src/system/descriptors.js'
+import { FakeClock } from '../../../../harness/fake-clock.js'
 import { createFakeSlot } from '../../../../kid/runtime/fake-slot.js'
 
 function openConnection(
@@ -80,6 +81,7 @@ test('AppConnection: data on a parked connection waits for a slot, and a refusal
   await received
   tick()
   t.equal(ended[1], work)
+  connection.onDataAfterIdle(Buffer.from('b'))
   t.strictSame([work.refuse(true), socket.destroyed], [false, false])
   t.strictSame([work.refuse(false), socket.destroyed], [true, true])
   await once(socket, 'close')
@@ -88,10 +90,25 @@ test('AppConnection: data on a parked connection waits for a slot, and a refusal
   t.equal(calls.lastIndexOf('onClosed'), 1, 'a server counts each close once')
 })
 
+test('AppConnection: data that gets no slot within 1 s is delivered once, and is not shed', async (t) => {
+  const { connection, socket, calls, asked, tick } = openConnection(t)
+  const clock = new FakeClock(t)
+  tick()
+  connection.onDataAfterIdle(Buffer.from('a'))
+  t.equal(tick(), false, 'it is not parked again with its data undelivered')
+  clock.advance(1_001)
+  tick(0, 0)
+  await once(socket, 'data')
+  asked[0]?.refuse(false)
+  t.strictSame([socket.destroyed, asked.length], [false, 2], 'it stays in line')
+  asked[1]?.begin()
+  t.strictSame([calls, socket.readableLength], [['data a'], 0])
+})
+
 test('AppConnection: is closed on a tick if its client is gone and nothing reads', async (t) => {
   const { socket, clientFd, tick } = openConnection(t, { isRead: false })
   // A Unix socket that is shut down in both directions counts as gone.
-  for (const fd of [clientFd, socket.fd]) shutdownWrite(fd)
+  for (const fd of [clientFd, socket.descriptor]) shutdownWrite(fd)
   tick()
   t.ok(socket.destroyed)
 })
