@@ -4,10 +4,10 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'tap'
 import { root } from '../docs/pages.js'
-import { applyEdit, layers } from './layers.js'
+import { applyEdit, layers, speedPatches } from './layers.js'
 
 void test('ladder: every edit applies to the current source', async (t) => {
-  for (const { name, edit } of layers) {
+  for (const { name, edit } of [...layers, ...speedPatches]) {
     if (edit === undefined) continue
     const source = readFileSync(join(root, 'src', edit.file), 'utf8')
     t.not(applyEdit(source, edit), source, name)

@@ -1,12 +1,15 @@
 /** The table of Node.js internals is complete, and its probes notice a change. */
 
+import { ChildProcess } from 'node:child_process'
 import { EventEmitter } from 'node:events'
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { ServerResponse } from 'node:http'
 import net from 'node:net'
 import { join } from 'node:path'
+import timers from 'node:timers'
 import tls from 'node:tls'
 import { fileURLToPath } from 'node:url'
+import v8 from 'node:v8'
 import { test } from 'tap'
 import { nodeInternals, warningsAboutInternals } from '../../src/kid/lifecycle/node-internals.js'
 import { shortTempDirectory } from '../harness/addresses.js'
@@ -20,7 +23,8 @@ test('node internals: the table names every private member that the source uses'
     .flatMap((file) => readFileSync(join(source, file), 'utf8').match(/(?<=\.)_[a-z]\w+/g) ?? [])
   t.ok(usedInternals.includes('_load'), 'the search finds private members')
   t.strictSame(
-    usedInternals.filter((name) => !listedNames.includes(name)),
+    // `_remove` is pg-pool's, in the table of connection timers.
+    usedInternals.filter((name) => !listedNames.includes(name) && name !== '_remove'),
     [],
   )
 })
@@ -71,6 +75,9 @@ test('node internals: a probe fails if Node.js behaves differently', async (t) =
     ['pauseOnCreate', net.Socket, 'toString', () => 'emitClose = false'],
     ['the list of options', net.Server, 'toString', () => 'options.newOption'],
     ['the prototype of an accepted', tls.TLSSocket.prototype, 'end', noop],
+    ['timerListMap', timers, 'setTimeout', () => ({})],
+    ['process.moduleLoadList', v8, 'setHeapSnapshotNearHeapLimit', noop],
+    ['the symbol kIsUsedAsStdio', ChildProcess.prototype, 'spawn', noop],
     ['the names in process', process, 'getActiveResourcesInfo', () => ['Timeout']],
   ]
   for (const [row, owner, name, value] of table) {

@@ -2,11 +2,13 @@
 
 /*
  * Most of these would fail silently in a new release, so a kid probes them on one that we have not
- * tested. Add a row with every new patch or private field.
+ * tested. Add a row with every new patch or private field. test/process/listed-patches.test.ts
+ * looks here for the owner and the name of each property in which a kid differs from plain node.
  */
 
 import { EventEmitter } from 'node:events'
 import { loadBuiltinModule } from '../../common/builtins.js'
+import { readClosureVariable } from '../../system/processes/closure-variable.js'
 
 /** The releases on which `npm run suite -- nodes` has passed. Minor releases get backports. */
 const testedNodeVersions = ['20.20', '22.24', '24.24', '26.15']
@@ -29,24 +31,29 @@ interface NodeInternal {
 export const nodeInternals: readonly NodeInternal[] = [
   // The process
   { kind: 'private', name: 'Module._load(), process.mainModule', purpose: 'loading a CommonJS entry with its require hooks', probe: () => hasFunction(loadBuiltinModule('module'), '_load') },
-  { kind: 'patch', name: 'process.execArgv, process.argv, process.execPath', purpose: 'hiding our own flags from the app and its child processes' },
+  { kind: 'patch', name: 'process.execArgv, process.argv, process.execPath, process.title', purpose: 'hiding our own flags from the app and its child processes, and naming a kid in ps' },
+  { kind: 'patch', name: 'symbols named preforkd.* on process, servers, sockets and responses', purpose: "state that the app's copy of preforkd must find too" },
   { kind: 'patch', name: 'the getters of process.stdout and process.stderr', purpose: 'blocking writes, so that no output is lost at exit', probe: hasStdioGetters },
   { kind: 'patch', name: 'process.setuid(), seteuid(), setgid(), setegid()', purpose: 'keeping the signal that kills a kid when its parent dies' },
   { kind: 'patch', name: 'process.send, process.connected, process.disconnect()', purpose: 'messages between kids, and waitReady' },
-  { kind: 'patch', name: 'the prototype of process.env', purpose: 'FORCE_COLOR on a terminal, which child processes must not inherit' },
+  { kind: 'patch', name: 'the prototype of process.env', purpose: 'FORCE_COLOR on a terminal and the variable of --watch, which child processes must not inherit' },
+  { kind: 'patch', name: 'Error.prepareStackTrace and Error.stackTraceLimit, during one call', purpose: "telling the module loader's messages from the app's, for --watch" },
   { kind: 'private', name: 'WATCH_REPORT_DEPENDENCIES, which makes the module loader call process.send', purpose: 'finding the files for --watch' },
   { kind: 'private', name: 'process._debugEnd()', purpose: 'closing the inspector after a stack trace was taken', probe: () => !process.features.inspector || hasFunction(process, '_debugEnd') },
   { kind: 'private', name: 'the handler of SIGUSR1, and the text "Debugger listening on"', purpose: 'stack traces of blocked kids' },
   { kind: 'private', name: 'the V8 flags --expose-gc and --semi-space-growth-factor at run time', purpose: 'keeping the heap of the parent small' },
   { kind: 'private', name: "the symbols of V8's near-heap-limit callback", purpose: 'draining a kid that runs out of heap' },
-  { kind: 'private', name: 'process.moduleLoadList, and heapSnapshotNearHeapLimitCallbackAdded in the scope of node:v8', purpose: 'leaving the heap snapshot of a preloaded module alone' },
+  { kind: 'private', name: 'process.moduleLoadList, and heapSnapshotNearHeapLimitCallbackAdded in the scope of node:v8', purpose: 'leaving the heap snapshot of a preloaded module alone', probe: () => Array.isArray(Reflect.get(process, 'moduleLoadList')) && hasClosureVariable(loadBuiltinModule('v8').setHeapSnapshotNearHeapLimit, 'heapSnapshotNearHeapLimitCallbackAdded', (value) => typeof value === 'boolean') },
 
   // node:net and node:dgram
-  { kind: 'patch', name: 'listen(), close(), address(), getConnections(), listening and asyncDispose of net.Server', purpose: 'serving the listeners of the parent' },
+  { kind: 'patch', name: 'listen(), close(), address(), getConnections(), listening and asyncDispose of net.Server, and its listeners for listening', purpose: 'serving the listeners of the parent' },
   { kind: 'private', name: 'the options of net.createServer() as properties of the server', purpose: 'applying them to accepted connections', probe: keepsServerOptions },
   { kind: 'private', name: 'the list of options of net.createServer()', purpose: 'applying every option to accepted connections', probe: hasNoNewServerOption },
   { kind: 'private', name: 'pauseOnCreate and emitClose of net.Socket', purpose: 'pauseOnConnect, and the close event of connections', probe: readsSocketOptions },
   { kind: 'private', name: 'socket.server, and socket._read() from outside', purpose: 'sockets like those of a net.Server, and lingering close', probe: () => hasFunction(loadBuiltinModule('net').Socket.prototype, '_read') },
+  { kind: 'private', name: 'the symbol kIsUsedAsStdio of a socket', purpose: "leaving a child process's socket alone", probe: () => String(Reflect.get(loadBuiltinModule('child_process').ChildProcess.prototype, 'spawn')).includes('kIsUsedAsStdio') },
+  { kind: 'patch', name: 'destroy(), destroySoon(), emit(), end(), push() and resetAndDestroy() of an accepted socket', purpose: 'freeing its slot, lingering close, and errors without a listener' },
+  { kind: 'patch', name: '_writev() of an accepted socket', purpose: 'speed: joining the writes of a response' },
   { kind: 'patch', name: 'the addresses, bytesRead and TLS properties of an accepted socket', purpose: 'the PROXY protocol and sticky sessions' },
   { kind: 'patch', name: '_getpeername() and _getsockname() of net.Socket', purpose: "a proxied client's address on a TLSSocket that the app creates", probe: () => ['_getpeername', '_getsockname'].every((name) => hasFunction(loadBuiltinModule('net').Socket.prototype, name)) },
   { kind: 'patch', name: 'connect() of net.Socket; _write() and _writev() of outbound sockets', purpose: 'waiting for pending work, and noticing a probe of our own port' },
@@ -54,31 +61,31 @@ export const nodeInternals: readonly NodeInternal[] = [
   { kind: 'private', name: 'reuseAddr in the state of a dgram.Socket', purpose: 'binding a fixed UDP port in every kid', probe: hasUdpState },
 
   // node:cluster
-  { kind: 'patch', name: 'cluster.isPrimary, which node:net reads, cluster.worker and cluster.workers', purpose: 'messages between the kids of an app that does not fork', probe: () => Object.getOwnPropertyDescriptor(loadBuiltinModule('cluster'), 'isPrimary')?.writable === true },
+  { kind: 'patch', name: 'cluster.isPrimary, which node:net reads, and isMaster, isWorker, worker and workers', purpose: 'messages between the kids of an app that does not fork', probe: () => Object.getOwnPropertyDescriptor(loadBuiltinModule('cluster'), 'isPrimary')?.writable === true },
   { kind: 'patch', name: 'cluster.fork(), and cluster.settings while it runs', purpose: 'making each worker of an app a kid', probe: () => Object.getOwnPropertyDescriptor(loadBuiltinModule('cluster'), 'settings')?.writable === true },
-  { kind: 'patch', name: 'process.disconnect() of a worker, and send() of its child process', purpose: "closing a worker's servers, and freeing the slot of a socket that was sent" },
+  { kind: 'patch', name: 'process.disconnect() of a worker, and send() and kill() of its child process', purpose: "closing a worker's servers, telling a stop from a crash, and freeing the slot of a socket that was sent" },
   { kind: 'private', name: 'the event internalMessage for messages whose cmd begins with NODE_', purpose: 'messages between a primary and its workers that the app does not see' },
   { kind: 'private', name: "node:cluster's listener for NODE_DEBUG_ENABLED", purpose: 'taking the stack of a primary without opening the inspectors of its workers', probe: () => String(Reflect.get(loadBuiltinModule('cluster'), 'setupPrimary') ?? 'NODE_DEBUG_ENABLED').includes('NODE_DEBUG_ENABLED') },
   { kind: 'private', name: 'worker.state', purpose: 'the event listening, and telling disconnect() from destroy()', probe: () => Reflect.get(new (loadBuiltinModule('cluster').Worker)(), 'state') === 'none' },
   { kind: 'patch', name: 'unlink() and rm() of node:fs in all their forms', purpose: 'keeping a socket file that a primary removes before it forks' },
 
   // node:http
-  { kind: 'patch', name: 'emit(), close() and closeIdleConnections() of an HTTP server, and its listeners for request', purpose: 'slots, draining, metrics and the access log' },
+  { kind: 'patch', name: 'emit(), close(), closeIdleConnections() and shouldUpgradeCallback() of an HTTP server, and its listeners for request', purpose: 'slots, draining, metrics and the access log' },
   { kind: 'patch', name: 'writeHead(), write() and end() of single responses, and respond() of HTTP/2 streams', purpose: 'sticky sessions, abandoned requests and declined upgrades' },
   { kind: 'private', name: 'a timeout event that is handled keeps its HTTP connection', purpose: 'keep-alive connections of proxies', probe: keepsSocketAtTimeout },
-  { kind: 'patch', name: 'the call of socket.setTimeout() after a response', purpose: 'saving the keep-alive timer on busy connections, and on those of proxies' },
+  { kind: 'patch', name: 'the call of socket.setTimeout() after a response', purpose: 'speed: saving the keep-alive timer on busy connections, and on those of proxies' },
   { kind: 'private', name: 'socket._httpMessage, which is null between responses', purpose: 'giving all sockets one shape in V8', probe: clearsCurrentResponse },
   { kind: 'private', name: 'response._keepAliveTimeout', purpose: 'the Keep-Alive header for proxies', probe: () => writeHead({ _keepAliveTimeout: 7_000 })._header.includes('timeout=7') },
   { kind: 'private', name: 'response._header', purpose: 'recognizing server-sent events while a kid drains, and relaying a response unchanged', probe: () => writeHead({})._header.startsWith('HTTP/1.1 200') },
   { kind: 'private', name: 'response._contentLength, response._hasBody', purpose: 'noticing a body that is shorter than its Content-Length', probe: () => hasAllProperties(writeHead({}, { 'Content-Length': 7 }), { _contentLength: 7, _hasBody: true }) },
   { kind: 'private', name: 'response.shouldKeepAlive', purpose: 'Connection: close while a kid drains', probe: () => writeHead({ shouldKeepAlive: false })._header.includes('Connection: close') },
-  { kind: 'patch', name: 'push() of single requests', purpose: 'relaying a body without consuming it' },
+  { kind: 'patch', name: 'push() of single requests and HTTP/2 streams', purpose: 'relaying or counting a body without consuming it' },
   { kind: 'private', name: 'the event socket of a pipelined response', purpose: 'relaying pipelined requests of a session', probe: emitsSocketEvent },
   { kind: 'private', name: 'response._last', purpose: 'knowing the last response of a connection', probe: () => writeHead({ shouldKeepAlive: false })._last && !writeHead({})._last },
   { kind: 'patch', name: 'process.emit, once a request listener has returned a promise', purpose: 'answering an unhandled rejection with 500' },
   { kind: 'patch', name: 'the header methods of a response after our 500', purpose: "discarding the app's late answer" },
   { kind: 'private', name: 'the text <pending> of an inspected promise', purpose: 'waiting for an abandoned request without handling its rejection', probe: () => loadBuiltinModule('util').inspect(new Promise(noop)).includes('<pending>') },
-  { kind: 'private', name: 'the property listener of a wrapped listener', purpose: 'removing and listing the listeners of a server', probe: unwrapsListeners },
+  { kind: 'private', name: 'the property listener of a wrapped listener, and emitter._events', purpose: 'wrapping the listeners of a server', probe: unwrapsListeners },
   { kind: 'private', name: 'the parser reads the body of an upgrade from Node.js 26 on; server.shouldUpgradeCallback', purpose: 'declining an upgrade to h2c' },
 
   // node:tls
@@ -87,7 +94,7 @@ export const nodeInternals: readonly NodeInternal[] = [
   { kind: 'private', name: 'requestCert, rejectUnauthorized and ca as properties of tls.Server', purpose: 'separate session tickets for different client rules', probe: keepsTlsOptions },
 
   // Pending work
-  { kind: 'private', name: 'timerListMap in the scope of the Timeout class', purpose: 'listing timers while a kid drains' },
+  { kind: 'private', name: 'timerListMap in the scope of the Timeout class', purpose: 'listing timers while a kid drains', probe: hasTimerListMap },
   { kind: 'private', name: 'process._getActiveHandles(), and hasRef() of the handle of a worker thread', purpose: "ignoring unref'd handles while a kid drains", probe: () => hasFunction(process, '_getActiveHandles') },
   { kind: 'private', name: 'the repeating libuv timer of a busy DNS resolver', purpose: 'waiting for DNS queries while a kid drains' },
   { kind: 'private', name: '_idlePrev, _idleStart, _idleTimeout, _repeat, _timerArgs and _onTimeout of timers', purpose: 'waiting for timers while a kid drains', probe: hasTimerLists },
@@ -220,7 +227,11 @@ function writeHead(
 
 function unwrapsListeners(): boolean {
   const wrapper = Object.assign(() => {}, { listener: noop })
-  return new EventEmitter().on('event', wrapper).listeners('event')[0] === noop
+  const emitter = new EventEmitter().on('event', noop)
+  const table = Reflect.get(emitter, '_events')
+  if (typeof table.event !== 'function') return false
+  table.event = wrapper
+  return emitter.rawListeners('event')[0] === wrapper && emitter.listeners('event')[0] === noop
 }
 
 function hasTlsParent(): boolean {
@@ -260,6 +271,26 @@ function hasTimerLists(): boolean {
     typeof Reflect.get(timer, '_idleStart') === 'number'
   clearTimeout(timer)
   return isAsExpected
+}
+
+function hasTimerListMap(): boolean {
+  const { setTimeout, clearTimeout } = loadBuiltinModule('timers')
+  const delayMs = 987_654_321
+  const timer = setTimeout(noop, delayMs)
+  const hasList = (lists: unknown) => Object(lists)[delayMs]?._idlePrev === timer
+  const isAsExpected = hasClosureVariable(timer.constructor, 'timerListMap', hasList)
+  clearTimeout(timer)
+  return isAsExpected
+}
+
+/** Without an inspector, as under `--permission`, no release lets a kid read a closure. */
+function hasClosureVariable(
+  closure: unknown,
+  name: string,
+  isValid: (value: unknown) => boolean,
+): boolean {
+  if (!process.features.inspector || process.permission !== undefined) return true
+  return isValid(readClosureVariable(closure, name))
 }
 
 function reportsFileRequestNames(): boolean {
