@@ -50,7 +50,6 @@ export const layers: readonly Layer[] = [
 ]
 
 const socketFile = 'features/serving/handlers/sockets/connection-socket.ts'
-const keepAliveFile = 'features/serving/http/keep-alive.ts'
 
 /** What a kid does to Node.js only for speed, and the traffic that each was written for. */
 export const speedPatches: readonly (Layer & { readonly traffic: Traffic })[] = [
@@ -60,19 +59,9 @@ export const speedPatches: readonly (Layer & { readonly traffic: Traffic })[] = 
     edit: { file: socketFile, replacements: [['override _writev(', 'unused(']] },
   },
   {
-    name: 'postponed keep-alive timer',
-    traffic: traffics.fastify,
-    edit: { file: keepAliveFile, replacements: [['timeoutMs >= minPostponedTimeoutMs', 'false']] },
-  },
-  {
     name: 'short ECONNRESET stack',
     traffic: { ...traffics.fastify, title: 'Fastify, resets', endsWithReset: true },
     edit: { file: socketFile, replacements: [['error.stack = String(error)', '{}']] },
-  },
-  {
-    name: 'no keep-alive timer for a proxy',
-    traffic: traffics.express,
-    edit: { file: keepAliveFile, replacements: [['if (hasProxyKeepAlive) return true', '']] },
   },
   {
     name: 'joined Buffer',
@@ -85,8 +74,20 @@ export const speedPatches: readonly (Layer & { readonly traffic: Traffic })[] = 
     edit: { file: 'kid/lifecycle/startup.ts', replacements: [['stabilizeTickShapes()', '']] },
   },
   {
+    name: 'shape of socket options',
+    traffic: traffics.echo,
+    edit: {
+      file: socketFile,
+      replacements: [
+        ['emitClose: false,', ''],
+        ['autoDestroy: true,', ''],
+        ['decodeStrings: false,', ''],
+      ],
+    },
+  },
+  {
     name: 'shape of sockets',
-    traffic: traffics.fastify,
+    traffic: { ...traffics.fastify, title: 'Fastify, first requests', isCold: true },
     edit: {
       file: 'features/serving/http/connections.ts',
       replacements: [['taggedSocket._httpMessage ??= null', '']],

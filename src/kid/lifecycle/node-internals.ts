@@ -73,7 +73,7 @@ export const nodeInternals: readonly NodeInternal[] = [
   { kind: 'patch', name: 'emit(), close(), closeIdleConnections() and shouldUpgradeCallback() of an HTTP server, and its listeners for request', purpose: 'slots, draining, metrics and the access log' },
   { kind: 'patch', name: 'writeHead(), write() and end() of single responses, and respond() of HTTP/2 streams', purpose: 'sticky sessions, abandoned requests and declined upgrades' },
   { kind: 'private', name: 'a timeout event that is handled keeps its HTTP connection', purpose: 'keep-alive connections of proxies', probe: keepsSocketAtTimeout },
-  { kind: 'patch', name: 'the call of socket.setTimeout() after a response', purpose: 'speed: saving the keep-alive timer on busy connections, and on those of proxies' },
+  { kind: 'patch', name: 'the call of socket.setTimeout() after a response', purpose: "keeping the app's timeout listeners from closing a proxy's idle connection" },
   { kind: 'private', name: 'socket._httpMessage, which is null between responses', purpose: 'giving all sockets one shape in V8', probe: clearsCurrentResponse },
   { kind: 'private', name: 'response._keepAliveTimeout', purpose: 'the Keep-Alive header for proxies', probe: () => writeHead({ _keepAliveTimeout: 7_000 })._header.includes('timeout=7') },
   { kind: 'private', name: 'response._header', purpose: 'recognizing server-sent events while a kid drains, and relaying a response unchanged', probe: () => writeHead({})._header.startsWith('HTTP/1.1 200') },

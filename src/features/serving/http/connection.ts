@@ -321,17 +321,13 @@ export class HttpConnection implements QueueOwner, RequestSource {
     if (this.queue.state === 'waits') clientProgress.excludeSlotWait(tickMs)
     // The rest of the request body may have arrived after the response.
     this.#releaseSlotIfFlushed(now)
-    if (clientProgress.phase === 'idle') {
-      // Otherwise everything that the app attached to the last request would live as long as the
-      // connection.
-      this.#responses.latestResponse = undefined
-      this.#keepAlive.startPostponedTimer()
-    }
+    // Otherwise everything that the app attached to the last request would live as long as the
+    // connection.
+    if (clientProgress.phase === 'idle') this.#responses.latestResponse = undefined
     const { latestResponse } = this.#responses
     if (!clientProgress.hasTimedOut(now, tickMs, latestResponse?.req)) return
     if (clientProgress.phase === 'idle') {
-      // That timer is about to close the connection, with the `timeout` event that an app expects.
-      if (!this.#keepAlive.isTimerPostponed) this.#endIfStillIdle()
+      this.#endIfStillIdle()
       return
     }
     // The client timed out. As in Node.js, it gets a 408 or whatever a `clientError` listener

@@ -20,12 +20,6 @@ import type { ConnectionResponses, Response } from './responses.js'
 /** A request that waited this long closes its connection, even if the client is remote. */
 const longWaitMs = 200
 
-/**
- * A keep-alive timer that is this long starts at the connection's next tick, up to a second late.
- * A busy connection has its next request by then.
- */
-const minPostponedTimeoutMs = 30_000
-
 /** The keep-alive state that all connections of a server share. */
 export interface ServerKeepAlive {
   readonly limits: HttpLimits
@@ -49,8 +43,6 @@ export class KeepAlive {
   #isFirstRequest = true
   /** Whether the connection counts toward the kid's limit of idle proxy connections. */
   #hasProxyLimit = false
-  /** The delay of the latest response's keep-alive timer if that was postponed, otherwise 0. */
-  #postponedTimeoutMs = 0
 
   constructor(
     server: ServerKeepAlive,
@@ -75,10 +67,6 @@ export class KeepAlive {
     )
   }
 
-  get isTimerPostponed(): boolean {
-    return this.#postponedTimeoutMs > 0
-  }
-
   /** Call this for a new request, before its response becomes the latest. */
   onRequest(request: IncomingMessage, response: Response, kid: Kid): void {
     const progress = this.#progress
@@ -93,14 +81,6 @@ export class KeepAlive {
     const { latestResponse: previous } = this.#responses
     if (this.#isForcedClose && previous?.headersSent === false) previous.shouldKeepAlive = true
     this.#isForcedClose = false
-    this.#postponedTimeoutMs = 0
-  }
-
-  /** Call this at a tick between two requests, once the latest response has been dropped. */
-  startPostponedTimer(): void {
-    // It may be running already, or the app may have set a timeout of its own.
-    if (this.isTimerPostponed && !this.#socket.timeout)
-      this.#socket.setTimeout(this.#postponedTimeoutMs)
   }
 
   /**
@@ -154,30 +134,22 @@ export class KeepAlive {
     // TLS connection is expensive.
     this.#hasProxyLimit = peerKind === 'local' && !('encrypted' in this.#socket)
     if (this.#hasProxyLimit) proxies.add(progress)
-    this.#socket.ignoresTimeout = this.#interceptKeepAliveTimer.bind(this)
+    if (progress.hasProxyKeepAlive) this.#socket.ignoresTimeout = this.#isKeepAliveTimer.bind(this)
     // A local client may also be curl or a health check, which is no reason for a warning.
     if (peerKind === 'proxyProtocol' || (peerKind === 'local' && isForwarded(request.headers)))
       this.#server.warnIfKeepAliveIsShort(kid)
   }
 
   /**
-   * Returns whether to skip `socket.setTimeout(timeoutMs)`. Node.js creates a keep-alive timer after
-   * each response, for 3 % of Fastify's time. It does not apply to a proxy, and a long one can wait.
+   * Whether `socket.setTimeout(timeoutMs)` is Node's keep-alive timer. A proxy was promised more
+   * time, and an app's `timeout` listener would close its connection early.
    */
-  #interceptKeepAliveTimer(timeoutMs: number): boolean {
-    const { latestResponse } = this.#responses
-    const { phase, hasProxyKeepAlive } = this.#progress
-    if (!this.#server.isKeepAliveDelay(timeoutMs)) return false
-    if (phase === 'upgraded' || latestResponse?.writableFinished !== true) return false
-    if (hasProxyKeepAlive) return true
-    // The connection must be about to become idle, and only Node.js may listen for the timeout.
-    const canWait =
-      timeoutMs >= minPostponedTimeoutMs &&
-      latestResponse.req.complete &&
-      !this.#slot.isDetached &&
-      this.#socket.listenerCount('timeout') === 1
-    if (canWait) this.#postponedTimeoutMs = timeoutMs
-    return canWait
+  #isKeepAliveTimer(timeoutMs: number): boolean {
+    return (
+      this.#server.isKeepAliveDelay(timeoutMs) &&
+      this.#progress.phase !== 'upgraded' &&
+      this.#responses.latestResponse?.writableFinished === true
+    )
   }
 
   /**

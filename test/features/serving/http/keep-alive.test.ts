@@ -4,14 +4,13 @@
  */
 
 import { getEventListeners } from 'node:events'
-import { createServer, type RequestListener, type ServerResponse } from 'node:http'
+import { createServer, type ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
-import { type Test, test } from 'tap'
+import { test } from 'tap'
 import { createAccessLog } from '../../../../src/features/monitoring/access-log/kid/access-log.js'
 import { RequestLogger } from '../../../../src/features/monitoring/access-log/kid/request-logger.js'
-import { httpConnectionOf } from '../../../../src/features/serving/http/connection.js'
 import { http } from '../../../../src/features/serving/http/server/http-service.js'
 import { requestObservers } from '../../../../src/kid/runtime/requests.js'
 import { letTimePass, waitUntil } from '../../../harness/processes.js'
@@ -55,53 +54,6 @@ test('keep-alive: an idle connection closes after keepAliveTimeout', async (t) =
   t.equal(result, 'ok')
   t.match(text, /Connection: keep-alive/)
   t.equal(testServer.cut, 0, 'it does not count as cut')
-})
-
-/** Answers one request. Returns its socket, and the timeout that it had right after the response. */
-async function respondOnce(
-  t: Test,
-  keepAliveTimeout: number,
-  request: string,
-  prepare = (_: Socket) => {},
-) {
-  let result: { socket: Socket; timeoutMs: number } | undefined
-  const app: RequestListener = ({ socket }, response) => {
-    prepare(socket)
-    response.on('finish', () => {
-      result = { socket, timeoutMs: socket.timeout ?? 0 }
-    })
-    setImmediate(() => response.end('done'))
-  }
-  const testServer = await serve(t, app, { keepAliveTimeout })
-  await testServer.client(request).waitFor(/done$/)
-  return result as NonNullable<typeof result>
-}
-
-test('keep-alive: a long timer starts only once the connection has been idle at a tick', async (t) => {
-  const own = await respondOnce(t, 72_000, rawGet())
-  own.socket.setTimeout(99_000)
-  const { socket, timeoutMs } = await respondOnce(t, 72_000, rawGet())
-  t.equal(timeoutMs, 0)
-  await waitUntil(() => socket.timeout === 73_000, 'the timer to start')
-  t.equal(own.socket.timeout, 99_000, "it does not replace the app's own timeout")
-})
-
-test('keep-alive: a tick leaves the close to a postponed timer and its event', async (t) => {
-  const { socket } = await respondOnce(t, 72_000, rawGet())
-  await waitTurns()
-  httpConnectionOf(socket)?.onTick(performance.now() + 73_500, 1_000)
-  await waitTurns()
-  t.equal(socket.writable, true)
-  socket.emit('timeout')
-  await waitUntil(() => socket.destroyed, 'the connection to close')
-})
-
-test('keep-alive: the timer starts at once where a delay could be noticed', async (t) => {
-  const partialPost = 'POST / HTTP/1.1\r\nHost: a\r\nContent-Length: 2\r\n\r\na'
-  const listen = (socket: Socket) => void socket.on('timeout', () => {})
-  t.has(await respondOnce(t, 9_000, rawGet()), { timeoutMs: 10_000 }, 'it is short')
-  t.has(await respondOnce(t, 72_000, partialPost), { timeoutMs: 73_000 }, 'a body is missing')
-  t.has(await respondOnce(t, 72_000, rawGet(), listen), { timeoutMs: 73_000 }, 'the app listens')
 })
 
 test('keep-alive off: each response closes its connection', async (t) => {
