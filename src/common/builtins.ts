@@ -3,6 +3,7 @@
 import { createRequire } from 'node:module'
 
 interface BuiltinModules {
+  child_process: typeof import('node:child_process')
   cluster: typeof import('node:cluster')
   crypto: typeof import('node:crypto')
   dgram: typeof import('node:dgram')

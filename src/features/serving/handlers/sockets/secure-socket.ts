@@ -37,10 +37,11 @@ export function adoptTlsSocket(
 ): SecureSocket {
   secureSocketPrototype ??= Object.create(Object.getPrototypeOf(secure), methods) as object
   Object.setPrototypeOf(secure, secureSocketPrototype)
-  // The sockets of a kid up to 0.4.0 have `fd`, and it reads that from this one too.
-  const { fd, descriptor, halfOpen } = socket as ConnectionSocket & { fd?: number }
+  const { descriptor, halfOpen } = socket
+  // A kid up to 0.4.0 knows the descriptor by this name.
+  if ('fd' in socket) Object.assign(secure, { fd: socket.fd })
   const owner = socket.owner && adaptSocketOwner(socket.owner)
-  const fields = { fd, descriptor, halfOpen, owner, clientHasEnded: false, expectsNothing: false }
+  const fields = { descriptor, halfOpen, owner, clientHasEnded: false, expectsNothing: false }
   const adoptedSocket = Object.assign(secure, fields, {
     allowHalfOpen,
     mayDrop: undefined,
