@@ -3,6 +3,8 @@
 import { execFile } from 'node:child_process'
 import { cpSync, existsSync, mkdtempSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { computePoolLimits } from '../../src/options/parse.js'
+import { usableCpus } from '../../src/system/processes/cgroups.js'
 import { root } from '../docs/pages.js'
 import { freePorts } from '../harness/addresses.js'
 import { waitUntil } from '../harness/processes.js'
@@ -11,6 +13,7 @@ import { buildNext } from '../programs/folder.js'
 import { wattVersion } from './packages.js'
 import { cpuMs } from './process-costs.js'
 import type { Server } from './results.js'
+import { defaultPools } from './scenarios.js'
 import {
   listProcessTree,
   searchPath,
@@ -29,6 +32,9 @@ export interface AppSpec {
   readonly handler?: string
   /** The same app as an executable that speaks the kid protocol, which preforkd prefers to both. */
   readonly kid?: string
+  /** The same app as an HTTP handler, for the candidate 'handler'. */
+  readonly httpHandler?: string
+  /** The default pools ignore this. */
   readonly workers: number
   /** Further flags for preforkd. */
   readonly flags?: readonly string[]
@@ -89,7 +95,7 @@ function commandsOf(
   packagesFolder: string,
   preforkdCli: string,
 ): Commands {
-  const { workers, handler, flags = [] } = spec
+  const { workers, handler, httpHandler, flags = [] } = spec
   const findBin = (path: string) => {
     const file = join(packagesFolder, 'node_modules', path)
     if (existsSync(file)) return file
@@ -111,6 +117,15 @@ function commandsOf(
         reload: (pid) => [preforkdCli, 'reload', '--pid', `${pid}`],
         stopSignal: 'SIGQUIT',
       }
+    case 'default':
+      return { start: [preforkdCli, 'server.js'], stopSignal: 'SIGQUIT' }
+    case 'handler': {
+      const target = handler ? [`./${handler}`] : [`./${httpHandler}`, '--protocol', 'http']
+      return {
+        start: [preforkdCli, '--listen', `127.0.0.1:${port}`, '--handler', ...target],
+        stopSignal: 'SIGQUIT',
+      }
+    }
     case 'cluster-rr':
     case 'fastify':
       return { start: ['cluster.mjs', 'rr', `${workers}`, 'server.js'] }
@@ -204,12 +219,15 @@ export async function startApp(
     for (const program of programs) await stopProgram(program, stopSignal)
     rmSync(folder, { recursive: true, force: true })
   }
+  const workers = defaultPools.includes(server)
+    ? computePoolLimits({}, usableCpus()).startKids
+    : spec.workers
   const areAllListening = () => {
     if (supervisor.exit !== undefined) throw new Error(`it has exited with ${supervisor.exit}`)
-    return statSync(env.LISTENING_FILE).size >= spec.workers
+    return statSync(env.LISTENING_FILE).size >= workers
   }
   try {
-    await waitUntil(areAllListening, `${spec.workers} workers to listen`, startTimeoutMs)
+    await waitUntil(areAllListening, `${workers} workers to listen`, startTimeoutMs)
   } catch (error) {
     await stop()
     throw new Error(`${(error as Error).message}:\n${supervisor.outputTail}`)

@@ -11,6 +11,7 @@ import { root } from '../docs/pages.js'
 import { Bench } from './bench.js'
 import { startApp } from './candidates.js'
 import { inspectEnvironment } from './environment.js'
+import { measurePool } from './measure/default-pool.js'
 import { measureDeploys } from './measure/deploys.js'
 import { measureHarm } from './measure/harm.js'
 import { measureLatency } from './measure/latency.js'
@@ -61,6 +62,7 @@ const benchmarks: Readonly<Record<SectionName, (bench: Bench) => Promise<void>>>
   latency: measureLatency,
   deploys: measureDeploys,
   throughput: measureThroughput,
+  pool: measurePool,
   fresh: measureFirstSeconds,
   memory: measureMemory,
   start: measureStart,

@@ -46,6 +46,7 @@ export interface Plan {
     readonly sliceMs: number
     readonly warmUpRequests: Readonly<Record<Connections, number>>
   }
+  readonly pool: { readonly rounds: number; readonly seconds: number }
   readonly fresh: { readonly rounds: number; readonly seconds: number }
   readonly memory: {
     readonly rounds: number
@@ -82,8 +83,9 @@ export const fullPlan: Plan = {
     sliceMs: 100,
     warmUpRequests: { 'keep-alive': 150_000, new: 30_000 },
   },
+  pool: { rounds: 3, seconds: 12 },
   fresh: { rounds: 7, seconds: 3 },
-  memory: { rounds: 3, requests: 4_000, settleSeconds: 2 },
+  memory: { rounds: 3, requests: 60_000, settleSeconds: 2 },
   start: { rounds: 7 },
   herd: {
     sizes: [1, 8, 16, 32, 64],
@@ -106,6 +108,7 @@ export const quickPlan: Plan = {
   latency: { rounds: 1, seconds: 1, settleSeconds: 1 },
   deploys: { rounds: 1, seconds: 3 },
   throughput: { rounds: 1, slices: 2, sliceMs: 500, warmUpRequests: { 'keep-alive': 1, new: 1 } },
+  pool: { rounds: 1, seconds: 2 },
   fresh: { rounds: 1, seconds: 1 },
   memory: { rounds: 1, requests: 200, settleSeconds: 1 },
   start: { rounds: 1 },

@@ -4,6 +4,8 @@ import type { Plan } from './plan.js'
 
 export const serverNames = {
   preforkd: 'preforkd',
+  default: 'Default pool',
+  handler: 'Default pool, handler',
   before: 'preforkd, other build',
   fifo: 'preforkd with fifo',
   'cluster-rr': 'node:cluster',
@@ -37,6 +39,7 @@ export const sectionNames = [
   'latency',
   'deploys',
   'throughput',
+  'pool',
   'fresh',
   'memory',
   'start',

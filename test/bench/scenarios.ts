@@ -1,7 +1,7 @@
 /** The scenarios of each benchmark, which its measurement and its rendering share. */
 
 import { mainServers, measuredServers, type Server } from './results.js'
-import type { Traffic } from './traffic.js'
+import type { Connections, Traffic } from './traffic.js'
 
 /** How clients reach the app. */
 export interface Route {
@@ -11,10 +11,17 @@ export interface Route {
   readonly servers: readonly Server[]
 }
 
+/** preforkd without any option for its pool or its slots. */
+export const defaultPools: readonly Server[] = ['default', 'handler']
+
 const overloadServers: readonly Server[] = [...measuredServers, 'fastify']
 
 export const overloadRoutes = {
-  direct: { title: 'Without a proxy', nginxWorkers: 0, servers: overloadServers },
+  direct: {
+    title: 'Without a proxy',
+    nginxWorkers: 0,
+    servers: [...overloadServers, ...defaultPools],
+  },
   nginx: { title: 'Behind nginx', nginxWorkers: 1, servers: overloadServers },
 } satisfies Record<string, Route>
 
@@ -50,8 +57,8 @@ export const latencyPercentiles = [50, 75, 90, 95, 99] as const
 /** The scheduling policy of node:cluster makes no difference to a deploy. */
 export const deployServers = mainServers.filter((server) => server !== 'cluster-none')
 
-/** The servers of the README's table, and the other build. */
-export const headlineServers: readonly Server[] = [...deployServers, 'before']
+/** The default pools, the servers of the README's table, and the other build. */
+export const memoryServers: readonly Server[] = [...defaultPools, ...deployServers, 'before']
 
 export const releases = {
   errors: { title: 'Release answers 500', file: 'release-500.mjs' },
@@ -65,6 +72,7 @@ export const baseline = 'cluster-none' satisfies Server
 /** Watt serves only HTTP. The last two are controls, which show where a difference comes from. */
 export function throughputServers({ app, connections }: Traffic): Server[] {
   const servers = measuredServers.filter((server) => server !== 'watt' || app !== 'echo')
+  servers.unshift(app === 'echo' ? 'handler' : 'default')
   if (app === 'fastify') servers.push('cluster-tick')
   if (connections === 'new') servers.push('minimal')
   return servers
@@ -82,3 +90,24 @@ export const parentServers: readonly Server[] = ['preforkd', 'before']
 export function poolScenario(workers: number): string {
   return `pool of ${workers}`
 }
+
+interface PoolLoad {
+  readonly title: string
+  readonly file: string
+  readonly path: string
+  readonly connections: Connections
+  /** The best fixed size, if that is not one kid per CPU core. */
+  readonly kids?: number
+}
+
+export const poolClientCount = 64
+
+const file = 'pool-express.mjs'
+
+export const poolLoads: readonly PoolLoad[] = [
+  { title: 'Small JSON, new connections', file, path: '/json', connections: 'new' },
+  { title: 'Computes, keep-alive', file, path: '/computes', connections: 'keep-alive' },
+  { title: 'Computes, new connections', file, path: '/computes', connections: 'new' },
+  { title: 'Next.js, keep-alive', file: 'next.mjs', path: '/computes', connections: 'keep-alive' },
+  { title: 'Blocks for 30 ms', file, path: '/blocks', connections: 'new', kids: 16 },
+]

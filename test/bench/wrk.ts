@@ -38,11 +38,12 @@ export function runWrk(
   seconds: number,
   headers: readonly string[] = [],
   path = '/',
+  clients = clientCount,
 ): RunningLoad {
   const url = `http://127.0.0.1:${port}${path}`
   const args = [
     '-t1',
-    `-c${clientCount}`,
+    `-c${clients}`,
     `-d${seconds}s`,
     // The default of 2 s is too close to the pause between two time slices.
     '--timeout=5s',

@@ -5,7 +5,7 @@ import type { Bench } from '../bench.js'
 import { sendRequests } from '../load.js'
 import { measureEach, pssMb } from '../process-costs.js'
 import type { Server } from '../results.js'
-import { headlineServers } from '../scenarios.js'
+import { memoryServers } from '../scenarios.js'
 
 const workers = 4
 /** Each reading walks the page tables of every process, which slows the server down. */
@@ -13,9 +13,10 @@ const sampleIntervalMs = 200
 
 export async function measureMemory(bench: Bench): Promise<void> {
   const { rounds, requests, settleSeconds } = bench.plan.memory
-  const start = (server: Server) => bench.startApp(server, { file: 'express.mjs', workers })
+  const start = (server: Server) =>
+    bench.startApp(server, { file: 'express.mjs', httpHandler: 'express-handler.mjs', workers })
   for (let round = 0; round < rounds; round++) {
-    await bench.measureFresh('express', round, headlineServers, start, async (app) => {
+    await bench.measureFresh('express', round, memoryServers, start, async (app) => {
       const readings: number[] = []
       const readTotalMb = () => {
         const mb = pssMb(app.pids())
@@ -32,9 +33,10 @@ export async function measureMemory(bench: Bench): Promise<void> {
         clearInterval(sampler)
       }
       const totalMb = readTotalMb()
-      const { supervisor, worker } = measureEach(app.pids(), workers, pssMb)
+      const workerCount = app.pids().length - 1 || workers
+      const { supervisor, worker } = measureEach(app.pids(), workerCount, pssMb)
       const peakMb = Math.max(...readings)
-      return { startMb, peakMb, totalMb, supervisorMb: supervisor, workerMb: worker }
+      return { startMb, peakMb, totalMb, supervisorMb: supervisor, workerMb: worker, workerCount }
     })
   }
 }

@@ -78,7 +78,7 @@ function measureCapacityWithRetry(bench: Bench): Promise<number> {
 
 function startPage(bench: Bench, server: Server): Promise<App> {
   const file = server === 'fastify' ? 'page-fastify.mjs' : 'page-http.mjs'
-  return bench.startApp(server, { file, workers })
+  return bench.startApp(server, { file, httpHandler: 'page-handler.mjs', workers })
 }
 
 function warmUp({ port }: App): Promise<number> {

@@ -83,8 +83,13 @@ const results: Results = {
     ),
     throughput: section(
       ...rounds('preforkd', [10_000, 40_000, 33_000, 20_000, 60_000]),
+      ...rounds('default', [18_000, 36_000, 27_000]),
       ...rounds('cluster-none', [20_000, 40_000, 30_000, 10_000, 50_000]),
       ...rounds('watt', [undefined, 10_000]),
+    ),
+    pool: section(
+      sample('Blocks for 30 ms', 'default', { kids: 12, perSecond: 400, totalMb: 150, failed: 0 }),
+      sample('Blocks for 30 ms', 'preforkd', { kids: 16, perSecond: 500, totalMb: 200 }),
     ),
     fresh: section(sample('hello', 'preforkd', { perSecond: 1_500 })),
     memory: section(
@@ -113,7 +118,7 @@ const emptyResults: Results = { ...results, sections: {} }
 const collapseSpaces = (text = '') => text.replaceAll(/\s+/g, ' ')
 
 const expectations: readonly [block: string, title: string, text: string][] = [
-  ['method', 'the date and the duration', 'on 2026-01-02 and took 11 min'],
+  ['method', 'the date and the duration', 'on 2026-01-02 and took 12 min'],
   ['method', 'the machine, in ASCII', '2 CPU cores (Chip 9). It used Node.js 22.1.0.'],
   ['overload', 'the capacity', 'The capacity is 46.5 requests/s'],
   ['overload', 'a server that copes', '| preforkd | - | - | - | 87%, 123 ms | 0.4 s |'],
@@ -130,6 +135,7 @@ const expectations: readonly [block: string, title: string, text: string][] = [
     '| preforkd | 0.85 | 2.0 | 25.0 | 4% | 1.5-31.0 | 0 | 3 |',
   ],
   ['latency', 'failed requests', '| Watt | 1.0 | 30.0 | 1,235 | - | - | 3 |'],
+  ['pool', 'ratios to the fixed pool', '| 12 / 16 | 0.80 (0.80-0.80) | 0.75 (0.75-0.75) | 0 |'],
   ['fresh', 'the rate', '| preforkd | 1,500 |'],
   ['deploys', 'a rejected release', '| preforkd | 12 of 2,000 (old release) | - | - |'],
   ['deploys', 'an outage', '| pm2 | 1,800 of 2,000 (errors) |'],
@@ -159,7 +165,7 @@ const expectations: readonly [block: string, title: string, text: string][] = [
   [
     'headlines',
     'throughput',
-    'Fastify throughput, keep-alive / new connections | 1.10 / - | - | - | 0.25 / - |',
+    'Fastify throughput, keep-alive / new connections | 0.90 / - | - | - | 0.25 / - |',
   ],
 ]
 

@@ -4,6 +4,7 @@ import { markdownTable, wrapText } from '../../docs/markdown.js'
 import { extraSections, type Results, type Server, sectionNames, serverNames } from '../results.js'
 import {
   baseline,
+  defaultPools,
   delayedAfterMs,
   deployServers,
   latencyPercentiles,
@@ -116,7 +117,9 @@ function headlineRows(results: Results): string[][] {
     row(title, (server) => {
       const ratios = kinds.map((traffic) => {
         const seriesOf = (each: Server) => new Series(results, 'throughput', traffic.title, each)
-        return median(seriesOf(server).ratiosTo(seriesOf(baseline), 'perSecond'))
+        const defaultPool = traffic.app === 'echo' ? 'handler' : 'default'
+        const series = seriesOf(server === 'preforkd' ? defaultPool : server)
+        return median(series.ratiosTo(seriesOf(baseline), 'perSecond'))
       })
       if (!ratios.some(Number.isFinite)) return noFigure
       return ratios.map((ratio) => formatNumber(ratio, 2)).join(' / ')
@@ -187,13 +190,16 @@ function plotOverload(results: Results): string {
     ],
     panels: Object.values(overloadRoutes).map((route) => ({
       title: route.title,
-      lines: listServers(results, route.servers).map((server) => ({
-        server,
-        points: loads.map((load) => [
-          load,
-          new Series(results, 'overload', spikeScenario(route, load), server).median('goodput'),
-        ]),
-      })),
+      // The default pools grow, and so are off the scale.
+      lines: listServers(results, route.servers)
+        .filter((server) => !defaultPools.includes(server))
+        .map((server) => ({
+          server,
+          points: loads.map((load) => [
+            load,
+            new Series(results, 'overload', spikeScenario(route, load), server).median('goodput'),
+          ]),
+        })),
     })),
   })
 }

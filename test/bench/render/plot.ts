@@ -48,6 +48,8 @@ const styles: Record<Server, { readonly color: string; readonly marker: string }
   'cluster-tick': cross,
   minimal: cross,
   fifo: cross,
+  default: cross,
+  handler: cross,
   before: cross,
   fastify: cross,
   ports: cross,

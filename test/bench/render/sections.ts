@@ -13,9 +13,11 @@ import {
   delayedAfterMs,
   deployServers,
   freshServers,
-  headlineServers,
   latencyRoutes,
+  memoryServers,
   overloadRoutes,
+  poolClientCount,
+  poolLoads,
   releases,
   roundsScenario,
   spikeScenario,
@@ -183,6 +185,23 @@ function renderThroughput(results: Results): string[] {
   return [wrapText(caption), ...tables]
 }
 
+function renderPool(results: Results): string[] {
+  const { rounds, seconds } = results.plan.pool
+  const head = ['Load', 'Kids, default / fixed', 'Throughput ratio', 'Memory ratio', 'Failed']
+  const rows = poolLoads.map(({ title }) => {
+    const pool = new Series(results, 'pool', title, 'default')
+    const fixed = new Series(results, 'pool', title, 'preforkd')
+    return [
+      title,
+      [pool, fixed].map((series) => formatNumber(series.median('kids'))).join(' / '),
+      ...['perSecond', 'totalMb'].map((figure) => formatQuartiles(pool.ratiosTo(fixed, figure))),
+      formatNumber(pool.sum('failed')),
+    ]
+  })
+  const caption = `${describeRun(results)} Rounds: ${rounds}, of ${seconds} s with ${poolClientCount} clients.`
+  return [wrapText(caption), markdownTable(head, rows)]
+}
+
 function renderFirstSeconds(results: Results): string[] {
   const title = `First ${results.plan.fresh.seconds} s`
   return [
@@ -194,26 +213,20 @@ function renderFirstSeconds(results: Results): string[] {
 function renderMemory(results: Results): string[] {
   const { rounds, requests, settleSeconds } = results.plan.memory
   const seriesOf = (server: Server) => new Series(results, 'memory', 'express', server)
-  const servers = listServers(results, headlineServers)
+  const servers = listServers(results, memoryServers)
   const totals = ['startMb', 'peakMb', 'totalMb']
   const titles = ['At start', 'Peak', 'Settled']
   const sizes = serverTable(
-    ['PSS in MB', ...titles, 'Of that, supervisor', 'Each worker'],
+    ['PSS in MB', ...titles, 'Of that, supervisor', 'Each worker', 'Workers'],
     servers,
     (server) =>
-      [...totals, 'supervisorMb', 'workerMb'].map((figure) =>
+      [...totals, 'supervisorMb', 'workerMb', 'workerCount'].map((figure) =>
         formatNumber(seriesOf(server).median(figure)),
       ),
   )
-  const ratios = serverTable(
-    ['Ratio to pm2', ...titles],
-    servers.filter((server) => server !== 'pm2'),
-    (server) =>
-      totals.map((figure) => formatQuartiles(seriesOf(server).ratiosTo(seriesOf('pm2'), figure))),
-  )
   const caption = `${describeRun(results)} Rounds: ${rounds}. The load is ${formatNumber(requests)}
     requests, and the settled figure is read ${settleSeconds} s after the last.`
-  return [wrapText(caption), sizes, ratios]
+  return [wrapText(caption), sizes]
 }
 
 function renderStart(results: Results): string[] {
@@ -276,6 +289,7 @@ export const sectionRenderers: Readonly<Record<SectionName, (results: Results) =
   latency: renderLatency,
   deploys: renderDeploys,
   throughput: renderThroughput,
+  pool: renderPool,
   fresh: renderFirstSeconds,
   memory: renderMemory,
   start: renderStart,

@@ -1,0 +1,8 @@
+/** The app of express.mjs as an HTTP handler for preforkd. */
+
+import express from 'express'
+import { reportListening } from './listen.mjs'
+
+export default express().get('/', (_request, response) => response.send('x'))
+
+reportListening()
