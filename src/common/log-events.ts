@@ -49,7 +49,9 @@ export const logEvents = [
   'kid.shutdown_requested',
   'kid.shutdown_refused',
 
+  'pool.grown',
   'pool.full',
+  'pool.task_limited',
   'pool.resized',
   'pool.resize_refused',
   'pool.start_failures',
@@ -123,6 +125,7 @@ export const logEvents = [
   'config.preload_changed',
 
   'memory.pool_limited',
+  'memory.short_for_reload',
   'memory.max_rss_reached',
   'memory.max_rss_backoff',
   'memory.heap_rising',

@@ -2,6 +2,7 @@
 
 import type { Status } from '../protocol/statuses.js'
 import type { KidNumber, ListenerNumber } from './id-types.js'
+import type { LoadReading } from './pool/load.js'
 import type { MemoryReading } from './pool/memory.js'
 import type { CheckResult } from './rollout/rollout-record.js'
 import type { RolloutStrategy } from './rollout/strategies.js'
@@ -92,6 +93,9 @@ export type Event =
   | { type: 'workerExit'; kid: KidNumber; isCrash: boolean; isReplaced: boolean }
   /** The latest memory reading; undefined if memory does not limit the pool. */
   | { type: 'memory'; memory: MemoryReading | undefined }
+  | ({ type: 'load' } & LoadReading)
+  /** How many kids `ulimit -u` and `pids.max` allow; undefined if no limit is within reach. */
+  | { type: 'taskLimit'; kidsThatFit: number | undefined }
   /** There is no memory for another kid, while some kids have been draining for a long time. */
   | { type: 'noMemoryForKid' }
   /**
@@ -258,6 +262,8 @@ export type Action =
   | { type: 'closeListener'; listener: ListenerNumber; handedOver: boolean }
   /** The reported backlog length is wrong, so only poll the listener from now on. */
   | { type: 'distrustDepth'; listener: ListenerNumber }
+  /** Read the times of the kids, and answer with `load`. */
+  | { type: 'measureLoad' }
   /** Schedule another turn immediately, because this one could not finish the work. */
   | { type: 'again' }
 
@@ -306,6 +312,8 @@ type Notification =
   | { type: 'poolFull'; kids: number }
   /** The pool needs more than `kids` kids, but there is not enough memory. Reported once. */
   | { type: 'memoryShort'; kids: number; memory: MemoryReading }
+  /** The same for the limit on processes and threads. */
+  | { type: 'tasksShort'; kids: number }
   | { type: 'reloaded'; generation: number; check: CheckResult }
   /** The first kid of the new generation failed, so the generation is abandoned. */
   | { type: 'reloadFailed'; generation: number; kid: KidNumber }

@@ -3,7 +3,7 @@
  * twice per turn.
  */
 
-import { isFull, type Kid } from './kids/kid-record.js'
+import { isFull, isOutOfDescriptors, type Kid } from './kids/kid-record.js'
 import { isBlocked } from './kids/kid-states.js'
 import { isNearConnectionLimit } from './kids/recycling.js'
 import type { PoolCounts } from './pool/pool.js'
@@ -105,7 +105,7 @@ export function takePoolSnapshot({ kids, listeners, isNewestFirst }: State) {
     keptCounts.stayingCount++
     keptCounts.hasIndexZero ||= kid.index === 0
     if (stage === 'pending') keptCounts.startingCount++
-    if (!isFree) continue
+    if (!isFree || isOutOfDescriptors(kid)) continue
     keptCounts.idleCount++
     if (kid.since < keptCounts.longestIdleSince) keptCounts.longestIdleSince = kid.since
   }

@@ -23,6 +23,10 @@ export type CoreSettings = { [Name in OptionNamesReadBy<'core'>]: OffAsInfinity<
   appsCallListen: boolean
   /** The minimum number of kids: the size of a fixed pool. */
   minKids: number
+  /** Whether the kids record how busy they are, which only preforkd's own do. */
+  measuresLoad: boolean
+  /** Whether a lack of idle kids is not enough for the pool to grow: see pool/load.ts. */
+  growsWithLoad: boolean
   /**
    * Whether the kid runtime enforces `connectionTimeout`, instead of the parent killing the kid.
    */

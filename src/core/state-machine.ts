@@ -44,12 +44,14 @@ import { assignConnections } from './orders/assign-connections.js'
 import { cancelOrder, countUnansweredForListener, sendAcceptOrder } from './orders/orders.js'
 import { sendStandingOrders, standingOrderSizeForIdleKid } from './orders/standing-orders.js'
 import { freezePool, isFrozenUntilReload } from './pool/freeze.js'
+import { onLoadReading } from './pool/load-sampling.js'
 import {
   beginScheduledRun,
   reloadBetweenRuns,
   superviseScheduledRun,
 } from './pool/scheduled-runs.js'
-import { drainBeforeSuccessor, resizePoolByOne } from './pool/sizing.js'
+import { resizePoolByOne } from './pool/sizing.js'
+import { drainBeforeSuccessor } from './pool/spawn-room.js'
 import type { OpenOrders } from './pool-snapshot.js'
 import {
   abortCanary,
@@ -159,6 +161,10 @@ const eventHandlers: {
   workerExit: onWorkerExit,
   memory({ state }, { memory }) {
     state.pool.memory = memory
+  },
+  load: onLoadReading,
+  taskLimit({ state }, { kidsThatFit = Number.POSITIVE_INFINITY }) {
+    state.pool.kidsThatFitTasks = kidsThatFit
   },
   noMemoryForKid: quitOldestDrainingKid,
   recycle(step, { kid: number, reason = 'asked', urgency }) {

@@ -52,6 +52,7 @@ export interface StateView
     | 'hasEverBeenUp'
     | 'failedAttempts'
     | 'memory'
+    | 'lastGrowth'
     | 'budget'
     | 'misbehaviorBudget'
     | 'frozenBeforeKid'

@@ -6,6 +6,7 @@ import type { KidNumber, ListenerNumber } from './id-types.js'
 import type { Kid } from './kids/kid-record.js'
 import { newMisbehaviorBudget, newRestartBudget } from './kids/restart-budget.js'
 import { newListenerState } from './listeners/listener-record.js'
+import type { KidTimes, PoolLoad } from './pool/load.js'
 import type { MemoryReading } from './pool/memory.js'
 import { newIdleLowWaterMark, newSpawnRate } from './pool/pool.js'
 import type { Rollout } from './rollout/rollout-record.js'
@@ -72,6 +73,20 @@ export function newState(settings: CoreSettings, firstKid: KidNumber = 1) {
       memory: undefined as MemoryReading | undefined,
       /** Whether `memoryShort` has been reported. */
       memoryShortReported: false,
+      /** How many kids `ulimit -u` and `pids.max` allow, and whether `tasksShort` was reported. */
+      kidsThatFitTasks: never,
+      tasksShortReported: false,
+      /** The largest size since a kid last retired, and the last growth. Owned by growth.ts. */
+      reachedSize: 0,
+      lastGrowth: undefined as { size: number; load: PoolLoad | undefined } | undefined,
+      /** The samples of the load. Owned by load-sampling.ts. */
+      load: {
+        sampledAt: Number.NEGATIVE_INFINITY,
+        timesByKid: new Map() as ReadonlyMap<KidNumber, KidTimes>,
+        /** Undefined if the kids cannot be measured. */
+        latest: undefined as PoolLoad | undefined,
+        usefulSizes: [] as { at: number; size: number }[],
+      },
       /** The pool is frozen while a kid with a lower number is up. Owned by freeze.ts. */
       frozenBeforeKid: 0 as KidNumber,
       /** Whether the freeze ends when a later kid starts, and not only with a reload. */

@@ -5,7 +5,13 @@
 
 import { MAX_REPORTED_CONNECTIONS, PARKED_SEQ } from '../protocol/limits.js'
 import { RETIRING, STOPPED_LISTENING, type Status } from '../protocol/statuses.js'
-import { hasSlotsFor, isFull, type Kid, type Order } from './kids/kid-record.js'
+import {
+  countOpenConnections,
+  hasSlotsFor,
+  isFull,
+  type Kid,
+  type Order,
+} from './kids/kid-record.js'
 import { markForConnectionLimit } from './kids/recycling.js'
 import { resetBudget } from './kids/restart-budget.js'
 import {
@@ -338,6 +344,7 @@ function onOrderAnswered(
       if (isSuspect) listener.findings.answeredEmpty.push(kid.number)
     }
   }
+  kid.connectionsAtEmfile = code === 'EMFILE' ? countOpenConnections(kid) : undefined
   if (kid.stage === 'leaving') return
   kid.hasDeclinedStandingOrder = count === 0 && isFull(kid)
   if (count > 0 && !staysOpen && !isFull(kid)) kid.idleSequence = ++state.numbers.lastIdle

@@ -12,6 +12,7 @@ import { FileTrust } from '../system/processes/file-trust.js'
 import { lowestMemoryLimit } from '../system/processes/memory-limit.js'
 import { createAdminInterface } from './admin/in-parent.js'
 import { openAccessLog } from './monitoring/access-log/in-parent.js'
+import { supportAutoscaling } from './monitoring/autoscaling/in-parent.js'
 import { openLog } from './monitoring/logs/in-parent.js'
 import { passColorsToKids } from './monitoring/logs/kid-colors.js'
 import { OverloadLog } from './monitoring/logs/overload/overload-log.js'
@@ -63,6 +64,7 @@ function addFeatures(server: Server, isTrial: boolean): HandoverFeatures {
   )
   const listenerGuard = guardListeners(server)
   const memory = limitMemory(server)
+  const autoscaling = supportAutoscaling(server, (kid) => scoreboard.stats.readEventLoop(kid))
   const schedule = new Schedule(server)
   const admin = createAdminInterface(server, {
     statusSources: [messages, scoreboard.stats, timings, memory, schedule],
@@ -93,6 +95,7 @@ function addFeatures(server: Server, isTrial: boolean): HandoverFeatures {
     listenerGuard,
     restoreSocketFiles(server),
     memory,
+    ...autoscaling.hooks,
     activity,
     schedule,
     warnAboutPreload(server),
@@ -105,6 +108,7 @@ function addFeatures(server: Server, isTrial: boolean): HandoverFeatures {
     takeHandover: () => Handover.takeFromEnvironment(process.env),
     socketActivation: socketActivation(),
     memory,
+    load: autoscaling,
     listenerGuard,
     apps,
     processActivity: activity,

@@ -33,7 +33,7 @@ export interface OrderCommand {
  *   signal to the processes that its handler started.
  * - `hurry`: the server is stopping, so a draining kid has `stopTimeout` instead of `leaveTimeout`.
  * - `rebalance`: close the connection after each of the next few responses, so that a canary gets
- *   its share of the requests.
+ *   its share of the requests, or a surplus kid runs empty.
  * - `trim`: close all idle connections but the last few, because a canary gets no request at all.
  * - `closing`: the server will stop soon, so close each connection after its response.
  * - `sample`, `profile`, `unsample`: start or restart the sampling heap profiler, report what it has

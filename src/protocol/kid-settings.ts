@@ -152,3 +152,12 @@ export const startFailurePrefix = 'preforkd kid: '
  * stack frames is in brackets.
  */
 export const sourceLocationPattern = /^\[?(?:file:\/\/)?(\/.+:\d+)$/
+
+/** An `overload` mode that closes connections implies that the slots are meant as a limit. */
+export function hasNoSlotLimit({
+  serves,
+  given,
+  overload,
+}: Pick<Options, 'serves' | 'overload'> & Pick<KidSettings, 'given'>): boolean {
+  return serves.kind === 'app' && !given.includes('slots') && overload === 'graceful'
+}

@@ -39,6 +39,7 @@ export function cloneState(state: State): State {
     pool: {
       ...state.pool,
       spawnRate: { ...state.pool.spawnRate },
+      load: { ...state.pool.load },
       idleLowWater: { ...state.pool.idleLowWater },
       budget: { ...state.pool.budget, deaths: [...state.pool.budget.deaths] },
       misbehaviorBudget: {

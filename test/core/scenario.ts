@@ -35,6 +35,7 @@ export function settingsWith(changes: Partial<CoreSettings> = {}): CoreSettings 
     maxKids: Math.max(4, changes.startKids ?? 1),
     ...staticPool(changes.startKids ?? 1),
     sendsPressureNotices: false,
+    measuresLoad: false,
     hasExplicitAcceptTimeout: changes.acceptTimeout !== undefined,
     hasExplicitPickOption: changes.pick !== undefined,
     hasExplicitHangTimeout: changes.hangTimeout !== undefined,

@@ -15,6 +15,9 @@ export const longTests = [
   'test/process/units.test.ts',
   'test/process/real-cluster.test.ts',
   'test/release/forking.test.ts',
+  // Pools that grow, and shrink 20 s later.
+  'test/tools/simulate/autoscaling.test.ts',
+  'test/process/autoscaling.test.ts',
   // Keeps all CPUs busy.
   'test/kid/runtime/loop/queue-delay.test.ts',
   // Kids that leak until their heap is nearly full.

@@ -149,6 +149,10 @@ export function newKid(
     unparkSent: false,
     /** When the kid was last sent `retire`: see retirement.ts. */
     retireSentAt: undefined as number | undefined,
+    /** Until then, the pool wants this kid to run empty: see retirement.ts. */
+    surplusUntil: 0,
+    /** How many connections the kid had when its last accept() failed with EMFILE. */
+    connectionsAtEmfile: undefined as number | undefined,
     /** The number of detached connections. */
     detached: 0,
     /** Whether clients have used the kid's sticky sessions recently. */
@@ -259,6 +263,18 @@ export function isFull({
   fullThreshold,
 }: Readonly<Pick<Kid, 'held' | 'fullThreshold'>>): boolean {
   return held >= fullThreshold
+}
+
+/** The connections for which a kid holds a file descriptor. */
+export function countOpenConnections({ held, parked, detached }: Kid): number {
+  return held + parked + detached
+}
+
+/** Whether a kid has reached its descriptor limit, and has closed no connection since. */
+export function isOutOfDescriptors(kid: Kid): boolean {
+  return (
+    kid.connectionsAtEmfile !== undefined && countOpenConnections(kid) >= kid.connectionsAtEmfile
+  )
 }
 
 /*

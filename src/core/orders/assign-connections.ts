@@ -32,7 +32,8 @@ export interface ConnectionAssignment {
  * - then the kid that became idle last (`warm`) or first (`fair`).
  *
  * Kids that answered 0 in this attempt are skipped. If no kid is idle, kids that can overcommit get
- * one connection each, so a CPU-bound kid accepts no more than it finishes.
+ * one connection each, so a CPU-bound kid accepts no more than it finishes. A surplus kid is
+ * ordered only if no other kid is available or about to answer.
  */
 export function assignConnections(
   step: Step,
@@ -47,14 +48,19 @@ export function assignConnections(
   if (wantedKidCount <= 0) return []
   const idleKids: Kid[] = []
   const fullKids: Kid[] = []
+  const surplusKids: Kid[] = []
   for (const kid of kids.values()) {
     if (kid.emptyAttempt[number] === attempt) continue
     if (!servesListener(kid, number)) continue
     const state = getKidState(kid)
-    if (state === 'idle') idleKids.push(kid)
-    else if (state === 'busy' && kid.canOvercommit) fullKids.push(kid)
+    if (state !== 'idle' && !(state === 'busy' && kid.canOvercommit)) continue
+    if (step.now < kid.surplusUntil) surplusKids.push(kid)
+    else if (state === 'idle') idleKids.push(kid)
+    else fullKids.push(kid)
   }
-  const candidates = idleKids.length > 0 ? idleKids : fullKids
+  let candidates = idleKids.length > 0 ? idleKids : fullKids
+  if (candidates.length === 0 && poolSnapshot(step).orders[number]?.openOrderCount === 0)
+    candidates = surplusKids
   let bestKid = candidates[0]
   if (bestKid === undefined) return []
   if (wantedKidCount === 1) {

@@ -10,6 +10,8 @@ export interface MemoryReading {
   /** The total of all kids, and the average of the kids that are up (0 if there are none). */
   readonly kidsTotalBytes: number
   readonly kidAverageBytes: number
+  /** Not even a kid that has just started would fit, counting swap. Only read during a reload. */
+  readonly isFull?: boolean
 }
 
 /**

@@ -101,21 +101,32 @@ export function mustKeepFirstIndex({ minSpare, minKids }: PoolLimits): boolean {
   return minSpare > 0 || minKids > 0
 }
 
+/** Whether the pool lacks a kid that it must have whatever the load. */
+export function lacksRequiredKid(
+  limits: PoolLimits,
+  { stayingCount, hasIndexZero }: PoolCounts,
+  initialKidsLeft: number,
+): boolean {
+  if (stayingCount < limits.minKids || initialKidsLeft > 0) return true
+  return !hasIndexZero && mustKeepFirstIndex(limits)
+}
+
 /**
  * What the pool needs: another kid now (`kid`), a recheck in the next interval (`recheck`), or
  * nothing. `maxSize` lowers the limit below `maxKids`.
  */
 export function getPoolNeed(
   limits: PoolLimits,
-  { stayingCount, startingCount, idleCount, hasIndexZero }: PoolCounts,
+  counts: PoolCounts,
   { unservedConnections, initialKidsLeft }: GrowthDemand,
   spawnRate: SpawnRate,
   maxSize = limits.maxKids,
 ): 'kid' | 'recheck' | 'nothing' {
-  const { minKids, maxKids, minSpare, maxSpare, slots } = limits
+  const { stayingCount, startingCount, idleCount, hasIndexZero } = counts
+  const { maxKids, minSpare, maxSpare, slots } = limits
   const lacksIndexZero = !hasIndexZero && mustKeepFirstIndex(limits)
   if (stayingCount < maxSize) {
-    if (stayingCount < minKids || initialKidsLeft > 0 || lacksIndexZero) return 'kid'
+    if (lacksRequiredKid(limits, counts, initialKidsLeft)) return 'kid'
     // A waiting connection justifies an immediate spawn. Spares are limited by the spawn rate.
     if (unservedConnections > startingCount * slots) return 'kid'
     // Starting kids count as spares. Otherwise a burst would spawn one kid per connection.

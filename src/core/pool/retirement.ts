@@ -7,9 +7,66 @@ import { compareLoad } from '../kids/load-comparison.js'
 import { isPoolMember } from '../kids/pool-indexes.js'
 import { drainKid } from '../kids/termination.js'
 import type { State } from '../state.js'
-import type { Step } from '../step.js'
+import { poolSnapshot, type Step } from '../step.js'
 import { tryCountUnreadNotice } from '../unread-notices.js'
-import { mustKeepFirstIndex } from './pool.js'
+import { minSizeForLoad, refreshLoadSample } from './load-sampling.js'
+import { mustKeepFirstIndex, type PoolCounts, shouldShrinkPool } from './pool.js'
+
+/**
+ * A kid is marked as surplus once per second. The mark expires, so the kid returns to service
+ * whenever the pool stops shrinking, as in an overload or a freeze.
+ */
+const surplusMarkMs = 1_500
+
+/** Whether the pool is so large that its load must be watched. */
+export function mayHaveSurplusKids(step: Step): boolean {
+  const { measuresLoad, minSpare, maxSpare } = step.state.settings
+  return measuresLoad && minSpare > 0 && poolSnapshot(step).memberCounts.stayingCount > maxSpare
+}
+
+/** Retires a kid if the pool has too many, and lets the other surplus kids run empty. */
+export function retireSurplusKids(step: Step, counts: PoolCounts): void {
+  const { settings, pool } = step.state
+  const surplusCount = countSurplusKids(step, counts)
+  if (surplusCount !== undefined) markSurplusKids(step, surplusCount)
+  const shouldShrink =
+    settings.growsWithLoad && surplusCount !== undefined
+      ? surplusCount > 0
+      : shouldShrinkPool(settings, counts, pool.idleLowWater, step.now - counts.longestIdleSince)
+  if (shouldShrink) retireSpareKid(step)
+}
+
+/** How many kids neither the load nor `maxSpare` asks for; undefined if that is not measured. */
+function countSurplusKids(
+  step: Step,
+  { stayingCount, startingCount }: PoolCounts,
+): number | undefined {
+  if (!mayHaveSurplusKids(step) || startingCount > 0) return undefined
+  refreshLoadSample(step)
+  const minSize = minSizeForLoad(step.state)
+  if (minSize === undefined) return undefined
+  const { growsWithLoad, maxSpare } = step.state.settings
+  const { currentMin, previousMin } = step.state.pool.idleLowWater
+  // Without a limit on slots, a kid that is not idle may still have room for any number of clients.
+  const spareCount = growsWithLoad ? stayingCount : Math.min(currentMin, previousMin)
+  return Math.max(0, Math.min(spareCount - maxSpare, stayingCount - minSize))
+}
+
+/**
+ * The least loaded kid gets the next client, so under steady traffic none is ever empty. A surplus
+ * kid is therefore the last choice for orders, and closes keep-alive connections with their
+ * responses. It has no deadline.
+ */
+function markSurplusKids({ state, now, effects }: Step, count: number): void {
+  const candidates = listRemovableKids(state)
+    .filter(({ hasSessions }) => !hasSessions)
+    .sort((a, b) => Number(now < b.surplusUntil) - Number(now < a.surplusUntil))
+  for (const kid of candidates.slice(0, count)) {
+    kid.surplusUntil = now + surplusMarkMs
+    if (kid.held + kid.parked > 0 && tryCountUnreadNotice(kid))
+      effects.push({ type: 'rebalance', kid: kid.number })
+  }
+}
 
 /**
  * Retires one spare kid, if that disconnects nobody.
@@ -18,7 +75,7 @@ import { mustKeepFirstIndex } from './pool.js'
  * relayed download, and it may resume at any moment. Only its kid knows, so that kid is sent
  * `retire` and decides. It declines by not answering, as does a kid that does not know the command.
  */
-export function retireSpareKid(step: Step): void {
+function retireSpareKid(step: Step): void {
   const { state, now, effects } = step
   const { minSpare, idleTimeout } = state.settings
   const spareKids = listRemovableKids(state).filter(
@@ -38,8 +95,10 @@ export function retireSpareKid(step: Step): void {
 
 /** Drains a kid that gets no successor. */
 export function retireKid(step: Step, kid: Kid): void {
-  const { idleLowWater } = step.state.pool
+  const { pool } = step.state
+  const { idleLowWater } = pool
   drainKid(step, kid, RETIRING)
+  pool.reachedSize = poolSnapshot(step).memberCounts.stayingCount
   idleLowWater.currentMin--
   idleLowWater.previousMin--
 }

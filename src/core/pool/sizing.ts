@@ -1,33 +1,36 @@
 /** Spawns and retires kids, so that the pool has the size that it needs. */
 
-import type { Kid } from '../kids/kid-record.js'
-import { isPoolMember } from '../kids/pool-indexes.js'
 import { markForReplacement } from '../kids/recycling.js'
 import { minSpawnBackoffMs } from '../kids/restart-budget.js'
 import { addKid } from '../kids/stages.js'
-import { drainKid } from '../kids/termination.js'
 import { addCanaryKid, needsCanaryKid, needsOldKid } from '../rollout/canary.js'
 import { drainOneReplacedKid, finishReloadIfDone } from '../rollout/rollout.js'
 import { mustDelaySpawn } from '../rollout/spawn-throttle.js'
-import { replacesInPlace, switchesAtOnce } from '../rollout/strategies.js'
+import { replacesInPlace } from '../rollout/strategies.js'
 import type { CoreSettings } from '../settings.js'
 import type { State } from '../state.js'
 import { poolSnapshot, type Step, scheduleTurn } from '../step.js'
-import { doesAppFork, isInClusterUnit } from '../units/members.js'
+import { doesAppFork } from '../units/members.js'
 import { remainingPoolSize, reportIfAllKidsFinished } from './auto-restart.js'
 import { superviseFirstStart } from './first-start.js'
 import { isFrozen } from './freeze.js'
-import { extraKidsThatFit, maxKidsForMemory } from './memory.js'
+import { mayAddKid, recordGrowth } from './growth.js'
+import { maxKidsForMemory } from './memory.js'
 import {
   beginSizingInterval,
   getPoolNeed,
   mustKeepFirstIndex,
   type PoolCounts,
   recordIdleKids,
-  shouldShrinkPool,
 } from './pool.js'
-import { listRemovableKids, retireKid, retireSpareKid } from './retirement.js'
+import {
+  listRemovableKids,
+  mayHaveSurplusKids,
+  retireKid,
+  retireSurplusKids,
+} from './retirement.js'
 import { spawnBackoffEndsAt } from './spawn-backoff.js'
+import { claimRoomForKid } from './spawn-room.js'
 
 /**
  * Spawns or retires at most one kid per turn, because a spawn blocks the parent. Returns whether
@@ -58,7 +61,8 @@ export function adjustPoolSize(
   const isComplete = memberCounts.stayingCount >= maxSize && pool.memory?.kidAverageBytes !== 0
   if (pool.memory !== undefined && !pool.memoryShortReported && isComplete) {
     // Report the shortage only if the pool would grow without the memory limit.
-    pool.memoryShortReported = getPoolNeed(settings, memberCounts, demand, spawnRate) === 'kid'
+    pool.memoryShortReported =
+      getPoolNeed(settings, memberCounts, demand, spawnRate) === 'kid' && mayAddKid(step)
     if (pool.memoryShortReported) {
       effects.push({ type: 'memoryShort', kids: memberCounts.stayingCount, memory: pool.memory })
     }
@@ -74,14 +78,16 @@ export function adjustPoolSize(
     return isWaitingForSuccessor(step)
   }
   const need = currentPoolNeed(step, unservedCount)
-  if (need === 'kid') return trySpawnKid(step, unservedCount)
+  const isHeldBack = need === 'kid' && !mayAddKid(step)
+  if (need === 'kid' && !isHeldBack) return trySpawnKid(step, unservedCount)
   if (need === 'throttled') {
     if (replacesInPlace(settings)) makeRoomForSuccessor(step)
     scheduleTurn(step, spawnRate.endsAt)
     return isWaitingForSuccessor(step)
   }
   if (isNewInterval) shrinkPool(step, memberCounts)
-  if (need === 'recheck' || poolSnapshot(step).hasKidToReplace) scheduleTurn(step, spawnRate.endsAt)
+  if (need === 'recheck' || poolSnapshot(step).hasKidToReplace || mayHaveSurplusKids(step))
+    scheduleTurn(step, spawnRate.endsAt)
   if (doesAppFork(state)) return false
   if (
     settings.minSpare === 0 &&
@@ -107,7 +113,7 @@ export function adjustPoolSize(
     pool.poolFullReported = true
   }
   if (memberCounts.stayingCount < settings.maxKids / 2) pool.poolFullReported = false
-  return memberCounts.stayingCount < maxSize
+  return memberCounts.stayingCount < maxSize && !isHeldBack
 }
 
 /**
@@ -121,7 +127,8 @@ function spawnProbeKid(step: Step, unservedCount: number): void {
     hasKidToReplace &&
     !replacesInPlace(state.settings) &&
     memberCounts.stayingCount < maxPoolSize(state)
-  if (!needsSuccessor && currentPoolNeed(step, unservedCount) !== 'kid') return
+  if (!needsSuccessor && (currentPoolNeed(step, unservedCount) !== 'kid' || !mayAddKid(step)))
+    return
   // A kid that is failing counts until it is reaped, because only then does the backoff grow.
   if ([...state.kids.values()].some(({ slots }) => slots === 0)) return
   const backoffEndsAt = spawnBackoffEndsAt(step)
@@ -147,36 +154,6 @@ function makeRoomForSuccessor(step: Step): void {
 }
 
 /**
- * Whether there is memory for another process now. During a reload, draining kids still use theirs,
- * so a kid that does not fit waits until they have exited. A spawn is always allowed if no kid is
- * starting and either none is draining or the pool is empty.
- */
-function hasMemoryForKid(step: Step): boolean {
-  const { kids, pool, rollout } = step.state
-  if ([...kids.values()].some((kid) => kid.delaysSuccessor) && poolSnapshot(step).stayingCount > 0)
-    return false
-  // Memory for all new kids was checked up front. Old kids wait for the last new one, so none exits
-  // sooner.
-  if (rollout !== undefined && switchesAtOnce(rollout.settings)) return true
-  if (extraKidsThatFit(pool.memory, kids.size) > 0) return true
-  const { stayingCount, startingCount, memberCounts } = poolSnapshot(step)
-  return startingCount === 0 && (stayingCount === kids.size || memberCounts.stayingCount === 0)
-}
-
-/**
- * Drains a kid whose successor does not fit into memory beside it. Does nothing unless another kid
- * serves meanwhile, or in a frozen pool, where no successor might start.
- */
-export function drainBeforeSuccessor(step: Step, kid: Kid, reason: string): void {
-  const { state } = step
-  const isOther = (other: Kid) => other !== kid && other.stage === 'up' && isPoolMember(other)
-  if (isFrozen(state) || isInClusterUnit(kid) || ![...state.kids.values()].some(isOther)) return
-  kid.delaysSuccessor = true
-  markForReplacement(kid, reason)
-  drainKid(step, kid, reason)
-}
-
-/**
  * Spawns a kid, unless the minimum spawn interval or memory prevents it. Returns whether it did.
  */
 function trySpawnKid(step: Step, unservedCount: number): boolean {
@@ -184,10 +161,11 @@ function trySpawnKid(step: Step, unservedCount: number): boolean {
   const { settings, pool } = state
   const { spawnRate } = pool
   const gapEnds = pool.lastSpawnAt + settings.minSpawnIntervalMs
-  if (now < gapEnds || !hasMemoryForKid(step)) {
+  if (now < gapEnds || !claimRoomForKid(step, state.generations.current)) {
     scheduleTurn(step, now < gapEnds ? gapEnds : spawnRate.endsAt)
     return false
   }
+  recordGrowth(step)
   const { number, index, generation, isPrimary } = addKid(step)
   if (pool.initialKidsLeft > 0) pool.initialKidsLeft--
   else if (spawnRate.left > 0) spawnRate.left--
@@ -202,7 +180,7 @@ function spawnCanary(step: Step): boolean {
   const { state, now, effects } = step
   const { rollout } = state
   if (rollout?.canary === undefined || !needsCanaryKid(step)) return false
-  if (!hasMemoryForKid(step)) {
+  if (!claimRoomForKid(step, rollout.generation)) {
     scheduleTurn(step, now + minSpawnBackoffMs)
     return false
   }
@@ -253,13 +231,7 @@ function shrinkPool(step: Step, kept: PoolCounts): void {
   }
   if (doesAppFork(step.state)) return
   if (step.state.isNewestFirst || (needsOldKid(step.state) && kept.stayingCount === 1)) return
-  const shouldShrink = shouldShrinkPool(
-    settings,
-    kept,
-    pool.idleLowWater,
-    step.now - kept.longestIdleSince,
-  )
-  if (shouldShrink && kept.stayingCount > settings.maxKids) {
+  if (kept.stayingCount > settings.maxKids) {
     // The user has lowered the limit, so even a kid with clients must go.
     const [kid] = listRemovableKids(step.state)
     if (kid !== undefined) retireKid(step, kid)
@@ -272,7 +244,7 @@ function shrinkPool(step: Step, kept: PoolCounts): void {
     // so replace another kid.
     const [kid] = listRemovableKids(step.state)
     if (kid !== undefined) markForReplacement(kid, 'index')
-  } else if (shouldShrink) retireSpareKid(step)
+  } else retireSurplusKids(step, kept)
 }
 
 /**

@@ -82,9 +82,7 @@ export class KidProcess {
       closing: () => this.connections.parking.stopParking(),
       rebalance: () => this.connections.parking.rebalance(),
       trim: () => this.connections.parking.closeMostIdle(),
-      retire: () => {
-        if (this.connections.areAllIdleKeepAlive) this.announceAndDrain('drain', RETIRING)
-      },
+      retire: () => this.#retireIfUnused(),
       hurry: () => this.drain.applyStopTimeout(),
       heap: (command) => this.onHeapCommand?.(command),
     })
@@ -132,6 +130,16 @@ export class KidProcess {
 
   sendStatus(status: Status): void {
     this.loop.dispatch({ type: 'sendStatus', status })
+  }
+
+  /**
+   * The connections get their `drainGrace` before the drain instead of during it, where a request
+   * that begins on one of them would have a deadline.
+   */
+  #retireIfUnused(): void {
+    if (!this.connections.areAllIdleKeepAlive(this.startupInfo.settings.drainGrace ?? 0)) return
+    this.announceAndDrain('drain', RETIRING)
+    this.connections.parking.closeAllIdle()
   }
 
   /** Drains like `recycle()`, but the check of a reload counts it as a crash. */

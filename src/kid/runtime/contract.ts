@@ -102,6 +102,8 @@ export interface ConnectionActivity extends AppTask {
    * Whether every request has been answered, and no other has begun. Absent in older releases.
    */
   readonly isIdleKeepAlive?: boolean
+  /** Since when that has been so. Absent in older releases. */
+  readonly idleSince?: number | undefined
   /** The most demanding kind of response that is in progress, if any. */
   responseKind(): ResponseKind | undefined
 }

@@ -84,7 +84,7 @@ export const poolOptionDefinitions = {
     kind: integerKind(1, 10_000),
     defaultDescription: `${poolDefaults.maxSpare}, at least minSpare`,
     description:
-      'Maximum number of idle kids. After 10 s above it, one surplus kid is retired per second.',
+      'Maximum number of idle kids. After 10 to 20 s above it, one surplus kid is retired per second.',
     consumers: ['core'],
     excludedBy: elasticPoolOnly('maxSpare'),
   },

@@ -3,11 +3,13 @@
 import { InternalError } from '../../common/errors.js'
 import type { Action, Effect, Event, ReportedEffect } from '../../core/events.js'
 import type { KidNumber, ListenerNumber } from '../../core/id-types.js'
+import type { KidTimes } from '../../core/pool/load.js'
 import type { State } from '../../core/state.js'
 import { type Command, formatCommand } from '../../protocol/commands.js'
 import type { Listener } from '../../system/sockets/listeners.js'
 import type { KidEvents, KidExit, KidProcess } from '../kids/kid-process.js'
 import type { KidIdentifiers } from '../kids/spawn/kid-spec.js'
+import type { LoadReader } from './features.js'
 import { LingeringClose } from './lingering-close.js'
 import type { ParentEvents } from './parent-events.js'
 import type { ParentIo, SpawnRequest } from './parent-io.js'
@@ -21,6 +23,8 @@ export abstract class ActionsHost {
   abstract readonly listeners: readonly Listener[]
   /** The reply for connections that are shed. */
   abstract readonly overloadReply: string | undefined
+  /** Undefined if the load cannot be measured. */
+  loadReader: LoadReader | undefined
   /** Everything needed to spawn a kid. */
   abstract prepareSpawn(numbers: KidIdentifiers): SpawnRequest
   /** Whether a debugger may have paused the kids of a generation. */
@@ -117,6 +121,15 @@ export class ActionExecutor {
     closing: (command) => void this.#sendCommand(command.kid, command),
     unpark: (command) => {
       if (this.#sendCommand(command.kid, command)) this.#callbacks.onEffect(command)
+    },
+    measureLoad: () => {
+      const { loadReader, state } = this.#parent
+      const timesByKid = new Map<KidNumber, KidTimes>()
+      for (const kid of state.kids.keys()) {
+        const times = loadReader?.readKidTimes(kid)
+        if (times !== undefined) timesByKid.set(kid, times)
+      }
+      this.#parent.dispatch({ type: 'load', cores: loadReader?.countCores() ?? 1, timesByKid })
     },
     quit: ({ kid }) => this.#processes.get(kid)?.signal('SIGQUIT'),
     kill: (kill) => {

@@ -3,6 +3,7 @@
 import type { LogMessage } from '../../common/log-events.js'
 import type { Event, ReportedEffect } from '../../core/events.js'
 import type { KidNumber, ListenerNumber } from '../../core/id-types.js'
+import type { KidTimes } from '../../core/pool/load.js'
 import type { MemoryReading } from '../../core/pool/memory.js'
 import type { StateView } from '../../core/state-view.js'
 import type { ListenAddress } from '../../options/listen-address.js'
@@ -137,6 +138,7 @@ export interface ServerFeatures {
   readonly takeHandover?: () => Handover | undefined
   readonly socketActivation?: SocketActivation
   readonly memory?: MemoryLimits
+  readonly load?: LoadReader
   readonly listenerGuard?: ListenerWatcher
   readonly apps?: AppSupport
   readonly processActivity?: ProcessActivitySampler
@@ -159,10 +161,19 @@ export interface SocketActivation {
 export interface MemoryLimits {
   /** The memory available to kids; undefined if memory does not limit the pool. */
   readMemory(): MemoryReading | undefined
+  /** Called before a reload or a rollback. @throws UsageError if its new kids cannot fit */
+  checkReload(options: Options): void
   /**
    * Whether the OOM killer killed a process. Called for each SIGKILL that the parent did not send.
    */
   wasOutOfMemory(pid: number): boolean
+}
+
+/** Implemented in features/monitoring/autoscaling. */
+export interface LoadReader {
+  countCores(): number
+  /** Undefined if this system or this kid does not provide them. */
+  readKidTimes(kid: KidNumber): KidTimes | undefined
 }
 
 /** Implemented in features/serving/listeners/guard. */

@@ -17,6 +17,7 @@ export type FeatureEvent = Extract<
       | 'protocolViolation'
       | 'recycle'
       | 'noMemoryForKid'
+      | 'taskLimit'
       | 'run'
       | 'inspected'
       | 'listenerTampered'

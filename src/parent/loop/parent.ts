@@ -66,6 +66,7 @@ export class Parent extends AcceptLoop implements ParentView {
     this.#callbacks = on
     this.releases = releases
     this.#features = features
+    this.loadReader = features.load
   }
 
   /** Starts the loop. The first turn spawns the first kid. */
@@ -228,6 +229,9 @@ export class Parent extends AcceptLoop implements ParentView {
 
   protected override beforeStep(event: Event, now: number): void {
     this.#features.timings?.beforeStep(this.state, event, now)
+    // A reload drains a kid for its memory, so it must not act on an outdated reading.
+    if (event.type === 'reload' || (this.state.rollout !== undefined && isKidUpOrGone(event)))
+      this.#nextMemoryCheckAt = Number.NEGATIVE_INFINITY
   }
 
   protected override prepareTurn(now: number): void {
@@ -258,4 +262,8 @@ export class Parent extends AcceptLoop implements ParentView {
     this.actions.lingeringClose.closeAll()
     closeKidFiles(this.files)
   }
+}
+
+function isKidUpOrGone(event: Event): boolean {
+  return event.type === 'reaped' || (event.type === 'status' && event.status.type === 'idle')
 }

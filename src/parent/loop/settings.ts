@@ -7,7 +7,8 @@ import {
   type Options,
   pickOptionsForConsumer,
 } from '../../options/registry.js'
-import { kidTraitsOf } from '../../options/serve-target.js'
+import { kidTraitsOf, usesBuiltinKid } from '../../options/serve-target.js'
+import { hasNoSlotLimit } from '../../protocol/kid-settings.js'
 import type { Listener } from '../../system/sockets/listeners.js'
 import { kidEnforcesConnectionTimeout, scaledLateAfter } from '../kids/spawn/kid-settings.js'
 
@@ -37,6 +38,8 @@ export function buildCoreSettings(
     appsCallListen: options.listen.length === 0,
     isBacklogLengthKnown: listeners.map(({ depthKnown }) => depthKnown),
     minKids: options.fixed ? options.maxKids : 0,
+    measuresLoad: !options.fixed && usesBuiltinKid(options.serves),
+    growsWithLoad: hasNoSlotLimit(options) && !options.given.includes('minSpare'),
     maxConnections: options.maxConnections === 0 ? never : options.maxConnections,
     kidEnforcesConnectionTimeout: kidEnforcesConnectionTimeout(options),
     isSequential: options.blocking === 'on',

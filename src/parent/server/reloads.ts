@@ -423,6 +423,7 @@ export class ReloadController {
     signal: AbortSignal,
     plan: ReloadCheckPlan,
   ): Promise<void> {
+    this.#lifecycle.features.memory?.checkReload(release.options)
     const preparing = this.#lifecycle.prepareChange('reload', release.options)
     if (preparing.length > 0) {
       await Promise.all(preparing)

@@ -8,7 +8,7 @@ import { readOrEmpty } from './proc.js'
  * In a container the path may be the host's; then most of them do not exist, and the root is the
  * container's cgroup. `root` is a prefix for /proc and /sys.
  */
-export function cgroupDirectories(controller: 'memory' | 'cpu', root = ''): string[] {
+export function cgroupDirectories(controller: 'memory' | 'cpu' | 'pids', root = ''): string[] {
   const groups = readOrEmpty(`${root}/proc/self/cgroup`)
   const v1Match = new RegExp(`^\\d+:(?:[^:]*,)?${controller}(?:,[^:]*)?:(.*)$`, 'm').exec(groups)
   const path = v1Match?.[1] ?? /^0::(.*)$/m.exec(groups)?.[1]

@@ -35,6 +35,23 @@ export function lowestMemoryLimit(root = ''): MemoryLimit | undefined {
   return memoryLimits.sort((a, b) => a.limit - a.used - (b.limit - b.used))[0]
 }
 
+/** How many more bytes this process and its kids may swap out. */
+export function freeSwapBytes(root = ''): number {
+  const ofCgroups = cgroupDirectories('memory', root).flatMap((folder) => {
+    const read = (name: string) =>
+      Number.parseInt(readSmallProcFile(`${folder}/memory.${name}`), 10)
+    // cgroup v1 limits only the sum of memory and swap.
+    const v1Sum = read('memsw.limit_in_bytes') - read('memsw.usage_in_bytes')
+    const v1Memory = read('limit_in_bytes') - read('usage_in_bytes')
+    return [
+      read('swap.max') - read('swap.current'),
+      Number.isSafeInteger(v1Sum) ? v1Sum - v1Memory : Number.NaN,
+    ]
+  })
+  const ofMachine = parseField(readSmallProcFile(`${root}/proc/meminfo`), 'SwapFree:') * 1_024
+  return Math.max(0, Math.min(ofMachine, ...ofCgroups.filter(Number.isFinite)))
+}
+
 /**
  * A cgroup's usage without what the kernel reclaims when it needs memory: unmapped page cache, and
  * slab caches such as those of dentries and inodes, which grow with every path that is looked up.

@@ -113,7 +113,7 @@ export class SimulatedKid {
       number,
       index: number - 1,
       generation: 1,
-      isUnbounded: false,
+      isUnbounded: core.growsWithLoad,
       commandFd: fakeFds.orders,
       statusFd: fakeFds.statuses,
       features: new Set<string>(PROTOCOL_FEATURES),
@@ -189,7 +189,8 @@ export class SimulatedKid {
     if (this.isLeaving) return
     this.isUp = true
     const { slots } = this.#coreSettings
-    const status = { type: 'idle', slots, next: true, clients: true, pings: true } as const
+    const more = this.scheduler.rules.isUnbounded
+    const status = { type: 'idle', slots, next: true, clients: true, pings: true, more } as const
     this.loop.dispatch({ type: 'sendStatus', status })
   }
 

@@ -41,6 +41,7 @@ export abstract class SimulatedProcess {
   /** When it joined the run queue. */
   queuedAt = 0
   runQueueMs = 0
+  usedCpuMs = 0
 
   constructor(readonly machine: SimulatedMachine) {
     this.resume = () => machine.resume(this)
@@ -137,6 +138,7 @@ export class SimulatedMachine {
     const sliceMs = Math.min(process.remainingCpuMs, timeSliceMs)
     process.remainingCpuMs -= sliceMs
     this.usedCpuMs += sliceMs
+    process.usedCpuMs += sliceMs
     process.sliceUsedMs = this.#runQueue.length === 0 ? 0 : process.sliceUsedMs + sliceMs
     this.#clock.schedule(sliceMs, process.resume)
   }

@@ -3,6 +3,7 @@
  * CPU cost.
  */
 
+import type { KidTimes } from '../../core/pool/load.js'
 import { tickMs } from './clock.js'
 import type { SimulatedKid } from './kid.js'
 import { nothingToRun, type SimulatedMachine, SimulatedProcess } from './machine.js'
@@ -71,6 +72,9 @@ export class KidProcess extends SimulatedProcess {
   /** When the latest turn started. `previousTurnAt` is the start of the one before. */
   turnStartedAt = 0
   previousTurnAt = 0
+  /** Whether the latest turn has found any work, and the duration of all such turns before it. */
+  #hasTurnBegun = false
+  #finishedTurnsMs = 0
   /** The value of `cpuWaitMs` at the last call of `takeStarvedMs`. */
   #lastCpuWaitMs = 0
 
@@ -82,6 +86,15 @@ export class KidProcess extends SimulatedProcess {
   /** The total milliseconds that the kid was runnable but had no CPU. */
   cpuWaitMs(now: number): number {
     return this.runQueueMs + (this.state === 'waits' ? now - this.queuedAt : 0)
+  }
+
+  /** What a real parent reads from /proc and the scoreboard. */
+  readTimes(now: number): KidTimes {
+    return {
+      computingMs: this.usedCpuMs + this.cpuWaitMs(now),
+      busyMs: this.#finishedTurnsMs,
+      iterationMs: this.#hasTurnBegun ? now - this.turnStartedAt : 0,
+    }
   }
 
   /** The increase of `cpuWaitMs` since the last call. */
@@ -147,6 +160,8 @@ export class KidProcess extends SimulatedProcess {
     const isIdle =
       this.#timersLeftInTurn + this.#eventsLeftInTurn + io.immediates.length === 0 &&
       !this.#hasCommands
+    if (this.#hasTurnBegun) this.#finishedTurnsMs += this.turnStartedAt - this.previousTurnAt
+    this.#hasTurnBegun = !isIdle
     if (isIdle) return nothingToRun
     this.#isInTurn = true
     return cpuCostsMs.turn

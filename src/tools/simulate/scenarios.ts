@@ -103,6 +103,7 @@ export async function buildScenario(
   const settings = {
     ...buildCoreSettings(pool, []),
     isBacklogLengthKnown: [true],
+    appsCallListen: false,
     sendsPressureNotices: isHttp,
   }
   return {

@@ -98,6 +98,10 @@ export class SimulatedServer implements KidKernel, ParentKernel, AroundService {
     this.machine = new SimulatedMachine(this.clock, this.environment.cores)
     this.backlogs = settings.isBacklogLengthKnown.map(() => [])
     this.parent = new SimulatedParent(settings, this, this.environment.step)
+    this.parent.loadReader = {
+      countCores: () => this.environment.cores,
+      readKidTimes: (kid) => this.#processOf(kid)?.readTimes(this.now),
+    }
     this.parentProcess = new ParentProcess(this.machine, this.parent)
     this.service = new SimulatedService(this, settings)
     this.parent.requestTurn()

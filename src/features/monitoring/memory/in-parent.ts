@@ -16,12 +16,14 @@ import { LeakGuard } from './leaks/guard.js'
 import { createMaxRssCheck } from './max-rss.js'
 import { availableBytesForKids, memoryForKids } from './memory.js'
 import { memoryShortageLine } from './memory-warnings.js'
+import { ReloadMemory } from './reload-memory.js'
 
 export function limitMemory(
   server: ServerView,
 ): ParentFeature & MemoryLimits & StatusSource & Pick<LeakGuard, 'sampleLeaks'> {
   const leaks = new LeakGuard(server)
   const checkMaxRss = createMaxRssCheck(server.log, leaks)
+  const reloadMemory = new ReloadMemory()
   return {
     checkOptions(options) {
       if (server.parent !== undefined && switchesAtOnce(options)) {
@@ -29,7 +31,16 @@ export function limitMemory(
       }
       return []
     },
-    readMemory: () => server.parent && memoryForKids(server.parent),
+    checkReload(options) {
+      const warning = server.parent && reloadMemory.check(server.parent, options)
+      if (warning !== undefined) server.log.warn({ event: 'memory.short_for_reload' }, warning)
+    },
+    readMemory() {
+      const { parent } = server
+      const memory = parent && memoryForKids(parent)
+      if (memory === undefined || parent?.state.rollout === undefined) return memory
+      return { ...memory, isFull: reloadMemory.isFull(parent) }
+    },
     onTick() {
       if (server.parent === undefined) return
       checkMemory(server.parent)
@@ -39,7 +50,10 @@ export function limitMemory(
     wasOutOfMemory: createOomKillDetector(),
     onEvent(event) {
       if (event.type === 'memoryShort') server.reporter.write(memoryShortageLine(event))
-      else if (server.parent !== undefined) leaks.onEvent(server.parent, event)
+      else if (server.parent !== undefined) {
+        leaks.onEvent(server.parent, event)
+        reloadMemory.onEvent(server.parent, event)
+      }
     },
     onKidExit: (kid) => server.parent && leaks.onKidEnded(server.parent, kid),
     sampleLeaks: (kid, durationMs) => leaks.sampleLeaks(kid, durationMs),

@@ -47,6 +47,10 @@ export class ConnectionResponses implements ConnectionActivity {
     this.#clientProgress = clientProgress
   }
 
+  get idleSince(): number | undefined {
+    return this.#clientProgress.idleSince
+  }
+
   get isIdleKeepAlive(): boolean {
     return this.#clientProgress.idleSince !== undefined && this.#clientProgress.isStillIdle
   }

@@ -94,10 +94,14 @@ export class Connections implements ConnectionOwner {
     return true
   }
 
-  /** Whether the kid has nothing but HTTP connections between two requests. */
-  get areAllIdleKeepAlive(): boolean {
+  /** Whether the kid has nothing but HTTP connections whose last request ended `idleMs` ago. */
+  areAllIdleKeepAlive(idleMs: number): boolean {
+    const latestIdleSince = this.io.now() - idleMs
     const isBetweenRequests = ({ activity, fd }: Connection) =>
-      activity?.isIdleKeepAlive === true && fd !== undefined && !this.io.isReadable(fd)
+      activity?.isIdleKeepAlive === true &&
+      (activity.idleSince ?? 0) <= latestIdleSince &&
+      fd !== undefined &&
+      !this.io.isReadable(fd)
     return this.#detachedConnections.count === 0 && this.everyConnection(isBetweenRequests)
   }
 

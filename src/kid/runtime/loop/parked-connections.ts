@@ -129,6 +129,11 @@ export class ParkedConnections implements Parking {
     this.#closeAboveLimit(connectionsKeptAfterTrim)
   }
 
+  /** Closes all idle keep-alive connections now, whatever `drainGrace` says. */
+  closeAllIdle(): void {
+    this.#closeAboveLimit(0)
+  }
+
   /** Call this when a connection is parked or accepted. */
   checkLimit(): void {
     const limit = this.#getParkedLimit()

@@ -6,7 +6,7 @@
 import { InternalError } from '../../../common/errors.js'
 import { decodeKidSettings, fillInKidVariables } from '../../../compat/kid-settings.js'
 import {
-  type KidSettings,
+  hasNoSlotLimit,
   kidSettingsEnvName,
   listenPidEnvName,
 } from '../../../protocol/kid-settings.js'
@@ -74,11 +74,6 @@ export function takeStartupInfo(env: NodeJS.ProcessEnv) {
   setCloseOnExec(startupInfo.commandFd)
   setCloseOnExec(statusFd)
   return startupInfo
-}
-
-/** An `overload` mode that closes connections implies that the slots are meant as a limit. */
-function hasNoSlotLimit({ serves, given, overload }: KidSettings): boolean {
-  return serves.kind === 'app' && !given.includes('slots') && overload === 'graceful'
 }
 
 /** Reads and deletes a variable. */

@@ -223,3 +223,25 @@ test("probeHeapLimit: runs Node.js with the kids' heap flags, and no others", as
     t.equal(probeHeapLimit(options), undefined)
   }
 })
+
+test('limitMemory: a reload is refused only if a new kid cannot fit beside the last old one', async (t) => {
+  const { server, feature } = setUp(t, 150)
+  for (const kid of [1, 2]) feature.onEvent?.({ type: 'up', kid })
+  const check =
+    (changes: Partial<Options> = {}) =>
+    () =>
+      feature.checkReload({ ...server.options, ...changes })
+  t.doesNotThrow(check(), 'one of two kids can drain first')
+  server.setKid(2, { stage: 'leaving' })
+  t.doesNotThrow(check(), 'a draining kid will free its memory')
+  server.scenario.state.kids.delete(2)
+  t.throws(check(), /memory is short .* needs 100 MB, but only 50 MB is free; with --reload-step 0/)
+  t.doesNotThrow(check({ reloadStep: 0 }))
+  t.strictSame(server.takeLines(), [])
+  check({ fixed: true })()
+  t.match(server.takeLines(), [/^warn: memory is short/], 'an explicit size wins')
+  fakeMachine(t, 250, { '/proc/101/statm': '900 800 20 0' })
+  t.doesNotThrow(check(), 'what the old kid has leaked does not count')
+  fakeMachine(t, 0, { '/proc/meminfo': 'MemTotal: 9 kB\nMemAvailable: 1 kB\nSwapFree: 99000 kB' })
+  t.doesNotThrow(check(), 'swap counts')
+})

@@ -5,8 +5,9 @@ import { availableParallelism } from 'node:os'
 import { dirname, join } from 'node:path'
 import t, { type Test } from 'tap'
 import { cgroupDirectories, usableCpus } from '../../../../src/system/processes/cgroups.js'
-import { lowestMemoryLimit } from '../../../../src/system/processes/memory-limit.js'
+import { freeSwapBytes, lowestMemoryLimit } from '../../../../src/system/processes/memory-limit.js'
 import { createOomKillDetector } from '../../../../src/system/processes/oom-kills.js'
+import { lowestTaskLimit } from '../../../../src/system/processes/task-limit.js'
 import { replaceProperties } from '../../../harness/replace.js'
 import { errnoError, fakeFiles, throwsErrno } from '../../../system/fakes.js'
 
@@ -233,5 +234,50 @@ t.test('OOM kill detection: reads the kernel log to its end, within a limit', as
     const result = wasOomKilled(42)
     restore()
     t.strictSame([result, openFds], [expected, 0], what)
+  }
+})
+
+t.test('freeSwapBytes: is the least that the machine and the cgroups allow', async (t) => {
+  const v1 = 'sys/fs/cgroup/memory/memory'
+  for (const [files, expected] of [
+    [{}, 1_024_000],
+    [
+      { 'sys/fs/cgroup/memory.swap.max': 'max', 'sys/fs/cgroup/memory.swap.current': '5' },
+      1_024_000,
+    ],
+    [{ 'sys/fs/cgroup/memory.swap.max': '30', 'sys/fs/cgroup/memory.swap.current': '5' }, 25],
+    [
+      {
+        'proc/self/cgroup': '4:memory:/',
+        [`${v1}.limit_in_bytes`]: '100',
+        [`${v1}.usage_in_bytes`]: '90',
+        [`${v1}.memsw.limit_in_bytes`]: '200',
+        [`${v1}.memsw.usage_in_bytes`]: '120',
+      },
+      70,
+    ],
+  ] as const) {
+    const machine = { 'proc/meminfo': 'SwapFree: 1000 kB', 'proc/self/cgroup': '0::/' }
+    t.equal(freeSwapBytes(fakeRoot(t, { ...machine, ...files })), expected)
+  }
+})
+
+t.test('lowestTaskLimit: names the tighter of pids.max and ulimit -u', async (t) => {
+  for (const [uid, nproc, pidsMax, expected] of [
+    [7, 'unlimited', 'max', undefined],
+    [7, '5000', '5000', undefined],
+    [7, '64', 'max', { name: 'ulimit -u', limit: 64, free: 53 }],
+    [7, '64', '70', { name: 'pids.max', limit: 70, free: 40 }],
+    [0, '64', 'max', undefined],
+  ] as const) {
+    const root = fakeRoot(t, {
+      'proc/self/cgroup': '0::/',
+      'proc/loadavg': '0.1 0.1 0.1 1/900 12',
+      [`proc/${process.pid}/limits`]: `Max processes   ${nproc}   unlimited   processes`,
+      [`proc/${process.pid}/status`]: `Uid:\t${uid}\t1\t1\t1\nThreads:\t11`,
+      'sys/fs/cgroup/pids.max': pidsMax,
+      'sys/fs/cgroup/pids.current': '30',
+    })
+    t.strictSame(lowestTaskLimit(process.pid, 352, root), expected)
   }
 })

@@ -1,0 +1,69 @@
+/** Samples the load of the kids, but only while the pool may grow or shrink. */
+
+import { isOutOfDescriptors, type Kid } from '../kids/kid-record.js'
+import type { State } from '../state.js'
+import { poolSnapshot, type Step, scheduleTurn } from '../step.js'
+import { countUsefulKids, type KidInterval, type LoadReading, sumLoad } from './load.js'
+
+const sampleIntervalMs = 250
+/** A pool keeps the kids that it could use at any time within this window. */
+const peakWindowMs = 20_000
+/** The peak of a steady load varies by chance, which must not retire and respawn kids. */
+const peakMarginFactor = 1.5
+
+/** Requests a sample unless the latest is recent. Returns whether it is. */
+export function refreshLoadSample(step: Step): boolean {
+  const dueAt = step.state.pool.load.sampledAt + sampleIntervalMs
+  if (step.now < dueAt) return true
+  if (!step.effects.some(({ type }) => type === 'measureLoad'))
+    step.effects.push({ type: 'measureLoad' })
+  return false
+}
+
+/** Turns a reading into a sample, by comparing it with the previous one. */
+export function onLoadReading(step: Step, { cores, timesByKid }: LoadReading): void {
+  const { state, now } = step
+  const { load } = state.pool
+  const upKids = [...state.kids.values()].filter(({ stage }) => stage === 'up')
+  const intervals = upKids.flatMap((kid): KidInterval[] => {
+    const after = timesByKid.get(kid.number)
+    if (after === undefined) return []
+    const before = load.timesByKid.get(kid.number) ?? after
+    const unresponsiveMs = unresponsiveForMs(kid, now)
+    return [{ before, after, unresponsiveMs, isOutOfDescriptors: isOutOfDescriptors(kid) }]
+  })
+  const sum = sumLoad(intervals, Math.max(1, now - load.sampledAt))
+  load.sampledAt = now
+  load.timesByKid = timesByKid
+  load.latest = intervals.length === 0 && upKids.length > 0 ? undefined : sum
+  load.usefulSizes = load.usefulSizes.filter(({ at }) => at > now - peakWindowMs)
+  // Without a recent reading to compare with, nothing speaks for another size.
+  const size =
+    load.usefulSizes.length === 0
+      ? poolSnapshot(step).memberCounts.stayingCount
+      : countUsefulKids(sum, cores)
+  load.usefulSizes.push({ at: now, size })
+}
+
+function unresponsiveForMs({ order, ping, inspectedAt, lastStatusAt }: Kid, now: number): number {
+  const askedAt = Math.min(order?.timeoutStartedAt ?? now, ping?.sentAt ?? now, inspectedAt ?? now)
+  return now - Math.max(askedAt, lastStatusAt)
+}
+
+/**
+ * Whether one more kid would help a pool of `size`. It is assumed to if the load is unknown. If
+ * not, this schedules the turn for the next sample.
+ */
+export function wouldAnotherKidHelp(step: Step, size: number): boolean {
+  const { latest, usefulSizes, sampledAt } = step.state.pool.load
+  if (!refreshLoadSample(step)) return false
+  if (latest === undefined || size < (usefulSizes.at(-1)?.size ?? 0)) return true
+  scheduleTurn(step, sampledAt + sampleIntervalMs)
+  return false
+}
+
+/** The size below which the recent load forbids shrinking; undefined if the load is unknown. */
+export function minSizeForLoad({ pool: { load } }: State): number | undefined {
+  const peakSize = Math.max(...load.usefulSizes.map(({ size }) => size))
+  return load.latest && Math.floor(peakMarginFactor * peakSize)
+}

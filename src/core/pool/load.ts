@@ -1,0 +1,77 @@
+/** Computes how many kids a load can use, from how the kids have spent their time. Pure. */
+
+import type { KidNumber } from '../id-types.js'
+
+/** A kid's running totals, in milliseconds. */
+export interface KidTimes {
+  /** The CPU time of all its threads, plus the time that its main thread has waited for a CPU. */
+  readonly computingMs: number
+  /** The duration of the finished event loop iterations, without their waits for events. */
+  readonly busyMs: number
+  /** How long the current iteration has lasted. 0 if the loop is idle, and in some I/O callbacks. */
+  readonly iterationMs: number
+}
+
+/** The answer to `measureLoad`. It omits the kids whose times cannot be read. */
+export interface LoadReading {
+  readonly cores: number
+  readonly timesByKid: ReadonlyMap<KidNumber, KidTimes>
+}
+
+/** What a kid did between two samples. */
+export interface KidInterval {
+  readonly before: KidTimes
+  readonly after: KidTimes
+  /** How long the kid has been silent although it owes the parent an answer. */
+  readonly unresponsiveMs: number
+  readonly isOutOfDescriptors: boolean
+}
+
+/** Sums over all kids. A kid that computes for half of the time adds 0.5 to `computing`. */
+export interface PoolLoad {
+  readonly computing: number
+  /** Busy without needing a CPU, as in `execSync` or synchronous I/O. */
+  readonly blocking: number
+  /** Kids that are in one long event loop iteration. */
+  readonly stuck: number
+  readonly outOfDescriptors: number
+}
+
+/**
+ * An iteration of a saturated kid serves all its clients once, which can take several hundred
+ * milliseconds. Another kid would only take the CPU away from it.
+ */
+const stuckAfterMs = 1_000
+
+/** Kids are kept half busy, so that a saturated pool may double with each sample. */
+const headroomFactor = 2
+
+/** Sums up the load of an interval of `elapsedMs`. */
+export function sumLoad(kids: readonly KidInterval[], elapsedMs: number): PoolLoad {
+  const load = { computing: 0, blocking: 0, stuck: 0, outOfDescriptors: 0 }
+  for (const { before, after, unresponsiveMs, isOutOfDescriptors } of kids) {
+    const finishedMs = after.busyMs - before.busyMs
+    const iterationMs = Math.max(after.iterationMs, finishedMs === 0 ? unresponsiveMs : 0)
+    const busyMs = Math.min(elapsedMs, finishedMs + iterationMs - before.iterationMs)
+    const computingMs = Math.max(0, after.computingMs - before.computingMs)
+    load.computing += computingMs / elapsedMs
+    load.blocking += Math.max(0, busyMs - computingMs) / elapsedMs
+    if (iterationMs >= stuckAfterMs) load.stuck++
+    if (isOutOfDescriptors) load.outOfDescriptors++
+  }
+  return load
+}
+
+/**
+ * The pool size beyond which another kid would not help. Requests that wait for I/O do not count: a
+ * kid can hold any number of them, and each further kid opens more connections to the backend.
+ *
+ * A stuck kid gets a stand-in, so that quick requests need not wait for it. That is capped, because
+ * with enough clients each new kid gets stuck as well.
+ */
+export function countUsefulKids(load: PoolLoad, cores: number): number {
+  const forComputing = Math.min(cores, Math.ceil(headroomFactor * load.computing))
+  const forBlocking = Math.floor(headroomFactor * load.blocking)
+  const standIns = Math.min(cores, load.stuck)
+  return Math.max(forComputing + forBlocking + standIns, load.outOfDescriptors + 1)
+}

@@ -1,0 +1,64 @@
+/** An app's autoscaling pool, as its clients and its owner see it. */
+
+import { type Test, test } from 'tap'
+import { hasFacility } from '../../src/system/facilities.js'
+import { Connection, sendRequest } from '../clients/http.js'
+import { CliRun, fixture } from '../harness/run.js'
+
+async function start(t: Test, ...flags: string[]): Promise<CliRun> {
+  const run = new CliRun(t, ['--listen', '127.0.0.1:0', ...flags, fixture('listening/pool.cjs')])
+  await run.ready()
+  return run
+}
+
+/** Keeps `count` keep-alive clients busy until `end`, and returns the outcomes that they saw. */
+async function requestUntil(run: CliRun, count: number, path: string, end: Promise<unknown>) {
+  let isOver = false
+  const outcomes = new Set()
+  const clients = Array.from({ length: count }, async () => {
+    while (!isOver) {
+      const connection = new Connection(run.address())
+      do {
+        const { failure, status } = await connection.request(path)
+        outcomes.add(failure ?? status)
+      } while (!isOver && connection.isReusable)
+      await connection.disconnect()
+    }
+  })
+  await end.finally(() => {
+    isOver = true
+  })
+  await Promise.all(clients)
+  return [...outcomes]
+}
+
+const skip = !hasFacility('schedstat') && 'needs /proc/PID/schedstat'
+
+test('autoscaling', { skip }, async (t) => {
+  t.jobs = 4
+
+  void t.test('autoscaling: requests that wait for I/O do not grow the pool', async (t) => {
+    const run = await start(t, '--start-kids', '2')
+    const requests = Array.from({ length: 800 }, () => sendRequest(run.address(), '/wait/5000'))
+    t.strictSame([...new Set((await Promise.all(requests)).map(({ status }) => status))], [200])
+    // Accepting them all may keep the kids busy for a moment. Apache's rule would start nine.
+    t.ok(run.kids.length <= 6, `${run.kids.length} kids`)
+    await run.stop(t)
+  })
+
+  void t.test('autoscaling: blocking requests grow the pool, and the log says so', async (t) => {
+    const run = await start(t, '--start-kids', '1', '--max-kids', '3')
+    const grown = run.logged(/the pool has grown to \d kids: .* blocked in synchronous calls/)
+    t.strictSame(await requestUntil(run, 16, '/block/30', grown), [200])
+    await run.stop(t)
+  })
+
+  for (const path of ['/wait/100', '/download/4000']) {
+    void t.test(`autoscaling: the pool shrinks under steady ${path}, and cuts none`, async (t) => {
+      const run = await start(t, '--start-kids', '3', '--max-spare', '2', '--leave-timeout', '2s')
+      const retired = run.logged(/leaves: retire/, 1, 120_000)
+      t.strictSame(await requestUntil(run, 9, path, retired), [200])
+      await run.stop(t)
+    })
+  }
+})
