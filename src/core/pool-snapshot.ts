@@ -3,7 +3,8 @@
  * twice per turn.
  */
 
-import { isFull, isOutOfDescriptors, type Kid } from './kids/kid-record.js'
+import type { ListenerNumber } from './id-types.js'
+import { isFull, isOutOfDescriptors, type Kid, type Order } from './kids/kid-record.js'
 import { isBlocked } from './kids/kid-states.js'
 import { isNearConnectionLimit } from './kids/recycling.js'
 import type { PoolCounts } from './pool/pool.js'
@@ -26,10 +27,30 @@ export interface OpenOrders {
   standingConnections: number
 }
 
+/** One listener's part of the snapshot. It reads only one field of each kid. */
+export function countOpenOrders({ kids }: State, listener: ListenerNumber): OpenOrders {
+  const openOrders = { openOrderCount: 0, reservedConnections: 0, standingConnections: 0 }
+  for (const { order } of kids.values())
+    if (order?.listener === listener) addOrder(openOrders, order)
+  return openOrders
+}
+
+function addOrder(openOrders: OpenOrders, { isLate, isStanding, count }: Order): void {
+  if (isLate) return
+  if (isStanding) openOrders.standingConnections += count
+  else {
+    openOrders.openOrderCount++
+    openOrders.reservedConnections += count
+  }
+}
+
 /**
  * Computes the census. Counting in local variables costs half as much as in fields of the result.
  */
-export function takePoolSnapshot({ kids, listeners, isNewestFirst }: State) {
+export function takePoolSnapshot({ kids, listeners, isNewestFirst, settings, rollout }: State) {
+  // V8 keeps each time in an object of its own, so reading one costs a cache miss per kid.
+  const canExpire = !isNewestFirst && (settings.maxAge < never || rollout !== undefined)
+  const isOnDemand = settings.minSpare === 0
   const orders: OpenOrders[] = []
   for (const _ of listeners)
     orders.push({ openOrderCount: 0, reservedConnections: 0, standingConnections: 0 })
@@ -63,21 +84,13 @@ export function takePoolSnapshot({ kids, listeners, isNewestFirst }: State) {
     const { order, stage } = kid
     parkedCount += kid.parked
     waitingCount += kid.waiting
-    const openOrders = order === undefined || order.isLate ? undefined : orders[order.listener]
-    if (openOrders !== undefined && order !== undefined) {
-      if (order.isStanding) openOrders.standingConnections += order.count
-      else {
-        openOrders.openOrderCount++
-        openOrders.reservedConnections += order.count
-      }
-    }
+    if (order !== undefined) addOrder(orders[order.listener] as OpenOrders, order)
     if (stage === 'killed') continue
-    // Fast path: most kids have no connection and no open order.
-    const isBusy = order !== undefined || kid.activeBatches.length > 0
-    const nextDueAt = isBusy ? nextKidDeadline(kid) : kid.deadline
-    if (nextDueAt < dueAt) dueAt = nextDueAt
+    // Most kids are up with no connection and no open order, and so have no deadline.
+    if (stage !== 'up' || order !== undefined || kid.held > 0)
+      dueAt = Math.min(dueAt, nextKidDeadline(kid))
     const isKept = kid.replaceReason === ''
-    if (kid.expiresAt < dueAt && (isKept || isNearConnectionLimit(kid)) && !isNewestFirst)
+    if (canExpire && kid.expiresAt < dueAt && (isKept || isNearConnectionLimit(kid)))
       dueAt = kid.expiresAt
     if (stage === 'leaving') {
       leavingCount++
@@ -107,7 +120,8 @@ export function takePoolSnapshot({ kids, listeners, isNewestFirst }: State) {
     if (stage === 'pending') keptCounts.startingCount++
     if (!isFree || isOutOfDescriptors(kid)) continue
     keptCounts.idleCount++
-    if (kid.since < keptCounts.longestIdleSince) keptCounts.longestIdleSince = kid.since
+    if (isOnDemand && kid.since < keptCounts.longestIdleSince)
+      keptCounts.longestIdleSince = kid.since
   }
   return {
     stayingCount,

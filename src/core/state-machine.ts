@@ -52,7 +52,7 @@ import {
 } from './pool/scheduled-runs.js'
 import { resizePoolByOne } from './pool/sizing.js'
 import { drainBeforeSuccessor } from './pool/spawn-room.js'
-import type { OpenOrders } from './pool-snapshot.js'
+import { countOpenOrders, type OpenOrders } from './pool-snapshot.js'
 import {
   abortCanary,
   evaluateCanary,
@@ -264,7 +264,7 @@ function onPipeClosed(step: Step, kid: Kid): void {
 
 function runEventLoopTurn(step: Step, backlogLengths: readonly number[]): void {
   const { state } = step
-  switchQueueOrder(step)
+  if (state.hasOverloadReports) switchQueueOrder(step)
   if (step.now >= state.nextTurnAt) enforceDeadlines(step)
   if (state.hasUnits) superviseUnits(step)
   if (state.settings.appsCallListen && state.phase === 'running') shutDownUnservedListeners(step)
@@ -325,8 +325,11 @@ function orderKidsForListener(step: Step, listener: ListenerState, depth: number
   }
   if (depth > 0) listener.emptyWakeups = 0
   if (findings.answeredEmpty.length > 0) countEmptyAnswers(step, listener, depth)
-  const { stayingCount, orders } = poolSnapshot(step)
-  const { openOrderCount, reservedConnections, standingConnections } = orders[number] as OpenOrders
+  // An order would outdate a snapshot at once, whereas the rest of a turn without one can reuse it.
+  const { openOrderCount, reservedConnections, standingConnections } =
+    depth > 0 && step.cachedSnapshot === undefined
+      ? countOpenOrders(state, number)
+      : (poolSnapshot(step).orders[number] as OpenOrders)
   const waitingCount = Math.min(depth, listener.remainingToAccept) - reservedConnections
   if (waitingCount <= 0) {
     if (depth === 0 && openOrderCount === 0) watchListener(step, listener)
@@ -344,7 +347,8 @@ function orderKidsForListener(step: Step, listener: ListenerState, depth: number
     state.settings.maxOrders - openOrderCount,
   )
   findings.hasLateOrder = false
-  const fairShare = Math.floor(waitingCount / stayingCount)
+  const fairShare =
+    waitingCount === 1 ? 0 : Math.floor(waitingCount / poolSnapshot(step).stayingCount)
   let unservedCount = waitingCount
   // Connections that neither an existing order nor one of these assignments covers.
   let spareCount = waitingCount - standingConnections

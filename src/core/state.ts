@@ -117,6 +117,8 @@ export function newState(settings: CoreSettings, firstKid: KidNumber = 1) {
      * LIFO mode: clients are giving up, so requests are queued in kids. Owned by newest-first.ts.
      */
     isNewestFirst: false,
+    /** Whether a kid has ever reported an overload. Otherwise a turn need not search for one. */
+    hasOverloadReports: false,
     /** Whether an app has ever forked. Otherwise a turn need not search for units. */
     hasUnits: false,
     /** The generations of kids. Owned by rollout.ts. */

@@ -10,7 +10,7 @@ export function compareLoad(a: Kid, b: Kid): number {
   return (
     a.held - b.held ||
     a.detached - b.detached ||
-    parkedCountBucket(a.parked) - parkedCountBucket(b.parked)
+    (a.parked === b.parked ? 0 : parkedCountBucket(a.parked) - parkedCountBucket(b.parked))
   )
 }
 

@@ -56,6 +56,7 @@ export function onOverloadStatus(
       return undefined
     case 'overload':
       kid.overload = status.level
+      state.hasOverloadReports = true
       return undefined
     case 'queues':
       if (status.listener >= state.listeners.length) {

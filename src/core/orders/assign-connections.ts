@@ -1,6 +1,5 @@
 /** Chooses which kids accept the waiting connections, and how many each one gets. */
 
-import type { ListenerNumber } from '../id-types.js'
 import { type Kid, servesListener } from '../kids/kid-record.js'
 import { getKidState } from '../kids/kid-states.js'
 import { compareLoad } from '../kids/load-comparison.js'
@@ -17,6 +16,10 @@ export interface ConnectionAssignment {
   /** The connections need no slots: see newest-first.ts. */
   isForQueue?: boolean
 }
+
+/** Only the kids of the lowest tier that has any are ordered. */
+const tiers = { idle: 0, full: 1, surplus: 2, unavailable: 3 } as const
+type Tier = (typeof tiers)[keyof typeof tiers]
 
 /**
  * Distributes a listener's `waitingCount` connections over at most `maxKids` idle kids. After late
@@ -42,36 +45,29 @@ export function assignConnections(
   minKids: number,
   maxKids: number,
 ): ConnectionAssignment[] {
-  const { kids } = step.state
+  const { state, now } = step
   const { number, attempt } = listener
   const wantedKidCount = Math.min(maxKids, Math.max(waitingCount, minKids))
   if (wantedKidCount <= 0) return []
-  const idleKids: Kid[] = []
-  const fullKids: Kid[] = []
-  const surplusKids: Kid[] = []
-  for (const kid of kids.values()) {
+  let candidates: Kid[] = []
+  let bestTier: Tier = tiers.surplus
+  for (const kid of state.kids.values()) {
+    const tier = tierOf(kid, now)
+    if (tier > bestTier) continue
     if (kid.emptyAttempt[number] === attempt) continue
     if (!servesListener(kid, number)) continue
-    const state = getKidState(kid)
-    if (state !== 'idle' && !(state === 'busy' && kid.canOvercommit)) continue
-    if (step.now < kid.surplusUntil) surplusKids.push(kid)
-    else if (state === 'idle') idleKids.push(kid)
-    else fullKids.push(kid)
+    if (tier < bestTier || candidates.length === 0) candidates = [kid]
+    else if (wantedKidCount > 1) candidates.push(kid)
+    // For a single connection, listing and sorting 256 kids would cost more than the order itself.
+    else if (compareKidPriority(kid, candidates[0] as Kid, listener, state) < 0) candidates[0] = kid
+    bestTier = tier
   }
-  let candidates = idleKids.length > 0 ? idleKids : fullKids
-  if (candidates.length === 0 && poolSnapshot(step).orders[number]?.openOrderCount === 0)
-    candidates = surplusKids
-  let bestKid = candidates[0]
-  if (bestKid === undefined) return []
-  if (wantedKidCount === 1) {
-    // Fast path for a single connection: sorting 256 kids would cost more than the order itself.
-    for (let index = 1; index < candidates.length; index++) {
-      const kid = candidates[index] as Kid
-      if (compareKidPriority(kid, bestKid, number, step.state) < 0) bestKid = kid
-    }
-    return [{ kid: bestKid, count: 1 }]
-  }
-  candidates.sort((a, b) => compareKidPriority(a, b, number, step.state))
+  const [firstKid] = candidates
+  if (firstKid === undefined) return []
+  if (bestTier === tiers.surplus && poolSnapshot(step).orders[number]?.openOrderCount !== 0)
+    return []
+  if (wantedKidCount === 1) return [{ kid: firstKid, count: 1 }]
+  candidates.sort((a, b) => compareKidPriority(a, b, listener, state))
   // Distribute over all candidates, even if fewer may be ordered at once. The rest are ordered
   // next.
   const shares = candidates
@@ -80,20 +76,29 @@ export function assignConnections(
   // While orders are late, each kid gets only one connection: a kid that has just recovered may
   // block again, and the late kids take their part when they recover. (4 kids x 8 slots, a fifth of
   // connections blocking: p99 -37%.)
-  if (poolSnapshot(step).lateCount === 0 && candidates === idleKids)
+  if (poolSnapshot(step).lateCount === 0 && bestTier === tiers.idle)
     distributeRemainingConnections(shares, waitingCount - shares.length)
   return shares.slice(0, maxKids)
 }
 
+function tierOf(kid: Kid, now: number): Tier {
+  const state = getKidState(kid)
+  if (state !== 'idle' && !(state === 'busy' && kid.canOvercommit)) return tiers.unavailable
+  return now < kid.surplusUntil ? tiers.surplus : state === 'idle' ? tiers.idle : tiers.full
+}
+
 /** Sorts the kid that should be ordered first to the front. */
-function compareKidPriority(a: Kid, b: Kid, listener: ListenerNumber, state: State): number {
+function compareKidPriority(a: Kid, b: Kid, listener: ListenerState, state: State): number {
   const { pick, hasExplicitPickOption } = state.settings
+  // This runs for each idle kid and each connection, so the rare criteria are skipped early.
   return (
-    canaryOrderPriority(state, a) - canaryOrderPriority(state, b) ||
+    (state.rollout && canaryOrderPriority(state, a) - canaryOrderPriority(state, b)) ||
     compareLoad(a, b) ||
-    Number(hasSuspiciousEmptyAnswers(b, listener)) -
-      Number(hasSuspiciousEmptyAnswers(a, listener)) ||
-    Number(isNearConnectionLimit(b)) - Number(isNearConnectionLimit(a)) ||
+    (listener.hasSuspects &&
+      Number(hasSuspiciousEmptyAnswers(b, listener)) -
+        Number(hasSuspiciousEmptyAnswers(a, listener))) ||
+    (a.replaceReason !== b.replaceReason &&
+      Number(isNearConnectionLimit(b)) - Number(isNearConnectionLimit(a))) ||
     (hasExplicitPickOption ? 0 : compareLastSessionTime(a, b)) ||
     (pick === 'warm' ? b.idleSequence - a.idleSequence : a.idleSequence - b.idleSequence)
   )
@@ -104,11 +109,11 @@ function compareKidPriority(a: Kid, b: Kid, listener: ListenerNumber, state: Sta
  * connections, every other kid gets no session.
  */
 function compareLastSessionTime(a: Kid, b: Kid): number {
-  return a.lastSessionAt === b.lastSessionAt ? 0 : a.lastSessionAt - b.lastSessionAt
+  return a.hasSessions || b.hasSessions ? a.lastSessionAt - b.lastSessionAt : 0
 }
 
-function hasSuspiciousEmptyAnswers(kid: Kid, listener: ListenerNumber): boolean {
-  return (kid.emptyAnswers[listener] ?? 0) > 0
+function hasSuspiciousEmptyAnswers(kid: Kid, { number }: ListenerState): boolean {
+  return (kid.emptyAnswers[number] ?? 0) > 0
 }
 
 /**

@@ -17,7 +17,7 @@ export interface PoolCounts {
   startingCount: number
   /** Kids with a free slot. */
   idleCount: number
-  /** Since when the longest-idle kid has been idle; Infinity if none is idle. */
+  /** In an on-demand pool, since when the longest-idle kid has been idle. Otherwise Infinity. */
   longestIdleSince: number
   /** Whether a pool member has index 0. */
   hasIndexZero: boolean
