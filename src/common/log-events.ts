@@ -202,6 +202,7 @@ export const logEvents = [
   'preforkd.handler.failed',
   'preforkd.handler.aborted',
   'preforkd.handler.missing_end',
+  'preforkd.handler.listener_leak',
   'preforkd.handler.protocol_mismatch',
   'preforkd.handler.warm_up_failed',
   'preforkd.connection.failed',

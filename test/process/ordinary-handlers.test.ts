@@ -21,6 +21,16 @@ withServer(
 )
 
 withServer(
+  'kid.signal: the log warns if listeners pile up',
+  { ...handlerOptions('leaks-listeners'), kids: 1, logs: [/^listeners pile up/] },
+  async (t, served) => {
+    await served.exchange()
+    await served.logged(/^listeners pile up on kid\.signal: it has 11\d\d;/)
+    t.notMatch(JSON.stringify(served.log), 'MaxListenersExceededWarning')
+  },
+)
+
+withServer(
   'slots: the log names the option if clients that stay connected fill an idle pool',
   (t) => {
     useRealTimeScale(t)

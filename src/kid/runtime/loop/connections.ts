@@ -1,5 +1,6 @@
 /** The set of a kid's connections: starts, finds, polls, detaches and destroys them. */
 
+import { getEventListeners } from 'node:events'
 import type { Socket } from 'node:net'
 import type { OrderCommand } from '../../../protocol/commands.js'
 import { ADOPTED_SEQ, MAX_REPORTED_CONNECTIONS } from '../../../protocol/limits.js'
@@ -11,6 +12,7 @@ import { acceptedSocketOf } from '../compat/older-app.js'
 import type { Serve, ServedConnection } from '../contract.js'
 import { ArraySet } from '../handler/array-set.js'
 import type { Detached, KidListener } from '../handler/handler.js'
+import { openLog } from '../handler/log.js'
 import { Connection, type ConnectionOwner } from './connection.js'
 import type { DetachedConnections } from './detached.js'
 import { hasNoRecentTraffic, isIdleConnection } from './idle-connections.js'
@@ -22,6 +24,9 @@ import { QueueDelay } from './queue-delay.js'
 
 /** How often to check for disconnects that no socket event has reported. */
 const pollIntervalMs = 1_000
+
+/** More listeners on `kid.signal` than these two allow are reported as a leak. */
+const maxSignalListeners = { perKid: 1_000, perConnection: 4 }
 
 export class Connections implements ConnectionOwner {
   readonly loop: Loop
@@ -43,6 +48,7 @@ export class Connections implements ConnectionOwner {
   readonly #detachedConnections: DetachedConnections
   /** How many connections fit within the descriptor limit. */
   readonly #maxConnections: number
+  #hasWarnedOfListeners = false
   #pollTimer: object | undefined
 
   constructor(
@@ -217,12 +223,24 @@ export class Connections implements ConnectionOwner {
         connection.servedConnection?.onTick?.()
       connection.wasChecked = true
     }
+    if (!this.#hasWarnedOfListeners) this.#checkSignalListeners()
     // Here, because this timer runs only while the kid works, and once more afterwards. A
     // drain would take the CPU time for a computation of the app.
     if (this.loop.scheduler.takesOrders) this.io.releaseFreeMemory?.()
     // No timer runs without connections, so an idle kid can sleep.
     if (this.openConnections.size > 0)
       this.#pollTimer = this.io.setTimeout(this.#pollConnections, pollIntervalMs).unref()
+  }
+
+  #checkSignalListeners(): void {
+    const count = getEventListeners(this.#handleDependencies.signal, 'abort').length
+    const openCount = this.openConnections.size + this.#detachedConnections.count
+    if (count <= maxSignalListeners.perKid + maxSignalListeners.perConnection * openCount) return
+    this.#hasWarnedOfListeners = true
+    openLog(this.settings.logLevel).warn(
+      { event: 'preforkd.handler.listener_leak' },
+      `listeners pile up on kid.signal: it has ${count}; remove a connection's listener when its socket closes, or the socket stays in memory`,
+    )
   }
 }
 
