@@ -363,7 +363,7 @@ t.test('docs/reference/commands.md lists every ctl command', async (t) => {
 
 t.test('docs: common search terms are in the index and in a heading of the page', async (t) => {
   const pageOfTerm = {
-    'graceful shutdown': 'reference/apps',
+    'graceful shutdown': 'reference/shutdown',
     'zero downtime': 'deploys',
     rollback: 'deploys',
     'load shedding': 'reference/capacity',
