@@ -18,6 +18,11 @@ export const longTests = [
   // Pools that grow, and shrink 20 s later.
   'test/tools/simulate/autoscaling.test.ts',
   'test/process/autoscaling.test.ts',
+  // Each starts many servers, or waits for idle connections.
+  'test/cli/under-systemd.test.ts',
+  'test/cli/relative-sockets.test.ts',
+  'test/process/raw-connections.test.ts',
+  'test/process/listed-patches.test.ts',
   // Keeps all CPUs busy.
   'test/kid/runtime/loop/queue-delay.test.ts',
   // Kids that leak until their heap is nearly full.
