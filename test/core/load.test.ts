@@ -5,7 +5,7 @@ import type { Effect } from '../../src/core/events.js'
 import { countUsefulKids, sumLoad } from '../../src/core/pool/load.js'
 import { describeOrders, ofType, Scenario } from './scenario.js'
 
-const zero = { computingMs: 0, busyMs: 0, iterationMs: 0 }
+const zero = { computingMs: 0, busyMs: 0, iterationMs: 0, isRunnable: false }
 
 test('countUsefulKids: follows what 4 kids on 6 cores did in 250 ms', async (t) => {
   for (const [title, after, others, expected] of [
@@ -13,6 +13,7 @@ test('countUsefulKids: follows what 4 kids on 6 cores did in 250 ms', async (t) 
     ['compute half of the time', { computingMs: 125, busyMs: 125 }, {}, 4],
     ['compute all the time', { computingMs: 250, busyMs: 250 }, {}, 6],
     ['compute in the thread pool', { computingMs: 300, busyMs: 5 }, {}, 6],
+    ['still wait for a CPU', { busyMs: 250, isRunnable: true }, {}, 6],
     ['block', { busyMs: 250 }, {}, 8],
     ['claim more time than has passed', { busyMs: 1e12 }, {}, 8],
     ['are stuck computing', { computingMs: 250, iterationMs: 2_000 }, {}, 10],

@@ -10,6 +10,8 @@ export interface KidTimes {
   readonly busyMs: number
   /** How long the current iteration has lasted. 0 if the loop is idle, and in some I/O callbacks. */
   readonly iterationMs: number
+  /** Whether the main thread is running or waiting for a CPU. */
+  readonly isRunnable: boolean
 }
 
 /** The answer to `measureLoad`. It omits the kids whose times cannot be read. */
@@ -53,7 +55,12 @@ export function sumLoad(kids: readonly KidInterval[], elapsedMs: number): PoolLo
     const finishedMs = after.busyMs - before.busyMs
     const iterationMs = Math.max(after.iterationMs, finishedMs === 0 ? unresponsiveMs : 0)
     const busyMs = Math.min(elapsedMs, finishedMs + iterationMs - before.iterationMs)
-    const computingMs = Math.max(0, after.computingMs - before.computingMs)
+    // Linux counts a wait for a CPU only when it is over. Until then, it would look like blocking.
+    const computingMs = Math.max(
+      0,
+      after.computingMs - before.computingMs,
+      after.isRunnable ? busyMs : 0,
+    )
     load.computing += computingMs / elapsedMs
     load.blocking += Math.max(0, busyMs - computingMs) / elapsedMs
     if (iterationMs >= stuckAfterMs) load.stuck++

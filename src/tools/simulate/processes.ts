@@ -92,6 +92,7 @@ export class KidProcess extends SimulatedProcess {
   readTimes(now: number): KidTimes {
     return {
       computingMs: this.usedCpuMs + this.cpuWaitMs(now),
+      isRunnable: this.state === 'runs' || this.state === 'waits',
       busyMs: this.#finishedTurnsMs,
       iterationMs: this.#hasTurnBegun ? now - this.turnStartedAt : 0,
     }

@@ -23,13 +23,14 @@ export function supportAutoscaling(
       const pid = server.parent?.pidOf(kid)
       if (pid === undefined || !hasFacility('schedstat')) return undefined
       const eventLoop = readEventLoop(kid)
-      const mainThread = cpuTimesOf(pid)
       const allThreads = readProcessStat(pid)
+      const mainThread = cpuTimesOf(pid)
       if (!eventLoop || !mainThread || !allThreads) return undefined
       const { busyMs, busySince } = eventLoop
       const now = monotonicOffsetMs + performance.now()
       return {
         computingMs: allThreads.cpu + mainThread.waitMs,
+        isRunnable: allThreads.state === 'R',
         busyMs,
         iterationMs: busySince === 0 ? 0 : Math.max(0, now - busySince),
       }
