@@ -550,7 +550,7 @@ function applyTranscriptLine(line: string, server: ReturnType<typeof newServer>)
   } else if (line === '(a stop begins)') {
     feedEvent({ type: 'stop', graceful: true, backlogLengths: [server.depth] })
   } else if (line === '(the kid exits)') {
-    feedEvent({ type: 'reaped', kid })
+    feedEvent({ type: 'reaped', kid, ending: 'requested' })
   } else if (line.startsWith('kid ')) {
     const status = parseStatus(line.slice('kid '.length).trimStart())
     if (typeof status === 'string') throw new Error(status)

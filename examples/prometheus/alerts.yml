@@ -21,6 +21,14 @@ groups:
           summary: "Connections are queuing at {{ $labels.instance }} because every slot is taken"
           description: "See what the kids are doing: preforkd ctl kids"
 
+      - alert: PreforkdKidsCrash
+        expr: increase(preforkd_crashes_total[5m]) >= 3
+        labels:
+          severity: page
+        annotations:
+          summary: "Kids on {{ $labels.instance }} keep crashing or failing to start"
+          description: "See the app's last error: preforkd ctl status"
+
       - alert: PreforkdLosesConnections
         expr: increase(preforkd_connections_lost_total[5m]) > 0
         labels:

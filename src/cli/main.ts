@@ -5,6 +5,10 @@
 import { firstLineOfError, PreforkdError, SystemError } from '../common/errors.js'
 import { assertNotWindows } from '../common/platform.js'
 import { startBufferingSignals } from '../features/operations/service/signals.js'
+import {
+  supervisedExitCode,
+  supervisedVariable,
+} from '../features/operations/service/supervised.js'
 import { isUpgrade } from '../features/operations/service/system/handover-variable.js'
 import { writeErrorLines } from '../system/processes/journal.js'
 import { exitCommand } from './output-errors.js'
@@ -39,6 +43,7 @@ function toSystemError(error: unknown): SystemError | undefined {
 
 /** Runs the CLI, then exits the process. */
 export function command(): void {
+  const isSupervised = process.env[supervisedVariable] !== undefined
   main().then(exitCommand, async (thrown: unknown) => {
     const error = toSystemError(thrown) ?? thrown
     if (!(error instanceof PreforkdError)) throw error
@@ -46,6 +51,6 @@ export function command(): void {
     // Print the details first and the summary last, where people read first.
     if (typeof error.cause === 'string' && error.cause !== '') writeErrorLines(error.cause)
     writeErrorLines(`preforkd: ${firstLineOfError(error)}`)
-    process.exit(error.exitCode)
+    process.exit(isSupervised ? supervisedExitCode(error) : error.exitCode)
   })
 }

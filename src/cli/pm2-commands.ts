@@ -107,7 +107,6 @@ export function explainUnknownName(name: string): string {
 export const pm2FlagHints: ReadonlyMap<string, string> = new Map([
   ['--max-memory-restart', 'use --max-rss'],
   ['--no-autorestart', 'use --auto-restart off --kids 1'],
-  ['--restart-delay', 'use --retry-start --retry-delay'],
   ['--kill-timeout', 'use --stop-timeout'],
   ['--listen-timeout', 'use --ready-timeout'],
   ['--cron', 'use --schedule with --listen off for a job'],

@@ -4,6 +4,7 @@
  */
 
 import { canGrowPoolForQueues, countQueuedInKids } from './listeners/newest-first.js'
+import { shedDuringOutage } from './listeners/outage.js'
 import { updateOverload } from './listeners/overload.js'
 import { shedConnections } from './listeners/shedding.js'
 import { adjustPoolSize } from './pool/sizing.js'
@@ -58,6 +59,7 @@ export function resizePoolAndShed(
     isPoolFull: isFull && lateFreeSlots === 0,
     isOverloaded: overCapacity > 0,
   })
+  if (shedDuringOutage(step, unservedCounts)) return
   if (overCapacity > 0 || settings.shedAfter !== never)
     shedConnections(step, backlogLengths, unservedCounts, overCapacity)
 }

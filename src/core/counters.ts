@@ -33,7 +33,7 @@ export interface Counters {
   failed: number
   /** Connections that were detached, that is, kept open without a slot. */
   detached: number
-  /** Connections that the parent closed because of overload. */
+  /** Connections that the parent closed in an overload or an outage. */
   shed: number
   /** Orders given. */
   orders: number

@@ -2,6 +2,7 @@
 
 import type { Status } from '../protocol/statuses.js'
 import type { KidNumber, ListenerNumber } from './id-types.js'
+import type { KidEnding } from './kids/ending.js'
 import type { LoadReading } from './pool/load.js'
 import type { MemoryReading } from './pool/memory.js'
 import type { CheckResult } from './rollout/rollout-record.js'
@@ -49,10 +50,10 @@ export type Event =
   | { type: 'inspected'; kid: KidNumber; on: boolean }
   /**
    * waitpid() reported the kid's exit, and its status pipe is drained. Also sent if the spawn
-   * failed.
+   * failed. `ending` is the result of `classifyEnding`.
    */
-  | { type: 'reaped'; kid: KidNumber }
-  /** Precedes `reaped` if the exit code is 0 and `autoRestart` is off. */
+  | { type: 'reaped'; kid: KidNumber; ending: KidEnding }
+  /** Precedes `reaped` if the kid has finished and `autoRestart` is off. */
   | { type: 'succeeded'; kid: KidNumber }
   /**
    * The parent accepted and closed `count` connections. `code` is the errno that stopped it early.
@@ -144,6 +145,8 @@ export type Event =
   | { type: 'resize'; by: 1 | -1 }
   /** Drains all kids, but keeps the listeners open for a later reload. */
   | { type: 'park' }
+  /** An upgrade has begun to start a new parent, or has ended. */
+  | { type: 'upgrading'; on: boolean }
   /**
    * A new parent now serves the listeners: drain all kids, and leave the backlog to that parent.
    */
@@ -277,7 +280,7 @@ type Notification =
   | { type: 'reported'; kid: KidNumber; count: number }
   /** `idle` is the part of `lost` that was parked. */
   | { type: 'lost'; kid: KidNumber; lost: number; idle: number; unanswered: number; label: string }
-  | { type: 'gone'; kid: KidNumber; diedBeforeUp: boolean }
+  | { type: 'gone'; kid: KidNumber }
   | { type: 'leaving'; kid: KidNumber; reason: string }
   /** The kid missed `readyTimeout` and was asked to exit. */
   | { type: 'tooSlow'; kid: KidNumber; detail: string }
@@ -300,9 +303,13 @@ type Notification =
   | ({ type: 'listenerTampered' } & TamperReport)
   /**
    * Kids keep failing, so spawns back off for `backoffMs` ms. `diedBeforeUp`: they died before they
-   * were up.
+   * were up. `endsWithLastKid`: the pause is cut short if the pool becomes empty.
    */
-  | { type: 'spawnBackoff'; backoffMs: number; diedBeforeUp: boolean }
+  | { type: 'spawnBackoff'; backoffMs: number; diedBeforeUp: boolean; endsWithLastKid?: boolean }
+  /** `restartDelay` postpones the successor of a kid that has failed. */
+  | { type: 'restartDelayed'; kid: KidNumber; backoffMs: number }
+  /** A crash loop has begun, in which kids are replaced without a pause. */
+  | { type: 'crashLoop' }
   /** No kid came up in an attempt of the first start, and another attempt follows. */
   | { type: 'startFailed'; retryInMs: number }
   /**

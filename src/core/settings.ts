@@ -62,6 +62,8 @@ export type CoreSettings = { [Name in OptionNamesReadBy<'core'>]: OffAsInfinity<
   hasExplicitDrainGrace: boolean
   /** Whether the user set pick. If not, kids take turns at new sticky sessions. */
   hasExplicitPickOption: boolean
+  /** Whether the user set shedAfter, even to off. If not, an outage sheds: see outage.ts. */
+  hasExplicitShedAfter: boolean
   /** The minimum time between two spawns. */
   minSpawnIntervalMs: number
   /** The factor on the thresholds for a slow machine: see system/time-scale.ts. */

@@ -13,6 +13,7 @@ import {
   updatePingOnStatus,
 } from './kids/blocked-kids.js'
 import { compensateForSuspend, extendDeadlinesForCpuWait } from './kids/deadline-clock.js'
+import { hasBeenUp } from './kids/ending.js'
 import { manageParkedConnections } from './kids/keep-alive.js'
 import type { Kid } from './kids/kid-record.js'
 import { getKidState, isExiting } from './kids/kid-states.js'
@@ -145,11 +146,11 @@ const eventHandlers: {
     if (kid !== undefined) setKidInspected(step, kid, on)
   },
   succeeded: (step, { kid }) => onCleanExit(step, getKid(step.state, kid)),
-  reaped(step, { kid: number }) {
+  reaped(step, { kid: number, ending }) {
     const kid = getKid(step.state, number)
-    removeDeadKid(step, kid)
+    removeDeadKid(step, kid, ending)
     updateCanaryOnKidExit(step, kid)
-    if (kid.slots === 0 && !isClusterWorker(kid)) failReload(step, kid)
+    if (!hasBeenUp(kid) && !isClusterWorker(kid)) failReload(step, kid)
     finishReloadIfDone(step)
     finishStopIfDone(step)
   },
@@ -207,6 +208,9 @@ const eventHandlers: {
   freeze: freezePool,
   resize: (step, { by }) => resizePoolByOne(step, by),
   park: parkServer,
+  upgrading({ state }, { on }) {
+    state.isUpgrading = on
+  },
   handOver: drainAfterHandover,
   shed: onConnectionsShed,
   stop: (step, { graceful, backlogLengths }) => beginStop(step, graceful, backlogLengths),

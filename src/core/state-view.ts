@@ -55,6 +55,7 @@ export interface StateView
     | 'lastGrowth'
     | 'budget'
     | 'misbehaviorBudget'
+    | 'crashLoop'
     | 'frozenBeforeKid'
     | 'thawsOnStart'
   >

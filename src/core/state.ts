@@ -6,6 +6,7 @@ import type { KidNumber, ListenerNumber } from './id-types.js'
 import type { Kid } from './kids/kid-record.js'
 import { newMisbehaviorBudget, newRestartBudget } from './kids/restart-budget.js'
 import { newListenerState } from './listeners/listener-record.js'
+import { newCrashLoop } from './pool/crash-loop.js'
 import type { KidTimes, PoolLoad } from './pool/load.js'
 import type { MemoryReading } from './pool/memory.js'
 import { newIdleLowWaterMark, newSpawnRate } from './pool/pool.js'
@@ -63,6 +64,7 @@ export function newState(settings: CoreSettings, firstKid: KidNumber = 1) {
       lastSpawnAt: Number.NEGATIVE_INFINITY,
       budget: newRestartBudget(),
       misbehaviorBudget: newMisbehaviorBudget(),
+      crashLoop: newCrashLoop(),
       spawnRate: newSpawnRate(),
       /** Connections that kids have accepted beyond their slots since the last turn. */
       excess: 0,
@@ -113,6 +115,10 @@ export function newState(settings: CoreSettings, firstKid: KidNumber = 1) {
       pressureSentAt: Number.NEGATIVE_INFINITY,
       pressureSent: false,
     },
+    /** Set while a server that has been up has no kid to serve clients. Owned by outage.ts. */
+    outage: undefined as { readonly since: number; hasFailedStart: boolean } | undefined,
+    /** Whether a new parent is starting, whose kids may serve the waiting connections. */
+    isUpgrading: false,
     /**
      * LIFO mode: clients are giving up, so requests are queued in kids. Owned by newest-first.ts.
      */

@@ -285,7 +285,6 @@ export function markKidUp(step: Step, kid: Kid, slots: number): void {
  * one that calls `process.exit()` while loading has not failed to start.
  */
 export function onCleanExit(step: Step, kid: Kid): void {
-  kid.hasSucceeded = true
   const isStarting = kid.stage === 'pending' && !kid.wasAskedToExit
   if (isStarting && !step.state.settings.hasClients) markKidUp(step, kid, 1)
 }
@@ -317,9 +316,9 @@ function onOrderAnswered(
     // If accept() ran out of a resource after some connections, the shortage is not over.
     beginAcceptAttempt(listener, code === undefined || classifyAcceptError(code) === 'nothing')
     kid.emptyAnswers[order.listener] = 0
-    kid.isAtFault = false
+    kid.hasAccepted = true
     const leader = primaryOrSelf(state, kid)
-    if (leader !== undefined) leader.isAtFault = false
+    if (leader !== undefined) leader.hasAccepted = true
     if (misbehaviorBudget.backoffMs > 0 && kid.number >= misbehaviorBudget.firstNewKid)
       resetBudget(misbehaviorBudget)
     // Queued connections do not count toward maxConnections, so that no kid is recycled in an

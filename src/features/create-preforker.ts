@@ -10,7 +10,9 @@ import { Server } from '../parent/server/server.js'
 import { usableCpus } from '../system/processes/cgroups.js'
 import { FileTrust } from '../system/processes/file-trust.js'
 import { lowestMemoryLimit } from '../system/processes/memory-limit.js'
+import { emitHealthEvents } from './admin/health-events.js'
 import { createAdminInterface } from './admin/in-parent.js'
+import type { AdminInputs } from './admin/inputs.js'
 import { openAccessLog } from './monitoring/access-log/in-parent.js'
 import { supportAutoscaling } from './monitoring/autoscaling/in-parent.js'
 import { openLog } from './monitoring/logs/in-parent.js'
@@ -66,7 +68,7 @@ function addFeatures(server: Server, isTrial: boolean): HandoverFeatures {
   const memory = limitMemory(server)
   const autoscaling = supportAutoscaling(server, (kid) => scoreboard.stats.readEventLoop(kid))
   const schedule = new Schedule(server)
-  const admin = createAdminInterface(server, {
+  const adminInputs: AdminInputs = {
     statusSources: [messages, scoreboard.stats, timings, memory, schedule],
     runScheduledJobNow: () => schedule.runNow(),
     requestStatistics: scoreboard.stats,
@@ -76,7 +78,8 @@ function addFeatures(server: Server, isTrial: boolean): HandoverFeatures {
     readMemoryLimit: lowestMemoryLimit,
     appMetrics: () => appMetrics.toPrometheusText(),
     reloadWarnings: () => apps.reloadWarnings,
-  })
+  }
+  const admin = createAdminInterface(server, adminInputs)
   // Each hook is called in this order. It matters in one place: the admin interface must have
   // claimed its listeners from the old parent before `messages` asks that parent for its store,
   // because the old kids may then drain.
@@ -100,6 +103,7 @@ function addFeatures(server: Server, isTrial: boolean): HandoverFeatures {
     schedule,
     warnAboutPreload(server),
     createKidShutdownFeature(server),
+    emitHealthEvents(server, adminInputs, admin?.collector),
     createHooksFeature(server),
     receiveLostLineCounts(server),
   ]

@@ -83,6 +83,10 @@ export interface KidSettings extends Pick<Options, OptionNamesReadBy<'kid'>>, Cr
   readonly accessFd?: number
   /** The pipe for the files that the kid loads. */
   readonly loadedFd?: number
+  /** The pipe on which an app without clients reports that it keeps running, as a worker does. */
+  readonly longRunningFd?: number
+  /** Set instead once a kid of the same generation has reported that. */
+  readonly isLongRunning?: boolean
   /** The descriptor of the kid's scoreboard entry file; undefined if it has none. */
   readonly cardFd?: number
   /** The offset of a worker's entry in that file. */
@@ -146,6 +150,9 @@ export function encodeKidSettings(settings: object): string {
 
 /** The prefix of the stderr line in which a kid explains why it cannot start. */
 export const startFailurePrefix = 'preforkd kid: '
+
+/** Ends that line if an app exits without listening. An error of the app replaces it. */
+export const noExportHint = ', and exports neither an app nor a function'
 
 /**
  * The `FILE:LINE` that Node.js prints above the source line of an uncaught error. An error without

@@ -13,12 +13,12 @@ testScripts({
   'autoRestart off: the pool shrinks with each exit, and the last one is reported once': [
     pool(2),
     `
-      1 dies: gone 1; turn; pass 60000; kids: idle; 2 succeeded; 2 dies: gone 2;
+      1 dies: gone 1; turn; pass 60000; kids: idle; 2 succeeded; 2 dies with 0: gone 2;
       turn: finished 1; turn`,
   ],
   'autoRestart off: a kid is not replaced between closing its pipes and its exit': [
     pool(1),
-    '1 hangup; turn; 1 succeeded; 1 dies: gone 1; turn: finished 0',
+    '1 hangup; turn; 1 succeeded; 1 dies with 0: gone 1; turn: finished 0',
   ],
   'autoRestart off: a kid that an operator recycles is replaced': [
     pool(1),
@@ -36,12 +36,12 @@ testScripts({
   ],
   'autoRestart off: a job that exits with 0 while loading counts as started and finished': [
     job(1),
-    'begin; turn: watch, spawn 1; 1 succeeded: up 1; 1 dies: gone 1; turn: finished 0',
+    'begin; turn: watch, spawn 1; 1 succeeded: up 1; 1 dies with 0: gone 1; turn: finished 0',
   ],
   'autoRestart off: a server that exits with 0 before it listens has failed, and is tried once': [
     { ...pool(1), startsFirstKidAlone: true },
     `
-      begin; turn: watch, spawn 1; 1 succeeded; 1 dies: gone 1;
+      begin; turn: watch, spawn 1; 1 succeeded; 1 dies with 0: gone 1;
       turn: unwatch, closeListener, stopped`,
   ],
 })
@@ -53,7 +53,7 @@ t.test('autoRestart off: a job runs exactly once for each kid index', async (t) 
     for (const { kid, index } of ofType(scenario.turn(), 'spawn')) {
       indexes.push(index)
       scenario.dispatch({ type: 'succeeded', kid })
-      scenario.reap(kid)
+      scenario.reap(kid, 0)
     }
   }
   t.same(indexes, [0, 1, 2])

@@ -44,7 +44,7 @@ test('enterStage: records when a kid changes its stage, and throws if it would m
 test('newKid: starts without capabilities, and is not recycled before its first connection', async (t) => {
   const kid = newKid(1, 0, 1, { ...settings, maxConnections: 1 }, 0)
   const flags = Object.entries(kid).filter(([, value]) => value === true)
-  t.strictSame(flags, [['isAtFault', true]])
+  t.strictSame(flags, [])
   t.equal(kid.recycleThreshold, 1)
 })
 

@@ -81,7 +81,12 @@ export class CanarySimulation {
 
   crash(kidAge: 'new' | 'old'): void {
     const kid = this.kid(kidAge)
-    if (kid !== undefined) this.dispatch({ type: 'reaped', kid: kid.number })
+    if (kid !== undefined)
+      this.dispatch({
+        type: 'reaped',
+        kid: kid.number,
+        ending: kid.isExitExpected ? 'requested' : 'crashed',
+      })
   }
 
   /** Sends `count` sequential requests, `gapMs` apart. */

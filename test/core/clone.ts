@@ -40,6 +40,7 @@ export function cloneState(state: State): State {
       ...state.pool,
       spawnRate: { ...state.pool.spawnRate },
       load: { ...state.pool.load },
+      crashLoop: { ...state.pool.crashLoop },
       idleLowWater: { ...state.pool.idleLowWater },
       budget: { ...state.pool.budget, deaths: [...state.pool.budget.deaths] },
       misbehaviorBudget: {
@@ -52,6 +53,7 @@ export function cloneState(state: State): State {
       ...rollout,
       canary: canary && { ...canary, candidate: { ...canary.candidate }, old: { ...canary.old } },
     },
+    outage: state.outage && { ...state.outage },
     traffic: { ...state.traffic },
     shutdown: { ...state.shutdown },
     overload: { ...state.overload },

@@ -44,9 +44,9 @@ for (const [name, [misbehave, expected]] of Object.entries(faults)) {
     const backoffsMs: number[] = []
     for (let kid = 1; kid <= 8; kid++) {
       misbehave(scenario, kid)
-      backoffsMs.push(
-        ...ofType(scenario.reap(kid), 'spawnBackoff').map(({ backoffMs }) => backoffMs),
-      )
+      // An empty pool would cut the pause short, so read the backoff itself.
+      if (ofType(scenario.reap(kid), 'spawnBackoff').length > 0)
+        backoffsMs.push(scenario.state.pool.misbehaviorBudget.backoffMs)
       // The successor of a killed kid is spawned before that kid is reaped.
       if (!scenario.state.kids.has(kid + 1)) scenario.advance(backoffsMs.at(-1) ?? 0)
       scenario.receiveLine(kid + 1, 'idle 1')
@@ -192,7 +192,8 @@ testScripts({
     { startKids: 2, maxKids: 2 },
     `
       2 dies: gone 2; turn: spawn 3; 3 says idle 1: up 3; 3 dies: gone 3; turn: spawn 4;
-      4 says idle 1: up 4; 4 dies: gone 4; turn: spawn 5; 5 says idle 1: up 5; 5 dies: gone 5;
+      4 says idle 1: up 4; 4 dies: gone 4, crashLoop; turn: spawn 5; 5 says idle 1: up 5;
+      5 dies: gone 5;
       turn: spawn 6; 6 says idle 1: up 6; 6 dies: gone 6, spawnBackoff 1000; turn; pass 999;
       pass 1: spawn 7; 7 says idle 1: up 7; 7 dies: gone 7, spawnBackoff 2000;
       pass 1500 (the backoff lasts two seconds); 1 dies: gone 1;

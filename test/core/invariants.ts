@@ -423,7 +423,7 @@ function statusViolations(
   if (deadKid !== undefined) {
     deadKid.stage = 'killed'
     deadKid.deadline = never
-    deadKid.isAtFault = true
+    deadKid.killReason = 'protocol'
     deadKid.since = after.kids.get(number)?.since ?? deadKid.since
     expected.counters.kills.protocol = (expected.counters.kills.protocol ?? 0) + 1
   }

@@ -3,6 +3,7 @@
 import { strict as assert } from 'node:assert'
 import { findOverdueKids } from '../../src/core/deadlines.js'
 import type { Effect, Event } from '../../src/core/events.js'
+import { classifyEnding } from '../../src/core/kids/ending.js'
 import type { Kid } from '../../src/core/kids/kid-record.js'
 import { getKidState, type KidState } from '../../src/core/kids/kid-states.js'
 import type { ListenerState } from '../../src/core/listeners/listener-record.js'
@@ -38,6 +39,7 @@ export function settingsWith(changes: Partial<CoreSettings> = {}): CoreSettings 
     measuresLoad: false,
     hasExplicitAcceptTimeout: changes.acceptTimeout !== undefined,
     hasExplicitPickOption: changes.pick !== undefined,
+    hasExplicitShedAfter: changes.shedAfter !== undefined,
     hasExplicitHangTimeout: changes.hangTimeout !== undefined,
     leaveTimeout: changes.stopTimeout ?? defaults.leaveTimeout,
     ...changes,
@@ -179,8 +181,10 @@ export class Scenario {
     return this.receiveLine(kid, `done ${this.kid(kid).activeBatches[0]?.seq} 1`)
   }
 
-  reap(kid: number): Effect[] {
-    return this.dispatch({ type: 'reaped', kid })
+  /** By default, a kid that was asked to leave exits with 0, and any other with 1. */
+  reap(kid: number, code = this.kid(kid).isExitExpected ? 0 : 1): Effect[] {
+    const ending = classifyEnding(this.state, this.kid(kid), { code })
+    return this.dispatch({ type: 'reaped', kid, ending })
   }
 
   /** Adds connections to a backlog, with a `readable` event if the listener is watched. */

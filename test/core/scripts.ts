@@ -52,7 +52,7 @@ const actions: Readonly<
   fat: (scenario, _, kid) => scenario.dispatch({ type: 'recycle', kid, reason: 'maxRss: 300 MB' }),
   seconds: (scenario, [count, , ...blocked]) =>
     scenario.advanceSeconds(Number(count), ...blocked.map(Number)),
-  dies: (scenario, _, kid) => scenario.reap(kid),
+  dies: (scenario, [, code], kid) => scenario.reap(kid, code === undefined ? code : Number(code)),
   succeeded: (scenario, _, kid) => scenario.dispatch({ type: 'succeeded', kid }),
   hangup: (scenario, _, kid) => scenario.dispatch({ type: 'hangup', kid }),
   recycle: (scenario, _, kid) => scenario.dispatch({ type: 'recycle', kid }),
@@ -198,17 +198,26 @@ export function testScripts(cases: Readonly<Record<string, ScriptCase>>): void {
         .split(/ ?; ?/)
       const [first = ''] = steps
       const capabilities = first.startsWith('up ') ? first.slice(2) : ''
-      const scenario =
-        first === 'begin' ? new Scenario(settings) : Scenario.ready(settings, capabilities)
-      const actual = steps.map((step) => {
-        const [input = ''] = step.split(':')
-        const effects = runStep(scenario, input.trim())
-        return effects === '' ? input.trim() : `${input.trim()}: ${effects}`
-      })
-      t.strictSame(
-        actual,
-        steps.map((step) => step.trim()),
-      )
+      // A real kid usually closes its pipes before it is reaped.
+      for (const hangsUpFirst of script.includes(' dies') ? [false, true] : [false]) {
+        const scenario =
+          first === 'begin' ? new Scenario(settings) : Scenario.ready(settings, capabilities)
+        const actual = steps.map((step) => {
+          const input = step.replace(/:.*/, '').trim()
+          const [, dyingKid] = /^(\d+) dies/.exec(input) ?? []
+          const isUnit = scenario.state.kids.get(Number(dyingKid))?.unit !== undefined
+          // A primary's workers drain as soon as it hangs up, which changes the order of effects.
+          if (hangsUpFirst && dyingKid && !isUnit)
+            t.equal(runStep(scenario, `${dyingKid} hangup`), '')
+          const effects = runStep(scenario, input)
+          return effects === '' ? input : `${input}: ${effects}`
+        })
+        t.strictSame(
+          actual,
+          steps.map((step) => step.trim()),
+          hangsUpFirst ? 'with a hangup before each death' : 'as written',
+        )
+      }
     })
   }
 }

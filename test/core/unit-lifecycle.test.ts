@@ -87,7 +87,7 @@ testScripts({
   'cluster unit with autoRestart off: only the exit of the primary ends the server': [
     { ...program, maxKids: 2, autoRestart: 'off' },
     `
-      ${running}; 2 exits crashed replaced: gone 2; 3 exits: gone 3; 1 succeeded; 1 dies: gone 1;
+      ${running}; 2 exits crashed replaced: gone 2; 3 exits: gone 3; 1 succeeded; 1 dies with 0: gone 1;
       turn: finished 0`,
   ],
   'cluster unit with reloadStep 0: its successor starts when its last process has exited': [

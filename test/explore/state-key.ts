@@ -34,7 +34,10 @@ const ignoredFields = new Set([
   'lastSpawnAt',
   'total',
   'expiresAt',
-  'isAtFault',
+  'hasAccepted',
+  'killReason',
+  'crashLoop',
+  'outage',
   'since',
   'startedAt',
   // A record's position already identifies it.

@@ -125,8 +125,10 @@ export const prometheusScenarios: readonly Scenario[] = [
       // The kid that runs keeps its release, and new ones fail to parse this one.
       await sendRequest(troubled.address(), { path: '/fast?0' })
       troubled.deploy('not JSON')
-      troubled.signal('SIGHUP')
-      await troubled.logged(/^reload failed/)
+      for (const count of [1, 2, 3]) {
+        troubled.signal('SIGHUP')
+        await troubled.logged(/^reload failed/, count)
+      }
       troubled.deploy('{}')
       // Each request takes the only slot for a second, so the queue keeps growing.
       new LoadClients({

@@ -8,6 +8,7 @@ import { pinRelease } from '../../src/parent/kids/spawn/release.js'
 import { ActionExecutor, type ActionsHost } from '../../src/parent/loop/actions.js'
 import type { ParentEvents } from '../../src/parent/loop/parent-events.js'
 import { createSystemIo, type ParentIo } from '../../src/parent/loop/parent-io.js'
+import { Scenario } from '../core/scenario.js'
 import { readProcStat, waitUntil } from '../harness/processes.js'
 
 test('ActionExecutor: a deferred kill is reported before the exit, even if the kid dies first', async (t) => {
@@ -16,7 +17,7 @@ test('ActionExecutor: a deferred kill is reported before the exit, even if the k
   const pids = new Map<number, number>()
   const dispatchedEvents: unknown[] = []
   const host = {
-    state: { pool: { hasEverBeenUp: true }, kids: new Map() },
+    state: Scenario.ready({ startKids: 8 }).state,
     listeners: [],
     prepareSpawn: (numbers: KidIdentifiers) => ({
       kid: {
@@ -207,5 +208,6 @@ test('ActionExecutor: the output of dead kids is kept until a kid is up, or the 
   )
   t.strictSame(knownKids(), [2, 3])
   t.strictSame([perform({ type: 'startFailed' }), knownKids()], ['report startFailed', []])
+  state.kids.set(0, {})
   t.equal(perform(spawnOf(0)), 'ended, dispatch reaped', 'a spawn without fds counts as a death')
 })

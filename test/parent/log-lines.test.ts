@@ -2,6 +2,7 @@
 
 import { test } from 'tap'
 import type { KillReason } from '../../src/core/events.js'
+import type { KidEnding } from '../../src/core/kids/ending.js'
 import { slowRequestLine } from '../../src/features/monitoring/scoreboard/parent/slow-requests.js'
 import type { KidExit } from '../../src/parent/kids/kid-process.js'
 import {
@@ -93,8 +94,14 @@ test('log line for lost connections: counts the certain and the possible ones', 
 test("log line for a kid's exit: states the cause, at a level that matches its severity", async (t) => {
   const unknown = { code: null, signal: null }
   const spawnError = new Error('no fds')
-  const cases: [Partial<KidExit>, string][] = [
-    [{ code: 0 }, 'debug: kid 3 has gone: its process has exited'],
+  const cases: [Partial<KidExit>, string, KidEnding?][] = [
+    [{ code: 0 }, 'debug: kid 3 has gone: its process has exited', 'requested'],
+    [
+      { code: 0 },
+      'info: kid 3 has exited with code 0, although preforkd had not asked it to',
+      'finished',
+    ],
+    [{ code: 0 }, 'warn: kid 3 ended with exit code 0', 'startFailed'],
     [{ signal: 'SIGTERM', wasRequested: true }, 'debug: kid 3 has gone: its process has exited'],
     [{ code: 1 }, 'warn: kid 3 ended with exit code 1'],
     [{ signal: 'SIGSEGV' }, 'warn: kid 3 ended by SIGSEGV'],
@@ -112,10 +119,16 @@ test("log line for a kid's exit: states the cause, at a level that matches its s
       'error: kid 3 was killed, but process 7 does not end; goes on without it',
     ],
   ]
-  for (const [end, text] of cases) {
-    t.equal(format(exitLogLine({ kid: 3, pid: 7, exit: { ...unknown, ...end } })), text)
+  for (const [end, text, ending = 'crashed'] of cases) {
+    t.equal(
+      format(exitLogLine({ kid: 3, pid: 7, exit: { ...unknown, ...end }, ending }, 'on')),
+      text,
+    )
   }
-  t.match(exitLogLine({ kid: 3, pid: 7, exit: unknown, label: 'GET /' })[2], /, at: GET \/$/)
+  t.match(
+    exitLogLine({ kid: 3, pid: 7, exit: unknown, ending: 'crashed', label: 'GET /' }, 'on')[2],
+    /, at: GET \/$/,
+  )
   t.equal(describeExit({ ...unknown, spawnError }), 'before it started: no fds')
   t.equal(describeExit({ ...unknown, unreaped: { tracerPid: 9 } }), 'with an unknown exit status')
 })

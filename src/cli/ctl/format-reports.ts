@@ -390,15 +390,16 @@ export function optionsText(options: readonly OptionReport[]): string {
 }
 
 /**
- * How often the app was started again: by a successful reload, after the crash of a kid that was
- * up, or by the supervisor that reports these members.
+ * How often the app was started again: by a successful reload, after a kid that was up has crashed
+ * or finished, or by the supervisor that reports these members.
  */
 export function countRestarts(
   report: StatusResponse,
   members: readonly ListMemberReport[],
 ): number {
   const member = members.find(({ pid }) => pid === report.pid)
-  const replacedCount = report.schedule === undefined ? (report.crashes?.afterStart ?? 0) : 0
+  const { afterStart = 0, finished = 0 } = report.crashes ?? {}
+  const replacedCount = report.schedule === undefined ? afterStart + finished : 0
   return report.reloadsDone + replacedCount + (member?.restarts ?? 0)
 }
 

@@ -46,10 +46,12 @@ export async function launchDaemon({ argv, env, cwd }: Invocation): Promise<numb
   }
   const lines = createInterface({ input: new Socket({ fd: readFd, writable: false }) })
   const printReport = createReportPrinter()
+  let hasGivenUp = false
   const started = new Promise<number>((resolve) => {
     lines.on('line', (line) => {
       const { output, report } = parseLine(line)
       if (output !== undefined) process.stderr.write(`${output}\n`)
+      hasGivenUp = output?.startsWith('preforkd: no kid can start') === true
       const exitCode = report === undefined || wasInterrupted ? undefined : printReport(report)
       if (exitCode === undefined) return
       writeCommandRecord(env, cwd, argv)
@@ -57,6 +59,8 @@ export async function launchDaemon({ argv, env, cwd }: Invocation): Promise<numb
     })
   })
   const exitCode = await Promise.race([started, waitForExit(daemon, once(lines, 'close'))])
+  if (hasGivenUp && exitCode === exitCodes.kidsCannotStart)
+    printError('the server has stopped; to keep trying in the background, add --retry-start')
   if (!wasInterrupted) return exitCode
   printError('the start was interrupted, and the server has stopped')
   return exitCodes.failed

@@ -10,6 +10,7 @@ import type { Variables } from '../../features/operations/service/environment-up
 import {
   type StartResult,
   supervisedVariable,
+  unavailableFileExitCode,
 } from '../../features/operations/service/supervised.js'
 import { resolvePreforkdCommand } from '../../system/processes/preforkd-command.js'
 import { onSpawnError, signalProcess, startProcess } from '../../system/processes/start-process.js'
@@ -17,6 +18,11 @@ import { originalEnvironment } from '../configuration-environment.js'
 
 /** After these exit codes, starting the server again would not help. */
 const finalExitCodes: readonly number[] = [exitCodes.usage, exitCodes.doNotRestart]
+
+/** The exit code that the server would have had without a supervisor. */
+function publicExitCode(code: number): number {
+  return code === unavailableFileExitCode ? exitCodes.usage : code
+}
 
 export class ServerProcess {
   readonly name: string
@@ -109,7 +115,8 @@ export class ServerProcess {
         onExit(exitCodes.failed, `not started: ${firstLineOfError(error)}`),
       )
       child.once('exit', (code, signal) => {
-        onExit(code ?? exitCodes.failed, `ended by ${signal ?? `exit code ${code}`}`)
+        const exitCode = code ?? exitCodes.failed
+        onExit(exitCode, `ended by ${signal ?? `exit code ${publicExitCode(exitCode)}`}`)
       })
     })
   }
@@ -150,7 +157,7 @@ export class ServerProcess {
     const { name } = this
     this.#child = undefined
     this.hasStartResult = true
-    this.lastExitCode = code
+    this.lastExitCode = publicExitCode(code)
     if (this.#isStopping || code === exitCodes.stopped) {
       this.#onStopped()
       return

@@ -67,7 +67,9 @@ export function makeLogDirectory(env: NodeJS.ProcessEnv): string {
     mkdirSync(directory, { recursive: true, mode: 0o700 })
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException
-    throw new UsageError(`--daemon cannot create ${directory} for its log (${code}): ${remedy}`)
+    throw new UsageError(`--daemon cannot create ${directory} for its log (${code}): ${remedy}`, {
+      cause: error,
+    })
   }
   return directory
 }

@@ -97,10 +97,10 @@ export function newKid(
     workerOf: undefined as KidNumber | undefined,
     /** The kid tests a new release next to the pool, and does not count in it: see canary.ts. */
     isCanary: false,
-    /** The kid's exit is intended, so it does not count as a crash of its release. */
+    /** The kid was asked to exit, or is recycling itself. See ending.ts for how it then ends. */
     isExitExpected: false,
-    /** The kid has exited with code 0. Only recorded if `autoRestart` is off. */
-    hasSucceeded: false,
+    /** Why the parent has killed the kid, if it has. */
+    killReason: undefined as KillReason | undefined,
     stage: 'pending' as KidStage,
     /** When the kid entered its current state: see `getKidState`. */
     since: now,
@@ -222,12 +222,8 @@ export function newKid(
     replaceReason: '',
     /** The kid drains to free its memory, so no kid starts until it has exited. */
     delaysSuccessor: false,
-    /**
-     * Whether the kid's exit would count against the restart budget: it has neither accepted a
-     * connection nor been drained, or it was killed for misbehaving. Starts as false for servers
-     * that call accept() themselves, because the parent cannot observe them.
-     */
-    isAtFault: takesOrders,
+    /** Whether the kid, or one of its cluster workers, has ever accepted a connection. */
+    hasAccepted: false,
     announcedLeaving: false,
     hasClosedPipe: false,
     /**

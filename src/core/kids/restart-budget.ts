@@ -73,6 +73,12 @@ export function recordEarlyDeath(
   return budget.backoffMs
 }
 
+/** Whether one more death may begin a backoff. */
+export function mayBackOffAtNextDeath({ backoffMs, deaths }: RestartBudget, now: number): boolean {
+  const oldestCountedAt = deaths.at(1 - maxDeathsPerWindow) ?? Number.NEGATIVE_INFINITY
+  return backoffMs > 0 || oldestCountedAt > now - deathWindowMs
+}
+
 /** Backs off at once, as if the budget were used up. */
 export function beginBackoff(budget: RestartBudget, now: number): void {
   budget.backoffMs = minSpawnBackoffMs

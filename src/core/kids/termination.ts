@@ -1,29 +1,18 @@
 /** Terminates kids (drain, quit or kill), and does the accounting when one has died. */
 
 import type { KillReason } from '../events.js'
+import { recordExitInOutage } from '../listeners/outage.js'
 import { countUnansweredByKid, endOrder } from '../orders/orders.js'
 import { recordExitWithoutRestart } from '../pool/auto-restart.js'
-import { replacesInPlace } from '../rollout/strategies.js'
+import { backOffAfterExit } from '../pool/spawn-backoff.js'
 import { getListener, type State } from '../state.js'
 import type { HasKids, KidView, StateView } from '../state-view.js'
 import type { Step } from '../step.js'
 import { isClusterWorker, workersOf } from '../units/members.js'
+import { hasBeenUp, type KidEnding } from './ending.js'
 import type { Kid } from './kid-record.js'
 import { isExiting } from './kid-states.js'
-import { minSpawnBackoffMs, recordEarlyDeath, recordMisbehavior } from './restart-budget.js'
 import { enterStage } from './stages.js'
-
-/**
- * Kill reasons that count against the restart budget, because a replacement would fail the same
- * way. Being slow is not one of them.
- */
-const misbehaviorKillReasons: ReadonlySet<KillReason> = new Set([
-  'protocol',
-  'bad message',
-  'reads nothing',
-  'accepts nothing',
-  'bad listener',
-])
 
 /**
  * The exit timeout of a pending kid when something is waiting for its exit. A kid reads no commands
@@ -46,7 +35,7 @@ export function killKid(step: Step, kid: Kid, reason: KillReason, detail: string
   const { kills } = step.state.counters
   enterStage(step, kid, 'killed')
   kid.deadline = Number.POSITIVE_INFINITY
-  kid.isAtFault = misbehaviorKillReasons.has(reason)
+  kid.killReason = reason
   if (reason === 'asked') kid.isExitExpected = true
   kills[reason] = (kills[reason] ?? 0) + 1
   step.effects.push({ type: 'kill', kid: kid.number, reason, detail })
@@ -80,7 +69,6 @@ export function markDraining(
 export function drainKid(step: Step, kid: Kid, reason?: string): void {
   if (reason !== undefined) step.effects.push({ type: 'leaving', kid: kid.number, reason })
   if (isExiting(kid)) return
-  kid.isAtFault = false
   kid.isExitExpected = true
   startDrainTimeout(step, kid)
   step.effects.push({ type: 'leave', kid: kid.number })
@@ -113,6 +101,7 @@ export function startDrainTimeout(step: Step, kid: Kid): void {
 /** Sends `quit`, which makes a kid drop its connections and exit. Skips a killed kid. */
 export function quitKid(step: Step, kid: Kid): void {
   if (kid.stage === 'killed') return
+  kid.isExitExpected = true
   markDraining(step, kid, quitTimeoutMs, 'quick stop')
   // A worker's signals belong to the app. Its primary sends it SIGINT, as Ctrl-C would.
   if (!isClusterWorker(kid)) step.effects.push({ type: 'quit', kid: kid.number })
@@ -154,10 +143,9 @@ export function drainAllKids(step: Step): void {
 }
 
 /** Removes a reaped kid whose last status lines have been read, and counts its lost connections. */
-export function removeDeadKid(step: Step, kid: Kid): void {
-  const { state, now, effects } = step
-  const { counters, pool } = state
-  const isEarly = kid.slots === 0
+export function removeDeadKid(step: Step, kid: Kid, ending: KidEnding): void {
+  const { state, effects } = step
+  const { counters } = state
   const unansweredCount = countUnansweredByKid(kid)
   if (kid.order !== undefined) {
     getListener(state, kid.order.listener).dequeuedCount += unansweredCount
@@ -182,23 +170,16 @@ export function removeDeadKid(step: Step, kid: Kid): void {
     })
   }
   state.kids.delete(kid.number)
+  step.cachedSnapshot = undefined
   for (const worker of workersOf(state, kid)) drainKid(step, worker)
-  effects.push({ type: 'gone', kid: kid.number, diedBeforeUp: isEarly })
+  effects.push({ type: 'gone', kid: kid.number })
   // A death in an old or abandoned generation does not count against the current one.
   if (state.phase !== 'running' || kid.generation !== state.generations.current) return
-  recordExitWithoutRestart(state, kid)
-  if (isClusterWorker(kid) || (!isEarly && !kid.isAtFault) || state.settings.autoRestart === 'off')
-    return
-  if (isEarly) retryInitialKid(state)
-  // An in-place reload has left no kid serving, so retry every second instead of backing off
-  // further.
-  const maxBackoffMs =
-    replacesInPlace(state.settings) && state.kids.size === 0 ? minSpawnBackoffMs : undefined
-  const backoffMs = isEarly
-    ? recordEarlyDeath(pool.budget, now, maxBackoffMs)
-    : recordMisbehavior(pool.misbehaviorBudget, state.numbers.nextKid, now)
-  if (backoffMs > 0 && pool.hasEverBeenUp)
-    effects.push({ type: 'spawnBackoff', backoffMs, diedBeforeUp: isEarly })
+  recordExitWithoutRestart(state, kid, ending)
+  recordExitInOutage(state, kid, ending)
+  backOffAfterExit(step, kid, ending)
+  if (!hasBeenUp(kid) && !isClusterWorker(kid) && state.settings.autoRestart === 'on')
+    retryInitialKid(state)
 }
 
 /**

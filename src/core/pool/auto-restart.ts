@@ -3,6 +3,7 @@
  * shrinks until it is empty. A reload fills it again.
  */
 
+import { hasBeenUp, type KidEnding } from '../kids/ending.js'
 import type { Kid } from '../kids/kid-record.js'
 import { isExiting } from '../kids/kid-states.js'
 import { rolloutChangingPool } from '../rollout/rollout-record.js'
@@ -15,16 +16,16 @@ function isExitWithoutRestart(state: State, kid: Kid): boolean {
   const { settings, generations } = state
   if (settings.autoRestart === 'on' || kid.isExitExpected || isClusterWorker(kid)) return false
   // A kid that fails to start in a reload fails that reload instead.
-  if (kid.slots === 0 && rolloutChangingPool(state) !== undefined) return false
+  if (!hasBeenUp(kid) && rolloutChangingPool(state) !== undefined) return false
   return kid.generation === generations.current
 }
 
 /** Records the exit of a kid that has just been reaped. */
-export function recordExitWithoutRestart(state: State, kid: Kid): void {
+export function recordExitWithoutRestart(state: State, kid: Kid, ending: KidEnding): void {
   if (!isExitWithoutRestart(state, kid)) return
   const { finished } = state.pool
   finished.indexes.push(kid.index)
-  if (!kid.hasSucceeded) finished.failures++
+  if (ending !== 'finished') finished.failures++
 }
 
 /**

@@ -66,6 +66,16 @@ export function newRollout(
   }
 }
 
+/** A reload counts as stuck after this many consecutive new kids have failed to start. */
+export const maxStartFailures = 3
+
+/** Whether a reload is running, and has neither been halted nor reported as stuck. */
+export function isRolloutAdvancing(rollout: Rollout | undefined): boolean {
+  return (
+    rollout !== undefined && rollout.phase !== 'halted' && rollout.startFailures < maxStartFailures
+  )
+}
+
 export function enterPhase(rollout: Rollout, phase: RolloutPhase): void {
   if (!allowedNextPhases[rollout.phase].includes(phase)) {
     throw new InternalError(`a rollout that is ${rollout.phase} cannot become ${phase}`)

@@ -13,6 +13,7 @@ import {
   markForReplacement,
 } from '../kids/recycling.js'
 import { drainKid, drainKidPromptly, killKid } from '../kids/termination.js'
+import { newCrashLoop } from '../pool/crash-loop.js'
 import type { CoreSettings } from '../settings.js'
 import { newFinishedKids, type State } from '../state.js'
 import { poolSnapshot, type Step } from '../step.js'
@@ -22,14 +23,12 @@ import type { Canary } from './canary-record.js'
 import {
   type CheckSkipReason,
   enterPhase,
+  maxStartFailures,
   newRollout,
   type Rollout,
   rolloutChangingPool,
 } from './rollout-record.js'
 import { replacesInPlace, rolloutStrategyOf, switchesAtOnce } from './strategies.js'
-
-/** A reload counts as stuck after this many consecutive new kids have failed to start. */
-const maxStartFailures = 3
 
 /**
  * Begins a reload, which spawns as many new kids as there are old ones. A reload in progress just
@@ -82,6 +81,7 @@ function makeGenerationCurrent(step: Step, rollout: Rollout): void {
     budget.backoffMs = 0
     budget.backoffUntil = now
   }
+  state.pool.crashLoop = newCrashLoop()
   state.pool.finished = newFinishedKids()
   for (const kid of poolKids) markForReplacement(kid, 'reload')
   step.cachedSnapshot = undefined

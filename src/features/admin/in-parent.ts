@@ -28,6 +28,7 @@ const sampleIntervalMs = 1_000
 const closeTimeoutMs = 500
 
 export interface AdminInterface extends ParentFeature {
+  readonly collector: StatusCollector
   /** The listeners that the new parent inherits in an upgrade. */
   readonly handoverListeners: readonly KeyedListener[]
   /** Stops accepting on them, because the new parent is up. */
@@ -97,6 +98,7 @@ export function createAdminInterface(
   }
 
   return {
+    collector,
     handoverListeners: leftListeners,
     async open(handover) {
       /** Opens an address, or claims its listeners from the old parent. */
@@ -152,14 +154,7 @@ export function createAdminInterface(
     },
     createKidResource: ({ identifiers }) =>
       collector.drainCuts.createKidResource(identifiers.number),
-    onKidExit(kid, end) {
-      const { parent } = server
-      const { slots = 0, stage } = parent?.state.kids.get(kid) ?? {}
-      // A kid that is drained while it starts also exits with 0.
-      const mayExit = slots > 0 || stage === 'leaving'
-      collector.drainCuts.onKidExit(kid)
-      collector.crashTracker.recordExit(kid, end, mayExit, parent?.processOf(kid)?.output)
-    },
+    onKidExit: (kid, exit, ending) => collector.recordExit(kid, exit, ending),
     stopAcceptingForHandover() {
       for (const { acceptor } of leftListeners) acceptor.handOver()
     },

@@ -105,7 +105,7 @@ export const acceptOptionDefinitions = {
     kind: durationOrOffKind,
     default: 'off',
     description:
-      'Load shedding: in graceful overload, close connections that have waited longer than this.',
+      'Load shedding: in graceful overload, close connections that have waited longer than this. If not set, only an outage sheds.',
     consumers: ['core', 'kid'],
     excludes: [
       {

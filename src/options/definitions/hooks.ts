@@ -17,6 +17,27 @@ export interface KidExitEvent {
   signal: NodeJS.Signals | null
 }
 
+/** A kid has crashed, was killed for a fault, or has failed to start. */
+export interface CrashEvent extends KidExitEvent {
+  ending: 'crashed' | 'startFailed'
+  /** A phrase that follows "ended", such as "with exit code 1". */
+  how: string
+  /** The app's last error; empty if it printed none. */
+  error: string
+  /** The connections that the kid still had, including idle ones. */
+  lost: number
+}
+
+/** The health has turned bad, or has been good again for 30 s. */
+export interface HealthEvent {
+  kind: 'good' | 'bad'
+  phase: string
+  /** The worst problem, or else what the server is doing. */
+  title: string
+  /** The app's error in a crash of the last minute; empty without one, and if `kind` is good. */
+  error: string
+}
+
 /** Why a kid is killed. */
 export interface KidKillEvent {
   kid: number
@@ -41,6 +62,10 @@ export const hookOptionDefinitions = {
     'The parent is killing a kid; if the kid is blocked, `stack` shows where.',
   ),
   onGone: defineHookOption<[told: KidExitEvent]>('A kid was reaped.'),
+  onCrash: defineHookOption<[crash: CrashEvent]>('A kid has crashed or failed to start.'),
+  onHealth: defineHookOption<[health: HealthEvent]>(
+    'The health has turned bad, or has been good again for 30 s.',
+  ),
   onRound: defineHookOption<[]>(
     'The parent has finished an event loop iteration in which something happened. This is called often, so keep it short.',
   ),

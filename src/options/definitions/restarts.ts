@@ -19,6 +19,12 @@ export const restartOptionDefinitions = {
     consumers: ['core'],
     requiredOptions: { options: { retryStart: ['on'] }, reason: 'otherwise there are no pauses' },
   },
+  restartDelay: {
+    kind: durationOrOffKind,
+    default: 'off',
+    description: 'The minimum pause before a crashed kid is replaced.',
+    consumers: ['core'],
+  },
   autoRestart: {
     kind: choiceKind(['on', 'off']),
     default: 'on',

@@ -24,6 +24,8 @@ export interface KidExit extends ProcessExit {
   readonly wasRequested?: boolean
   /** The kernel's OOM killer killed the kid. */
   readonly outOfMemory?: boolean
+  /** Why the parent killed the kid, if it did. */
+  readonly killReason?: string | undefined
 }
 
 /** The termination signals, and the matching exit codes (128 plus the signal number). */

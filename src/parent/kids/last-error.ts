@@ -1,7 +1,11 @@
 /** Finds the last error that an app has thrown or printed in its output lines. */
 
 import { unescape as decodePercent } from 'node:querystring'
-import { sourceLocationPattern, startFailurePrefix } from '../../protocol/kid-settings.js'
+import {
+  noExportHint,
+  sourceLocationPattern,
+  startFailurePrefix,
+} from '../../protocol/kid-settings.js'
 import { sanitizeLine } from './sanitize.js'
 
 /** An error in a kid's output. */
@@ -11,7 +15,7 @@ export interface AppError {
   /**
    * - `reported`: preforkd's own kid has explained why it cannot start;
    * - `error`: the line looks like an error;
-   * - `estimateMs`: any other line on stderr, or a line with an error keyword on stdout.
+   * - `guess`: any other line on stderr, or a line with an error keyword on stdout.
    */
   readonly kind: 'reported' | 'error' | 'guess'
   /** When the line was read, from `performance.now()`. */
@@ -33,7 +37,7 @@ const followUpWindowMs = 1_000
  * warnings.
  */
 const detailPattern =
-  /^(\s|[\]})]+[,;]?$|\d+: 0x|Node\.js v\d|\(node:\d+\) |\(Use `node |Debugger |For help, see: )/
+  /^(\s|[\]})]+[,;]?$|\d+: 0x|Node\.js v\d|\(node:\d+\) |\(Use `node |Emitted 'error' event |Debugger |For help, see: )/
 /** Node.js underlines the source line of an uncaught exception, and prints the error next. */
 const caretUnderlinePattern = /^\s*\^+$/
 /** The name of an error class with its message, or the level of a text logger. */
@@ -68,7 +72,10 @@ export class LastErrorFinder {
   #parseErrorLine({ stream, text }: Line): Omit<AppError, 'readAt'> | undefined {
     const isStderr = stream === 'stderr'
     if (isStderr && text.startsWith(startFailurePrefix)) {
-      return { kind: 'reported', message: text.slice(startFailurePrefix.length) }
+      return {
+        kind: 'reported',
+        message: withAppError(text.slice(startFailurePrefix.length), this.error),
+      }
     }
     if (text.startsWith('{"') && text.includes('"level":')) {
       const message = errorLevelField.test(text) ? findErrorInLogRecord(text) : undefined
@@ -83,6 +90,12 @@ export class LastErrorFinder {
       return { kind: isStderr ? 'error' : 'guess', message: text }
     return isStderr ? { kind: 'guess', message: text } : undefined
   }
+}
+
+/** After `connect().then(listen).catch(console.error)`, the app's exports are not the problem. */
+function withAppError(report: string, error: AppError | undefined): string {
+  if (error === undefined || !report.endsWith(noExportHint)) return report
+  return `${report.slice(0, -noExportHint.length)}; it last printed: ${error.message}`
 }
 
 /** A kid cannot report where a syntax error in an ES module is: Node.js only prints that. */

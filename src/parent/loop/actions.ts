@@ -3,8 +3,9 @@
 import { InternalError } from '../../common/errors.js'
 import type { Action, Effect, Event, ReportedEffect } from '../../core/events.js'
 import type { KidNumber, ListenerNumber } from '../../core/id-types.js'
+import { classifyEnding } from '../../core/kids/ending.js'
 import type { KidTimes } from '../../core/pool/load.js'
-import type { State } from '../../core/state.js'
+import { getKid, type State } from '../../core/state.js'
 import { type Command, formatCommand } from '../../protocol/commands.js'
 import type { Listener } from '../../system/sockets/listeners.js'
 import type { KidEvents, KidExit, KidProcess } from '../kids/kid-process.js'
@@ -264,12 +265,14 @@ export class ActionExecutor {
     const killIndex = this.#pendingKills.findIndex(({ kid }) => kid === number)
     for (const effect of killIndex < 0 ? [] : this.#pendingKills.splice(killIndex, 1))
       this.#callbacks.onEffect(effect)
-    if (end.code === 0 && this.#parent.state.settings.autoRestart === 'off') {
+    const { state } = this.#parent
+    const ending = classifyEnding(state, getKid(state, number), end)
+    if (ending === 'finished' && state.settings.autoRestart === 'off') {
       this.#parent.dispatch({ type: 'succeeded', kid: number })
     }
-    const { hasEverBeenUp } = this.#parent.state.pool
+    const { hasEverBeenUp } = state.pool
     const process = this.#processes.get(number)
-    this.#callbacks.onKidExit(number, process?.pid, end)
+    this.#callbacks.onKidExit(number, process?.pid, end, ending)
     if (process !== undefined) {
       // Until a kid has been up, keep the output of dead kids: it explains a failed start.
       if (hasEverBeenUp) process.output.releaseWithheldLines()
@@ -278,7 +281,7 @@ export class ActionExecutor {
       })
       this.outputFlushed = this.outputFlushed.then(() => flushed)
     }
-    this.#parent.dispatch({ type: 'reaped', kid: number })
+    this.#parent.dispatch({ type: 'reaped', kid: number, ending })
   }
 
   #listenerOf(number: ListenerNumber): Listener {

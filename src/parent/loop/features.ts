@@ -3,6 +3,7 @@
 import type { LogMessage } from '../../common/log-events.js'
 import type { Event, ReportedEffect } from '../../core/events.js'
 import type { KidNumber, ListenerNumber } from '../../core/id-types.js'
+import type { KidEnding } from '../../core/kids/ending.js'
 import type { KidTimes } from '../../core/pool/load.js'
 import type { MemoryReading } from '../../core/pool/memory.js'
 import type { StateView } from '../../core/state-view.js'
@@ -100,7 +101,7 @@ export interface ParentFeature extends KidResourceFactory {
   /** Called when the first kids are up. */
   onReady?(): void
   /** Called when a kid has exited, before its lost connections are reported. */
-  onKidExit?(kid: KidNumber, end: KidExit): void
+  onKidExit?(kid: KidNumber, end: KidExit, ending: KidEnding): void
   /** Receives each notification of the core. Some are sent for every connection. */
   onEvent?(event: ReportedEffect): void
   /** Called once a second. */
@@ -111,7 +112,7 @@ export interface ParentFeature extends KidResourceFactory {
   prepareChange?(change: 'reload' | 'upgrade', options: Options): Promise<void> | undefined
   /** Called when a reload has finished or was abandoned. */
   onReloadEnded?(hasSucceeded: boolean): void
-  /** Called when all kids have exited. Never rejects, and takes at most a second. */
+  /** Called when all kids have exited. Never rejects, and takes at most a few seconds. */
   close?(): void | Promise<void>
 }
 

@@ -2,6 +2,7 @@
 
 import type { ReportedEffect } from '../../core/events.js'
 import type { KidNumber } from '../../core/id-types.js'
+import type { KidEnding } from '../../core/kids/ending.js'
 import type { OutputLine } from '../kids/kid-output.js'
 import type { KidExit } from '../kids/kid-process.js'
 import type { Pause } from './pauses.js'
@@ -11,7 +12,7 @@ export interface ParentEvents {
   onEffect(onEffect: ReportedEffect): void
   onKidSpawned(kid: KidNumber, pid: number): void
   /** Called before the effects of the kid's death. */
-  onKidExit(kid: KidNumber, pid: number | undefined, end: KidExit): void
+  onKidExit(kid: KidNumber, pid: number | undefined, end: KidExit, ending: KidEnding): void
   onKidOutput(kid: KidNumber, line: OutputLine): void
   /** Receives an exception from handling a kid's output. */
   readonly onOutputError?: (error: unknown) => void

@@ -19,6 +19,7 @@ export type FeatureEvent = Extract<
       | 'noMemoryForKid'
       | 'taskLimit'
       | 'run'
+      | 'upgrading'
       | 'inspected'
       | 'listenerTampered'
       | 'listeningChanged'

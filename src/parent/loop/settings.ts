@@ -53,6 +53,7 @@ export function buildCoreSettings(
     hasExplicitHangTimeout: options.given.includes('hangTimeout'),
     hasExplicitDrainGrace: options.given.includes('drainGrace'),
     hasExplicitPickOption: options.given.includes('pick'),
+    hasExplicitShedAfter: options.given.includes('shedAfter'),
     minSpawnIntervalMs: options.warmupDelay ?? 0,
     timeScale,
   }

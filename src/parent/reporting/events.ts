@@ -1,5 +1,6 @@
 /** The public events of a Preforker. */
 
+import type { CrashEvent, HealthEvent } from '../../options/definitions/hooks.js'
 import type { KidMessage } from '../../protocol/messaging.js'
 
 /** A field that earlier releases included in some events. */
@@ -65,6 +66,10 @@ export interface PreforkerEvents {
   gone: [
     { kid: number; pid: number | undefined; code: number | null; signal: NodeJS.Signals | null },
   ]
+  /** A kid has crashed, was killed for a fault, or has failed to start. Follows its `gone`. */
+  crash: [CrashEvent]
+  /** The health has turned bad, or has been good again for 30 s. The two alternate. */
+  health: [HealthEvent]
   /**
    * The end of a turn of the parent's event loop in which anything happened. Emitted very often.
    */
@@ -74,7 +79,7 @@ export interface PreforkerEvents {
    * every slot is taken, and no kid can be added.
    */
   overload: [{ on: boolean }]
-  /** The parent has closed connections without serving them, because of overload. */
+  /** The parent has closed connections without serving them, in an overload or an outage. */
   shed: [{ listener: number; count: number } & DeprecatedType<'shed'>]
   /**
    * A kid has died with open connections. It held `lost` of them, of which `idle` were waiting for

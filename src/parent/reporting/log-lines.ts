@@ -4,6 +4,7 @@ import { firstLineOfError } from '../../common/errors.js'
 import { pluralize } from '../../common/format.js'
 import type { LogFields } from '../../common/log-events.js'
 import type { KillReason, OldConnection, ReportedEffect } from '../../core/events.js'
+import { isFailure, type KidEnding } from '../../core/kids/ending.js'
 import type { KidExit } from '../kids/kid-process.js'
 import type { UnreapedProcess } from '../kids/spawn/spawned-process.js'
 import type { KidActivity } from '../loop/features.js'
@@ -147,15 +148,19 @@ export interface ExitedKid {
   readonly kid: number
   readonly pid: number | undefined
   readonly exit: KidExit
+  readonly ending: KidEnding
   /** What the kid was doing for its clients; empty if unknown. */
   readonly label?: string
 }
 
 /**
- * The log line for a kid's exit. A clean or requested exit is at level debug, because its reason
- * was already logged.
+ * The log line for a kid's exit. It is at level debug if another line gives the reason: for a drain
+ * or a kill, and for a kid that finishes and is not restarted.
  */
-export function exitLogLine({ kid, pid, exit, label = '' }: ExitedKid): LogLine {
+export function exitLogLine(
+  { kid, pid, exit, ending, label = '' }: ExitedKid,
+  autoRestart: 'on' | 'off',
+): LogLine {
   const { code, signal, spawnError, wasRequested, unreaped } = exit
   const kidFields = { kid, kidPid: pid }
   if (spawnError !== undefined) {
@@ -171,7 +176,13 @@ export function exitLogLine({ kid, pid, exit, label = '' }: ExitedKid): LogLine 
       { event: 'kid.unreaped', ...kidFields },
       `kid ${kid} ${describeUnreapedProcess(unreaped, pid)}`,
     ]
-  if (code === 0 || wasRequested === true)
+  if (ending === 'finished' && autoRestart === 'on')
+    return [
+      'info',
+      { event: 'kid.finished', ...kidFields },
+      `kid ${kid} has exited with code 0, although preforkd had not asked it to`,
+    ]
+  if (!isFailure(ending) || wasRequested === true)
     return [
       'debug',
       { event: 'kid.exited', ...kidFields },
@@ -186,10 +197,13 @@ export function exitLogLine({ kid, pid, exit, label = '' }: ExitedKid): LogLine 
 }
 
 /** Describes a kid's exit, as a phrase that follows "ended". */
-export function describeExit({ code, signal, spawnError, unreaped, outOfMemory }: KidExit): string {
+export function describeExit(exit: KidExit): string {
+  const { code, signal, spawnError, unreaped, outOfMemory, killReason } = exit
   if (spawnError !== undefined) return `before it started: ${firstLineOfError(spawnError)}`
   if (unreaped !== undefined) return 'with an unknown exit status'
   if (outOfMemory === true) return `by ${signal} from the kernel: memory ran out`
+  if (killReason !== undefined && signal !== null)
+    return `by ${signal} from preforkd: ${killReason}`
   return signal === null ? `with exit code ${code}` : `by ${signal}`
 }
 

@@ -18,6 +18,7 @@ import {
 } from '../reporting/log-lines.js'
 import { canaryAcceptedLogLine, canaryUpLogLine } from './canary-lines.js'
 import type { ConnectionReports } from './connection-reports.js'
+import { prepareCrashEvent } from './crash-events.js'
 import { DegradationLog } from './degradations.js'
 import type { ServerLifecycle } from './lifecycle.js'
 import type { ReloadController } from './reloads.js'
@@ -30,8 +31,11 @@ interface ServerComponents {
   readonly reloads: ReloadController
   readonly connectionReports: ConnectionReports
   readonly degradations: DegradationLog
+  /** The `crash` events of kids that have exited, until the core has removed them. */
+  readonly crashEmitters: Map<number, () => void>
   /** These connections are logged only as totals. */
   readonly shedCounter: ThrottledCounter
+  readonly outageShedCounter: ThrottledCounter
   readonly cutCounter: ThrottledCounter
 }
 
@@ -72,13 +76,18 @@ const notificationHandlers: {
   },
   shed: {
     event: ({ listener, count }) => ['shed', { type: 'shed', listener, count }],
-    apply: ({ count }, { shedCounter }) => shedCounter.add(count),
+    apply: ({ count }, { lifecycle, shedCounter, outageShedCounter }) => {
+      const isOutage = lifecycle.parent?.state.outage?.hasFailedStart === true
+      const counter = isOutage ? outageShedCounter : shedCounter
+      counter.add(count)
+    },
   },
   up: {
     event: ({ kid }) => ['idle', { type: 'up', kid }],
     log: ({ kid }) => ['debug', { event: 'kid.up', kid }, `kid ${kid} is up`],
     apply: ({ kid }, { lifecycle, degradations }) => {
-      for (const end of lifecycle.startupExits.onKidUp()) lifecycle.reporter.write(exitLogLine(end))
+      for (const end of lifecycle.startupExits.onKidUp())
+        lifecycle.reporter.write(exitLogLine(end, lifecycle.options.autoRestart))
       if (lifecycle.parent !== undefined) degradations.onKidUp(lifecycle.parent, kid)
       lifecycle.onKidUp(kid)
     },
@@ -159,7 +168,14 @@ const notificationHandlers: {
     log: (lost, { parent }) =>
       lostConnectionsLogLine(lost, ['leaving', 'stopped'].includes(parent?.state.phase ?? '')),
   },
-  gone: { apply: ({ kid }, { connectionReports }) => connectionReports.completeReport(kid) },
+  gone: {
+    apply: ({ kid }, { lifecycle, connectionReports, crashEmitters }) => {
+      connectionReports.completeReport(kid)
+      // A stop awaits the same promise later, so the last crash is emitted before `stop`.
+      void lifecycle.parent?.actions.outputFlushed.then(crashEmitters.get(kid))
+      crashEmitters.delete(kid)
+    },
+  },
   detached: {
     apply: ({ kid, id, text }, { connectionReports }) =>
       connectionReports.pendingReportOf(kid)?.detached.push({ kid, id, status: text }),
@@ -196,16 +212,31 @@ const notificationHandlers: {
   },
   listenerTampered: {},
   spawnBackoff: {
-    log: ({ diedBeforeUp, backoffMs }) => {
+    log: ({ diedBeforeUp, backoffMs, endsWithLastKid }) => {
+      const limit = endsWithLastKid ? ', or until no kid is left' : ''
       const message = diedBeforeUp
         ? 'die before they are up'
         : 'misbehave or die as soon as they are up'
       return [
         'error',
         { event: diedBeforeUp ? 'pool.start_failures' : 'pool.crash_loop' },
-        `kids ${message}: pausing spawns for ${backoffMs / 1000} s`,
+        `kids ${message}: pausing spawns for ${backoffMs / 1000} s${limit}`,
       ]
     },
+  },
+  crashLoop: {
+    log: () => [
+      'error',
+      { event: 'pool.crash_loop' },
+      'kids misbehave or die as soon as they are up: replacing them without a pause',
+    ],
+  },
+  restartDelayed: {
+    log: ({ kid, backoffMs }) => [
+      'info',
+      { event: 'kid.restart_delayed', kid },
+      `kid ${kid} is replaced in ${backoffMs / 1000} s, because of restartDelay`,
+    ],
   },
   startFailed: {
     apply: ({ retryInMs }, { lifecycle }) => void logStartRetry(lifecycle, retryInMs),
@@ -263,8 +294,9 @@ const notificationHandlers: {
     ],
   },
   stopped: {
-    apply: (_, { lifecycle, reloads, shedCounter, cutCounter }) => {
+    apply: (_, { lifecycle, reloads, shedCounter, outageShedCounter, cutCounter }) => {
       shedCounter.flush()
+      outageShedCounter.flush()
       cutCounter.flush()
       reloads.rejectAllReloads('the server has stopped')
       void lifecycle.onStopped()
@@ -280,13 +312,14 @@ export function createParentEvents(
 ): ParentEvents {
   const { reporter, startupExits } = lifecycle
   const { hooks, apps, memory } = lifecycle.features
-  const shedCounter = new ThrottledCounter((shedCounter) =>
-    reporter.write([
-      'warn',
-      { event: 'connections.shed', shed: shedCounter },
-      `shed ${formatConnections(shedCounter)}, because every slot was taken`,
-    ]),
-  )
+  const createShedCounter = (reason: string) =>
+    new ThrottledCounter((shed) =>
+      reporter.write([
+        'warn',
+        { event: 'connections.shed', shed },
+        `shed ${formatConnections(shed)}, because ${reason}`,
+      ]),
+    )
   const cutCounter = new ThrottledCounter((cutCounter) =>
     reporter.write([
       'info',
@@ -297,12 +330,14 @@ export function createParentEvents(
   const degradations = new DegradationLog((warning) =>
     reporter.logger.warn({ event: 'host.degraded' }, warning),
   )
-  const components = {
+  const components: ServerComponents = {
     lifecycle,
     reloads,
     connectionReports,
     degradations,
-    shedCounter,
+    crashEmitters: new Map(),
+    shedCounter: createShedCounter('every slot was taken'),
+    outageShedCounter: createShedCounter('no kid can start'),
     cutCounter,
   }
   // Collect the hooks once: there is a notification for each connection, and most features ignore
@@ -330,21 +365,24 @@ export function createParentEvents(
       apps?.onKidSpawned(kid, pid)
       reporter.emit('spawn', { kid, pid })
     },
-    onKidExit: (kid, pid, exit) => {
+    onKidExit: (kid, pid, exit, ending) => {
       const isKilled = exit.signal === 'SIGKILL' && !exit.wasRequested && pid !== undefined
       const outOfMemory = isKilled && memory?.wasOutOfMemory(pid) === true
-      const end = { ...exit, outOfMemory }
+      const { killReason, workerOf } = lifecycle.parent?.state.kids.get(kid) ?? {}
+      const end = { ...exit, outOfMemory, killReason }
       const { label, wasUp } = getKidLogInfo(lifecycle.parent, kid)
-      for (const feature of hooks) feature.onKidExit?.(kid, end)
+      for (const feature of hooks) feature.onKidExit?.(kid, end, ending)
       if (end.unreaped?.isAlive !== undefined)
         lifecycle.unkillableProcesses.set(`process ${pid} (kid ${kid})`, end.unreaped.isAlive)
       const output = lifecycle.parent?.actions.processOf(kid)?.output
-      const isWorker = lifecycle.parent?.state.kids.get(kid)?.workerOf !== undefined
+      const isWorker = workerOf !== undefined
       const violation = startupExits.takeViolation(kid)
-      const deadKid = { kid, pid, exit: end, label, output, isWorker, violation }
+      const deadKid = { kid, pid, exit: end, ending, label, output, isWorker, violation }
+      const emitCrash = prepareCrashEvent(lifecycle, deadKid)
+      if (emitCrash !== undefined) components.crashEmitters.set(kid, emitCrash)
       reloads.onKidEnded(deadKid)
       for (const exitedKid of startupExits.recordExit(deadKid, wasUp))
-        reporter.write(exitLogLine(exitedKid))
+        reporter.write(exitLogLine(exitedKid, lifecycle.options.autoRestart))
       if (!wasUp) lifecycle.onEarlyDeath(deadKid)
       reporter.emit('gone', { kid, pid, code: end.code, signal: end.signal })
     },

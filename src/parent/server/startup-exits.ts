@@ -25,7 +25,12 @@ export interface DeadKid extends ExitedKid {
 }
 
 /** The placeholder if no kid has exited. */
-const placeholderDeadKid: DeadKid = { kid: 0, pid: undefined, exit: { code: null, signal: null } }
+const placeholderDeadKid: DeadKid = {
+  kid: 0,
+  pid: undefined,
+  exit: { code: null, signal: null },
+  ending: 'startFailed',
+}
 
 export class StartupExitTracker {
   /** The exits from before the first kid was up. */

@@ -65,5 +65,7 @@ const messagesByErrno: Readonly<Record<string, string>> = {
 /** Creates the error for a file that cannot be opened. */
 function unusableFileError(description: string, error: unknown): UsageError {
   const { code = 'unknown reason' } = error as NodeJS.ErrnoException
-  return new UsageError(`${description} cannot be used: ${messagesByErrno[code] ?? code}`)
+  return new UsageError(`${description} cannot be used: ${messagesByErrno[code] ?? code}`, {
+    cause: error,
+  })
 }

@@ -237,8 +237,10 @@ function addRestartOptions(builder: ConfigBuilder, fields: Pm2Fields, listens: b
     builder.addNote('restart_delay', 'omitted, because exp_backoff_restart_delay overrides it')
     return
   }
-  builder.setOption('retryDelay', toDuration(fields.get('restart_delay')), 'restart_delay')
-  const text = 'it applies only until the app is first up; later restarts use the usual backoff'
+  const delay = toDuration(fields.get('restart_delay'))
+  builder.setOption('retryDelay', delay, 'restart_delay')
+  builder.setOption('restartDelay', delay, 'restart_delay')
+  const text = 'it applies only after a crash or a failed start, not after an exit with code 0'
   if (listens) builder.addNote('restart_delay', text)
   else
     builder.addTodo(

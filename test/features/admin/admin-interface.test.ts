@@ -56,14 +56,8 @@ test('createAdminInterface: takes samples, counts crashes and drops silent clien
   t.equal(await text(connect(agent)), 'up ready 82%\n')
 
   const silence = text(connect(control))
-  for (const kid of [
-    { slots: 1 },
-    { slots: 0, stage: 'leaving' },
-    { slots: 0, stage: 'pending' },
-  ]) {
-    server.setKid(1, kid)
-    admin.onKidExit(1, { code: 0, signal: null })
-  }
+  for (const ending of ['finished', 'requested', 'startFailed'] as const)
+    admin.onKidExit(1, { code: 0, signal: null }, ending)
   t.equal((await status()).crashes?.count, 1, 'only a kid that exits by itself before it is up')
   clock.advance(11_000)
   t.equal(await silence, '')

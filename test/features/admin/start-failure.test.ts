@@ -2,6 +2,7 @@
 
 import { performance } from 'node:perf_hooks'
 import { test } from 'tap'
+import type { KidEnding } from '../../../src/core/kids/ending.js'
 import { CrashTracker } from '../../../src/features/admin/report/crashes.js'
 import { isPoolFailingToStart } from '../../../src/features/admin/report/start-failure.js'
 import type { KidExit } from '../../../src/parent/kids/kid-process.js'
@@ -55,7 +56,11 @@ test('isPoolFailingToStart: an empty on-demand pool fails only while a client is
 })
 
 test('CrashTracker: counts unrequested exits, and records an error only if it explains the exit', async (t) => {
-  const recordedMessage = (end: Partial<KidExit>, mayExit = true, errorAgeMs = 0) => {
+  const recordedMessage = (
+    end: Partial<KidExit>,
+    ending: KidEnding = 'crashed',
+    errorAgeMs = 0,
+  ) => {
     const crashes = new CrashTracker()
     const lastError = {
       kind: 'error',
@@ -63,21 +68,20 @@ test('CrashTracker: counts unrequested exits, and records an error only if it ex
       readAt: performance.now() - errorAgeMs,
     } as const
     const output = { lastError, recentLines: [], withheldLines: [] }
-    crashes.recordExit(1, { code: null, signal: null, ...end }, mayExit, output)
+    crashes.recordExit(1, { code: null, signal: null, ...end }, ending, output)
     return crashes.report.last?.message
   }
   t.equal(recordedMessage({ code: 1 }), 'boom')
   t.equal(recordedMessage({ signal: 'SIGABRT' }), 'boom')
   t.equal(
-    recordedMessage({ code: 0 }, false),
+    recordedMessage({ code: 0 }, 'startFailed'),
     'boom',
     'exit code 0 before the kid was up is a crash',
   )
-  t.equal(recordedMessage({ code: 1 }, true, 60_000), '')
+  t.equal(recordedMessage({ code: 1 }, 'crashed', 60_000), '')
   t.equal(recordedMessage({ signal: 'SIGKILL' }), '')
-  t.equal(recordedMessage({ signal: 'SIGKILL', wasRequested: true }), undefined)
-  t.equal(recordedMessage({ code: 0 }), undefined)
-  t.equal(recordedMessage({ code: 125 }), undefined)
+  t.equal(recordedMessage({ signal: 'SIGKILL' }, 'requested'), undefined)
+  t.equal(recordedMessage({ code: 0 }, 'finished'), undefined)
 })
 
 test('isPoolFailingToStart: is true for a pool without kids until its restart backoff is over', async (t) => {
@@ -110,8 +114,8 @@ test('CrashTracker: counts crashes after startup separately', async (t) => {
   const crashes = new CrashTracker()
   const lastError = { kind: 'error', message: 'boom', readAt: clock.now - 30_000 } as const
   const output = { lastError, recentLines: [], withheldLines: [] }
-  for (const wasUp of [true, false, true]) {
-    crashes.recordExit(1, { code: 1, signal: null }, wasUp, output)
+  for (const ending of ['crashed', 'startFailed', 'finished', 'crashed'] as const) {
+    crashes.recordExit(1, { code: 1, signal: null }, ending, output)
   }
-  t.has(crashes.report, { count: 3, afterStart: 2, last: { message: 'boom' } })
+  t.has(crashes.report, { count: 3, afterStart: 2, finished: 1, last: { message: 'boom' } })
 })

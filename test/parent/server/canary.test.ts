@@ -184,7 +184,13 @@ test('describeCanaryFailure: gives the failure counts, with the path, error or e
     ['SIGKILL', false, '', 'ended by SIGKILL'],
     ['SIGTERM', true, '', 'ended by SIGTERM'],
   ] as const) {
-    const kid = { kid: 5, pid: 50, exit: { code: null, signal, wasRequested }, label }
+    const kid = {
+      kid: 5,
+      pid: 50,
+      exit: { code: null, signal, wasRequested },
+      ending: 'crashed' as const,
+      label,
+    }
     t.equal(describe('crashes', '', kid), `${crashes}; kid 5 ${text}`)
   }
 })

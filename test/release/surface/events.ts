@@ -24,6 +24,8 @@ const hookByEvent: Record<keyof PreforkerEvents, keyof Hooks | undefined> = {
   skip: undefined,
   kill: 'onKill',
   gone: 'onGone',
+  crash: 'onCrash',
+  health: 'onHealth',
   round: 'onRound',
   overload: 'onOverload',
   shed: undefined,
@@ -37,11 +39,12 @@ const hookByEvent: Record<keyof PreforkerEvents, keyof Hooks | undefined> = {
 
 /** Causes every event except `slowStart`. */
 export async function listEvents(t: Test): Promise<string[]> {
-  const [served, retried] = await Promise.all([
+  const [served, retried, unhealthy] = await Promise.all([
     serveAndReload(t),
     startUntil(t, 'startFailed', { kid: 'false', retryStart: 'on' }),
+    startUntil(t, 'health', { kid: 'false', retryStart: 'on' }),
   ])
-  return [...served, ...retried]
+  return [...served, ...retried, ...unhealthy]
 }
 
 /** Takes 10 s. */

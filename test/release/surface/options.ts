@@ -86,7 +86,9 @@ const hooks = ['onGone', 'onIdle', 'onOverload', 'onReady', 'onReload', 'onRound
 
 /** Sample values for the options that can only be set from code. */
 const codeOnlySamples: OptionInput = {
-  ...Object.fromEntries([...hooks, 'onStop'].map((name) => [name, () => {}])),
+  ...Object.fromEntries(
+    [...hooks, 'onStop', 'onCrash', 'onHealth'].map((name) => [name, () => {}]),
+  ),
   env: { NAME: 'value' },
   log: pino({ level: 'silent' }),
 }

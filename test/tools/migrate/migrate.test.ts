@@ -259,8 +259,8 @@ test('migrate: translates each pm2 field to an option or a note', async (t) => {
 
     [{ autorestart: false }, "single: true,\n  autoRestart: 'off',\n  killChildren"],
     [{ max_restarts: 0 }, "autoRestart: 'off',"],
-    [{ restart_delay: 3_000 }, "retryStart: 'on',\n  retryDelay: '3s',"],
-    [{ restart_delay: 3_000, name: 'job' }, '// TODO restart_delay: it applies only until'],
+    [{ restart_delay: 3_000 }, "retryStart: 'on',\n  retryDelay: '3s',\n  restartDelay: '3s',"],
+    [{ restart_delay: 3_000, name: 'job' }, '// TODO restart_delay: it applies only after a crash'],
     [{ restart_delay: 3_000, exp_backoff_restart_delay: 100 }, /^(?!.*retryDelay)/s],
     [{ stop_exit_codes: [0] }, '// TODO stop_exit_codes: the app is restarted after these too'],
     [{ treekill: false }, /^(?!.*killChildren)/s],

@@ -4,7 +4,10 @@
  */
 
 import { performance } from 'node:perf_hooks'
+import type { KidEnding } from '../../../core/kids/ending.js'
 import { countQueuedInKids } from '../../../core/listeners/newest-first.js'
+import { isInCrashLoop } from '../../../core/pool/crash-loop.js'
+import type { KidExit } from '../../../parent/kids/kid-process.js'
 import type { ParentView } from '../../../parent/loop/parent-view.js'
 import type { ServerView } from '../../../parent/server/server-view.js'
 import { isRunning } from '../../../parent/server/states.js'
@@ -65,6 +68,20 @@ export class StatusCollector {
     if (state === 'starting') return !hasEverBeenUp && failedAttempts > 0
     if (!isRunning(state)) return false
     return isPoolFailingToStart(parent.state, countWaitingConnections(parent), performance.now())
+  }
+
+  /** Whether kids keep crashing. False if they no longer even start. */
+  get isCrashing(): boolean {
+    const pool = this.server.parent?.state.pool
+    if (pool === undefined || !isInCrashLoop(pool.crashLoop, performance.now())) return false
+    return pool.budget.deaths.length === 0 || !this.isFailingToStart
+  }
+
+  recordExit(kid: number, exit: KidExit, ending: KidEnding): void {
+    const { parent, options } = this.server
+    this.drainCuts.onKidExit(kid)
+    if (ending === 'finished' && options.autoRestart === 'off') return
+    this.crashTracker.recordExit(kid, exit, ending, parent?.processOf(kid)?.output)
   }
 
   /** Takes one sample of all figures. */

@@ -1,15 +1,10 @@
 /** Counts a server's crashed kids and remembers the last crash. */
 
-import { performance } from 'node:perf_hooks'
-import { exitCodes } from '../../../common/errors.js'
+import { isFailure, type KidEnding } from '../../../core/kids/ending.js'
 import type { OutputSummary } from '../../../parent/kids/kid-output.js'
 import type { KidExit } from '../../../parent/kids/kid-process.js'
 import { describeExit } from '../../../parent/reporting/log-lines.js'
-
-/**
- * An app may shut down gracefully after an error. An error older than this did not cause the crash.
- */
-const maxErrorAgeMs = 30_000
+import { captureCrashError } from '../../../parent/server/crash-events.js'
 
 export interface CrashReport {
   /** Crashes since this parent started. */
@@ -17,6 +12,8 @@ export interface CrashReport {
   readonly last: Crash | undefined
   /** The part of `count` that was kids which had come up. Only for trusted clients. */
   readonly afterStart?: number
+  /** Kids that were replaced after an unrequested exit with code 0. Only for trusted clients. */
+  readonly finished?: number
 }
 
 interface Crash {
@@ -32,32 +29,30 @@ interface Crash {
 export class CrashTracker {
   #count = 0
   #crashesAfterStart = 0
+  #finishedCount = 0
   #getLastCrash: (() => Crash) | undefined
 
-  /**
-   * Records a kid's exit. It is a crash unless it was requested, or `mayExit` is set and the code
-   * is 0.
-   */
-  recordExit(kid: number, end: KidExit, mayExit: boolean, output: OutputSummary | undefined): void {
-    const isClean = end.code === 0 && mayExit
-    if (end.wasRequested || isClean || end.code === exitCodes.doNotRestart) return
+  recordExit(
+    kid: number,
+    exit: KidExit,
+    ending: KidEnding,
+    output: OutputSummary | undefined,
+  ): void {
+    if (ending === 'finished') this.#finishedCount++
+    if (!isFailure(ending)) return
     this.#count++
-    if (mayExit) this.#crashesAfterStart++
-    const crash = { at: Date.now(), kid, how: describeExit(end) }
-    const cutoff = performance.now() - maxErrorAgeMs
-    // V8 aborts after a fatal error. Other signals come without a message.
-    const mayHaveErrorMessage = end.signal === null || end.signal === 'SIGABRT'
-    // The kid's last output may still be in its pipes, so the error is read lazily.
-    this.#getLastCrash = () => {
-      const error = mayHaveErrorMessage ? output?.lastError : undefined
-      return {
-        ...crash,
-        message: error !== undefined && error.readAt >= cutoff ? error.message : '',
-      }
-    }
+    if (ending === 'crashed') this.#crashesAfterStart++
+    const crash = { at: Date.now(), kid, how: describeExit(exit) }
+    const readError = captureCrashError(exit, output)
+    this.#getLastCrash = () => ({ ...crash, message: readError() })
   }
 
   get report(): CrashReport {
-    return { count: this.#count, last: this.#getLastCrash?.(), afterStart: this.#crashesAfterStart }
+    return {
+      count: this.#count,
+      last: this.#getLastCrash?.(),
+      afterStart: this.#crashesAfterStart,
+      finished: this.#finishedCount,
+    }
   }
 }

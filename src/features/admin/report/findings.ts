@@ -26,6 +26,7 @@ export interface DiagnosisInput {
   readonly now: number
   readonly timeScale?: number
   readonly failing?: boolean | undefined
+  readonly crashing?: boolean | undefined
   readonly leak?: LeakReport | undefined
   readonly machine: MachineReport | undefined
   readonly requests: (RequestsReport & Partial<RequestRecords>) | undefined
@@ -52,11 +53,19 @@ const noKidCanStartFinding: HealthFinding = {
   text: 'No kid is up, and new ones fail to start. No requests are being served.',
 }
 
+const crashLoopFinding: HealthFinding = {
+  kind: 'bad',
+  about: 'kids',
+  title: 'Kids keep crashing',
+  text: 'Several kids in a row have crashed soon after their start.',
+}
+
 /** Returns the findings, worst first. */
 export function diagnoseProblems(input: DiagnosisInput): HealthFinding[] {
-  const { now, machine, requests, failing, leak, timeScale = 1 } = input
+  const { now, machine, requests, failing, crashing, leak, timeScale = 1 } = input
   const findings = [
-    failing ? noKidCanStartFinding : undefined,
+    crashing ? crashLoopFinding : undefined,
+    failing && !crashing ? noKidCanStartFinding : undefined,
     ...(requests === undefined ? [] : [diagnoseFailures(requests, now)]),
     leak && diagnoseLeak(leak, now),
     ...(machine === undefined ? [] : [diagnoseCpu(machine, timeScale), diagnoseMemory(machine)]),

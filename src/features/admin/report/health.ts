@@ -22,6 +22,9 @@ interface HealthInput {
   readonly phase: string
   readonly reloading: boolean
   readonly failing: boolean
+  /** Older releases report neither of these. */
+  readonly crashing?: boolean
+  readonly restarting?: boolean
   readonly kids: readonly { readonly state: string }[]
   readonly listeners: readonly unknown[]
   readonly findings: readonly HealthFinding[]
@@ -43,9 +46,14 @@ export function assessHealth(report: HealthInput): Health {
   const { phase, kids, findings } = report
   if (phase !== 'running') return { phase, kind: 'warn', title: titlesByPhase.get(phase) ?? phase }
   if (report.schedule !== undefined) return assessScheduledJob(report.schedule)
-  if (report.failing) return { phase: 'failing', kind: 'bad', title: 'No kid can start' }
   const isUp = kids.some(({ state }) => !notUpKidStates.includes(state))
-  if (!isUp && (report.reloading || kids.some(({ state }) => state === 'pending'))) {
+  if (report.crashing)
+    return { phase: isUp ? phase : 'failing', kind: 'bad', title: 'Kids keep crashing' }
+  if (report.failing) return { phase: 'failing', kind: 'bad', title: 'No kid can start' }
+  if (
+    !isUp &&
+    (report.reloading || report.restarting || kids.some(({ state }) => state === 'pending'))
+  ) {
     return { phase: 'starting', kind: 'warn', title: 'Starting: no kid is up yet' }
   }
   const problems = findings.filter(({ title }) => title !== '')

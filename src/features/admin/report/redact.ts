@@ -18,7 +18,7 @@ export function redactReport(report: ServerReport): object {
   const { pid: _, version: __, node: ___, url: ____, projects: _____, ...rest } = report
   // Request paths may contain tokens.
   const requests = report.requests && withoutPaths(report.requests)
-  const { now, machine, failing } = report
+  const { now, machine, failing, crashing } = report
   const leak = report.leak && { at: report.leak.at, kid: report.leak.kid }
   const findings = diagnoseProblems({
     now,
@@ -26,6 +26,7 @@ export function redactReport(report: ServerReport): object {
     requests,
     leak,
     failing,
+    crashing,
     timeScale: readTimeScale(),
   })
   return {

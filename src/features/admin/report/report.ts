@@ -79,7 +79,7 @@ export class ReportCache {
 }
 
 /** Builds the server's report. Times are epoch milliseconds. */
-function buildServerReport(collector: StatusCollector) {
+export function buildServerReport(collector: StatusCollector) {
   const { server, sampleHistory, history, inputs } = collector
   const { kids: kidStatuses, canary, ...status } = server.status()
   const now = Date.now()
@@ -92,6 +92,7 @@ function buildServerReport(collector: StatusCollector) {
     sampleHistory.latestSample && buildMachineReport(sampleHistory, inputs.readMemoryLimit())
   const figures = mergeStats(inputs.statusSources.map((source) => source.serverStats?.()))
   const isFailing = collector.isFailingToStart
+  const { isCrashing } = collector
   const report = {
     /** The `name` option; empty if unset. */
     name: server.options.name ?? '',
@@ -106,6 +107,10 @@ function buildServerReport(collector: StatusCollector) {
     projects: collector.projects,
     /** No kid is up, and none can start. `phase` is still `running`. */
     failing: isFailing,
+    /** Kids come up, but keep crashing soon afterwards. */
+    crashing: isCrashing,
+    /** The successor of a crashed kid waits for the end of a pause. */
+    restarting: state !== undefined && performance.now() < state.pool.crashLoop.restartAt,
     crashes: collector.crashTracker.report,
     /** The app forks, so it decides the number of kids, and `maxKids` has no effect. */
     programForks: state !== undefined && doesAppFork(state),
@@ -139,6 +144,7 @@ function buildServerReport(collector: StatusCollector) {
       leak: figures.leak,
       machine,
       failing: isFailing,
+      crashing: isCrashing,
     }),
     /** When the current overload began; 0 if there is none. */
     overloadedSince: toEpochMs(state?.overload.beganAt),

@@ -1,5 +1,6 @@
 /** Decides whether a running server has no kid and cannot start one. Pure. */
 
+import { isInCrashLoop } from '../../../core/pool/crash-loop.js'
 import { mustKeepFirstIndex } from '../../../core/pool/pool.js'
 import { rolloutChangingPool } from '../../../core/rollout/rollout-record.js'
 import type { KidView, StateView } from '../../../core/state-view.js'
@@ -20,6 +21,7 @@ export function isPoolFailingToStart(state: StateView, waitingCount: number, now
   const isStuck = startingKids.some(({ since }) => now - since > maxStartupMs)
   if (isStuck && rolloutChangingPool(state) === undefined) return true
   if (now < pool.misbehaviorBudget.backoffUntil) return true
+  if (now < pool.crashLoop.restartAt && isInCrashLoop(pool.crashLoop, now)) return true
   // The list of deaths is cleared as soon as a kid comes up.
   if (pool.budget.deaths.length === 0) return false
   // An on-demand pool retries only when a client arrives, and gets no clients while it reports not

@@ -2,11 +2,15 @@
 
 import { AsyncLocalStorage } from 'node:async_hooks'
 import type { EventEmitter } from 'node:events'
+import pTimeout from 'p-timeout'
 import type { EventLogger } from '../../../common/log-events.js'
 import type { Hooks } from '../../../options/registry.js'
 import type { ParentFeature } from '../../../parent/loop/features.js'
 import { logError } from '../../../parent/reporting/error-logging.js'
 import type { ServerView } from '../../../parent/server/server-view.js'
+
+/** How long a stopped server waits for its hooks, which may be reporting why it has stopped. */
+const pendingHooksTimeoutMs = 5_000
 
 /** The name of the hook that has started the current callback. Only the command needs it. */
 let runningHookName: AsyncLocalStorage<string> | undefined
@@ -32,7 +36,8 @@ export function logUncaughtHookErrors(log: EventLogger): void {
 }
 
 export function createHooksFeature(server: ServerView): ParentFeature {
-  const attach = () => attachHooks(server, server.options.hooks, server.log)
+  const pendingCalls = new Set<Promise<void>>()
+  const attach = () => attachHooks(server, server.options.hooks, server.log, pendingCalls)
   let detach = attach()
   return {
     onReloadEnded(hasSucceeded) {
@@ -40,18 +45,30 @@ export function createHooksFeature(server: ServerView): ParentFeature {
       detach()
       detach = attach()
     },
+    async close() {
+      if (pendingCalls.size === 0) return
+      await pTimeout(Promise.all(pendingCalls), {
+        milliseconds: pendingHooksTimeoutMs,
+        message: false,
+      })
+    },
   }
 }
 
 /**
  * Registers each hook on its event: `onReady` on `ready`, and so on. If a hook throws or rejects,
- * the error is only logged. The server does not wait for hooks. Returns a function that removes
- * them, for a reload that changes the hooks.
+ * the error is only logged. A call is in `pendingCalls` until it has settled. Returns a function
+ * that removes the hooks, for a reload that changes them.
  */
-export function attachHooks(emitter: EventEmitter, hooks: Hooks, log: EventLogger): () => void {
+export function attachHooks(
+  emitter: EventEmitter,
+  hooks: Hooks,
+  log: EventLogger,
+  pendingCalls = new Set<Promise<void>>(),
+): () => void {
   const attachedListeners: [event: string, listener: (payload?: unknown) => void][] = []
   for (const [name, hook] of Object.entries(hooks) as [string, (payload?: unknown) => unknown][]) {
-    const listener = async (payload?: unknown) => {
+    const callHook = async (payload?: unknown) => {
       try {
         await (runningHookName === undefined
           ? hook(payload)
@@ -59,6 +76,10 @@ export function attachHooks(emitter: EventEmitter, hooks: Hooks, log: EventLogge
       } catch (err) {
         logError(log, 'parent.hook_failed', `hook ${name} failed`, err)
       }
+    }
+    const listener = (payload?: unknown) => {
+      const call: Promise<void> = callHook(payload).then(() => void pendingCalls.delete(call))
+      pendingCalls.add(call)
     }
     const event = name.slice('on'.length).toLowerCase()
     emitter.on(event, listener)

@@ -147,5 +147,7 @@ function unlinkQuietly(path: string): void {
 
 function writeError(path: string, error: unknown): UsageError {
   const { code, message } = error as NodeJS.ErrnoException
-  return new UsageError(`${describePidFile(path)} cannot be written: ${code ?? message}`)
+  return new UsageError(`${describePidFile(path)} cannot be written: ${code ?? message}`, {
+    cause: error,
+  })
 }

@@ -1,5 +1,6 @@
 /** A server's side of the link to the multi-server supervisor that started it. */
 
+import { exitCodes, type PreforkdError } from '../../../common/errors.js'
 import { isUpgrade } from './system/handover-variable.js'
 
 /** The environment variable that marks a supervised server. Its value is the server's name. */
@@ -8,6 +9,22 @@ export const supervisedVariable = 'PREFORKD_SUPERVISED'
 /** Whether a list or an upgrade has started this process, and not a user. */
 export function isStartedByPreforkd(env: NodeJS.ProcessEnv): boolean {
   return env[supervisedVariable] !== undefined || isUpgrade(env)
+}
+
+/**
+ * EX_TEMPFAIL. A supervised server exits with this instead of code 2 if its options may well be
+ * right, because its supervisor does not retry code 2.
+ */
+export const unavailableFileExitCode = 75
+
+/** The errnos of a disk that is full, or not mounted yet. A bare mount point belongs to root. */
+const diskErrorCodes = ['ENOSPC', 'EDQUOT', 'ENOENT', 'EACCES', 'EROFS', 'EIO', 'ESTALE']
+
+/** The exit code of a supervised server that has failed with `error`. */
+export function supervisedExitCode({ exitCode, cause }: PreforkdError): number {
+  const { code = '' } = (cause ?? {}) as NodeJS.ErrnoException
+  const isDiskError = exitCode === exitCodes.usage && diskErrorCodes.includes(code)
+  return isDiskError ? unavailableFileExitCode : exitCode
 }
 
 /** A server is up, or its first start has failed and it keeps trying. */

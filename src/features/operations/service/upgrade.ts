@@ -114,6 +114,7 @@ export class Upgrade {
       server.log.error({ event: 'upgrade.refused' }, refusalReason)
       throw new UsageError(refusalReason)
     }
+    server.parent?.dispatch({ type: 'upgrading', on: true })
     try {
       await this.#handOverToNewParent(files, pidFile, update)
     } catch (error) {
@@ -127,6 +128,7 @@ export class Upgrade {
         void server.reloads.restartKids().catch(() => {})
       throw error
     } finally {
+      server.parent?.dispatch({ type: 'upgrading', on: false })
       this.#newParent = undefined
       this.#hasDrainedKids = false
     }

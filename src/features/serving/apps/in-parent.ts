@@ -11,6 +11,7 @@ import type { ServerMessages } from '../messages/in-parent.js'
 import { checkAppEntryFile } from './entry-file.js'
 import { AppListeners, portWaitMsDuringReload } from './parent/app-listeners.js'
 import { ClusterRelay } from './parent/cluster.js'
+import { rememberLongRunningApps } from './parent/long-running.js'
 import { warnAboutSlowStarts } from './parent/slow-starts.js'
 import { UnitRegistry } from './unit/parent/units.js'
 
@@ -30,7 +31,7 @@ export function createAppFeature(
   const units = new UnitRegistry(server, isTrial)
   const listeners = openAppListeners(server, isTrial)
   return {
-    hooks: [relay, units, warnAboutSlowStarts(server), listeners],
+    hooks: [relay, units, warnAboutSlowStarts(server), rememberLongRunningApps(), listeners],
     launcherFor: (kid) => units.launcherFor(kid),
     onKidSpawned: (kid, pid) => relay.onKidSpawned(kid, pid),
     get listenError() {

@@ -36,14 +36,16 @@ export function readEnvFiles(
     const path = resolve(cwd, name)
     if (!trust.checkBeforeLoading(path, label)) {
       if (!isRequired) continue
-      throw new UsageError(`${label} ${name} ${describeReadError('ENOENT')}`)
+      throw new UsageError(`${label} ${name} ${describeReadError('ENOENT')}`, {
+        cause: { code: 'ENOENT' },
+      })
     }
     let bytes: Buffer
     try {
       bytes = readFileSync(path)
     } catch (error) {
       const { code = '' } = error as NodeJS.ErrnoException
-      throw new UsageError(`${label} ${name} ${describeReadError(code)}`)
+      throw new UsageError(`${label} ${name} ${describeReadError(code)}`, { cause: error })
     }
     Object.assign(variables, parseVariables(bytes, `${label} ${name}`))
     paths.push(path)

@@ -149,7 +149,7 @@ test("access log: the parent logs a dead kid's requests as 502, with their wait 
   const parent = { getKidActivity: (kid: number) => (kid === 3 ? { tasks } : undefined) }
   t.equal(openAccessLog({ options: {} } as never), undefined)
   const log = openAccessLog({ options: { accessLog, accessLogFormat: 'json' }, parent } as never)
-  for (const kid of [2, 3]) log?.onKidExit?.(kid, undefined as never)
+  for (const kid of [2, 3]) log?.onKidExit?.(kid, undefined as never, 'requested')
   await log?.close?.()
   const lines = parseLines(readFileSync(accessLog, 'utf8')).map(
     ({ method, url, status, kid, waited }) => `${method}|${url}|${status}|${kid}|${waited}`,

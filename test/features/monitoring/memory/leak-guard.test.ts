@@ -278,7 +278,7 @@ test('leakGuard: backs off after three early replacements, until a kid crashes d
   t.match(server.lines.at(-1), /^warn: kids keep running out of heap .* first 10 s, /)
   grow(kid, pastMark, 100)
   t.strictSame(marked(), [])
-  feature.onKidExit?.(kid, { code: null, signal: 'SIGABRT' })
+  feature.onKidExit?.(kid, { code: null, signal: 'SIGABRT' }, 'crashed')
   scenario.reap(kid)
   kid = startSuccessor()
   grow(kid, pastMark, 100)

@@ -328,7 +328,7 @@ test('kidShutdown: kids may stop the server unless they have fewer privileges', 
     const server = new ServiceServer(options)
     const feature = createKidShutdownFeature(server.view)
     const exit = (kid: number, code: number) => {
-      feature.onKidExit?.(kid, { code } as never)
+      feature.onKidExit?.(kid, { code } as never, 'crashed')
       return server.takeCalls().length > 0
     }
     feature.onEvent?.({ type: 'shutdownAsked', kid: 1, graceful: true })
@@ -348,7 +348,7 @@ test("kidShutdown: a kid's repeated requests for the same kind of stop are ignor
   const ask = (graceful: boolean) => feature.onEvent?.({ type: 'shutdownAsked', kid: 1, graceful })
   feature.onEvent?.({ type: 'overloadBegan' } as never)
   for (const graceful of [true, true, false, true, false]) ask(graceful)
-  feature.onKidExit?.(1, { code: 0 } as never)
+  feature.onKidExit?.(1, { code: 0 } as never, 'finished')
   ask(true)
   await nextTurn()
   t.strictSame(server.takeCalls(), ['stop', 'quit', 'stop'])

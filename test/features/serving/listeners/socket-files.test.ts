@@ -55,7 +55,7 @@ test("socket files: a deleted one is restored from its backup link, immediately 
   const { path, listener, feature, tick } = await setUp(t)
   listener.file = addBackupLink(listener.file as SocketFile)
   unlinkSync(path)
-  feature.onKidExit?.(1, {} as never)
+  feature.onKidExit?.(1, {} as never, 'crashed')
   t.equal(existsSync(path), true)
   unlinkSync(path)
   t.strictSame([tick(1), existsSync(path)], [[0], false], 'another server may be taking it')

@@ -1,62 +1,146 @@
 /**
- * An app without clients (`listen: 'off'`) exits when its event loop is empty, as under `node`.
+ * An app without clients (`listen: 'off'`) exits when its event loop is empty, as under `node`, and
+ * is replaced. A one-off script that has succeeded keeps its kid instead, so that it runs only once.
  */
 
-import { subscribe, unsubscribe } from 'node:diagnostics_channel'
-import type { Socket } from 'node:net'
+import { errorMonitor } from 'node:events'
+import { writeSync } from 'node:fs'
+import { Socket } from 'node:net'
 import type { KidProcess } from '../../../../kid/lifecycle/kid-process.js'
 
-/**
- * An app counts as a one-off script if its event loop idles for less than this after loading.
- */
+/** An app may be a one-off script if its event loop idles for less than this after loading. */
 const maxScriptIdleMs = 100
+/** An app that has idled this long after loading is a worker, and so are its successors. */
+const minWorkerIdleMs = 1_000
+const idlePollIntervalMs = 250
+/**
+ * A module that is still loading at this age of the process probably awaits its main loop. This is
+ * just before the parent would report a slow start.
+ */
+const maxLoadMs = 9_500
 
 const connectResourcePattern = /^GetAddrInfo|^QueryReq|ConnectWrap$/
 
-/**
- * Call this before the app runs, and the returned function after its module has been evaluated.
- * That function returns whether an outbound connection was refused or is still pending.
- */
-export function watchOutboundConnects(): () => boolean {
-  let unconnectedCount = 0
-  const onSocket = (message: unknown) => {
-    unconnectedCount++
-    ;(message as { socket: Socket }).socket.once('connect', () => unconnectedCount--)
+/** What is known about an app whose event loop has become empty. */
+interface AppRun {
+  /** How long its event loop has idled since its module was evaluated; undefined until then. */
+  readonly idleMs: number | undefined
+  /** It has set a failing exit code, or an outbound connect has failed. */
+  readonly hasFailed: boolean
+  /** It was connecting when its module had been evaluated, or a predecessor ran as a worker. */
+  readonly isWorker: boolean
+}
+
+/** Whether the app is a one-off script that has done its work. Pure. */
+function isFinishedScript({ idleMs, hasFailed, isWorker }: AppRun): boolean {
+  return !hasFailed && !isWorker && idleMs !== undefined && idleMs < maxScriptIdleMs
+}
+
+/** Observes an app without clients. Create it before the app runs. */
+export class ClientlessApp implements AppRun {
+  isWorker: boolean
+  readonly #settings: KidProcess['startupInfo']['settings']
+  readonly #outboundConnects = watchOutboundConnects()
+  #idleAtLoadMs: number | undefined
+
+  constructor(settings: KidProcess['startupInfo']['settings']) {
+    this.#settings = settings
+    this.isWorker = settings.isLongRunning === true
   }
-  subscribe('net.client.socket', onSocket)
-  return () => {
-    unsubscribe('net.client.socket', onSocket)
-    // Node.js 20 publishes only the sockets of `net.connect()`.
-    return (
-      unconnectedCount > 0 ||
-      process.getActiveResourcesInfo().some((it) => connectResourcePattern.test(it))
-    )
+
+  get idleMs(): number | undefined {
+    if (this.#idleAtLoadMs === undefined) return undefined
+    return performance.nodeTiming.idleTime - this.#idleAtLoadMs
+  }
+
+  get hasFailed(): boolean {
+    return Number(process.exitCode ?? 0) !== 0 || this.#outboundConnects.hasFailed
+  }
+
+  /** Settles when the app counts as loaded. `evaluated` settles when its module really is. */
+  waitUntilLoaded(evaluated: Promise<unknown>, readySignal: Promise<unknown>): Promise<unknown> {
+    const { waitReady, given } = this.#settings
+    const loaded = evaluated.then(() => this.#onLoaded())
+    // The app may call `process.send('ready')` from inside its loop.
+    if (waitReady === 'on') return Promise.race([loaded, readySignal])
+    if (given.includes('readyTimeout')) return loaded
+    return new Promise((resolve, reject) => {
+      const timer = setTimeout(resolve, Math.max(0, maxLoadMs - performance.now())).unref()
+      void loaded.then(resolve, reject).then(() => clearTimeout(timer))
+    })
+  }
+
+  #onLoaded(): void {
+    this.#idleAtLoadMs = performance.nodeTiming.idleTime
+    this.isWorker ||=
+      this.#outboundConnects.unconnectedCount > 0 ||
+      process.getActiveResourcesInfo().some((name) => connectResourcePattern.test(name))
+    const { longRunningFd } = this.#settings
+    if (longRunningFd !== undefined) this.#reportIfLongRunning(longRunningFd)
+  }
+
+  #reportIfLongRunning(fd: number): void {
+    const timer = setInterval(() => {
+      if ((this.idleMs ?? 0) < minWorkerIdleMs) return
+      clearInterval(timer)
+      try {
+        // A script that has failed may linger, until its connections time out.
+        if (!this.hasFailed) writeSync(fd, 'running\n')
+      } catch {
+        // EPIPE: the parent is gone, or is killing this kid.
+      }
+    }, idlePollIntervalMs).unref()
+    process.once('beforeExit', () => clearInterval(timer))
   }
 }
 
+interface OutboundConnects {
+  /** The sockets that are still connecting, or never did connect. */
+  unconnectedCount: number
+  hasFailed: boolean
+}
+
 /**
- * Call this after the app's module has been evaluated, and the returned function when the kid
- * is up. From then on an app with an empty event loop exits, and the parent replaces it. A
- * one-off script keeps its kid alive instead, because a replacement would run it again. That is
- * not needed if `autoRestart` is off.
- *
- * `isConnectPending` marks a consumer whose broker refused the connection: it also finishes at
- * once, but must be restarted.
+ * Wraps `connect()`, because the channel `net.client.socket` of Node.js 20 omits TLS sockets, and
+ * those from `new Socket()` as in `pg`.
+ */
+function watchOutboundConnects(): Readonly<OutboundConnects> {
+  const connects: OutboundConnects = { unconnectedCount: 0, hasFailed: false }
+  const connecting = new WeakSet<Socket>()
+  const onError = (): void => {
+    connects.hasFailed = true
+  }
+  const { connect } = Socket.prototype
+  Socket.prototype.connect = function (this: Socket, ...args: unknown[]) {
+    // An app may retry on the same socket, which must not collect listeners.
+    if (!connecting.has(this)) {
+      connecting.add(this)
+      connects.unconnectedCount++
+      this.on(errorMonitor, onError).once('connect', () => {
+        connecting.delete(this)
+        connects.unconnectedCount--
+        this.off(errorMonitor, onError)
+      })
+    }
+    return Reflect.apply(connect, this, args)
+  }
+  return connects
+}
+
+/**
+ * Call this when the kid is up. From then on it exits when its event loop is empty, unless it
+ * `isNeeded`, or `run` is a finished script that a replacement would run again.
  */
 export function exitWhenIdle(
   kid: KidProcess,
-  isConnectPending: boolean,
+  run: AppRun | undefined,
   isNeeded: () => boolean,
-): () => void {
+): void {
   const { commandWatcher } = kid.loop
   const { signal } = kid.handleDependencies
   const isReplaced = kid.startupInfo.settings.autoRestart !== 'off'
-  const idleAtLoad = performance.nodeTiming.idleTime
   const onEmptyLoop = () => {
-    const isScript =
-      isReplaced &&
-      !isConnectPending &&
-      performance.nodeTiming.idleTime - idleAtLoad < maxScriptIdleMs
+    const isScript = isReplaced && run !== undefined && isFinishedScript(run)
     if (!isScript && !isNeeded()) return
     keepAlive()
     if (isNeeded()) return
@@ -69,11 +153,9 @@ export function exitWhenIdle(
     process.off('beforeExit', onEmptyLoop)
     commandWatcher.ref()
   }
-  return () => {
-    if (signal.aborted) return
-    // The command pipe would keep the event loop alive.
-    commandWatcher.unref()
-    process.on('beforeExit', onEmptyLoop)
-    signal.addEventListener('abort', keepAlive)
-  }
+  if (signal.aborted) return
+  // The command pipe would keep the event loop alive.
+  commandWatcher.unref()
+  process.on('beforeExit', onEmptyLoop)
+  signal.addEventListener('abort', keepAlive)
 }

@@ -13,7 +13,7 @@ import { httpKindOf } from '../../http/server/server-kinds.js'
 import type { InheritedListener } from '../unit/kid/member.js'
 import { UnitPrimary } from '../unit/kid/primary.js'
 import { UnitWorker } from '../unit/kid/worker.js'
-import { exitWhenIdle, watchOutboundConnects } from './clientless-app.js'
+import { ClientlessApp, exitWhenIdle } from './clientless-app.js'
 import { type ClusterRole, EmulatedCluster } from './cluster.js'
 import { ConnectionRouter } from './connection-router.js'
 import type { ListenerClaims } from './listener-claims.js'
@@ -53,7 +53,7 @@ export class AppRuntime {
   /** Settles when all servers so far have the shared TLS ticket keys. */
   #ticketKeysShared: Promise<unknown> = Promise.resolve()
   /** Set only for an app without clients. */
-  readonly #isConnectPending: (() => boolean) | undefined
+  readonly #clientlessApp: ClientlessApp | undefined
 
   /** Patches `net.Server` for this process. */
   constructor(
@@ -69,9 +69,9 @@ export class AppRuntime {
     allowAsyncErrorHandlers()
     if (this.#settings.waitForWork !== 'off')
       this.#pendingWork = new PendingWork(ownKid, this.#listeningPorts)
-    this.#isConnectPending =
-      this.#hasClients || this.#isScheduled ? undefined : watchOutboundConnects()
     const isWorker = this.#settings.primaryPid !== undefined
+    if (!this.#hasClients && !this.#isScheduled && !isWorker)
+      this.#clientlessApp = new ClientlessApp(this.#settings)
     const events: ServerEvents = {
       onListening: (listening) => this.#onListening(listening),
       onClosed: (listening) => this.#onServerClosed(listening),
@@ -131,11 +131,12 @@ export class AppRuntime {
       await this.#worker.waitUntilLoaded(() => this.#router.hasServers)
       this.#readiness.markReady()
     } else if (this.#isScheduled) {
-      startJob = exitWhenIdle(this.#kid, false, () => false)
-    } else if (!this.#hasClients) {
-      await importApp(process.argv[1] ?? '', this.#kid.importModule)
+      startJob = () => exitWhenIdle(this.#kid, undefined, () => false)
+    } else if (this.#clientlessApp !== undefined) {
+      const evaluated = importApp(process.argv[1] ?? '', this.#kid.importModule)
+      await this.#clientlessApp.waitUntilLoaded(evaluated, this.#readiness.readySignal)
       // Under plain node, the workers that a primary has forked would keep it alive.
-      startJob = exitWhenIdle(this.#kid, this.#isConnectPending?.() === true, () => this.#hasForked)
+      startJob = () => exitWhenIdle(this.#kid, this.#clientlessApp, () => this.#hasForked)
     } else if (!this.#router.hasServers) this.#serveExportedApp().catch(exitWithStartupError)
     if (!this.#listenerClaims.hasClaimedAll && !this.#isInUnit)
       await this.#readiness.waitForRemainingAddresses()

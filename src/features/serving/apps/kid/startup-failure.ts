@@ -6,7 +6,11 @@
 import { fileURLToPath } from 'node:url'
 import { KidError, summarizeError } from '../../../../common/errors.js'
 import { exitWithStartupError } from '../../../../kid/lifecycle/startup.js'
-import { sourceLocationPattern, startFailurePrefix } from '../../../../protocol/kid-settings.js'
+import {
+  noExportHint,
+  sourceLocationPattern,
+  startFailurePrefix,
+} from '../../../../protocol/kid-settings.js'
 import { explainLoadError } from '../../handlers/load-errors.js'
 
 /** Matches a stack frame, and captures its file and line. */
@@ -30,7 +34,7 @@ export function reportStartupFailures(entryPath: string): () => void {
   // The kid does not keep the event loop alive before the app listens, so `beforeExit` means
   // that the app has finished.
   const onEnd = () => {
-    const reason = 'exited without calling listen(), and exports neither an app nor a function'
+    const reason = `exited without calling listen()${noExportHint}`
     exitWithStartupError(new KidError(`${entryPath} ${reason}`))
   }
   process.on('uncaughtExceptionMonitor', onError)

@@ -67,7 +67,7 @@ function readFile(option: string, file: string): string {
     return readFileSync(file, 'latin1').replace(/^\xef\xbb\xbf/, '')
   } catch (error) {
     const { code = '' } = error as NodeJS.ErrnoException
-    throw new UsageError(`${option} ${file} ${describeReadError(code)}`)
+    throw new UsageError(`${option} ${file} ${describeReadError(code)}`, { cause: error })
   }
 }
 

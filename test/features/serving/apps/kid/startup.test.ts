@@ -74,7 +74,7 @@ test("startup failure: names the user's frame, and strips internal ones", async 
 /** Starts a job whose event loop is then idle for `idleMs`. */
 function startJob(
   t: Test,
-  { autoRestart = 'on', isConnectPending = false, isNeeded = false, idleMs = 0 },
+  { autoRestart = 'on', isWorker = false, hasFailed = false, isNeeded = false, idleMs = 0 },
 ) {
   const emptyLoop = watchProcessEvent(t, 'beforeExit')
   const calls: string[] = []
@@ -85,18 +85,15 @@ function startJob(
     startupInfo: { settings: { autoRestart } },
     handle: { log: { info: () => calls.push('log') } },
   }
-  const nodeTiming = { idleTime: 0 }
-  restoreProperties(t, performance, ['nodeTiming'])
-  Object.defineProperty(performance, 'nodeTiming', { value: nodeTiming, configurable: true })
-  const onUp = exitWhenIdle(kid as never, isConnectPending, () => isNeeded)
-  nodeTiming.idleTime = idleMs
+  const onUp = () => exitWhenIdle(kid as never, { idleMs, isWorker, hasFailed }, () => isNeeded)
   return { calls, controller, onUp, emptyLoop }
 }
 
 for (const [title, job, expected] of [
   ['a one-off script stays', { idleMs: 99 }, ['ref', 'log']],
   ['a program that has waited exits', { idleMs: 100 }, []],
-  ['a program that could not connect exits', { isConnectPending: true }, []],
+  ['a program that has failed exits', { hasFailed: true }, []],
+  ['the successor of a worker exits', { isWorker: true }, []],
   ['a script exits if it is not restarted', { autoRestart: 'off' }, []],
   ['a primary stays for its workers', { idleMs: 100, isNeeded: true }, ['ref']],
 ] as const) {

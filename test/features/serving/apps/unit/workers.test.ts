@@ -292,10 +292,10 @@ test("UnitRegistry: a worker's exit is a crash if the primary reports one, or th
   t.hasStrict(server.events.slice(4), [{ isCrash: false }, { isCrash: true }, { isCrash: true }])
   const crash = { code: 1, signal: null }
   t.strictSame(reports.splice(0), [{ ...crash, wasRequested: true }, crash, crash])
-  registry.onEvent({ type: 'gone', kid: 4, diedBeforeUp: false })
+  registry.onEvent({ type: 'gone', kid: 4 })
   await primary.ask({ ...exit, kid: 4 })
   t.strictSame([server.events.length, reports], [7, []], 'a worker that is gone is forgotten')
-  registry.onEvent({ type: 'gone', kid: 1, diedBeforeUp: false })
+  registry.onEvent({ type: 'gone', kid: 1 })
   t.strictSame(reports, [orphanExit], 'the last worker is an orphan once its primary is gone')
 })
 
@@ -377,11 +377,11 @@ test("UnitRegistry: kills a unit's process group when its last process is gone",
   const sessionOf = t.capture(binding, 'sessionOf', () => negatedErrno('ESRCH'))
   const killsAfter = (kid: number) => {
     server.reap(kid)
-    registry.onEvent({ type: 'gone', kid, diedBeforeUp: false })
+    registry.onEvent({ type: 'gone', kid })
     return kill.args()
   }
   const kills = [2, 1, 3].map(killsAfter)
-  registry.onEvent({ type: 'gone', kid: 1, diedBeforeUp: false })
+  registry.onEvent({ type: 'gone', kid: 1 })
   sessionOf.restore()
   // The pid now belongs to another process.
   killProcessGroup(process.pid)

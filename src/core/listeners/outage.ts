@@ -1,0 +1,60 @@
+/**
+ * Sheds the waiting connections while no kid can start. Under plain `node` the port would be closed,
+ * so a proxy would turn to another host, and no request would run after its client has given up.
+ */
+
+import { isFailure, type KidEnding } from '../kids/ending.js'
+import type { Kid } from '../kids/kid-record.js'
+import { mustKeepFirstIndex } from '../pool/pool.js'
+import { spawnBackoffEndsAt } from '../pool/spawn-backoff.js'
+import { isRolloutAdvancing } from '../rollout/rollout-record.js'
+import type { State } from '../state.js'
+import { type Step, scheduleTurn } from '../step.js'
+import { canServe, isClusterWorker } from '../units/members.js'
+import { maxShedPerTurn } from './overload.js'
+
+/** Clients wait this long for a kid, so that the restart of a database costs no request. */
+const maxOutageWaitMs = 10_000
+
+/** Records whether a reaped kid has failed to end the current outage. */
+export function recordExitInOutage({ outage }: State, kid: Kid, ending: KidEnding): void {
+  if (outage === undefined || !isFailure(ending)) return
+  // A cluster worker is up once it has loaded, which may be long before it listens.
+  const hasNeverListened = isClusterWorker(kid) && !canServe(kid) && !kid.hasAccepted
+  if (ending === 'startFailed' || hasNeverListened) outage.hasFailedStart = true
+}
+
+/** Tracks the time without a kid, and returns whether it sheds. Call this in every turn. */
+export function shedDuringOutage(step: Step, unservedCounts: readonly number[]): boolean {
+  const { state, now, effects } = step
+  if (hasServingKid(state) || state.generations.proven === 0 || needsNoKid(step, unservedCounts)) {
+    state.outage = undefined
+    return false
+  }
+  state.outage ??= { since: now, hasFailedStart: false }
+  if (!state.outage.hasFailedStart || state.settings.hasExplicitShedAfter) return false
+  if (state.isUpgrading || isRolloutAdvancing(state.rollout)) return false
+  const shedAt = state.outage.since + maxOutageWaitMs
+  if (now < shedAt) {
+    scheduleTurn(step, shedAt)
+    return false
+  }
+  for (const [listener, unservedCount] of unservedCounts.entries()) {
+    const count = Math.min(unservedCount, maxShedPerTurn)
+    if (count > 0) effects.push({ type: 'shedConnections', listener, count }, { type: 'again' })
+  }
+  return true
+}
+
+/** Nearly always ends at the first kid. */
+function hasServingKid({ kids }: State): boolean {
+  for (const kid of kids.values()) if (kid.stage === 'up' && canServe(kid)) return true
+  return false
+}
+
+/** An empty on-demand pool tries again only for its next client, which must get that chance. */
+function needsNoKid(step: Step, unservedCounts: readonly number[]): boolean {
+  const { kids, settings } = step.state
+  if (kids.size > 0 || mustKeepFirstIndex(settings)) return false
+  return step.now >= spawnBackoffEndsAt(step) && unservedCounts.every((count) => count === 0)
+}
