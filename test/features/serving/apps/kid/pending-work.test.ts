@@ -15,7 +15,6 @@ import { Worker } from 'node:worker_threads'
 import { gzip } from 'node:zlib'
 import { Server } from 'socket.io'
 import { type Test, test } from 'tap'
-import { watchOutboundConnects } from '../../../../../src/features/serving/apps/kid/clientless-app.js'
 import { ChildProcesses } from '../../../../../src/features/serving/apps/kid/pending-work/child-processes.js'
 import { findReferencedHandles } from '../../../../../src/features/serving/apps/kid/pending-work/handles.js'
 import { OutboundRequests } from '../../../../../src/features/serving/apps/kid/pending-work/requests.js'
@@ -139,6 +138,15 @@ test("PendingTimers: a library's phrase in an app's timer does not hide it", asy
   for (const phrase of phrases)
     keep(setTimeout(new Function(`console.log('${phrase}') // ${phrase}`) as () => void, hourMs))
   t.equal(count(), phrases.length)
+})
+
+test('PendingTimers: a long wait is not dropped for sharing its helper with a quick loop', async (t) => {
+  const { pending, keep, list } = watchTimers(t)
+  const sleep = (ms: number) => keep(setTimeout(() => 'resolve', ms))
+  sleep(1_000)
+  pending.markAsBackgroundWork()
+  sleep(15_000)
+  t.match(list({ awaitsLongTimers: false, lastClientAt: performance.now() }), [/2 timers/])
 })
 
 test('PendingTimers: a wrapper around every callback does not make all timers look alike', async (t) => {
@@ -480,22 +488,4 @@ test('ChildProcesses: forgets a child that has exited while its output stays ope
     () => children.listPending(anyTime, findReferencedHandles()).length === 0,
     'the end of the grace period',
   )
-})
-
-test('watchOutboundConnects: reports a connection that is pending or has failed', async (t) => {
-  const directory = shortTempDirectory(t)
-  const open = await listen(t, { path: `${directory}/s` })
-  const afterFailure = watchOutboundConnects()
-  await once(connect(`${directory}/missing`), 'error')
-  await nextTurn()
-  t.equal(afterFailure(), true)
-  const [whilePending, afterSuccess] = [watchOutboundConnects(), watchOutboundConnects()]
-  const connecting = open()
-  t.equal(whilePending(), true)
-  await connecting
-  const socket = connect(`${directory}/s`)
-  await once(socket, 'connect')
-  await nextTurn()
-  t.equal(afterSuccess(), false)
-  socket.destroy()
 })

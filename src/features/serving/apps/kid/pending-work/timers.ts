@@ -35,7 +35,7 @@ const maxNamedTimers = 5
  * `npm run suite -- programs` checks each row against its library.
  */
 export const connectionTimers = [
-  { library: 'engine.io', code: 'this.sendPacket("ping"); this.resetPingTimeout()' },
+  { library: 'engine.io', code: 'this.sendPacket("ping"); this.resetPingTimeout(' },
   { library: 'engine.io', code: 'this.onClose("ping timeout")' },
   { library: 'engine.io', code: 'clearTimeout(closeTimeoutTimer); fn(); this.onClose()' },
   { library: 'socket.io', code: 'this.nsps.size === 0' },
@@ -79,7 +79,8 @@ export interface WorkHistory {
 export class PendingTimers {
   readonly #findLists: () => TimerLists | undefined
   #lists: TimerLists | 'unavailable' | undefined
-  #startupSignatures = new Set<string>()
+  /** The longest delay of the startup timers with each signature. */
+  #startupDelays = new Map<string, number>()
   /** Cached, because each client of Socket.IO has a timer, and each poll visits them all. */
   readonly #isConnectionTimerBySignature = new Map<string, boolean>()
   #timersBeforeSignal = new WeakSet<Timer>()
@@ -95,13 +96,15 @@ export class PendingTimers {
   /** The timers that are pending now belong to no request. */
   markAsBackgroundWork(): void {
     this.#startupTimerCount = countTimers()
-    this.#startupSignatures = new Set()
+    this.#startupDelays = new Map()
     if (this.#startupTimerCount === 0) return
     const wrapperCode = codeOf(findTimerWrapper())
     let count = 0
     for (const timer of this.#allTimers()) {
       if (timer._repeat !== null) continue
-      this.#startupSignatures.add(signatureOf(timer, wrapperCode))
+      const signature = signatureOf(timer, wrapperCode)
+      const delayMs = Math.max(timer._idleTimeout, this.#startupDelays.get(signature) ?? 0)
+      this.#startupDelays.set(signature, delayMs)
       if (++count === maxCountedTimers) return
     }
   }
@@ -139,10 +142,13 @@ export class PendingTimers {
       const signature = signatureOf(timer, wrapperCode)
       if (this.#isConnectionTimer(signature)) return undefined
       if (!includesBackground && this.#listenerTimers.has(timer)) return undefined
-      if (includesBackground || !this.#startupSignatures.has(signature))
+      const startupDelayMs = this.#startupDelays.get(signature)
+      if (includesBackground || startupDelayMs === undefined)
         return dueAt <= timersDeadline ? 'due' : 'late'
       const kind = classifyStartupTimer(startedAt - clockErrorMs, dueAt, scope, history)
-      return kind !== 'loop' && isScheduledJob(timer, dueAt, scope, history) ? 'dropped' : kind
+      // Both must be long, because a quick loop and a request's long wait may share one `sleep()`.
+      const delayMs = Math.min(startupDelayMs, timer._idleTimeout)
+      return kind !== 'loop' && isScheduledJob(delayMs, dueAt, scope, history) ? 'dropped' : kind
     }
     const counts = new Map<TimerKind, number>()
     const dropped: PendingItem[] = []
@@ -210,7 +216,7 @@ function classifyStartupTimer(
 
 /** Whether waiting for a startup timer would probably run a job in two kids. */
 function isScheduledJob(
-  { _idleTimeout: delayMs }: Timer,
+  delayMs: number,
   dueAt: number,
   { awaitsLongTimers, flushGraceMs }: PendingWorkScope,
   { lastRequestWorkAt, firstPollAt }: WorkHistory,
