@@ -19,23 +19,23 @@ test('countUsefulKids: follows what 4 kids on 6 cores did in 250 ms', async (t) 
     ['are stuck computing', { computingMs: 250, iterationMs: 2_000 }, {}, 10],
     ['are stuck in an I/O callback', {}, { unresponsiveMs: 2_000 }, 12],
     ['postpone an order', { computingMs: 250, busyMs: 250 }, { unresponsiveMs: 2_000 }, 6],
-    ['are out of descriptors', {}, { isOutOfDescriptors: true }, 5],
+    ['are out of descriptors', {}, { isShortOfDescriptors: true }, 5],
   ] as const) {
     const kid = {
       before: zero,
       after: { ...zero, ...after },
       unresponsiveMs: 0,
-      isOutOfDescriptors: false,
+      isShortOfDescriptors: false,
       ...others,
     }
     t.equal(countUsefulKids(sumLoad([kid, kid, kid, kid], 250), 6), expected, title)
   }
-  const stuck = { computing: 14, blocking: 0, stuck: 14, outOfDescriptors: 0 }
+  const stuck = { computing: 14, blocking: 0, stuck: 14, shortOfDescriptors: 0 }
   t.equal(countUsefulKids(stuck, 2), 4, 'at most one stand-in per core')
 })
 
 /** An app's pool whose kids are full with one connection, and block for the given share of time. */
-function createPool(changes = {}) {
+function createPool(changes = {}, descriptorLimit = 1_024) {
   const elastic = { minKids: 0, minSpare: 1, maxSpare: 4, maxKids: 16, slots: 1 }
   const scenario = Scenario.ready(
     { ...elastic, measuresLoad: true, growsWithLoad: true, ...changes },
@@ -49,7 +49,7 @@ function createPool(changes = {}) {
       if (ofType(effects, 'measureLoad').length === 0) return effects
       const kids = blockingShare === 'unknown' ? [] : [...scenario.state.kids.keys()]
       const timesByKid = new Map(kids.map((kid) => [kid, { ...zero, busyMs }]))
-      scenario.dispatch({ type: 'load', cores: 2, timesByKid })
+      scenario.dispatch({ type: 'load', cores: 2, descriptorLimit, timesByKid })
       return [...effects, ...scenario.turn()]
     })
   const fill = () => {
@@ -90,6 +90,12 @@ test('autoscaling: a kid at its descriptor limit is full, although it has free s
   scenario.arriveAndTurn()
   scenario.failOrder(1, 'EMFILE')
   scenario.backlogs = [0]
+  t.equal(countSpawns(run(3)), 1)
+})
+
+test('autoscaling: waiting requests grow the pool before their descriptors run out', async (t) => {
+  const { run, fill } = createPool({}, 4)
+  fill()
   t.equal(countSpawns(run(3)), 1)
 })
 

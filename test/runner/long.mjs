@@ -23,6 +23,9 @@ export const longTests = [
   'test/cli/relative-sockets.test.ts',
   'test/process/raw-connections.test.ts',
   'test/process/listed-patches.test.ts',
+  // Outages and backoffs in real time.
+  'test/process/outages.test.ts',
+  'test/cli/recovery.test.ts',
   // Keeps all CPUs busy.
   'test/kid/runtime/loop/queue-delay.test.ts',
   // Kids that leak until their heap is nearly full.

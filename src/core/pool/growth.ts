@@ -3,6 +3,7 @@
 import { poolSnapshot, type Step } from '../step.js'
 import { wouldAnotherKidHelp } from './load-sampling.js'
 import { lacksRequiredKid } from './pool.js'
+import { returnSurplusKids } from './retirement.js'
 
 /** Whether the pool may have the kid that `getPoolNeed` asks for. */
 export function mayAddKid(step: Step): boolean {
@@ -12,6 +13,7 @@ export function mayAddKid(step: Step): boolean {
   // Above `maxSpare`, a successor for which there is no load would be retired again.
   const isReplacement = size < Math.min(pool.reachedSize, settings.maxSpare)
   if (settings.growsWithLoad && !isReplacement && !wouldAnotherKidHelp(step, size)) return false
+  if (returnSurplusKids(step)) return false
   // The tasks of one more kid stay free, for a reload and for the app's child processes.
   if (size + 1 < pool.kidsThatFitTasks) return true
   if (!pool.tasksShortReported) step.effects.push({ type: 'tasksShort', kids: size })

@@ -6,6 +6,11 @@ import { poolSnapshot, type Step, scheduleTurn } from '../step.js'
 import { countUsefulKids, type KidInterval, type LoadReading, sumLoad } from './load.js'
 
 const sampleIntervalMs = 250
+/**
+ * One for the client and one for a backend, and as many again for the time until a new kid is up.
+ * By the time that accept() fails, the app's own connect() fails too.
+ */
+const descriptorsPerRequest = 4
 /** A pool keeps the kids that it could use at any time within this window. */
 const peakWindowMs = 20_000
 /** The peak of a steady load varies by chance, which must not retire and respawn kids. */
@@ -21,7 +26,10 @@ export function refreshLoadSample(step: Step): boolean {
 }
 
 /** Turns a reading into a sample, by comparing it with the previous one. */
-export function onLoadReading(step: Step, { cores, timesByKid }: LoadReading): void {
+export function onLoadReading(
+  step: Step,
+  { cores, descriptorLimit, timesByKid }: LoadReading,
+): void {
   const { state, now } = step
   const { load } = state.pool
   const upKids = [...state.kids.values()].filter(({ stage }) => stage === 'up')
@@ -30,7 +38,9 @@ export function onLoadReading(step: Step, { cores, timesByKid }: LoadReading): v
     if (after === undefined) return []
     const before = load.timesByKid.get(kid.number) ?? after
     const unresponsiveMs = unresponsiveForMs(kid, now)
-    return [{ before, after, unresponsiveMs, isOutOfDescriptors: isOutOfDescriptors(kid) }]
+    const isShortOfDescriptors =
+      isOutOfDescriptors(kid) || kid.held * descriptorsPerRequest >= descriptorLimit
+    return [{ before, after, unresponsiveMs, isShortOfDescriptors }]
   })
   const sum = sumLoad(intervals, Math.max(1, now - load.sampledAt))
   load.sampledAt = now

@@ -17,6 +17,8 @@ export interface KidTimes {
 /** The answer to `measureLoad`. It omits the kids whose times cannot be read. */
 export interface LoadReading {
   readonly cores: number
+  /** How many files a kid may open. */
+  readonly descriptorLimit: number
   readonly timesByKid: ReadonlyMap<KidNumber, KidTimes>
 }
 
@@ -26,7 +28,7 @@ export interface KidInterval {
   readonly after: KidTimes
   /** How long the kid has been silent although it owes the parent an answer. */
   readonly unresponsiveMs: number
-  readonly isOutOfDescriptors: boolean
+  readonly isShortOfDescriptors: boolean
 }
 
 /** Sums over all kids. A kid that computes for half of the time adds 0.5 to `computing`. */
@@ -36,7 +38,7 @@ export interface PoolLoad {
   readonly blocking: number
   /** Kids that are in one long event loop iteration. */
   readonly stuck: number
-  readonly outOfDescriptors: number
+  readonly shortOfDescriptors: number
 }
 
 /**
@@ -50,8 +52,8 @@ const headroomFactor = 2
 
 /** Sums up the load of an interval of `elapsedMs`. */
 export function sumLoad(kids: readonly KidInterval[], elapsedMs: number): PoolLoad {
-  const load = { computing: 0, blocking: 0, stuck: 0, outOfDescriptors: 0 }
-  for (const { before, after, unresponsiveMs, isOutOfDescriptors } of kids) {
+  const load = { computing: 0, blocking: 0, stuck: 0, shortOfDescriptors: 0 }
+  for (const { before, after, unresponsiveMs, isShortOfDescriptors } of kids) {
     const finishedMs = after.busyMs - before.busyMs
     const iterationMs = Math.max(after.iterationMs, finishedMs === 0 ? unresponsiveMs : 0)
     const busyMs = Math.min(elapsedMs, finishedMs + iterationMs - before.iterationMs)
@@ -64,7 +66,7 @@ export function sumLoad(kids: readonly KidInterval[], elapsedMs: number): PoolLo
     load.computing += computingMs / elapsedMs
     load.blocking += Math.max(0, busyMs - computingMs) / elapsedMs
     if (iterationMs >= stuckAfterMs) load.stuck++
-    if (isOutOfDescriptors) load.outOfDescriptors++
+    if (isShortOfDescriptors) load.shortOfDescriptors++
   }
   return load
 }
@@ -80,5 +82,5 @@ export function countUsefulKids(load: PoolLoad, cores: number): number {
   const forComputing = Math.min(cores, Math.ceil(headroomFactor * load.computing))
   const forBlocking = Math.floor(headroomFactor * load.blocking)
   const standIns = Math.min(cores, load.stuck)
-  return Math.max(forComputing + forBlocking + standIns, load.outOfDescriptors + 1)
+  return Math.max(forComputing + forBlocking + standIns, load.shortOfDescriptors + 1)
 }

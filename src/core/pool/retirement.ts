@@ -68,6 +68,15 @@ function markSurplusKids({ state, now, effects }: Step, count: number): void {
   }
 }
 
+/** Returns the surplus kids to service, in place of a spawn. Returns whether there were any. */
+export function returnSurplusKids({ state, now, effects }: Step): boolean {
+  const surplusKids = [...state.kids.values()].filter((kid) => now < kid.surplusUntil)
+  if (surplusKids.length === 0) return false
+  for (const kid of surplusKids) kid.surplusUntil = 0
+  effects.push({ type: 'again' })
+  return true
+}
+
 /**
  * Retires one spare kid, if that disconnects nobody.
  *

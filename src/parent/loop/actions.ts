@@ -130,7 +130,8 @@ export class ActionExecutor {
         const times = loadReader?.readKidTimes(kid)
         if (times !== undefined) timesByKid.set(kid, times)
       }
-      this.#parent.dispatch({ type: 'load', cores: loadReader?.countCores() ?? 1, timesByKid })
+      const limits = loadReader?.readLimits() ?? { cores: 0, descriptorLimit: 0 }
+      this.#parent.dispatch({ type: 'load', ...limits, timesByKid })
     },
     quit: ({ kid }) => this.#processes.get(kid)?.signal('SIGQUIT'),
     kill: (kill) => {

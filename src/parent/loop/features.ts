@@ -4,7 +4,7 @@ import type { LogMessage } from '../../common/log-events.js'
 import type { Event, ReportedEffect } from '../../core/events.js'
 import type { KidNumber, ListenerNumber } from '../../core/id-types.js'
 import type { KidEnding } from '../../core/kids/ending.js'
-import type { KidTimes } from '../../core/pool/load.js'
+import type { KidTimes, LoadReading } from '../../core/pool/load.js'
 import type { MemoryReading } from '../../core/pool/memory.js'
 import type { StateView } from '../../core/state-view.js'
 import type { ListenAddress } from '../../options/listen-address.js'
@@ -172,7 +172,7 @@ export interface MemoryLimits {
 
 /** Implemented in features/monitoring/autoscaling. */
 export interface LoadReader {
-  countCores(): number
+  readLimits(): Omit<LoadReading, 'timesByKid'>
   /** Undefined if this system or this kid does not provide them. */
   readKidTimes(kid: KidNumber): KidTimes | undefined
 }

@@ -99,7 +99,7 @@ export class SimulatedServer implements KidKernel, ParentKernel, AroundService {
     this.backlogs = settings.isBacklogLengthKnown.map(() => [])
     this.parent = new SimulatedParent(settings, this, this.environment.step)
     this.parent.loadReader = {
-      countCores: () => this.environment.cores,
+      readLimits: () => ({ cores: this.environment.cores, descriptorLimit: never }),
       readKidTimes: (kid) => this.#processOf(kid)?.readTimes(this.now),
     }
     this.parentProcess = new ParentProcess(this.machine, this.parent)

@@ -22,12 +22,12 @@ export function logPoolGrowth(server: ServerView): ParentFeature {
 
 /** `load` is undefined if it has played no part in the decision. */
 export function describeGrowthCause(load: PoolLoad | undefined): string {
-  const { computing = 0, blocking = 0, stuck = 0, outOfDescriptors = 0 } = load ?? {}
+  const { computing = 0, blocking = 0, stuck = 0, shortOfDescriptors = 0 } = load ?? {}
   const causes = [
     computing >= 0.5 && `${computing.toFixed(1)} computing`,
     blocking >= 0.5 && `${blocking.toFixed(1)} blocked in synchronous calls`,
     stuck > 0 && `${stuck} stuck in a long event loop iteration`,
-    outOfDescriptors > 0 && `${outOfDescriptors} out of file descriptors`,
+    shortOfDescriptors > 0 && `${shortOfDescriptors} short of file descriptors`,
   ].filter((cause) => cause !== false)
   return `too few kids were idle${causes.length === 0 ? '' : `, with ${causes.join(', ')}`}`
 }

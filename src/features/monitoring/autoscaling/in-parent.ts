@@ -8,6 +8,7 @@ import { type EventLoopRecord, monotonicOffsetMs } from '../../../system/event-l
 import { hasFacility } from '../../../system/facilities.js'
 import { usableCpus } from '../../../system/processes/cgroups.js'
 import { cpuTimesOf } from '../../../system/processes/cpu-wait.js'
+import { descriptorLimit } from '../../../system/processes/descriptor-limits.js'
 import { readProcessStat } from '../../../system/processes/stat.js'
 import { logPoolGrowth } from './growth-log.js'
 import { watchTaskLimit } from './task-limit.js'
@@ -18,7 +19,7 @@ export function supportAutoscaling(
 ): LoadReader & { readonly hooks: readonly ParentFeature[] } {
   return {
     hooks: [logPoolGrowth(server), watchTaskLimit(server)],
-    countCores: usableCpus,
+    readLimits: () => ({ cores: usableCpus(), descriptorLimit: descriptorLimit() }),
     readKidTimes(kid): KidTimes | undefined {
       const pid = server.parent?.pidOf(kid)
       if (pid === undefined || !hasFacility('schedstat')) return undefined

@@ -40,7 +40,8 @@ export class ReloadMemory {
       .reduce((sum, { number }) => sum + bytesOfKid(parent, number), freeBytes())
     if (neededBytes <= availableBytes) return undefined
     const problem = `memory is short for a reload: a new kid needs ${formatBytes(neededBytes)}, but only ${formatBytes(availableBytes)} is free`
-    const advice = 'with --reload-step 0, a server stops each old kid before it starts a new one'
+    const advice =
+      'start the server with --reload-step 0, or set reloadStep: 0 in its configuration, to stop each old kid first'
     if (!isLimitedByMemory(options)) return `${problem}, so the kernel may kill kids; ${advice}`
     if (listServingKids(parent).length > 1) return undefined
     throw new UsageError(`${problem}; ${advice}`)

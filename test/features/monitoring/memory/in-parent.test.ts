@@ -235,7 +235,7 @@ test('limitMemory: a reload is refused only if a new kid cannot fit beside the l
   server.setKid(2, { stage: 'leaving' })
   t.doesNotThrow(check(), 'a draining kid will free its memory')
   server.scenario.state.kids.delete(2)
-  t.throws(check(), /memory is short .* needs 100 MB, but only 50 MB is free; with --reload-step 0/)
+  t.throws(check(), /memory is short .* needs 100 MB, but only 50 MB is free; .* --reload-step 0/)
   t.doesNotThrow(check({ reloadStep: 0 }))
   t.strictSame(server.takeLines(), [])
   check({ fixed: true })()
