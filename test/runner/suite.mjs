@@ -19,6 +19,7 @@ const suites = {
   heaps: { file: 'test/heaps/main.ts', about: 'the leak guard beside plain Node.js, on healthy heaps and leaks' },
   programs: { file: 'test/programs/main.ts', about: 'real apps under load' },
   recipes: { file: 'test/recipes/main.ts', about: 'the library with node:test, Vitest, Jest, pino-http and dotenv' },
+  cures: { file: 'test/tools/herd/cures.ts', about: 'herd test on real servers, before and after each cure' },
   ladder: { file: 'test/bench/ladder.ts', about: 'the instructions that each layer of a kid costs' },
   sanitize: { file: 'test/runner/sanitize.mjs', about: 'the native code with sanitizers', isSelfContained: true },
   posix: { file: 'test/runner/posix.mjs', about: 'the native code with POSIX features only', isSelfContained: true },

@@ -19,7 +19,7 @@ import {
 import { describeMissingMeasurements } from './show/missing-measurements.js'
 import { noisyMachineWarning } from './show/noisy-machine.js'
 import { formatTimelines } from './show/plots/text-timelines.js'
-import { buildVerdict, formatVerdict } from './show/verdict.js'
+import { buildVerdict, coldCpuNote, formatVerdict } from './show/verdict.js'
 import type { Summary } from './statistics/statistics.js'
 
 type GroupColumn = Column<MeasurementGroup>
@@ -68,7 +68,9 @@ export function formatTables(lines: readonly ResultLine[]): string {
   return [
     ...(noiseWarning === undefined ? [] : [noiseWarning]),
     ...(run === undefined ? [] : [formatRun(run)]),
-    ...(cells.some(({ shape }) => shape !== 'sweep') ? [legend] : []),
+    ...(cells.some(({ shape }) => shape !== 'sweep')
+      ? [run?.options.quick ? `${legend}\n${coldCpuNote}` : legend]
+      : []),
     ...tables,
     ...(timelines === undefined ? [] : [timelines]),
     ...formatWarnings(lines),

@@ -3,29 +3,37 @@
 import { cpus } from 'node:os'
 import { setTimeout as pause } from 'node:timers/promises'
 import { UsageError } from '../../../common/errors.js'
-import { readProcessTitle, readSocketInodes } from '../../../system/processes/process-info.js'
+import { readSocketInodes } from '../../../system/processes/process-info.js'
 import {
   readSystemBusySeconds,
   readTotalCost,
-  type SchedulingCost,
-  schedulingCostBetween,
 } from '../../../system/processes/scheduling-counters.js'
-import { hasRunnableThread } from '../../../system/processes/stat.js'
 import { readTimeScale } from '../../../system/time-scale.js'
+import { type Backend, findNeighbors, mayBeBackend, selectBackends } from './backends.js'
 import { ProbeClient, type ProbeConnection } from './client.js'
+import { measureExchange, waitUntilAsleep } from './counters.js'
 import type { Listener, ServerConnection } from './listener.js'
 import { findServerProcesses, type ServerProcess } from './processes.js'
+import { type Program, readProgram } from './program.js'
 import type { Target } from './target.js'
-import type { Interval, Probe } from './wakeups.js'
+import { listRivalThreads, readWaiters, type Waiters } from './waiters.js'
+import { minProbes, type Probe } from './wakeups.js'
+
+/** A process of the server, as it was after the warm-up. */
+export interface ObservedProcess extends ServerProcess {
+  readonly program: Program
+  readonly waiters: Waiters
+}
 
 /** Everything that a test has recorded. */
 export interface Observations {
-  /** The title of the server's newest process. */
-  readonly program: string
-  readonly processes: readonly ServerProcess[]
+  readonly processes: readonly ObservedProcess[]
   /** The larger of the numbers of processes that started and that exited during the probes. */
   readonly changedProcesses: number
   readonly probes: readonly Probe[]
+  /** The same probes, for the threads of processes that have several waiters. */
+  readonly threadProbes: readonly Probe[]
+  readonly backends: readonly Backend[]
   /** The outcome of each probe's connection, including those that could not be measured. */
   readonly outcomes: readonly Outcome[]
   readonly burstSize: number
@@ -47,7 +55,10 @@ export interface Outcome {
 /** Each phase ends after `count` steps, or this long after the start of this process. */
 const phases = {
   warmUp: { count: 32, endMs: 2_500 },
-  probes: { count: 200, endMs: 8_500 },
+  probes: { count: 200, endMs: 8_000 },
+  /** Enough for the figures of a server that cannot have a herd. */
+  briefProbes: { count: minProbes, endMs: 8_000 },
+  backends: { count: 16, endMs: 9_800 },
   bursts: { count: 5, endMs: 11_000 },
 } as const
 /** No reply is awaited beyond this. The rest of the 15 s is for the report. */
@@ -57,10 +68,7 @@ const replyTimeoutMs = 3_000 * readTimeScale()
 const greetingTimeoutMs = 1_000
 /** A server that fails this often gets no more load. */
 const maxFailures = 5
-/** Time for the server to clean up after a connection. */
-const cleanUpMs = 3
-const sleepTimeoutMs = 250 * readTimeScale()
-const maxIdleMs = 500
+const waiterSnapshots = 3
 const burstConnectionsPerProcess = 4
 /** Below the smallest common backlog, uWSGI's 100. */
 const maxBurstSize = 64
@@ -82,12 +90,14 @@ class ServerObserver {
   readonly #listener: Listener
   readonly #client: ProbeClient
   readonly #processes: readonly ServerProcess[]
+  readonly #pids: readonly number[]
   #expectsReply = true
   #keepsConnections = false
   #failures = 0
 
   constructor(target: Target, listener: Listener, processes: readonly ServerProcess[]) {
     this.#processes = processes
+    this.#pids = processes.map(({ pid }) => pid)
     this.#target = target
     this.#listener = listener
     this.#client = new ProbeClient(listener.endpoint)
@@ -97,25 +107,33 @@ class ServerObserver {
     const connectionsBefore = this.#listOtherConnections()
     await this.#detectProtocol()
     await this.#repeat('warmUp', () => this.#exchange())
-    const processes = this.#processes
+    const processes = await this.#inspectProcesses()
+    const threads = processes.flatMap(({ waiters }) => listRivalThreads(waiters))
+    const hasRivals = processes.length > 1 || threads.length > 0
     const readOtherCpuShare = startOtherCpuMeter(processes)
-    const steps = await this.#repeat('probes', () => this.#probe())
+    const steps = await this.#repeat(hasRivals ? 'probes' : 'briefProbes', () =>
+      measureExchange(this.#pids, threads, () => this.#exchange()),
+    )
+    const measured = steps.filter(
+      ({ outcome, awakePids }) => !outcome.isFailed && awakePids.length === 0,
+    )
     const otherCpuShare = readOtherCpuShare()
     const otherConnections = countConnections(connectionsBefore, this.#listOtherConnections())
     const processesAfter = findServerProcesses(this.#listener.inodes)
     const candidates = processes.filter(({ role }) => role !== 'parent')
     const burstSize = Math.min(maxBurstSize, burstConnectionsPerProcess * candidates.length)
     return {
-      program: readProcessTitle(processesAfter.at(-1)?.pid ?? 0),
       processes,
       changedProcesses: Math.max(
         countMissing(processes, processesAfter),
         countMissing(processesAfter, processes),
       ),
-      probes: steps.flatMap(({ probe }) => probe ?? []),
+      probes: measured.map((step) => step.processes),
+      threadProbes: measured.map((step) => step.threads),
+      backends: await this.#findBackends(),
       outcomes: steps.map(({ outcome }) => outcome),
       burstSize,
-      bursts: await this.#repeat('bursts', () => this.#traceBurst(burstSize)),
+      bursts: hasRivals ? await this.#repeat('bursts', () => this.#traceBurst(burstSize)) : [],
       otherConnections,
       otherCpuShare,
     }
@@ -167,41 +185,38 @@ class ServerObserver {
     return connection.waitForReply(this.#expectsReply ? Math.min(replyTimeoutMs, remainingMs) : 1)
   }
 
-  /** Measures one connection, and then an idle interval of the same length. */
-  async #probe(): Promise<{ outcome: Outcome; probe?: Probe }> {
-    const start = await this.#readCounters()
-    const outcome = await this.#exchange()
-    await pause(cleanUpMs)
-    const durationMs = performance.now() - start.takenAt
-    const middle = await this.#readCounters()
-    if (outcome.isFailed || !start.hasSlept || !middle.hasSlept) return { outcome }
-    await pause(Math.min(durationMs, maxIdleMs))
-    const end = await this.#readCounters()
-    return {
-      outcome,
-      probe: { loaded: intervalBetween(start, middle), idle: intervalBetween(middle, end) },
-    }
-  }
-
-  async #readCounters(): Promise<Reading> {
-    const hasSlept = await this.#waitUntilAsleep()
-    const costs = new Map(this.#processes.map(({ pid }) => [pid, readTotalCost([pid], 'all')]))
-    return { hasSlept, costs, takenAt: performance.now() }
-  }
-
-  /**
-   * Waits until each process has been seen asleep. The kernel counts a wakeup only then, and a
-   * worker that still waits for a CPU would miss the next connection. False on timeout.
-   */
-  async #waitUntilAsleep(): Promise<boolean> {
-    const deadline = performance.now() + sleepTimeoutMs
-    let awake = this.#processes
-    for (;;) {
-      awake = awake.filter(({ pid }) => hasRunnableThread(pid))
-      if (awake.length === 0) return true
-      if (performance.now() > deadline) return false
+  /** A thread that happens to be running is missed, so the snapshot with the most waiters counts. */
+  async #inspectProcesses(): Promise<ObservedProcess[]> {
+    const countWaiters = (snapshot: readonly ObservedProcess[]) =>
+      snapshot.reduce((sum, { waiters }) => sum + waiters.count, 0)
+    let best: ObservedProcess[] = []
+    for (let i = 0; i < waiterSnapshots; i++) {
       await pause(1)
+      await waitUntilAsleep(this.#pids)
+      const snapshot = this.#processes.map((each) => ({
+        ...each,
+        program: readProgram(each.pid),
+        waiters: readWaiters(each.pid, this.#listener.inodes),
+      }))
+      if (countWaiters(snapshot) >= countWaiters(best)) best = snapshot
     }
+    return best
+  }
+
+  /** Sends nothing to the other servers. The first connection rules out most of them. */
+  async #findBackends(): Promise<Backend[]> {
+    let neighbors = findNeighbors(this.#pids)
+    const probes: Probe[] = []
+    await this.#repeat('backends', async () => {
+      if (neighbors.length === 0) return
+      const pids = [...new Set(neighbors.flatMap((neighbor) => neighbor.pids))]
+      const { processes, awakePids } = await measureExchange(pids, [], () => this.#exchange())
+      probes.push(processes)
+      neighbors = neighbors.filter(
+        (each) => mayBeBackend(each, probes) && !each.pids.some((pid) => awakePids.includes(pid)),
+      )
+    })
+    return selectBackends(neighbors, probes)
   }
 
   /**
@@ -222,7 +237,7 @@ class ServerObserver {
     for (let polls = 0; polls < maxBurstPolls && timeLeftMs(maxTestMs) > 0; polls++) {
       const lastCount = pids.length
       await pause(burstAcceptMs)
-      await this.#waitUntilAsleep()
+      await waitUntilAsleep(this.#pids)
       pids = this.#findConnectionHolders(oldInodes)
       if (pids.length <= lastCount && !connections.some(({ isConnecting }) => isConnecting)) break
     }
@@ -233,7 +248,7 @@ class ServerObserver {
         await connection.close()
       }),
     )
-    await this.#waitUntilAsleep()
+    await waitUntilAsleep(this.#pids)
     return pids
   }
 
@@ -266,31 +281,6 @@ class ServerObserver {
 
 function timeLeftMs(endMs: number): number {
   return endMs * readTimeScale() - performance.now()
-}
-
-interface Reading {
-  readonly hasSlept: boolean
-  readonly costs: ReadonlyMap<number, SchedulingCost>
-  readonly takenAt: number
-}
-
-function intervalBetween(before: Reading, after: Reading): Interval {
-  const activities = [...after.costs].map(([pid, cost]) => {
-    const { voluntarySwitches, cpuNs, runQueueDelayNs } = schedulingCostBetween(
-      before.costs.get(pid) ?? cost,
-      cost,
-    )
-    // The counters of a thread vanish when it exits, so a difference can be negative.
-    return [
-      pid,
-      {
-        wakeups: Math.max(0, voluntarySwitches),
-        cpuUs: Math.max(0, cpuNs ?? 0) / 1000,
-        runDelayUs: Math.max(0, runQueueDelayNs ?? 0) / 1000,
-      },
-    ] as const
-  })
-  return { durationMs: after.takenAt - before.takenAt, activityByPid: new Map(activities) }
 }
 
 function countMissing(processes: readonly ServerProcess[], from: readonly ServerProcess[]): number {

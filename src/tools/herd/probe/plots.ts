@@ -15,12 +15,16 @@ const colorIndex = 3
 
 /** Draws all plots. */
 export function buildTestPlots(
-  { workerPids, burst }: HerdTestResult,
-  { probes, outcomes }: Observations,
+  { workerPids, threads, burst }: HerdTestResult,
+  { probes, threadProbes, outcomes }: Observations,
 ): NamedPlot[] {
+  const drawTimeline = (kind: keyof Probe) =>
+    threads === null
+      ? drawWakeups(probes, kind, workerPids, 'worker')
+      : drawWakeups(threadProbes, kind, threads.ids, 'thread')
   return [
-    ['timeline-connections', drawWakeups(probes, 'loaded', workerPids)],
-    ['timeline-idle', drawWakeups(probes, 'idle', workerPids)],
+    ['timeline-connections', drawTimeline('loaded')],
+    ['timeline-idle', drawTimeline('idle')],
     ['shares-burst', drawBurst(burst)],
     ['latency-trickle', drawLatency(outcomes)],
   ]
@@ -30,6 +34,7 @@ function drawWakeups(
   probes: readonly Probe[],
   kind: keyof Probe,
   workers: readonly number[],
+  rowName: string,
 ): Plot {
   const isLoaded = kind === 'loaded'
   const connections = probes.map(({ [kind]: interval }) => {
@@ -42,8 +47,8 @@ function drawWakeups(
   })
   return drawWakeupGrid({
     title: isLoaded ? 'With one connection' : 'Without a connection',
-    description: 'One row for each worker, one column for each interval, and a mark if it woke.',
-    caption: isLoaded ? 'worker; filled if it used the most CPU' : 'worker',
+    description: `One row for each ${rowName}, one column for each interval, and a mark if it woke.`,
+    caption: isLoaded ? `${rowName}; filled if it used the most CPU` : rowName,
     axisTitle: `${isLoaded ? 'connections' : 'idle intervals'}, one after another`,
     className: `c${colorIndex}`,
     kids: workers.length,

@@ -1,4 +1,4 @@
-/** Finds the processes behind a listener, and decides which of them are workers. */
+/** Finds the processes behind a listener, and their places in the process tree. */
 
 import { UsageError } from '../../../common/errors.js'
 import { listPids } from '../../../system/processes/proc.js'
@@ -8,8 +8,9 @@ import { readProcessStat } from '../../../system/processes/stat.js'
 /** A process that may take part in serving a connection. */
 export interface ServerProcess {
   readonly pid: number
+  readonly parentPid: number | undefined
   /**
-   * - `parent`: holds the listener, and has children that do the work.
+   * - `parent`: holds the listener, and has children that may do the work.
    * - `acceptor`: any other process that holds the listener.
    * - `child`: a child of the only process that can accept. It may be passed connections.
    */
@@ -19,11 +20,16 @@ export interface ServerProcess {
 /** Bounds the time that an unrelated process with very many descriptors can cost. */
 const maxFdsScanned = 4_096
 
-/** The processes that hold one of the sockets, as far as we may read their descriptors. */
+/** The socket inodes of every process, as far as we may read its descriptors. */
+export function readSocketsByPid(): Map<number, number[]> {
+  return new Map(listPids().map((pid) => [pid, readSocketInodes(pid, maxFdsScanned) ?? []]))
+}
+
+/** The processes that hold one of the sockets. */
 export function findSocketHolders(inodes: readonly number[]): number[] {
-  return listPids().filter((pid) =>
-    readSocketInodes(pid, maxFdsScanned)?.some((inode) => inodes.includes(inode)),
-  )
+  return [...readSocketsByPid()]
+    .filter(([, held]) => held.some((inode) => inodes.includes(inode)))
+    .map(([pid]) => pid)
 }
 
 /** The processes behind the listening sockets; empty if they are hidden or gone. */
@@ -66,31 +72,10 @@ export function assignRoles(
     ...holders.map(
       (pid): ServerProcess => ({
         pid,
+        parentPid: parentByPid.get(pid),
         role: ancestors.has(pid) || children.length > 0 ? 'parent' : 'acceptor',
       }),
     ),
-    ...children.map((pid): ServerProcess => ({ pid, role: 'child' })),
+    ...children.map((pid): ServerProcess => ({ pid, parentPid: leaves[0], role: 'child' })),
   ]
-}
-
-/**
- * Selects the workers, given the pid that held each connection of the bursts. A child that had
- * none is a helper, or belongs to another app of a process manager. A parent may be a worker too,
- * as by default in uWSGI. Pure.
- */
-export function selectWorkers(
-  processes: readonly ServerProcess[],
-  holders: readonly number[],
-): number[] {
-  // Of a server that closes at once, a few connections are seen by chance. They rule out no child.
-  const servingPids = new Set(holders.length >= processes.length ? holders : [])
-  const passesConnections = processes.some(
-    ({ pid, role }) => role === 'child' && servingPids.has(pid),
-  )
-  const isWorker = ({ pid, role }: ServerProcess) => {
-    if (role === 'acceptor') return true
-    if (role === 'parent') return servingPids.has(pid) && !passesConnections
-    return servingPids.has(pid) || servingPids.size === 0
-  }
-  return processes.filter(isWorker).map(({ pid }) => pid)
 }

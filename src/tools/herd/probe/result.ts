@@ -3,16 +3,13 @@
 import { formatPercent } from '../../../common/format.js'
 import { maxOtherProcessesCpuShare } from '../show/noisy-machine.js'
 import { percentile } from '../statistics/statistics.js'
+import { adviseCure, adviseOnBackends } from './advice.js'
+import type { Backend } from './backends.js'
 import type { Observations } from './observe.js'
-import { selectWorkers } from './processes.js'
-import {
-  type Activity,
-  type Estimate,
-  estimateCost,
-  estimateWorkersWoken,
-  measureAwakeShare,
-  measureIdleRate,
-} from './wakeups.js'
+import { nameServer } from './program.js'
+import { compareThreads, compareWorkers, decideVerdict } from './verdict.js'
+import { type Activity, estimateCost, estimateNeedlessCpuUs, measureIdleRate } from './wakeups.js'
+import { selectWorkers } from './workers.js'
 
 /** What --json prints. null means unknown. */
 export interface HerdTestResult {
@@ -27,6 +24,13 @@ export interface HerdTestResult {
   /** The number of connections that the figures per connection are based on. */
   readonly connections: number
   readonly workersWokenPerConnection: number | null
+  /** The threads that wait on the listener, if the verdict is about them. */
+  readonly threads: {
+    readonly ids: readonly number[]
+    readonly wokenPerConnection: number | null
+  } | null
+  /** What a herd costs: the CPU time of those that woke but did not serve. */
+  readonly needlessCpuUsPerConnection: number | null
   /** Of the workers and the parent together, without their idle activity. */
   readonly wakeupsPerConnection: number | null
   readonly cpuUsPerConnection: number | null
@@ -38,39 +42,30 @@ export interface HerdTestResult {
   readonly latencyUs: { readonly p50: number; readonly p99: number } | null
   /** The median burst: how many connections each worker held, the busiest first. */
   readonly burst: { readonly size: number; readonly perWorker: readonly number[] } | null
+  readonly backends: readonly Backend[]
   readonly warnings: readonly string[]
+  /** What to change, or to try next. */
+  readonly advice: readonly string[]
 }
 
-/** Fewer probes give no usable confidence interval. */
-const minProbes = 8
-/**
- * A herd wakes this share of the other workers, or at least `minHerdBystanders` of them. An accept
- * mutex wakes one, its next owner.
- */
-const minHerdShare = 0.7
-const minHerdBystanders = 3
-/**
- * A worker that is awake cannot be woken, so beyond these limits a herd could go unnoticed. With
- * 10 ms timers on an overloaded machine, a herd of 8 measured as 3.5.
- */
-const maxIdleWakeupsPerSecond = 300
-const maxAwakeShare = 0.15
 /** Above this rate per worker, idle wakeups are worth a warning. */
 const noisyWakeupsPerSecond = 20
-/** New processes are not observed, so replacing more than this share could hide a herd. */
-const maxChangedShare = 0.25
-/** Below this many wakeups per connection, the processes that we found are not doing the work. */
-const minWakeups = 0.5
 
 /** Computes the result. */
 export function buildResult(address: string, observed: Observations): HerdTestResult {
-  const { processes, probes, outcomes } = observed
-  const workerPids = selectWorkers(processes, observed.bursts.flat())
-  const parentPids = processes
-    .filter(({ pid, role }) => role === 'parent' && !workerPids.includes(pid))
-    .map(({ pid }) => pid)
+  const { processes, probes, outcomes, backends } = observed
+  const workers = selectWorkers(observed)
+  const parents = processes.filter((each) => each.role === 'parent' && !workers.includes(each))
+  const workerPids = workers.map(({ pid }) => pid)
+  const parentPids = parents.map(({ pid }) => pid)
   const allPids = [...workerPids, ...parentPids]
-  const woken = estimateWorkersWoken(probes, workerPids)
+  const byWorker = compareWorkers(observed, workers)
+  const byThread = compareThreads(observed, workers, byWorker.woken)
+  const rivals = byThread ?? byWorker
+  const { isHerd, verdict, nextStep } = decideVerdict(observed, workers, rivals)
+  // The last parent is the nearest. The first may be systemd.
+  const program = nameServer([...workers, ...parents.slice(-1)].map((each) => each.program))
+  const interpreter = workers[0]?.program.interpreter ?? ''
   const latencies = outcomes.flatMap(({ latencyUs }) =>
     latencyUs === undefined ? [] : [Math.round(latencyUs)],
   )
@@ -80,13 +75,19 @@ export function buildResult(address: string, observed: Observations): HerdTestRe
   const cpuUs = estimateTotal('cpuUs')
   return {
     address,
-    program: (observed.program.split(/[: ]/)[0] ?? '').replace(/[^!-~]/g, '?'),
-    ...decideVerdict(observed, workerPids, woken),
+    program,
+    isHerd,
+    verdict,
     workers: workerPids.length,
     workerPids,
     parentPids,
     connections: probes.length,
-    workersWokenPerConnection: toFigure(woken.value),
+    workersWokenPerConnection: toFigure(byWorker.woken.value),
+    threads: byThread
+      ? { ids: byThread.ids, wokenPerConnection: toFigure(byThread.woken.value) }
+      : null,
+    needlessCpuUsPerConnection:
+      isHerd && cpuUs > 0 ? toFigure(estimateNeedlessCpuUs(rivals.probes, rivals.ids)) : null,
     wakeupsPerConnection: toFigure(estimateTotal('wakeups')),
     cpuUsPerConnection: cpuUs === 0 ? null : toFigure(cpuUs),
     parentWakeupsPerConnection: toFigure(estimateCost(probes, parentPids, 'wakeups')),
@@ -98,52 +99,13 @@ export function buildResult(address: string, observed: Observations): HerdTestRe
         ? null
         : { p50: percentile(latencies, 0.5), p99: percentile(latencies, 0.99) },
     burst: selectMedianBurst(observed, workerPids),
+    backends,
     warnings: collectWarnings(observed, workerPids),
+    advice: [
+      isHerd ? adviseCure([program, interpreter], rivals.kind) : nextStep,
+      adviseOnBackends(program, backends),
+    ].filter((line) => line !== undefined),
   }
-}
-
-function decideVerdict(
-  observed: Observations,
-  workers: readonly number[],
-  woken: Estimate,
-): Pick<HerdTestResult, 'isHerd' | 'verdict'> {
-  const { probes, outcomes, otherConnections, changedProcesses } = observed
-  const cannotTell = (reason: string) => ({ isHerd: null, verdict: `Cannot tell: ${reason}.` })
-  if (workers.length === 1)
-    return cannotTell('the server has a single worker process, and a herd takes at least two')
-  if (probes.length < minProbes) return cannotTell(explainFewProbes(observed))
-  const threshold = 1 + Math.min(minHerdBystanders, minHerdShare * (workers.length - 1))
-  const finding = `a connection wakes ${woken.value.toFixed(1)} of ${workers.length} workers`
-  if (woken.low >= threshold) {
-    // An app that calls itself makes its connections just when we do, so they are not subtracted.
-    return woken.low - otherConnections.opened / outcomes.length >= threshold
-      ? { isHerd: true, verdict: `Thundering herd: ${finding}.` }
-      : cannotTell("many workers woke, but other clients' traffic could explain that")
-  }
-  if (changedProcesses > maxChangedShare * workers.length)
-    return cannotTell('too many workers started or exited during the test')
-  if (woken.high >= threshold)
-    return cannotTell(
-      `a connection wakes between ${woken.low.toFixed(1)} and ${woken.high.toFixed(1)} of ${workers.length} workers`,
-    )
-  if (
-    measureIdleRate(probes, workers) > maxIdleWakeupsPerSecond * workers.length ||
-    measureAwakeShare(probes, workers) > maxAwakeShare
-  )
-    return cannotTell(
-      'timers or other clients keep the workers so busy that a herd could go unnoticed',
-    )
-  const wereSeenServing = observed.bursts.flat().some((pid) => workers.includes(pid))
-  if (!wereSeenServing && estimateCost(probes, workers, 'wakeups') < minWakeups)
-    return cannotTell('the connections caused no measurable wakeups in the workers')
-  return { isHerd: false, verdict: `No herd: ${finding}.` }
-}
-
-function explainFewProbes({ outcomes, probes }: Observations): string {
-  if (outcomes.some(({ isFailed }) => isFailed)) return 'the server stopped replying'
-  if (outcomes.length > probes.length)
-    return 'the server or the machine is so busy that the workers do not go to sleep'
-  return `the server or the machine is too slow to measure ${minProbes} connections in time`
 }
 
 /** Bursts are not added up, because a different worker may take all of each. */

@@ -3,7 +3,7 @@
 import { seededRandom } from '../statistics/random.js'
 import { percentile } from '../statistics/statistics.js'
 
-/** What all threads of a process did. A wakeup is a voluntary context switch. */
+/** What a thread, or all threads of a process, did. A wakeup is a voluntary context switch. */
 export interface Activity {
   readonly wakeups: number
   readonly cpuUs: number
@@ -14,7 +14,8 @@ export interface Activity {
 /** The activity between two readings of /proc. */
 export interface Interval {
   readonly durationMs: number
-  readonly activityByPid: ReadonlyMap<number, Activity>
+  /** By pid, or by thread id. The functions below treat a thread like a process. */
+  readonly activityById: ReadonlyMap<number, Activity>
 }
 
 /** An interval with exactly one connection of ours, and the next one, with none. */
@@ -30,6 +31,9 @@ export interface Estimate {
   readonly high: number
 }
 
+/** Fewer probes give no usable confidence interval. */
+export const minProbes = 8
+
 /** A garbage collection wakes threads dozens of times, and must not outweigh the other probes. */
 const maxWakeupsPerProbe = 2
 /** For the same reason, a mean leaves out this fraction of the probes at each end. */
@@ -42,9 +46,25 @@ export function estimateCost(
   pids: readonly number[],
   key: keyof Activity,
 ): number {
-  const costs = probes.map((probe) => sum(pids.map((pid) => subtractIdle(probe, pid, key))))
-  const trimmed = Math.floor(costs.length * trimmedFraction)
-  return Math.max(0, mean(costs.sort((a, b) => a - b).slice(trimmed, costs.length - trimmed)))
+  return trimmedMean(probes.map((probe) => sum(pids.map((pid) => subtractIdle(probe, pid, key)))))
+}
+
+/** The CPU time that a connection adds to the workers that do not serve it. */
+export function estimateNeedlessCpuUs(
+  probes: readonly Probe[],
+  workers: readonly number[],
+): number {
+  return trimmedMean(
+    probes.map((probe) => {
+      const busiest = findBusiestWorker(probe.loaded, workers)
+      return sum(workers.map((pid) => (pid === busiest ? 0 : subtractIdle(probe, pid, 'cpuUs'))))
+    }),
+  )
+}
+
+/** Unlike `estimateCost`, this also notices a process that wakes for only a few connections. */
+export function estimateMeanWakeups(probes: readonly Probe[], pid: number): number {
+  return mean(probes.map((probe) => subtractIdle(probe, pid, 'wakeups')))
 }
 
 /** How often per second the processes together wake without a connection of ours. */
@@ -118,8 +138,8 @@ export function findBusiestWorker(
 }
 
 /** The activity of one process. */
-export function activityOf({ activityByPid }: Interval, pid: number): Activity {
-  return activityByPid.get(pid) ?? { wakeups: 0, cpuUs: 0, runDelayUs: 0 }
+export function activityOf({ activityById }: Interval, pid: number): Activity {
+  return activityById.get(pid) ?? { wakeups: 0, cpuUs: 0, runDelayUs: 0 }
 }
 
 function subtractIdle({ loaded, idle }: Probe, pid: number, key: keyof Activity): number {
@@ -127,6 +147,11 @@ function subtractIdle({ loaded, idle }: Probe, pid: number, key: keyof Activity)
     activityOf(loaded, pid)[key] -
     (activityOf(idle, pid)[key] * loaded.durationMs) / idle.durationMs
   )
+}
+
+function trimmedMean(costs: number[]): number {
+  const trimmed = Math.floor(costs.length * trimmedFraction)
+  return Math.max(0, mean(costs.sort((a, b) => a - b).slice(trimmed, costs.length - trimmed)))
 }
 
 function sum(values: readonly number[]): number {

@@ -36,6 +36,10 @@ const maxFlatSlope = 0.05
 /** Growth by this many context switches is noise, such as that of V8's compiler threads. */
 const maxFlatGrowth = 2
 
+/** Qualifies every CPU time of a quick run. */
+export const coldCpuNote =
+  'The CPU times are cold: a quick run ends before V8 has optimized the servers.'
+
 /** Builds the verdict. On a busy machine it has only counts, because times would mislead. */
 export function buildVerdict(lines: readonly ResultLine[]): Verdict {
   const warning = noisyMachineWarning(lines)
@@ -51,9 +55,11 @@ export function buildVerdict(lines: readonly ResultLine[]): Verdict {
     const caption = `This run is too small for a verdict: it requires trickle or sweep with ${minKids} kids or more.`
     return { caption, rows: [], warning }
   }
-  const columns = [...countColumns, ...(isBusy ? [] : buildTimeColumns(cells))]
+  const isCold = lines.some((line) => line.type === 'run' && line.options.quick)
+  const columns = [...countColumns, ...(isBusy ? [] : buildTimeColumns(cells, isCold))]
+  const caption = 'Verdict: what one connection costs while all kids are idle.'
   return {
-    caption: 'Verdict: what one connection costs while all kids are idle.',
+    caption: isCold && !isBusy ? `${caption} ${coldCpuNote}` : caption,
     rows: [
       columns.map(({ title }) => title),
       ...findings.map((finding) => columns.map(({ text }) => text(finding))),
@@ -81,7 +87,7 @@ const countColumns: readonly Column<Finding>[] = [
   },
 ]
 
-function buildTimeColumns(cells: readonly MeasurementGroup[]): Column<Finding>[] {
+function buildTimeColumns(cells: readonly MeasurementGroup[], isCold: boolean): Column<Finding>[] {
   const formatTime = (cell: MeasurementGroup | undefined, metric: MetricExtractor) => {
     const summary = cell && summarizeMetric(cell, metric)
     return summary ? formatMicroseconds(summary.median) : '-'
@@ -96,7 +102,7 @@ function buildTimeColumns(cells: readonly MeasurementGroup[]): Column<Finding>[]
       ),
   }
   return [
-    { title: 'CPU', text: ({ cell }) => formatTime(cell, commonMetrics.cpu) },
+    { title: isCold ? 'cold CPU' : 'CPU', text: ({ cell }) => formatTime(cell, commonMetrics.cpu) },
     ...(stalls.length === 0 ? [] : [stallColumn]),
   ]
 }

@@ -9,6 +9,7 @@ import { startHerd } from '../../../../src/tools/herd/herd-processes.js'
 import type { HerdTestResult } from '../../../../src/tools/herd/probe/result.js'
 import { freePort, shortTempDirectory } from '../../../harness/addresses.js'
 import { assertCliFails, CliRun, fixture } from '../../../harness/run.js'
+import { TestProcess } from '../../../harness/test-process.js'
 import { findElements, parseXml } from '../show/xml.js'
 
 const timeoutMs = 150_000
@@ -28,7 +29,7 @@ async function startCluster(
     cwd,
     timeoutMs,
   })
-  await server.waitForOutput('listening', workers)
+  await server.waitForOutput('listening', Math.max(1, workers))
   return server
 }
 
@@ -51,6 +52,7 @@ t.test('herd test', async (t) => {
     const text = await runTest(t, `http://localhost:${port}/`, '--out', out)
     t.match(text, /^Thundering herd: a connection wakes [456]\.\d of 6 workers\.\n/)
     t.match(text, /wakeups +\d.*latency p50 +\d.*p99 +\d.*burst of 24 connections/s)
+    t.match(text, /needless wakeups cost \d.*\(herd-server\.cjs\).*SCHED_RR.*herd\.md\.\n$/s)
     t.notMatch(text, /.{81}|(.*\n){24}/, 'it fits on one screen')
     const page = parseXml(readFileSync(join(out, 'report.html'), 'utf8'))
     t.equal(findElements(page, { class: 'verdict' })[0]?.text, text.split('\n')[0])
@@ -94,6 +96,34 @@ t.test('herd test', async (t) => {
     t.has(result, { isHerd: null, workers: 1, latencyUs: null })
     t.match(result.verdict, 'single worker')
     t.match(result.warnings.join(), /Other clients had 1 .*carried no request/)
+  })
+
+  for (const [kind, waiters, verdict] of [
+    ['threads', 8, /^Thundering herd: .* of 8 threads/],
+    ['lock', 2, /^No herd: .* of 2 workers/],
+    ['helpers', 2, /^Thundering herd: .* of 2 workers/],
+  ] as const) {
+    t.test(`herd test: counts the waiters of a Python server with ${kind}`, async (t) => {
+      const port = await freePort()
+      const command = ['python3', fixture('herd-server.py'), kind, `${port}`]
+      const server = new TestProcess(command, { cwd: shortTempDirectory(t), timeoutMs })
+      t.teardown(() => server.signal('SIGKILL'))
+      await server.waitForOutput('listening', waiters)
+      const result = await runJson(t, `${port}`, '--send', 'hello')
+      t.match(result, { verdict, program: 'herd-server.py' })
+      t.strictSame(result.parentPids, kind === 'threads' ? [] : [server.pid])
+    })
+  }
+
+  t.test('herd test: is brief with a single process, and names the server behind it', async (t) => {
+    const [port, directory] = [await freePort(), shortTempDirectory(t)]
+    const path = join(directory, 'a.sock')
+    await startCluster(t, 'none', 0, 'http', { path })
+    await startCluster(t, 'none', 0, 'proxy', { host, port }, directory)
+    const { verdict, connections, advice } = await runJson(t, `http://${host}:${port}/`)
+    t.match(verdict, 'a single worker process with one waiting thread')
+    t.ok(connections <= 8, `${connections} connections`)
+    t.match(advice.at(-1), `also woke ${path} (herd-server.cjs).`)
   })
 
   t.test('herd test: refuses a missing listener, and the directory of a lab run', async (t) => {

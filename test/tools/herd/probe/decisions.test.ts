@@ -2,9 +2,11 @@
 
 import t from 'tap'
 import { UsageError } from '../../../../src/common/errors.js'
+import { selectBackends } from '../../../../src/tools/herd/probe/backends.js'
 import type { Observations } from '../../../../src/tools/herd/probe/observe.js'
 import { buildTestPlots } from '../../../../src/tools/herd/probe/plots.js'
-import { assignRoles, selectWorkers } from '../../../../src/tools/herd/probe/processes.js'
+import { assignRoles } from '../../../../src/tools/herd/probe/processes.js'
+import { nameServer, parseProgram } from '../../../../src/tools/herd/probe/program.js'
 import { formatResult, renderResult } from '../../../../src/tools/herd/probe/report.js'
 import { buildResult } from '../../../../src/tools/herd/probe/result.js'
 import {
@@ -12,6 +14,9 @@ import {
   requireLocalHosts,
   selectListeners,
 } from '../../../../src/tools/herd/probe/target.js'
+import { selectWaiters } from '../../../../src/tools/herd/probe/waiters.js'
+import type { Probe } from '../../../../src/tools/herd/probe/wakeups.js'
+import { selectWorkers } from '../../../../src/tools/herd/probe/workers.js'
 import { seededRandom } from '../../../../src/tools/herd/statistics/random.js'
 import fc from '../../../harness/fast-check.js'
 import { parseXml } from '../show/xml.js'
@@ -81,20 +86,89 @@ t.test('selectListeners: picks the sockets that the kernel would pick', async (t
   }
 })
 
-t.test('selectWorkers: tells workers from parents and helpers', async (t) => {
-  // init has started the server 2, with three children, and the unrelated process 9.
-  // biome-ignore format: a table
-  const tree = new Map([[2, 1], [3, 2], [4, 2], [5, 2], [9, 1]])
-  for (const [name, holders, served, expected] of [
-    ['a shared listener', [2, 3, 4], [3, 3, 3], [3, 4]],
-    ['socket activation', [1, 2, 3, 4], [], [3, 4]],
-    ['SO_REUSEPORT', [3, 4, 5], [], [3, 4, 5]],
-    ['a parent that serves too', [2, 3, 4], [2, 3, 4], [2, 3, 4]],
-    ['passed connections', [2], [2, 3, 4, 3], [3, 4]],
-    ['passed connections that are seldom seen', [2], [3], [3, 4, 5]],
-    ['one process with helpers', [2], [2, 2, 2, 2], [2]],
+t.test('nameServer: gives the command, not the path of its interpreter', async (t) => {
+  for (const [expected, ...commandLines] of [
+    ['gunicorn', '/usr/bin/python3.11|/usr/bin/gunicorn|-c|conf.py'],
+    ['uvicorn', 'python|-c|import multiprocessing', 'python|-X|dev|-m|uvicorn'],
+    ['puma', 'puma: cluster worker 0: 12 [/srv/app]'],
+    ['haproxy', '/usr/sbin/haproxy|-f|a.cfg'],
+    ['server.js', '/opt/bin/node|--import|tsx|--no-warnings|/srv/server.js'],
+    ['app.jar', 'java|-Xmx1g|-jar|app.jar'],
+    ['node', '/opt/bin/node|-e|secret()'],
+    ['', ''],
+  ])
+    t.equal(nameServer(commandLines.map((line) => parseProgram(line.split('|')))), expected)
+})
+
+t.test('selectWaiters: counts only threads that can be waiting on the listener', async (t) => {
+  for (const [name, channels, epollWatchers, count] of [
+    ['Node.js', ['ep_poll', 'ep_poll', 'futex_wait_queue'], 1, 1],
+    ['a kid that awaits orders', ['ep_poll', 'ep_poll'], 0, 0],
+    ['HAProxy', ['do_epoll_wait', 'do_epoll_wait'], 2, 2],
+    ['other calls', ['do_select', 'poll_schedule_timeout.constprop.0', 'inet_csk_accept'], 0, 3],
+    ['behind a lock', ['locks_lock_inode_wait'], 1, 0],
+    ['a kernel without wchan', ['0', ''], 1, 0],
   ] as const)
-    t.strictSame(selectWorkers(assignRoles(holders, tree), served), expected, name)
+    t.equal(selectWaiters(0, new Map(channels.entries()), epollWatchers).count, count, name)
+})
+
+/** A probe in which these processes wake once. */
+function buildProbe(loaded: readonly number[], idle: readonly number[] = []): Probe {
+  const buildInterval = (pids: readonly number[]) => ({
+    durationMs: 5,
+    activityById: new Map(pids.map((pid) => [pid, { wakeups: 1, cpuUs: 10, runDelayUs: 0 }])),
+  })
+  return { loaded: buildInterval(loaded), idle: buildInterval(idle) }
+}
+
+t.test('selectWorkers: tells workers from parents and helpers', async (t) => {
+  // init has started the server 2, with the children 3 to 5 and the grandchildren 6 to 8.
+  // biome-ignore format: a table
+  const tree = new Map([[2, 1], [3, 2], [4, 2], [5, 2], [6, 3], [7, 4], [8, 5], [9, 1]])
+  type Pids = number[]
+  // biome-ignore format: one case per line
+  const cases: [name: string, holders: Pids, served: Pids, woken: Pids, workers: Pids, onPipe?: number][] = [
+    ['a shared listener', [2, 3, 4], [3, 3, 3], [3], [3, 4]],
+    ['socket activation', [1, 2, 3, 4], [], [], [3, 4]],
+    ['SO_REUSEPORT', [3, 4, 5], [], [4], [3, 4, 5]],
+    ['a parent that serves too', [2, 3, 4], [2, 3, 4], [], [2, 3, 4]],
+    ['a parent that wins every race', [2, 3, 4], [2], [2, 3, 4], [2, 3, 4]],
+    ['a parent that gives orders', [2, 3, 4, 5], [], [2, 3], [3, 4, 5]],
+    ['passed connections', [2], [2, 3, 4, 3], [], [3, 4]],
+    ['passed connections that are seldom seen', [2], [3], [], [3, 4, 5]],
+    ['one process with helpers', [2], [2, 2, 2, 2], [2], [2]],
+    ['one process whose helpers have the listener', [2, 3, 4], [2], [2], [2]],
+    ['a logger that has the listener', [2, 3, 4, 5], [3], [3, 5], [3, 4], 5],
+    ['a helper that sleeps through a herd', [2, 3, 4, 5], [3], [3, 4], [3, 4]],
+    ['workers with children', [2, 3, 4, 5, 6, 7, 8], [3], [3], [3, 4, 5]],
+    ['workers with children, never seen serving', [2, 3, 4, 6, 7], [], [3, 4], [3, 4]],
+  ]
+  for (const [name, holders, served, woken, expected, onPipe] of cases) {
+    const processes = assignRoles(holders, tree).map((each) => ({
+      ...each,
+      program: parseProgram([]),
+      waiters: selectWaiters(0, new Map([[0, each.pid === onPipe ? 'pipe_read' : 'do_select']]), 0),
+    }))
+    const workers = selectWorkers({ processes, probes: [buildProbe(woken)], bursts: [served] })
+    t.strictSame(
+      workers.map(({ pid }) => pid),
+      expected,
+      name,
+    )
+  }
+})
+
+t.test('selectBackends: a backend wakes for every request, and seldom otherwise', async (t) => {
+  const neighbors = ['backend', 'busy', 'idle', 'sporadic'].map((address, pid) => ({
+    address,
+    program: '',
+    pids: [pid],
+  }))
+  const probes = Array.from({ length: 16 }, (_, i) => buildProbe(i % 2 ? [0, 1] : [0, 1, 3], [1]))
+  t.strictSame(selectBackends(neighbors, probes), [
+    { address: 'backend', program: '', wakeupsPerConnection: 1 },
+  ])
+  t.strictSame(selectBackends(neighbors, probes.slice(0, 2)), [], 'two probes prove nothing')
 })
 
 /** A server whose workers take turns. The next `bystanders` workers wake too. */
@@ -107,6 +181,8 @@ function simulate({
   idlePerSecond = 0,
   runDelayUs = 0,
   seed = 1,
+  waitingWorkers = Number.POSITIVE_INFINITY,
+  command = '<server>\x1b',
 }): Observations {
   const random = seededRandom(seed)
   const pids = Array.from({ length: workers }, (_, pid) => pid)
@@ -119,15 +195,22 @@ function simulate({
         wakeups += bystanderWakeups
       return [pid, { wakeups, cpuUs: pid === server ? 500 : 10 * wakeups, runDelayUs }] as const
     })
-    return { durationMs, activityByPid: new Map(activities) }
+    return { durationMs, activityById: new Map(activities) }
   }
   const probes = Array.from({ length: count }, (_, i) => ({
     loaded: buildInterval(i % workers),
     idle: buildInterval(),
   }))
   return {
-    program: '<server>\x1b',
-    processes: pids.map((pid) => ({ pid, role: 'acceptor' })),
+    processes: pids.map((pid) => ({
+      pid,
+      parentPid: undefined,
+      role: 'acceptor',
+      program: parseProgram(command.split(' ')),
+      waiters: { channel: '', count: Number(pid < waitingWorkers), threads: [] },
+    })),
+    threadProbes: [],
+    backends: [],
     changedProcesses: 0,
     probes,
     outcomes: probes.map(() => ({ isFailed: false, latencyUs: 300, httpStatus: 200 })),
@@ -136,6 +219,17 @@ function simulate({
     otherConnections: { opened: 0, kept: 0 },
     otherCpuShare: 0,
   }
+}
+
+/** Processes without a herd among them, of whose threads `bystanders` wake needlessly. */
+function simulateThreads(workers: number, count: number, bystanders: number): Observations {
+  const observed = simulate({ workers })
+  const processes = observed.processes.map((each) => {
+    const threads = Array.from({ length: count }, (_, i) => each.pid * count + i)
+    return { ...each, waiters: { channel: '', count, threads } }
+  })
+  const threadProbes = simulate({ workers: workers * count, bystanders }).probes
+  return { ...observed, processes, threadProbes }
 }
 
 t.test('herd test: the verdict counts workers, and says when it cannot tell', async (t) => {
@@ -149,6 +243,15 @@ t.test('herd test: the verdict counts workers, and says when it cannot tell', as
     ['database queries', simulate({ serverWakeups: 30 }), false, '1.0 of 8'],
     ['two wake many times', simulate({ serverWakeups: 30, bystanders: 1, bystanderWakeups: 20 }), false, 'No herd'],
     ['an accept mutex', simulate({ bystanders: 1 }), false, '2.0 of 8'],
+    ['a worker counts once', simulate({ bystanders: 7, bystanderWakeups: 2 }), true, 'wakes 8.0 of 8'],
+    ['an accept mutex of two', simulate({ workers: 2, bystanders: 1, waitingWorkers: 1 }), false, 'only one waits'],
+    ['two whose waits are hidden', simulate({ workers: 2, bystanders: 1, waitingWorkers: 0 }), null, 'accept lock'],
+    ['a herd at the lock', simulate({ bystanders: 7, waitingWorkers: 1 }), true, '8.0 of 8'],
+    ['all threads wake', simulateThreads(1, 8, 7), true, '8.0 of 8 threads'],
+    ['one thread wakes', simulateThreads(1, 8, 0), false, '1.0 of 8 threads'],
+    ['both threads wake', simulateThreads(1, 2, 1), null, 'passing it'],
+    ['a herd in each process', simulateThreads(4, 4, 3), true, '4.0 of 16 threads'],
+    ['a handoff in each process', simulateThreads(4, 2, 1), false, '1.0 of 4 workers'],
     ['a borderline case', simulate({ bystanders: 3, idlePerSecond: 100 }), null, 'between'],
     ['one worker', simulate({ workers: 1 }), null, 'single worker'],
     ['slow requests', simulate({ count: 3 }), null, 'too slow'],
@@ -159,15 +262,31 @@ t.test('herd test: the verdict counts workers, and says when it cannot tell', as
     ['a few other clients', { ...herd, otherConnections: { opened: 50, kept: 0 } }, true, '8.0'],
     ['an app that calls itself', { ...herd, otherConnections: { opened: 1_050, kept: 0 } }, null, 'other clients'],
     ['workers that never sleep', { ...herd, probes: [] }, null, 'do not go to sleep'],
-    ['a crash', { ...herd, processes: [], probes: [], outcomes: [failure] }, null, 'stopped replying'],
+    ['a crash', { ...herd, probes: [], outcomes: [failure] }, null, 'stopped replying'],
   ]
   for (const [name, observed, isHerd, verdict] of cases) {
     const result = buildResult('port 1', observed)
     t.equal(result.isHerd, isHerd, name)
     t.match(result.verdict, verdict, name)
+    t.equal(result.advice.length, isHerd === false ? 0 : 1, `${name}: a cure or a next step`)
     t.notMatch(formatResult(result), /NaN|undefined|.{81}/, name)
     t.match(parseXml(renderResult(result, buildTestPlots(result, observed))).text, '<server>?')
   }
+})
+
+t.test('herd test: gives the cost of a herd, its cure, and what was not measured', async (t) => {
+  const backends = [{ address: '127.0.0.1:81', program: 'puma', wakeupsPerConnection: 9 }]
+  for (const [observed, expected] of [
+    [simulate({ bystanders: 7 }), /cost 70 .s .* 7% of a core at 1,000 connections\/s\. {2}/],
+    [simulate({ workers: 4, bystanders: 3 }), /cost 30 .s .* 3% .* That is negligible/],
+    [simulate({ bystanders: 7, command: 'uwsgi' }), /--thunder-lock.*herd\.md\.$/],
+    [simulate({ bystanders: 7, command: 'node a.js' }), /SCHED_RR/],
+    [simulateThreads(1, 8, 7), /cost 70 .*fewer threads/],
+    [simulate({ command: 'nginx: worker' }), /Only nginx was measured\. If it is a proxy/],
+    [{ ...simulate({}), backends }, /also woke 127\.0\.0\.1:81 \(puma\)/],
+  ] as const)
+    t.match(formatResult(buildResult('', observed)).replaceAll('\n', ' '), expected)
+  t.equal(buildResult('', simulate({ bystanders: 1 })).needlessCpuUsPerConnection, null)
 })
 
 t.test('herd test: idle wakeups change neither the verdict nor the figure', async () => {

@@ -211,6 +211,14 @@ t.test('herd report: the verdict is derived from the measurements', async (t) =>
     t.match(formatVerdict(buildVerdict(tooFew)), /^This run is too small for a verdict/)
 })
 
+t.test('herd report: only a quick run marks its CPU times as cold', async (t) => {
+  const [run, ...lines] = sampleRun()
+  for (const quick of [true, false]) {
+    const { rows } = buildVerdict([{ ...run, options: { ...run.options, quick } }, ...lines])
+    t.equal(rows[0]?.[5], quick ? 'cold CPU' : 'CPU')
+  }
+})
+
 t.test('herd report: opens with the table that ends the terminal output', async (t) => {
   const lines = sampleRun()
   const verdict = buildVerdict(lines)
