@@ -108,6 +108,7 @@ async function checkCell(t: Test, way: string, fault: (typeof faults)[number], c
     listen: `unix:${deploy.path('web.sock')}`,
     chdir: deploy.directory,
     retryStart: 'on',
+    readyTimeout: recoveryTimeoutMs,
     logLevel: 'silent',
     onHealth: (health) => alerts.push(health),
     ...ways[way]?.((name) => deploy.path(name)),

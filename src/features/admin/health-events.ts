@@ -5,6 +5,7 @@ import type { ParentFeature } from '../../parent/loop/features.js'
 import type { ServerView } from '../../parent/server/server-view.js'
 import type { AdminInputs } from './inputs.js'
 import { StatusCollector } from './report/collector.js'
+import type { HealthFinding } from './report/findings.js'
 import type { Health } from './report/health.js'
 import { buildServerReport } from './report/report.js'
 
@@ -13,18 +14,30 @@ const minRecoveryMs = 30_000
 /** An older crash does not explain why the health has just turned bad. */
 const maxCrashAgeMs = 60_000
 
-/** The health that was last reported and, while that is bad, since when it has been good again. */
+/** The kind of a health. `machine` is bad only because of the machine's CPU or memory. */
+export type HealthReading = Health['kind'] | 'machine'
+
+/** The reading that was last reported and, while that is bad, since when it has been good again. */
 export interface AlertState {
-  readonly kind: 'good' | 'bad'
+  readonly reported: Exclude<HealthReading, 'warn'>
   readonly goodSince?: number
 }
 
-/** The state after one reading. A warning, such as "Starting", is evidence for neither. Pure. */
-export function nextAlertState(state: AlertState, kind: Health['kind'], now: number): AlertState {
-  if (kind === 'bad') return { kind }
-  if (kind === 'warn' || state.kind === 'good') return state
-  const { goodSince = now } = state
-  return now - goodSince >= minRecoveryMs ? { kind } : { kind: 'bad', goodSince }
+/**
+ * The state after one reading. A warning, such as "Starting", is evidence for neither side. An alert
+ * about a busy machine must not hide a later outage of the app. Pure.
+ */
+export function nextAlertState(state: AlertState, reading: HealthReading, now: number): AlertState {
+  const { reported, goodSince = now } = state
+  if (reading === 'warn') return state
+  if (reading !== 'good') return { reported: reported === 'bad' ? reported : reading }
+  const hasRecovered = reported === 'good' || now - goodSince >= minRecoveryMs
+  return hasRecovered ? { reported: 'good' } : { reported, goodSince }
+}
+
+function toReading({ kind, title }: Health, findings: readonly HealthFinding[]): HealthReading {
+  const about = findings.find((finding) => finding.title === title)?.about
+  return kind === 'bad' && (about === 'processors' || about === 'memory') ? 'machine' : kind
 }
 
 /**
@@ -36,7 +49,7 @@ export function emitHealthEvents(
   inputs: AdminInputs,
   adminCollector: StatusCollector | undefined,
 ): ParentFeature {
-  let alert: AlertState = { kind: 'good' }
+  let alert: AlertState = { reported: 'good' }
   let ownCollector: StatusCollector | undefined
   const hasListener = (): boolean => server.listenerCount('health') > 0
   const getCollector = (): StatusCollector => {
@@ -55,15 +68,16 @@ export function emitHealthEvents(
       if (server.state === 'starting' && !server.parent?.state.settings.retriesStart) return
       const collector = getCollector()
       ownCollector?.takeSample()
-      const { health, crashes, schedule, now } = buildServerReport(collector)
+      const { health, findings, crashes, schedule, now } = buildServerReport(collector)
       // Only the result of a run shows whether a job has recovered.
       if (schedule?.runningSince !== undefined) return
-      const previousKind = alert.kind
-      alert = nextAlertState(alert, health.kind, performance.now())
-      if (alert.kind === previousKind) return
+      const { reported } = alert
+      alert = nextAlertState(alert, toReading(health, findings), performance.now())
+      if (alert.reported === reported) return
+      const kind = alert.reported === 'good' ? 'good' : 'bad'
       const { at = 0, message = '' } = crashes.last ?? {}
-      const error = alert.kind === 'bad' && now - at < maxCrashAgeMs ? message : ''
-      server.reporter.emit('health', { ...health, kind: alert.kind, error })
+      const error = kind === 'bad' && now - at < maxCrashAgeMs ? message : ''
+      server.reporter.emit('health', { ...health, kind, error })
     },
     close: () => ownCollector?.eventFeed.close(),
   }

@@ -68,7 +68,7 @@ export interface PreforkerEvents {
   ]
   /** A kid has crashed, was killed for a fault, or has failed to start. Follows its `gone`. */
   crash: [CrashEvent]
-  /** The health has turned bad, or has been good again for 30 s. The two alternate. */
+  /** The health has turned bad, or has been good again for 30 s. */
   health: [HealthEvent]
   /**
    * The end of a turn of the parent's event loop in which anything happened. Emitted very often.

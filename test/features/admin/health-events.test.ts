@@ -1,8 +1,11 @@
 /** When the event `health` fires. */
 
 import { test } from 'tap'
-import { type AlertState, nextAlertState } from '../../../src/features/admin/health-events.js'
-import type { Health } from '../../../src/features/admin/report/health.js'
+import {
+  type AlertState,
+  type HealthReading,
+  nextAlertState,
+} from '../../../src/features/admin/health-events.js'
 
 test('nextAlertState: reports bad at once, and good after 30 s without a relapse', async (t) => {
   // One reading every 10 s.
@@ -13,12 +16,13 @@ test('nextAlertState: reports bad at once, and good after 30 s without a relapse
     ['bad good good good bad good good good', 'bad at 0'],
     ['bad warn warn warn warn good', 'bad at 0'],
     ['bad good warn good good bad', 'bad at 0, good at 40, bad at 50'],
+    ['machine good machine bad machine bad', 'machine at 0, bad at 30'],
   ] as const) {
-    let state: AlertState = { kind: 'good' }
+    let state: AlertState = { reported: 'good' }
     const events = readings.split(' ').flatMap((kind, index) => {
-      const previousKind = state.kind
-      state = nextAlertState(state, kind as Health['kind'], index * 10_000)
-      return state.kind === previousKind ? [] : `${state.kind} at ${index * 10}`
+      const previousKind = state.reported
+      state = nextAlertState(state, kind as HealthReading, index * 10_000)
+      return state.reported === previousKind ? [] : `${state.reported} at ${index * 10}`
     })
     t.equal(events.join(', '), expected, readings)
   }
