@@ -24,7 +24,6 @@ export type {
   Kid,
   KidListener,
 } from './kid/runtime/handler/handler.js'
-export type { CrashEvent, HealthEvent } from './options/definitions/hooks.js'
 export type { ListenAddress, ServerAddress, SocketAddress } from './options/listen-address.js'
 export type { Duration, Size } from './options/option-kinds.js'
 export type { Hooks, LogLevel, Options, PreforkerOptions } from './options/registry.js'

@@ -2,7 +2,6 @@
 
 import type { Status } from '../protocol/statuses.js'
 import type { KidNumber, ListenerNumber } from './id-types.js'
-import type { KidEnding } from './kids/ending.js'
 import type { LoadReading } from './pool/load.js'
 import type { MemoryReading } from './pool/memory.js'
 import type { CheckResult } from './rollout/rollout-record.js'
@@ -183,6 +182,13 @@ export type ListenerTampering =
   | 'backlog' // the backlog limit was changed
   | 'SO_LINGER' // close() waits for the client, or resets the connection
   | 'TCP_DEFER_ACCEPT' // clients that do not send first are not accepted
+
+/** How a kid has ended: see kids/ending.ts. */
+export type KidEnding =
+  | 'requested' // the parent, an operator or its cluster primary has ended it, or it has recycled
+  | 'finished' // it has exited with code 0, and nobody had asked for that
+  | 'startFailed' // it has exited, or was given up on, before it was up
+  | 'crashed' // it has failed after it was up, or was killed for a fault
 
 /** Why a kid was killed. */
 export type KillReason =

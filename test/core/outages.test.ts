@@ -1,7 +1,8 @@
 /** Tests how kids end, the pauses in a crash loop, and shedding while no kid can start. */
 
 import t from 'tap'
-import { classifyEnding, type KidEnding } from '../../src/core/kids/ending.js'
+import type { KidEnding } from '../../src/core/events.js'
+import { classifyEnding } from '../../src/core/kids/ending.js'
 import type { Kid } from '../../src/core/kids/kid-record.js'
 import { isInCrashLoop } from '../../src/core/pool/crash-loop.js'
 import type { CoreSettings } from '../../src/core/settings.js'

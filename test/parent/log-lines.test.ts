@@ -1,8 +1,7 @@
 /** Tests the log lines about kids, their output and the parent. */
 
 import { test } from 'tap'
-import type { KillReason } from '../../src/core/events.js'
-import type { KidEnding } from '../../src/core/kids/ending.js'
+import type { KidEnding, KillReason } from '../../src/core/events.js'
 import { slowRequestLine } from '../../src/features/monitoring/scoreboard/parent/slow-requests.js'
 import type { KidExit } from '../../src/parent/kids/kid-process.js'
 import {

@@ -7,7 +7,7 @@ import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
 import { get } from 'node:http'
 import { createServer, type Socket } from 'node:net'
-import { createPreforker, type HealthEvent, type PreforkerOptions } from 'preforkd'
+import { createPreforker, type PreforkerEvents, type PreforkerOptions } from 'preforkd'
 import { type Test, test } from 'tap'
 import { waitUntil } from '../harness/processes.js'
 import { DeployDirectory } from './deploy.js'
@@ -95,7 +95,13 @@ function request(socketPath: string): Promise<string> {
   })
 }
 
-async function checkCell(t: Test, way: string, fault: (typeof faults)[number], cell: Cell) {
+async function checkCell(
+  t: Test,
+  way: string,
+  fault: (typeof faults)[number],
+  cell: Cell,
+  onFaultEnded: () => void,
+) {
   const [expectedClient, title, maxStarts] = cell
   const label = `${way}, whose database ${fault}`
   const waitFor = (isDone: () => boolean, what: string) =>
@@ -103,7 +109,7 @@ async function checkCell(t: Test, way: string, fault: (typeof faults)[number], c
   const deploy = new DeployDirectory(t)
   for (const [name, source] of Object.entries(sources)) deploy.write(source, name)
   const database = new Database()
-  const alerts: HealthEvent[] = []
+  const alerts: PreforkerEvents['health'][0][] = []
   const server = createPreforker({
     listen: `unix:${deploy.path('web.sock')}`,
     chdir: deploy.directory,
@@ -127,6 +133,7 @@ async function checkCell(t: Test, way: string, fault: (typeof faults)[number], c
 
     Object.assign(database, { isStalled: false, answerCount: 0 })
     if (!database.server.listening) database.server.listen(deploy.path('db.sock'))
+    onFaultEnded()
     await waitFor(() => database.answerCount > 2 && alerts.length !== 1, 'the recovery')
     t.equal(await client, expectedClient, `${label}: the client`)
     t.match(await ask(), /^(served|-)$/, `${label}: a later client`)
@@ -153,9 +160,16 @@ async function checkCell(t: Test, way: string, fault: (typeof faults)[number], c
 test('outages: each kind of server reports a failing database once, and recovers', {
   timeout: 400_000,
 }, async (t) => {
-  const checks = Object.entries(table).flatMap(([way, cells]) =>
-    faults.map((fault, column) => checkCell(t, way, fault, cells[column] as Cell)),
-  )
-  for (const result of await Promise.allSettled(checks))
-    if (result.status === 'rejected') t.error(result.reason)
+  const checks: Promise<unknown>[] = []
+  // A row has one fault at a time, which limits the CPU usage. Its waits for recovery overlap.
+  const rows = Object.entries(table).map(async ([way, cells]) => {
+    for (const [column, fault] of faults.entries()) {
+      await new Promise<void>((next) => {
+        const check = checkCell(t, way, fault, cells[column] as Cell, next)
+        checks.push(check.catch((error) => t.error(error)).finally(next))
+      })
+    }
+  })
+  await Promise.all(rows)
+  await Promise.all(checks)
 })

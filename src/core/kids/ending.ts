@@ -3,15 +3,9 @@
  * read this one result.
  */
 
+import type { KidEnding } from '../events.js'
 import type { State } from '../state.js'
 import type { Kid } from './kid-record.js'
-
-/** How a kid has ended. */
-export type KidEnding =
-  | 'requested' // the parent, an operator or its cluster primary has ended it, or it has recycled
-  | 'finished' // it has exited with code 0, and nobody had asked for that
-  | 'startFailed' // it has exited, or was given up on, before it was up
-  | 'crashed' // it has failed after it was up, or was killed for a fault
 
 /** What the parent knows about the exit of a process. */
 export interface ExitStatus {

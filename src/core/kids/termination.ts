@@ -1,6 +1,6 @@
 /** Terminates kids (drain, quit or kill), and does the accounting when one has died. */
 
-import type { KillReason } from '../events.js'
+import type { KidEnding, KillReason } from '../events.js'
 import { recordExitInOutage } from '../listeners/outage.js'
 import { countUnansweredByKid, endOrder } from '../orders/orders.js'
 import { recordExitWithoutRestart } from '../pool/auto-restart.js'
@@ -9,7 +9,7 @@ import { getListener, type State } from '../state.js'
 import type { HasKids, KidView, StateView } from '../state-view.js'
 import type { Step } from '../step.js'
 import { isClusterWorker, workersOf } from '../units/members.js'
-import { hasBeenUp, type KidEnding } from './ending.js'
+import { hasBeenUp } from './ending.js'
 import type { Kid } from './kid-record.js'
 import { isExiting } from './kid-states.js'
 import { enterStage } from './stages.js'

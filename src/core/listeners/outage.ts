@@ -3,7 +3,8 @@
  * so a proxy would turn to another host, and no request would run after its client has given up.
  */
 
-import { isFailure, type KidEnding } from '../kids/ending.js'
+import type { KidEnding } from '../events.js'
+import { isFailure } from '../kids/ending.js'
 import type { Kid } from '../kids/kid-record.js'
 import { mustKeepFirstIndex } from '../pool/pool.js'
 import { spawnBackoffEndsAt } from '../pool/spawn-backoff.js'

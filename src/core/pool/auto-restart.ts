@@ -3,7 +3,8 @@
  * shrinks until it is empty. A reload fills it again.
  */
 
-import { hasBeenUp, type KidEnding } from '../kids/ending.js'
+import type { KidEnding } from '../events.js'
+import { hasBeenUp } from '../kids/ending.js'
 import type { Kid } from '../kids/kid-record.js'
 import { isExiting } from '../kids/kid-states.js'
 import { rolloutChangingPool } from '../rollout/rollout-record.js'

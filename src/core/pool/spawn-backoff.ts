@@ -1,7 +1,7 @@
 /** Decides how long failing kids delay the next spawn. */
 
-import type { KillReason } from '../events.js'
-import { isFailure, type KidEnding } from '../kids/ending.js'
+import type { KidEnding, KillReason } from '../events.js'
+import { isFailure } from '../kids/ending.js'
 import type { Kid } from '../kids/kid-record.js'
 import {
   mayBackOffAtNextDeath,

@@ -68,16 +68,19 @@ export function emitHealthEvents(
       if (server.state === 'starting' && !server.parent?.state.settings.retriesStart) return
       const collector = getCollector()
       ownCollector?.takeSample()
-      const { health, findings, crashes, schedule, now } = buildServerReport(collector)
+      const { health, findings, schedule, now } = buildServerReport(collector)
       // Only the result of a run shows whether a job has recovered.
       if (schedule?.runningSince !== undefined) return
       const { reported } = alert
       alert = nextAlertState(alert, toReading(health, findings), performance.now())
       if (alert.reported === reported) return
       const kind = alert.reported === 'good' ? 'good' : 'bad'
-      const { at = 0, message = '' } = crashes.last ?? {}
-      const error = kind === 'bad' && now - at < maxCrashAgeMs ? message : ''
-      server.reporter.emit('health', { ...health, kind, error })
+      const { readLastCrash } = collector.crashTracker
+      void server.parent?.outputFlushed.then(() => {
+        const { at = 0, message = '' } = readLastCrash?.() ?? {}
+        const error = kind === 'bad' && now - at < maxCrashAgeMs ? message : ''
+        server.reporter.emit('health', { ...health, kind, error })
+      })
     },
     close: () => ownCollector?.eventFeed.close(),
   }

@@ -74,7 +74,7 @@ export class LastErrorFinder {
     if (isStderr && text.startsWith(startFailurePrefix)) {
       return {
         kind: 'reported',
-        message: withAppError(text.slice(startFailurePrefix.length), this.error),
+        message: withAppError(text.slice(startFailurePrefix.length), this.error?.message),
       }
     }
     if (text.startsWith('{"') && text.includes('"level":')) {
@@ -93,9 +93,9 @@ export class LastErrorFinder {
 }
 
 /** After `connect().then(listen).catch(console.error)`, the app's exports are not the problem. */
-function withAppError(report: string, error: AppError | undefined): string {
-  if (error === undefined || !report.endsWith(noExportHint)) return report
-  return `${report.slice(0, -noExportHint.length)}; it last printed: ${error.message}`
+function withAppError(report: string, lastLine: string | undefined): string {
+  if (lastLine === undefined || !report.endsWith(noExportHint)) return report
+  return `${report.slice(0, -noExportHint.length)}; it last printed: ${lastLine}`
 }
 
 /** A kid cannot report where a syntax error in an ES module is: Node.js only prints that. */

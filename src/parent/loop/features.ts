@@ -1,9 +1,8 @@
 /** All that the base server knows about features: their hooks, and a few named collaborators. */
 
 import type { LogMessage } from '../../common/log-events.js'
-import type { Event, ReportedEffect } from '../../core/events.js'
+import type { Event, KidEnding, ReportedEffect } from '../../core/events.js'
 import type { KidNumber, ListenerNumber } from '../../core/id-types.js'
-import type { KidEnding } from '../../core/kids/ending.js'
 import type { KidTimes, LoadReading } from '../../core/pool/load.js'
 import type { MemoryReading } from '../../core/pool/memory.js'
 import type { StateView } from '../../core/state-view.js'

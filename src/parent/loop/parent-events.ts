@@ -1,8 +1,7 @@
 /** The callbacks through which the parent reports to its server. */
 
-import type { ReportedEffect } from '../../core/events.js'
+import type { KidEnding, ReportedEffect } from '../../core/events.js'
 import type { KidNumber } from '../../core/id-types.js'
-import type { KidEnding } from '../../core/kids/ending.js'
 import type { OutputLine } from '../kids/kid-output.js'
 import type { KidExit } from '../kids/kid-process.js'
 import type { Pause } from './pauses.js'

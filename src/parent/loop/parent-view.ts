@@ -36,6 +36,7 @@ export interface ParentView {
   readonly state: StateView
   readonly listeners: readonly Listener[]
   readonly options: Options
+  readonly outputFlushed: Promise<void>
   optionsOfGeneration(generation: number): Options
   pidOf(kid: KidNumber): number | undefined
   processOf(kid: KidNumber): Pick<KidProcess, 'pid' | 'spawnedAt' | 'output'> | undefined

@@ -187,6 +187,11 @@ export class Parent extends AcceptLoop implements ParentView {
     return this.optionsOfGeneration(this.state.generations.current)
   }
 
+  /** Settles when the output of the kids that have died so far has been read. */
+  get outputFlushed(): Promise<void> {
+    return this.actions.outputFlushed
+  }
+
   /** The pid of a kid, if it has a process. */
   pidOf(kid: KidNumber): number | undefined {
     return this.actions.processOf(kid)?.pid

@@ -2,7 +2,7 @@
 
 import { performance } from 'node:perf_hooks'
 import { test } from 'tap'
-import type { KidEnding } from '../../../src/core/kids/ending.js'
+import type { KidEnding } from '../../../src/core/events.js'
 import { CrashTracker } from '../../../src/features/admin/report/crashes.js'
 import { isPoolFailingToStart } from '../../../src/features/admin/report/start-failure.js'
 import type { KidExit } from '../../../src/parent/kids/kid-process.js'

@@ -4,7 +4,7 @@
  */
 
 import { performance } from 'node:perf_hooks'
-import type { KidEnding } from '../../../core/kids/ending.js'
+import type { KidEnding } from '../../../core/events.js'
 import { countQueuedInKids } from '../../../core/listeners/newest-first.js'
 import { isInCrashLoop } from '../../../core/pool/crash-loop.js'
 import type { KidExit } from '../../../parent/kids/kid-process.js'

@@ -1,6 +1,7 @@
 /** Counts a server's crashed kids and remembers the last crash. */
 
-import { isFailure, type KidEnding } from '../../../core/kids/ending.js'
+import type { KidEnding } from '../../../core/events.js'
+import { isFailure } from '../../../core/kids/ending.js'
 import type { OutputSummary } from '../../../parent/kids/kid-output.js'
 import type { KidExit } from '../../../parent/kids/kid-process.js'
 import { describeExit } from '../../../parent/reporting/log-lines.js'
@@ -30,7 +31,8 @@ export class CrashTracker {
   #count = 0
   #crashesAfterStart = 0
   #finishedCount = 0
-  #getLastCrash: (() => Crash) | undefined
+  /** A function, because the kid's last output may still be in its pipes. */
+  readLastCrash: (() => Crash) | undefined
 
   recordExit(
     kid: number,
@@ -44,13 +46,13 @@ export class CrashTracker {
     if (ending === 'crashed') this.#crashesAfterStart++
     const crash = { at: Date.now(), kid, how: describeExit(exit) }
     const readError = captureCrashError(exit, output)
-    this.#getLastCrash = () => ({ ...crash, message: readError() })
+    this.readLastCrash = () => ({ ...crash, message: readError() })
   }
 
   get report(): CrashReport {
     return {
       count: this.#count,
-      last: this.#getLastCrash?.(),
+      last: this.readLastCrash?.(),
       afterStart: this.#crashesAfterStart,
       finished: this.#finishedCount,
     }
