@@ -1,4 +1,4 @@
-/** Decides which of a server's processes are workers, and not parents or helpers. Pure. */
+/** Decides which of a server's processes are workers, and not parents or helper processes. Pure. */
 
 import type { Observations, ObservedProcess } from './observe.js'
 import { estimateCost, estimateMeanWakeups, type Probe } from './wakeups.js'
@@ -29,7 +29,7 @@ export function selectWorkers({
 
 /**
  * Not every worker gets a connection during the test. But it sleeps in the same system call as one
- * that did, unlike most helpers that have only inherited the listener.
+ * that did, unlike most helper processes that have only inherited the listener.
  */
 function addLookalikes(
   known: readonly ObservedProcess[],
