@@ -115,7 +115,7 @@ export const deathRows: readonly Row[] = [
         maxKids: 2,
         minSpare: 2,
       })
-      await server.logged(/^kids misbehave .*: pausing spawns for 2 s$/, 1, 20_000)
+      await server.logged(/^kids misbehave .*: pausing spawns for 2 s,/, 1, 20_000)
       assert.equal(await server.client().ended, 'ok', 'the first kid still serves')
       const spawnCount = server.events('spawn').length
       assert.ok(spawnCount <= 1 + 8, `${spawnCount} spawns`)

@@ -63,6 +63,8 @@ export function serverReport(changes: Partial<ServerReport> = {}): ServerReport 
     canary: null,
     projects: [],
     failing: false,
+    crashing: false,
+    restarting: false,
     programForks: false,
     crashes: { count: 0, last: undefined },
     kids,

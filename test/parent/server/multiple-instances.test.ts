@@ -56,7 +56,7 @@ function play(script: string): string {
     return number
   }
   const die = (kid: number) => {
-    const dead = { kid, pid: 1, exit: { code: 1, signal: null } }
+    const dead = { kid, pid: 1, exit: { code: 1, signal: null }, ending: 'startFailed' as const }
     const advice = detector.onEarlyDeath(dead, app(), state)
     state.kids.delete(kid)
     return advice === undefined ? '' : '!'

@@ -31,7 +31,10 @@ function reloadErrorWith(options: Options, lines: string[]): string {
   deaths.onKidUp()
   deaths.beginReload()
   const output = stderrOutput(...lines)
-  deaths.recordExit({ kid: 7, pid: 70, exit: { code: 127, signal: null }, output }, false)
+  deaths.recordExit(
+    { kid: 7, pid: 70, exit: { code: 127, signal: null }, ending: 'startFailed', output },
+    false,
+  )
   return deaths.captureReloadFailure(7, 'generation 1 keeps serving', options)().message
 }
 
@@ -55,7 +58,10 @@ test('reload error: gives the reason why the kid could not start in one sentence
 test('reload error: does not use the output of a kid from an earlier reload', async (t) => {
   const deaths = new StartupExitTracker()
   const output = stderrOutput('preforkd kid: handler /a.js does not exist')
-  deaths.recordExit({ kid: 7, pid: 70, exit: { code: 1, signal: null }, output }, false)
+  deaths.recordExit(
+    { kid: 7, pid: 70, exit: { code: 1, signal: null }, ending: 'startFailed', output },
+    false,
+  )
   deaths.beginReload()
   t.notMatch(deaths.captureReloadFailure(8, '', options)().message, '/a.js')
 })
@@ -103,7 +109,13 @@ test("start error: explains EADDRINUSE if the handler listens on its own server'
   const error = 'Error: listen EADDRINUSE: address already in use :::8100'
   const deaths = new StartupExitTracker()
   deaths.recordExit(
-    { kid: 1, pid: 10, exit: { code: 1, signal: null }, output: stderrOutput(error) },
+    {
+      kid: 1,
+      pid: 10,
+      exit: { code: 1, signal: null },
+      ending: 'startFailed',
+      output: stderrOutput(error),
+    },
     false,
   )
   const startErrorFor = (listen: number) =>
@@ -118,6 +130,7 @@ function deadKid(kid: number, lines: string[], changes: Partial<DeadKid> = {}): 
     kid,
     pid: kid,
     exit: { code: 1, signal: null },
+    ending: 'startFailed',
     output: stderrOutput(...lines),
     ...changes,
   }

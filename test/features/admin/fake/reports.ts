@@ -106,6 +106,8 @@ export class FakeServer {
       newestFirst: false,
       projects: [],
       failing: false,
+      crashing: false,
+      restarting: false,
       crashes: { count: 0, last: undefined },
       programForks: false,
       rss: 71e6,

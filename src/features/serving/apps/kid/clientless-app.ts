@@ -3,7 +3,7 @@
  * is replaced. A one-off script that has succeeded keeps its kid instead, so that it runs only once.
  */
 
-import { errorMonitor } from 'node:events'
+import { type EventEmitter, errorMonitor } from 'node:events'
 import { writeSync } from 'node:fs'
 import { Socket } from 'node:net'
 import type { KidProcess } from '../../../../kid/lifecycle/kid-process.js'
@@ -116,7 +116,7 @@ function watchOutboundConnects(): Readonly<OutboundConnects> {
     if (!connecting.has(this)) {
       connecting.add(this)
       connects.unconnectedCount++
-      this.on(errorMonitor, onError).once('connect', () => {
+      ;(this as EventEmitter).on(errorMonitor, onError).once('connect', () => {
         connecting.delete(this)
         connects.unconnectedCount--
         this.off(errorMonitor, onError)
