@@ -207,7 +207,7 @@ async function run(): Promise<void> {
     const [page, readme] = pages
     const blocks = renderBlocks(withoutOtherBuild(results))
     writeFile(page, replaceBlocks(readPage(page), blocks, sections))
-    writeFile(readme, updateHeadlines(readPage(readme), results))
+    writeFile(readme, updateHeadlines(replaceBlocks(readPage(readme), blocks, sections), results))
     writePlots(withoutOtherBuild(results), sections)
   }
   reportFailures(results)

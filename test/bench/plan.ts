@@ -6,6 +6,8 @@ import { type WorkloadName, workloadNames } from './workloads.js'
 interface PoolSizesPlan {
   readonly sizes: readonly number[]
   readonly rounds: number
+  /** These come first, have no pauses, and do not count. */
+  readonly warmUpRounds: number
   /** For each pool in each round. */
   readonly connections: number
 }
@@ -61,7 +63,7 @@ export interface Plan {
     readonly minWarmUp: number
     readonly warmUpPerWorker: number
   }
-  readonly parent: PoolSizesPlan & { readonly warmUpRounds: number }
+  readonly parent: PoolSizesPlan
   readonly lightLoad: {
     readonly warmUpRequests: number
     readonly rounds: number
@@ -93,7 +95,8 @@ export const fullPlan: Plan = {
     connections: 150,
     pauseMs: 2,
     minWarmUp: 20_000,
-    warmUpPerWorker: 1_500,
+    warmUpPerWorker: 1_000,
+    warmUpRounds: 40,
   },
   parent: { sizes: [8, 64, 256, 1_024], rounds: 21, connections: 250, warmUpRounds: 40 },
   lightLoad: { warmUpRequests: 100_000, rounds: 7, seconds: 1 },
@@ -112,7 +115,15 @@ export const quickPlan: Plan = {
   fresh: { rounds: 1, seconds: 1 },
   memory: { rounds: 1, requests: 200, settleSeconds: 1 },
   start: { rounds: 1 },
-  herd: { sizes: [1, 8], rounds: 1, connections: 50, pauseMs: 2, minWarmUp: 1, warmUpPerWorker: 1 },
+  herd: {
+    sizes: [1, 8],
+    rounds: 1,
+    connections: 50,
+    pauseMs: 2,
+    minWarmUp: 1,
+    warmUpPerWorker: 1,
+    warmUpRounds: 1,
+  },
   parent: { sizes: [8, 64], rounds: 1, connections: 200, warmUpRounds: 1 },
   lightLoad: { warmUpRequests: 1, rounds: 1, seconds: 1 },
 }

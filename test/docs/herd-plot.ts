@@ -4,25 +4,27 @@ import { drawLinePlot, type Series } from '../../src/tools/herd/show/plots/line-
 import { renderSvg } from '../../src/tools/herd/show/plots/plot.js'
 import { formatNumber, logScale } from '../../src/tools/herd/show/plots/scales.js'
 
-/** The lab's name of each server, its label in the plot, and its color in the lab's theme. */
+/** Each server's row in the table, its label in the plot, and its color in the lab's theme. */
 const servers = [
   ['preforkd', 'preforkd', 8],
-  ['cluster-rr', 'round-robin', 9],
-  ['cluster-none', 'herd', 10],
+  ['node:cluster', 'round-robin', 9],
+  ['SCHED_NONE', 'herd', 10],
 ] as const
 
 /** The context switches of each Node.js server, by number of kids. */
 export function readHerdSeries(performancePage: string): Series[] {
+  const head = 'Switches, by workers'
+  const lines = performancePage.slice(performancePage.indexOf(`| ${head} `)).split('\n')
   const figuresOf = (title: string) => {
-    const row = performancePage.split('\n').find((line) => line.startsWith(`| ${title} `))
+    const row = lines.find((line) => line.startsWith(`| ${title} `))
     if (row === undefined) throw new Error(`performance.md has no row ${title}`)
     return row.split('|').slice(2, -1).map(Number)
   }
-  const kidCounts = figuresOf('Idle kids')
-  return servers.map(([strategy, name, colorIndex]) => ({
+  const kidCounts = figuresOf(head)
+  return servers.map(([title, name, colorIndex]) => ({
     name,
     colorIndex,
-    points: figuresOf(`\`${strategy}\``).map((switches, at) => [kidCounts[at] as number, switches]),
+    points: figuresOf(title).map((switches, at) => [kidCounts[at] as number, switches]),
   }))
 }
 

@@ -23,7 +23,8 @@ const echoTimeoutMs = 10_000
 
 /** Compares preforkd with round-robin and with a herd. All processes of a server count. */
 export async function measureHerd(bench: Bench): Promise<void> {
-  const { sizes, rounds, connections, pauseMs, minWarmUp, warmUpPerWorker } = bench.plan.herd
+  const { sizes, warmUpRounds, rounds, connections, pauseMs, minWarmUp, warmUpPerWorker } =
+    bench.plan.herd
   const measure = (app: App) => measureConnections(app.port, app.pids(), connections, pauseMs)
   compileEchoClient()
   for (const workers of sizes) {
@@ -32,7 +33,9 @@ export async function measureHerd(bench: Bench): Promise<void> {
       // Round-robin spreads the connections, and V8 optimizes each worker separately.
       await warmUp(bench, apps, Math.max(minWarmUp, warmUpPerWorker * workers), runEchoClient)
       // A single client takes other paths through the code than the warm-up's many.
-      for (const app of apps) await bench.attempt(app.server, () => measure(app))
+      for (let round = 0; round < warmUpRounds; round++)
+        for (const { server, port } of apps)
+          await bench.attempt(server, () => measureConnections(port, [], connections, 0))
       for (let round = 0; round < rounds; round++)
         await bench.measureInTurns(poolScenario(workers), round, apps, measure)
     })

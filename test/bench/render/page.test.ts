@@ -101,6 +101,8 @@ const results: Results = {
     herd: section(
       sample('pool of 8', 'preforkd', { cpuUs: 300, switches: 4.26 }),
       sample('pool of 8', 'cluster-none', { cpuUs: 200, switches: 8.5 }),
+      sample('pool of 64', 'preforkd', { cpuUs: 300 }),
+      sample('pool of 64', 'cluster-none', { cpuUs: 400 }),
     ),
     parent: section(
       sample('pool of 8', 'preforkd', { cpuUs: 50 }),
@@ -153,8 +155,10 @@ const expectations: readonly [block: string, title: string, text: string][] = [
   ],
   ['memory', 'a server without worker processes', '| Watt | 300 | 410 | 350 | - | - |'],
   ['start', 'time, CPU time and memory', '| pm2 | 1.23 (1.23-1.23) | 300 | - | - | 12.3 |'],
-  ['herd', 'context switches', '| preforkd | - | 4.3 | - |'],
+  ['herd', 'context switches', '| preforkd | - | 4.26 | - |'],
   ['herd', 'CPU time against the herd', '| preforkd / SCHED_NONE | - | 1.50 (1.50-1.50) | - |'],
+  ['herd', 'the break-even', 'only from 64 kids on'],
+  ['herd-headline', 'CPU time', '0.30 ms with preforkd, 0.40 in the herd'],
   ['parent', 'the growth', '| 50 | - | 60 | - | | Ratio to 8 kids | - | - | 1.20 (1.20-1.20) |'],
   ['light-load', 'CPU time and latency', '| preforkd | 457 | 120 | 1.14 (1.14-1.14) | 0.50 |'],
   ['headlines', 'goodput', 'without a proxy | 87% | - | 0% | - |'],
@@ -229,7 +233,7 @@ void test('bench rendering: performance.md and the README have a marker for ever
   const blocksIn = (page: string) =>
     readFileSync(join(root, page), 'utf8').match(/(?<=^<!-- Made by npm run bench: )[\w-]+/gm)
   t.strictSame(blocksIn('docs/reference/performance.md'), ['method', ...sectionNames])
-  t.strictSame(blocksIn('README.md'), ['headlines'])
+  t.strictSame(blocksIn('README.md'), ['herd-headline', 'headlines'])
 })
 
 void test('bench rendering: a run of one section replaces only its rows in the README', async (t) => {

@@ -15,6 +15,7 @@ import {
 } from '../scenarios.js'
 import { type Traffic, traffics } from '../traffic.js'
 import { drawPlot } from './plot.js'
+import { renderHerdHeadline } from './pool-sizes.js'
 import {
   formatMeasure,
   formatNumber,
@@ -27,12 +28,13 @@ import {
 import { sectionRenderers } from './sections.js'
 
 /**
- * Markdown by the name of its block: `method`, `headlines`, or a section. A headline that was not
- * measured keeps its figures from `readme`.
+ * Markdown by the name of its block: `method`, `headlines`, `herd-headline` or a section. A row of
+ * `headlines` that was not measured keeps its figures from `readme`.
  */
 export function renderBlocks(results: Results, readme = ''): Record<string, string> {
   const blocks: Record<string, string> = {
     method: renderMethod(results),
+    'herd-headline': renderHerdHeadline(results),
     headlines: [renderHeadlineTable(results, readme), ...renderWarnings(results)].join('\n'),
   }
   for (const name of sectionNames) blocks[name] = sectionRenderers[name](results).join('\n')
@@ -53,7 +55,8 @@ export function replaceBlocks(
 ): string {
   return page.replaceAll(blockPattern, (block, marker: string, name: string) => {
     if (!Object.hasOwn(blocks, name)) throw new Error(`no benchmark writes the block ${name}`)
-    if (only?.includes(name) === false) return block
+    // A section's headline is renewed along with the section.
+    if (only?.includes(name.replace(/-headline$/, '')) === false) return block
     return `${marker}\n${blocks[name]}\n<!-- end -->`
   })
 }

@@ -3,7 +3,14 @@
 import { markdownTable, wrapText } from '../../docs/markdown.js'
 import { type Results, type Server, serverNames } from '../results.js'
 import { herdServers, parentServers, poolScenario } from '../scenarios.js'
-import { describeRun, formatNumber, formatQuartiles, listServers, Series } from './samples.js'
+import {
+  describeRun,
+  formatNumber,
+  formatQuartiles,
+  listServers,
+  median,
+  Series,
+} from './samples.js'
 
 type Row = readonly [title: string, cellOf: (size: number) => string]
 
@@ -15,7 +22,8 @@ function sizeTable(title: string, sizes: readonly number[], rows: readonly Row[]
 }
 
 export function renderHerd(results: Results): string[] {
-  const { sizes, rounds, connections, pauseMs, minWarmUp, warmUpPerWorker } = results.plan.herd
+  const { sizes, warmUpRounds, rounds, connections, pauseMs, minWarmUp, warmUpPerWorker } =
+    results.plan.herd
   const seriesOf = (server: Server, size: number) =>
     new Series(results, 'herd', poolScenario(size), server)
   const medianRows = (figure: string, decimals: number) =>
@@ -31,13 +39,51 @@ export function renderHerd(results: Results): string[] {
       formatQuartiles(seriesOf('preforkd', size).ratiosTo(seriesOf('cluster-none', size), 'cpuUs')),
   ]
   const caption = `${describeRun(results)} The warm-up is ${formatNumber(warmUpPerWorker)}
-    connections per worker, and at least ${formatNumber(minWarmUp)}. Rounds: ${rounds}, of
+    connections per worker (at least ${formatNumber(minWarmUp)}), then
+    ${formatNumber(warmUpRounds * connections)} from one client. Rounds: ${rounds}, of
     ${formatNumber(connections)} connections with pauses of ${pauseMs} ms.`
   return [
     wrapText(caption),
-    sizeTable('Switches, by workers', sizes, medianRows('switches', 1)),
+    sizeTable('Switches, by workers', sizes, medianRows('switches', 2)),
     sizeTable('CPU in us, by workers', sizes, [...medianRows('cpuUs', 0), ratioRow]),
+    wrapText(describeBreakEven(results)),
   ]
+}
+
+/** The README's summary of the largest pool. */
+export function renderHerdHeadline(results: Results): string {
+  const size = Math.max(...results.plan.herd.sizes)
+  const mediansOf = (figure: string) =>
+    herdServers.map((server) =>
+      new Series(results, 'herd', poolScenario(size), server).median(figure),
+    )
+  // Rounded as in the table first, so that the two agree.
+  const [order, roundRobin, herd] = mediansOf('switches').map((count) =>
+    formatNumber(Number(count.toFixed(2))),
+  )
+  const [orderMs, roundRobinMs, herdMs] = mediansOf('cpuUs').map((us) =>
+    formatNumber(us / 1_000, 2),
+  )
+  return [
+    `With ${size} idle kids, a connection costs`,
+    `**${order} context switches with preforkd, and ${herd} in a herd**.`,
+    wrapText(`Round-robin has no herd either, and needs ${roundRobin}. The CPU time is ${orderMs} ms
+      with preforkd, ${herdMs} in the herd and ${roundRobinMs} with round-robin.
+      ${describeBreakEven(results)}`),
+  ].join('\n')
+}
+
+/** Names the smallest pool from which preforkd always needs less CPU time than the herd. */
+function describeBreakEven(results: Results): string {
+  const { sizes } = results.plan.herd
+  const isCheaper = (size: number) => {
+    const seriesOf = (server: Server) => new Series(results, 'herd', poolScenario(size), server)
+    return median(seriesOf('preforkd').ratiosTo(seriesOf('cluster-none'), 'cpuUs')) < 1
+  }
+  const first = sizes.find((_, index) => sizes.slice(index).every(isCheaper))
+  return first === undefined
+    ? `Even with ${sizes.at(-1)} kids, an order saves no CPU time over the herd.`
+    : `An order needs less CPU time than the herd only from ${first} kids on.`
 }
 
 export function renderParent(results: Results): string[] {
