@@ -116,7 +116,9 @@ export function newState(settings: CoreSettings, firstKid: KidNumber = 1) {
       pressureSent: false,
     },
     /** Set while a server that has been up has no kid to serve clients. Owned by outage.ts. */
-    outage: undefined as { readonly since: number; hasFailedStart: boolean } | undefined,
+    outage: undefined as
+      | { readonly since: number; hasFailedStart: boolean; hasShed?: true }
+      | undefined,
     /** Whether a new parent is starting, whose kids may serve the waiting connections. */
     isUpgrading: false,
     /**

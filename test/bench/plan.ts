@@ -78,7 +78,7 @@ export const fullPlan: Plan = {
   overload: { rounds: 3, loads: [0.5, 1, 2, 5], seconds: 10, settleSeconds: 5, recoverySeconds: 3 },
   harm: { rounds: 3, workloads: workloadNames },
   latency: { rounds: 7, seconds: 2, settleSeconds: 5 },
-  deploys: { rounds: 7, seconds: 10 },
+  deploys: { rounds: 3, seconds: 10 },
   throughput: {
     rounds: 11,
     slices: 12,

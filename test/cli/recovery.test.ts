@@ -1,6 +1,7 @@
 /** Workers and lists that come back after a failure, and what their owner learns of it. */
 
 import { existsSync, mkdirSync, readFileSync } from 'node:fs'
+import { createServer } from 'node:net'
 import { type Test, test } from 'tap'
 import { waitUntil } from '../harness/processes.js'
 import { assertCliFails, CliRun } from '../harness/run.js'
@@ -18,6 +19,8 @@ const run = fs.statSync('runs').size
 ${source}`,
   )
   deploy.write('', 'runs')
+  const database = createServer((socket) => socket.end()).listen(deploy.path('db.sock'))
+  t.teardown(() => void database.close())
   const args = ['--listen', 'off', ...flags, deploy.handler]
   const cli = new CliRun(t, args, { cwd: deploy.directory })
   return { cli, countRuns: () => readFileSync(deploy.path('runs')).length }
@@ -35,6 +38,11 @@ const workers = {
 
 const scripts: Record<string, readonly [source: string, runs: number]> = {
   'fails and then succeeds': ['if (run === 1) process.exitCode = 1', 2],
+  'connects to a fallback': [
+    `const use = (path) => new Promise((resolve, reject) => new net.Socket().on('error', reject).on('close', resolve).connect(path).resume())
+await use('no.sock').catch(() => use('db.sock'))`,
+    1,
+  ],
   'lingers after its failure': ['if (run === 1) { process.exitCode = 1; sleep(2_000) }', 2],
   'awaits its work for more than 10 s': ['await sleep(11_000)', 1],
 }

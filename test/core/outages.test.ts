@@ -144,3 +144,14 @@ t.test(
     t.strictSame(effectTypes(scenario.arriveAndTurn()), ['unwatch', 'spawn'])
   },
 )
+
+t.test('outage: the pauses stay short while clients are being shed', async (t) => {
+  const scenario = Scenario.ready(server)
+  scenario.reap(1)
+  scenario.arrive()
+  const pauses = Array.from({ length: 9 }, (_, attempt) => {
+    scenario.advance(attempt < 5 ? 1 : 30_000)
+    return ofType(scenario.reap(attempt + 2), 'spawnBackoff').map(({ backoffMs }) => backoffMs)
+  })
+  t.strictSame(pauses.flat(), [1_000, 2_000, 2_000, 2_000, 2_000])
+})

@@ -19,8 +19,8 @@ async function requestUntil(run: CliRun, count: number, path: string, end: Promi
     while (!isOver) {
       const connection = new Connection(run.address())
       do {
-        const { failure, status } = await connection.request(path)
-        outcomes.add(failure ?? status)
+        const { failed, status } = await connection.request(path)
+        outcomes.add(failed ?? status)
       } while (!isOver && connection.isReusable)
       await connection.disconnect()
     }

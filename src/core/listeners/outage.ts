@@ -42,7 +42,9 @@ export function shedDuringOutage(step: Step, unservedCounts: readonly number[]):
   }
   for (const [listener, unservedCount] of unservedCounts.entries()) {
     const count = Math.min(unservedCount, maxShedPerTurn)
-    if (count > 0) effects.push({ type: 'shedConnections', listener, count }, { type: 'again' })
+    if (count === 0) continue
+    state.outage.hasShed = true
+    effects.push({ type: 'shedConnections', listener, count }, { type: 'again' })
   }
   return true
 }

@@ -31,6 +31,9 @@ const misbehaviorKillReasons: ReadonlySet<KillReason> = new Set([
   'bad listener',
 ])
 
+/** A longer pause would go on disconnecting clients after the cause of an outage is gone. */
+const maxSheddingBackoffMs = 2_000
+
 /** Delays the next spawn as the ending of a reaped kid requires, and reports the real pause. */
 export function backOffAfterExit(step: Step, kid: Kid, ending: KidEnding): void {
   const { state, now, effects } = step
@@ -60,7 +63,8 @@ function chargeRestartBudget({ state, now }: Step, kid: Kid, ending: KidEnding):
   if (ending === 'startFailed') {
     // An in-place reload has left no kid serving, so retry every second.
     const isUrgent = replacesInPlace(settings) && kids.size === 0
-    return recordEarlyDeath(pool.budget, now, isUrgent ? minSpawnBackoffMs : undefined)
+    if (isUrgent) return recordEarlyDeath(pool.budget, now, minSpawnBackoffMs)
+    return recordEarlyDeath(pool.budget, now, state.outage?.hasShed && maxSheddingBackoffMs)
   }
   const isCharged = settings.hasClients ? isMisbehaving(state, kid) : ending === 'finished'
   return isCharged ? recordMisbehavior(pool.misbehaviorBudget, numbers.nextKid, now) : 0

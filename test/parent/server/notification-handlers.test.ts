@@ -84,7 +84,11 @@ test('kid exit: only a SIGKILL that the parent did not send is attributed to the
     { kids: 4 },
     {
       hook: { onKidExit: (_, exit) => void exits.push(exit) },
-      memory: { readMemory: () => undefined, wasOutOfMemory: () => exits.length < 3 },
+      memory: {
+        readMemory: () => undefined,
+        checkReload() {},
+        wasOutOfMemory: () => exits.length < 3,
+      },
       processActivity: { sampleKid: (kid) => void sampledKids.push(kid) },
     },
   )
@@ -119,7 +123,7 @@ test('parent timer: features and memory are polled once a second, and a pause is
     {},
     {
       hook: { onTick: () => void counts.ticks++ },
-      memory: { readMemory, wasOutOfMemory: () => false },
+      memory: { readMemory, checkReload() {}, wasOutOfMemory: () => false },
     },
   )
   await fake.start()

@@ -20,6 +20,7 @@ const idlePollIntervalMs = 250
 const maxLoadMs = 9_500
 
 const connectResourcePattern = /^GetAddrInfo|^QueryReq|ConnectWrap$/
+const connectEndEvents = ['connect', errorMonitor, 'close'] as const
 
 /** What is known about an app whose event loop has become empty. */
 interface AppRun {
@@ -73,7 +74,7 @@ export class ClientlessApp implements AppRun {
   #onLoaded(): void {
     this.#idleAtLoadMs = performance.nodeTiming.idleTime
     this.isWorker ||=
-      this.#outboundConnects.unconnectedCount > 0 ||
+      this.#outboundConnects.connectingCount > 0 ||
       process.getActiveResourcesInfo().some((name) => connectResourcePattern.test(name))
     const { longRunningFd } = this.#settings
     if (longRunningFd !== undefined) this.#reportIfLongRunning(longRunningFd)
@@ -95,8 +96,8 @@ export class ClientlessApp implements AppRun {
 }
 
 interface OutboundConnects {
-  /** The sockets that are still connecting, or never did connect. */
-  unconnectedCount: number
+  connectingCount: number
+  /** A connect has failed, and no retry or fallback has succeeded since. */
   hasFailed: boolean
 }
 
@@ -105,23 +106,19 @@ interface OutboundConnects {
  * those from `new Socket()` as in `pg`.
  */
 function watchOutboundConnects(): Readonly<OutboundConnects> {
-  const connects: OutboundConnects = { unconnectedCount: 0, hasFailed: false }
-  const connecting = new WeakSet<Socket>()
-  const onError = (): void => {
-    connects.hasFailed = true
-  }
+  const connects: OutboundConnects = { connectingCount: 0, hasFailed: false }
   const { connect } = Socket.prototype
   Socket.prototype.connect = function (this: Socket, ...args: unknown[]) {
-    // An app may retry on the same socket, which must not collect listeners.
-    if (!connecting.has(this)) {
-      connecting.add(this)
-      connects.unconnectedCount++
-      ;(this as EventEmitter).on(errorMonitor, onError).once('connect', () => {
-        connecting.delete(this)
-        connects.unconnectedCount--
-        this.off(errorMonitor, onError)
-      })
+    const isRetry = connects.hasFailed
+    const onEnd = (): void => {
+      connects.connectingCount--
+      // Also without an error: a library's connect timeout may just destroy the socket.
+      if (this.destroyed) connects.hasFailed = true
+      else if (isRetry) connects.hasFailed = false
+      for (const event of connectEndEvents) this.off(event, onEnd)
     }
+    connects.connectingCount++
+    for (const event of connectEndEvents) (this as EventEmitter).prependListener(event, onEnd)
     return Reflect.apply(connect, this, args)
   }
   return connects

@@ -146,7 +146,9 @@ test('PendingTimers: a long wait is not dropped for sharing its helper with a qu
   sleep(1_000)
   pending.markAsBackgroundWork()
   sleep(15_000)
-  t.match(list({ awaitsLongTimers: false, lastClientAt: performance.now() }), [/2 timers/])
+  t.match(list({ ...anyTime, awaitsLongTimers: false, lastClientAt: performance.now() }), [
+    /2 timers/,
+  ])
 })
 
 test('PendingTimers: a wrapper around every callback does not make all timers look alike', async (t) => {
