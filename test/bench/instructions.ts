@@ -71,11 +71,7 @@ export async function countInstructions(
   }
   writeFileSync(env.LISTENING_FILE, '')
   const valgrind = ['valgrind', '--quiet', '--tool=callgrind', '--trace-children=yes']
-  const callgrind = [
-    '--instr-atstart=no',
-    ...(traffic.isCold ? [] : withoutCompilers),
-    `--callgrind-out-file=${folder}/%p`,
-  ]
+  const callgrind = ['--instr-atstart=no', ...withoutCompilers, `--callgrind-out-file=${folder}/%p`]
   const app = trafficApps[traffic.app]
   const served =
     'handler' in app && launcher.length > 0
@@ -92,7 +88,7 @@ export async function countInstructions(
     await waitUntil(isListening, 'the app to listen', timeoutMs)
     // The first process is faketime.
     const pids = listProcessTree(program).slice(1)
-    for (let pass = 0; pass < (traffic.isCold ? 0 : warmUpPasses); pass++)
+    for (let pass = 0; pass < warmUpPasses; pass++)
       await sendRequests(port, traffic, requestsPerPass)
     for (const pid of pids) commandValgrind(pid, 'instrumentation', 'on')
     const countPass = async (dumpNumber: number) => {
@@ -100,7 +96,6 @@ export async function countInstructions(
       return pids.map((pid) => dumpCount(pid, folder, dumpNumber) / requestsPerPass)
     }
     const [first, second] = [await countPass(1), await countPass(2)]
-    if (traffic.isCold) return first.map((count, index) => (count + (second[index] as number)) / 2)
     // The lower of two, because one may contain a major GC or a late step of the start.
     return first.map((count, index) => Math.min(count, second[index] as number))
   } catch (cause) {

@@ -73,26 +73,6 @@ export const speedPatches: readonly (Layer & { readonly traffic: Traffic })[] = 
     traffic: traffics.fastify,
     edit: { file: 'kid/lifecycle/startup.ts', replacements: [['stabilizeTickShapes()', '']] },
   },
-  {
-    name: 'shape of socket options',
-    traffic: traffics.echo,
-    edit: {
-      file: socketFile,
-      replacements: [
-        ['emitClose: false,', ''],
-        ['autoDestroy: true,', ''],
-        ['decodeStrings: false,', ''],
-      ],
-    },
-  },
-  {
-    name: 'shape of sockets',
-    traffic: { ...traffics.fastify, title: 'Fastify, first requests', isCold: true },
-    edit: {
-      file: 'features/serving/http/connections.ts',
-      replacements: [['taggedSocket._httpMessage ??= null', '']],
-    },
-  },
 ]
 
 /** @throws Error unless each text to replace occurs exactly once */

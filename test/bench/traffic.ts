@@ -8,8 +8,6 @@ export interface Traffic {
   readonly connections: Connections
   /** Each client resets its connection after one response. Only for instruction counts. */
   readonly endsWithReset?: boolean
-  /** The instruction count has no warm-up, and includes V8's compilers. */
-  readonly isCold?: boolean
 }
 
 export const trafficApps = {

@@ -64,7 +64,6 @@ test('node internals: a probe fails if Node.js behaves differently', async (t) =
   const table: [row: string, owner: object, name: string, value: unknown][] = [
     ['the getters of process.stdout', process, 'stderr', process.stderr],
     ['the event socket', response, 'assignSocket', noop],
-    ['socket._httpMessage', response, 'detachSocket', noop],
     ['response._keepAliveTimeout', response, 'writeHead', respondWith('', true)],
     ['response._last', response, 'writeHead', respondWith('', true)],
     ['response._last', response, 'writeHead', respondWith('', false)],

@@ -75,7 +75,6 @@ export const nodeInternals: readonly NodeInternal[] = [
   { kind: 'patch', name: 'writeHead(), write() and end() of single responses, and respond() of HTTP/2 streams', purpose: 'sticky sessions, abandoned requests and declined upgrades' },
   { kind: 'private', name: 'a timeout event that is handled keeps its HTTP connection', purpose: 'keep-alive connections of proxies', probe: keepsSocketAtTimeout },
   { kind: 'patch', name: 'the call of socket.setTimeout() after a response', purpose: "keeping the app's timeout listeners from closing a proxy's idle connection" },
-  { kind: 'patch', name: 'socket._httpMessage, which is null from the start', purpose: 'speed: giving all sockets one shape in V8', probe: clearsCurrentResponse },
   { kind: 'private', name: 'response._keepAliveTimeout', purpose: 'the Keep-Alive header for proxies', probe: () => writeHead({ _keepAliveTimeout: 7_000 })._header.includes('timeout=7') },
   { kind: 'private', name: 'response._header', purpose: 'recognizing server-sent events while a kid drains, and relaying a response unchanged', probe: () => writeHead({})._header.startsWith('HTTP/1.1 200') },
   { kind: 'private', name: 'response._contentLength, response._hasBody', purpose: 'noticing a body that is shorter than its Content-Length', probe: () => hasAllProperties(writeHead({}, { 'Content-Length': 7 }), { _contentLength: 7, _hasBody: true }) },
@@ -203,16 +202,6 @@ function emitsSocketEvent(): boolean {
   response.assignSocket(socket)
   socket.destroy()
   return hasEmitted
-}
-
-function clearsCurrentResponse(): boolean {
-  const { IncomingMessage, ServerResponse } = loadBuiltinModule('http')
-  const socket = new (loadBuiltinModule('net').Socket)()
-  const response = new ServerResponse(new IncomingMessage(socket))
-  response.assignSocket(socket)
-  response.detachSocket(socket)
-  socket.destroy()
-  return Reflect.get(socket, '_httpMessage') === null
 }
 
 /** Creates a response with these fields, and makes it build its header. */

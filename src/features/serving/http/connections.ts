@@ -32,8 +32,6 @@ import { connectionEventName } from './server/server-kinds.js'
 interface TaggedSocket {
   [httpConnectionKey]?: HttpConnection | undefined
   [socketKidKey]?: Kid
-  /** Node's undocumented reference to the current response. */
-  _httpMessage?: unknown
 }
 
 type Connection = HttpConnection | Http2Connection
@@ -103,8 +101,6 @@ export class HttpConnections implements SharedServerState {
     const taggedSocket = socket as TaggedSocket
     taggedSocket[httpConnectionKey] = connection
     taggedSocket[socketKidKey] = kid
-    // Node.js would add this at the first request. Sockets of one shape let V8 keep its code.
-    taggedSocket._httpMessage ??= null
     this.#openConnections.add(connection)
     socket.once('close', () => {
       connection.onClose()
