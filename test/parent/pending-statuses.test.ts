@@ -114,7 +114,7 @@ t.test(
     const loop = createLoop('park')
     t.strictSame(loop.backlogLengths(), [0], 'an error is no backlog')
     for (const type of ['reloadQueued', 'freeze'] as const) loop.dispatch({ type })
-    t.equal(runIteration(), 'hurry, freeze, turn, set alarm, round')
+    t.equal(runIteration(), 'reloadQueued, freeze, turn, set alarm, round')
     loop.tick()
     t.equal(runIteration(), 'tick')
     loop.dispatch({ type: 'park' })

@@ -29,6 +29,9 @@ withServer(
     const kid = () => served.server.status().kids[0]
     const [busy, other] = [connect(served.server.url), connect(served.server.url)]
     const order: string[] = []
+    // A new connection has a slot too, which must not be mistaken for that of a request.
+    await Promise.all([ask(busy, '/0'), ask(other, '/0')])
+    await served.until(() => kid()?.parked === 2, 'both connections to be idle')
     const firstStreams = [busy.request({ ':path': '/never' }), busy.request({ ':path': '/never' })]
     await served.until(() => kid()?.held === 1, 'the first requests to start')
     const busyRequests = Array.from({ length: 8 }, async () => order.push(await ask(busy, '/30')))
