@@ -312,14 +312,20 @@ export function createParentEvents(
 ): ParentEvents {
   const { reporter, startupExits } = lifecycle
   const { hooks, apps, memory } = lifecycle.features
-  const createShedCounter = (reason: string) =>
-    new ThrottledCounter((shed) =>
-      reporter.write([
-        'warn',
-        { event: 'connections.shed', shed },
-        `shed ${formatConnections(shed)}, because ${reason}`,
-      ]),
-    )
+  const shedCounter = new ThrottledCounter((shed) =>
+    reporter.write([
+      'warn',
+      { event: 'connections.shed', shed },
+      `shed ${formatConnections(shed)}, because every slot was taken`,
+    ]),
+  )
+  const outageShedCounter = new ThrottledCounter((shed) =>
+    reporter.write([
+      'warn',
+      { event: 'connections.shed', shed },
+      `shed ${formatConnections(shed)}, because no kid can start`,
+    ]),
+  )
   const cutCounter = new ThrottledCounter((cutCounter) =>
     reporter.write([
       'info',
@@ -336,8 +342,8 @@ export function createParentEvents(
     connectionReports,
     degradations,
     crashEmitters: new Map(),
-    shedCounter: createShedCounter('every slot was taken'),
-    outageShedCounter: createShedCounter('no kid can start'),
+    shedCounter,
+    outageShedCounter,
     cutCounter,
   }
   // Collect the hooks once: there is a notification for each connection, and most features ignore
