@@ -11,7 +11,7 @@ import type { Kid, PendingPing } from './kid-record.js'
 import { markForReplacement } from './recycling.js'
 import { killKid } from './termination.js'
 
-/** The interval of the `awake` event, on which kids are checked. */
+/** The interval of the `tick` event, on which kids are checked. */
 const checkIntervalMs = 1_000
 /** A kid that leaves a ping unanswered for this long is blocked. The next check detects that. */
 const blockedAfterMs = checkIntervalMs / 2
