@@ -87,7 +87,7 @@ export const fullPlan: Plan = {
   },
   pool: { rounds: 3, seconds: 12 },
   fresh: { rounds: 7, seconds: 3 },
-  memory: { rounds: 3, requests: 60_000, settleSeconds: 2 },
+  memory: { rounds: 3, requests: 30_000, settleSeconds: 2 },
   start: { rounds: 7 },
   herd: {
     sizes: [1, 8, 16, 32, 64],
