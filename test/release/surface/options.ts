@@ -84,11 +84,14 @@ const sampleByPlaceholder: Readonly<Record<string, string | number | readonly st
 
 const hooks = ['onGone', 'onIdle', 'onOverload', 'onReady', 'onReload', 'onRound', 'onSpawn']
 
+/** These hooks came with `restartDelay`, in 0.5.0. */
+function laterHooksFor(flags: readonly Flag[]): string[] {
+  return flags.some(({ name }) => name === 'restartDelay') ? ['onCrash', 'onHealth'] : []
+}
+
 /** Sample values for the options that can only be set from code. */
 const codeOnlySamples: OptionInput = {
-  ...Object.fromEntries(
-    [...hooks, 'onStop', 'onCrash', 'onHealth'].map((name) => [name, () => {}]),
-  ),
+  ...Object.fromEntries([...hooks, 'onStop'].map((name) => [name, () => {}])),
   env: { NAME: 'value' },
   log: pino({ level: 'silent' }),
 }
@@ -113,6 +116,7 @@ export async function listOptions(folder: string, flags: readonly Flag[]): Promi
       sampleValues(name, takes).map((value) => [name, value] as const),
     ),
     ...Object.entries(codeOnlySamples),
+    ...laterHooksFor(flags).map((name) => [name, () => {}] as const),
   ]
   const refusedOptions = givenOptions.filter(
     ([name, value]) =>
