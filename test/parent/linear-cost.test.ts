@@ -98,22 +98,33 @@ async function measureCpuMs(work: () => unknown): Promise<number> {
 
 /** Shorter times cannot be measured reliably. */
 const minMeasurableMs = 2
-/** The allowed cost of a full pipe on a slow machine. */
-const maxCostMs = 150
+const fullPipeBytes = 64_000
+/** From one length to the next, linear time grows 8 times and quadratic time 64 times. */
+const maxGrowth = 20
+/** The most that a full pipe may cost, as a multiple of `serializeRecordPerByte`. */
+const maxRelativeCost = 12
+
+/** A yardstick for the speed of this machine: a kid may well cause one log record per byte. */
+function serializeRecordPerByte(): void {
+  for (let at = 0; at < fullPipeBytes; at++) JSON.stringify({ kid: at, stream: 'stdout', msg: 'x' })
+}
 
 for (const [channel, handle] of Object.entries(parserByChannel)) {
   test(`CPU cost of ${channel}: grows about linearly with crafted input, and is low for a full pipe`, async (t) => {
+    const maxCostMs = maxRelativeCost * (await measureCpuMs(serializeRecordPerByte))
     for (const fragment of hostileFragments) {
       const costs: number[] = []
-      for (const length of [1_000, 8_000, 64_000]) {
+      for (const length of [1_000, 8_000, fullPipeBytes]) {
         const text = fragment.repeat(Math.ceil(length / fragment.length)).slice(0, length)
         costs.push(await measureCpuMs(() => handle(text)))
       }
       const [small = 0, middle = 0, large = 0] = costs.map((cost) =>
         Math.max(cost, minMeasurableMs),
       )
-      const isLinear = middle < 20 * small && large < 20 * middle && large < maxCostMs
-      t.ok(isLinear, `${JSON.stringify(fragment.slice(0, 40))}: ${costs.join(', ')} ms`)
+      t.ok(
+        middle < maxGrowth * small && large < maxGrowth * middle && large < maxCostMs,
+        `${JSON.stringify(fragment.slice(0, 40))}: ${costs.join(', ')} ms, limit ${maxCostMs} ms`,
+      )
     }
   })
 }
