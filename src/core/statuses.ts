@@ -335,6 +335,7 @@ function onOrderAnswered(
     // late kid took the connection, or if a resumed connection took the kid's last slot.
     if (!order.isLate && !order.isEmptyAnswerExcused && order.seq >= listener.trustedBeforeSeq) {
       kid.emptyAttempt[order.listener] = listener.attempt
+      listener.emptyAttempt = listener.attempt
       // The answer says nothing about the backlog if the kid is leaving (it has closed its
       // listeners), a resource was short, or the client aborted.
       const isEmpty = code === undefined || meansEmptyBacklog(code)

@@ -37,8 +37,10 @@ interface KidSketch {
 
 function stateWith(sketches: readonly KidSketch[], changes: Partial<CoreSettings> = {}): State {
   const state = newState(settingsWith(changes))
-  for (const listener of state.listeners)
+  for (const listener of state.listeners) {
     listener.hasSuspects = sketches.some(({ suspect }) => suspect)
+    listener.emptyAttempt = sketches.some(({ empty }) => empty) ? 0 : -1
+  }
   sketches.forEach(
     (
       { held = 0, parked = 0, slots = 1, detached = 0, state: name = 'idle', suspect, empty },

@@ -84,24 +84,59 @@ export function newKid(
   const listeners = settings.isBacklogLengthKnown.length
   const connectionLimit = applyJitter(maxConnections, maxConnectionsJitter, number)
   return {
-    number,
+    // Each turn reads this first group of every kid. Together, they take few cache lines.
+    stage: 'pending' as KidStage,
+    order: undefined as Order | undefined,
+    ping: undefined as PendingPing | undefined,
+    /** When the current inspection of the kid began; undefined if there is none. */
+    inspectedAt: undefined as number | undefined,
+    /** The number of connections in slots: the sum over `activeBatches`. */
+    held: 0,
+    /**
+     * The number of occupied slots at which the kid is full: 1 if it serves sequentially, else
+     * `slots`.
+     */
+    fullThreshold: 0,
+    /**
+     * Idle keep-alive connections, which have no slot, and requests on them that wait for a slot.
+     */
+    parked: 0,
+    waiting: 0,
+    /**
+     * Why the kid is marked for replacement, or empty. A marked kid does not count in the pool
+     * size, and is drained when its successor is up.
+     */
+    replaceReason: '',
     /** The kid's position in the pool: see pool-indexes.ts. */
     index,
-    /** The generation of the kid, counted from 1. */
-    generation,
-    /** Whether the kid's app sees itself as the node:cluster primary. */
-    isPrimary,
+    /** The kid tests a new release next to the pool, and does not count in it: see canary.ts. */
+    isCanary: false,
     /** Set once the kid's app has called `cluster.fork()`: see units.ts. */
     unit: undefined as ClusterUnit | undefined,
     /** For a cluster worker: its primary. Workers do not count in the pool size. */
     workerOf: undefined as KidNumber | undefined,
-    /** The kid tests a new release next to the pool, and does not count in it: see canary.ts. */
-    isCanary: false,
+    /** How many connections the kid had when its last accept() failed with EMFILE. */
+    connectionsAtEmfile: undefined as number | undefined,
+    /** The number of detached connections. */
+    detached: 0,
+    /** Whether clients have used the kid's sticky sessions recently. */
+    hasSessions: false,
+    /** Higher if the kid became idle more recently. Used to choose kids. */
+    idleSequence: 0,
+    /** Until then, the pool wants this kid to run empty: see retirement.ts. */
+    surplusUntil: 0,
+    /** The listeners that the kid's app serves; undefined if it serves all. */
+    servedListeners: settings.appsCallListen ? new Set<ListenerNumber>() : undefined,
+
+    number,
+    /** The generation of the kid, counted from 1. */
+    generation,
+    /** Whether the kid's app sees itself as the node:cluster primary. */
+    isPrimary,
     /** The kid was asked to exit, or is recycling itself. See ending.ts for how it then ends. */
     isExitExpected: false,
     /** Why the parent has killed the kid, if it has. */
     killReason: undefined as KillReason | undefined,
-    stage: 'pending' as KidStage,
     /** When the kid entered its current state: see `getKidState`. */
     since: now,
     /** When the kid came up. */
@@ -111,11 +146,6 @@ export function newKid(
     /** The slots of a kid that is ready but waits for its generation: see switchover.ts. */
     readySlots: 0,
     /**
-     * The number of occupied slots at which the kid is full: 1 if it serves sequentially, else
-     * `slots`.
-     */
-    fullThreshold: 0,
-    /**
      * Whether the kid may be ordered beyond its slots when no other kid has room. Its requests
      * mostly wait (for a database, for clients, or for the kid itself), so they must not also wait
      * for a slot. While the kid computes, its order stays open.
@@ -123,14 +153,7 @@ export function newKid(
     canOvercommit: false,
     /** The kid's timeouts. They are final once it is up. */
     timeouts: kidTimeouts(settings, 0, false),
-    /** The number of connections in slots: the sum over `activeBatches`. */
-    held: 0,
     activeBatches: [] as ActiveConnectionBatch[],
-    /**
-     * Idle keep-alive connections, which have no slot, and requests on them that wait for a slot.
-     */
-    parked: 0,
-    waiting: 0,
     /**
      * Whether the kid's clients are giving up, and the length of its queue: see newest-first.ts.
      */
@@ -149,32 +172,15 @@ export function newKid(
     unparkSent: false,
     /** When the kid was last sent `retire`: see retirement.ts. */
     retireSentAt: undefined as number | undefined,
-    /** Until then, the pool wants this kid to run empty: see retirement.ts. */
-    surplusUntil: 0,
-    /** How many connections the kid had when its last accept() failed with EMFILE. */
-    connectionsAtEmfile: undefined as number | undefined,
-    /** The number of detached connections. */
-    detached: 0,
-    /** Whether clients have used the kid's sticky sessions recently. */
-    hasSessions: false,
     /** When the kid last created a session, as long as `hasSessions` is true. */
     lastSessionAt: -never,
     /** Whether the kid can list its clients in a report. */
     reportsClients: false,
     /** Set while a report is in progress: the number of connections listed so far. */
     reportInProgress: undefined as { listedCount: number } | undefined,
-    order: undefined as Order | undefined,
-    /** The listeners that the kid's app serves; undefined if it serves all. */
-    servedListeners: settings.appsCallListen ? new Set<ListenerNumber>() : undefined,
-    /**
-     * Whether the kid supports `ping`, its outstanding ping, and when the last answered ping was
-     * sent.
-     */
+    /** Whether the kid supports `ping`, and when the last answered ping was sent. */
     supportsPing: false,
-    ping: undefined as PendingPing | undefined,
     answeredPingSentAt: -never,
-    /** When the current inspection of the kid began; undefined if there is none. */
-    inspectedAt: undefined as number | undefined,
     /**
      * Whether the kid supports standing orders, and whether it has declined one since it became
      * busy.
@@ -203,8 +209,6 @@ export function newKid(
      */
     starvationCheckedAt: now,
     creditedPauseMs: 0,
-    /** Higher if the kid became idle more recently. Used to choose kids. */
-    idleSequence: 0,
     /**
      * Connections completed, connections accepted, and the kid's lifetime limit. At
      * `recycleThreshold` accepted connections, it is marked for replacement.
@@ -215,11 +219,6 @@ export function newKid(
     recycleThreshold: Math.max(1, Math.floor(connectionLimit * recycleFraction)),
     /** When the kid reaches `maxAge`; Infinity for never. */
     expiresAt: now + applyJitter(maxAge, maxConnectionsJitter, number),
-    /**
-     * Why the kid is marked for replacement, or empty. A marked kid does not count in the pool
-     * size, and is drained when its successor is up.
-     */
-    replaceReason: '',
     /** The kid drains to free its memory, so no kid starts until it has exited. */
     delaysSuccessor: false,
     /** Whether the kid, or one of its cluster workers, has ever accepted a connection. */

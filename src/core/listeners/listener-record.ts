@@ -25,6 +25,8 @@ export function newListenerState(number: ListenerNumber, depthKnown: boolean) {
      * again. Within an attempt, a kid that has answered 0 is not ordered again.
      */
     attempt: 0,
+    /** The last attempt in which any kid answered 0. */
+    emptyAttempt: -1,
     /**
      * Observations since the backlog length was last read. The next reading decides what they mean.
      */

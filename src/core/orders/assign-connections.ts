@@ -54,7 +54,7 @@ export function assignConnections(
   for (const kid of state.kids.values()) {
     const tier = tierOf(kid, now)
     if (tier > bestTier) continue
-    if (kid.emptyAttempt[number] === attempt) continue
+    if (listener.emptyAttempt === attempt && kid.emptyAttempt[number] === attempt) continue
     if (!servesListener(kid, number)) continue
     if (tier < bestTier || candidates.length === 0) candidates = [kid]
     else if (wantedKidCount > 1) candidates.push(kid)
