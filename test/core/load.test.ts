@@ -5,7 +5,13 @@ import type { Effect } from '../../src/core/events.js'
 import { countUsefulKids, sumLoad } from '../../src/core/pool/load.js'
 import { describeOrders, ofType, Scenario } from './scenario.js'
 
-const zero = { computingMs: 0, busyMs: 0, iterationMs: 0, isRunnable: false }
+const zero = {
+  computingMs: 0,
+  busyMs: 0,
+  iterationMs: 0,
+  isRunnable: false,
+  lastResponseAgeMs: Infinity,
+}
 
 test('countUsefulKids: follows what 4 kids on 6 cores did in 250 ms', async (t) => {
   for (const [title, after, others, expected] of [
@@ -17,6 +23,7 @@ test('countUsefulKids: follows what 4 kids on 6 cores did in 250 ms', async (t) 
     ['block', { busyMs: 250 }, {}, 8],
     ['claim more time than has passed', { busyMs: 1e12 }, {}, 8],
     ['are stuck computing', { computingMs: 250, iterationMs: 2_000 }, {}, 10],
+    ['still respond', { computingMs: 250, iterationMs: 2_000, lastResponseAgeMs: 70 }, {}, 6],
     ['are stuck in an I/O callback', {}, { unresponsiveMs: 2_000 }, 12],
     ['postpone an order', { computingMs: 250, busyMs: 250 }, { unresponsiveMs: 2_000 }, 6],
     ['are out of descriptors', {}, { isShortOfDescriptors: true }, 5],
@@ -75,6 +82,12 @@ test('autoscaling: full kids get another only if they are busy, or cannot be mea
     fill()
     t.equal(countSpawns(run(3, share)), spawns, `blocking share ${share}`)
   }
+})
+
+test('autoscaling: blocked kids with many slots double at once, and no further', async (t) => {
+  const { scenario, run } = createPool({ slots: 100 })
+  scenario.arriveAndTurn(64)
+  t.equal(countSpawns(run(0.75, 1)), 2)
 })
 
 test('autoscaling: the load does not hold back a replacement', async (t) => {

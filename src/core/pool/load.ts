@@ -10,6 +10,8 @@ export interface KidTimes {
   readonly busyMs: number
   /** How long the current iteration has lasted. 0 if the loop is idle, and in some I/O callbacks. */
   readonly iterationMs: number
+  /** How long ago the kid ended its last HTTP response; Infinity if there was none. */
+  readonly lastResponseAgeMs: number
   /** Whether the main thread is running or waiting for a CPU. */
   readonly isRunnable: boolean
 }
@@ -36,14 +38,14 @@ export interface PoolLoad {
   readonly computing: number
   /** Busy without needing a CPU, as in `execSync` or synchronous I/O. */
   readonly blocking: number
-  /** Kids that are in one long event loop iteration. */
+  /** Kids that are in one long event loop iteration, and end no responses in it. */
   readonly stuck: number
   readonly shortOfDescriptors: number
 }
 
 /**
- * An iteration of a saturated kid serves all its clients once, which can take several hundred
- * milliseconds. Another kid would only take the CPU away from it.
+ * An iteration of a saturated kid serves all its clients once, which can take seconds. As long as
+ * it ends responses, another kid would only take the CPU away from it.
  */
 const stuckAfterMs = 1_000
 
@@ -65,7 +67,7 @@ export function sumLoad(kids: readonly KidInterval[], elapsedMs: number): PoolLo
     )
     load.computing += computingMs / elapsedMs
     load.blocking += Math.max(0, busyMs - computingMs) / elapsedMs
-    if (iterationMs >= stuckAfterMs) load.stuck++
+    if (Math.min(iterationMs, after.lastResponseAgeMs) >= stuckAfterMs) load.stuck++
     if (isShortOfDescriptors) load.shortOfDescriptors++
   }
   return load
