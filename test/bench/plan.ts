@@ -52,7 +52,8 @@ export interface Plan {
   readonly fresh: { readonly rounds: number; readonly seconds: number }
   readonly memory: {
     readonly rounds: number
-    readonly requests: number
+    /** Long enough for V8 to grow the young generation of each worker to its full size. */
+    readonly seconds: number
     readonly settleSeconds: number
   }
   readonly start: { readonly rounds: number }
@@ -80,14 +81,14 @@ export const fullPlan: Plan = {
   latency: { rounds: 7, seconds: 2, settleSeconds: 5 },
   deploys: { rounds: 3, seconds: 10 },
   throughput: {
-    rounds: 11,
+    rounds: 7,
     slices: 12,
     sliceMs: 100,
     warmUpRequests: { 'keep-alive': 150_000, new: 30_000 },
   },
   pool: { rounds: 3, seconds: 12 },
   fresh: { rounds: 7, seconds: 3 },
-  memory: { rounds: 3, requests: 30_000, settleSeconds: 2 },
+  memory: { rounds: 1, seconds: 40, settleSeconds: 2 },
   start: { rounds: 7 },
   herd: {
     sizes: [1, 8, 16, 32, 64],
@@ -113,7 +114,7 @@ export const quickPlan: Plan = {
   throughput: { rounds: 1, slices: 2, sliceMs: 500, warmUpRequests: { 'keep-alive': 1, new: 1 } },
   pool: { rounds: 1, seconds: 2 },
   fresh: { rounds: 1, seconds: 1 },
-  memory: { rounds: 1, requests: 200, settleSeconds: 1 },
+  memory: { rounds: 1, seconds: 1, settleSeconds: 1 },
   start: { rounds: 1 },
   herd: {
     sizes: [1, 8],

@@ -2,17 +2,17 @@
 
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Bench } from '../bench.js'
-import { sendRequests } from '../load.js'
 import { measureEach, pssMb } from '../process-costs.js'
 import type { Server } from '../results.js'
 import { memoryServers } from '../scenarios.js'
+import { runWrk } from '../wrk.js'
 
 const workers = 4
 /** Each reading walks the page tables of every process, which slows the server down. */
 const sampleIntervalMs = 200
 
 export async function measureMemory(bench: Bench): Promise<void> {
-  const { rounds, requests, settleSeconds } = bench.plan.memory
+  const { rounds, seconds, settleSeconds } = bench.plan.memory
   const start = (server: Server) =>
     bench.startApp(server, { file: 'express.mjs', httpHandler: 'express-handler.mjs', workers })
   for (let round = 0; round < rounds; round++) {
@@ -26,7 +26,7 @@ export async function measureMemory(bench: Bench): Promise<void> {
       const startMb = readTotalMb()
       const sampler = setInterval(readTotalMb, sampleIntervalMs)
       try {
-        await sendRequests(app.port, requests, 32)
+        await runWrk(app.port, seconds)
         readTotalMb()
         await sleep(1_000 * settleSeconds)
       } finally {

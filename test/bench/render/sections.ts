@@ -211,7 +211,7 @@ function renderFirstSeconds(results: Results): string[] {
 }
 
 function renderMemory(results: Results): string[] {
-  const { rounds, requests, settleSeconds } = results.plan.memory
+  const { rounds, seconds, settleSeconds } = results.plan.memory
   const seriesOf = (server: Server) => new Series(results, 'memory', 'express', server)
   const servers = listServers(results, memoryServers)
   const totals = ['startMb', 'peakMb', 'totalMb']
@@ -224,8 +224,8 @@ function renderMemory(results: Results): string[] {
         formatNumber(seriesOf(server).median(figure)),
       ),
   )
-  const caption = `${describeRun(results)} Rounds: ${rounds}. The load is ${formatNumber(requests)}
-    requests, and the settled figure is read ${settleSeconds} s after the last.`
+  const caption = `${describeRun(results)} Rounds: ${rounds}. The load is ${seconds} s of wrk, and the
+    settled figure is read ${settleSeconds} s later.`
   return [wrapText(caption), sizes]
 }
 
