@@ -66,7 +66,7 @@ function addFeatures(server: Server, isTrial: boolean): HandoverFeatures {
   )
   const listenerGuard = guardListeners(server)
   const memory = limitMemory(server)
-  const autoscaling = supportAutoscaling(server, scoreboard.stats)
+  const autoscaling = supportAutoscaling(server, (kid) => scoreboard.stats.readEventLoop(kid))
   const schedule = new Schedule(server)
   const adminInputs: AdminInputs = {
     statusSources: [messages, scoreboard.stats, timings, memory, schedule],

@@ -5,13 +5,7 @@ import type { Effect } from '../../src/core/events.js'
 import { countUsefulKids, sumLoad } from '../../src/core/pool/load.js'
 import { describeOrders, ofType, Scenario } from './scenario.js'
 
-const zero = {
-  computingMs: 0,
-  busyMs: 0,
-  iterationMs: 0,
-  isRunnable: false,
-  lastResponseAgeMs: Infinity,
-}
+const zero = { computingMs: 0, busyMs: 0, iterationMs: 0, isRunnable: false }
 
 test('countUsefulKids: follows what 4 kids on 6 cores did in 250 ms', async (t) => {
   for (const [title, after, others, expected] of [
@@ -23,7 +17,6 @@ test('countUsefulKids: follows what 4 kids on 6 cores did in 250 ms', async (t) 
     ['block', { busyMs: 250 }, {}, 8],
     ['claim more time than has passed', { busyMs: 1e12 }, {}, 8],
     ['are stuck computing', { computingMs: 250, iterationMs: 2_000 }, {}, 10],
-    ['still respond', { computingMs: 250, iterationMs: 2_000, lastResponseAgeMs: 70 }, {}, 6],
     ['are stuck in an I/O callback', {}, { unresponsiveMs: 2_000 }, 12],
     ['postpone an order', { computingMs: 250, busyMs: 250 }, { unresponsiveMs: 2_000 }, 6],
     ['are out of descriptors', {}, { isShortOfDescriptors: true }, 5],
@@ -35,10 +28,11 @@ test('countUsefulKids: follows what 4 kids on 6 cores did in 250 ms', async (t) 
       isShortOfDescriptors: false,
       ...others,
     }
-    t.equal(countUsefulKids(sumLoad([kid, kid, kid, kid], 250), 6), expected, title)
+    t.equal(countUsefulKids(sumLoad([kid, kid, kid, kid], 250), 6, true), expected, title)
   }
   const stuck = { computing: 14, blocking: 0, stuck: 14, shortOfDescriptors: 0 }
-  t.equal(countUsefulKids(stuck, 2), 4, 'at most one stand-in per core')
+  t.equal(countUsefulKids(stuck, 2, true), 4, 'at most one stand-in per core')
+  t.equal(countUsefulKids(stuck, 2, false), 2, 'no stand-in without a waiting connection')
 })
 
 /** An app's pool whose kids are full with one connection, and block for the given share of time. */

@@ -47,11 +47,13 @@ export function onLoadReading(
   load.timesByKid = timesByKid
   load.latest = intervals.length === 0 && upKids.length > 0 ? undefined : sum
   load.usefulSizes = load.usefulSizes.filter(({ at }) => at > now - peakWindowMs)
+  // A listener is watched only while its backlog is empty.
+  const hasBacklog = state.listeners.some(({ open, watched }) => open && !watched)
   // Without a recent reading to compare with, nothing speaks for another size.
   const size =
     load.usefulSizes.length === 0
       ? poolSnapshot(step).memberCounts.stayingCount
-      : countUsefulKids(sum, cores)
+      : countUsefulKids(sum, cores, hasBacklog)
   load.usefulSizes.push({ at: now, size })
 }
 

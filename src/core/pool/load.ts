@@ -10,8 +10,6 @@ export interface KidTimes {
   readonly busyMs: number
   /** How long the current iteration has lasted. 0 if the loop is idle, and in some I/O callbacks. */
   readonly iterationMs: number
-  /** How long ago the kid ended its last HTTP response; Infinity if there was none. */
-  readonly lastResponseAgeMs: number
   /** Whether the main thread is running or waiting for a CPU. */
   readonly isRunnable: boolean
 }
@@ -38,14 +36,14 @@ export interface PoolLoad {
   readonly computing: number
   /** Busy without needing a CPU, as in `execSync` or synchronous I/O. */
   readonly blocking: number
-  /** Kids that are in one long event loop iteration, and end no responses in it. */
+  /** Kids that are in one long event loop iteration. */
   readonly stuck: number
   readonly shortOfDescriptors: number
 }
 
 /**
- * An iteration of a saturated kid serves all its clients once, which can take seconds. As long as
- * it ends responses, another kid would only take the CPU away from it.
+ * An iteration of a saturated kid serves all its clients once, which can take several hundred
+ * milliseconds. Another kid would only take the CPU away from it.
  */
 const stuckAfterMs = 1_000
 
@@ -67,7 +65,7 @@ export function sumLoad(kids: readonly KidInterval[], elapsedMs: number): PoolLo
     )
     load.computing += computingMs / elapsedMs
     load.blocking += Math.max(0, busyMs - computingMs) / elapsedMs
-    if (Math.min(iterationMs, after.lastResponseAgeMs) >= stuckAfterMs) load.stuck++
+    if (iterationMs >= stuckAfterMs) load.stuck++
     if (isShortOfDescriptors) load.shortOfDescriptors++
   }
   return load
@@ -77,12 +75,12 @@ export function sumLoad(kids: readonly KidInterval[], elapsedMs: number): PoolLo
  * The pool size beyond which another kid would not help. Requests that wait for I/O do not count: a
  * kid can hold any number of them, and each further kid opens more connections to the backend.
  *
- * A stuck kid gets a stand-in, so that quick requests need not wait for it. That is capped, because
- * with enough clients each new kid gets stuck as well.
+ * A stuck kid gets a stand-in if connections wait in a backlog, because it keeps those that it has.
+ * That is capped, because with enough clients each new kid gets stuck as well.
  */
-export function countUsefulKids(load: PoolLoad, cores: number): number {
+export function countUsefulKids(load: PoolLoad, cores: number, hasBacklog: boolean): number {
   const forComputing = Math.min(cores, Math.ceil(headroomFactor * load.computing))
   const forBlocking = Math.floor(headroomFactor * load.blocking)
-  const standIns = Math.min(cores, load.stuck)
+  const standIns = hasBacklog ? Math.min(cores, load.stuck) : 0
   return Math.max(forComputing + forBlocking + standIns, load.shortOfDescriptors + 1)
 }

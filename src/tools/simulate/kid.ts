@@ -88,7 +88,6 @@ export class SimulatedKid {
   readonly keepAlivePolicy = createKeepAlivePolicy(0)
   isUp = false
   isAlive = true
-  lastResponseAt = -never
   /** The kid has no work left, and exits as soon as the current call returns. */
   isDone = false
   readonly #kernel: KidKernel

@@ -93,7 +93,6 @@ export class KidProcess extends SimulatedProcess {
     return {
       computingMs: this.usedCpuMs + this.cpuWaitMs(now),
       isRunnable: this.state === 'runs' || this.state === 'waits',
-      lastResponseAgeMs: now - this.#kid.lastResponseAt,
       busyMs: this.#finishedTurnsMs,
       iterationMs: this.#hasTurnBegun ? now - this.turnStartedAt : 0,
     }

@@ -313,7 +313,6 @@ export class SimulatedConnection implements ServedConnection {
     const { settings, host } = service
     const { requests } = this.peer
     service.answeredCount++
-    this.kid.lastResponseAt = this.kid.io.now()
     if (request !== undefined) host.environment.onRequestServed(request)
     if (request?.detachedForMs !== undefined && this.#pendingRequests.size <= 1)
       this.#detach(request)

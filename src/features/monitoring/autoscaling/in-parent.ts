@@ -13,15 +13,9 @@ import { readProcessStat } from '../../../system/processes/stat.js'
 import { logPoolGrowth } from './growth-log.js'
 import { watchTaskLimit } from './task-limit.js'
 
-/** What the kids record in shared memory. */
-interface KidRecords {
-  readEventLoop(kid: KidNumber): EventLoopRecord | undefined
-  readLastResponseAgeMs(kid: KidNumber): number
-}
-
 export function supportAutoscaling(
   server: ServerView,
-  records: KidRecords,
+  readEventLoop: (kid: KidNumber) => EventLoopRecord | undefined,
 ): LoadReader & { readonly hooks: readonly ParentFeature[] } {
   return {
     hooks: [logPoolGrowth(server), watchTaskLimit(server)],
@@ -29,7 +23,7 @@ export function supportAutoscaling(
     readKidTimes(kid): KidTimes | undefined {
       const pid = server.parent?.pidOf(kid)
       if (pid === undefined || !hasFacility('schedstat')) return undefined
-      const eventLoop = records.readEventLoop(kid)
+      const eventLoop = readEventLoop(kid)
       const allThreads = readProcessStat(pid)
       const mainThread = cpuTimesOf(pid)
       if (!eventLoop || !mainThread || !allThreads) return undefined
@@ -38,7 +32,6 @@ export function supportAutoscaling(
       return {
         computingMs: allThreads.cpu + mainThread.waitMs,
         isRunnable: allThreads.state === 'R',
-        lastResponseAgeMs: records.readLastResponseAgeMs(kid),
         busyMs,
         iterationMs: busySince === 0 ? 0 : Math.max(0, now - busySince),
       }

@@ -74,12 +74,6 @@ export class ScoreboardStats implements StatusSource {
     return bytes && readEventLoopRecord(bytes)
   }
 
-  /** Infinity for a kid that has ended no response. */
-  readLastResponseAgeMs(kid: number): number {
-    const endedAt = this.#scoreboard.readEntry(kid)?.lastEndedAt
-    return endedAt ? performance.timeOrigin + performance.now() - endedAt : Number.POSITIVE_INFINITY
-  }
-
   requestStatsOver(seconds: number): RequestsReport | undefined {
     return this.#requestSampler.report(seconds)
   }
