@@ -84,7 +84,7 @@ export const fullPlan: Plan = {
     rounds: 7,
     slices: 12,
     sliceMs: 100,
-    warmUpRequests: { 'keep-alive': 150_000, new: 30_000 },
+    warmUpRequests: { 'keep-alive': 100_000, new: 20_000 },
   },
   pool: { rounds: 3, seconds: 12 },
   fresh: { rounds: 7, seconds: 3 },
