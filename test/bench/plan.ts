@@ -52,7 +52,6 @@ export interface Plan {
   readonly fresh: { readonly rounds: number; readonly seconds: number }
   readonly memory: {
     readonly rounds: number
-    /** Long enough for V8 to grow the young generation of each worker to its full size. */
     readonly seconds: number
     readonly settleSeconds: number
   }
