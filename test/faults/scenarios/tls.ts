@@ -128,6 +128,8 @@ export const tlsRows: readonly Row[] = [
           copyFileSync(renewedKeyPair.cert, pair.cert)
           copyFileSync(renewedKeyPair.key, pair.key)
           await server.sendCommand('reload')
+          // A draining kid still answers an order that it got before, and may accept this client.
+          await server.waitForStatus(({ states }) => states.leaving === 0, 'the old kids to exit')
           assert.equal(await fetchFingerprint(server), fingerprint(renewedKeyPair))
         }
       } finally {
