@@ -49,7 +49,8 @@ export async function offerLoad(port: number, arrivals: readonly Arrival[]): Pro
   }
   const outcomes: Promise<Outcome>[] = []
   for (const arrival of arrivals) {
-    if (arrival.dueAt - elapsedMs() >= 1) await sleep(arrival.dueAt - elapsedMs())
+    const waitMs = arrival.dueAt - elapsedMs()
+    if (waitMs >= 1) await sleep(waitMs)
     outcomes.push(send(arrival))
   }
   return Promise.all(outcomes)
