@@ -1,16 +1,10 @@
 /** Renders the two benchmarks that have a column for each size of the pool. Pure. */
 
+import { percentile } from '../../../src/tools/herd/statistics/statistics.js'
 import { markdownTable, wrapText } from '../../docs/markdown.js'
 import { type Results, type Server, serverNames } from '../results.js'
 import { herdServers, parentServers, poolScenario } from '../scenarios.js'
-import {
-  describeRun,
-  formatNumber,
-  formatQuartiles,
-  listServers,
-  median,
-  Series,
-} from './samples.js'
+import { describeRun, formatNumber, formatQuartiles, listServers, Series } from './samples.js'
 
 type Row = readonly [title: string, cellOf: (size: number) => string]
 
@@ -73,17 +67,26 @@ export function renderHerdHeadline(results: Results): string {
   ].join('\n')
 }
 
-/** Names the smallest pool from which preforkd always needs less CPU time than the herd. */
+/**
+ * Names the smallest pool from which preforkd always needs less CPU time than the herd, or else no
+ * more. Quartiles on both sides of 1 are a tie.
+ */
 function describeBreakEven(results: Results): string {
   const { sizes } = results.plan.herd
-  const isCheaper = (size: number) => {
+  const ratiosOf = (size: number) => {
     const seriesOf = (server: Server) => new Series(results, 'herd', poolScenario(size), server)
-    return median(seriesOf('preforkd').ratiosTo(seriesOf('cluster-none'), 'cpuUs')) < 1
+    return seriesOf('preforkd').ratiosTo(seriesOf('cluster-none'), 'cpuUs')
   }
-  const first = sizes.find((_, index) => sizes.slice(index).every(isCheaper))
-  return first === undefined
-    ? `Even with ${sizes.at(-1)} kids, an order saves no CPU time over the herd.`
-    : `An order needs less CPU time than the herd only from ${first} kids on.`
+  const [cheaperFrom, tiedFrom] = [0.75, 0.25].map((quartile) =>
+    sizes.find((_, index) =>
+      sizes.slice(index).every((size) => percentile(ratiosOf(size), quartile) < 1),
+    ),
+  )
+  if (cheaperFrom !== undefined)
+    return `An order needs less CPU time than the herd only from ${cheaperFrom} kids on.`
+  if (tiedFrom !== undefined)
+    return `In CPU time, an order only breaks even with the herd at ${tiedFrom} kids.`
+  return `Even with ${sizes.at(-1)} kids, an order saves no CPU time over the herd.`
 }
 
 export function renderParent(results: Results): string[] {
