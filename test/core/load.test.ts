@@ -78,10 +78,16 @@ test('autoscaling: full kids get another only if they are busy, or cannot be mea
   }
 })
 
-test('autoscaling: blocked kids with many slots double at once, and no further', async (t) => {
-  const { scenario, run } = createPool({ slots: 100 })
-  scenario.arriveAndTurn(64)
-  t.equal(countSpawns(run(0.75, 1)), 2)
+// A kid in `execSync` looks blocked even if its child takes the CPU, which starting kids need too.
+test('autoscaling: several kids start together only if one has too few slots', async (t) => {
+  for (const [connections, spawns, title] of [
+    [64, 1, 'one kid can take them all'],
+    [1_000, 2, 'the pool doubles, and no more'],
+  ] as const) {
+    const { scenario, run } = createPool({ slots: 100 })
+    scenario.arriveAndTurn(connections)
+    t.equal(countSpawns(run(0.75, 1)), spawns, title)
+  }
 })
 
 test('autoscaling: the load does not hold back a replacement', async (t) => {

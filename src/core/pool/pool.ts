@@ -29,8 +29,6 @@ export interface GrowthDemand {
   readonly unservedConnections: number
   /** Initial kids of a start or reload that have not been spawned yet. */
   readonly initialKidsLeft: number
-  /** How many of the waiting connections a starting kid will take. The default is `slots`. */
-  readonly connectionsPerKid?: number
 }
 
 /**
@@ -120,17 +118,17 @@ export function lacksRequiredKid(
 export function getPoolNeed(
   limits: PoolLimits,
   counts: PoolCounts,
-  { unservedConnections, initialKidsLeft, connectionsPerKid = limits.slots }: GrowthDemand,
+  { unservedConnections, initialKidsLeft }: GrowthDemand,
   spawnRate: SpawnRate,
   maxSize = limits.maxKids,
 ): 'kid' | 'recheck' | 'nothing' {
   const { stayingCount, startingCount, idleCount, hasIndexZero } = counts
-  const { maxKids, minSpare, maxSpare } = limits
+  const { maxKids, minSpare, maxSpare, slots } = limits
   const lacksIndexZero = !hasIndexZero && mustKeepFirstIndex(limits)
   if (stayingCount < maxSize) {
     if (lacksRequiredKid(limits, counts, initialKidsLeft)) return 'kid'
     // A waiting connection justifies an immediate spawn. Spares are limited by the spawn rate.
-    if (unservedConnections > startingCount * connectionsPerKid) return 'kid'
+    if (unservedConnections > startingCount * slots) return 'kid'
     // Starting kids count as spares. Otherwise a burst would spawn one kid per connection.
     if (idleCount + startingCount < minSpare) return spawnRate.left > 0 ? 'kid' : 'recheck'
   }

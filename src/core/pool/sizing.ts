@@ -210,13 +210,7 @@ function currentPoolNeed(
     return mustDelaySpawn(step, unservedCount) ? 'throttled' : 'kid'
   }
   if (needsOldKid(step.state) && poolSnapshot(step).memberCounts.stayingCount === 0) return 'kid'
-  const demand = {
-    unservedConnections: unservedCount,
-    initialKidsLeft: pool.initialKidsLeft,
-    // Slots do not help a kid that blocks. Where the load limits the growth, it alone decides how
-    // many kids start together.
-    connectionsPerKid: settings.growsWithLoad && pool.load.latest ? 1 : settings.slots,
-  }
+  const demand = { unservedConnections: unservedCount, initialKidsLeft: pool.initialKidsLeft }
   const maxSize = maxPoolSize(step.state)
   const need = getPoolNeed(
     settings,
