@@ -3,41 +3,20 @@
  * hand-written ones.
  */
 
-import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
-import { basename, dirname, join } from 'node:path'
+import { existsSync } from 'node:fs'
+import { dirname, join } from 'node:path'
 import t from 'tap'
-import { cliOnlyFlags, parseFlags } from '../src/cli/flags.js'
-import { variableName } from '../src/cli/variable-names.js'
+import { parseFlags } from '../src/cli/flags.js'
 import { exitCodes } from '../src/common/errors.js'
 import type { Effect, Event } from '../src/core/events.js'
 import { allowedNextStages } from '../src/core/kids/stages.js'
 import { newState } from '../src/core/state.js'
 import { step } from '../src/core/state-machine.js'
-import {
-  actionForSignal,
-  handledSignals,
-  type Signal,
-  type SignalAction,
-  type SignalContext,
-} from '../src/features/operations/service/signal-actions.js'
+import { handledSignals } from '../src/features/operations/service/signal-actions.js'
 import { LINGER_TIMEOUT_MS } from '../src/features/serving/handlers/sockets/lingering-close.js'
 import { defaultScgiLimits } from '../src/features/serving/scgi/limits.js'
 import { hookOptionDefinitions } from '../src/options/definitions/hooks.js'
-import {
-  formatDefaultValue,
-  getOptionDefinition,
-  hookNames,
-  isOption,
-  type OptionName,
-  optionNames,
-  textOptionNames,
-} from '../src/options/registry.js'
-import {
-  outcomeOf,
-  type RequestOutcome,
-  serverRequests,
-  serverStates,
-} from '../src/parent/server/states.js'
+import { formatDefaultValue, isOption, textOptionNames } from '../src/options/registry.js'
 import { formatCommand } from '../src/protocol/commands.js'
 import {
   environmentNames,
@@ -49,262 +28,13 @@ import {
 import { MAX_LINGER_BYTES } from '../src/protocol/linger-limit.js'
 import { parseStatus } from '../src/protocol/statuses.js'
 import { settingsWith } from './core/scenario.js'
-import { apiDoc } from './docs/api.js'
-import { drawHerdPlot, readHerdSeries } from './docs/herd-plot.js'
-import { markdownTable } from './docs/markdown.js'
-import { guidePages, indexPage, manualPages, pages, root } from './docs/pages.js'
+import { generatorByPath, statesSource, unionMemberComments } from './docs/generated-pages.js'
+import { readHerdSeries } from './docs/herd-plot.js'
+import { guidePages, indexPage, manualPages, pages, readText, root } from './docs/pages.js'
 import { appGuidePages } from './docs/tutorial-steps.js'
 
-const readText = (path: string) => readFileSync(join(root, path), 'utf8')
-
-/** `npm run docs` runs this file with tap's --snapshot, which regenerates the docs. */
-const shouldRegenerate = process.env.TAP_SNAPSHOT === '1'
-
-const statesSource = 'src/core/kids/kid-states.ts'
-
-const generatedMarker = (from: string) =>
-  `<!-- Made from ${from} by npm run docs. Do not edit. -->\n`
-
-/** Maps each member of a union type (written one per line) to its trailing comment. */
-function unionMemberComments(source: string, type: string): Map<string, string> {
-  const union = new RegExp(`export type ${type} =\\n((?: {2}\\| '.*\\n)+)`).exec(source)?.[1] ?? ''
-  const members = union.matchAll(/\| '(.+)' \/\/ (.*)\n/g)
-  return new Map([...members].map(([, name, meaning]) => [name as string, meaning as string]))
-}
-
-function statesSection(): string {
-  const arrows = ['  [*] --> pending']
-  for (const [from, stages] of Object.entries(allowedNextStages)) {
-    for (const nextStage of [...stages, 'gone']) arrows.push(`  ${from} --> ${nextStage}`)
-  }
-  arrows.push('  gone --> [*]')
-  const meanings = [...unionMemberComments(readText(statesSource), 'KidState')].map(([a, b]) => [
-    `\`${a}\``,
-    b,
-  ])
-  return `\`\`\`mermaid
-stateDiagram-v2
-${arrows.join('\n')}
-\`\`\`
-
-A kid that is \`up\` is shown as what it does. With several slots it is idle while
-one of them is free.
-
-${markdownTable(['state', 'meaning'], meanings)}`
-}
-
-/**
- * The sections of the options page: each heading and its first option. Hooks are on the
- * configuration page instead.
- */
-const optionSections: readonly [heading: string, first: OptionName][] = [
-  ['What is served, and where', 'handler'],
-  ['How many kids, and for how long', 'kids'],
-  ['Accepting and overload', 'slots'],
-  ['Clients and requests', 'firstByteTimeout'],
-  ['TLS', 'tlsCert'],
-  ['Processes', 'user'],
-  ['Logs', 'logLevel'],
-  ['Status and control', 'watch'],
-]
-
-function optionsDoc(): string {
-  const code = (text: string) => (text === '' ? '' : `\`${text}\``)
-  const firstOptions = [...optionSections.map(([, first]) => first), hookNames[0] as OptionName]
-  const tables = optionSections.map(([heading], at) => {
-    const [from, to] = firstOptions.slice(at, at + 2).map((name) => optionNames.indexOf(name))
-    const names = optionNames.slice(from, to).map((name) => {
-      const { kind, description } = getOptionDefinition(name)
-      if (kind.placeholder === undefined) return [code(name), 'in code', description]
-      const defaultValue = formatDefaultValue(name)
-      return [
-        code(`${name}: ${kind.placeholder}`),
-        / /.test(defaultValue) ? defaultValue : code(defaultValue),
-        description,
-      ]
-    })
-    return `## ${heading}\n\n${markdownTable(['option', 'default', 'meaning'], names)}\n`
-  })
-  const withoutEnvVariable = textOptionNames
-    .filter((name) => variableName(name) === undefined)
-    .map(code)
-  const optionsRequiring = (change: string) =>
-    optionNames.filter((name) => getOptionDefinition(name).changeRequires === change).map(code)
-  return `${generatedMarker('src/options/definitions')}
-# Options
-
-\`maxKids\` in code and in a configuration file is \`--max-kids\` on the command
-line, and \`PREFORKD_MAX_KIDS\` in the environment (not for ${withoutEnvVariable.join(' and ')}).
-Options with the default "in code", and [hooks](config-files.md#hooks), work
-only in the library and in a configuration file.
-
-Times have a unit: \`500ms\`, \`5s\`, \`2m\`, \`1h\`. Sizes too: \`300MB\`, \`1GiB\`. In
-code, a number means milliseconds or bytes.
-
-If an option is set in several places, [the first
-counts](config-files.md#which-value-counts). A kid is a worker process.
-
-For an app that calls \`listen()\`, the command's \`listen\` defaults to whatever
-the app asks for, and \`firstByteTimeout\` is off. An app sets up its own HTTP
-timeouts and TLS, so [some options](apps.md#what-differs-from-node-serverjs) are
-only for handlers.
-
-${tables.join('')}## Flags that are not options
-
-${markdownTable(
-  ['flag', 'meaning'],
-  cliOnlyFlags.map(([flag, meaning]) => [`\`${flag}\``, meaning]),
-)}
-The variable \`PREFORKD_CONFIG\` has the same effect as \`--config\`.
-
-## What a reload changes
-
-After a reload, new kids have the new value of an option. These need more:
-
-${markdownTable(
-  ['it takes', 'options'],
-  [
-    ['an upgrade or a restart; a reload is refused', optionsRequiring('upgrade').join(', ')],
-    [
-      'an upgrade (`backlog`: only for new addresses) or a restart; a reload warns',
-      optionsRequiring('restart').join(', '),
-    ],
-  ],
-)}`
-}
-
-/** The wording of each signal action in the docs. */
-const actionLabels: Readonly<Record<SignalAction, string>> = {
-  stop: 'graceful stop',
-  quit: 'quick stop',
-  reload: 'reload',
-  reopenLog: 'reopen logs',
-  upgrade: 'upgrade',
-  refuseUpgrade: 'refused and logged',
-  more: 'one kid more',
-  fewer: 'one kid less',
-  park: 'park',
-  later: 'when it is up',
-  nothing: '-',
-}
-/** Users never meet `new` and `stopped`: the process has not begun to listen, or is exiting. */
-const shownStates = serverStates.filter((state) => state !== 'new' && state !== 'stopped')
-const outcomeLabels: Readonly<Record<RequestOutcome, string>> = {
-  run: 'yes',
-  queue: 'queued',
-  defer: 'later',
-  refuse: 'refused',
-  ignore: '-',
-}
-const defaultSignalContext = {
-  isUpgrading: false,
-  hasWaitingSupervisor: false,
-  isOnTerminal: false,
-  msSinceSigterm: undefined,
-  msSinceTerminalClosed: undefined,
-}
-/** Conditions that change what a signal does, in addition to the server's state. */
-const signalExceptions: readonly [words: string, situation: Partial<SignalContext>][] = [
-  ['an upgrade is pending', { isUpgrading: true }],
-  ['a supervisor waits for its end', { hasWaitingSupervisor: true }],
-  ['`retryStart` is retrying', { isRetryingStart: true }],
-  ['it runs on a terminal', { isOnTerminal: true }],
-  ['the first TERM came 1 s ago or earlier', { msSinceSigterm: 1_000 }],
-  ['its terminal has just gone', { msSinceTerminalClosed: 0 }],
-]
-
-function signalTables(): string {
-  const nameOf = (signal: Signal) => signal.slice('SIG'.length)
-  const rows = serverRequests.map((request) => {
-    const signal = handledSignals.find((each) => each === request)
-    const action = signal && actionForSignal(signal, { state: 'running', ...defaultSignalContext })
-    return [
-      signal && action ? `${nameOf(signal)}: ${actionLabels[action]}` : `\`ctl ${request}\``,
-      ...shownStates.map((state) => outcomeLabels[outcomeOf(request, state)]),
-    ]
-  })
-  const exceptionNotes = signalExceptions.flatMap(([words, situation]) =>
-    handledSignals.flatMap((signal) => {
-      const changedActions = shownStates.flatMap((state) => {
-        const action = actionForSignal(signal, { state, ...defaultSignalContext, ...situation })
-        return action === actionForSignal(signal, { state, ...defaultSignalContext })
-          ? []
-          : [[state, action] as const]
-      })
-      const actions = [...new Set(changedActions.map(([, action]) => action))]
-      return actions.map((action) => {
-        const phaseNames = changedActions
-          .filter(([, each]) => each === action)
-          .map(([state]) => `\`${state}\``)
-        return [words, nameOf(signal), phaseNames.join(', '), actionLabels[action]]
-      })
-    }),
-  )
-  return `${markdownTable(['', ...shownStates], rows)}
-"Later" means once the server is up, and a hyphen means that nothing happens. A
-queued request runs after the reload in progress, or after an upgrade that has
-failed. With \`reloadStep: 0\`, an upgrade parks the server but still queues
-requests, and a rollback waits for the check of a reload. \`ctl stop now\` acts
-like QUIT. Exceptions for signals:
-
-${markdownTable(['when', 'signal', 'while', 'does'], exceptionNotes)}`
-}
-
-/** A table of the features: the file to read first, and the summary from its header comment. */
-function featuresTable(): string {
-  const foldersIn = (folder: string) =>
-    readdirSync(join(root, 'src/features', folder), { withFileTypes: true })
-      .filter((entry) => entry.isDirectory())
-      .map(({ name }) => join(folder, name))
-  const rows = foldersIn('')
-    .flatMap((group) => (group === 'admin' ? group : foldersIn(group)))
-    .map((folder) => {
-      const isThere = (file: string) => existsSync(join(root, 'src/features', folder, file))
-      const name = ['in-parent.ts', 'in-kids.ts', `${basename(folder)}.ts`].find(isThere)
-      const first = `${folder}/${name}`
-      const unwrappedSource = readText(`src/features/${first}`).replaceAll(/\n \*/g, '')
-      const [, summary] = /^\/\*\* (.+?\.)[ /]/.exec(unwrappedSource) ?? []
-      if (summary === undefined) throw new Error(`${first} does not open with a sentence`)
-      return [`\`${first}\``, summary]
-    })
-  return markdownTable(['Read first', 'What the feature does'], rows).trimEnd()
-}
-
-/** Replaces the generated section of a page, if it has one, and keeps the hand-written rest. */
-function replaceGeneratedSection(
-  page: string,
-  from: string,
-  part: string,
-  text = readText(page),
-): string {
-  const [before = '', rest] = text.split(generatedMarker(from))
-  if (rest === undefined) return text
-  const after = rest.slice(rest.indexOf('<!-- end -->\n'))
-  return `${before}${generatedMarker(from)}\n${part}\n${after}`
-}
-
-for (const [path, generate] of [
-  [
-    'docs/dev/design.md',
-    () => {
-      const text = replaceGeneratedSection('docs/dev/design.md', statesSource, statesSection())
-      return replaceGeneratedSection('docs/dev/design.md', 'src/features', featuresTable(), text)
-    },
-  ],
-  [
-    'docs/dev/signals.md',
-    () =>
-      replaceGeneratedSection('docs/dev/signals.md', 'src/parent/server/states.ts', signalTables()),
-  ],
-  ['docs/reference/options.md', optionsDoc],
-  ['docs/herd.svg', () => drawHerdPlot(readText('docs/reference/performance.md'))],
-  [
-    'docs/reference/api.md',
-    () => `${generatedMarker('the doc comments in the source')}${apiDoc(root)}`,
-  ],
-] as const) {
+for (const [path, generate] of Object.entries(generatorByPath)) {
   t.test(`docs: ${path} is up to date with the source (fix: npm run docs)`, async (t) => {
-    if (shouldRegenerate) writeFileSync(join(root, path), generate())
     t.equal(readText(path), generate())
   })
 }

@@ -1,10 +1,15 @@
 /** Lists the documentation pages. */
 
-import { readdirSync } from 'node:fs'
+import { readdirSync, readFileSync } from 'node:fs'
 import { dirname, join, relative } from 'node:path'
 import { fileURLToPath } from 'node:url'
 
 export const root = fileURLToPath(new URL('../..', import.meta.url))
+
+/** Reads a file by its path from the project root. */
+export function readText(path: string): string {
+  return readFileSync(join(root, path), 'utf8')
+}
 
 function pagesIn(folder: string): string[] {
   return readdirSync(join(root, folder), { withFileTypes: true, recursive: true })
