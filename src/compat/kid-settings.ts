@@ -74,6 +74,7 @@ const requestTimeoutNames = ['headersTimeout', 'requestTimeout', 'sendTimeout']
 /** Defaults for the settings that earlier parents do not send. */
 const legacyDefaults = {
   preload: 'off',
+  resetOnFailure: 'off',
   readyTimeout: 10_000,
   accessLogExclude: [],
   overload: 'graceful',

@@ -109,6 +109,11 @@ export function resetOnClose(fd: number): number {
   return binding.setLinger(fd, 0)
 }
 
+/** Undoes `resetOnClose`. Returns 0 or a negated errno. Never throws. */
+export function cancelResetOnClose(fd: number): number {
+  return binding.setLinger(fd, -1)
+}
+
 /**
  * Closes a connection from a shared listener without blocking. A kid could have set SO_LINGER on
  * the listener, which accepted sockets inherit.

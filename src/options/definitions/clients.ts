@@ -109,6 +109,17 @@ export const clientOptionDefinitions = {
         'HTTP and SCGI define their own half-close behavior, and an app sets it on its own server',
     },
   },
+  resetOnFailure: {
+    kind: choiceKind(['on', 'off']),
+    default: 'off',
+    description:
+      'Whether to reset a TCP connection that its handler has not ended, as after a throw, a crash or a kill.',
+    consumers: ['kid'],
+    requiredOptions: {
+      options: { handler: 'any', protocol: ['tcp'] },
+      reason: 'it applies only to handlers of plain connections',
+    },
+  },
   tcpKeepAlive: {
     kind: durationOrOffKind,
     default: 'off',

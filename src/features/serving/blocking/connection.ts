@@ -6,6 +6,7 @@
 import { performance } from 'node:perf_hooks'
 import { enableCrossCopyInstanceof } from '../../../common/cross-copy-instanceof.js'
 import {
+  cancelResetOnClose,
   read,
   resetOnClose,
   shutdownWrite,
@@ -49,9 +50,14 @@ export class BlockingConnection {
   #cachedEndpoints: ConnectionEndpoints | 'gone' | undefined
   #state: 'open' | 'ended' | 'reset' | 'closed' = 'open'
   #clientHasEnded = false
+  /** Whether the kernel resets the connection if it closes before `end()`. */
+  readonly #resetsOnFailure: boolean
 
-  constructor(fd: number) {
+  constructor(fd: number, resetsOnFailure = false) {
     this.#fd = fd
+    this.#resetsOnFailure = resetsOnFailure
+    // This fails only if the client has already disconnected.
+    if (resetsOnFailure) resetOnClose(fd)
   }
 
   /**
@@ -127,7 +133,8 @@ export class BlockingConnection {
     this.#assertNotClosed()
     if (this.#state !== 'open') return
     this.#state = 'ended'
-    // ENOTCONN is ignored: the client has already disconnected.
+    // Errors such as ENOTCONN are ignored: the client has already disconnected.
+    if (this.#resetsOnFailure) cancelResetOnClose(this.#fd)
     shutdownWrite(this.#fd)
   }
 
@@ -186,6 +193,7 @@ export class BlockingConnection {
    * may still be sending, in which case the socket must be drained before it is closed.
    */
   complete(): boolean {
+    if (this.#resetsOnFailure && this.#state === 'open') this.#state = 'reset'
     const { length } = this.#unreadBytes
     const mayStillSend = this.#state !== 'reset' && !this.#clientHasEnded
     this.#state = 'closed'

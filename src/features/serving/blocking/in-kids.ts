@@ -27,5 +27,5 @@ async function serveBlocking(settings: KidSettings): Promise<KidService> {
     )
   if (proxyProtocol === 'required')
     handler = withProxyHeader(handler, parseTrustedProxies(trustedProxies))
-  return { serve: serveSequentially(handler), hooks: module }
+  return { serve: serveSequentially(handler, settings.resetOnFailure === 'on'), hooks: module }
 }

@@ -18,7 +18,7 @@ import { ConnectionError } from './errors.js'
 export type BlockingHandler = (connection: BlockingConnection, kid: Kid) => unknown
 
 /** Runs the handler for one connection at a time, even if it is asynchronous. */
-export function serveSequentially(handler: BlockingHandler): Serve {
+export function serveSequentially(handler: BlockingHandler, resetsOnFailure = false): Serve {
   const waitingStarts: (() => void)[] = []
   let isBusy = false
   const startNext = () => {
@@ -27,7 +27,7 @@ export function serveSequentially(handler: BlockingHandler): Serve {
     else beginNext()
   }
   return (fd, kid) => {
-    const connection = new BlockingConnection(fd)
+    const connection = new BlockingConnection(fd, resetsOnFailure)
     let events: ConnectionEvents | undefined
     let hasEnded = false
     const end = () => {
@@ -42,6 +42,10 @@ export function serveSequentially(handler: BlockingHandler): Serve {
       const queueIndex = waitingStarts.indexOf(runHandler)
       if (queueIndex < 0) startNext()
       else waitingStarts.splice(queueIndex, 1)
+    }
+    const handleSuccess = () => {
+      if (resetsOnFailure && !hasEnded) connection.end()
+      end()
     }
     const handleError = (error: unknown, origin: ErrorOrigin = 'unhandledRejection') => {
       const { log } = kid
@@ -65,14 +69,14 @@ export function serveSequentially(handler: BlockingHandler): Serve {
       try {
         const returnValue = handler(connection, kid)
         if (isPromise(returnValue)) {
-          returnValue.then(end, handleError)
+          returnValue.then(handleSuccess, handleError)
           return
         }
       } catch (error) {
         handleError(error, 'uncaughtException')
         return
       }
-      end()
+      handleSuccess()
     }
     return {
       start(listeners) {

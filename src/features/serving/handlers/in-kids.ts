@@ -8,6 +8,7 @@ import type { BuiltinKidTarget } from '../../../options/serve-target.js'
 import type { KidSettings } from '../../../protocol/kid-settings.js'
 import { isHttpHandler } from './detect-http-handler.js'
 import { loadModule, requireDefaultFunction } from './load.js'
+import { withResetOnFailure } from './reset-on-failure.js'
 import { createDebugLogger, type HalfOpen, SocketConnection } from './sockets/socket-connection.js'
 
 type HandlerModuleTarget = Extract<BuiltinKidTarget, { kind: 'handler' }>
@@ -22,7 +23,7 @@ async function serveModule(
   kid: KidProcess,
   { path, protocol }: HandlerModuleTarget,
 ): Promise<KidService> {
-  const { allowHalfOpen, tcpKeepAlive, logLevel } = kid.startupInfo.settings
+  const { allowHalfOpen, resetOnFailure, tcpKeepAlive, logLevel } = kid.startupInfo.settings
   const module = await loadModule(path)
   const protocolFeature = kid.features.find(
     (feature) => feature.createProtocolHandler !== undefined,
@@ -39,9 +40,12 @@ async function serveModule(
       `handler ${path} takes (req, res), but will get TCP sockets: for HTTP, add --protocol http`,
     )
   }
-  const { server, end } = protocolHandler
+  const { handler, server, end } = protocolHandler
   const handling = {
-    handler: await kid.wrapWithFeatures(protocolHandler.handler, protocolHandler),
+    handler: await kid.wrapWithFeatures(
+      resetOnFailure === 'on' ? withResetOnFailure(handler) : handler,
+      protocolHandler,
+    ),
     // In HTTP and SCGI, a client that half-closes still expects the response.
     halfOpen: protocolFeature === undefined ? resolveHalfOpen(allowHalfOpen, module) : 'on',
     logDebug: createDebugLogger(logLevel),

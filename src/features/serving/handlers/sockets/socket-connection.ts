@@ -380,6 +380,8 @@ export class SocketConnection implements ServedConnection, SocketOwner {
       socket.destroy()
       return
     }
+    // `auto` would end the socket like a success while the app's error handler runs.
+    if (socket.halfOpen === 'auto') socket.halfOpen = 'on'
     const hadResponded = this.#hasResponded
     forwardAppError(error, origin, this.#kid, () => {
       // The app's error handler has ended the connection itself.

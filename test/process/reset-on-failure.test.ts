@@ -1,0 +1,54 @@
+/** With `resetOnFailure`, a client gets the whole response or a reset. */
+
+import {
+  close,
+  connect,
+  read,
+  shouldRetryRead,
+  shutdownWrite,
+  waitForDescriptor,
+  writeText,
+} from '../../src/system/descriptors.js'
+import { errnoName } from '../../src/system/errno.js'
+import { portOf } from '../clients/tcp.js'
+import { waitUntil } from '../harness/processes.js'
+import { handlerOptions, withServer } from '../harness/test-server.js'
+
+/**
+ * Returns the size of the response, or the error. Not a `net.Socket`, because libuv reports a clean
+ * end if a reset arrives together with data.
+ */
+async function runJob(port: number, job: string): Promise<number | string> {
+  const fd = connect('127.0.0.1', port)
+  waitForDescriptor(fd, 'writable', 10_000)
+  writeText(fd, job)
+  shutdownWrite(fd)
+  const buffer = Buffer.alloc(1_000_000)
+  let bytes = 0
+  let result = 0
+  await waitUntil(() => {
+    for (result = read(fd, buffer); result > 0; result = read(fd, buffer)) bytes += result
+    return !shouldRetryRead(result)
+  }, `the end of the job ${job}`).finally(() => close(fd))
+  return result === 0 ? bytes : errnoName(result)
+}
+
+for (const [kind, options] of [
+  ['socket', handlerOptions('fails-halfway')],
+  ['blocking', { ...handlerOptions('fails-halfway-blocking'), blocking: 'on' }],
+] as const) {
+  withServer(
+    `resetOnFailure: only a complete response of a ${kind} handler ends cleanly`,
+    { ...options, kids: 1, resetOnFailure: 'on', mayLog: [/the handler failed/, /kid 1 died/] },
+    async (t, served) => {
+      const expected = {
+        succeed: 5_000_004,
+        close: 5_000_004,
+        throw: 'ECONNRESET',
+        kill: 'ECONNRESET',
+      }
+      for (const [job, outcome] of Object.entries(expected))
+        t.equal(await runJob(portOf(served), job), outcome, job)
+    },
+  )
+}
