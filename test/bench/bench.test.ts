@@ -1,9 +1,10 @@
-/** Tests that the failure of one server does not cost a benchmark the other measurements. */
+/** Tests which measurements a benchmark takes if a server fails or a case shows harm. */
 
 import { test } from 'tap'
 import { Bench } from './bench.js'
 import type { App } from './candidates.js'
-import { quickPlan } from './plan.js'
+import { repeatHarmedCases } from './measure/harm.js'
+import { fullPlan, quickPlan } from './plan.js'
 import { mainServers, type Server } from './results.js'
 
 void test('bench: servers that fail are reported, and the others are measured and stopped', async (t) => {
@@ -39,4 +40,27 @@ void test('bench: servers that fail are reported, and the others are measured an
   )
   t.equal(bench.failures.length, 6)
   t.strictSame(stopped, ['pm2', 'preforkd'])
+})
+
+void test('bench: only a harmed case is repeated alone, and for all its rounds', async (t) => {
+  const bench = new Bench({
+    plan: fullPlan,
+    servers: [],
+    startApp: () => Promise.reject(),
+    log() {},
+  })
+  const record = (scenario: string, served: number, round = 0) =>
+    bench.samples.push(
+      { scenario, round, server: 'preforkd', figures: { served } },
+      { scenario, round, server: 'fifo', figures: { served: 100 } },
+    )
+  record('stall, new', 50)
+  record('stall, kept-alive', 100)
+  const repeats: string[] = []
+  bench.measureFresh = async (scenario, round) => {
+    repeats.push(scenario)
+    record(scenario, 100, round)
+  }
+  await repeatHarmedCases(bench, ['stall'])
+  t.strictSame(repeats, Array(fullPlan.harm.rounds).fill('stall, new, alone'))
 })

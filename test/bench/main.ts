@@ -7,7 +7,8 @@
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
 import { parseArgs } from 'node:util'
-import { root } from '../docs/pages.js'
+import { drawHerdPlot } from '../docs/herd-plot.js'
+import { readText, root } from '../docs/pages.js'
 import { Bench } from './bench.js'
 import { startApp } from './candidates.js'
 import { inspectEnvironment } from './environment.js'
@@ -23,10 +24,14 @@ import { measureStart } from './measure/start.js'
 import { measureFirstSeconds, measureThroughput } from './measure/throughput.js'
 import { installPackages } from './packages.js'
 import { fullPlan, type Plan, quickPlan } from './plan.js'
-import { renderBlocks, renderPlots, replaceBlocks, updateHeadlines } from './render/page.js'
 import {
-  defaultSections,
-  extraSections,
+  renderBlocks,
+  renderDatedBlocks,
+  renderPlots,
+  replaceBlocks,
+  updateHeadlines,
+} from './render/page.js'
+import {
   type Results,
   type SectionName,
   type Server,
@@ -39,7 +44,7 @@ const allServers = Object.keys(serverNames) as Server[]
 const resultsFile = '.results/bench.json'
 const pages = ['docs/reference/performance.md', 'README.md'] as const
 
-const usage = `npm run bench                measures all sections but ${extraSections.join(', ')},
+const usage = `npm run bench                measures all sections,
                              and rewrites ${pages.join(' and ')}
 npm run bench -- --render    rewrites them from ${resultsFile}, without measuring
 npm run bench -- SECTION     prints one of: ${sectionNames.join(', ')}
@@ -109,10 +114,10 @@ function readResults(file: string): Results {
 
 /** Sections that were not measured keep their recorded figures. */
 function writePages(results: Results): void {
-  const blocks = renderBlocks(results, readPage('README.md'))
+  const blocks = renderBlocks(results, readText('README.md'))
   const measured = Object.keys(results.sections)
   const blockNames = ['method', 'headlines', ...measured]
-  for (const page of pages) writeFile(page, replaceBlocks(readPage(page), blocks, blockNames))
+  for (const page of pages) writeFile(page, replaceBlocks(readText(page), blocks, blockNames))
   writePlots(results, measured)
   console.log(`wrote ${pages.join(' and ')}`)
 }
@@ -137,10 +142,7 @@ function printSections(results: Results): void {
 function writePlots(results: Results, sections: readonly string[]): void {
   for (const [section, svg] of Object.entries(renderPlots(results)))
     if (sections.includes(section)) writeFile(`docs/reference/${section}.svg`, svg)
-}
-
-function readPage(page: string): string {
-  return readFileSync(join(root, page), 'utf8')
+  if (sections.includes('herd')) writeFile('docs/herd.svg', drawHerdPlot(readText(pages[0])))
 }
 
 function writeFile(file: string, text: string): void {
@@ -192,7 +194,7 @@ async function run(): Promise<void> {
   if (sections.length === 0) {
     const results = values.render
       ? readResults(resultsFile)
-      : await measure(defaultSections, plan, servers, resultsFile, otherCli)
+      : await measure(sectionNames, plan, servers, resultsFile, otherCli)
     printSections(results)
     writePages(withoutOtherBuild(results))
     return reportFailures(results)
@@ -205,9 +207,9 @@ async function run(): Promise<void> {
   printSections(results)
   if (values.write) {
     const [page, readme] = pages
-    const blocks = renderBlocks(withoutOtherBuild(results))
-    writeFile(page, replaceBlocks(readPage(page), blocks, sections))
-    writeFile(readme, updateHeadlines(replaceBlocks(readPage(readme), blocks, sections), results))
+    const blocks = renderDatedBlocks(withoutOtherBuild(results))
+    writeFile(page, replaceBlocks(readText(page), blocks, sections))
+    writeFile(readme, updateHeadlines(replaceBlocks(readText(readme), blocks, sections), results))
     writePlots(withoutOtherBuild(results), sections)
   }
   reportFailures(results)

@@ -50,11 +50,6 @@ export const sectionNames = [
 
 export type SectionName = (typeof sectionNames)[number]
 
-/** These run only by name, because they take long. */
-export const extraSections: readonly SectionName[] = ['harm', 'deploys']
-
-export const defaultSections = sectionNames.filter((name) => !extraSections.includes(name))
-
 /** Figures by name. null is a figure that does not exist, such as the median of no responses. */
 export type Figures = Readonly<Record<string, number | null>>
 

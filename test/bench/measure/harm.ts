@@ -4,6 +4,7 @@
 
 import type { Bench } from '../bench.js'
 import type { App } from '../candidates.js'
+import { judgeCase, repeatScenario } from '../harm-verdict.js'
 import { harmServers } from '../scenarios.js'
 import { offerWorkload } from '../workload-client.js'
 import {
@@ -27,6 +28,23 @@ export async function measureHarm(bench: Bench): Promise<void> {
     for (const name of names.filter(usesCpu)) {
       for (const { scenario, start, measure } of cellsOf(bench, name, round))
         await bench.measureFresh(scenario, round, harmServers, start, measure)
+    }
+  }
+  await repeatHarmedCases(bench, lightNames)
+}
+
+/** Beside other servers, a case can show harm by chance. So it runs once more, a server at a time. */
+export async function repeatHarmedCases(
+  bench: Bench,
+  names: readonly WorkloadName[],
+): Promise<void> {
+  const firstSamples = [...bench.samples]
+  for (let round = 0; round < bench.plan.harm.rounds; round++) {
+    for (const { scenario, start, measure } of names.flatMap((name) =>
+      cellsOf(bench, name, round),
+    )) {
+      if (judgeCase(firstSamples, scenario).isHarmed)
+        await bench.measureFresh(repeatScenario(scenario), round, harmServers, start, measure)
     }
   }
 }

@@ -5,7 +5,7 @@ import type { Bench } from '../bench.js'
 import { measureEach, pssMb } from '../process-costs.js'
 import type { Server } from '../results.js'
 import { memoryServers } from '../scenarios.js'
-import { runWrk } from '../wrk.js'
+import { runWrk, type Throughput } from '../wrk.js'
 
 const workers = 4
 /** Each reading walks the page tables of every process, which slows the server down. */
@@ -25,18 +25,29 @@ export async function measureMemory(bench: Bench): Promise<void> {
       }
       const startMb = readTotalMb()
       const sampler = setInterval(readTotalMb, sampleIntervalMs)
+      let load: Throughput
       try {
-        await runWrk(app.port, seconds)
+        load = await runWrk(app.port, seconds)
         readTotalMb()
         await sleep(1_000 * settleSeconds)
       } finally {
         clearInterval(sampler)
       }
+      // Its memory would be that of an idle server.
+      if (load.requests === 0) throw new Error('the server has answered no request')
       const totalMb = readTotalMb()
       const workerCount = app.pids().length - 1 || workers
       const { supervisor, worker } = measureEach(app.pids(), workerCount, pssMb)
       const peakMb = Math.max(...readings)
-      return { startMb, peakMb, totalMb, supervisorMb: supervisor, workerMb: worker, workerCount }
+      return {
+        startMb,
+        peakMb,
+        totalMb,
+        supervisorMb: supervisor,
+        workerMb: worker,
+        workerCount,
+        failed: load.failed,
+      }
     })
   }
 }

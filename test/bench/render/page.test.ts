@@ -6,7 +6,14 @@ import { test } from 'tap'
 import { root } from '../../docs/pages.js'
 import { fullPlan, quickPlan } from '../plan.js'
 import { type Figures, type Results, type Sample, type Server, sectionNames } from '../results.js'
-import { renderBlocks, renderPlots, replaceBlocks, updateHeadlines } from './page.js'
+import { memoryServers } from '../scenarios.js'
+import {
+  renderBlocks,
+  renderDatedBlocks,
+  renderPlots,
+  replaceBlocks,
+  updateHeadlines,
+} from './page.js'
 
 const sample = (scenario: string, server: Server, figures: Figures, round = 0): Sample => ({
   scenario,
@@ -89,7 +96,7 @@ const results: Results = {
     ),
     pool: section(
       sample('Blocks for 30 ms', 'default', { kids: 12, perSecond: 400, totalMb: 150, failed: 0 }),
-      sample('Blocks for 30 ms', 'preforkd', { kids: 16, perSecond: 500, totalMb: 200 }),
+      sample('Blocks for 30 ms', 'preforkd', { kids: 16, perSecond: 500, totalMb: 200, failed: 7 }),
     ),
     fresh: section(sample('hello', 'preforkd', { perSecond: 1_500 })),
     memory: section(
@@ -137,7 +144,7 @@ const expectations: readonly [block: string, title: string, text: string][] = [
     '| preforkd | 0.85 | 2.0 | 25.0 | 4% | 1.5-31.0 | 0 | 3 |',
   ],
   ['latency', 'failed requests', '| Watt | 1.0 | 30.0 | 1,235 | - | - | 3 |'],
-  ['pool', 'ratios to the fixed pool', '| 12 / 16 | 0.80 (0.80-0.80) | 0.75 (0.75-0.75) | 0 |'],
+  ['pool', 'ratios to the fixed pool', '| 12 / 16 | 0.80 (0.80-0.80) | 0.75 (0.75-0.75) | 0 / 7 |'],
   ['fresh', 'the rate', '| preforkd | 1,500 |'],
   ['deploys', 'a rejected release', '| preforkd | 12 of 2,000 (old release) | - | - |'],
   ['deploys', 'an outage', '| pm2 | 1,800 of 2,000 (errors) |'],
@@ -196,6 +203,50 @@ void test('bench rendering: an order beats the herd only if both quartiles do', 
   }
 })
 
+void test('bench rendering: the repeat of a harmed case counts, whichever way it falls', async (t) => {
+  const rows = [
+    [100, 'fewer | 0 |', '100 / 100 | 500 / 500 | No clear difference |'],
+    [40, 'fewer | 1 |', '40 / 100 | 500 / 500 | Harm: serves fewer |'],
+  ] as const
+  for (const [served, ...texts] of rows) {
+    const harm = section(
+      ...harmCell('stall, new', [70, 30, 500], [100, 0, 500]),
+      ...harmCell('stall, new, alone', [served, 100 - served, 500], [100, 0, 500]),
+    )
+    const block = collapseSpaces(renderBlocks({ ...results, sections: { harm } }).harm)
+    for (const text of texts) t.match(block, text)
+  }
+})
+
+void test('bench rendering: failed requests have a column only if the servers differ', async (t) => {
+  const render = (failedInWatt: number) => {
+    const samples = memoryServers.map((server) =>
+      sample('express', server, {
+        totalMb: 1,
+        peakMb: 2,
+        failed: server === 'watt' ? failedInWatt : 0,
+      }),
+    )
+    const { memory, headlines } = renderBlocks({
+      ...results,
+      sections: { memory: section(...samples) },
+    })
+    return collapseSpaces(`${memory}${headlines}`)
+  }
+  t.match(render(0), /Workers \| \|.* Failed requests: 0\. .* 1 \/ 2 \| \*\*Warning/)
+  t.match(render(9), /Workers \| Failed requests \|.* 9 \|.* 1 \/ 2 \(failed requests: 9\)/)
+})
+
+void test('bench rendering: only a section from a separate run has its own date', async (t) => {
+  t.equal(
+    Object.values(renderBlocks(results))
+      .join()
+      .match(/2026-01-02/g)?.length,
+    1,
+  )
+  t.match(renderDatedBlocks(results).memory, 'Measured separately, on 2026-01-02')
+})
+
 const failures = [
   { server: 'watt', message: 'one' },
   { server: 'watt', message: 'two' },
@@ -203,7 +254,7 @@ const failures = [
 const flawedRuns: readonly [title: string, changes: Partial<Results>, warning: string][] = [
   ['a quick run', { plan: quickPlan }, 'This was a quick run'],
   ['a busy machine', { environment: { ...results.environment, isBusy: true } }, 'Other programs'],
-  ['an interrupted run', { sections: { overload: section() } }, 'missing: latency, throughput,'],
+  ['an interrupted run', { sections: { overload: section() } }, 'missing: harm, latency,'],
   [
     'a failed server',
     { sections: { ...results.sections, start: { ...section(), failures } } },
@@ -265,9 +316,12 @@ void test('bench rendering: a run of one section replaces only its rows in the R
   )
 })
 
-void test('bench rendering: a default run keeps the README row of a section that it skips', async (t) => {
+void test('bench rendering: an interrupted run keeps the README row of a section that it lacks', async (t) => {
   const marker = '<!-- Made by npm run bench: headlines. Do not edit. -->\n<!-- end -->\n'
   const readme = replaceBlocks(marker, renderBlocks(results))
   const { deploys: _, ...sections } = results.sections
-  t.equal(replaceBlocks(readme, renderBlocks({ ...results, sections }, readme)), readme)
+  t.match(
+    collapseSpaces(renderBlocks({ ...results, sections }, readme).headlines),
+    'answers 500 | 12 |',
+  )
 })

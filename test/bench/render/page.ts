@@ -1,7 +1,7 @@
 /** Renders everything that a run writes into the performance page and the README. Pure. */
 
 import { markdownTable, wrapText } from '../../docs/markdown.js'
-import { extraSections, type Results, type Server, sectionNames, serverNames } from '../results.js'
+import { type Results, type Server, sectionNames, serverNames } from '../results.js'
 import {
   baseline,
   defaultPools,
@@ -41,6 +41,16 @@ export function renderBlocks(results: Results, readme = ''): Record<string, stri
   return blocks
 }
 
+/** For a run of single sections, which the page's `method` does not describe. */
+export function renderDatedBlocks(results: Results): Record<string, string> {
+  const { startedAt, isBusy, versions } = results.environment
+  const warning = isBusy ? ', while other programs were using the CPU' : ''
+  const note = `Measured separately, on ${startedAt.slice(0, 10)} with Node.js ${versions['Node.js']}${warning}.`
+  const blocks = renderBlocks(results)
+  for (const name of sectionNames) blocks[name] = `${wrapText(note)}\n${blocks[name]}`
+  return blocks
+}
+
 const blockPattern =
   /^(<!-- Made by npm run bench: (\S+)\. Do not edit\. -->\n).*?^<!-- end -->$/gms
 
@@ -76,7 +86,6 @@ function renderMethod(results: Results): string {
 /** Says what makes the figures of a run unreliable or incomplete. */
 function renderWarnings({ environment, plan, sections }: Results): string[] {
   const gaps = sectionNames.flatMap((name) => {
-    if (sections[name] === undefined && extraSections.includes(name)) return []
     const failures = sections[name]?.failures ?? [{ server: undefined }]
     const culprits = failures.map(({ server }) => (server ? ` (${serverNames[server]})` : ''))
     return [...new Set(culprits)].map((culprit) => name + culprit)
@@ -164,7 +173,9 @@ function headlineRows(results: Results): string[][] {
     row('Memory in MB with 4 Express workers, settled / peak', (server) => {
       const series = new Series(results, 'memory', 'express', server)
       if (series.rounds === 0) return noFigure
-      return ['totalMb', 'peakMb'].map((name) => formatNumber(series.median(name))).join(' / ')
+      const sizes = ['totalMb', 'peakMb'].map((name) => formatNumber(series.median(name)))
+      const failed = series.sum('failed')
+      return sizes.join(' / ') + (failed > 0 ? ` (failed requests: ${formatNumber(failed)})` : '')
     }),
   ]
 }

@@ -4,7 +4,7 @@ import { percentile } from '../../../src/tools/herd/statistics/statistics.js'
 import { markdownTable, wrapText } from '../../docs/markdown.js'
 import { type Results, type Server, serverNames } from '../results.js'
 import { herdServers, parentServers, poolScenario } from '../scenarios.js'
-import { describeRun, formatNumber, formatQuartiles, listServers, Series } from './samples.js'
+import { formatNumber, formatQuartiles, listServers, Series } from './samples.js'
 
 type Row = readonly [title: string, cellOf: (size: number) => string]
 
@@ -32,7 +32,7 @@ export function renderHerd(results: Results): string[] {
     (size) =>
       formatQuartiles(seriesOf('preforkd', size).ratiosTo(seriesOf('cluster-none', size), 'cpuUs')),
   ]
-  const caption = `${describeRun(results)} The warm-up is ${formatNumber(warmUpPerWorker)}
+  const caption = `The warm-up is ${formatNumber(warmUpPerWorker)}
     connections per worker (at least ${formatNumber(minWarmUp)}), then
     ${formatNumber(warmUpRounds * connections)} from one client. Rounds: ${rounds}, of
     ${formatNumber(connections)} connections with pauses of ${pauseMs} ms.`
@@ -101,7 +101,7 @@ export function renderParent(results: Results): string[] {
       [`Ratio to ${minSize} kids`, (size) => formatQuartiles(ratiosOf(size))],
     ]
   })
-  const caption = `${describeRun(results)} Rounds: ${rounds}, of ${formatNumber(connections)}
+  const caption = `Rounds: ${rounds}, of ${formatNumber(connections)}
     connections, after ${formatNumber(warmUpRounds * connections)} to warm up.`
   return [wrapText(caption), sizeTable('CPU in us, by kids', sizes, rows)]
 }

@@ -77,9 +77,3 @@ export function formatQuartiles(values: readonly number[]): string {
   )
   return `${middle} (${lower}-${upper})`
 }
-
-/** For the sections that are often measured on their own. */
-export function describeRun({ environment: { startedAt, isBusy, versions } }: Results): string {
-  const warning = isBusy ? ', while other programs were using the CPU' : ''
-  return `Measured on ${startedAt.slice(0, 10)} with Node.js ${versions['Node.js']}${warning}.`
-}

@@ -27,7 +27,6 @@ import { traffics } from '../traffic.js'
 import { renderHarm } from './harm.js'
 import { renderHerd, renderParent } from './pool-sizes.js'
 import {
-  describeRun,
   formatMeasure,
   formatNumber,
   formatPercent,
@@ -37,16 +36,25 @@ import {
   Series,
 } from './samples.js'
 
-/** A table with a row for each server. */
+/** These columns usually have the same count in every row. */
+const countColumns: readonly string[] = ['Failed requests', 'Rounds']
+
+/** A table with a row for each server. A count that all rows share is stated once, below it. */
 function serverTable(
   head: readonly string[],
   servers: readonly Server[],
   cellsOf: (server: Server) => readonly string[],
 ): string {
-  return markdownTable(
-    head,
-    servers.map((server) => [serverNames[server], ...cellsOf(server)]),
-  )
+  const rows = servers.map((server) => [serverNames[server], ...cellsOf(server)])
+  const sharedCounts = head.map((title, at) => {
+    const [count, ...others] = new Set(rows.map((row) => row[at]))
+    return countColumns.includes(title) && others.length === 0 ? `${title}: ${count}.` : undefined
+  })
+  const otherCells = (row: readonly string[]) =>
+    row.filter((_, at) => sharedCounts[at] === undefined)
+  const table = markdownTable(otherCells(head), rows.map(otherCells))
+  const note = sharedCounts.filter(Boolean).join(' ')
+  return note === '' ? table : `${table}\n${wrapText(note)}`
 }
 
 function renderOverload(results: Results): string[] {
@@ -75,7 +83,7 @@ function renderOverload(results: Results): string[] {
       },
     ),
   )
-  const caption = `${describeRun(results)} The capacity is ${formatMeasure(capacity)} requests/s. Each load lasts
+  const caption = `The capacity is ${formatMeasure(capacity)} requests/s. Each load lasts
     ${seconds} s, of which the first ${settleSeconds} s do not count. Rounds: ${rounds} at ${maxLoad}x,
     and 1 at each other load. The tables show the goodput,
     and the median latency of the requests that were served.`
@@ -90,7 +98,7 @@ function renderLatency(results: Results): string[] {
     'p99',
     `Over ${delayedAfterMs} ms`,
     'p90 of a round',
-    'Failed',
+    'Failed requests',
     'Rounds',
   ]
   const tables = Object.values(latencyRoutes).map((route) =>
@@ -109,7 +117,7 @@ function renderLatency(results: Results): string[] {
       ]
     }),
   )
-  const caption = `${describeRun(results)} After ${settleSeconds} s of load to settle, the servers
+  const caption = `After ${settleSeconds} s of load to settle, the servers
     take turns in rounds of ${seconds} s. The percentiles are those of all rounds together.`
   return [wrapText(caption), ...tables]
 }
@@ -137,7 +145,7 @@ function renderDeploys(results: Results): string[] {
       return `${failed} of ${sent} (${describeEndState(deploy)})`
     }),
   )
-  const caption = `${describeRun(results)} The release that answers 500 gets
+  const caption = `The release that answers 500 gets
     ${results.plan.deploys.rounds} rounds, and the others one. The table covers the first ${seconds} s of each deploy. The parentheses say what
     clients got in the last of those seconds, so "errors" means that the count was still rising.`
   return [wrapText(caption), table]
@@ -152,7 +160,15 @@ function throughputTable(
 ): string {
   const seriesOf = (server: Server) => new Series(results, section, scenario, server)
   const ratio = `Ratio to ${serverNames[baseline]}`
-  const head = [title, 'Requests/s', ratio, 'CPU per request, us', 'Failed', 'Rounds', 'CPU ratio']
+  const head = [
+    title,
+    'Requests/s',
+    ratio,
+    'CPU per request, us',
+    'Failed requests',
+    'Rounds',
+    'CPU ratio',
+  ]
   return serverTable(head, listServers(results, servers), (server) => {
     const series = seriesOf(server)
     const ratiosOf = (figure: string) =>
@@ -170,7 +186,7 @@ function throughputTable(
 
 function renderThroughput(results: Results): string[] {
   const { slices, sliceMs, warmUpRequests } = results.plan.throughput
-  const caption = `${describeRun(results)} After a warm-up of at least
+  const caption = `After a warm-up of at least
     ${formatNumber(warmUpRequests['keep-alive'])} requests, or ${formatNumber(warmUpRequests.new)}
     on new connections, each server gets ${slices} turns of ${sliceMs} ms in a round.`
   const tables = Object.values(traffics).map((traffic) =>
@@ -187,7 +203,13 @@ function renderThroughput(results: Results): string[] {
 
 function renderPool(results: Results): string[] {
   const { rounds, seconds } = results.plan.pool
-  const head = ['Load', 'Kids, default / fixed', 'Throughput ratio', 'Memory ratio', 'Failed']
+  const head = [
+    'Load',
+    'Kids, default / fixed',
+    'Throughput ratio',
+    'Memory ratio',
+    'Failed, default / fixed',
+  ]
   const rows = poolLoads.map(({ title }) => {
     const pool = new Series(results, 'pool', title, 'default')
     const fixed = new Series(results, 'pool', title, 'preforkd')
@@ -195,19 +217,16 @@ function renderPool(results: Results): string[] {
       title,
       [pool, fixed].map((series) => formatNumber(series.median('kids'))).join(' / '),
       ...['perSecond', 'totalMb'].map((figure) => formatQuartiles(pool.ratiosTo(fixed, figure))),
-      formatNumber(pool.sum('failed')),
+      [pool, fixed].map((series) => formatNumber(series.sum('failed'))).join(' / '),
     ]
   })
-  const caption = `${describeRun(results)} Rounds: ${rounds}, of ${seconds} s with ${poolClientCount} clients.`
+  const caption = `Rounds: ${rounds}, of ${seconds} s with ${poolClientCount} clients.`
   return [wrapText(caption), markdownTable(head, rows)]
 }
 
 function renderFirstSeconds(results: Results): string[] {
   const title = `First ${results.plan.fresh.seconds} s`
-  return [
-    wrapText(describeRun(results)),
-    throughputTable(results, 'fresh', title, 'hello', freshServers),
-  ]
+  return [throughputTable(results, 'fresh', title, 'hello', freshServers)]
 }
 
 function renderMemory(results: Results): string[] {
@@ -217,14 +236,16 @@ function renderMemory(results: Results): string[] {
   const totals = ['startMb', 'peakMb', 'totalMb']
   const titles = ['At start', 'Peak', 'Settled']
   const sizes = serverTable(
-    ['PSS in MB', ...titles, 'Of that, supervisor', 'Each worker', 'Workers'],
+    ['PSS in MB', ...titles, 'Of that, supervisor', 'Each worker', 'Workers', 'Failed requests'],
     servers,
-    (server) =>
-      [...totals, 'supervisorMb', 'workerMb', 'workerCount'].map((figure) =>
+    (server) => [
+      ...[...totals, 'supervisorMb', 'workerMb', 'workerCount'].map((figure) =>
         formatNumber(seriesOf(server).median(figure)),
       ),
+      formatNumber(seriesOf(server).sum('failed')),
+    ],
   )
-  const caption = `${describeRun(results)} Rounds: ${rounds}. The load is ${seconds} s of wrk, and the
+  const caption = `Rounds: ${rounds}. The load is ${seconds} s of wrk, and the
     settled figure is read ${settleSeconds} s later.`
   return [wrapText(caption), sizes]
 }
@@ -251,7 +272,7 @@ function renderStart(results: Results): string[] {
       formatQuartiles(server === 'pm2' ? [] : series.ratiosTo(pm2, 'startMs')),
     ]
   })
-  return [describeRounds(results, results.plan.start.rounds), table]
+  return [describeRounds(results.plan.start.rounds), table]
 }
 
 function renderLightLoad(results: Results): string[] {
@@ -275,11 +296,11 @@ function renderLightLoad(results: Results): string[] {
       formatMeasure(series.median('p50Ms')),
     ]
   })
-  return [describeRounds(results, results.plan.lightLoad.rounds), table]
+  return [describeRounds(results.plan.lightLoad.rounds), table]
 }
 
-function describeRounds(results: Results, rounds: number): string {
-  return wrapText(`${describeRun(results)} Rounds: ${rounds}.`)
+function describeRounds(rounds: number): string {
+  return wrapText(`Rounds: ${rounds}.`)
 }
 
 /** Each returns the paragraphs and tables of its section. */
