@@ -15,8 +15,8 @@ import { waitUntil } from '../harness/processes.js'
 import { handlerOptions, withServer } from '../harness/test-server.js'
 
 /**
- * Returns the size of the response, or the error. Not a `net.Socket`, because libuv reports a clean
- * end if a reset arrives together with data.
+ * Returns the size of the response, or the error. Not a `net.Socket`, because Node.js 20 reports a
+ * clean end if a reset arrives together with data.
  */
 async function runJob(port: number, job: string): Promise<number | string> {
   const fd = connect('127.0.0.1', port)
@@ -39,7 +39,12 @@ for (const [kind, options] of [
 ] as const) {
   withServer(
     `resetOnFailure: only a complete response of a ${kind} handler ends cleanly`,
-    { ...options, kids: 1, resetOnFailure: 'on', mayLog: [/the handler failed/, /kid 1 died/] },
+    {
+      ...options,
+      kids: 1,
+      resetOnFailure: 'on',
+      mayLog: [/the handler failed/, /kid 1 (died|ended)/],
+    },
     async (t, served) => {
       const expected = {
         succeed: 5_000_004,
