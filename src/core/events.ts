@@ -52,7 +52,7 @@ export type Event =
    * failed. `ending` is the result of `classifyEnding`.
    */
   | { type: 'reaped'; kid: KidNumber; ending: KidEnding }
-  /** Precedes `reaped` if the kid has finished and `autoRestart` is off. */
+  /** Precedes `reaped` if the kid has finished and `autoRestart` is `off` or `always`. */
   | { type: 'succeeded'; kid: KidNumber }
   /**
    * The parent accepted and closed `count` connections. `code` is the errno that stopped it early.
@@ -312,7 +312,7 @@ type Notification =
    * were up. `endsWithLastKid`: the pause is cut short if the pool becomes empty.
    */
   | { type: 'spawnBackoff'; backoffMs: number; diedBeforeUp: boolean; endsWithLastKid?: boolean }
-  /** `restartDelay` postpones the successor of a kid that has failed. */
+  /** `restartDelay` postpones the successor of a kid. */
   | { type: 'restartDelayed'; kid: KidNumber; backoffMs: number }
   /** A crash loop has begun, in which kids are replaced without a pause. */
   | { type: 'crashLoop' }

@@ -65,6 +65,8 @@ export function newState(settings: CoreSettings, firstKid: KidNumber = 1) {
       budget: newRestartBudget(),
       misbehaviorBudget: newMisbehaviorBudget(),
       crashLoop: newCrashLoop(),
+      /** Owned by delayed-restarts.ts. */
+      delayedRestarts: [] as readonly DelayedRestart[],
       spawnRate: newSpawnRate(),
       /** Connections that kids have accepted beyond their slots since the last turn. */
       excess: 0,
@@ -116,9 +118,7 @@ export function newState(settings: CoreSettings, firstKid: KidNumber = 1) {
       pressureSent: false,
     },
     /** Set while a server that has been up has no kid to serve clients. Owned by outage.ts. */
-    outage: undefined as
-      | { readonly since: number; hasFailedStart: boolean; hasShed?: true }
-      | undefined,
+    outage: undefined as { readonly since: number; hasFailedStart: boolean } | undefined,
     /** Whether a new parent is starting, whose kids may serve the waiting connections. */
     isUpgrading: false,
     /**
@@ -160,6 +160,13 @@ export function newState(settings: CoreSettings, firstKid: KidNumber = 1) {
       handedOver: false,
     },
   }
+}
+
+/** A kid that has exited, and may be replaced at `dueAt`. */
+export interface DelayedRestart extends Readonly<Pick<Kid, 'index' | 'isPrimary'>> {
+  readonly dueAt: number
+  /** The pool's size before the exit, including the kids that waited. */
+  readonly poolSize: number
 }
 
 /** The kids of the current generation that have exited and are not replaced: auto-restart.ts. */

@@ -281,8 +281,8 @@ export function markKidUp(step: Step, kid: Kid, slots: number): void {
 }
 
 /**
- * Handles an exit with code 0 if `autoRestart` is off. A job is up once its module has loaded, so
- * one that calls `process.exit()` while loading has not failed to start.
+ * Handles an exit with code 0 if `autoRestart` is `off` or `always`. A job is up once its module
+ * has loaded, so one that calls `process.exit()` while loading has not failed to start.
  */
 export function onCleanExit(step: Step, kid: Kid): void {
   const isStarting = kid.stage === 'pending' && !kid.wasAskedToExit

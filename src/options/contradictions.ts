@@ -33,11 +33,12 @@ export function defaultValueOf(name: OptionName, givenOptions: OptionValues): un
   return rawDefault === undefined ? undefined : kind.parse(rawDefault, name)
 }
 
-/** Whether an option is set to a non-default value. At its default it conflicts with nothing. */
+/** Whether an option is set to neither its default nor a compatible value, which never conflict. */
 function isNonDefault(name: string, givenOptions: OptionValues): boolean {
   const value = givenOptions[name]
   return (
     value !== undefined &&
+    !getOptionDefinition(name as OptionName).compatibleValues?.includes(value) &&
     !isDeepStrictEqual(value, defaultValueOf(name as OptionName, givenOptions))
   )
 }

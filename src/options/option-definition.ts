@@ -36,6 +36,8 @@ export interface OptionDefinition {
   readonly excludes?: readonly OptionConflict[]
   /** Like `excludes`, but the other option comes first in the error message. */
   readonly excludedBy?: readonly OptionConflict[]
+  /** Values that, like the default, conflict with no other option. */
+  readonly compatibleValues?: readonly unknown[]
   /** The options that this one requires, each with its allowed values or `any`. */
   readonly requiredOptions?: {
     readonly options: Readonly<Record<string, readonly string[] | 'any'>>

@@ -199,6 +199,16 @@ export const durationOrOffKind: OptionKind<Duration | 'off', number | undefined>
   format: stringifyDuration,
 }
 
+/** Like `durationOrOffKind`, but zero, with or without a unit, also means `off`. */
+export const delayKind: OptionKind<Duration | 'off', number | undefined> = {
+  ...durationOrOffKind,
+  parse(input, label) {
+    if (input === 0 || input === '0' || normalizeKeyword(input) === 'off') return undefined
+    const isZero = typeof input === 'string' && parseDuration(input, label) === 0
+    return isZero ? undefined : readDuration(input, label, 'off')
+  },
+}
+
 /** A duration, or `never`. */
 export const durationOrNeverKind: OptionKind<Duration | 'never', number | 'never'> = {
   placeholder: 'TIME|never',

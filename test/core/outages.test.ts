@@ -10,6 +10,7 @@ import { effectTypes, ofType, Scenario } from './scenario.js'
 
 const server = { startKids: 1, maxKids: 1, readyTimeout: Number.POSITIVE_INFINITY }
 const worker = { ...server, hasClients: false }
+const always = { autoRestart: 'always', restartDelay: 1_000 } as const
 
 t.test('classifyEnding: decides from what the kid was asked to do and how it exited', async (t) => {
   const cases: [Partial<Kid>, code: number | null, KidEnding][] = [
@@ -49,6 +50,8 @@ const loops: [title: string, Partial<CoreSettings>, KidRun, pausesInSeconds: str
   ['a worker that crashes rarely', worker, { ms: 61_000 }, '0 0 0 0', false],
   ['a worker that exits with 0', { ...worker, restartDelay: 5_000 }, { ms: 300, code: 0 }, '0 0 0 0 0.7', false],
   ['a worker with restartDelay', { ...worker, restartDelay: 3_000 }, { ms: 300 }, '3 3 3 3 4 8', true],
+  ['a worker that exits with 0, with always', { ...worker, ...always }, { ms: 300, code: 0 }, '1 1 1 1 1 1', false],
+  ['a server that exits with 0, with always', { ...server, ...always }, { ms: 300, code: 0, accepts: true }, '1 1', false],
   ['a server that clients crash', server, { ms: 300, accepts: true }, '0 0 0 0 0 0 0', true],
   ['a server that crashes after 3 s', server, { ms: 3_000 }, '0 0 0 0 0 0 0', true],
   ['a server that crashes at once', server, { ms: 300 }, '0 0 0 0 0.7 0.7', true],

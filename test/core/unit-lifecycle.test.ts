@@ -54,6 +54,12 @@ testScripts({
     program,
     `${running}; 3 exits crashed replaced: gone 3; pass 60000; kids: idle, idle`,
   ],
+  'cluster unit: waits for restartDelay, whatever the option kids says': [
+    { ...program, minKids: 2, maxKids: 2, restartDelay: 5_000 },
+    `
+      ${running}; 1 dies: leave 2, leave 3, gone 1, restartDelayed 1 5000; 2 exits: gone 2;
+      3 exits: gone 3; pass 4999; pass 1: spawn 4`,
+  ],
   'cluster unit: workers may exit after their primary': [
     program,
     `${running}; 1 dies: leave 2, leave 3, gone 1; 2 ready; 2 exits crashed: gone 2`,

@@ -40,6 +40,7 @@ const ignoredFields = new Set([
   'outage',
   'since',
   'startedAt',
+  'spawnedAt',
   // A record's position already identifies it.
   'number',
 ])

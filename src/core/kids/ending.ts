@@ -27,7 +27,7 @@ export function classifyEnding(state: State, kid: Kid, exit: ExitStatus): KidEnd
   if (exit.code !== 0) return failure
   if (isWanted) return 'requested'
   // A job may do all its work, and call `process.exit()`, while its module is still loading.
-  const isJob = !settings.hasClients && (pool.hasEverBeenUp || settings.autoRestart === 'off')
+  const isJob = !settings.hasClients && (pool.hasEverBeenUp || settings.autoRestart !== 'on')
   return hasBeenUp(kid) || isJob ? 'finished' : 'startFailed'
 }
 

@@ -139,7 +139,8 @@ export function newKid(
     killReason: undefined as KillReason | undefined,
     /** When the kid entered its current state: see `getKidState`. */
     since: now,
-    /** When the kid came up. */
+    /** When the kid was spawned, and when it came up. */
+    spawnedAt: now,
     upAt: 0,
     /** How many connections the kid serves at once; 0 until it is up. */
     slots: 0,

@@ -3,8 +3,8 @@
  */
 
 import { InternalError } from '../../common/errors.js'
+import { listDelayedRestarts } from '../pool/delayed-restarts.js'
 import type { CoreSettings } from '../settings.js'
-import type { State } from '../state.js'
 import type { Step } from '../step.js'
 import { type Kid, type KidStage, newKid } from './kid-record.js'
 import { lowestFreeIndex } from './pool-indexes.js'
@@ -26,17 +26,20 @@ interface KidSpawnPlan {
   readonly isPrimary: boolean
 }
 
-function planNextPoolKid(state: State): KidSpawnPlan {
+function planNextPoolKid(step: Step): KidSpawnPlan {
+  const { state } = step
+  const delayed = listDelayedRestarts(step)
+  const reservedIndexes = [...state.pool.finished.indexes, ...delayed.map(({ index }) => index)]
   return {
-    index: lowestFreeIndex(state.kids.values(), 0, state.pool.finished.indexes),
+    index: lowestFreeIndex(state.kids.values(), 0, reservedIndexes),
     generation: state.generations.current,
     settings: state.settings,
-    isPrimary: needsPrimaryKid(state),
+    isPrimary: needsPrimaryKid(state) && !delayed.some(({ isPrimary }) => isPrimary),
   }
 }
 
 /** Adds the record of a kid that is about to be spawned, by default as the next pool member. */
-export function addKid(step: Step, plan: KidSpawnPlan = planNextPoolKid(step.state)): Kid {
+export function addKid(step: Step, plan: KidSpawnPlan = planNextPoolKid(step)): Kid {
   const { state, now } = step
   const { index, generation, settings, isPrimary } = plan
   const number = state.numbers.nextKid++

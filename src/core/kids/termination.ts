@@ -178,7 +178,7 @@ export function removeDeadKid(step: Step, kid: Kid, ending: KidEnding): void {
   recordExitWithoutRestart(state, kid, ending)
   recordExitInOutage(state, kid, ending)
   backOffAfterExit(step, kid, ending)
-  if (!hasBeenUp(kid) && !isClusterWorker(kid) && state.settings.autoRestart === 'on')
+  if (!hasBeenUp(kid) && !isClusterWorker(kid) && state.settings.autoRestart !== 'off')
     retryInitialKid(state)
 }
 

@@ -7,7 +7,7 @@ import type { KidEnding } from '../events.js'
 import { isFailure } from '../kids/ending.js'
 import type { Kid } from '../kids/kid-record.js'
 import { mustKeepFirstIndex } from '../pool/pool.js'
-import { spawnBackoffEndsAt } from '../pool/spawn-backoff.js'
+import { shortenBackoffForOutage, spawnBackoffEndsAt } from '../pool/spawn-backoff.js'
 import { isRolloutAdvancing } from '../rollout/rollout-record.js'
 import type { State } from '../state.js'
 import { type Step, scheduleTurn } from '../step.js'
@@ -32,7 +32,10 @@ export function shedDuringOutage(step: Step, unservedCounts: readonly number[]):
     state.outage = undefined
     return false
   }
-  state.outage ??= { since: now, hasFailedStart: false }
+  if (state.outage === undefined) {
+    state.outage = { since: now, hasFailedStart: false }
+    shortenBackoffForOutage(step)
+  }
   if (!state.outage.hasFailedStart || state.settings.hasExplicitShedAfter) return false
   if (state.isUpgrading || isRolloutAdvancing(state.rollout)) return false
   const shedAt = state.outage.since + maxOutageWaitMs
@@ -43,7 +46,6 @@ export function shedDuringOutage(step: Step, unservedCounts: readonly number[]):
   for (const [listener, unservedCount] of unservedCounts.entries()) {
     const count = Math.min(unservedCount, maxShedPerTurn)
     if (count === 0) continue
-    state.outage.hasShed = true
     effects.push({ type: 'shedConnections', listener, count }, { type: 'again' })
   }
   return true

@@ -15,7 +15,7 @@ import { doesAppFork, isClusterWorker } from '../units/members.js'
 /** Whether the exit of this kid, if it comes now, makes the pool smaller. */
 function isExitWithoutRestart(state: State, kid: Kid): boolean {
   const { settings, generations } = state
-  if (settings.autoRestart === 'on' || kid.isExitExpected || isClusterWorker(kid)) return false
+  if (settings.autoRestart !== 'off' || kid.isExitExpected || isClusterWorker(kid)) return false
   // A kid that fails to start in a reload fails that reload instead.
   if (!hasBeenUp(kid) && rolloutChangingPool(state) !== undefined) return false
   return kid.generation === generations.current
@@ -35,7 +35,7 @@ export function recordExitWithoutRestart(state: State, kid: Kid, ending: KidEndi
  */
 export function remainingPoolSize(state: State): number {
   const { settings, pool, kids } = state
-  if (settings.autoRestart === 'on') return settings.maxKids
+  if (settings.autoRestart !== 'off') return settings.maxKids
   const exiting = [...kids.values()].filter(
     (kid) => isExiting(kid) && isExitWithoutRestart(state, kid),
   )

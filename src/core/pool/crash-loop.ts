@@ -18,7 +18,9 @@ export function newCrashLoop() {
     /** The length of the series, and when it last grew. */
     count: 0,
     countedAt: Number.NEGATIVE_INFINITY,
-    /** When the pause after the last crash ends. No kid is spawned before then. */
+    /** The length of the series since its last crash without `backsOff`. It sets the pause. */
+    backoffCount: 0,
+    /** When the last of the pauses ends. */
     restartAt: Number.NEGATIVE_INFINITY,
     /** When the loop is over, unless another kid crashes. */
     endsAt: Number.NEGATIVE_INFINITY,
@@ -33,20 +35,24 @@ interface Crash {
   readonly backsOff: boolean
 }
 
-/** Records a crash. Kids that ran together and lost the same database count as one. */
-export function recordCrash(loop: CrashLoop, crash: Crash, now: number): void {
+/**
+ * Records a crash, and returns the pause before that kid's restart. Kids that ran together and lost
+ * the same database count as one.
+ */
+export function recordCrash(loop: CrashLoop, crash: Crash, now: number): number {
   const runMs = now - loop.restartAt
   if (runMs > maxEarlyRunMs) Object.assign(loop, newCrashLoop())
-  let pauseMs = crash.minPauseMs
   if (crash.kidStartedAt >= loop.countedAt) {
     loop.count++
     loop.countedAt = now
-    if (crash.backsOff && loop.count >= minCrashesInLoop)
-      pauseMs = Math.max(pauseMs, spawnBackoffAfter(loop.count - minCrashesInLoop + 1))
+    loop.backoffCount = crash.backsOff ? loop.backoffCount + 1 : 1
   }
+  const failures = crash.backsOff ? loop.backoffCount - minCrashesInLoop + 1 : 0
+  const pauseMs = Math.max(crash.minPauseMs, failures > 0 ? spawnBackoffAfter(failures) : 0)
   loop.restartAt = Math.max(loop.restartAt, now + pauseMs)
-  if (loop.count < minCrashesInLoop) return
-  loop.endsAt = Math.max(loop.endsAt, loop.restartAt + Math.max(minStableRunMs, 2 * runMs))
+  if (loop.count >= minCrashesInLoop)
+    loop.endsAt = Math.max(loop.endsAt, loop.restartAt + Math.max(minStableRunMs, 2 * runMs))
+  return pauseMs
 }
 
 /** Whether kids keep crashing. */

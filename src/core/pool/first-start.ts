@@ -57,7 +57,7 @@ function hasKidToSpawn({ pool, settings, counters, rollout }: State): boolean {
 /** Kids that start together are several tries already, and so are the workers of a unit. */
 function maxStartAttempts(state: State): number {
   const { startsFirstKidAlone, autoRestart } = state.settings
-  return startsFirstKidAlone && autoRestart === 'on' && !doesAppFork(state)
+  return startsFirstKidAlone && autoRestart !== 'off' && !doesAppFork(state)
     ? maxSingleKidAttempts
     : 1
 }

@@ -3,6 +3,7 @@
  * twice.
  */
 
+import { listDelayedRestarts } from '../pool/delayed-restarts.js'
 import { getPoolNeed } from '../pool/pool.js'
 import { poolSnapshot, type Step } from '../step.js'
 import { doesAppFork, isInClusterUnit } from '../units/members.js'
@@ -16,13 +17,14 @@ export function canSpawnInPlace(step: Step, unservedCount: number): boolean {
   if (nonCanaryKids.some(isInClusterUnit)) return false
   if (doesAppFork(step.state)) return nonCanaryKids.length === 0
   const oldKids = nonCanaryKids.filter(({ generation }) => generation !== generations.current)
+  const countedKids = [...nonCanaryKids, ...listDelayedRestarts(step)]
   const processCounts = {
     ...memberCounts,
-    stayingCount: nonCanaryKids.length,
-    // Each draining kid counts as the pending kid that will replace it.
-    startingCount: startingCount + nonCanaryKids.length - stayingCount,
+    stayingCount: countedKids.length,
+    // Each draining or delayed kid counts as the pending kid that will replace it.
+    startingCount: startingCount + countedKids.length - stayingCount,
     idleCount,
-    hasIndexZero: nonCanaryKids.some(({ index }) => index === 0),
+    hasIndexZero: countedKids.some(({ index }) => index === 0),
   }
   const demand = {
     unservedConnections: unservedCount,

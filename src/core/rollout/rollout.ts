@@ -82,6 +82,7 @@ function makeGenerationCurrent(step: Step, rollout: Rollout): void {
     budget.backoffUntil = now
   }
   state.pool.crashLoop = newCrashLoop()
+  state.pool.delayedRestarts = []
   state.pool.finished = newFinishedKids()
   for (const kid of poolKids) markForReplacement(kid, 'reload')
   step.cachedSnapshot = undefined

@@ -1,7 +1,7 @@
 /** Options for what happens when kids fail to start, or exit by themselves. */
 
 import type { CrossOptionRule, OptionDefinitions } from '../option-definition.js'
-import { choiceKind, durationOrOffKind } from '../option-kinds.js'
+import { choiceKind, delayKind, durationOrOffKind } from '../option-kinds.js'
 
 export const restartOptionDefinitions = {
   retryStart: {
@@ -20,16 +20,17 @@ export const restartOptionDefinitions = {
     requiredOptions: { options: { retryStart: ['on'] }, reason: 'otherwise there are no pauses' },
   },
   restartDelay: {
-    kind: durationOrOffKind,
+    kind: delayKind,
     default: 'off',
-    description: 'The minimum pause before a crashed kid is replaced.',
+    description: 'The minimum pause before a crashed kid is replaced. 0 means off.',
     consumers: ['core'],
   },
   autoRestart: {
-    kind: choiceKind(['on', 'off']),
+    kind: choiceKind(['on', 'off', 'always']),
     default: 'on',
+    compatibleValues: ['always'],
     description:
-      'Whether a kid that exits or crashes is replaced. With off, the server stops after its last kid, as a one-off job needs.',
+      'Whether a kid that exits or crashes is replaced. With off, the server stops after its last kid, as a one-off job needs. With always, no app is taken for such a job, and restartDelay also follows exit code 0.',
     consumers: ['core', 'kid'],
   },
 } satisfies OptionDefinitions

@@ -81,11 +81,13 @@ export const scheduleOptionDefinitions = {
 export const scheduleRule: CrossOptionRule = {
   options: ['schedule'],
   description: 'only with `listen` "off", and one kid: each run is one process without clients',
-  findViolation({ schedule, listen = [] }, { fixed, maxKids }) {
+  findViolation({ schedule, autoRestart, listen = [] }, { fixed, maxKids }) {
     if (schedule === undefined) return undefined
     if (hasClients({ listen: listen as readonly ListenAddress[] })) {
       return 'schedule requires listen "off", because a job has no clients; to restart a server at set times, run preforkd reload from cron'
     }
+    if (autoRestart === 'always')
+      return 'schedule and autoRestart "always" cannot be combined: a run is not repeated before its next time'
     return fixed && maxKids === 1
       ? undefined
       : `schedule and kids (${maxKids}) cannot be combined: each run is one process`

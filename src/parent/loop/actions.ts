@@ -268,7 +268,7 @@ export class ActionExecutor {
       this.#callbacks.onEffect(effect)
     const { state } = this.#parent
     const ending = classifyEnding(state, getKid(state, number), end)
-    if (ending === 'finished' && state.settings.autoRestart === 'off') {
+    if (ending === 'finished' && state.settings.autoRestart !== 'on') {
       this.#parent.dispatch({ type: 'succeeded', kid: number })
     }
     const { hasEverBeenUp } = state.pool

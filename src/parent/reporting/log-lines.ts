@@ -159,7 +159,7 @@ export interface ExitedKid {
  */
 export function exitLogLine(
   { kid, pid, exit, ending, label = '' }: ExitedKid,
-  autoRestart: 'on' | 'off',
+  autoRestart: 'on' | 'off' | 'always',
 ): LogLine {
   const { code, signal, spawnError, wasRequested, unreaped } = exit
   const kidFields = { kid, kidPid: pid }
@@ -176,7 +176,7 @@ export function exitLogLine(
       { event: 'kid.unreaped', ...kidFields },
       `kid ${kid} ${describeUnreapedProcess(unreaped, pid)}`,
     ]
-  if (ending === 'finished' && autoRestart === 'on')
+  if (ending === 'finished' && autoRestart !== 'off')
     return [
       'info',
       { event: 'kid.finished', ...kidFields },

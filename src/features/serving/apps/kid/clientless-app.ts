@@ -135,9 +135,9 @@ export function exitWhenIdle(
 ): void {
   const { commandWatcher } = kid.loop
   const { signal } = kid.handleDependencies
-  const isReplaced = kid.startupInfo.settings.autoRestart !== 'off'
+  const mayBeScript = kid.startupInfo.settings.autoRestart === 'on'
   const onEmptyLoop = () => {
-    const isScript = isReplaced && run !== undefined && isFinishedScript(run)
+    const isScript = mayBeScript && run !== undefined && isFinishedScript(run)
     if (!isScript && !isNeeded()) return
     keepAlive()
     if (isNeeded()) return
