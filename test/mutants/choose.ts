@@ -23,8 +23,8 @@ const sourceAreas = [
   /^src\/(protocol|system)\//,
 ]
 
-/** Returns a function that checks whether a file still compiles with different content. */
-function createCompileCheck(): (file: string, text: string) => boolean {
+/** Returns a function that checks whether a file still compiles with a mutation. */
+function createCompileCheck(): (mutation: ChosenMutation) => boolean {
   const { config } = ts.readConfigFile('tsconfig.json', ts.sys.readFile)
   const srcConfig = { ...config, include: ['src'] }
   const { options, fileNames } = ts.parseJsonConfigFileContent(srcConfig, ts.sys, process.cwd())
@@ -32,8 +32,9 @@ function createCompileCheck(): (file: string, text: string) => boolean {
   const getSourceFile = host.getSourceFile
   const sourceCache = new Map<string, ts.SourceFile | undefined>()
   let program: ts.Program | undefined
-  return (file, text) => {
-    const changedPath = resolve(file)
+  return (mutation) => {
+    const changedPath = resolve(mutation.file)
+    const text = applyEdit(readFileSync(changedPath, 'utf8'), mutation)
     host.getSourceFile = (name, languageVersion) => {
       if (name === changedPath) return ts.createSourceFile(name, text, languageVersion)
       if (!sourceCache.has(name)) sourceCache.set(name, getSourceFile(name, languageVersion))
@@ -46,13 +47,46 @@ function createCompileCheck(): (file: string, text: string) => boolean {
   }
 }
 
-/** Picks `count` mutations in files whose path starts with `only`, at most one per file. */
-export function chooseMutations(seed: number, count: number, only: string): ChosenMutation[] {
-  const random = seededRandom(seed)
-  const files = readdirSync('src', { recursive: true, encoding: 'utf8' })
+function findSourceFiles(prefixes: readonly string[]): string[] {
+  return readdirSync('src', { recursive: true, encoding: 'utf8' })
     .map((file) => join('src', file))
-    .filter((file) => file.endsWith('.ts') && file.startsWith(only))
+    .filter((file) => file.endsWith('.ts') && prefixes.some((prefix) => file.startsWith(prefix)))
     .sort()
+}
+
+function findMutationsInFile(file: string): ChosenMutation[] {
+  const source = readFileSync(file, 'utf8')
+  return findMutations(source).map((mutation) => ({
+    ...mutation,
+    file,
+    line: source.slice(0, mutation.start).split('\n').length,
+    before: source.slice(mutation.start, mutation.end),
+  }))
+}
+
+/** Picks `count` of all mutations under the paths of `only`, each with the same chance. */
+export function sampleMutations(
+  seed: number,
+  count: number,
+  only: readonly string[],
+): ChosenMutation[] {
+  const canCompile = createCompileCheck()
+  const mutations = findSourceFiles(only).flatMap(findMutationsInFile)
+  const sample: ChosenMutation[] = []
+  for (const mutation of shuffle(mutations, seededRandom(seed))) {
+    if (sample.length < count && canCompile(mutation)) sample.push(mutation)
+  }
+  return sample
+}
+
+/** Picks `count` mutations under the paths of `only`, at most one per file. */
+export function chooseMutations(
+  seed: number,
+  count: number,
+  only: readonly string[],
+): ChosenMutation[] {
+  const random = seededRandom(seed)
+  const files = findSourceFiles(only)
   const canCompile = createCompileCheck()
   const remainingFiles = sourceAreas.map((part) =>
     shuffle(
@@ -68,18 +102,8 @@ export function chooseMutations(seed: number, count: number, only: string): Chos
   ) {
     const file = remainingFiles[turn % remainingFiles.length]?.pop()
     if (file === undefined) continue
-    const source = readFileSync(file, 'utf8')
-    const mutation = shuffle(findMutations(source), random).find((each) =>
-      canCompile(file, applyEdit(source, each)),
-    )
-    if (mutation === undefined) continue
-    const line = source.slice(0, mutation.start).split('\n').length
-    chosenMutations.push({
-      ...mutation,
-      file,
-      line,
-      before: source.slice(mutation.start, mutation.end),
-    })
+    const mutation = shuffle(findMutationsInFile(file), random).find(canCompile)
+    if (mutation !== undefined) chosenMutations.push(mutation)
   }
   return chosenMutations
 }

@@ -2,9 +2,8 @@
 
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { parseArgs } from 'node:util'
-import { writeResult } from '../faults/results.js'
 import { chooseMutations } from './choose.js'
+import { beginReport, type Outcome, parseCommandLine } from './command-line.js'
 import { buildCopy, forEachInCopies, runTests } from './copies.js'
 import { type CoveringTests, findCoveringTests } from './coverage.js'
 import { applyEdit } from './mutations.js'
@@ -21,12 +20,6 @@ function pathKeywords(file: string): string[] {
   const commonWords = ['features', 'kid', 'kids', 'parent', 'process', 'system', 'test', 'ts']
   const withoutGroup = file.replace(/features\/(serving|operations|monitoring)\//, '')
   return withoutGroup.split(/\W+/).filter((word) => !commonWords.includes(word))
-}
-
-interface Outcome {
-  /** `undecided`: the time ran out before all tests that reach the mutant had run. */
-  readonly result: 'killed' | 'survived' | 'undecided'
-  readonly detail: string
 }
 
 /**
@@ -60,41 +53,16 @@ async function testMutant(
   return { result: 'survived', detail: `passed ${sortedTests.map(({ file }) => file).join(' ')}` }
 }
 
-const { values } = parseArgs({
-  options: {
-    seed: { type: 'string', default: String(Date.now() % 2 ** 31) },
-    count: { type: 'string', default: '60' },
-    only: { type: 'string', default: 'src/' },
-  },
-})
-const chosenMutations = chooseMutations(Number(values.seed), Number(values.count), values.only)
-console.log(`${chosenMutations.length} mutants, seed ${values.seed}`)
-
-const abbreviate = (text: string) => text.replace(/\s+/g, ' ').slice(0, 100)
-const notKilled: string[] = []
+const { seed, count, only } = parseCommandLine()
+const chosenMutations = chooseMutations(seed, count, only)
+const report = beginReport(seed, chosenMutations.length)
 const coveringTestsByFile = await findCoveringTests(chosenMutations)
 
-await forEachInCopies(chosenMutations, async (each, copy) => {
-  const { file, line, kind, before, text } = each
-  const description = `${file}:${line} ${kind}: ${abbreviate(before)} → ${abbreviate(text)}`
-  const coveringTests = coveringTestsByFile.get(file) ?? []
+await forEachInCopies(chosenMutations, async (mutation, copy) => {
+  const { file } = mutation
   const source = readFileSync(file, 'utf8')
-  writeFileSync(join(copy, file), applyEdit(source, each))
-  const { result, detail } = await testMutant(copy, file, coveringTests)
+  writeFileSync(join(copy, file), applyEdit(source, mutation))
+  report.add(mutation, await testMutant(copy, file, coveringTestsByFile.get(file) ?? []))
   writeFileSync(join(copy, file), source)
-  const summary = `${result.padEnd(9)} ${description}`
-  if (result !== 'killed') notKilled.push(summary)
-  console.log(`${summary}\n          ${abbreviate(detail)}`)
 })
-const figures = {
-  mutants: chosenMutations.length,
-  killed: chosenMutations.length - notKilled.length,
-}
-console.log(`${figures.killed} of ${figures.mutants} mutants killed, seed ${values.seed}`)
-for (const each of notKilled) console.log(each)
-writeResult({
-  name: 'mutants',
-  command: `npm run suite -- mutants --seed ${values.seed}`,
-  figures,
-})
-if (notKilled.length > 0) process.exitCode = 1
+report.finish()

@@ -9,7 +9,7 @@ const suites = {
   without: { file: 'test/runner/without.mjs', about: 'the base server without any feature', isSelfContained: true },
   faults: { file: 'test/faults/main.ts', about: 'faults injected into real servers' },
   explore: { file: 'test/explore/main.ts', about: 'events in every order' },
-  mutants: { file: 'test/mutants/main.mjs', about: 'mutation tests on a copy of the source' },
+  mutants: { file: 'test/mutants/main.mjs', about: 'mutation tests on a copy of the source', isSelfContained: true },
   coverage: { file: 'test/runner/coverage.mjs', about: 'the lines of src that the tests run' },
   conformance: { file: 'test/conformance/main.ts', about: 'HTTP behavior compared with plain Node.js' },
   outside: { file: 'test/outside/main.ts', about: 'real proxies, systemd, Kubernetes, gVisor and qemu' },
