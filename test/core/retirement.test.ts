@@ -6,8 +6,49 @@ import { ofType, Scenario } from './scenario.js'
 import { testScripts } from './scripts.js'
 
 const onDemand = { startKids: 1, minKids: 0, minSpare: 0, idleTimeout: 100, slots: 4 }
+const threeKids = { startKids: 3, maxKids: 3, slots: 4 }
 
 testScripts({
+  'shrinking pool: a kid retires as soon as it has been idle for idleTimeout': [
+    { ...onDemand, idleTimeout: 5_000 },
+    'pass 1000; due: 4000; pass 4000: leaving 1 retire, leave 1',
+  ],
+  'shrinking pool: an empty kid with sessions stays': [
+    onDemand,
+    '1 says sessions on; pass 3000; 1 says sessions off; pass 1000: leaving 1 retire, leave 1',
+  ],
+  'resize: a blocked kid is not the one to retire': [
+    threeKids,
+    '2 inspected on; resize -1: resized 2; pass 1000: leaving 3 retire, leave 3',
+  ],
+  'resize: a kid with a client retires before one with sessions': [
+    threeKids,
+    '3 serves; 2 says sessions on; resize -1: resized 2; pass 1000: leaving 3 retire, leave 3',
+  ],
+  'resize: the kid with the fewest clients retires': [
+    threeKids,
+    `
+      3 serves; 2 serves; 3 finishes: done 3 1; resize -1: resized 2;
+      pass 1000: leaving 3 retire, leave 3`,
+  ],
+  'resize: of two empty kids, the one that has been idle longer retires': [
+    { ...threeKids, slots: 1 },
+    `
+      3 serves; 2 serves; 3 finishes: done 3 1; 2 finishes: done 2 1; resize -1: resized 2;
+      pass 1000: leaving 3 retire, leave 3`,
+  ],
+  'maxSpare: only as many kids retire as were spare at the peak of the previous 10 s': [
+    { startKids: 4, minKids: 0, minSpare: 1, maxSpare: 2 },
+    `
+      pass 15000; 4 serves; 4 finishes: done 4 1; pass 14000: leaving 2 retire, leave 2;
+      2 dies: gone 2; pass 1000: leaving 3 retire, leave 3`,
+  ],
+  'maxSpare: only as many kids retire as were spare at the peak of the current 10 s': [
+    { startKids: 5, minKids: 0, minSpare: 1, maxSpare: 2 },
+    `
+      pass 20000: leaving 2 retire, leave 2; 5 serves; 5 finishes: done 5 1;
+      pass 5000: leaving 3 retire, leave 3`,
+  ],
   'shrinking pool: a kid with a client and free slots retires only after the client has left': [
     onDemand,
     '1 serves; pass 5000; 1 finishes: done 1 1; pass 1000: leaving 1 retire, leave 1',

@@ -63,7 +63,10 @@ const actions: Readonly<
   tick: (scenario) => scenario.dispatch({ type: 'tick' }),
   pingAll: (scenario) => scenario.dispatch({ type: 'pingAll' }),
   hurry: (scenario) => scenario.dispatch({ type: 'reloadQueued' }),
-  freeze: (scenario) => scenario.dispatch({ type: 'freeze' }),
+  freeze: (scenario, words) =>
+    scenario.dispatch({ type: 'freeze', thawsOnStart: words.includes('thawsOnStart') }),
+  tasks: (scenario, [kidsThatFit]) =>
+    scenario.dispatch({ type: 'taskLimit', kidsThatFit: Number(kidsThatFit) }),
   inspected: (scenario, [state], kid) =>
     scenario.dispatch({ type: 'inspected', kid, on: state === 'on' }),
   stopped: (scenario, _, kid) => scenario.dispatch({ type: 'stopped', kid, bySignal: true }),
