@@ -26,7 +26,13 @@ export type {
 } from './kid/runtime/handler/handler.js'
 export type { ListenAddress, ServerAddress, SocketAddress } from './options/listen-address.js'
 export type { Duration, Size } from './options/option-kinds.js'
-export type { Hooks, LogLevel, Options, PreforkerOptions } from './options/registry.js'
+export type {
+  Hooks,
+  LogLevel,
+  Options,
+  PreforkerConfig,
+  PreforkerOptions,
+} from './options/registry.js'
 export type { Protocol } from './options/serve-target.js'
 export type { ReleaseStatus } from './parent/loop/releases.js'
 export type { PreforkerEvents } from './parent/reporting/events.js'

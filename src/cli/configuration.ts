@@ -7,6 +7,7 @@ import { existsSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { firstLineOfError, UsageError } from '../common/errors.js'
 import type { LogMessage } from '../common/log-events.js'
+import { isAuto } from '../options/auto.js'
 import {
   areMutuallyExclusive,
   isOptionApplicable,
@@ -96,7 +97,7 @@ export async function readConfiguration(
   }
   const fromFile = file === undefined ? [] : await loadConfigurationFile(file, only)
   const isScheduled = [...fromFlags, ...variables, ...fromFile].some(
-    ([name]) => name === 'schedule',
+    ([name, value]) => name === 'schedule' && !isAuto(name, value),
   )
   const platformTexts = new Map(
     env.WEB_CONCURRENCY && !isScheduled ? [['kids', env.WEB_CONCURRENCY]] : [],
@@ -122,6 +123,11 @@ export async function readConfiguration(
     // later.
     const readValues: Record<string, unknown> = { ...acceptedOptions }
     for (const [name, value] of values) {
+      if (isAuto(name, value)) {
+        // The option stays unset, whatever the later sources say.
+        readValues[name] ??= undefined
+        continue
+      }
       const parsedValue = getOptionDefinition(name).kind.parse(value, name)
       if (name in acceptedOptions || isOverridden(acceptedOptions, name, parsedValue)) continue
       givenOptions[name] = value

@@ -5,15 +5,11 @@
 import { Command, CommanderError, Option } from 'commander'
 import { UsageError } from '../common/errors.js'
 import { packageVersion } from '../common/package.js'
+import { describeDefault } from '../options/auto.js'
 import { servingOptionNames } from '../options/contradictions.js'
 import type { OptionTexts } from '../options/option-text.js'
 import { flagName } from '../options/option-text.js'
-import {
-  formatDefaultValue,
-  getOptionDefinition,
-  type OptionName,
-  textOptionNames,
-} from '../options/registry.js'
+import { getOptionDefinition, type OptionName, textOptionNames } from '../options/registry.js'
 import type { EnvFile } from '../parent/kids/spawn/env-files.js'
 import { pm2FlagHints } from './pm2-commands.js'
 import type { ServerFlags } from './server-flags.js'
@@ -236,7 +232,7 @@ export function hasOptionalValue(name: OptionName): boolean {
 
 function createOption(name: OptionName, withDefault: boolean): Option {
   const { kind, description } = getOptionDefinition(name)
-  const defaultValue = withDefault ? formatDefaultValue(name) : ''
+  const defaultValue = withDefault ? describeDefault(name) : ''
   const placeholder = kind.placeholder ?? ''
   const option = new Option(
     `${flagName(name)} ${hasOptionalValue(name) ? placeholder : `<${placeholder}>`}`,

@@ -98,6 +98,12 @@ function valueKindOf(name: (typeof textOptionNames)[number]): FlagValueKind {
   return hasOptionalValue(name) ? 'optional' : 'needed'
 }
 
+/** `auto` may also be the app, or a path to watch. */
+function isSwitchValue(flag: string, word: string, cwd: string): boolean {
+  if (/^auto$/i.test(word)) return flag !== '--watch' && !isAppEntry(word, cwd)
+  return /^(on|off)$/i.test(word)
+}
+
 /** Flags of Node.js and of other process managers that map to a preforkd option. */
 const flagAliases: Readonly<Record<string, string>> = {
   '--inspect': '--inspect-kids',
@@ -163,7 +169,7 @@ function normalizeFlags(argv: readonly string[], cwd: string, expand: ExpandComm
       const flag = isOurs ? [word] : toNodeArgs(word, next)
       words.push(...flag)
       index += flag.length - 1
-    } else if (value === 'switch' && !/^(on|off)$/i.test(next ?? '')) words.push(`${word}=on`)
+    } else if (value === 'switch' && !isSwitchValue(word, next ?? '', cwd)) words.push(`${word}=on`)
     else if (value === 'optional' && (next === undefined || next.startsWith('-'))) words.push(word)
     else if (next === undefined || valueKinds.has(next)) {
       throw new UsageError(`${arg} requires a value`)

@@ -2,9 +2,9 @@
 
 import { exitCodes } from '../common/errors.js'
 import { inheritedAddresses } from '../features/operations/service/system/handover-format.js'
-import { runsSingleCopy } from '../options/definitions/pool.js'
 import { listenChosenByApp } from '../options/definitions/serving.js'
 import { hasClients } from '../options/listen-address.js'
+import { runsSingleCopy } from '../options/parse.js'
 import { assertEnoughDescriptors } from '../system/processes/descriptor-limits.js'
 import type { FileTrust } from '../system/processes/file-trust.js'
 import {

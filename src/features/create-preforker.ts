@@ -4,7 +4,7 @@
  */
 
 import { parseOptions } from '../options/parse.js'
-import type { Options, PreforkerOptions } from '../options/registry.js'
+import type { Options, PreforkerConfig } from '../options/registry.js'
 import type { Preforker } from '../parent/server/preforker.js'
 import { Server } from '../parent/server/server.js'
 import { usableCpus } from '../system/processes/cgroups.js'
@@ -142,12 +142,12 @@ function createServer(
  * Creates a server, which opens and spawns nothing until `start`. Throws UsageError for an invalid
  * option.
  */
-export function createPreforker(options: PreforkerOptions): Preforker {
+export function createPreforker(options: PreforkerConfig): Preforker {
   return createServer(parseOptions(options, usableCpus())).server
 }
 
 /** Like `createPreforker`, for `--check`. */
-export function createTrialServer(options: PreforkerOptions): Preforker {
+export function createTrialServer(options: PreforkerConfig): Preforker {
   return createServer(parseOptions(options, usableCpus()), true).server
 }
 

@@ -181,14 +181,6 @@ const multiOptionRules: readonly CrossOptionRule[] = [
         : undefined,
   },
   {
-    options: ['overloadReply'],
-    description: 'only with `shedAfter` or `overload` "abrupt": otherwise nothing is shed',
-    findViolation: ({ overloadReply, overload, shedAfter }) =>
-      overloadReply === undefined || overload === 'abrupt' || shedAfter !== undefined
-        ? undefined
-        : 'overloadReply requires shedAfter or overload "abrupt": otherwise nothing is shed, so no client gets the reply',
-  },
-  {
     options: ['shedAfter'],
     description: 'not with a Unix socket in `listen`: the system does not report its queue length',
     findViolation({ shedAfter, listen = [] }) {

@@ -28,6 +28,11 @@ export interface OptionDefinition {
   readonly defaultDescription?: string
   /** What applies to `app` if the option is not set, where no value says that. */
   readonly appDefaultDescription?: string
+  /**
+   * What the unset option means, for the help and the manual. Required if code treats an explicit
+   * value differently (`Options.given`), unless `defaultDescription` says it all.
+   */
+  readonly autoDescription?: string
   /** The option's help text, in one sentence. */
   readonly description: string
   readonly consumers: readonly OptionConsumer[]

@@ -1,5 +1,6 @@
 /** Options as users type them: the flag of each, and the conversion of its text. */
 
+import { isAuto } from './auto.js'
 import { getOptionDefinition, type OptionName } from './registry.js'
 
 /**
@@ -21,6 +22,7 @@ export function parseOptionText(
   text: string | string[],
   displayName: string,
 ): unknown {
+  if (isAuto(name, text)) return 'auto'
   const { kind } = getOptionDefinition(name)
   const value = typeof text === 'string' ? (kind.fromText?.(text) ?? text.trim()) : text
   kind.parse(value, displayName)

@@ -5,6 +5,7 @@
 
 import { availableParallelism } from 'node:os'
 import { firstLineOfError, InternalError, UsageError } from '../common/errors.js'
+import { isAuto } from './auto.js'
 import { assertNoContradictions, defaultValueOf, servingOptionNames } from './contradictions.js'
 import { poolDefaults, singleModeOptions } from './definitions/pool.js'
 import { listenChosenByApp } from './definitions/serving.js'
@@ -21,14 +22,14 @@ import {
   type Options,
   optionNames,
   type PoolSizeLimits,
-  type PreforkerOptions,
+  type PreforkerConfig,
 } from './registry.js'
 import type { ServeTarget } from './serve-target.js'
 
-/** What the user has set, for `applyOptionChanges`. Copies of the options share their `given`. */
+/** What the user has set. Copies of the options share their `given`. */
 const userValuesByGiven = new WeakMap<Options['given'], OptionValues>()
 
-/** Stands for an input of `undefined`. As a validated value, `undefined` means `off`. */
+/** Stands for an input of `undefined` or `auto`. A validated `undefined` means `off`. */
 const unset = Symbol('unset')
 
 /** Validated values for some options. `unset` restores an option's default. */
@@ -39,12 +40,12 @@ export type OptionChanges = ReadonlyMap<OptionName, unknown>
  * option. `cpus` is the number of CPUs available to this process, and determines the default pool
  * size.
  */
-export function parseOptions(input: PreforkerOptions, cpus = availableParallelism()): Options {
+export function parseOptions(input: PreforkerConfig, cpus = availableParallelism()): Options {
   return resolveOptions(mergeValues({}, parseOptionChanges(input)), cpus)
 }
 
 /** Whether the options name what to serve. Otherwise they can only be changes to other options. */
-export function namesServeTarget(input: PreforkerOptions): boolean {
+export function namesServeTarget(input: PreforkerConfig): boolean {
   return servingOptionNames.some((name) => input?.[name] !== undefined)
 }
 
@@ -56,7 +57,9 @@ export function parseOptionChanges(input: object): OptionChanges {
     if (!isOption(name)) throw unknownOptionError(name)
     changes.set(
       name,
-      value === undefined ? unset : getOptionDefinition(name).kind.parse(value, name),
+      value === undefined || isAuto(name, value)
+        ? unset
+        : getOptionDefinition(name).kind.parse(value, name),
     )
   }
   return changes
@@ -164,6 +167,11 @@ export function readExplicitOptions(input: object): OptionValues {
   return expandSingleMode(mergeValues({}, parseOptionChanges(input)))
 }
 
+/** Whether `single` is on. The parsed options have only those that it stands for. */
+export function runsSingleCopy({ given }: Options): boolean {
+  return userValuesByGiven.get(given)?.single === 'on'
+}
+
 function expandSingleMode(values: OptionValues): OptionValues {
   return values.single === 'on' ? { ...singleModeOptions, ...values } : values
 }
@@ -173,7 +181,7 @@ function expandSingleMode(values: OptionValues): OptionValues {
  * `slots in FILE`.
  */
 export function checkOption(name: OptionName, value: unknown, label: string): void {
-  getOptionDefinition(name).kind.parse(value, label)
+  if (!isAuto(name, value)) getOptionDefinition(name).kind.parse(value, label)
 }
 
 type ServingOptions = Partial<

@@ -137,6 +137,13 @@ export type LogLevel = Options['logLevel']
 type OptionInput<OptionRow> = OptionRow extends { kind: OptionKind<infer Given, unknown> }
   ? Given
   : never
+/** `auto`, for the rows whose default is not one fixed value. */
+type AutoInput<OptionRow> = OptionRow extends
+  | { autoDescription: string }
+  | { defaultDescription: string }
+  | { appDefault: unknown }
+  ? 'auto'
+  : never
 type OptionValue<OptionRow extends OptionDefinition> =
   | ReturnType<OptionRow['kind']['parse']>
   | (OptionRow extends { default: unknown } ? never : undefined)
@@ -157,6 +164,13 @@ export type Hooks = {
  */
 export type PreforkerOptions = {
   [Name in keyof AllOptionDefinitions]?: OptionInput<AllOptionDefinitions[Name]> | undefined
+}
+
+/** `PreforkerOptions`, and `auto`. A separate type, so that code can read `slots` as a number. */
+export type PreforkerConfig = {
+  [Name in keyof AllOptionDefinitions]?:
+    | PreforkerOptions[Name]
+    | AutoInput<AllOptionDefinitions[Name]>
 }
 
 export const hookNames = Object.keys(hookOptionDefinitions) as (keyof Hooks)[]

@@ -11,7 +11,7 @@ const root = fileURLToPath(new URL('../..', import.meta.url))
 const src = `${root}src`
 const { outputFiles } = await build({
   stdin: {
-    contents: "export * from './options/registry.ts'",
+    contents: "export * from './options/registry.ts'; export * from './options/auto.ts'",
     resolveDir: src,
   },
   bundle: true,
@@ -20,7 +20,7 @@ const { outputFiles } = await build({
   write: false,
 })
 const registryBase64 = Buffer.from(outputFiles[0].contents).toString('base64')
-const { formatDefaultValue, getOptionDefinition } = await import(
+const { describeDefault, getOptionDefinition } = await import(
   `data:text/javascript;base64,${registryBase64}`
 )
 
@@ -42,7 +42,7 @@ for (const name of definitionFiles.filter((name) =>
   // there.
   const optionPattern = /^(?: {4}\/\*\* .* \*\/\n)?( {4}(\w+): \{)(?=\n +kind: )/gm
   const commentedText = declarationText.replaceAll(optionPattern, (_, row, option) => {
-    const defaultValue = formatDefaultValue(option)
+    const defaultValue = describeDefault(option)
     const defaultTag = defaultValue === '' ? '' : ` @default ${defaultValue}`
     return `    /** ${getOptionDefinition(option).description}${defaultTag} */\n${row}`
   })

@@ -261,8 +261,8 @@ test('configuration: an invalid flag or variable is reported under the name that
     [['--listen', '8000', '--listen', 'x'], {}, /^--listen must be .*, not "x"$/],
     [
       [],
-      { WEB_CONCURRENCY: 'auto' },
-      'WEB_CONCURRENCY must be a whole number from 1 to 10000, not "auto"',
+      { WEB_CONCURRENCY: 'many' },
+      'WEB_CONCURRENCY must be a whole number from 1 to 10000, not "many"',
     ],
   ] as const) {
     t.match(await optionsOrError(t, argv, env), message)

@@ -5,12 +5,9 @@ import t from 'tap'
 import { cliOnlyFlags, parseFlags } from '../../src/cli/flags.js'
 import { variableName } from '../../src/cli/variable-names.js'
 import { UsageError } from '../../src/common/errors.js'
+import { describeDefault } from '../../src/options/auto.js'
 import { flagName } from '../../src/options/option-text.js'
-import {
-  formatDefaultValue,
-  getOptionDefinition,
-  textOptionNames,
-} from '../../src/options/registry.js'
+import { getOptionDefinition, textOptionNames } from '../../src/options/registry.js'
 
 /** Returns the parsed flags, or the usage error's message. */
 function parseOrError(...argv: string[]): unknown {
@@ -129,7 +126,7 @@ t.test(
     for (const name of textOptionNames) {
       const { kind, description } = getOptionDefinition(name)
       const defaultSuffix =
-        formatDefaultValue(name) === '' ? '' : ` (default: ${formatDefaultValue(name)})`
+        describeDefault(name) === '' ? '' : ` (default: ${describeDefault(name)})`
       const placeholder = kind.placeholder?.startsWith('[')
         ? kind.placeholder
         : `<${kind.placeholder}>`

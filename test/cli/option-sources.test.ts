@@ -37,7 +37,7 @@ const commonTexts = [
     'Off',
   ],
   ...['debug', 'a.js', '/healthz', '--no-warnings', '127.0.0.1', '127.0.0.1:9300', 'cookie:sid'],
-  ...['@daily', 'UTC'],
+  ...['@daily', 'UTC', 'auto'],
 ]
 
 const flagsOf = (args: string[], cwd: string) => parseFlags(normalizeArgs(args, cwd)) as ServerFlags

@@ -5,8 +5,8 @@ import { basename, join } from 'node:path'
 import { cliOnlyFlags } from '../../src/cli/flags.js'
 import { variableName } from '../../src/cli/variable-names.js'
 import { allowedNextStages } from '../../src/core/kids/stages.js'
+import { describeDefault } from '../../src/options/auto.js'
 import {
-  formatDefaultValue,
   getOptionDefinition,
   hookNames,
   type OptionName,
@@ -74,10 +74,12 @@ function optionsDoc(): string {
     const names = optionNames.slice(from, to).map((name) => {
       const { kind, description } = getOptionDefinition(name)
       if (kind.placeholder === undefined) return [code(name), 'in code', description]
-      const defaultValue = formatDefaultValue(name)
+      const defaultValue = describeDefault(name)
       return [
         code(`${name}: ${kind.placeholder}`),
-        / /.test(defaultValue) ? defaultValue : code(defaultValue),
+        / |^(none|nothing)$/.test(defaultValue)
+          ? defaultValue.replace(/^auto/, code)
+          : code(defaultValue),
         description,
       ]
     })
@@ -102,10 +104,12 @@ code, a number means milliseconds or bytes.
 If an option is set in several places, [the first
 counts](config-files.md#which-value-counts). A kid is a worker process.
 
-For an app that calls \`listen()\`, the command's \`listen\` defaults to whatever
-the app asks for, and \`firstByteTimeout\` is off. An app sets up its own HTTP
-timeouts and TLS, so [some options](apps.md#what-differs-from-node-serverjs) are
-only for handlers.
+\`auto\` leaves an option unset, except where it could be a name, a path or other
+text. Other values apply as written: \`readyTimeout: '10s'\` also limits an app.
+
+An app that calls \`listen()\` sets up its own HTTP timeouts and TLS, so
+\`firstByteTimeout\` is off, and [some
+options](apps.md#what-differs-from-node-serverjs) are only for handlers.
 
 ${tables.join('')}## Flags that are not options
 

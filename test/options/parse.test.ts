@@ -100,6 +100,7 @@ t.test('parseOptions: accepts and normalizes valid values', async (t) => {
     { lateAfter: 'never', maxOrders: 1 },
     { firstByteTimeout: 30_000 },
     { overload: 'abrupt', overloadReply: 'no' },
+    { overloadReply: 'http' },
     { pick: 'fair', logLevel: 'silent' },
     { env: { A: '', B: 'b=c' } },
   ]
@@ -493,8 +494,6 @@ const conflicts: Readonly<Record<string, string>> = {
     'lateAfter (5 ms) must be shorter than acceptTimeout (3 ms): an order must count as late before its kid is killed',
   'handler=h shedAfter=10ms overload=abrupt':
     'shedAfter and overload "abrupt" cannot be combined: abrupt closes connections immediately, so none ever waits',
-  'handler=h overloadReply=no':
-    'overloadReply requires shedAfter or overload "abrupt": otherwise nothing is shed, so no client gets the reply',
   'handler=h shedAfter=10ms listen=8000 listen=unix:/x':
     'shedAfter and listen "unix:/x" cannot be combined: the system does not report the queue length of a Unix socket',
   'handler=h listen=8000 listen=a=8000': 'listen lists the address "8000" twice',

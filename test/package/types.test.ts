@@ -4,12 +4,8 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import t from 'tap'
 import ts from 'typescript'
-import {
-  formatDefaultValue,
-  getOptionDefinition,
-  optionNames,
-  textOptionNames,
-} from '../../src/options/registry.js'
+import { describeDefault } from '../../src/options/auto.js'
+import { getOptionDefinition, optionNames, textOptionNames } from '../../src/options/registry.js'
 
 const root = fileURLToPath(new URL('../..', import.meta.url))
 
@@ -38,7 +34,7 @@ t.test(
       const defaultTag = symbol?.getJsDocTags(checker).find((each) => each.name === 'default')
       t.equal(
         ts.displayPartsToString(defaultTag?.text),
-        formatDefaultValue(name),
+        describeDefault(name),
         `${name} by default`,
       )
     }

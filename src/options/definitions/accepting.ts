@@ -45,16 +45,17 @@ export const acceptOptionDefinitions = {
     // Such apps are written for a single process that handles many requests concurrently.
     appDefault: 100,
     appDefaultDescription: '100, but no hard limit',
-    description:
-      'Maximum number of concurrent connections per kid. For app, it is a hard limit only if you set it.',
+    autoDescription: '1, but a soft limit of 100 for app',
+    description: 'Maximum number of concurrent connections per kid.',
     consumers: ['core', 'kid'],
     excludedBy: [serverOptionConflict],
   },
   pick: {
     kind: choiceKind(['warm', 'fair']),
     default: 'warm',
+    autoDescription: 'warm, but kids take turns at new sticky sessions',
     description:
-      'Which of the least loaded kids gets the next connection: the most recently used (warm) or the least recently used (fair). Unless it is set, kids take turns at new sticky sessions.',
+      'Which of the least loaded kids gets the next connection: the most recently used (warm) or the least recently used (fair).',
     consumers: ['core'],
   },
   maxOrders: {
@@ -104,8 +105,9 @@ export const acceptOptionDefinitions = {
   shedAfter: {
     kind: durationOrOffKind,
     default: 'off',
+    autoDescription: 'only an outage sheds',
     description:
-      'Load shedding: in graceful overload, close connections that have waited longer than this. If not set, only an outage sheds.',
+      'Load shedding: in graceful overload, close connections that have waited longer than this.',
     consumers: ['core', 'kid'],
     excludes: [
       {
@@ -136,8 +138,8 @@ export const acceptOptionDefinitions = {
     // For comparison: pm2 uses 3 s, and puma 60 s.
     default: '10s',
     appDefaultDescription: 'no limit',
-    description:
-      'A kid that does not start within this time is killed. For app, it is a limit only if you set it.',
+    autoDescription: '10s, but no limit for app',
+    description: 'A kid that does not start within this time is killed.',
     consumers: ['core', 'kid'],
   },
   connectionTimeout: {

@@ -69,6 +69,7 @@ export const accessLogOptionDefinitions = {
   accessLogMaxSize: {
     kind: sizeOrOffKind,
     default: 'off',
+    autoDescription: 'off, but 10MB for - with --daemon',
     description: 'Size at which `accessLog` is renamed to FILE.1, and a new file begins.',
     consumers: ['parent'],
     changeRequires: 'restart',

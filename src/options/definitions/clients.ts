@@ -29,6 +29,7 @@ export const clientOptionDefinitions = {
     kind: durationOrOffKind,
     default: requestLimits.headersTimeout,
     plainTcpDefault: 'off',
+    autoDescription: "the HTTP server's own, or 10s",
     description: 'Timeout for receiving the request headers (http, scgi).',
     consumers: ['kid'],
     requiredOptions: requiresRequestProtocol,
@@ -38,6 +39,7 @@ export const clientOptionDefinitions = {
     default: requestLimits.requestTimeout,
     defaultDescription: '1m, plus 1s for every 500 bytes received',
     plainTcpDefault: 'off',
+    autoDescription: "the HTTP server's own, or 1m plus 1s per 500 bytes received",
     description: 'Timeout for receiving a whole request (http, scgi).',
     consumers: ['kid'],
     requiredOptions: requiresRequestProtocol,
@@ -46,6 +48,7 @@ export const clientOptionDefinitions = {
     kind: durationOrOffKind,
     default: requestLimits.sendTimeout,
     plainTcpDefault: 'off',
+    autoDescription: '1m for http and scgi',
     description:
       'Close a connection if the client reads none of its response for this long (http, scgi).',
     consumers: ['kid'],
@@ -55,8 +58,10 @@ export const clientOptionDefinitions = {
     kind: durationOrOffKind,
     default: requestLimits.keepAliveTimeout,
     plainTcpDefault: 'off',
+    autoDescription:
+      "the HTTP server's own, or 5s; 950s for local and PROXY protocol clients, so that proxies close first",
     description:
-      'How long an idle keep-alive connection stays open; 950s by default for local and PROXY protocol clients, so that proxies close first; off disables keep-alive (http).',
+      'How long an idle keep-alive connection stays open; off disables keep-alive (http).',
     consumers: ['kid'],
     requiredOptions: requiresHttpProtocol,
   },
@@ -81,8 +86,8 @@ export const clientOptionDefinitions = {
     kind: integerKind(0, 100_000),
     default: 1_000,
     appDefaultDescription: 'no limit',
-    description:
-      'Maximum number of detached connections per kid. For app, it is a limit only if you set it.',
+    autoDescription: '1000, but no limit for app',
+    description: 'Maximum number of detached connections per kid.',
     consumers: ['kid'],
     excludes: [handlersOnlyConflict],
   },
@@ -92,8 +97,8 @@ export const clientOptionDefinitions = {
     default: 'on',
     plainTcpDefault: 'off',
     appDefaultDescription: 'only GET requests in an overload',
-    description:
-      'Whether to skip a connection whose client disconnected while it was queued. For app, GET requests are skipped during an overload unless you set off.',
+    autoDescription: 'on for http and scgi, off for tcp; for app, GET requests in an overload',
+    description: 'Whether to skip a connection whose client disconnected while it was queued.',
     consumers: ['kid'],
     excludes: [handlersOnlyConflict],
   },

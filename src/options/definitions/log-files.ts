@@ -51,8 +51,8 @@ export const logFileOptionDefinitions = {
   logMaxSize: {
     kind: sizeOrOffKind,
     default: 'off',
-    description:
-      'Size at which `logFile` is renamed to FILE.1, and a new file begins; the default log of --daemon uses 10MB.',
+    autoDescription: 'off, but 10MB for the default log of --daemon',
+    description: 'Size at which `logFile` is renamed to FILE.1, and a new file begins.',
     consumers: ['parent'],
     changeRequires: 'restart',
   },

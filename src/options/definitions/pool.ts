@@ -19,15 +19,6 @@ export const poolDefaults = { minSpare: 1, maxSpare: 4, maxKids: 16, maxKidsPerC
 /** The options that `single` stands for. */
 export const singleModeOptions = { kids: 1, reloadStep: 0 } as const
 
-/** Whether `single` is on. The parsed options have only those that it stands for. */
-export function runsSingleCopy(options: {
-  readonly given: readonly string[]
-  readonly maxKids: number
-  readonly reloadStep: unknown
-}): boolean {
-  return options.given.includes('single') && options.maxKids === 1 && options.reloadStep === 0
-}
-
 /** How hints name `single`. */
 export const singleFlagHint = '--single (--kids 1 --reload-step 0)'
 
@@ -48,6 +39,7 @@ function elasticPoolOnly(name: string): readonly OptionConflict[] {
 export const poolOptionDefinitions = {
   kids: {
     kind: integerOrKeywordKind('max', 1, 10_000),
+    autoDescription: 'an autoscaling pool',
     description:
       'Run a fixed pool of exactly this many kids (worker processes); max is one per core.',
     consumers: ['core'],
@@ -75,6 +67,7 @@ export const poolOptionDefinitions = {
   minSpare: {
     kind: integerKind(0, 10_000),
     defaultDescription: `${poolDefaults.minSpare}`,
+    autoDescription: `${poolDefaults.minSpare}, but apps and one-slot handlers grow with their load`,
     description:
       'Minimum number of idle kids; with 0, the first connection starts a kid (on demand).',
     consumers: ['core'],
@@ -91,8 +84,8 @@ export const poolOptionDefinitions = {
   maxKids: {
     kind: integerKind(1, 10_000),
     defaultDescription: `two per core, at least ${poolDefaults.maxKids}`,
-    description:
-      'Maximum number of kids. If it is not set, available memory may lower the default (Linux).',
+    autoDescription: `two per core, at least ${poolDefaults.maxKids}, if memory allows (Linux)`,
+    description: 'Maximum number of kids.',
     consumers: ['core', 'kid'],
     excludedBy: elasticPoolOnly('maxKids'),
   },

@@ -7,6 +7,7 @@ export const restartOptionDefinitions = {
   retryStart: {
     kind: choiceKind(['on', 'off']),
     default: 'off',
+    autoDescription: 'off, but on with watch',
     description:
       'Whether to keep retrying if no kid comes up at startup, instead of exiting. The pauses grow from 1 s to 30 s.',
     consumers: ['parent'],
@@ -15,6 +16,7 @@ export const restartOptionDefinitions = {
   retryDelay: {
     kind: durationOrOffKind,
     default: 'off',
+    autoDescription: 'off, but watch waits for a change',
     description: 'A fixed pause between the attempts of retryStart, instead of the growing one.',
     consumers: ['core'],
     requiredOptions: { options: { retryStart: ['on'] }, reason: 'otherwise there are no pauses' },

@@ -128,6 +128,7 @@ export const servingOptionDefinitions = {
     kind: addressesKind,
     // Without a host, only clients on this machine can connect.
     default: '8000',
+    autoDescription: "8000, but the command uses the app's addresses, or PORT",
     description:
       'Where to listen: 8000 for localhost only, HOST:8000, [::1]:8000, :8000 for all interfaces, unix:/PATH?mode=0660, fd:3, systemd or systemd:NAME. The prefix NAME= names a listener, and the suffix ?tls enables TLS. Use off for an app without clients, such as a queue consumer.',
     consumers: ['parent'],

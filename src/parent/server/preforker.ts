@@ -4,7 +4,7 @@ import type { EventEmitter } from 'node:events'
 import type { Logger } from 'pino'
 import type { DeprecatedServingOptions } from '../../compat/serving-options.js'
 import type { ServerAddress } from '../../options/listen-address.js'
-import type { Options, PreforkerOptions } from '../../options/registry.js'
+import type { Options, PreforkerConfig } from '../../options/registry.js'
 import type { Answers, Data, KidAnswerer, ServerStore } from '../../protocol/messaging.js'
 import type { PreforkerEvents } from '../reporting/events.js'
 import type { DetachedStatus } from './connection-reports.js'
@@ -60,7 +60,7 @@ export interface Preforker extends EventEmitter<PreforkerEvents> {
    * old kids then keep serving. Rejects with UsageError if an option is invalid, or if `name` or
    * `listen` has changed. Reloads that are requested during a reload are coalesced into one more.
    */
-  reload(options?: PreforkerOptions, mode?: ReloadMode): Promise<void>
+  reload(options?: PreforkerConfig, mode?: ReloadMode): Promise<void>
   /**
    * Promotes the running canary, so that its reload continues without waiting for the full
    * duration. Settles like that reload. Rejects with UsageError if there is no canary.

@@ -2,7 +2,7 @@
 
 import type { StateView } from '../../core/state-view.js'
 import { doesAppFork } from '../../core/units/members.js'
-import { runsSingleCopy } from '../../options/definitions/pool.js'
+import { runsSingleCopy } from '../../options/parse.js'
 import type { Options } from '../../options/registry.js'
 
 /** Returns the message that refuses a resize, or undefined. */

@@ -6,7 +6,7 @@ import { type PreforkdError, UsageError } from '../../common/errors.js'
 import { withDeprecatedServingOptions } from '../../compat/serving-options.js'
 import { formatListenAddress, type SocketAddress } from '../../options/listen-address.js'
 import { namesServeTarget, parseOptionChanges, parseOptions } from '../../options/parse.js'
-import type { Options, PreforkerOptions } from '../../options/registry.js'
+import type { Options, PreforkerConfig } from '../../options/registry.js'
 import type { Answers, Data, KidAnswerer, ServerStore } from '../../protocol/messaging.js'
 import { usableCpus } from '../../system/processes/cgroups.js'
 import { FileTrust } from '../../system/processes/file-trust.js'
@@ -132,7 +132,7 @@ export class Server extends EventEmitter<PreforkerEvents> implements ServerView 
     return this.reloads.lastReport
   }
 
-  async reload(options: PreforkerOptions = {}, mode?: ReloadMode): Promise<void> {
+  async reload(options: PreforkerConfig = {}, mode?: ReloadMode): Promise<void> {
     this.reopenLog()
     return namesServeTarget(options)
       ? this.reloads.requestReload(parseOptions(options, usableCpus()), mode)

@@ -5,9 +5,9 @@
 
 import { Command, type OptionValues } from 'commander'
 import { UsageError } from '../../common/errors.js'
+import { describeDefault } from '../../options/auto.js'
 import { flagName, type OptionTexts } from '../../options/option-text.js'
 import {
-  formatDefaultValue,
   getOptionDefinition,
   type OptionName,
   type Options,
@@ -76,7 +76,7 @@ export function simulateCommand(onRequest: (simulation: SimulateRequest) => void
     (text: string, before: string[] = []) => [...before, text],
   )
   for (const name of simulatedOptions) {
-    const defaultValue = formatDefaultValue(name)
+    const defaultValue = describeDefault(name)
     const description = getOptionDefinition(name).description
     command.option(
       `${flagName(name)} <${getOptionDefinition(name).kind.placeholder}>`,

@@ -6,7 +6,7 @@
 import { fileURLToPath } from 'node:url'
 import { firstLineOfError, KidError, UsageError } from '../../../common/errors.js'
 import type { LogEvent } from '../../../common/log-events.js'
-import type { Options, PreforkerOptions } from '../../../options/registry.js'
+import type { Options, PreforkerConfig } from '../../../options/registry.js'
 import type { InstanceCountNotice } from '../../../parent/server/multiple-instances.js'
 import type { Preforker } from '../../../parent/server/preforker.js'
 import type { ReloadMode } from '../../../parent/server/reload-mode.js'
@@ -37,7 +37,7 @@ export interface ServiceSource {
    * Returns the options. Called at startup and on each reload. If it throws, the start or that
    * reload fails.
    */
-  readonly configure: () => PreforkerOptions | Promise<PreforkerOptions>
+  readonly configure: () => PreforkerConfig | Promise<PreforkerConfig>
   /**
    * Returns the files that the options come from. They are watched, and a warning is logged if kids
    * could change them.
