@@ -4,6 +4,7 @@ import { formatDuration, pluralize } from '../common/format.js'
 import { blocksClientsInDrain } from '../protocol/drain-deadline.js'
 import type { KidNumber } from './id-types.js'
 import { pingKid } from './kids/blocked-kids.js'
+import { hasBeenUp } from './kids/ending.js'
 import type { Kid } from './kids/kid-record.js'
 import { markForReplacement } from './kids/recycling.js'
 import { askSlowStarterToExit, killKid } from './kids/termination.js'
@@ -122,7 +123,7 @@ function describeMissedDeadline(state: State, kid: Kid, now: number): string {
   }
   // During a stop, a kid may get `leave` only after the backlog is drained, so count from the stop.
   const missed = `did not exit within ${formatDuration(now - Math.min(since, shutdown.since), 'seconds')}`
-  if (deadlineReason !== 'stop timeout' || kid.slots === 0) return missed
+  if (deadlineReason !== 'stop timeout' || !hasBeenUp(kid)) return missed
   const open = kid.held + kid.parked + kid.detached
   const pending =
     open === 0

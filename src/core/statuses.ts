@@ -5,6 +5,7 @@
 
 import { MAX_REPORTED_CONNECTIONS, PARKED_SEQ } from '../protocol/limits.js'
 import { RETIRING, STOPPED_LISTENING, type Status } from '../protocol/statuses.js'
+import { hasBeenUp } from './kids/ending.js'
 import {
   countOpenConnections,
   hasSlotsFor,
@@ -48,7 +49,7 @@ export function onStatus(step: Step, kid: Kid, status: Status): Violation {
   if (status.type === 'idle') return onIdle(step, kid, status)
   // A kid that is ready, but waits for its generation, has no slots yet.
   if (
-    kid.slots === 0 &&
+    !hasBeenUp(kid) &&
     !(kid.readySlots > 0 && ['leaving', 'shutdown', 'heap'].includes(status.type))
   )
     return `sent ${status.type} before idle`
@@ -106,7 +107,7 @@ export function onStatus(step: Step, kid: Kid, status: Status): Violation {
 }
 
 function onIdle(step: Step, kid: Kid, status: StatusOf<'idle'>): Violation {
-  if (kid.slots > 0 || kid.readySlots > 0) return 'sent idle twice'
+  if (hasBeenUp(kid) || kid.readySlots > 0) return 'sent idle twice'
   kid.supportsStandingOrders = status.next === true
   kid.reportsClients = status.clients === true
   kid.supportsPing = status.pings === true

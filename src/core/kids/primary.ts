@@ -2,6 +2,7 @@
 
 import type { State } from '../state.js'
 import type { KidView, StateView } from '../state-view.js'
+import { hasBeenUp } from './ending.js'
 import { isPoolMember } from './pool-indexes.js'
 
 /*
@@ -24,7 +25,7 @@ export function needsPrimaryKid({ kids, settings }: State): boolean {
  * primary instead.
  */
 export function findPrimaryKid({ kids }: StateView, ofCanary = false): KidView | undefined {
-  const isUp = ({ stage, slots }: KidView) => stage === 'up' || (stage === 'leaving' && slots > 0)
+  const isUp = (kid: KidView) => kid.stage === 'up' || (kid.stage === 'leaving' && hasBeenUp(kid))
   const primaries = [...kids.values()].filter((kid) => kid.isPrimary && isUp(kid))
   return primaries.filter((kid) => kid.isCanary === ofCanary && kid.unit === undefined).at(-1)
 }

@@ -1,24 +1,67 @@
 /** Holds back a pool that lacks idle kids, if another kid would not help or would not fit. */
 
+import type { State } from '../state.js'
 import { poolSnapshot, type Step } from '../step.js'
-import { wouldAnotherKidHelp } from './load-sampling.js'
+import { remainingPoolSize } from './auto-restart.js'
+import { keepSamplingLoad, wouldAnotherKidHelp } from './load-sampling.js'
+import { maxKidsForMemory } from './memory.js'
 import { lacksRequiredKid } from './pool.js'
-import { returnSurplusKids } from './retirement.js'
+import { hasSurplusKids, returnSurplusKids } from './retirement.js'
+import type { GrowthObstacle } from './sizing-decision.js'
 
-/** Whether the pool may have the kid that `getPoolNeed` asks for. */
-export function mayAddKid(step: Step): boolean {
+/**
+ * Why the pool may not have the kid that `getPoolNeed` asks for, if at all. The machine's limits
+ * come last, so that they are reported only if the pool would otherwise grow.
+ */
+export function findGrowthObstacle(step: Step): GrowthObstacle | undefined {
   const { settings, pool } = step.state
-  if (!isGrowth(step)) return true
+  if (isGrowth(step)) {
+    const size = poolSnapshot(step).memberCounts.stayingCount
+    // Above `maxSpare`, a successor for which there is no load would be retired again.
+    const isReplacement = size < Math.min(pool.reachedSize, settings.maxSpare)
+    if (settings.growsWithLoad && !isReplacement && !wouldAnotherKidHelp(step, size)) return 'load'
+    if (hasSurplusKids(step)) return 'surplus'
+    // The tasks of one more kid stay free, for a reload and for the app's child processes.
+    if (size + 1 >= pool.kidsThatFitTasks) return 'tasks'
+  }
+  return isAtMemoryLimit(step) ? 'memory' : undefined
+}
+
+/** Does what takes the place of the spawn. Each limit is reported once. */
+export function handleGrowthObstacle(step: Step, obstacle: GrowthObstacle): void {
+  const { pool } = step.state
+  const kids = poolSnapshot(step).memberCounts.stayingCount
+  switch (obstacle) {
+    case 'load':
+      keepSamplingLoad(step)
+      break
+    case 'surplus':
+      returnSurplusKids(step)
+      break
+    case 'tasks':
+      if (!pool.tasksShortReported) step.effects.push({ type: 'tasksShort', kids })
+      pool.tasksShortReported = true
+      break
+    case 'memory':
+      // The limit is only a guess until a kid is up.
+      if (pool.memoryShortReported || !pool.memory?.kidAverageBytes) break
+      step.effects.push({ type: 'memoryShort', kids, memory: pool.memory })
+      pool.memoryShortReported = true
+  }
+}
+
+/** `maxKids`, or less if memory is short or if kids have exited that are not replaced. */
+export function maxPoolSize(state: State): number {
+  const { settings, pool } = state
+  return pool.memory === undefined
+    ? remainingPoolSize(state)
+    : maxKidsForMemory(settings, pool.memory)
+}
+
+/** Whether the pool is limited by memory, and has all the kids that fit. */
+export function isAtMemoryLimit(step: Step): boolean {
   const size = poolSnapshot(step).memberCounts.stayingCount
-  // Above `maxSpare`, a successor for which there is no load would be retired again.
-  const isReplacement = size < Math.min(pool.reachedSize, settings.maxSpare)
-  if (settings.growsWithLoad && !isReplacement && !wouldAnotherKidHelp(step, size)) return false
-  if (returnSurplusKids(step)) return false
-  // The tasks of one more kid stay free, for a reload and for the app's child processes.
-  if (size + 1 < pool.kidsThatFitTasks) return true
-  if (!pool.tasksShortReported) step.effects.push({ type: 'tasksShort', kids: size })
-  pool.tasksShortReported = true
-  return false
+  return step.state.pool.memory !== undefined && size >= maxPoolSize(step.state)
 }
 
 /** Call this before a spawn. Refilling the pool after an exit is not recorded as growth. */

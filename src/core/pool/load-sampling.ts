@@ -16,13 +16,21 @@ const peakWindowMs = 20_000
 /** The peak of a steady load varies by chance, which must not retire and respawn kids. */
 const peakMarginFactor = 1.5
 
-/** Requests a sample unless the latest is recent. Returns whether it is. */
-export function refreshLoadSample(step: Step): boolean {
-  const dueAt = step.state.pool.load.sampledAt + sampleIntervalMs
-  if (step.now < dueAt) return true
-  if (!step.effects.some(({ type }) => type === 'measureLoad'))
-    step.effects.push({ type: 'measureLoad' })
-  return false
+function nextSampleAt({ pool }: State): number {
+  return pool.load.sampledAt + sampleIntervalMs
+}
+
+/** Requests a sample unless the latest is recent. */
+export function refreshLoadSample({ state, now, effects }: Step): void {
+  if (now >= nextSampleAt(state) && !effects.some(({ type }) => type === 'measureLoad'))
+    effects.push({ type: 'measureLoad' })
+}
+
+/** Requests the next sample, or schedules the turn in which it is due. */
+export function keepSamplingLoad(step: Step): void {
+  const dueAt = nextSampleAt(step.state)
+  if (step.now < dueAt) scheduleTurn(step, dueAt)
+  else refreshLoadSample(step)
 }
 
 /** Turns a reading into a sample, by comparing it with the previous one. */
@@ -63,15 +71,13 @@ function unresponsiveForMs({ order, ping, inspectedAt, lastStatusAt }: Kid, now:
 }
 
 /**
- * Whether one more kid would help a pool of `size`. It is assumed to if the load is unknown. If
- * not, this schedules the turn for the next sample.
+ * Whether a recent sample shows that one more kid would help a pool of `size`. It is assumed to if
+ * the load cannot be read.
  */
-export function wouldAnotherKidHelp(step: Step, size: number): boolean {
-  const { latest, usefulSizes, sampledAt } = step.state.pool.load
-  if (!refreshLoadSample(step)) return false
-  if (latest === undefined || size < (usefulSizes.at(-1)?.size ?? 0)) return true
-  scheduleTurn(step, sampledAt + sampleIntervalMs)
-  return false
+export function wouldAnotherKidHelp({ state, now }: Step, size: number): boolean {
+  const { latest, usefulSizes } = state.pool.load
+  if (now >= nextSampleAt(state)) return false
+  return latest === undefined || size < (usefulSizes.at(-1)?.size ?? 0)
 }
 
 /** The size below which the recent load forbids shrinking; undefined if the load is unknown. */

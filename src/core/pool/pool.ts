@@ -111,17 +111,17 @@ export function lacksRequiredKid(
   return !hasIndexZero && mustKeepFirstIndex(limits)
 }
 
-/**
- * What the pool needs: another kid now (`kid`), a recheck in the next interval (`recheck`), or
- * nothing. `maxSize` lowers the limit below `maxKids`.
- */
+/** Another kid now (`kid`), a recheck in the next interval (`recheck`), or nothing. */
+export type PoolNeed = 'kid' | 'recheck' | 'nothing'
+
+/** What the pool needs by Apache's rule. `maxSize` lowers the limit below `maxKids`. */
 export function getPoolNeed(
   limits: PoolLimits,
   counts: PoolCounts,
   { unservedConnections, initialKidsLeft }: GrowthDemand,
   spawnRate: SpawnRate,
   maxSize = limits.maxKids,
-): 'kid' | 'recheck' | 'nothing' {
+): PoolNeed {
   const { stayingCount, startingCount, idleCount, hasIndexZero } = counts
   const { maxKids, minSpare, maxSpare, slots } = limits
   const lacksIndexZero = !hasIndexZero && mustKeepFirstIndex(limits)

@@ -68,13 +68,16 @@ function markSurplusKids({ state, now, effects }: Step, count: number): void {
   }
 }
 
-/** Returns the surplus kids to service, in place of a spawn. Returns whether there were any. */
-export function returnSurplusKids({ state, now, effects }: Step): boolean {
-  const surplusKids = [...state.kids.values()].filter((kid) => now < kid.surplusUntil)
-  if (surplusKids.length === 0) return false
-  for (const kid of surplusKids) kid.surplusUntil = 0
+/** Whether any kid is marked to run empty. */
+export function hasSurplusKids({ state, now }: Step): boolean {
+  for (const kid of state.kids.values()) if (now < kid.surplusUntil) return true
+  return false
+}
+
+/** Returns the surplus kids to service, in place of a spawn. */
+export function returnSurplusKids({ state, effects }: Step): void {
+  for (const kid of state.kids.values()) kid.surplusUntil = 0
   effects.push({ type: 'again' })
-  return true
 }
 
 /**

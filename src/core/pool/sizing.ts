@@ -1,5 +1,6 @@
 /** Spawns and retires kids, so that the pool has the size that it needs. */
 
+import { hasBeenUp } from '../kids/ending.js'
 import { markForReplacement } from '../kids/recycling.js'
 import { minSpawnBackoffMs } from '../kids/restart-budget.js'
 import { addKid } from '../kids/stages.js'
@@ -14,13 +15,19 @@ import { doesAppFork } from '../units/members.js'
 import { remainingPoolSize, reportIfAllKidsFinished } from './auto-restart.js'
 import { superviseFirstStart } from './first-start.js'
 import { isFrozen } from './freeze.js'
-import { mayAddKid, recordGrowth } from './growth.js'
-import { maxKidsForMemory } from './memory.js'
+import {
+  findGrowthObstacle,
+  handleGrowthObstacle,
+  isAtMemoryLimit,
+  maxPoolSize,
+  recordGrowth,
+} from './growth.js'
 import {
   beginSizingInterval,
   getPoolNeed,
   mustKeepFirstIndex,
   type PoolCounts,
+  type PoolNeed,
   recordIdleKids,
 } from './pool.js'
 import {
@@ -29,6 +36,7 @@ import {
   retireKid,
   retireSurplusKids,
 } from './retirement.js'
+import { decideSizing, type SizingFacts } from './sizing-decision.js'
 import { spawnBackoffEndsAt } from './spawn-backoff.js'
 import { claimRoomForKid } from './spawn-room.js'
 
@@ -41,79 +49,111 @@ export function adjustPoolSize(
   backlogLengths: readonly number[],
   unservedCount: number,
 ): boolean {
-  const { state, now, effects } = step
-  const { settings, pool } = state
-  const { spawnRate, idleLowWater } = pool
-  if (!pool.hasEverBeenUp && !superviseFirstStart(step, backlogLengths)) return false
+  const { state } = step
+  if (!state.pool.hasEverBeenUp && !superviseFirstStart(step, backlogLengths)) return false
   reportIfAllKidsFinished(step)
   if (spawnCanary(step)) return true
-  if (isFrozen(state)) {
-    if (pool.thawsOnStart && state.rollout === undefined) spawnProbeKid(step, unservedCount)
-    return false
-  }
+  if (!isFrozen(state)) return sizeRunningPool(step, unservedCount)
+  if (state.pool.thawsOnStart && state.rollout === undefined) spawnProbeKid(step, unservedCount)
+  return false
+}
+
+/** Gathers the facts, decides once, and acts. Returns whether the pool can still grow. */
+function sizeRunningPool(step: Step, unservedCount: number): boolean {
+  const { state, now } = step
+  const { settings, pool } = state
   const { memberCounts } = poolSnapshot(step)
-  recordIdleKids(idleLowWater, memberCounts.idleCount, now)
-  const isNewInterval = now >= spawnRate.endsAt
-  if (isNewInterval) beginSizingInterval(settings, memberCounts, spawnRate, now)
-  const maxSize = maxPoolSize(state)
-  const demand = { unservedConnections: unservedCount, initialKidsLeft: pool.initialKidsLeft }
-  // The memory-based limit is only a guess until a kid is up.
-  const isComplete = memberCounts.stayingCount >= maxSize && pool.memory?.kidAverageBytes !== 0
-  if (pool.memory !== undefined && !pool.memoryShortReported && isComplete) {
-    // Report the shortage only if the pool would grow without the memory limit.
-    pool.memoryShortReported =
-      getPoolNeed(settings, memberCounts, demand, spawnRate) === 'kid' && mayAddKid(step)
-    if (pool.memoryShortReported) {
-      effects.push({ type: 'memoryShort', kids: memberCounts.stayingCount, memory: pool.memory })
-    }
+  recordIdleKids(pool.idleLowWater, memberCounts.idleCount, now)
+  const isNewInterval = now >= pool.spawnRate.endsAt
+  if (isNewInterval) beginSizingInterval(settings, memberCounts, pool.spawnRate, now)
+
+  const facts = gatherSizingFacts(step, unservedCount)
+  const action = decideSizing(facts)
+
+  if (facts.obstacle !== undefined) handleGrowthObstacle(step, facts.obstacle)
+  dropInitialKidsThatDoNotFit(step)
+  switch (action) {
+    case 'spawn':
+      return trySpawnKid(step, unservedCount)
+    case 'back off':
+      scheduleTurn(step, spawnBackoffEndsAt(step))
+      return isWaitingForSuccessor(step)
+    case 'throttle':
+      if (replacesInPlace(settings)) makeRoomForSuccessor(step)
+      scheduleTurn(step, pool.spawnRate.endsAt)
+      return isWaitingForSuccessor(step)
+    case 'maintain':
+      if (isNewInterval) shrinkPool(step, memberCounts)
+      scheduleNextCheck(step, facts, memberCounts)
+      reportFullPool(step, memberCounts)
+      return facts.obstacle === undefined && hasRoomToGrow(state, memberCounts)
   }
-  if (pool.initialKidsLeft > 0 && isComplete) {
-    // The pool was shrunk, or memory is short. A reload must not wait for kids that do not fit.
-    pool.initialKidsLeft = 0
-    finishReloadIfDone(step)
-  }
-  const backoffEndsAt = spawnBackoffEndsAt(step)
-  if (now < backoffEndsAt) {
-    scheduleTurn(step, backoffEndsAt)
-    return isWaitingForSuccessor(step)
-  }
+}
+
+/** Changes nothing. This runs in every turn, so it looks further only if a kid is needed. */
+function gatherSizingFacts(step: Step, unservedCount: number): SizingFacts {
   const need = currentPoolNeed(step, unservedCount)
-  const isHeldBack = need === 'kid' && !mayAddKid(step)
-  if (need === 'kid' && !isHeldBack) return trySpawnKid(step, unservedCount)
-  if (need === 'throttled') {
-    if (replacesInPlace(settings)) makeRoomForSuccessor(step)
-    scheduleTurn(step, spawnRate.endsAt)
-    return isWaitingForSuccessor(step)
-  }
-  if (isNewInterval) shrinkPool(step, memberCounts)
-  if (need === 'recheck' || poolSnapshot(step).hasKidToReplace || mayHaveSurplusKids(step))
-    scheduleTurn(step, spawnRate.endsAt)
-  if (doesAppFork(state)) return false
-  if (
-    settings.minSpare === 0 &&
-    memberCounts.idleCount > 0 &&
-    memberCounts.stayingCount > settings.minKids
-  ) {
-    scheduleTurn(
-      step,
-      Math.max(spawnRate.endsAt, memberCounts.longestIdleSince + settings.idleTimeout),
-    )
-  }
-  // Report a full pool only during an overload, because all kids may be blocked briefly at any
-  // time.
-  const isAnnounced = state.overload.reportedSince !== undefined
-  const isElastic = settings.minKids < settings.maxKids
-  if (
-    memberCounts.stayingCount >= settings.maxKids &&
-    isAnnounced &&
-    isElastic &&
-    !pool.poolFullReported
-  ) {
-    effects.push({ type: 'poolFull', kids: memberCounts.stayingCount })
-    pool.poolFullReported = true
-  }
-  if (memberCounts.stayingCount < settings.maxKids / 2) pool.poolFullReported = false
-  return memberCounts.stayingCount < maxSize && !isHeldBack
+  const isBackingOff = step.now < spawnBackoffEndsAt(step)
+  if (need !== 'kid') return { need, isBackingOff, isThrottled: false, obstacle: undefined }
+  const isThrottled =
+    !lacksOldKid(step) && !isAtMemoryLimit(step) && mustDelaySpawn(step, unservedCount)
+  const obstacle = isThrottled ? undefined : findGrowthObstacle(step)
+  return { need, isBackingOff, isThrottled, obstacle }
+}
+
+/** What the pool needs, whether or not the machine has room for it. */
+function currentPoolNeed(step: Step, unservedCount: number): PoolNeed {
+  const { state } = step
+  const { settings, pool } = state
+  const { memberCounts } = poolSnapshot(step)
+  // Such a pool is one unit, and the app decides how many workers that has.
+  if (doesAppFork(state))
+    return memberCounts.stayingCount === 0 && remainingPoolSize(state) > 0 ? 'kid' : 'nothing'
+  if (lacksOldKid(step)) return 'kid'
+  const demand = { unservedConnections: unservedCount, initialKidsLeft: pool.initialKidsLeft }
+  const maxSize = pool.memory === undefined ? remainingPoolSize(state) : settings.maxKids
+  return getPoolNeed(settings, memberCounts, demand, pool.spawnRate, maxSize)
+}
+
+/** Whether a canary has no kid of the old release to be compared with. */
+function lacksOldKid(step: Step): boolean {
+  const isEmpty = poolSnapshot(step).memberCounts.stayingCount === 0
+  return isEmpty && needsOldKid(step.state) && !doesAppFork(step.state)
+}
+
+function hasRoomToGrow(state: State, { stayingCount }: PoolCounts): boolean {
+  return !doesAppFork(state) && stayingCount < maxPoolSize(state)
+}
+
+/** If the pool was shrunk or memory is short, a reload must not wait for its remaining kids. */
+function dropInitialKidsThatDoNotFit(step: Step): void {
+  const { pool } = step.state
+  // The memory-based limit is only a guess until a kid is up.
+  if (pool.initialKidsLeft === 0 || pool.memory?.kidAverageBytes === 0) return
+  if (poolSnapshot(step).memberCounts.stayingCount < maxPoolSize(step.state)) return
+  pool.initialKidsLeft = 0
+  finishReloadIfDone(step)
+}
+
+function scheduleNextCheck(step: Step, { need }: SizingFacts, counts: PoolCounts): void {
+  const { settings, pool } = step.state
+  const { endsAt } = pool.spawnRate
+  if (need !== 'nothing' || poolSnapshot(step).hasKidToReplace || mayHaveSurplusKids(step))
+    scheduleTurn(step, endsAt)
+  // Only an on-demand pool has a finite `longestIdleSince`.
+  if (counts.stayingCount > settings.minKids && !doesAppFork(step.state))
+    scheduleTurn(step, Math.max(endsAt, counts.longestIdleSince + settings.idleTimeout))
+}
+
+/** Reports only during an overload, because all kids may be blocked briefly at any time. */
+function reportFullPool({ state, effects }: Step, { stayingCount }: PoolCounts): void {
+  const { pool, overload } = state
+  const { minKids, maxKids } = state.settings
+  if (stayingCount < maxKids / 2) pool.poolFullReported = false
+  if (stayingCount < maxKids || minKids >= maxKids || doesAppFork(state)) return
+  if (overload.reportedSince === undefined || pool.poolFullReported) return
+  effects.push({ type: 'poolFull', kids: stayingCount })
+  pool.poolFullReported = true
 }
 
 /**
@@ -121,18 +161,18 @@ export function adjustPoolSize(
  * because each attempt runs the app's startup code and logs its error.
  */
 function spawnProbeKid(step: Step, unservedCount: number): void {
-  const { state, now } = step
+  const { state } = step
   const { memberCounts, hasKidToReplace } = poolSnapshot(step)
   const needsSuccessor =
     hasKidToReplace &&
     !replacesInPlace(state.settings) &&
     memberCounts.stayingCount < maxPoolSize(state)
-  if (!needsSuccessor && (currentPoolNeed(step, unservedCount) !== 'kid' || !mayAddKid(step)))
-    return
+  const { need, isBackingOff, isThrottled, obstacle } = gatherSizingFacts(step, unservedCount)
+  if (obstacle !== undefined) handleGrowthObstacle(step, obstacle)
+  if (!needsSuccessor && (need !== 'kid' || isThrottled || obstacle !== undefined)) return
   // A kid that is failing counts until it is reaped, because only then does the backoff grow.
-  if ([...state.kids.values()].some(({ slots }) => slots === 0)) return
-  const backoffEndsAt = spawnBackoffEndsAt(step)
-  if (now < backoffEndsAt) scheduleTurn(step, backoffEndsAt)
+  if (![...state.kids.values()].every(hasBeenUp)) return
+  if (isBackingOff) scheduleTurn(step, spawnBackoffEndsAt(step))
   else trySpawnKid(step, unservedCount)
 }
 
@@ -171,7 +211,9 @@ function trySpawnKid(step: Step, unservedCount: number): boolean {
   else if (spawnRate.left > 0) spawnRate.left--
   effects.push({ type: 'spawn', kid: number, index, generation, isPrimary })
   scheduleTurn(step, spawnRate.endsAt)
-  if (currentPoolNeed(step, unservedCount) === 'kid') effects.push({ type: 'again' })
+  const next = gatherSizingFacts(step, unservedCount)
+  if (next.need === 'kid' && !next.isThrottled && next.obstacle !== 'memory')
+    effects.push({ type: 'again' })
   return true
 }
 
@@ -187,39 +229,6 @@ function spawnCanary(step: Step): boolean {
   const { number, index, generation, isPrimary } = addCanaryKid(step, rollout, rollout.canary)
   effects.push({ type: 'spawn', kid: number, index, generation, isPrimary }, { type: 'again' })
   return true
-}
-
-/** `maxKids`, or less if memory is short or if kids have exited that are not replaced. */
-function maxPoolSize(state: State): number {
-  const { settings, pool } = state
-  return pool.memory === undefined
-    ? remainingPoolSize(state)
-    : maxKidsForMemory(settings, pool.memory)
-}
-
-/** What the pool needs now. `throttled` means that it needs a kid, but the spawn is throttled. */
-function currentPoolNeed(
-  step: Step,
-  unservedCount: number,
-): ReturnType<typeof getPoolNeed> | 'throttled' {
-  const { settings, pool } = step.state
-  if (doesAppFork(step.state)) {
-    // The pool is one unit, and the app decides how many workers that has.
-    if (poolSnapshot(step).memberCounts.stayingCount > 0 || remainingPoolSize(step.state) <= 0)
-      return 'nothing'
-    return mustDelaySpawn(step, unservedCount) ? 'throttled' : 'kid'
-  }
-  if (needsOldKid(step.state) && poolSnapshot(step).memberCounts.stayingCount === 0) return 'kid'
-  const demand = { unservedConnections: unservedCount, initialKidsLeft: pool.initialKidsLeft }
-  const maxSize = maxPoolSize(step.state)
-  const need = getPoolNeed(
-    settings,
-    poolSnapshot(step).memberCounts,
-    demand,
-    pool.spawnRate,
-    maxSize,
-  )
-  return need === 'kid' && mustDelaySpawn(step, unservedCount) ? 'throttled' : need
 }
 
 /** Drains one kid if the pool is too large or a marked kid is not needed. Runs once per second. */

@@ -2,6 +2,7 @@
 
 import type { Event } from '../events.js'
 import { pingKid } from '../kids/blocked-kids.js'
+import { hasBeenUp } from '../kids/ending.js'
 import type { Kid } from '../kids/kid-record.js'
 import { isBlocked, isExiting } from '../kids/kid-states.js'
 import { lowestFreeIndex } from '../kids/pool-indexes.js'
@@ -164,8 +165,8 @@ export function updateCanaryOnKidExit(step: Step, kid: Kid): void {
   if (rollout?.canary === undefined || kid.isExitExpected) return
   const { canary, generation } = rollout
   if (kid.generation !== generation) {
-    if (kid.slots > 0 && !kid.isCanary) canary.old.crashes++
-  } else if (canary.upAt !== undefined && (isSideBySideCheck(step.state) || kid.slots > 0)) {
+    if (hasBeenUp(kid) && !kid.isCanary) canary.old.crashes++
+  } else if (canary.upAt !== undefined && (isSideBySideCheck(step.state) || hasBeenUp(kid))) {
     canary.candidate.crashes++
     canary.kidToBlame = kid.number
     canary.currentAttempt = undefined

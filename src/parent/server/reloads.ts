@@ -4,6 +4,7 @@
  */
 
 import { firstLineOfError, KidError, UsageError } from '../../common/errors.js'
+import { hasBeenUp } from '../../core/kids/ending.js'
 import { mustKeepFirstIndex } from '../../core/pool/pool.js'
 import { isSideBySideCheck, rolloutChangingPool } from '../../core/rollout/rollout-record.js'
 import { applyOptionChanges, type OptionChanges } from '../../options/parse.js'
@@ -312,7 +313,7 @@ export class ReloadController {
     const signal = this.#reloadAbortSignal
     const deadCanary = this.#deadCanary
     const liveKid = [...parent.state.kids.values()].find(
-      ({ generation, slots }) => generation === failure.generation && slots > 0,
+      (kid) => kid.generation === failure.generation && hasBeenUp(kid),
     )
     const livingOutput = liveKid && parent.actions.processOf(liveKid.number)?.output
     const output =

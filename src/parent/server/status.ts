@@ -3,6 +3,7 @@
 import { performance } from 'node:perf_hooks'
 import { type Counters, newCounters } from '../../core/counters.js'
 import type { OldConnection } from '../../core/events.js'
+import { hasBeenUp } from '../../core/kids/ending.js'
 import { getKidState, type KidState } from '../../core/kids/kid-states.js'
 import { totalOverloadMs } from '../../core/listeners/overload.js'
 import type { Phase } from '../../core/state.js'
@@ -198,7 +199,7 @@ export function getKidLogInfo(parent: ParentView | undefined, number: number): K
     ...parent?.getKidActivity(number),
     pid,
     ageMs: Math.round(performance.now() - spawnedAt),
-    wasUp: kid?.slots !== 0,
+    wasUp: kid === undefined || hasBeenUp(kid),
     usedSlots: kid?.held ?? 0,
     label: kid === undefined ? '' : getKidLabel(parent, kid),
   }

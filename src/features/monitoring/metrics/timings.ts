@@ -3,6 +3,7 @@
  */
 
 import type { Event } from '../../../core/events.js'
+import { hasBeenUp } from '../../../core/kids/ending.js'
 import type { KidView, ListenerView, StateView } from '../../../core/state-view.js'
 import type { StepObserver } from '../../../parent/loop/features.js'
 import type { StatusSource } from '../../../parent/reporting/feature-stats.js'
@@ -67,7 +68,7 @@ export class LatencyHistograms implements StepObserver, StatusSource {
     if (kid === undefined) return
     switch (status.type) {
       case 'idle':
-        if (kid.slots === 0) this.kidStartTimes.add(now - kid.since)
+        if (!hasBeenUp(kid)) this.kidStartTimes.add(now - kid.since)
         return
       case 'accepted':
       case 'failed': {

@@ -4,6 +4,7 @@
 
 import { exitCodes, KidStopError } from '../../../common/errors.js'
 import type { KidNumber } from '../../../core/id-types.js'
+import { hasBeenUp } from '../../../core/kids/ending.js'
 import type { Options } from '../../../options/registry.js'
 import type { ParentFeature } from '../../../parent/loop/features.js'
 import type { ServerView } from '../../../parent/server/server-view.js'
@@ -49,7 +50,8 @@ export function createKidShutdownFeature(server: ServerView): ParentFeature {
       // A run is never restarted, and its failure must not end the schedule.
       if (code !== exitCodes.doNotRestart || server.options.schedule !== undefined) return
       // No client can have influenced a kid that was never up, so its exit code can be trusted.
-      const wasUp = server.parent?.state.kids.get(kid)?.slots !== 0
+      const record = server.parent?.state.kids.get(kid)
+      const wasUp = record === undefined || hasBeenUp(record)
       if (wasUp && !mayKidsStopServer(server.options)) return
       const reason = `kid ${kid} ended with exit code ${code}, which asks for no restart: the server is stopping`
       server.stopWithError(new KidStopError(reason))

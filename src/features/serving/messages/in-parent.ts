@@ -3,6 +3,7 @@
 import type { Duplex } from 'node:stream'
 import { UsageError } from '../../../common/errors.js'
 import type { ReportedEffect } from '../../../core/events.js'
+import { hasBeenUp } from '../../../core/kids/ending.js'
 import type { KidResource } from '../../../parent/kids/spawn/kid-resource.js'
 import type { KidSpec } from '../../../parent/kids/spawn/kid-spec.js'
 import type { OpenPipe } from '../../../parent/kids/spawn/pipes.js'
@@ -171,7 +172,7 @@ export class ServerMessages implements ParentFeature, ServerMessaging, StatusSou
     }
     this.#requireEnabled()
     const kids = [...(this.#server.parent?.state.kids.values() ?? [])]
-    const upKids = kids.filter(({ slots }) => slots > 0)
+    const upKids = kids.filter(hasBeenUp)
     await Promise.all(upKids.map(({ number }) => askKid(number)))
     return { answers, missing: missingKids }
   }
