@@ -27,6 +27,8 @@ export type CoreSettings = { [Name in OptionNamesReadBy<'core'>]: OffAsInfinity<
   measuresLoad: boolean
   /** Whether a lack of idle kids is not enough for the pool to grow: see pool/load.ts. */
   growsWithLoad: boolean
+  /** The same for kids with one slot: see pool/slot-load.ts. */
+  stopsAtFullCores: boolean
   /**
    * Whether the kid runtime enforces `connectionTimeout`, instead of the parent killing the kid.
    */

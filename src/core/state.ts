@@ -10,6 +10,7 @@ import { newCrashLoop } from './pool/crash-loop.js'
 import type { KidTimes, PoolLoad } from './pool/load.js'
 import type { MemoryReading } from './pool/memory.js'
 import { newIdleLowWaterMark, newSpawnRate } from './pool/pool.js'
+import type { SlotHistory } from './pool/slot-load.js'
 import type { Rollout } from './rollout/rollout-record.js'
 import type { CoreSettings } from './settings.js'
 
@@ -90,6 +91,8 @@ export function newState(settings: CoreSettings, firstKid: KidNumber = 1) {
         /** Undefined if the kids cannot be measured. */
         latest: undefined as PoolLoad | undefined,
         usefulSizes: [] as { at: number; size: number }[],
+        slotHistory: { computingMs: 0, waitingMs: 0 } as SlotHistory,
+        cores: 0,
       },
       /** The pool is frozen while a kid with a lower number is up. Owned by freeze.ts. */
       frozenBeforeKid: 0 as KidNumber,
@@ -200,6 +203,11 @@ export function hasClosedListeners({ phase }: { readonly phase: Phase | 'new' })
 export function canRequestReport(kid: Kid): boolean {
   const hasReportable = kid.detached > 0 || (kid.reportsClients && kid.held > 0)
   return hasReportable && kid.stage !== 'killed' && !kid.hasClosedPipe
+}
+
+/** Whether connections may be waiting. A listener is watched only while its backlog is empty. */
+export function mayHaveBacklog({ listeners }: State): boolean {
+  return listeners.some(({ open, watched }) => open && !watched)
 }
 
 /** Whether a turn needs the length of this listener's backlog. */

@@ -37,6 +37,7 @@ export function settingsWith(changes: Partial<CoreSettings> = {}): CoreSettings 
     ...staticPool(changes.startKids ?? 1),
     sendsPressureNotices: false,
     measuresLoad: false,
+    stopsAtFullCores: false,
     hasExplicitAcceptTimeout: changes.acceptTimeout !== undefined,
     hasExplicitPickOption: changes.pick !== undefined,
     hasExplicitShedAfter: changes.shedAfter !== undefined,

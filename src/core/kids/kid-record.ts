@@ -193,6 +193,8 @@ export function newKid(
      * has not answered 0 since.
      */
     hasShortConnections: false,
+    /** The slot time of the connections that have ended since the last sample of the load. */
+    unsampledSlotMs: 0,
     /** When the kid's last status line arrived. */
     lastStatusAt: now,
     /**

@@ -3,6 +3,7 @@
 import { allowEmptyAnswer } from '../orders/orders.js'
 import { SHORT_CONNECTION_MS } from '../orders/standing-orders.js'
 import { recordTraffic } from '../rollout/canary-kids.js'
+import { mayHaveBacklog } from '../state.js'
 import type { Step } from '../step.js'
 import { startOrderTimeout } from './deadline-clock.js'
 import { type ActiveConnectionBatch, hasSlotsFor, isFull, type Kid } from './kid-record.js'
@@ -79,7 +80,11 @@ export function freeSlots(
       continue
     }
     const countFromHold = Math.min(remainingCount, hold.count)
-    kid.hasShortConnections = now - hold.startedAt < SHORT_CONNECTION_MS
+    const heldMs = now - hold.startedAt
+    kid.hasShortConnections = heldMs < SHORT_CONNECTION_MS
+    // Unless clients wait, a kid reports 2 ms late, which makes a short connection seem to wait.
+    if (state.settings.stopsAtFullCores && (!kid.hasShortConnections || mayHaveBacklog(state)))
+      kid.unsampledSlotMs += heldMs
     hold.count -= countFromHold
     remainingCount -= countFromHold
     if (hold.count === 0) activeBatches.splice(holdIndex, 1)

@@ -3,6 +3,7 @@
 import type { State } from '../state.js'
 import { poolSnapshot, type Step } from '../step.js'
 import { remainingPoolSize } from './auto-restart.js'
+import { areCoresFull, watchFullCores } from './full-cores.js'
 import { keepSamplingLoad, wouldAnotherKidHelp } from './load-sampling.js'
 import { maxKidsForMemory } from './memory.js'
 import { lacksRequiredKid } from './pool.js'
@@ -21,6 +22,7 @@ export function findGrowthObstacle(step: Step): GrowthObstacle | undefined {
     const isReplacement = size < Math.min(pool.reachedSize, settings.maxSpare)
     if (settings.growsWithLoad && !isReplacement && !wouldAnotherKidHelp(step, size)) return 'load'
     if (hasSurplusKids(step)) return 'surplus'
+    if (settings.stopsAtFullCores && !isReplacement && areCoresFull(step, size)) return 'cores'
     // The tasks of one more kid stay free, for a reload and for the app's child processes.
     if (size + 1 >= pool.kidsThatFitTasks) return 'tasks'
   }
@@ -37,6 +39,9 @@ export function handleGrowthObstacle(step: Step, obstacle: GrowthObstacle): void
       break
     case 'surplus':
       returnSurplusKids(step)
+      break
+    case 'cores':
+      watchFullCores(step)
       break
     case 'tasks':
       if (!pool.tasksShortReported) step.effects.push({ type: 'tasksShort', kids })
@@ -56,6 +61,12 @@ export function maxPoolSize(state: State): number {
   return pool.memory === undefined
     ? remainingPoolSize(state)
     : maxKidsForMemory(settings, pool.memory)
+}
+
+/** How many more kids the options and the machine allow. */
+export function countStartableKids(step: Step): number {
+  const maxSize = Math.min(maxPoolSize(step.state), step.state.pool.kidsThatFitTasks - 1)
+  return Math.max(0, maxSize - poolSnapshot(step).memberCounts.stayingCount)
 }
 
 /** Whether the pool is limited by memory, and has all the kids that fit. */

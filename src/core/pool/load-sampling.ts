@@ -1,9 +1,10 @@
 /** Samples the load of the kids, but only while the pool may grow or shrink. */
 
 import { isOutOfDescriptors, type Kid } from '../kids/kid-record.js'
-import type { State } from '../state.js'
+import { mayHaveBacklog, type State } from '../state.js'
 import { poolSnapshot, type Step, scheduleTurn } from '../step.js'
 import { countUsefulKids, type KidInterval, type LoadReading, sumLoad } from './load.js'
+import { addSlotSample, type SlotInterval, slotSampleMs } from './slot-load.js'
 
 const sampleIntervalMs = 250
 /**
@@ -16,8 +17,13 @@ const peakWindowMs = 20_000
 /** The peak of a steady load varies by chance, which must not retire and respawn kids. */
 const peakMarginFactor = 1.5
 
-function nextSampleAt({ pool }: State): number {
-  return pool.load.sampledAt + sampleIntervalMs
+function nextSampleAt({ pool, settings }: State): number {
+  return pool.load.sampledAt + (settings.stopsAtFullCores ? slotSampleMs : sampleIntervalMs)
+}
+
+/** Whether a decision may rely on the latest sample. */
+export function hasRecentSample({ state, now }: Step): boolean {
+  return now < nextSampleAt(state)
 }
 
 /** Requests a sample unless the latest is recent. */
@@ -51,17 +57,23 @@ export function onLoadReading(
     return [{ before, after, unresponsiveMs, isShortOfDescriptors }]
   })
   const sum = sumLoad(intervals, Math.max(1, now - load.sampledAt))
+  const slotIntervals = upKids.flatMap(({ number, unsampledSlotMs: heldMs }): SlotInterval[] => {
+    const [before, after] = [load.timesByKid.get(number), timesByKid.get(number)]
+    if (before === undefined || after === undefined || heldMs === 0) return []
+    return [{ heldMs, computingMs: after.computingMs - before.computingMs }]
+  })
+  for (const kid of upKids) kid.unsampledSlotMs = 0
+  load.slotHistory = addSlotSample(load.slotHistory, slotIntervals)
+  load.cores = cores
   load.sampledAt = now
   load.timesByKid = timesByKid
   load.latest = intervals.length === 0 && upKids.length > 0 ? undefined : sum
   load.usefulSizes = load.usefulSizes.filter(({ at }) => at > now - peakWindowMs)
-  // A listener is watched only while its backlog is empty.
-  const hasBacklog = state.listeners.some(({ open, watched }) => open && !watched)
   // Without a recent reading to compare with, nothing speaks for another size.
   const size =
     load.usefulSizes.length === 0
       ? poolSnapshot(step).memberCounts.stayingCount
-      : countUsefulKids(sum, cores, hasBacklog)
+      : countUsefulKids(sum, cores, mayHaveBacklog(state))
   load.usefulSizes.push({ at: now, size })
 }
 
@@ -74,9 +86,9 @@ function unresponsiveForMs({ order, ping, inspectedAt, lastStatusAt }: Kid, now:
  * Whether a recent sample shows that one more kid would help a pool of `size`. It is assumed to if
  * the load cannot be read.
  */
-export function wouldAnotherKidHelp({ state, now }: Step, size: number): boolean {
-  const { latest, usefulSizes } = state.pool.load
-  if (now >= nextSampleAt(state)) return false
+export function wouldAnotherKidHelp(step: Step, size: number): boolean {
+  const { latest, usefulSizes } = step.state.pool.load
+  if (!hasRecentSample(step)) return false
   return latest === undefined || size < (usefulSizes.at(-1)?.size ?? 0)
 }
 

@@ -6,6 +6,7 @@ import type { PoolNeed } from './pool.js'
 export type GrowthObstacle =
   | 'load' // another kid would not help, or the sample that would show it is due
   | 'surplus' // surplus kids can return to service instead
+  | 'cores' // kids with one slot already keep all cores busy
   | 'tasks' // `ulimit -u` or `pids.max`
   | 'memory'
 

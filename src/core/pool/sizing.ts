@@ -16,6 +16,7 @@ import { remainingPoolSize, reportIfAllKidsFinished } from './auto-restart.js'
 import { superviseFirstStart } from './first-start.js'
 import { isFrozen } from './freeze.js'
 import {
+  countStartableKids,
   findGrowthObstacle,
   handleGrowthObstacle,
   isAtMemoryLimit,
@@ -42,7 +43,7 @@ import { claimRoomForKid } from './spawn-room.js'
 
 /**
  * Spawns or retires at most one kid per turn, because a spawn blocks the parent. Returns whether
- * the pool can still grow.
+ * the pool can still grow for the `unservedCount` connections; if not, they are an overload.
  */
 export function adjustPoolSize(
   step: Step,
@@ -86,6 +87,8 @@ function sizeRunningPool(step: Step, unservedCount: number): boolean {
       if (isNewInterval) shrinkPool(step, memberCounts)
       scheduleNextCheck(step, facts, memberCounts)
       reportFullPool(step, memberCounts)
+      // Clients for which the pool could start kids are no overload, although it chooses not to.
+      if (facts.obstacle === 'cores') return Math.max(1, unservedCount) <= countStartableKids(step)
       return facts.obstacle === undefined && hasRoomToGrow(state, memberCounts)
   }
 }

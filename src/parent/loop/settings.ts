@@ -40,6 +40,7 @@ export function buildCoreSettings(
     minKids: options.fixed ? options.maxKids : 0,
     measuresLoad: !options.fixed && usesBuiltinKid(options.serves),
     growsWithLoad: hasNoSlotLimit(options) && !options.given.includes('minSpare'),
+    stopsAtFullCores: stopsAtFullCores(options),
     maxConnections: options.maxConnections === 0 ? never : options.maxConnections,
     kidEnforcesConnectionTimeout: kidEnforcesConnectionTimeout(options),
     isSequential: options.blocking === 'on',
@@ -57,4 +58,11 @@ export function buildCoreSettings(
     minSpawnIntervalMs: options.warmupDelay ?? 0,
     timeScale,
   }
+}
+
+/** Where clients may be shed, a smaller pool would cost them more than time. */
+function stopsAtFullCores({ serves, slots, fixed, overload, shedAfter, given }: Options): boolean {
+  const mayShed = overload === 'abrupt' || shedAfter !== undefined
+  const isAutomatic = !fixed && !given.includes('minSpare')
+  return serves.kind === 'handler' && slots === 1 && isAutomatic && !mayShed
 }

@@ -5,6 +5,7 @@
 
 import type { ReportedEffect } from '../../../../core/events.js'
 import type { KidNumber } from '../../../../core/id-types.js'
+import { hasBeenUp } from '../../../../core/kids/ending.js'
 import { isSideBySideCheck } from '../../../../core/rollout/rollout-record.js'
 import {
   minStalledMs,
@@ -249,8 +250,8 @@ export class CanarySampler implements ParentFeature {
   /** Skips kids that are still warming up, and draining kids of an earlier canary. */
   #readAllKids({ state }: ParentView, checkedGeneration?: number): Map<KidNumber, KidReading> {
     const entries = new Map<KidNumber, KidReading>()
-    for (const { number, slots, isCanary, generation } of state.kids.values()) {
-      if (slots === 0 || (isCanary && generation !== checkedGeneration)) continue
+    for (const [number, kid] of state.kids) {
+      if (!hasBeenUp(kid) || (kid.isCanary && kid.generation !== checkedGeneration)) continue
       const entry = this.#readEntry(number)
       if (entry !== undefined) entries.set(number, entry)
     }

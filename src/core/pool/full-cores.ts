@@ -1,0 +1,45 @@
+/** Holds back a pool of one-slot kids while their short connections keep all cores busy. */
+
+import type { Kid } from '../kids/kid-record.js'
+import { isIdle } from '../kids/kid-states.js'
+import { type Step, scheduleTurn } from '../step.js'
+import { hasRecentSample, keepSamplingLoad } from './load-sampling.js'
+import { countUsefulOneSlotKids } from './slot-load.js'
+
+/** A kid that has been busy with one connection for this long may not be free for a long time. */
+const longConnectionMs = 50
+
+/**
+ * Whether a pool of `size` has all the kids that the cores can run. It never has if the load cannot
+ * be read, or if every kid serves a long connection.
+ */
+export function areCoresFull(step: Step, size: number): boolean {
+  const { state, now } = step
+  let longCount = 0
+  let quickCount = 0
+  for (const kid of state.kids.values()) {
+    if (kid.stage !== 'up') continue
+    if (now >= becomesLongAt(kid)) longCount++
+    else quickCount++
+  }
+  if (quickCount === 0) return false
+  if (!hasRecentSample(step)) return true
+  const { latest, slotHistory, cores } = state.pool.load
+  return latest !== undefined && size >= countUsefulOneSlotKids(slotHistory, cores, longCount)
+}
+
+/** Schedules a turn for each moment at which `areCoresFull` may change without an event. */
+export function watchFullCores(step: Step): void {
+  keepSamplingLoad(step)
+  for (const kid of step.state.kids.values()) {
+    const longAt = becomesLongAt(kid)
+    if (longAt > step.now) scheduleTurn(step, longAt)
+  }
+}
+
+/** A kid that does not answer its order is as unavailable as one with a connection. */
+function becomesLongAt(kid: Kid): number {
+  if (isIdle(kid)) return Number.POSITIVE_INFINITY
+  const busySince = kid.activeBatches[0]?.startedAt ?? Math.max(kid.since, kid.lastStatusAt)
+  return busySince + longConnectionMs
+}
