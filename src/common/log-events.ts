@@ -54,6 +54,7 @@ export const logEvents = [
   'pool.grown',
   'pool.full',
   'pool.task_limited',
+  'pool.held_back',
   'pool.resized',
   'pool.resize_refused',
   'pool.start_failures',

@@ -327,6 +327,8 @@ type Notification =
   | { type: 'memoryShort'; kids: number; memory: MemoryReading }
   /** The same for the limit on processes and threads. */
   | { type: 'tasksShort'; kids: number }
+  /** No kid is idle, but the pool does not grow, because the requests only wait. Reported once. */
+  | { type: 'waitingRequests'; kids: number }
   | { type: 'reloaded'; generation: number; check: CheckResult }
   /** The first kid of the new generation failed, so the generation is abandoned. */
   | { type: 'reloadFailed'; generation: number; kid: KidNumber }

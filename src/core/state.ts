@@ -81,6 +81,8 @@ export function newState(settings: CoreSettings, firstKid: KidNumber = 1) {
       /** How many kids `ulimit -u` and `pids.max` allow, and whether `tasksShort` was reported. */
       kidsThatFitTasks: never,
       tasksShortReported: false,
+      /** Whether `waitingRequests` has been reported. */
+      waitingRequestsReported: false,
       /** The largest size since a kid last retired, and the last growth. Owned by growth.ts. */
       reachedSize: 0,
       lastGrowth: undefined as { size: number; load: PoolLoad | undefined } | undefined,

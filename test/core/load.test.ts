@@ -167,3 +167,33 @@ test('reload without memory for another kid: an old kid drains first, while anot
     t.strictSame(scenario.states(), ['idle', 'pending'])
   }
 })
+
+test('autoscaling: stand-ins have no cap once every kid has been stuck for 3 s', async (t) => {
+  for (const [stuckMs, spawns] of [
+    [[3_000, 2_999], 0],
+    [[3_000, 3_000], 1],
+  ] as const) {
+    const { scenario } = createPool({ slots: 100 })
+    const effects = scenario.arriveAndTurn(1_000)
+    for (const computingMs of [0, 250]) {
+      scenario.advance(250)
+      const times = stuckMs.map((iterationMs) => ({ ...zero, computingMs, iterationMs }))
+      const timesByKid = new Map(times.map((each, at) => [at + 1, each]))
+      scenario.dispatch({ type: 'load', cores: 1, descriptorLimit: 1_024, timesByKid })
+      effects.push(...scenario.turn(), ...scenario.turn())
+    }
+    t.equal(countSpawns(effects), spawns, `stuck for ${stuckMs} ms`)
+  }
+})
+
+test('autoscaling: a pool that is full of waiting requests is reported once', async (t) => {
+  const waiting = createPool()
+  waiting.fill()
+  t.strictSame(ofType(waiting.run(5), 'waitingRequests'), [{ type: 'waitingRequests', kids: 2 }])
+  const blocking = createPool()
+  blocking.fill()
+  t.strictSame(ofType(blocking.run(5, 1), 'waitingRequests'), [], 'not if the kids block')
+  const late = createPool({ slots: 100 })
+  late.scenario.arriveAndTurn(2)
+  t.strictSame(ofType(late.run(0.75), 'waitingRequests'), [], 'not if the kids are only late')
+})

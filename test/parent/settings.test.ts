@@ -36,3 +36,23 @@ t.test(
     }
   },
 )
+
+t.test(
+  'core settings: only the automatic pool of a one-slot handler stops at full cores',
+  async (t) => {
+    const handler = '/h.js'
+    for (const [options, expected] of [
+      [{ handler }, true],
+      [{ handler, maxKids: 64, shedAfter: 'off' }, true],
+      [{ handler, slots: 2 }, false],
+      [{ handler, minSpare: 1 }, false],
+      [{ handler, kids: 4 }, false],
+      [{ handler, overload: 'abrupt' }, false],
+      [{ handler, shedAfter: '1s' }, false],
+      [{ app: '/a.js', slots: 1 }, false],
+    ] as const) {
+      const { stopsAtFullCores } = buildCoreSettings(parseOptions(options), [])
+      t.equal(stopsAtFullCores, expected, JSON.stringify(options))
+    }
+  },
+)

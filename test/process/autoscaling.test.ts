@@ -1,5 +1,7 @@
-/** An app's autoscaling pool, as its clients and its owner see it. */
+/** An autoscaling pool, as its clients and its owner see it. */
 
+import { once } from 'node:events'
+import { connect } from 'node:net'
 import { type Test, test } from 'tap'
 import { hasFacility } from '../../src/system/facilities.js'
 import { Connection, sendRequest } from '../clients/http.js'
@@ -52,6 +54,20 @@ test('autoscaling', { skip }, async (t) => {
     t.strictSame(await requestUntil(run, 16, '/block/30', grown), [200])
     await run.stop(t)
   })
+
+  void t.test(
+    "autoscaling: a handler's default pool serves clients that stay connected",
+    async (t) => {
+      const handler = 'examples/echo/handler.js'
+      const run = new CliRun(t, ['--listen', '127.0.0.1:0', '--handler', handler])
+      await run.ready()
+      const sockets = Array.from({ length: 8 }, () => connect(run.address()).setEncoding('utf8'))
+      const greetings = await Promise.all(sockets.map((socket) => once(socket, 'data')))
+      t.equal(new Set(greetings.flat()).size, 8, 'each is greeted by a kid of its own')
+      for (const socket of sockets) socket.end()
+      await run.stop(t)
+    },
+  )
 
   for (const path of ['/wait/100', '/download/4000']) {
     void t.test(`autoscaling: the pool shrinks under steady ${path}, and cuts none`, async (t) => {

@@ -4,7 +4,11 @@ import type { State } from '../state.js'
 import { poolSnapshot, type Step } from '../step.js'
 import { remainingPoolSize } from './auto-restart.js'
 import { areCoresFull, watchFullCores } from './full-cores.js'
-import { keepSamplingLoad, wouldAnotherKidHelp } from './load-sampling.js'
+import {
+  areKidsFullOfWaitingRequests,
+  keepSamplingLoad,
+  wouldAnotherKidHelp,
+} from './load-sampling.js'
 import { maxKidsForMemory } from './memory.js'
 import { lacksRequiredKid } from './pool.js'
 import { hasSurplusKids, returnSurplusKids } from './retirement.js'
@@ -36,6 +40,9 @@ export function handleGrowthObstacle(step: Step, obstacle: GrowthObstacle): void
   switch (obstacle) {
     case 'load':
       keepSamplingLoad(step)
+      if (pool.waitingRequestsReported || !areKidsFullOfWaitingRequests(step)) break
+      step.effects.push({ type: 'waitingRequests', kids })
+      pool.waitingRequestsReported = true
       break
     case 'surplus':
       returnSurplusKids(step)

@@ -1,9 +1,15 @@
 /** Samples the load of the kids, but only while the pool may grow or shrink. */
 
-import { isOutOfDescriptors, type Kid } from '../kids/kid-record.js'
+import { isFull, isOutOfDescriptors, type Kid } from '../kids/kid-record.js'
 import { mayHaveBacklog, type State } from '../state.js'
 import { poolSnapshot, type Step, scheduleTurn } from '../step.js'
-import { countUsefulKids, type KidInterval, type LoadReading, sumLoad } from './load.js'
+import {
+  countUsefulKids,
+  isPoolStalled,
+  type KidInterval,
+  type LoadReading,
+  sumLoad,
+} from './load.js'
 import { addSlotSample, type SlotInterval, slotSampleMs } from './slot-load.js'
 
 const sampleIntervalMs = 250
@@ -16,6 +22,8 @@ const descriptorsPerRequest = 4
 const peakWindowMs = 20_000
 /** The peak of a steady load varies by chance, which must not retire and respawn kids. */
 const peakMarginFactor = 1.5
+/** Kids that use more than this share of the cores are limited by the CPU. */
+const cpuBoundShare = 0.75
 
 function nextSampleAt({ pool, settings }: State): number {
   return pool.load.sampledAt + (settings.stopsAtFullCores ? slotSampleMs : sampleIntervalMs)
@@ -73,7 +81,7 @@ export function onLoadReading(
   const size =
     load.usefulSizes.length === 0
       ? poolSnapshot(step).memberCounts.stayingCount
-      : countUsefulKids(sum, cores, mayHaveBacklog(state))
+      : countUsefulKids(sum, cores, mayHaveBacklog(state), isPoolStalled(intervals))
   load.usefulSizes.push({ at: now, size })
 }
 
@@ -90,6 +98,16 @@ export function wouldAnotherKidHelp(step: Step, size: number): boolean {
   const { latest, usefulSizes } = step.state.pool.load
   if (!hasRecentSample(step)) return false
   return latest === undefined || size < (usefulSizes.at(-1)?.size ?? 0)
+}
+
+/** Whether a recent sample shows that all kids are full of requests that wait for I/O. */
+export function areKidsFullOfWaitingRequests(step: Step): boolean {
+  const { kids, pool } = step.state
+  const { latest, usefulSizes, cores } = pool.load
+  // The first sample has nothing to compare with.
+  if (!hasRecentSample(step) || latest === undefined || usefulSizes.length < 2) return false
+  if (latest.computing + latest.blocking > cpuBoundShare * cores) return false
+  return [...kids.values()].every((kid) => kid.stage === 'up' && isFull(kid))
 }
 
 /** The size below which the recent load forbids shrinking; undefined if the load is unknown. */

@@ -46,6 +46,8 @@ export interface PoolLoad {
  * milliseconds. Another kid would only take the CPU away from it.
  */
 const stuckAfterMs = 1_000
+/** Once every kid has been stuck for this long, nobody is served unless the pool grows. */
+const stalledAfterMs = 3_000
 
 /** Kids are kept half busy, so that a saturated pool may double with each sample. */
 const headroomFactor = 2
@@ -53,9 +55,10 @@ const headroomFactor = 2
 /** Sums up the load of an interval of `elapsedMs`. */
 export function sumLoad(kids: readonly KidInterval[], elapsedMs: number): PoolLoad {
   const load = { computing: 0, blocking: 0, stuck: 0, shortOfDescriptors: 0 }
-  for (const { before, after, unresponsiveMs, isShortOfDescriptors } of kids) {
+  for (const kid of kids) {
+    const { before, after, isShortOfDescriptors } = kid
     const finishedMs = after.busyMs - before.busyMs
-    const iterationMs = Math.max(after.iterationMs, finishedMs === 0 ? unresponsiveMs : 0)
+    const iterationMs = currentIterationMs(kid)
     const busyMs = Math.min(elapsedMs, finishedMs + iterationMs - before.iterationMs)
     // Linux counts a wait for a CPU only when it is over. Until then, it would look like blocking.
     const computingMs = Math.max(
@@ -71,16 +74,34 @@ export function sumLoad(kids: readonly KidInterval[], elapsedMs: number): PoolLo
   return load
 }
 
+function currentIterationMs({ before, after, unresponsiveMs }: KidInterval): number {
+  return Math.max(after.iterationMs, after.busyMs === before.busyMs ? unresponsiveMs : 0)
+}
+
+/** Whether no kid has finished an event loop iteration for seconds. */
+export function isPoolStalled(kids: readonly KidInterval[]): boolean {
+  return kids.every((kid) => currentIterationMs(kid) >= stalledAfterMs)
+}
+
 /**
  * The pool size beyond which another kid would not help. Requests that wait for I/O do not count: a
  * kid can hold any number of them, and each further kid opens more connections to the backend.
  *
  * A stuck kid gets a stand-in if connections wait in a backlog, because it keeps those that it has.
- * That is capped, because with enough clients each new kid gets stuck as well.
+ * That is capped unless the pool is stalled, because with enough clients each new kid gets stuck as
+ * well.
  */
-export function countUsefulKids(load: PoolLoad, cores: number, hasBacklog: boolean): number {
+export function countUsefulKids(
+  load: PoolLoad,
+  cores: number,
+  hasBacklog: boolean,
+  isStalled = false,
+): number {
   const forComputing = Math.min(cores, Math.ceil(headroomFactor * load.computing))
   const forBlocking = Math.floor(headroomFactor * load.blocking)
-  const standIns = hasBacklog ? Math.min(cores, load.stuck) : 0
-  return Math.max(forComputing + forBlocking + standIns, load.shortOfDescriptors + 1)
+  const standIns = isStalled ? load.stuck : Math.min(cores, load.stuck)
+  return Math.max(
+    forComputing + forBlocking + (hasBacklog ? standIns : 0),
+    load.shortOfDescriptors + 1,
+  )
 }

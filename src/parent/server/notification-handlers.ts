@@ -254,6 +254,7 @@ const notificationHandlers: {
   // No more initial kids will be spawned, so stop waiting for them.
   memoryShort: { apply: (_, { lifecycle }) => lifecycle.ready.settle() },
   tasksShort: {},
+  waitingRequests: {},
   resized: {
     log: ({ maxKids }) => [
       'info',

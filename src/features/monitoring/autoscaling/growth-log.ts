@@ -1,4 +1,4 @@
-/** Logs that the pool has grown, at most once per second. */
+/** Logs that the pool has grown, at most once per second, or why it does not. */
 
 import { pluralize } from '../../../common/format.js'
 import type { PoolLoad } from '../../../core/pool/load.js'
@@ -8,6 +8,13 @@ import type { ServerView } from '../../../parent/server/server-view.js'
 export function logPoolGrowth(server: ServerView): ParentFeature {
   let logged: object | undefined
   return {
+    onEvent(event) {
+      if (event.type !== 'waitingRequests') return
+      server.log.warn(
+        { event: 'pool.held_back', kids: event.kids },
+        `the pool stays at ${pluralize(event.kids, 'kid')} although many requests are open, because they mostly wait; if they wait for a limit that each kid has for itself, such as its database pool, set minSpare to 1 to add kids`,
+      )
+    },
     onTick() {
       const growth = server.parent?.state.pool.lastGrowth
       if (growth === undefined || growth === logged) return
