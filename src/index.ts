@@ -24,16 +24,24 @@ export type {
   Kid,
   KidListener,
 } from './kid/runtime/handler/handler.js'
+export type {
+  CrashEvent,
+  HealthEvent,
+  KidExitEvent,
+  KidKillEvent,
+  ReloadEvent,
+} from './options/definitions/hooks.js'
 export type { ListenAddress, ServerAddress, SocketAddress } from './options/listen-address.js'
 export type { Duration, Size } from './options/option-kinds.js'
 export type {
   Hooks,
   LogLevel,
+  OptionName,
   Options,
   PreforkerConfig,
   PreforkerOptions,
 } from './options/registry.js'
-export type { Protocol } from './options/serve-target.js'
+export type { Command, Protocol, ServeTarget } from './options/serve-target.js'
 export type { ReleaseStatus } from './parent/loop/releases.js'
 export type { PreforkerEvents } from './parent/reporting/events.js'
 export type { CanaryStatus, ComparedRelease } from './parent/server/canary-status.js'
@@ -42,9 +50,21 @@ export type { Preforker } from './parent/server/preforker.js'
 export type { ReloadMode } from './parent/server/reload-mode.js'
 export type { RollbackResult } from './parent/server/reloads.js'
 export type {
+  DisplayedKidState,
   KidStatus,
   ListenerStatus,
   ServerStatus,
   StatusCounters,
 } from './parent/server/status.js'
-export type { Answers, KidAnswerer, KidMessage, SharedStore } from './protocol/messaging.js'
+export type {
+  Answerer,
+  Answers,
+  Data,
+  Expiry,
+  KidAnswerer,
+  KidMessage,
+  MessageListener,
+  ServerStore,
+  SharedStore,
+  StoreLimits,
+} from './protocol/messaging.js'

@@ -1,16 +1,49 @@
-/** Generates docs/reference/api.md from the doc comments of the package's exports. Used by docs.test.ts. */
+/** Generates docs/reference/api.md from the doc comments of the package's exports. */
 
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import ts from 'typescript'
 import { exitCodes } from '../../src/common/errors.js'
-import { type Declaration, isHidden, SourceIndex } from './exports.js'
+import { type Declaration, type Export, overloadsOf, SourceIndex } from './exports.js'
 import { markdownTable, wrapText } from './markdown.js'
 
-/** The types whose members the page lists, in this order. Other types are only named. */
-const typesWithMembers: readonly string[] = ['Preforker', 'Kid', 'Counters']
-/** How many sentences of each doc comment the page includes. */
-const maxSentences = 2
+/** The types that get a section, in this order, with how many sentences to show of each member. */
+const sentenceCountByType: Readonly<Record<string, number>> = {
+  Preforker: 2,
+  Kid: 2,
+  ServerStatus: 1,
+  KidStatus: 1,
+  ListenerStatus: 1,
+  StatusCounters: 1,
+  Counters: 1,
+}
+/** Of these, the page names the members. Other types are only named. */
+const typesWithMemberNames: readonly string[] = [
+  'CanaryStatus',
+  'ComparedRelease',
+  'DetachedStatus',
+  'ReleaseStatus',
+  'ReloadMode',
+  'RollbackResult',
+  'Service',
+  'ServiceSource',
+]
+/** Members of `Preforker` and `Kid` that messages.md explains. */
+const messagingMembers: readonly string[] = [
+  'send',
+  'broadcast',
+  'drained',
+  'on',
+  'ask',
+  'askAll',
+  'answer',
+  'store',
+]
+/** A sentence about how a call fails is always shown. */
+const failurePattern = /^(Rejects|Throws)\b|\b[Ss]ettles like\b/
+
+const codeList = (texts: readonly string[]) => texts.map((text) => `\`${text}\``).join(', ')
+const nameOf = ({ name }: ts.NamedDeclaration) => name?.getText() ?? ''
 
 const intro = `
 # API
@@ -30,79 +63,82 @@ const errorsIntro = `
 export function apiDoc(root: string): string {
   const sources = new SourceIndex(root)
   const { exports } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'))
-  const shownNames = new Set<string>()
   let page = intro
   for (const [entry, { types }] of Object.entries<{ types?: string }>(exports)) {
     if (types === undefined) continue
     const path = types.replace('./dist', 'src').replace('.d.ts', '.ts')
-    const newExports = sources.exportsOf(path).filter(({ name }) => !shownNames.has(name))
-    page += entryDoc(entry.replace('.', 'preforkd'), newExports)
-    for (const { name } of newExports) shownNames.add(name)
+    page += entryDoc(sources, entry.replace('.', 'preforkd'), sources.exportsOf(path))
   }
   return page
 }
 
-function entryDoc(entry: string, declarations: readonly Declaration[]): string {
-  const errors = declarations.filter(({ path }) => path === 'src/common/errors.ts')
-  const nonErrors = declarations.filter((each) => !errors.includes(each))
-  const objects = typesWithMembers.flatMap((name) => nonErrors.filter((each) => each.name === name))
-  const events = nonErrors.filter(({ name }) => name === 'PreforkerEvents')
-  const otherExports = nonErrors.filter((each) => ![...objects, ...events].includes(each))
-  const values = otherExports.filter(({ node }) => !isType(node))
-  const types = otherExports.filter(({ node }) => isType(node))
-  for (const typeDeclaration of types) {
-    // These comments are not on the page, but must exist because editors show them.
-    const members = ts.isInterfaceDeclaration(typeDeclaration.node)
-      ? [typeDeclaration.node, ...typeDeclaration.node.members]
-      : []
-    for (const member of members) docSummary(typeDeclaration, member)
+function entryDoc(sources: SourceIndex, entry: string, exports: readonly Export[]): string {
+  // These comments may not be on the page, but must exist because editors show them.
+  for (const each of exports.filter(({ node }) => ts.isInterfaceDeclaration(node))) {
+    for (const member of [each.node, ...(each.node as ts.InterfaceDeclaration).members])
+      docSummary(each, member)
   }
-  const names = types.map(({ name }) => `\`${name}\``).join(', ')
+  // Other entry points only re-export these types.
+  const inMainEntry = (name: string) =>
+    exports.filter((each) => entry === 'preforkd' && each.name === name)
+  const objects = Object.keys(sentenceCountByType).flatMap(inMainEntry)
+  const errors = exports.filter(({ path }) => path === 'src/common/errors.ts')
+  const values = exports.filter((each) => each.isValue && !errors.includes(each))
+  const types = exports
+    .filter((each) => !each.isValue && !objects.includes(each))
+    .map(({ name, node, path }) =>
+      withMemberNames(
+        name,
+        typesWithMemberNames.includes(name) ? sources.membersOf(node, path) : [],
+      ),
+    )
   return [
     `\n## ${entry}\n\n`,
-    ...values.map((each) => wrapText(`\`${headOf(each)}\`: ${docSummary(each)}`, '- ')),
-    ...objects.map((each) => membersDoc(each)),
-    ...events.map((each) => eventsDoc(each)),
+    ...values.map((each) => wrapText(`${codeList(headsOf(each))}: ${docSummary(each)}`, '- ')),
+    ...objects.map((each) => membersDoc(sources, each)),
+    ...inMainEntry('PreforkerEvents').map((each) => eventsDoc(sources, each)),
     errors.length === 0 ? '' : errorsDoc(errors),
-    names === '' ? '' : `\n${wrapText(`Types: ${names}.`)}`,
+    `\n${wrapText(`Types: ${types.join(', ')}.`)}`,
   ].join('')
 }
 
-function isType(node: ts.Node): boolean {
-  return ts.isInterfaceDeclaration(node) || ts.isTypeAliasDeclaration(node)
+function withMemberNames(name: string, members: readonly ts.NamedDeclaration[]): string {
+  return members.length === 0 ? `\`${name}\`` : `\`${name}\` (${codeList(members.map(nameOf))})`
 }
 
-/** The signature of a function, or the name of a class. */
-function headOf({ name, node }: Declaration): string {
-  return ts.isClassDeclaration(node) ? `class ${name}` : signatureOf(node)
+/** The signatures of a function, or the name of a class. */
+function headsOf(declaration: Declaration): string[] {
+  if (ts.isClassDeclaration(declaration.node)) return [`class ${declaration.name}`]
+  return overloadsOf(declaration).map(signatureOf)
 }
 
-/** Documents a class or interface and its public members. */
-function membersDoc(declaration: Declaration): string {
-  const { members } = declaration.node as ts.ClassDeclaration | ts.InterfaceDeclaration
-  const items = [...members]
-    .filter((member) => !isHidden(member))
-    .map((member) =>
-      wrapText(`\`${signatureOf(member)}\`: ${docSummary(declaration, member)}`, '- '),
+/** Documents an interface and its public members. */
+function membersDoc(sources: SourceIndex, declaration: Declaration): string {
+  const { name, node, path } = declaration
+  const members = sources.membersOf(node, path)
+  const messaging = members.filter((member) => messagingMembers.includes(nameOf(member)))
+  const items = members
+    .filter((member) => !messaging.includes(member))
+    .map(
+      (member) =>
+        `\`${signatureOf(member)}\`: ${docSummary(declaration, member, sentenceCountByType[name])}`,
     )
-  return `\n### ${declaration.name}\n\n${wrapText(docSummary(declaration))}\n${items.join('')}`
+  if (messaging.length > 0)
+    items.push(`${codeList(messaging.map(nameOf))}: See [messages](messages.md).`)
+  const list = items.map((item) => wrapText(item, '- ')).join('')
+  return `\n### ${name}\n\n${wrapText(docSummary(declaration))}\n${list}`
 }
 
-function eventsDoc(declaration: Declaration): string {
-  const { members } = declaration.node as ts.InterfaceDeclaration
-  const rows = members.map((member) => {
-    const [, name = '', payload = ''] = /^(\w+): \[ ?(.*?),? ?\]$/.exec(signatureOf(member)) ?? []
-    // List only the field names; editors show their types.
-    const names = payload.startsWith('{')
-      ? [...payload.matchAll(/(\w+):/g)].map(([, each]) => each)
-      : []
-    return [
-      `\`${name}\``,
-      names.map((each) => `\`${each}\``).join(', '),
-      docSummary(declaration, member),
-    ]
+function eventsDoc(sources: SourceIndex, declaration: Declaration): string {
+  const items = sources.membersOf(declaration.node, declaration.path).map((event) => {
+    const { elements } = (event as ts.PropertySignature).type as ts.TupleTypeNode
+    const fields = elements.flatMap((payload) => sources.membersOf(payload, declaration.path))
+    return wrapText(
+      `${withMemberNames(nameOf(event), fields)}: ${docSummary(declaration, event)}`,
+      '- ',
+    )
   })
-  return `\n### Events\n\n${markdownTable(['event', 'carries', 'when'], rows)}`
+  return `\n### Events\n\nA listener gets one object, with the fields in parentheses.\n\n${items.join('')}`
 }
 
 function errorsDoc(errors: readonly Declaration[]): string {
@@ -115,7 +151,11 @@ function errorsDoc(errors: readonly Declaration[]): string {
 }
 
 /** The first sentences of a declaration's doc comment. */
-function docSummary({ name, path, node }: Declaration, member: ts.Node = node): string {
+function docSummary(
+  { name, path, node }: Declaration,
+  member: ts.Node = node,
+  sentenceCount = 2,
+): string {
   const doc = (member as { jsDoc?: ts.JSDoc[] }).jsDoc?.at(-1)
   const text = ts.getTextOfJSDocComment(doc?.comment)
   if (text === undefined) {
@@ -123,7 +163,7 @@ function docSummary({ name, path, node }: Declaration, member: ts.Node = node): 
   }
   const allSentences = text.replaceAll(/\s+/g, ' ').split(/(?<=\.) (?=[A-Z`])/)
   return allSentences
-    .slice(0, maxSentences)
+    .filter((sentence, at) => at < sentenceCount || failurePattern.test(sentence))
     .join(' ')
     .replaceAll(/docs\/(?:reference\/)?(\w+\.md)/g, '[$1]($1)')
 }
@@ -140,6 +180,7 @@ function signatureOf(node: ts.Node): string {
     .trim()
     .replace(/^(export )?(async |readonly |get |function )*/, '')
     .replaceAll(/\s+/g, ' ')
+    .replaceAll(/readonly |(?<=\() |, (?=\))/g, '')
     .replace(/(\?: .*) \| undefined$/, '$1')
   if (ts.isVariableStatement(node)) return short.replace(/^const | = .*/g, '')
   return ts.isGetAccessor(node) ? short.replace('()', '') : short

@@ -15,6 +15,11 @@ export interface Declaration {
   readonly node: ts.DeclarationStatement
 }
 
+export interface Export extends Declaration {
+  /** False for a type, and for a class of which only the type is exported. */
+  readonly isValue: boolean
+}
+
 export class SourceIndex {
   readonly #root: string
   readonly #files = new Map<string, ts.SourceFile>()
@@ -24,14 +29,32 @@ export class SourceIndex {
   }
 
   /** The exports of a file in source order, following re-exports. */
-  exportsOf(path: string): Declaration[] {
+  exportsOf(path: string): Export[] {
     return this.#getSourceFile(path).statements.flatMap((statement) => {
       if (!ts.isExportDeclaration(statement) || !statement.exportClause) return []
       if (!ts.isNamedExports(statement.exportClause)) return []
-      return statement.exportClause.elements.map(({ name }) =>
-        this.#findDeclaration(name.text, path),
-      )
+      return statement.exportClause.elements.map(({ name, isTypeOnly }) => ({
+        ...this.#findDeclaration(name.text, path),
+        isValue: !isTypeOnly && !statement.isTypeOnly,
+      }))
     })
+  }
+
+  /** The public members of a declaration or a type in the file `path`, including inherited ones. */
+  membersOf(node: ts.Node, path: string): ts.NamedDeclaration[] {
+    const membersOfName = (name: ts.Node) => {
+      const declaration = this.#lookUp(name.getText(), path)
+      return declaration === undefined ? [] : this.membersOf(declaration.node, declaration.path)
+    }
+    if (ts.isTypeReferenceNode(node)) return membersOfName(node.typeName)
+    if (ts.isIntersectionTypeNode(node))
+      return node.types.flatMap((each) => this.membersOf(each, path))
+    const { heritageClauses = [], members = [] } = node as Partial<ts.InterfaceDeclaration>
+    const bases = heritageClauses.flatMap(({ types }) => [...types])
+    return [
+      ...bases.flatMap(({ expression }) => membersOfName(expression)),
+      ...members.filter((member) => !isHidden(member)),
+    ]
   }
 
   #findDeclaration(name: string, path: string): Declaration {
@@ -66,12 +89,20 @@ export class SourceIndex {
   }
 }
 
-/** Whether a member is private, a constructor, or tagged as internal. */
-export function isHidden(node: ts.Node): boolean {
+/** Whether a member is private, a constructor, internal or deprecated. */
+function isHidden(node: ts.Node): boolean {
   const { name } = node as { name?: ts.Node }
   if (name !== undefined && ts.isPrivateIdentifier(name)) return true
   if (ts.isConstructorDeclaration(node)) return true
-  return ts.getJSDocTags(node).some(({ tagName }) => tagName.text === 'internal')
+  return ts
+    .getJSDocTags(node)
+    .some(({ tagName }) => ['internal', 'deprecated'].includes(tagName.text))
+}
+
+/** The signatures that callers of a function see: its overloads, if it has any. */
+export function overloadsOf({ name, node }: Declaration): ts.Node[] {
+  const all = node.getSourceFile().statements.filter((each) => nameOf(each) === name)
+  return all.length > 1 ? all.slice(0, -1) : all
 }
 
 function nameOf(statement: ts.Statement): string | undefined {

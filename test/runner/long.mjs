@@ -111,6 +111,7 @@ export const longTests = [
   'test/package/package.test.ts',
   // Needs the .d.ts files, which take longer to build than many tests take to run.
   'test/package/types.test.ts',
+  'test/docs/api.test.ts',
   // Many cases of the resources that kids can cost their parent.
   'test/parent/linear-cost.test.ts',
   // What parent and kids load and retain.

@@ -25,7 +25,8 @@ const steps = {
 }
 
 /** The tests that read the .d.ts files, which take longer to build than everything else. */
-const testsOfTypes = /^test\/(package\/(package|types)|release\/(compatibility|frozen))\.test\.ts$/
+const testsOfTypes =
+  /^test\/(docs\/api|package\/(package|types)|release\/(compatibility|frozen))\.test\.ts$/
 
 /**
  * Tests import from src. Compiled, they can reach built files only by importing the package, by

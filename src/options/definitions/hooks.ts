@@ -11,14 +11,19 @@ function defineHookOption<Args extends unknown[]>(description: string) {
 
 /** How a kid exited. */
 export interface KidExitEvent {
+  /** The kid's number, as in the log. */
   kid: number
+  /** Undefined if the kid could not be spawned. */
   pid: number | undefined
+  /** The exit code; null after a signal. */
   code: number | null
+  /** The signal that ended the kid, if any. */
   signal: NodeJS.Signals | null
 }
 
 /** A kid has crashed, was killed for a fault, or has failed to start. */
 export interface CrashEvent extends KidExitEvent {
+  /** `startFailed` if the kid never came up. */
   ending: 'crashed' | 'startFailed'
   /** A phrase that follows "ended", such as "with exit code 1". */
   how: string
@@ -30,7 +35,9 @@ export interface CrashEvent extends KidExitEvent {
 
 /** The health has turned bad, or has been good again for 30 s. */
 export interface HealthEvent {
+  /** Whether the server has recovered or has a problem. */
   kind: 'good' | 'bad'
+  /** As `health.phase` in the status, such as `failing`. */
   phase: string
   /** The worst problem, or else what the server is doing. */
   title: string
@@ -40,8 +47,11 @@ export interface HealthEvent {
 
 /** Why a kid is killed. */
 export interface KidKillEvent {
+  /** The kid's number, as in the log. */
   kid: number
+  /** A `KillReason`. */
   reason: string
+  /** The cause in words, as in the log. */
   detail: string
   /** The stack of the blocked kid, innermost frame first; empty if it is unknown. */
   stack: readonly string[]
@@ -49,8 +59,9 @@ export interface KidKillEvent {
 
 /** Which generation has taken over. */
 export interface ReloadEvent {
+  /** 1 for the first kids, and incremented by each reload. */
   generation: number
-  /** @deprecated It is always the same. */
+  /** Always `reloaded`. @deprecated Use the name of the event instead. */
   type: 'reloaded'
 }
 

@@ -105,7 +105,7 @@ export interface PreforkerEvents {
   reloadFailed: [{ reason: string }]
   /** The server has stopped, and every kid has exited. */
   stop: []
-  /** A kid has sent a message (`kid.send`): `kid`, `type` and `data`. */
+  /** A kid has sent a message with `kid.send`. */
   message: [KidMessage]
 }
 

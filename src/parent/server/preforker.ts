@@ -13,8 +13,8 @@ import type { RollbackResult } from './reloads.js'
 import type { ServerStatus } from './status.js'
 
 /**
- * A server: a parent with its listeners and kids. It emits the events of `PreforkerEvents`. It
- * installs no signal handlers; that is left to the embedding program or to `preforkd/service`.
+ * A server: a parent with its listeners and kids. It leaves signals to the embedding program. It
+ * emits the events of `PreforkerEvents`.
  */
 export interface Preforker extends EventEmitter<PreforkerEvents> {
   /**

@@ -66,7 +66,7 @@ export function isStopping(state: ServerState): boolean {
   return serverStates.indexOf(state) >= serverStates.indexOf('stopDelay')
 }
 
-export type RequestOutcome =
+type RequestOutcome =
   | 'run'
   | 'queue' // the `ChangeQueue` runs it after the reload or upgrade in progress
   | 'defer' // a signal that is replayed once the server is up
@@ -103,7 +103,6 @@ const outcomesByRequest = {
 
 /** A signal, or a command of `preforkd ctl`. */
 type ServerRequest = keyof typeof outcomesByRequest
-export const serverRequests = Object.keys(outcomesByRequest) as readonly ServerRequest[]
 
 export function outcomeOf(request: ServerRequest, state: ServerState): RequestOutcome {
   return outcomesByRequest[request][serverStates.indexOf(state)] as RequestOutcome

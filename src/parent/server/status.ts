@@ -33,7 +33,7 @@ export interface KidStatus {
   readonly pid: number | undefined
   /** 1 for the initial kids, and incremented by each reload. */
   readonly generation: number
-  /** The kid's current state. */
+  /** `pending`, `idle`, `ordered`, `late`, `busy`, `leaving` or `killed`. */
   readonly state: DisplayedKidState
   /** Whether the kid is busy and already has a standing order. */
   readonly booked: boolean
@@ -72,8 +72,7 @@ export interface ListenerStatus {
   /** `host:port`, `[v6]:port` or `unix:/path`. */
   readonly address: string
   /**
-   * Connections in the backlog now. For a Unix socket the number is unknown, and 1 means at least
-   * one.
+   * Connections in the backlog now; for a Unix socket, 1 means at least one.
    */
   readonly waiting: number
   /** The backlog limit. Undefined if the system does not report it, as for Unix sockets. */
@@ -87,7 +86,7 @@ export interface ListenerStatus {
   readonly accepted: number
 }
 
-/** The counters of a server, as plain data. */
+/** The fields of `Counters`, together with the following ones. */
 export interface StatusCounters extends Readonly<Omit<Counters, 'kills'>> {
   /** How many kids were killed, by reason. */
   readonly kills: Readonly<Record<string, number>>
@@ -97,9 +96,9 @@ export interface StatusCounters extends Readonly<Omit<Counters, 'kills'>> {
   readonly logDropped: number
 }
 
-/** The status of a server, as plain data. */
+/** What `status()` returns, as plain data. */
 export interface ServerStatus {
-  /** The server's lifecycle phase; `new` before `start`. */
+  /** `new` before `start`, and then `running`, `parked`, `draining`, `leaving` or `stopped`. */
   readonly phase: Phase | 'new'
   /** The serving release and the previous one. Undefined before `start`. */
   readonly release?: ReleaseStatus
