@@ -6,14 +6,14 @@
 import { alignColumns } from '../common/columns.js'
 
 const commonFlags = [
+  ['--listen PORT', 'On localhost; :PORT is public, off is for a queue worker.'],
+  ['--kids N|max', 'Number of kids (default: scales with the load).'],
+  ['--slots N', 'Connections that a kid serves at once (for a handler, 1).'],
+  ['--overload MODE', 'If all are busy: graceful (clients wait) or abrupt (close).'],
   ['--name NAME', 'Name the server, for the commands below.'],
   ['-d, --daemon', 'Run in the background, with the log in a file.'],
-  ['--env-file FILE', 'Load environment variables from a file.'],
-  ['--kids N|max', 'Number of kids (default: scales with the load).'],
   ['--single', 'One copy only, for an app with data in memory or a file.'],
-  ['--listen off', 'For an app without clients, such as a queue worker.'],
   ['--watch', 'For development: reload when files change.'],
-  ['--check', 'Check the configuration and the app, then exit.'],
   ['--help all', 'List all options. For a command: preforkd help COMMAND.'],
 ] as const
 
@@ -32,9 +32,9 @@ export function shortHelp(): string {
   const formatList = (rows: readonly (readonly [string, string])[]) =>
     alignColumns(rows.map(([name, meaning]) => [name, meaning])).map((line) => `  ${line}`)
   return [
+    'preforkd [options] --handler FILE          call a function per TCP connection',
     'preforkd [options] SERVER.js [arguments]   run an app that calls listen()',
     'preforkd [options] npm start               run the app behind a script',
-    'preforkd [options] --handler FILE          call a function per TCP connection',
     'preforkd [options]                         run preforkd.config.mjs',
     'Options go before the app. A kid is a worker process.',
     '',

@@ -3,6 +3,7 @@
 import { readFileSync } from 'node:fs'
 import t from 'tap'
 import { cliOnlyFlags, parseFlags } from '../../src/cli/flags.js'
+import { shortHelp } from '../../src/cli/help.js'
 import { variableName } from '../../src/cli/variable-names.js'
 import { UsageError } from '../../src/common/errors.js'
 import { describeDefault } from '../../src/options/auto.js'
@@ -165,3 +166,8 @@ t.test(
     }
   },
 )
+
+t.test("the short help fits on one screen, and has the preforker's flags", async (t) => {
+  t.match(shortHelp(), /^(.{0,80}\n){1,24}$/)
+  for (const flag of ['--listen PORT', '--slots', '--overload']) t.match(shortHelp(), flag)
+})
