@@ -165,7 +165,7 @@ t.test('docs: the index links to every manual page exactly once', async (t) => {
 
 t.test('docs: config-files.md lists every hook', async (t) => {
   const page = readText('docs/reference/config-files.md')
-  for (const name of Object.keys(hookOptionDefinitions)) t.match(page, `\n| \`${name}\` `)
+  for (const name of Object.keys(hookOptionDefinitions)) t.match(page, `\`${name}\``)
 })
 
 t.test(

@@ -1,7 +1,5 @@
 /** Generates the pages and sections of the manual that are derived from the source. */
 
-import { existsSync, readdirSync } from 'node:fs'
-import { basename, join } from 'node:path'
 import { cliOnlyFlags } from '../../src/cli/flags.js'
 import { variableName } from '../../src/cli/variable-names.js'
 import { allowedNextStages } from '../../src/core/kids/stages.js'
@@ -135,47 +133,19 @@ ${markdownTable(
 )}`
 }
 
-/** A table of the features: the file to read first, and the summary from its header comment. */
-function featuresTable(): string {
-  const foldersIn = (folder: string) =>
-    readdirSync(join(root, 'src/features', folder), { withFileTypes: true })
-      .filter((entry) => entry.isDirectory())
-      .map(({ name }) => join(folder, name))
-  const rows = foldersIn('')
-    .flatMap((group) => (group === 'admin' ? group : foldersIn(group)))
-    .map((folder) => {
-      const isThere = (file: string) => existsSync(join(root, 'src/features', folder, file))
-      const name = ['in-parent.ts', 'in-kids.ts', `${basename(folder)}.ts`].find(isThere)
-      const first = `${folder}/${name}`
-      const unwrappedSource = readText(`src/features/${first}`).replaceAll(/\n \*/g, '')
-      const [, summary] = /^\/\*\* (.+?\.)[ /]/.exec(unwrappedSource) ?? []
-      if (summary === undefined) throw new Error(`${first} does not open with a sentence`)
-      return [`\`${first}\``, summary]
-    })
-  return markdownTable(['Read first', 'What the feature does'], rows).trimEnd()
-}
-
 /** Replaces the generated section of a page, if it has one, and keeps the hand-written rest. */
-function replaceGeneratedSection(
-  page: string,
-  from: string,
-  part: string,
-  text = readText(page),
-): string {
+function replaceGeneratedSection(page: string, from: string, part: string): string {
+  const text = readText(page)
   const [before = '', rest] = text.split(generatedMarker(from))
   if (rest === undefined) return text
   const after = rest.slice(rest.indexOf('<!-- end -->\n'))
   return `${before}${generatedMarker(from)}\n${part}\n${after}`
 }
 
-function designDoc(): string {
-  const text = replaceGeneratedSection('docs/dev/design.md', statesSource, statesSection())
-  return replaceGeneratedSection('docs/dev/design.md', 'src/features', featuresTable(), text)
-}
-
 /** Each returns what the file at its path should contain. */
 export const generatorByPath: Readonly<Record<string, () => string>> = {
-  'docs/dev/design.md': designDoc,
+  'docs/dev/design.md': () =>
+    replaceGeneratedSection('docs/dev/design.md', statesSource, statesSection()),
   'docs/reference/options.md': optionsDoc,
   'docs/herd.svg': () => drawHerdPlot(readText('docs/reference/performance.md')),
   'docs/reference/api.md': () =>

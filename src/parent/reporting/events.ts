@@ -66,9 +66,12 @@ export interface PreforkerEvents {
   gone: [
     { kid: number; pid: number | undefined; code: number | null; signal: NodeJS.Signals | null },
   ]
-  /** A kid has crashed, was killed for a fault, or has failed to start. Follows its `gone`. */
+  /**
+   * A kid has crashed, was killed for a fault, or has failed to start. Follows its `gone`, and
+   * `ending` is `crashed` or `startFailed`.
+   */
   crash: [CrashEvent]
-  /** The health has turned bad, or has been good again for 30 s. */
+  /** The health has turned bad, or has been good again for 30 s. `kind` is `bad` or `good`. */
   health: [HealthEvent]
   /**
    * The end of a turn of the parent's event loop in which anything happened. Emitted very often.
