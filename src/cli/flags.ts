@@ -258,6 +258,8 @@ const serverFlagHints: ReadonlyMap<string, string> = new Map([
     '--timeout',
     'use --hang-timeout for a blocked kid, or --connection-timeout for a slow connection',
   ],
+  ['--max-memory', 'use --max-rss to replace a large kid gracefully, or --kill-rss to kill it'],
+  ['--max-requests', 'use --max-connections'],
   ['--graceful-timeout', 'use --stop-timeout'],
 ])
 

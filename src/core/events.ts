@@ -103,6 +103,8 @@ export type Event =
    * `urgency` if the kid is about to crash: `drain first` if its successor does not fit beside it.
    */
   | { type: 'recycle'; kid: KidNumber; reason?: string; urgency?: 'now' | 'drain first' }
+  /** A kid has exceeded `killRss`. */
+  | { type: 'overMemoryLimit'; kid: KidNumber; detail: string }
   /** An operator wants this kid killed now. The kid may already be gone. */
   | { type: 'kill'; kid: KidNumber }
   /** An operator wants `count` waiting connections closed. */
@@ -196,6 +198,7 @@ export type KillReason =
   | 'ready timeout' // no first `idle` within readyTimeout
   | 'connection timeout' // a connection held its slot for longer than connectionTimeout
   | 'hangs' // its event loop did not turn for hangTimeout
+  | 'memory limit' // its resident memory exceeded killRss
   | 'stop timeout' // still draining after stopTimeout
   | 'protocol' // violated the protocol
   | 'bad message' // sent invalid data on the message channel

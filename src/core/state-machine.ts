@@ -180,6 +180,8 @@ const eventHandlers: {
     else return
     if (reason !== 'asked') updateCanaryOnGuardRecycle(state, kid, reason)
   },
+  overMemoryLimit: (step, { kid, detail }) =>
+    killKid(step, getKid(step.state, kid), 'memory limit', detail),
   kill(step, { kid: number }) {
     const kid = step.state.kids.get(number)
     if (kid !== undefined) killKid(step, kid, 'asked', 'requested by an operator')

@@ -259,6 +259,8 @@ const foreignOptionHints: ReadonlyMap<string, string> = new Map([
   ['silent', "use logLevel: 'silent'"],
   ['workerData', "use env: { NAME: 'text' }"],
   ['signal', 'call server.stop() when the signal aborts'],
+  ['maxMemory', 'use maxRss to replace a large kid gracefully, or killRss to kill it'],
+  ['maxRequests', 'use maxConnections'],
   ['timeout', 'use hangTimeout for a blocked kid, or connectionTimeout for a slow connection'],
 ])
 

@@ -160,6 +160,8 @@ t.test(
       ['--port=80', /^unknown option --port: use --listen /],
       ['--host ::', /^unknown option --host: use --listen /],
       ['--timeout 30', /^unknown option --timeout: use --hang-timeout .* --connection-timeout /],
+      ['--max-memory 200MB', /^unknown option --max-memory: use --max-rss .* --kill-rss /],
+      ['--max-requests 1', /^unknown option --max-requests: use --max-connections$/],
       ['conform -w', /^unknown option '-w'$/],
     ] as const) {
       t.throws(() => parseFlags(line.split(' ')), { message }, line)

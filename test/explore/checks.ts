@@ -369,6 +369,7 @@ export class Checks {
         kid.io.commandPipe.bufferedText.length >= kid.io.commandPipe.capacityBytes - MAX_LINE_BYTES,
       'failed reload': true,
       asked: true,
+      'memory limit': false,
       protocol: false,
       'bad message': false,
       'closed its pipe': false,

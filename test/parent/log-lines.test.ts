@@ -61,7 +61,7 @@ test('log line for a kill: adds what the kid was doing, if that explains the kil
     missingStackReason: ' (no stack)',
   }
   const lineFor = (reason: KillReason, changes: Partial<KidLogInfo>, detail = 'why') =>
-    killLogLine({ type: 'kill', kid: 3, reason, detail }, { ...kid, ...changes })
+    killLogLine({ type: 'kill', kid: 3, reason, detail }, { ...kid, ...changes }, 'on')
   const cases: [LogLine, string][] = [
     [lineFor('hangs', {}), 'hangs: why'],
     [lineFor('hangs', stuck), 'hangs: why, at: GET /; it was asleep, in f (no stack)'],
@@ -73,6 +73,10 @@ test('log line for a kill: adds what the kid was doing, if that explains the kil
   for (const [line, text] of cases) t.equal(format(line), `warn: killed kid 3: ${text}`)
   t.equal(lineFor('stop timeout', { wasUp: false })[0], 'info', 'a starting kid loses nothing')
   t.has(lineFor('hangs', { stack: ['f'] })[1], { stack: ['f'] })
+  for (const reason of ['connection timeout', 'hangs', 'memory limit', 'protocol'] as const) {
+    const [, , text] = killLogLine({ type: 'kill', kid: 3, reason, detail: '' }, kid, 'off')
+    t.equal(text.endsWith('killChildren'), reason !== 'protocol', `the hint after ${reason}`)
+  }
 })
 
 test('log line for lost connections: counts the certain and the possible ones', async (t) => {

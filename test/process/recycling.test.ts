@@ -71,6 +71,21 @@ withServer(
 )
 
 withServer(
+  'killRss: a blocked job that exceeds it is killed and named, and the next client is served',
+  {
+    ...handlerOptions('runs-away'),
+    kids: 1,
+    killRss: '150MB',
+    mayLog: [...mayLog, /^killed kid 1/, /^kid 1 died/],
+  },
+  async (t, served) => {
+    t.equal((await served.exchange({ send: 'grow' })).text, '')
+    await served.logged(/^killed kid 1: memory limit: it uses \d+ MB, .* 150MB, at: job grow;/)
+    t.equal((await served.exchange({ send: 'small' })).text, 'ok')
+  },
+)
+
+withServer(
   'reload: a server without running kids still detects a handler that does not load',
   {
     ...handlerOptions('says-its-pid'),

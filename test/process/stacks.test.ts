@@ -72,7 +72,7 @@ withServer(
   { ...app, kids: 1, logs: expectedLogs },
   async (t, served) => {
     const { line } = await blockUntilKilled(served, 'child')
-    t.match(line.msg, /it was asleep, possibly waiting for sleep \(pid \d+\)$/)
+    t.match(line.msg, /it was asleep, possibly waiting for sleep \(pid \d+\); .* killChildren$/)
     t.notOk('stack' in line)
   },
 )

@@ -82,7 +82,8 @@ function chargeRestartBudget({ state, now }: Step, kid: Kid, ending: KidEnding):
 
 /** The parent cannot observe the connections of a server that calls accept() itself. */
 function isMisbehaving({ settings }: State, { killReason, hasAccepted }: Kid): boolean {
-  if (killReason !== undefined) return misbehaviorKillReasons.has(killReason)
+  if (killReason !== undefined && killReason !== 'memory limit')
+    return misbehaviorKillReasons.has(killReason)
   return settings.takesOrders && !hasAccepted
 }
 
@@ -115,6 +116,8 @@ function updateCrashLoop({ state, now }: Step, kid: Kid, ending: KidEnding): num
   const kidStartedAt = kid.upAt || kid.since
   // With one slot, this kill is just how the parent closes the connection of a slow client.
   if (kid.killReason === 'connection timeout') return 0
+  // A runaway job costs only its own client. Before the first client, the limit is too low.
+  if (kid.killReason === 'memory limit' && kid.hasAccepted) return 0
   if (isClusterWorker(kid)) {
     // The app decides when it forks again. Until its unit is up, it is that unit which fails.
     if (isFailure(ending) && primaryOrSelf(state, kid)?.stage === 'up')

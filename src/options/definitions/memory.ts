@@ -10,6 +10,12 @@ export const memoryOptionDefinitions = {
     description: 'A kid with this much resident memory is replaced as soon as it is idle.',
     consumers: ['parent'],
   },
+  killRss: {
+    kind: sizeOrOffKind,
+    default: 'off',
+    description: 'A kid with more resident memory is killed, even while it is busy or blocked.',
+    consumers: ['parent'],
+  },
   leakGuard: {
     kind: choiceKind(['on', 'off']),
     default: 'on',

@@ -16,6 +16,7 @@ export type FeatureEvent = Extract<
     type:
       | 'protocolViolation'
       | 'recycle'
+      | 'overMemoryLimit'
       | 'noMemoryForKid'
       | 'taskLimit'
       | 'run'

@@ -40,11 +40,16 @@ export interface KidLogInfo extends KidActivity {
 export function killLogLine(
   { kid, reason, detail }: ReportedEffectOf<'kill'>,
   killedKid: KidLogInfo,
+  killChildren: 'on' | 'off',
 ): LogLine {
   const { pid, ageMs, usedSlots, label, missingStackReason = '' } = killedKid
   const labelSuffix = label === '' || detail.includes(label) ? '' : `, at: ${label}`
   const stuckDetail = `${labelSuffix}${describeActivity(killedKid)}${reason === 'hangs' ? missingStackReason : ''}`
   const activity = killReasonsOfStuckKids.has(reason) ? stuckDetail : labelSuffix
+  const hint =
+    killChildren === 'off' && killReasonsOfRunawayJobs.has(reason)
+      ? '; any child processes keep running, unless you set killChildren'
+      : ''
   const fields = {
     kid,
     kidPid: pid,
@@ -59,7 +64,7 @@ export function killLogLine(
   return [
     level,
     { event: 'kid.killed', ...fields },
-    `killed kid ${kid}: ${reason}: ${detail}${activity}`,
+    `killed kid ${kid}: ${reason}: ${detail}${activity}${hint}`,
   ]
 }
 
@@ -100,6 +105,13 @@ export function describeActivity({
 export function stackField({ stack = [] }: KidActivity): Pick<KidActivity, 'stack'> {
   return stack.length === 0 ? {} : { stack }
 }
+
+/** These kills are meant to end a job, which may go on in a child process. */
+const killReasonsOfRunawayJobs: ReadonlySet<KillReason> = new Set([
+  'connection timeout',
+  'hangs',
+  'memory limit',
+])
 
 /** Kill reasons for which the log adds what the kid was doing instead of responding. */
 const killReasonsOfStuckKids: ReadonlySet<KillReason> = new Set([

@@ -43,7 +43,7 @@ export const degradations: Readonly<Record<Exclude<HostRequirement, 'timerfd'>, 
     cause: '/proc hides the kids from their parent (hidepid, ProtectProc=)',
     consequence:
       "there are no stack traces and no figures for the kids' CPU and memory, and memory does not limit the pool",
-    options: { maxRss: 'has no effect' },
+    options: { maxRss: 'has no effect', killRss: 'has no effect' },
     fixHint:
       'remove that setting, give the parent CAP_SYS_PTRACE, or omit the option user if the parent already runs as that user',
   },

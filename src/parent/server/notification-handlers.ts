@@ -153,7 +153,8 @@ const notificationHandlers: {
       const { stack = [] } = parent?.getKidActivity(kid) ?? {}
       return ['kill', { kid, reason, detail, stack }]
     },
-    log: (kill, { parent }) => killLogLine(kill, getKidLogInfo(parent, kill.kid)),
+    log: (kill, { parent, options }) =>
+      killLogLine(kill, getKidLogInfo(parent, kill.kid), options.killChildren),
     apply: ({ kid, reason, detail }, { lifecycle, connectionReports }) => {
       lifecycle.startupExits.onKill(kid, reason, detail)
       connectionReports.completeReport(kid)

@@ -18,6 +18,7 @@ const zeroKillsByReason: Readonly<Record<KillReason, 0>> = {
   'ready timeout': 0,
   'connection timeout': 0,
   hangs: 0,
+  'memory limit': 0,
   'stop timeout': 0,
   protocol: 0,
   'bad message': 0,

@@ -1,5 +1,5 @@
 /**
- * Limits the number of kids by available memory, and recycles kids that leak or exceed `maxRss`.
+ * Limits the number of kids by available memory, and replaces kids that leak or grow too large.
  */
 
 import { UsageError } from '../../../common/errors.js'
@@ -12,6 +12,7 @@ import type { StatusSource } from '../../../parent/reporting/feature-stats.js'
 import type { ServerView } from '../../../parent/server/server-view.js'
 import { createOomKillDetector } from '../../../system/processes/oom-kills.js'
 import { privateBytes } from '../../../system/processes/process-memory.js'
+import { KillRssPoller } from './kill-rss.js'
 import { LeakGuard } from './leaks/guard.js'
 import { createMaxRssCheck } from './max-rss.js'
 import { availableBytesForKids, memoryForKids } from './memory.js'
@@ -24,7 +25,13 @@ export function limitMemory(
   const leaks = new LeakGuard(server)
   const checkMaxRss = createMaxRssCheck(server.log, leaks)
   const reloadMemory = new ReloadMemory()
+  const killRssPoller = new KillRssPoller()
   return {
+    createKidResource({ options }) {
+      if (options.killRss !== undefined && server.parent) killRssPoller.start(server.parent)
+      return undefined
+    },
+    close: () => killRssPoller.stop(),
     checkOptions(options) {
       if (server.parent !== undefined && switchesAtOnce(options)) {
         requireMemoryForReload(server.parent, options)

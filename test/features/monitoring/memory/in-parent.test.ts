@@ -178,6 +178,34 @@ test('maxRss: each generation has its own backoff, which is logged', async (t) =
   }
 })
 
+test('killRss: reports a kid above its own limit in any stage, and polls only while one has a limit', async (t) => {
+  for (const [options, kid, isKilled, timerCount] of [
+    [{}, {}, false, 0],
+    [{ killRss: 120e6 }, {}, false, 1],
+    [{ killRss: 110e6 }, {}, true, 1],
+    [{ killRss: 110e6, preload: 'on' }, {}, false, 1],
+    [{ killRss: 110e6 }, { stage: 'pending' }, true, 1],
+    [{ killRss: 110e6 }, { stage: 'leaving' }, true, 1],
+    [{ killRss: 110e6 }, { stage: 'killed' }, false, 0],
+  ] as const) {
+    const { clock, server, feature } = setUp(t, 1_000)
+    const oldOptions = { ...server.options, preload: 'off', ...options }
+    Object.assign(server.parent ?? {}, {
+      optionsOfGeneration: (generation: number) => (generation === 1 ? oldOptions : server.options),
+    })
+    server.setKid(1, kid)
+    server.setKid(2, { generation: 2 })
+    feature.createKidResource?.({ options: oldOptions } as never, {} as never, {} as never)
+    clock.advance(50)
+    const detail = 'it uses 120 MB, and killRss is 110MB'
+    t.strictSame(
+      [server.dispatched, clock.timerCount],
+      [isKilled ? [{ type: 'overMemoryLimit', kid: 1, detail }] : [], timerCount],
+      JSON.stringify([options, kid]),
+    )
+  }
+})
+
 test('heapWarning: recommends a heap size, unless that is too small to work', async (t) => {
   const memoryFor = (oldSpaceMib: number) => {
     return {
