@@ -109,8 +109,16 @@ export type Event =
   | { type: 'kill'; kid: KidNumber }
   /** An operator wants `count` waiting connections closed. */
   | { type: 'shedConnections'; listener: ListenerNumber; count: number }
-  /** Replace all kids, possibly with new settings. With `check`, a canary runs first. */
-  | { type: 'reload'; settings: CoreSettings; check?: CanaryCheck | undefined }
+  /**
+   * Replace all kids, possibly with new settings. With `check`, a canary runs first. With
+   * `drainsFirst`, which excludes a check, all old kids exit before a new one starts.
+   */
+  | {
+      type: 'reload'
+      settings: CoreSettings
+      check?: CanaryCheck | undefined
+      drainsFirst?: boolean
+    }
   /** The response count from the kids' scoreboard. Status lines do not show every request. */
   | { type: 'traffic'; lastAt: number; responses: number }
   /**

@@ -125,3 +125,53 @@ testScripts({
       pass 20: unpark 1 stop`,
   ],
 })
+
+/** An elastic pool of one kid, and new settings with which it would grow beside that kid. */
+function growingPool(): { scenario: Scenario; settings: CoreSettings } {
+  const scenario = Scenario.ready({ startKids: 1, minKids: 1, minSpare: 1, maxKids: 8 })
+  return { scenario, settings: { ...scenario.state.settings, startKids: 2 } }
+}
+
+for (const reloadStep of [1, 'all'] as const) {
+  for (const outcome of ['succeeds', 'fails'] as const) {
+    t.test(
+      `a reload that drains first and ${outcome} overlaps no kids, and keeps reloadStep ${reloadStep}`,
+      async (t) => {
+        const { scenario, settings } = growingPool()
+        scenario.state.settings = { ...scenario.state.settings, reloadStep }
+        scenario.dispatch({
+          type: 'reload',
+          settings: { ...settings, reloadStep },
+          drainsFirst: true,
+        })
+        runTurns(scenario)
+        scenario.advance(3_000)
+        t.strictSame(scenario.states(), ['leaving'])
+        scenario.reap(1)
+        runTurns(scenario)
+        for (const kid of scenario.kidsInState('pending')) {
+          if (outcome === 'fails') scenario.reap(kid)
+          else scenario.receiveLine(kid, 'idle 1')
+        }
+        scenario.advance(1_000)
+        const { rollout, generations, kids } = scenario.state
+        t.strictSame(
+          [rollout, generations.current, scenario.state.settings.reloadStep, kids.size > 0],
+          [undefined, outcome === 'fails' ? 1 : 2, reloadStep, true],
+        )
+      },
+    )
+  }
+}
+
+t.test(
+  'reloadStep 0: a pool with memory for one kid does not grow beside the old one',
+  async (t) => {
+    const { scenario, settings } = growingPool()
+    const memory = { limit: 500e6, used: 300e6, kidsTotalBytes: 300e6, kidAverageBytes: 300e6 }
+    scenario.dispatch({ type: 'memory', memory })
+    reload(scenario, { ...settings, reloadStep: 0 })
+    scenario.advance(3_000)
+    t.strictSame(scenario.states(), ['leaving'])
+  },
+)

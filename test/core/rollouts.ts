@@ -16,7 +16,7 @@ export function setRollout(state: State, changes: Partial<Rollout> = {}): void {
     canary: undefined,
     checkResult: { skipReason: 'notRequested' } as const,
   }
-  state.rollout = { ...newRollout(plan), ...changes }
+  state.rollout = { ...newRollout({ ...plan, drainsFirst: false }), ...changes }
 }
 
 /** Begins a check of generation 2. */

@@ -60,14 +60,17 @@ const noTrafficWithoutDataMs = 10_000
 const minTrafficRequests = 10
 
 /** Begins a reload, with a canary if `check` requests one and there is traffic to compare. */
-export function onReload(step: Step, { settings, check }: Event & { type: 'reload' }): void {
+export function onReload(
+  step: Step,
+  { settings, check, drainsFirst = false }: Event & { type: 'reload' },
+): void {
   const { state, now, effects } = step
   abortCanary(step, 'another reload has begun')
   const requestedMs = check?.durationMs ?? 0
   const durationMs = rolloutStrategyOf(settings).runsCanaryBesideOldKids ? requestedMs : 0
   const skipReason =
     check === undefined ? 'notRequested' : reasonToSkipCheck(step, settings, durationMs)
-  beginRollout(step, settings, skipReason ?? newCanary(durationMs, now))
+  beginRollout(step, settings, skipReason ?? newCanary(durationMs, now), drainsFirst)
   if (skipReason === undefined)
     effects.push({ type: 'canaryBegan', generation: state.generations.last })
 }

@@ -4,13 +4,14 @@
  */
 
 import { listDelayedRestarts } from '../pool/delayed-restarts.js'
+import { extraKidsThatFit } from '../pool/memory.js'
 import { getPoolNeed } from '../pool/pool.js'
 import { poolSnapshot, type Step } from '../step.js'
 import { doesAppFork, isInClusterUnit } from '../units/members.js'
 
 /** Whether another process may start, because an old one has exited or the pool may grow. */
 export function canSpawnInPlace(step: Step, unservedCount: number): boolean {
-  const { settings, pool, kids, generations } = step.state
+  const { settings, pool, kids, generations, rollout } = step.state
   const { memberCounts, stayingCount, startingCount, idleCount } = poolSnapshot(step)
   const nonCanaryKids = [...kids.values()].filter((kid) => !kid.isCanary)
   // A unit is the whole pool, so nothing may start next to it.
@@ -18,6 +19,9 @@ export function canSpawnInPlace(step: Step, unservedCount: number): boolean {
   if (doesAppFork(step.state)) return nonCanaryKids.length === 0
   const oldKids = nonCanaryKids.filter(({ generation }) => generation !== generations.current)
   const countedKids = [...nonCanaryKids, ...listDelayedRestarts(step)]
+  // An elastic pool would otherwise grow beside its old kid, without the memory for that.
+  const fitsOnlyOneKid = kids.size === 1 && extraKidsThatFit(pool.memory, kids.size) === 0
+  if (oldKids.length > 0 && (rollout?.drainsFirst || fitsOnlyOneKid)) return false
   const processCounts = {
     ...memberCounts,
     stayingCount: countedKids.length,

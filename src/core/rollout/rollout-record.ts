@@ -35,6 +35,9 @@ export interface Rollout {
   /** The new generation, and its settings. */
   readonly generation: number
   settings: CoreSettings
+  /** Memory is short, so all old kids exit first. `settings` has `reloadStep: 0` meanwhile. */
+  readonly drainsFirst: boolean
+  readonly configuredReloadStep: CoreSettings['reloadStep']
   /** The generation that it replaces, which a failed start restores. */
   readonly previousGeneration: { readonly generation: number; readonly settings: CoreSettings }
   /** The check on real traffic. Undefined if the rollout has none, and after its verdict. */
@@ -55,10 +58,15 @@ interface RolloutState<Record> {
 }
 
 export function newRollout(
-  plan: Pick<Rollout, 'generation' | 'settings' | 'previousGeneration' | 'canary' | 'checkResult'>,
+  plan: Pick<
+    Rollout,
+    'generation' | 'settings' | 'previousGeneration' | 'canary' | 'checkResult' | 'drainsFirst'
+  >,
 ): Rollout {
   return {
     ...plan,
+    settings: plan.drainsFirst ? { ...plan.settings, reloadStep: 0 } : plan.settings,
+    configuredReloadStep: plan.settings.reloadStep,
     phase: 'starting',
     maxStartingKids: 1,
     startFailures: 0,

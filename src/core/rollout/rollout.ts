@@ -38,10 +38,12 @@ export function beginRollout(
   step: Step,
   settings: CoreSettings,
   plan: Canary | CheckSkipReason,
+  drainsFirst: boolean,
 ): void {
   const { state } = step
   if (state.phase === 'parked') state.phase = 'running'
   if (state.phase !== 'running' || state.rollout?.phase === 'starting') return
+  endRollout(state)
   const { generations } = state
   const previousGeneration = { generation: generations.current, settings: state.settings }
   const canary = typeof plan === 'string' ? undefined : plan
@@ -53,10 +55,19 @@ export function beginRollout(
     previousGeneration,
     canary,
     checkResult,
+    drainsFirst,
   })
   state.rollout = rollout
   if (canary === undefined || !rolloutStrategyOf(settings).runsCanaryBesideOldKids)
     makeGenerationCurrent(step, rollout)
+}
+
+/** Forgets the rollout, if any. Kids that are recycled later follow the configured `reloadStep`. */
+function endRollout(state: State): void {
+  const { rollout, settings } = state
+  if (rollout?.drainsFirst)
+    state.settings = { ...settings, reloadStep: rollout.configuredReloadStep }
+  state.rollout = undefined
 }
 
 /** Makes the new generation the current one, and marks the kids of the pool for replacement. */
@@ -211,7 +222,7 @@ export function drainReplacedKid(step: Step, kid: Kid): void {
 export function cancelReload(state: State): void {
   const rollout = rolloutChangingPool(state)
   state.pool.initialKidsLeft = 0
-  state.rollout = undefined
+  endRollout(state)
   if (rollout?.phase !== 'starting') return
   state.generations.current = rollout.previousGeneration.generation
   state.settings = rollout.previousGeneration.settings
@@ -259,7 +270,7 @@ export function finishReloadIfDone(step: Step): void {
   // Do not wait for pending kids: if kids are short-lived, there is always one.
   const isOld = (kid: Kid) => !isExiting(kid) && kid.generation !== state.generations.current
   if ([...state.kids.values()].some(isOld)) return
-  state.rollout = undefined
+  endRollout(state)
   if (phase === 'halted') return
   for (const kid of state.kids.values())
     if (isPromotedCanary(state, kid)) drainReplacedKid(step, kid)

@@ -157,12 +157,21 @@ export interface SocketActivation {
   adoptSockets(addresses: readonly ActivatedAddress[]): AdoptedListeners
 }
 
+/** How a reload was requested. */
+export type ReloadKind = 'normal' | 'forced' | 'rollback'
+
+/** How a reload gets the memory for its new kids. */
+export interface ReloadMemoryPlan {
+  /** Whether all old kids must exit before the first new one starts. */
+  readonly drainsFirst: boolean
+}
+
 /** Implemented in features/monitoring/memory. */
 export interface MemoryLimits {
   /** The memory available to kids; undefined if memory does not limit the pool. */
   readMemory(): MemoryReading | undefined
-  /** Called before a reload or a rollback. @throws UsageError if its new kids cannot fit */
-  checkReload(options: Options): void
+  /** Called before a reload or a rollback. @throws UsageError if a normal reload cannot fit */
+  checkReload(options: Options, kind: ReloadKind): ReloadMemoryPlan
   /**
    * Whether the OOM killer killed a process. Called for each SIGKILL that the parent did not send.
    */

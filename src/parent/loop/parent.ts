@@ -81,13 +81,13 @@ export class Parent extends AcceptLoop implements ParentView {
    * effects `reloaded`, `reloadFailed`, `reloadStuck`, `canaryFailed` and `canaryAborted`. Do not
    * call this again before then.
    */
-  reload(release: Release, check?: CanaryCheck): void {
+  reload(release: Release, check?: CanaryCheck, drainsFirst = false): void {
     const settings = buildCoreSettings(release.options, this.listeners, readTimeScale())
     this.releases.pruneGenerations(this.state)
     // Add the release before the step that spawns kids. If the core refuses the reload, it stays
     // unused.
     this.releases.add(this.state, release)
-    this.dispatch({ type: 'reload', settings, check })
+    this.dispatch({ type: 'reload', settings, check, drainsFirst })
   }
 
   /**

@@ -18,6 +18,7 @@ import { usableCpus } from '../../system/processes/cgroups.js'
 import { Deferred } from '../kids/deferred.js'
 import type { Release } from '../kids/spawn/release.js'
 import { checkServerCommand } from '../kids/spawn/server-command.js'
+import type { ReloadKind } from '../loop/features.js'
 import type { Parent } from '../loop/parent.js'
 import { assertRestorable, isRestorable, newSymlinkTarget } from '../loop/releases.js'
 import type { ReportedEffectOf } from '../reporting/log-lines.js'
@@ -183,6 +184,7 @@ export class ReloadController {
       parent,
       release,
       signal,
+      mode.force ? 'forced' : 'normal',
       resolveCanaryCheck(options, mode, parent.state),
     )
     const names = findRestartOptions(options, requested)
@@ -253,7 +255,7 @@ export class ReloadController {
   /** Reloads an earlier release unchanged, within the queued change that owns `signal`. */
   async #restoreRelease(release: Release, signal: AbortSignal): Promise<void> {
     assertRestorable(release)
-    await this.#beginReload(this.#requireRunningParent(), release, signal, {
+    await this.#beginReload(this.#requireRunningParent(), release, signal, 'rollback', {
       skipReason: 'it is a rollback',
     })
   }
@@ -422,9 +424,10 @@ export class ReloadController {
     parent: Parent,
     release: Release,
     signal: AbortSignal,
+    kind: ReloadKind,
     plan: ReloadCheckPlan,
   ): Promise<void> {
-    this.#lifecycle.features.memory?.checkReload(release.options)
+    const memoryPlan = this.#lifecycle.features.memory?.checkReload(release.options, kind)
     const preparing = this.#lifecycle.prepareChange('reload', release.options)
     if (preparing.length > 0) {
       await Promise.all(preparing)
@@ -444,7 +447,7 @@ export class ReloadController {
     this.#deadCanary = undefined
     this.#checkSkipReason = 'skipReason' in plan ? plan.skipReason : undefined
     const previousLogLevel = this.#lifecycle.options.logLevel
-    parent.reload(release, 'skipReason' in plan ? undefined : plan)
+    parent.reload(release, 'skipReason' in plan ? undefined : plan, memoryPlan?.drainsFirst)
     // A change that was queued while the options were being read must not wait for a canary.
     if (this.changeQueue.hasQueuedChange) parent.dispatch({ type: 'reloadQueued' })
     this.changeQueue.markOptionsApplied()

@@ -14,22 +14,39 @@ export interface MemoryLimit {
 /**
  * Returns the limit with the least room left, among this process's cgroups and the machine;
  * undefined if unavailable. `root` is a path prefix for /proc and /sys. Takes about 0.1 ms.
+ * Processes slow down at this limit: the kernel throttles them above memory.high, or drops the
+ * mapped files that they use.
  */
 export function lowestMemoryLimit(root = ''): MemoryLimit | undefined {
+  return readLowestLimit(root, 'soft')
+}
+
+/** Like `lowestMemoryLimit`, but for the point at which the kernel must swap or kill. */
+export function lowestHardMemoryLimit(root = ''): MemoryLimit | undefined {
+  return readLowestLimit(root, 'hard')
+}
+
+type LimitKind = 'soft' | 'hard'
+
+const limitFiles: Readonly<Record<LimitKind, readonly string[]>> = {
+  soft: ['memory.max', 'memory.limit_in_bytes', 'memory.high'],
+  hard: ['memory.max', 'memory.limit_in_bytes'],
+}
+
+function readLowestLimit(root: string, kind: LimitKind): MemoryLimit | undefined {
   const info = readSmallProcFile(`${root}/proc/meminfo`)
   const total = parseField(info, 'MemTotal:') * 1_024
   const availableBytes = parseField(info, 'MemAvailable:') * 1_024
   const memoryLimits: MemoryLimit[] = []
   if (availableBytes > 0) memoryLimits.push({ limit: total, used: total - availableBytes })
   for (const folder of cgroupDirectories('memory', root)) {
-    // Above memory.high, the kernel throttles processes until they hardly run.
-    const limits = ['memory.max', 'memory.high', 'memory.limit_in_bytes']
+    const limits = limitFiles[kind]
       .map((name) => Number.parseInt(readSmallProcFile(`${folder}/${name}`), 10))
       .filter((limit) => limit > 0)
     const limit = Math.min(...limits)
     // An unlimited cgroup reports "max", or in v1 a number larger than any machine's memory.
     if (limit < (total || Number.POSITIVE_INFINITY)) {
-      memoryLimits.push({ limit, used: cgroupUsage(folder) })
+      memoryLimits.push({ limit, used: cgroupUsage(folder, kind) })
     }
   }
   return memoryLimits.sort((a, b) => a.limit - a.used - (b.limit - b.used))[0]
@@ -53,20 +70,20 @@ export function freeSwapBytes(root = ''): number {
 }
 
 /**
- * A cgroup's usage without what the kernel reclaims when it needs memory: unmapped page cache, and
+ * A cgroup's usage without what the kernel reclaims when it needs memory: the page cache, and
  * slab caches such as those of dentries and inodes, which grow with every path that is looked up.
  */
-function cgroupUsage(folder: string): number {
+function cgroupUsage(folder: string, kind: LimitKind): number {
   const [v2Usage = '', v1Usage = ''] = ['memory.current', 'memory.usage_in_bytes'].map((name) =>
     readSmallProcFile(`${folder}/${name}`),
   )
   const stat = readSmallProcFile(`${folder}/memory.stat`)
   // In cgroup v1, only the total_ fields include child groups.
   const statField = (name: string) => parseField(stat, `total_${name}`) || parseField(stat, name)
-  const pageCacheBytes =
-    statField('active_file') +
-    statField('inactive_file') -
-    statField(v1Usage === '' ? 'file_mapped' : 'mapped_file')
+  // The mapped bytes include shmem, which is in neither active_file nor inactive_file.
+  const mappedBytes = statField(v1Usage === '' ? 'file_mapped' : 'mapped_file') - statField('shmem')
+  const keptBytes = kind === 'soft' ? Math.max(0, mappedBytes) : 0
+  const pageCacheBytes = statField('active_file') + statField('inactive_file') - keptBytes
   // v1 has only the total of kernel memory. Its unreclaimable part is about 1 MB per process.
   const slabBytes =
     v1Usage === ''

@@ -86,7 +86,7 @@ test('kid exit: only a SIGKILL that the parent did not send is attributed to the
       hook: { onKidExit: (_, exit) => void exits.push(exit) },
       memory: {
         readMemory: () => undefined,
-        checkReload() {},
+        checkReload: () => ({ drainsFirst: false }),
         wasOutOfMemory: () => exits.length < 3,
       },
       processActivity: { sampleKid: (kid) => void sampledKids.push(kid) },
@@ -123,7 +123,11 @@ test('parent timer: features and memory are polled once a second, and a pause is
     {},
     {
       hook: { onTick: () => void counts.ticks++ },
-      memory: { readMemory, checkReload() {}, wasOutOfMemory: () => false },
+      memory: {
+        readMemory,
+        checkReload: () => ({ drainsFirst: false }),
+        wasOutOfMemory: () => false,
+      },
     },
   )
   await fake.start()

@@ -2,10 +2,7 @@
  * Limits the number of kids by available memory, and replaces kids that leak or grow too large.
  */
 
-import { UsageError } from '../../../common/errors.js'
 import { oldestDrainingKid } from '../../../core/kids/termination.js'
-import { switchesAtOnce } from '../../../core/rollout/strategies.js'
-import type { Options } from '../../../options/registry.js'
 import type { MemoryLimits, ParentFeature } from '../../../parent/loop/features.js'
 import type { ParentView } from '../../../parent/loop/parent-view.js'
 import type { StatusSource } from '../../../parent/reporting/feature-stats.js'
@@ -24,7 +21,7 @@ export function limitMemory(
 ): ParentFeature & MemoryLimits & StatusSource & Pick<LeakGuard, 'sampleLeaks'> {
   const leaks = new LeakGuard(server)
   const checkMaxRss = createMaxRssCheck(server.log, leaks)
-  const reloadMemory = new ReloadMemory()
+  const reloadMemory = new ReloadMemory(server.log)
   const killRssPoller = new KillRssPoller()
   return {
     createKidResource({ options }) {
@@ -32,16 +29,8 @@ export function limitMemory(
       return undefined
     },
     close: () => killRssPoller.stop(),
-    checkOptions(options) {
-      if (server.parent !== undefined && switchesAtOnce(options)) {
-        requireMemoryForReload(server.parent, options)
-      }
-      return []
-    },
-    checkReload(options) {
-      const warning = server.parent && reloadMemory.check(server.parent, options)
-      if (warning !== undefined) server.log.warn({ event: 'memory.short_for_reload' }, warning)
-    },
+    checkReload: (options, kind) =>
+      server.parent ? reloadMemory.check(server.parent, options, kind) : { drainsFirst: false },
     readMemory() {
       const { parent } = server
       const memory = parent && memoryForKids(parent)
@@ -78,17 +67,4 @@ function checkMemory(parent: ParentView): void {
   ) {
     parent.dispatch({ type: 'noMemoryForKid' })
   }
-}
-
-/**
- * Rejects a reload that needs all new kids alongside all old ones, if they would not fit into
- * memory.
- */
-function requireMemoryForReload(parent: ParentView, { startKids, maxKids }: Options): void {
-  const wantedKidCount = Math.min(maxKids, Math.max(startKids, parent.state.kids.size))
-  const room = availableBytesForKids(parent)
-  if (room >= wantedKidCount) return
-  throw new UsageError(
-    `reloadStep all needs memory for ${wantedKidCount} more kids, but there is only room for ${room}: set it to a number`,
-  )
 }

@@ -56,7 +56,8 @@ export function availableBytesForKids(parent: PoolMemoryInput): number {
   return extraKidsThatFit(measurePoolMemory(parent), parent.state.kids.size)
 }
 
-function measurePoolMemory(parent: PoolMemoryInput): MemoryReading | undefined {
+/** Like `memoryForKids`, but also for a pool whose size the user has set. */
+export function measurePoolMemory(parent: PoolMemoryInput): MemoryReading | undefined {
   const { kids, pool } = parent.state
   const processes = [...kids.values()].flatMap(({ number, stage }) => {
     const pid = parent.pidOf(number)

@@ -1,50 +1,92 @@
-/** Checks whether the first new kid of a reload fits into memory beside the old ones. */
+/** Checks whether the new kids of a reload fit into memory beside the old ones. */
 
 import { UsageError } from '../../../common/errors.js'
 import { formatBytes } from '../../../common/format.js'
+import type { EventLogger } from '../../../common/log-events.js'
 import type { ReportedEffect } from '../../../core/events.js'
 import type { KidNumber } from '../../../core/id-types.js'
 import { isExiting } from '../../../core/kids/kid-states.js'
-import { replacesInPlace } from '../../../core/rollout/strategies.js'
+import { extraKidsThatFit } from '../../../core/pool/memory.js'
+import { replacesInPlace, switchesAtOnce } from '../../../core/rollout/strategies.js'
 import type { KidView } from '../../../core/state-view.js'
 import type { Options } from '../../../options/registry.js'
+import type { ReloadKind, ReloadMemoryPlan } from '../../../parent/loop/features.js'
 import type { ParentView } from '../../../parent/loop/parent-view.js'
-import { freeSwapBytes, lowestMemoryLimit } from '../../../system/processes/memory-limit.js'
+import {
+  freeSwapBytes,
+  lowestHardMemoryLimit,
+  lowestMemoryLimit,
+  type MemoryLimit,
+} from '../../../system/processes/memory-limit.js'
 import { anonymousBytes } from '../../../system/processes/process-memory.js'
-import { isLimitedByMemory } from './memory.js'
+import { isLimitedByMemory, measurePoolMemory } from './memory.js'
 
 export class ReloadMemory {
   /** The size of each kid when it came up. A new kid lacks the caches and leaks of an old one. */
   readonly #startBytesByKid = new Map<KidNumber, number>()
+  readonly #log: EventLogger
+
+  constructor(log: EventLogger) {
+    this.#log = log
+  }
 
   onEvent(parent: ParentView, event: ReportedEffect): void {
     if (event.type === 'up') this.#startBytesByKid.set(event.kid, bytesOfKid(parent, event.kid))
     else if (event.type === 'gone') this.#startBytesByKid.delete(event.kid)
   }
 
-  /** Whether starting a kid now would exceed the memory and the swap space. */
+  /** Whether starting a kid now would slow the others down, or exceed the swap space too. */
   isFull(parent: ParentView): boolean {
-    return this.#newKidBytes(parent) > freeBytes()
+    return this.#newKidBytes(parent) > freeBytes(lowestMemoryLimit())
   }
 
   /**
-   * Returns a warning if the user has set the pool size, and a new kid does not fit.
-   * @throws UsageError if only the last serving kid could make room
+   * Implements `MemoryLimits.checkReload`. The estimate is based on the running release, which may
+   * be the faulty one, so it never refuses a rollback or a forced reload.
    */
-  check(parent: ParentView, options: Options): string | undefined {
-    if (replacesInPlace(options)) return undefined
+  check(parent: ParentView, options: Options, kind: ReloadKind): ReloadMemoryPlan {
+    // A scheduled job's reload starts no kid.
+    if (replacesInPlace(options) || options.schedule !== undefined) return { drainsFirst: false }
+    // A rollback often follows a switchover at once, whose draining kids would count as a shortage.
+    const needsWholePool = switchesAtOnce(options) && kind !== 'rollback'
+    const shortage =
+      (needsWholePool ? checkWholePool(parent, options) : undefined) ??
+      this.#checkFirstKid(parent, options)
+    if (shortage === undefined) return { drainsFirst: false }
+    if (kind === 'normal') {
+      throw new UsageError(
+        `${shortage}; to deploy now, with a pause for clients, use preforkd reload --force`,
+      )
+    }
+    this.#warn('memory is short for a reload: the old kids drain first, while clients wait')
+    return { drainsFirst: true }
+  }
+
+  /**
+   * Describes the shortage if only the last serving kid could make room. If the user has set the
+   * pool size, it only warns.
+   */
+  #checkFirstKid(parent: ParentView, options: Options): string | undefined {
     const neededBytes = this.#newKidBytes(parent)
     // The reload waits for the memory of kids that are draining.
     const availableBytes = [...parent.state.kids.values()]
       .filter(isExiting)
-      .reduce((sum, { number }) => sum + bytesOfKid(parent, number), freeBytes())
+      .reduce(
+        (sum, { number }) => sum + bytesOfKid(parent, number),
+        freeBytes(lowestHardMemoryLimit()),
+      )
     if (neededBytes <= availableBytes) return undefined
     const problem = `memory is short for a reload: a new kid needs ${formatBytes(neededBytes)}, but only ${formatBytes(availableBytes)} is free`
     const advice =
       'start the server with --reload-step 0, or set reloadStep: 0 in its configuration, to stop each old kid first'
-    if (!isLimitedByMemory(options)) return `${problem}, so the kernel may kill kids; ${advice}`
-    if (listServingKids(parent).length > 1) return undefined
-    throw new UsageError(`${problem}; ${advice}`)
+    if (isLimitedByMemory(options))
+      return listServingKids(parent).length > 1 ? undefined : `${problem}; ${advice}`
+    this.#warn(`${problem}, so the kernel may kill kids; ${advice}`)
+    return undefined
+  }
+
+  #warn(message: string): void {
+    this.#log.warn({ event: 'memory.short_for_reload' }, message)
   }
 
   /** The start size of the smallest kid, with its workers if it forks; 0 if no kid serves. */
@@ -58,6 +100,16 @@ export class ReloadMemory {
   }
 }
 
+/** Describes the shortage if all new kids do not fit beside all old ones. */
+function checkWholePool(parent: ParentView, { startKids, maxKids }: Options): string | undefined {
+  const { size } = parent.state.kids
+  const wantedKidCount = Math.min(maxKids, Math.max(startKids, size))
+  const memory = measurePoolMemory(parent)
+  const room = extraKidsThatFit(memory && { ...memory, ...lowestHardMemoryLimit() }, size)
+  if (room >= wantedKidCount) return undefined
+  return `reloadStep all needs memory for ${wantedKidCount} more kids, but there is only room for ${room}: set it to a number`
+}
+
 function listServingKids({ state }: ParentView): KidView[] {
   return [...state.kids.values()].filter((kid) => kid.stage === 'up' && kid.workerOf === undefined)
 }
@@ -67,7 +119,7 @@ function bytesOfKid(parent: ParentView, kid: KidNumber): number {
   return pid === undefined ? 0 : (anonymousBytes(pid) ?? 0)
 }
 
-function freeBytes(): number {
-  const { limit = Number.POSITIVE_INFINITY, used = 0 } = lowestMemoryLimit() ?? {}
+function freeBytes(memory: MemoryLimit | undefined): number {
+  const { limit = Number.POSITIVE_INFINITY, used = 0 } = memory ?? {}
   return Math.max(0, limit - used) + freeSwapBytes()
 }

@@ -12,6 +12,7 @@ import {
 } from '../../../../src/features/monitoring/memory/memory-warnings.js'
 import { parseOptions } from '../../../../src/options/parse.js'
 import type { Options } from '../../../../src/options/registry.js'
+import type { ReloadKind } from '../../../../src/parent/loop/features.js'
 import { privateBytes } from '../../../../src/system/processes/process-memory.js'
 import { FakeClock } from '../../../harness/fake-clock.js'
 import { replaceProperties } from '../../../harness/replace.js'
@@ -82,22 +83,31 @@ test('measureMemory: a kid that is starting or gone does not change the average'
 test("limitMemory: rejects reloadStep 'all' unless there is memory for the whole new pool", async (t) => {
   // Beside the two kids there is room for three.
   const { server, feature } = setUp(t, 550)
-  const check = (changes: Partial<Options>) => () =>
-    feature.checkOptions?.({
-      ...server.options,
-      reloadStep: 'all',
-      maxKids: 9,
-      startKids: 4,
-      ...changes,
-    })
-  t.throws(check({}), /needs memory for 4 more kids, but there is only room for 3/)
+  const check =
+    (changes: Partial<Options>, kind: ReloadKind = 'normal') =>
+    () =>
+      feature.checkReload(
+        {
+          ...server.options,
+          reloadStep: 'all',
+          maxKids: 9,
+          startKids: 4,
+          ...changes,
+        },
+        kind,
+      ).drainsFirst
+  t.throws(check({}), /needs memory for 4 more kids, but there is only room for 3.* --force/)
+  t.strictSame([check({}, 'forced')(), check({}, 'rollback')()], [true, false])
   for (const changes of [{ startKids: 3 }, { maxKids: 3 }, { reloadStep: 4 }]) {
-    t.strictSame(check(changes)(), [], JSON.stringify(changes))
+    t.strictSame(check(changes)(), false, JSON.stringify(changes))
   }
   fakeMachine(t, 350)
   t.throws(check({ startKids: 1 }), /needs memory for 2 more kids/, 'the pool keeps its size')
   server.parent = undefined
-  t.strictSame([check({})(), feature.readMemory(), feature.onTick?.()], [[], undefined, undefined])
+  t.strictSame(
+    [check({})(), feature.readMemory(), feature.onTick?.()],
+    [false, undefined, undefined],
+  )
 })
 
 test('limitMemory: a long drain is cut short only if there is no memory for another kid', async (t) => {
@@ -256,20 +266,27 @@ test('limitMemory: a reload is refused only if a new kid cannot fit beside the l
   const { server, feature } = setUp(t, 150)
   for (const kid of [1, 2]) feature.onEvent?.({ type: 'up', kid })
   const check =
-    (changes: Partial<Options> = {}) =>
+    (changes: Partial<Options> = {}, kind: ReloadKind = 'normal') =>
     () =>
-      feature.checkReload({ ...server.options, ...changes })
+      feature.checkReload({ ...server.options, ...changes }, kind).drainsFirst
   t.doesNotThrow(check(), 'one of two kids can drain first')
   server.setKid(2, { stage: 'leaving' })
   t.doesNotThrow(check(), 'a draining kid will free its memory')
   server.scenario.state.kids.delete(2)
   t.throws(check(), /memory is short .* needs 100 MB, but only 50 MB is free; .* --reload-step 0/)
+  t.throws(check(), /reload --force$/)
+  for (const kind of ['forced', 'rollback'] as const) {
+    t.equal(check({}, kind)(), true, `${kind}: the old kid drains first`)
+    t.match(server.takeLines(), [/^warn: memory is short .* drain first/])
+  }
   t.doesNotThrow(check({ reloadStep: 0 }))
+  t.doesNotThrow(check({ schedule: {} as never }), 'the reload of a scheduled job starts no kid')
   t.strictSame(server.takeLines(), [])
   check({ fixed: true })()
   t.match(server.takeLines(), [/^warn: memory is short/], 'an explicit size wins')
   fakeMachine(t, 250, { '/proc/101/statm': '900 800 20 0' })
   t.doesNotThrow(check(), 'what the old kid has leaked does not count')
+  t.equal(check({}, 'forced')(), false, 'force alone makes no client wait')
   fakeMachine(t, 0, { '/proc/meminfo': 'MemTotal: 9 kB\nMemAvailable: 1 kB\nSwapFree: 99000 kB' })
   t.doesNotThrow(check(), 'swap counts')
 })

@@ -5,7 +5,11 @@ import { availableParallelism } from 'node:os'
 import { dirname, join } from 'node:path'
 import t, { type Test } from 'tap'
 import { cgroupDirectories, usableCpus } from '../../../../src/system/processes/cgroups.js'
-import { freeSwapBytes, lowestMemoryLimit } from '../../../../src/system/processes/memory-limit.js'
+import {
+  freeSwapBytes,
+  lowestHardMemoryLimit,
+  lowestMemoryLimit,
+} from '../../../../src/system/processes/memory-limit.js'
 import { createOomKillDetector } from '../../../../src/system/processes/oom-kills.js'
 import { lowestTaskLimit } from '../../../../src/system/processes/task-limit.js'
 import { replaceProperties } from '../../../harness/replace.js'
@@ -45,6 +49,34 @@ t.test('cgroup v2: reclaimable page cache does not count as used', async (t) => 
   })
   t.same(lowestMemoryLimit(root), { limit: 700_000_000, used: 150_000_000 })
 })
+
+t.test(
+  'cgroup limits: shmem counts once, and the hard limit ignores mapped files and memory.high',
+  async (t) => {
+    const v1 = {
+      'proc/self/cgroup': '4:memory:/',
+      'sys/fs/cgroup/memory/memory.limit_in_bytes': '700',
+      'sys/fs/cgroup/memory/memory.usage_in_bytes': '500',
+      'sys/fs/cgroup/memory/memory.stat':
+        'total_active_file 300\ntotal_mapped_file 150\ntotal_shmem 100',
+    }
+    const v2 = {
+      'proc/self/cgroup': '0::/',
+      'sys/fs/cgroup/memory.max': '700',
+      'sys/fs/cgroup/memory.high': '600',
+      'sys/fs/cgroup/memory.current': '500',
+      'sys/fs/cgroup/memory.stat': 'active_file 300\nfile_mapped 150\nshmem 100',
+    }
+    for (const [files, softLimit] of [
+      [v1, 700],
+      [v2, 600],
+    ] as const) {
+      const root = fakeRoot(t, files)
+      t.strictSame(lowestMemoryLimit(root), { limit: softLimit, used: 250 })
+      t.strictSame(lowestHardMemoryLimit(root), { limit: 700, used: 200 })
+    }
+  },
+)
 
 t.test('cgroup v2: reclaimable slab does not count as used', async (t) => {
   const root = fakeRoot(t, {
