@@ -26,6 +26,16 @@ testScripts({
       1 recycle; turn: spawn 2; 2 says idle 1: up 2, leaving 1 asked, leave 1; 1 dies: gone 1;
       turn; kids: idle`,
   ],
+  'autoRestart off: restartDelay announces no restart': [
+    { ...pool(1), restartDelay: 1_000 },
+    '1 dies: gone 1; turn: finished 1',
+  ],
+  'autoRestart off: a new kid that exits after it was up is not replaced by its reload': [
+    { ...pool(2), reloadStep: 2 },
+    `
+      reload; turn: spawn 3; turn: spawn 4; 3 says idle 1: up 3, leaving 1 reload, leave 1;
+      3 dies: gone 3; turn`,
+  ],
   'autoRestart off: a reload fills the pool again': [
     { ...pool(2), reloadStep: 2 },
     '1 dies: gone 1; turn; reload; turn: spawn 3; turn: spawn 4',

@@ -2,7 +2,7 @@
 
 import t from 'tap'
 import { ofType, Scenario } from './scenario.js'
-import { testScripts } from './scripts.js'
+import { formatEffect, testScripts } from './scripts.js'
 
 const oneApp = { startKids: 1, maxKids: 1, minKids: 1, startsFirstKidAlone: true }
 
@@ -31,6 +31,10 @@ testScripts({
     `
       begin; turn: watch, spawn 1; turn: spawn 2; 1 dies: gone 1; turn; 2 dies: gone 2;
       turn: startFailed 1000; pass 1000: spawn 3; turn: spawn 4; turn; kids: pending, pending`,
+  ],
+  'first start: restartDelay does not apply to its attempts': [
+    { ...oneApp, restartDelay: 5_000, hasClients: false },
+    'begin; turn: watch, spawn 1; 1 dies: gone 1; turn: spawn 2',
   ],
   'retryStart: a stop ends the pause': [
     { ...oneApp, retriesStart: true },
@@ -73,3 +77,15 @@ t.test('retryStart: a retryDelay of 10 ms rises to 1 s after 15 attempts', async
   }
   t.same(pausesMs, [...Array(15).fill(10), 1_000, 1_000])
 })
+
+t.test(
+  'retryStart: a retryDelay of 2 s stays the only pause, however often it fails',
+  async (t) => {
+    const scenario = new Scenario({ ...oneApp, retriesStart: true, retryDelay: 2_000 })
+    for (let kid = 1; kid <= 17; kid++) {
+      scenario.advance(2_000)
+      const effects = [...scenario.reap(kid), ...scenario.turn()]
+      t.strictSame(effects.map(formatEffect), [`gone ${kid}`, 'startFailed 2000'])
+    }
+  },
+)

@@ -25,6 +25,9 @@ t.test('classifyEnding: decides from what the kid was asked to do and how it exi
     [{ isExitExpected: true }, 0, 'requested'],
     [{ isExitExpected: true }, 1, 'crashed'],
     [{ isExitExpected: true, killReason: 'stop timeout' }, null, 'requested'],
+    [{ announcedLeaving: true }, 0, 'finished'],
+    [{ wasAskedToExit: true, isExitExpected: true }, 0, 'requested'],
+    [{ slots: 0, wasAskedToExit: true, isExitExpected: true }, 0, 'startFailed'],
     [{ killReason: 'hangs' }, null, 'crashed'],
   ]
   const scenario = Scenario.ready(server)
@@ -33,6 +36,34 @@ t.test('classifyEnding: decides from what the kid was asked to do and how it exi
     t.equal(classifyEnding(scenario.state, kid, { code }), ending, JSON.stringify([facts, code]))
   }
 })
+
+t.test('classifyEnding: a signal that was sent on purpose is no crash', async (t) => {
+  const scenario = Scenario.ready(server)
+  const exit = { code: null, wasRequested: true }
+  t.equal(classifyEnding(scenario.state, scenario.kid(1), exit), 'requested')
+})
+
+t.test('classifyEnding: a stop wants the exit of a kid that was already draining', async (t) => {
+  const scenario = Scenario.ready()
+  scenario.receiveLine(1, 'leaving tired')
+  scenario.stop()
+  const endings = [1, 2].map((kid) =>
+    classifyEnding(scenario.state, scenario.kid(kid), { code: 0 }),
+  )
+  t.strictSame(endings, ['requested', 'finished'])
+})
+
+t.test(
+  'classifyEnding: a worker may finish while it loads, once any kid has been up',
+  async (t) => {
+    const scenario = new Scenario({ startKids: 2, hasClients: false })
+    scenario.turn()
+    scenario.turn()
+    t.equal(classifyEnding(scenario.state, scenario.kid(2), { code: 0 }), 'startFailed')
+    scenario.receiveLine(1, 'idle 1')
+    t.equal(classifyEnding(scenario.state, scenario.kid(2), { code: 0 }), 'finished')
+  },
+)
 
 /** What each kid does before it exits. */
 interface KidRun {

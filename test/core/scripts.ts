@@ -5,6 +5,7 @@
 
 import t from 'tap'
 import type { Effect } from '../../src/core/events.js'
+import { isInCrashLoop } from '../../src/core/pool/crash-loop.js'
 import type { CoreSettings } from '../../src/core/settings.js'
 import { Scenario } from './scenario.js'
 
@@ -13,6 +14,25 @@ import { Scenario } from './scenario.js'
  * step such as `up next` lists their capabilities.
  */
 export type ScriptCase = readonly [settings: Partial<CoreSettings>, story: string]
+
+/** The settings of an app that uses node:cluster. */
+export const forking = {
+  startKids: 1,
+  startsFirstKidAlone: true,
+  readyTimeout: Number.POSITIVE_INFINITY,
+}
+
+/** The first steps with such an app: kid 1 is up as its primary, with kid 2 as its worker. */
+export const unitIsUp = `
+  begin; turn: watch, spawn 1; 1 forks: spawn 2; 1 says idle 1 pings; 2 opens;
+  pass 100: up 2, up 1`
+
+/** Repeats steps for the kids from `first` to `last`. `N` is the kid, and `M` the next one. */
+export function forKids(first: number, last: number, steps: string): string {
+  return Array.from({ length: last - first + 1 }, (_, index) =>
+    steps.replace(/\bN\b/g, `${first + index}`).replace(/\bM\b/g, `${first + index + 1}`),
+  ).join(';')
+}
 
 /** The action for each first word of a step. A leading number selects a kid. */
 const actions: Readonly<
@@ -40,6 +60,7 @@ const actions: Readonly<
     scenario.backlogs[0] = (scenario.backlogs[0] ?? 0) - shedEvent.count
     return scenario.dispatch(code === undefined ? shedEvent : { ...shedEvent, code })
   },
+  upgrading: (scenario) => scenario.dispatch({ type: 'upgrading', on: true }),
   handOver: (scenario) => scenario.dispatch({ type: 'handOver' }),
   accepts: (scenario, [count], kid) => scenario.answerOrder(kid, Number(count)),
   fails: (scenario, [code = '', count = '0'], kid) => scenario.failOrder(kid, code, Number(count)),
@@ -160,12 +181,14 @@ export function formatEffect(effect: Effect): string {
 }
 
 /**
- * Evaluates an inspection step: `kids` lists the kids' states, `count` lists counters, and `due` is
- * the time until the parent wakes up by itself.
+ * Evaluates an inspection step: `kids` lists the kids' states, `count` lists counters, `due` is the
+ * time until the parent wakes up by itself, and `crashing` is whether there is a crash loop.
  */
 function inspect(scenario: Scenario, words: readonly string[]): string | undefined {
   if (words[0] === 'kids') return scenario.states().join(', ')
   if (words[0] === 'due') return `${scenario.state.nextTurnAt - scenario.now}`
+  if (words[0] === 'crashing')
+    return `${isInCrashLoop(scenario.state.pool.crashLoop, scenario.now)}`
   if (words[0] !== 'count') return undefined
   const counters = scenario.counters as unknown as Record<string, number>
   return words

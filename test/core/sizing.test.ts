@@ -1,17 +1,11 @@
 /** Tests a pool that cannot spawn now: when it tries again, and whether it is overloaded meanwhile. */
 
-import { testScripts } from './scripts.js'
+import { forking, testScripts, unitIsUp } from './scripts.js'
 
 const oneKid = { startKids: 1, maxKids: 1 }
 const twoKids = { startKids: 2, maxKids: 2 }
 const elastic = { minKids: 0, minSpare: 1, maxSpare: 4 }
 const abrupt = { overload: 'abrupt' } as const
-const forking = { startKids: 1, startsFirstKidAlone: true, readyTimeout: Number.POSITIVE_INFINITY }
-
-/** Kid 1 is up as a cluster primary, with kid 2 as its worker. */
-const unitIsUp = `
-  begin; turn: watch, spawn 1; 1 forks: spawn 2; 1 says idle 1 pings; 2 opens;
-  pass 100: up 2, up 1`
 
 testScripts({
   'minimum spawn interval: the next kid starts as soon as it is over': [
