@@ -8,7 +8,12 @@ import { launchDaemon } from './daemon/launch.js'
 import { daemonVariable } from './daemon/reports.js'
 import { type CommandRecord, pickServerVariables } from './state/command-record.js'
 import { readServerRecords, type ServerRecord } from './state/server-record.js'
-import { createStartCommand, findOwningUnit, isUnitRemoved } from './state/systemd-unit.js'
+import {
+  createStartCommand,
+  doesUnitRunServer,
+  findOwningUnit,
+  type OwningUnit,
+} from './state/systemd-unit.js'
 
 /** How to start it: by the configuration file in the working directory, or by its last command. */
 type StoppedServer = 'single' | 'listed' | CommandRecord
@@ -18,9 +23,12 @@ export function findLocalServer(name: string, cwd: string): ServerRecord | undef
   // This command is then the unit's own. systemd would also kill a daemon as soon as it exits.
   if (findOwningUnit(process.pid) !== undefined) return undefined
   const record = readRecords().find((each) => each.name === name && isLocal(each, cwd))
-  return record?.isDaemon || (record?.systemd && !isUnitRemoved(record.systemd))
-    ? record
-    : undefined
+  return record && (record.isDaemon || findServerUnit(record)) ? record : undefined
+}
+
+function findServerUnit({ systemd, command, projects }: ServerRecord): OwningUnit | undefined {
+  const directories = projects.map(({ path }) => path).concat(command?.cwd ?? [])
+  return systemd && doesUnitRunServer(systemd, directories) ? systemd : undefined
 }
 
 function isLocal({ command, systemd, projects }: ServerRecord, cwd: string): boolean {
@@ -54,8 +62,10 @@ export async function findStoppedServer(
 }
 
 /** The command that starts a server again as a daemon. @throws UsageError with what to type */
-export function startCommandOf({ name, systemd, projects, command }: ServerRecord): CommandRecord {
-  if (systemd !== undefined && !isUnitRemoved(systemd)) {
+export function startCommandOf(record: ServerRecord): CommandRecord {
+  const { name, projects, command } = record
+  const systemd = findServerUnit(record)
+  if (systemd !== undefined) {
     throw new UsageError(
       `the server ${name} is stopped, and belongs to systemd: type ${createStartCommand(systemd)}`,
     )

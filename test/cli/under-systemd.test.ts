@@ -38,18 +38,28 @@ test('journal: warnings and errors get a priority prefix, and only in the journa
 const systemd = { unit: 'shop.service', isUserUnit: true }
 const logFile = { kind: 'file', path: '/shop.log' }
 const elsewhere = { cwd: '/', args: [], variables: {} }
+const wrapped = { systemd: { ...systemd, isMainProcess: false }, log: logFile }
+const main = { systemd: { ...systemd, isMainProcess: true }, log: logFile }
+const unitOf = (command: string, directory = '/') =>
+  `ExecStart={ argv[]=${command} ; }\nWorkingDirectory=${directory}`
 const rows = [
+  ['a CI runner', wrapped, unitOf('/bin/runner'), false],
+  ["a CI runner in 0.5.0's record", { systemd, log: logFile }, unitOf('/bin/runner'), false],
+  ['npm start in a unit', wrapped, unitOf('/bin/npm start', '$PWD'), true],
+  ['npx in a unit', wrapped, unitOf('/bin/npx preforkd'), true],
+  ["the project's script in a unit", wrapped, unitOf('$PWD/start.sh'), true],
+  ['a script that ends with exec', main, unitOf('/bin/shop'), true],
   ['a unit with a log file', { systemd, log: logFile }, 'loaded', true],
   ["an older release's record", { log: { kind: 'journal', ...systemd } }, 'loaded', true],
   ['a removed unit', { systemd, log: logFile }, 'not-found', false],
   ["another project's unit", { systemd, log: logFile, command: elsewhere }, 'loaded', false],
 ] as const
 
-for (const [title, fields, loadState, isRefused] of rows) {
+for (const [title, fields, answer, isRefused] of rows) {
   test(`start NAME: ${isRefused ? 'names systemctl for' : 'ignores'} ${title}`, async (t) => {
     const account = new Account(t, {
       'preforkd.config.json': '{ "name": "shop", "app": "missing.js" }',
-      systemctl: `#!/bin/sh\necho ${loadState}`,
+      systemctl: `#!/bin/sh\necho "${answer}"`,
     })
     chmodSync(join(account.project, 'systemctl'), 0o755)
     const command = { ...elsewhere, cwd: account.project }

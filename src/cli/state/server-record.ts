@@ -15,14 +15,14 @@ import { supervisedVariable } from '../../features/operations/service/supervised
 import type { Configuration } from '../configuration.js'
 import { daemonVariable } from '../daemon/reports.js'
 import { type CommandRecord, parseCommandRecord, pickServerVariables } from './command-record.js'
-import { findLogDestination, type LogDestination, type SystemdUnit } from './log-destination.js'
+import { findLogDestination, type LogDestination } from './log-destination.js'
 import {
   appNameForDirectory,
   createStateFileName,
   readRecords,
   writeRecord,
 } from './state-directory.js'
-import { findOwningUnit } from './systemd-unit.js'
+import { findOwningUnit, type OwningUnit } from './systemd-unit.js'
 
 /** Later releases read these fields, so they may only be extended. */
 export interface ServerRecord {
@@ -36,7 +36,7 @@ export interface ServerRecord {
   readonly command?: CommandRecord | undefined
   readonly isDaemon?: boolean
   /** The unit that ran a named server, or its list. */
-  readonly systemd?: SystemdUnit | undefined
+  readonly systemd?: OwningUnit | undefined
 }
 
 /** Names a server's record and default log. The same command gets the same name every time. */
@@ -110,7 +110,7 @@ export function readServerRecords(env: NodeJS.ProcessEnv): ServerRecord[] {
 }
 
 /** Older releases record a unit only as the destination of the log. */
-function readUnit({ systemd, log }: ServerRecord): SystemdUnit | undefined {
+function readUnit({ systemd, log }: ServerRecord): OwningUnit | undefined {
   if (typeof systemd?.unit === 'string') return systemd
   return log.kind === 'journal' && log.unit.endsWith('.service') ? log : undefined
 }
