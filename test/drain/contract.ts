@@ -9,7 +9,7 @@
  *
  * In every cell the app's shutdown code runs to its end, and the parent kills no kid. The apps are
  * in test/fixtures/drain. Only an app's pending work is tracked, so those rows have no handler.
- * A long debounce takes 22 s, and an awaited one is the same with a duration in `waitForWork`.
+ * A long debounce takes 14 s. An awaited one has a cron job's delay, and sets `waitForWork`.
  */
 
 const table = `
@@ -48,8 +48,8 @@ debounce           | listener    | done   | done 2             | done 2         
 debounce           | no listener | done   | done 2             | done 2             | done 2             | done 2
 late debounce      | listener    | done   | done 11            | done 11            | cut 3 warns        | cut 3 warns
 late debounce      | no listener | done   | done 11            | done 11            | done 11            | done 11
-long debounce      | listener    | cut    | cut 1              | cut 1              | cut 1              | cut 1
-long debounce      | no listener | cut    | cut 1              | cut 1              | cut 1              | cut 1
+long debounce      | listener    | done   | done 14            | done 14            | cut 1 warns        | cut 1 warns
+long debounce      | no listener | done   | done 14            | done 14            | cut 1 warns        | cut 1 warns
 awaited debounce   | listener    | done   | done 22            | done 22            | done 22            | done 22
 awaited debounce   | no listener | done   | done 22            | done 22            | done 22            | done 22
 batch              | listener    | done   | done 1             | done 1             | done 1             | done 1

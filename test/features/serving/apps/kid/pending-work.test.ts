@@ -151,6 +151,33 @@ test('PendingTimers: a long wait is not dropped for sharing its helper with a qu
   ])
 })
 
+test("PendingTimers: whole seconds under 30 s are not taken for a scheduler's delay", async (t) => {
+  const { pending, keep, list } = watchTimers(t)
+  const sleep = (ms: number) => keep(setTimeout(() => 'resolve', ms))
+  const reload = { ...anyTime, awaitsLongTimers: false, lastClientAt: never }
+  const stop = { ...reload, timersDeadline: 0 }
+  const [awaited, warned] = [/^awaits a timer$/, /^cuts a timer$/]
+  const [dropped, loop] = [/^cuts a timer of/, /^cuts a timer from the startup$/]
+  for (const [title, startupMs, delayMs, scope, expected] of [
+    ['a debounce', 15_000, 15_000, reload, awaited],
+    ['a wait beside a daily loop', 86_400_000, 29_000, reload, awaited],
+    ['a wait beside an imminent job', 12_345, 15_000, reload, awaited],
+    ['a random wait beside a polling loop', 15_000, 17_654, reload, awaited],
+    ['a computed delay', 14_999, 14_999, reload, dropped],
+    ["croner's wakeup", 30_000, 30_000, reload, dropped],
+    ['a debounce in a stop', 11_000, 11_000, stop, warned],
+    ["MongoDB's heartbeat in a stop", 10_000, 10_000, stop, loop],
+    ['a polling loop on a quiet site', 15_000, 15_000, { ...stop, lastClientAt: -never }, loop],
+  ] as const) {
+    const first = sleep(startupMs)
+    pending.markAsBackgroundWork()
+    clearTimeout(first)
+    const timer = sleep(delayMs)
+    t.match(list(scope).join(), expected, title)
+    clearTimeout(timer)
+  }
+})
+
 test('PendingTimers: a wrapper around every callback does not make all timers look alike', async (t) => {
   const { pending, keep, list } = watchTimers(t)
   const wrapping = (callback: () => void, ms: number) => timers.setTimeout(() => callback(), ms)

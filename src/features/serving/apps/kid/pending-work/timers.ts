@@ -23,8 +23,11 @@ const maxCountedTimers = 1_000
 /** The clock of timers is truncated to milliseconds, and so is its offset. */
 const clockErrorMs = 2
 
-/** A startup timer with a longer delay is taken for a scheduler's, which the next kid has too. */
+/** A startup timer with a longer delay may be a scheduler's, which the next kid has too. */
 const maxDebounceMs = 10_000
+
+/** croner wakes this often. A kid that waits for that runs the jobs that are due meanwhile. */
+const schedulerWakeupMs = 30_000
 
 /** How many of those the log names. */
 const maxNamedTimers = 5
@@ -145,9 +148,12 @@ export class PendingTimers {
       const startupDelayMs = this.#startupDelays.get(signature)
       if (includesBackground || startupDelayMs === undefined)
         return dueAt <= timersDeadline ? 'due' : 'late'
-      const kind = classifyStartupTimer(startedAt - clockErrorMs, dueAt, scope, history)
+      const setAt = startedAt - clockErrorMs
+      const kind = classifyStartupTimer(setAt, dueAt, scope, history)
       // Both must be long, because a quick loop and a request's long wait may share one `sleep()`.
       const delayMs = Math.min(startupDelayMs, timer._idleTimeout)
+      if (mayBeSaveTimer(timer._idleTimeout) || mayBeSaveTimer(delayMs))
+        return kind === 'loop' && followsRequest(setAt, scope, history) ? 'late' : kind
       return kind !== 'loop' && isScheduledJob(delayMs, dueAt, scope, history) ? 'dropped' : kind
     }
     const counts = new Map<TimerKind, number>()
@@ -204,14 +210,31 @@ export class PendingTimers {
 function classifyStartupTimer(
   startedAt: number,
   dueAt: number,
-  { lastClientAt, timersDeadline, flushGraceMs }: PendingWorkScope,
-  { lastRequestWorkAt, firstPollAt }: WorkHistory,
+  scope: PendingWorkScope,
+  history: WorkHistory,
 ): TimerKind {
-  const followsRequest = startedAt <= Math.max(lastClientAt + backgroundGraceMs, lastRequestWorkAt)
-  if (followsRequest && dueAt <= timersDeadline) return 'loopOrWork'
-  const workEndedBy = Math.max(firstPollAt, lastRequestWorkAt)
+  const { timersDeadline, flushGraceMs } = scope
+  if (followsRequest(startedAt, scope, history) && dueAt <= timersDeadline) return 'loopOrWork'
+  const workEndedBy = Math.max(history.firstPollAt, history.lastRequestWorkAt)
   const isDue = dueAt <= Math.max(timersDeadline, workEndedBy + flushGraceMs)
   return flushGraceMs > 0 && startedAt <= workEndedBy && isDue ? 'dueLoop' : 'loop'
+}
+
+/** Whether a request may have set a timer at this time. */
+function followsRequest(
+  startedAt: number,
+  { lastClientAt }: PendingWorkScope,
+  { lastRequestWorkAt }: WorkHistory,
+): boolean {
+  return startedAt <= Math.max(lastClientAt + backgroundGraceMs, lastRequestWorkAt)
+}
+
+/**
+ * People write whole seconds, while a scheduler computes its delay from the clock. Shorter timers
+ * are never dropped, and get no warning because the heartbeats of libraries are among them.
+ */
+function mayBeSaveTimer(delayMs: number): boolean {
+  return delayMs > maxDebounceMs && delayMs < schedulerWakeupMs && delayMs % 1_000 === 0
 }
 
 /** Whether waiting for a startup timer would probably run a job in two kids. */
