@@ -6,6 +6,7 @@ import {
   existsSync,
   mkdirSync,
   mkdtempSync,
+  readFileSync,
   renameSync,
   rmSync,
   symlinkSync,
@@ -27,6 +28,7 @@ export const releases = [
   '5ebef7ef',
   '9df8080e',
   '35bf462c',
+  '45a407e8',
 ] as const
 
 /** It has no admin interface, no messages, and only the entry points for HTTP and SCGI. */
@@ -53,6 +55,15 @@ export const skipWithoutHistory =
   spawnSync('git', ['cat-file', '-e', releases[0]], { cwd: currentCheckout }).status !== 0 &&
   'needs a clone with the whole history'
 
+/** Writes a release's files into a directory: all, or those that git's `pathspecs` select. */
+export function extractRelease(commit: string, folder: string, pathspecs: string[] = []): void {
+  const input = execFileSync('git', ['archive', commit, '--', ...pathspecs], {
+    cwd: currentCheckout,
+    maxBuffer: 2 ** 28,
+  })
+  execFileSync('tar', ['-x', '-C', folder], { input })
+}
+
 /**
  * Returns the directory of a release, built by its own build script. The first call takes half a
  * minute.
@@ -64,11 +75,7 @@ export function buildRelease(commit: (typeof releases)[number]): string {
   mkdirSync(dirname(folder), { recursive: true })
   const staging = mkdtempSync(`${folder}.`)
   try {
-    const input = execFileSync('git', ['archive', commit], {
-      cwd: currentCheckout,
-      maxBuffer: 2 ** 28,
-    })
-    execFileSync('tar', ['-x', '-C', staging], { input })
+    extractRelease(commit, staging)
     symlinkSync(join(currentCheckout, 'node_modules'), join(staging, 'node_modules'))
     const runNpm = (...args: string[]) =>
       execFileSync('npm', args, { cwd: staging, stdio: 'pipe', encoding: 'utf8' })
@@ -81,9 +88,10 @@ export function buildRelease(commit: (typeof releases)[number]): string {
         writeFileSync(join(staging, 'dist/node_modules', name, 'index.js'), source)
       }
     }
-    // These builds end with tsc, which would fail on the types of a package that we no longer have.
-    const isUnchecked = commit === firstRelease || commit === 'ed51a5a'
-    runNpm('run', 'build', ...(isUnchecked ? ['--', '--noCheck'] : []))
+    // Checking takes most of tsc's time, and 0.1.0 needs the types of a package that is gone.
+    const manifest = join(staging, 'package.json')
+    writeFileSync(manifest, readFileSync(manifest, 'utf8').replaceAll('tsc -p', 'tsc --noCheck -p'))
+    runNpm('run', 'build')
     if (!existsSync(folder)) renameSync(staging, folder)
     return folder
   } finally {
