@@ -7,6 +7,7 @@ import { spawnSync } from 'node:child_process'
 const suites = {
   nodes: { file: 'test/runner/nodes.mjs', about: 'all tests on Node.js 20, 22, 24 and 26' },
   without: { file: 'test/runner/without.mjs', about: 'the base server without any feature', isSelfContained: true },
+  previous: { file: 'test/release/previous/main.ts', about: "the previous release's own tests and examples, against this build" },
   faults: { file: 'test/faults/main.ts', about: 'faults injected into real servers' },
   explore: { file: 'test/explore/main.ts', about: 'events in every order' },
   mutants: { file: 'test/mutants/main.mjs', about: 'mutation tests on a copy of the source', isSelfContained: true },
