@@ -1,4 +1,4 @@
-/** Emits the event `health`, once when the health turns bad and once when it has recovered. */
+/** Emits the event `health` when the health turns bad or worse, and when it has recovered. */
 
 import { performance } from 'node:perf_hooks'
 import type { ParentFeature } from '../../parent/loop/features.js'
@@ -14,30 +14,46 @@ const minRecoveryMs = 30_000
 /** An older crash does not explain why the health has just turned bad. */
 const maxCrashAgeMs = 60_000
 
-/** The kind of a health. `machine` is bad only because of the machine's CPU or memory. */
-export type HealthReading = Health['kind'] | 'machine'
+/**
+ * The kind of a health. `machine` is bad only because of the machine's CPU or memory, and `kids`
+ * because kids keep crashing or cannot start.
+ */
+export type HealthReading = Health['kind'] | 'machine' | 'kids'
 
-/** The reading that was last reported and, while that is bad, since when it has been good again. */
+/** An alert never hides a more severe one. */
+const severities = { good: 0, machine: 1, bad: 2, kids: 3 } as const
+
+/** What has been reported, and since when that has been over. */
 export interface AlertState {
   readonly reported: Exclude<HealthReading, 'warn'>
+  /** Since when all readings have been less severe than `reported`, and since when good. */
+  readonly betterSince?: number
   readonly goodSince?: number
 }
 
-/**
- * The state after one reading. A warning, such as "Starting", is evidence for neither side. An alert
- * about a busy machine must not hide a later outage of the app. Pure.
- */
+/** The state after one reading. A warning, such as "Starting", is evidence for neither side. Pure. */
 export function nextAlertState(state: AlertState, reading: HealthReading, now: number): AlertState {
-  const { reported, goodSince = now } = state
+  const { reported, betterSince = now, goodSince = now } = state
   if (reading === 'warn') return state
-  if (reading !== 'good') return { reported: reported === 'bad' ? reported : reading }
-  const hasRecovered = reported === 'good' || now - goodSince >= minRecoveryMs
-  return hasRecovered ? { reported: 'good' } : { reported, goodSince }
+  if (severities[reading] >= severities[reported]) return { reported: reading }
+  if (reading === 'good' && now - goodSince >= minRecoveryMs) return { reported: 'good' }
+  // Stray errors may prevent a full recovery for hours, and must not hide the next outage.
+  const haveKidsRecovered = reported === 'kids' && now - betterSince >= minRecoveryMs
+  const next: AlertState = { reported: haveKidsRecovered ? 'bad' : reported, betterSince }
+  return reading === 'good' ? { ...next, goodSince } : next
+}
+
+/** Whether a change of the state is worth an event: it is for the worse, or a full recovery. Pure. */
+export function needsHealthEvent(previous: AlertState, { reported }: AlertState): boolean {
+  if (reported === 'good') return previous.reported !== 'good'
+  return severities[reported] > severities[previous.reported]
 }
 
 function toReading({ kind, title }: Health, findings: readonly HealthFinding[]): HealthReading {
+  if (kind !== 'bad') return kind
   const about = findings.find((finding) => finding.title === title)?.about
-  return kind === 'bad' && (about === 'processors' || about === 'memory') ? 'machine' : kind
+  if (about === 'kids') return 'kids'
+  return about === 'processors' || about === 'memory' ? 'machine' : 'bad'
 }
 
 /**
@@ -71,9 +87,9 @@ export function emitHealthEvents(
       const { health, findings, schedule, now } = buildServerReport(collector)
       // Only the result of a run shows whether a job has recovered.
       if (schedule?.runningSince !== undefined) return
-      const { reported } = alert
+      const previous = alert
       alert = nextAlertState(alert, toReading(health, findings), performance.now())
-      if (alert.reported === reported) return
+      if (!needsHealthEvent(previous, alert)) return
       const kind = alert.reported === 'good' ? 'good' : 'bad'
       const { readLastCrash } = collector.crashTracker
       void server.parent?.outputFlushed.then(() => {
