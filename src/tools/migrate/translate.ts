@@ -142,10 +142,13 @@ function hasAutoRestart(fields: Pm2Fields): boolean {
   return fields.get('autorestart') !== false && String(fields.get('max_restarts')) !== '0'
 }
 
+function stopsAfterSuccess(fields: Pm2Fields): boolean {
+  return [fields.get('stop_exit_codes')].flat().some((code) => String(code) === '0')
+}
+
 /** Whether pm2 starts the app at set times, and lets it end. */
 export function isScheduledJob(fields: Pm2Fields): boolean {
-  const mayEnd = [fields.get('stop_exit_codes')].flat().some((code) => String(code) === '0')
-  return fields.has('cron_restart') && (!hasAutoRestart(fields) || mayEnd)
+  return fields.has('cron_restart') && (!hasAutoRestart(fields) || stopsAfterSuccess(fields))
 }
 
 /** The fields that `addJobOptions` translates for a job. */
@@ -229,6 +232,8 @@ function addRestartOptions(builder: ConfigBuilder, fields: Pm2Fields, listens: b
     builder.setOption('autoRestart', 'off', 'autorestart')
     return
   }
+  const isWorker = !listens && !stopsAfterSuccess(fields)
+  if (isWorker) builder.setOption('autoRestart', 'always', 'autorestart')
   builder.setOption('retryStart', 'on', 'autorestart')
   // In pm2, exp_backoff_restart_delay overrides restart_delay.
   const delayMs = Number(fields.get('restart_delay') ?? 0)
@@ -241,12 +246,7 @@ function addRestartOptions(builder: ConfigBuilder, fields: Pm2Fields, listens: b
   builder.setOption('retryDelay', delay, 'restart_delay')
   builder.setOption('restartDelay', delay, 'restart_delay')
   const text = 'it applies only after a crash or a failed start, not after an exit with code 0'
-  if (listens) builder.addNote('restart_delay', text)
-  else
-    builder.addTodo(
-      'restart_delay',
-      `${text}, so set schedule if the pause was the interval of a job`,
-    )
+  if (!isWorker) builder.addNote('restart_delay', text)
 }
 
 /** Adds the log and the pid file. pm2 writes up to three log files, but preforkd only one. */
