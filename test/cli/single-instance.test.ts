@@ -71,7 +71,7 @@ test('reloadStep 0: with broken new code, the outage is logged and clients wait 
   server.signal('SIGHUP')
   t.match(
     await server.waitForLog(/^reload failed: /),
-    /I am broken.*; no kid is serving, and clients are waiting: the parent retries every second$/,
+    /I am broken.*; no kid is serving, and clients are waiting: the parent keeps retrying, and resets their connections after 10 s without a kid$/,
   )
   const pendingResponse = server.ask()
   await server.waitForLog(/^kids die before they are up: pausing spawns for 1 s$/, 2)

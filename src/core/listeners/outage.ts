@@ -15,7 +15,7 @@ import { canServe, isClusterWorker } from '../units/members.js'
 import { maxShedPerTurn } from './overload.js'
 
 /** Clients wait this long for a kid, so that the restart of a database costs no request. */
-const maxOutageWaitMs = 10_000
+export const maxOutageWaitMs = 10_000
 
 /** Records whether a reaped kid has failed to end the current outage. */
 export function recordExitInOutage({ outage }: State, kid: Kid, ending: KidEnding): void {

@@ -5,6 +5,7 @@
 
 import { firstLineOfError, KidError, UsageError } from '../../common/errors.js'
 import { hasBeenUp } from '../../core/kids/ending.js'
+import { maxOutageWaitMs } from '../../core/listeners/outage.js'
 import { mustKeepFirstIndex } from '../../core/pool/pool.js'
 import { isSideBySideCheck, rolloutChangingPool } from '../../core/rollout/rollout-record.js'
 import { applyOptionChanges, type OptionChanges } from '../../options/parse.js'
@@ -476,7 +477,12 @@ function describeServingRelease(parent: Parent | undefined): string {
   // An on-demand pool may be empty, and starts a kid for the next client.
   const isEmpty = ![...kids.values()].some(({ stage }) => stage === 'up')
   if (isEmpty && mustKeepFirstIndex(settings)) {
-    return 'no kid is serving, and clients are waiting: the parent retries every second'
+    if (!settings.hasClients) return 'no kid is serving: the parent keeps retrying'
+    const limit =
+      settings.takesOrders && !settings.hasExplicitShedAfter
+        ? `, and resets their connections after ${maxOutageWaitMs / 1_000} s without a kid`
+        : ''
+    return `no kid is serving, and clients are waiting: the parent keeps retrying${limit}`
   }
   const predicate =
     rolloutChangingPool(parent.state) === undefined
