@@ -69,7 +69,7 @@ function addFeatures(server: Server, isTrial: boolean): HandoverFeatures {
   const autoscaling = supportAutoscaling(server, (kid) => scoreboard.stats.readEventLoop(kid))
   const schedule = new Schedule(server)
   const adminInputs: AdminInputs = {
-    statusSources: [messages, scoreboard.stats, timings, memory, schedule],
+    statusSources: [messages, scoreboard.stats, timings, memory, schedule, apps.stats],
     runScheduledJobNow: () => schedule.runNow(),
     requestStatistics: scoreboard.stats,
     inspections: stacks.inspections,

@@ -87,6 +87,10 @@ export interface KidSettings extends Pick<Options, OptionNamesReadBy<'kid'>>, Cr
   readonly longRunningFd?: number
   /** Set instead once a kid of the same generation has reported that. */
   readonly isLongRunning?: boolean
+  /** The pipe on which such an app reports `loaded`, and a script also `finished`. */
+  readonly progressFd?: number
+  /** The previous release finished loading, so this one probably has no top-level loop either. */
+  readonly isExpectedToLoad?: boolean
   /** The descriptor of the kid's scoreboard entry file; undefined if it has none. */
   readonly cardFd?: number
   /** The offset of a worker's entry in that file. */

@@ -94,6 +94,7 @@ for (const [when, work] of [
     const run = new CliRun(t, ['--listen', 'off', deploy.handler], { cwd: deploy.directory })
     await waitUntil(() => finishedJobs(deploy).length >= 2, 'the worker to run again')
     t.same(run.lines(/has run to its end/), [])
+    await run.logged(/^kid 1 has exited with code 0.*'always'.*'off'/)
     await run.stop(t)
   })
 }

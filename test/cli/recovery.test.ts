@@ -47,6 +47,27 @@ await use('no.sock').catch(() => use('db.sock'))`,
   'awaits its work for more than 10 s': ['await sleep(11_000)', 1],
 }
 
+const endingWorkers = {
+  'reaches the end of its loop': "for await (const _ of net.connect('db.sock'));",
+  'exits while it loads': 'process.exit(0)',
+  forks: `import cluster from 'node:cluster'
+if (cluster.isPrimary) cluster.fork()
+else setTimeout(process.exit, 500)`,
+}
+
+async function checkSlowFailure(t: Test): Promise<void> {
+  const { cli, countRuns } = startJob(
+    t,
+    `if (run === 2) await sleep(10_000).then(() => Promise.reject(new Error('ETIMEDOUT')))
+setInterval(() => {}, 1_000)`,
+  )
+  await cli.logged(/^ready: /)
+  cli.signal('SIGHUP')
+  await cli.logged(/^reload failed.*ETIMEDOUT/)
+  await waitUntil(() => countRuns() === 3, 'the worker to run again after its failed reload')
+  await cli.stop(t)
+}
+
 test('listen off: workers come back, and scripts succeed once', async (t) => {
   const workerChecks = Object.entries(workers).map(async ([title, source]) => {
     const { cli, countRuns } = startJob(t, source)
@@ -55,7 +76,7 @@ test('listen off: workers come back, and scripts succeed once', async (t) => {
   })
   const scriptChecks = Object.entries(scripts).map(async ([title, [source, runs]]) => {
     const { cli, countRuns } = startJob(t, source)
-    await cli.logged(/^the program has run to its end/)
+    await cli.logged(/^the program has run to its end.*'always'.*'off'/)
     await cli.stop(t)
     t.equal(countRuns(), runs, `a script that ${title}`)
   })
@@ -64,7 +85,28 @@ test('listen off: workers come back, and scripts succeed once', async (t) => {
     await cli.logged(/^ready: /)
     await cli.stop(t)
   })
-  await Promise.all([...workerChecks, ...scriptChecks, ...loopChecks])
+  const alwaysChecks = Object.entries(endingWorkers).map(async ([title, source]) => {
+    const { cli } = startJob(
+      t,
+      source,
+      '--auto-restart',
+      'always',
+      '--retry-start',
+      'on',
+      '--restart-delay',
+      '2s',
+    )
+    await cli.logged(/^kid \d+ is replaced in 2 s/, 2)
+    await cli.stop(t)
+    t.strictSame(cli.lines(/autoRestart|ended/), [], `with always, a worker that ${title}`)
+  })
+  await Promise.all([
+    ...workerChecks,
+    ...scriptChecks,
+    ...loopChecks,
+    ...alwaysChecks,
+    checkSlowFailure(t),
+  ])
 })
 
 test("onCrash: gets the app's error, and the parent waits for it, but not for ever", async (t) => {

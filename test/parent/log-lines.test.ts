@@ -124,12 +124,20 @@ test("log line for a kid's exit: states the cause, at a level that matches its s
   ]
   for (const [end, text, ending = 'crashed'] of cases) {
     t.equal(
-      format(exitLogLine({ kid: 3, pid: 7, exit: { ...unknown, ...end }, ending }, 'on')),
+      format(
+        exitLogLine(
+          { kid: 3, pid: 7, exit: { ...unknown, ...end }, ending },
+          { autoRestart: 'on', listen: [] },
+        ),
+      ),
       text,
     )
   }
   t.match(
-    exitLogLine({ kid: 3, pid: 7, exit: unknown, ending: 'crashed', label: 'GET /' }, 'on')[2],
+    exitLogLine(
+      { kid: 3, pid: 7, exit: unknown, ending: 'crashed', label: 'GET /' },
+      { autoRestart: 'on', listen: [] },
+    )[2],
     /, at: GET \/$/,
   )
   t.equal(describeExit({ ...unknown, spawnError }), 'before it started: no fds')

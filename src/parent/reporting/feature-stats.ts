@@ -91,6 +91,8 @@ export interface KidLeaks {
 }
 
 export interface KidStats {
+  /** Set if the app is a script that has ended, and its kid stays so that it runs only once. */
+  readonly finished?: true
   /** Undefined while the kid starts, and for third-party kids. */
   readonly eventLoop?: EventLoopReport | undefined
   /** The kid's total, and its rate in the last second; undefined if it records no requests. */

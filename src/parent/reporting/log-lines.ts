@@ -5,6 +5,8 @@ import { pluralize } from '../../common/format.js'
 import type { LogFields } from '../../common/log-events.js'
 import type { KidEnding, KillReason, OldConnection, ReportedEffect } from '../../core/events.js'
 import { isFailure } from '../../core/kids/ending.js'
+import { hasClients } from '../../options/listen-address.js'
+import type { Options } from '../../options/registry.js'
 import type { KidExit } from '../kids/kid-process.js'
 import type { UnreapedProcess } from '../kids/spawn/spawned-process.js'
 import type { KidActivity } from '../loop/features.js'
@@ -171,7 +173,7 @@ export interface ExitedKid {
  */
 export function exitLogLine(
   { kid, pid, exit, ending, label = '' }: ExitedKid,
-  autoRestart: 'on' | 'off' | 'always',
+  options: Pick<Options, 'autoRestart' | 'listen'>,
 ): LogLine {
   const { code, signal, spawnError, wasRequested, unreaped } = exit
   const kidFields = { kid, kidPid: pid }
@@ -188,12 +190,17 @@ export function exitLogLine(
       { event: 'kid.unreaped', ...kidFields },
       `kid ${kid} ${describeUnreapedProcess(unreaped, pid)}`,
     ]
-  if (ending === 'finished' && autoRestart !== 'off')
+  if (ending === 'finished' && options.autoRestart !== 'off') {
+    const hint =
+      options.autoRestart === 'on' && !hasClients(options)
+        ? ": it looks like a worker, so it is restarted; set autoRestart to 'always' if it is one, or to 'off' for a script"
+        : ''
     return [
       'info',
       { event: 'kid.finished', ...kidFields },
-      `kid ${kid} has exited with code 0, although preforkd had not asked it to`,
+      `kid ${kid} has exited with code 0, although preforkd had not asked it to${hint}`,
     ]
+  }
   if (!isFailure(ending) || wasRequested === true)
     return [
       'debug',

@@ -87,7 +87,7 @@ const notificationHandlers: {
     log: ({ kid }) => ['debug', { event: 'kid.up', kid }, `kid ${kid} is up`],
     apply: ({ kid }, { lifecycle, degradations }) => {
       for (const end of lifecycle.startupExits.onKidUp())
-        lifecycle.reporter.write(exitLogLine(end, lifecycle.options.autoRestart))
+        lifecycle.reporter.write(exitLogLine(end, lifecycle.options))
       if (lifecycle.parent !== undefined) degradations.onKidUp(lifecycle.parent, kid)
       lifecycle.onKidUp(kid)
     },
@@ -390,7 +390,7 @@ export function createParentEvents(
       if (emitCrash !== undefined) components.crashEmitters.set(kid, emitCrash)
       reloads.onKidEnded(deadKid)
       for (const exitedKid of startupExits.recordExit(deadKid, wasUp))
-        reporter.write(exitLogLine(exitedKid, lifecycle.options.autoRestart))
+        reporter.write(exitLogLine(exitedKid, lifecycle.options))
       if (!wasUp) lifecycle.onEarlyDeath(deadKid)
       reporter.emit('gone', { kid, pid, code: end.code, signal: end.signal })
     },

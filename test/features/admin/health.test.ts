@@ -13,10 +13,13 @@ const overloaded = { overloadToldSince: now - 1_000 }
 const requests = { total: 900, perSecond: 120, p50: 3, p99: 40, errors5xx: 9, shareOf5xx: 0.005 }
 
 test('assessHealth: reports the worst problem, and never "Serving" for a server without kids', async (t) => {
+  const finishedKid = { ...kidsIn('idle').kids[0], finished: true }
   // biome-ignore format: a table
   for (const [changes, expected] of [
     [{ listeners: [{ waiting: 0 }] }, 'running good Serving'],
     [{ listeners: [] }, 'running good Running'],
+    [{ listeners: [], kids: [finishedKid] }, 'running good Finished'],
+    [{ listeners: [], kids: [finishedKid, ...kidsIn('idle').kids] }, 'running good Running'],
     [kidsIn(), 'running good Idle'],
     [kidsIn('leaving'), 'running good Idle'],
     [kidsIn('pending'), 'starting warn Starting'],

@@ -25,7 +25,7 @@ interface HealthInput {
   /** Older releases report neither of these. */
   readonly crashing?: boolean
   readonly restarting?: boolean
-  readonly kids: readonly { readonly state: string }[]
+  readonly kids: readonly { readonly state: string; readonly finished?: boolean }[]
   readonly listeners: readonly unknown[]
   readonly findings: readonly HealthFinding[]
   readonly schedule?: ScheduleReport | undefined
@@ -63,6 +63,7 @@ export function assessHealth(report: HealthInput): Health {
   if (isOverloaded && worst?.kind !== 'bad') return { phase, kind: 'bad', title: 'Overloaded' }
   if (worst !== undefined) return { phase, kind: worst.kind, title: worst.title }
   if (!isUp) return { phase, kind: 'good', title: 'Idle: no kid is needed' }
+  if (kids.every(({ finished }) => finished)) return { phase, kind: 'good', title: 'Finished' }
   return { phase, kind: 'good', title: report.listeners.length > 0 ? 'Serving' : 'Running' }
 }
 

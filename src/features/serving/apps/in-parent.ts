@@ -6,10 +6,12 @@
 import { KidError } from '../../../common/errors.js'
 import { collectNodeFlags } from '../../../parent/kids/spawn/node-arguments.js'
 import type { AppSupport, ParentFeature } from '../../../parent/loop/features.js'
+import type { StatusSource } from '../../../parent/reporting/feature-stats.js'
 import type { ServerView } from '../../../parent/server/server-view.js'
 import type { ServerMessages } from '../messages/in-parent.js'
 import { checkAppEntryFile } from './entry-file.js'
 import { AppListeners, portWaitMsDuringReload } from './parent/app-listeners.js'
+import { trackAppProgress } from './parent/app-progress.js'
 import { ClusterRelay } from './parent/cluster.js'
 import { rememberLongRunningApps } from './parent/long-running.js'
 import { warnAboutSlowStarts } from './parent/slow-starts.js'
@@ -17,6 +19,7 @@ import { UnitRegistry } from './unit/parent/units.js'
 
 interface AppFeature extends AppSupport {
   readonly hooks: readonly ParentFeature[]
+  readonly stats: StatusSource
   /** The warnings about addresses that the serving generation could not change, if any. */
   readonly reloadWarnings: readonly string[] | undefined
 }
@@ -30,8 +33,17 @@ export function createAppFeature(
   const relay = new ClusterRelay(server, messages)
   const units = new UnitRegistry(server, isTrial)
   const listeners = openAppListeners(server, isTrial)
+  const progress = trackAppProgress(server)
   return {
-    hooks: [relay, units, warnAboutSlowStarts(server), rememberLongRunningApps(), listeners],
+    hooks: [
+      relay,
+      units,
+      warnAboutSlowStarts(server),
+      rememberLongRunningApps(),
+      progress,
+      listeners,
+    ],
+    stats: progress,
     launcherFor: (kid) => units.launcherFor(kid),
     onKidSpawned: (kid, pid) => relay.onKidSpawned(kid, pid),
     get listenError() {

@@ -18,6 +18,8 @@ const idlePollIntervalMs = 250
  * just before the parent would report a slow start.
  */
 const maxLoadMs = 9_500
+/** The same with `isExpectedToLoad`. It outlasts the usual connect timeouts of 10 s and 30 s. */
+const maxExpectedLoadMs = 35_000
 
 const connectResourcePattern = /^GetAddrInfo|^QueryReq|ConnectWrap$/
 const connectEndEvents = ['connect', errorMonitor, 'close'] as const
@@ -60,13 +62,14 @@ export class ClientlessApp implements AppRun {
 
   /** Settles when the app counts as loaded. `evaluated` settles when its module really is. */
   waitUntilLoaded(evaluated: Promise<unknown>, readySignal: Promise<unknown>): Promise<unknown> {
-    const { waitReady, given } = this.#settings
+    const { waitReady, given, isExpectedToLoad } = this.#settings
     const loaded = evaluated.then(() => this.#onLoaded())
     // The app may call `process.send('ready')` from inside its loop.
     if (waitReady === 'on') return Promise.race([loaded, readySignal])
     if (given.includes('readyTimeout')) return loaded
+    const timeoutMs = isExpectedToLoad ? maxExpectedLoadMs : maxLoadMs
     return new Promise((resolve, reject) => {
-      const timer = setTimeout(resolve, Math.max(0, maxLoadMs - performance.now())).unref()
+      const timer = setTimeout(resolve, Math.max(0, timeoutMs - performance.now())).unref()
       void loaded.then(resolve, reject).then(() => clearTimeout(timer))
     })
   }
@@ -76,7 +79,8 @@ export class ClientlessApp implements AppRun {
     this.isWorker ||=
       this.#outboundConnects.connectingCount > 0 ||
       process.getActiveResourcesInfo().some((name) => connectResourcePattern.test(name))
-    const { longRunningFd } = this.#settings
+    const { longRunningFd, progressFd } = this.#settings
+    reportToParent(progressFd, 'loaded')
     if (longRunningFd !== undefined) this.#reportIfLongRunning(longRunningFd)
   }
 
@@ -84,14 +88,19 @@ export class ClientlessApp implements AppRun {
     const timer = setInterval(() => {
       if ((this.idleMs ?? 0) < minWorkerIdleMs) return
       clearInterval(timer)
-      try {
-        // A script that has failed may linger, until its connections time out.
-        if (!this.hasFailed) writeSync(fd, 'running\n')
-      } catch {
-        // EPIPE: the parent is gone, or is killing this kid.
-      }
+      // A script that has failed may linger, until its connections time out.
+      if (!this.hasFailed) reportToParent(fd, 'running')
     }, idlePollIntervalMs).unref()
     process.once('beforeExit', () => clearInterval(timer))
+  }
+}
+
+/** A parent of an earlier release may not have opened the pipe. */
+function reportToParent(fd: number | undefined, word: 'loaded' | 'running' | 'finished'): void {
+  try {
+    if (fd !== undefined) writeSync(fd, `${word}\n`)
+  } catch {
+    // EPIPE: the parent is gone, or is killing this kid.
   }
 }
 
@@ -141,9 +150,10 @@ export function exitWhenIdle(
     if (!isScript && !isNeeded()) return
     keepAlive()
     if (isNeeded()) return
+    reportToParent(kid.startupInfo.settings.progressFd, 'finished')
     kid.handle.log.info(
       { event: 'preforkd.app.finished' },
-      'the program has run to its end, and runs again at the next reload: the app has nothing left to do, so its kid stays idle',
+      "the program has run to its end, and runs again at the next reload: it looks like a script, so its kid stays idle; set autoRestart to 'always' for a worker, or to 'off' to stop after a script",
     )
   }
   const keepAlive = () => {

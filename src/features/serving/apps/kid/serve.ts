@@ -136,7 +136,8 @@ export class AppRuntime {
       const evaluated = importApp(process.argv[1] ?? '', this.#kid.importModule)
       await this.#clientlessApp.waitUntilLoaded(evaluated, this.#readiness.readySignal)
       // Under plain node, the workers that a primary has forked would keep it alive.
-      startJob = () => exitWhenIdle(this.#kid, this.#clientlessApp, () => this.#hasForked)
+      startJob = () =>
+        exitWhenIdle(this.#kid, this.#clientlessApp, () => this.#hasForked && this.#mayBeScript)
     } else if (!this.#router.hasServers) this.#serveExportedApp().catch(exitWithStartupError)
     if (!this.#listenerClaims.hasClaimedAll && !this.#isInUnit)
       await this.#readiness.waitForRemainingAddresses()
@@ -176,6 +177,11 @@ export class AppRuntime {
   /** A scheduled job is up before it runs, and exits as it would under `node`. */
   get #isScheduled(): boolean {
     return this.#settings.schedule !== undefined
+  }
+
+  /** Whether the app may be a one-off script, which a successor must not run again. */
+  get #mayBeScript(): boolean {
+    return !this.#hasClients && !this.#isScheduled && this.#settings.autoRestart !== 'always'
   }
 
   /** Warns once that an app without clients listens after all. */
@@ -259,8 +265,7 @@ export class AppRuntime {
     // As under `node`, a process of a unit exits when its event loop is empty. The IPC channel
     // keeps a worker alive. A job is kept alive so that it does not run again.
     const { commandWatcher } = this.#kid.loop
-    const wouldRunAgain = !this.#hasClients && !this.#isScheduled
-    if (this.#hasForked && (this.#router.hasServers || wouldRunAgain)) commandWatcher.ref()
+    if (this.#hasForked && (this.#router.hasServers || this.#mayBeScript)) commandWatcher.ref()
     else commandWatcher.unref()
   }
 

@@ -1,0 +1,47 @@
+/** Tracks whether apps without clients have loaded or finished. See kid/clientless-app.ts. */
+
+import type { KidNumber } from '../../../../core/id-types.js'
+import { hasClients } from '../../../../options/listen-address.js'
+import { openLinePipe } from '../../../../parent/kids/line-pipe.js'
+import type { ParentFeature } from '../../../../parent/loop/features.js'
+import type { StatusSource } from '../../../../parent/reporting/feature-stats.js'
+import type { ServerView } from '../../../../parent/server/server-view.js'
+
+interface AppProgress {
+  readonly generation: number
+  hasLoaded: boolean
+  hasFinished: boolean
+}
+
+/** Sets `isExpectedToLoad` for the kids of a reload, and adds `finished` to a kid's status. */
+export function trackAppProgress(server: ServerView): ParentFeature & StatusSource {
+  const progressByKid = new Map<KidNumber, AppProgress>()
+  /** The kid that came up last. It has usually exited when its successor is spawned. */
+  let predecessor: AppProgress | undefined
+  return {
+    createKidResource({ options, identifiers: { number, generation, workerOf } }, _, open) {
+      const isUnscheduledApp = options.serves.kind === 'app' && options.schedule === undefined
+      if (!isUnscheduledApp || hasClients(options) || workerOf !== undefined) return undefined
+      const progress: AppProgress = { generation, hasLoaded: false, hasFinished: false }
+      progressByKid.set(number, progress)
+      const onLines = (lines: string): void => {
+        // A drain may end a top-level loop, and thereby the module.
+        if (server.parent?.state.kids.get(number)?.isExitExpected !== false) return
+        progress.hasLoaded ||= lines.includes('loaded\n')
+        progress.hasFinished ||= lines.includes('finished\n')
+      }
+      // A restart has nothing to roll back, and its predecessor may be a loop that has ended.
+      const isExpectedToLoad =
+        predecessor?.hasLoaded === true && predecessor.generation < generation
+      return {
+        ...openLinePipe('progressFd', onLines, open),
+        settings: () => ({ isExpectedToLoad }),
+      }
+    },
+    onEvent(event) {
+      if (event.type === 'up') predecessor = progressByKid.get(event.kid) ?? predecessor
+    },
+    onKidExit: (kid) => void progressByKid.delete(kid),
+    kidStats: ({ number }) => (progressByKid.get(number)?.hasFinished ? { finished: true } : {}),
+  }
+}
