@@ -1,4 +1,4 @@
-/** Builds a minimal Debian root file system with systemd, once, in a folder outside the project. */
+/** Builds a minimal Debian root file system, once, in a folder outside the project. */
 
 import { execFileSync } from 'node:child_process'
 import {
@@ -16,26 +16,14 @@ import { join } from 'node:path'
 const debianRelease = 'trixie'
 const keyring = '/usr/share/keyrings/debian-archive-keyring.gpg'
 /** Their dependencies are included too. base-files provides the symlinks in the root directory. */
-const packages = [
-  'sed',
-  'base-files',
-  'base-passwd',
-  'bash',
-  'coreutils',
-  'dash',
-  'dbus',
-  'libstdc++6',
-  'mount',
-  'systemd',
-  'systemd-sysv',
-]
+const basePackages = ['sed', 'base-files', 'base-passwd', 'bash', 'coreutils', 'dash', 'libstdc++6']
 
 /**
- * Returns the path of the root file system.
+ * Returns the path of the root file system `name`, which has `packages` besides the base.
  * @throws Error if the packages cannot be downloaded
  */
-export function debianRootfs(): string {
-  const folder = join(tmpdir(), 'preforkd-systemd')
+export function debianRootfs(name: string, packages: readonly string[]): string {
+  const folder = join(tmpdir(), `preforkd-${name}`)
   const rootfsPath = join(folder, 'tree')
   if (existsSync(rootfsPath)) return rootfsPath
   const [staging, archives] = [join(folder, 'part'), join(folder, 'cache/archives')]
@@ -66,7 +54,7 @@ export function debianRootfs(): string {
     })
   console.error(`fetching a small Debian for ${folder}`)
   runApt('update')
-  runApt('install', '--download-only', '--yes', ...packages)
+  runApt('install', '--download-only', '--yes', ...basePackages, ...packages)
   for (const file of readdirSync(archives)
     .filter((name) => name.endsWith('.deb'))
     .sort())
@@ -80,4 +68,9 @@ export function debianRootfs(): string {
   writeFileSync(join(staging, 'etc/machine-id'), `${'1'.repeat(32)}\n`)
   renameSync(staging, rootfsPath)
   return rootfsPath
+}
+
+/** The root file system that boots with systemd. */
+export function systemdRootfs(): string {
+  return debianRootfs('systemd', ['dbus', 'mount', 'systemd', 'systemd-sysv'])
 }

@@ -4,7 +4,7 @@ import { strict as assert } from 'node:assert'
 import { readTutorialSteps, stepSeparator, toScript } from '../docs/tutorial-steps.js'
 import { waitUntil } from '../harness/processes.js'
 import { LoadClients } from './clients.js'
-import { debianRootfs } from './debian-rootfs.js'
+import { systemdRootfs } from './debian-rootfs.js'
 import { type Outcome, runUnderLoad, type Scenario } from './scenario.js'
 import { SystemdContainer } from './systemd-container.js'
 
@@ -186,9 +186,9 @@ function createScenario(
     title,
     needs: ['nsenter', 'apt-get', 'dpkg-deb'],
     testsPreforkd: true,
-    prepare: debianRootfs,
+    prepare: systemdRootfs,
     async run({ rate, atEnd }) {
-      const container = new SystemdContainer(debianRootfs())
+      const container = new SystemdContainer(systemdRootfs())
       atEnd(() => container.end())
       await container.boot()
       await container.exec('bash', '-ec', setupScript)

@@ -4,7 +4,7 @@ import { readFileSync } from 'node:fs'
 import { now } from '../clients/http.js'
 import { isAlive, letTimePass, waitUntil } from '../harness/processes.js'
 import { LoadClients } from './clients.js'
-import { debianRootfs } from './debian-rootfs.js'
+import { systemdRootfs } from './debian-rootfs.js'
 import { type Outcome, runUnderLoad, type Scenario } from './scenario.js'
 import { SystemdContainer } from './systemd-container.js'
 
@@ -231,9 +231,9 @@ export const systemdScenarios: readonly Scenario[] = scenarioDefinitions.map((de
   title: definition.title,
   needs: ['nsenter', 'apt-get', 'dpkg-deb'],
   testsPreforkd: true,
-  prepare: debianRootfs,
+  prepare: systemdRootfs,
   async run({ rate, atEnd }) {
-    const container = new SystemdContainer(debianRootfs())
+    const container = new SystemdContainer(systemdRootfs())
     atEnd(() => container.end())
     await container.boot()
     await container.addDropIn('load', loadSettings)
