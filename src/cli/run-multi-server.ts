@@ -7,7 +7,9 @@ import {
   throwUsageErrorIf,
   UsageError,
 } from '../common/errors.js'
-import { flagName } from '../options/option-text.js'
+import { containerLogOptions } from '../options/container-defaults.js'
+import { flagName, parseOptionText } from '../options/option-text.js'
+import { readExplicitOptions } from '../options/parse.js'
 import { writeErrorLines } from '../system/processes/journal.js'
 import type { MultipleServersError } from './configuration-file.js'
 import { prepareDaemonList } from './daemon/detach.js'
@@ -33,7 +35,7 @@ export async function runMultipleServers(
     `flags go before the name of a server, as in preforkd start --daemon ${onlyServerName}`,
   )
   const flag = [...flags.optionTexts.keys()].find(
-    (name) => name !== 'app' || onlyServerName === undefined,
+    (name) => name !== 'container' && (name !== 'app' || onlyServerName === undefined),
   )
   if (flag !== undefined) {
     const app = onlyServerName === undefined ? flags.optionTexts.get('app') : undefined
@@ -49,7 +51,8 @@ export async function runMultipleServers(
     const argsForServer = (name: string) => ['--only', name, ...args]
     const isDaemon = start.env[daemonVariable] !== undefined
     const daemon = isDaemon ? prepareDaemonList(file, start.env) : undefined
-    const logOptions = daemon?.logOptions
+    const logOptions =
+      daemon?.logOptions ?? (isListInContainer(flags, start) ? containerLogOptions : undefined)
     const onStarted = (startedServers: readonly StartedServer[]) => {
       // Not earlier, because a second start must not replace the record of the running list.
       recordSupervisor(file, start.env, logOptions?.logFile)
@@ -71,4 +74,11 @@ export async function runMultipleServers(
     }
   }
   return exitCode
+}
+
+/** The flag and the variable reach every server, and apply to the supervisor too. */
+function isListInContainer({ optionTexts }: ServerFlags, { env }: Invocation): boolean {
+  const text = optionTexts.get('container') ?? (env.PREFORKD_CONTAINER?.trim() || 'off')
+  const container = parseOptionText('container', text, 'container')
+  return readExplicitOptions({ container }).container === 'on'
 }

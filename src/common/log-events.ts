@@ -85,6 +85,7 @@ export const logEvents = [
   'listener.port_variable_used',
   'listener.port_variable_ignored',
   'listener.owner_only',
+  'listener.loopback_only',
   'listener.unused',
   'listener.activation_unused',
   'listener.address_not_changed',

@@ -6,6 +6,7 @@
 import { availableParallelism } from 'node:os'
 import { firstLineOfError, InternalError, UsageError } from '../common/errors.js'
 import { isAuto } from './auto.js'
+import { containerDefaults } from './container-defaults.js'
 import { assertNoContradictions, defaultValueOf, servingOptionNames } from './contradictions.js'
 import { poolDefaults, singleModeOptions } from './definitions/pool.js'
 import { listenChosenByApp } from './definitions/serving.js'
@@ -147,6 +148,7 @@ function resolveOptions(userValues: OptionValues, cpus: number): Options {
       ? resolvedOptions.drainGrace
       : defaultDrainGrace(resolvedOptions),
     hooks,
+    ...containerDefaults(explicitOptions),
     ...(resolvedOptions.schedule !== undefined && scheduledJobPoolLimits),
   }
   userValuesByGiven.set(options.given, userValues)

@@ -4,6 +4,15 @@ import type { OptionDefinitions } from '../option-definition.js'
 import { choiceKind, pathKind } from '../option-kinds.js'
 
 export const serviceOptionDefinitions = {
+  container: {
+    kind: choiceKind(['on', 'off']),
+    default: 'off',
+    description:
+      'Use defaults for a container: log to stdout with severities, stop within 9s, treat SIGINT as SIGTERM, ignore SIGWINCH, and serve a handler on all interfaces.',
+    consumers: ['parent'],
+    changeRequires: 'restart',
+    isIgnoredByCheck: true,
+  },
   pidFile: {
     kind: pathKind('FILE', 'a file'),
     defaultDescription: 'none',

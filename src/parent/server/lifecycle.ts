@@ -363,6 +363,13 @@ export class ServerLifecycle {
       { event: 'server.ready', addresses, kids },
       `ready: ${pluralize(kids, 'kid')}${addressesSuffix}, pid ${process.pid}${loopbackNote}`,
     )
+    // An address in `listen` is the user's choice, as for a proxy in the same pod.
+    if (isLoopbackOnly && options.container === 'on' && options.listen.length === 0) {
+      log.warn(
+        { event: 'listener.loopback_only' },
+        `the app is unreachable from outside the container: it listens only on ${addresses.join(', ')}; pass the host 0.0.0.0 to its listen()`,
+      )
+    }
     const warnings = [
       ['security.running_as_root', rootKidsWarning(options)],
       ['host.fd_limit_low', descriptorsWarning(options)],

@@ -54,6 +54,8 @@ export interface SignalContext {
   isRetryingStart?: boolean
   /** The parent runs on a terminal, which sends SIGWINCH whenever its window is resized. */
   isOnTerminal: boolean
+  /** The option `container` is on. `docker run` forwards SIGWINCH even without a terminal. */
+  isInContainer?: boolean
   /** Milliseconds since the first SIGTERM; undefined if there was none. */
   msSinceSigterm: number | undefined
   /**
@@ -94,7 +96,7 @@ export function actionForSignal(signal: Signal, context: SignalContext): SignalA
     return 'stop'
   // The reload may bring the fix.
   if (signal === 'SIGHUP' && state === 'starting' && context.isRetryingStart) return 'reload'
-  if (signal === 'SIGWINCH' && isOnTerminal) return 'nothing'
+  if (signal === 'SIGWINCH' && (isOnTerminal || context.isInContainer)) return 'nothing'
   const outcome = outcomeOf(signal, state)
   if (outcome === 'defer') return 'later'
   if (outcome === 'ignore' || (signal === 'SIGUSR2' && isUpgrading)) return 'nothing'

@@ -3,6 +3,7 @@
  */
 
 import { write } from 'node:fs'
+import { constants } from 'node:os'
 import { isatty } from 'node:tty'
 import type { Server } from '../../../parent/server/server.js'
 import type { ServerService } from '../../../parent/server/server-view.js'
@@ -24,13 +25,12 @@ const maxBufferedSignals = 100
 const bufferedSignals: Signal[] = []
 const bufferSignal = (signal: Signal) =>
   void (bufferedSignals.length < maxBufferedSignals && bufferedSignals.push(signal))
-/**
- * The stop signals keep their default action, which is right while there is nothing to stop
- * gracefully.
- */
-const bufferableSignals = handledSignals.filter(
-  (signal) => !['SIGTERM', 'SIGINT', 'SIGQUIT'].includes(signal),
-)
+/** These keep their default action, which is right while there is nothing to stop gracefully. */
+const stopSignals: readonly Signal[] = ['SIGTERM', 'SIGINT', 'SIGQUIT']
+const bufferableSignals = handledSignals.filter((signal) => !stopSignals.includes(signal))
+
+/** Stands in for the default action, which the kernel does not apply to process 1. */
+const exitAsIfKilled = (signal: Signal) => process.exit(128 + constants.signals[signal])
 
 /**
  * Starts buffering signals for the service that is about to run. Otherwise SIGHUP would kill the
@@ -38,11 +38,13 @@ const bufferableSignals = handledSignals.filter(
  */
 export function startBufferingSignals(): void {
   for (const signal of bufferableSignals) process.on(signal, bufferSignal)
+  if (process.pid === 1) for (const signal of stopSignals) process.on(signal, exitAsIfKilled)
 }
 
 /** Stops buffering and returns the buffered signals. */
 export function takeBufferedSignals(): Signal[] {
   for (const signal of bufferableSignals) process.off(signal, bufferSignal)
+  for (const signal of stopSignals) process.off(signal, exitAsIfKilled)
   return bufferedSignals.splice(0)
 }
 
@@ -77,14 +79,16 @@ export function handleSignals(
   let firstTerm: number | undefined
   let ctrlCHintTimer: NodeJS.Timeout | undefined
   const isOnTerminal = isatty(0) || isatty(2)
+  const isInContainer = server.options.container === 'on'
   const terminal = new TerminalWatcher(() => onSignal('SIGHUP'))
   const onSignal = (received: Signal) => {
     // Ctrl-C stops gracefully too. A second Ctrl-C stops without waiting for requests.
     const { state } = server
-    const meansTerm =
-      received === 'SIGINT'
-        ? state !== 'stopDelay' && isInForeground()
-        : received === 'SIGUSR2' && supervision.stopsOnSigusr2
+    const isCtrlC = received === 'SIGINT' && isInForeground()
+    const meansTerm = isCtrlC
+      ? state !== 'stopDelay'
+      : (received === 'SIGINT' && isInContainer) ||
+        (received === 'SIGUSR2' && supervision.stopsOnSigusr2)
     const signal = meansTerm ? 'SIGTERM' : received
     const isUpgrading = server.reloads.changeQueue.isPending('upgrade')
     const hasWaitingSupervisor = signal === 'SIGUSR2' && supervision.hasWaitingSupervisor()
@@ -99,11 +103,12 @@ export function handleSignals(
       hasWaitingSupervisor,
       isRetryingStart,
       isOnTerminal,
+      isInContainer,
       ...times,
     })
     if (action === 'nothing') return
     if (action === 'later') return bufferSignal(signal)
-    if (received === 'SIGINT' && action === 'stop') {
+    if (isCtrlC && action === 'stop') {
       server.onInterrupt()
       // Any earlier, a second Ctrl-C would count as a duplicate of the first.
       ctrlCHintTimer ??= setTimeout(suggestSecondCtrlC, duplicateSigtermWindowMs, server).unref()
