@@ -48,9 +48,9 @@ export async function describeRunningInstance(
   name: string,
   start: StartIdentity,
 ): Promise<string | undefined> {
-  const { findServers, belongsToCurrentUser } = await import('./ctl/discovery.js')
+  const { findServers, isOwnProcess } = await import('./ctl/discovery.js')
   const { responsiveServers } = await findServers({ name }, statusTimeoutMs)
-  for (const server of responsiveServers.filter(belongsToCurrentUser)) {
+  for (const server of responsiveServers.filter(isOwnProcess)) {
     const { pid, phase, failing } = server.report
     const isStopping = phase !== 'running' && phase !== 'parked' && phase !== 'new'
     if (isStopping || !(await hasStartIdentity(server, start))) continue

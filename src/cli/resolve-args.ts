@@ -76,6 +76,7 @@ async function resolveStartCommand(
     await Promise.all([import('./ctl/discovery.js'), import('./ctl/targets.js')])
   const isFile = !isFlag && isAppEntry(name, cwd)
   const isMeant = (await findSupervisors()).some((list) => {
+    if (isReplica(list)) return false
     // Another user's list must not keep root from starting a server of its own.
     if (list.report.isStopping || ((isFile || isFlag) && !belongsToCurrentUser(list))) return false
     const member = list.report.servers.find((each) => each.name === name)
@@ -104,9 +105,14 @@ async function resolveStartCommand(
   return { args: normalizeArgs(argv, cwd), argv }
 }
 
+/** As a container's command, `start NAME` starts a server there, whatever other containers run. */
+function isReplica(found: { readonly isInOtherNamespace: boolean }): boolean {
+  return found.isInOtherNamespace && process.pid === 1
+}
+
 async function isRunning(name: string): Promise<boolean> {
   const { findServers } = await import('./ctl/discovery.js')
-  return (await findServers({ name })).responsiveServers.length > 0
+  return (await findServers({ name })).responsiveServers.some((each) => !isReplica(each))
 }
 
 /** Whether this user has a scheduled job of that name, and not in another project. */
@@ -119,7 +125,7 @@ async function isScheduledJob(name: string, cwd: string): Promise<boolean> {
     ])
   const project = findProject(cwd)
   return (await findServers({ name })).responsiveServers
-    .filter(belongsToCurrentUser)
+    .filter((each) => belongsToCurrentUser(each) && !isReplica(each))
     .some(
       ({ report: { schedule, projects } }) =>
         schedule && !(project && isOtherProject(project, projects)),

@@ -88,6 +88,20 @@ export class ControlClient {
     return completeStatus(await this.get<RawStatus>('/status', budget))
   }
 
+  /** Resolves if `/readyz` answers 200. Throws like `get`, with the server's reason. */
+  async assertReady(): Promise<void> {
+    const response = await this.#fetchResponse(
+      'GET',
+      '/readyz',
+      AbortSignal.timeout(this.#timeoutMs),
+    )
+    const reason = await this.#readText(response, { remainingChars: maxErrorLength })
+    if (response.statusCode === 200) return
+    throw new RequestRefusedError(
+      `not ready: ${escapeInvisibleCharacters(reason.trim().slice(0, 200))}`,
+    )
+  }
+
   /**
    * Sends a POST. With `isLongRunning` there is no timeout. @throws NoServerError,
    * RequestRefusedError
@@ -200,7 +214,7 @@ export class ControlClient {
   }
 
   /** Sends a request and resolves when the response headers arrive. */
-  async #sendRequest(
+  async #fetchResponse(
     method: string,
     path: string,
     signal?: AbortSignal,
@@ -208,7 +222,7 @@ export class ControlClient {
   ): Promise<IncomingMessage> {
     if (method === 'POST' && this.readOnlyError !== undefined) throw this.readOnlyError
     const socket = this.#connect(payload !== undefined)
-    const response = await new Promise<IncomingMessage>((resolve, reject) => {
+    return new Promise<IncomingMessage>((resolve, reject) => {
       request({
         createConnection: () => socket,
         method,
@@ -222,6 +236,16 @@ export class ControlClient {
         .once('close', () => reject(this.#invalidResponseError()))
         .end(payload && JSON.stringify(payload))
     })
+  }
+
+  /** Like `#fetchResponse`, but throws RequestRefusedError unless the status is 200. */
+  async #sendRequest(
+    method: string,
+    path: string,
+    signal?: AbortSignal,
+    payload?: object,
+  ): Promise<IncomingMessage> {
+    const response = await this.#fetchResponse(method, path, signal, payload)
     if (response.statusCode === 200) return response
     const refusal = parseErrorResponse(
       await this.#readText(response, { remainingChars: maxErrorLength }),

@@ -39,6 +39,8 @@ export interface CommandContext {
   readonly json: boolean
   /** Whether `status` prints only its summary. */
   readonly isBrief?: boolean
+  /** Whether `status` fails unless the server is ready. */
+  readonly mustBeReady?: boolean | undefined
   /** The raw value of --seconds, for `profile`, `record` and `leaks`. */
   readonly seconds?: string
   /** The flags of `reload`. */
@@ -101,9 +103,10 @@ const encodeFirstArg = ({ args }: CommandContext, index = 0) =>
   encodeURIComponent(args[index] ?? '')
 
 const commandHandlers: Readonly<Record<CommandName, (context: CommandContext) => Promise<void>>> = {
-  status: async ({ controlClient, json, isBrief, write }) => {
+  status: async ({ controlClient, json, isBrief, mustBeReady, write }) => {
     const status = await controlClient.getStatus()
     write(json ? `${JSON.stringify(status.raw)}\n` : formatServerStatus(status, isBrief))
+    if (mustBeReady) await controlClient.assertReady()
   },
   kids: createGetCommand<StatusResponse['kids']>('/kids', (kids) =>
     formatTable(kidColumns(Date.now(), kids), kids),

@@ -10,7 +10,7 @@ import { writeErrorLines } from '../../system/processes/journal.js'
 import { exitOnStdoutError } from '../output-errors.js'
 import { type ControlClient, ctlExitCodes, NoServerError } from './client.js'
 import { assertValidCommand, runCtlCommand } from './commands.js'
-import { chooseServer, findServers, findSupervisors } from './discovery.js'
+import { chooseServer, findAllServers, findSupervisors } from './discovery.js'
 import { countRestarts, formatServerList } from './format-reports.js'
 import { runOnServerGroups, runOnTargets } from './list-commands.js'
 import { phaseByState } from './member-states.js'
@@ -29,7 +29,17 @@ const writeToStdout = (text: string) => void process.stdout.write(text)
  * RequestRefusedError
  */
 export async function runCtl(invocation: AdminInvocation): Promise<number> {
-  const { args, json = false, seconds, force, canary, updateEnv, all, ...selector } = invocation
+  const {
+    args,
+    json = false,
+    seconds,
+    force,
+    canary,
+    updateEnv,
+    all,
+    ready,
+    ...selector
+  } = invocation
   const [name, ...rest] = args
   // Any other command finishes its work, and its exit code is the result of that.
   if (name === undefined || name === 'events') exitOnStdoutError()
@@ -45,6 +55,7 @@ export async function runCtl(invocation: AdminInvocation): Promise<number> {
     '--update-env is only for restart, reload and upgrade',
   )
   throwUsageErrorIf(all === true && name !== 'status', '--all is only for status and list')
+  throwUsageErrorIf(ready === true && name !== 'status', '--ready is only for status')
   throwUsageErrorIf(
     name === 'start' && selector.name === undefined,
     "start requires a server's name",
@@ -57,6 +68,7 @@ export async function runCtl(invocation: AdminInvocation): Promise<number> {
     args: rest,
     json,
     isBrief,
+    mustBeReady: ready,
     force,
     canary,
     env,
@@ -78,7 +90,7 @@ export async function runCtl(invocation: AdminInvocation): Promise<number> {
  */
 export async function runList({ json = false, all = false }: AdminInvocation): Promise<number> {
   const [{ responsiveServers, unresponsiveServers }, lists] = await Promise.all([
-    findServers(),
+    findAllServers(),
     findSupervisors(),
   ])
   const reports = responsiveServers.map(({ report }) => report)

@@ -6,16 +6,18 @@ import { hasClosedListeners } from '../../core/state.js'
 import type { ListReport } from '../../features/admin/list-report.js'
 import { findProject } from '../../features/admin/project.js'
 import {
-  controlSocketPath,
-  listSocketPids,
+  explainUnwritableDirectories,
+  listSockets,
   ownUid,
   type SocketDirectory,
   type SocketKind,
   searchedSocketDirectories,
 } from '../../features/admin/socket-path.js'
 import { processTitlePrefix } from '../../protocol/kid-settings.js'
+import { isInOtherPidNamespace } from '../../system/processes/pid-namespace.js'
 import { readProcessTitle } from '../../system/processes/process-info.js'
 import { readProcessStat } from '../../system/processes/stat.js'
+import { findListenerPid } from '../../system/sockets/connect-unix.js'
 import { explainUnknownName } from '../pm2-commands.js'
 import { isOtherProject } from '../project-match.js'
 import {
@@ -34,11 +36,17 @@ import {
 import type { StatusResponse } from './status-response.js'
 import type { AdminInvocation } from './usage.js'
 
-/** A running process that responded with its status. */
-interface FoundProcess<Report> {
-  readonly controlClient: ControlClient
-  /** Where its socket was found. */
+/** Where a process was found. */
+interface ProcessLocation {
+  /** The directory of its socket. */
   readonly directory: SocketDirectory
+  /** It runs in another pid namespace, such as a container that shares the directory. */
+  readonly isInOtherNamespace: boolean
+}
+
+/** A running process that responded with its status. */
+interface FoundProcess<Report> extends ProcessLocation {
+  readonly controlClient: ControlClient
   readonly report: Report
 }
 
@@ -47,9 +55,8 @@ export type FoundServer = FoundProcess<StatusResponse>
 export type FoundSupervisor = FoundProcess<ListReport>
 
 /** A running server whose status could not be read. */
-interface UnresponsiveServer {
+interface UnresponsiveServer extends ProcessLocation {
   readonly pid: number
-  readonly directory: SocketDirectory
   readonly error: PreforkdError
 }
 
@@ -63,57 +70,106 @@ export type ServerSelector = Pick<AdminInvocation, 'pid' | 'name' | 'control'>
 
 /**
  * Finds the servers that this user may see, optionally filtered by pid or name. `timeoutMs` is how
- * long each may take to respond.
+ * long each may take to respond. Matches in this pid namespace hide those in others.
  */
 export async function findServers(
   { pid, name }: ServerSelector = {},
   timeoutMs?: number,
 ): Promise<SearchResult> {
-  const answers = await Promise.all(
-    findSockets('server')
-      .filter((sockets) => pid === undefined || `${sockets.pid}` === pid)
-      .filter((sockets) => name === undefined || mayMatchServerName(sockets.pid, name))
-      .map((sockets) => fetchServerStatus(sockets, timeoutMs)),
+  const candidates = findSockets(
+    'server',
+    (each) =>
+      (pid === undefined || `${each}` === pid) &&
+      (name === undefined || mayMatchServerName(each, name)),
   )
-  const foundServers = answers.flatMap((answer) => (answer && 'report' in answer ? [answer] : []))
+  const answers = await fetchOwnNamespaceFirst(candidates, async (sockets) => {
+    const answer = await fetchServerStatus(sockets, timeoutMs)
+    const hasOtherName =
+      name !== undefined && answer && 'report' in answer && answer.report.name !== name
+    return hasOtherName ? undefined : answer
+  })
+  return toSearchResult(answers)
+}
+
+/** Finds the servers that this user may see, in all pid namespaces. */
+export async function findAllServers(): Promise<SearchResult> {
+  const answers = await Promise.all(findSockets('server').map((each) => fetchServerStatus(each)))
+  return toSearchResult(answers.filter((answer) => answer !== undefined))
+}
+
+function toSearchResult(answers: readonly (FoundServer | UnresponsiveServer)[]): SearchResult {
   return {
-    responsiveServers: foundServers
-      .filter(({ report }) => name === undefined || report.name === name)
+    responsiveServers: answers
+      .filter((answer) => 'report' in answer)
       .sort((a, b) => a.report.startedAt - b.report.startedAt),
-    unresponsiveServers: answers.flatMap((answer) => (answer && 'error' in answer ? [answer] : [])),
+    unresponsiveServers: answers.filter((answer) => 'error' in answer),
   }
 }
 
-/** Finds the supervisors that respond, or only the one with this pid. */
+/** Finds the supervisors that respond, or only the one with this pid. Prefers this pid namespace. */
 export async function findSupervisors(pid?: number): Promise<FoundSupervisor[]> {
-  const answers = await Promise.all(
-    findSockets('list')
-      .filter((sockets) => pid === undefined || sockets.pid === pid)
-      .map((sockets) =>
-        fetchStatus(sockets, (client) => client.get<ListReport>('/status', sockets.budget)),
-      ),
+  const answers = await fetchOwnNamespaceFirst(
+    findSockets('list', (each) => pid === undefined || each === pid),
+    (sockets) =>
+      fetchStatus(sockets, (client) => client.get<ListReport>('/status', sockets.budget)),
   )
-  return answers.flatMap((answer) => (answer && 'report' in answer ? [answer] : []))
+  return answers.filter((answer) => 'report' in answer)
+}
+
+/**
+ * Asks a user's processes in other pid namespaces only if none is found in ours. So a paused
+ * container does not delay the health check of its neighbor.
+ */
+async function fetchOwnNamespaceFirst<Answer extends ProcessLocation>(
+  candidates: readonly ProcessSockets[],
+  fetchAnswer: (sockets: ProcessSockets) => Promise<Answer | undefined>,
+): Promise<Answer[]> {
+  const fetchMatching = async (test: (each: ProcessSockets) => boolean) =>
+    (await Promise.all(candidates.filter(test).map(fetchAnswer))).filter(
+      (answer) => answer !== undefined,
+    )
+  const own = await fetchMatching(({ isInOtherNamespace }) => !isInOtherNamespace)
+  const foundUids = new Set(own.map(({ directory }) => directory.uid))
+  const others = await fetchMatching((each) => each.isInOtherNamespace && !foundUids.has(each.uid))
+  return [...own, ...others]
 }
 
 /** The sockets of one process, preferred ones first. Some may be stale. */
 interface ProcessSockets {
   readonly kind: SocketKind
+  readonly uid: number
   readonly pid: number
+  readonly isInOtherNamespace: boolean
   /** Shared within another user's directory, so that many sockets cannot exhaust our memory. */
   readonly budget: ReadBudget | undefined
   readonly sockets: { readonly path: string; readonly directory: SocketDirectory }[]
 }
 
-function findSockets(kind: SocketKind): ProcessSockets[] {
+function findSockets(
+  kind: SocketKind,
+  isWanted: (pid: number) => boolean = () => true,
+): ProcessSockets[] {
   const processes = new Map<string, ProcessSockets>()
   for (const directory of searchedSocketDirectories()) {
     const budget = belongsToCurrentUser({ directory }) ? undefined : newReadBudget()
-    for (const pid of listSocketPids(directory.path, kind)) {
+    const { uid } = directory
+    for (const { path, pid, pidNamespace = '' } of listSockets(directory.path, kind)) {
+      if (!isWanted(pid)) continue
+      // The kernel knows this for a server of any release, and for one that does not respond.
+      const peerPid = wouldCrashOnConnect(pid) ? undefined : findListenerPid(path)
+      const isInOtherNamespace = peerPid !== undefined && isInOtherPidNamespace(peerPid)
+      const isInOwnNamespace = peerPid !== undefined && !isInOtherNamespace
       // The uid is part of the key, so that one user's file cannot hide another user's server.
-      const key = `${directory.uid} ${pid}`
-      const entry = processes.get(key) ?? { kind, pid, budget, sockets: [] }
-      entry.sockets.push({ path: controlSocketPath(directory.path, pid, kind), directory })
+      const key = `${uid} ${pid} ${isInOtherNamespace} ${isInOwnNamespace ? '' : pidNamespace}`
+      const entry = processes.get(key) ?? {
+        kind,
+        uid,
+        pid,
+        isInOtherNamespace,
+        budget,
+        sockets: [],
+      }
+      entry.sockets.push({ path, directory })
       processes.set(key, entry)
     }
   }
@@ -124,27 +180,33 @@ async function fetchServerStatus(
   server: ProcessSockets,
   timeoutMs?: number,
 ): Promise<FoundServer | UnresponsiveServer | undefined> {
-  const { pid, budget, sockets } = server
+  const { pid, isInOtherNamespace, budget, sockets } = server
   if (sockets[0] !== undefined && wouldCrashOnConnect(pid))
-    return { pid, directory: sockets[0].directory, error: crashProneServerError(pid) }
+    return {
+      pid,
+      directory: sockets[0].directory,
+      isInOtherNamespace,
+      error: crashProneServerError(pid),
+    }
   return fetchStatus(server, (client) => client.getStatus(budget), timeoutMs)
 }
 
 /** Returns undefined if the process has exited and left stale sockets. */
 async function fetchStatus<Report>(
-  { kind, pid, sockets }: ProcessSockets,
+  { kind, pid, isInOtherNamespace, sockets }: ProcessSockets,
   fetchReport: (client: ControlClient) => Promise<Report>,
   timeoutMs?: number,
 ): Promise<FoundProcess<Report> | UnresponsiveServer | undefined> {
   for (const { path, directory } of sockets) {
     const controlClient = new ControlClient(path, timeoutMs, { kind, uid: directory.uid })
+    const location = { directory, isInOtherNamespace }
     try {
-      return { controlClient, directory, report: await fetchReport(controlClient) }
+      return { ...location, controlClient, report: await fetchReport(controlClient) }
     } catch (error) {
-      if (error instanceof RequestRefusedError) return { pid, directory, error }
+      if (error instanceof RequestRefusedError) return { ...location, pid, error }
       if (error instanceof SlowServerError) {
         const message = `the server with pid ${pid} is running but not responding: it is blocked, or the machine is overloaded`
-        return { pid, directory, error: new SlowServerError(message) }
+        return { ...location, pid, error: new SlowServerError(message) }
       }
     }
   }
@@ -175,17 +237,24 @@ export function belongsToCurrentUser({
   return directory.uid === ownUid()
 }
 
+/** Whether the process belongs to this user, and runs in this pid namespace. */
+export function isOwnProcess(found: ProcessLocation): boolean {
+  return belongsToCurrentUser(found) && !found.isInOtherNamespace
+}
+
 /** Tells root whose process it is. */
 export function formatOwnerSuffix(found: { readonly directory: SocketDirectory }): string {
   return belongsToCurrentUser(found) ? '' : `, of user ${found.directory.uid}`
 }
 
-/** Pids and names in answers can be made up, so they connect only the processes of one user. */
-export function haveSameOwner(
-  one: { readonly directory: SocketDirectory },
-  other: { readonly directory: SocketDirectory },
-): boolean {
-  return one.directory.uid === other.directory.uid
+/**
+ * Pids and names in answers can be made up, and repeat in other containers. So they connect only
+ * the processes of one user, and none in this pid namespace with one outside.
+ */
+export function haveSameOwner(one: ProcessLocation, other: ProcessLocation): boolean {
+  return (
+    one.directory.uid === other.directory.uid && one.isInOtherNamespace === other.isInOtherNamespace
+  )
 }
 
 /**
@@ -270,10 +339,11 @@ export function selectServer(
   const [unresponsive] = unresponsiveServers
   if (candidates.length + unresponsiveServers.length > 1) {
     const names = [
-      ...candidates.map(
-        (each) =>
-          `${each.report.pid} (${each.report.name || each.report.url}${formatOwnerSuffix(each)})`,
-      ),
+      ...candidates.map((each) => {
+        // Several containers may have the same pid and name.
+        const socket = each.isInOtherNamespace ? `, --control ${each.controlClient.path}` : ''
+        return `${each.report.pid} (${each.report.name || each.report.url}${formatOwnerSuffix(each)}${socket})`
+      }),
       ...unresponsiveServers.map(
         (each) => `${each.pid} (not responding${formatOwnerSuffix(each)})`,
       ),
@@ -286,7 +356,9 @@ export function selectServer(
   const isNamed = pid !== undefined || name !== undefined
   if (target !== undefined) return isNamed ? target : makeReadOnlyIfForeign(target)
   const criteria = [pid && ` with pid ${pid}`, name && ` with the name ${name}`].filter(Boolean)
-  throw new NoServerError(
-    `no server${criteria.join(' and')} was found: ${name === undefined ? '' : `${explainUnknownName(name)}; `}if it uses a custom control socket, pass that with --control`,
-  )
+  const advice = [
+    explainUnwritableDirectories() ?? (name && explainUnknownName(name)),
+    'if it uses a custom control socket, pass that with --control',
+  ].filter(Boolean)
+  throw new NoServerError(`no server${criteria.join(' and')} was found: ${advice.join('; ')}`)
 }

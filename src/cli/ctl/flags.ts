@@ -30,6 +30,7 @@ async function runAdminTool(invocation: AdminInvocation): Promise<number> {
 const commandsByFlag: Readonly<Record<string, readonly CommandName[]>> = {
   '--seconds': ['profile', 'record', 'leaks'],
   '--all': ['status'],
+  '--ready': ['status'],
   '--force': ['reload', 'restart'],
   '--canary': ['reload', 'restart'],
   '--update-env': ['reload', 'restart', 'upgrade'],
@@ -96,6 +97,7 @@ function createAdminCommands(run: Parameters<Subcommand['create']>[0]): Command[
     )
       .option(...jsonOption)
       .option('--all', 'Show the details of status on a terminal too.')
+      .option('--ready', 'Make status fail unless /readyz would answer 200, for a health check.')
       .option('--seconds <N>', 'Duration of profile (default: 5), record (60) and leaks (10).')
       .option('--force', 'Reload without checking the new release on real traffic.')
       .option(

@@ -222,11 +222,13 @@ async function runThroughSupervisor(
   const phase = phaseByState[state]
   const isReload = command === 'reload' || command === 'restart'
   const startsIt = command === 'restart' || (command === 'reload' && state !== 'ended')
+  // A server that was stopped or has finished does not make its list unready.
+  const failsReadiness = context.mustBeReady && state !== 'ended'
   if (command === 'start' && state === 'up') writeResult(context, name, 'already running')
   else if (command === 'start' || (startsIt && pid === undefined)) {
     if (env !== undefined) await postToSupervisor(list, '/environment', name, env)
     await waitAndReportStart(list, '/start', name, context)
-  } else if (command === 'status' && selectionKind !== 'server') {
+  } else if (command === 'status' && selectionKind !== 'server' && !failsReadiness) {
     if (!json) write(`server      ${name}\nphase       ${phase}\n`)
   } else if (
     command === 'stop' &&

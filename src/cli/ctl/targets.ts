@@ -18,6 +18,7 @@ import {
   formatOwnerSuffix,
   haveSameOwner,
   isActive,
+  isOwnProcess,
   makeReadOnlyIfForeign,
   preferSessionDirectory,
   type SearchResult,
@@ -54,13 +55,13 @@ export async function chooseTargets(
   const servers = await findServers(selector)
   if (pid === undefined && name === undefined) return chooseDefaultTargets(servers, command)
   const matches = [...servers.responsiveServers, ...servers.unresponsiveServers]
-  if (!matches.some(belongsToCurrentUser)) {
+  if (!matches.some(isOwnProcess)) {
     const lists = await findSupervisors(pid === undefined ? undefined : Number(pid))
     const supervisor =
       name === undefined
         ? chooseSupervisor(lists, `the pid ${pid}`)
         : chooseSupervisorOfServer(lists, name, command === 'start')
-    if (supervisor !== undefined && (matches.length === 0 || belongsToCurrentUser(supervisor))) {
+    if (supervisor !== undefined && (matches.length === 0 || isOwnProcess(supervisor))) {
       if (name === undefined)
         return {
           servers: listTargets(supervisor, await findServers()),
@@ -97,21 +98,20 @@ export async function chooseAllTargets(): Promise<CommandTargets[] | undefined> 
   const members = allLists.flatMap(({ report }) => report.servers)
   const reports = servers.responsiveServers.map(({ report }) => report)
   if ([...reports, ...members].some(({ name }) => name === 'all')) return undefined
-  const lists = allLists.filter(belongsToCurrentUser)
+  const found = [...servers.responsiveServers, ...servers.unresponsiveServers, ...allLists]
+  const isSelected = found.some(isOwnProcess) ? isOwnProcess : belongsToCurrentUser
+  const lists = allLists.filter(isSelected)
   const isStandaloneServer = (pid: number) =>
     !lists.some(({ report }) => report.servers.some((member) => member.pid === pid))
   const singles: CommandTarget[] = [
     ...servers.responsiveServers
-      .filter(
-        (each) =>
-          belongsToCurrentUser(each) && isActive(each) && isStandaloneServer(each.report.pid),
-      )
+      .filter((each) => isSelected(each) && isActive(each) && isStandaloneServer(each.report.pid))
       .map(({ report, controlClient }) => ({
         name: report.name || `pid ${report.pid}`,
         controlClient,
       })),
     ...servers.unresponsiveServers
-      .filter((each) => belongsToCurrentUser(each) && isStandaloneServer(each.pid))
+      .filter((each) => isSelected(each) && isStandaloneServer(each.pid))
       .map(({ pid, error }) => ({ name: `pid ${pid}`, error })),
   ]
   const groups = lists.map(
@@ -169,10 +169,12 @@ function describeList(list: FoundSupervisor): string {
  * list whose file is in the working directory, if the command clearly means it.
  */
 async function chooseDefaultTargets(
-  servers: SearchResult,
+  foundServers: SearchResult,
   command: string,
 ): Promise<CommandTargets> {
   const lists = await findSupervisors()
+  // A list in this container is meant even while none of its servers is running.
+  const servers = lists.some(isOwnProcess) ? withoutOtherNamespaces(foundServers) : foundServers
   const { responsiveServers, unresponsiveServers } = preferSessionDirectory(servers)
   const active = responsiveServers.filter(isActive)
   const findSupervisorOf = (server: FoundServer) =>
@@ -206,6 +208,13 @@ async function chooseDefaultTargets(
     : [selectServer(servers, {}, `${hint}${listHint}`)]
   const targets = chosen.map(({ controlClient, report }) => ({ name: report.name, controlClient }))
   return { servers: targets, selectionKind: 'nothing' }
+}
+
+function withoutOtherNamespaces(servers: SearchResult): SearchResult {
+  return {
+    responsiveServers: servers.responsiveServers.filter((each) => !each.isInOtherNamespace),
+    unresponsiveServers: servers.unresponsiveServers.filter((each) => !each.isInOtherNamespace),
+  }
 }
 
 /**

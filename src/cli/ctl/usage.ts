@@ -27,6 +27,8 @@ export interface AdminInvocation {
   readonly updateEnv?: boolean
   /** Whether `list` includes the servers that are not running, and `status` its details. */
   readonly all?: boolean
+  /** Whether `status` fails unless the server is ready. */
+  readonly ready?: boolean
   /** The ctl command and its arguments; empty for the interactive prompt. */
   readonly args: readonly string[]
 }

@@ -1,6 +1,6 @@
 /**
- * Finds the servers of a configuration file that this user is running already. Root also finds
- * other users' processes, which must not keep its own from starting.
+ * Finds the servers of a configuration file that this user is running already. Those of other
+ * users and other containers must not keep them from starting.
  */
 
 import { isSameFile } from '../../common/directory.js'
@@ -8,10 +8,10 @@ import { PreforkdError } from '../../common/errors.js'
 import { isStartedByPreforkd } from '../../features/operations/service/supervised.js'
 import { mayBeStartedFrom } from '../ctl/compat/server-status.js'
 import {
-  belongsToCurrentUser,
   type FoundServer,
   findServers,
   findSupervisors,
+  isOwnProcess,
   supervisorPid,
 } from '../ctl/discovery.js'
 import { phaseByState } from '../ctl/member-states.js'
@@ -28,7 +28,7 @@ export async function withoutRunningServers(
   names: readonly string[],
 ): Promise<readonly string[]> {
   const { file } = list
-  const lists = (await findSupervisors()).filter(belongsToCurrentUser).map(({ report }) => report)
+  const lists = (await findSupervisors()).filter(isOwnProcess).map(({ report }) => report)
   const runningList = lists.find(
     (each) =>
       !each.isStopping &&
@@ -58,7 +58,7 @@ export async function withoutRunningServers(
 async function findRunningServers(file: string, names: readonly string[]): Promise<FoundServer[]> {
   const searches = await Promise.all(names.map((name) => findServers({ name })))
   const namesakes = searches
-    .flatMap(({ responsiveServers }) => responsiveServers.filter(belongsToCurrentUser))
+    .flatMap(({ responsiveServers }) => responsiveServers.filter(isOwnProcess))
     .filter(({ report }) => report.phase === 'running' || report.phase === 'parked')
   const matches = await Promise.all(namesakes.map((server) => wasStartedFromFile(server, file)))
   return namesakes.filter((_, i) => matches[i])

@@ -4,6 +4,7 @@ import { existsSync } from 'node:fs'
 import { firstLineOfError, ListenError } from '../../common/errors.js'
 import type { EventLogger } from '../../common/log-events.js'
 import type { ListenAddress } from '../../options/listen-address.js'
+import { readPidNamespace } from '../../system/processes/pid-namespace.js'
 import { closeListener, type Listener } from '../../system/sockets/listeners.js'
 import { openListener } from '../../system/sockets/open-listener.js'
 import { withPathLock } from '../../system/sockets/socket-file.js'
@@ -37,14 +38,20 @@ export async function openDefaultSockets(
   const directories = ownSocketDirectories()
   const failures = new Map<string, string>()
   for (const directory of directories) {
-    const path = controlSocketPath(directory, process.pid, kind)
-    const open = async () => {
-      makeSocketDirectory(directory)
-      await withPathLock(path, () => removeStaleSockets(directory))
-      return openListener(controlAddress(path), adminBacklog)
+    const openAt = async (path: string) => {
+      const open = async () => {
+        makeSocketDirectory(directory)
+        await withPathLock(path, () => removeStaleSockets(directory))
+        return openListener(controlAddress(path), adminBacklog)
+      }
+      reopenWhenDeleted(accept(await open()), path, log, open)
     }
     try {
-      reopenWhenDeleted(accept(await open()), path, log, open)
+      await openAt(controlSocketPath(directory, process.pid, kind)).catch((error: Error) => {
+        if ((error.cause as NodeJS.ErrnoException | undefined)?.code !== 'EADDRINUSE') throw error
+        // A process in another container has the same pid, and shares this directory.
+        return openAt(controlSocketPath(directory, process.pid, kind, readPidNamespace('self')))
+      })
     } catch (error) {
       if (!(error instanceof ListenError)) throw error
       failures.set(directory, firstLineOfError(error))

@@ -8,8 +8,8 @@
  * socket.
  */
 
-import { lstatSync, mkdirSync } from 'node:fs'
-import { join } from 'node:path'
+import { accessSync, constants, lstatSync, mkdirSync } from 'node:fs'
+import { dirname, join } from 'node:path'
 import { ListenError } from '../../common/errors.js'
 import { listOrEmpty } from '../../system/processes/proc.js'
 import { readProcessStat } from '../../system/processes/stat.js'
@@ -78,18 +78,51 @@ export function searchedSocketDirectories(): SocketDirectory[] {
   ]
 }
 
-/** The path of a process's control socket in `directory`. */
-export function controlSocketPath(directory: string, pid: number, kind: SocketKind): string {
-  return join(directory, `${pid}${suffixByKind[kind]}`)
+/**
+ * The path of a process's control socket in `directory`. Older releases do not find one that has a
+ * `pidNamespace`.
+ */
+export function controlSocketPath(
+  directory: string,
+  pid: number,
+  kind: SocketKind,
+  pidNamespace?: string,
+): string {
+  const id = pidNamespace === undefined ? pid : `${pid}-${pidNamespace}`
+  return join(directory, `${id}${suffixByKind[kind]}`)
 }
 
-/** The pids of all control sockets of one kind in `directory`, including stale ones. */
-export function listSocketPids(directory: string, kind: SocketKind): number[] {
+/** A control socket, and what its name says. */
+interface ListedSocket {
+  readonly path: string
+  readonly pid: number
+  readonly pidNamespace: string | undefined
+}
+
+/** All control sockets of one kind in `directory`, including stale ones. */
+export function listSockets(directory: string, kind: SocketKind): ListedSocket[] {
   // The directory does not exist until this user has run a server.
   return listOrEmpty(directory).flatMap((name) => {
-    const [, pid, suffix] = /^(\d{1,10})(\..*)$/.exec(name) ?? []
-    return suffix === suffixByKind[kind] ? [Number(pid)] : []
+    const [, pid, pidNamespace, suffix] = /^(\d{1,10})(?:-(\d{1,20}))?(\..*)$/.exec(name) ?? []
+    if (suffix !== suffixByKind[kind]) return []
+    return [{ path: join(directory, name), pid: Number(pid), pidNamespace }]
   })
+}
+
+/** Returns advice if this user's servers cannot create a socket, as on a read-only root. */
+export function explainUnwritableDirectories(): string | undefined {
+  if (ownSocketDirectories().some((path) => isWritable(path) || isWritable(dirname(path))))
+    return undefined
+  return `no control socket can be created in ${persistentSocketRoot()}; mount a writable directory there, or set PREFORKD_TMPDIR to one`
+}
+
+function isWritable(path: string): boolean {
+  try {
+    accessSync(path, constants.W_OK)
+    return true
+  } catch {
+    return false
+  }
 }
 
 /** Creates the directory if it is missing. @throws ListenError if it is unusable or unsafe */
@@ -123,13 +156,15 @@ const maxStaleSocketRemovals = 64
 /**
  * Removes the sockets that killed processes or a reboot left behind. Testing a socket requires
  * connecting to it, which crashes some old servers (see cli/ctl/compat/crash-prone-server.ts). So
- * sockets whose process is alive are skipped.
+ * sockets whose process is alive are skipped, unless the pid is from another namespace.
  */
 export async function removeStaleSockets(directory: string): Promise<void> {
   const paths = (['server', 'list'] as const).flatMap((kind) =>
-    listSocketPids(directory, kind)
-      .filter((pid) => readProcessStat(pid) === undefined)
-      .map((pid) => controlSocketPath(directory, pid, kind)),
+    listSockets(directory, kind)
+      .filter(
+        ({ pid, pidNamespace }) => pidNamespace !== undefined || readProcessStat(pid) === undefined,
+      )
+      .map(({ path }) => path),
   )
   for (const path of paths.slice(0, maxStaleSocketRemovals)) {
     const probeResult = await probePath(path)

@@ -24,3 +24,18 @@ export function connectToUnixSocket(path: string): { socket: Socket; uid: number
     throw error
   }
 }
+
+/** The pid of the process that listens at `path`, as SO_PEERCRED has it. Undefined if unknown. */
+export function findListenerPid(path: string): number | undefined {
+  let fd = -1
+  try {
+    fd = throwIfErrno(binding.socket(unixFamily), 'socket')
+    throwIfErrno(binding.connectUnix(fd, path), 'connect')
+    return peerCredentials(fd)?.pid
+  } catch {
+    // The socket is stale or full, or the addon is missing. A request to it reports what matters.
+    return undefined
+  } finally {
+    if (fd >= 0) close(fd)
+  }
+}

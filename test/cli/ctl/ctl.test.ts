@@ -177,6 +177,8 @@ test("ctl: commands for a listed server without a control socket go to the list'
     ['failed', 'status a', notRunning('failed')],
     ['failed', `status ${wholeList}`, /^server +a\nphase +failed\nexit 3$/],
     ['failed', `status --json ${wholeList}`, /^exit 3$/],
+    ['failed', `status --ready ${wholeList}`, notRunning('failed')],
+    ['up', `status --ready ${wholeList}`, noSocket],
     ['resting', 'stop', stopped, '/stop?name=a'],
     ['starting', 'stop', stopped, '/stop?name=a'],
     ['resting', 'promote', /^exit 3: no server of .* is running$/],

@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { test } from 'tap'
 import { controlAddress } from '../../../src/features/admin/control-socket.js'
 import {
-  listSocketPids,
+  listSockets,
   makeSocketDirectory,
   ownSocketDirectories,
   removeStaleSockets,
@@ -59,16 +59,22 @@ test('makeSocketDirectory: accepts only a private directory', async (t) => {
 test('removeStaleSockets: removes a socket only if its process and listener are gone', async (t) => {
   const directory = shortTempDirectory(t)
   const at = (name: string) => join(directory, name)
+  const listPids = (kind: 'server' | 'list') => listSockets(directory, kind).map(({ pid }) => pid)
   // Linux has no pids above 4,194,304.
   const listening = await openListener(controlAddress(at('5000001.sock')), 8)
   t.teardown(() => closeListener(listening))
   const stale = await openListener(controlAddress(at('stale')), 8)
-  for (const name of ['5000002.sock', '5000003.list.sock', `${process.pid}.sock`]) {
+  for (const name of [
+    '1-4026532000.sock',
+    '5000002.sock',
+    '5000003.list.sock',
+    `${process.pid}.sock`,
+  ]) {
     linkSync(at('stale'), at(name))
   }
   closeListener(stale)
-  t.strictSame(listSocketPids(directory, 'list'), [5_000_003])
+  t.strictSame(listPids('list'), [5_000_003])
   await removeStaleSockets(directory)
-  t.strictSame(new Set(listSocketPids(directory, 'server')), new Set([5_000_001, process.pid]))
+  t.strictSame(new Set(listPids('server')), new Set([5_000_001, process.pid]))
   t.notOk(existsSync(at('5000003.list.sock')))
 })

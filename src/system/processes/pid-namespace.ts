@@ -1,0 +1,22 @@
+/** Identifies pid namespaces. Each container has its own, with its own process 1. Linux only. */
+
+import { readlinkSync } from 'node:fs'
+
+/** The inode number of a process's pid namespace. Undefined if /proc does not show it. */
+export function readPidNamespace(pid: number | 'self'): string | undefined {
+  try {
+    return /\d+/.exec(readlinkSync(`/proc/${pid}/ns/pid`))?.[0]
+  } catch {
+    return undefined
+  }
+}
+
+/**
+ * Whether a process is known to be outside our pid namespace. `peerPid` is from SO_PEERCRED, which
+ * reports 0 for a process that we cannot see. Other systems always report 0.
+ */
+export function isInOtherPidNamespace(peerPid: number): boolean {
+  if (peerPid === 0) return process.platform === 'linux'
+  const namespace = readPidNamespace(peerPid)
+  return namespace !== undefined && namespace !== readPidNamespace('self')
+}
