@@ -1,19 +1,24 @@
-# An image with your app and preforkd. It runs as the user `node` and writes no files.
+# Pack preforkd. On Alpine, first: apk add git build-base python3 linux-headers
+FROM node:24 AS preforkd
+ARG PREFORKD_GIT
+WORKDIR /preforkd
+RUN git clone "$PREFORKD_GIT" . && npm ci && npm pack
 
-# The full image has git and a compiler, which are needed to install preforkd.
-FROM node:24 AS packages
-WORKDIR /srv
-COPY package.json package-lock.json ./
-RUN npm ci --omit=dev
+# Build your app, with any package manager.
+FROM node:24 AS app
+WORKDIR /srv/app
+COPY . .
+RUN npm ci && npm run build --if-present && npm prune --omit=dev
 
 FROM node:24-slim
-WORKDIR /srv
-ENV NODE_ENV=production
-COPY --from=packages /srv/node_modules node_modules
-# List your app's files here. Copying `.` would include your local node_modules.
-COPY server.js package.json ./
-# A numeric ID lets Kubernetes verify that the user is not root.
-USER 1000
-# Start preforkd directly, because npm or a shell would not forward SIGTERM.
-ENTRYPOINT ["node", "node_modules/preforkd/dist/cli/main.js"]
-CMD ["--listen", ":8000", "server.js"]
+COPY --from=preforkd /preforkd/preforkd-*.tgz /srv/preforkd.tgz
+RUN npm install --prefix /srv /srv/preforkd.tgz
+WORKDIR /srv/app
+COPY --from=app /srv/app .
+# Next.js listens on HOSTNAME. /dev/shm stays writable on a read-only root.
+ENV NODE_ENV=production HOSTNAME=0.0.0.0 PREFORKD_TMPDIR=/dev/shm
+ENV PATH=/srv/node_modules/.bin:$PATH
+USER 1000:1000
+HEALTHCHECK CMD ["preforkd", "status", "--ready"]
+ENTRYPOINT ["preforkd"]
+CMD ["--container", "server.js"]

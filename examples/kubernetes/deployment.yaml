@@ -26,6 +26,8 @@ spec:
         - name: web
           image: registry.example/web:1
           args:
+            - --container
+            # This opens the port before the app listens, so readiness comes from /readyz.
             - --listen=:8000
             - --status=:8001
             - --control=off

@@ -113,7 +113,11 @@ const followUps: Readonly<Record<string, (t: Test, reader: Reader) => Promise<vo
     // Without Docker, run the commands that the containers would run.
     await reader.type('preforkd stop all')
     const dockerfile = codeBlock(page, 'dockerfile')
-    const [entrypoint = [], command = []] = [...dockerfile.matchAll(/\[.*\]/g)].map(
+    t.equal(
+      dockerfile.trim(),
+      readFileSync(join(root, 'examples/kubernetes/Dockerfile'), 'utf8').trim(),
+    )
+    const [, entrypoint = [], command = []] = [...dockerfile.matchAll(/\[.*\]/g)].map(
       ([words]): string[] => JSON.parse(words),
     )
     const [container] = parseYaml(codeBlock(page, 'yaml')).containers

@@ -9,6 +9,7 @@
 import { readFileSync } from 'node:fs'
 import { test } from 'tap'
 import { parseFlags } from '../../src/cli/flags.js'
+import { normalizeArgs } from '../../src/cli/normalize-args.js'
 import { parseOptions } from '../../src/options/parse.js'
 import { type Manifest, manifestOf, manifests } from './manifests.js'
 
@@ -16,7 +17,12 @@ import { type Manifest, manifestOf, manifests } from './manifests.js'
 const heapFlag = /--max-old-space-size=(\d+)/
 
 function optionsOf(args: readonly string[]) {
-  const flags = parseFlags(args.filter((arg) => !heapFlag.test(arg)))
+  const flags = parseFlags(
+    normalizeArgs(
+      args.filter((arg) => !heapFlag.test(arg)),
+      '/',
+    ),
+  )
   if (flags.action !== 'serve') throw new Error('the deployment does not serve')
   return parseOptions(Object.fromEntries(flags.optionTexts))
 }
