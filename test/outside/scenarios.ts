@@ -1,5 +1,6 @@
 /** The list of all deployment scenarios. */
 
+import { containerScenarios } from './containers.js'
 import { hostScenarios } from './hosts.js'
 import { kubernetesScenarios } from './kubernetes.js'
 import { platformScenarios } from './platforms.js'
@@ -13,6 +14,7 @@ import { systemdScenarios } from './systemd.js'
 export const scenarios: readonly Scenario[] = [
   ...hostScenarios,
   ...proxyScenarios,
+  ...containerScenarios,
   ...podScenarios,
   ...kubernetesScenarios,
   ...prometheusScenarios,
