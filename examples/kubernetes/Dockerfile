@@ -2,7 +2,7 @@
 FROM node:24 AS preforkd
 ARG PREFORKD_GIT
 WORKDIR /preforkd
-RUN git clone "$PREFORKD_GIT" . && npm ci && npm pack
+RUN git clone "$PREFORKD_GIT" . && npm ci --ignore-scripts && npm pack
 
 # Build your app, with any package manager.
 FROM node:24 AS app
