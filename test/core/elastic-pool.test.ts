@@ -181,3 +181,9 @@ testScripts({
       2 dies: lost 1 and 0 of 2, gone 2`,
   ],
 })
+
+test('minSpare: the pool grows by at most 32 kids per second', async (t) => {
+  const scenario = Scenario.ready(elasticSettings({ startKids: 1, minSpare: 60, maxSpare: 60 }))
+  scenario.advance(8_000)
+  t.equal(scenario.state.pool.spawnRate.burst, 32)
+})

@@ -4,6 +4,7 @@ import { test } from 'tap'
 import type { Effect } from '../../src/core/events.js'
 import type { CoreSettings } from '../../src/core/settings.js'
 import { effectTypes, Scenario } from './scenario.js'
+import { forking, testScripts, unitIsUp } from './scripts.js'
 
 function frozenPool(changes: Partial<CoreSettings> = {}): Scenario {
   const scenario = Scenario.ready(changes)
@@ -135,4 +136,42 @@ test('frozen pool after a failed start: with reloadStep 0, no running kid is dra
   t.same(poolChanges(scenario.advanceSeconds(10)), [])
   scenario.reap(1)
   t.same(poolChanges(scenario.advanceSeconds(2)), ['spawn'])
+})
+
+for (const [cause, settings, trigger] of causes.slice(0, 2)) {
+  test(`frozen pool: ${cause} marks no kid for replacement`, async (t) => {
+    const scenario = frozenPool(settings)
+    trigger(scenario)
+    t.notOk(scenario.poolSnapshot.hasKidToReplace)
+  })
+}
+
+test('frozen pool after a failed start: a kid that was near maxConnections drains at the thaw', async (t) => {
+  const scenario = Scenario.ready({ startKids: 1, maxConnections: 10 })
+  serve(scenario, 9)
+  scenario.reap(2)
+  scenario.dispatch({ type: 'freeze', thawsOnStart: true })
+  scenario.advance(1_000)
+  t.same(poolChanges(scenario.receiveLine(3, 'idle 1')), ['leave'])
+})
+
+testScripts({
+  'frozen pool after a failed start: only a kid that was spawned later thaws it': [
+    { startKids: 3 },
+    `
+      3 dies: gone 3; turn: spawn 4; freeze thawsOnStart; 4 says idle 1: up 4; 2 dies: gone 2;
+      pass 1000: spawn 5; 5 says idle 1: up 5, thawed 5`,
+  ],
+  'frozen pool after a failed start: without a kid, there is no pause and no thaw': [
+    { startKids: 1 },
+    '1 dies: gone 1; freeze thawsOnStart; turn: spawn 2; 2 says idle 1: up 2',
+  ],
+  'frozen pool: a cluster worker that comes up does not thaw it': [
+    forking,
+    `${unitIsUp}; freeze; 1 forks: spawn 3; 3 opens: up 3`,
+  ],
+  'frozen pool: ends when only a cluster primary is left': [
+    forking,
+    `${unitIsUp}; freeze; 2 dies: gone 2; 1 recycle; turn: spawn 3`,
+  ],
 })

@@ -1,5 +1,7 @@
 /** Tests the pool of a scheduled job: one kid for each run, and none in between. */
 
+import { test } from 'tap'
+import { ofType, Scenario, settingsWith } from './scenario.js'
 import { testScripts } from './scripts.js'
 
 const job = {
@@ -38,8 +40,17 @@ testScripts({
     job,
     `${running}; 1 kill: kill 1 for asked; turn; 1 dies: gone 1; turn; pass 60000`,
   ],
+  'schedule: a server without one begins no run': [{ startKids: 0 }, 'begin; run'],
+  'schedule: a stopping server is not reloaded': [job, `${running}; stop; reload`],
   'schedule: a parked server begins no run until it is reloaded': [
     job,
     'begin; park: parked; run; reload: reloaded; turn; run: spawn 1',
   ],
+})
+
+test('schedule: the run after a reload has the new generation and settings', async (t) => {
+  const scenario = new Scenario(job)
+  scenario.dispatch({ type: 'reload', settings: settingsWith({ ...job, readyTimeout: 500 }) })
+  t.equal(ofType(scenario.dispatch({ type: 'run' }), 'spawn')[0]?.generation, 2)
+  t.equal(scenario.nextDeadline(), scenario.now + 500)
 })

@@ -71,6 +71,8 @@ const actions: Readonly<
     return scenario.dispatch(seq === undefined ? event : { ...event, seq: Number(seq) })
   },
   fat: (scenario, _, kid) => scenario.dispatch({ type: 'recycle', kid, reason: 'maxRss: 300 MB' }),
+  drainsFirst: (scenario, _, kid) =>
+    scenario.dispatch({ type: 'recycle', kid, reason: 'leak', urgency: 'drain first' }),
   seconds: (scenario, [count, , ...blocked]) =>
     scenario.advanceSeconds(Number(count), ...blocked.map(Number)),
   dies: (scenario, [, code], kid) => scenario.reap(kid, code === undefined ? code : Number(code)),
@@ -101,12 +103,13 @@ const actions: Readonly<
       check: { durationMs: Number(durationMs) },
     })
   },
-  memory: (scenario, [kidsThatFit]) => {
+  memory: (scenario, [kidsThatFit, state]) => {
     const memory = {
       limit: Number(kidsThatFit) * 1e8,
       used: 1e8,
       kidsTotalBytes: 1e8,
       kidAverageBytes: 1e8,
+      isFull: state === 'full',
     }
     return scenario.dispatch({ type: 'memory', memory })
   },

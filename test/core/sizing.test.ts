@@ -41,6 +41,15 @@ testScripts({
     { ...elastic, idleTimeout: 5_000 },
     'due: Infinity',
   ],
+  'idleTimeout: a pool at its minimum keeps its idle kids': [
+    { ...twoKids, idleTimeout: 1_000 },
+    'pass 5000',
+  ],
+  'on-demand pool: does not wake the parent while it is empty': [{ startKids: 0 }, 'due: Infinity'],
+  'resize: a full pool without index 0 replaces a kid, without another event': [
+    twoKids,
+    '1 dies: gone 1; resize -1: resized 1; turn; due: 1000; pass 1000; turn: spawn 3',
+  ],
   'frozen pool: is overloaded below maxKids': [
     { startKids: 1, ...abrupt },
     'freeze; 1 serves; come 1: unwatch, overloadBegan, shedConnections 1',
