@@ -19,6 +19,7 @@ test('countUsefulOneSlotKids: follows the samples of a pool on 2 cores', async (
     ['two are a pattern', repeat(2, [waits, waits]), 74],
     ['also with one kid', repeat(2, [waits]), 74],
     ['only one of the kids waits', repeat(20, [waits, computes, computes]), 2],
+    ['two of three kids wait', repeat(20, [waits, waits, computes]), 8],
     ['the kids wait half of the time', repeat(20, [half, half, half]), 9],
     ['old waiting is forgotten', [...repeat(1_000, [waits]), ...repeat(40, [computes])], 2],
     ['old computing is forgotten', [...repeat(1_000, [computes]), ...repeat(4, [waits])], 3],

@@ -33,8 +33,8 @@ test('autoscaling: an empty pool starts a kid for a client without measuring', a
 test('autoscaling: a pool does not grow while its only kid is starting', async (t) => {
   const pool = new MeasuredPool({ startKids: 1 })
   pool.reap(1)
-  pool.arrive(5)
-  t.strictSame(pool.kidsWith('spawn', 3_000), [2])
+  pool.arriveAndTurn(5)
+  t.strictSame(pool.kidsWith('spawn', 3_000), [])
 })
 
 test('autoscaling: without load, a dead kid is replaced only up to maxSpare', async (t) => {
@@ -143,9 +143,56 @@ test('autoscaling: a frozen pool retries its start only if another kid would hel
   t.equal(ofType(pool.turn(), 'spawn').length, 1)
 })
 
+test('autoscaling: a pool that may both grow and shrink shares its samples', async (t) => {
+  const pool = new MeasuredPool({ maxSpare: 1 })
+  for (const offsetMs of [0, 350]) {
+    pool.now += offsetMs
+    pool.connect(3)
+    pool.turn()
+    t.equal(ofType(pool.advance(2_000), 'measureLoad').length, 8)
+  }
+})
+
+test('autoscaling: growth never relies on a sample that is 250 ms old', async (t) => {
+  const pool = new MeasuredPool()
+  pool.dispatch({ type: 'taskLimit', kidsThatFit: 3 })
+  pool.blockingShare = 1
+  pool.connect(3)
+  pool.advance(250)
+  pool.blockingShare = 0
+  pool.dispatch({ type: 'taskLimit', kidsThatFit: 9 })
+  pool.now += 250
+  t.strictSame(ofType(pool.turn(), 'spawn'), [])
+})
+
+test('waitingRequests: is reported at the second sample, if the kids are full and not CPU-bound', async (t) => {
+  for (const [share, isFull, expected] of [
+    [0.75, true, 1],
+    [0.8, true, 0],
+    [0, false, 0],
+  ] as const) {
+    const pool = new MeasuredPool()
+    pool.computingShare = share
+    if (isFull) pool.connect(3)
+    else pool.arriveAndTurn(3)
+    t.equal(ofType(pool.advance(250), 'waitingRequests').length, expected, `${share}, ${isFull}`)
+  }
+})
+
 test('sumLoad: totals that have fallen count as no load', async (t) => {
   const after = { computingMs: 0, busyMs: 0, iterationMs: 0, isRunnable: true }
   const before = { ...after, computingMs: 100, busyMs: 100 }
   const kid = { before, after, unresponsiveMs: 0, isShortOfDescriptors: false }
   t.has(sumLoad([kid], 250), { computing: 0, blocking: 0 })
+})
+
+test('sumLoad: a kid is stuck once its iteration has lasted 1 s', async (t) => {
+  const before = { computingMs: 0, busyMs: 0, iterationMs: 0, isRunnable: true }
+  const kids = [999, 1_000].map((unresponsiveMs) => ({
+    before,
+    after: before,
+    unresponsiveMs,
+    isShortOfDescriptors: false,
+  }))
+  t.equal(sumLoad(kids, 250).stuck, 1)
 })

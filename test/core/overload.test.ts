@@ -106,6 +106,12 @@ t.test('overload: ends with every way to stop serving, if its start was reported
 })
 
 testScripts({
+  "abrupt overload: a late kid's free slot saves one connection of all listeners together": [
+    { startKids: 1, maxKids: 1, overload: 'abrupt', isBacklogLengthKnown: [true, true] },
+    `
+      come 1: unwatch, order 1 x 1; pass 100; arrive 1;
+      come 2 of 1: unwatch 1, overloadBegan, shedConnections 2, shedConnections 1 1`,
+  ],
   'overload: is reported once, after 100 ms': [
     { startKids: 1, maxKids: 1 },
     `

@@ -17,6 +17,10 @@ testScripts({
     onDemand,
     '1 says sessions on; pass 3000; 1 says sessions off; pass 1000: leaving 1 retire, leave 1',
   ],
+  'shrinking pool: retires no kid in newest-first mode': [
+    onDemand,
+    '1 says overload on; turn: newestFirst, lifo 1; pass 3000',
+  ],
   'resize: a blocked kid is not the one to retire': [
     threeKids,
     '2 inspected on; resize -1: resized 2; pass 1000: leaving 3 retire, leave 3',

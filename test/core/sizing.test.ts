@@ -1,5 +1,7 @@
 /** Tests a pool that cannot spawn now: when it tries again, and whether it is overloaded meanwhile. */
 
+import { test } from 'tap'
+import { ofType, Scenario } from './scenario.js'
 import { forking, testScripts, unitIsUp } from './scripts.js'
 
 const oneKid = { startKids: 1, maxKids: 1 }
@@ -50,6 +52,40 @@ testScripts({
     twoKids,
     '1 dies: gone 1; resize -1: resized 1; turn; due: 1000; pass 1000; turn: spawn 3',
   ],
+  'restartDelay: the parent wakes up for the restart': [
+    { ...oneKid, restartDelay: 300 },
+    '1 dies: gone 1, restartDelayed 1 300; turn; due: 300',
+  ],
+  'on-demand pool: replaces no kid to get index 0 back': [
+    { ...twoKids, minKids: 0 },
+    '1 dies: gone 1; resize -1: resized 1; pass 1000; due: Infinity',
+  ],
+  'canary: a kid that does not fit hides no overload': [
+    { ...twoKids, ...abrupt },
+    `
+      2 serves; 1 serves; tasks 2; 2 says leaving tired: leaving 2 tired; check 60000: canaryBegan;
+      come 1: unwatch, overloadBegan, shedConnections 1`,
+  ],
+  'canary: its kid is the only spawn of that turn': [
+    twoKids,
+    '2 dies: gone 2; check 60000: canaryBegan; turn: spawn 3; turn: spawn 4',
+  ],
+  'first start: clients are shed while the only kid is being killed': [
+    { ...oneKid, ...abrupt },
+    `
+      begin; turn: watch, spawn 1; 1 broke: kill 1 for protocol;
+      come 1: unwatch, overloadBegan, shedConnections 1`,
+  ],
+  'poolFull: is never reported for a cluster unit': [
+    { ...forking, ...abrupt, minKids: 0, maxKids: 1 },
+    `
+      ${unitIsUp}; 2 serves; come 1: unwatch, overloadBegan, shedConnections 1;
+      turn: shedConnections 1`,
+  ],
+  'memory: a reload whose next kid does not fit reports that, although it is throttled': [
+    { ...elastic, reloadStep: 1 },
+    'memory 2; reload; turn: spawn 3; turn: memoryShort 1',
+  ],
   'frozen pool: is overloaded below maxKids': [
     { startKids: 1, ...abrupt },
     'freeze; 1 serves; come 1: unwatch, overloadBegan, shedConnections 1',
@@ -78,7 +114,7 @@ testScripts({
   ],
   'cluster unit: does not retire after idleTimeout': [
     { ...forking, minKids: 0, idleTimeout: 1_000 },
-    `${unitIsUp}; pass 5000`,
+    `${unitIsUp}; pass 5000; due: Infinity`,
   ],
   'reloadStep 0: a full pool is overloaded during a reload, as long as a kid serves': [
     { ...twoKids, ...abrupt, reloadStep: 0 },
@@ -118,6 +154,36 @@ testScripts({
     { minKids: 0, idleTimeout: 1_000 },
     `
       check 60000: canaryBegan; turn: spawn 3; 3 says idle 1: up 3, canaryUp 3;
-      pass 5000: leaving 1 retire, leave 1; 2 dies: gone 2; turn: spawn 4`,
+      pass 1000: leaving 1 retire, leave 1; pass 5000; 2 dies: gone 2; turn: spawn 4`,
   ],
+})
+
+test('spawn: another turn follows at once only if the next kid may start', async (t) => {
+  const memory = { limit: 2e8, used: 0, kidsTotalBytes: 0, kidAverageBytes: 0 }
+  for (const [title, settings, reading, expected] of [
+    ['it may', twoKids, undefined, 1],
+    ['none is needed', oneKid, undefined, 0],
+    ['the first starts alone', { ...twoKids, startsFirstKidAlone: true }, undefined, 0],
+    ['it may not fit', twoKids, memory, 0],
+  ] as const) {
+    const scenario = new Scenario(settings)
+    scenario.dispatch({ type: 'memory', memory: reading })
+    t.equal(ofType(scenario.turn(), 'again').length, expected, title)
+    t.strictSame(ofType(scenario.turn(), 'memoryShort'), [], 'a guessed shortage is not reported')
+  }
+})
+
+test('resize: the new size outlasts the promotion of a canary', async (t) => {
+  const scenario = Scenario.ready(twoKids)
+  scenario.dispatch({
+    type: 'reload',
+    settings: scenario.state.settings,
+    check: { durationMs: 60_000 },
+  })
+  scenario.turn()
+  scenario.receiveLine(3, 'idle 1')
+  scenario.dispatch({ type: 'resize', by: 1 })
+  scenario.dispatch({ type: 'promote' })
+  scenario.turn()
+  t.has(scenario.state, { generations: { current: 2 }, settings: { maxKids: 3 } })
 })
