@@ -206,6 +206,7 @@ export const logEvents = [
   'preforkd.handler.failed',
   'preforkd.handler.aborted',
   'preforkd.handler.missing_end',
+  'preforkd.handler.response_lost',
   'preforkd.handler.listener_leak',
   'preforkd.handler.protocol_mismatch',
   'preforkd.handler.warm_up_failed',

@@ -34,7 +34,14 @@ testHalfClose(
   { ...handlerOptions('answers-at-the-end'), allowHalfOpen: 'off' },
   false,
 )
-testHalfClose('a handler that has returned', handlerOptions('answers-at-the-end-too-late'), false)
+testHalfClose(
+  'a handler that has returned',
+  {
+    ...handlerOptions('answers-at-the-end-too-late'),
+    logs: [/^a response was lost: .*allowHalfOpen: 'on'/],
+  },
+  false,
+)
 testHalfClose(
   'a handler that has returned and allowHalfOpen on',
   { ...handlerOptions('answers-at-the-end-too-late'), allowHalfOpen: 'on' },
@@ -44,4 +51,16 @@ testHalfClose(
   'a module that exports allowHalfOpen',
   { ...handlerOptions('answers-at-the-end-later'), allowHalfOpen: 'off' },
   true,
+)
+
+withServer(
+  'half-close: neither a port check nor a quiet pipe keeps the only slot',
+  { ...handlerOptions('pipes-a-feed'), kids: 1, firstByteTimeout: '1m' },
+  async (t, served) => {
+    t.equal((await served.exchange({ halfClose: true })).result, 'closed')
+    const subscriber = served.client({ send: 'subscribe', halfClose: true })
+    await subscriber.answered
+    await served.exchange({ send: 'news', halfClose: true })
+    t.equal((await subscriber.outcome).text, 'welcome news')
+  },
 )

@@ -53,6 +53,7 @@ export const nodeInternals: readonly NodeInternal[] = [
   { kind: 'private', name: 'socket.server, and socket._read() from outside', purpose: 'sockets like those of a net.Server, and lingering close', probe: () => hasFunction(loadBuiltinModule('net').Socket.prototype, '_read') },
   { kind: 'private', name: 'the symbol kIsUsedAsStdio of a socket', purpose: "leaving a child process's socket alone", probe: () => String(Reflect.get(loadBuiltinModule('child_process').ChildProcess.prototype, 'spawn')).includes('kIsUsedAsStdio') },
   { kind: 'patch', name: 'destroy(), destroySoon(), emit(), end(), push() and resetAndDestroy() of an accepted socket', purpose: 'freeing its slot, lingering close, and errors without a listener' },
+  { kind: 'patch', name: "_final() of a handler's socket, and write() once it has closed", purpose: 'resetOnFailure, and warning of a lost response' },
   { kind: 'patch', name: '_writev() of an accepted socket', purpose: 'speed: joining the writes of a response' },
   { kind: 'patch', name: 'the stack of an ECONNRESET error on an accepted socket', purpose: "speed: not formatting Node's own frames" },
   { kind: 'patch', name: 'the addresses, bytesRead and TLS properties of an accepted socket', purpose: 'the PROXY protocol and sticky sessions' },

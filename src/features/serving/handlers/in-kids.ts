@@ -9,6 +9,7 @@ import type { KidSettings } from '../../../protocol/kid-settings.js'
 import { isHttpHandler } from './detect-http-handler.js'
 import { loadModule, requireDefaultFunction } from './load.js'
 import { withResetOnFailure } from './reset-on-failure.js'
+import { createLossWarner } from './sockets/lost-response.js'
 import { createDebugLogger, type HalfOpen, SocketConnection } from './sockets/socket-connection.js'
 
 type HandlerModuleTarget = Extract<BuiltinKidTarget, { kind: 'handler' }>
@@ -23,7 +24,8 @@ async function serveModule(
   kid: KidProcess,
   { path, protocol }: HandlerModuleTarget,
 ): Promise<KidService> {
-  const { allowHalfOpen, resetOnFailure, tcpKeepAlive, logLevel } = kid.startupInfo.settings
+  const { allowHalfOpen, firstByteTimeout, resetOnFailure, tcpKeepAlive, logLevel } =
+    kid.startupInfo.settings
   const module = await loadModule(path)
   const protocolFeature = kid.features.find(
     (feature) => feature.createProtocolHandler !== undefined,
@@ -50,6 +52,10 @@ async function serveModule(
     halfOpen: protocolFeature === undefined ? resolveHalfOpen(allowHalfOpen, module) : 'on',
     logDebug: createDebugLogger(logLevel),
     tcpKeepAlive,
+    ...(protocolFeature === undefined && {
+      warnOfLoss: createLossWarner(),
+      expectsFirstByte: firstByteTimeout !== undefined,
+    }),
   } as const
   const serveConnection = (fd: number, kid: Kid) => new SocketConnection(fd, kid, handling, server)
   const { httpKindOfListener } = protocolHandler

@@ -5,6 +5,7 @@
 
 import { Buffer } from 'node:buffer'
 import { Socket } from 'node:net'
+import type { Readable } from 'node:stream'
 
 /**
  * The stages of a closing socket:
@@ -27,6 +28,12 @@ export interface SocketOwner {
   continuesIn?(socket: ConnectionSocket): void
   /** Called with the first bytes after an idle period. Returns whether to keep reading. */
   onDataAfterIdle?(bytes: unknown): boolean
+  /** Called for the events `pipe` and `unpipe`. */
+  onPipeChange?(event: 'pipe' | 'unpipe', source: Readable): void
+  /** An async iterator has finished, and destroys the socket. */
+  onIteratorClose?(): void
+  /** `end()` was called with data that can no longer be sent. */
+  onLateWrite?(): void
 }
 
 /** Socket options taken from the app's server. `pauseOnCreate` is undocumented in Node.js. */
@@ -136,6 +143,8 @@ export class ConnectionSocket extends Socket {
     // A failed system call means that the client has disconnected.
     if ((error as NodeJS.ErrnoException | undefined)?.syscall !== undefined)
       this.clientHasEnded = true
+    // The AbortError of a signal has a cause.
+    if (error?.name === 'AbortError' && error.cause === undefined) this.owner?.onIteratorClose?.()
     return super.destroy(...args)
   }
 
@@ -146,6 +155,7 @@ export class ConnectionSocket extends Socket {
     // Node.js would discard this data silently.
     if (hasEnded && typeof args[0] !== 'function' && args[0] != null) {
       this.owner?.failed(new Error('a response was lost: the connection was already closed'))
+      this.owner?.onLateWrite?.()
     }
     this.owner?.onSocketChange('ended')
     return this
@@ -202,6 +212,7 @@ export class ConnectionSocket extends Socket {
     const hadListeners = super.emit(event as 'close', ...(args as [boolean]))
     if (event === 'close') this.owner?.onSocketChange('closed')
     else if (event === 'finish') this.owner?.onSocketChange('finished')
+    else if (event === 'pipe' || event === 'unpipe') this.owner?.onPipeChange?.(event, args[0])
     return hadListeners
   }
 }

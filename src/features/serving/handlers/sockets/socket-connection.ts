@@ -4,6 +4,7 @@
  */
 
 import type { Server } from 'node:net'
+import type { Readable } from 'node:stream'
 import { setInterval } from 'node:timers'
 import { firstLineOfError } from '../../../../common/errors.js'
 import type { LogEvent } from '../../../../common/log-events.js'
@@ -24,6 +25,8 @@ import { isClientAbortError } from '../client-abort.js'
 import { isHttpHandler } from '../detect-http-handler.js'
 import { ConnectionSocket, type SocketChange, type SocketOwner } from './connection-socket.js'
 import { lingeringSockets } from './lingering-close.js'
+import type { LossCause, WarnOfLoss } from './lost-response.js'
+import { PipedSources } from './piped-sources.js'
 import { socketSettingsOf, tcpKeepAliveDelayMs } from './server-settings.js'
 
 /**
@@ -47,13 +50,25 @@ const leakMessages = {
   paused: 'the client has gone, and the handler does not read on: its socket stays paused',
   returned: 'the client had ended its side, and the handler did not end its own',
   silent: 'the client has said nothing and has ended its side: it sent FIN without any data',
+  quietPipe: 'the client has sent FIN without any data, and the stream piped to it is quiet',
+  failedPipe: 'the client had ended its side, and the stream piped to it has failed',
+  endedPipe: 'the client had ended its side, and no stream is piped to it any more',
 } as const
+
+type LeakReason = keyof typeof leakMessages
 
 const unsettledHandlerMessage =
   'the connection has closed, and what the handler returned has not settled: its slot was released'
 
 /** How often a connection without a slot is checked. The kid polls only those that have one. */
 const leakPollIntervalMs = 1_000
+/** How often a connection is checked while only a pipe keeps `auto` from ending it. */
+const pipePollIntervalMs = 100
+/**
+ * A socket is quiet after this long without a write. That leaves time for a last line after a pipe,
+ * such as the exit code of a child process.
+ */
+const quietAfterMs = 200
 /** Any client can cause that warning, so a kid logs it once. */
 let hasWarnedOfMissingEnd = false
 
@@ -81,6 +96,10 @@ export interface HandlerConfig {
   readonly logDebug: LogDebug
   /** In milliseconds. If undefined, the setting of the app's server applies. */
   readonly tcpKeepAlive?: number | undefined
+  /** Set for plain TCP, where the user's handler writes to the socket itself. */
+  readonly warnOfLoss?: WarnOfLoss
+  /** Whether a client that sends nothing is not to be served, as `firstByteTimeout` says. */
+  readonly expectsFirstByte?: boolean
 }
 
 /*
@@ -96,9 +115,8 @@ export class SocketConnection implements ServedConnection, SocketOwner {
   socket: ConnectionSocket
   /** Kept here, because a TLS socket may come from another release's `preforkd/http`. */
   protected readonly fd: number
-  readonly #handler: Handler
+  readonly #config: HandlerConfig
   readonly #kid: Kid
-  readonly #logDebug: LogDebug
   #events: ConnectionEvents | undefined
   #hasHandlerSettled = false
   #isClosed = false
@@ -108,34 +126,39 @@ export class SocketConnection implements ServedConnection, SocketOwner {
   #builtinCloseListeners = 0
   #isClosing = false
   #idleTimer: NodeJS.Timeout | undefined
-  /** When the connection first looked leaked. */
-  #leakedSince: number | undefined
-  #bytesWrittenAtLastTick = 0
+  /** Why the connection looks leaked, and since when. */
+  #leak: { reason: LeakReason; since: number; bytesWritten: number } | undefined
   #leakPollTimer: NodeJS.Timeout | undefined
+  #hasReleasedSlot = false
+  /** Set by the first pipe, with `auto`. */
+  #pipes: PipedSources | undefined
+  /** `auto` would have ended the socket, but for a pipe. */
+  #isEndPostponed = false
+  #lossCause: LossCause | undefined
   readonly #belongsToApp: boolean
   #abandonedWork: AbandonedWork | undefined
 
   /** `server` is the app's server, if any, whose options apply to the socket. */
   constructor(fd: number, kid: Kid, config: HandlerConfig, server?: Server) {
-    const { handler, halfOpen, logDebug, tcpKeepAlive } = config
+    const { halfOpen, tcpKeepAlive } = config
     this.socket = new ConnectionSocket(fd, server && socketSettingsOf(server))
     this.fd = fd
     this.socket.halfOpen = halfOpen
     this.socket.allowHalfOpen = halfOpen !== 'off'
     this.socket.owner = this
-    this.#handler = handler
+    this.#config = config
     this.#kid = kid
     this.#belongsToApp = server !== undefined
-    this.#logDebug = logDebug
     const keepAliveMs = tcpKeepAlive ?? (server && tcpKeepAliveDelayMs(server))
     if (keepAliveMs !== undefined) this.socket.setKeepAlive(true, keepAliveMs)
   }
 
   start(events: ConnectionEvents): void {
     this.#events = events
+    const { handler } = this.#config
     // Hot path: most handlers are synchronous, so avoid creating a promise.
     try {
-      const returnValue: unknown = this.#handler(this.socket, this.#kid)
+      const returnValue: unknown = handler(this.socket, this.#kid)
       if (returnValue !== undefined && isPromise(returnValue)) {
         Promise.resolve(returnValue).then(
           () => this.#onHandlerSettled(),
@@ -166,26 +189,36 @@ export class SocketConnection implements ServedConnection, SocketOwner {
     if (this.#isHandlerAbandoned) this.#abandonedWork ??= this.#waitForAbandonedHandler()
     const reason = this.#leakReason()
     if (reason === undefined) {
-      this.#leakedSince = undefined
+      this.#leak = undefined
       return
     }
     const now = performance.now()
     // A handler that still writes has not forgotten its socket.
     const { bytesWritten } = this.socket
-    if (bytesWritten !== this.#bytesWrittenAtLastTick) this.#leakedSince = undefined
-    this.#bytesWrittenAtLastTick = bytesWritten
-    const wasLeaked = this.#leakedSince !== undefined
-    this.#leakedSince ??= now
-    if (reason !== 'gone' && now - this.#leakedSince < this.#leakTimeoutMs) {
-      if (reason === 'returned' && wasLeaked) this.#releaseForgottenSlot()
-      return
+    if (this.#leak?.reason !== reason || this.#leak.bytesWritten !== bytesWritten)
+      this.#leak = { reason, since: now, bytesWritten }
+    const quietMs = now - this.#leak.since
+    if (quietMs >= this.#closeDelayMs(reason)) this.#closeLeakedSocket(reason)
+    else if (quietMs >= quietAfterMs) {
+      if (reason === 'quietPipe') this.#releaseSlot()
+      else if (reason === 'returned') this.#releaseForgottenSlot()
     }
-    this.#logDebug(this.#kid, 'preforkd.connection.abandoned', leakMessages[reason])
-    // `end()` would also shut down the copy of an unref'd child.
-    if (reason === 'gone' || isChildStdio(this.socket)) this.socket.destroy()
-    else {
-      this.socket.allowHalfOpen = false
-      this.socket.end()
+  }
+
+  #closeLeakedSocket(reason: LeakReason): void {
+    const { socket } = this
+    this.#config.logDebug(this.#kid, 'preforkd.connection.abandoned', leakMessages[reason])
+    if (reason === 'failedPipe' || reason === 'quietPipe') {
+      this.#config.warnOfLoss?.(this.#kid, reason === 'failedPipe' ? 'source' : 'auto')
+      // Not `end()`, which `resetOnFailure` takes for a complete response.
+      this.destroy()
+    } else if (reason === 'gone' || isChildStdio(socket)) {
+      // `end()` would also shut down the copy of an unref'd child.
+      socket.destroy()
+    } else {
+      if (reason !== 'paused') this.#watchForLateWrites('auto')
+      socket.allowHalfOpen = false
+      socket.end()
     }
   }
 
@@ -195,8 +228,10 @@ export class SocketConnection implements ServedConnection, SocketOwner {
       case 'ended':
         // Node.js also calls `end()` after the client's FIN, which does not count as a response.
         if (!socket.readableEnded || socket.allowHalfOpen) this.#hasResponded = true
+        else if (socket.halfOpen === 'auto') this.#watchForLateWrites('auto')
         break
       case 'clientEnded':
+        if (this.#config.expectsFirstByte && this.#hasReceivedNothing) this.#endWaitForFirstByte()
         if (socket.halfOpen !== 'auto') return
         // A pipe into the socket also listens for `close`, but it means that a response is on its
         // way.
@@ -210,6 +245,8 @@ export class SocketConnection implements ServedConnection, SocketOwner {
         lingeringSockets.remove(socket)
         clearInterval(this.#idleTimer)
         clearInterval(this.#leakPollTimer)
+        // No other tick follows, and the handler's promise may never settle.
+        if (this.#hasReleasedSlot) this.onTick()
         break
     }
     if (this.#hasHandlerSettled) this.#finishIfDone()
@@ -220,7 +257,7 @@ export class SocketConnection implements ServedConnection, SocketOwner {
   }
 
   failed(error: Error): void {
-    this.#logDebug(
+    this.#config.logDebug(
       this.#kid,
       'preforkd.connection.failed',
       `the connection failed: ${firstLineOfError(error)}`,
@@ -232,13 +269,70 @@ export class SocketConnection implements ServedConnection, SocketOwner {
     this.#builtinCloseListeners = socket.listenerCount('close')
   }
 
+  onPipeChange(event: 'pipe' | 'unpipe', source: Readable): void {
+    const { socket } = this
+    // An echo ends together with its input.
+    if (source === socket) return
+    if (event === 'unpipe') this.#pipes?.delete(source)
+    else if (!socket.writable) this.onLateWrite()
+    else if (socket.halfOpen === 'auto') {
+      this.#pipes ??= new PipedSources()
+      this.#pipes.add(source)
+      // In an `end` listener, after which Node.js would end the socket.
+      if (socket.readableEnded && !socket.allowHalfOpen) this.#endAfterPipes()
+    }
+  }
+
+  onIteratorClose(): void {
+    const { destroyed, writableLength } = this.socket
+    if (!destroyed && writableLength > 0) this.#config.warnOfLoss?.(this.#kid, 'iterator')
+    else this.#watchForLateWrites('iterator')
+  }
+
+  onLateWrite(): void {
+    if (this.#lossCause !== undefined) this.#config.warnOfLoss?.(this.#kid, this.#lossCause)
+  }
+
+  /** A write to a closed socket emits nothing. It is wrapped only now, so others cost no more. */
+  #watchForLateWrites(cause: LossCause): void {
+    const { socket } = this
+    if (this.#config.warnOfLoss === undefined || this.#lossCause !== undefined) return
+    if (this.#hasResponded || socket.destroyed) return
+    this.#lossCause = cause
+    const { write } = socket
+    socket.write = (...args: unknown[]) => {
+      this.onLateWrite()
+      return Reflect.apply(write, socket, args)
+    }
+  }
+
+  /**
+   * After a FIN without data, closes the connection as soon as the handler waits for data. Until
+   * then it does other work, which keeps its slot.
+   */
+  #endWaitForFirstByte(): void {
+    const { socket } = this
+    const closeIfWaiting = () => {
+      const isResponding = socket.writableLength > 0 || socket.listenerCount('unpipe') > 0
+      if (!socket.isRead || !socket.writable || isResponding) return
+      this.#config.logDebug(this.#kid, 'preforkd.connection.abandoned', leakMessages.silent)
+      this.#watchForLateWrites('firstByte')
+      this.destroy()
+      // A promise such as `once(socket, 'data')` never settles.
+      this.#onHandlerSettled()
+    }
+    // Deferred, so that a handler that notices the end can still respond.
+    setImmediate(closeIfWaiting)
+    socket.on('newListener', () => setImmediate(closeIfWaiting))
+  }
+
   #onHandlerSettled(): void {
     this.#hasHandlerSettled = true
     this.#abandonedWork?.checkIfFinished()
     const { socket } = this
     if (socket.halfOpen === 'auto' && !this.#isClosed) {
       socket.allowHalfOpen = false
-      if (socket.readableEnded && !socket.writableEnded) socket.end()
+      if (socket.readableEnded && !socket.writableEnded) this.#endAfterPipes()
     }
     this.#finishIfDone()
   }
@@ -248,10 +342,22 @@ export class SocketConnection implements ServedConnection, SocketOwner {
     const { socket } = this
     if (this.#hasHandlerSettled || socket.writableEnded) return
     const pipeCount = socket.listenerCount('unpipe')
-    if (socket.listenerCount('close') > pipeCount + this.#builtinCloseListeners) {
-      socket.allowHalfOpen = false
-      socket.end()
-    }
+    if (socket.listenerCount('close') > pipeCount + this.#builtinCloseListeners)
+      this.#endAfterPipes()
+  }
+
+  /** Ends our side for `auto`. If a stream is piped to the socket, leaves that to `onTick`. */
+  #endAfterPipes(): void {
+    const { socket } = this
+    this.#isEndPostponed = socket.writable && (this.#pipes?.state ?? 'ended') !== 'ended'
+    socket.allowHalfOpen = this.#isEndPostponed
+    if (this.#isEndPostponed) this.#pollForLeaks(pipePollIntervalMs)
+    else socket.end()
+  }
+
+  #pollForLeaks(intervalMs: number): void {
+    clearInterval(this.#leakPollTimer)
+    this.#leakPollTimer = setInterval(() => this.onTick(), intervalMs).unref()
   }
 
   /**
@@ -281,15 +387,20 @@ export class SocketConnection implements ServedConnection, SocketOwner {
     this.#events?.complete()
   }
 
-  /**
-   * Frees the slot of a handler that has responded without `end()`. The socket stays open until the
-   * leak timeout: a FIN may be a half-close, and a callback may still write the rest.
-   */
-  #releaseForgottenSlot(): void {
-    if (this.#belongsToApp || this.#leakPollTimer !== undefined) return
-    if (this.socket.bytesWritten === 0) return
-    this.#leakPollTimer = setInterval(() => this.onTick(), leakPollIntervalMs).unref()
+  /** The socket stays open: a FIN may be a half-close, and the rest may still be written. */
+  #releaseSlot(): void {
+    if (this.#hasReleasedSlot) return
+    this.#hasReleasedSlot = true
+    this.#pollForLeaks(leakPollIntervalMs)
+    // Without a write, only a probe shows whether the client is still there.
+    this.socket.setKeepAlive(true, this.#config.tcpKeepAlive ?? leakTimeoutMs)
     slotOf(this.#kid)?.release()
+  }
+
+  /** Frees the slot of a handler that has responded without `end()`. */
+  #releaseForgottenSlot(): void {
+    if (this.#belongsToApp || this.socket.bytesWritten === 0) return
+    this.#releaseSlot()
     if (hasWarnedOfMissingEnd) return
     hasWarnedOfMissingEnd = true
     this.#kid.log.warn(
@@ -315,8 +426,10 @@ export class SocketConnection implements ServedConnection, SocketOwner {
    *   `end()`. It may still do so from a timer or callback.
    * - `silent`: the client half-closed without sending anything, and the handler is waiting for
    *   data.
+   * - `quietPipe`, `failedPipe`, `endedPipe`: the client half-closed, and the handler has left the
+   *   response to a pipe.
    */
-  #leakReason(): keyof typeof leakMessages | undefined {
+  #leakReason(): LeakReason | undefined {
     const { socket } = this
     // Do not poll a destroyed socket: its descriptor may have been reused.
     if (socket.destroyed) return undefined
@@ -332,6 +445,13 @@ export class SocketConnection implements ServedConnection, SocketOwner {
     // A child's reads and writes do not show here.
     if (isChildStdio(socket) && process.getActiveResourcesInfo().includes('ProcessWrap'))
       return undefined
+    if (this.#pipes !== undefined && (this.#hasHandlerSettled || this.#isEndPostponed)) {
+      const { state } = this.#pipes
+      if (state !== 'ended') return state === 'open' ? 'quietPipe' : 'failedPipe'
+      // A handler that returned before the FIN works in callbacks, and one may write the rest.
+      if (this.#isEndPostponed) return 'endedPipe'
+      if (socket.readableEnded) return 'returned'
+    }
     if (this.#hasHandlerSettled) return socket.isRead ? undefined : 'returned'
     return this.#hasReceivedNothing && socket.isRead && socket.bytesWritten === 0
       ? 'silent'
@@ -347,11 +467,21 @@ export class SocketConnection implements ServedConnection, SocketOwner {
 
   #waitForAbandonedHandler(): AbandonedWork {
     const onLeak = () => {
-      this.#logDebug(this.#kid, 'preforkd.connection.abandoned', unsettledHandlerMessage)
+      this.#config.logDebug(this.#kid, 'preforkd.connection.abandoned', unsettledHandlerMessage)
       this.#events?.closed()
     }
     const task = { isAppWorking: () => this.#isHandlerAbandoned, onLeak }
     return new AbandonedWork(task, { timeoutMs: this.#leakTimeoutMs })
+  }
+
+  /** How long a connection may look leaked before it is closed. */
+  #closeDelayMs(reason: LeakReason): number {
+    if (reason === 'gone') return 0
+    if (reason === 'failedPipe' || reason === 'endedPipe') return quietAfterMs
+    // A source may take any time, but the sockets of port checks must not pile up.
+    if (reason === 'quietPipe' && (!this.#hasReceivedNothing || this.socket.isRead))
+      return Number.POSITIVE_INFINITY
+    return this.#leakTimeoutMs
   }
 
   get #leakTimeoutMs(): number {
@@ -363,16 +493,17 @@ export class SocketConnection implements ServedConnection, SocketOwner {
   }
 
   #onHandlerError(error: unknown, origin: ErrorOrigin): void {
+    const code = (error as NodeJS.ErrnoException | undefined)?.code
+    // Newer versions of `pipeline()` refuse a closed socket, and so never write to it.
+    if (code === 'ERR_STREAM_UNABLE_TO_PIPE') this.onLateWrite()
     // An async iterator or a pipeline passes the socket's own ECONNRESET on to the handler.
     const { socket } = this
     const { errored, clientHasEnded, wasDropped } = socket
     const isReset = errored !== null && error === errored && clientHasEnded
     // They also throw if a drain or a timeout has closed the socket.
-    const isCut =
-      wasDropped &&
-      (error as NodeJS.ErrnoException | undefined)?.code === 'ERR_STREAM_PREMATURE_CLOSE'
+    const isCut = wasDropped && code === 'ERR_STREAM_PREMATURE_CLOSE'
     if (isReset || isCut || isClientAbortError(error, this.#kid)) {
-      this.#logDebug(
+      this.#config.logDebug(
         this.#kid,
         'preforkd.handler.aborted',
         'the handler has stopped: its client has gone',
@@ -386,7 +517,7 @@ export class SocketConnection implements ServedConnection, SocketOwner {
     forwardAppError(error, origin, this.#kid, () => {
       // The app's error handler has ended the connection itself.
       if (this.#hasResponded && !hadResponded) return
-      const reason = isHttpHandler(this.#handler)
+      const reason = isHttpHandler(this.#config.handler)
         ? 'the handler failed: it expects HTTP requests, which needs --protocol http'
         : 'the handler failed; its connection is closed'
       this.#kid.log.error({ event: 'preforkd.handler.failed', err: error }, reason)

@@ -1,0 +1,23 @@
+/** The streams that a handler has piped to its socket. */
+
+import type { Readable } from 'node:stream'
+
+/** Adds no listener to a source, which many connections may share. */
+export class PipedSources {
+  #sources: Readable[] = []
+
+  /** A new source replaces those that have failed, which Node.js never unpipes. */
+  add(source: Readable): void {
+    this.#sources = [...this.#sources.filter(({ readable }) => readable), source]
+  }
+
+  delete(source: Readable): void {
+    this.#sources = this.#sources.filter((each) => each !== source)
+  }
+
+  /** `open` while any source may still write. One that was unpiped counts as `ended`. */
+  get state(): 'open' | 'failed' | 'ended' {
+    if (this.#sources.some(({ readable }) => readable)) return 'open'
+    return this.#sources.some(({ readableAborted }) => readableAborted) ? 'failed' : 'ended'
+  }
+}
