@@ -444,6 +444,7 @@ t.test(
     const file = { 'greeter.mjs': codeSample('docs/reference/handlers.md', 'greeter.mjs') }
     const server = await startServer(t, ['--handler', 'greeter.mjs'], { cwd: t.testdir(file) })
     t.equal(await server.exchange({ send: 'Ada\n' }), 'hello from kid 1, Ada\n')
+    t.equal(await server.exchange({ halfClose: true }), '', 'a port check gets no greeting')
     await stopCleanly(t, server)
     t.match(server.stderr, '"kid":1,"stream":"stderr","msg":"shutting down"')
   },

@@ -12,17 +12,21 @@ import {
 import { errnoName } from '../../src/system/errno.js'
 import { portOf } from '../clients/tcp.js'
 import { waitUntil } from '../harness/processes.js'
-import { handlerOptions, withServer } from '../harness/test-server.js'
+import { handlerOptions, type TestServer, withServer } from '../harness/test-server.js'
 
 /**
  * Returns the size of the response, or the error. Not a `net.Socket`, because Node.js 20 reports a
  * clean end if a reset arrives together with data.
  */
-async function runJob(port: number, job: string): Promise<number | string> {
-  const fd = connect('127.0.0.1', port)
+async function runJob(served: TestServer, job: string): Promise<number | string> {
+  const countEnded = () => served.counters.done + served.counters.lost
+  const endedBefore = countEnded()
+  const fd = connect('127.0.0.1', portOf(served))
   waitForDescriptor(fd, 'writable', 10_000)
   writeText(fd, job)
   shutdownWrite(fd)
+  // Until then a part of the response stays in the kid's send buffer, which a reset discards.
+  await served.until(() => countEnded() > endedBefore)
   const buffer = Buffer.alloc(1_000_000)
   let bytes = 0
   let result = 0
@@ -47,13 +51,13 @@ for (const [kind, options] of [
     },
     async (t, served) => {
       const expected = {
-        succeed: 5_000_004,
-        close: 5_000_004,
+        succeed: 300_004,
+        close: 300_004,
         throw: 'ECONNRESET',
         kill: 'ECONNRESET',
       }
       for (const [job, outcome] of Object.entries(expected))
-        t.equal(await runJob(portOf(served), job), outcome, job)
+        t.equal(await runJob(served, job), outcome, job)
     },
   )
 }
