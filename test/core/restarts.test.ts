@@ -39,6 +39,13 @@ t.test('outage: a server without visitors pauses for at most 2 s, in each outage
   }
 })
 
+t.test('outage: workers that cannot start keep their full backoff', async (t) => {
+  const scenario = Scenario.ready({ ...worker, ...poolOf(2) })
+  measurePauses(scenario, 10)
+  scenario.reap(newestKid(scenario))
+  t.equal(measurePause(scenario, 1), 30)
+})
+
 t.test('outage: a long backoff is cut to 2 s when the last kid of a server dies', async (t) => {
   const scenario = Scenario.ready(poolOf(2))
   t.equal(measurePauses(scenario, 10), '0 0 0 0 0 1 2 4 8 16')
