@@ -1,8 +1,11 @@
 /** Runs each example as its header comment describes, and the code samples in the docs. */
 
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { connect } from 'node:net'
 import { join } from 'node:path'
+import { buffer } from 'node:stream/consumers'
 import { fileURLToPath } from 'node:url'
+import { brotliDecompressSync, gzipSync } from 'node:zlib'
 import { scgi } from 'preforkd/scgi'
 import { io } from 'socket.io-client'
 import t, { type Test } from 'tap'
@@ -66,6 +69,7 @@ t.test('examples: each has a README, and its header comment gives a valid comman
   t.strictSame(examples.sort(), [
     'blocking',
     'chat',
+    'converter',
     'echo',
     'embed',
     'haproxy',
@@ -99,6 +103,34 @@ t.test('examples: each has a README, and its header comment gives a valid comman
       }
     }
   }
+})
+
+t.test('examples/converter: a failed job gets a reset, and costs no other client', async (t) => {
+  const flags = ['--config', 'examples/converter/preforkd.config.mjs', '--listen', '127.0.0.1:0']
+  const server = new CliRun(t, flags, { cwd: root })
+  const hastyServer = new CliRun(t, [...flags, '--connection-timeout', '200ms'], { cwd: root })
+  await Promise.all([server.ready(), hastyServer.ready()])
+  const open = (target: CliRun) => connect(portOf(target), '127.0.0.1')
+  const convert = (target: CliRun, upload: Buffer) => buffer(open(target).end(upload))
+  const repeat = (data: Buffer, count: number) => Buffer.concat(new Array(count).fill(data))
+  const reset = { code: 'ECONNRESET' }
+  const upload = gzipSync('hello')
+  const bystander = open(server)
+  bystander.write(upload.subarray(0, 5))
+  const numbers = Array.from({ length: 500_000 }, (_, index) => index).join()
+  await Promise.all([
+    t.rejects(convert(server, Buffer.from('not gzip')), reset),
+    t.rejects(convert(server, repeat(gzipSync(Buffer.alloc(1e6)), 1_000)), reset),
+    t.rejects(convert(hastyServer, gzipSync(numbers, { level: 1 })), reset),
+    server.logged(/^killed kid \d+: memory limit: .*, at: \d+ bytes from 127/),
+    hastyServer.logged(/^killed kid \d+: connection timeout: /),
+  ])
+  const responses = [await buffer(bystander.end(upload.subarray(5))), await convert(server, upload)]
+  t.strictSame(
+    responses.map((data) => `${brotliDecompressSync(data)}`),
+    ['hello', 'hello'],
+  )
+  await Promise.all([server.stop(t), hastyServer.stop(t)])
 })
 
 t.test('examples/blocking: responds line by line', async (t) => {
