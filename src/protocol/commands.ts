@@ -32,6 +32,7 @@ export interface OrderCommand {
  * - `interrupt`: the user pressed Ctrl-C. A kid has its own session, so on exit it forwards the
  *   signal to the processes that its handler started.
  * - `hurry`: the server is stopping, so a draining kid has `stopTimeout` instead of `leaveTimeout`.
+ * - `awaited`: new clients will wait for this kid's exit, so drain as with `reloadStep: 0`.
  * - `rebalance`: close the connection after each of the next few responses, so that a canary gets
  *   its share of the requests, or a surplus kid runs empty.
  * - `trim`: close all idle connections but the last few, because a canary gets no request at all.
@@ -41,7 +42,7 @@ export interface OrderCommand {
  */
 const oneWordCommands = [
   ...(['leave', 'pressure', 'ping', 'report', 'room', 'unpark', 'interrupt'] as const),
-  ...(['closing', 'hurry', 'rebalance', 'trim', 'retire', 'lifo', 'fifo'] as const),
+  ...(['closing', 'hurry', 'awaited', 'rebalance', 'trim', 'retire', 'lifo', 'fifo'] as const),
   ...(['sample', 'profile', 'unsample'] as const),
 ] as const
 

@@ -5,6 +5,7 @@
 import { existsSync, mkdirSync, readFileSync, rmdirSync, writeFileSync } from 'node:fs'
 import { test } from 'tap'
 import { cgroupDirectories } from '../../src/system/processes/cgroups.js'
+import { shortTempDirectory } from '../harness/addresses.js'
 import { waitUntil } from '../harness/processes.js'
 import { CliRun, fixture } from '../harness/run.js'
 
@@ -31,16 +32,14 @@ function createCgroup(limit: number): string | undefined {
 
 const cgroup = createCgroup(700e6)
 const skip = cgroup === undefined && 'makes no control group: that takes root and a writable /sys'
+const enterCgroupScript = `echo $$ >'${cgroup}/cgroup.procs' && exec "$@"`
+const inCgroup = { node: 'sh', flags: ['-c', enterCgroupScript, 'sh', process.execPath] }
 
 test('memory: a pool without maxKids stays within its cgroup limit across reloads, and loses no client', {
   skip,
 }, async (t) => {
   const args = ['--handler', fixture('handlers/is-large.js'), '--listen', '127.0.0.1:0']
-  const enterCgroupScript = `echo $$ >'${cgroup}/cgroup.procs' && exec "$@"`
-  const run = new CliRun(t, args, {
-    node: 'sh',
-    flags: ['-c', enterCgroupScript, 'sh', process.execPath],
-  })
+  const run = new CliRun(t, args, inCgroup)
   await run.ready()
   const results = new Map<string, number>()
   let isDone = false
@@ -64,6 +63,30 @@ test('memory: a pool without maxKids stays within its cgroup limit across reload
   const files = ['memory.events', 'memory.oom_control'].map((name) => `${cgroup}/${name}`)
   const events = readFileSync(files.find((file) => existsSync(file)) as string, 'utf8')
   t.match(events, /^oom_kill 0$/m)
+  await run.stop(t)
+})
+
+test('memory: reload --force replaces a kid that fits only once, without an OOM kill', {
+  skip,
+}, async (t) => {
+  const directory = shortTempDirectory(t)
+  const [handler, control] = [`${directory}/handler.mjs`, ['--control', `${directory}/control`]]
+  const deploy = (name: string) =>
+    writeFileSync(
+      handler,
+      `globalThis.kept = Buffer.alloc(4e8, 1); export default (socket) => socket.end('${name}')`,
+    )
+  deploy('old')
+  const args = ['--handler', handler, '--listen', '127.0.0.1:0', '--start-kids', '1', ...control]
+  const run = new CliRun(t, args, inCgroup)
+  await run.ready()
+  deploy('new')
+  const refused = new CliRun(t, ['reload', ...control])
+  t.not(await refused.end(t), 0)
+  t.match(refused.stderr, /memory is short .* reload --force/)
+  t.equal(await new CliRun(t, ['reload', '--force', ...control]).end(t), 0)
+  t.equal(await run.exchange(), 'new')
+  t.strictSame(run.lines(/SIGKILL/), [])
   await run.stop(t)
 })
 

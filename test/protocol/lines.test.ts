@@ -85,7 +85,17 @@ const arbitraryStatus: fc.Arbitrary<Status> = fc.oneof(
 /** The commands without arguments. */
 const bareCommands = [
   ...(['leave', 'pressure', 'ping', 'report', 'room'] as const),
-  ...(['unpark', 'interrupt', 'closing', 'hurry', 'rebalance', 'retire', 'lifo', 'fifo'] as const),
+  ...([
+    'unpark',
+    'interrupt',
+    'closing',
+    'hurry',
+    'awaited',
+    'rebalance',
+    'retire',
+    'lifo',
+    'fifo',
+  ] as const),
 ]
 
 const arbitraryCommand = fc.oneof(

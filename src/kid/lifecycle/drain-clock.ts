@@ -9,6 +9,8 @@ const shortCloseSpreadMs = 1_000
 export class DrainClock {
   /** Whether the whole server is stopping. */
   isStopping = false
+  /** Whether a reload needs this kid's memory before any new kid can start. */
+  isExitAwaited = false
   startedAt = 0
   /** When the parent kills the kid. */
   killDeadline = Number.POSITIVE_INFINITY
@@ -37,12 +39,15 @@ export class DrainClock {
 
   /** Whether somebody waits for the exit. */
   get isExitUrgent(): boolean {
-    return this.isStopping || this.#settings.reloadStep === 0
+    return this.isStopping || this.isExitAwaited || this.#settings.reloadStep === 0
   }
 
   /** Whether nobody serves new clients until this kid has exited. */
   get isBlockingClients(): boolean {
-    return !this.isStopping && blocksClientsInDrain(this.#settings)
+    return (
+      !this.isStopping &&
+      (this.isExitAwaited ? this.#settings.hasClients : blocksClientsInDrain(this.#settings))
+    )
   }
 
   /** The time over which streams are closed. Clients that cannot reconnect yet gain nothing by it. */

@@ -138,6 +138,11 @@ export class DrainSequence {
     if (this.hasStarted) this.#kid.detached.terminateAll('drain', this.#clock.closeSpreadMs)
   }
 
+  /** No successor can start until this kid has exited. */
+  markExitAwaited(): void {
+    this.#clock.isExitAwaited = true
+  }
+
   /** A quick stop: drops all connections, and skips every step but teardown. */
   quit(): void {
     const { connections, detached } = this.#kid

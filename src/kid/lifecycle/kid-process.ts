@@ -84,6 +84,7 @@ export class KidProcess {
       trim: () => this.connections.parking.closeMostIdle(),
       retire: () => this.#retireIfUnused(),
       hurry: () => this.drain.applyStopTimeout(),
+      awaited: () => this.drain.markExitAwaited(),
       heap: (command) => this.onHeapCommand?.(command),
     })
     // Each connection may listen, and Node.js 20 would warn of the eleventh.

@@ -87,6 +87,7 @@ export class Parent extends AcceptLoop implements ParentView {
     // Add the release before the step that spawns kids. If the core refuses the reload, it stays
     // unused.
     this.releases.add(this.state, release)
+    if (drainsFirst) this.sendCommand('awaited')
     this.dispatch({ type: 'reload', settings, check, drainsFirst })
   }
 
@@ -115,7 +116,10 @@ export class Parent extends AcceptLoop implements ParentView {
    * Sends a command (see commands.ts) to all of our own kids, or to `only`. In a stop, call this
    * before the `stop` event.
    */
-  sendCommand(type: 'interrupt' | 'closing' | 'hurry' | HeapCommand, only?: KidNumber): void {
+  sendCommand(
+    type: 'interrupt' | 'closing' | 'hurry' | 'awaited' | HeapCommand,
+    only?: KidNumber,
+  ): void {
     const line = formatCommand({ type })
     for (const { number, generation } of this.state.kids.values()) {
       if (

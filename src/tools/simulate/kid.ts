@@ -143,6 +143,7 @@ export class SimulatedKid {
         this.drain()
       },
       hurry: () => {},
+      awaited: () => {},
     })
     const sendStatus = (status: Status) => this.loop.dispatch({ type: 'sendStatus', status })
     const end = () => this.#exitIfDone()

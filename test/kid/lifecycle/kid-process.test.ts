@@ -95,6 +95,17 @@ test('kid drain: the `hurry` command shortens the deadline, and never extends it
   }
 })
 
+test('kid drain: after the `awaited` command, raw connections delay the exit only briefly', async (t) => {
+  const script = ({ kid, print }: ScriptContext) =>
+    kid.handle.onPressure(() => {
+      const { rawDeadline, signalDeadline } = kid.drain.deadlines
+      print(rawDeadline < signalDeadline ? 'brief' : 'full')
+    })
+  const kid = await startKid(t, { script, settings: { leaveTimeout: 900_000 } })
+  await kid.accept()
+  t.strictSame(await kid.ask('leave\npressure\nawaited\npressure'), ['full', 'brief'])
+})
+
 test('kid exit: finished connections are reported even if the handler calls process.exit()', async (t) => {
   const kid = await startKid(t, {
     settings: { slots: 1 },

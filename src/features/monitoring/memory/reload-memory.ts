@@ -47,6 +47,7 @@ export class ReloadMemory {
   check(parent: ParentView, options: Options, kind: ReloadKind): ReloadMemoryPlan {
     // A scheduled job's reload starts no kid.
     if (replacesInPlace(options) || options.schedule !== undefined) return { drainsFirst: false }
+    if (kind !== 'normal' && isFilledByStartingKids(parent)) return { drainsFirst: true }
     // A rollback often follows a switchover at once, whose draining kids would count as a shortage.
     const needsWholePool = switchesAtOnce(options) && kind !== 'rollback'
     const shortage =
@@ -98,6 +99,14 @@ export class ReloadMemory {
     }
     return bytesByKid.size === 0 ? 0 : Math.min(...bytesByKid.values())
   }
+}
+
+/** Kids that are starting, as after a failed reload, have yet to take the memory that is free. */
+function isFilledByStartingKids(parent: ParentView): boolean {
+  const { kids, pool } = parent.state
+  const isAnyStarting = [...kids.values()].some(({ stage }) => stage === 'pending')
+  if (!isAnyStarting || listServingKids(parent).length > 0) return false
+  return extraKidsThatFit(pool.memory, kids.size) === 0
 }
 
 /** Describes the shortage if all new kids do not fit beside all old ones. */

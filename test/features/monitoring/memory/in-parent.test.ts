@@ -290,3 +290,16 @@ test('limitMemory: a reload is refused only if a new kid cannot fit beside the l
   fakeMachine(t, 0, { '/proc/meminfo': 'MemTotal: 9 kB\nMemAvailable: 1 kB\nSwapFree: 99000 kB' })
   t.doesNotThrow(check(), 'swap counts')
 })
+
+test('limitMemory: a forced reload first ends a starting kid that is about to fill the memory', async (t) => {
+  for (const [totalMb, drainsFirst] of [
+    [150, true],
+    [250, false],
+  ] as const) {
+    const { server, feature } = setUp(t, totalMb)
+    server.scenario.state.kids.delete(2)
+    server.scenario.state.pool.memory = feature.readMemory()
+    server.setKid(1, { stage: 'pending' })
+    t.strictSame(feature.checkReload(server.options, 'forced'), { drainsFirst })
+  }
+})

@@ -22,6 +22,7 @@ const noopEvents = {
   interrupt: noop,
   closing: noop,
   hurry: noop,
+  awaited: noop,
   rebalance: noop,
   retire: noop,
   trim: noop,

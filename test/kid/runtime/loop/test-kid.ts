@@ -153,6 +153,7 @@ export class TestKid {
       unpark: record('unpark'),
       interrupt: record('interrupt'),
       hurry: record('hurry'),
+      awaited: record('awaited'),
       room: () => this.connections.queueDelay.onFreeSlotNotice(),
       closing: () => this.connections.parking.stopParking(),
       rebalance: () => this.connections.parking.rebalance(),
