@@ -115,6 +115,7 @@ t.test('examples/converter: a failed job gets a reset, and costs no other client
   const repeat = (data: Buffer, count: number) => Buffer.concat(new Array(count).fill(data))
   const reset = { code: 'ECONNRESET' }
   const upload = gzipSync('hello')
+  t.equal((await convert(server, Buffer.alloc(0))).length, 0, 'a port check gets no reset')
   const bystander = open(server)
   bystander.write(upload.subarray(0, 5))
   const numbers = Array.from({ length: 500_000 }, (_, index) => index).join()
