@@ -26,6 +26,7 @@ async function serveModule(
 ): Promise<KidService> {
   const { allowHalfOpen, firstByteTimeout, resetOnFailure, tcpKeepAlive, logLevel } =
     kid.startupInfo.settings
+  const { connectionTimeout, killedAfter } = kid.startupInfo.settings
   const module = await loadModule(path)
   const protocolFeature = kid.features.find(
     (feature) => feature.createProtocolHandler !== undefined,
@@ -54,6 +55,7 @@ async function serveModule(
     tcpKeepAlive,
     ...(protocolFeature === undefined && {
       warnOfLoss: createLossWarner(),
+      hasConnectionTimeout: (connectionTimeout ?? killedAfter) !== undefined,
       expectsFirstByte: firstByteTimeout !== undefined,
     }),
   } as const

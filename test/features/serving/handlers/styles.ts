@@ -107,6 +107,11 @@ export const styles = {
   'early pipe': early(pipe),
   'late pipe': late(pipe),
   'early failing pipe': early(pipeFailing),
+  'early fallback': early((socket) =>
+    failingSource()
+      .on('error', () => sleep(5_000).then(() => socket.end('bc')))
+      .pipe(socket),
+  ),
   'late failing pipe': late(pipeFailing),
   'early quiet feed': early(pipeQuiet),
   'late quiet feed': late(pipeQuiet),

@@ -7,6 +7,8 @@ const explanations = {
   iterator:
     'an async iterator, as in `for await` or text(), has destroyed the socket; read from socket.iterator({ destroyOnReturn: false })',
   source: 'a stream that was piped to the client has failed; end the socket in its error listener',
+  quietSource:
+    "a client closed its side without sending anything, and the stream piped to it stayed quiet; unless that was a port check, set allowHalfOpen: 'on'",
   firstByte:
     'the client closed its side without sending anything; to serve such clients, turn firstByteTimeout off',
 } as const

@@ -57,6 +57,12 @@ const leakMessages = {
 
 type LeakReason = keyof typeof leakMessages
 
+const leakReasonByPipeState = {
+  open: 'quietPipe',
+  failed: 'failedPipe',
+  ended: 'endedPipe',
+} as const
+
 const unsettledHandlerMessage =
   'the connection has closed, and what the handler returned has not settled: its slot was released'
 
@@ -100,6 +106,7 @@ export interface HandlerConfig {
   readonly warnOfLoss?: WarnOfLoss
   /** Whether a client that sends nothing is not to be served, as `firstByteTimeout` says. */
   readonly expectsFirstByte?: boolean
+  readonly hasConnectionTimeout?: boolean
 }
 
 /*
@@ -124,6 +131,8 @@ export class SocketConnection implements ServedConnection, SocketOwner {
   #hasResponded = false
   /** The number of `close` listeners that Node.js added itself. */
   #builtinCloseListeners = 0
+  /** The same for `end`. Every net.Socket has one. */
+  #builtinEndListeners = 1
   #isClosing = false
   #idleTimer: NodeJS.Timeout | undefined
   /** Why the connection looks leaked, and since when. */
@@ -201,7 +210,7 @@ export class SocketConnection implements ServedConnection, SocketOwner {
     if (quietMs >= this.#closeDelayMs(reason)) this.#closeLeakedSocket(reason)
     else if (quietMs >= quietAfterMs) {
       if (reason === 'quietPipe') this.#releaseSlot()
-      else if (reason === 'returned') this.#releaseForgottenSlot()
+      else if (reason === 'returned' && !this.socket.isRead) this.#releaseForgottenSlot()
     }
   }
 
@@ -209,12 +218,14 @@ export class SocketConnection implements ServedConnection, SocketOwner {
     const { socket } = this
     this.#config.logDebug(this.#kid, 'preforkd.connection.abandoned', leakMessages[reason])
     if (reason === 'failedPipe' || reason === 'quietPipe') {
-      this.#config.warnOfLoss?.(this.#kid, reason === 'failedPipe' ? 'source' : 'auto')
+      this.#config.warnOfLoss?.(this.#kid, reason === 'failedPipe' ? 'source' : 'quietSource')
       // Not `end()`, which `resetOnFailure` takes for a complete response.
       this.destroy()
     } else if (reason === 'gone' || isChildStdio(socket)) {
       // `end()` would also shut down the copy of an unref'd child.
       socket.destroy()
+    } else if (reason === 'returned' && this.#hasUnfinishedPipe) {
+      this.#endAfterPipes()
     } else {
       if (reason !== 'paused') this.#watchForLateWrites('auto')
       socket.allowHalfOpen = false
@@ -267,6 +278,7 @@ export class SocketConnection implements ServedConnection, SocketOwner {
   continuesIn(socket: ConnectionSocket): void {
     this.socket = socket
     this.#builtinCloseListeners = socket.listenerCount('close')
+    this.#builtinEndListeners = socket.listenerCount('end')
   }
 
   onPipeChange(event: 'pipe' | 'unpipe', source: Readable): void {
@@ -278,6 +290,7 @@ export class SocketConnection implements ServedConnection, SocketOwner {
     else if (socket.halfOpen === 'auto') {
       this.#pipes ??= new PipedSources()
       this.#pipes.add(source)
+      this.#leak = undefined
       // In an `end` listener, after which Node.js would end the socket.
       if (socket.readableEnded && !socket.allowHalfOpen) this.#endAfterPipes()
     }
@@ -312,6 +325,8 @@ export class SocketConnection implements ServedConnection, SocketOwner {
    */
   #endWaitForFirstByte(): void {
     const { socket } = this
+    // Such a handler notices the FIN itself, and may respond to an empty input.
+    if (socket.listenerCount('end') > this.#builtinEndListeners) return
     const closeIfWaiting = () => {
       const isResponding = socket.writableLength > 0 || socket.listenerCount('unpipe') > 0
       if (!socket.isRead || !socket.writable || isResponding) return
@@ -349,10 +364,14 @@ export class SocketConnection implements ServedConnection, SocketOwner {
   /** Ends our side for `auto`. If a stream is piped to the socket, leaves that to `onTick`. */
   #endAfterPipes(): void {
     const { socket } = this
-    this.#isEndPostponed = socket.writable && (this.#pipes?.state ?? 'ended') !== 'ended'
+    this.#isEndPostponed = socket.writable && this.#hasUnfinishedPipe
     socket.allowHalfOpen = this.#isEndPostponed
     if (this.#isEndPostponed) this.#pollForLeaks(pipePollIntervalMs)
     else socket.end()
+  }
+
+  get #hasUnfinishedPipe(): boolean {
+    return this.#pipes !== undefined && this.#pipes.state !== 'ended'
   }
 
   #pollForLeaks(intervalMs: number): void {
@@ -389,9 +408,9 @@ export class SocketConnection implements ServedConnection, SocketOwner {
 
   /** The socket stays open: a FIN may be a half-close, and the rest may still be written. */
   #releaseSlot(): void {
+    this.#pollForLeaks(leakPollIntervalMs)
     if (this.#hasReleasedSlot) return
     this.#hasReleasedSlot = true
-    this.#pollForLeaks(leakPollIntervalMs)
     // Without a write, only a probe shows whether the client is still there.
     this.socket.setKeepAlive(true, this.#config.tcpKeepAlive ?? leakTimeoutMs)
     slotOf(this.#kid)?.release()
@@ -426,8 +445,7 @@ export class SocketConnection implements ServedConnection, SocketOwner {
    *   `end()`. It may still do so from a timer or callback.
    * - `silent`: the client half-closed without sending anything, and the handler is waiting for
    *   data.
-   * - `quietPipe`, `failedPipe`, `endedPipe`: the client half-closed, and the handler has left the
-   *   response to a pipe.
+   * - `quietPipe`, `failedPipe`, `endedPipe`: `auto` would have ended the socket, but for a pipe.
    */
   #leakReason(): LeakReason | undefined {
     const { socket } = this
@@ -445,14 +463,12 @@ export class SocketConnection implements ServedConnection, SocketOwner {
     // A child's reads and writes do not show here.
     if (isChildStdio(socket) && process.getActiveResourcesInfo().includes('ProcessWrap'))
       return undefined
-    if (this.#pipes !== undefined && (this.#hasHandlerSettled || this.#isEndPostponed)) {
-      const { state } = this.#pipes
-      if (state !== 'ended') return state === 'open' ? 'quietPipe' : 'failedPipe'
-      // A handler that returned before the FIN works in callbacks, and one may write the rest.
-      if (this.#isEndPostponed) return 'endedPipe'
-      if (socket.readableEnded) return 'returned'
+    if (this.#isEndPostponed) return leakReasonByPipeState[this.#pipes?.state ?? 'ended']
+    if (this.#hasHandlerSettled) {
+      // Only a pipe keeps a socket that is read from ending. The user's own limit covers that too.
+      const hasUnlimitedPipe = this.#pipes !== undefined && !this.#config.hasConnectionTimeout
+      return !socket.isRead || (hasUnlimitedPipe && socket.readableEnded) ? 'returned' : undefined
     }
-    if (this.#hasHandlerSettled) return socket.isRead ? undefined : 'returned'
     return this.#hasReceivedNothing && socket.isRead && socket.bytesWritten === 0
       ? 'silent'
       : undefined
@@ -481,7 +497,7 @@ export class SocketConnection implements ServedConnection, SocketOwner {
     // A source may take any time, but the sockets of port checks must not pile up.
     if (reason === 'quietPipe' && (!this.#hasReceivedNothing || this.socket.isRead))
       return Number.POSITIVE_INFINITY
-    return this.#leakTimeoutMs
+    return reason === 'returned' && this.socket.isRead ? leakTimeoutMs : this.#leakTimeoutMs
   }
 
   get #leakTimeoutMs(): number {
