@@ -169,7 +169,7 @@ export const acceptOptionDefinitions = {
   leaveTimeout: {
     kind: durationKind,
     default: '30s',
-    defaultDescription: 'same as stopTimeout',
+    defaultDescription: 'same as stopTimeout if that is set, else 30s',
     description:
       'How long a replaced kid may take to drain its connections. If memory is low, it may be ended once stopTimeout has passed.',
     consumers: ['core', 'kid'],
