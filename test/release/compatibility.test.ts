@@ -43,6 +43,9 @@ const intentionalRemovals: Readonly<Record<string, readonly string[]>> = {
   'the kids of a program are a cluster, so they have messages unless that is off': [
     'default of app: messages "off"',
   ],
+  'it is taken without overload "abrupt" too': [
+    'option of much more: overloadReply "text" is "text"',
+  ],
   'it is taken without proxyProtocol too': [
     'option of much more: trustedProxies "10.0.0.0/8" is ["10.0.0.0/8"]',
   ],

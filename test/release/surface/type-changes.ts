@@ -79,7 +79,12 @@ class TypeComparer {
   compareDeclaredTypes(before: ts.Symbol, after: ts.Symbol): string[] {
     const oldType = this.#checker.getDeclaredTypeOfSymbol(before)
     const newType = this.#checker.getDeclaredTypeOfSymbol(after)
-    const [direction = 'unknown'] = this.#resultsOf(oldType, newType).keys()
+    // A signature that used the old type may name a wider one now.
+    const uses = [
+      this.#resultsOf(oldType, newType),
+      ...(this.#results.get(oldType)?.values() ?? []),
+    ]
+    const [direction = 'unknown'] = uses.flatMap((results) => [...results.keys()])
     return this.#compare(oldType, newType, direction)
   }
 
