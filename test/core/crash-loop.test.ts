@@ -138,7 +138,7 @@ test('restart backoff: with reloadStep 0, it stays at 1 s only if no kid is left
 test('recordCrash: a loop lasts twice as long as the last run, if that was at most 60 s', async (t) => {
   const loop = newCrashLoop()
   const crashAt = (now: number) =>
-    recordCrash(loop, { kidStartedAt: now, minPauseMs: 0, backsOff: false }, now)
+    recordCrash(loop, { index: 0, kidStartedAt: now, minPauseMs: 0, backsOff: false }, now)
   for (const now of [0, 60_000, 120_000]) crashAt(now)
   t.strictSame([isInCrashLoop(loop, 239_999), isInCrashLoop(loop, 240_000)], [true, false])
   crashAt(121_000)
@@ -148,6 +148,15 @@ test('recordCrash: a loop lasts twice as long as the last run, if that was at mo
 test('recordCrash: a crash without a pause does not end the pause of another kid', async (t) => {
   const loop = newCrashLoop()
   for (const minPauseMs of [5_000, 0])
-    recordCrash(loop, { kidStartedAt: 0, minPauseMs, backsOff: false }, 0)
+    recordCrash(loop, { index: 0, kidStartedAt: 0, minPauseMs, backsOff: false }, 0)
   t.equal(loop.restartAt, 5_000)
+})
+
+test('recordCrash: kids that crash in turn each have their own backoff', async (t) => {
+  const loop = newCrashLoop()
+  let now = 0
+  const crash = (index: number) =>
+    recordCrash(loop, { index, kidStartedAt: now, minPauseMs: 0, backsOff: true }, ++now)
+  for (const pauseMs of [0, 0, 1_000, 2_000, 4_000, 8_000])
+    t.strictSame([0, 1, 2].map(crash), [pauseMs, pauseMs, pauseMs])
 })

@@ -18,8 +18,8 @@ export function newCrashLoop() {
     /** The length of the series, and when it last grew. */
     count: 0,
     countedAt: Number.NEGATIVE_INFINITY,
-    /** The length of the series since its last crash without `backsOff`. It sets the pause. */
-    backoffCount: 0,
+    /** By pool index, the crashes since the last one without `backsOff`. They set the pause. */
+    backoffCounts: {} as Readonly<Record<number, number>>,
     /** When the last of the pauses ends. */
     restartAt: Number.NEGATIVE_INFINITY,
     /** When the loop is over, unless another kid crashes. */
@@ -29,6 +29,7 @@ export function newCrashLoop() {
 
 /** One crash, and the pause that it calls for. */
 interface Crash {
+  readonly index: number
   readonly kidStartedAt: number
   readonly minPauseMs: number
   /** Whether the pauses double in a crash loop. */
@@ -45,9 +46,10 @@ export function recordCrash(loop: CrashLoop, crash: Crash, now: number): number 
   if (crash.kidStartedAt >= loop.countedAt) {
     loop.count++
     loop.countedAt = now
-    loop.backoffCount = crash.backsOff ? loop.backoffCount + 1 : 1
   }
-  const failures = crash.backsOff ? loop.backoffCount - minCrashesInLoop + 1 : 0
+  const backoffCount = crash.backsOff ? (loop.backoffCounts[crash.index] ?? 0) + 1 : 1
+  loop.backoffCounts = { ...loop.backoffCounts, [crash.index]: backoffCount }
+  const failures = backoffCount - minCrashesInLoop + 1
   const pauseMs = Math.max(crash.minPauseMs, failures > 0 ? spawnBackoffAfter(failures) : 0)
   loop.restartAt = Math.max(loop.restartAt, now + pauseMs)
   if (loop.count >= minCrashesInLoop)

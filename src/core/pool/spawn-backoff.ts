@@ -121,13 +121,17 @@ function updateCrashLoop({ state, now }: Step, kid: Kid, ending: KidEnding): num
   if (isClusterWorker(kid)) {
     // The app decides when it forks again. Until its unit is up, it is that unit which fails.
     if (isFailure(ending) && primaryOrSelf(state, kid)?.stage === 'up')
-      recordCrash(crashLoop, { kidStartedAt, minPauseMs: 0, backsOff: false }, now)
+      recordCrash(
+        crashLoop,
+        { index: kid.index, kidStartedAt, minPauseMs: 0, backsOff: false },
+        now,
+      )
     return 0
   }
   const minPauseMs = restartDelayMs(state, ending)
   if (settings.hasClients ? ending === 'crashed' : isFailure(ending)) {
     const backsOff = !settings.hasClients && isShortRun(kid, now)
-    return recordCrash(crashLoop, { kidStartedAt, minPauseMs, backsOff }, now)
+    return recordCrash(crashLoop, { index: kid.index, kidStartedAt, minPauseMs, backsOff }, now)
   }
   // A worker that has finished ends the series.
   if (!settings.hasClients) pool.crashLoop = { ...newCrashLoop(), restartAt: crashLoop.restartAt }
