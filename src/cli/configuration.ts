@@ -102,18 +102,16 @@ export async function readConfiguration(
   const platformTexts = new Map(
     env.WEB_CONCURRENCY && !isScheduled ? [['kids', env.WEB_CONCURRENCY]] : [],
   )
+  const fromPlatform = parseOptionTexts(
+    platformTexts,
+    (name, text) => parseVariable(name, text, 'WEB_CONCURRENCY'),
+    cwd,
+  )
   const sources: [OptionOrigin, Iterable<[OptionName, unknown]>][] = [
     ['flag', fromFlags],
     ['environment', variables],
     ['file', fromFile],
-    [
-      'environment',
-      parseOptionTexts(
-        platformTexts,
-        (name, text) => parseVariable(name, text, 'WEB_CONCURRENCY'),
-        cwd,
-      ),
-    ],
+    ['environment', fromPlatform],
   ]
   const origins = new Map<OptionName, OptionOrigin>(optionNames.map((name) => [name, 'default']))
   const givenOptions: Record<string, unknown> = {}
@@ -124,12 +122,13 @@ export async function readConfiguration(
     const readValues: Record<string, unknown> = { ...acceptedOptions }
     for (const [name, value] of values) {
       if (isAuto(name, value)) {
-        // The option stays unset, whatever the later sources say.
+        // The option stays unset, whatever the user's later sources say.
         readValues[name] ??= undefined
         continue
       }
       const parsedValue = getOptionDefinition(name).kind.parse(value, name)
-      if (name in acceptedOptions || isOverridden(acceptedOptions, name, parsedValue)) continue
+      const isDecided = values === fromPlatform ? name in givenOptions : name in acceptedOptions
+      if (isDecided || isOverridden(acceptedOptions, name, parsedValue)) continue
       givenOptions[name] = value
       readValues[name] = parsedValue
       origins.set(name, origin)

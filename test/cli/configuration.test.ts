@@ -142,6 +142,11 @@ test('configuration: flags override variables, and variables override WEB_CONCUR
   t.strictSame(await extraOptions(['--listen', '1'], { PREFORKD_LISTEN: '80,81' }), {
     listen: ['1'],
   })
+  t.strictSame(
+    await extraOptions(['--kids=auto'], { PREFORKD_KIDS: '2', WEB_CONCURRENCY: '7' }),
+    { kids: 7 },
+    'auto is unset',
+  )
   t.strictSame(await extraOptions([], { PREFORKD_LATE_AFTER: '9ms' }), { lateAfter: '9ms' })
   t.strictSame(
     await extraOptions([], { PREFORKD_SLOTS: '', WEB_CONCURRENCY: '' }),
