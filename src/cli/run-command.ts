@@ -14,6 +14,7 @@ import { resolveArgs } from './resolve-args.js'
 import { runServer } from './run-server.js'
 import type { ServerFlags } from './server-flags.js'
 import { findStandaloneCommand } from './standalone-commands.js'
+import { markAsStartingServer } from './starting-servers.js'
 
 /** Runs the command, and resolves to the exit code. Throws PreforkdError. */
 export async function runCommand(typedArgv: readonly string[]): Promise<number> {
@@ -64,6 +65,7 @@ export async function runCommand(typedArgv: readonly string[]): Promise<number> 
     const { launchDaemon } = await import('./daemon/launch.js')
     return launchDaemon({ argv: removeDaemonFlag(argv), env: callerEnv, cwd })
   }
+  if (flags.action === 'serve') markAsStartingServer()
   const start = { argv: args, env, cwd, typedCommand }
   try {
     return await runServer(flags, start)

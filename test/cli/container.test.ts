@@ -23,6 +23,8 @@ const app = `require('node:http').createServer((request, response) => {
   request.resume().on('end', () => response.end('ok'))
 }).listen(process.env.PORT ?? 0, '127.0.0.1')`
 
+const endlessConfig = "console.log('loading'); await new Promise(() => setInterval(() => {}, 1000))"
+
 test('--container: logs to stdout, ignores SIGWINCH, and drains on SIGINT', async (t) => {
   const port = await freePort()
   const options = { cwd: t.testdir({ 'app.cjs': app }), env: { PORT: `${port}` } }
@@ -51,10 +53,9 @@ test('--container: logs to stdout, ignores SIGWINCH, and drains on SIGINT', asyn
 })
 
 test('process 1: exits on SIGTERM while the configuration loads', { skip }, async (t) => {
-  const config = "console.log('loading'); await new Promise(() => setInterval(() => {}, 1000))"
   const run = new CliRun(t, [], {
     ...asProcess1,
-    cwd: t.testdir({ 'preforkd.config.mjs': config }),
+    cwd: t.testdir({ 'preforkd.config.mjs': endlessConfig }),
   })
   await run.waitForOutput('loading')
   process.kill(run.kids[0] as number, 'SIGTERM')
@@ -79,4 +80,24 @@ test('process 1: replicas share a socket directory, and each stops its own', {
   t.strictSame(first.lines(/stopping/), [])
   await signal(first.kids[0] as number, 'SIGTERM')
   t.equal(await first.end(t), 0)
+})
+
+test('process 1: a sidecar finds a neighbor, but a loading replica does not', {
+  skip,
+}, async (t) => {
+  const cwd = t.testdir({ 'app.cjs': app, 'slow.mjs': endlessConfig })
+  const options = { ...asProcess1, cwd, env: { PREFORKD_TMPDIR: shortTempDirectory(t) } }
+  const neighbor = new CliRun(t, ['--kids=1', 'app.cjs'], options)
+  const replica = new CliRun(t, ['--config=slow.mjs'], options)
+  await Promise.all([neighbor.ready(), replica.waitForOutput('loading')])
+  const flags = [`--target=${replica.kids[0]}`, '-U', '-p', '-m', '--preserve-credentials']
+  const inReplica = { ...options, node: 'nsenter', flags: [...flags, process.execPath] }
+  const checks = [options, inReplica].map(
+    (each) => new CliRun(t, ['status', '--ready'], each).ended,
+  )
+  t.strictSame(await Promise.all(checks), [0, 3])
+  for (const run of [neighbor, replica]) {
+    process.kill(run.kids[0] as number, 'SIGTERM')
+    await run.end(t)
+  }
 })

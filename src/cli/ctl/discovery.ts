@@ -20,6 +20,7 @@ import { readProcessStat } from '../../system/processes/stat.js'
 import { findListenerPid } from '../../system/sockets/connect-unix.js'
 import { explainUnknownName } from '../pm2-commands.js'
 import { isOtherProject } from '../project-match.js'
+import { listUidsOfStartingServers } from '../starting-servers.js'
 import {
   ControlClient,
   NoServerError,
@@ -117,8 +118,8 @@ export async function findSupervisors(pid?: number): Promise<FoundSupervisor[]> 
 }
 
 /**
- * Asks a user's processes in other pid namespaces only if none is found in ours. So a paused
- * container does not delay the health check of its neighbor.
+ * Asks a user's processes in other pid namespaces only if none is found or starting in ours. So a
+ * paused container does not delay the health check of its neighbor.
  */
 async function fetchOwnNamespaceFirst<Answer extends ProcessLocation>(
   candidates: readonly ProcessSockets[],
@@ -129,7 +130,11 @@ async function fetchOwnNamespaceFirst<Answer extends ProcessLocation>(
       (answer) => answer !== undefined,
     )
   const own = await fetchMatching(({ isInOtherNamespace }) => !isInOtherNamespace)
-  const foundUids = new Set(own.map(({ directory }) => directory.uid))
+  if (!candidates.some(({ isInOtherNamespace }) => isInOtherNamespace)) return own
+  const foundUids = new Set([
+    ...own.map(({ directory }) => directory.uid),
+    ...listUidsOfStartingServers(),
+  ])
   const others = await fetchMatching((each) => each.isInOtherNamespace && !foundUids.has(each.uid))
   return [...own, ...others]
 }

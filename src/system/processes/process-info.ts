@@ -1,6 +1,7 @@
 /** Reads how another process was started and what it holds, from /proc. Linux only. */
 
 import { readdirSync, readFileSync } from 'node:fs'
+import { tryStat } from '../../common/directory.js'
 import { readFdTarget, readOrEmpty } from './proc.js'
 
 /** The arguments of a process, or its title. @throws if the process has exited or is hidden */
@@ -68,4 +69,9 @@ export function hasFlock(pid: number, inode: bigint): boolean {
     // The process does not exist, or belongs to another user.
     return false
   }
+}
+
+/** The effective uid of a process, or 0 if it is not dumpable. Undefined if it has exited. */
+export function readProcessUid(pid: number): number | undefined {
+  return tryStat(`/proc/${pid}`)?.uid
 }
