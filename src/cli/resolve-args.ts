@@ -87,7 +87,8 @@ async function resolveStartCommand(
     // The name may be new in the list's file.
     return member !== undefined || (isInWorkingDirectory(list) && !/[./\s]/.test(name))
   })
-  const { findLocalServer, findStoppedServer, startCommandOf } = await import('./stopped-server.js')
+  const { findLocalServer, findStoppedServer, startCommandOf, warnAboutPossibleUnit } =
+    await import('./stopped-server.js')
   const localServer = findLocalServer(name, cwd)
   // A server is often named after its file, as `worker` is after worker.js.
   const isBareName = !isFlag && (localServer !== undefined || (!isFile && !/[./]/.test(name)))
@@ -95,6 +96,7 @@ async function resolveStartCommand(
   if (isMeant || isJob || (isBareName && (await isRunning(name)))) {
     return { args: ['ctl', 'start', '--name', name, ...ctlFlags] }
   }
+  warnAboutPossibleUnit(name)
   if (!isBareName) return undefined
   const stopped = localServer ? startCommandOf(localServer) : await findStoppedServer(name, cwd)
   if (typeof stopped === 'object') return { args: [], lastCommand: stopped }

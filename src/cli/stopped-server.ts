@@ -12,6 +12,7 @@ import {
   createStartCommand,
   doesUnitRunServer,
   findOwningUnit,
+  isUnitRemoved,
   type OwningUnit,
 } from './state/systemd-unit.js'
 
@@ -24,6 +25,16 @@ export function findLocalServer(name: string, cwd: string): ServerRecord | undef
   if (findOwningUnit(process.pid) !== undefined) return undefined
   const record = readRecords().find((each) => each.name === name && isLocal(each, cwd))
   return record && (record.isDaemon || findServerUnit(record)) ? record : undefined
+}
+
+/** A unit with a wrapper script looks like a CI runner's, so only the user can tell them apart. */
+export function warnAboutPossibleUnit(name: string): void {
+  const record = readRecords().find((each) => each.name === name)
+  if (record?.systemd === undefined || findOwningUnit(process.pid) !== undefined) return
+  const { systemd } = record
+  if (isUnitRemoved(systemd) || findServerUnit(record) !== undefined) return
+  const note = `the server ${name} last ran in ${systemd.unit}, and now starts outside it; if that is its unit, stop the server and type ${createStartCommand(systemd)}`
+  process.stderr.write(`preforkd: ${escapeInvisibleCharacters(note)}\n`)
 }
 
 function findServerUnit({ systemd, command, projects }: ServerRecord): OwningUnit | undefined {

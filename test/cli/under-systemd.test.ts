@@ -68,5 +68,6 @@ for (const [title, fields, answer, isRefused] of rows) {
     const env = { PATH: `${account.project}:${process.env.PATH}` }
     const { stderr } = await account.run(['start', 'shop'], { env })
     t.match(stderr, isRefused ? 'type systemctl --user start shop.service' : 'missing.js')
+    t.equal(stderr.includes('last ran in shop.service'), answer.includes('/bin/runner'))
   })
 }

@@ -26,9 +26,14 @@ export function findOwningUnit(pid: number): OwningUnit | undefined {
   return found?.unit.endsWith('.service') ? { ...found, isMainProcess } : undefined
 }
 
+/** False if systemd cannot be asked. */
+export function isUnitRemoved(unit: SystemdUnit): boolean {
+  return showUnit(unit, '--value', '--property=LoadState') === 'not-found'
+}
+
 /** Whether starting the unit would start the server that it once ran in one of `directories`. */
 export function doesUnitRunServer(unit: OwningUnit, directories: readonly string[]): boolean {
-  if (showUnit(unit, '--value', '--property=LoadState') === 'not-found') return false
+  if (isUnitRemoved(unit)) return false
   if (unit.isMainProcess) return true
   const definition = showUnit(unit, '--property=ExecStart,WorkingDirectory')
   if (!definition.includes('ExecStart=')) return unit.isMainProcess ?? true
