@@ -5,7 +5,7 @@ import type { ParentFeature } from '../../parent/loop/features.js'
 import type { ServerView } from '../../parent/server/server-view.js'
 import type { AdminInputs } from './inputs.js'
 import { StatusCollector } from './report/collector.js'
-import type { HealthFinding } from './report/findings.js'
+import { type HealthFinding, noKidCanStartFinding } from './report/findings.js'
 import type { Health } from './report/health.js'
 import { buildServerReport } from './report/report.js'
 
@@ -15,13 +15,13 @@ const minRecoveryMs = 30_000
 const maxCrashAgeMs = 60_000
 
 /**
- * The kind of a health. `machine` is bad only because of the machine's CPU or memory, and `kids`
- * because kids keep crashing or cannot start.
+ * The kind of a health. `machine` is bad only because of the machine's CPU or memory, `kids`
+ * because kids keep crashing, and `outage` because none can start.
  */
-export type HealthReading = Health['kind'] | 'machine' | 'kids'
+export type HealthReading = Health['kind'] | 'machine' | 'kids' | 'outage'
 
 /** An alert never hides a more severe one. */
-const severities = { good: 0, machine: 1, bad: 2, kids: 3 } as const
+const severities = { good: 0, machine: 1, bad: 2, kids: 3, outage: 4 } as const
 
 /** What has been reported, and since when that has been over. */
 export interface AlertState {
@@ -36,9 +36,12 @@ export function nextAlertState(state: AlertState, reading: HealthReading, now: n
   const { reported, betterSince = now, goodSince = now } = state
   if (reading === 'warn') return state
   if (severities[reading] >= severities[reported]) return { reported: reading }
+  // Kids that start and then crash have not ended the outage.
+  if (reading === 'kids') return { reported }
   if (reading === 'good' && now - goodSince >= minRecoveryMs) return { reported: 'good' }
   // Stray errors may prevent a full recovery for hours, and must not hide the next outage.
-  const haveKidsRecovered = reported === 'kids' && now - betterSince >= minRecoveryMs
+  const haveKidsRecovered =
+    severities[reported] >= severities.kids && now - betterSince >= minRecoveryMs
   const next: AlertState = { reported: haveKidsRecovered ? 'bad' : reported, betterSince }
   return reading === 'good' ? { ...next, goodSince } : next
 }
@@ -51,6 +54,7 @@ export function needsHealthEvent(previous: AlertState, { reported }: AlertState)
 
 function toReading({ kind, title }: Health, findings: readonly HealthFinding[]): HealthReading {
   if (kind !== 'bad') return kind
+  if (title === noKidCanStartFinding.title) return 'outage'
   const about = findings.find((finding) => finding.title === title)?.about
   if (about === 'kids') return 'kids'
   return about === 'processors' || about === 'memory' ? 'machine' : 'bad'

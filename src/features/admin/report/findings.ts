@@ -46,7 +46,7 @@ const ownCpuShareThreshold = 0.7
 /** Failures within this window count as current. */
 const recentWindowMs = 10_000
 
-const noKidCanStartFinding: HealthFinding = {
+export const noKidCanStartFinding: HealthFinding = {
   kind: 'bad',
   about: 'kids',
   title: 'No kid can start',
