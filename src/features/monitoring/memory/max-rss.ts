@@ -2,6 +2,7 @@
 
 import { formatBytes } from '../../../common/format.js'
 import type { EventLogger } from '../../../common/log-events.js'
+import { hasBeenUp } from '../../../core/kids/ending.js'
 import { formatSize } from '../../../options/sizes.js'
 import type { ParentView } from '../../../parent/loop/parent-view.js'
 import { ReplacementBackoff } from './backoff.js'
@@ -24,7 +25,8 @@ export function createMaxRssCheck(
       // A canary is newer than the current generation, and runs under its own options.
       const { maxRss, preload } = parent.optionsOfGeneration(Math.max(own, generation))
       if (maxRss === undefined) continue
-      const isChecked = replaceReason === '' && slots > 0 && backoff.doesLimitApply(upAt, now)
+      const isChecked =
+        replaceReason === '' && hasBeenUp({ slots }) && backoff.doesLimitApply(upAt, now)
       const pid = isChecked ? parent.pidOf(kid) : undefined
       const bytes = pid === undefined ? 0 : (measureKidMemory(pid, preload !== 'off', maxRss) ?? 0)
       if (bytes <= maxRss) {
