@@ -185,3 +185,13 @@ withServer(
     t.ok(await served.logged(/^new clients wait .* held by: an open connection$/))
   },
 )
+
+withServer(
+  'single reload: the warning for an abandoned timer names waitForWork',
+  app('exits', { reloadStep: 0, waitForWork: '300ms', logs: [/must end/] }),
+  async (t, served) => {
+    await fetchBody(served, '/work')
+    await served.server.reload()
+    t.ok(await served.logged(/\(waitForWork gives more time\); pending: a timer$/))
+  },
+)

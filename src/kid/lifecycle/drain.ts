@@ -525,7 +525,8 @@ export class DrainSequence {
   #chooseAdvice(step: DrainStep, isWorkLimit: boolean): string | undefined {
     // One with a heartbeat would outlast any timeout.
     if (this.#hasCutRawConnections) return 'close long-lived connections in a SIGTERM listener'
-    const option = isWorkLimit ? 'waitForWork' : this.#clock.timeoutOption
+    if (isWorkLimit) return 'waitForWork gives more time'
+    const option = this.#clock.timeoutOption
     // More time would make an outage longer, and gives raw connections none before the signal.
     const isRawLimit = step === 'finish requests' && !this.#clock.isPast('signalDeadline')
     return this.#clock.isBlockingClients || isRawLimit ? undefined : `${option} gives more time`
