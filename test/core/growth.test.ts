@@ -144,12 +144,15 @@ test('autoscaling: a frozen pool retries its start only if another kid would hel
 })
 
 test('autoscaling: a pool that may both grow and shrink shares its samples', async (t) => {
-  const pool = new MeasuredPool({ maxSpare: 1 })
-  for (const offsetMs of [0, 350]) {
+  for (const [offsetMs, samples] of [
+    [0, 4],
+    [100, 3],
+  ] as const) {
+    const pool = new MeasuredPool({ maxSpare: 1 })
     pool.now += offsetMs
     pool.connect(3)
     pool.turn()
-    t.equal(ofType(pool.advance(2_000), 'measureLoad').length, 8)
+    t.equal(ofType(pool.advance(1_000 - offsetMs), 'measureLoad').length, samples)
   }
 })
 

@@ -187,3 +187,16 @@ test('resize: the new size outlasts the promotion of a canary', async (t) => {
   scenario.turn()
   t.has(scenario.state, { generations: { current: 2 }, settings: { maxKids: 3 } })
 })
+
+test('reload: an old kid stays while it is unknown whether its successor fits', async (t) => {
+  const scenario = Scenario.ready({ ...elastic, reloadStep: 1 })
+  scenario.dispatch({ type: 'reload', settings: scenario.state.settings })
+  scenario.turn()
+  scenario.receiveLine(3, 'idle 1')
+  scenario.dispatch({
+    type: 'memory',
+    memory: { limit: 2e8, used: 0, kidsTotalBytes: 0, kidAverageBytes: 0 },
+  })
+  scenario.advance(2_000)
+  t.strictSame(scenario.states(), ['leaving', 'idle', 'idle'])
+})
