@@ -58,7 +58,7 @@ testScripts({
   ],
   'on-demand pool: replaces no kid to get index 0 back': [
     { ...twoKids, minKids: 0 },
-    '1 dies: gone 1; resize -1: resized 1; pass 1000; due: Infinity',
+    '1 dies: gone 1; resize -1: resized 1; pass 1000; turn; due: Infinity',
   ],
   'canary: a kid that does not fit hides no overload': [
     { ...twoKids, ...abrupt },

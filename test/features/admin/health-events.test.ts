@@ -15,6 +15,7 @@ test('nextAlertState: reports bad at once, and good after 30 s without a relapse
     ['bad bad warn bad', 'bad at 0'],
     ['good bad good good good good good', 'bad at 10, good at 50'],
     ['bad good good good bad good good good', 'bad at 0'],
+    ['bad good good good machine', 'bad at 0'],
     ['bad warn warn warn warn good', 'bad at 0'],
     ['bad good warn good good bad', 'bad at 0, good at 40, bad at 50'],
     ['machine good machine bad machine bad', 'machine at 0, bad at 30'],
