@@ -51,7 +51,7 @@ function createLoader({ mutant }: TestRequest, tap: object): (path: string) => u
   }
 }
 
-type TestBody = (t: Test) => Promise<void>
+type TestBody = (t: unknown) => Promise<void>
 
 async function runUntilFailure(request: TestRequest): Promise<TestReply> {
   const tests: [title: string, body: TestBody][] = []
@@ -62,10 +62,11 @@ async function runUntilFailure(request: TestRequest): Promise<TestReply> {
     } catch (error) {
       return { testFile, failure: String(error) }
     }
-    const root = new Test({ name: testFile })
+    const options = { name: testFile, timeout: 0, diagnostic: false }
+    const root = new Test(options)
     root.resume()
     for (const [title, body] of tests.splice(0)) {
-      const result = await root.test(title, { timeout: 0, diagnostic: false }, body)
+      const result = await root.test(title, { ...options, name: title }, body)
       if (!result?.ok) return { testFile, failure: title }
     }
     root.end()
