@@ -170,6 +170,10 @@ testScripts({
     forking,
     `${unitIsUp}; freeze; 1 forks: spawn 3; 3 opens: up 3`,
   ],
+  'frozen pool: a probe that has no room is retried after a second, not at once': [
+    {},
+    'freeze thawsOnStart; tasks 2; 2 says leaving tired: leaving 2 tired; pass 5000; due: 1000; 2 dies: gone 2; turn: spawn 3',
+  ],
   'frozen pool: ends when only a cluster primary is left': [
     forking,
     `${unitIsUp}; freeze; 2 dies: gone 2; 1 recycle; turn: spawn 3`,

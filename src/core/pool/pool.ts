@@ -36,7 +36,7 @@ export interface GrowthDemand {
  * interval.
  */
 const maxSpawnBurst = 32
-const sizingIntervalMs = 1_000
+export const sizingIntervalMs = 1_000
 /** The window over which the minimum number of idle kids is tracked. */
 const lowWaterWindowMs = 10_000
 

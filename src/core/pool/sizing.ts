@@ -30,6 +30,7 @@ import {
   type PoolCounts,
   type PoolNeed,
   recordIdleKids,
+  sizingIntervalMs,
 } from './pool.js'
 import {
   listRemovableKids,
@@ -203,9 +204,11 @@ function trySpawnKid(step: Step, unservedCount: number): boolean {
   const { state, now, effects } = step
   const { settings, pool } = state
   const { spawnRate } = pool
+  // A frozen pool begins no new interval.
+  const recheckAt = spawnRate.endsAt > now ? spawnRate.endsAt : now + sizingIntervalMs
   const gapEnds = pool.lastSpawnAt + settings.minSpawnIntervalMs
   if (now < gapEnds || !claimRoomForKid(step, state.generations.current)) {
-    scheduleTurn(step, now < gapEnds ? gapEnds : spawnRate.endsAt)
+    scheduleTurn(step, now < gapEnds ? gapEnds : recheckAt)
     return false
   }
   recordGrowth(step)
@@ -213,7 +216,7 @@ function trySpawnKid(step: Step, unservedCount: number): boolean {
   if (pool.initialKidsLeft > 0) pool.initialKidsLeft--
   else if (spawnRate.left > 0) spawnRate.left--
   effects.push({ type: 'spawn', kid: number, index, generation, isPrimary })
-  scheduleTurn(step, spawnRate.endsAt)
+  scheduleTurn(step, recheckAt)
   const next = gatherSizingFacts(step, unservedCount)
   if (next.need === 'kid' && !next.isThrottled && next.obstacle !== 'memory')
     effects.push({ type: 'again' })
