@@ -137,3 +137,10 @@ test('one-slot pool: full cores do not hold back a replacement', async (t) => {
   scenario.reap(3)
   t.equal(run(1_500), 1)
 })
+
+test('one-slot pool: grows at once if a kid has keep-alive clients', async (t) => {
+  const { scenario, run } = createPool()
+  t.equal(run(10), 0)
+  scenario.receiveLine(1, 'adopted 1')
+  t.equal(run(10), 10)
+})

@@ -11,7 +11,7 @@ const longConnectionMs = 50
 
 /**
  * Whether a pool of `size` has all the kids that the cores can run. It never has if the load cannot
- * be read, or if every kid serves a long connection.
+ * be read, if a kid has keep-alive clients, or if every kid serves a long connection.
  */
 export function areCoresFull(step: Step, size: number): boolean {
   const { state, now } = step
@@ -19,6 +19,8 @@ export function areCoresFull(step: Step, size: number): boolean {
   let quickCount = 0
   for (const kid of state.kids.values()) {
     if (kid.stage !== 'up') continue
+    // Keep-alive clients stay with their kid, so a kid that starts late would get none of them.
+    if (kid.parked > 0) return false
     if (now >= becomesLongAt(kid)) longCount++
     else quickCount++
   }
