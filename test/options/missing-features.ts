@@ -10,10 +10,8 @@ import { isOption } from '../../src/options/registry.js'
 const root = fileURLToPath(new URL('../..', import.meta.url))
 const optionsPage = readFileSync(`${root}docs/reference/options.md`, 'utf8')
 
-/** Whether every feature that design.md lists is present. */
-export const hasAllFeatures = [
-  ...readFileSync(`${root}docs/dev/design.md`, 'utf8').matchAll(/^\| `([\w/-]+)\/in-/gm),
-].every(([, name]) => existsSync(`${root}src/features/${name}`))
+/** False in `npm run suite -- without`, which removes all features at once. */
+export const hasAllFeatures = existsSync(`${root}src/features/serving`)
 
 /** The options that the manual lists but that are not registered. */
 const missingOptions = new Set(
