@@ -66,10 +66,11 @@ const importsByGroup: Readonly<Record<string, readonly string[]>> = {
  */
 const featureDependencies: readonly { feature: string; of: string; why: string }[] = [
   {
-    feature: 'http scgi apps tls blocking',
-    of: 'handlers',
-    why: 'they use its sockets',
+    feature: 'handlers http scgi apps tls blocking',
+    of: 'sockets',
+    why: 'they serve connections through them',
   },
+  { feature: 'scgi apps blocking', of: 'handlers', why: 'they load a module as it does' },
   {
     feature: 'apps access-log scoreboard sticky',
     of: 'http',
@@ -107,6 +108,9 @@ const impureGlobals = new Set([
   'setImmediate',
   'queueMicrotask',
 ])
+
+/** Only libuv knows how much of a large write a Unix socket has taken. Linux has no such counter. */
+const readerOfWriteQueue = 'features/serving/sockets/transfer-progress.ts'
 
 const forbiddenWords = /\b(master|slave|utils|helpers)s?\b/i
 
@@ -381,7 +385,8 @@ function textViolations(files: SourceFiles): string[] {
         `${path} puts a whole message into a sentence: firstLineOfError() takes its first line`,
       )
     }
-    if (/\b_handle\b/.test(text)) violations.push(`${path} reaches for Node's private _handle`)
+    if (/\b_handle\b/.test(text) && path !== readerOfWriteQueue)
+      violations.push(`${path} reaches for Node's private _handle`)
     const word = forbiddenWords.exec(text)
     if (word !== null) violations.push(`${path} contains ${JSON.stringify(word[0])}`)
   }

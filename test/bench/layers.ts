@@ -49,7 +49,7 @@ export const layers: readonly Layer[] = [
   { name: 'leak guard', flags: ['--leak-guard', 'off'] },
 ]
 
-const socketFile = 'features/serving/handlers/sockets/connection-socket.ts'
+const socketFile = 'features/serving/sockets/connection-socket.ts'
 
 /** What a kid does to Node.js only for speed, and the traffic that each was written for. */
 export const speedPatches: readonly (Layer & { readonly traffic: Traffic })[] = [

@@ -7,7 +7,7 @@ import type { Test } from 'tap'
 import {
   type HalfOpen,
   SocketConnection,
-} from '../../../src/features/serving/handlers/sockets/socket-connection.js'
+} from '../../../src/features/serving/sockets/socket-connection.js'
 import type { ConnectionEvents } from '../../../src/kid/runtime/contract.js'
 import type { Handler, Kid } from '../../../src/kid/runtime/handler/handler.js'
 import type { ListenAddress } from '../../../src/options/listen-address.js'

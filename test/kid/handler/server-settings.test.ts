@@ -2,12 +2,12 @@
 
 import { BlockList, Server, type ServerOpts, type Socket } from 'node:net'
 import { test } from 'tap'
-import type { ConnectionSocket } from '../../../src/features/serving/handlers/sockets/connection-socket.js'
+import type { ConnectionSocket } from '../../../src/features/serving/sockets/connection-socket.js'
 import {
   admitConnection,
   socketSettingsOf,
   tcpKeepAliveDelayMs,
-} from '../../../src/features/serving/handlers/sockets/server-settings.js'
+} from '../../../src/features/serving/sockets/server-settings.js'
 
 test('maxConnections: an excess connection is dropped and the server emits drop', async (t) => {
   const server = new Server()

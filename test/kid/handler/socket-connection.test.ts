@@ -6,8 +6,8 @@ import { type Test, test } from 'tap'
 import {
   LINGER_TIMEOUT_MS,
   MAX_LINGERING_SOCKETS,
-} from '../../../src/features/serving/handlers/sockets/lingering-close.js'
-import type { HalfOpen } from '../../../src/features/serving/handlers/sockets/socket-connection.js'
+} from '../../../src/features/serving/sockets/lingering-close.js'
+import type { HalfOpen } from '../../../src/features/serving/sockets/socket-connection.js'
 import type { ConnectionEvents } from '../../../src/kid/runtime/contract.js'
 import type { Handler, Kid } from '../../../src/kid/runtime/handler/handler.js'
 import { keepsErrorsKey } from '../../../src/kid/runtime/handler/shared-symbols.js'

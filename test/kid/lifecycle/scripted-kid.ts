@@ -6,7 +6,7 @@
 import { closeSync, writeSync } from 'node:fs'
 import * as processExports from 'node:process'
 import { KidError } from '../../../src/common/errors.js'
-import { SocketConnection } from '../../../src/features/serving/handlers/sockets/socket-connection.js'
+import { SocketConnection } from '../../../src/features/serving/sockets/socket-connection.js'
 import type { KidFeature, KidService } from '../../../src/kid/lifecycle/feature.js'
 import type { KidProcess } from '../../../src/kid/lifecycle/kid-process.js'
 import type { FeatureEntry } from '../../../src/kid/lifecycle/startup.js'

@@ -7,7 +7,7 @@ import type { Kid } from '../../../kid/runtime/handler/handler.js'
 import { isPromise } from '../../../kid/runtime/handler/promise.js'
 import { close, pollPeerState } from '../../../system/descriptors.js'
 import { formatHostPort } from '../../../system/sockets/client-name.js'
-import { closeWithLingering } from '../handlers/sockets/close-descriptor.js'
+import { closeWithLingering } from '../sockets/close-descriptor.js'
 import { BlockingConnection } from './connection.js'
 import { ConnectionError } from './errors.js'
 

@@ -6,11 +6,11 @@ import type { KidProcess } from '../../../kid/lifecycle/kid-process.js'
 import type { Handler, Kid, LoadedModule } from '../../../kid/runtime/handler/handler.js'
 import type { BuiltinKidTarget } from '../../../options/serve-target.js'
 import type { KidSettings } from '../../../protocol/kid-settings.js'
-import { isHttpHandler } from './detect-http-handler.js'
+import { isHttpHandler } from '../sockets/detect-http-handler.js'
+import { createLossWarner } from '../sockets/lost-response.js'
+import { createDebugLogger, type HalfOpen, SocketConnection } from '../sockets/socket-connection.js'
 import { loadModule, requireDefaultFunction } from './load.js'
 import { withResetOnFailure } from './reset-on-failure.js'
-import { createLossWarner } from './sockets/lost-response.js'
-import { createDebugLogger, type HalfOpen, SocketConnection } from './sockets/socket-connection.js'
 
 type HandlerModuleTarget = Extract<BuiltinKidTarget, { kind: 'handler' }>
 

@@ -2,7 +2,7 @@
 
 import type { Handler } from '../../../kid/runtime/handler/handler.js'
 import { cancelResetOnClose, resetOnClose } from '../../../system/descriptors.js'
-import type { ConnectionSocket } from './sockets/connection-socket.js'
+import type { ConnectionSocket } from '../sockets/connection-socket.js'
 
 /**
  * Makes the kernel reset a connection that closes before the handler has ended it, which also works

@@ -12,8 +12,8 @@ import type { Parking } from '../../../kid/runtime/contract.js'
 import { ArraySet } from '../../../kid/runtime/handler/array-set.js'
 import type { Kid } from '../../../kid/runtime/handler/handler.js'
 import { socketKidKey } from '../../../kid/runtime/handler/shared-symbols.js'
-import type { ConnectionSocket } from '../handlers/sockets/connection-socket.js'
-import { adoptTlsSocket } from '../handlers/sockets/secure-socket.js'
+import type { ConnectionSocket } from '../sockets/connection-socket.js'
+import { adoptTlsSocket } from '../sockets/secure-socket.js'
 import { runInConnectionContext } from './async-context.js'
 import {
   HttpConnection,

@@ -12,7 +12,7 @@ import {
 } from '../../../kid/runtime/handler/app-errors.js'
 import type { Kid } from '../../../kid/runtime/handler/handler.js'
 import { observeUnhandledRejections } from '../../../kid/runtime/handler/promise-watch.js'
-import { isClientAbortError } from '../handlers/client-abort.js'
+import { isClientAbortError } from '../sockets/client-abort.js'
 
 /** Handles an error that the kid has caught from a request's listener. */
 export function failRequest(

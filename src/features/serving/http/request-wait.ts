@@ -5,7 +5,7 @@
 
 import type { Socket } from 'node:net'
 import { afterNextPollPhase } from '../../../kid/runtime/handler/after-poll.js'
-import type { ConnectionSocket } from '../handlers/sockets/connection-socket.js'
+import type { ConnectionSocket } from '../sockets/connection-socket.js'
 
 /** What `RequestWait` needs to know about its request. */
 interface WaitingRequest {

@@ -4,14 +4,14 @@ import { once } from 'node:events'
 import { syncBuiltinESMExports } from 'node:module'
 import timers from 'node:timers'
 import { type Test, test } from 'tap'
-import { isClientAbortError } from '../../../../src/features/serving/handlers/client-abort.js'
+import { isClientAbortError } from '../../../../src/features/serving/sockets/client-abort.js'
 import {
   createDebugLogger,
   HALF_CLOSED_IDLE_MS,
   type HalfOpen,
   SocketConnection,
   silentLeakTimeoutMs,
-} from '../../../../src/features/serving/handlers/sockets/socket-connection.js'
+} from '../../../../src/features/serving/sockets/socket-connection.js'
 import { leakTimeoutMs } from '../../../../src/kid/runtime/abandoned-work.js'
 import type { Handler } from '../../../../src/kid/runtime/handler/handler.js'
 import { pollPeerState } from '../../../../src/system/descriptors.js'

@@ -13,13 +13,13 @@ import {
 } from 'node:http2'
 import { Socket } from 'node:net'
 import { type Test, test } from 'tap'
-import { LINGER_TIMEOUT_MS } from '../../../../src/features/serving/handlers/sockets/lingering-close.js'
 import { Http2Connection } from '../../../../src/features/serving/http/http2-connection.js'
 import {
   type HttpOptions,
   resolveHttpLimits,
 } from '../../../../src/features/serving/http/limits/limits.js'
 import type { RequestRouter } from '../../../../src/features/serving/http/request-router.js'
+import { LINGER_TIMEOUT_MS } from '../../../../src/features/serving/sockets/lingering-close.js'
 import type { Work } from '../../../../src/kid/runtime/contract.js'
 import { slotKey } from '../../../../src/kid/runtime/handler/shared-symbols.js'
 import { openSocketPair } from '../../../../src/system/descriptors.js'

@@ -3,12 +3,12 @@
 import { createServer } from 'node:http'
 import { createServer as createHttp2Server } from 'node:http2'
 import { test } from 'tap'
-import { tcpKeepAliveDelayMs } from '../../../../src/features/serving/handlers/sockets/server-settings.js'
 import {
   type HttpOptions,
   resolveHttpLimits,
 } from '../../../../src/features/serving/http/limits/limits.js'
 import { withServerLimits } from '../../../../src/features/serving/http/limits/server-limits.js'
+import { tcpKeepAliveDelayMs } from '../../../../src/features/serving/sockets/server-settings.js'
 import { minRequestBytesPerSecond } from '../../../../src/options/request-limits.js'
 
 const noLimit = Number.POSITIVE_INFINITY

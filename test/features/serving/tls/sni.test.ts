@@ -4,7 +4,7 @@ import { once } from 'node:events'
 import { PassThrough } from 'node:stream'
 import { buffer } from 'node:stream/consumers'
 import t from 'tap'
-import type { ConnectionSocket } from '../../../../src/features/serving/handlers/sockets/connection-socket.js'
+import type { ConnectionSocket } from '../../../../src/features/serving/sockets/connection-socket.js'
 import { readServerName } from '../../../../src/features/serving/tls/kid/sni.js'
 import { captureClientHello } from './hellos.js'
 

@@ -2,7 +2,7 @@
 
 import { test } from 'tap'
 import { adaptSocketOwner } from '../../../../src/compat/socket-owner.js'
-import { SocketConnection } from '../../../../src/features/serving/handlers/sockets/socket-connection.js'
+import { SocketConnection } from '../../../../src/features/serving/sockets/socket-connection.js'
 import { closeReason } from '../../../../src/kid/runtime/close-reason.js'
 import { SlotV2Adapter } from '../../../../src/kid/runtime/compat/older-app.js'
 import { resolveSlot } from '../../../../src/kid/runtime/compat/older-kid.js'

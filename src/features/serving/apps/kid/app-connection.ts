@@ -6,7 +6,7 @@ import { canPark } from '../../../../kid/runtime/close-reason.js'
 import { type ConnectionEvents, type Slot, Work } from '../../../../kid/runtime/contract.js'
 import { isIdleConnection } from '../../../../kid/runtime/loop/idle-connections.js'
 import { readTcpIdleTimes } from '../../../../system/tcp-info.js'
-import { SocketConnection } from '../../handlers/sockets/socket-connection.js'
+import { SocketConnection } from '../../sockets/socket-connection.js'
 
 /** How long data on a parked connection waits for a slot. Checked at each tick. */
 const maxResumeWaitMs = 1_000

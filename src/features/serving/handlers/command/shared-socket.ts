@@ -12,7 +12,7 @@ import {
   readFdTarget,
 } from '../../../../system/processes/proc.js'
 import { readProcessStat } from '../../../../system/processes/stat.js'
-import { closeWithLingering } from '../sockets/close-descriptor.js'
+import { closeWithLingering } from '../../sockets/close-descriptor.js'
 
 const minPollIntervalMs = 10
 const maxPollIntervalMs = 1_000

@@ -11,7 +11,7 @@ import { assertCompatibleService, httpServiceVersion } from '../../../../compat/
 import type { Handler } from '../../../../kid/runtime/handler/handler.js'
 import { httpServiceKey } from '../../../../kid/runtime/handler/shared-symbols.js'
 import { type RequestObserver, requestObservers } from '../../../../kid/runtime/requests.js'
-import { admitConnection } from '../../handlers/sockets/server-settings.js'
+import { admitConnection } from '../../sockets/server-settings.js'
 import { type HttpLimits, type HttpOptions, resolveHttpLimits } from '../limits/limits.js'
 import { addUpgradeListener, type Upgrade } from '../upgrades.js'
 import { type App, assertNotListening, resolveApp } from './apps.js'

@@ -4,7 +4,7 @@
  */
 
 import { peek } from '../../../../system/descriptors.js'
-import type { ConnectionSocket } from '../../handlers/sockets/connection-socket.js'
+import type { ConnectionSocket } from '../../sockets/connection-socket.js'
 import { maxClientHelloBytes, parseServerName } from './client-hello.js'
 
 /** Shared by all connections. */

@@ -10,7 +10,7 @@ import type { KidProcess } from '../../../../../kid/lifecycle/kid-process.js'
 import { describePendingCount } from '../../../../../kid/lifecycle/unfinished-work.js'
 import type { KidListener } from '../../../../../kid/runtime/handler/handler.js'
 import { close, setNonBlocking } from '../../../../../system/descriptors.js'
-import { ConnectionSocket } from '../../../handlers/sockets/connection-socket.js'
+import { ConnectionSocket } from '../../../sockets/connection-socket.js'
 import { socketNameOf, socketPathOf, type WorkerExit, type WorkerPlan } from '../protocol.js'
 import {
   acceptFromProcess,

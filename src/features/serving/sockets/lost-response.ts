@@ -1,6 +1,6 @@
 /** Warns of a response that did not reach its client, and names the remedy. */
 
-import type { Kid } from '../../../../kid/runtime/handler/handler.js'
+import type { Kid } from '../../../kid/runtime/handler/handler.js'
 
 const explanations = {
   auto: "the socket was ended after the client had closed its side; to respond later, set allowHalfOpen: 'on' (--allow-half-open on)",

@@ -1,14 +1,14 @@
 /** The deadlines of lingering sockets, with a fake clock. */
 
 import { test } from 'tap'
-import type { ConnectionSocket } from '../../../../src/features/serving/handlers/sockets/connection-socket.js'
+import type { ConnectionSocket } from '../../../../src/features/serving/sockets/connection-socket.js'
 import {
   LINGER_TIMEOUT_MS,
   LingeringSockets,
   MAX_LINGERING_SOCKETS,
-} from '../../../../src/features/serving/handlers/sockets/lingering-close.js'
+} from '../../../../src/features/serving/sockets/lingering-close.js'
 import { FakeWorld } from '../../../kid/runtime/loop/fake-world.js'
-import { withFakeClock } from './fakes.js'
+import { withFakeClock } from '../handlers/fakes.js'
 
 /** Runs a scenario to its end. Returns what happened to its sockets, and when. */
 function play(

@@ -1,6 +1,6 @@
 /** The lingering close of a connection that was served without a `net.Socket`. */
 
-import type { Kid } from '../../../../kid/runtime/handler/handler.js'
+import type { Kid } from '../../../kid/runtime/handler/handler.js'
 import { type HandlerConfig, SocketConnection } from './socket-connection.js'
 
 const lingeringCloseConfig: HandlerConfig = {

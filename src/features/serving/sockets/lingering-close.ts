@@ -4,7 +4,7 @@
  */
 
 import { performance } from 'node:perf_hooks'
-import { ArraySet } from '../../../../kid/runtime/handler/array-set.js'
+import { ArraySet } from '../../../kid/runtime/handler/array-set.js'
 import type { ConnectionSocket } from './connection-socket.js'
 
 /**

@@ -1,7 +1,7 @@
 /** Gives a `TLSSocket` the behavior of `ConnectionSocket` once its handshake is done. */
 
 import type { TLSSocket } from 'node:tls'
-import { adaptSocketOwner } from '../../../../compat/socket-owner.js'
+import { adaptSocketOwner } from '../../../compat/socket-owner.js'
 import { ConnectionSocket } from './connection-socket.js'
 
 /** A `TLSSocket` that closes and reports to its owner like a `ConnectionSocket`. */

@@ -3,8 +3,8 @@
 import { once } from 'node:events'
 import { createSecureContext, TLSSocket } from 'node:tls'
 import { type Test, test } from 'tap'
-import { ConnectionSocket } from '../../../../src/features/serving/handlers/sockets/connection-socket.js'
-import { adoptTlsSocket } from '../../../../src/features/serving/handlers/sockets/secure-socket.js'
+import { ConnectionSocket } from '../../../../src/features/serving/sockets/connection-socket.js'
+import { adoptTlsSocket } from '../../../../src/features/serving/sockets/secure-socket.js'
 import { acceptConnection } from '../../../system/sockets.js'
 
 async function wrapInTls(t: Test) {
