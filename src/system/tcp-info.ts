@@ -8,6 +8,9 @@ const wordOffsets = {
   msSinceSent: 11,
   msSinceReceived: 13,
   msSinceAck: 14,
+  /** The first half of a 64-bit counter. */
+  bytesAcked: 30,
+  unsentBytes: 36,
   minRttUs: 37,
   segmentsReceived: 38,
   segmentsSent: 39,
@@ -66,6 +69,19 @@ export function hasTcpInfo(fd: number): boolean {
 export function readTcpIdleTimes(fd: number): { msSinceSent: number; msSinceReceived: number } {
   const info = tcpInfo(fd)
   return typeof info === 'number' ? { msSinceSent: info, msSinceReceived: info } : info
+}
+
+/** The state of a TCP connection's output. Returns undefined if the system reports none. */
+export function readTcpOutput(fd: number) {
+  const info = tcpInfo(fd)
+  if (typeof info === 'number') return undefined
+  const { bytesAcked, unackedSegments, unsentBytes } = wordOffsets
+  return {
+    acknowledgedBytes: Number(new BigUint64Array(tcpInfoWords.buffer)[bytesAcked / 2]),
+    isHeld: tcpInfoWords[unackedSegments] !== 0 || tcpInfoWords[unsentBytes] !== 0,
+    // A full peer answers window probes but gets no data. A dead one gets data but sends no ACK.
+    idleMs: Math.max(info.msSinceSent, info.msSinceAck),
+  }
 }
 
 /** A shorter round trip means the same data center; a browser is further away. */
