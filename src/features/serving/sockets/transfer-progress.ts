@@ -4,6 +4,7 @@
  */
 
 import type { Socket } from 'node:net'
+import { afterNextPollPhase } from '../../../kid/runtime/handler/after-poll.js'
 import { readSendQueue, type SendQueue } from '../../../system/sockets/send-queue.js'
 
 /** What this process has counted on a connection. Only changes of these numbers matter. */
@@ -16,7 +17,8 @@ export interface TransferCounts {
 
 /** The state of a transfer at one moment. */
 export interface TransferSample extends TransferCounts {
-  readonly queue: SendQueue
+  /** Undefined at the start, which makes no system call. */
+  readonly queue: SendQueue | undefined
 }
 
 /**
@@ -25,25 +27,25 @@ export interface TransferSample extends TransferCounts {
  * time and no data.
  */
 export function msSinceMovement(
-  previous: TransferSample | undefined,
-  current: TransferSample,
+  previous: TransferSample,
+  { queue, flushed, consumed }: TransferSample,
 ): number | undefined {
-  const { queue, flushed, consumed } = current
-  if (consumed !== (previous?.consumed ?? 0)) return 0
-  if (queue.position !== previous?.queue.position) return queue.idleMs ?? 0
-  return queue.idleMs === undefined && flushed !== previous.flushed ? 0 : undefined
+  if (consumed !== previous.consumed) return 0
+  if (queue?.position !== previous.queue?.position) return queue?.idleMs ?? 0
+  return flushed !== previous.flushed ? 0 : undefined
 }
 
 /** Follows one connection. It costs nothing between the calls of `idleMs`. */
 export class TransferProgress {
   readonly #fd: number
   readonly #readCounts: () => TransferCounts
-  #previous: TransferSample | undefined
+  #previous: TransferSample
   #movedAt = Number.NEGATIVE_INFINITY
 
   constructor(fd: number, readCounts: () => TransferCounts) {
     this.#fd = fd
     this.#readCounts = readCounts
+    this.#previous = { ...readCounts(), queue: undefined }
   }
 
   /**
@@ -60,7 +62,7 @@ export class TransferProgress {
 
   /** Whether the kernel held output for the peer at the last call of `idleMs`. */
   get isOutputHeld(): boolean {
-    return this.#previous?.queue.isHeld === true
+    return this.#previous.queue?.isHeld === true
   }
 }
 
@@ -85,4 +87,36 @@ export function trackSocketProgress(
       consumed: socket.mayDrop === undefined ? socket.bytesRead - socket.readableLength : 0,
     }
   })
+}
+
+/** A timer that `startIdleTimer` has started. */
+export interface IdleTimer {
+  stop(): void
+}
+
+/**
+ * Calls `onIdle` once the transfer has stood still for `timeoutMs`. That can take twice as long to
+ * notice if the time of its last movement is unknown. Stop the timer when the socket is destroyed.
+ */
+export function startIdleTimer(
+  progress: Pick<TransferProgress, 'idleMs'>,
+  timeoutMs: number,
+  onIdle: () => void,
+): IdleTimer {
+  let isStopped = false
+  const check = (hasPolled: boolean) => {
+    if (isStopped) return
+    const remainingMs = timeoutMs - progress.idleMs(performance.now())
+    if (remainingMs > 0) timer = setTimeout(check, Math.ceil(remainingMs), false)
+    else if (hasPolled) onIdle()
+    // After a blocked event loop, timers run before the reads and writes that the peer waits for.
+    else afterNextPollPhase(() => check(true))
+  }
+  let timer = setTimeout(check, timeoutMs, false)
+  return {
+    stop() {
+      isStopped = true
+      clearTimeout(timer)
+    },
+  }
 }
