@@ -16,6 +16,17 @@ export interface OrderCommand {
 }
 
 /**
+ * Only for preforkd's own kids: the parent kills this draining kid at the time `at`, in milliseconds
+ * of the system's monotonic clock. `timeoutMs` is the option behind that, which sets the margins of
+ * the drain. Sent before `leave`, after `leaving`, and whenever the deadline moves.
+ */
+export interface DeadlineCommand {
+  type: 'deadline'
+  at: number
+  timeoutMs: number
+}
+
+/**
  * The one-word commands:
  *
  * - `leave`: close the listeners, finish the open connections and exit.
@@ -49,7 +60,7 @@ const oneWordCommands = [
 export type HeapCommand = 'sample' | 'profile' | 'unsample'
 
 /** A command from the parent to a kid. */
-export type Command = OrderCommand | { type: (typeof oneWordCommands)[number] }
+export type Command = OrderCommand | DeadlineCommand | { type: (typeof oneWordCommands)[number] }
 
 /**
  * Parses a command line, without its newline. A kid ignores an `unknown` one, which may be from a
@@ -64,6 +75,12 @@ export function parseCommand(line: string): Command | { type: 'unknown' } {
       listener >= 0 ? readNumber(line, lastFieldEndOffset + 1, MAX_CONNECTION_COUNT) : -1
     if (count >= 1 && lastFieldEndOffset === line.length) return { type, seq, listener, count }
   }
+  if (line.startsWith('deadline ')) {
+    const at = readNumber(line, 'deadline '.length, MAX_SEQ)
+    const timeoutMs = at >= 0 ? readNumber(line, lastFieldEndOffset + 1, MAX_SEQ) : -1
+    if (timeoutMs >= 0 && lastFieldEndOffset === line.length)
+      return { type: 'deadline', at, timeoutMs }
+  }
   return { type: oneWordCommands.find((word) => word === line) ?? 'unknown' }
 }
 
@@ -75,6 +92,8 @@ function orderTypeOf(line: string): OrderCommand['type'] | undefined {
 
 /** Formats a command as a line. Throws InternalError for a number that is out of range. */
 export function formatCommand(command: Command): string {
+  if (command.type === 'deadline')
+    return `deadline ${checkRange(command.at, 0, MAX_SEQ)} ${checkRange(command.timeoutMs, 0, MAX_SEQ)}\n`
   if (!('seq' in command)) return `${command.type}\n`
   const { type, seq, listener, count } = command
   return `${type} ${checkRange(seq, 0, MAX_SEQ)} ${checkRange(listener, 0, MAX_CONNECTION_COUNT)} ${checkRange(count, 1, MAX_CONNECTION_COUNT)}\n`

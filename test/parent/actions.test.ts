@@ -32,6 +32,7 @@ test('ActionExecutor: a deferred kill is reported before the exit, even if the k
     dispatch: (event: unknown) => void dispatchedEvents.push(event),
     requestTurn: () => {},
     beforeKill: () => {},
+    beforeLeave: () => {},
   } as unknown as ActionsHost
   const callbacks = {
     onEffect: (effect) =>

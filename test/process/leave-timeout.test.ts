@@ -27,3 +27,35 @@ for (const [what, serves] of Object.entries({
     },
   )
 }
+
+withServer(
+  'leaveTimeout: a reload that raises it lets the requests of the old kids finish',
+  { app: fixture('handlers/streams.js'), kids: 1, leaveTimeout: 500 },
+  async (t, served) => {
+    let body: Promise<string> | undefined
+    await new Promise((onHeaders) => {
+      body = fetchBody(served, { path: '/4000', onHeaders })
+    })
+    await served.server.reload({ leaveTimeout: '5m' })
+    t.equal(await body, 'begun ended')
+  },
+)
+
+withServer(
+  "leaveTimeout: a reload that lowers it still runs the old kids' SIGTERM listeners",
+  {
+    app: fixture('drain/app.js'),
+    env: { ROW: 'event stream', LISTENER: '1' },
+    kids: 1,
+    leaveTimeout: '5m',
+    mayLog: [/the shutdown is out of time/],
+  },
+  async (t, served) => {
+    served.client().send('GET / HTTP/1.1\r\nHost: localhost\r\n\r\n')
+    await served.logged(/^holding/)
+    await served.server.reload({ leaveTimeout: '6s' })
+    await served.logged(/^saved/)
+    await served.event('gone')
+    t.strictSame(served.seen('kill'), [])
+  },
+)

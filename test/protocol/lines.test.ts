@@ -105,6 +105,7 @@ const arbitraryCommand = fc.oneof(
     listener: countFromZero,
     count: countFromOne,
   }),
+  arbitraryRecord({ type: fc.constant('deadline'), at: arbitrarySeq, timeoutMs: arbitrarySeq }),
   ...bareCommands.map((type) => arbitraryRecord({ type: fc.constant(type) })),
 )
 

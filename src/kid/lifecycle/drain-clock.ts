@@ -1,6 +1,8 @@
 /** Records when things happen in a drain, and derives its current limits from that. */
 
+import type { DeadlineCommand } from '../../protocol/commands.js'
 import { blocksClientsInDrain, extendDrainDeadline } from '../../protocol/drain-deadline.js'
+import { monotonicOffsetMs } from '../../system/event-loop.js'
 import type { KidStartupInfo } from '../runtime/loop/startup-info.js'
 import { computeDrainDeadlines, type DrainDeadlines } from './drain-deadlines.js'
 
@@ -21,6 +23,11 @@ export class DrainClock {
   #lastRawActivityAt = 0
   /** The deadline of the server's stop. */
   #stopBy = Number.POSITIVE_INFINITY
+  /**
+   * Set once the parent has sent a deadline, which from then on only the parent moves. Until then,
+   * and under a parent of 0.6.0 or older, the kid computes the deadline from its own settings.
+   */
+  #parentTimeoutMs: number | undefined
   readonly #settings: KidStartupInfo['settings']
   readonly #hasShutdownCode: () => boolean
 
@@ -34,7 +41,7 @@ export class DrainClock {
   }
 
   get timeoutMs(): number {
-    return this.#settings[this.timeoutOption]
+    return this.#parentTimeoutMs ?? this.#settings[this.timeoutOption]
   }
 
   /** Whether somebody waits for the exit. */
@@ -82,16 +89,24 @@ export class DrainClock {
   start(): void {
     this.startedAt = performance.now()
     this.lastResponseAt = this.startedAt
+    if (this.#parentTimeoutMs !== undefined) return
     this.killDeadline = Math.min(this.killDeadline, this.startedAt + this.timeoutMs)
+  }
+
+  applyParentDeadline({ at, timeoutMs }: DeadlineCommand): void {
+    this.killDeadline = at - monotonicOffsetMs
+    this.#parentTimeoutMs = timeoutMs
   }
 
   applyStopTimeout(): void {
     this.isStopping = true
+    if (this.#parentTimeoutMs !== undefined) return
     this.#stopBy = performance.now() + this.#settings.stopTimeout
     this.killDeadline = Math.min(this.killDeadline, this.#stopBy)
   }
 
   extendForQueue(queueShrankAt: number): void {
+    if (this.#parentTimeoutMs !== undefined) return
     this.killDeadline = extendDrainDeadline({
       startedAt: this.startedAt,
       deadline: this.killDeadline,

@@ -2,6 +2,7 @@
 
 import { exitCodes } from '../../common/errors.js'
 import type { LogEvent } from '../../common/log-events.js'
+import type { DeadlineCommand } from '../../protocol/commands.js'
 import type { Connection } from '../runtime/loop/connection.js'
 import type { Loop } from '../runtime/loop/loop.js'
 import type { KidStartupInfo } from '../runtime/loop/startup-info.js'
@@ -66,6 +67,8 @@ export class DrainSequence {
   readonly #quietCloser = new StreamCloser()
   /** `teardown` also ends a sequence that a quick stop has overtaken. */
   #phase: 'serving' | 'draining' | 'signalled' | 'teardown' = 'serving'
+  /** Why the kid drains, for its detached connections. */
+  #reason = 'drain'
   #hasRawConnections = false
   #hasCutRawConnections = false
   /** From this time on, each poll closes some of the streams of an app that was signalled. */
@@ -135,7 +138,15 @@ export class DrainSequence {
   applyStopTimeout(): void {
     if (this.isStopping) return
     this.#clock.applyStopTimeout()
-    if (this.hasStarted) this.#kid.detached.terminateAll('drain', this.#clock.closeSpreadMs)
+    this.#reason = 'drain'
+    if (this.hasStarted) this.#terminateDetached()
+  }
+
+  /** The parent's deadline replaces the one that follows from this kid's own settings. */
+  applyParentDeadline(command: DeadlineCommand): void {
+    const previousDeadline = this.#clock.killDeadline
+    this.#clock.applyParentDeadline(command)
+    if (this.hasStarted && this.#clock.killDeadline < previousDeadline) this.#terminateDetached()
   }
 
   /** No successor can start until this kid has exited. */
@@ -213,7 +224,13 @@ export class DrainSequence {
     if (this.#hasConnections) this.#clock.recordClient()
     this.#nextBlockingLogAt = this.#clock.startedAt + blockingLogIntervalMs
     this.#kid.stopAccepting()
-    this.#kid.detached.terminateAll(reason, this.#clock.closeSpreadMs)
+    this.#reason = reason
+    this.#terminateDetached()
+  }
+
+  /** Call it again if there is less time, to reschedule the connections that are left. */
+  #terminateDetached(): void {
+    this.#kid.detached.terminateAll(this.#reason, this.#clock.closeSpreadMs)
   }
 
   /** Waits until no client waits for a response. */

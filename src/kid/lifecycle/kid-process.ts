@@ -84,6 +84,7 @@ export class KidProcess {
       trim: () => this.connections.parking.closeMostIdle(),
       retire: () => this.#retireIfUnused(),
       hurry: () => this.drain.applyStopTimeout(),
+      deadline: (command) => this.drain.applyParentDeadline(command),
       awaited: () => this.drain.markExitAwaited(),
       heap: (command) => this.onHeapCommand?.(command),
     })

@@ -37,6 +37,9 @@ export abstract class ActionsHost {
 
   /** Called just before a kid is killed. */
   beforeKill(_kid: KidNumber): void {}
+
+  /** Called just before a kid is asked to drain. */
+  beforeLeave(_kid: KidNumber): void {}
 }
 
 /** The handler for each type of action. */
@@ -109,7 +112,10 @@ export class ActionExecutor {
     watch: ({ listener }) => this.#listenerWatchers[listener]?.start(),
     unwatch: ({ listener }) => this.#listenerWatchers[listener]?.stop(),
     spawn: (numbers) => this.#spawnKid({ ...numbers, number: numbers.kid }),
-    leave: ({ kid }) => this.#reportIfSendFailed(kid, this.#processes.get(kid)?.drain()),
+    leave: ({ kid }) => {
+      this.#parent.beforeLeave(kid)
+      this.#reportIfSendFailed(kid, this.#processes.get(kid)?.drain())
+    },
     ping: (command) => this.#sendCommandAwaitingReply(command.kid, command),
     report: (command) => this.#sendCommandAwaitingReply(command.kid, command),
     pressure: (command) => void this.#sendCommand(command.kid, command),

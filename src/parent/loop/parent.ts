@@ -6,7 +6,7 @@ import { maxShedPerTurn } from '../../core/listeners/overload.js'
 import { isFrozenUntilReload } from '../../core/pool/freeze.js'
 import type { Options } from '../../options/registry.js'
 import { usesBuiltinKid } from '../../options/serve-target.js'
-import { formatCommand, type HeapCommand } from '../../protocol/commands.js'
+import { type Command, formatCommand, type HeapCommand } from '../../protocol/commands.js'
 import { rejectsCodeCache } from '../../system/processes/code-cache.js'
 import { closeKidFiles, type KidFiles, openKidFiles } from '../../system/processes/kid-files.js'
 import { releaseFreeMemory } from '../../system/processes/own-memory.js'
@@ -16,6 +16,7 @@ import type { KidProcess } from '../kids/kid-process.js'
 import type { KidIdentifiers } from '../kids/spawn/kid-spec.js'
 import type { Release } from '../kids/spawn/release.js'
 import { AcceptLoop } from './accept-loop.js'
+import { DrainDeadlineSender } from './drain-deadlines.js'
 import type { KidActivity, ServerFeatures } from './features.js'
 import { pingSilentKids } from './liveness.js'
 import type { ParentEvents } from './parent-events.js'
@@ -41,6 +42,9 @@ export class Parent extends AcceptLoop implements ParentView {
   readonly #callbacks: ParentEvents
   readonly #features: ServerFeatures
   readonly #detectPause = createPauseDetector(tickIntervalMs, readTimeScale())
+  readonly #drainDeadlines = new DrainDeadlineSender(this.state, (command, kid) =>
+    this.#sendToOwnKid(command, kid),
+  )
   #nextMemoryCheckAt = Number.NEGATIVE_INFINITY
   #tickTimer: NodeJS.Timeout | undefined
 
@@ -120,15 +124,14 @@ export class Parent extends AcceptLoop implements ParentView {
     type: 'interrupt' | 'closing' | 'hurry' | 'awaited' | HeapCommand,
     only?: KidNumber,
   ): void {
-    const line = formatCommand({ type })
-    for (const { number, generation } of this.state.kids.values()) {
-      if (
-        !usesBuiltinKid(this.optionsOfGeneration(generation).serves) ||
-        (only ?? number) !== number
-      )
-        continue
-      this.actions.processOf(number)?.pipes?.send(line)
-    }
+    for (const kid of only === undefined ? this.state.kids.keys() : [only])
+      this.#sendToOwnKid({ type }, kid)
+  }
+
+  #sendToOwnKid(command: Command, number: KidNumber): void {
+    const kid = this.state.kids.get(number)
+    if (kid !== undefined && usesBuiltinKid(this.optionsOfGeneration(kid.generation).serves))
+      this.actions.processOf(number)?.pipes?.send(formatCommand(command))
   }
 
   /** Pings the kids now, to find out which are blocked: see liveness.ts. */
@@ -228,6 +231,11 @@ export class Parent extends AcceptLoop implements ParentView {
     this.#features.processActivity?.sampleKid(kid)
   }
 
+  override beforeLeave(kid: KidNumber): void {
+    this.#drainDeadlines.addKid(kid)
+    this.#drainDeadlines.sendChange(kid)
+  }
+
   mayBeInDebugger(generation: number): boolean {
     return this.optionsOfGeneration(generation).inspectKids !== undefined
   }
@@ -238,12 +246,16 @@ export class Parent extends AcceptLoop implements ParentView {
 
   protected override beforeStep(event: Event, now: number): void {
     this.#features.timings?.beforeStep(this.state, event, now)
+    if (event.type === 'stop') this.#drainDeadlines.isStopping = true
+    else if (event.type === 'status' && event.status.type === 'leaving')
+      this.#drainDeadlines.addKid(event.kid)
     // A reload drains a kid for its memory, so it must not act on an outdated reading.
     if (event.type === 'reload' || (this.state.rollout !== undefined && isKidUpOrGone(event)))
       this.#nextMemoryCheckAt = Number.NEGATIVE_INFINITY
   }
 
   protected override prepareTurn(now: number): void {
+    this.#drainDeadlines.sendChanges()
     if (now < this.#nextMemoryCheckAt) return
     const memory = this.#features.memory?.readMemory()
     // Until the first kid is up, the size of a kid is unknown. So check again in every turn.

@@ -2,6 +2,7 @@
 
 import { test } from 'tap'
 import { STOPPED_LISTENING } from '../../../src/protocol/statuses.js'
+import { monotonicOffsetMs } from '../../../src/system/event-loop.js'
 import { type KidOptions, startKid } from './run-kid.js'
 import type { ScriptContext } from './scripted-kid.js'
 
@@ -92,6 +93,25 @@ test('kid drain: the `hurry` command shortens the deadline, and never extends it
     const kid = await startKid(t, { script, settings: { leaveTimeout } })
     await kid.accept()
     t.strictSame(await kid.ask('leave\npressure\nhurry\npressure'), [before, after])
+  }
+})
+
+test("kid drain: the parent's `deadline` replaces the kid's own, before and during the drain", async (t) => {
+  const script = ({ kid, print }: ScriptContext) =>
+    kid.handle.onPressure(() =>
+      print(Math.round((kid.drain.deadlines.signalDeadline - performance.now()) / 100_000)),
+    )
+  const deadlineIn = (ms: number) =>
+    `deadline ${Math.round(monotonicOffsetMs + performance.now() + ms)} ${ms}`
+  for (const [commands, expected] of [
+    [[deadlineIn(900_000), 'leave'], '9'],
+    [[deadlineIn(100_000), 'leave'], '1'],
+    [['leave', deadlineIn(900_000)], '9'],
+    [[deadlineIn(900_000), 'leave', 'hurry'], '9'],
+  ] as const) {
+    const kid = await startKid(t, { script, settings: { leaveTimeout: 300_000 } })
+    await kid.accept()
+    t.strictSame(await kid.ask(`${commands.join('\n')}\npressure`), [expected], `${commands}`)
   }
 })
 

@@ -263,7 +263,7 @@ test('lifecycle: a kid in another language gets `leave`, but no preforkd-specifi
   await fake.start()
   fake.server.onInterrupt()
   await fake.server.stop()
-  t.strictSame(fake.kid(1).received, ['leave'])
+  t.strictSame([fake.kid(1).received, fake.kid(1).deadlines], [['leave'], []])
 })
 
 test("addListener: an app's listener gets the next number, keeps its own, or reuses a closed one's", async (t) => {

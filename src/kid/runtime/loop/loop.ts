@@ -6,6 +6,7 @@
 import { canRetryAccept } from '../../../core/listeners/accept-errors.js'
 import {
   type Command,
+  type DeadlineCommand,
   type HeapCommand,
   type OrderCommand,
   parseCommand,
@@ -60,9 +61,12 @@ interface ConnectionSink {
  * Handlers for the parent's commands other than orders. `leave` is also called if the parent dies.
  */
 export type CommandHandlers = Record<
-  Exclude<Command['type'], OrderCommand['type'] | 'ping' | 'lifo' | 'fifo' | HeapCommand>,
+  Exclude<
+    Command['type'],
+    OrderCommand['type'] | 'ping' | 'lifo' | 'fifo' | 'deadline' | HeapCommand
+  >,
   () => void
-> & { heap?(command: HeapCommand): void }
+> & { heap?(command: HeapCommand): void; deadline?(command: DeadlineCommand): void }
 
 /** Work that has a slot but has not started yet. */
 interface ReadyWork {
@@ -326,6 +330,9 @@ export class Loop {
       case 'profile':
       case 'unsample':
         this.#handlers.heap?.(command.type)
+        return
+      case 'deadline':
+        this.#handlers.deadline?.(command)
         return
       case 'unknown':
         // A command from a newer release.
