@@ -32,7 +32,6 @@ test('ActionExecutor: a deferred kill is reported before the exit, even if the k
     dispatch: (event: unknown) => void dispatchedEvents.push(event),
     requestTurn: () => {},
     beforeKill: () => {},
-    beforeLeave: () => {},
   } as unknown as ActionsHost
   const callbacks = {
     onEffect: (effect) =>
@@ -67,7 +66,11 @@ test('ActionExecutor: a deferred kill is reported before the exit, even if the k
 
 test('ActionExecutor: a command that cannot be written causes an `unsent` event with its order number', async (t) => {
   const dispatchedEvents: unknown[] = []
-  const host = { listeners: [], dispatch: (event: unknown) => void dispatchedEvents.push(event) }
+  const host = {
+    listeners: [],
+    beforeLeave: () => {},
+    dispatch: (event: unknown) => void dispatchedEvents.push(event),
+  }
   const callbacks = { onEffect: ({ type }: { type: string }) => void dispatchedEvents.push(type) }
   const actions = new ActionExecutor(
     host as Partial<ActionsHost> as ActionsHost,
