@@ -95,7 +95,7 @@ export interface Kid {
    * order.
    */
   broadcast(type: string, data?: Data): boolean
-  /** Resolves when the parent has read the buffered messages. */
+  /** Resolves when the buffered messages have left this kid, so that it may exit. */
   drained(): Promise<void>
   /**
    * Calls `listener` for each message of this type from the program or from a kid's broadcast.

@@ -59,14 +59,22 @@ test('Outbox: accepts messages exactly up to its limits, and batches the writes 
   const send = (length: number) => outbox.write([Buffer.alloc(headerLength), Buffer.alloc(length)])
   t.throws(() => send(9), { name: 'ChannelError', code: 'TOO_LONG' })
   t.strictSame([8, 8, 1].map(send), [true, true, false])
-  await outbox.drained()
-  t.strictSame(batches, [], 'without backpressure, drained() does not wait')
   await runTurns()
   t.strictSame([batches, outbox.bufferedBytes], [[4], 0])
   stream.destroy(new Error('the other side has closed'))
   t.equal(send(1), false)
   t.has(outbox, { sentMessages: 2, sentBytes: 2 * (headerLength + 8), droppedMessages: 1 })
   await runTurns()
+})
+
+test('Outbox: drained() waits for a buffered message, even without backpressure', async (t) => {
+  const outbox = new Outbox(new Writable({ write: (_, __, done) => void setImmediate(done) }), {
+    maxMessage: 8,
+    maxWaiting: 100,
+  })
+  t.ok(outbox.write([Buffer.alloc(headerLength)]))
+  await outbox.drained()
+  t.equal(outbox.bufferedBytes, 0)
 })
 
 test('Channel: ask() times out after 5 s, or never with Infinity', async (t) => {

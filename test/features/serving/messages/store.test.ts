@@ -2,6 +2,7 @@
 
 import { Socket } from 'node:net'
 import { test } from 'tap'
+import { createStoreClient } from '../../../../src/features/serving/messages/kid/store.js'
 import { Store } from '../../../../src/features/serving/messages/parent/store.js'
 import {
   inheritStore,
@@ -31,6 +32,16 @@ test('Store: sets, gets, compares and deletes values', async (t) => {
   t.equal(store.delete('a'), false)
   store.delete('b')
   t.strictSame(store.size, { entries: 0, bytes: 0 })
+})
+
+test('Store: a value that JSON would lose is refused, in the parent and in a kid', async (t) => {
+  const store = new Store()
+  const client = createStoreClient(async () => t.fail('the parent was asked'))
+  for (const value of [new Map([[1, 2]]), new ArrayBuffer(1)]) {
+    t.throws(() => store.set('a', value), TypeError)
+    await t.rejects(client.set('a', value), TypeError)
+    await t.rejects(client.compareAndSet('a', undefined, value), TypeError)
+  }
 })
 
 test('Store: counters start at 0, and restart after they expire', async (t) => {

@@ -131,7 +131,7 @@ export class EmulatedCluster {
   /** Returns an error text if the message cannot be sent. */
   #trySend(type: string, message: unknown): string | undefined {
     try {
-      this.#role.channel?.sendToAll(type, message)
+      this.#role.channel?.sendToAll(type, asNodeSendsIt(message))
       return undefined
     } catch (error) {
       if (!(error instanceof ChannelError)) throw error
@@ -163,4 +163,10 @@ const cannotSendSocketMessage =
 
 function isSocket(value: unknown): boolean {
   return [Socket, Server, DatagramSocket].some((kind) => value instanceof kind)
+}
+
+/** Node.js sends a Map or an ArrayBuffer as JSON, where a channel throws or sends bytes. */
+function asNodeSendsIt(message: unknown): unknown {
+  const isSpecial = Symbol.toStringTag in Object(message) && !(message instanceof Uint8Array)
+  return isSpecial ? JSON.parse(JSON.stringify(message)) : message
 }

@@ -104,10 +104,10 @@ export class Channel {
   }
 
   /**
-   * Sends a message. `data` is a JSON value, or bytes (a Buffer or another Uint8Array) that must
-   * not be modified afterwards. Returns false on backpressure: await `drained()` before sending
-   * more. Otherwise messages beyond `maxWaiting` are dropped and counted in `traffic`. Messages to
-   * a closed channel are lost too.
+   * Sends a message. `data` is a JSON value, or bytes (a Buffer, another typed array, a DataView or
+   * an ArrayBuffer), which are copied. Returns false on backpressure: await `drained()` before
+   * sending more. Otherwise messages beyond `maxWaiting` are dropped and counted in `traffic`.
+   * Messages to a closed channel are lost too.
    * @throws ChannelError (TOO_LONG); TypeError if the data is not serializable or the type is not
    * printable ASCII
    */
@@ -124,8 +124,8 @@ export class Channel {
   }
 
   /**
-   * Resolves when the other side has read the buffered messages. Rejects with ChannelError if the
-   * channel is closed.
+   * Resolves when the buffered messages have left this process, so that it may exit. Rejects with
+   * ChannelError if the channel is closed.
    */
   async drained(): Promise<void> {
     await this.#outbox.drained()

@@ -3,8 +3,10 @@
  * implementations.
  */
 
+import { viewBytes } from '../../../../common/bytes.js'
 import type { Data } from '../../../../protocol/messaging.js'
 import { ChannelError } from './errors.js'
+import { stringifyData } from './json.js'
 
 /** The size of the header that precedes each frame's type and data. */
 export const headerLength = 12
@@ -37,7 +39,7 @@ export interface Frame {
 const validTypePattern = /^[\x20-\x7e]{1,255}$/
 
 /**
- * Encodes a frame. Bytes are not copied, so they must not be modified before they are sent.
+ * Encodes a frame. Bytes are copied, because the caller may reuse its buffer before they are sent.
  * @throws TypeError if the data is not serializable, or if the type is not 1 to 255 printable ASCII
  * characters
  */
@@ -50,15 +52,14 @@ export function encodeFrame(kind: FrameKind, type: string, id: number, data: Dat
       `a message type must be 1 to 255 printable ASCII characters, not ${JSON.stringify(type)}`,
     )
   }
-  const bytes = data instanceof Uint8Array ? data : undefined
+  const bytes = viewBytes(data)
   const encoding =
     bytes !== undefined
       ? dataEncodings.bytes
       : data === undefined
         ? dataEncodings.none
         : dataEncodings.json
-  const text = encoding === dataEncodings.json ? (JSON.stringify(data) as string | undefined) : ''
-  if (text === undefined) throw new TypeError(`a ${typeof data} cannot be serialized as JSON`)
+  const text = encoding === dataEncodings.json ? stringifyData(data) : ''
   const textLength = Buffer.byteLength(text)
   const head = Buffer.allocUnsafe(headerLength + type.length + textLength)
   head.writeUInt32BE(type.length + (bytes?.length ?? textLength), 0)
@@ -70,7 +71,7 @@ export function encodeFrame(kind: FrameKind, type: string, id: number, data: Dat
   head.write(type, headerLength, 'latin1')
   head.write(text, headerLength + type.length)
   if (bytes === undefined || bytes.length === 0) return [head]
-  return [head, Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length)]
+  return [head, Buffer.from(bytes)]
 }
 
 /** Decodes frames from the chunks of a stream. Buffers at most one incomplete frame. */

@@ -7,6 +7,35 @@ import type { Writable } from 'node:stream'
 import { ChannelError } from './errors.js'
 import { headerLength } from './frames.js'
 
+/** The streams that hold back the frames of this tick. */
+const corkedStreams = new Set<Writable>()
+let exitListenerState: 'missing' | 'added' | 'called' = 'missing'
+
+/** Makes everything that is sent in this tick go out in one system call. */
+function corkUntilNextTick(stream: Writable): void {
+  // No tick follows the `exit` event.
+  if (exitListenerState === 'called' || corkedStreams.has(stream)) return
+  if (corkedStreams.size === 0) process.nextTick(uncorkAll)
+  corkedStreams.add(stream)
+  stream.cork()
+}
+
+function uncorkAll(): void {
+  for (const stream of corkedStreams) {
+    corkedStreams.delete(stream)
+    stream.uncork()
+  }
+}
+
+function uncorkAtExit(): void {
+  if (exitListenerState !== 'missing') return
+  exitListenerState = 'added'
+  process.once('exit', () => {
+    exitListenerState = 'called'
+    uncorkAll()
+  })
+}
+
 export class Outbox {
   /** The number of frames and bytes sent. */
   sentMessages = 0
@@ -24,6 +53,7 @@ export class Outbox {
     // Writes fail once the other side has closed. The input stream reports that too, so ignore the
     // error here.
     stream.on('error', () => {})
+    uncorkAtExit()
   }
 
   /** Bytes buffered for the other side. */
@@ -50,11 +80,7 @@ export class Outbox {
     }
     this.sentMessages++
     this.sentBytes += size
-    // Cork, so that everything sent in this tick goes out in one system call.
-    if (stream.writableCorked === 0) {
-      stream.cork()
-      process.nextTick(() => stream.uncork())
-    }
+    corkUntilNextTick(stream)
     let hasRoom = true
     for (const part of frame) hasRoom = stream.write(part)
     return hasRoom
@@ -63,7 +89,7 @@ export class Outbox {
   /** Resolves when the buffer has been flushed, or when the stream is closed. */
   async drained(): Promise<void> {
     const stream = this.#stream
-    if (!stream.writableNeedDrain || stream.destroyed) return
+    if (stream.writableLength === 0 || !stream.writable) return
     // An empty write completes after all earlier writes, or when the stream closes.
     await new Promise<void>((resolve) => stream.write('', () => resolve()))
   }

@@ -3,6 +3,7 @@
  * ones.
  */
 
+import { afterNextPollPhase } from '../../../../kid/runtime/handler/after-poll.js'
 import { isPromise } from '../../../../kid/runtime/handler/promise.js'
 import type { Answerer, Data } from '../../../../protocol/messaging.js'
 import { ChannelError } from './errors.js'
@@ -12,7 +13,7 @@ interface PendingQuestion {
   readonly resolve: (data: Data) => void
   readonly reject: (error: Error) => void
   /** Undefined if the question has no timeout. */
-  readonly timer: NodeJS.Timeout | undefined
+  timer: NodeJS.Timeout | undefined
 }
 
 /** Question ids have 32 bits, and 0 means no id. */
@@ -33,8 +34,14 @@ export class OutgoingQuestions {
       )
     }
     const answerPromise = new Promise<Data>((resolve, reject) => {
-      const timer = timeout === Infinity ? undefined : setTimeout(onTimeout, timeout)
-      this.#pendingQuestions.set(id, { resolve, reject, timer })
+      const question: PendingQuestion = { resolve, reject, timer: undefined }
+      this.#pendingQuestions.set(id, question)
+      if (timeout === Infinity) return
+      // Synchronous work in this process can use up only one of the two halves. In the other, the
+      // question is sent and its answer is read.
+      question.timer = setTimeout(() => {
+        question.timer = setTimeout(afterNextPollPhase, Math.ceil(timeout / 2), onTimeout)
+      }, timeout / 2)
     })
     try {
       send(id)

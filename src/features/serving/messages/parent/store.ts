@@ -3,6 +3,7 @@
 import { performance } from 'node:perf_hooks'
 import { isDeepStrictEqual } from 'node:util'
 import type { Data, Expiry, ServerStore, StoreLimits } from '../../../../protocol/messaging.js'
+import { stringifyData } from '../ipc/json.js'
 import type { StoreQuestion } from '../protocol.js'
 
 interface StoreEntry {
@@ -147,9 +148,9 @@ export class Store implements ServerStore {
   }
 }
 
-/** Returns undefined if the value is not JSON-serializable. */
+/** Returns undefined for a missing value and for bytes. @throws like `stringifyData` */
 function serialize(value: Data): string | undefined {
-  return value instanceof Uint8Array ? undefined : JSON.stringify(value)
+  return value === undefined || value instanceof Uint8Array ? undefined : stringifyData(value)
 }
 
 /** A value as the store would return it: without prototypes and anything else that JSON omits. */

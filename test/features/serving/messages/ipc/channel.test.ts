@@ -1,12 +1,15 @@
 /** Channels within one process: messages, questions, limits and closing. */
 
-import { PassThrough } from 'node:stream'
+import { spawn } from 'node:child_process'
+import { type Duplex, PassThrough } from 'node:stream'
 import { test } from 'tap'
 import {
   Channel,
   waitForDeliveryTurn,
 } from '../../../../../src/features/serving/messages/ipc/channel.js'
 import { encodeFrame } from '../../../../../src/features/serving/messages/ipc/frames.js'
+import { FakeClock, runTurns } from '../../../../harness/fake-clock.js'
+import { withTimeout } from '../../../../harness/processes.js'
 
 /** A channel, and the raw streams of its other side. */
 function rawChannel(options = {}): { channel: Channel; out: PassThrough; in: PassThrough } {
@@ -37,6 +40,56 @@ test('Channel: messages arrive in order at the listeners for their type', async 
   one.send('a', 2)
   await one.ask('all').catch(() => {})
   t.strictSame(received, [2, ['a', 2]])
+})
+
+test('Channel: bytes of every kind arrive as they were when they were sent', async (t) => {
+  const [one, other] = Channel.pair()
+  const received: string[] = []
+  other.on('x', (data: Buffer) => void received.push(data.toString('hex')))
+  const memory = new ArrayBuffer(4)
+  const views = [Buffer.from(memory, 1, 2), new Uint16Array(memory, 2), new DataView(memory, 3)]
+  for (const [at, data] of [memory, ...views].entries()) {
+    new Uint8Array(memory).fill(at + 1)
+    one.send('x', data)
+  }
+  await one.close()
+  t.strictSame(received, ['01010101', '0202', '0303', '04'])
+})
+
+test('Channel: data that JSON would lose is refused', async (t) => {
+  const [one] = Channel.pair()
+  for (const data of [new Map([[1, 2]]), new Set([1]), new Headers({ a: 'b' }), Promise.resolve()])
+    t.throws(() => one.send('x', data), { name: 'TypeError', message: /cannot be serialized/ })
+  for (const data of [{}, Object.create(null), null, new Date()]) t.ok(one.send('x', data))
+})
+
+test('Channel: synchronous work after ask() does not cause a timeout', async (t) => {
+  const clock = new FakeClock(t, { timersOnly: true })
+  const [one, other] = Channel.pair()
+  other.answer('x', async () => runTurns().then(() => 'answered'))
+  const answer = one.ask('x')
+  clock.now += 60_000
+  clock.advance(0)
+  t.equal(await answer, 'answered')
+})
+
+test('Channel: messages that are sent just before or during process.exit() arrive', async (t) => {
+  const script = `
+    import { Channel } from 'preforkd/ipc'
+    const channel = new Channel(3)
+    process.on('exit', () => channel.send('x', 'last'))
+    channel.send('x', 'large'.padEnd(1_000_000))
+    await channel.drained()
+    channel.send('x', 'small')
+    process.exit(0)`
+  const { stdio } = spawn(process.execPath, ['--input-type=module', '-e', script], {
+    stdio: ['ignore', 'ignore', 'inherit', 'pipe'],
+  })
+  const channel = new Channel(stdio[3] as Duplex)
+  const received: string[] = []
+  channel.on('x', (text: string) => void received.push(text.trim()))
+  await withTimeout(channel.closed, 'the process to exit')
+  t.strictSame(received, ['large', 'small', 'last'])
 })
 
 test('Channel: ask() gets a synchronous or asynchronous answer, or is rejected with the cause', async (t) => {
