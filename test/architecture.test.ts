@@ -111,6 +111,8 @@ const impureGlobals = new Set([
 
 /** Only libuv knows how much of a large write a Unix socket has taken. Linux has no such counter. */
 const readerOfWriteQueue = 'features/serving/sockets/transfer-progress.ts'
+/** `pause()` does not stop libuv from reading past a PROXY header. */
+const stopperOfReads = 'features/serving/proxy-protocol/receive.ts'
 
 const forbiddenWords = /\b(master|slave|utils|helpers)s?\b/i
 
@@ -385,7 +387,7 @@ function textViolations(files: SourceFiles): string[] {
         `${path} puts a whole message into a sentence: firstLineOfError() takes its first line`,
       )
     }
-    if (/\b_handle\b/.test(text) && path !== readerOfWriteQueue)
+    if (/\b_handle\b/.test(text) && path !== readerOfWriteQueue && path !== stopperOfReads)
       violations.push(`${path} reaches for Node's private _handle`)
     const word = forbiddenWords.exec(text)
     if (word !== null) violations.push(`${path} contains ${JSON.stringify(word[0])}`)

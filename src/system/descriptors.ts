@@ -85,6 +85,17 @@ export function peek(fd: number, buffer: Uint8Array): number {
   return Math.max(binding.peek(fd, buffer), 0)
 }
 
+/** Like `peek`, but returns 0 only at EOF, and a negated errno if the read fails. */
+export const tryPeek = binding.peek
+
+/**
+ * Copies a descriptor, close-on-exec. Returns the copy or a negated errno, such as EMFILE. Never
+ * throws.
+ */
+export function tryDuplicate(fd: number): number {
+  return binding.duplicate(fd, 3)
+}
+
 /** PIPE_BUF: writes up to this size are atomic (pipe(7)). */
 export const maxAtomicWriteBytes = 4_096
 

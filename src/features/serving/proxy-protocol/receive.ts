@@ -3,7 +3,10 @@
 import { Socket } from 'node:net'
 import { setReadTimeout } from '../../../kid/runtime/handler/after-poll.js'
 import { isTrustedPeer, type TrustedProxies } from '../../../options/trusted-networks.js'
-import { type ProxiedAddresses, parseProxyHeader } from './parse.js'
+import { close, tryDuplicate } from '../../../system/descriptors.js'
+import { FdWatcher } from '../../../system/watch.js'
+import { closedEarlyReason, ProxyHeaderReader } from './header-reader.js'
+import type { ProxiedAddresses } from './parse.js'
 
 /**
  * How long a proxy may take to send its header. The specification asks for at least 3 s, to allow
@@ -14,13 +17,13 @@ export const headerTimeoutMs = 5_000
 /**
  * Consumes exactly the header of a new connection, and sets the socket's `remoteAddress`,
  * `remotePort`, `remoteFamily` and their `local` counterparts from it. Readers, including the HTTP
- * parser, never see the header, and `bytesRead` excludes it.
+ * parser, never see the header, and `bytesRead` excludes it. Call it before the socket has read.
  *
  * Resolves with `ok`, or with a log message that explains why the socket was destroyed: an
  * untrusted peer, an invalid header, a timeout or an early close. Never rejects. Leaves an `error`
  * listener on the socket.
  */
-export function receiveProxyHeader(
+export async function receiveProxyHeader(
   socket: Socket,
   trustedProxies: TrustedProxies,
   timeoutMs = headerTimeoutMs,
@@ -28,45 +31,81 @@ export function receiveProxyHeader(
   const peer = socket.remoteAddress ?? 'a client'
   // Never removed, because the handler adds its own listener only later.
   socket.on('error', () => {})
+  const refuse = (reason: string) => {
+    socket.destroy()
+    return `the connection of ${peer} was closed: ${reason}`
+  }
+  if (!isTrustedPeer(trustedProxies, socket)) return refuse('it is not in trustedProxies')
+  const { _handle: handle } = socket as Socket & { readonly _handle: StreamHandle | null }
+  if (handle === null) return refuse(closedEarlyReason)
+  const reader = new ProxyHeaderReader(handle.fd)
+  // The header has nearly always arrived by now.
+  let result = reader.read()
+  if (result === 'more') result = await waitForHeader(socket, handle, reader, timeoutMs)
+  if ('refusal' in result) return refuse(result.refusal)
+  applyProxiedAddresses(socket, result.addresses)
+  shareAddressesWithTlsSockets()
+  return 'ok'
+}
+
+/** Undocumented in Node.js: the libuv stream of a socket. */
+interface StreamHandle {
+  readonly fd: number
+  readonly reading?: boolean
+  readStart(): void
+  readStop(): void
+}
+
+type HeaderOutcome = Exclude<ReturnType<ProxyHeaderReader['read']>, 'more'>
+
+/** Keeps Node.js from reading meanwhile, because it would take all that has arrived. */
+function waitForHeader(
+  socket: Socket,
+  handle: StreamHandle,
+  reader: ProxyHeaderReader,
+  timeoutMs: number,
+): Promise<HeaderOutcome> {
+  handle.readStop()
   return new Promise((resolve) => {
-    const settle = (outcome: string) => {
+    const settle = (outcome: HeaderOutcome) => {
       cancelTimeout()
-      socket.off('readable', onReadable).off('end', onEnd).off('close', onEnd)
-      // A stream resets its flow state one tick after its `readable` listener is removed.
-      process.nextTick(resolve, outcome)
+      stopWatching()
+      socket.off('close', check)
+      if (handle.reading && !socket.destroyed) handle.readStart()
+      resolve(outcome)
     }
-    const reject = (reason: string) => {
-      socket.destroy()
-      settle(`the connection of ${peer} was closed: ${reason}`)
+    const check = () => {
+      // The descriptor of a destroyed socket may have been reused.
+      const result = socket.destroyed ? { refusal: closedEarlyReason } : reader.read()
+      if (result !== 'more') settle(result)
     }
-    const onEnd = () => reject('it closed before sending a complete PROXY header')
-    let buffered: Buffer = Buffer.alloc(0)
-    const onReadable = () => {
-      const chunk = socket.read() as Buffer | null
-      if (chunk === null) return
-      buffered = buffered.length === 0 ? chunk : Buffer.concat([buffered, chunk])
-      const parsed = parseProxyHeader(buffered)
-      if (parsed === 'more') return
-      if ('error' in parsed) {
-        reject(`it did not send a valid PROXY header: ${parsed.error}`)
-        return
-      }
-      if (buffered.length > parsed.headerLength)
-        socket.unshift(buffered.subarray(parsed.headerLength))
-      applyProxiedAddresses(socket, parsed.addresses)
-      shareAddressesWithTlsSockets()
-      excludeFromBytesRead(socket, parsed.headerLength)
-      settle('ok')
-    }
+    const stopWatching = watchReadable(handle.fd, check)
     const cancelTimeout = setReadTimeout(() => {
-      reject(`its PROXY header was not complete within ${timeoutMs} ms`)
+      settle({ refusal: `its PROXY header was not complete within ${timeoutMs} ms` })
     }, timeoutMs)
-    if (!isTrustedPeer(trustedProxies, socket)) {
-      reject('it is not in trustedProxies')
-      return
-    }
-    socket.on('readable', onReadable).on('end', onEnd).on('close', onEnd)
+    socket.on('close', check)
   })
+}
+
+/** How often a header is checked if the kid has no descriptor to spare. */
+const pollIntervalMs = 10
+
+/**
+ * Watches a copy of the descriptor, because Node.js may close its own at any time, and a watch must
+ * be closed first. Returns the function that stops it.
+ */
+function watchReadable(fd: number, onReadable: () => void): () => void {
+  const copy = tryDuplicate(fd)
+  if (copy < 0) {
+    const timer = setInterval(onReadable, pollIntervalMs)
+    return () => clearInterval(timer)
+  }
+  const watcher = new FdWatcher(copy, onReadable)
+  watcher.start()
+  return () => {
+    watcher.close()
+    close(copy)
+  }
 }
 
 /** Overrides a connection's address properties with those from its PROXY header. */
@@ -116,13 +155,4 @@ function shareAddressesWithTlsSockets(): void {
       }
     })
   }
-}
-
-/**
- * Subtracts the header from `bytesRead`, so that limits such as firstByteTimeout count only client
- * data.
- */
-function excludeFromBytesRead(socket: Socket, length: number): void {
-  const getBytesRead = () => (Reflect.get(Socket.prototype, 'bytesRead', socket) as number) - length
-  Object.defineProperty(socket, 'bytesRead', { get: getBytesRead, configurable: true })
 }

@@ -5,11 +5,12 @@
 
 import { once } from 'node:events'
 import { createServer as createHttpServer, type IncomingMessage } from 'node:http'
-import { type AddressInfo, connect, createServer, Socket } from 'node:net'
+import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
 import type { Test } from 'tap'
 import { test } from 'tap'
 import { receiveProxyHeader } from '../../../../src/features/serving/proxy-protocol/receive.js'
 import { parseTrustedProxies } from '../../../../src/options/trusted-networks.js'
+import { isReadable, peek } from '../../../../src/system/descriptors.js'
 import { FakeClock, runTurns } from '../../../harness/fake-clock.js'
 import { waitUntil, withTimeout } from '../../../harness/processes.js'
 import { socketPath } from '../../../harness/test-server.js'
@@ -64,14 +65,12 @@ async function serve(t: Test, after: (socket: Socket) => void, options: Options 
     await waitUntil(() => arrivedSocket !== undefined, 'the connection to arrive')
     const socket = arrivedSocket as unknown as Socket
     const clientPort = client.localPort as number
-    let sent = 0
     for (const [number, piece] of pieces.entries()) {
       if (number === pieces.length - 1 && end === 'end') client.end(piece)
       else client.write(piece)
-      sent += piece.length
-      const bytesRead = () => Reflect.get(Socket.prototype, 'bytesRead', socket) as number
+      const { fd = -1 } = Reflect.get(socket, '_handle') ?? {}
       if (number < pieces.length - 1 || end === 'reset') {
-        await waitUntil(() => socket.destroyed || bytesRead() >= sent, 'the bytes to be read')
+        await waitUntil(() => socket.destroyed || !isReadable(fd), 'the bytes to be read')
       }
     }
     if (end === 'reset') client.resetAndDestroy()
@@ -174,6 +173,19 @@ for (const [name, read] of Object.entries(readers)) {
     t.pass()
   })
 }
+
+test('PROXY protocol: the bytes after the header stay in the kernel, for a child process', async (t) => {
+  const buffer = Buffer.alloc(100)
+  const ask = await serve(t, (socket) => {
+    const { fd } = Reflect.get(socket, '_handle')
+    socket.end(buffer.toString('latin1', 0, peek(fd, buffer))).resume()
+  })
+  for (const header of [tcp4Header, withChecksum()]) {
+    const bytes = Buffer.concat([header, Buffer.from('hello')])
+    for (const pieces of [[bytes], [bytes.subarray(0, 20), bytes.subarray(20)]])
+      t.equal((await ask(pieces)).text, 'hello')
+  }
+})
 
 test('PROXY protocol: a handler can write first to a client that sends only the header', async (t) => {
   const ask = await serve(t, (socket) => socket.end('hello'))
