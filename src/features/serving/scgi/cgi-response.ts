@@ -1,11 +1,32 @@
 /** Formats the header of a CGI response. Validates every value to prevent header injection. */
 
 import { STATUS_CODES } from 'node:http'
+import { isPromise } from '../../../kid/runtime/handler/promise.js'
 
 /** Header values by name. An array produces one line per value, as needed for `Set-Cookie`. */
 export type CgiHeaders = Readonly<
   Record<string, string | number | readonly (string | number)[] | undefined>
 >
+
+/** Headers as pairs of a name and a value, such as a `Headers` object or a Map. */
+export type CgiHeaderPairs = Iterable<readonly [string, CgiHeaders[string]]>
+
+/** Turns pairs into an object. @throws TypeError if `headers` is neither pairs nor an object */
+export function toHeaderObject(headers: CgiHeaders | CgiHeaderPairs): CgiHeaders {
+  if (typeof headers !== 'object' || headers === null || isPromise(headers))
+    throw new TypeError(invalidHeadersMessage)
+  if (!(Symbol.iterator in headers)) return headers
+  const valuesByName: Record<string, (string | number)[]> = Object.create(null)
+  for (const pair of headers) {
+    if (!Array.isArray(pair) || pair.length !== 2) throw new TypeError(invalidHeadersMessage)
+    const [name, values] = pair
+    if (values !== undefined) valuesByName[name] = (valuesByName[name] ?? []).concat(values)
+  }
+  return valuesByName
+}
+
+const invalidHeadersMessage =
+  'the response headers must be an object, a Headers object, or pairs of a name and a value'
 
 const tokenPattern = /^[!#$%&'*+.^_`|~0-9A-Za-z-]+$/
 /**

@@ -1,5 +1,7 @@
 /** The plain-text error response for a request that the handler did not answer. */
 
+import type { Kid } from '../../../kid/runtime/handler/handler.js'
+
 const reasonPhrases = {
   400: 'Bad Request',
   408: 'Request Timeout',
@@ -10,4 +12,12 @@ const reasonPhrases = {
 export function formatErrorResponse(status: keyof typeof reasonPhrases = 400): string {
   const text = `${status} ${reasonPhrases[status]}`
   return `Status: ${text}\r\nContent-Type: text/plain\r\n\r\n${text}\n`
+}
+
+/** Logs that a handler has returned without any output. */
+export function logMissingResponse(kid: Kid): void {
+  kid.log.error(
+    { event: 'preforkd.handler.failed' },
+    'the SCGI handler failed: it returned without any output; if it responds later, return a promise that covers that',
+  )
 }

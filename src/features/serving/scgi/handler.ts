@@ -16,8 +16,11 @@ import {
   requestObservers,
 } from '../../../kid/runtime/requests.js'
 import { unmapIPv4 } from '../../../system/sockets/client-name.js'
+import { isClientAbortError } from '../sockets/client-abort.js'
+import type { ConnectionSocket } from '../sockets/connection-socket.js'
 import { ScgiClientError } from './client-error.js'
-import { formatErrorResponse } from './error-response.js'
+import { watchForClientGone } from './client-gone.js'
+import { formatErrorResponse, logMissingResponse } from './error-response.js'
 import { HeaderParser, type HeaderResult, type ScgiEnv } from './header-parser.js'
 import { type ScgiLimits, type ScgiOptions, scgiLimits } from './limits.js'
 import { RequestBody } from './request-body.js'
@@ -26,8 +29,8 @@ import { Response } from './response.js'
 /**
  * Handles one request. `body` is a stream of exactly CONTENT_LENGTH bytes. Write the response to
  * `out` as a CGI program would: header lines, an empty line, then the content. The response ends
- * when you end `out` or your result settles. If you throw before writing anything, the response is
- * `Status: 500`; after that, the connection is reset.
+ * when you end `out` or your result settles. If you write nothing, or throw before writing, the
+ * response is `Status: 500`. If you throw later, the connection is reset.
  */
 export type Produce = (env: ScgiEnv, body: Readable, out: Writable, kid: Kid) => unknown
 
@@ -36,10 +39,22 @@ export function scgi(produce: Produce, options?: ScgiOptions): Handler {
   return serveScgi(produce, scgiLimits(options))
 }
 
+const lostResponseMessage =
+  'a response was lost: the SCGI handler returned before it was written; return a promise that covers it, such as that of pipeline()'
+
 /** Like `scgi`, but takes limits that are already validated. */
 export function serveScgi(produce: Produce, limits: ScgiLimits): Handler {
+  let hasWarnedOfLoss = false
+  const warnOfLoss = (kid: Kid) => {
+    if (hasWarnedOfLoss) return
+    hasWarnedOfLoss = true
+    kid.log.warn({ event: 'preforkd.handler.response_lost' }, lostResponseMessage)
+  }
   return async (socket, kid) => {
     const startedAt = performance.now()
+    // With `protocol: 'tcp'` too, a client that half-closes still expects the response.
+    socket.allowHalfOpen = true
+    ;(socket as Partial<ConnectionSocket>).halfOpen = 'on'
     const header = await readHeader(socket, limits)
     if (header === undefined) {
       socket.end()
@@ -53,14 +68,20 @@ export function serveScgi(produce: Produce, limits: ScgiLimits): Handler {
     } else {
       const { env, contentLength } = header
       const body = new RequestBody(socket, contentLength, startedAt, limits)
-      const response = new Response(socket, limits.sendTimeout, () => resolveSlot(kid).markCut())
+      const response = new Response(socket, limits.sendTimeout, {
+        onSendTimeout: () => resolveSlot(kid).markCut(),
+        onLateWrite: () => warnOfLoss(kid),
+        onMissingResponse: () => logMissingResponse(kid),
+        isClientGone: () => kid.gone?.aborted === true,
+      })
+      watchForClientGone(socket, response, contentLength > 0, () => resolveSlot(kid).clientGone())
       observeRequest(env, startedAt, kid, socket, response)
       let origin: ErrorOrigin = 'uncaughtException'
       try {
         const returnValue = produce(env, body, response, kid)
         origin = 'unhandledRejection'
         await returnValue
-        if (!response.writableEnded) response.end()
+        finishRequest(body, response, kid, warnOfLoss)
       } catch (error) {
         failRequest(error, origin, body, response, kid)
       }
@@ -68,6 +89,22 @@ export function serveScgi(produce: Produce, limits: ScgiLimits): Handler {
       body.destroy()
     }
   }
+}
+
+/** Ends the response of a handler that has returned. */
+function finishRequest(
+  body: RequestBody,
+  out: Response,
+  kid: Kid,
+  warnOfLoss: (kid: Kid) => void,
+): void {
+  if (out.destroyed || out.writableEnded) return
+  if (!out.hasStarted && body.errored instanceof ScgiClientError) {
+    failRequest(body.errored, 'unhandledRejection', body, out, kid)
+  } else if (out.hasOpenPipe) {
+    warnOfLoss(kid)
+    out.destroy(new Error(lostResponseMessage))
+  } else out.endAfterReturn()
 }
 
 /** Logs a handler failure, and sends an error response if that is still possible. */
@@ -78,7 +115,11 @@ function failRequest(
   out: Response,
   kid: Kid,
 ): void {
-  const clientError = [body.errored, out.errored].find((cause) => cause instanceof ScgiClientError)
+  const clientError =
+    [body.errored, out.errored].find((cause) => cause instanceof ScgiClientError) ??
+    (isClientAbortError(error, kid)
+      ? new ScgiClientError('ERR_SCGI_CLIENT_GONE', 'the client has gone')
+      : undefined)
   // Clients can cause these errors, so log them at debug level only.
   if (clientError === undefined) {
     kid.log.error({ event: 'preforkd.handler.failed', err: error }, 'the SCGI handler failed')
@@ -89,10 +130,13 @@ function failRequest(
       'an SCGI request failed at its client',
     )
   // If the handler ended the response, it is complete and is still sent.
-  if (out.writableEnded || out.destroyed) return
-  if (clientError?.isTimeout) resolveSlot(kid).markCut()
-  if (out.hasStarted) out.destroy(clientError)
-  else out.end(formatErrorResponse(clientError === undefined ? 500 : clientError.status))
+  if (out.writableEnded) return
+  // A send timeout has been counted already.
+  if (clientError?.status === 408) resolveSlot(kid).markCut()
+  if (out.destroyed) return
+  const status = clientError === undefined ? 500 : clientError.status
+  if (out.hasStarted || status === undefined) out.destroy(clientError)
+  else out.end(formatErrorResponse(status))
 }
 
 /* Reads an SCGI header from a socket, with a timeout. Leaves the body unread. */
@@ -180,10 +224,9 @@ export function observeRequest(
     request.endedAt = performance.now()
     request.status = parseCgiStatus(response.firstBytes ?? '')
     if (request.status !== clientClosedStatus) request.sentStatus = request.status
-    request.isComplete = response.writableFinished
+    request.isComplete = response.isComplete
     request.isBodyShort = socket.bytesWritten < promisedCgiBytes(response.firstBytes ?? '', request)
-    request.wasDestroyedByApp =
-      !request.isComplete && !(response.errored instanceof ScgiClientError)
+    request.wasDestroyedByApp = !request.isComplete && !response.hasClientFailed
     reportResponseEnd(request, observerData)
   })
 }

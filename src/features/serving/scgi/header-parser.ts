@@ -90,11 +90,13 @@ export class HeaderParser {
 }
 
 /*
- * The specification forbids duplicate names, but nginx before 1.23 sends them for repeated request
- * headers. Their values are joined, as RFC 3875 prescribes for CGI.
+ * The specification forbids duplicate names, but nginx sends them: for a `scgi_param` that overrides
+ * an included one, and before 1.23 for repeated request headers. Those are joined, as RFC 3875
+ * prescribes for CGI. A request has only one host.
  */
-function valueSeparatorFor(name: string): string {
-  return name === 'HTTP_COOKIE' ? '; ' : ', '
+function mergeValues(name: string, earlier: string, later: string): string {
+  if (!name.startsWith('HTTP_') || name === 'HTTP_HOST') return later
+  return `${earlier}${name === 'HTTP_COOKIE' ? '; ' : ', '}${later}`
 }
 
 /** Returns the parameters, or an error message. The message never quotes client data. */
@@ -116,8 +118,8 @@ function parseFields(
     offset = valueEnd + 1
     const existingValue = env[name]
     if (existingValue === undefined) env[name] = value
-    else if (name.startsWith('HTTP_')) env[name] = existingValue + valueSeparatorFor(name) + value
-    else return 'a name appears twice'
+    else if (name === 'CONTENT_LENGTH') return 'CONTENT_LENGTH appears twice'
+    else env[name] = mergeValues(name, existingValue, value)
     if (contentLength !== undefined) continue
     if (name !== 'CONTENT_LENGTH') return 'CONTENT_LENGTH is not the first header'
     if (!/^(0|[1-9]\d{0,15})$/.test(value)) return 'CONTENT_LENGTH is not a decimal number'

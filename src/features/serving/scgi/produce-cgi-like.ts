@@ -2,8 +2,14 @@
 
 import { Readable, type Writable } from 'node:stream'
 import { pipeline } from 'node:stream/promises'
+import { type Bytes, toBytes, viewBytes } from '../../../common/bytes.js'
 import type { Kid } from '../../../kid/runtime/handler/handler.js'
-import { type CgiHeaders, formatCgiHeader } from './cgi-response.js'
+import {
+  type CgiHeaderPairs,
+  type CgiHeaders,
+  formatCgiHeader,
+  toHeaderObject,
+} from './cgi-response.js'
 import type { Produce } from './handler.js'
 import type { ScgiEnv } from './header-parser.js'
 
@@ -21,12 +27,12 @@ export interface CgiResponse {
    * Without `Content-Type`, a string is sent as `text/plain; charset=utf-8` and anything else as
    * `application/octet-stream`.
    */
-  readonly headers?: CgiHeaders | undefined
+  readonly headers?: CgiHeaders | CgiHeaderPairs | undefined
   /**
    * A string or bytes, for which `Content-Length` is set; or a stream, which is destroyed if the
    * client disconnects.
    */
-  readonly body?: string | Uint8Array | CgiStream | undefined
+  readonly body?: string | Uint8Array | Bytes | CgiStream | null | undefined
 }
 
 /** A function that takes a request and returns a response, or a promise of one. */
@@ -35,7 +41,13 @@ export type CgiLike = (env: ScgiEnv, body: Readable, kid: Kid) => CgiResponse | 
 /** Wraps a `CgiLike` function for use with `scgi` and `protocol: 'scgi'`. */
 export function produceCgiLike(respond: CgiLike): Produce {
   return async (env, requestBody, out, kid) => {
-    const { status, headers = {}, body } = await respond(env, requestBody, kid)
+    const response = await respond(env, requestBody, kid)
+    if (!isResponseObject(response))
+      throw new TypeError(
+        `the response must be like { status, headers, body }, not a bare ${typeof response}`,
+      )
+    const { status } = response
+    const body = viewBytes(response.body) ?? (response.body as Content | null) ?? undefined
     if (body instanceof Readable) {
       // Always destroy the stream, so that no file stays open. Its error is reported where it is
       // read.
@@ -46,6 +58,7 @@ export function produceCgiLike(respond: CgiLike): Produce {
     if (!isBuffered && typeof body?.[Symbol.asyncIterator] !== 'function') {
       throw new TypeError('the response body must be a string, bytes or a stream')
     }
+    const headers = toHeaderObject(response.headers ?? {})
     const existingHeaders = Object.entries(headers).filter(([, value]) => value !== undefined)
     const presentNames = new Set(existingHeaders.map(([name]) => name.toLowerCase()))
     // A `Location` header without a status means a redirect (RFC 3875, 6.2.3).
@@ -62,6 +75,14 @@ export function produceCgiLike(respond: CgiLike): Produce {
     out.write(bytes)
     out.end(body)
   }
+}
+
+type Content = string | Uint8Array | CgiStream | undefined
+
+/** A bare string, bytes or a stream have no `body`, and would give an empty 200. */
+function isResponseObject(value: unknown): boolean {
+  if (typeof value !== 'object' || value === null || viewBytes(value) !== undefined) return false
+  return !(Symbol.iterator in value || Symbol.asyncIterator in value)
 }
 
 async function streamResponse(header: Buffer, body: CgiStream, out: Writable): Promise<void> {
@@ -82,7 +103,10 @@ async function* prependHeader(header: Buffer, body: CgiStream) {
   for await (const chunk of body) {
     if (!hasStarted) yield header
     hasStarted = true
-    yield chunk
+    // The source may reuse its buffer once it is asked for the next chunk.
+    yield typeof chunk === 'string' || body instanceof Readable
+      ? chunk
+      : Buffer.from(toBytes(chunk))
   }
   if (!hasStarted) yield header
 }
@@ -91,7 +115,7 @@ async function* prependHeader(header: Buffer, body: CgiStream) {
  * Default values for Content-Type and Content-Length. `present` holds the lowercase names of the
  * headers that are set.
  */
-function missingHeaders(present: ReadonlySet<string>, body: CgiResponse['body']): CgiHeaders {
+function missingHeaders(present: ReadonlySet<string>, body: Content): CgiHeaders {
   if (body === undefined) return {}
   const missing: Record<string, string | number> = {}
   const isText = typeof body === 'string'

@@ -20,9 +20,11 @@ export class RequestBody extends Readable {
   readonly #limits: ScgiLimits
   /** The start of `requestTimeout`, moved forward by received bytes and by pauses. */
   #startedAt: number
-  /** When backpressure paused the socket; undefined while the stream is waiting for the client. */
+  /** Since when the handler has not been reading; undefined while it waits for the client. */
   #pausedAt: number | undefined
   #timeoutTimer: NodeJS.Timeout | undefined
+  /** An async iterator listens for `readable` even while the body of its loop runs. */
+  #isIterated = false
 
   /**
    * Takes a paused socket, which nothing else may read until this stream has ended or is destroyed.
@@ -42,17 +44,39 @@ export class RequestBody extends Readable {
       this.push(null)
       return
     }
+    this.on('pause', () => this.#pauseTimeout())
+    this.on('newListener', (event) => event === 'readable' && this.#resumeTimeout())
     socket.on('data', this.#onData).on('end', this.#onEarlyEnd).on('close', this.#onEarlyEnd)
     if (socket.destroyed) this.#onEarlyEnd()
   }
 
+  override [Symbol.asyncIterator](): ReturnType<Readable[typeof Symbol.asyncIterator]> {
+    this.#isIterated = true
+    return super[Symbol.asyncIterator]()
+  }
+
+  override iterator(...args: Parameters<Readable['iterator']>): ReturnType<Readable['iterator']> {
+    this.#isIterated = true
+    return super.iterator(...args)
+  }
+
+  /** `_read` would not show whether the handler waits, because the stream also reads ahead. */
+  override read(size?: number): Buffer | string | null {
+    if (size === 0) return super.read(0)
+    this.#pauseTimeout()
+    const chunk = super.read(size)
+    if (chunk === null || this.#mayWantMore) this.#resumeTimeout()
+    return chunk
+  }
+
   override _read(): void {
-    if (this.#remainingBytes === 0) return
-    this.#socket.resume()
-    if (this.#pausedAt === undefined) return
-    this.#startedAt += performance.now() - this.#pausedAt
-    this.#pausedAt = undefined
-    this.#checkTimeout()
+    if (this.#remainingBytes > 0) this.#socket.resume()
+  }
+
+  /** Whether a reader that has just got data may be waiting for the next, without asking again. */
+  get #mayWantMore(): boolean {
+    if (this.#isIterated || this.readableLength > 0) return false
+    return !this.isPaused() || this.listenerCount('readable') > 0
   }
 
   override _destroy(error: Error | null, callback: (error?: Error | null) => void): void {
@@ -65,7 +89,7 @@ export class RequestBody extends Readable {
     const part =
       chunk.length > this.#remainingBytes ? chunk.subarray(0, this.#remainingBytes) : chunk
     this.#remainingBytes -= part.length
-    const now = performance.now()
+    const now = this.#pausedAt ?? performance.now()
     this.#startedAt = extendTimeoutForBytes(
       this.#startedAt,
       part.length,
@@ -73,13 +97,12 @@ export class RequestBody extends Readable {
       this.#limits.leastRate,
     )
     if (this.#remainingBytes === 0) this.#releaseSocket()
-    const wantsMore = this.push(part)
-    if (this.#remainingBytes === 0) {
-      this.push(null)
-    } else if (!wantsMore) {
-      this.#socket.pause()
-      this.#pauseTimeout()
-    }
+    // The handler's `data` listeners run within `push`.
+    this.#pauseTimeout()
+    const hasRoom = this.push(part)
+    if (this.#remainingBytes === 0) this.push(null)
+    else if (!hasRoom) this.#socket.pause()
+    if (this.#mayWantMore) this.#resumeTimeout()
   }
 
   readonly #onEarlyEnd = (): void => {
@@ -90,6 +113,7 @@ export class RequestBody extends Readable {
 
   #releaseSocket(): void {
     this.#pauseTimeout()
+    clearTimeout(this.#timeoutTimer)
     this.#socket.pause()
     this.#socket
       .off('data', this.#onData)
@@ -97,34 +121,37 @@ export class RequestBody extends Readable {
       .off('close', this.#onEarlyEnd)
   }
 
+  #pauseTimeout(): void {
+    this.#pausedAt ??= performance.now()
+  }
+
+  #resumeTimeout(): void {
+    if (this.#pausedAt === undefined || this.#remainingBytes === 0 || this.destroyed) return
+    this.#startedAt += performance.now() - this.#pausedAt
+    this.#pausedAt = undefined
+    if (this.#timeoutTimer === undefined) this.#startTimer()
+  }
+
+  #startTimer(): void {
+    const remainingMs = this.#startedAt + this.#limits.requestTimeout - performance.now()
+    if (!Number.isFinite(remainingMs)) return
+    // If the event loop was blocked, the timer fires before the bytes sent meanwhile are read.
+    const checkAfterPoll = () => setImmediate((at) => this.#checkTimeout(at), performance.now())
+    this.#timeoutTimer = setTimeout(checkAfterPoll, Math.max(0, remainingMs))
+  }
+
   /**
-   * Fails the stream if the timeout has passed. The deadline can move, so the timer checks again
-   * when it fires. All bytes that arrived before the time `readUntil` have been read.
+   * Fails the stream if the timeout has passed. The deadline can move, so the timer may have to
+   * start again. All bytes that arrived before the time `readUntil` have been read.
    */
-  #checkTimeout(readUntil = performance.now()): void {
-    const deadline = this.#startedAt + this.#limits.requestTimeout
-    if (deadline > readUntil) {
-      const remainingMs = Math.max(0, deadline - performance.now())
-      if (Number.isFinite(remainingMs))
-        this.#timeoutTimer = setTimeout(() => this.#checkTimeoutAfterPoll(), remainingMs)
+  #checkTimeout(readUntil: number): void {
+    this.#timeoutTimer = undefined
+    if (this.#pausedAt !== undefined) return
+    if (this.#startedAt + this.#limits.requestTimeout > readUntil) {
+      this.#startTimer()
       return
     }
     const message = `timed out after receiving ${this.#contentLength - this.#remainingBytes} of ${this.#contentLength} bytes of the body`
     this.destroy(new ScgiClientError('ERR_SCGI_REQUEST_TIMEOUT', message))
-  }
-
-  /** If the event loop was blocked, the timer fires before the bytes sent meanwhile are read. */
-  #checkTimeoutAfterPoll(): void {
-    const timer = this.#timeoutTimer
-    const firedAt = performance.now()
-    setImmediate(() => {
-      if (this.#timeoutTimer === timer && this.#pausedAt === undefined) this.#checkTimeout(firedAt)
-    })
-  }
-
-  #pauseTimeout(): void {
-    if (this.#pausedAt !== undefined) return
-    clearTimeout(this.#timeoutTimer)
-    this.#pausedAt = performance.now()
   }
 }

@@ -4,61 +4,127 @@
  */
 
 import type { Socket } from 'node:net'
-import { Writable } from 'node:stream'
+import { type Readable, Writable } from 'node:stream'
 import { firstLineOfError } from '../../../common/errors.js'
+import { cancelResetOnClose, resetOnClose } from '../../../system/descriptors.js'
+import { PipedSources } from '../sockets/piped-sources.js'
+import {
+  type IdleTimer,
+  startIdleTimer,
+  trackSocketProgress,
+} from '../sockets/transfer-progress.js'
 import { ScgiClientError } from './client-error.js'
+import { descriptorOf } from './descriptor.js'
+import { formatErrorResponse } from './error-response.js'
 
 type WriteCallback = (error?: Error | null) => void
 
 /** How much of a response is searched for its status. */
 const maxHeaderScanBytes = 4_096
 
-/** Resets the connection, because in SCGI a normal close means that the response is complete. */
-function resetConnection(socket: Socket): void {
-  // Neither a Unix socket nor a disconnected one can be reset.
-  if (socket.destroyed || socket.remoteAddress === undefined) socket.destroy()
-  else socket.resetAndDestroy()
+/** What a response needs to know of its request, and reports to it. */
+export interface ResponseOwner {
+  /** Called before the connection is reset for a send timeout. */
+  onSendTimeout(): void
+  /** The handler has written after its return had ended the response. */
+  onLateWrite(): void
+  /** The response was ended without any output, and a 500 is sent instead. */
+  onMissingResponse(): void
+  /** Whether `kid.gone` is aborted. */
+  isClientGone(): boolean
 }
 
 /**
- * Applies the socket's backpressure. Destroying the stream before it finishes resets the
- * connection. Fails with an ScgiClientError if the client disconnects or reads nothing for
- * `timeoutMs`.
+ * Applies the socket's backpressure. Fails with an ScgiClientError if the client disconnects or
+ * reads nothing for `timeoutMs`.
+ *
+ * In SCGI a normal close means that the response is complete. So until the kernel has all of it,
+ * SO_LINGER makes every close a reset, also that of a kid which is killed.
  */
 export class Response extends Writable {
   readonly #socket: Socket
+  readonly #timeoutMs: number
+  readonly #owner: ResponseOwner | undefined
+  #sendTimer: IdleTimer | undefined
+  #pipes: PipedSources | undefined
+  /** The size of the write that has not called back yet. */
+  #pendingBytes = 0
+  #wasEndedByReturn = false
+  /** Whether any part of the response has been passed to the socket. */
+  hasSent = false
+  /** Whether the whole response has been passed to the kernel. */
+  isComplete = false
+  /** Whether the client is the reason why the stream was destroyed. */
+  hasClientFailed = false
   /**
    * The first bytes written, from which the status is parsed; undefined if requests are not
    * observed.
    */
   firstBytes: string | undefined
 
-  /** `onTimeout` is called before the connection is reset for a send timeout. */
-  constructor(socket: Socket, timeoutMs: number, onTimeout = () => {}) {
+  constructor(socket: Socket, timeoutMs: number, owner?: ResponseOwner) {
     super()
     this.#socket = socket
+    this.#timeoutMs = timeoutMs
+    this.#owner = owner
+    // This fails only if the client has already disconnected.
+    resetOnClose(descriptorOf(socket))
     // Ignore errors, so that a disconnect cannot crash a handler that has finished writing.
     this.on('error', () => {})
-    socket.on('error', (cause) => this.#onDisconnect(cause))
-    socket.on('close', () => this.#onDisconnect())
-    if (socket.destroyed) this.#onDisconnect()
-    if (!Number.isFinite(timeoutMs)) return
-    // Node.js restarts this timeout whenever the client reads any of the buffered data.
-    socket.setTimeout(timeoutMs, () => {
-      if (socket.writableLength === 0) return
-      const message = `the client read nothing for ${timeoutMs} ms`
-      onTimeout()
-      this.destroy(new ScgiClientError('ERR_SCGI_SEND_TIMEOUT', message))
+    this.on('pipe', (source: Readable) => {
+      this.#pipes ??= new PipedSources()
+      this.#pipes.add(source)
     })
+    this.on('unpipe', (source: Readable) => this.#pipes?.delete(source))
+    socket.on('error', (cause) => this.failAsDisconnected(cause))
+    socket.on('close', () => this.failAsDisconnected())
+    if (socket.destroyed) this.failAsDisconnected()
   }
 
-  /** Whether any part of the response may have been sent. */
+  /** Whether the handler has written anything, sent or not. */
   get hasStarted(): boolean {
-    return this.#socket.bytesWritten > 0 || this.writableLength > 0
+    return this.hasSent || this.writableLength > 0
   }
 
-  override _write(chunk: Buffer, _: BufferEncoding, callback: WriteCallback) {
+  /** Whether a stream that is piped to the response may still write. */
+  get hasOpenPipe(): boolean {
+    return this.#pipes?.state === 'open'
+  }
+
+  /** Ends the response for a handler that has returned without doing so. */
+  endAfterReturn(): void {
+    this.end()
+    this.#wasEndedByReturn = true
+  }
+
+  /** Fails the stream with ERR_SCGI_CLIENT_GONE, unless it has finished or been destroyed. */
+  failAsDisconnected(cause?: Error): void {
+    if (this.writableFinished || this.destroyed) return
+    const detail = cause === undefined ? '' : `: ${firstLineOfError(cause)}`
+    const message = `the connection closed before the response was complete${detail}`
+    this.destroy(new ScgiClientError('ERR_SCGI_CLIENT_GONE', message, { cause }))
+  }
+
+  // biome-ignore lint/suspicious/noExplicitAny: every overload is forwarded unchanged
+  override write(chunk: unknown, encoding?: any, callback?: WriteCallback): boolean {
+    if (this.#wasEndedByReturn) this.#owner?.onLateWrite()
+    return super.write(chunk, encoding, callback)
+  }
+
+  // biome-ignore lint/suspicious/noExplicitAny: every overload is forwarded unchanged
+  override end(chunk?: any, encoding?: any, callback?: () => void): this {
+    if (this.#wasEndedByReturn && chunk?.length > 0) this.#owner?.onLateWrite()
+    super.end(chunk, encoding, callback)
+    // `_final` runs only in the next tick, and the process may exit before that.
+    const isFlushed =
+      this.writableLength === this.#pendingBytes && this.#socket.writableLength === 0
+    if (isFlushed && this.hasSent && !this.destroyed && this.#socket.writable) this.#markComplete()
+    return this
+  }
+
+  override _write(chunk: Buffer, _: BufferEncoding, callback: WriteCallback): void {
     this.#sendChunk(chunk, this.#withErrorCheck(callback))
+    this.#watchBufferedOutput()
   }
 
   override _writev(chunks: readonly { chunk: Buffer }[], callback: WriteCallback): void {
@@ -67,37 +133,88 @@ export class Response extends Writable {
       this.#sendChunk(chunk, i === chunks.length - 1 ? this.#withErrorCheck(callback) : undefined)
     })
     this.#socket.uncork()
+    this.#watchBufferedOutput()
+  }
+
+  override _final(callback: WriteCallback): void {
+    if (!this.hasSent) {
+      if (this.#owner?.isClientGone()) {
+        this.failAsDisconnected()
+        return
+      }
+      this.#owner?.onMissingResponse()
+      this.#sendChunk(Buffer.from(formatErrorResponse(500)), undefined)
+    }
+    this.#markComplete()
+    this.#socket.end(this.#withErrorCheck(callback))
+    // TLS has yet to send its close_notify.
+    if ('encrypted' in this.#socket) this.#startSendTimer()
+  }
+
+  override _destroy(error: Error | null, callback: WriteCallback): void {
+    this.#sendTimer?.stop()
+    if (!this.writableFinished) this.#closeUnfinished(error)
+    callback(error)
+  }
+
+  /** Sends an error response if nothing has been sent yet, as when `pipeline()` fails at once. */
+  #closeUnfinished(error: Error | null): void {
+    const isClientError = error instanceof ScgiClientError
+    const isGone = !isClientError && this.#owner?.isClientGone() === true
+    const status = isClientError ? error.status : 500
+    const socket = this.#socket
+    this.hasClientFailed = isClientError || isGone
+    if (error !== null && status !== undefined && !isGone && !this.hasSent && socket.writable) {
+      this.#sendChunk(Buffer.from(formatErrorResponse(status)), undefined)
+      this.#markComplete()
+    }
+    if (this.isComplete && status !== undefined) socket.end()
+    else socket.destroy()
   }
 
   #sendChunk(chunk: Buffer, callback: WriteCallback | undefined): void {
     if (this.firstBytes !== undefined && this.firstBytes.length < maxHeaderScanBytes) {
       this.firstBytes += chunk.toString('latin1', 0, maxHeaderScanBytes - this.firstBytes.length)
     }
+    this.hasSent ||= chunk.length > 0
+    this.#pendingBytes += chunk.length
     this.#socket.write(chunk, callback)
   }
 
-  override _final(callback: WriteCallback): void {
-    this.#socket.end(this.#withErrorCheck(callback))
+  #markComplete(): void {
+    if (this.isComplete) return
+    this.isComplete = true
+    cancelResetOnClose(descriptorOf(this.#socket))
   }
 
-  override _destroy(error: Error | null, callback: WriteCallback): void {
-    if (!this.writableFinished) resetConnection(this.#socket)
-    callback(error)
+  /** Only buffered output is timed, so that a slow handler is not taken for a slow client. */
+  #watchBufferedOutput(): void {
+    if (this.#socket.writableLength > 0) this.#startSendTimer()
+  }
+
+  #startSendTimer(): void {
+    if (this.#sendTimer !== undefined || !Number.isFinite(this.#timeoutMs)) return
+    const socket = this.#socket
+    const progress = trackSocketProgress(descriptorOf(socket), socket)
+    // Without a first sample, the request itself would count as a recent movement.
+    progress.idleMs(performance.now())
+    this.#sendTimer = startIdleTimer(progress, this.#timeoutMs, () => {
+      this.#sendTimer = undefined
+      if (socket.writableLength === 0 && !socket.writableEnded) return
+      this.#owner?.onSendTimeout()
+      const message = `the client read nothing for ${this.#timeoutMs} ms`
+      this.destroy(new ScgiClientError('ERR_SCGI_SEND_TIMEOUT', message))
+    })
   }
 
   /** Wraps a write callback, which may get the error before the socket emits it. */
   #withErrorCheck(callback: WriteCallback): WriteCallback {
     return (error) => {
-      if (error) this.#onDisconnect(error)
+      this.#pendingBytes = 0
+      // A write that `destroy()` has cancelled calls back without an error.
+      if (error || (this.#socket.destroyed && !this.isComplete))
+        this.failAsDisconnected(error ?? undefined)
       callback(error)
     }
-  }
-
-  #onDisconnect(cause?: Error): void {
-    // The response has already finished or been destroyed, so there is nothing to report.
-    if (this.writableFinished || this.destroyed) return
-    const detail = cause === undefined ? '' : `: ${firstLineOfError(cause)}`
-    const message = `the connection closed before the response was complete${detail}`
-    this.destroy(new ScgiClientError('ERR_SCGI_CLIENT_GONE', message, { cause }))
   }
 }

@@ -37,6 +37,12 @@ function splitAt(bytes: Buffer, at: readonly number[]): Buffer[] {
   return edges.slice(1).map((edge, i) => bytes.subarray(edges[i], edge))
 }
 
+test('SCGI header: the last value of any other name wins, also of HTTP_HOST', async (t) => {
+  const repeated = 'A\0a\0HTTP_HOST\0b\0A\0\0HTTP_HOST\0c\0SCGI\x001\0'
+  const result = parse([netstring(minimalHeader + repeated)])
+  t.has(result, { type: 'complete', env: { A: '', HTTP_HOST: 'c', SCGI: '1' } })
+})
+
 test('SCGI header: repeated HTTP headers are joined into one value', async (t) => {
   const repeatedHeaders =
     'HTTP_ACCEPT\0a\0HTTP_COOKIE\0b=1\0HTTP_ACCEPT\0\0HTTP_COOKIE\0c=2\0HTTP_ACCEPT\0d\0'

@@ -107,16 +107,6 @@ export const badRequests: readonly BadRequest[] = [
     [contentLengthPair, scgiVersionPair, contentLengthPair],
     /twice/,
   ),
-  badPairs(
-    'a repeated name',
-    [contentLengthPair, scgiVersionPair, ['A', '1'], ['A', '1']],
-    /twice/,
-  ),
-  badPairs(
-    'a repeated __proto__',
-    [contentLengthPair, scgiVersionPair, ['__proto__', '1'], ['__proto__', '2']],
-    /twice/,
-  ),
   ...['', '-1', '+1', ' 1', '1 ', '1.0', '1e3', '0x10', '01', '00', 'NaN', 'one', '\u00b2'].map(
     (value) =>
       badPairs(

@@ -2,6 +2,7 @@
 
 import { createHash } from 'node:crypto'
 import { once } from 'node:events'
+import { PassThrough } from 'node:stream'
 import { pipeline } from 'node:stream/promises'
 import { listParameters, type Produce, scgi } from 'preforkd/scgi'
 import { type Test, test } from 'tap'
@@ -128,7 +129,7 @@ test('SCGI: a disconnect does not crash a reader that has no error listener', as
   })
   const client = testServer.client()
   client.socket.end(request('body').subarray(0, -1))
-  t.strictSame(await client.answer, { text: '', error: undefined })
+  t.strictSame(await client.answer, badRequestAnswer)
 })
 
 test('SCGI: a response that has begun is reset if the body is truncated', async (t) => {
@@ -152,6 +153,7 @@ test('SCGI: a handler that fails before writing gets a 500, and is logged', asyn
     rejects: async () => {
       throw new Error('broken')
     },
+    pipeline: (_env, _body, out) => pipeline(new PassThrough().destroy(new Error('broken')), out),
     corked: (_env, _body, out) => {
       out.cork()
       throw new Error('broken')
@@ -169,6 +171,45 @@ test('SCGI: a handler that fails before writing gets a 500, and is logged', asyn
       { level: 50, msg: 'the SCGI handler failed', err: { message: 'broken' } },
     ])
   }
+})
+
+test('SCGI: a handler without any output gives a 500, and is logged', async (t) => {
+  const handlers: Produce[] = [() => {}, (_env, _body, out) => void out.end('')]
+  for (const produce of handlers) {
+    const testServer = await serveOnTcp(t, produce)
+    const text = errorResponse('500 Internal Server Error')
+    t.strictSame(await testServer.ask(request()), { text, error: undefined })
+    t.match(testServer.log, [{ level: 50, msg: /^the SCGI handler failed: it returned/ }])
+  }
+})
+
+test("SCGI: a pipe that the handler's return cuts is reset, with one warning", async (t) => {
+  const testServer = await serveOnTcp(t, async (_env, body, out) => {
+    out.write(okHeader)
+    await body.toArray()
+    new PassThrough().pipe(out)
+  })
+  for (const turn of ['first', 'second']) {
+    const client = testServer.client()
+    client.socket.write(request('body').subarray(0, -1))
+    await client.waitForText(okHeader)
+    client.socket.write('y')
+    t.equal((await client.answer).error, 'ECONNRESET', turn)
+  }
+  t.strictSame(
+    testServer.log.map(({ level, msg }) => [level, msg.split(':')[0]]),
+    [[40, 'a response was lost']],
+  )
+})
+
+test("SCGI: a write after the handler's return gets a warning", async (t) => {
+  const testServer = await serveOnTcp(t, (_env, _body, out) => {
+    out.write(okHeader)
+    out.on('close', () => out.end('too late'))
+  })
+  await testServer.ask(request())
+  await waitUntil(() => testServer.log.length > 0, 'the warning')
+  t.match(testServer.log, [{ level: 40, msg: /^a response was lost/ }])
 })
 
 test('SCGI: a handler that fails after writing has its connection reset', async (t) => {

@@ -117,6 +117,38 @@ test('SCGI body: requestTimeout runs only while the handler waits for the client
   t.strictSame([socket.isPaused(), countListeners(socket)], [true, 0])
 })
 
+test('SCGI body: requestTimeout stands still between the reads of a handler', async (t) => {
+  const clock = new FakeClock(t)
+  const readers: Record<string, (body: Readable) => () => unknown> = {
+    iterator(body) {
+      const iterator = body[Symbol.asyncIterator]()
+      return () => iterator.next().catch(() => {})
+    },
+    pause(body) {
+      body.on('data', () => body.pause())
+      return () => body.resume()
+    },
+  }
+  for (const [name, createReader] of Object.entries(readers)) {
+    const { socket, body } = openBody(t, 10, { requestTimeout: 100 })
+    const readNext = createReader(body)
+    const pass = async (durationMs: number) => {
+      await runTurns()
+      clock.advance(durationMs)
+      await runTurns()
+    }
+    readNext()
+    await pass(60)
+    socket.write('a')
+    await pass(1_000)
+    readNext()
+    await pass(39)
+    t.equal(body.errored, null, name)
+    await pass(1)
+    t.match(body.errored, { code: 'ERR_SCGI_REQUEST_TIMEOUT' }, name)
+  }
+})
+
 test('SCGI body: by default, every 500 bytes extend the request timeout by one second', async (t) => {
   const clock = new FakeClock(t)
   const { socket, body } = openBody(t, 2_000)
@@ -124,7 +156,8 @@ test('SCGI body: by default, every 500 bytes extend the request timeout by one s
   const timerCount = clock.timerCount
   endless.body.read()
   t.equal(clock.timerCount, timerCount, 'without a limit, there is no timer')
-  body.read()
+  body.resume()
+  await runTurns()
   clock.advance(30_000)
   socket.write(Buffer.alloc(1_000))
   await runTurns()
@@ -210,24 +243,46 @@ test('SCGI response: retains its first 4 KiB only if a request observer needs th
   }
 })
 
-test('SCGI response: a timeout of the socket counts only while data is unsent', async (t) => {
+test('SCGI response: sendTimeout counts only while data is unsent, however late that is', async (t) => {
+  const clock = new FakeClock(t)
   const { socket, peer } = connectPair(t)
   let timeoutCount = 0
-  const onTimeout = () => timeoutCount++
-  const { socket: idleSocket } = connectPair(t)
-  const idle = new Response(idleSocket, 600_000, onTimeout)
-  idleSocket.emit('timeout')
-  t.strictSame([idle.destroyed, timeoutCount], [false, 0])
-  idleSocket.destroy(new Error('broken'))
-  const response = new Response(socket, 600_000, onTimeout)
+  const response = new Response(socket, 1_000, { onSendTimeout: () => timeoutCount++ } as never)
+  const pass = async (durationMs: number) => {
+    clock.advance(durationMs)
+    await runTurns()
+  }
+  response.write(Buffer.alloc(1_000_000))
+  await pollUntil(() => peer.text.length === 1_000_000)
+  for (let second = 0; second < 5; second++) await pass(1_000)
+  t.strictSame([response.destroyed, timeoutCount], [false, 0])
   peer.pause()
   response.write(Buffer.alloc(16_000_000))
-  socket.emit('timeout')
+  for (let second = 0; second < 5; second++) {
+    while (peer.read() !== null);
+    await runTurns()
+    await pass(1_000)
+  }
+  t.equal(response.errored, null, 'a client that reads slowly is not cut')
+  for (let second = 0; second < 3; second++) await pass(1_000)
   t.match(response.errored, { code: 'ERR_SCGI_SEND_TIMEOUT', isTimeout: true })
   t.strictSame([socket.destroyed, timeoutCount], [true, 1])
-  await pollUntil(() => idle.destroyed)
-  t.match(idle.errored, { code: 'ERR_SCGI_CLIENT_GONE', message: /complete: broken$/ })
 })
+
+test('produceCgiLike: a result that would be lost is a TypeError', async (t) => {
+  const bare = ['text', Buffer.from('a'), Readable.from([]), undefined]
+  const headers = ['a: b', ['a', 'b'], Promise.resolve({})].map((headers) => ({ headers }))
+  for (const response of [...bare, ...headers, { body: {} }]) {
+    const produce = produceCgiLike(() => response as never)
+    const result = produce({}, Readable.from([]), new PassThrough(), {} as never)
+    await t.rejects(result as Promise<void>, TypeError)
+  }
+})
+
+async function* reuseBuffer(): AsyncGenerator<Buffer> {
+  const buffer = Buffer.alloc(1)
+  for (const letter of 'abc') yield buffer.fill(letter)
+}
 
 test('produceCgiLike: sends one header, with the length in bytes if it is known', async (t) => {
   const [text, bytes] = ['text/plain; charset=utf-8', 'application/octet-stream']
@@ -241,6 +296,13 @@ test('produceCgiLike: sends one header, with the length in bytes if it is known'
     [{ body: Readable.from(['a', 'b']) }, `Content-Type: ${bytes}\r\n\r\nab`],
     [{ body: Readable.from([]) }, `Content-Type: ${bytes}\r\n\r\n`],
     [{ headers: { Location: undefined } }, '\r\n'],
+    [{ body: reuseBuffer() }, `Content-Type: ${bytes}\r\n\r\nabc`],
+    [{ body: Uint8Array.of(97).buffer }, `Content-Type: ${bytes}\r\nContent-Length: 1\r\n\r\na`],
+    [{ headers: new Map([['A', 1]]), body: null }, 'A: 1\r\n\r\n'],
+    [
+      { headers: new Headers(['a', 'b'].map((value) => ['Set-Cookie', value])) },
+      'set-cookie: a\r\nset-cookie: b\r\n\r\n',
+    ],
   ]
   for (const [response, expected] of rows) {
     const out = new PassThrough()
