@@ -62,6 +62,7 @@ export const longTests = [
   'test/features/admin/page.test.ts',
   // Clients, kids and files that end in unusual ways.
   'test/process/cut.test.ts',
+  'test/process/scgi-endings.test.ts',
   'test/process/shrinking.test.ts',
   'test/process/distant-clients.test.ts',
   'test/process/gone-clients.test.ts',

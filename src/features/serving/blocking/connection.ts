@@ -4,11 +4,13 @@
  */
 
 import { performance } from 'node:perf_hooks'
+import { type Bytes, toBytes } from '../../../common/bytes.js'
 import { enableCrossCopyInstanceof } from '../../../common/cross-copy-instanceof.js'
 import {
   cancelResetOnClose,
   read,
   resetOnClose,
+  shouldRetryRead,
   shutdownWrite,
   waitForDescriptor,
   write,
@@ -18,6 +20,8 @@ import {
   type ConnectionEndpoints,
   readConnectionEndpoints,
 } from '../../../system/sockets/connection-ends.js'
+import { readTcpOutput } from '../../../system/tcp-info.js'
+import { TransferProgress } from '../sockets/transfer-progress.js'
 import { ConnectionError, ConnectionTimeout } from './errors.js'
 
 /** Default of `BlockingConnection.timeout`. */
@@ -26,6 +30,8 @@ const defaultTimeoutMs = 30_000
 const defaultMaxLineBytes = 8_192
 /** Bytes per read(2). */
 const readChunkBytes = 65_536
+
+type Direction = 'readable' | 'writable'
 
 const newline = 0x0a
 const emptyBuffer = Buffer.alloc(0)
@@ -39,17 +45,20 @@ const readBuffer = Buffer.allocUnsafe(readChunkBytes)
  * the handler returns or its promise settles.
  */
 export class BlockingConnection {
-  /**
-   * Timeout for each call as a whole, in milliseconds. Default 30,000. With `Infinity`, only the
-   * server's `connectionTimeout` applies.
-   */
-  timeout: number = defaultTimeoutMs
   readonly #fd: number
   /** Bytes read from the socket that the handler has not consumed yet. */
   #unreadBytes: Buffer = emptyBuffer
   #cachedEndpoints: ConnectionEndpoints | 'gone' | undefined
   #state: 'open' | 'ended' | 'reset' | 'closed' = 'open'
   #clientHasEnded = false
+  /** The `timeout` that the handler has set. */
+  #explicitTimeoutMs: number | undefined
+  /** Whether the handler has asked for `fd`, and so a child process may share the socket. */
+  #mayBeShared = false
+  /** Set by a protocol that knows that the client has more to send. @internal */
+  expectsInput = false
+  /** Whether any output has been passed to the kernel. @internal */
+  hasWritten = false
   /** Whether the kernel resets the connection if it closes before `end()`. */
   readonly #resetsOnFailure: boolean
 
@@ -58,6 +67,19 @@ export class BlockingConnection {
     this.#resetsOnFailure = resetsOnFailure
     // This fails only if the client has already disconnected.
     if (resetsOnFailure) resetOnClose(fd)
+  }
+
+  /**
+   * Timeout for each call as a whole, in milliseconds. Default 30,000. Until you set it, a write
+   * fails only if the client reads nothing for that long. With `Infinity`, only the server's
+   * `connectionTimeout` applies.
+   */
+  get timeout(): number {
+    return this.#explicitTimeoutMs ?? defaultTimeoutMs
+  }
+
+  set timeout(timeoutMs: number) {
+    this.#explicitTimeoutMs = timeoutMs
   }
 
   /**
@@ -115,17 +137,29 @@ export class BlockingConnection {
   }
 
   /** Writes all bytes, or a string as UTF-8. Returns once the kernel has accepted everything. */
-  write(data: Uint8Array | string): void {
-    this.#assertNotClosed()
-    if (this.#state !== 'open')
-      throw new Error('write: this side of the connection is already closed')
-    const deadline = this.#nextCallDeadline
-    let bytes = typeof data === 'string' ? Buffer.from(data) : data
-    while (bytes.length > 0) {
-      const writtenBytes = write(this.#fd, bytes)
-      if (writtenBytes >= 0) bytes = bytes.subarray(writtenBytes)
-      else this.#waitOrThrow(writtenBytes, 'writable', deadline)
+  write(data: Bytes | string): void {
+    if (this.#explicitTimeoutMs === undefined) {
+      this.writeWhileMoving(data, defaultTimeoutMs)
+      return
     }
+    const deadline = this.#nextCallDeadline
+    this.#writeAll(data, () => this.#waitOrThrow('writable', deadline))
+  }
+
+  /** Like `write`, but fails only if the client reads nothing for `idleTimeoutMs`. @internal */
+  writeWhileMoving(data: Bytes | string, idleTimeoutMs: number): void {
+    this.#writeAll(data, () => {
+      // The socket becomes writable only when much of its buffer is free, which can take long.
+      const progress = new TransferProgress(this.#fd, () => ({ flushed: 0, consumed: 0 }))
+      let now = performance.now()
+      // The first sample is only the baseline: this wait gets the whole timeout.
+      progress.idleMs(now)
+      for (let idleMs = 0; idleMs < idleTimeoutMs; idleMs = progress.idleMs(now)) {
+        if (this.#waitUntilReady('writable', now + idleTimeoutMs - idleMs)) return
+        now = performance.now()
+      }
+      throw new ConnectionTimeout(`the client read nothing for ${idleTimeoutMs} ms`)
+    })
   }
 
   /** Shuts down the write side, so that the client reads EOF. Reading still works. */
@@ -175,6 +209,12 @@ export class BlockingConnection {
    */
   get fd(): number {
     this.#assertNotClosed()
+    this.#mayBeShared = true
+    return this.#fd
+  }
+
+  /** The same for the kid's own code. @internal */
+  get descriptor(): number {
     return this.#fd
   }
 
@@ -183,7 +223,7 @@ export class BlockingConnection {
     if (this.#state !== 'closed') this.end()
   }
 
-  /** Puts back the client's bytes that were read along with the PROXY header. Called by the kid. */
+  /** Makes `bytes` the input that the next read returns first. */
   unshift(bytes: Buffer): void {
     this.#unreadBytes = bytes
   }
@@ -193,12 +233,23 @@ export class BlockingConnection {
    * may still be sending, in which case the socket must be drained before it is closed.
    */
   complete(): boolean {
-    if (this.#resetsOnFailure && this.#state === 'open') this.#state = 'reset'
-    const { length } = this.#unreadBytes
-    const mayStillSend = this.#state !== 'reset' && !this.#clientHasEnded
+    const state = this.#resetsOnFailure && this.#state === 'open' ? 'reset' : this.#state
     this.#state = 'closed'
-    // Closing a socket with unread bytes resets the connection. Usually there are none.
-    return mayStillSend && (length > 0 || read(this.#fd, readBuffer) > 0)
+    if (state === 'reset' || !this.#mustLinger(state === 'ended')) return false
+    // The lingering close runs in the event loop, which the next connection may block.
+    if (state === 'open') shutdownWrite(this.#fd)
+    return true
+  }
+
+  /** Input that reaches a closed socket resets it, and the kernel then drops the unsent output. */
+  #mustLinger(hasEnded: boolean): boolean {
+    if (this.#clientHasEnded) return false
+    if (this.expectsInput || this.#unreadBytes.length > 0) return true
+    const readResult = read(this.#fd, readBuffer)
+    if (!shouldRetryRead(readResult)) return readResult > 0
+    // Lingering would take the socket away from a child process that still uses it.
+    if (this.#mayBeShared && !hasEnded) return false
+    return readTcpOutput(this.#fd)?.isHeld === true
   }
 
   get #endpoints(): ConnectionEndpoints | undefined {
@@ -228,25 +279,42 @@ export class BlockingConnection {
         this.#clientHasEnded = true
         return emptyBuffer
       }
-      this.#waitOrThrow(count, 'readable', deadline)
+      throwUnlessRetriable(count, 'reading from')
+      this.#waitOrThrow('readable', deadline)
     }
   }
 
-  /** Handles a failed read or write: waits until it can be retried, or throws. */
-  #waitOrThrow(result: number, direction: 'readable' | 'writable', deadline: number): void {
-    const code = errnoName(result)
-    if (code === 'EINTR') return
-    if (code !== 'EAGAIN' && code !== 'EWOULDBLOCK') {
-      const verb = direction === 'readable' ? 'reading from' : 'writing to'
-      throw new ConnectionError(code, `${verb} the client failed: ${code}`)
+  #writeAll(data: Bytes | string, waitUntilWritable: () => void): void {
+    this.#assertNotClosed()
+    if (this.#state !== 'open')
+      throw new Error('write: this side of the connection is already closed')
+    let bytes = toBytes(data)
+    this.hasWritten ||= bytes.length > 0
+    while (bytes.length > 0) {
+      const writtenBytes = write(this.#fd, bytes)
+      if (writtenBytes === bytes.length) return
+      if (writtenBytes >= 0) bytes = bytes.subarray(writtenBytes)
+      else {
+        throwUnlessRetriable(writtenBytes, 'writing to')
+        waitUntilWritable()
+      }
     }
-    const remainingMs = deadline - performance.now()
-    // poll(2) may time out slightly early, so round up.
-    const waitMs = Math.min(Math.ceil(Math.max(0, remainingMs)), 2 ** 31 - 1)
-    if (remainingMs <= 0 || waitForDescriptor(this.#fd, direction, waitMs) === 'late') {
-      const verbPast = direction === 'readable' ? 'sent' : 'read'
-      throw new ConnectionTimeout(`the client ${verbPast} nothing for ${this.timeout} ms`)
+  }
+
+  #waitOrThrow(direction: Direction, deadline: number): void {
+    if (this.#waitUntilReady(direction, deadline)) return
+    const verb = direction === 'readable' ? 'sent' : 'read'
+    throw new ConnectionTimeout(`the client ${verb} nothing for ${this.timeout} ms`)
+  }
+
+  /** Returns false at the deadline. */
+  #waitUntilReady(direction: Direction, deadline: number): boolean {
+    for (let now = performance.now(); now < deadline; now = performance.now()) {
+      // poll(2) may time out slightly early, so round up.
+      const waitMs = Math.min(Math.ceil(deadline - now), 2 ** 31 - 1)
+      if (waitForDescriptor(this.#fd, direction, waitMs) === 'ready') return true
     }
+    return false
   }
 
   #assertNotClosed(): void {
@@ -256,6 +324,12 @@ export class BlockingConnection {
       )
     }
   }
+}
+
+function throwUnlessRetriable(result: number, action: 'reading from' | 'writing to'): void {
+  if (shouldRetryRead(result)) return
+  const code = errnoName(result)
+  throw new ConnectionError(code, `${action} the client failed: ${code}`)
 }
 
 enableCrossCopyInstanceof({ BlockingConnection })

@@ -27,5 +27,10 @@ async function serveBlocking(settings: KidSettings): Promise<KidService> {
     )
   if (proxyProtocol === 'required')
     handler = withProxyHeader(handler, parseTrustedProxies(trustedProxies))
-  return { serve: serveSequentially(handler, settings.resetOnFailure === 'on'), hooks: module }
+  const serve = serveSequentially(handler, {
+    // In SCGI, a normal close means that the response is complete.
+    resetsOnFailure: protocol === 'scgi' || settings.resetOnFailure === 'on',
+    isLateFinGone: protocol === 'scgi',
+  })
+  return { serve, hooks: module }
 }

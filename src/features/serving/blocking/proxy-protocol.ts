@@ -4,10 +4,11 @@
  */
 
 import { isTrustedPeer, type TrustedProxies } from '../../../options/trusted-networks.js'
-import { parseProxyHeader } from '../proxy-protocol/parse.js'
+import { waitForDescriptor } from '../../../system/descriptors.js'
+import { ProxyHeaderReader } from '../proxy-protocol/header-reader.js'
 import { applyProxiedAddresses, headerTimeoutMs } from '../proxy-protocol/receive.js'
 import type { BlockingConnection } from './connection.js'
-import { ConnectionError } from './errors.js'
+import { ConnectionError, ConnectionTimeout } from './errors.js'
 import type { BlockingHandler } from './serve-sequentially.js'
 
 /**
@@ -31,24 +32,17 @@ function receiveProxyHeaderSync(
   if (!isTrustedPeer(trustedProxies, connection)) {
     rejectConnection(connection, `${connection.remoteAddress} is not in trustedProxies`)
   }
-  const { timeout } = connection
   const deadline = performance.now() + headerTimeoutMs
-  let bufferedBytes: Buffer = Buffer.alloc(0)
-  for (;;) {
-    connection.timeout = Math.max(0, deadline - performance.now())
-    const chunk = connection.read()
-    if (chunk.length === 0)
-      rejectConnection(connection, 'it closed before sending a complete PROXY header')
-    bufferedBytes = bufferedBytes.length === 0 ? chunk : Buffer.concat([bufferedBytes, chunk])
-    const parsedHeader = parseProxyHeader(bufferedBytes)
-    if (parsedHeader === 'more') continue
-    if ('error' in parsedHeader)
-      rejectConnection(connection, `it did not send a valid PROXY header: ${parsedHeader.error}`)
-    connection.timeout = timeout
-    connection.unshift(bufferedBytes.subarray(parsedHeader.headerLength))
-    applyProxiedAddresses(connection, parsedHeader.addresses)
-    return
+  const reader = new ProxyHeaderReader(connection.descriptor)
+  let result = reader.read()
+  for (; result === 'more'; result = reader.read()) {
+    const remainingMs = Math.ceil(deadline - performance.now())
+    if (remainingMs <= 0)
+      throw new ConnectionTimeout(`the PROXY header was not complete within ${headerTimeoutMs} ms`)
+    waitForDescriptor(connection.descriptor, 'readable', remainingMs)
   }
+  if ('refusal' in result) rejectConnection(connection, result.refusal)
+  applyProxiedAddresses(connection, result.addresses)
 }
 
 /** Resets the connection without sending a response. */

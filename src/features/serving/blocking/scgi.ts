@@ -4,13 +4,15 @@
  */
 
 import { format } from 'node:util'
+import { type Bytes, toBytes } from '../../../common/bytes.js'
 import { type ErrorOrigin, forwardAppError } from '../../../kid/runtime/handler/app-errors.js'
 import type { Kid } from '../../../kid/runtime/handler/handler.js'
 import { isPromise } from '../../../kid/runtime/handler/promise.js'
 import { extendTimeoutForBytes } from '../../../kid/runtime/handler/request-time.js'
-import { formatErrorResponse } from '../scgi/error-response.js'
+import { formatErrorResponse, logMissingResponse } from '../scgi/error-response.js'
 import { HeaderParser, type ScgiEnv } from '../scgi/header-parser.js'
 import type { ScgiLimits } from '../scgi/limits.js'
+import { isClientAbortError } from '../sockets/client-abort.js'
 import type { BlockingConnection } from './connection.js'
 import { ConnectionError, ConnectionTimeout } from './errors.js'
 import type { BlockingHandler } from './serve-sequentially.js'
@@ -24,8 +26,8 @@ const outputBufferBytes = 65_536
 /**
  * Handles one request. `bodySize` is CONTENT_LENGTH, and `input` has exactly that many bytes. Write
  * the response to `output` as a CGI program would: header lines, an empty line, then the content.
- * If you throw before the first 64 KiB are written, the response is `Status: 500`; after that, the
- * connection is reset. The parameters match `produce` in Python's scgi server.
+ * If you write nothing, or throw before the first 64 KiB are written, the response is `Status: 500`;
+ * after that, the connection is reset. The parameters match `produce` in Python's scgi server.
  */
 export type BlockingProduce = (
   env: ScgiEnv,
@@ -39,8 +41,10 @@ export type BlockingProduce = (
 export class RequestInput {
   readonly #connection: BlockingConnection
   readonly #limits: ScgiLimits
-  /** The start of `requestTimeout`, moved forward as body bytes arrive. */
+  /** The start of `requestTimeout`, moved forward by received bytes and by pauses. */
   #startedAt: number
+  /** Since when the handler has not been reading. */
+  #pausedAt = performance.now()
   #unreadBytes: Buffer
   #remainingBytes: number
 
@@ -57,6 +61,7 @@ export class RequestInput {
     this.#remainingBytes = size - this.#unreadBytes.length
     this.#startedAt = startedAt
     this.#limits = limits
+    connection.expectsInput = this.#remainingBytes > 0
   }
 
   /**
@@ -64,6 +69,16 @@ export class RequestInput {
    * then an empty Buffer. Throws ConnectionError on an early EOF or a timeout.
    */
   read(size = Number.POSITIVE_INFINITY): Buffer {
+    this.#startedAt += performance.now() - this.#pausedAt
+    try {
+      return this.#readBytes(size)
+    } finally {
+      this.#pausedAt = performance.now()
+      this.#connection.expectsInput = this.#remainingBytes > 0
+    }
+  }
+
+  #readBytes(size: number): Buffer {
     const chunks = [this.#unreadBytes]
     let length = this.#unreadBytes.length
     while (length < size && this.#remainingBytes > 0) {
@@ -95,6 +110,8 @@ export class ResponseOutput {
   readonly #sendTimeout: number
   #chunks: Uint8Array[] = []
   #bufferedBytes = 0
+  /** The error of a failed send, after which the response can no longer be complete. */
+  #failure: unknown
   /** Whether any part of the response has been sent. */
   begun = false
 
@@ -107,11 +124,13 @@ export class ResponseOutput {
    * Writes bytes, or a string as UTF-8. Data is sent when 64 KiB are buffered, on `flush`, or when
    * the handler returns.
    */
-  write(data: Uint8Array | string): void {
-    const bytes = typeof data === 'string' ? Buffer.from(data) : data
-    this.#chunks.push(bytes)
+  write(data: Bytes | string): void {
+    const bytes = toBytes(data)
     this.#bufferedBytes += bytes.length
-    if (this.#bufferedBytes >= outputBufferBytes) this.flush()
+    const isFull = this.#bufferedBytes >= outputBufferBytes
+    // The caller may reuse its buffer before the data is sent.
+    this.#chunks.push(isFull || typeof data === 'string' ? bytes : Buffer.from(bytes))
+    if (isFull) this.flush()
   }
 
   /**
@@ -119,13 +138,18 @@ export class ResponseOutput {
    * for `sendTimeout`.
    */
   flush(): void {
-    if (this.#bufferedBytes === 0) return
     const bytes = Buffer.concat(this.#chunks)
     this.#chunks = []
     this.#bufferedBytes = 0
+    if (this.#failure !== undefined) throw this.#failure
+    if (bytes.length === 0) return
     this.begun = true
-    this.#connection.timeout = this.#sendTimeout
-    this.#connection.write(bytes)
+    try {
+      this.#connection.writeWhileMoving(bytes, this.#sendTimeout)
+    } catch (error) {
+      this.#failure = error
+      throw error
+    }
   }
 }
 
@@ -150,7 +174,7 @@ export function produceCgiLike(
   }
 }
 
-/** Wraps an SCGI request handler as a connection handler. */
+/** Wraps an SCGI request handler as a handler for connections that are reset unless they end. */
 export function createBlockingScgiHandler(
   produce: BlockingProduce,
   limits: ScgiLimits,
@@ -160,6 +184,7 @@ export function createBlockingScgiHandler(
     const output = new ResponseOutput(connection, limits.sendTimeout)
     const handleError = (error: unknown, origin: ErrorOrigin = 'unhandledRejection') =>
       failRequest(error, origin, connection, output, kid)
+    const finish = () => finishResponse(connection, output, kid)
     try {
       const header = readHeader(connection, limits, startedAt)
       if (header === undefined) return undefined
@@ -168,14 +193,21 @@ export function createBlockingScgiHandler(
       const returnValue = produce(env, contentLength, input, output, kid)
       // Most handlers are synchronous, and then the next connection need not wait for the event
       // loop.
-      if (isPromise(returnValue))
-        return returnValue.then(() => output.flush()).then(undefined, handleError)
-      output.flush()
+      if (isPromise(returnValue)) return returnValue.then(finish).then(undefined, handleError)
+      finish()
     } catch (error) {
       handleError(error, 'uncaughtException')
     }
     return undefined
   }
+}
+
+/** Sends the rest of the response, or a 500 if the handler has written nothing. */
+function finishResponse(connection: BlockingConnection, output: ResponseOutput, kid: Kid): void {
+  output.flush()
+  if (output.begun || kid.gone?.aborted) return
+  logMissingResponse(kid)
+  connection.write(formatErrorResponse(500))
 }
 
 /**
@@ -189,13 +221,17 @@ function failRequest(
   output: ResponseOutput,
   kid: Kid,
 ): void {
+  if (isClientAbortError(error, kid)) throw new ConnectionError('ENDED', 'the client has gone')
   const isClientError = error instanceof ConnectionError
   if (!isClientError) {
     kid.log.error({ event: 'preforkd.handler.failed', err: error }, 'the SCGI handler failed')
     forwardAppError(error, origin, kid)
   }
   if (output.begun) connection.reset()
-  else connection.write(formatErrorResponse(statusForError(error)))
+  else {
+    connection.write(formatErrorResponse(statusForError(error)))
+    connection.end()
+  }
   if (isClientError) throw error
 }
 
@@ -219,7 +255,7 @@ function readHeader(connection: BlockingConnection, limits: ScgiLimits, startedA
   }
 }
 
-/** Sets the timeout of the next read or write to the time left until the deadline. */
+/** Sets the timeout of the next read to the time left until the deadline. */
 function setDeadline(connection: BlockingConnection, deadline: number): void {
   connection.timeout = Math.max(1, deadline - performance.now())
 }

@@ -5,7 +5,7 @@ import type { ConnectionEvents, Serve } from '../../../kid/runtime/contract.js'
 import { type ErrorOrigin, forwardAppError } from '../../../kid/runtime/handler/app-errors.js'
 import type { Kid } from '../../../kid/runtime/handler/handler.js'
 import { isPromise } from '../../../kid/runtime/handler/promise.js'
-import { close, pollPeerState } from '../../../system/descriptors.js'
+import { close, isClientGone, pollPeerState } from '../../../system/descriptors.js'
 import { formatHostPort } from '../../../system/sockets/client-name.js'
 import { closeWithLingering } from '../sockets/close-descriptor.js'
 import { BlockingConnection } from './connection.js'
@@ -17,8 +17,19 @@ import { ConnectionError } from './errors.js'
  */
 export type BlockingHandler = (connection: BlockingConnection, kid: Kid) => unknown
 
+/** What `serveSequentially` does besides calling the handler. */
+export interface SequentialOptions {
+  /** Whether a connection is reset unless its handler has returned or called `end()`. */
+  readonly resetsOnFailure?: boolean
+  /** Whether a client has gone if it sends FIN well after its request, and before any response. */
+  readonly isLateFinGone?: boolean
+}
+
 /** Runs the handler for one connection at a time, even if it is asynchronous. */
-export function serveSequentially(handler: BlockingHandler, resetsOnFailure = false): Serve {
+export function serveSequentially(
+  handler: BlockingHandler,
+  { resetsOnFailure = false, isLateFinGone = false }: SequentialOptions = {},
+): Serve {
   const waitingStarts: (() => void)[] = []
   let isBusy = false
   const startNext = () => {
@@ -30,6 +41,7 @@ export function serveSequentially(handler: BlockingHandler, resetsOnFailure = fa
     const connection = new BlockingConnection(fd, resetsOnFailure)
     let events: ConnectionEvents | undefined
     let hasEnded = false
+    let hasSeenFin = false
     const end = () => {
       if (hasEnded) return
       hasEnded = true
@@ -100,7 +112,13 @@ export function serveSequentially(handler: BlockingHandler, resetsOnFailure = fa
        * Runs only with an asynchronous handler, because a synchronous one blocks the event loop.
        */
       onTick() {
-        if (!hasEnded && pollPeerState(fd) === 'gone') events?.clientGone()
+        if (hasEnded) return
+        const state = pollPeerState(fd)
+        // A FIN is judged only once, because any later ACK would make it look late.
+        const mayHaveGivenUp = isLateFinGone && !hasSeenFin && !connection.hasWritten
+        hasSeenFin = state !== 'open'
+        if (state === 'gone' || (hasSeenFin && mayHaveGivenUp && isClientGone(fd, true)))
+          events?.clientGone()
       },
     }
   }

@@ -22,6 +22,7 @@ import {
 } from '../../../../src/system/descriptors.js'
 import { closeListener } from '../../../../src/system/sockets/listeners.js'
 import { openListener } from '../../../../src/system/sockets/open-listener.js'
+import { replaceProperties } from '../../../harness/replace.js'
 
 /** Creates a connection and returns it with the client's descriptor. */
 async function connectPair(t: Test): Promise<{ connection: BlockingConnection; client: number }> {
@@ -93,6 +94,56 @@ t.test('BlockingConnection: a write times out if the client does not read', asyn
   t.throws(() => connection.write(Buffer.alloc(50_000_000)), { code: 'TIMEOUT' })
 })
 
+t.test('BlockingConnection: an idle timeout spares a client that reads steadily', async (t) => {
+  const [client, fd] = openSocketPair()
+  for (const each of [client, fd]) setNonBlocking(each, true)
+  t.teardown(() => [client, fd].forEach(close))
+  // The client reads whenever the clock is read, too little at a time to make the socket writable.
+  const buffer = Buffer.alloc(40_000)
+  let [now, isReading] = [0, true]
+  const readClock = () => {
+    if (isReading && now % 400 === 0) read(client, buffer)
+    now += 100
+    return now
+  }
+  replaceProperties(t, performance, { now: readClock })
+  const connection = new BlockingConnection(fd)
+  t.doesNotThrow(() => connection.writeWhileMoving(Buffer.alloc(400_000), 301))
+  t.ok(now > 602, 'the write took longer than the timeout')
+  isReading = false
+  t.throws(() => connection.writeWhileMoving(Buffer.alloc(1_000_000), 1), { code: 'TIMEOUT' })
+})
+
+t.test('BlockingConnection: write takes any kind of bytes, and refuses other data', async (t) => {
+  const { connection, client } = await connectPair(t)
+  const { buffer } = new TextEncoder().encode('abcd')
+  for (const data of [buffer, new Uint16Array(buffer, 2), new DataView(buffer, 3)])
+    connection.write(data)
+  t.throws(() => connection.write({} as never), TypeError)
+  const received = Buffer.alloc(100)
+  t.equal(received.toString('latin1', 0, read(client, received)), 'abcdcdd')
+})
+
+t.test('BlockingConnection: complete() sends FIN at once, also if it must linger', async (t) => {
+  const { connection, client } = await connectPair(t)
+  connection.expectsInput = true
+  t.ok(connection.complete())
+  t.equal(waitForDescriptor(client, 'readable', 25_000), 'ready')
+  t.equal(read(client, Buffer.alloc(1)), 0)
+})
+
+t.test(
+  'BlockingConnection: it lingers while the kernel holds output, unless it is shared',
+  async (t) => {
+    for (const isShared of [false, true]) {
+      const { connection } = await connectPair(t)
+      t.throws(() => connection.write(Buffer.alloc(50_000_000)), { code: 'TIMEOUT' })
+      if (isShared) t.ok(connection.fd)
+      t.equal(connection.complete(), !isShared)
+    }
+  },
+)
+
 t.test('BlockingConnection: after end() it can still read, but not write', async (t) => {
   const { connection, client } = await connectPair(t)
   connection.write('answer')
@@ -104,6 +155,7 @@ t.test('BlockingConnection: after end() it can still read, but not write', async
   const buffer = Buffer.alloc(100)
   t.equal(buffer.toString('latin1', 0, read(client, buffer)), 'answer')
   t.equal(read(client, buffer), 0)
+  shutdownWrite(client)
   t.notOk(connection.complete(), 'no unread bytes are left')
   t.throws(() => connection.read(), /this connection is closed/)
   t.throws(() => connection.remoteAddress, /this connection is closed/)

@@ -115,11 +115,11 @@ t.test(
   },
 )
 
-t.test('blocking SCGI: each phase has its own deadline', async (t) => {
+t.test('blocking SCGI: each phase has its own deadline, and computing uses up none', async (t) => {
   for (const [headersTimeout, computeMs, expected] of [
-    [100, 50, [100, 250, 700]],
-    [900, 50, [300, 250, 700]],
-    [100, 999, [100, 1, 700]],
+    [100, 50, [100, 300, 700]],
+    [900, 50, [300, 300, 700]],
+    [100, 999, [100, 300, 700]],
   ] as const) {
     const world = new FakeWorld()
     const produce: BlockingProduce = (_, __, input, output) => {
@@ -130,6 +130,41 @@ t.test('blocking SCGI: each phase has its own deadline', async (t) => {
     t.strictSame((await serve([headerFor(1), 'x'], produce, limits, world)).timeouts, expected)
   }
 })
+
+t.test('blocking SCGI: output is sent as it was written, whatever kind of bytes', async (t) => {
+  const { writes } = await serve([header], (_, __, ___, output) => {
+    const buffer = new Uint8Array(2)
+    for (const [at, data] of [buffer, buffer.buffer, new Uint16Array(buffer.buffer)].entries()) {
+      buffer.fill(0x61 + at)
+      output.write(data)
+    }
+    t.throws(() => output.write(7 as never), TypeError)
+  })
+  t.strictSame(writes, ['aabbcc'])
+})
+
+t.test('blocking SCGI: a handler that returns without any output gives a 500', async (t) => {
+  for (const produce of [() => {}, async () => {}]) {
+    const { writes, lines } = await serve([header], produce)
+    t.match([writes, lines], [[/^Status: 500 /], [/^error: the SCGI handler failed: it returned/]])
+  }
+})
+
+t.test(
+  'blocking SCGI: a response is reset even if the handler ignores a failed send',
+  async (t) => {
+    const connection = new ScriptedConnection([header])
+    connection.writeWhileMoving = () => {
+      throw new ConnectionTimeout('slow')
+    }
+    const handler = createBlockingScgiHandler((_, __, ___, output) => {
+      output.write('half')
+      t.throws(() => output.flush(), { code: 'TIMEOUT' })
+    }, scgiLimits())
+    t.throws(() => handler(connection.asConnection, createLoggingKid().kid), { code: 'TIMEOUT' })
+    t.ok(connection.isReset)
+  },
+)
 
 t.test('produceCgiLike: print formats like console.log', async (t) => {
   const produce = produceCgiLike(async (env, bodySize, { stdin, print }) => {

@@ -28,14 +28,17 @@ export class ScriptedConnection {
     return Buffer.from(chunk.slice(0, maxBytes))
   }
 
-  unshift(bytes: Buffer): void {
-    if (bytes.length > 0) this.#chunks.unshift(bytes.toString())
-  }
-
   write(data: Uint8Array | string): void {
     this.timeouts.push(this.timeout)
     this.writes.push(Buffer.from(data).toString())
   }
+
+  writeWhileMoving(data: Uint8Array, idleTimeoutMs: number): void {
+    this.timeout = idleTimeoutMs
+    this.write(data)
+  }
+
+  end(): void {}
 
   reset(): void {
     this.isReset = true
