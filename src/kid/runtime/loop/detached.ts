@@ -8,6 +8,7 @@ import { MAX_CONNECTION_COUNT, MAX_REPORTED_CONNECTIONS } from '../../../protoco
 import type { Status } from '../../../protocol/statuses.js'
 import type { ServedConnection } from '../contract.js'
 import type { Detached } from '../handler/handler.js'
+import { isPromise } from '../handler/promise.js'
 import type { KidIo } from './kid-io.js'
 
 /**
@@ -91,17 +92,7 @@ export class DetachedConnections {
     let lines = reported
     for (const [id, { callbacks }] of this.#entries) {
       if (++lines > MAX_REPORTED_CONNECTIONS) break
-      let text = ''
-      try {
-        text = callbacks.status()
-      } catch (error) {
-        this.#onError(
-          'preforkd.detached.status_failed',
-          'status of a detached connection failed',
-          error,
-        )
-      }
-      this.#sendStatus({ type: 'detached', id, text })
+      this.#sendStatus({ type: 'detached', id, text: this.#readStatus(callbacks) })
     }
     this.#sendStatus({
       type: 'reported',
@@ -121,6 +112,24 @@ export class DetachedConnections {
   /** Destroys all connections immediately. */
   destroyAll(): void {
     for (const { connection } of this.#entries.values()) connection.destroy()
+  }
+
+  /** A report cannot wait, so the status of an async function is empty. */
+  #readStatus(callbacks: Detached): string {
+    const onFailure = (error: unknown) =>
+      this.#onError(
+        'preforkd.detached.status_failed',
+        'status of a detached connection failed',
+        error,
+      )
+    try {
+      const text: unknown = callbacks.status()
+      if (typeof text === 'string') return text
+      if (isPromise(text)) text.then(undefined, onFailure)
+    } catch (error) {
+      onFailure(error)
+    }
+    return ''
   }
 
   #closeStaggered(end: (id: number) => void, withinMs: number): void {
@@ -148,15 +157,19 @@ export class DetachedConnections {
   #terminateConnection(id: number, reason: string): void {
     const entry = this.#entries.get(id)
     if (entry === undefined) return
-    try {
-      entry.callbacks.terminate(reason)
-    } catch (error) {
+    const onFailure = (error: unknown) => {
       this.#onError(
         'preforkd.detached.terminate_failed',
         'terminate of a detached connection failed; it is closed',
         error,
       )
       entry.connection.destroy()
+    }
+    try {
+      const result: unknown = entry.callbacks.terminate(reason)
+      if (isPromise(result)) result.then(undefined, onFailure)
+    } catch (error) {
+      onFailure(error)
     }
   }
 }

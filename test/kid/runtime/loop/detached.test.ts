@@ -107,6 +107,24 @@ test('terminateAll: a connection that detaches later is terminated in the next t
   ])
 })
 
+test('detached connections: an async callback that rejects costs at most its connection', async (t) => {
+  const { all, add, logAfter } = createConnections(1)
+  const reject = async () => fail()
+  add('broken', { terminate: reject, status: reject as never })
+  all.reportStatuses(0)
+  all.terminateAll('drain', 0)
+  await Promise.resolve()
+  t.strictSame(logAfter(0), [
+    'detached 1 status 0',
+    'detached 2 -',
+    'reported 2',
+    'drain 0 at 0',
+    'status of a detached connection failed: a bug',
+    'terminate of a detached connection failed; it is closed: a bug',
+    'drop broken at 0',
+  ])
+})
+
 test('destroyAll: drops all detached connections at once', async (t) => {
   const { all, log } = createConnections(2)
   all.destroyAll()
