@@ -214,12 +214,22 @@ export function labelOrActivity(parent: ParentView | undefined, kid: number, lab
   return label || (parent?.getKidActivity(kid).label ?? '')
 }
 
-/** Fills in the kid's activity for connections that the handler has not labeled. */
+/**
+ * Fills in the kid's activity for connections that the handler has not labeled. It names all
+ * requests of the kid, so only the first such connection of each kid is kept.
+ */
 export function withActivityLabels(
   parent: ParentView | undefined,
   held: readonly OldConnection[],
 ): OldConnection[] {
-  return held.map((each) => ({ ...each, label: labelOrActivity(parent, each.kid, each.label) }))
+  const describedKids = new Set<number>()
+  return held.flatMap((connection) => {
+    if (connection.label !== '') return connection
+    if (describedKids.has(connection.kid)) return []
+    const label = labelOrActivity(parent, connection.kid)
+    if (label !== '') describedKids.add(connection.kid)
+    return { ...connection, label }
+  })
 }
 
 /** Used for a closed listener, whose fd may already refer to another file. */
