@@ -94,6 +94,13 @@ test('log line for lost connections: counts the certain and the possible ones', 
   )
 })
 
+test('log line for lost connections: a clean exit in a drain warns only of active ones', async (t) => {
+  const lost = { type: 'lost', kid: 3, lost: 1, idle: 0, unanswered: 0, label: 'GET /' } as const
+  const text = 'kid 3 exited during its drain: 1 connection lost'
+  t.equal(format(lostConnectionsLogLine(lost, false, 0)), `info: ${text}`)
+  t.equal(format(lostConnectionsLogLine(lost, false, 1)), `warn: ${text}, at: GET /`)
+})
+
 test("log line for a kid's exit: states the cause, at a level that matches its severity", async (t) => {
   const unknown = { code: null, signal: null }
   const spawnError = new Error('no fds')

@@ -166,6 +166,11 @@ export class DrainSequence {
     void this.#tearDown(true)
   }
 
+  /** The process exits, perhaps because the app has called `process.exit()`. */
+  onExit(): void {
+    if (this.hasStarted) this.#connections.completeFlushed()
+  }
+
   /** Polls now, because the current step may be done. */
   pollNow(): void {
     this.#endPause?.()

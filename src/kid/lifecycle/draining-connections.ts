@@ -109,6 +109,14 @@ export class DrainingConnections {
     return describePendingCount(count, 'an open connection', 'open connections')
   }
 
+  /**
+   * For the exit. An app may end its responses and call `process.exit()` in the same tick, before
+   * any `finish` event. The kernel still delivers them, so they must not count as lost.
+   */
+  completeFlushed(): void {
+    for (const connection of this.#open.filter(isFlushed)) connection.complete()
+  }
+
   cutAll(): void {
     for (const connection of this.#inUse) connection.markCut()
     this.#kid.connections.destroyAll()
@@ -151,6 +159,13 @@ export class DrainingConnections {
     this.#lastTraffic.set(connection, { byteCount, at: performance.now() })
     return 0
   }
+}
+
+function isFlushed({ activity, servedConnection, waitingWork }: Connection): boolean {
+  if (waitingWork.length > 0) return false
+  if (activity !== undefined) return activity.hasFlushedResponses === true
+  const socket = servedConnection?.socket
+  return socket?.writableEnded === true && socket.writableLength === 0
 }
 
 function isEventStream({ activity }: Connection): boolean {

@@ -125,6 +125,7 @@ export class KidProcess {
     // Report on any exit, or the parent would count finished connections as lost.
     process.on('exit', () => {
       this.loop.stopAccepting()
+      this.drain.onExit()
       this.loop.dispatch({ type: 'report' })
     })
     this.loop.commandWatcher.start()

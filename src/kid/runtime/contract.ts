@@ -104,6 +104,8 @@ export interface ConnectionActivity extends AppTask {
   readonly isIdleKeepAlive?: boolean
   /** Since when that has been so. Absent in older releases. */
   readonly idleSince?: number | undefined
+  /** Whether its open responses have all been handed to the kernel. Absent in older releases. */
+  readonly hasFlushedResponses?: boolean
   /** The most demanding kind of response that is in progress, if any. */
   responseKind(): ResponseKind | undefined
 }

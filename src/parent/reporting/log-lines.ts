@@ -129,10 +129,14 @@ const killReasonsOfStuckKids: ReadonlySet<KillReason> = new Set([
 /**
  * The log line for the connections lost with a dead kid. A kid with an open order may have accepted
  * more. During a stop, losses are expected (a quick stop, or a timeout), so the level is info.
+ *
+ * `activeAtCleanExit` is set if the kid was draining and has exited with code 0. That is no death,
+ * and deserves a warning only if clients were waiting for a response.
  */
 export function lostConnectionsLogLine(
   effect: ReportedEffectOf<'lost'>,
   isStopping: boolean,
+  activeAtCleanExit?: number,
 ): LogLine {
   const { kid, lost, idle, unanswered, label } = effect
   const notAnswered = 'from an unanswered order'
@@ -144,12 +148,13 @@ export function lostConnectionsLogLine(
       ? `possibly ${formatConnections(unanswered)} lost, ${notAnswered}`
       : `${formatConnections(lost)} lost${idlePart}${unansweredSuffix}`
   const labelSuffix = label === '' ? '' : `, at: ${label}`
-  const level = isStopping ? 'info' : 'error'
-  return [
-    level,
-    { event: 'connections.lost', kid, lost, idle, unanswered },
-    `kid ${kid} died: ${losses}${labelSuffix}`,
-  ]
+  const fields = { event: 'connections.lost', kid, lost, idle, unanswered } as const
+  if (activeAtCleanExit === undefined)
+    return [isStopping ? 'info' : 'error', fields, `kid ${kid} died: ${losses}${labelSuffix}`]
+  if (activeAtCleanExit === 0)
+    return ['info', fields, `kid ${kid} exited during its drain: ${losses}`]
+  const level = isStopping ? 'info' : 'warn'
+  return [level, fields, `kid ${kid} exited during its drain: ${losses}${labelSuffix}`]
 }
 
 /** Formats a count as "1 connection" or "N connections". */

@@ -33,6 +33,8 @@ interface ServerComponents {
   readonly degradations: DegradationLog
   /** The `crash` events of kids that have exited, until the core has removed them. */
   readonly crashEmitters: Map<number, () => void>
+  /** Likewise for the draining kids that have exited with code 0: their active connections. */
+  readonly activeAtCleanExit: Map<number, number>
   /** These connections are logged only as totals. */
   readonly shedCounter: ThrottledCounter
   readonly outageShedCounter: ThrottledCounter
@@ -165,16 +167,19 @@ const notificationHandlers: {
       'lost',
       { type: 'lost', kid, lost, idle, unanswered, label },
     ],
-    // The last kid's death completes the stop in the same step, so check for `stopped` too.
-    log: (lost, { parent }) =>
-      lostConnectionsLogLine(lost, ['leaving', 'stopped'].includes(parent?.state.phase ?? '')),
+    apply: (lost, { lifecycle: { parent, reporter }, activeAtCleanExit }) => {
+      // The last kid's death completes the stop in the same step, so check for `stopped` too.
+      const isStopping = ['leaving', 'stopped'].includes(parent?.state.phase ?? '')
+      reporter.write(lostConnectionsLogLine(lost, isStopping, activeAtCleanExit.get(lost.kid)))
+    },
   },
   gone: {
-    apply: ({ kid }, { lifecycle, connectionReports, crashEmitters }) => {
+    apply: ({ kid }, { lifecycle, connectionReports, crashEmitters, activeAtCleanExit }) => {
       connectionReports.completeReport(kid)
       // A stop awaits the same promise later, so the last crash is emitted before `stop`.
       void lifecycle.parent?.actions.outputFlushed.then(crashEmitters.get(kid))
       crashEmitters.delete(kid)
+      activeAtCleanExit.delete(kid)
     },
   },
   detached: {
@@ -344,6 +349,7 @@ export function createParentEvents(
     connectionReports,
     degradations,
     crashEmitters: new Map(),
+    activeAtCleanExit: new Map(),
     shedCounter,
     outageShedCounter,
     cutCounter,
@@ -376,7 +382,11 @@ export function createParentEvents(
     onKidExit: (kid, pid, exit, ending) => {
       const isKilled = exit.signal === 'SIGKILL' && !exit.wasRequested && pid !== undefined
       const outOfMemory = isKilled && memory?.wasOutOfMemory(pid) === true
-      const { killReason, workerOf } = lifecycle.parent?.state.kids.get(kid) ?? {}
+      const record = lifecycle.parent?.state.kids.get(kid)
+      const { killReason, workerOf } = record ?? {}
+      const wasDraining = record?.isExitExpected || record?.announcedLeaving
+      if (wasDraining && exit.code === 0)
+        components.activeAtCleanExit.set(kid, record.held + record.waiting + record.queued)
       const end = { ...exit, outOfMemory, killReason }
       const { label, wasUp } = getKidLogInfo(lifecycle.parent, kid)
       for (const feature of hooks) feature.onKidExit?.(kid, end, ending)

@@ -55,6 +55,10 @@ export class ConnectionResponses implements ConnectionActivity {
     return this.#clientProgress.idleSince !== undefined && this.#clientProgress.isStillIdle
   }
 
+  get hasFlushedResponses(): boolean {
+    return this.oldestOpenResponse !== undefined && this.#openResponses.every(isFlushed)
+  }
+
   /** Whether the connection has seen this response before. */
   has(response: Response): boolean {
     return (
