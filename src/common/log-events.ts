@@ -72,6 +72,7 @@ export const logEvents = [
   'connections.lost',
   'connections.shed',
   'connections.cut',
+  'connections.unserved',
 
   'request.slow',
 

@@ -372,6 +372,8 @@ type Notification =
   | { type: 'canaryAborted'; generation: number; reason: string }
   /** No app listens on this listener any more. */
   | { type: 'unserved'; listener: ListenerNumber }
+  /** A graceful stop closes a listener at which `count` clients still wait, or at least that many. */
+  | { type: 'backlogReset'; listener: ListenerNumber; count: number; isOutOfTime: boolean }
   | { type: 'resized'; maxKids: number }
   | { type: 'parked' }
   | { type: 'shed'; listener: ListenerNumber; count: number }

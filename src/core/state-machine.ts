@@ -53,6 +53,7 @@ import {
 } from './pool/scheduled-runs.js'
 import { resizePoolByOne } from './pool/sizing.js'
 import { drainBeforeSuccessor } from './pool/spawn-room.js'
+import { recordExitInStop } from './pool/stop-replacements.js'
 import { countOpenOrders, type OpenOrders } from './pool-snapshot.js'
 import {
   abortCanary,
@@ -149,6 +150,7 @@ const eventHandlers: {
   reaped(step, { kid: number, ending }) {
     const kid = getKid(step.state, number)
     removeDeadKid(step, kid, ending)
+    recordExitInStop(step, kid, ending)
     updateCanaryOnKidExit(step, kid)
     if (!hasBeenUp(kid) && !isClusterWorker(kid)) failReload(step, kid)
     finishReloadIfDone(step)
@@ -280,7 +282,7 @@ function runEventLoopTurn(step: Step, backlogLengths: readonly number[]): void {
   }
   if (state.phase === 'running' || state.phase === 'draining') {
     const unservedCounts = orderKidsForAllListeners(step, backlogLengths)
-    if (state.phase === 'draining') continueGracefulStop(step, backlogLengths)
+    if (state.phase === 'draining') continueGracefulStop(step, backlogLengths, unservedCounts)
     else if (state.settings.isScheduled) superviseScheduledRun(step)
     else resizePoolAndShed(step, backlogLengths, unservedCounts)
   }

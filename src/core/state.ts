@@ -157,6 +157,11 @@ export function newState(settings: CoreSettings, firstKid: KidNumber = 1) {
       since: never,
       /** While stopping: the deadline by which every kid must have exited. */
       stopBy: never,
+      /** The size to which a graceful stop refills the pool, and when: stop-replacements.ts. */
+      poolSize: 0,
+      nextSpawnAt: Number.NEGATIVE_INFINITY,
+      /** The number of the first kid that is spawned for that. */
+      firstReplacement: 0 as KidNumber,
       /** A quick stop: open connections are dropped. */
       isQuick: false,
       /** None of the initial kids came up, so the server stopped itself. */

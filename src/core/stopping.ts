@@ -4,6 +4,11 @@ import { drainAllKids, markDraining, quitKid, quitTimeoutMs } from './kids/termi
 import { unwatchListener } from './listeners/backoff.js'
 import { endOverload } from './listeners/overload.js'
 import { countUnansweredForListener } from './orders/orders.js'
+import {
+  allowReplacementsInStop,
+  canReplaceKidInStop,
+  replaceKidInStop,
+} from './pool/stop-replacements.js'
 import { cancelReload } from './rollout/rollout.js'
 import { poolSnapshot, type Step, scheduleTurn } from './step.js'
 
@@ -23,8 +28,9 @@ export function beginStop(step: Step, graceful: boolean, backlogLengths: readonl
   }
   applyStopDeadline(step)
   if (state.phase !== 'running' && state.phase !== 'parked') return
-  state.phase = 'draining'
   state.rollout = undefined
+  if (state.phase === 'running') allowReplacementsInStop(step)
+  state.phase = 'draining'
   state.shutdown.since = now
   unwatchAllListeners(step)
   state.listeners.forEach((listener, number) => {
@@ -49,10 +55,14 @@ function applyStopDeadline(step: Step): void {
 
 /**
  * Continues a graceful stop. Drains all kids and closes the listeners once the backlog is served,
- * no kid is left to serve it, or the deadline is near. A backlog of unknown length counts as
- * served when it has been seen empty.
+ * no kid is left or can be started to serve it, or the deadline is near. A backlog of unknown length
+ * counts as served when it has been seen empty.
  */
-export function continueGracefulStop(step: Step, backlogLengths: readonly number[]): void {
+export function continueGracefulStop(
+  step: Step,
+  backlogLengths: readonly number[],
+  unservedCounts: readonly number[],
+): void {
   const { listeners, shutdown, settings } = step.state
   const drainBy = shutdown.stopBy - Math.min(maxDrainReserveMs, settings.stopTimeout / 3)
   const { orders, stayingCount } = poolSnapshot(step)
@@ -61,11 +71,18 @@ export function continueGracefulStop(step: Step, backlogLengths: readonly number
       (remainingToAccept <= 0 || (backlogLengths[number] ?? 0) <= 0) &&
       orders[number]?.openOrderCount === 0,
   )
-  if (!isAllTaken && stayingCount > 0 && step.now < drainBy) {
+  const canReplace = canReplaceKidInStop(step.state, drainBy)
+  if (!isAllTaken && (stayingCount > 0 || canReplace) && step.now < drainBy) {
+    const unservedCount = unservedCounts.reduce((sum, count) => sum + count, 0)
+    if (canReplace) replaceKidInStop(step, unservedCount)
     scheduleTurn(step, drainBy)
     return
   }
   drainAllKids(step)
+  backlogLengths.forEach((count, listener) => {
+    if (count > 0)
+      step.effects.push({ type: 'backlogReset', listener, count, isOutOfTime: step.now >= drainBy })
+  })
   closeListeners(step, backlogLengths)
 }
 

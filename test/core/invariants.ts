@@ -165,7 +165,11 @@ export function stepViolations(
     event.type === 'fork' ? 0 : effects.filter(({ type }) => type === 'spawn').length
   const maySpawn = event.type === 'turn' || event.type === 'run'
   expect(spawnCount <= (maySpawn ? 1 : 0), () => 'at most one spawn, and in a turn or for a run')
-  expect(spawnCount === 0 || before.phase === 'running', () => 'no spawn once a stop is on')
+  const hasBacklog = event.type === 'turn' && event.backlogLengths.some((length) => length > 0)
+  expect(
+    spawnCount === 0 || before.phase === 'running' || (after.phase === 'draining' && hasBacklog),
+    () => 'a stop spawns only for its backlog',
+  )
   // A pool that was shrunk may be too large for a while, but it never grows beyond maxKids.
   const isCanarySpawned = effects.some(
     (effect) => effect.type === 'spawn' && after.kids.get(effect.kid)?.isCanary,

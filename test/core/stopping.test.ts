@@ -89,7 +89,7 @@ testScripts({
     `
       1 serves; come 2: unwatch; stop; arrive 5; 1 finishes: done 1 1; turn: order 1 x 1;
       1 accepts 1; 1 finishes: done 1 1; turn: order 1 x 1; 1 accepts 1;
-      turn: leave 1, closeListener; count accepted abandoned: 3, 5`,
+      turn: leave 1, backlogReset 5, closeListener; count accepted abandoned: 3, 5`,
   ],
   'graceful stop: an order that is open at its start counts toward the backlog': [
     { startKids: 1, maxKids: 1 },
@@ -114,21 +114,22 @@ testScripts({
   'graceful stop: after stopTimeout, kids are killed and their connections count as lost': [
     { startKids: 1, maxKids: 1, stopTimeout: 30000 },
     `
-      1 takes; come 4; stop; pass 24999; pass 1: leave 1, closeListener; pass 4999;
+      1 takes; come 4; stop; pass 24999; pass 1: leave 1, backlogReset 4, closeListener; pass 4999;
       pass 1: kill 1 for stop timeout; 1 dies: lost 1 and 0 of 1, gone 1, stopped`,
   ],
-  'graceful stop: spawns no kids': [
+  'graceful stop: replaces a kid that dies, but does not grow the pool': [
     { startKids: 2, maxKids: 9, readyTimeout: never },
     `
-      come 9: unwatch, order 2 x 1, order 1 x 1; stop; 2 dies: lost 0 and 1 of 2, gone 2;
-      pass 20000: kill 1 for accept timeout, closeListener`,
+      come 9: unwatch, order 2 x 1, order 1 x 1; stop; turn; 2 dies: lost 0 and 1 of 2, gone 2;
+      turn: spawn 3; turn`,
   ],
-  'graceful stop: finishes if the last kid dies before the backlog is served': [
-    { startKids: 1, maxKids: 1 },
-    `
+  "graceful stop: with autoRestart 'off', finishes if the last kid dies before the backlog is served":
+    [
+      { startKids: 1, maxKids: 1, autoRestart: 'off' },
+      `
       come 3: unwatch, order 1 x 1; stop; 1 dies: lost 0 and 1 of 1, gone 1;
-      turn: closeListener, stopped; count unanswered abandoned: 1, 3`,
-  ],
+      turn: backlogReset 3, closeListener, stopped; count unanswered abandoned: 1, 3`,
+    ],
   'quick stop: quits all kids immediately, and kills those still alive after 1 s': [
     { startKids: 2, maxKids: 2 },
     `
@@ -146,7 +147,7 @@ testScripts({
     { startKids: 1, maxKids: 1, stopTimeout: 3000 },
     `
       come 2: unwatch, order 1 x 1; 1 accepts 1; turn; stop;
-      pass 1999 (a client waits for the only slot); pass 1: leave 1, closeListener;
+      pass 1999 (a client waits for the only slot); pass 1: leave 1, backlogReset 1, closeListener;
       pass 999; pass 1: kill 1 for stop timeout`,
   ],
   'graceful stop: finishes in the next turn if no kid was spawned yet': [
@@ -195,5 +196,56 @@ testScripts({
   'parked server: a starting kid that calls accept() itself gets the whole leaveTimeout': [
     { ...single, takesOrders: false },
     'begin; turn: spawn 1; park: leave 1, parked; pass 29999; pass 1: kill 1 for stop timeout',
+  ],
+})
+
+/** The only kid dies during a stop, while two clients wait. */
+const diesInStop = '1 serves; come 2: unwatch; stop; 1 dies: lost 1 and 0 of 1, gone 1'
+const givesUp = 'turn: backlogReset 2, closeListener, stopped'
+
+testScripts({
+  'graceful stop: a replacement serves the backlog of a kid that has died': [
+    single,
+    `
+      ${diesInStop}; turn: spawn 2; turn; 2 says idle 2: up 2; turn: order 2 x 2; 2 accepts 2;
+      turn: leave 2, closeListener; count abandoned: 0`,
+  ],
+  'graceful stop: starts no kid if no client waits': [
+    single,
+    '1 serves; stop: unwatch; 1 dies: lost 1 and 0 of 1, gone 1; turn: closeListener, stopped',
+  ],
+  'graceful stop: gives up after one failed start': [
+    single,
+    `${diesInStop}; turn: spawn 2; 2 dies: gone 2; ${givesUp}`,
+  ],
+  'graceful stop: gives up if a replacement exits before its first client': [
+    single,
+    `${diesInStop}; turn: spawn 2; 2 says idle 1: up 2; 2 dies: gone 2; ${givesUp}`,
+  ],
+  'graceful stop: a replacement waits for restartDelay': [
+    { ...single, restartDelay: 500 },
+    `${diesInStop}; turn; pass 499; pass 1: spawn 2`,
+  ],
+  'graceful stop: does not wait for a restartDelay that ends too late': [
+    { ...single, restartDelay: 60_000 },
+    `${diesInStop}; ${givesUp}`,
+  ],
+  'graceful stop: a frozen pool starts no kid, even after its last one has died': [
+    single,
+    `freeze; ${diesInStop}; ${givesUp}`,
+  ],
+  'graceful stop: a parked server starts no kid': [
+    single,
+    `park: leave 1, unwatch, parked; 1 dies: gone 1; arrive 2; stop; ${givesUp}`,
+  ],
+  'graceful stop: replaces a kid that recycles, without waiting for its exit': [
+    single,
+    '1 serves; come 2: unwatch; stop; 1 says leaving tired: leaving 1 tired; turn: spawn 2',
+  ],
+  'graceful stop: with reloadStep 0, a replacement starts only after the exit': [
+    { ...single, reloadStep: 0 },
+    `
+      1 serves; come 2: unwatch; stop; 1 says leaving tired: leaving 1 tired; turn;
+      1 finishes: done 1 1; 1 dies code 0: gone 1; turn: spawn 2`,
   ],
 })

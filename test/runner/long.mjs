@@ -96,6 +96,8 @@ export const longTests = [
   // Apps with background work after their responses, and apps that allow only one instance.
   'test/process/pending-work.test.ts',
   'test/process/drain.test.ts',
+  'test/process/drain-exit.test.ts',
+  'test/process/stop-backlog.test.ts',
   'test/drain/contract.test.ts',
   'test/cli/drain-cuts.test.ts',
   'test/cli/single-instance.test.ts',

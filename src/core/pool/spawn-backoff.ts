@@ -104,7 +104,8 @@ export function shortenBackoffForOutage(step: Step): void {
   scheduleTurn(step, latestEnd)
 }
 
-function restartDelayMs({ settings }: State, ending: KidEnding): number {
+/** The pause that `restartDelay` asks for after a kid has ended like this. */
+export function restartDelayMs({ settings }: State, ending: KidEnding): number {
   const applies = isFailure(ending) || settings.autoRestart === 'always'
   return applies && Number.isFinite(settings.restartDelay) ? settings.restartDelay : 0
 }

@@ -7,6 +7,7 @@ import { classifyEnding } from '../../core/kids/ending.js'
 import type { KidTimes } from '../../core/pool/load.js'
 import { getKid, type State } from '../../core/state.js'
 import { type Command, formatCommand } from '../../protocol/commands.js'
+import { MAX_CONNECTION_COUNT } from '../../protocol/limits.js'
 import type { Listener } from '../../system/sockets/listeners.js'
 import type { KidEvents, KidExit, KidProcess } from '../kids/kid-process.js'
 import type { KidIdentifiers } from '../kids/spawn/kid-spec.js'
@@ -44,7 +45,7 @@ export abstract class ActionsHost {
 
 /** The handler for each type of action. */
 type ActionHandlers = {
-  readonly [Type in Action['type'] | 'up' | 'startFailed']: (
+  readonly [Type in Action['type'] | 'up' | 'startFailed' | 'backlogReset']: (
     effect: Effect & { readonly type: Type },
   ) => void
 }
@@ -154,6 +155,16 @@ export class ActionExecutor {
           : { overloadReply, lingeringClose: this.lingeringClose }
       const result = this.#io.shed(this.#listenerOf(listener), count, reply)
       this.#parent.dispatch({ type: 'shed', listener, ...result })
+    },
+    backlogReset: (reset) => {
+      const listener = this.#listenerOf(reset.listener)
+      // Its owner keeps it open, so these clients wait for the next start.
+      if (listener.inherited) return
+      // A backlog of unknown length can only be counted by closing its connections one by one.
+      const { count } = listener.depthKnown
+        ? reset
+        : this.#io.shed(listener, MAX_CONNECTION_COUNT, undefined)
+      if (count > 0) this.#callbacks.onEffect({ ...reset, count })
     },
     shutListener: ({ listener }) => this.#io.shutListener(this.#listenerOf(listener)),
     closeListener: ({ listener: number, handedOver }) => {

@@ -256,6 +256,16 @@ export function stopProgressLogLine(kids: number, oldest: readonly OldConnection
   ]
 }
 
+/** The log line for the waiting clients that a graceful stop does not serve. */
+export function backlogResetLogLine(count: number, address: string, isOutOfTime: boolean): LogLine {
+  const hint = isOutOfTime ? ' (stopTimeout gives more time)' : ''
+  return [
+    'warn',
+    { event: 'connections.unserved', unserved: count },
+    `the stop resets ${pluralize(count, 'waiting connection')} at ${address} that no kid has accepted${hint}`,
+  ]
+}
+
 /** The log line for a parent that resumes after a pause. */
 export function pauseLogLine({ durationMs, wasUsingCpu }: Pause): LogLine {
   const seconds = (durationMs / 1_000).toFixed(1)

@@ -26,7 +26,7 @@ import { descriptorsWarning } from '../../system/processes/descriptor-limits.js'
 import { FileTrust } from '../../system/processes/file-trust.js'
 import { identityOf, rootKidsWarning } from '../../system/processes/identity.js'
 import { findLauncher } from '../../system/processes/launcher.js'
-import { closeListener, type Listener } from '../../system/sockets/listeners.js'
+import { closeListener, type Listener, releaseSocketFile } from '../../system/sockets/listeners.js'
 import { Deferred } from '../kids/deferred.js'
 import { pinRelease, type Release, readEnvironment } from '../kids/spawn/release.js'
 import { checkServerCommand } from '../kids/spawn/server-command.js'
@@ -274,6 +274,7 @@ export class ServerLifecycle {
     const isComplete = record !== undefined && isInClusterUnit(record)
     if (record?.unit === undefined || this.#upKidCount === 0) this.#upKidCount++
     if (this.#stage === 'stopDelay') this.parent?.sendCommand('closing', kid)
+    if (this.parent?.state.phase === 'draining') this.parent.sendCommand('hurry', kid)
     if (isComplete || this.#hasReadyTimeoutPassed || this.#upKidCount >= this.options.startKids)
       this.ready.settle()
   }
@@ -397,6 +398,8 @@ export class ServerLifecycle {
         )
       } else log.info({ event: 'server.stopping_immediately' }, 'stops at once')
     }
+    // After a handover the listeners are closed, and their files belong to the new parent.
+    for (const { listener } of this.openListeners) releaseSocketFile(listener)
     parent.sendCommand('hurry')
     parent.stop(graceful)
     this.#logStopProgress()

@@ -7,6 +7,7 @@ import type { ParentEvents } from '../loop/parent-events.js'
 import { createErrorLog } from '../reporting/error-logging.js'
 import type { PublicEvent } from '../reporting/events.js'
 import {
+  backlogResetLogLine,
   blockedLogLine,
   exitLogLine,
   formatConnections,
@@ -261,6 +262,10 @@ const notificationHandlers: {
   memoryShort: { apply: (_, { lifecycle }) => lifecycle.ready.settle() },
   tasksShort: {},
   waitingRequests: {},
+  backlogReset: {
+    log: ({ listener, count, isOutOfTime }, lifecycle) =>
+      backlogResetLogLine(count, listenerAddress(lifecycle, listener), isOutOfTime),
+  },
   resized: {
     log: ({ maxKids }) => [
       'info',

@@ -80,8 +80,18 @@ export function shutDownListener(listener: Listener): void {
   // Its owner still uses it: a service manager, or the old parent during an upgrade.
   if (listener.inherited) return
   binding.shutdownRead(listener.fd)
+  releaseSocketFile(listener)
+}
+
+/**
+ * Removes the file of a Unix socket for good, so that new clients get ENOENT. Those in the backlog
+ * can still be accepted. Does nothing for a socket that another process owns.
+ */
+export function releaseSocketFile(listener: Listener): void {
+  if (listener.inherited) return
   removeSocketFile(listener)
   listener.file = undefined
+  if (listener.successor !== undefined) releaseSocketFile(listener.successor)
 }
 
 /**
