@@ -9,6 +9,7 @@
  *
  * In every cell the app's shutdown code runs to its end, and the parent kills no kid. The apps are
  * in test/fixtures/drain. Only an app's pending work is tracked, so those rows have no handler.
+ * A token stream is an event stream that relays a slow response of another server.
  * A long debounce takes 14 s. An awaited one has a cron job's delay, and sets `waitForWork`.
  */
 
@@ -23,6 +24,9 @@ download           | handler     | done   | done 9             | done 9         
 event stream       | listener    | open   | ends timeout       | ends timeout       | ends 1             | ends 1
 event stream       | no listener | open   | ends timeout warns | ends timeout warns | ends 1             | ends 1
 event stream       | handler     | open   | ends timeout warns | ends timeout warns | ends 1             | ends 1
+token stream       | listener    | done   | done 9             | done 9             | cut 4 warns        | done 9
+token stream       | no listener | done   | done 9             | done 9             | done 9             | done 9
+token stream       | handler     | done   | done 9             | done 9             | cut 1              | cut 1
 WebSocket          | listener    | open   | ends 1             | ends 1             | ends 1             | ends 1
 WebSocket          | no listener | open   | ends 1             | ends 1             | ends 1             | ends 1
 WebSocket          | handler     | open   | ends 1             | ends 1             | ends 1             | ends 1

@@ -1,7 +1,8 @@
 /** Runs cells of the drain contract, each with a server and a client of its own. */
 
 import { once } from 'node:events'
-import { connect, type Socket } from 'node:net'
+import { createServer, type Server } from 'node:http'
+import { type AddressInfo, connect, type Socket } from 'node:net'
 import { isAlive, letTimePass, waitUntil, withTimeout } from '../harness/processes.js'
 import { fixture, TestProcess } from '../harness/test-process.js'
 import { unexpectedWarnings } from '../harness/unexpected-warnings.js'
@@ -66,7 +67,8 @@ export function runCells(
 async function runCell(cell: Cell, command: Command, onStarted: () => void): Promise<Observation> {
   const { row, serves, cause } = cell
   const isNode = command.length === 0
-  const server = startServer(cell, command)
+  const upstream = row === 'token stream' ? await startUpstream() : undefined
+  const server = startServer(cell, command, upstream)
   const printed = (pattern: string) => new RegExp(pattern).exec(server.stdout + server.stderr)
   let client: Socket | undefined
   let killTimer: NodeJS.Timeout | undefined
@@ -120,10 +122,29 @@ async function runCell(cell: Cell, command: Command, onStarted: () => void): Pro
     clearTimeout(killTimer)
     client?.destroy()
     server.killAll()
+    upstream?.close().closeAllConnections()
   }
 }
 
-function startServer({ row, serves, cause }: Cell, command: Command): TestProcess {
+/** Sends a token every second, and the last one after 9 s. */
+async function startUpstream(): Promise<Server> {
+  const upstream = createServer((_, response) => {
+    let tokensLeft = 9
+    const interval = setInterval(() => {
+      if (--tokensLeft > 0) response.write('data: token\n\n')
+      else if (tokensLeft === 0) response.end('data: done\n\n')
+    }, 1_000)
+    response.on('close', () => clearInterval(interval))
+  })
+  await once(upstream.listen(0, '127.0.0.1'), 'listening')
+  return upstream
+}
+
+function startServer(
+  { row, serves, cause }: Cell,
+  command: Command,
+  upstream?: Server,
+): TestProcess {
   const flags = command.length === 0 ? [] : flagsByCause[cause].split(' ')
   if (command.length > 0 && row === 'awaited debounce') flags.push('--wait-for-work', '25s')
   const handlerFlags = `--listen 127.0.0.1:0 --slots 8 --protocol ${isRawRow(row) ? 'tcp' : 'http'}`
@@ -131,7 +152,11 @@ function startServer({ row, serves, cause }: Cell, command: Command): TestProces
     serves === 'handler'
       ? [...handlerFlags.split(' '), '--handler', fixture('drain/handler.js')]
       : [fixture('drain/app.js')]
-  const env = { ROW: row, LISTENER: serves === 'listener' ? '1' : '' }
+  const env = {
+    ROW: row,
+    LISTENER: serves === 'listener' ? '1' : '',
+    UPSTREAM: upstream ? `http://127.0.0.1:${(upstream.address() as AddressInfo).port}` : '',
+  }
   return new TestProcess([process.execPath, ...command, ...flags, ...target], { env })
 }
 

@@ -73,6 +73,8 @@ export class DrainSequence {
   #hasCutRawConnections = false
   /** From this time on, each poll closes some of the streams of an app that was signalled. */
   #closeStreamsAt = Number.POSITIVE_INFINITY
+  /** Whether the last poll for them has found work whose result an event stream may carry. */
+  #hasStreamWork = true
   /** Set when the last connections were cut: until when their handlers may clean up. */
   #cleanupDeadline: number | undefined
   #nextBlockingLogAt = 0
@@ -118,6 +120,20 @@ export class DrainSequence {
     return this.#isAppHandlingShutdown
       ? performance.now() >= this.#closeStreamsAt
       : this.#clock.isExitUrgent
+  }
+
+  /**
+   * Whether the event streams of a signalled app stay open as long as it has work, as they do
+   * without a listener. Only in a stop, because in a `--single` reload new clients would wait.
+   */
+  get #isWatchingStreams(): boolean {
+    return (
+      this.isStopping &&
+      Number.isFinite(this.#closeStreamsAt) &&
+      this.#kid.startupInfo.settings.waitForWork !== 'off' &&
+      this.#appWork !== undefined &&
+      this.#connections.hasEventResponse
+    )
   }
 
   /** Whether the app gets a signal, or a message within its unit, and so ends by itself. */
@@ -204,7 +220,7 @@ export class DrainSequence {
   /** Polls until a condition holds. */
   async waitUntil(isDone: () => boolean): Promise<void> {
     for (this.#onPoll(); !isDone(); this.#onPoll())
-      await (this.#isClosingRaw
+      await (this.#isClosingRaw || this.#isWatchingStreams
         ? this.#pollPendingWork('exitDeadline')
         : this.#sleepUntilNextPoll())
   }
@@ -414,8 +430,12 @@ export class DrainSequence {
     this.#clock.extendForQueue(loop.overload.queueShrankAt)
     connections.parking.pollDrain()
     this.#recordActivity()
-    if (now >= this.#closeStreamsAt)
-      this.#streamCloser.closeDueConnections(this.#connections.endless, this.#clock.closeSpreadMs)
+    if (now >= this.#closeStreamsAt) {
+      const endless = this.#connections.listEndless(
+        !(this.#hasStreamWork && this.#isWatchingStreams),
+      )
+      this.#streamCloser.closeDueConnections(endless, this.#clock.closeSpreadMs)
+    }
     if (this.#cleanupDeadline === undefined && this.#clock.isPast('closeDeadline'))
       this.#cutConnections(now)
     if (this.#clock.isBlockingClients && now >= this.#nextBlockingLogAt) this.#logBlocking(now)
@@ -460,11 +480,17 @@ export class DrainSequence {
   async #pollPendingWork(limit: WorkLimit, lastClientAt?: number): Promise<PendingItem[]> {
     let work: PendingItem[] = []
     const isClosingRaw = this.#isClosingRaw
-    const scope = isClosingRaw ? this.#rawConnectionScope : this.#scopeUntil(limit, lastClientAt)
+    const isWatchingStreams = this.#isWatchingStreams
+    const scope = isClosingRaw
+      ? this.#rawConnectionScope
+      : isWatchingStreams
+        ? this.#eventStreamScope
+        : this.#scopeUntil(limit, lastClientAt)
     await this.#checkWork(async () => {
       work = (await this.#appWork?.poll(() => this.#sleepUntilNextPoll(), scope)) ?? []
     })
     this.#work = work
+    if (isWatchingStreams) this.#hasStreamWork = work.filter(isRequestWork).some(isAwaitedWork)
     if (isClosingRaw) {
       // A listener's `server.close()` must not wait for what may be the next run of a cron job.
       const awaited = this.#isAppHandlingShutdown ? work.filter(isRequestWork) : work
@@ -506,6 +532,11 @@ export class DrainSequence {
       childrenStartedSince: 0,
       includesBackground: false,
     }
+  }
+
+  /** The work that keeps the streams of an app without a listener open, too. */
+  get #eventStreamScope(): PendingWorkScope {
+    return { ...this.#scopeUntil('timersDeadline'), includesBackground: false }
   }
 
   get #appWork(): AppWork | undefined {

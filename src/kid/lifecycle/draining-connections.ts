@@ -81,12 +81,17 @@ export class DrainingConnections {
     )
   }
 
+  /** Whether an event stream is open that may be a response with an end, such as a model's answer. */
+  get hasEventResponse(): boolean {
+    return this.#open.some((each) => this.#isEventResponse(each))
+  }
+
   /** The streams and WebSockets, for which an app's `server.close()` would wait forever. */
-  get endless(): Closable[] {
+  listEndless(withEventResponses: boolean): Closable[] {
     const isIdleUpgrade = (each: Connection) =>
       each.activity !== undefined && each.activity.responseKind() === undefined && this.isIdle(each)
     const isEndless = (each: Connection) =>
-      this.isStream(each) || isEventStream(each) || isIdleUpgrade(each)
+      this.#isEventResponse(each) ? withEventResponses : this.isStream(each) || isIdleUpgrade(each)
     return [
       ...this.#kid.detached.allConnections,
       ...this.#toClosables(this.#open.filter(isEndless)),
@@ -139,6 +144,10 @@ export class DrainingConnections {
   #toClosables(connections: Connection[]): Closable[] {
     if (this.#kid.runsApp) return connections
     return connections.flatMap(({ servedConnection }) => servedConnection ?? [])
+  }
+
+  #isEventResponse(connection: Connection): boolean {
+    return isEventStream(connection) && !this.#kid.connections.isStream(connection)
   }
 
   #isActive(connection: Connection): boolean {
