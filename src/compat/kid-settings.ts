@@ -83,6 +83,7 @@ const legacyDefaults = {
   waitForWork: 'on',
   autoRestart: 'on',
   leakGuard: 'off',
+  killChildren: 'off',
   // Such a parent has no table of sessions, so the kid only warns about them.
   sticky: 'auto',
   // Such a parent does not support the overload status lines.

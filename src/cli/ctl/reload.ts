@@ -11,7 +11,7 @@ import { formatCanaryHeadline, formatFailureComparison } from './canary-text.js'
 import { type ControlClient, RequestRefusedError } from './client.js'
 import { assertCanarySupport, assertEnvironmentSupport } from './compat/older-server.js'
 import { warnAboutOtherRelease } from './deploy-warnings.js'
-import { printDrainCutsAfterReload } from './drain-cuts.js'
+import { printDrainCutsAfterReload, RunningRequestsNotice } from './drain-cuts.js'
 import type { StatusResponse } from './status-response.js'
 
 /** The inputs of the reload command. */
@@ -57,7 +57,10 @@ export async function runReload(context: ReloadContext): Promise<void> {
   if (canary !== undefined) query.set('canary', canary)
   const startedAt = Date.now()
   const doneController = new AbortController()
-  const progress = json ? undefined : showProgress(context, reportBefore, doneController.signal)
+  const notice = new RunningRequestsNotice()
+  const progress = json
+    ? undefined
+    : showProgress(context, reportBefore, notice, doneController.signal)
   try {
     const route = env === undefined ? '/reload' : '/environment'
     const answer = await controlClient.postAndWait(
@@ -69,7 +72,7 @@ export async function runReload(context: ReloadContext): Promise<void> {
     const lines = [describeReloadResult(report), ...warnings]
     write(json ? `${JSON.stringify(answer)}\n` : `${lines.join('\n')}\n`)
     await warnAboutOtherRelease(controlClient)
-    if (!json) await printDrainCutsAfterReload(controlClient, startedAt, write)
+    if (!json) await printDrainCutsAfterReload(controlClient, startedAt, notice, write)
   } catch (error) {
     if (!signal?.aborted) throw error
   } finally {
@@ -87,12 +90,14 @@ function describeReloadResult({ release, check }: ReloadResponse): string {
 async function showProgress(
   { controlClient, write }: ReloadContext,
   before: StatusResponse | undefined,
+  notice: RunningRequestsNotice,
   done: AbortSignal,
 ): Promise<void> {
   let nextLineAt: number | undefined
   while (await sleep(pollIntervalMs, true, { signal: done }).catch(() => false)) {
     // If the server is gone, the reload request reports that.
     const report = await controlClient.getStatus().catch(() => undefined)
+    if (report?.kids.some(({ state }) => state === 'leaving')) await notice.poll(controlClient)
     const canary = report?.canary
     if (done.aborted || !report || !canary?.since) continue
     // This canary belongs to the previous reload, which the new one is about to abort.

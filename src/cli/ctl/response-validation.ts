@@ -172,7 +172,10 @@ const shapesByPath: Readonly<Record<string, ShapeValidator>> = {
   '/environment': reloadResultShape,
   '/upgrade': reloadResultShape,
   '/stop': objectShape({ cuts: optionalShape(listShape(objectShape())) }),
-  '/drains': objectShape({ cuts: listShape(objectShape()), draining: listShape(objectShape()) }),
+  '/drains': objectShape({
+    cuts: listShape(objectShape()),
+    draining: listShape(objectShape({ label: optionalShape(textShape) })),
+  }),
   '/apply': objectShape({ started: listShape(textShape), removed: listShape(textShape) }),
 }
 

@@ -17,6 +17,7 @@ import type { AppWork, KidFeature, KidService, PendingWorkScope } from './featur
 import { ShutdownSignal, type SignalledKid } from './shutdown-signal.js'
 import { StreamCloser } from './stream-closer.js'
 import {
+  adviseOnCutListener,
   canFinishInTime,
   type DrainStep,
   isAwaitedWork,
@@ -82,6 +83,8 @@ export class DrainSequence {
   #work: PendingItem[] = []
   /** Whether the signal came before requests or their work had ended, and that is not logged yet. */
   #isSignalEarly = false
+  /** How long pending work has delayed the signal. */
+  #signalDelayMs = 0
   /** Ends the current pause. */
   #endPause: (() => void) | undefined
 
@@ -285,9 +288,11 @@ export class DrainSequence {
     if (!this.#kid.startupInfo.settings.hasClients && this.shutdownSignal.hasListeners) return
     // Long polls may go on until the signal, and must not restart the wait for loops.
     const lastClientAt = this.#findLastClientAt()
+    const startedAt = performance.now()
     let work: PendingItem[]
     do work = await this.#pollPendingWork('workDeadline', lastClientAt)
     while (work.some(canFinishInTime) && !this.#clock.isPast('workDeadline'))
+    this.#signalDelayMs = performance.now() - startedAt
     // Now, because the listener may end the process.
     this.#logBackgroundWork(work.filter(({ isDropped }) => isDropped))
   }
@@ -582,7 +587,21 @@ export class DrainSequence {
     const option = this.#clock.timeoutOption
     // More time would make an outage longer, and gives raw connections none before the signal.
     const isRawLimit = step === 'finish requests' && !this.#clock.isPast('signalDeadline')
-    return this.#clock.isBlockingClients || isRawLimit ? undefined : `${option} gives more time`
+    const advice = this.#clock.isBlockingClients || isRawLimit ? [] : [`${option} gives more time`]
+    if (step === 'signal the app') advice.push(...this.#adviseOnListener())
+    return advice.length === 0 ? undefined : advice.join('; ')
+  }
+
+  #adviseOnListener(): string[] {
+    const { startupInfo, pendingWorkers } = this.#kid
+    return adviseOnCutListener({
+      signalDelayMs: this.#signalDelayMs,
+      // The process group of a unit's primary is killed anyway.
+      leavesChildProcesses:
+        startupInfo.settings.killChildren === 'off' &&
+        pendingWorkers === undefined &&
+        process.getActiveResourcesInfo().includes('ProcessWrap'),
+    })
   }
 
   #logBackgroundWork(pending: readonly PendingItem[]): void {

@@ -41,6 +41,24 @@ export function describePendingCount(count: number, one: string, many: string): 
     : [{ description: count === 1 ? one : `${count} ${many}`, count, kind: one }]
 }
 
+/** A shorter delay of the signal is not what has cost the listener its time. */
+const minNotableDelayMs = 1_000
+
+/** The options, besides the timeout, that would help a listener that has run out of time. */
+export function adviseOnCutListener(facts: {
+  readonly signalDelayMs: number
+  readonly leavesChildProcesses: boolean
+}): string[] {
+  const advice: string[] = []
+  if (facts.signalDelayMs >= minNotableDelayMs) {
+    const seconds = Math.round(facts.signalDelayMs / 1_000)
+    advice.push(`with waitForWork 'off' the signal would have come ${seconds} s sooner`)
+  }
+  if (facts.leavesChildProcesses)
+    advice.push('child processes keep running unless you set killChildren')
+  return advice
+}
+
 /** The parent finds these lines by their fields, for `preforkd stop` and `reload`. */
 export function logUnfinishedWork(
   log: EventLogger,

@@ -193,6 +193,6 @@ export const processOptionDefinitions = {
     default: 'off',
     description:
       'Whether to end the processes that a kid has started when it exits, crashes or is killed: with SIGTERM, and 2 s later with SIGKILL.',
-    consumers: ['parent'],
+    consumers: ['parent', 'kid'],
   },
 } satisfies OptionDefinitions

@@ -9,6 +9,7 @@ import {
   type ReleaseAssessment,
   type ResponseCounts,
 } from '../../core/rollout/verdict.js'
+import type { StateView } from '../../core/state-view.js'
 import { stringifyDuration } from '../../options/durations.js'
 import type { Options } from '../../options/registry.js'
 import {
@@ -30,14 +31,17 @@ export function canaryUpLogLine({
   return ['info', { event: 'canary.started', kid, generation }, text]
 }
 
-export function canaryAcceptedLogLine(effect: ReportedEffectOf<'canaryAccepted'>): LogLine {
+export function canaryAcceptedLogLine(
+  effect: ReportedEffectOf<'canaryAccepted'>,
+  hasOldRequests = false,
+): LogLine {
   const { generation, durationMs, isPromoted, evidence } = effect
   const fields = {
     generation,
     requests: evidence.candidate.requests,
     errors: countErrors(evidence.candidate),
   }
-  const { verdict, detail } = describeCheck(evidence)
+  const { verdict, detail } = describeCheck(evidence, '', hasOldRequests)
   if (isPromoted)
     return [
       'info',
@@ -74,12 +78,23 @@ const skipReasonTexts: Record<Exclude<CheckSkipReason, 'notRequested'>, string> 
   interrupted: 'the check was interrupted',
 }
 
+/** Whether kids from before `generation` serve requests, which a check does not count as traffic. */
+export function hasRequestsInOldKids(state: StateView | undefined, generation: number): boolean {
+  return [...(state?.kids.values() ?? [])].some(
+    (kid) => kid.generation < generation && kid.held > 0,
+  )
+}
+
 /** `whyNotRequested` is used if the reload did not ask for a check. */
-export function describeCheck(check: CheckResult, whyNotRequested = ''): CheckReport {
+export function describeCheck(
+  check: CheckResult,
+  whyNotRequested = '',
+  hasOldRequests = false,
+): CheckReport {
+  const noTraffic = hasOldRequests ? 'no new request arrived' : skipReasonTexts.noTraffic
   if ('skipReason' in check) {
-    const detail =
-      check.skipReason === 'notRequested' ? whyNotRequested : skipReasonTexts[check.skipReason]
-    return { verdict: 'not checked', detail }
+    const texts = { ...skipReasonTexts, noTraffic, notRequested: whyNotRequested }
+    return { verdict: 'not checked', detail: texts[check.skipReason] }
   }
   const { candidate, old, countsResponses, guardReason } = check
   const crashes =
@@ -93,7 +108,7 @@ export function describeCheck(check: CheckResult, whyNotRequested = ''): CheckRe
     passed: counts,
     noRequests:
       old.requests === 0
-        ? skipReasonTexts.noTraffic
+        ? noTraffic
         : `no request reached the new release (old release: ${old.requests})`,
     noStatusCodes: `only crashes can be detected for this server; ${counts}`,
     replacedByGuard: `a new kid used too much memory and was replaced (${guardReason}); ${counts}`,

@@ -17,7 +17,7 @@ import {
   pauseLogLine,
   type ReportedEffectOf,
 } from '../reporting/log-lines.js'
-import { canaryAcceptedLogLine, canaryUpLogLine } from './canary-lines.js'
+import { canaryAcceptedLogLine, canaryUpLogLine, hasRequestsInOldKids } from './canary-lines.js'
 import type { ConnectionReports } from './connection-reports.js'
 import { prepareCrashEvent } from './crash-events.js'
 import { DegradationLog } from './degradations.js'
@@ -295,7 +295,10 @@ const notificationHandlers: {
     ],
     log: canaryUpLogLine,
   },
-  canaryAccepted: { log: canaryAcceptedLogLine },
+  canaryAccepted: {
+    log: (accepted, { parent }) =>
+      canaryAcceptedLogLine(accepted, hasRequestsInOldKids(parent?.state, accepted.generation)),
+  },
   canaryFailed: { apply: (notification, { reloads }) => void reloads.onCanaryFailed(notification) },
   canaryAborted: { apply: (notification, { reloads }) => reloads.onCanaryAborted(notification) },
   parked: {

@@ -4,6 +4,7 @@ import { pluralize } from '../../../common/format.js'
 import { sanitizeLine } from '../../../parent/kids/sanitize.js'
 import type { KidResource } from '../../../parent/kids/spawn/kid-resource.js'
 import type { ServerView } from '../../../parent/server/server-view.js'
+import { getKidLogInfo } from '../../../parent/server/status.js'
 
 /** A kid's output is untrusted, so both the list and each entry are bounded. */
 const maxRecordedCuts = 100
@@ -20,11 +21,20 @@ export interface DrainCut {
   readonly message: string
 }
 
+export interface DrainingKid {
+  readonly kid: number
+  /** How long until it is killed. */
+  readonly leftMs: number
+  /** How long it has been draining, and the requests that it still serves. Absent up to 0.6.0. */
+  readonly drainedMs?: number
+  readonly active?: number
+  readonly label?: string
+}
+
 /** The body of `/drains`. */
 export interface DrainReport {
   readonly cuts: readonly DrainCut[]
-  /** The kids that are draining, and how long until each is killed. */
-  readonly draining: readonly { readonly kid: number; readonly leftMs: number }[]
+  readonly draining: readonly DrainingKid[]
 }
 
 export class DrainCuts {
@@ -65,9 +75,12 @@ export class DrainCuts {
       cuts: this.#cuts.filter(({ at }) => at >= since),
       draining: kids
         .filter(({ stage }) => stage === 'leaving' || stage === 'killed')
-        .map(({ number, stage, deadline }) => ({
+        .map(({ number, stage, deadline, since, held, waiting, queued }) => ({
           kid: number,
           leftMs: stage === 'killed' ? 0 : Math.max(0, Math.round(deadline - now)),
+          drainedMs: Math.round(now - since),
+          active: stage === 'killed' ? 0 : held + waiting + queued,
+          label: getKidLogInfo(this.#server.parent, number).label,
         })),
     }
   }
