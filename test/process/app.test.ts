@@ -146,8 +146,7 @@ const longLivedOptions = {
 
 withServer(
   'app: is signaled once no client waits for a response, and closes its long-lived connections',
-  // The app may exit before the two clients that got their answers have closed their side.
-  { ...longLivedOptions, stopTimeout: 3_600_000, logs: [/^kid 1 died: [2-4] connections lost/] },
+  { ...longLivedOptions, stopTimeout: 3_600_000 },
   async (t, served) => {
     const clients = await openLongLivedClients(served)
     const plainClient = served.client({ send: 'slow 6000' })
@@ -163,12 +162,8 @@ withServer(
 
 withServer(
   'app: is signaled in time for its listeners to finish within stopTimeout',
-  {
-    ...longLivedOptions,
-    stopTimeout: 3_000,
-    logs: [/step "finish requests" is over \(stopTimeout .*: a response$/],
-    mayLog: [/^kid 1 died: . connections? lost/],
-  },
+  // The listener ends every connection itself, so nothing is cut off.
+  { ...longLivedOptions, stopTimeout: 3_000 },
   async (t, served) => {
     const clients = await openLongLivedClients(served)
     clients[0]?.send('which is never answered')
@@ -183,8 +178,7 @@ withServer(
 
 withServer(
   'app: idle TCP clients release their slots, and are served when they send again',
-  // The program exits without waiting for its last client.
-  { ...longLivedOptions, slots: 2, mayLog: [/^kid 1 died: 1 connection lost/] },
+  { ...longLivedOptions, slots: 2 },
   async (t, served) => {
     const silentClients = [served.client(), served.client()]
     for (const client of silentClients) await client.waitFor(/welcome/)

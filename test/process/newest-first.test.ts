@@ -297,7 +297,7 @@ withServer(
     leaveTimeout: 4_000,
     env: { EXIT_ON_SIGTERM: '1' },
     logs: [/^the shutdown is out of time: step "finish requests"/],
-    mayLog: [...mayLog, /^the program must end/, /^got SIGTERM/, /^kid 1 died: 2 connections lost/],
+    mayLog: [...mayLog, /^the program must end/, /^got SIGTERM/, /^kid 1 exited during its/],
   }),
   async (t, served) => {
     const answers = Promise.allSettled(await enterNewestFirst(served))
