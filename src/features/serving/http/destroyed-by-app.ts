@@ -23,7 +23,7 @@ export function recordHttp2Abort(stream: MarkedStream): void {
 /** Whether the app has ended the response while it could still be sent. */
 export function isResponseComplete(response: ServerResponse): boolean {
   const stream = http2StreamOf(response)
-  if (stream !== undefined) return !stream.aborted
+  if (stream !== undefined) return !stream.aborted && response.headersSent
   // Node.js detaches the socket from a response that it has sent.
   return response.writableEnded && response.socket?.destroyed !== true
 }

@@ -4,6 +4,7 @@
  */
 
 import type { ServerResponse } from 'node:http'
+import type { ServerHttp2Stream } from 'node:http2'
 import {
   containRejection,
   type ErrorOrigin,
@@ -13,11 +14,16 @@ import {
 import type { Kid } from '../../../kid/runtime/handler/handler.js'
 import { observeUnhandledRejections } from '../../../kid/runtime/handler/promise-watch.js'
 import { isClientAbortError } from '../sockets/client-abort.js'
+import { cutResponse, respondWithStatus } from './http2-endings.js'
+import { http2StreamOf } from './http2-stream-of.js'
+
+/** A listener for `stream` responds on the HTTP/2 stream itself. */
+type Response = ServerResponse | ServerHttp2Stream
 
 /** Handles an error that the kid has caught from a request's listener. */
 export function failRequest(
   error: unknown,
-  response: ServerResponse,
+  response: Response,
   kid: Kid,
   origin: ErrorOrigin = 'uncaughtException',
 ): void {
@@ -38,17 +44,17 @@ class ExistingObject {
  * print the request, with its cookies, when the app logs the promise.
  */
 class RequestTag extends ExistingObject {
-  #response: ServerResponse | undefined
+  #response: Response | undefined
   #kid: Kid | undefined
 
-  static set(promise: object, response: ServerResponse, kid: Kid): void {
+  static set(promise: object, response: Response, kid: Kid): void {
     const tag = #response in promise ? promise : new RequestTag(promise)
     tag.#response = response
     tag.#kid = kid
   }
 
   /** Also clears the tag, because an event may pass through several wrappers of `process.emit`. */
-  static take(promise: object): { response: ServerResponse; kid: Kid } | undefined {
+  static take(promise: object): { response: Response; kid: Kid } | undefined {
     if (!(#response in promise)) return undefined
     const response = promise.#response
     const kid = promise.#kid
@@ -60,7 +66,7 @@ class RequestTag extends ExistingObject {
 let isObservingRejections = false
 
 /** Fails the request if Node.js reports its listener's promise as an unhandled rejection. */
-export function failRequestIfUnhandled(promise: object, response: ServerResponse, kid: Kid): void {
+export function failRequestIfUnhandled(promise: object, response: Response, kid: Kid): void {
   if (mustCatchRejections()) {
     Promise.resolve(promise).catch((error) =>
       failRequest(error, response, kid, 'unhandledRejection'),
@@ -84,11 +90,13 @@ function onUnhandledRejection(reason: unknown, promise: unknown): boolean {
 }
 
 /** Returns a function that logs the error and ends the response, unless the app has answered since. */
-function createFallback(err: unknown, response: ServerResponse, kid: Kid): () => void {
+function createFallback(err: unknown, response: Response, kid: Kid): () => void {
   const { headersSent: hadStarted, writableEnded: hadEnded } = response
   return () => {
     if (response.headersSent !== hadStarted || response.writableEnded !== hadEnded) return
-    if (hadEnded) {
+    const stream = 'req' in response ? http2StreamOf(response) : response
+    // The stream of a HEAD request has ended from the start.
+    if (hadEnded && (hadStarted || response !== stream)) {
       kid.log.error(
         { event: 'preforkd.http.request_failed', err },
         'the app failed after its response',
@@ -98,14 +106,17 @@ function createFallback(err: unknown, response: ServerResponse, kid: Kid): () =>
         { event: 'preforkd.http.response_aborted', err },
         'the app failed in the middle of a response; it is cut off',
       )
-      response.destroy()
+      if (stream === undefined) response.destroy()
+      else cutResponse(stream, 'the app failed in the middle of its response')
     } else {
       kid.log.error(
         { event: 'preforkd.http.request_failed', err },
         'the app failed; its request is answered with 500',
       )
-      sendServerError(response)
-      discardLateAnswer(response)
+      if ('req' in response) {
+        sendServerError(response)
+        discardLateAnswer(response)
+      } else respondWithStatus(response, 500)
     }
   }
 }

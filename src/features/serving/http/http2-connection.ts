@@ -9,10 +9,15 @@ import { closeReason } from '../../../kid/runtime/close-reason.js'
 import { resolveSlot } from '../../../kid/runtime/compat/older-kid.js'
 import type { ConnectionActivity, ResponseKind, Slot } from '../../../kid/runtime/contract.js'
 import { afterNextPollPhase } from '../../../kid/runtime/handler/after-poll.js'
+import { forwardAppError } from '../../../kid/runtime/handler/app-errors.js'
 import type { Kid } from '../../../kid/runtime/handler/handler.js'
 import { socketKidKey } from '../../../kid/runtime/handler/shared-symbols.js'
 import type { CloseReason } from '../../../protocol/close-reasons.js'
+import type { ConnectionSocket } from '../sockets/connection-socket.js'
 import { LINGER_TIMEOUT_MS } from '../sockets/lingering-close.js'
+import { type TransferProgress, trackSocketProgress } from '../sockets/transfer-progress.js'
+import { failRequest } from './failed-requests.js'
+import { isAnswerDiscarded } from './http2-endings.js'
 import { Http2Request } from './http2-request.js'
 import type { HttpLimits } from './limits/limits.js'
 import { proxyKeepAliveMs } from './limits/proxy-keep-alive.js'
@@ -28,6 +33,9 @@ const noErrorCode = 0
 /** How long to wait for the PING ack that confirms the first GOAWAY. */
 const goawayAckTimeoutMs = 1_000
 
+/** Only the kid that relays a session's requests sees whether their client reads. */
+const tunnelProgress = { idleMs: () => 0 }
+
 /* Each stream needs a slot, like an HTTP/1 request. A connection without streams is parked. */
 export class Http2Connection implements ConnectionActivity {
   readonly isSequential = false
@@ -37,6 +45,7 @@ export class Http2Connection implements ConnectionActivity {
   readonly #slot: Slot
   readonly #limits: HttpLimits
   readonly #router: RequestRouter | undefined
+  readonly #progress: TransferProgress
   readonly #requests = new Set<Http2Request>()
   /** Also includes requests that the app is still working on after their stream closed. */
   readonly #requestsInProgress = new Set<Http2Request>()
@@ -56,9 +65,13 @@ export class Http2Connection implements ConnectionActivity {
     this.socket = socket
     this.#kid = kid
     this.#session = session
-    this.#limits = limits
     this.#router = router
     this.#slot = resolveSlot(kid)
+    this.#limits = limits
+    this.#progress = trackSocketProgress(
+      (socket as Partial<ConnectionSocket>).descriptor ?? -1,
+      socket,
+    )
     this.#slot.activity = this
     if (this.#slot.parking.isDraining) this.#closeForReason('drain')
   }
@@ -97,6 +110,7 @@ export class Http2Connection implements ConnectionActivity {
     // After the session has closed, `request.socket` is a proxy for the stream, so tag the stream
     // too.
     stream[socketKidKey] = this.#kid
+    stream.on('error', (error) => this.#onStreamError(stream, error))
     const onDone = () => this.#requestsInProgress.delete(request)
     const request = new Http2Request(stream, headers, this.#slot, this.#limits, onDone)
     this.#hasHadRequest = true
@@ -109,7 +123,11 @@ export class Http2Connection implements ConnectionActivity {
     })
     const serveLocally = () =>
       request.dispatchWithSlot(() => {
-        dispatch()
+        try {
+          dispatch()
+        } catch (error) {
+          failRequest(error, stream, this.#kid)
+        }
         // A stream's wait is not measured, and `onTick` enforces `keepAliveTimeout`.
         const reason = closeReason(this.#slot)
         if (reason !== undefined) this.#closeForReason(reason)
@@ -118,6 +136,22 @@ export class Http2Connection implements ConnectionActivity {
     const relay = this.#router?.routeStream(stream, headers, source)
     if (relay === undefined) serveLocally()
     else relay(serveLocally)
+  }
+
+  /**
+   * Node.js throws an error that has no listener. A client can cause one at any time, also before
+   * the app has received the stream.
+   */
+  #onStreamError(stream: ServerHttp2Stream, err: NodeJS.ErrnoException): void {
+    const isReset = err.code === 'ERR_HTTP2_STREAM_ERROR' || this.#session.destroyed
+    if (isReset || isAnswerDiscarded(stream) || stream.listenerCount('error') > 1) return
+    const kid = this.#kid
+    forwardAppError(err, 'uncaughtException', kid, () =>
+      kid.log.error(
+        { event: 'preforkd.http.response_aborted', err },
+        'the app failed in the middle of a response; it is cut off',
+      ),
+    )
   }
 
   onDrain(): void {
@@ -143,16 +177,21 @@ export class Http2Connection implements ConnectionActivity {
   }
 
   onTick(now: number, tickMs: number): void {
-    for (const request of this.#requests) request.onTick(now, tickMs)
+    const progress = this.#slot.isAdopted ? tunnelProgress : this.#progress
+    for (const request of this.#requests) request.onTick(now, tickMs, progress)
     if (this.#requests.size > 0) return
     const idleMs = now - this.#idleSince
     const { keepAliveTimeout, sendTimeout, isDefaultKeepAlive } = this.#limits
     if (this.#session.destroyed) {
       // The client may keep its socket open after the session has ended.
-      if (idleMs >= LINGER_TIMEOUT_MS) this.socket.destroy()
+      if (idleMs < LINGER_TIMEOUT_MS) return
+      const stalledMs = Math.min(idleMs, this.#progress.idleMs(now))
+      // Once the socket is closed, any frame from the client would reset what it has yet to read.
+      const hasOutput = this.#progress.isOutputHeld || this.socket.writableLength > 0
+      if (stalledMs >= (hasOutput ? sendTimeout : LINGER_TIMEOUT_MS)) this.socket.destroy()
     } else if (this.#session.closed) {
       // The session stays open until the client has read the remaining data.
-      if (idleMs >= sendTimeout) this.drop()
+      if (idleMs >= sendTimeout && this.#progress.idleMs(now) >= sendTimeout) this.drop()
     } else if (idleMs >= keepAliveTimeout) {
       // A proxy should be the one to close the connection.
       const keepOpen =

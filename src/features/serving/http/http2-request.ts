@@ -5,41 +5,42 @@
 
 import { AsyncResource } from 'node:async_hooks'
 import type { ServerResponse } from 'node:http'
-import type { IncomingHttpHeaders, ServerHttp2Stream } from 'node:http2'
+import type { Http2Session, IncomingHttpHeaders, ServerHttp2Stream } from 'node:http2'
 import { AbandonedWork, stopGraceMs } from '../../../kid/runtime/abandoned-work.js'
 import type { ResponseKind, Slot, Work } from '../../../kid/runtime/contract.js'
 import { extendTimeoutForBytes } from '../../../kid/runtime/handler/request-time.js'
 import { clientClosedStatus } from '../../../kid/runtime/requests.js'
-import { retryAfterSeconds } from '../../../protocol/retry-after.js'
+import type { TransferProgress } from '../sockets/transfer-progress.js'
 import { AbandonedRequest, onResponseClose } from './abandoned.js'
 import { recordHttp2Abort } from './destroyed-by-app.js'
+import {
+  cutResponse,
+  isStreamOpen,
+  type RequestStream,
+  respondWithStatus,
+  streamResponseKey,
+} from './http2-endings.js'
 import type { HttpLimits } from './limits/limits.js'
-import { SendTimeout } from './limits/send-timeout.js'
 import { observeRequest } from './observed-request.js'
 import { isSafeMethod } from './request-headers.js'
 import { kidOf } from './requests.js'
 import { classifyResponse } from './response-kind.js'
 
-/** INTERNAL_ERROR, for a stream that is cut off in mid-response (RFC 9113, 7). */
-const internalErrorCode = 2
 /** CANCEL: the client no longer needs the response. */
 const cancelErrorCode = 8
 
-/** Stores a stream's response object, if the app uses the compatibility API. */
-const streamResponseKey = Symbol('preforkd.response')
-
-interface TaggedStream {
-  [streamResponseKey]?: ServerResponse
-}
-
 /** Records an HTTP/2 request that the app receives through the compatibility API. */
 export function recordHttp2Response(response: ServerResponse): void {
-  const { stream } = response as unknown as { readonly stream: TaggedStream }
+  const { stream } = response as unknown as { readonly stream: RequestStream }
   // Node.js may emit `request` after `checkContinue` for the same request.
   if (stream[streamResponseKey] === response) return
   stream[streamResponseKey] = response
   const observed = observeRequest(response, performance.now(), kidOf(response.req))
-  if (observed !== undefined) onResponseClose(response, () => observed.end(clientClosedStatus))
+  if (observed === undefined) return
+  const onClose = () => observed.end(clientClosedStatus)
+  // The response to HEAD closes only when the app ends it, which may be never.
+  if (stream.headRequest) stream.once('close', onClose)
+  else onResponseClose(response, onClose)
 }
 
 export class Http2Request implements Work {
@@ -50,19 +51,24 @@ export class Http2Request implements Work {
    * stream whose client closes, so it could not run later, as it must.
    */
   declare readonly isSafe?: true
-  readonly #stream: ServerHttp2Stream & TaggedStream
+  readonly #stream: RequestStream
+  /** Saved, because a stream that has closed no longer has it. */
+  readonly #session: Http2Session | undefined
   readonly #headers: IncomingHttpHeaders
   readonly #slot: Slot
   readonly #onDone: () => void
   readonly #limits: HttpLimits
   /** Passes the request to the app; undefined once that has happened. */
   #dispatchToApp: (() => void) | undefined
-  #sendTimeout: SendTimeout | undefined
+  /** The start of `sendTimeout`; undefined unless the stream has buffered output. */
+  #stalledSince: number | undefined
   /** The start of `requestTimeout`, moved forward as body bytes arrive. */
   #startedAt = performance.now()
   /** Body bytes received since the last tick. */
   #bytesSinceLastTick = 0
   #hasExpired = false
+  /** Whether a limit has ended the stream, and not the app or the client. */
+  #isCut = false
   /** False for a request that another kid serves. */
   #hasRequestedSlot = false
   /** Whether it is a long poll or an event stream of a session. */
@@ -80,6 +86,7 @@ export class Http2Request implements Work {
     onDone: () => void,
   ) {
     this.#stream = stream
+    this.#session = stream.session
     this.#headers = headers
     if (isSafeMethod(headers[':method'])) this.isSafe = true
     this.#slot = slot
@@ -117,7 +124,7 @@ export class Http2Request implements Work {
     const dispatch = this.#dispatchToApp
     this.#dispatchToApp = undefined
     // The client may have disconnected during the wait.
-    if (this.#stream.writable) dispatch?.()
+    if (isStreamOpen(this.#stream)) dispatch?.()
     if (this.#releasesSlot) this.#slot.release(this)
   }
 
@@ -141,17 +148,19 @@ export class Http2Request implements Work {
   }
 
   onClose(): void {
+    // Node.js ends the output of a HEAD request at once, and so never emits `aborted` for it.
+    if (this.#stream.headRequest && !this.#stream.headersSent) this.#onAborted()
     if (this.#abandonedWork === undefined || this.#abandonedWork.hasEnded) this.#releaseSlot()
   }
 
   /** The stream was aborted before the response ended. Runs before the app's listeners. */
   readonly #onAborted = (): void => {
     const stream = this.#stream
-    recordHttp2Abort(stream)
-    const isByClient = stream.rstCode === cancelErrorCode || stream.session?.destroyed !== false
+    if (!this.#isCut) recordHttp2Abort(stream)
+    const isByClient = stream.rstCode === cancelErrorCode || this.#session?.destroyed !== false
     const awaitsResponse = !stream.headersSent && this.#hasRequestedSlot && !this.#isStream
     if (isByClient && awaitsResponse) this.#slot.countAbandoned(this)
-    const response = this.#stream[streamResponseKey]
+    const response = stream[streamResponseKey]
     // The request was never dispatched, or the app uses the stream API directly.
     if (response === undefined) return
     const request = new AbandonedRequest(response, this.#slot.isGoneSignalUsed, () =>
@@ -172,35 +181,51 @@ export class Http2Request implements Work {
   refuse(hasSlot: boolean): boolean {
     this.#hasExpired = hasSlot
     this.#abandonedWork?.endWithin(stopGraceMs)
-    this.#respondWithStatus(503)
+    this.#cut(503, 'connectionTimeout')
     return true
   }
 
   /** Responds instead of the app. If the app's response has started, resets the stream. */
-  #respondWithStatus(status: number): void {
+  #cut(status: number, limit: string): void {
     const stream = this.#stream
-    if (stream.destroyed || stream.closed) return
-    if (stream.headersSent) {
-      stream.close(internalErrorCode)
-      return
-    }
-    const retryHeaders = status === 503 ? { 'retry-after': `${retryAfterSeconds}` } : {}
-    stream.respond({ ':status': status, ...retryHeaders }, { endStream: true })
-    // Stop the client from sending the rest of the body.
-    stream.close()
+    if (!isStreamOpen(stream)) return
+    this.#isCut = true
+    if (stream.headersSent) cutResponse(stream, `the stream has exceeded ${limit}`)
+    else respondWithStatus(stream, status)
   }
 
-  /** Checks the timeouts. Called every `tickMs`. */
-  onTick(now: number, tickMs: number): void {
+  /** Checks the timeouts. Called every `tickMs`. `progress` is that of the whole connection. */
+  onTick(now: number, tickMs: number, progress: Pick<TransferProgress, 'idleMs'>): void {
+    this.#checkSendTimeout(now, progress)
+    this.#checkRequestTimeout(now, tickMs)
+  }
+
+  /*
+   * Node.js does not report how much of one stream's write it has sent. So any output that the
+   * client takes on this connection may be this stream's.
+   */
+  #checkSendTimeout(now: number, progress: Pick<TransferProgress, 'idleMs'>): void {
     const stream = this.#stream
-    const { requestTimeout, sendTimeout, leastRate } = this.#limits
-    if (stream.writableLength > 0) {
-      this.#sendTimeout ??= new SendTimeout(stream, sendTimeout, () => {
-        this.#respondWithStatus(503)
-        stream.destroy()
-      })
+    const { sendTimeout } = this.#limits
+    // A timeout that the app has set replaces ours.
+    if (stream.writableLength === 0 || (stream as { timeout?: number }).timeout) {
+      this.#stalledSince = undefined
+      return
     }
-    this.#sendTimeout?.onTick()
+    this.#stalledSince ??= now
+    if (now - this.#stalledSince < sendTimeout) return
+    const idleMs = progress.idleMs(now)
+    if (idleMs < sendTimeout) this.#stalledSince = now - idleMs
+    else {
+      this.#isCut = true
+      // Also if the stream has closed, and only waits for this output.
+      cutResponse(stream, 'the stream has exceeded sendTimeout')
+    }
+  }
+
+  #checkRequestTimeout(now: number, tickMs: number): void {
+    const stream = this.#stream
+    const { requestTimeout, leastRate } = this.#limits
     if (stream.endAfterHeaders) return
     this.#startedAt = extendTimeoutForBytes(
       this.#startedAt,
@@ -210,14 +235,15 @@ export class Http2Request implements Work {
     )
     this.#bytesSinceLastTick = 0
     // The app has left data unread, so the delay is not the client's fault.
-    if (stream.readableLength > 0 || this.state === 'waits') this.#startedAt += tickMs
+    const unreadBytes = stream.readableLength + (stream[streamResponseKey]?.req.readableLength ?? 0)
+    if (unreadBytes > 0 || this.state === 'waits') this.#startedAt += tickMs
     else if (now - this.#startedAt >= requestTimeout && stream.state.remoteClose === 0)
-      this.#respondWithStatus(408)
+      this.#cut(408, 'requestTimeout')
   }
 
   /** Extends the timeouts after the event loop was blocked. */
   extendTimeouts(delayMs: number): void {
     this.#startedAt += delayMs
-    this.#sendTimeout?.restart()
+    if (this.#stalledSince !== undefined) this.#stalledSince += delayMs
   }
 }

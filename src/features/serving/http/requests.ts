@@ -1,6 +1,7 @@
 /** Dispatches requests to the app, and finds the kid of a request. */
 
 import type { IncomingMessage, Server, ServerResponse } from 'node:http'
+import type { ServerHttp2Stream } from 'node:http2'
 import type { Socket } from 'node:net'
 import type { Kid } from '../../../kid/runtime/handler/handler.js'
 import { replaceListeners, type StoredListener } from '../../../kid/runtime/handler/listeners.js'
@@ -8,6 +9,7 @@ import { isPromise } from '../../../kid/runtime/handler/promise.js'
 import { socketKidKey } from '../../../kid/runtime/handler/shared-symbols.js'
 import { countCloseListeners, trackPendingResponse } from './abandoned.js'
 import { failRequest, failRequestIfUnhandled } from './failed-requests.js'
+import { isHttp2Server } from './server/server-kinds.js'
 
 interface TaggedSocket {
   readonly [socketKidKey]?: Kid
@@ -57,11 +59,20 @@ const wrapperKey = Symbol.for('preforkd.requestListener')
  */
 export function trackListenerPromises(server: Server): void {
   const wrapListeners = (event: string): void => replaceListeners(server, event, wrapListener)
-  for (const event of requestEvents) wrapListeners(event)
+  const events = isHttp2Server(server) ? [...requestEvents, 'stream'] : requestEvents
+  for (const event of events) wrapListeners(event)
   server.on('newListener', (event: string) => {
     // The listener is added after this event.
-    if (requestEvents.includes(event)) process.nextTick(wrapListeners, event)
+    if (events.includes(event)) process.nextTick(wrapListeners, event)
   })
+}
+
+/** `subject` is an HTTP/2 stream, or any object with which an app has emitted the event itself. */
+function watchStreamResult(returnValue: unknown, subject: object): unknown {
+  const kid = (subject as TaggedSocket)[socketKidKey]
+  if (kid !== undefined && isPromise(returnValue))
+    failRequestIfUnhandled(returnValue, subject as ServerHttp2Stream, kid)
+  return returnValue
 }
 
 function wrapListener(listener: StoredListener): StoredListener {
@@ -76,8 +87,7 @@ function wrapListener(listener: StoredListener): StoredListener {
     // Not destructured, which would run an iterator until V8 has optimized this.
     const response = args[1]
     const kid = (args[0].socket as TaggedSocket | undefined)?.[socketKidKey]
-    // Apps may emit server events themselves, with their own objects.
-    if (kid === undefined) return Reflect.apply(listener, this, args)
+    if (kid === undefined) return watchStreamResult(Reflect.apply(listener, this, args), args[0])
     const closeListenersBefore = countCloseListeners(response)
     const returnValue = Reflect.apply(listener, this, args)
     // Most requests are answered synchronously.

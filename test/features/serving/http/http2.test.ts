@@ -22,7 +22,7 @@ import type { RequestRouter } from '../../../../src/features/serving/http/reques
 import { LINGER_TIMEOUT_MS } from '../../../../src/features/serving/sockets/lingering-close.js'
 import type { Work } from '../../../../src/kid/runtime/contract.js'
 import { slotKey } from '../../../../src/kid/runtime/handler/shared-symbols.js'
-import { openSocketPair } from '../../../../src/system/descriptors.js'
+import { close, openSocketPair, read } from '../../../../src/system/descriptors.js'
 import { FakeClock, pollUntil, runTurns } from '../../../harness/fake-clock.js'
 import { createFakeSlot, type SlotMembers } from '../../../kid/runtime/fake-slot.js'
 import { openSocket } from '../../socket-pair.js'
@@ -281,10 +281,66 @@ test('HTTP/2: a stream is reset after sendTimeout if its client reads nothing', 
   const [unread, slowApp] = [await request(), await request()]
   unread.stream.respond()
   unread.stream.write(Buffer.alloc(1_000_000))
-  tickAfter(1)
-  // The stream's own timer is real.
-  await pollUntil(() => unread.stream.destroyed)
+  // The first look at a Unix socket counts as a movement.
+  await runTurns()
+  for (const ms of [1, 5, 5]) tickAfter(ms)
   t.strictSame([unread.stream.rstCode, slowApp.stream.closed], [NGHTTP2_INTERNAL_ERROR, false])
+})
+
+test('HTTP/2: sendTimeout spares one large write while the client reads it', async (t) => {
+  const { request, tickAfter } = await setUp(t, { options: { sendTimeout: 5_000 } })
+  const { sent, stream } = await request()
+  stream.end(Buffer.alloc(1_000_000))
+  let receivedBytes = 0
+  while (receivedBytes < 1_000_000 && !stream.rstCode) {
+    await pollUntil(() => sent.readableLength)
+    receivedBytes += sent.read().length
+    await runTurns()
+    tickAfter(2_000)
+  }
+  t.equal(receivedBytes, 1_000_000)
+})
+
+test("HTTP/2: sendTimeout leaves a tunnel to the relaying kid, and an app's timeout to the app", async (t) => {
+  for (const isAdopted of [true, false]) {
+    const settings = { options: { sendTimeout: 5 }, slot: { isAdopted } }
+    await t.test(isAdopted ? 'a tunnel' : 'stream.setTimeout()', async (t) => {
+      const { request, tickAfter } = await setUp(t, settings)
+      const { stream } = await request()
+      if (!isAdopted) stream.setTimeout(1_000_000)
+      stream.write(Buffer.alloc(1_000_000))
+      await runTurns()
+      for (const ms of [1, 5, 5, 5]) tickAfter(ms)
+      t.notOk(stream.closed)
+    })
+  }
+})
+
+test('HTTP/2: a HEAD request reaches the app, and counts as abandoned if it is canceled', async (t) => {
+  const { counts, request } = await setUp(t)
+  const { sent, stream, work } = await request('/', 'HEAD')
+  await cancel({ sent, stream })
+  t.strictSame([counts.dispatched, counts.abandoned, work.state], [1, 1, 'over'])
+})
+
+test('HTTP/2: an ended session keeps its socket while the client has output to read', async (t) => {
+  const clock = new FakeClock(t)
+  const [ours, theirs] = openSocketPair()
+  const socket = openSocket(t, ours)
+  t.teardown(() => void close(theirs))
+  const kid = { signal: { aborted: true } } as never
+  const limits = resolveHttpLimits({ sendTimeout: 70_000 })
+  const connection = new Http2Connection({ destroyed: true } as never, socket, kid, limits)
+  for (let i = 0; i < 10; i++) socket.write('frame')
+  const isOpenAfter = (ms: number) => {
+    clock.advance(ms)
+    connection.onTick(clock.now, tickMs)
+    return !socket.destroyed
+  }
+  t.ok(isOpenAfter(LINGER_TIMEOUT_MS) && isOpenAfter(69_000), 'a pause')
+  read(theirs, Buffer.alloc(10))
+  t.ok(isOpenAfter(1_000) && isOpenAfter(69_999), 'a read restarts sendTimeout')
+  t.notOk(isOpenAfter(1))
 })
 
 test('HTTP/2: the socket of an ended session is destroyed if the client does not close it in time', async (t) => {
@@ -301,6 +357,8 @@ test('HTTP/2: the socket of an ended session is destroyed if the client does not
     connection.onTick(clock.now + timeoutMs - 1, tickMs)
     t.notOk(socket.destroyed)
     connection.onTick(clock.now + timeoutMs, tickMs)
+    // The first look at a socket without TCP_INFO counts as a movement.
+    connection.onTick(clock.now + 2 * timeoutMs, tickMs)
     t.ok(socket.destroyed)
   }
 })

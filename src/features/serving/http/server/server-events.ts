@@ -124,6 +124,11 @@ function http2Interceptors(connections: HttpConnections): Interceptors {
       return dispatch()
     },
     stream: (dispatch, stream: ServerHttp2Stream, headers: IncomingHttpHeaders) => {
+      // The client's reset came with its headers. An answer would throw.
+      if (stream.destroyed) {
+        stream.on('error', () => {})
+        return true
+      }
       const connection = stream.session && sessions.get(stream.session)
       if (connection === undefined) return dispatch()
       connection.handleStream(stream, headers, dispatch)
