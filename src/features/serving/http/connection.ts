@@ -59,6 +59,7 @@ export class HttpConnection implements QueueOwner, RequestSource {
   readonly kid: Kid
   readonly clientProgress: ClientProgress
   readonly queue: DispatchQueue
+  declare hasRelayTimeout?: boolean
   readonly #responses: ConnectionResponses
   readonly #keepAlive: KeepAlive
   readonly #serverState: SharedServerState
@@ -317,7 +318,7 @@ export class HttpConnection implements QueueOwner, RequestSource {
       clientProgress.stopSendTimeout()
       return
     }
-    clientProgress.enforceSendTimeout(this)
+    if (!this.hasRelayTimeout) clientProgress.enforceSendTimeout(this)
     if (this.queue.state === 'waits') clientProgress.excludeSlotWait(tickMs)
     // The rest of the request body may have arrived after the response.
     this.#releaseSlotIfFlushed(now)

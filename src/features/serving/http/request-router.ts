@@ -17,6 +17,11 @@ export interface RequestSource {
   readonly kid: Kid
   readonly socket: Socket
   /**
+   * Set by the router if another kid holds the client's connection, and enforces `sendTimeout`. From
+   * here, a client that reads slowly looks stalled.
+   */
+  hasRelayTimeout?: boolean
+  /**
    * The request only waits for events, so its client has not given up if it disconnects. With
    * `releasesSlot`, it gives back its slot as soon as the app has received it.
    */

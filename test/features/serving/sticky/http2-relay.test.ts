@@ -9,6 +9,8 @@ import {
   type ServerHttp2Session,
   type ServerHttp2Stream,
 } from 'node:http2'
+import { Duplex } from 'node:stream'
+import { buffer } from 'node:stream/consumers'
 import { type Test, test } from 'tap'
 import {
   acknowledgeStream,
@@ -16,7 +18,7 @@ import {
   relayStream,
 } from '../../../../src/features/serving/sticky/kid/http2-relay.js'
 import { openSocketPair } from '../../../../src/system/descriptors.js'
-import { pollUntil } from '../../../harness/fake-clock.js'
+import { pollUntil, runTurns } from '../../../harness/fake-clock.js'
 import { openSocket } from '../../socket-pair.js'
 
 type Owner = ((stream: ServerHttp2Stream) => void) | 'gone' | 'busy' | 'missing'
@@ -60,9 +62,8 @@ function setUp(t: Test, owners: Owner[], isSafeToRetry = false) {
   client.on('error', () => {})
   t.teardown(() => client.destroy())
   /** Returns all that the client receives, in order. */
-  const ask = async (body?: string) => {
+  const ask = async (body?: string, method = body === undefined ? 'GET' : 'POST') => {
     const events: unknown[] = []
-    const method = body === undefined ? 'GET' : 'POST'
     const stream = client.request({ ':method': method }, { waitForTrailers: body !== undefined })
     const onHeaders = (headers: OutgoingHttpHeaders) => events.push(headers[':status'])
     stream
@@ -128,6 +129,76 @@ test('HTTP/2 relay: a request is retried elsewhere only if no owner has run it, 
     const { ask, counts } = setUp(t, owners, isRepeatable)
     t.strictSame([await ask(body), counts.eventStreams], [expected, 0], name)
   }
+})
+
+test('HTTP/2 relay: HEAD is answered, whatever its owner does', async (t) => {
+  const responds = acknowledged((stream) => stream.respond({ 'content-length': 5 }))
+  const rows: [name: string, Owner[], unknown[]][] = [
+    ['a response', [responds], [200]],
+    ['a busy owner', ['busy'], [503]],
+    ['a refusal', [refuseStream, responds], [200]],
+    ['only refusals', [refuseStream], [404]],
+    ['a reset', [resets], [`reset ${NGHTTP2_ENHANCE_YOUR_CALM}`]],
+  ]
+  for (const [name, owners, expected] of rows)
+    t.strictSame(await setUp(t, owners).ask(undefined, 'HEAD'), expected, name)
+})
+
+test('HTTP/2 relay: a response of one frame stays one frame, as gRPC needs', async (t) => {
+  const fails = acknowledged((stream) => stream.respond({ 'grpc-status': 5 }, { endStream: true }))
+  const [, flags] = await once(setUp(t, [fails]).client.request().resume(), 'response')
+  t.ok(flags & constants.NGHTTP2_FLAG_END_STREAM)
+})
+
+test('HTTP/2 relay: a response without END_STREAM gets an error code', async (t) => {
+  const cuts: Record<string, (stream: ServerHttp2Stream) => void> = {
+    'a reset with NO_ERROR': (stream) => stream.destroy(),
+    'the end of the session': (stream) => stream.session?.destroy(),
+  }
+  for (const [name, cut] of Object.entries(cuts)) {
+    const owner = acknowledged((stream) => {
+      stream.respond({}, { waitForTrailers: true })
+      stream.write('half', () => afterPing(stream, () => cut(stream)))
+    })
+    const expected = [200, 'half', `reset ${NGHTTP2_INTERNAL_ERROR}`]
+    t.strictSame(await setUp(t, [owner]).ask(), expected, name)
+  }
+})
+
+test('HTTP/2 relay: a slow client gets all of a response whose owner has exited', async (t) => {
+  // More than the client's window and the relay's buffer, but the tunnel's window takes the rest.
+  const size = 140_000
+  const owner = acknowledged((stream) => {
+    const { session } = stream
+    stream.on('close', () => session?.close()).end(Buffer.alloc(size))
+  })
+  const { client, tunnels } = setUp(t, [owner])
+  const stream = client.request()
+  let receivedBytes = 0
+  await pollUntil(() => {
+    receivedBytes += stream.read(1_000)?.length ?? 0
+    return tunnels[0]?.destroyed
+  })
+  await runTurns()
+  t.equal(receivedBytes + (await buffer(stream)).length, size)
+})
+
+test('HTTP/2 relay: trailers that Node.js cannot send fail only their request', async (t) => {
+  const { client, ask } = setUp(t, [
+    acknowledged((stream) =>
+      stream.resume().on('end', () => stream.closed || stream.respond({ ':status': 204 })),
+    ),
+  ])
+  const stream = client.request({ ':method': 'POST' }, { waitForTrailers: true })
+  // A Node.js client cannot send them either, so add one after the relay has parsed them.
+  const { emit } = Duplex.prototype
+  t.capture(Duplex.prototype, 'emit', function (this: Duplex, ...args: [string, object]) {
+    if (args[0] === 'trailers') Object.assign(args[1], { 'http2-settings': 'x' })
+    return emit.apply(this, args)
+  })
+  stream.on('wantTrailers', () => stream.sendTrailers({ sum: 1 })).end('body')
+  await once(stream, 'error')
+  t.strictSame([stream.rstCode, await ask()], [NGHTTP2_INTERNAL_ERROR, [204]])
 })
 
 test('HTTP/2 relay: a stream that a reused tunnel refuses is retried in a new tunnel', async (t) => {

@@ -43,6 +43,8 @@ t.test('ResponseParser: gives the same events wherever the data is split', async
     ],
     [`${chunked}a\r\n0\r\n\r\n56789\r\n1\r\nx\r\n0\r\nA: b\r\n\r\n`, '<200>@<end>'],
     [`${ok}\r\nuntil EOF`, '<200 last>@<end>'],
+    [`\x02${ok}\r\n2\r\nab\r\n1\r\nc\r\n0\r\nA: b\r\n\r\n`, `<200 last>${ok}\r\n|abc<end>`],
+    [`\x02${ok}\r\n3\r\ncut\r\n`, `<200 last>${ok}\r\n|cut`],
     [`${ok}Content-Length: 9\r\n\r\ncut`, '<200>@'],
     [`${chunked}3\r\ncut\r\n`, '<200>@'],
   ]

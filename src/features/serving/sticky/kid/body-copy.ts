@@ -50,13 +50,14 @@ export class BodyCopy {
     this.#request = request
     this.#isChunked = isChunked
     const { push } = request
-    request.push = (chunk: Buffer | null) => {
+    const copyAndPush = (chunk: Buffer | null) => {
       const part = this.frameChunk(chunk)
       this.isComplete = chunk === null
       this.chunks.push(part)
       this.onChunk(part)
       return push.call(request, chunk)
     }
+    request.push = copyAndPush
   }
 
   /** Stops copying. */

@@ -5,7 +5,7 @@ import type { Socket } from 'node:net'
 import type { Readable, Writable } from 'node:stream'
 import { firstLineOfError } from '../../../../common/errors.js'
 import { retryAfterSeconds } from '../../../../protocol/retry-after.js'
-import { writeText } from '../../../../system/descriptors.js'
+import { cancelResetOnClose, resetOnClose, writeText } from '../../../../system/descriptors.js'
 import { sendServiceUnavailable } from '../../http/error-responses.js'
 import { serializeHead } from '../../http/upgrades.js'
 import type { BodyCopy } from './body-copy.js'
@@ -21,12 +21,14 @@ import {
   TunnelPool,
 } from './tunnels.js'
 
+type AcceptedSocket = Socket & { readonly descriptor: number }
+
 /**
  * In the owner: acknowledges a request. Returns false if the other kid has gone. It bypasses the
  * stream, so the byte has left before the app can crash, and the access log does not count it.
  */
 export function acknowledgeRequest(tunnel: Socket): boolean {
-  const { descriptor } = tunnel as Socket & { readonly descriptor: number }
+  const { descriptor } = tunnel as AcceptedSocket
   return writeText(descriptor, String.fromCharCode(ackByte)) === 1
 }
 
@@ -107,6 +109,7 @@ export class RequestRelay extends Http1Relay implements ResponseEvents {
   #isLastResponse = false
   #hasUnsentHead = false
   #hasFailed = false
+  #endsAtEof = false
 
   constructor(
     response: ServerResponse,
@@ -132,8 +135,9 @@ export class RequestRelay extends Http1Relay implements ResponseEvents {
   protected override flush(socket: Socket): void {
     if (this.#body === undefined) socket.uncork()
     else {
-      this.#body.onChunk = (part) => part.length > 0 && socket.writable && socket.write(part)
-      for (const part of this.#body.chunks) this.#body.onChunk(part)
+      const sendPart = (part: Buffer) => part.length > 0 && socket.writable && socket.write(part)
+      this.#body.onChunk = sendPart
+      for (const part of this.#body.chunks) sendPart(part)
       setImmediate(() => socket.uncork())
     }
   }
@@ -189,19 +193,31 @@ export class RequestRelay extends Http1Relay implements ResponseEvents {
     else this.#response.socket?.write(text, 'latin1')
   }
 
-  onHead({ status, text, closesConnection, contentType }: ResponseHead): void {
+  onHead({ status, text, closesConnection, endsAtEof, contentType }: ResponseHead): void {
     const response = this.#response
     // Node.js itself may have responded, without the app.
     this.isAcknowledged = true
     this.#isLastResponse = closesConnection
     this.#hasUnsentHead = true
     if (closesConnection) response.shouldKeepAlive = false
+    if (endsAtEof) this.#resetUnlessFinished()
     if (isEventStream(contentType)) this.target.onEventStream()
     response.sendDate = false
     // writeHead() would reorder, re-encode or reject some headers, so it only decides whether the
     // client's connection stays open. The length keeps it from framing the body a second time.
     response.writeHead(status, ['Content-Length', '0'])
     response._header = replaceConnectionHeaders(text, response._header ?? '', closesConnection)
+  }
+
+  /** A FIN would complete the response. So any close before its end must reset, even in a crash. */
+  #resetUnlessFinished(): void {
+    const client = this.target.source.socket as AcceptedSocket
+    this.#endsAtEof = true
+    if (client.destroyed) return
+    resetOnClose(client.descriptor)
+    this.#response.prependOnceListener('finish', () => {
+      if (!client.destroyed) cancelResetOnClose(client.descriptor)
+    })
   }
 
   onBody(chunk: Buffer): void {
@@ -234,8 +250,9 @@ export class RequestRelay extends Http1Relay implements ResponseEvents {
       target.serveLocally()
     else {
       if (!response.headersSent && !this.#hasFailed) target.onFailure('info', noResponseReason)
+      if (this.#endsAtEof) target.source.socket.destroy()
       // The client gets what it would have got from the owner: the data so far, and then EOF.
-      target.source.socket.destroySoon()
+      else target.source.socket.destroySoon()
     }
   }
 }

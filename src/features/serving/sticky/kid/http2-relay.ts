@@ -3,15 +3,15 @@
 import type {
   ClientHttp2Session,
   ClientHttp2Stream,
-  Http2Stream,
   IncomingHttpHeaders,
   ServerHttp2Stream,
 } from 'node:http2'
 import type { Socket } from 'node:net'
 import { loadBuiltinModule } from '../../../../common/builtins.js'
-import { retryAfterSeconds } from '../../../../protocol/retry-after.js'
+import { isStreamOpen, resetStream, respondWithStatus } from '../../http/http2-endings.js'
 import type { ConnectFailure } from '../system/relay-sockets.js'
 import { isEventStream } from './protocols.js'
+import { StreamCopy } from './stream-copy.js'
 import {
   ackStatus,
   missingSocketRetryMs,
@@ -25,6 +25,8 @@ import {
 const internalErrorCode = 2
 const refusedStreamCode = 7
 const cancelCode = 8
+/** The flag of a HEADERS frame that no body follows. */
+const endStreamFlag = 0x1
 
 /** Only the client and the app's server may limit headers. Node's default is 128 of them. */
 const maxHeadBytes = 1_048_576
@@ -34,7 +36,7 @@ const tunnelsByClient = new WeakMap<Socket, Map<number, ClientHttp2Session>>()
 
 /** In the owner: acknowledges a stream. */
 export function acknowledgeStream(stream: ServerHttp2Stream): void {
-  stream.additionalHeaders({ ':status': ackStatus })
+  if (isStreamOpen(stream)) stream.additionalHeaders({ ':status': ackStatus })
 }
 
 /** In the owner: refuses a stream, so that the other kid serves it. */
@@ -48,28 +50,42 @@ export function relayStream(
   headers: IncomingHttpHeaders,
   target: RelayTarget,
 ): void {
+  stream.on('error', ignoreError)
+  // Trailers may arrive while the stream waits for an owner.
+  const body = stream.endAfterHeaders ? undefined : new StreamCopy(stream)
+  const serveLocally = () => {
+    stream.off('error', ignoreError)
+    target.serveLocally()
+  }
+  tryOwners({ stream, headers, body }, { ...target, serveLocally })
+}
+
+/** A client's request. */
+interface RelayedStream {
+  readonly stream: ServerHttp2Stream
+  readonly headers: IncomingHttpHeaders
+  readonly body: StreamCopy | undefined
+}
+
+function tryOwners(request: RelayedStream, target: RelayTarget): void {
+  if (!isStreamOpen(request.stream)) return
   const [owner, ...otherOwners] = target.ownerKids
   if (owner === undefined) {
     target.serveLocally()
     return
   }
-  const tryNext = () => relayStream(stream, headers, { ...target, ownerKids: otherOwners })
+  const tryNext = () => tryOwners(request, { ...target, ownerKids: otherOwners })
   const openSession = tunnelsOfClient(target.source.socket).get(owner)
   const isReused = openSession?.closed === false && !openSession.destroyed
   const session = isReused ? openSession : connectSession(target, owner)
   if (session === 'gone') tryNext()
-  else if (session === 'missing') {
-    const retry = () => stream.closed || stream.destroyed || relayStream(stream, headers, target)
-    // No other listener handles a reset by the client in the meantime.
-    stream.off('error', ignoreError).on('error', ignoreError)
-    setTimeout(retry, missingSocketRetryMs).unref()
-  } else if (session === 'busy') {
-    stream.on('error', ignoreError)
-    stream.respond({ ':status': 503, 'retry-after': `${retryAfterSeconds}` }, { endStream: true })
-  } else {
-    sendStream(session, stream, headers, target, () => {
+  else if (session === 'missing')
+    setTimeout(tryOwners, missingSocketRetryMs, request, target).unref()
+  else if (session === 'busy') respondWithStatus(request.stream, 503)
+  else {
+    sendStream(session, request, target, () => {
       session.close()
-      if (isReused) relayStream(stream, headers, target)
+      if (isReused) tryOwners(request, target)
       else tryNext()
     })
   }
@@ -110,12 +126,11 @@ function connectSession(target: RelayTarget, owner: number): ClientHttp2Session 
 /** Calls `onRefused` if the owner does not take the request. */
 function sendStream(
   session: ClientHttp2Session,
-  stream: ServerHttp2Stream,
-  headers: IncomingHttpHeaders,
+  { stream, headers, body }: RelayedStream,
   target: RelayTarget,
   onRefused: () => void,
 ): void {
-  const hasBody = !stream.endAfterHeaders
+  const hasBody = body !== undefined
   let upstream: ClientHttp2Stream
   try {
     upstream = session.request(headers, { endStream: !hasBody, waitForTrailers: hasBody })
@@ -131,65 +146,43 @@ function sendStream(
   }
   let isTaken = false
   const onClientClose = () => upstream.close(cancelCode)
-  const isOpen = () => !stream.closed && !stream.destroyed
-  const sendRequestBody = hasBody ? prepareStreamCopy(stream, upstream) : undefined
-  stream.on('error', ignoreError).on('close', onClientClose)
+  const responseBody = new StreamCopy(upstream)
+  stream.on('close', onClientClose)
   upstream.on('error', ignoreError)
   upstream.on('headers', (interim) => {
     if (isTaken) {
-      if (isOpen()) stream.additionalHeaders(interim)
+      if (isStreamOpen(stream) && !stream.headersSent) stream.additionalHeaders(interim)
     } else if (interim[':status'] === ackStatus) {
       isTaken = true
-      sendRequestBody?.()
+      body?.start(upstream)
     }
   })
-  upstream.on('response', (responseHeaders) => {
+  upstream.on('response', (responseHeaders, flags) => {
     isTaken = true
-    if (!isOpen()) return
+    if (!isStreamOpen(stream)) return
     if (isEventStream(responseHeaders['content-type'])) target.onEventStream()
-    const { endAfterHeaders: endStream } = upstream
+    // gRPC sends an error as a response that consists of this one frame.
+    const endStream = (flags & endStreamFlag) !== 0
     // Otherwise Node.js adds a date to a response that has none.
     const options = { endStream, waitForTrailers: !endStream, sendDate: false }
     stream.respond(responseHeaders, options)
-    if (stream.writable) prepareStreamCopy(upstream, stream)()
+    if (stream.writable) responseBody.start(stream)
     else upstream.resume()
   })
   upstream.on('close', () => {
     stream.off('close', onClientClose)
-    if (!isOpen()) return
-    if (stream.writableEnded) stream.resume()
+    if (!isStreamOpen(stream)) return
+    // The output of a HEAD request has ended from the start.
+    if (stream.headersSent && stream.writableEnded) stream.resume()
     else if (!isTaken) onRefused()
-    else if (!stream.headersSent && target.isSafeToRetry && !hasBody) target.serveLocally()
+    else if (stream.headersSent)
+      resetStream(stream, 'the owner of the session has reset the stream')
+    else if (target.isSafeToRetry && !hasBody) target.serveLocally()
     else {
-      if (!stream.headersSent) target.onFailure('info', noResponseReason)
-      resetStream(stream, upstream.rstCode || internalErrorCode)
+      target.onFailure('info', noResponseReason)
+      stream.close(upstream.rstCode || internalErrorCode)
     }
   })
-}
-
-/**
- * Starts collecting trailers, which may arrive at once. Returns a function that copies the body.
- */
-function prepareStreamCopy(source: Http2Stream, destination: Http2Stream): () => void {
-  let trailers = {}
-  source.once('trailers', (received) => {
-    trailers = received
-  })
-  return () => {
-    destination.once('wantTrailers', () => destination.sendTrailers(trailers))
-    source.pipe(destination, { end: false })
-    // Node.js also emits `end` for a stream that was reset, which must not look complete.
-    const end = () => source.rstCode || destination.end()
-    // An empty body ends even if nobody reads it.
-    if (source.readableEnded) end()
-    else source.once('end', end)
-  }
-}
-
-/** `close()` would end the body first, so the client could take it for complete. */
-function resetStream(stream: ServerHttp2Stream, code: number): void {
-  if (stream.headersSent) stream.destroy(new Error('the owner of the session has reset the stream'))
-  else stream.close(code)
 }
 
 /** Every error is followed by `close`. */

@@ -1,9 +1,9 @@
 /**
- * Finds the parts and the end of one HTTP/1 response in a tunnel, and changes none of its bytes.
+ * Finds the parts and the end of one HTTP/1 response in a tunnel, and changes none of the app's bytes.
  * Node's own client would decode it, and tracers and HTTP mocks would take it for the app's.
  */
 
-import { ackByte } from './tunnels.js'
+import { ackByte, framedBodyByte } from './tunnels.js'
 
 /** The head of a response. Strings have one character per byte. */
 export interface ResponseHead {
@@ -12,6 +12,8 @@ export interface ResponseHead {
   readonly text: string
   /** Whether the owner closes the tunnel after this response. */
   readonly closesConnection: boolean
+  /** Whether only the end of the connection shows the client where the body ends. */
+  readonly endsAtEof: boolean
   readonly contentType: string | undefined
 }
 
@@ -21,7 +23,7 @@ export interface ResponseEvents {
   /** A response with a status below 200. `text` is all of it. */
   onInterimResponse(status: number, text: string): void
   onHead(head: ResponseHead): void
-  /** Bytes after the head, including chunk sizes and trailers. */
+  /** Bytes after the head, including the chunk sizes and trailers that are for the client. */
   onBody(chunk: Buffer): void
   onEnd(): void
 }
@@ -39,6 +41,8 @@ export class ResponseParser {
   /** The start of a head or a line whose end has not arrived. */
   #incompleteBytes: Buffer = emptyBuffer
   #remainingBytes = 0
+  /** Whether the owner has added chunks for the tunnel: see tunnel-framing.ts. */
+  #isFramed = false
 
   constructor(events: ResponseEvents, isHeadRequest: boolean) {
     this.#events = events
@@ -60,7 +64,7 @@ export class ResponseParser {
       throw new Error('the response head is too long')
   }
 
-  /** Handles the end of the tunnel, which completes a response without a length. */
+  /** Handles the end of the tunnel, which completes a response without a length or chunks. */
   end(): void {
     if (this.#state === 'body until EOF') this.#finishResponse()
   }
@@ -71,6 +75,10 @@ export class ResponseParser {
       case 'head': {
         if (data[offset] === ackByte) {
           this.#events.onAck()
+          return offset + 1
+        }
+        if (data[offset] === framedBodyByte) {
+          this.#isFramed = true
           return offset + 1
         }
         const end = data.indexOf('\r\n\r\n', offset, 'latin1')
@@ -93,7 +101,7 @@ export class ResponseParser {
       case 'trailers': {
         const end = data.indexOf('\r\n', offset, 'latin1')
         if (end < 0) return undefined
-        this.#events.onBody(data.subarray(offset, end + 2))
+        if (!this.#isFramed) this.#events.onBody(data.subarray(offset, end + 2))
         this.#parseLine(data.toString('latin1', offset, end))
         return end + 2
       }
@@ -124,9 +132,15 @@ export class ResponseParser {
     }
     const hasBody = !this.#isHeadRequest && status !== 204 && status !== 304
     const endsAtEof = hasBody && !isChunked && !Number.isFinite(length)
-    this.#events.onHead({ status, text, closesConnection: isLast || endsAtEof, contentType })
+    this.#events.onHead({
+      status,
+      text,
+      closesConnection: isLast || endsAtEof,
+      endsAtEof,
+      contentType,
+    })
     this.#remainingBytes = length
-    if (hasBody && isChunked) this.#state = 'size'
+    if (hasBody && (isChunked || this.#isFramed)) this.#state = 'size'
     else if (!hasBody || length === 0) this.#finishResponse()
     else this.#state = endsAtEof ? 'body until EOF' : 'body'
   }

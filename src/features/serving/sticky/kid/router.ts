@@ -22,6 +22,7 @@ import {
 } from './protocols.js'
 import { type ResponseObserver, watchResponse } from './response-watch.js'
 import { noOwners, type OwnerKids, type SessionRegistry } from './sessions.js'
+import { frameUnboundedBody } from './tunnel-framing.js'
 import { type RelayTarget, TunnelPool } from './tunnels.js'
 
 /** MCP over SSE sends all results on the stream that opened the session, so let calls finish. */
@@ -81,6 +82,7 @@ export class SessionRouter implements RequestRouter {
     const route = this.#findRoute(request, source)
     if (route === undefined) return undefined
     if (route.isInTunnel && !this.#acknowledgeHttp1(route)) return () => source.socket.destroy()
+    if (route.isInTunnel) this.#prepareTunnelResponse(response, source)
     // A pipelined response has no socket yet. Its request must not hold a slot behind a relayed
     // one.
     const mustWait = response.socket === null && TunnelPool.existsForClient(source.socket)
@@ -94,6 +96,7 @@ export class SessionRouter implements RequestRouter {
     if (route?.isInTunnel) {
       if (!this.#acknowledgeHttp1(route)) return () => socket.destroy()
       this.#upgradedTunnels.add(socket)
+      source.hasRelayTimeout = false
     }
     // A WebSocket that names no session is complete in itself.
     if (route === undefined || route.ownerKids.length === 0 || route.sessions.length === 0)
@@ -189,6 +192,12 @@ export class SessionRouter implements RequestRouter {
     // The app has declined an Upgrade, so the tunnel is now the client's own connection.
     if (this.#upgradedTunnels.has(socket)) return true
     return this.#acceptsFromTunnel(route) && acknowledgeRequest(socket)
+  }
+
+  #prepareTunnelResponse(response: ServerResponse, source: RequestSource): void {
+    if (this.#upgradedTunnels.has(source.socket)) return
+    source.hasRelayTimeout = true
+    frameUnboundedBody(response)
   }
 
   /** Prepares a request for this kid's app. */

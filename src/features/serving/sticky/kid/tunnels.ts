@@ -17,6 +17,8 @@ import { encodeClientInfo } from './client-info.js'
 
 /** The acknowledgement in HTTP/1: the ASCII character ACK, outside any message. */
 export const ackByte = 0x06
+/** Precedes a head whose body comes in chunks that are only for the tunnel: the character STX. */
+export const framedBodyByte = 0x02
 /** The acknowledgement in HTTP/2: an interim response with this unassigned status. */
 export const ackStatus = 199
 
@@ -148,7 +150,8 @@ export class TunnelPool {
   }
 
   #closeIdleTunnels(keptCount: number): void {
-    for (const { socket } of this.#idleTunnels.reverse().slice(keptCount)) socket.destroy()
+    // After an early response, the owner may still be reading the request's body.
+    for (const { socket } of this.#idleTunnels.reverse().slice(keptCount)) socket.destroySoon()
   }
 
   #openTunnel(target: RelayTarget, ownerKid: number): Tunnel | ConnectFailure {
