@@ -154,6 +154,16 @@ test('server.timeout: closes a running request and an idle connection, but not a
   t.equal(await areOpen(), '001')
 })
 
+test("server.timeout: the app's listener decides about an idle connection", async (t) => {
+  const { connect, areOpen } = setUp(t)
+  const { socket } = await connect(rawGet())
+  const sockets: unknown[] = []
+  Reflect.get(socket, 'server').on('timeout', (each: unknown) => sockets.push(each))
+  socket.emit('timeout')
+  t.ok(sockets[0] === socket)
+  t.equal(await areOpen(), '1')
+})
+
 test('keep-alive: an idle connection with a PROXY header stays open for 950 s', async (t) => {
   const { clock, connect, areOpen } = setUp(t, {}, { peerKind: 'proxyProtocol' })
   const { socket, peer } = await connect(rawGet())

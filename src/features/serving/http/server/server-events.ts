@@ -84,8 +84,8 @@ export function interceptServerEvents(
 }
 
 /**
- * Node.js would close the connection. But the next request may have arrived unread while the event
- * loop was blocked, and proxies get a longer timeout.
+ * Without a listener, Node.js would close the connection. But the next request may have arrived
+ * unread while the event loop was blocked, and proxies get a longer timeout.
  */
 function onTimeout(dispatch: Dispatch, socket: Socket): boolean {
   const connection = httpConnectionOf(socket)
@@ -94,7 +94,7 @@ function onTimeout(dispatch: Dispatch, socket: Socket): boolean {
   // The kid that serves the request has its own timer, which its app may have changed.
   if (connection?.isRelaying) return true
   if (connection?.idleSince === undefined) return dispatch()
-  if (!connection.clientProgress.hasProxyKeepAlive) connection.endIfIdle()
+  if (!connection.clientProgress.hasProxyKeepAlive && !dispatch()) connection.endIfIdle()
   return true
 }
 
