@@ -8,7 +8,7 @@ import { type AddressInfo, isIP, Server } from 'node:net'
 import { constants } from 'node:os'
 import { getSystemErrorMap } from 'node:util'
 import { loadBuiltinModule } from '../../../../common/builtins.js'
-import { isSameHost } from '../../../../common/ip-address.js'
+import { canonicalHost, isSameHost } from '../../../../common/ip-address.js'
 import { replaceListeners, type StoredListener } from '../../../../kid/runtime/handler/listeners.js'
 import type { ConnectionSocket } from '../../sockets/connection-socket.js'
 import { admitConnection } from '../../sockets/server-settings.js'
@@ -196,8 +196,12 @@ export class ServerInterceptor {
   }
 
   #startListening(server: Server, request: ListenRequest): void {
-    const isTaken = [...this.#listeningServers.values()].some((other) =>
-      isSameAddress(request, other.request),
+    const { opensListenersOnRequest } = this.#listenerClaims
+    // The option `listen` overrides the app's addresses, so only a repeated one is taken there.
+    const isTaken = [...this.#listeningServers.values()].some(
+      (other) =>
+        isSameAddress(request, other.request) ||
+        (opensListenersOnRequest && overlapsPort(request, other)),
     )
     const listeners = isTaken ? { code: 'EADDRINUSE' } : this.#claimListeners(request, server)
     if (listeners === 'alone') {
@@ -326,13 +330,27 @@ function serverAddress(
   return path ?? { address: host, family: host.includes(':') ? 'IPv6' : 'IPv4', port }
 }
 
-/**
- * Whether Node.js would fail the second request with EADDRINUSE. Different hosts may share a port.
- */
+/** Whether both requests name the same path, descriptor, or host and port. */
 function isSameAddress(request: ListenRequest, other: ListenRequest): boolean {
   if (request.path !== undefined) return request.path === other.path
   if (request.fd !== undefined) return request.fd === other.fd
   return request.port !== 0 && request.port === other.port && isSameHost(request.host, other.host)
+}
+
+/** Whether Linux would refuse `request` because of `other`, which may have asked for port 0. */
+function overlapsPort(request: ListenRequest, other: ListeningServer): boolean {
+  const port = other.listeners[0]?.port ?? other.request.port
+  if (!request.port || request.port !== port) return false
+  return coversHost(request, other.request) || coversHost(other.request, request)
+}
+
+/** Whether a socket for `request` would also get the connections to the host of `other`. */
+function coversHost(request: ListenRequest, other: ListenRequest): boolean {
+  const host = canonicalHost(request.host || '::')
+  const otherHost = canonicalHost(other.host || '::')
+  const isOtherIpv4 = isIP(otherHost) === 4
+  if (host === '::') return !(isOtherIpv4 && request.options?.ipv6Only)
+  return host === otherHost || (host === '0.0.0.0' && isOtherIpv4)
 }
 
 /**

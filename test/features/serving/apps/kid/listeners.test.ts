@@ -297,11 +297,23 @@ test('shared server: close(), a signal and asyncDispose release its listener', a
   t.strictSame([await takeEvents(), interceptor.sharedServers.length], [['released', 'close'], 0])
 })
 
+test('shared server: a port that listen(0) has opened is taken', async (t) => {
+  const claimListeners = () => [{ number: 0, host: '::', port: 4_000 }]
+  const { createServer, takeEvents } = intercept(t, { ...noListenerClaims, claimListeners })
+  for (const port of [0, 4_000]) createServer().listen(port)
+  t.strictSame(await takeEvents(), ['shared', 'listening', 'EADDRINUSE'])
+})
+
 test('shared server: a second server at the same address fails as under node', async (t) => {
   const { createServer, takeEvents } = intercept(t, noListenerClaims)
   for (const [first, second, isTaken] of [
     [{ port: 1 }, { port: 1 }, true],
-    [{ port: 2 }, { port: 2, host }, false],
+    [{ port: 2 }, { port: 2, host }, true],
+    [{ port: 3, host }, { port: 3, host: '0.0.0.0' }, true],
+    [{ port: 4, host }, { port: 4, host: '::1' }, false],
+    [{ port: 5, host: '0.0.0.0' }, { port: 5, host: '::1' }, false],
+    [{ port: 6, ipv6Only: true }, { port: 6, host: '0.0.0.0' }, false],
+    [{ port: 7, host: '::1' }, { port: 7, ipv6Only: true }, true],
     [{ port: 0 }, { port: 0 }, false],
     [{ path: '/a' }, { path: '/a' }, true],
     [{ path: '/b' }, { path: '/c' }, false],
