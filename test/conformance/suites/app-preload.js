@@ -23,7 +23,7 @@ let count = 0
 
 const claims = {
   hasClaimedAll: true,
-  opensListenersOnRequest: false,
+  opensListenersOnRequest: true,
   nextListenTimeoutMs: 0,
   claimListeners(request) {
     const fd = openListener(request)
@@ -44,10 +44,10 @@ const claims = {
   },
 }
 
-function openListener({ path, host, port, options }) {
-  // Leave these to Node.js: a socket path may need unlinking, and a host name a DNS lookup.
-  if (path !== undefined || options?.ipv6Only) return -1
-  const address = host === 'localhost' ? '127.0.0.1' : (host ?? '::')
+function openListener({ path, fd: givenFd, host, port, options }) {
+  // Leave these to Node.js: a socket path may need unlinking, and a descriptor is already open.
+  if (path !== undefined || givenFd !== undefined || options?.ipv6Only) return -1
+  const address = host || '::'
   const fd = binding.socket(address.includes(':') ? 6 : 4)
   if (fd < 0) return fd
   binding.setOption(fd, 'SO_REUSEADDR', 1)

@@ -82,6 +82,10 @@ const intentionalDifferences: readonly IntentionalDifference[] = [
     tests: ['net-reuseport'],
   },
   {
+    reason: 'collects garbage right after a response: a kid keeps the last request for up to 1 s',
+    tests: ['http-server-keepalive-req-gc'],
+  },
+  {
     reason: 'expects the end of a server within one turn of the event loop: it comes 2 ms later',
     tests: ['http2-allow-http1'],
   },
