@@ -70,6 +70,11 @@ const intentionalDifferences: readonly IntentionalDifference[] = [
     tests: ['net-listen-invalid-port', 'net-server-keepalive', 'net-server-nodelay'],
   },
   {
+    reason: "looks at the internal timer of a server that listens: a handler's server does not",
+    tests: ['http-server-async-dispose', 'http-server-close-destroy-timeout'],
+    by: 'http',
+  },
+  {
     reason: 'replaces a part of Node.js before its module is loaded, but the preload has loaded it',
     tests: [
       'http-parser-lazy-loaded',
