@@ -110,3 +110,23 @@ withServer(
     await served.logged(/127\.0\.0\.1 is not in trustedProxies/)
   },
 )
+
+withServer(
+  'blocking: a handler that waits for its client sees kid.signal, and its read continues',
+  blockingOptions,
+  async (t, served) => {
+    for (const [generation, drain] of [
+      () => served.server.reload(),
+      () => served.server.stop(),
+    ].entries()) {
+      const client = served.client({ send: 'obeys\n' })
+      await client.waitFor(/begins/)
+      const drained = drain()
+      await client.waitFor(/signal/)
+      client.send('last\n')
+      t.equal((await client.outcome).text, '[begins][signal][last]', `generation ${generation + 1}`)
+      await drained
+    }
+    t.equal(served.counters.lost, 0)
+  },
+)

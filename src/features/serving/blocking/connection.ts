@@ -31,6 +31,9 @@ const defaultMaxLineBytes = 8_192
 /** Bytes per read(2). */
 const readChunkBytes = 65_536
 
+/** The longest wait between two calls of `onBlocking`. */
+const maxWaitMs = 100
+
 type Direction = 'readable' | 'writable'
 
 const newline = 0x0a
@@ -61,8 +64,11 @@ export class BlockingConnection {
   hasWritten = false
   /** Whether the kernel resets the connection if it closes before `end()`. */
   readonly #resetsOnFailure: boolean
+  readonly #onBlocking: (() => void) | undefined
 
-  constructor(fd: number, resetsOnFailure = false) {
+  /** `onBlocking` is called before each read, and regularly while a call waits for the client. */
+  constructor(fd: number, resetsOnFailure = false, onBlocking?: () => void) {
+    this.#onBlocking = onBlocking
     this.#fd = fd
     this.#resetsOnFailure = resetsOnFailure
     // This fails only if the client has already disconnected.
@@ -271,8 +277,9 @@ export class BlockingConnection {
   /** Blocks until the socket has data. Returns an empty Buffer at EOF. */
   #receiveChunk(deadline: number): Buffer {
     this.#assertNotClosed()
-    if (this.#state === 'reset') throw new Error('read: this connection was reset')
     for (;;) {
+      this.#onBlocking?.()
+      if (this.#state === 'reset') throw new Error('read: this connection was reset')
       const count = read(this.#fd, readBuffer)
       if (count > 0) return Buffer.from(readBuffer.subarray(0, count))
       if (count === 0) {
@@ -311,8 +318,12 @@ export class BlockingConnection {
   #waitUntilReady(direction: Direction, deadline: number): boolean {
     for (let now = performance.now(); now < deadline; now = performance.now()) {
       // poll(2) may time out slightly early, so round up.
-      const waitMs = Math.min(Math.ceil(deadline - now), 2 ** 31 - 1)
-      if (waitForDescriptor(this.#fd, direction, waitMs) === 'ready') return true
+      const waitMs = Math.min(Math.ceil(deadline - now), maxWaitMs)
+      const result = waitForDescriptor(this.#fd, direction, waitMs)
+      this.#onBlocking?.()
+      if (result === 'ready') return true
+      // A listener of `kid.signal` has done that.
+      if (this.#state === 'reset') throw new ConnectionError('ECONNABORTED', 'the handler reset it')
     }
     return false
   }

@@ -1,5 +1,6 @@
 /** Loads a blocking handler module, which serves one connection at a time. */
 
+import { performance } from 'node:perf_hooks'
 import type { KidFeature, KidService } from '../../../kid/lifecycle/feature.js'
 import type { KidProcess } from '../../../kid/lifecycle/kid-process.js'
 import { parseTrustedProxies } from '../../../options/trusted-networks.js'
@@ -10,11 +11,25 @@ import { withProxyHeader } from './proxy-protocol.js'
 import { type BlockingProduce, createBlockingScgiHandler } from './scgi.js'
 import { type BlockingHandler, serveSequentially } from './serve-sequentially.js'
 
-export function attach({ startupInfo }: KidProcess): KidFeature {
-  return { serve: () => serveBlocking(startupInfo.settings) }
+/** How often a handler that reads or waits looks for the parent's `leave`. */
+const leavePollIntervalMs = 50
+
+export function attach(kid: KidProcess): KidFeature {
+  return { serve: () => serveBlocking(kid.startupInfo.settings, createLeavePoll(kid)) }
 }
 
-async function serveBlocking(settings: KidSettings): Promise<KidService> {
+/** Aborts `kid.signal` although the event loop is blocked. The drain follows after the handler. */
+function createLeavePoll(kid: KidProcess): () => void {
+  let nextPollAt = 0
+  return () => {
+    const now = performance.now()
+    if (now < nextPollAt) return
+    nextPollAt = now + leavePollIntervalMs
+    if (kid.loop.pollForLeave()) kid.stopAccepting()
+  }
+}
+
+async function serveBlocking(settings: KidSettings, onBlocking: () => void): Promise<KidService> {
   const { serves, proxyProtocol, trustedProxies } = settings
   const { path, protocol } = serves as Extract<typeof serves, { kind: 'handler' }>
   const module = await loadModule(path)
@@ -31,6 +46,7 @@ async function serveBlocking(settings: KidSettings): Promise<KidService> {
     // In SCGI, a normal close means that the response is complete.
     resetsOnFailure: protocol === 'scgi' || settings.resetOnFailure === 'on',
     isLateFinGone: protocol === 'scgi',
+    onBlocking,
   })
   return { serve, hooks: module }
 }

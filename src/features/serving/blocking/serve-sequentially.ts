@@ -23,12 +23,14 @@ export interface SequentialOptions {
   readonly resetsOnFailure?: boolean
   /** Whether a client has gone if it sends FIN well after its request, and before any response. */
   readonly isLateFinGone?: boolean
+  /** Called whenever the handler reads, and regularly while it waits for its client. */
+  readonly onBlocking?: () => void
 }
 
 /** Runs the handler for one connection at a time, even if it is asynchronous. */
 export function serveSequentially(
   handler: BlockingHandler,
-  { resetsOnFailure = false, isLateFinGone = false }: SequentialOptions = {},
+  { resetsOnFailure = false, isLateFinGone = false, onBlocking }: SequentialOptions = {},
 ): Serve {
   const waitingStarts: (() => void)[] = []
   let isBusy = false
@@ -38,7 +40,7 @@ export function serveSequentially(
     else beginNext()
   }
   return (fd, kid) => {
-    const connection = new BlockingConnection(fd, resetsOnFailure)
+    const connection = new BlockingConnection(fd, resetsOnFailure, onBlocking)
     let events: ConnectionEvents | undefined
     let hasEnded = false
     let hasSeenFin = false

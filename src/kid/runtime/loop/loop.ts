@@ -98,6 +98,8 @@ export class Loop {
   readonly #treatsHalfCloseAsGone: boolean
   readonly #lineSplitter: LineSplitter
   readonly #buffer = Buffer.allocUnsafe(4096)
+  /** A blocking kid handles commands after it has split them, so that its handler can read more. */
+  readonly #pendingCommands: string[] = []
   readonly #readyWork: ReadyWork[] = []
   #isStartingWork = false
   /** An order that waits until the event loop has caught up. */
@@ -133,7 +135,10 @@ export class Loop {
     this.#treatsHalfCloseAsGone = serves.kind === 'handler' && serves.protocol !== 'tcp'
     // The parent never sends an overlong line. If one arrives, the sender is not our parent, so
     // drain.
-    this.#lineSplitter = new LineSplitter(this.#handleCommand, handlers.leave)
+    this.#lineSplitter = new LineSplitter(
+      isSequential ? (line) => this.#pendingCommands.push(line) : this.#handleCommand,
+      handlers.leave,
+    )
     this.commandWatcher = io.watch(commandFd, this.#readCommands)
     this.statusWriter = new StatusWriter(io, statusFd, this)
     this.overload = new OverloadControl(this, startupInfo)
@@ -278,6 +283,25 @@ export class Loop {
   }
 
   /**
+   * For a handler that blocks the event loop: reads the commands that have arrived, and returns
+   * whether `leave` is among them. They are handled when the handler has returned.
+   */
+  pollForLeave(): boolean {
+    const bytes = this.io.read(this.#startupInfo.commandFd, this.#buffer)
+    if (bytes > 0) {
+      // The pipe is no longer readable, so its watch would not fire.
+      if (this.#pendingCommands.length === 0) this.io.setImmediate(() => this.#serveNextOrders())
+      this.#lineSplitter.feed(this.#buffer, bytes)
+    }
+    return this.#pendingCommands.some((line) => parseCommand(line).type === 'leave')
+  }
+
+  #handlePendingCommands(): void {
+    while (this.#pendingCommands.length > 0)
+      this.#handleCommand(this.#pendingCommands.shift() as string)
+  }
+
+  /**
    * For blocking kids: reads the next order right after serving a connection, because under load it
    * is already there and an event loop turn would cost as much as the connection. Timers, signals
    * and logging are delayed by at most `maxTurnMs`.
@@ -285,10 +309,12 @@ export class Loop {
   #serveNextOrders(): void {
     const { scheduler, io } = this
     const { commandFd } = this.#startupInfo
+    this.#handlePendingCommands()
     const deadline = io.now() + maxTurnMs
     while (scheduler.activeConnectionCount === 0 && scheduler.takesOrders && io.now() < deadline) {
       if (scheduler.standingOrder !== undefined) {
         this.dispatch({ type: 'report' })
+        this.#handlePendingCommands()
         continue
       }
       let bytes = io.read(commandFd, this.#buffer)
@@ -301,6 +327,7 @@ export class Loop {
       }
       if (bytes <= 0) break
       this.#lineSplitter.feed(this.#buffer, bytes)
+      this.#handlePendingCommands()
     }
     // A standing order may have arrived just before the deadline, and nothing else would trigger
     // it.

@@ -31,7 +31,10 @@ test('blocking handler: protocol and proxyProtocol select SCGI and PROXY header 
   ] as const) {
     const serves = { kind: 'handler', path, protocol }
     const settings = { serves, proxyProtocol, trustedProxies: ['unix'], given: [] }
-    const service = await attach({ startupInfo: { settings } } as unknown as KidProcess).serve?.()
+    const service = await attach({
+      startupInfo: { settings },
+      loop: { pollForLeave: () => false },
+    } as unknown as KidProcess).serve?.()
     const [client, fd] = openSocketPair()
     for (const each of [client, fd]) setNonBlocking(each, true)
     writeText(client, request)
