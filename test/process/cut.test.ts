@@ -4,6 +4,7 @@ import { spawnSync } from 'node:child_process'
 import { Connection, sendRequest } from '../clients/http.js'
 import { type ClientOptions, portOf } from '../clients/tcp.js'
 import { rawGet, rawPost } from '../features/serving/http/test-server.js'
+import { waitUntil } from '../harness/processes.js'
 import { handlerOptions, type ServerOptions, withServer } from '../harness/test-server.js'
 import { httpApp, isIdle } from './helpers.js'
 import { findProgram, skipIfMissing } from './peers.js'
@@ -90,19 +91,32 @@ withServer(
   },
 )
 
-withServer(
-  'tcpKeepAlive: enables keep-alive probes on accepted connections',
-  { ...handlerOptions('holds'), kids: 1, tcpKeepAlive: '40s' },
-  async (t, served) => {
-    await served.client().answered
-    await t.test(
-      'tcpKeepAlive: the ss tool shows the keep-alive timer of an accepted connection',
-      { skip: skipIfMissing('ss') },
-      async (t) => {
-        const args = ['-tnoH', 'src', `:${portOf(served)}`]
-        const { stdout } = spawnSync(findProgram('ss') as string, args, { encoding: 'utf8' })
-        t.match(stdout, /^ESTAB.*timer:\(keepalive,(39|40)/)
-      },
-    )
-  },
-)
+const keepAliveKinds: Record<string, ServerOptions> = {
+  'a handler': handlerOptions('holds'),
+  'a blocking handler': { ...handlerOptions('blocks-as-told'), blocking: 'on' },
+  'a program': { program: 'cat' },
+}
+
+for (const [kind, options] of Object.entries(keepAliveKinds)) {
+  withServer(
+    `tcpKeepAlive: enables keep-alive probes on the connections of ${kind}`,
+    { ...options, kids: 1, tcpKeepAlive: '40s' },
+    async (t, served) => {
+      const client = served.client(kind === 'a handler' ? {} : { send: 'lines\nhello\n' })
+      await client.answered
+      await t.test(
+        'tcpKeepAlive: the ss tool shows the keep-alive timer of an accepted connection',
+        { skip: skipIfMissing('ss') },
+        async (t) => {
+          const args = ['-tnoH', 'src', `:${portOf(served)}`]
+          const list = () =>
+            spawnSync(findProgram('ss') as string, args, { encoding: 'utf8' }).stdout
+          // Until the response is acknowledged, ss shows the retransmission timer.
+          await waitUntil(() => list().includes('keepalive'), 'the keep-alive timer')
+          t.match(list(), /^ESTAB.*timer:\(keepalive,(3\d|40)/)
+        },
+      )
+      await client.drop()
+    },
+  )
+}

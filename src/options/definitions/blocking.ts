@@ -24,7 +24,7 @@ export const blockingOptionDefinitions = {
         reason: 'a blocking handler always blocks the event loop, so set connectionTimeout instead',
       },
       {
-        options: ['allowHalfOpen', 'tcpKeepAlive', 'maxDetached'],
+        options: ['allowHalfOpen', 'maxDetached'],
         reason: 'it applies only to non-blocking handlers',
       },
     ],

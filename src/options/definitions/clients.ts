@@ -130,6 +130,8 @@ export const clientOptionDefinitions = {
     default: 'off',
     description: 'Idle time after which the kernel sends TCP keepalive probes.',
     consumers: ['kid'],
-    excludes: [handlersOnlyConflict],
+    excludes: [
+      { options: ['kid', 'server'], reason: 'such a program accepts its own connections' },
+    ],
   },
 } satisfies OptionDefinitions

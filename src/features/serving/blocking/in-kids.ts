@@ -47,6 +47,7 @@ async function serveBlocking(settings: KidSettings, onBlocking: () => void): Pro
     resetsOnFailure: protocol === 'scgi' || settings.resetOnFailure === 'on',
     isLateFinGone: protocol === 'scgi',
     onBlocking,
+    tcpKeepAlive: settings.tcpKeepAlive,
   })
   return { serve, hooks: module }
 }

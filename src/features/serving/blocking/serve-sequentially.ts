@@ -7,6 +7,7 @@ import type { Kid } from '../../../kid/runtime/handler/handler.js'
 import { isPromise } from '../../../kid/runtime/handler/promise.js'
 import { close, isClientGone, pollPeerState } from '../../../system/descriptors.js'
 import { formatHostPort } from '../../../system/sockets/client-name.js'
+import { enableKeepAlive } from '../../../system/sockets/keep-alive.js'
 import { closeWithLingering } from '../sockets/close-descriptor.js'
 import { BlockingConnection } from './connection.js'
 import { ConnectionError } from './errors.js'
@@ -25,12 +26,19 @@ export interface SequentialOptions {
   readonly isLateFinGone?: boolean
   /** Called whenever the handler reads, and regularly while it waits for its client. */
   readonly onBlocking?: () => void
+  /** In milliseconds. */
+  readonly tcpKeepAlive?: number | undefined
 }
 
 /** Runs the handler for one connection at a time, even if it is asynchronous. */
 export function serveSequentially(
   handler: BlockingHandler,
-  { resetsOnFailure = false, isLateFinGone = false, onBlocking }: SequentialOptions = {},
+  {
+    resetsOnFailure = false,
+    isLateFinGone = false,
+    onBlocking,
+    tcpKeepAlive,
+  }: SequentialOptions = {},
 ): Serve {
   const waitingStarts: (() => void)[] = []
   let isBusy = false
@@ -40,6 +48,7 @@ export function serveSequentially(
     else beginNext()
   }
   return (fd, kid) => {
+    if (tcpKeepAlive !== undefined) enableKeepAlive(fd, tcpKeepAlive)
     const connection = new BlockingConnection(fd, resetsOnFailure, onBlocking)
     let events: ConnectionEvents | undefined
     let hasEnded = false
