@@ -7,6 +7,7 @@ import { createRequire } from 'node:module'
 import { parseArgs } from 'node:util'
 import { installManifest } from '../programs/folder.js'
 import { compareApp } from './compare-app.js'
+import { reportConversations } from './conversations/report.js'
 import { corpusSkipReason, readCorpus } from './corpus.js'
 import { generateProbes } from './generate.js'
 import { formatDifference, formatExceptionCounts, formatSummaryTable } from './report.js'
@@ -20,16 +21,20 @@ const usage = `npm run suite -- conformance [OPTIONS]
   --zone            loads zone.js into both servers, which replaces Promise and patches EventEmitter
   --suites DIR      runs the suites of node, express, koa, fastify and ws that are found there
   --by http|program only suites that are served so: by http(), or as programs that listen
+  --conversations RE  only the conversations whose names match; '' for the usual sample
+  --checkout DIR    holds the conversations with this built checkout
 `
 
 const { values } = parseArgs({
   options: {
-    apps: { type: 'string', default: appNames.join(',') },
+    apps: { type: 'string' },
     seed: { type: 'string', default: String(Date.now() % 2 ** 31) },
     count: { type: 'string', default: '5000' },
     zone: { type: 'boolean', default: false },
     suites: { type: 'string' },
     by: { type: 'string' },
+    conversations: { type: 'string' },
+    checkout: { type: 'string' },
     help: { type: 'boolean', default: false },
   },
 })
@@ -41,7 +46,9 @@ if (values.help) {
 // Exit normally, so that the `exit` listeners kill all child processes.
 for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => process.exit(1))
 
-const apps = values.apps.split(',').filter((name) => name !== '')
+// Naming apps or conversations leaves out the other kind.
+const appList = values.apps ?? (values.conversations === undefined ? appNames.join(',') : '')
+const apps = appList.split(',').filter((name) => name !== '')
 for (const name of apps) {
   if (!appNames.includes(name as AppName)) {
     process.stderr.write(`--apps has ${name}, which is none of ${appNames.join(', ')}\n`)
@@ -76,5 +83,9 @@ if (apps.length > 0) {
   else probes.push(...readCorpus())
 }
 for (const app of apps) await reportApp(app as AppName)
+if (values.conversations !== undefined || values.apps === undefined) {
+  const pattern = values.conversations ? new RegExp(values.conversations) : undefined
+  unexplainedCount += await reportConversations(pattern, Number(values.seed), values.checkout)
+}
 unexplainedCount += await runSuites(values.suites, values.by)
 process.exitCode = unexplainedCount > 0 ? 1 : 0

@@ -35,6 +35,9 @@ export const longTests = [
   'test/process/overload-reply.test.ts',
   // Waits for samples, which are taken once per second.
   'test/process/event-loop.test.ts',
+  // Slow and stalled clients, which wait past the timers of 30 s.
+  'test/conformance/conversations/conversations.test.ts',
+  'test/conformance/conversations/stalled-clients.test.ts',
   // Public HTTP probes, and rows of the fault matrix.
   'test/conformance/corpus.test.ts',
   'test/conformance/generated.test.ts',

@@ -12,7 +12,7 @@ const suites = {
   explore: { file: 'test/explore/main.ts', about: 'events in every order' },
   mutants: { file: 'test/mutants/main.mjs', about: 'mutation tests on a copy of the source', isSelfContained: true },
   coverage: { file: 'test/runner/coverage.mjs', about: 'the lines of src that the tests run' },
-  conformance: { file: 'test/conformance/main.ts', about: 'HTTP behavior compared with plain Node.js' },
+  conformance: { file: 'test/conformance/main.ts', about: 'HTTP behavior and whole transfers, compared with plain Node.js' },
   outside: { file: 'test/outside/main.ts', about: 'real proxies, systemd, Kubernetes, gVisor and qemu' },
   sessions: { file: 'test/sessions/main.ts', about: 'sticky sessions with real clients' },
   reloads: { file: 'test/reloads/main.ts', about: 'the check of a reload, on good and bad releases' },
