@@ -42,9 +42,10 @@ export function respondWithStatus(stream: RequestStream, status: number): void {
   if (response !== undefined) response.statusCode = status
   discardLateAnswer(stream)
   // Node.js ends the request's body at any close. Only this event says that a part is missing.
-  if (stream.state.remoteClose === 0) stream.emit('aborted')
-  // Stop the client from sending the rest of the body.
-  stream.close()
+  if (!stream.endAfterHeaders && stream.state.remoteClose === 0) stream.emit('aborted')
+  // Stop the client from sending the rest of the body. While Node.js is reading from the
+  // connection, the RST_STREAM would overtake the response.
+  setImmediate(() => stream.close())
 }
 
 /** These throw once a stream has closed. */
@@ -57,7 +58,7 @@ const streamMethods = [
   'sendTrailers',
 ]
 /** These throw ERR_HTTP2_HEADERS_SENT once a response has started. */
-const responseMethods = ['setHeader', 'appendHeader', 'removeHeader']
+const responseMethods = ['writeHead', 'setHeader', 'appendHeader', 'removeHeader']
 
 /** The app does not know that we have ended its stream, and its answer must not crash the kid. */
 export function discardLateAnswer(stream: RequestStream): void {

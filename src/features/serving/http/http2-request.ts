@@ -124,7 +124,7 @@ export class Http2Request implements Work {
     const dispatch = this.#dispatchToApp
     this.#dispatchToApp = undefined
     // The client may have disconnected during the wait.
-    if (isStreamOpen(this.#stream)) dispatch?.()
+    if (isStreamOpen(this.#stream) && !this.#isCut) dispatch?.()
     if (this.#releasesSlot) this.#slot.release(this)
   }
 
@@ -188,7 +188,7 @@ export class Http2Request implements Work {
   /** Responds instead of the app. If the app's response has started, resets the stream. */
   #cut(status: number, limit: string): void {
     const stream = this.#stream
-    if (!isStreamOpen(stream)) return
+    if (!isStreamOpen(stream) || this.#isCut) return
     this.#isCut = true
     if (stream.headersSent) cutResponse(stream, `the stream has exceeded ${limit}`)
     else respondWithStatus(stream, status)

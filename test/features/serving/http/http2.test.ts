@@ -200,7 +200,8 @@ test('HTTP/2: a stalled request body gets a 408, but delays caused by the kid do
   all.unread.sent.write('a')
   all.complete.sent.end()
   await pollUntil(() => all.unread.stream.readableLength && all.complete.stream.state.remoteClose)
-  const timedOut = () => Object.entries(all).flatMap(([n, { stream }]) => (stream.closed ? n : []))
+  const timedOut = () =>
+    Object.entries(all).flatMap(([n, { stream }]) => (stream.headersSent ? n : []))
   connection.extendTimeouts(500)
   tickAfter(2_499)
   t.strictSame(timedOut(), [])
@@ -218,9 +219,10 @@ test('HTTP/2: by default, every 500 bytes of a body extend the request timeout b
   await once(stream, 'data')
   tickAfter(30_000)
   tickAfter(31_999)
-  t.notOk(stream.closed)
+  t.notOk(stream.headersSent)
   tickAfter(1)
-  t.ok(stream.closed)
+  t.ok(stream.headersSent)
+  await pollUntil(() => stream.closed)
 })
 
 test('HTTP/2: a refused request gets a 503, or a reset if its response has begun', async (t) => {
@@ -294,7 +296,7 @@ test('HTTP/2: sendTimeout spares one large write while the client reads it', asy
   let receivedBytes = 0
   while (receivedBytes < 1_000_000 && !stream.rstCode) {
     await pollUntil(() => sent.readableLength)
-    receivedBytes += sent.read().length
+    while (sent.readableLength > 0) receivedBytes += sent.read().length
     await runTurns()
     tickAfter(2_000)
   }
