@@ -35,6 +35,11 @@ const uploadPieces = 24
 const proxyHeader = 'PROXY TCP4 127.0.0.2 127.0.0.1 1000 2000\r\n'
 const ignore = () => {}
 
+async function sleepUntil(time: number): Promise<void> {
+  const ms = time - performance.now()
+  if (ms > 0) await letTimePass(ms)
+}
+
 export async function converse(
   conversation: Conversation,
   id: number,
@@ -72,7 +77,7 @@ export async function converse(
       }
       bytes += chunk.length
       const dueAt = startedAt + Math.min(bytes / slowBytesPerMs, client.slowReadMs ?? 0)
-      if (dueAt > performance.now()) await letTimePass(dueAt - performance.now())
+      await sleepUntil(dueAt)
     }
     if (missedReset !== undefined) throw missedReset
   }
@@ -93,7 +98,7 @@ export async function converse(
         startedAt = performance.now()
       }
       const dueMs = ((client.slowWriteMs ?? 0) * count++) / uploadPieces
-      if (startedAt !== undefined) await letTimePass(startedAt + dueMs - performance.now())
+      if (startedAt !== undefined) await sleepUntil(startedAt + dueMs)
       if (upload.writable) upload.write(piece)
     }
     endUpload()
