@@ -16,6 +16,9 @@ const wordOffsets = {
   segmentsSent: 39,
 } as const
 
+/** A value of tcpi_state, the first byte. */
+const TCP_CLOSE = 7
+
 const tcpInfoWords = new Uint32Array(wordOffsets.segmentsSent + 1)
 const tcpInfoBytes = new Uint8Array(tcpInfoWords.buffer)
 
@@ -34,6 +37,11 @@ function tcpInfo(fd: number) {
     msSinceAck: tcpInfoWords[wordOffsets.msSinceAck] as number,
     minRttUs,
   }
+}
+
+/** Of the latest `tcpInfo`. A reset discards the output, but the kernel goes on counting it. */
+function hasUnsentOutput(): boolean {
+  return tcpInfoWords[wordOffsets.unsentBytes] !== 0 && tcpInfoBytes[0] !== TCP_CLOSE
 }
 
 /** Fields of TCP_INFO. Ages are in milliseconds, with a resolution of up to 10. */
@@ -65,20 +73,24 @@ export function hasTcpInfo(fd: number): boolean {
   return typeof tcpInfo(fd) !== 'number'
 }
 
-/** Milliseconds since data was last sent and last received. Negative if unknown. */
+/**
+ * Milliseconds since data was last sent and last received. Negative if unknown. Output that waits
+ * in the kernel for a slow reader counts as being sent now.
+ */
 export function readTcpIdleTimes(fd: number): { msSinceSent: number; msSinceReceived: number } {
   const info = tcpInfo(fd)
-  return typeof info === 'number' ? { msSinceSent: info, msSinceReceived: info } : info
+  if (typeof info === 'number') return { msSinceSent: info, msSinceReceived: info }
+  return hasUnsentOutput() ? { ...info, msSinceSent: 0 } : info
 }
 
 /** The state of a TCP connection's output. Returns undefined if the system reports none. */
 export function readTcpOutput(fd: number) {
   const info = tcpInfo(fd)
   if (typeof info === 'number') return undefined
-  const { bytesAcked, unackedSegments, unsentBytes } = wordOffsets
+  const { bytesAcked, unackedSegments } = wordOffsets
   return {
     acknowledgedBytes: Number(new BigUint64Array(tcpInfoWords.buffer)[bytesAcked / 2]),
-    isHeld: tcpInfoWords[unackedSegments] !== 0 || tcpInfoWords[unsentBytes] !== 0,
+    isHeld: tcpInfoWords[unackedSegments] !== 0 || hasUnsentOutput(),
     // A full peer answers window probes but gets no data. A dead one gets data but sends no ACK.
     idleMs: Math.max(info.msSinceSent, info.msSinceAck),
   }

@@ -106,7 +106,7 @@ export const clientOptionDefinitions = {
     kind: choiceKind(['auto', 'on', 'off']),
     default: 'auto',
     description:
-      "When the client closes its side, keep the socket open while the handler's promise is pending and it does not listen for `close` (auto), until the handler closes it (on), or not at all (off).",
+      "When the client closes its side, keep the socket open while a stream is piped to it, or the handler's promise is pending and it does not listen for `close` (auto), until the handler closes it (on), or not at all (off).",
     consumers: ['kid'],
     requiredOptions: {
       options: { handler: 'any', protocol: ['tcp'] },

@@ -4,10 +4,8 @@
  */
 
 import type { Test } from 'tap'
-import {
-  type HalfOpen,
-  SocketConnection,
-} from '../../../src/features/serving/sockets/socket-connection.js'
+import { TcpConnection } from '../../../src/features/serving/handlers/tcp-connection.js'
+import type { HalfOpen } from '../../../src/features/serving/sockets/connection-socket.js'
 import type { ConnectionEvents } from '../../../src/kid/runtime/contract.js'
 import type { Handler, Kid } from '../../../src/kid/runtime/handler/handler.js'
 import type { ListenAddress } from '../../../src/options/listen-address.js'
@@ -20,7 +18,7 @@ export interface TestAcceptor {
   /** The listener's address. */
   readonly address: { readonly port?: number; readonly path?: string }
   /** Connections in the order of their arrival. */
-  readonly connections: SocketConnection[]
+  readonly connections: TcpConnection[]
   /** Messages logged at debug level. */
   readonly debugLog: string[]
 }
@@ -56,14 +54,15 @@ export async function startAccepting(
   { kid, handler, halfOpen, createEvents }: AcceptingOptions,
 ): Promise<TestAcceptor> {
   const listener = await openListener(listenAddress, 64)
-  const connections: SocketConnection[] = []
+  const connections: TcpConnection[] = []
   const debugLog: string[] = []
   const watch = new FdWatcher(listener.fd, () => {
     const fd = accept(listener.fd)
     if (fd < 0) return
-    const connection = new SocketConnection(fd, kid(fd), {
+    const connection = new TcpConnection(fd, kid(fd), {
       handler,
       halfOpen,
+      warnOfLoss: () => {},
       logDebug: (_kid, _event, message) => void debugLog.push(message),
     })
     connections.push(connection)

@@ -3,11 +3,11 @@
 import { once } from 'node:events'
 import { connect, type Socket } from 'node:net'
 import { type Test, test } from 'tap'
+import type { HalfOpen } from '../../../src/features/serving/sockets/connection-socket.js'
 import {
   LINGER_TIMEOUT_MS,
   MAX_LINGERING_SOCKETS,
 } from '../../../src/features/serving/sockets/lingering-close.js'
-import type { HalfOpen } from '../../../src/features/serving/sockets/socket-connection.js'
 import type { ConnectionEvents } from '../../../src/kid/runtime/contract.js'
 import type { Handler, Kid } from '../../../src/kid/runtime/handler/handler.js'
 import { keepsErrorsKey } from '../../../src/kid/runtime/handler/shared-symbols.js'
@@ -165,14 +165,12 @@ test('lingering close: reads a bounded amount from a client that keeps sending',
   t.ok(bytesRead <= MAX_LINGER_BYTES + 1_000_000, `${bytesRead} bytes`)
 })
 
-test('lingering close: stops reading at the timeout while the response is still being sent', async (t) => {
+test('lingering close: a client that sends before it reads gets a response that is still being sent', async (t) => {
   const largeBuffer = Buffer.alloc(8_000_000)
   const state = await startTestServer(t, (socket) => void socket.end(largeBuffer))
   const client = state.client()
-  client.socket.pause()
-  const writeMore = () => client.socket.write('x', (error) => error ?? setImmediate(writeMore))
-  writeMore()
-  await waitUntil(() => state.connections[0]?.socket.isPaused() === true, 'reading to stop')
+  client.socket.pause().write(Buffer.alloc(500_000))
+  await waitUntil(() => state.connections[0]?.socket.bytesRead === 500_000, 'the input')
   t.equal(state.complete, 0, 'the connection is not complete yet')
   t.ok((state.connections[0]?.socket.writableLength ?? 0) > 0)
   client.socket.resume()

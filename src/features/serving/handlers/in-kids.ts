@@ -3,14 +3,21 @@
 import { KidError } from '../../../common/errors.js'
 import type { KidFeature, KidService } from '../../../kid/lifecycle/feature.js'
 import type { KidProcess } from '../../../kid/lifecycle/kid-process.js'
-import type { Handler, Kid, LoadedModule } from '../../../kid/runtime/handler/handler.js'
+import type { Serve } from '../../../kid/runtime/contract.js'
+import type { Handler, LoadedModule } from '../../../kid/runtime/handler/handler.js'
 import type { BuiltinKidTarget } from '../../../options/serve-target.js'
 import type { KidSettings } from '../../../protocol/kid-settings.js'
-import { isHttpHandler } from '../sockets/detect-http-handler.js'
+import type { HalfOpen } from '../sockets/connection-socket.js'
 import { createLossWarner } from '../sockets/lost-response.js'
-import { createDebugLogger, type HalfOpen, SocketConnection } from '../sockets/socket-connection.js'
+import {
+  createDebugLogger,
+  type HandlerConfig,
+  SocketConnection,
+} from '../sockets/socket-connection.js'
+import { isHttpHandler } from './detect-http-handler.js'
 import { loadModule, requireDefaultFunction } from './load.js'
 import { withResetOnFailure } from './reset-on-failure.js'
+import { TcpConnection, type TcpHandlerConfig } from './tcp-connection.js'
 
 type HandlerModuleTarget = Extract<BuiltinKidTarget, { kind: 'handler' }>
 
@@ -44,22 +51,27 @@ async function serveModule(
     )
   }
   const { handler, server, end } = protocolHandler
-  const handling = {
+  const resetsOnFailure = resetOnFailure === 'on'
+  const config: HandlerConfig = {
     handler: await kid.wrapWithFeatures(
-      resetOnFailure === 'on' ? withResetOnFailure(handler) : handler,
+      resetsOnFailure ? withResetOnFailure(handler) : handler,
       protocolHandler,
     ),
-    // In HTTP and SCGI, a client that half-closes still expects the response.
-    halfOpen: protocolFeature === undefined ? resolveHalfOpen(allowHalfOpen, module) : 'on',
     logDebug: createDebugLogger(logLevel),
     tcpKeepAlive,
-    ...(protocolFeature === undefined && {
-      warnOfLoss: createLossWarner(),
-      hasConnectionTimeout: (connectionTimeout ?? killedAfter) !== undefined,
-      expectsFirstByte: firstByteTimeout !== undefined,
-    }),
-  } as const
-  const serveConnection = (fd: number, kid: Kid) => new SocketConnection(fd, kid, handling, server)
+  }
+  const tcpConfig: TcpHandlerConfig = {
+    ...config,
+    halfOpen: resolveHalfOpen(allowHalfOpen, module),
+    warnOfLoss: createLossWarner(),
+    hasConnectionTimeout: (connectionTimeout ?? killedAfter) !== undefined,
+    expectsFirstByte: firstByteTimeout !== undefined,
+    resetsOnFailure,
+  }
+  const serveConnection: Serve =
+    protocolFeature === undefined
+      ? (fd, kid) => new TcpConnection(fd, kid, tcpConfig)
+      : (fd, kid) => new SocketConnection(fd, kid, config, server)
   const { httpKindOfListener } = protocolHandler
   return {
     serve: serveConnection,

@@ -5,7 +5,7 @@ import { KidError, summarizeError } from '../../../common/errors.js'
 import type { LoadedModule } from '../../../kid/runtime/handler/handler.js'
 import { appHint, type Protocol } from '../../../options/serve-target.js'
 import { explainUnreadableFile } from '../../../system/files/unreadable.js'
-import { isHttpHandler } from '../sockets/detect-http-handler.js'
+import { isHttpHandler } from './detect-http-handler.js'
 import { explainLoadError } from './load-errors.js'
 
 /**

@@ -5,7 +5,6 @@ import { type HandlerConfig, SocketConnection } from './socket-connection.js'
 
 const lingeringCloseConfig: HandlerConfig = {
   handler: (socket) => socket.end(),
-  halfOpen: 'on',
   logDebug: () => {},
 }
 

@@ -17,6 +17,16 @@ import type { Readable } from 'node:stream'
 export type SocketChange = 'ended' | 'clientEnded' | 'finished' | 'closed'
 
 /**
+ * What happens when the client half-closes:
+ * - `on`: nothing; the handler must call `end()`.
+ * - `off`: as in plain Node.js, our side ends once all data has been read.
+ * - `auto`: like `on` while the handler's promise is pending or a stream is piped to the socket, so
+ *   that it can still respond. Otherwise like `off`, and also if the handler is waiting for
+ *   `close`, which would never come.
+ */
+export type HalfOpen = 'auto' | 'on' | 'off'
+
+/**
  * The owner of a socket. It is called directly, because apps may remove event listeners
  * (smtp-server does at STARTTLS).
  */
@@ -34,6 +44,10 @@ export interface SocketOwner {
   onIteratorClose?(): void
   /** `end()` was called with data that can no longer be sent. */
   onLateWrite?(): void
+  /** Whether a lingering socket's output is still on its way to the client. */
+  isDelivering?(): boolean
+  /** Whether an unmodified app decides how the socket closes. */
+  readonly belongsToApp?: boolean
 }
 
 /** Socket options taken from the app's server. `pauseOnCreate` is undocumented in Node.js. */
@@ -69,8 +83,8 @@ export class ConnectionSocket extends Socket {
   clientHasEnded = false
   /** Whether preforkd has destroyed the socket, for a limit or in a drain. */
   wasDropped = false
-  /** How to react to the client's FIN (see `HalfOpen`). Protocols may override it. */
-  halfOpen: 'auto' | 'on' | 'off' = 'off'
+  /** How to react to the client's FIN. Protocols may override it. */
+  halfOpen: HalfOpen = 'on'
   /** How many more incoming bytes may be discarded; undefined unless input is being discarded. */
   mayDrop: number | undefined
   /** The client will send nothing more, so `destroySoon` need not wait for its FIN. */
@@ -91,6 +105,8 @@ export class ConnectionSocket extends Socket {
   holdsEnd: ((resume: () => void) => boolean) | undefined
   /** Returns true for a call of `setTimeout` that should turn the timer off instead. */
   ignoresTimeout: ((timeoutMs: number) => boolean) | undefined
+  /** Set while a response is in progress. It is called while the descriptor is still open. */
+  framing: { onDestroy(): void } | undefined
 
   constructor(fd: number, settings?: SocketSettings) {
     /*
@@ -145,6 +161,7 @@ export class ConnectionSocket extends Socket {
       this.clientHasEnded = true
     // The AbortError of a signal has a cause.
     if (error?.name === 'AbortError' && error.cause === undefined) this.owner?.onIteratorClose?.()
+    if (!this.destroyed) this.framing?.onDestroy()
     return super.destroy(...args)
   }
 

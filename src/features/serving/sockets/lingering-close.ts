@@ -8,7 +8,7 @@ import { ArraySet } from '../../../kid/runtime/handler/array-set.js'
 import type { ConnectionSocket } from './connection-socket.js'
 
 /**
- * How long a client may keep sending after the whole response is in the kernel. nginx waits 5 s for
+ * How long a client may keep sending after the whole response has reached it. nginx waits 5 s for
  * the next bytes and 30 s in total (`lingering_timeout`, `lingering_time`); Apache waits 2 s
  * (`MAX_SECS_TO_LINGER` is 30).
  */
@@ -32,16 +32,13 @@ export class LingeringSockets {
   #expiryTimer: NodeJS.Timeout | undefined
 
   /**
-   * Starts or restarts the timeout of a socket after `end()`. On expiry the socket is closed. If
-   * the response is not fully flushed yet, only reading stops, so that incoming bytes do not count
-   * as progress; `finished` then restarts the timeout.
+   * Starts or restarts the timeout of a socket whose output is all in the kernel. On expiry the
+   * socket is closed, unless that output is still on its way.
    */
   add(socket: ConnectionSocket): void {
-    this.#sockets.delete(socket)
-    this.#sockets.add(socket)
-    socket.lingersUntil = performance.now() + LINGER_TIMEOUT_MS
+    this.#restartTimeout(socket, performance.now())
     if (this.#sockets.size > MAX_LINGERING_SOCKETS)
-      this.#closeExpiredSocket(this.#sockets.first as ConnectionSocket)
+      this.#closeSocket(this.#sockets.first as ConnectionSocket)
     this.#expiryTimer ??= setTimeout(() => this.#closeExpiredSockets(), LINGER_TIMEOUT_MS)
   }
 
@@ -55,19 +52,25 @@ export class LingeringSockets {
   #closeExpiredSockets(): void {
     this.#expiryTimer = undefined
     const now = performance.now()
-    for (const socket of this.#sockets) {
+    for (let socket = this.#sockets.first; socket !== undefined; socket = this.#sockets.first) {
       if (socket.lingersUntil > now) {
         this.#expiryTimer = setTimeout(() => this.#closeExpiredSockets(), socket.lingersUntil - now)
         return
       }
-      this.#closeExpiredSocket(socket)
+      if (socket.owner?.isDelivering?.()) this.#restartTimeout(socket, now)
+      else this.#closeSocket(socket)
     }
   }
 
-  #closeExpiredSocket(socket: ConnectionSocket): void {
+  #restartTimeout(socket: ConnectionSocket, now: number): void {
     this.#sockets.delete(socket)
-    if (socket.writableFinished) socket.destroy()
-    else socket.pause()
+    this.#sockets.add(socket)
+    socket.lingersUntil = now + LINGER_TIMEOUT_MS
+  }
+
+  #closeSocket(socket: ConnectionSocket): void {
+    this.#sockets.delete(socket)
+    socket.destroy()
   }
 }
 

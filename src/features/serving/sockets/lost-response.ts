@@ -9,6 +9,8 @@ const explanations = {
   source: 'a stream that was piped to the client has failed; end the socket in its error listener',
   quietSource:
     "a client closed its side without sending anything, and the stream piped to it stayed quiet; unless that was a port check, set allowHalfOpen: 'on'",
+  stalled:
+    'a client read nothing for 30 s after socket.end(); to wait for any time, stop reading from the socket before you end it',
   firstByte:
     'the client closed its side without sending anything; to serve such clients, turn firstByteTimeout off',
 } as const

@@ -107,12 +107,12 @@ export function startIdleTimer(
   const check = (hasPolled: boolean) => {
     if (isStopped) return
     const remainingMs = timeoutMs - progress.idleMs(performance.now())
-    if (remainingMs > 0) timer = setTimeout(check, Math.ceil(remainingMs), false)
+    if (remainingMs > 0) timer = setTimeout(check, Math.ceil(remainingMs), false).unref()
     else if (hasPolled) onIdle()
     // After a blocked event loop, timers run before the reads and writes that the peer waits for.
     else afterNextPollPhase(() => check(true))
   }
-  let timer = setTimeout(check, timeoutMs, false)
+  let timer = setTimeout(check, timeoutMs, false).unref()
   return {
     stop() {
       isStopped = true

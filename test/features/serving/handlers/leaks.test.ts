@@ -1,15 +1,11 @@
 /** Which connections a kid closes because their handler never would, and after how long. */
 
-import { once } from 'node:events'
-import { syncBuiltinESMExports } from 'node:module'
-import timers from 'node:timers'
 import { type Test, test } from 'tap'
+import { TcpConnection } from '../../../../src/features/serving/handlers/tcp-connection.js'
 import { isClientAbortError } from '../../../../src/features/serving/sockets/client-abort.js'
+import type { HalfOpen } from '../../../../src/features/serving/sockets/connection-socket.js'
 import {
   createDebugLogger,
-  HALF_CLOSED_IDLE_MS,
-  type HalfOpen,
-  SocketConnection,
   silentLeakTimeoutMs,
 } from '../../../../src/features/serving/sockets/socket-connection.js'
 import { leakTimeoutMs } from '../../../../src/kid/runtime/abandoned-work.js'
@@ -30,7 +26,7 @@ async function serve(t: Test, handler: Handler, halfOpen: HalfOpen = 'auto', isU
   const { kid, lines } = createLoggingKid({ gone: AbortSignal.abort() })
   const { events, names } = recordEvents()
   const logDebug = createDebugLogger('debug')
-  const connection = new SocketConnection(fd, kid, { handler, halfOpen, logDebug })
+  const connection = new TcpConnection(fd, kid, { handler, halfOpen, logDebug, warnOfLoss: noop })
   const { socket } = connection
   t.teardown(async () => {
     connection.destroy()
@@ -90,7 +86,6 @@ const leaks: Record<string, [timeoutMs: number, message: RegExp, ...Scenario]> =
     waitForData,
     halfClose(''),
   ],
-  'stays paused after a reset': [leakTimeoutMs, /does not read on/, pauseReader, floodAndReset],
   'never settles after a reset': [leakTimeoutMs, /has not settled/, () => never, reset],
   'never settles after a limit': [
     leakTimeoutMs,
@@ -157,29 +152,6 @@ test('connection leak: a handler that keeps writing to a half-closed client is n
   await new Promise((resolve) => served.socket.write('more', resolve))
   t.equal(served.tickAfter(leakTimeoutMs), '')
   t.match(served.tickAfter(leakTimeoutMs), /did not end its own/)
-})
-
-test('half-closed socket: stays open for a reader until its client has been silent for 30 s', async (t) => {
-  const intervals: { check: () => void; delayMs: number; timer: NodeJS.Timeout }[] = []
-  const { socket, client, connection } = await serve(t, (socket) => socket.on('data', noop))
-  const { setInterval } = timers
-  const recordInterval = (check: () => void, delayMs: number) =>
-    intervals[intervals.push({ check, delayMs, timer: setInterval(noop, delayMs) }) - 1]?.timer
-  Object.assign(timers, { setInterval: recordInterval })
-  syncBuiltinESMExports()
-  socket.end()
-  Object.assign(timers, { setInterval })
-  syncBuiltinESMExports()
-  const [{ check, delayMs, timer }] = intervals as [(typeof intervals)[number]]
-  t.equal(delayMs, HALF_CLOSED_IDLE_MS)
-  client.write('x')
-  await waitUntil(() => socket.bytesRead === 1, 'the byte')
-  check()
-  t.equal(connection.client, `127.0.0.1:${client.localPort}`, 'it is still open')
-  t.notOk(socket.destroyed)
-  check()
-  await once(socket, 'close')
-  t.ok(Reflect.get(timer, '_destroyed'), 'the interval ends with the socket')
 })
 
 test('handler socket: the client counts as gone if the socket closes before the response is sent', async (t) => {

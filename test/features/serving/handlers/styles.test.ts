@@ -3,8 +3,8 @@
 import type { Socket } from 'node:net'
 import timers from 'node:timers'
 import { type Test, test } from 'tap'
+import { TcpConnection } from '../../../../src/features/serving/handlers/tcp-connection.js'
 import { createLossWarner } from '../../../../src/features/serving/sockets/lost-response.js'
-import { SocketConnection } from '../../../../src/features/serving/sockets/socket-connection.js'
 import type { Handler } from '../../../../src/kid/runtime/handler/handler.js'
 import { slotKey } from '../../../../src/kid/runtime/handler/shared-symbols.js'
 import { FakeClock, pollUntil, runTurns } from '../../../harness/fake-clock.js'
@@ -66,17 +66,18 @@ const table: Record<keyof typeof styles, string[]> = {
   'readline':            ['whole 0',         'whole 0',  'whole 0',  'whole 0', '0',       '0'],
   'pipeline(stream)':    ['whole 0',         'whole 0',  '0',        '0',       '0',       '0'],
   'await end, pipeline': ['open held',       'whole 0',  '0',        '0',       '0',       '0'],
-  'pipeline(generator)': ['whole 0',         'warns 32', 'warns 32', '0',       'warns 3', 'warns 3'],
+  'pipeline(generator)': ['whole 0',         'warns 0',  'warns 0',  '0',       'warns 0', 'warns 0'],
   'early pipe':          ['whole 0',         'whole 0',  '0',        '0',       '0',       '0'],
   'late pipe':           ['whole 0',         'whole 0',  '0',        '0',       '0',       '0'],
   'early failing pipe':  ['open held',       'warns 32', 'warns 32', '0',       '2',       '2'],
   'early fallback':      ['whole 5',         'whole 5',  '5',        '0',       '2',       '2'],
   'late failing pipe':   ['open held',       'warns 0',  '0',        '0',       '0',       '0'],
-  'early quiet feed':    ['whole 40',        'whole 32', '32',       '0',       '2',       '2'],
+  'early quiet feed':    ['whole 40',        'whole 40', '40',       '0',       '2',       '2'],
   'late quiet feed':     ['whole 40',        'whole 0',  '0',        '0',       '0',       '0'],
   'early end: false':    ['whole open held', 'whole 32', '0',        '0',       '0',       '0'],
   'late end: false':     ['whole open held', 'whole 0',  '0',        '0',       '0',       '0'],
   'early trailer':       ['whole 5',         'whole 5',  '2',        '0',       '0',       '0'],
+  'long job, trailer':   ['whole 43',        'whole 43', '43',       '0',       '2',       '2'],
   'late trailer':        ['whole 0',         'whole 0',  '0',        '0',       '0',       '0'],
   'late two sources':    ['whole 2',         'whole 0',  '0',        '0',       '0',       '0'],
   'late unpipe':         ['whole open held', 'whole 0',  '0',        '0',       '0',       '0'],
@@ -98,7 +99,7 @@ async function openCell(
     freeAfterMs ??= performance.now() - startedAt
   }
   const { kid, lines } = createLoggingKid({ [slotKey]: { release } } as object)
-  const connection = new SocketConnection(fd, kid, {
+  const connection = new TcpConnection(fd, kid, {
     handler,
     halfOpen: 'auto',
     logDebug: noop,

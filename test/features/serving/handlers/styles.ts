@@ -118,6 +118,12 @@ export const styles = {
   'early end: false': early(pipeWithoutEnd),
   'late end: false': late(pipeWithoutEnd),
   'early trailer': early(pipeWithTrailer(5_000)),
+  'long job, trailer': early((socket) => {
+    const job = new PassThrough().on('end', () => sleep(3_000).then(() => socket.end('c')))
+    job.pipe(socket, { end: false })
+    job.write('ab')
+    void sleep(40_000).then(() => job.end())
+  }),
   'late trailer': late(pipeWithTrailer(100)),
   'late two sources': late((socket) => {
     source('a').pipe(socket, { end: false })

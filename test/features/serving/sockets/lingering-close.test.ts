@@ -14,15 +14,15 @@ import { withFakeClock } from '../handlers/fakes.js'
 function play(
   scenario: (
     sockets: LingeringSockets,
-    create: (name: string, writableFinished?: boolean) => ConnectionSocket,
+    create: (name: string, deliversUntil?: number) => ConnectionSocket,
     world: FakeWorld,
   ) => void,
 ): string[] {
   const world = Object.assign(new FakeWorld(), { nowMs: 0 })
   const log: string[] = []
-  const create = (name: string, writableFinished = true) => {
-    const record = (action: string) => () => log.push(`${action} ${name} at ${world.now()}`)
-    return { writableFinished, destroy: record('destroy'), pause: record('pause') } as never
+  const create = (name: string, deliversUntil = 0) => {
+    const owner = { isDelivering: () => world.now() < deliversUntil }
+    return { owner, destroy: () => log.push(`destroy ${name} at ${world.now()}`) } as never
   }
   withFakeClock(world, () => {
     scenario(new LingeringSockets(), create, world)
@@ -31,10 +31,10 @@ function play(
   return log
 }
 
-test('lingering close: each socket expires once, 2 s after it was last added', async (t) => {
+test('lingering close: each socket expires once, 2 s after it was last added or still delivered', async (t) => {
   const log = play((sockets, create, world) => {
     const [restarted, closed] = [create('restarted'), create('closed')]
-    for (const socket of [restarted, closed, create('flushing', false)]) sockets.add(socket)
+    for (const socket of [restarted, closed, create('delivering', 5_000)]) sockets.add(socket)
     world.advance(100)
     sockets.add(create('second'))
     sockets.remove(closed)
@@ -44,10 +44,10 @@ test('lingering close: each socket expires once, 2 s after it was last added', a
     sockets.add(create('later'))
   })
   t.strictSame(log, [
-    'pause flushing at 2000',
     'destroy second at 2100',
     'destroy restarted at 2200',
     'destroy later at 4900',
+    'destroy delivering at 6000',
   ])
 })
 

@@ -2,9 +2,12 @@
  * A connection of an app that calls `listen()` itself. It releases its slot while it is idle.
  */
 
+import { leakTimeoutMs } from '../../../../kid/runtime/abandoned-work.js'
 import { canPark } from '../../../../kid/runtime/close-reason.js'
-import { type ConnectionEvents, type Slot, Work } from '../../../../kid/runtime/contract.js'
-import { isIdleConnection } from '../../../../kid/runtime/loop/idle-connections.js'
+import { type ConnectionEvents, type Slot, slotOf, Work } from '../../../../kid/runtime/contract.js'
+import { idleAfterMs, isIdleConnection } from '../../../../kid/runtime/loop/idle-connections.js'
+import type { PeerState } from '../../../../system/descriptors.js'
+import { readSendQueue } from '../../../../system/sockets/send-queue.js'
 import { readTcpIdleTimes } from '../../../../system/tcp-info.js'
 import { SocketConnection } from '../../sockets/socket-connection.js'
 
@@ -29,9 +32,20 @@ export class AppConnection extends SocketConnection {
   #work: Work | undefined
   /** The data that waits for a slot. */
   #held: { readonly bytes: unknown; readonly since: number } | undefined
+  /** Since when the client's side has been closed while the app does not read. */
+  #unreadSince: number | undefined
 
+  get belongsToApp(): boolean {
+    return true
+  }
+
+  /** A connection stays parked while the app sends, but then it is not idle. */
   get isSilent(): boolean {
-    return this.socket.isSilent
+    const { socket } = this
+    if (!socket.isSilent || socket.writableLength > 0) return false
+    if (socket.destroyed) return true
+    const { isHeld, idleMs = idleAfterMs } = readSendQueue(this.fd)
+    return !isHeld && idleMs >= idleAfterMs
   }
 
   override start(events: ConnectionEvents): void {
@@ -67,6 +81,27 @@ export class AppConnection extends SocketConnection {
     if (!isIdleConnection(readTcpIdleTimes(this.fd), false)) return
     socket.isSilent = true
     this.#slot.release(this.#work)
+  }
+
+  /** As under node, only the app or its client ends a transfer. */
+  protected override get idleTimeoutMs(): number {
+    return Number.POSITIVE_INFINITY
+  }
+
+  /**
+   * The app may read a raw connection's input at any time, so its socket stays open. One that the
+   * app seems to have forgotten only releases its slot.
+   */
+  protected override onPeerState(peer: PeerState): void {
+    const { socket } = this
+    const slot = slotOf(this.kid)
+    if (slot?.activity !== undefined || socket.readableEnded) super.onPeerState(peer)
+    else if (peer === 'open' || socket.isRead) this.#unreadSince = undefined
+    else {
+      this.#unreadSince ??= performance.now()
+      const isForgotten = performance.now() - this.#unreadSince >= leakTimeoutMs
+      if (isForgotten && !this.config.hasConnectionTimeout) slot?.release(this.#work)
+    }
   }
 
   onDataAfterIdle(bytes: unknown): boolean {

@@ -55,12 +55,12 @@ export class ConnectionRouter {
 
   /** Sets what gets each connection after the kid's features. */
   async setHandler(handler: Handler): Promise<void> {
-    const { logLevel, tcpKeepAlive } = this.#settings
+    const { logLevel, tcpKeepAlive, connectionTimeout, killedAfter } = this.#settings
     this.#handlerConfig = {
       handler: await this.#kid.wrapWithFeatures(handler),
-      halfOpen: 'on',
       logDebug: createDebugLogger(logLevel),
       tcpKeepAlive,
+      hasConnectionTimeout: (connectionTimeout ?? killedAfter) !== undefined,
     }
   }
 

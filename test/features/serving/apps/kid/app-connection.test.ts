@@ -4,8 +4,14 @@ import { once } from 'node:events'
 import { type Test, test } from 'tap'
 import { AppConnection } from '../../../../../src/features/serving/apps/kid/app-connection.js'
 import type { Work } from '../../../../../src/kid/runtime/contract.js'
+import { slotKey } from '../../../../../src/kid/runtime/handler/shared-symbols.js'
 import { binding } from '../../../../../src/system/binding.js'
-import { close, openSocketPair, shutdownWrite } from '../../../../../src/system/descriptors.js'
+import {
+  close,
+  openSocketPair,
+  shutdownWrite,
+  writeText,
+} from '../../../../../src/system/descriptors.js'
 import { FakeClock } from '../../../../harness/fake-clock.js'
 import { createFakeSlot } from '../../../../kid/runtime/fake-slot.js'
 
@@ -14,8 +20,9 @@ function openConnection(
   { isRead = true, allowsParking = true, isNearParkedLimit = false } = {},
 ) {
   const [fd, clientFd] = openSocketPair()
-  const config = { handler() {}, halfOpen: 'on', logDebug() {} } as const
-  const connection = new AppConnection(fd, {} as never, config)
+  const config = { handler() {}, logDebug() {} } as const
+  const kid = {}
+  const connection = new AppConnection(fd, kid as never, config)
   const { socket } = connection
   t.teardown(() => {
     socket.destroy()
@@ -31,6 +38,7 @@ function openConnection(
     acquire: (work) => asked.push(work),
     release: (work) => ended.push(work),
   })
+  Object.assign(kid, { [slotKey]: slot })
   if (allowsParking) connection.allowParking(slot)
   /** Runs the kid's tick, with these ages of the last data in TCP_INFO. */
   const tick = (sentMs = 5_000, receivedMs = 5_000) => {
@@ -38,7 +46,7 @@ function openConnection(
       binding,
       'readOption',
       (_fd: number, _name: string, bytes: Uint8Array) => {
-        Object.assign(new Uint32Array(bytes.buffer).fill(1), { 11: sentMs, 13: receivedMs })
+        Object.assign(new Uint32Array(bytes.buffer).fill(1), { 11: sentMs, 13: receivedMs, 36: 0 })
         return bytes.length
       },
     )
@@ -105,10 +113,25 @@ test('AppConnection: data that gets no slot within 1 s is delivered once, and is
   t.strictSame([calls, socket.readableLength], [['data a'], 0])
 })
 
-test('AppConnection: is closed on a tick if its client is gone and nothing reads', async (t) => {
-  const { socket, clientFd, tick } = openConnection(t, { isRead: false })
+test('AppConnection: a parked connection is not idle while its output is on its way', async (t) => {
+  const { connection, socket, tick } = openConnection(t)
+  t.equal(tick(), true)
+  socket.write('a')
+  t.equal(connection.isSilent, false)
+})
+
+test('AppConnection: keeps unread input after its client has left, and frees its slot after 30 s', async (t) => {
+  const { socket, clientFd, ended, tick } = openConnection(t, { isRead: false })
+  writeText(clientFd, 'job')
   // A Unix socket that is shut down in both directions counts as gone.
   for (const fd of [clientFd, socket.descriptor]) shutdownWrite(fd)
+  const clock = new FakeClock(t)
   tick()
-  t.ok(socket.destroyed)
+  clock.advance(29_999)
+  tick()
+  t.strictSame(ended, [])
+  clock.advance(1)
+  tick()
+  t.strictSame(ended, [undefined])
+  t.equal(String(await once(socket, 'data')), 'job')
 })
