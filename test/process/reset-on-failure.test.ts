@@ -1,4 +1,4 @@
-/** With `resetOnFailure`, a client gets the whole response or a reset. */
+/** A client gets the whole response or a reset: with `resetOnFailure`, and always with HTTP/1.0. */
 
 import {
   close,
@@ -18,13 +18,17 @@ import { handlerOptions, type TestServer, withServer } from '../harness/test-ser
  * Returns the size of the response, or the error. Not a `net.Socket`, because Node.js 20 reports a
  * clean end if a reset arrives together with data.
  */
-async function runJob(served: TestServer, job: string): Promise<number | string> {
-  const countEnded = () => served.counters.done + served.counters.lost
+async function runJob(
+  served: TestServer,
+  job: string,
+  halfCloses = true,
+): Promise<number | string> {
+  const countEnded = () => served.counters.done + served.counters.lost + served.counters.cut
   const endedBefore = countEnded()
   const fd = connect('127.0.0.1', portOf(served))
   waitForDescriptor(fd, 'writable', 10_000)
   writeText(fd, job)
-  shutdownWrite(fd)
+  if (halfCloses) shutdownWrite(fd)
   // Until then a part of the response stays in the kid's send buffer, which a reset discards.
   await served.until(() => countEnded() > endedBefore)
   const buffer = Buffer.alloc(1_000_000)
@@ -61,3 +65,35 @@ for (const [kind, options] of [
     },
   )
 }
+
+withServer(
+  'resetOnFailure: a pipeline() that auto cuts is reset, and frees its kid',
+  {
+    ...handlerOptions('pipes-generator'),
+    kids: 1,
+    resetOnFailure: 'on',
+    mayLog: [/the handler failed/, /a response was lost/],
+  },
+  async (t, served) => {
+    const expected = { cut: 'ECONNRESET', throw: 'ECONNRESET', finish: 1, 'await close': 1 }
+    for (const [job, outcome] of Object.entries(expected))
+      t.equal(await runJob(served, job), outcome, job)
+  },
+)
+
+withServer(
+  'HTTP/1.0: a response without a length is reset if it is cut off',
+  {
+    ...handlerOptions('http-fails-halfway'),
+    protocol: 'http',
+    kids: 1,
+    slots: 2,
+    connectionTimeout: 1_000,
+    mayLog: [/in the middle of a response/],
+  },
+  async (t, served) => {
+    const ask = (path: string) => runJob(served, `GET ${path} HTTP/1.0\r\n\r\n`, false)
+    for (const path of ['/throw', '/destroy', '/hang']) t.equal(await ask(path), 'ECONNRESET', path)
+    for (const path of ['/end', '/throw?length']) t.type(await ask(path), 'number', path)
+  },
+)

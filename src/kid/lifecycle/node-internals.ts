@@ -74,6 +74,7 @@ export const nodeInternals: readonly NodeInternal[] = [
   { kind: 'patch', name: 'unlink() and rm() of node:fs in all their forms', purpose: 'keeping a socket file that a primary removes before it forks' },
 
   // node:http
+  { kind: 'patch', name: 'writeHead() and _last of a response that is to close its connection', purpose: 'keeping the connection for a request body that the app still reads' },
   { kind: 'patch', name: 'emit(), close(), closeIdleConnections() and shouldUpgradeCallback() of an HTTP server, and its listeners for request', purpose: 'slots, draining, metrics and the access log' },
   { kind: 'patch', name: 'writeHead(), write() and end() of single responses, and respond() of HTTP/2 streams', purpose: 'sticky sessions, abandoned requests and declined upgrades' },
   { kind: 'private', name: 'a timeout event that is handled keeps its HTTP connection', purpose: 'keep-alive connections of proxies', probe: keepsSocketAtTimeout },

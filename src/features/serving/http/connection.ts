@@ -12,6 +12,7 @@ import type { Slot } from '../../../kid/runtime/contract.js'
 import { afterNextPollPhase } from '../../../kid/runtime/handler/after-poll.js'
 import type { Kid } from '../../../kid/runtime/handler/handler.js'
 import { clientClosedStatus } from '../../../kid/runtime/requests.js'
+import { readSendQueue } from '../../../system/sockets/send-queue.js'
 import type { ConnectionSocket } from '../sockets/connection-socket.js'
 import { onResponseClose } from './abandoned.js'
 import { currentConnectionContext } from './async-context.js'
@@ -25,6 +26,7 @@ import { isRequestComplete, validateRequestHead } from './request-headers.js'
 import type { Relay, RequestRouter, RequestSource } from './request-router.js'
 import { dispatchRequest, type EmitRequest } from './requests.js'
 import { ConnectionResponses, isFlushed, type Response } from './responses.js'
+import { resetIfTruncated } from './truncated-response.js'
 
 /**
  * A property of the socket, because a WeakMap of sockets costs the garbage collector 20 us a
@@ -55,7 +57,12 @@ export interface SharedServerState extends ServerKeepAlive {
 
 export class HttpConnection implements QueueOwner, RequestSource {
   readonly socket: Socket &
-    Partial<Pick<ConnectionSocket, 'expectsNothing' | 'clientHasEnded' | 'wasDropped'>>
+    Partial<
+      Pick<
+        ConnectionSocket,
+        'expectsNothing' | 'clientHasEnded' | 'wasDropped' | 'framing' | 'owner' | 'descriptor'
+      >
+    >
   readonly kid: Kid
   readonly clientProgress: ClientProgress
   readonly queue: DispatchQueue
@@ -223,6 +230,7 @@ export class HttpConnection implements QueueOwner, RequestSource {
   }
 
   #awaitResponse(response: Response, observed: ObservedHttpRequest | undefined): void {
+    this.socket.framing = this
     onResponseClose(response, () => {
       const responses = this.#responses
       if (response.writableEnded) responses.deleteOpenResponse(response)
@@ -365,9 +373,19 @@ export class HttpConnection implements QueueOwner, RequestSource {
     this.socket.destroy()
   }
 
+  /** Called just before the socket is destroyed. If an app does that, it closes as under node. */
+  onDestroy(): void {
+    const { socket } = this
+    socket.framing = undefined
+    if (socket.owner?.belongsToApp && !socket.wasDropped) return
+    const response = this.#responses.oldestOpenResponse ?? this.#responses.latestResponse
+    if (response !== undefined) resetIfTruncated(response, socket)
+  }
+
   /** Handles the close of the socket. Call it before the app's listeners run. */
   onClose(): void {
     this.#keepAlive.onClose()
+    this.clientProgress.stopSendTimeout()
     if (this.queue.state === 'waits') return
     const { clientHasEnded = true } = this.socket
     if (clientHasEnded && this.#hasClientGivenUp()) this.#slot.countAbandoned(this.queue)
@@ -392,8 +410,9 @@ export class HttpConnection implements QueueOwner, RequestSource {
   #endIfStillIdle(): void {
     afterNextPollPhase(() => {
       if (!this.clientProgress.isStillIdle) return
-      // The client already has its last response, so an RST loses nothing.
-      this.socket.expectsNothing = true
+      // Once the client has its last response, an RST loses nothing.
+      const { descriptor = -1, destroyed } = this.socket
+      this.socket.expectsNothing = destroyed || !readSendQueue(descriptor).isHeld
       this.#end()
     })
   }

@@ -16,6 +16,7 @@ import { observeUnhandledRejections } from '../../../kid/runtime/handler/promise
 import { isClientAbortError } from '../sockets/client-abort.js'
 import { cutResponse, respondWithStatus } from './http2-endings.js'
 import { http2StreamOf } from './http2-stream-of.js'
+import { resetIfTruncated } from './truncated-response.js'
 
 /** A listener for `stream` responds on the HTTP/2 stream itself. */
 type Response = ServerResponse | ServerHttp2Stream
@@ -106,8 +107,11 @@ function createFallback(err: unknown, response: Response, kid: Kid): () => void 
         { event: 'preforkd.http.response_aborted', err },
         'the app failed in the middle of a response; it is cut off',
       )
-      if (stream === undefined) response.destroy()
-      else cutResponse(stream, 'the app failed in the middle of its response')
+      if (stream !== undefined) cutResponse(stream, 'the app failed in the middle of its response')
+      else {
+        resetIfTruncated(response as ServerResponse)
+        response.destroy()
+      }
     } else {
       kid.log.error(
         { event: 'preforkd.http.request_failed', err },

@@ -14,7 +14,7 @@ import type { ClientProgress } from './limits/client-progress.js'
 import type { HttpLimits } from './limits/limits.js'
 import { isForwarded, proxyKeepAliveMs } from './limits/proxy-keep-alive.js'
 import type { ProxyConnections } from './proxy-connections.js'
-import { isRequestComplete } from './request-headers.js'
+import { isRequestComplete, measureRequestLength } from './request-headers.js'
 import type { ConnectionResponses, Response } from './responses.js'
 
 /** A request that waited this long closes its connection, even if the client is remote. */
@@ -43,6 +43,9 @@ export class KeepAlive {
   #isFirstRequest = true
   /** Whether the connection counts toward the kid's limit of idle proxy connections. */
   #hasProxyLimit = false
+  /** Where the latest request and the next begin in `bytesRead`. Known only after a postponed close. */
+  #requestOffset: number | undefined
+  #nextRequestOffset: number | undefined
 
   constructor(
     server: ServerKeepAlive,
@@ -81,6 +84,8 @@ export class KeepAlive {
     const { latestResponse: previous } = this.#responses
     if (this.#isForcedClose && previous?.headersSent === false) previous.shouldKeepAlive = true
     this.#isForcedClose = false
+    this.#requestOffset = this.#nextRequestOffset
+    this.#nextRequestOffset = undefined
   }
 
   /**
@@ -92,7 +97,10 @@ export class KeepAlive {
     if (!response.shouldKeepAlive) this.#skipLingering(response)
     else {
       const reason = this.#findCloseReason(now)
-      if (reason !== undefined) this.#closeAfterResponse(response, reason)
+      if (reason !== undefined) {
+        if (isRequestComplete(response.req)) this.#closeAfterResponse(response, reason)
+        else this.#closeUnlessUploading(response, reason)
+      }
     }
     this.#isFirstRequest = false
   }
@@ -122,6 +130,38 @@ export class KeepAlive {
     if (reason === 'rebalance') parking.onRebalanced()
     if (!this.#isCloseCounted) parking.countClose(reason)
     this.#isCloseCounted = true
+  }
+
+  /**
+   * An app may answer early and go on reading the body. Node.js discards that body when the
+   * connection closes, and many clients stop sending it when they see `Connection: close`. So the
+   * decision waits for the response's headers, and a later response or an idle time may close.
+   */
+  #closeUnlessUploading(response: Response, reason: CloseReason): void {
+    const { writeHead, req: request } = response
+    const socket = this.#socket
+    const isLatest = () => response === this.#responses.latestResponse
+    // A short body arrives with its head, but is parsed only after the app has got the request.
+    const endOffset = (this.#requestOffset ?? Number.NaN) + measureRequestLength(request)
+    const isUploading = () =>
+      request.listenerCount('data') + request.listenerCount('readable') > 0 &&
+      !(request.complete || socket.bytesRead >= endOffset)
+    const decideAndWriteHead = (...args: unknown[]): Response => {
+      if (isLatest() && response.shouldKeepAlive && !isUploading())
+        this.#closeAfterResponse(response, reason)
+      return Reflect.apply(writeHead, response, args)
+    }
+    response.writeHead = decideAndWriteHead
+    // The app may also begin to read after its headers. This runs before Node's own listener.
+    response.prependOnceListener('finish', () => {
+      if (!isLatest() || !this.#isForcedClose || !isUploading() || socket.writableEnded) return
+      this.#isForcedClose = false
+      response._last = false
+      this.#progress.phase = 'busy'
+    })
+    request.once('end', () => {
+      if (isLatest()) this.#nextRequestOffset = socket.bytesRead
+    })
   }
 
   /** Decides at the first keep-alive request whether to treat the client as a reverse proxy. */

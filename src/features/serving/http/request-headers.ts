@@ -83,3 +83,22 @@ export function removeUpgradeHeaders(request: IncomingMessage): void {
   headers.connection = connection
   headersDistinct.connection = [connection]
 }
+
+/**
+ * Serializes the request line and headers. Encode the result as latin1, which is how Node.js
+ * decoded it.
+ */
+export function serializeHead(
+  { method, url, httpVersion }: IncomingMessage,
+  headers: readonly string[],
+): string {
+  let text = `${method} ${url} HTTP/${httpVersion}\r\n`
+  for (let i = 0; i < headers.length; i += 2) text += `${headers[i]}: ${headers[i + 1]}\r\n`
+  return `${text}\r\n`
+}
+
+/** The bytes of a request's head and body. NaN for a chunked body. */
+export function measureRequestLength(request: IncomingMessage): number {
+  const bodyLength = Number(request.headers['content-length'])
+  return serializeHead(request, request.rawHeaders).length + bodyLength
+}

@@ -12,7 +12,7 @@ import { classifyResponse, mostDemandingKind } from './response-kind.js'
  */
 export type Response = ServerResponse & {
   _keepAliveTimeout?: number
-  readonly _last?: boolean
+  _last?: boolean
   readonly _header?: string | null
 }
 

@@ -5,7 +5,12 @@ import type { Socket } from 'node:net'
 import { type ErrorOrigin, forwardAppError } from '../../../kid/runtime/handler/app-errors.js'
 import type { Kid } from '../../../kid/runtime/handler/handler.js'
 import { httpConnectionOf } from './connection.js'
-import { isRequestComplete, withoutUpgradeHeaders } from './request-headers.js'
+import {
+  isRequestComplete,
+  measureRequestLength,
+  serializeHead,
+  withoutUpgradeHeaders,
+} from './request-headers.js'
 import { routerOf } from './request-router.js'
 import { connectionEventName } from './server/server-kinds.js'
 
@@ -47,12 +52,7 @@ export function declineHttpVersionUpgrades(
     const connection = httpConnectionOf(request.socket)
     if (connection === undefined || !isHttpVersionUpgrade(request) || isRequestComplete(request))
       return true
-    // NaN for a chunked body.
-    const bodyLength = Number(request.headers['content-length'])
-    return !connection.isolate(
-      request,
-      serializeHead(request, request.rawHeaders).length + bodyLength,
-    )
+    return !connection.isolate(request, measureRequestLength(request))
   }
 }
 
@@ -144,17 +144,4 @@ function reencodeParsedBody(request: IncomingMessage): Buffer {
   if (!nodeParsesUpgradeBodies || request.headers['transfer-encoding'] === undefined) return body
   const chunk = body.length === 0 ? [] : [`${body.length.toString(16)}\r\n`, body, '\r\n']
   return Buffer.concat([...chunk, '0\r\n\r\n'].map((part) => Buffer.from(part)))
-}
-
-/**
- * Serializes the request line and headers. Encode the result as latin1, which is how Node.js
- * decoded it.
- */
-export function serializeHead(
-  { method, url, httpVersion }: IncomingMessage,
-  headers: readonly string[],
-): string {
-  let text = `${method} ${url} HTTP/${httpVersion}\r\n`
-  for (let i = 0; i < headers.length; i += 2) text += `${headers[i]}: ${headers[i + 1]}\r\n`
-  return `${text}\r\n`
 }

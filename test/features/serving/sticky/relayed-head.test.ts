@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { createServer, type IncomingMessage } from 'node:http'
 import { Duplex } from 'node:stream'
 import t from 'tap'
-import { serializeHead } from '../../../../src/features/serving/http/upgrades.js'
+import { serializeHead } from '../../../../src/features/serving/http/request-headers.js'
 import fc from '../../../harness/fast-check.js'
 import { damaged, fuzzRuns } from '../../../harness/hostile-input.js'
 

@@ -4,9 +4,14 @@ import type { IncomingMessage } from 'node:http'
 import type { Socket } from 'node:net'
 import { performance } from 'node:perf_hooks'
 import { extendTimeoutForBytes } from '../../../../kid/runtime/handler/request-time.js'
+import type { ConnectionSocket } from '../../sockets/connection-socket.js'
+import {
+  type IdleTimer,
+  startIdleTimer,
+  trackSocketProgress,
+} from '../../sockets/transfer-progress.js'
 import type { HttpLimits } from './limits.js'
 import { proxyKeepAliveMs } from './proxy-keep-alive.js'
-import { SendTimeout } from './send-timeout.js'
 
 /*
  * Node.js enforces headersTimeout and requestTimeout for servers that listen, and an app that
@@ -42,7 +47,7 @@ export class ClientProgress {
   #phaseStartedAt = performance.now()
   /** `bytesRead` when the connection was last idle, or at the last check of the body. */
   #bytesReadAtRequestEnd: number
-  #sendTimeout: SendTimeout | undefined
+  #sendTimer: IdleTimer | undefined
 
   constructor(socket: Socket, limits: HttpLimits) {
     this.socket = socket
@@ -120,21 +125,30 @@ export class ClientProgress {
    */
   extendTimeouts(delayMs: number): void {
     this.#phaseStartedAt += delayMs
-    this.#sendTimeout?.restart()
   }
 
-  /** Drops `connection` if its client stops reading. Call this at each tick. */
+  /**
+   * Drops `connection` if its client stops reading. Call this at each tick. The timer runs only
+   * while output is buffered, so that a slow app is not mistaken for a slow client.
+   */
   enforceSendTimeout(connection: { drop(): void }): void {
-    if (this.phase === 'upgraded') return
-    if (this.socket.writableLength > 0) {
-      const { sendTimeout } = this.#limits
-      this.#sendTimeout ??= new SendTimeout(this.socket, sendTimeout, () => connection.drop())
+    const { socket } = this
+    const { sendTimeout } = this.#limits
+    if (this.phase === 'upgraded' || sendTimeout === Number.POSITIVE_INFINITY) return
+    // A timeout that the app has set overrides ours.
+    if (socket.writableLength === 0 || socket.timeout) this.stopSendTimeout()
+    else {
+      // `http()` also serves sockets that preforkd did not accept.
+      const { descriptor = -1 } = socket as Partial<ConnectionSocket>
+      this.#sendTimer ??= startIdleTimer(trackSocketProgress(descriptor, socket), sendTimeout, () =>
+        connection.drop(),
+      )
     }
-    this.#sendTimeout?.onTick()
   }
 
   stopSendTimeout(): void {
-    this.#sendTimeout?.stop()
+    this.#sendTimer?.stop()
+    this.#sendTimer = undefined
   }
 
   /** Whether the client has timed out. `request` is its latest request. Called every `tickMs`. */
