@@ -42,6 +42,7 @@ export const logEvents = [
   'kid.draining',
   'kid.idle_connections_closed',
   'kid.blocked',
+  'kid.overdue',
   'kid.killed',
   'kid.exited',
   'kid.finished',

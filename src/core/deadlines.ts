@@ -37,7 +37,8 @@ export function findOverdueKids({ kids, nextTurnAt }: State, now: number): KidNu
 export function enforceDeadlines(step: Step): void {
   const { state, now } = step
   for (const kid of state.kids.values()) {
-    if (kid.expiresAt <= now && !state.isNewestFirst) markForReplacement(kid, 'maxAge')
+    const isExpired = kid.expiresAt <= now && kid.stage !== 'pending'
+    if (isExpired && !state.isNewestFirst) markForReplacement(kid, 'maxAge')
   }
   for (const kid of state.kids.values()) if (kid.stage !== 'killed') enforceKidDeadlines(step, kid)
 }

@@ -261,8 +261,12 @@ export type Action =
   | { type: 'rebalance'; kid: KidNumber }
   /** The kid should close its idle connections, except those that were used last. */
   | { type: 'trim'; kid: KidNumber }
-  /** The kid should leave if all its connections are idle keep-alive connections. */
+  /** The kid should leave if it has nothing but idle keep-alive connections. */
   | { type: 'retire'; kid: KidNumber }
+  /** The kid is about to be recycled, so it should close each connection after its response. */
+  | { type: 'finish'; kid: KidNumber }
+  /** The kid has reached `maxAge`. It should abort `kid.signal`, but has no deadline. */
+  | { type: 'expire'; kid: KidNumber }
   /** `lifo`: clients are giving up, so serve the newest request first. `fifo` ends that mode. */
   | { type: 'lifo'; kid: KidNumber }
   | { type: 'fifo'; kid: KidNumber }
@@ -308,6 +312,8 @@ type Notification =
   | { type: 'unitFailed'; kid: KidNumber; worker: KidNumber | undefined }
   /** The kid's event loop has been blocked for `lasted` ms, but it is not killed for that. */
   | { type: 'blocked'; kid: KidNumber; lasted: number }
+  /** The kid reached `maxAge` `lasted` ms ago, and its job still runs. Reported once. */
+  | { type: 'overdue'; kid: KidNumber; lasted: number }
   | { type: 'shutdownAsked'; kid: KidNumber; graceful: boolean }
   | { type: 'overloadBegan'; held: OldConnection[] }
   | { type: 'overloadEnded'; lasted: number }

@@ -4,9 +4,15 @@
  */
 
 import type { ListenerNumber } from './id-types.js'
-import { isFull, isOutOfDescriptors, type Kid, type Order } from './kids/kid-record.js'
+import {
+  isFull,
+  isOutOfDescriptors,
+  isWithheldFromOrders,
+  type Kid,
+  type Order,
+} from './kids/kid-record.js'
 import { isBlocked } from './kids/kid-states.js'
-import { isNearConnectionLimit } from './kids/recycling.js'
+import { awaitsSuccessor, isNearConnectionLimit } from './kids/recycling.js'
 import type { PoolCounts } from './pool/pool.js'
 import type { State } from './state.js'
 import { canServe, isClusterWorker } from './units/members.js'
@@ -90,8 +96,8 @@ export function takePoolSnapshot({ kids, listeners, isNewestFirst, settings, rol
     if (stage !== 'up' || order !== undefined || kid.held > 0)
       dueAt = Math.min(dueAt, nextKidDeadline(kid))
     const isKept = kid.replaceReason === ''
-    if (canExpire && kid.expiresAt < dueAt && (isKept || isNearConnectionLimit(kid)))
-      dueAt = kid.expiresAt
+    const mayExpire = canExpire && stage !== 'pending' && (isKept || isNearConnectionLimit(kid))
+    if (mayExpire && kid.expiresAt < dueAt) dueAt = kid.expiresAt
     if (stage === 'leaving') {
       leavingCount++
       continue
@@ -100,8 +106,8 @@ export function takePoolSnapshot({ kids, listeners, isNewestFirst, settings, rol
     const isFree = stage === 'up' && order === undefined && !isFull(kid) && !isKidBlocked
     stayingCount++
     if (stage === 'pending') pendingCount++
-    else if (!canServe(kid)) {
-      // It listens nowhere, so its slots are not capacity.
+    else if (!canServe(kid) || isWithheldFromOrders(kid)) {
+      // It listens nowhere or gets no orders, so its slots are not capacity.
     } else if (isFree) idleCount++
     else if (isKidBlocked) {
       // A blocked kid offers no capacity, because it may not recover soon.
@@ -112,7 +118,7 @@ export function takePoolSnapshot({ kids, listeners, isNewestFirst, settings, rol
     else if (order === undefined && kid.canOvercommit) overcommittableCount++
     if (kid.isCanary || isClusterWorker(kid)) continue
     if (!isKept) {
-      hasKidToReplace ||= !isNearConnectionLimit(kid)
+      hasKidToReplace ||= awaitsSuccessor(kid) && !isNearConnectionLimit(kid)
       continue
     }
     keptCounts.stayingCount++

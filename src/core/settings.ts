@@ -48,6 +48,8 @@ export type CoreSettings = { [Name in OptionNamesReadBy<'core'>]: OffAsInfinity<
   takesOrders: boolean
   /** Whether the first kid of a generation starts alone, and the others only once it is up. */
   startsFirstKidAlone: boolean
+  /** Whether a kid without connections may have work that only it knows of: see retirement.ts. */
+  mayHavePendingWork: boolean
   /** Whether a failed first start is retried without limit. */
   retriesStart: boolean
   /** False with `listen: 'off'`. */
@@ -62,6 +64,8 @@ export type CoreSettings = { [Name in OptionNamesReadBy<'core'>]: OffAsInfinity<
   hasExplicitHangTimeout: boolean
   /** Whether the user set drainGrace. If not, idle connections get less time during a stop. */
   hasExplicitDrainGrace: boolean
+  /** Whether the user set leaveTimeout. If not, recycling gives a job no deadline: last-job.ts. */
+  hasExplicitLeaveTimeout: boolean
   /** Whether the user set pick. If not, kids take turns at new sticky sessions. */
   hasExplicitPickOption: boolean
   /** Whether the user set shedAfter, even to off. If not, an outage sheds: see outage.ts. */

@@ -17,6 +17,7 @@ import { hasBeenUp } from './kids/ending.js'
 import { manageParkedConnections } from './kids/keep-alive.js'
 import type { Kid } from './kids/kid-record.js'
 import { getKidState, isExiting } from './kids/kid-states.js'
+import { superviseLastJobs } from './kids/last-job.js'
 import { markForReplacement } from './kids/recycling.js'
 import { onKidSuspended } from './kids/suspended-kids.js'
 import { killKid, markDraining, quitOldestDrainingKid, removeDeadKid } from './kids/termination.js'
@@ -248,6 +249,7 @@ function receiveStatus(step: Step, kid: Kid, status: Status): void {
     kid.unreadNotices = 0
     kid.lastStatusAt = step.now
     if (kid.unit !== undefined) kid.unit.isHung = false
+    if (kid.lastJob !== undefined) kid.lastJob.isRetireDue = true
     if (kid.ping !== undefined) updatePingOnStatus(kid, kid.ping, status, step.now)
   }
   if (getKidState(kid) !== stateBefore) kid.since = step.now
@@ -281,6 +283,7 @@ function runEventLoopTurn(step: Step, backlogLengths: readonly number[]): void {
     evaluateCanary(step, backlogLengths)
   }
   if (state.phase === 'running' || state.phase === 'draining') {
+    if (state.hasJobsToSupervise) superviseLastJobs(step)
     const unservedCounts = orderKidsForAllListeners(step, backlogLengths)
     if (state.phase === 'draining') continueGracefulStop(step, backlogLengths, unservedCounts)
     else if (state.settings.isScheduled) superviseScheduledRun(step)

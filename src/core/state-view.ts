@@ -31,6 +31,8 @@ export interface KidView
     Kid,
     KidIdentityKey | KidLifecycleKey | KidCapacityKey | KidLoadKey | KidLivenessKey | KidExitKey
   > {
+  /** Set while a kid with one slot finishes its job before it is recycled. */
+  readonly lastJob: object | undefined
   /** Set once the kid's app has called `cluster.fork()`. */
   readonly unit: ReadonlyPick<ClusterUnit, 'hasStarted'> | undefined
 }

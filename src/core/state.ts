@@ -86,6 +86,8 @@ export function newState(settings: CoreSettings, firstKid: KidNumber = 1) {
       /** The largest size since a kid last retired, and the last growth. Owned by growth.ts. */
       reachedSize: 0,
       lastGrowth: undefined as { size: number; load: PoolLoad | undefined } | undefined,
+      /** The size that the pool returns to after exits. A spawn beyond it enlarges the pool. */
+      establishedSize: 0,
       /** The samples of the load. Owned by load-sampling.ts. */
       load: {
         sampledAt: Number.NEGATIVE_INFINITY,
@@ -134,6 +136,8 @@ export function newState(settings: CoreSettings, firstKid: KidNumber = 1) {
     hasOverloadReports: false,
     /** Whether an app has ever forked. Otherwise a turn need not search for units. */
     hasUnits: false,
+    /** Whether a kid may be on its last job or on standby. Owned by last-job.ts. */
+    hasJobsToSupervise: false,
     /** The generations of kids. Owned by rollout.ts. */
     generations: {
       /** The generation that new kids belong to, and the highest generation number so far. */

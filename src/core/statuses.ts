@@ -13,6 +13,7 @@ import {
   type Kid,
   type Order,
 } from './kids/kid-record.js'
+import { endKidAtConnectionLimit, putOnStandbyIfRecycling } from './kids/last-job.js'
 import { markForConnectionLimit } from './kids/recycling.js'
 import { resetBudget } from './kids/restart-budget.js'
 import {
@@ -112,6 +113,7 @@ function onIdle(step: Step, kid: Kid, status: StatusOf<'idle'>): Violation {
   kid.reportsClients = status.clients === true
   kid.supportsPing = status.pings === true
   kid.canOvercommit = status.more === true
+  kid.startupMs = step.now - kid.spawnedAt
   markKidUp(step, kid, status.slots)
   return undefined
 }
@@ -130,9 +132,8 @@ function onAnswer(step: Step, kid: Kid, status: StatusOf<'accepted' | 'failed'>)
   )
   if (status.count > 0 && kid.acceptedCount >= kid.recycleThreshold) {
     markForConnectionLimit(kid)
-    if (kid.acceptedCount >= kid.connectionLimit && kid.stage !== 'leaving') {
-      drainKid(step, kid, kid.replaceReason)
-    }
+    if (kid.acceptedCount >= kid.connectionLimit && kid.stage !== 'leaving')
+      endKidAtConnectionLimit(step, kid)
   }
   if (status.type === 'failed') onAcceptFailed(step, kid, order, status.code)
   return undefined
@@ -227,6 +228,11 @@ function onReportEnd(step: Step, kid: Kid, status: StatusOf<'reported'>): Violat
 function onLeaving(step: Step, kid: Kid, status: StatusOf<'leaving'>): Violation {
   if (kid.announcedLeaving) return 'sent leaving twice'
   kid.announcedLeaving = true
+  if (status.reason === RETIRING && kid.lastJob !== undefined) {
+    // The parent may have drained the kid while this answer was in transit.
+    if (kid.stage === 'up') drainKid(step, kid, kid.replaceReason)
+    return undefined
+  }
   if (status.reason === RETIRING && kid.retireSentAt !== undefined) {
     retireKid(step, kid)
     return undefined
@@ -267,6 +273,10 @@ export function markKidUp(step: Step, kid: Kid, slots: number): void {
     enterStage(step, kid, 'up')
     kid.upAt = now
     kid.idleSequence = ++state.numbers.lastIdle
+    // The start does not count, or a kid could be due for replacement before it has served.
+    kid.expiresAt += now - kid.spawnedAt
+    state.nextTurnAt = Math.min(state.nextTurnAt, kid.expiresAt)
+    putOnStandbyIfRecycling(step, kid)
   }
   for (const worker of workersOf(state, kid)) {
     if (worker.stage === 'pending' && worker.readySlots > 0)
@@ -337,11 +347,12 @@ function onOrderAnswered(
     if (!order.isLate && !order.isEmptyAnswerExcused && order.seq >= listener.trustedBeforeSeq) {
       kid.emptyAttempt[order.listener] = listener.attempt
       listener.emptyAttempt = listener.attempt
-      // The answer says nothing about the backlog if the kid is leaving (it has closed its
-      // listeners), a resource was short, or the client aborted.
+      // The answer says nothing about the backlog if the kid is leaving or expired (it has closed
+      // its listeners), a resource was short, or the client aborted.
       const isEmpty = code === undefined || meansEmptyBacklog(code)
       // Queue orders ask for more than is waiting, so one kid often leaves nothing for the next.
-      const isSuspect = isEmpty && kid.stage !== 'leaving' && !order.isForRequestQueue
+      const hasClosedListeners = kid.stage === 'leaving' || kid.lastJob?.isExpired === true
+      const isSuspect = isEmpty && !hasClosedListeners && !order.isForRequestQueue
       if (isSuspect) listener.findings.answeredEmpty.push(kid.number)
     }
   }

@@ -35,6 +35,12 @@ export function scheduleTurn(step: Step, at: number): void {
   if (at < step.nextTurnAt) step.nextTurnAt = at
 }
 
+/** Whether `at` has passed. If not, schedules a turn for that time. */
+export function isDueOrScheduleTurn(step: Step, at: number): boolean {
+  if (step.now < at) scheduleTurn(step, at)
+  return step.now >= at
+}
+
 /** The current counts of kids, orders and connections, cached within the step. */
 export function poolSnapshot(step: Step): PoolSnapshot {
   step.cachedSnapshot ??= takePoolSnapshot(step.state)

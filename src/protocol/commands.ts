@@ -35,7 +35,7 @@ export interface DeadlineCommand {
  * - `report`: list the clients and the detached connections.
  * - `room`: other kids have had free slots for a while, although requests waited in this kid.
  * - `unpark`: close parked connections now, without drainGrace.
- * - `retire`: answer `leaving retire` and drain, unless that would disconnect a client.
+ * - `retire`: answer `leaving retire` and drain, unless that would cut a client or pending work.
  * - `lifo`, `fifo`: start or stop serving the newest request first, because clients are giving up.
  *
  * Only for preforkd's own kids:
@@ -48,13 +48,17 @@ export interface DeadlineCommand {
  *   its share of the requests, or a surplus kid runs empty.
  * - `trim`: close all idle connections but the last few, because a canary gets no request at all.
  * - `closing`: the server will stop soon, so close each connection after its response.
+ * - `finish`: the kid is about to be recycled, so close each connection after its response. From now
+ *   on, only a job is a reason to decline `retire`.
+ * - `expire`: the kid has reached `maxAge`, so stop accepting and abort `kid.signal`, but do not
+ *   drain yet.
  * - `sample`, `profile`, `unsample`: start or restart the sampling heap profiler, report what it has
  *   found in `heap` statuses, and stop it.
  */
 const oneWordCommands = [
   ...(['leave', 'pressure', 'ping', 'report', 'room', 'unpark', 'interrupt'] as const),
   ...(['closing', 'hurry', 'awaited', 'rebalance', 'trim', 'retire', 'lifo', 'fifo'] as const),
-  ...(['sample', 'profile', 'unsample'] as const),
+  ...(['finish', 'expire', 'sample', 'profile', 'unsample'] as const),
 ] as const
 
 export type HeapCommand = 'sample' | 'profile' | 'unsample'

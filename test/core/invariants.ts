@@ -14,6 +14,7 @@ import { needsBacklogLength, type State } from '../../src/core/state.js'
 import { cloneState } from './clone.js'
 import { keepAliveViolations } from './keep-alive-invariants.js'
 import { isAllowedStatus } from './protocol-oracle.js'
+import { recyclingViolations } from './recycling-invariants.js'
 
 const never = Number.POSITIVE_INFINITY
 /** A lazily built message, because an exploration runs a million checks. */
@@ -255,6 +256,7 @@ export function stepViolations(
   if (event.type === 'turn')
     violations.push(...turnViolations(before, event.backlogLengths, now, effects, after))
   if (event.type === 'turn') violations.push(...retirementViolations(before, effects, after))
+  violations.push(...recyclingViolations(before, effects, after))
   violations.push(...keepAliveViolations(before, event, now, effects, after))
   if (event.type === 'status') violations.push(...statusViolations(before, event, effects, after))
   return violations

@@ -86,6 +86,9 @@ test('maxConnections: the successor is spawned at 90% of the limit', async (t) =
     'the old kid is preferred for its last connection',
   )
   scenario.answerOrder(1, 1)
+  t.same(scenario.states(), ['busy', 'idle'])
+  scenario.finishConnection(1)
+  scenario.turn()
   t.same(scenario.states(), ['leaving', 'idle'])
 })
 

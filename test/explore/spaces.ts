@@ -29,6 +29,13 @@ const spaceDefinitions: readonly (readonly [
   ['a reload', {}, { connections: 1, reloads: 1 }],
   ['a reload in its place', { reloadStep: 0 }, { connections: 1, reloads: 1 }],
   ['a reload of all at once', { reloadStep: 'all' }, { connections: 1, reloads: 1 }],
+  ['a fresh kid for each client', { maxConnections: 1 }, { connections: 2 }],
+  ['a fresh kid, and a reload', { maxConnections: 1 }, { connections: 1, reloads: 1 }],
+  [
+    'a fresh kid whose client stays',
+    { maxConnections: 1, sendsPressureNotices: true },
+    { connections: 2, requests: 1 },
+  ],
   ['the classic round', { ...twoKids, ...classicRoundSettings }, { connections: 2 }],
   ['two kids', twoKids, { connections: 2 }],
   ['two kids, and whatever goes wrong', twoKids, { connections: 1, faults: 1 }],

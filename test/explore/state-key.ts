@@ -41,6 +41,9 @@ const ignoredFields = new Set([
   'since',
   'startedAt',
   'spawnedAt',
+  'startupMs',
+  'establishedSize',
+  'enlargesPool',
   // A record's position already identifies it.
   'number',
 ])

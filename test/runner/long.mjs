@@ -23,6 +23,7 @@ export const longTests = [
   'test/cli/relative-sockets.test.ts',
   'test/process/raw-connections.test.ts',
   'test/process/listed-patches.test.ts',
+  'test/process/last-job.test.ts',
   // Outages and backoffs in real time.
   'test/process/outages.test.ts',
   'test/cli/recovery.test.ts',

@@ -1,11 +1,13 @@
 /** The parent's keep-alive policy for parked connections. Runs at the end of every turn. */
 
+import { settingsForKid } from '../rollout/canary-kids.js'
 import { replacesInPlace } from '../rollout/strategies.js'
 import type { State } from '../state.js'
 import { poolSnapshot, type Step, scheduleTurn } from '../step.js'
 import { tryCountUnreadNotice } from '../unread-notices.js'
 import { isFull, type Kid } from './kid-record.js'
 import { getKidState, isIdle } from './kid-states.js'
+import { isRecycledBetweenJobs } from './recycling.js'
 
 /**
  * How long a kid must be full while another has a free slot before it is sent `room`. This is well
@@ -44,7 +46,7 @@ function sendFreeSlotNotices(step: Step): void {
   const delayMs = freeSlotNoticeDelayMs * state.settings.timeScale
   let idleSince = Number.POSITIVE_INFINITY
   for (const kid of state.kids.values()) {
-    const isFree = isIdle(kid) && kid.waiting === 0 && kid.replaceReason === ''
+    const isFree = isIdle(kid) && kid.waiting === 0 && kid.replaceReason === '' && !kid.isOnStandby
     if (isFree) idleSince = Math.min(idleSince, kid.since)
   }
   for (const kid of state.kids.values()) {
@@ -106,4 +108,19 @@ export function sendUnparkCommand({ effects }: Step, kid: Kid, reason: 'stop' | 
 function hasOnlyParkedConnections(kid: Kid): boolean {
   const hasWork = kid.held + kid.detached + kid.waiting + kid.queued > 0 || kid.order !== undefined
   return kid.stage === 'leaving' && kid.parked > 0 && !hasWork && !kid.unparkSent
+}
+
+/**
+ * Call this before an order that may exhaust `maxConnections`. After the answer it would be too
+ * late: a quick response would keep its connection alive, and so invite another job.
+ */
+export function announceLastOrder(step: Step, kid: Kid): void {
+  if (isRecycledBetweenJobs(step.state, kid)) sendFinish(step, kid)
+}
+
+/** Sends `finish`, unless the kid has had it or keeps no connection alive. */
+export function sendFinish({ state, effects }: Step, kid: Kid): void {
+  if (kid.wasSentFinish || !settingsForKid(state, kid).sendsPressureNotices) return
+  kid.wasSentFinish = true
+  effects.push({ type: 'finish', kid: kid.number })
 }

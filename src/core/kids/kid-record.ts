@@ -60,6 +60,16 @@ export interface ActiveConnectionBatch {
   label: string
 }
 
+/** The wait for the job of a kid with one slot that is to be recycled: see last-job.ts. */
+export interface LastJob {
+  readonly since: number
+  /** Whether the kid was sent `expire`, and whether it was reported as overdue. */
+  isExpired: boolean
+  isReported: boolean
+  /** Whether the kid has sent a status since it last declined `retire`. */
+  isRetireDue: boolean
+}
+
 /** A server that does not speak the protocol counts as up once it has been running this long. */
 const assumeUpAfterMs = 1_000
 
@@ -107,6 +117,9 @@ export function newKid(
      * size, and is drained when its successor is up.
      */
     replaceReason: '',
+    /** With either of these, a kid that is up gets no orders: see last-job.ts. */
+    lastJob: undefined as LastJob | undefined,
+    isOnStandby: false,
     /** The kid's position in the pool: see pool-indexes.ts. */
     index,
     /** The kid tests a new release next to the pool, and does not count in it: see canary.ts. */
@@ -142,6 +155,10 @@ export function newKid(
     /** When the kid was spawned, and when it came up. */
     spawnedAt: now,
     upAt: 0,
+    /** How long the kid took until it sent `idle`. */
+    startupMs: 0,
+    /** Whether the kid was spawned to enlarge the pool, and not in place of another. */
+    enlargesPool: false,
     /** How many connections the kid serves at once; 0 until it is up. */
     slots: 0,
     /** The slots of a kid that is ready but waits for its generation: see switchover.ts. */
@@ -173,6 +190,10 @@ export function newKid(
     unparkSent: false,
     /** When the kid was last sent `retire`: see retirement.ts. */
     retireSentAt: undefined as number | undefined,
+    /** Since when the kid has declined `retire` although it has no connections. */
+    declinesRetireSince: undefined as number | undefined,
+    /** Whether the kid was sent `finish`: see last-job.ts. */
+    wasSentFinish: false,
     /** When the kid last created a session, as long as `hasSessions` is true. */
     lastSessionAt: -never,
     /** Whether the kid can list its clients in a report. */
@@ -220,7 +241,7 @@ export function newKid(
     acceptedCount: 0,
     connectionLimit,
     recycleThreshold: Math.max(1, Math.floor(connectionLimit * recycleFraction)),
-    /** When the kid reaches `maxAge`; Infinity for never. */
+    /** When the kid reaches `maxAge`; Infinity for never. Moved by its start time once it is up. */
     expiresAt: now + applyJitter(maxAge, maxConnectionsJitter, number),
     /** The kid drains to free its memory, so no kid starts until it has exited. */
     delaysSuccessor: false,
@@ -245,6 +266,11 @@ export function servesListener(
   listener: ListenerNumber,
 ): boolean {
   return listeners === undefined || listeners.has(listener)
+}
+
+/** Whether recycling keeps a kid from getting orders, whatever its state: see last-job.ts. */
+export function isWithheldFromOrders({ lastJob, isOnStandby }: Kid): boolean {
+  return isOnStandby || lastJob !== undefined
 }
 
 /** Whether a kid has slots for `more` additional connections. Always true if it can overcommit. */

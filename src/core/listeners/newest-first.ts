@@ -6,7 +6,7 @@
 import { extendDrainDeadline } from '../../protocol/drain-deadline.js'
 import type { Status } from '../../protocol/statuses.js'
 import type { ListenerNumber } from '../id-types.js'
-import { isFull, type Kid, servesListener } from '../kids/kid-record.js'
+import { isFull, isWithheldFromOrders, type Kid, servesListener } from '../kids/kid-record.js'
 import { isBlocked, isIdle } from '../kids/kid-states.js'
 import type { ConnectionAssignment } from '../orders/assign-connections.js'
 import { countUnansweredByKid } from '../orders/orders.js'
@@ -115,6 +115,7 @@ export function switchQueueOrder(step: Step): void {
 }
 
 function queuesRequestsFor(kid: Kid, listener: ListenerNumber): boolean {
+  if (isWithheldFromOrders(kid)) return false
   const takesOrders =
     kid.stage === 'up' && kid.lifoSentFor !== undefined && kid.overload !== 'writes'
   return takesOrders && kid.queueingListeners.includes(listener) && servesListener(kid, listener)
@@ -147,7 +148,7 @@ export function assignToKidQueues(
   const batchSize = Math.min(maxConnectionsPerOrder, Math.ceil(room / queueingKids.length))
   const areAllStuck = queueingKids.every((kid) => areAllSlotsStuck(kid, now))
   const isEligible = (kid: Kid) => {
-    if (kid.emptyAttempt[number] === attempt) return false
+    if (kid.emptyAttempt[number] === attempt || isWithheldFromOrders(kid)) return false
     // A kid without a queue, as from an earlier release, takes connections only into free slots.
     if (!queueingKids.includes(kid)) return isIdle(kid) && servesListener(kid, number)
     return (

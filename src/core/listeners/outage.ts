@@ -53,7 +53,8 @@ export function shedDuringOutage(step: Step, unservedCounts: readonly number[]):
 
 /** Nearly always ends at the first kid. */
 function hasServingKid({ kids }: State): boolean {
-  for (const kid of kids.values()) if (kid.stage === 'up' && canServe(kid)) return true
+  for (const kid of kids.values())
+    if (kid.stage === 'up' && kid.lastJob === undefined && canServe(kid)) return true
   return false
 }
 

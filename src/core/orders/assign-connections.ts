@@ -1,6 +1,6 @@
 /** Chooses which kids accept the waiting connections, and how many each one gets. */
 
-import { type Kid, servesListener } from '../kids/kid-record.js'
+import { isWithheldFromOrders, type Kid, servesListener } from '../kids/kid-record.js'
 import { getKidState } from '../kids/kid-states.js'
 import { compareLoad } from '../kids/load-comparison.js'
 import { isNearConnectionLimit, remainingCapacity } from '../kids/recycling.js'
@@ -84,6 +84,7 @@ export function assignConnections(
 function tierOf(kid: Kid, now: number): Tier {
   const state = getKidState(kid)
   if (state !== 'idle' && !(state === 'busy' && kid.canOvercommit)) return tiers.unavailable
+  if (isWithheldFromOrders(kid)) return tiers.unavailable
   return now < kid.surplusUntil ? tiers.surplus : state === 'idle' ? tiers.idle : tiers.full
 }
 

@@ -2,6 +2,7 @@
 
 import type { ListenerNumber } from '../id-types.js'
 import { startOrderTimeout } from '../kids/deadline-clock.js'
+import { announceLastOrder } from '../kids/keep-alive.js'
 import { isFull, type Kid, type Order } from '../kids/kid-record.js'
 import type { ListenerState } from '../listeners/listener-record.js'
 import { getListener, type State } from '../state.js'
@@ -27,6 +28,8 @@ export function sendAcceptOrder(
 ): void {
   const [isStanding, isForRequestQueue] = [kind === 'standing', kind === 'queue']
   const { numbers, counters } = step.state
+  if (!isForRequestQueue && kid.acceptedCount + count >= kid.connectionLimit)
+    announceLastOrder(step, kid)
   const isBusy = isFull(kid)
   const seq = numbers.nextSeq++
   const flags = { isStanding, isForRequestQueue, isLate: false, isEmptyAnswerExcused: isStanding }

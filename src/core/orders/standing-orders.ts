@@ -1,6 +1,6 @@
 /** Decides which kids get standing orders: busy kids, and idle kids that are quick. */
 
-import { type Kid, servesListener } from '../kids/kid-record.js'
+import { isWithheldFromOrders, type Kid, servesListener } from '../kids/kid-record.js'
 import { getKidState } from '../kids/kid-states.js'
 import type { State } from '../state.js'
 import { poolSnapshot, type Step } from '../step.js'
@@ -77,7 +77,8 @@ export function sendStandingOrders(step: Step, unservedCounts: readonly number[]
   )
   let listener = state.nextListener
   for (const kid of state.kids.values()) {
-    if (getKidState(kid) !== 'busy' || !canTakeStandingOrder(kid)) continue
+    if (getKidState(kid) !== 'busy' || !canTakeStandingOrder(kid) || isWithheldFromOrders(kid))
+      continue
     for (let triedCount = 0; triedCount < uncoveredCounts.length; triedCount++) {
       const number = listener
       listener = (listener + 1) % uncoveredCounts.length

@@ -29,6 +29,8 @@ export function freezePool(
   pool.thawsOnStart = thawsOnStart
   if (thawsOnStart && isFrozen(state)) beginBackoff(pool.budget, now)
   for (const kid of state.kids.values()) {
+    // Like a draining kid, one that is on its last job does not return to service.
+    if (kid.lastJob !== undefined) continue
     if (!thawsOnStart) kid.expiresAt = never
     // `maxConnections: 1` is for isolation, not recycling, so it stays in force.
     if (state.settings.maxConnections === 1) continue
@@ -60,7 +62,7 @@ export function isFrozen(state: StateView): boolean {
   // The map is sorted by kid number.
   for (const kid of kids.values()) {
     if (kid.number >= pool.frozenBeforeKid) break
-    if (kid.stage === 'up' && canServe(kid)) return true
+    if (kid.stage === 'up' && kid.lastJob === undefined && canServe(kid)) return true
   }
   return false
 }

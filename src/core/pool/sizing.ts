@@ -1,6 +1,7 @@
 /** Spawns and retires kids, so that the pool has the size that it needs. */
 
 import { hasBeenUp } from '../kids/ending.js'
+import type { Kid } from '../kids/kid-record.js'
 import { markForReplacement } from '../kids/recycling.js'
 import { minSpawnBackoffMs } from '../kids/restart-budget.js'
 import { addKid } from '../kids/stages.js'
@@ -72,6 +73,7 @@ function sizeRunningPool(step: Step, unservedCount: number): boolean {
   const facts = gatherSizingFacts(step, unservedCount)
   const action = decideSizing(facts)
 
+  if (facts.need !== 'kid') pool.establishedSize = memberCounts.stayingCount
   if (facts.obstacle !== undefined) handleGrowthObstacle(step, facts.obstacle)
   dropInitialKidsThatDoNotFit(step)
   switch (action) {
@@ -192,9 +194,13 @@ function isWaitingForSuccessor(step: Step): boolean {
  * Drains one old kid so that its successor can start. The next follows when that successor is up.
  */
 function makeRoomForSuccessor(step: Step): void {
+  const { kids } = step.state
   const { stayingCount, memberCounts } = poolSnapshot(step)
-  if (step.state.kids.size === stayingCount && memberCounts.startingCount === 0)
-    drainOneReplacedKid(step)
+  if (kids.size > stayingCount || memberCounts.startingCount > 0) return
+  // Short jobs must not take all kids out of service at once, nor a long one hold up the others.
+  const isAboutToDrain = ({ lastJob }: Kid) =>
+    lastJob !== undefined && step.now < lastJob.since + sizingIntervalMs
+  if (![...kids.values()].some(isAboutToDrain)) drainOneReplacedKid(step)
 }
 
 /**
@@ -212,7 +218,11 @@ function trySpawnKid(step: Step, unservedCount: number): boolean {
     return false
   }
   recordGrowth(step)
-  const { number, index, generation, isPrimary } = addKid(step)
+  const kid = addKid(step)
+  const { number, index, generation, isPrimary } = kid
+  const size = poolSnapshot(step).memberCounts.stayingCount
+  kid.enlargesPool = size > pool.establishedSize
+  if (kid.enlargesPool) pool.establishedSize = size
   if (pool.initialKidsLeft > 0) pool.initialKidsLeft--
   else if (spawnRate.left > 0) spawnRate.left--
   effects.push({ type: 'spawn', kid: number, index, generation, isPrimary })

@@ -28,7 +28,9 @@ export function claimRoomForKid(step: Step, generation: number): boolean {
   const isAnyDraining = stayingCount < kids.size
   if (rollout && pool.memory?.isFull && stayingCount > 0 && !replacesInPlace(rollout.settings))
     return !isAnyDraining && generation === rollout.generation && !drainOldKid(step, generation)
-  return !isAnyDraining || memberCounts.stayingCount === 0
+  // A reload must not wait for a job that has no deadline.
+  const isAnyFinishing = !rollout && [...kids.values()].some(({ lastJob }) => lastJob !== undefined)
+  return !(isAnyDraining || isAnyFinishing) || memberCounts.stayingCount === 0
 }
 
 /** Drains a kid from before `generation`, if another kid serves meanwhile. Returns whether it did. */

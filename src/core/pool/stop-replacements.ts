@@ -67,7 +67,7 @@ function listPoolKids({ kids }: State): Kid[] {
 }
 
 function canTakeMoreConnections(kid: Kid): boolean {
-  return !isExiting(kid) && kid.acceptedCount < kid.connectionLimit
+  return !isExiting(kid) && kid.lastJob === undefined && kid.acceptedCount < kid.connectionLimit
 }
 
 /** A dying kid closes its pipes before it is reaped, and only its ending shows what may follow. */

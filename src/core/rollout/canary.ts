@@ -5,12 +5,14 @@ import { pingKid } from '../kids/blocked-kids.js'
 import { hasBeenUp } from '../kids/ending.js'
 import type { Kid } from '../kids/kid-record.js'
 import { isBlocked, isExiting } from '../kids/kid-states.js'
+import { tryFinishLastJob } from '../kids/last-job.js'
 import { lowestFreeIndex } from '../kids/pool-indexes.js'
+import { recyclesForLimits } from '../kids/recycling.js'
 import { minSpawnBackoffMs } from '../kids/restart-budget.js'
 import { addKid } from '../kids/stages.js'
 import { drainKid, drainKidPromptly } from '../kids/termination.js'
 import type { CoreSettings } from '../settings.js'
-import type { State } from '../state.js'
+import { mayHaveBacklog, type State } from '../state.js'
 import { type Step, scheduleTurn } from '../step.js'
 import { doesAppFork, isClusterWorker } from '../units/members.js'
 import { kidsOfNewGeneration } from './canary-kids.js'
@@ -89,8 +91,16 @@ function reasonToSkipCheck(
   )
     return 'mixedReleases'
   if (durationMs > 0) return undefined
-  if (![...state.kids.values()].some(({ stage }) => stage === 'up')) return 'noOldKids'
-  return now < state.traffic.lastAt + noTrafficAfterMs ? undefined : 'noTraffic'
+  const hasKidUp = [...state.kids.values()].some(({ stage }) => stage === 'up')
+  if (!hasKidUp && !isBetweenRecycledKids(state)) return 'noOldKids'
+  const hasTraffic =
+    now < state.traffic.lastAt + noTrafficAfterMs || (!hasKidUp && mayHaveBacklog(state))
+  return hasTraffic ? undefined : 'noTraffic'
+}
+
+/** With `maxConnections: 1` and short jobs, a healthy pool spends most of its time starting kids. */
+function isBetweenRecycledKids({ settings, kids, outage }: State): boolean {
+  return recyclesForLimits(settings) && kids.size > 0 && outage?.hasFailedStart !== true
 }
 
 /** Whether a side-by-side canary needs a kid spawned now. */
@@ -150,7 +160,8 @@ export function updateCanaryOnKidUp(step: Step, kid: Kid): void {
       otherKid !== kid &&
       otherKid.replaceReason !== '' &&
       !isClusterWorker(otherKid)
-    if (isRecycled && !isExiting(otherKid)) drainKid(step, otherKid, otherKid.replaceReason)
+    if (isRecycled && !isExiting(otherKid) && !tryFinishLastJob(step, otherKid))
+      drainKid(step, otherKid, otherKid.replaceReason)
   }
   canary.trafficShareBaseline = { candidate: canary.candidate.requests, old: canary.old.requests }
   canary.currentAttempt ??= newCanaryAttempt(canary, now)

@@ -5,9 +5,11 @@
 
 import type { Kid } from '../kids/kid-record.js'
 import { isExiting } from '../kids/kid-states.js'
+import { tryFinishLastJob } from '../kids/last-job.js'
 import { compareLoad } from '../kids/load-comparison.js'
 import { isPoolMember } from '../kids/pool-indexes.js'
 import {
+  awaitsSuccessor,
   isNearConnectionLimit,
   markForConnectionLimit,
   markForReplacement,
@@ -41,7 +43,10 @@ export function beginRollout(
   drainsFirst: boolean,
 ): void {
   const { state } = step
-  if (state.phase === 'parked') state.phase = 'running'
+  if (state.phase === 'parked') {
+    state.phase = 'running'
+    state.pool.establishedSize = 0
+  }
   if (state.phase !== 'running' || state.rollout?.phase === 'starting') return
   endRollout(state)
   const { generations } = state
@@ -200,7 +205,7 @@ function replaceableKids(step: Step): Kid[] {
     (kid.unit === undefined || canUnitDrain())
   return [...kids.values()].filter(
     (kid) =>
-      kid.replaceReason !== '' && !isNearConnectionLimit(kid) && !isExiting(kid) && canDrain(kid),
+      awaitsSuccessor(kid) && !isNearConnectionLimit(kid) && !isExiting(kid) && canDrain(kid),
   )
 }
 
@@ -208,9 +213,9 @@ function isPromotedCanary({ generations }: State, { generation, replaceReason }:
   return generation === generations.current && replaceReason === 'reload'
 }
 
-/** Drains a kid that is marked for replacement, unless it is already leaving or killed. */
+/** Drains a kid that is marked for replacement, unless it is exiting or may finish its job first. */
 export function drainReplacedKid(step: Step, kid: Kid): void {
-  if (isExiting(kid)) return
+  if (isExiting(kid) || tryFinishLastJob(step, kid)) return
   step.effects.push({ type: 'leaving', kid: kid.number, reason: kid.replaceReason })
   if (replacesInPlace(step.state.settings)) drainKidPromptly(step, kid)
   else drainKid(step, kid)
@@ -252,7 +257,8 @@ export function failReload(step: Step, dead: Kid): void {
     } else if (kid.replaceReason === 'reload' && kid.generation === state.generations.current) {
       kid.replaceReason = ''
       // The kid may have had another reason to be replaced. Check it again.
-      if (kid.acceptedCount >= kid.recycleThreshold) markForConnectionLimit(kid)
+      if (kid.lastJob?.isExpired) markForReplacement(kid, 'maxAge')
+      else if (kid.acceptedCount >= kid.recycleThreshold) markForConnectionLimit(kid)
     }
   }
   effects.push({ type: 'reloadFailed', generation: failedGeneration, kid: dead.number })
@@ -268,11 +274,14 @@ export function finishReloadIfDone(step: Step): void {
   const { phase, checkResult } = state.rollout
   if ((phase !== 'replacing' && phase !== 'halted') || state.pool.initialKidsLeft > 0) return
   // Do not wait for pending kids: if kids are short-lived, there is always one.
-  const isOld = (kid: Kid) => !isExiting(kid) && kid.generation !== state.generations.current
-  if ([...state.kids.values()].some(isOld)) return
+  if (hasOldKids(state)) return
   endRollout(state)
   if (phase === 'halted') return
   for (const kid of state.kids.values())
     if (isPromotedCanary(state, kid)) drainReplacedKid(step, kid)
   effects.push({ type: 'reloaded', generation: state.generations.current, check: checkResult })
+}
+
+function hasOldKids({ kids, generations }: State): boolean {
+  return [...kids.values()].some((kid) => !isExiting(kid) && kid.generation !== generations.current)
 }

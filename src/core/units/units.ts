@@ -12,7 +12,7 @@ import { drainAllReplacedKids, finishReloadIfDone } from '../rollout/rollout.js'
 import { rolloutChangingPool } from '../rollout/rollout-record.js'
 import { getKid, type State } from '../state.js'
 import { markKidUp } from '../statuses.js'
-import { type Step, scheduleTurn } from '../step.js'
+import { isDueOrScheduleTurn, type Step } from '../step.js'
 import {
   canServe,
   liveWorkersOf,
@@ -181,10 +181,4 @@ function workerReplaceReason({
 
 function reforkDeadline({ crashedAt: [first = never] }: ClusterUnit): number {
   return first + reforkTimeoutMs
-}
-
-/** Whether `at` has passed. If not, schedules a turn for that time. */
-function isDueOrScheduleTurn(step: Step, at: number): boolean {
-  if (step.now < at) scheduleTurn(step, at)
-  return step.now >= at
 }

@@ -4,7 +4,7 @@ import { setMaxListeners } from 'node:events'
 import type { LogEvent } from '../../common/log-events.js'
 import { hasOwnProcessGroup } from '../../compat/older-parent.js'
 import type { HeapCommand } from '../../protocol/commands.js'
-import { RETIRING, STOPPED_LISTENING, type Status } from '../../protocol/statuses.js'
+import { STOPPED_LISTENING, type Status } from '../../protocol/statuses.js'
 import { slotOf } from '../runtime/contract.js'
 import type { Handler } from '../runtime/handler/handler.js'
 import { Connections } from '../runtime/loop/connections.js'
@@ -12,6 +12,7 @@ import { DetachedConnections } from '../runtime/loop/detached.js'
 import { KidHandle, type KidHandleDependencies } from '../runtime/loop/kid-handle.js'
 import { systemIo } from '../runtime/loop/kid-io.js'
 import { Loop } from '../runtime/loop/loop.js'
+import { Retirement } from '../runtime/loop/retirement.js'
 import type { KidStartupInfo } from '../runtime/loop/startup-info.js'
 import { canAccept } from '../runtime/scheduler/scheduler.js'
 import { DrainSequence } from './drain.js'
@@ -68,6 +69,7 @@ export class KidProcess {
     // A worker keeps its title, so that `pkill preforkd` does not match a process without our
     // signal handlers.
     const io = this.#isWorker ? { ...systemIo, setTitle: ignoreSignal } : systemIo
+    const retirement = new Retirement(this)
     this.loop = new Loop(io, startupInfo, {
       leave: () => this.drain.start('drain'),
       pressure: () => {
@@ -82,7 +84,9 @@ export class KidProcess {
       closing: () => this.connections.parking.stopParking(),
       rebalance: () => this.connections.parking.rebalance(),
       trim: () => this.connections.parking.closeMostIdle(),
-      retire: () => this.#retireIfUnused(),
+      retire: () => void retirement.onRetire(),
+      finish: () => retirement.onFinish(),
+      expire: () => this.stopAccepting(),
       hurry: () => this.drain.applyStopTimeout(),
       deadline: (command) => this.drain.applyParentDeadline(command),
       awaited: () => this.drain.markExitAwaited(),
@@ -133,16 +137,6 @@ export class KidProcess {
 
   sendStatus(status: Status): void {
     this.loop.dispatch({ type: 'sendStatus', status })
-  }
-
-  /**
-   * The connections get their `drainGrace` before the drain instead of during it, where a request
-   * that begins on one of them would have a deadline.
-   */
-  #retireIfUnused(): void {
-    if (!this.connections.areAllIdleKeepAlive(this.startupInfo.settings.drainGrace ?? 0)) return
-    this.announceAndDrain('drain', RETIRING)
-    this.connections.parking.closeAllIdle()
   }
 
   /** Drains like `recycle()`, but the check of a reload counts it as a crash. */

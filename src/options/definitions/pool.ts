@@ -112,7 +112,7 @@ export const poolOptionDefinitions = {
   maxAge: {
     kind: durationOrOffKind,
     default: 'off',
-    description: 'A kid of this age is replaced as soon as it is idle.',
+    description: 'A kid of this age is replaced. With one slot, it finishes its job first.',
     consumers: ['core'],
   },
   reloadStep: {

@@ -126,6 +126,8 @@ export class ActionExecutor {
     rebalance: (command) => void this.#sendCommand(command.kid, command),
     trim: (command) => void this.#sendCommand(command.kid, command),
     retire: (command) => void this.#sendCommand(command.kid, command),
+    finish: (command) => void this.#sendCommand(command.kid, command),
+    expire: (command) => void this.#sendCommand(command.kid, command),
     closing: (command) => void this.#sendCommand(command.kid, command),
     unpark: (command) => {
       if (this.#sendCommand(command.kid, command)) this.#callbacks.onEffect(command)

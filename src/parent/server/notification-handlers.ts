@@ -140,6 +140,13 @@ const notificationHandlers: {
   blocked: {
     log: (blocked, { parent }) => blockedLogLine(blocked, getKidLogInfo(parent, blocked.kid)),
   },
+  overdue: {
+    log: ({ kid, lasted }) => [
+      'warn',
+      { event: 'kid.overdue', kid, lasted: Math.round(lasted) },
+      `kid ${kid} is overdue: it reached maxAge ${Math.round(lasted / 1_000)} s ago, and is replaced when its job is done; set connectionTimeout to limit a job`,
+    ],
+  },
   unpark: {
     log: ({ kid, reason }) => {
       if (reason === 'stop') return undefined

@@ -142,6 +142,8 @@ export class SimulatedKid {
         sendStatus({ type: 'leaving', reason: RETIRING })
         this.drain()
       },
+      finish: () => this.runtimeConnections.parking.closeAfterResponses(),
+      expire: () => this.loop.stopAccepting(),
       hurry: () => {},
       awaited: () => {},
     })

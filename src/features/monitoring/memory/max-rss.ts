@@ -3,6 +3,7 @@
 import { formatBytes } from '../../../common/format.js'
 import type { EventLogger } from '../../../common/log-events.js'
 import { hasBeenUp } from '../../../core/kids/ending.js'
+import { awaitsSuccessor } from '../../../core/kids/recycling.js'
 import { formatSize } from '../../../options/sizes.js'
 import type { ParentView } from '../../../parent/loop/parent-view.js'
 import { ReplacementBackoff } from './backoff.js'
@@ -21,12 +22,13 @@ export function createMaxRssCheck(
     if (generation !== generations.current) backoff = new ReplacementBackoff()
     generation = generations.current
     const now = performance.now()
-    for (const { number: kid, generation: own, replaceReason, slots, upAt } of kids.values()) {
+    for (const record of kids.values()) {
+      const { number: kid, generation: own, upAt } = record
       // A canary is newer than the current generation, and runs under its own options.
       const { maxRss, preload } = parent.optionsOfGeneration(Math.max(own, generation))
       if (maxRss === undefined) continue
       const isChecked =
-        replaceReason === '' && hasBeenUp({ slots }) && backoff.doesLimitApply(upAt, now)
+        !awaitsSuccessor(record) && hasBeenUp(record) && backoff.doesLimitApply(upAt, now)
       const pid = isChecked ? parent.pidOf(kid) : undefined
       const bytes = pid === undefined ? 0 : (measureKidMemory(pid, preload !== 'off', maxRss) ?? 0)
       if (bytes <= maxRss) {
@@ -36,7 +38,7 @@ export function createMaxRssCheck(
       const size = formatBytes(bytes)
       parent.dispatch({ type: 'recycle', kid, reason: `maxRss: ${size}` })
       // The core refuses during an overload or a freeze.
-      if (kids.get(kid)?.replaceReason !== '') leaks.explainRssGrowth(kid)
+      if (awaitsSuccessor(record)) leaks.explainRssGrowth(kid)
       const graceMs = backoff.recordReplacement(upAt, now)
       if (graceMs === 0) continue
       log.warn(

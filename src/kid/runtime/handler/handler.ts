@@ -35,7 +35,7 @@ export interface Kid {
   readonly log: Logger
   /** The listener this connection came from; the first one in `setup` and `teardown`. */
   readonly listener: KidListener
-  /** Aborted when the kid starts to drain. Finish the work in progress. */
+  /** Aborted when the kid starts to drain, or has reached `maxAge`. Finish the work in progress. */
   readonly signal: AbortSignal
   /**
    * Aborted when this connection's client disconnects: it reset the connection, or the socket
@@ -59,7 +59,8 @@ export interface Kid {
   /** Asks the whole server to stop: gracefully, or with `{ now: true }` at once. */
   shutdown(how?: { now?: boolean }): void
   /**
-   * Drains this kid: it takes no more orders and finishes its connections. Another kid replaces it.
+   * Drains this kid: it takes no more orders and finishes its connections. Its replacement
+   * starts only now, so clients may have to wait for it.
    */
   recycle(): void
   /**

@@ -111,6 +111,13 @@ export class Connections implements ConnectionOwner {
     return this.#detachedConnections.count === 0 && this.everyConnection(isBetweenRequests)
   }
 
+  /** Whether a job runs or waits, or a connection has yet to send its first request. */
+  get hasJob(): boolean {
+    for (const { isOpen, runningWork, waitingWork, lastWork } of this.openConnections)
+      if (isOpen && (runningWork + waitingWork.length > 0 || lastWork === undefined)) return true
+    return false
+  }
+
   /** Whether a connection is known to only wait for events. */
   isStream(connection: Connection): boolean {
     if (this.sessionStreamOf(connection) !== undefined) return true

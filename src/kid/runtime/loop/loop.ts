@@ -284,7 +284,7 @@ export class Loop {
 
   /**
    * For a handler that blocks the event loop: reads the commands that have arrived, and returns
-   * whether `leave` is among them. They are handled when the handler has returned.
+   * whether one of them aborts `kid.signal`. They are handled when the handler has returned.
    */
   pollForLeave(): boolean {
     const bytes = this.io.read(this.#startupInfo.commandFd, this.#buffer)
@@ -293,7 +293,9 @@ export class Loop {
       if (this.#pendingCommands.length === 0) this.io.setImmediate(() => this.#serveNextOrders())
       this.#lineSplitter.feed(this.#buffer, bytes)
     }
-    return this.#pendingCommands.some((line) => parseCommand(line).type === 'leave')
+    return this.#pendingCommands.some((line) =>
+      ['leave', 'expire'].includes(parseCommand(line).type),
+    )
   }
 
   #handlePendingCommands(): void {

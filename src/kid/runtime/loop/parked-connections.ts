@@ -121,7 +121,15 @@ export class ParkedConnections implements Parking {
 
   /** The parent wants some clients to move to other kids. Repeated requests do not add up. */
   rebalance(): void {
-    this.#remainingRebalanceCloses = closesPerRebalance
+    this.#remainingRebalanceCloses = Math.max(this.#remainingRebalanceCloses, closesPerRebalance)
+  }
+
+  /**
+   * Moves all clients to other kids, each after its next response. This is not a drain yet, in which
+   * a new HTTP/2 session would get GOAWAY before its first request.
+   */
+  closeAfterResponses(): void {
+    this.#remainingRebalanceCloses = Number.POSITIVE_INFINITY
   }
 
   /** Closes most idle connections, so that a proxy has to open a new one soon. */

@@ -22,6 +22,8 @@ const noopEvents = {
   interrupt: noop,
   closing: noop,
   hurry: noop,
+  finish: noop,
+  expire: noop,
   awaited: noop,
   rebalance: noop,
   retire: noop,

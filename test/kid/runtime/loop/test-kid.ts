@@ -153,6 +153,8 @@ export class TestKid {
       unpark: record('unpark'),
       interrupt: record('interrupt'),
       hurry: record('hurry'),
+      finish: record('finish'),
+      expire: record('expire'),
       awaited: record('awaited'),
       room: () => this.connections.queueDelay.onFreeSlotNotice(),
       closing: () => this.connections.parking.stopParking(),

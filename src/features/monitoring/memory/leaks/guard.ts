@@ -12,8 +12,10 @@ import type { LogEvent } from '../../../../common/log-events.js'
 import type { ReportedEffect } from '../../../../core/events.js'
 import type { KidNumber } from '../../../../core/id-types.js'
 import { isExiting } from '../../../../core/kids/kid-states.js'
+import { awaitsSuccessor } from '../../../../core/kids/recycling.js'
 import { isFrozen } from '../../../../core/pool/freeze.js'
 import { replacesInPlace } from '../../../../core/rollout/strategies.js'
+import type { KidView } from '../../../../core/state-view.js'
 import { isClusterWorker } from '../../../../core/units/members.js'
 import { usesBuiltinKid } from '../../../../options/serve-target.js'
 import type { ParentView } from '../../../../parent/loop/parent-view.js'
@@ -308,12 +310,10 @@ export class LeakGuard {
       const kid = confirmedLeak && kids.get(number)
       return kid !== undefined && !isExiting(kid)
     })
-    const isBusy = waiting.some(({ number }) => kids.get(number)?.replaceReason !== '')
+    const isMarked = ({ number }: WatchedKid) => awaitsSuccessor(kids.get(number) as KidView)
+    const isBusy = waiting.some(isMarked)
     // A kid on its reserve cannot wait for the others.
-    const next = waiting.find(
-      ({ number, lastReading }) =>
-        kids.get(number)?.replaceReason === '' && (!isBusy || lastReading?.isOnReserve),
-    )
+    const next = waiting.find((kid) => !isMarked(kid) && (!isBusy || kid.lastReading?.isOnReserve))
     if (next?.confirmedLeak === undefined || wouldKeepClientsWaiting(parent, next)) return
     const { resource, reason } = next.confirmedLeak
     const needsRoom = resource === 'memory' && !replacesInPlace(settings)
@@ -350,7 +350,7 @@ function newGenerationState(number: number) {
 /** Whether the kid could be replaced. With `autoRestart: 'off'`, that would run a job twice. */
 function isReplaceable({ state }: ParentView, { number, confirmedLeak }: WatchedKid): boolean {
   const kid = state.kids.get(number)
-  const isStaying = kid?.stage === 'up' && kid.replaceReason === '' && confirmedLeak === undefined
+  const isStaying = kid?.stage === 'up' && !awaitsSuccessor(kid) && confirmedLeak === undefined
   return isStaying && state.settings.autoRestart !== 'off'
 }
 
