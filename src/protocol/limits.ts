@@ -47,3 +47,6 @@ export const environmentNames = {
   listenFds: 'LISTEN_FDS',
   listenFdNames: 'LISTEN_FDNAMES',
 } as const
+
+/** How long a kid without connections may decline `retire` for its app's pending work. */
+export const MAX_RETIRE_DELAY_MS = 3_600_000

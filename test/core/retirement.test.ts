@@ -63,6 +63,31 @@ testScripts({
       1 serves; 1 says park 1 1; pass 2000: retire 1, retire 1; kids: idle;
       1 says leaving retire: leaving 1 retire, leave 1`,
   ],
+  'shrinking pool: the empty kid of an app stays until it agrees to retire': [
+    { ...onDemand, mayHavePendingWork: true },
+    'pass 2000: retire 1, retire 1; kids: idle; 1 says leaving retire: leaving 1 retire, leave 1',
+  ],
+  'resize: the kid of an app is not asked': [
+    { ...threeKids, mayHavePendingWork: true },
+    'resize -1: resized 2; pass 1000: leaving 2 retire, leave 2',
+  ],
+})
+
+test('shrinking pool: the kid of an app may decline for an hour without a long pause', async (t) => {
+  const scenario = Scenario.ready({ ...onDemand, mayHavePendingWork: true })
+  // Unlike `advance`, this runs no turn for each second.
+  const passMinutes = (minutes: number) =>
+    Array.from({ length: minutes }).flatMap(() => {
+      scenario.now += 60_000
+      scenario.state.nextTurnAt = scenario.now
+      return ofType(scenario.turn(), 'leave')
+    })
+  t.strictSame(passMinutes(50), [])
+  scenario.receiveLine(1, 'sessions on')
+  t.strictSame(passMinutes(10), [])
+  scenario.receiveLine(1, 'sessions off')
+  t.strictSame(passMinutes(60), [], 'the hour has begun anew')
+  t.strictSame(passMinutes(1), [{ type: 'leave', kid: 1 }])
 })
 
 test('shrinking pool: kids with parked connections are sent `retire` in rotation', async (t) => {

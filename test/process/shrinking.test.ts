@@ -1,7 +1,9 @@
 /** A pool that shrinks by itself disconnects nobody, and shrinks once its clients have left. */
 
 import { once } from 'node:events'
+import { writeFileSync } from 'node:fs'
 import { connect } from 'node:http2'
+import { join } from 'node:path'
 import { type Test, test } from 'tap'
 import { portOf } from '../clients/tcp.js'
 import { letTimePass, waitUntil } from '../harness/processes.js'
@@ -9,11 +11,13 @@ import { CliRun, fixture } from '../harness/run.js'
 
 const retirement = /kid \d+ leaves: retire/
 const request = (path: string) => `GET ${path} HTTP/1.1\r\nHost: a\r\n\r\n`
+const onDemandFlags = '--listen 127.0.0.1:0 --min-spare 0 --idle-timeout 100ms --max-kids 1'.split(
+  ' ',
+)
 
 /** Starts an on-demand pool, and waits until its first kid has retired. */
 async function startEmptyPool(t: Test, protocol: string): Promise<CliRun> {
-  const flags = ['--listen', '127.0.0.1:0', '--min-spare', '0', '--idle-timeout', '100ms']
-  const run = new CliRun(t, [...flags, '--max-kids', '1', fixture('listening/long-lived.cjs')], {
+  const run = new CliRun(t, [...onDemandFlags, fixture('listening/long-lived.cjs')], {
     env: { PROTOCOL: protocol },
   })
   await run.ready()
@@ -30,7 +34,7 @@ const liveClients = [
 ] as const
 
 test('shrinking pool', async (t) => {
-  t.jobs = 6
+  t.jobs = 8
   for (const [title, protocol, send, waitMs] of liveClients) {
     void t.test(`shrinking pool: ${title} keeps its kid until the client leaves`, async (t) => {
       const run = await startEmptyPool(t, protocol)
@@ -44,6 +48,34 @@ test('shrinking pool', async (t) => {
       await run.logged(retirement, retiredCount + 1)
       await run.stop(t)
     })
+  }
+
+  for (const job of ['timers', 'child']) {
+    void t.test(
+      `shrinking pool: a job (${job}) keeps its kid, background work does not`,
+      async (t) => {
+        const finishFile = join(t.testdir(), 'finish')
+        // Under such a short timeout, a drain takes any child process for a long-lived helper.
+        const flags = [
+          ...onDemandFlags,
+          '--leave-timeout',
+          '2s',
+          fixture('listening/runs-jobs.cjs'),
+        ]
+        const run = new CliRun(t, flags, { env: { JOB: job, FINISH_FILE: finishFile } })
+        await run.ready()
+        await run.exchange({ send: request('/') })
+        const retiredCount = run.lines(retirement).length
+        await letTimePass(3_000)
+        t.equal(run.lines(retirement).length, retiredCount, 'the kid stays', {
+          log: run.outputTail,
+        })
+        writeFileSync(finishFile, '')
+        await run.logged(/the job is done/)
+        await run.logged(retirement, retiredCount + 1)
+        await run.stop(t)
+      },
+    )
   }
 
   void t.test('shrinking pool: an idle HTTP/1 connection does not keep its kid', async (t) => {

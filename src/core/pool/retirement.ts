@@ -1,5 +1,6 @@
 /** Chooses and retires the kids that a pool has too many. */
 
+import { MAX_RETIRE_DELAY_MS } from '../../protocol/limits.js'
 import { RETIRING } from '../../protocol/statuses.js'
 import type { Kid } from '../kids/kid-record.js'
 import { isBlocked } from '../kids/kid-states.js'
@@ -17,6 +18,8 @@ import { mustKeepFirstIndex, type PoolCounts, shouldShrinkPool } from './pool.js
  * whenever the pool stops shrinking, as in an overload or a freeze.
  */
 const surplusMarkMs = 1_500
+/** After this long without a `retire`, the pool has needed the kid, so that time begins anew. */
+const retirePauseMs = 300_000
 
 /** Whether the pool is so large that its load must be watched. */
 export function mayHaveSurplusKids(step: Step): boolean {
@@ -86,6 +89,7 @@ export function returnSurplusKids({ state, effects }: Step): void {
  * A parked connection may be an idle keep-alive connection, but also a quiet subscriber or a
  * relayed download, and it may resume at any moment. Only its kid knows, so that kid is sent
  * `retire` and decides. It declines by not answering, as does a kid that does not know the command.
+ * An app's kid is asked even without connections, because it may be running a job from a queue.
  */
 function retireSpareKid(step: Step): void {
   const { state, now, effects } = step
@@ -93,7 +97,7 @@ function retireSpareKid(step: Step): void {
   const spareKids = listRemovableKids(state).filter(
     (kid) => !hasKnownClients(kid) && (minSpare > 0 || now - kid.since >= idleTimeout),
   )
-  const emptyKid = spareKids.find(({ parked }) => parked === 0)
+  const emptyKid = spareKids.find((kid) => kid.parked === 0 && !mayDeclineForWork(step, kid))
   if (emptyKid !== undefined) {
     retireKid(step, emptyKid)
     return
@@ -101,8 +105,18 @@ function retireSpareKid(step: Step): void {
   // In rotation, so that a kid that declines does not keep the others from retiring.
   const [kid] = spareKids.sort((a, b) => (a.retireSentAt ?? -1) - (b.retireSentAt ?? -1))
   if (kid === undefined) return
+  kid.declinesRetireSince = kid.parked > 0 ? undefined : declinesSince(kid, now)
   kid.retireSentAt = now
   if (tryCountUnreadNotice(kid)) effects.push({ type: 'retire', kid: kid.number })
+}
+
+function mayDeclineForWork({ state, now }: Step, kid: Kid): boolean {
+  return state.settings.mayHavePendingWork && now < declinesSince(kid, now) + MAX_RETIRE_DELAY_MS
+}
+
+function declinesSince({ retireSentAt, declinesRetireSince }: Kid, now: number): number {
+  const wasAskedRecently = retireSentAt !== undefined && now < retireSentAt + retirePauseMs
+  return wasAskedRecently ? (declinesRetireSince ?? now) : now
 }
 
 /** Drains a kid that gets no successor. */

@@ -66,6 +66,8 @@ export interface KidService {
   readonly onKidUp?: () => void
   /** The app's work outside of its responses, if that is tracked. */
   readonly pendingWork?: (isSignalled: boolean) => AppWork | undefined
+  /** Whether the app has work that the drain of a surplus kid could cut. */
+  readonly isWorking?: (() => Promise<boolean>) | undefined
   /** Shuts down the app, after its last connection and before `teardown`. */
   readonly end?: (() => Promise<void>) | undefined
 }
@@ -84,6 +86,8 @@ export interface PendingWorkScope {
   readonly awaitsLongTimers: boolean
   /** A child process that was started earlier is a long-lived helper. */
   readonly childrenStartedSince: number
+  /** A child process or timer that was started after this time is not from the startup. */
+  readonly startupEndedAt?: number
   /** Whether the work that began before the first client counts too. */
   readonly includesBackground: boolean
 }

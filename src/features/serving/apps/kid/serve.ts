@@ -155,6 +155,7 @@ export class AppRuntime {
         startJob()
         this.#onServersChanged()
       },
+      isWorking: async () => (await this.#pendingWork?.isWorking()) ?? false,
       pendingWork: (isSignalled) => {
         if (isSignalled) return this.#pendingWork ?? untrackedAppWork
         // The timers of a primary without clients are not work that follows a response.

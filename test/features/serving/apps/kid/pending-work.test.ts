@@ -366,6 +366,26 @@ test('OutboundSockets: the blocking pop of a queue worker is background work', a
   t.strictSame(counts, [1, 0, 1, 0, 1])
 })
 
+test('OutboundSockets: a queue worker is busy unless it waits in its blocking pop', async (t) => {
+  restoreProperties(t, Socket.prototype)
+  const sockets = new OutboundSockets()
+  const { client, peer } = await (await listen(t, { path: `${shortTempDirectory(t)}/s` }))()
+  const states: boolean[] = []
+  for (const command of [
+    'client setname bull:cQ==:qe',
+    'client setname bull:cQ==',
+    'info',
+    'bzpopmin key',
+  ]) {
+    const words = command.split(' ').map((word) => `$${word.length}\r\n${word}\r\n`)
+    const text = `*${words.length}\r\n${words.join('')}`
+    await new Promise((resolve) => client.resume().write(text, resolve))
+    states.push(sockets.hasBusyQueueWorker)
+  }
+  await Promise.all([sendTo(peer), once(client, 'data')])
+  t.strictSame([...states, sockets.hasBusyQueueWorker], [false, true, true, false, true])
+})
+
 test('OutboundSockets: a new connection counts as pending work until its greeting, for 3 s', async (t) => {
   restoreProperties(t, Socket.prototype)
   const sockets = new OutboundSockets()

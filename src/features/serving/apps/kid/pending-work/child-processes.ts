@@ -32,13 +32,14 @@ export class ChildProcesses {
 
   /** The ref'd children. After the signal any of them may be running a job. */
   listPending(
-    { childrenStartedSince, includesBackground }: PendingWorkScope,
+    { childrenStartedSince, includesBackground, startupEndedAt }: PendingWorkScope,
     referenced: Handles,
   ): PendingItem[] {
     return [...this.#startTimeByChild]
       .filter(([child]) => referenced.has(child) || (child.exitCode ?? child.signalCode) !== null)
       .map(([child, startedAt]) => {
-        const isBackground = !includesBackground && startedAt <= this.#backgroundStartedBefore
+        const isBackground =
+          !includesBackground && startedAt <= (startupEndedAt ?? this.#backgroundStartedBefore)
         const isLongLived = !includesBackground && startedAt < childrenStartedSince
         const description = `the child process ${child.spawnfile}`
         const isDueAfterDeadline = isBackground || isLongLived

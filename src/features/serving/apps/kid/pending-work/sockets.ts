@@ -17,6 +17,10 @@ const recentWriteMs = 3_000
 
 /** How BullMQ and Bull wait for the next job. Not BLPOP, which may await a request's result. */
 const blockingPopPattern = /^\*\d+\r\n\$\d+\r\n(?:bzpopmin|brpoplpush)\r\n/i
+/** How a BullMQ worker names the connection for those pops. `QueueEvents` has another suffix. */
+const workerNamePattern = /\r\nsetname\r\n\$\d+\r\nbull:[^:\r]+(?::w:.*)?\r\n/i
+/** Only the writes before a socket has read this much are searched for that name. */
+const maxHandshakeBytes = 1_024
 /** Longer writes are no such command, and are not kept. */
 const maxCommandLength = 512
 
@@ -28,6 +32,7 @@ interface OutboundSocketState {
   lastWriteAt: number
   /** The text of that write, if it is short. */
   lastCommand: string
+  hasWorkerName: boolean
   connectedAt: number
 }
 
@@ -66,6 +71,16 @@ export class OutboundSockets {
     return this.allSockets.filter((socket) => this.#isAwaitingJob(socket))
   }
 
+  /**
+   * Whether a worker is not waiting for its next job, and so is running one. A job that began during
+   * the startup, because the queue was not empty, would otherwise pass for background work.
+   */
+  get hasBusyQueueWorker(): boolean {
+    return [...this.#sockets].some(([socket, outbound]) =>
+      this.#isAwaitingJob(socket) ? !isAwaitingResponse(socket, outbound) : outbound.hasWorkerName,
+    )
+  }
+
   /** The sockets that have received nothing since the app's last write, if that still counts. */
   socketsAwaitingResponse(includesBackground: boolean, referenced: Handles): Socket[] {
     const since = performance.now() - recentWriteMs
@@ -98,6 +113,7 @@ export class OutboundSockets {
       bytesReadAtLastWrite: undefined,
       lastWriteAt: 0,
       lastCommand: '',
+      hasWorkerName: false,
       connectedAt,
     }
     this.#sockets.set(socket, outbound)
@@ -124,6 +140,8 @@ export class OutboundSockets {
     outbound.lastWriteAt = performance.now()
     outbound.lastCommand =
       typeof chunk === 'string' && chunk.length <= maxCommandLength ? chunk : ''
+    if (outbound.bytesReadAtLastWrite < maxHandshakeBytes)
+      outbound.hasWorkerName ||= workerNamePattern.test(outbound.lastCommand)
   }
 }
 

@@ -44,6 +44,7 @@ export const connectionTimers = [
   { library: 'socket.io', code: 'this.nsps.size === 0' },
   { library: 'pg-pool', code: 'this.log("remove idle client"); this._remove(' },
   { library: 'mongodb', code: '() => this.measureRoundTripTime()' },
+  { library: 'bullmq', code: 'timedOut = true; // Resolve the wait as a timeout' },
 ] as const
 
 /** Removes the differences that a bundler makes in spaces, separators and quotes. */
@@ -91,6 +92,7 @@ export class PendingTimers {
   readonly #listenerTimers = new WeakSet<Timer>()
   /** Includes intervals. Used only if the timers cannot be listed. */
   #startupTimerCount = 0
+  #markedAt = 0
 
   constructor(findLists = findTimerLists) {
     this.#findLists = findLists
@@ -98,6 +100,7 @@ export class PendingTimers {
 
   /** The timers that are pending now belong to no request. */
   markAsBackgroundWork(): void {
+    this.#markedAt = performance.now()
     this.#startupTimerCount = countTimers()
     this.#startupDelays = new Map()
     if (this.#startupTimerCount === 0) return
@@ -146,7 +149,10 @@ export class PendingTimers {
       if (this.#isConnectionTimer(signature)) return undefined
       if (!includesBackground && this.#listenerTimers.has(timer)) return undefined
       const startupDelayMs = this.#startupDelays.get(signature)
-      if (includesBackground || startupDelayMs === undefined)
+      // Such a timer has given its signature to later ones, but has not repeated itself yet.
+      const isFirstOfItsKind =
+        startedAt > (scope.startupEndedAt ?? Infinity) && startedAt <= this.#markedAt
+      if (includesBackground || startupDelayMs === undefined || isFirstOfItsKind)
         return dueAt <= timersDeadline ? 'due' : 'late'
       const setAt = startedAt - clockErrorMs
       const kind = classifyStartupTimer(setAt, dueAt, scope, history)

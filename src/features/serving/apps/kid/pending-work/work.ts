@@ -11,6 +11,8 @@ import {
   isRequestWork,
   type PendingItem,
 } from '../../../../../kid/lifecycle/unfinished-work.js'
+import { kidTimerMark } from '../../../../../kid/runtime/loop/kid-io.js'
+import { MAX_RETIRE_DELAY_MS } from '../../../../../protocol/limits.js'
 import { countLoopRequests } from '../../../../../system/event-loop.js'
 import { measureCpuUsage } from '../../../../../system/processes/busy-time.js'
 import { formatHostPort } from '../../../../../system/sockets/client-name.js'
@@ -32,6 +34,9 @@ const computation: PendingItem = { description: 'a computation', count: 1 }
 
 const recentPollMs = 200
 
+/** For how long a surplus kid watches for a computation. */
+const cpuSampleMs = 50
+
 /** With `waitForWork: 'off'` nothing shows that a listener is done, so it gets all the time. */
 export const untrackedAppWork: AppWork = {
   poll: (pause) =>
@@ -48,16 +53,13 @@ export class PendingWork implements AppWork {
   readonly #requests = new OutboundRequests()
   /** Outbound TCP connections that were already waiting at startup, such as subscriptions. */
   #subscriptionConnections: ReadonlySet<string> = new Set()
+  #upAt = 0
   #wasBusy = false
   #wasWorking = false
   /** Whether every poll since the last client has found work. */
   #hasRequestWork = false
   #lastPollAt = Number.NEGATIVE_INFINITY
-  readonly #history: WorkHistory = {
-    lastWorkAt: Number.NEGATIVE_INFINITY,
-    lastRequestWorkAt: Number.NEGATIVE_INFINITY,
-    firstPollAt: Number.NEGATIVE_INFINITY,
-  }
+  readonly #history = newWorkHistory()
   /** The kinds of work that the polls before the signal have found. */
   readonly #kindsBeforeSignal = new Set<string>()
   #isSignalled = false
@@ -72,6 +74,7 @@ export class PendingWork implements AppWork {
 
   /** Whatever is pending when the kid comes up is background work. */
   onKidUp(): void {
+    this.#upAt = performance.now()
     this.#subscriptionConnections = new Set(findConnectionsAwaitingResponse().map(connectionKey))
     this.#sockets.markAsBackgroundWork()
     this.onFirstClient()
@@ -110,6 +113,18 @@ export class PendingWork implements AppWork {
     return pending
   }
 
+  /** Whether more than background work is pending. Leaves no trace for the polls of a drain. */
+  async isWorking(): Promise<boolean> {
+    const startedAt = performance.now()
+    const { busyShare, hasRunnableThread } = await measureCpuUsage(
+      () => new Promise((resolve) => setTimeout(resolve, cpuSampleMs, kidTimerMark)),
+    )
+    if (busyShare > minBusyCpuShare || hasRunnableThread) return true
+    if (this.#sockets.hasBusyQueueWorker) return true
+    const scope = scopeOfSurplusKid(startedAt, this.#upAt)
+    return this.#listPending(scope, startedAt, newWorkHistory()).some(isAwaitedWork)
+  }
+
   beforeListeners(): void {
     this.#isSignalled = true
     this.#timers.beforeListeners()
@@ -137,12 +152,12 @@ export class PendingWork implements AppWork {
   }
 
   /** The event loop has read all data that arrived before `since`. */
-  #listPending(scope: PendingWorkScope, since: number): PendingItem[] {
+  #listPending(scope: PendingWorkScope, since: number, history = this.#history): PendingItem[] {
     const referenced = findReferencedHandles()
     return [
       ...listLoopRequests(),
       ...this.#listAwaitedResponses(since, scope.includesBackground, referenced),
-      ...this.#timers.listPending(scope, this.#history),
+      ...this.#timers.listPending(scope, history),
       ...this.#children.listPending(scope, referenced),
       ...this.#workers.listPending(scope),
     ].filter(({ count }) => count > 0)
@@ -203,6 +218,32 @@ export class PendingWork implements AppWork {
       ...peers.map(({ remoteHost, remotePort }) => formatHostPort(remoteHost, remotePort)),
       ...paths.map((path) => `unix:${path}`),
     ]
+  }
+}
+
+function newWorkHistory(): WorkHistory {
+  return {
+    lastWorkAt: Number.NEGATIVE_INFINITY,
+    lastRequestWorkAt: Number.NEGATIVE_INFINITY,
+    firstPollAt: Number.NEGATIVE_INFINITY,
+  }
+}
+
+/**
+ * Nobody waits for a surplus kid, so work has as long as the kid may decline. Loops and intervals
+ * get no time here, because the drain that follows lets them flush.
+ */
+function scopeOfSurplusKid(now: number, upAt: number): PendingWorkScope {
+  return {
+    timersDeadline: now + MAX_RETIRE_DELAY_MS,
+    lastClientAt: Number.NEGATIVE_INFINITY,
+    backgroundDeadline: Number.NEGATIVE_INFINITY,
+    flushGraceMs: 0,
+    awaitsLongTimers: false,
+    childrenStartedSince: 0,
+    // A job from a queue does not wait for the first client.
+    startupEndedAt: upAt,
+    includesBackground: false,
   }
 }
 
