@@ -284,3 +284,32 @@ test('reload: parking the server keeps the new generation only if one of its kid
     t.equal(scenario.state.generations.current, isUp ? 2 : 1)
   }
 })
+
+for (const reloadStep of [1, 0]) {
+  test(`reload: an elastic pool keeps its old kids if only one new kid starts (reloadStep ${reloadStep})`, async (t) => {
+    const elastic = { startKids: 4, minKids: 0, minSpare: 1, maxSpare: 4, maxKids: 8 }
+    const scenario = Scenario.ready({ ...elastic, reloadStep })
+    scenario.dispatch({ type: 'reload', settings: scenario.state.settings })
+    const run = (seconds: number, starts: (kid: number) => boolean) => {
+      for (let second = 0; second < seconds; second++) {
+        scenario.advance(1_000)
+        for (const kid of scenario.kidsInState('pending')) {
+          if (starts(kid)) scenario.receiveLine(kid, 'idle 1')
+          else scenario.reap(kid)
+        }
+        for (const kid of scenario.kidsInState('leaving')) scenario.reap(kid)
+      }
+      return scenario.kidsInState('idle').map((kid) => scenario.kid(kid).generation)
+    }
+    const keptCount = reloadStep === 0 ? 2 : 3
+    t.strictSame(
+      run(40, (kid) => kid === 5),
+      [...new Array(keptCount).fill(1), 2],
+    )
+    t.strictSame(
+      run(45, () => true),
+      [2, 2, 2, 2],
+      'the reload completes once new kids start',
+    )
+  })
+}

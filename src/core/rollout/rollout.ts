@@ -244,6 +244,8 @@ export function failReload(step: Step, dead: Kid): void {
   const failedGeneration = state.generations.current
   if (rollout === undefined || dead.generation !== failedGeneration) return
   if (rollout.phase !== 'starting' || rollout.switchoverAt !== undefined) {
+    // Otherwise an elastic pool would take the old kids for surplus, and drain them.
+    if (rollout.phase !== 'halted' && hasOldKids(state)) state.pool.initialKidsLeft++
     if (++rollout.startFailures !== maxStartFailures || rollout.phase === 'halted') return
     endCanaryCheck(rollout)
     effects.push({ type: 'reloadStuck', generation: failedGeneration, kid: dead.number })
