@@ -6,7 +6,7 @@
 import { canGrowPoolForQueues, countQueuedInKids } from './listeners/newest-first.js'
 import { shedDuringOutage } from './listeners/outage.js'
 import { updateOverload } from './listeners/overload.js'
-import { shedConnections } from './listeners/shedding.js'
+import { isWaitingForReplacements, shedConnections } from './listeners/shedding.js'
 import { adjustPoolSize } from './pool/sizing.js'
 import { poolSnapshot, type Step } from './step.js'
 
@@ -60,6 +60,8 @@ export function resizePoolAndShed(
     isOverloaded: overCapacity > 0,
   })
   if (shedDuringOutage(step, unservedCounts)) return
-  if (overCapacity > 0 || settings.shedAfter !== never)
-    shedConnections(step, backlogLengths, unservedCounts, overCapacity)
+  if (overCapacity <= 0 && settings.shedAfter === never) return
+  const isStalled = !isFull && waitingCount > 0 && isWaitingForReplacements(step.state)
+  const maxCount = isStalled ? waitingCount - lateFreeSlots : overCapacity
+  shedConnections(step, backlogLengths, unservedCounts, maxCount)
 }

@@ -3,6 +3,7 @@
 import t from 'tap'
 import fc from '../harness/fast-check.js'
 import { ofType, Scenario } from './scenario.js'
+import { testScripts } from './scripts.js'
 
 const shedAfter = 1_000
 
@@ -185,3 +186,27 @@ t.test(
     t.pass()
   },
 )
+
+const oneKid = { startKids: 1, minKids: 1, maxKids: 1, shedAfter }
+const crashes = '1 serves; 1 dies: lost 1 and 0 of 1, gone 1'
+
+testScripts({
+  'shedAfter: holds while the replacement of a crashed kid starts': [
+    oneKid,
+    `${crashes}; come 2: unwatch, spawn 2; pass 999; pass 1: shedConnections 2`,
+  ],
+  'shedAfter: does not hold at the first start': [
+    oneKid,
+    'begin; turn: watch, spawn 1; come 2: unwatch; pass 5000',
+  ],
+  'shedAfter: does not hold with reloadStep 0': [
+    { ...oneKid, reloadStep: 0 },
+    `${crashes}; come 2: unwatch, spawn 2; pass 5000`,
+  ],
+  'shedAfter: holds in a growing pool only once a start has failed': [
+    { ...oneKid, maxKids: 2 },
+    `
+      1 serves; come 1: unwatch, spawn 2; pass 5000; 2 dies: gone 2;
+      turn: spawn 3, shedConnections 1`,
+  ],
+})

@@ -1,6 +1,7 @@
 /** Decides how many waiting connections the parent accepts and closes. */
 
-import { needsBacklogLength } from '../state.js'
+import { replacesInPlace } from '../rollout/strategies.js'
+import { needsBacklogLength, type State } from '../state.js'
 import type { Step } from '../step.js'
 import { countExpiredConnections, maxShedPerTurn } from './overload.js'
 
@@ -30,4 +31,17 @@ export function shedConnections(
     remainingCount -= count
     effects.push({ type: 'shedConnections', listener: number, count }, { type: 'again' })
   })
+}
+
+/**
+ * Whether `shedAfter` holds although kids are starting, because they replace others or follow a
+ * failed start. Clients do wait for the first start, for a healthy pool that grows, and for a kid
+ * that is replaced in place.
+ */
+export function isWaitingForReplacements({ kids, pool, settings }: State): boolean {
+  if (!pool.hasEverBeenUp || replacesInPlace(settings)) return false
+  const hasFailedStart = pool.budget.deaths.length > 0
+  for (const { stage, enlargesPool } of kids.values())
+    if (stage === 'pending' && (hasFailedStart || !enlargesPool)) return true
+  return false
 }
