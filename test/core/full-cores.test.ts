@@ -144,3 +144,14 @@ test('one-slot pool: grows at once if a kid has keep-alive clients', async (t) =
   scenario.receiveLine(1, 'adopted 1')
   t.equal(run(10), 10)
 })
+
+test('one-slot pool: grows to maxSpare despite full cores if all kids were slow to start', async (t) => {
+  for (const [startups, spawnCount] of [
+    [[501, 2_000], 2],
+    [[500, 2_000], 0],
+  ] as const) {
+    const { scenario, run } = createPool()
+    for (const [index, ms] of startups.entries()) scenario.kid(index + 1).startupMs = ms
+    t.equal(run(1_000), spawnCount, `${startups}`)
+  }
+})
