@@ -155,8 +155,14 @@ static napi_value socket_name(napi_env env, napi_callback_info info, int (*get_n
     size_t start = offsetof(struct sockaddr_un, sun_path);
     size_t path_length = length > start ? length - start : 0;
     if (path_length > sizeof name.un.sun_path) path_length = sizeof name.un.sun_path;
-    /* A path is NUL-terminated, but a Linux abstract name, which starts with NUL, is not. */
-    if (path_length > 0 && name.un.sun_path[0] != '\0') path_length = strnlen(name.un.sun_path, path_length);
+#ifdef __APPLE__
+    /* macOS pads the name of an unnamed socket with NULs. */
+    bool is_abstract = false;
+#else
+    bool is_abstract = name.un.sun_path[0] == '\0';
+#endif
+    /* A path is NUL-terminated, but a Linux abstract name is not. */
+    if (!is_abstract) path_length = strnlen(name.un.sun_path, path_length);
     return name_object(env, "unix", "", 0, name.un.sun_path, path_length);
   }
   return number(env, -EAFNOSUPPORT);

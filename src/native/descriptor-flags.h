@@ -32,4 +32,14 @@ static inline int with_flags(int fd) {
   }
   return fd;
 }
+
+/* Sets FD_CLOEXEC on both ends of a new pair. On failure, closes them and preserves errno. */
+static inline int close_both_on_exec(const int ends[2]) {
+  if (add_close_on_exec(ends[0]) != -1 && add_close_on_exec(ends[1]) != -1) return 0;
+  int saved_errno = errno;
+  (void)close(ends[0]);
+  (void)close(ends[1]);
+  errno = saved_errno;
+  return -1;
+}
 #endif

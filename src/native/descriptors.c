@@ -64,13 +64,7 @@ static napi_value new_pipe(napi_env env, napi_callback_info info) {
 #ifdef HAS_ATOMIC_FLAGS
   if (pipe2(ends, O_CLOEXEC) == -1) return outcome(env, -1);
 #else
-  if (pipe(ends) == -1) return outcome(env, -1);
-  if (add_close_on_exec(ends[0]) == -1 || add_close_on_exec(ends[1]) == -1) {
-    int saved_errno = errno;
-    (void)close(ends[0]);
-    (void)close(ends[1]);
-    return number(env, -(int64_t)saved_errno);
-  }
+  if (pipe(ends) == -1 || close_both_on_exec(ends) == -1) return outcome(env, -1);
 #endif
   return list(env, (const int64_t[]){ ends[0], ends[1] }, 2);
 }

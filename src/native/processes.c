@@ -11,6 +11,7 @@
 #include <sys/resource.h>
 
 #ifdef __linux__
+#include <linux/capability.h>
 #include <linux/seccomp.h>
 #include <sched.h>
 #include <sys/prctl.h>
@@ -51,7 +52,27 @@ static int session_of(int pid) {
   return (int)getsid(pid);
 }
 
+/* isForeground(fd): 1 if this process is in the foreground group of that terminal, otherwise 0. */
+static int is_foreground(int fd) {
+  pid_t group = tcgetpgrp(fd);
+  return group == -1 ? -1 : group == getpgrp();
+}
+
 #ifdef __linux__
+/*
+ * setGroupCapability(on): adds CAP_SETGID to this thread's effective set, or removes it. It stays in
+ * the permitted set. Returns 1, or 0 if there was nothing to change.
+ */
+static int set_group_capability(int on) {
+  struct __user_cap_header_struct self = { _LINUX_CAPABILITY_VERSION_3, 0 };
+  struct __user_cap_data_struct sets[_LINUX_CAPABILITY_U32S_3];
+  if (syscall(SYS_capget, &self, sets) == -1) return -1;
+  uint32_t *effective = &sets[CAP_TO_INDEX(CAP_SETGID)].effective;
+  if (((*effective & CAP_TO_MASK(CAP_SETGID)) != 0) == (on != 0)) return 0;
+  *effective ^= CAP_TO_MASK(CAP_SETGID);
+  return syscall(SYS_capset, &self, sets) == -1 ? -1 : 1;
+}
+
 /* probeSeccomp(): installs no filter. -EFAULT if the kernel supports filters. */
 static int probe_seccomp(void) {
   return prctl(PR_SET_SECCOMP, (unsigned long)SECCOMP_MODE_FILTER, NULL, 0UL, 0UL);
@@ -157,6 +178,8 @@ const struct function process_calls[] = {
   { "descriptorLimit", .none = descriptor_limit },
   { "pageSize", .none = page_size },
   { "sessionOf", .one = session_of },
+  { "isForeground", .one = is_foreground },
+  { "setGroupCapability", .one = ONLY_LINUX(set_group_capability) },
   { "probeSeccomp", .none = ONLY_LINUX(probe_seccomp) },
   { "parentDeathSignal", .one = ONLY_LINUX(parent_death_signal) },
   { "forbidDump", .none = ONLY_LINUX(forbid_dump) },

@@ -46,13 +46,13 @@ static int new_datagram_socket(void) {
 /* socketPair(): two connected Unix sockets, both close-on-exec and blocking. */
 static napi_value socket_pair(napi_env env, napi_callback_info info) {
   (void)info;
-#ifdef HAS_ATOMIC_FLAGS
   int ends[2];
+#ifdef HAS_ATOMIC_FLAGS
   if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) == -1) return outcome(env, -1);
-  return list(env, (const int64_t[]){ ends[0], ends[1] }, 2);
 #else
-  return number(env, -ENOTSUP);
+  if (socketpair(AF_UNIX, SOCK_STREAM, 0, ends) == -1 || close_both_on_exec(ends) == -1) return outcome(env, -1);
 #endif
+  return list(env, (const int64_t[]){ ends[0], ends[1] }, 2);
 }
 
 /*

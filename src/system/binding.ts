@@ -52,7 +52,7 @@ export interface Binding {
   bindUnix(fd: number, path: string): SyscallResult
   /** Succeeds immediately if the listener's backlog has room; otherwise -EAGAIN. */
   connectUnix(fd: number, path: string): SyscallResult
-  /** Two connected Unix sockets, close-on-exec and blocking. Linux and BSD only. */
+  /** Two connected Unix sockets, close-on-exec and blocking. */
   socketPair(): [number, number] | SyscallResult
   /** A Unix datagram socket, close-on-exec and non-blocking. */
   datagramSocket(): SyscallResult
@@ -128,6 +128,13 @@ export interface Binding {
   replace(fd: number, source: number): SyscallResult
   /** getsid, which also works for a process that /proc hides. */
   sessionOf(pid: number): SyscallResult
+  /** 1 if this process is in the foreground group of the terminal `fd`, otherwise 0. */
+  isForeground(fd: number): SyscallResult
+  /**
+   * Adds CAP_SETGID to this thread's effective capabilities, or removes it. Returns 1, or 0 if there
+   * was nothing to change. Linux only.
+   */
+  setGroupCapability(on: 0 | 1): SyscallResult
   /** -EFAULT if seccomp filters are supported. Installs none. Linux only. */
   probeSeccomp(): SyscallResult
   /** Linux only. */

@@ -6,6 +6,7 @@
 import { type ChildProcess, type SpawnOptions, spawn } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { SystemError } from '../../common/errors.js'
+import { spawnKeepingFlags } from './shared-flags.js'
 
 /*
  * Pitfalls of node:child_process when the system refuses a call:
@@ -16,14 +17,20 @@ import { SystemError } from '../../common/errors.js'
  * - Until a failed spawn is reported, `kill` signals this process and its whole group.
  */
 
-/** Like `spawn`, but an `error` event cannot crash this process. */
+/**
+ * Like `spawn`, but an `error` event cannot crash this process, and the descriptors from 3 on keep
+ * their O_NONBLOCK.
+ */
 export function startProcess(
   program: string,
   args: readonly string[],
   options: SpawnOptions,
 ): ChildProcess {
   try {
-    return spawn(program, args, options).on('error', () => {})
+    const child = spawnKeepingFlags(options, (extra) =>
+      spawn(program, args, { ...options, ...extra }),
+    )
+    return child.on('error', () => {})
   } catch (error) {
     // Node's own message names no limit.
     throw (error as NodeJS.ErrnoException).code === 'E2BIG'

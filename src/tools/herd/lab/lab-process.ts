@@ -3,7 +3,7 @@
  * lab.
  */
 
-import { type ChildProcess, spawn } from 'node:child_process'
+import type { ChildProcess } from 'node:child_process'
 import { KidError } from '../../../common/errors.js'
 import { distFilePath } from '../../../common/package.js'
 import {
@@ -11,6 +11,7 @@ import {
   launchArguments,
   launchEnvironment,
 } from '../../../system/processes/launcher.js'
+import { startProcess } from '../../../system/processes/start-process.js'
 
 /** How many characters to keep from the end of a process's stderr. */
 const maxStderrChars = 2_000
@@ -44,7 +45,7 @@ export class LabProcess {
     }
     const program = distFilePath(file)
     const launcherArgs = launchArguments(launch, process.execPath, [program, ...args])
-    this.#process = spawn(findLauncher(), launcherArgs, {
+    this.#process = startProcess(findLauncher(), launcherArgs, {
       env: launchEnvironment({ PATH: process.env.PATH, ...env }),
       stdio: ['ignore', 'ignore', 'pipe', ...fds],
       // Ctrl-C must reach only the lab, which then stops its processes in order.

@@ -10,6 +10,7 @@ import {
 import { environmentNames as names } from '../../../../../protocol/limits.js'
 import { bundleFd } from '../../../../../system/native-files.js'
 import { kidFileOffsets } from '../../../../../system/processes/kid-files.js'
+import { spawnKeepingFlags } from '../../../../../system/processes/shared-flags.js'
 import type { WorkerPlan } from '../protocol.js'
 
 /** Saved before the app or a library can replace it. */
@@ -72,14 +73,17 @@ export function spawnWorker(
     // Otherwise Node.js would give each worker a fixed port.
     ...(inspectorFlags.length > 0 && { inspectPort: 0 }),
   }
-  return forkWithSettings(overrides, {
+  const variables = {
     ...env,
     ...plan.env,
     [names.listenFds]: String(listeners.length),
     [names.listenFdNames]: listeners.map(({ name }) => name.replaceAll(':', ';')).join(':'),
     [kidSettingsEnvName]: JSON.stringify(settings),
     [primaryPidEnvName]: String(process.pid),
-  })
+  }
+  return spawnKeepingFlags({ ...cluster.settings, stdio }, (extra) =>
+    forkWithSettings({ ...overrides, ...extra }, variables),
+  )
 }
 
 /**
