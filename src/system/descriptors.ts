@@ -96,7 +96,10 @@ export function tryDuplicate(fd: number): number {
   return binding.duplicate(fd, 3)
 }
 
-/** PIPE_BUF: writes up to this size are atomic (pipe(7)). */
+/**
+ * PIPE_BUF of Linux: writes up to this size are atomic (pipe(7)). On macOS it is 512, so a longer
+ * non-blocking write may be partial.
+ */
 export const maxAtomicWriteBytes = 4_096
 
 /**
@@ -169,7 +172,7 @@ export type PeerState = 'open' | 'ended' | 'gone'
  * Polls the state of a connection whose write side is open, even if it has no reader.
  * - `gone`: nothing can be sent, because the client reset the connection, closed a Unix socket, or
  *   timed out.
- * - `ended`: the client has half-closed (detected on Linux and FreeBSD).
+ * - `ended`: the client has half-closed (detected on Linux, macOS and FreeBSD).
  * - `open`: otherwise.
  *
  * Never blocks or throws.
@@ -177,13 +180,22 @@ export type PeerState = 'open' | 'ended' | 'gone'
 export function pollPeerState(fd: number): PeerState {
   const events = binding.pollIn(fd)
   if (events <= 0) return 'open'
-  if ((events & (binding.POLLERR | binding.POLLHUP)) !== 0) return 'gone'
+  if ((events & binding.POLLERR) !== 0) return 'gone'
+  if ((events & binding.POLLHUP) !== 0) return isOnlyHalfClosed(fd) ? 'ended' : 'gone'
   return (events & binding.POLLRDHUP) !== 0 ? 'ended' : 'open'
 }
 
 /**
- * Whether the client of an accepted connection disconnected while it waited. A reset always counts.
- * With `countsClose`, so does closing a Unix socket, or a FIN long after the request (see
+ * Whether a POLLHUP stands for a mere FIN. macOS reports that like a reset, but its getpeername
+ * fails only once both directions are closed.
+ */
+function isOnlyHalfClosed(fd: number): boolean {
+  return process.platform === 'darwin' && typeof binding.getPeerName(fd) !== 'number'
+}
+
+/**
+ * Whether the client of an accepted connection disconnected while it waited. A reset counts, but on
+ * macOS only with `countsClose`. With that, so does closing a Unix socket, or a FIN long after the request (see
  * `hasClientGivenUp`). False if the system cannot tell. Call it before sending anything. Never
  * blocks or throws.
  */
@@ -192,7 +204,7 @@ export function isClientGone(fd: number, countsClose: boolean): boolean {
   if (events <= 0) return false
   if ((events & binding.POLLERR) !== 0) return true
   if (!countsClose) return false
-  if ((events & binding.POLLHUP) !== 0) return true
+  if ((events & binding.POLLHUP) !== 0) return !isOnlyHalfClosed(fd)
   return (events & binding.POLLRDHUP) !== 0 && hasClientGivenUp(fd)
 }
 

@@ -43,6 +43,8 @@ const facilityProbes = {
   timerfd: () => probeDescriptor(binding.timerOpen()),
   memfd: () => probeDescriptor(binding.memoryFile(), (fd) => binding.seal(fd) === 0),
   seccomp: () => binding.probeSeccomp() === negatedErrno('EFAULT'),
+  /** macOS has no /proc, and a chroot may have none. */
+  procfs: () => probeFile('/proc/self/statm'),
   /** gVisor does not list signal handlers, and qemu lists its own, which catch every signal. */
   signalMasks: () =>
     probeFile('/proc/self/status', (text) => hasSignalHandler(text, unusedSignal) === false),
@@ -68,11 +70,13 @@ export function hasFacility(facility: KernelFacility): boolean {
 }
 
 /**
- * Whether a process exists but /proc does not show it. With hidepid, that depends on the user and
- * the dumpable flag of that process, so it takes a real kid to find out.
+ * Whether a process exists but a mounted /proc does not show it. With hidepid, that depends on the
+ * user and the dumpable flag of that process, so it takes a real kid to find out.
  */
 export function isHiddenInProc(pid: number): boolean {
-  return probeFile(`/proc/${pid}/stat`) === false && binding.sessionOf(pid) >= 0
+  return (
+    probeFile(`/proc/${pid}/stat`) === false && binding.sessionOf(pid) >= 0 && hasFacility('procfs')
+  )
 }
 
 /** Whether a /proc/PID/status text lists a handler for the signal; undefined without a list. */

@@ -105,13 +105,14 @@ test('limited host: --check prints what is degraded, and still exits with 0', {
   skip,
 }, async (t) => {
   const host = hostWith(t, 'zero-tcp-info no-ipv6 no-pidfd no-memfd own-credentials')
-  const run = new CliRun(t, ['--check', '--slow-after', '1s', app], host)
+  const run = new CliRun(t, ['--check', '--slow-after', '1s', '--shed-after', '1m', app], host)
   t.equal(await run.end(t), 0)
   t.equal(run.stdout, 'configuration and handler are valid\n')
-  for (const cause of ['TCP_INFO', 'IPv6', 'pidfd_open', 'memfd_create', 'SO_PEERCRED']) {
+  for (const cause of ['TCP_INFO', 'IPv6', 'pidfd_open', 'SO_PEERCRED']) {
     t.match(run.stderr, new RegExp(`^degraded on this host: ${cause} [^:]+: \\w`, 'm'))
   }
-  t.match(run.stderr, /^ {2}slowAfter has no effect$/m)
+  t.match(run.stderr, /^ {2}shedAfter sheds late/m)
+  t.notMatch(run.stderr, /memfd_create|slowAfter/, 'a temporary file replaces the memfd')
 })
 
 test('limited host: if TCP_INFO returns zeros, only clients of Unix sockets count as local', {

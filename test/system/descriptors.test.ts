@@ -310,6 +310,16 @@ test('pollPeerState and isClientGone: a reset always counts as gone, and a close
   }
 })
 
+test('pollPeerState and isClientGone: on macOS, POLLHUP is only a FIN while the peer has a name', async (t) => {
+  const { fd } = await acceptConnection(t)
+  t.teardown(() => close(fd))
+  replaceProperties(t, process, { platform: 'darwin' })
+  fakeCalls(t, { pollIn: () => binding.POLLIN | binding.POLLHUP })
+  t.strictSame([pollPeerState(fd), isClientGone(fd, true)], ['ended', false])
+  fakeCalls(t, { getPeerName: failsWith('EINVAL') })
+  t.strictSame([pollPeerState(fd), isClientGone(fd, true)], ['gone', true])
+})
+
 test('close: ignores EINTR and EIO, after which the descriptor is closed too', async (t) => {
   for (const errno of ['EINTR', 'EIO'] as const) {
     fakeCalls(t, { close: failsWith(errno) })

@@ -3,10 +3,17 @@
 import type { KidNumber } from '../../core/id-types.js'
 import type { Options } from '../../options/registry.js'
 import { hasFacility, isHiddenInProc, type KernelFacility } from '../../system/facilities.js'
+import { hasSharedMemory } from '../../system/files/shared-memory.js'
 import type { Parent } from '../loop/parent.js'
 
-/** `visibleKids`: the parent can read its kids' files in /proc. */
-export type HostRequirement = KernelFacility | 'visibleKids'
+/**
+ * `visibleKids`: /proc, if there is one, shows the kids to their parent. `sharedMemory`: a memfd or a
+ * temporary file can be created. The timerfd is left out, because its fallback costs only a few wakeups.
+ */
+export type HostRequirement =
+  | Exclude<KernelFacility, 'timerfd' | 'memfd'>
+  | 'visibleKids'
+  | 'sharedMemory'
 
 interface Degradation {
   /** What is wrong with the host. */
@@ -19,8 +26,14 @@ interface Degradation {
   readonly fixHint?: string
 }
 
-/** The timerfd is not listed, because its fallback costs only a few wakeups. */
-export const degradations: Readonly<Record<Exclude<HostRequirement, 'timerfd'>, Degradation>> = {
+const withoutProcessFiles = {
+  consequence:
+    "there are no stack traces and no figures for the kids' CPU and memory, and memory does not limit the pool",
+  options: { maxRss: 'has no effect', killRss: 'has no effect' },
+}
+
+/** What each requirement costs if it is not met. */
+export const degradations: Readonly<Record<HostRequirement, Degradation>> = {
   tcpInfo: {
     cause: 'TCP_INFO reports nothing',
     consequence:
@@ -39,11 +52,10 @@ export const degradations: Readonly<Record<Exclude<HostRequirement, 'timerfd'>, 
     cause: 'IPv6 is unavailable',
     consequence: 'a port without a host listens on IPv4 only',
   },
+  procfs: { cause: '/proc is missing', ...withoutProcessFiles },
   visibleKids: {
     cause: '/proc hides the kids from their parent (hidepid, ProtectProc=)',
-    consequence:
-      "there are no stack traces and no figures for the kids' CPU and memory, and memory does not limit the pool",
-    options: { maxRss: 'has no effect', killRss: 'has no effect' },
+    ...withoutProcessFiles,
     fixHint:
       'remove that setting, give the parent CAP_SYS_PTRACE, or omit the option user if the parent already runs as that user',
   },
@@ -60,8 +72,8 @@ export const degradations: Readonly<Record<Exclude<HostRequirement, 'timerfd'>, 
     consequence:
       'the clients of Unix sockets have no credentials, and only its file mode protects the control socket',
   },
-  memfd: {
-    cause: 'memfd_create is unavailable',
+  sharedMemory: {
+    cause: 'memfd_create is unavailable, and no temporary directory is writable',
     consequence:
       "kids' requests and event loops are not measured, and a reload cannot compare error rates",
     options: { slowAfter: 'has no effect', canary: 'cannot compare error rates' },
@@ -88,8 +100,10 @@ export type HostProbe = (requirement: HostRequirement) => boolean
 
 /** Probes this host. `kidPid` is a kid that is up. */
 export function probeHost(kidPid: number): HostProbe {
-  return (requirement) =>
-    requirement === 'visibleKids' ? !isHiddenInProc(kidPid) : hasFacility(requirement)
+  return (requirement) => {
+    if (requirement === 'visibleKids') return !isHiddenInProc(kidPid)
+    return requirement === 'sharedMemory' ? hasSharedMemory() : hasFacility(requirement)
+  }
 }
 
 /** The warnings for a server with these options. Probes only what the options depend on. */
@@ -124,7 +138,7 @@ export function describeDegradations(options: Options, isMet: HostProbe): string
 
 /** Why the host does not meet these requirements, as a phrase. Undefined if it meets them all. */
 export function explainUnmetRequirements(
-  requirements: readonly (keyof typeof degradations)[],
+  requirements: readonly HostRequirement[],
   isMet: HostProbe,
 ): string | undefined {
   const causes = requirements.filter((each) => !isMet(each)).map((each) => degradations[each].cause)

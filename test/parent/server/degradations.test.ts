@@ -45,7 +45,7 @@ test('degradation warnings: mention only the options that the user has turned on
 test('degradation warnings: probe only host features that are in use, or that users can fix', async (t) => {
   const probed: HostRequirement[] = []
   degradationWarnings(optionsWith({ slowAfter: 5 }), (each) => probed.push(each) > 0)
-  t.strictSame(probed, ['visibleKids', 'memfd'])
+  t.strictSame(probed, ['visibleKids', 'sharedMemory'])
 })
 
 test('describeDegradations: lists each missing host feature with its cost, options and remedy', async (t) => {
@@ -61,7 +61,7 @@ test('describeDegradations: lists each missing host feature with its cost, optio
   ])
   t.equal(explainUnmetRequirements(['ipv6'], hostWithout('pidfd')), undefined)
   t.equal(
-    explainUnmetRequirements(['ipv6', 'memfd', 'pidfd'], hostWithout('ipv6', 'pidfd')),
+    explainUnmetRequirements(['ipv6', 'sharedMemory', 'pidfd'], hostWithout('ipv6', 'pidfd')),
     'IPv6 is unavailable, and pidfd_open is unavailable',
   )
 })

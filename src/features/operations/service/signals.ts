@@ -7,6 +7,7 @@ import { constants } from 'node:os'
 import { isatty } from 'node:tty'
 import type { Server } from '../../../parent/server/server.js'
 import type { ServerService } from '../../../parent/server/server-view.js'
+import { isInForeground } from '../../../system/processes/foreground.js'
 import {
   actionForSignal,
   duplicateSigtermWindowMs,
@@ -14,7 +15,7 @@ import {
   type Signal,
   type SignalAction,
 } from './signal-actions.js'
-import { isInForeground, TerminalWatcher } from './terminal.js'
+import { TerminalWatcher } from './terminal.js'
 
 /** The most signals to buffer until the server is up. */
 const maxBufferedSignals = 100

@@ -2,7 +2,6 @@
 
 import { closeSync, constants, openSync } from 'node:fs'
 import { isatty } from 'node:tty'
-import { readProcessStat } from '../../../system/processes/stat.js'
 import { isTerminalHangup } from './signal-actions.js'
 
 /** How often to check whether the terminal still exists. */
@@ -20,15 +19,6 @@ function hasTerminal(): boolean {
     // Other errors, such as EMFILE, say nothing about the terminal.
     return !['ENXIO', 'EIO', 'ENOENT'].includes((error as NodeJS.ErrnoException).code ?? '')
   }
-}
-
-/**
- * Whether this process is in its terminal's foreground group, so that a signal may have been typed.
- * False if unknown.
- */
-export function isInForeground(): boolean {
-  const stat = readProcessStat('self')
-  return stat !== undefined && stat.group === stat.foreground
 }
 
 /**

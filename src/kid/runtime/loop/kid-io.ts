@@ -18,6 +18,7 @@ import {
 import { CpuWait } from '../../../system/processes/cpu-wait.js'
 import { descriptorLimit } from '../../../system/processes/descriptor-limits.js'
 import { releaseFreeMemory } from '../../../system/processes/own-memory.js'
+import { setKidTitle } from '../../../system/processes/title.js'
 import { isLocalPeer, readTcpIdleTimes } from '../../../system/tcp-info.js'
 import { readTimeScale } from '../../../system/time-scale.js'
 import { FdWatcher, type OnReadable } from '../../../system/watch.js'
@@ -86,8 +87,6 @@ export const systemIo: KidIo = {
   cpuWaitMs: () => cpuWaitMs.totalMs,
   idleTimeMs: () => performance.nodeTiming.idleTime,
   hasUnreadBytes: (fd) => peek(fd, oneByte) > 0,
-  setTitle: (title) => {
-    process.title = title
-  },
+  setTitle: setKidTitle,
   releaseFreeMemory,
 }

@@ -1,11 +1,12 @@
 /** The access log pipe: the kid never blocks on it, and the parent trusts nothing that it reads. */
 
+import { text as readText } from 'node:stream/consumers'
 import { type Test, test } from 'tap'
 import { AccessLogPipe } from '../../../../src/features/monitoring/access-log/kid/access-pipe.js'
 import { openLinePipe, readLines } from '../../../../src/parent/kids/line-pipe.js'
-import { openPipe, read, setNonBlocking, write } from '../../../../src/system/descriptors.js'
+import { close, openPipe, read, setNonBlocking, write } from '../../../../src/system/descriptors.js'
 import { waitUntil } from '../../../harness/processes.js'
-import { openTestPipe } from '../../../system/sockets.js'
+import { acceptConnection, openTestPipe } from '../../../system/sockets.js'
 
 test('access pipe: the parent escapes control characters and truncates long lines', async (t) => {
   const received: string[] = []
@@ -90,4 +91,20 @@ test('AccessLogPipe: with a full pipe, a kid buffers some lines, drops the rest,
   const numbers = text.trim().split('\n').map(Number)
   t.strictSame(numbers, [...numbers.keys()], 'the first lines arrived, in order')
   t.equal(numbers.length + (lost[0] as number), 1_100)
+})
+
+test('AccessLogPipe: lines stay whole if a write is partial, as on macOS above 512 bytes', async (t) => {
+  // A TCP socket takes a part of a write when its buffer is nearly full.
+  const { fd, theirs } = await acceptConnection(t)
+  const pipe = new AccessLogPipe(fd, () => {})
+  const line = `${'x'.repeat(4_090)}\n`
+  for (let count = 0; count < 2_000; count++) {
+    pipe.write(line)
+    pipe.flush()
+  }
+  const received = readText(theirs)
+  await pipe.waitUntilFlushed(60_000)
+  close(fd)
+  const lengths = (await received).split('\n').map(({ length }) => length)
+  t.strictSame([...new Set(lengths)], [4_090, 0])
 })

@@ -8,11 +8,9 @@ import {
   startBufferingSignals,
   takeBufferedSignals,
 } from '../../../../src/features/operations/service/signals.js'
-import {
-  isInForeground,
-  TerminalWatcher,
-} from '../../../../src/features/operations/service/terminal.js'
+import { TerminalWatcher } from '../../../../src/features/operations/service/terminal.js'
 import type { ServerService } from '../../../../src/parent/server/server-view.js'
+import { isInForeground } from '../../../../src/system/processes/foreground.js'
 import { FakeClock } from '../../../harness/fake-clock.js'
 import { replaceProperties } from '../../../harness/replace.js'
 import { fakeFiles, throwsErrno } from '../../../system/fakes.js'
@@ -201,7 +199,8 @@ test('TerminalWatcher: after nohup or setsid, SIGHUP never counts as a terminal 
   }
 })
 
-test('isInForeground: is false without /proc', async (t) => {
+test('isInForeground: is false without /proc and without a terminal', async (t) => {
   fakeFiles(t, { '/proc/self/stat': '' })
+  replaceProperties(t, fs, { openSync: throwsErrno('ENXIO') })
   t.equal(isInForeground(), false)
 })

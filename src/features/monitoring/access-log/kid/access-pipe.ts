@@ -13,7 +13,7 @@ const retryDelayMs = 10
 
 /*
  * Lines from one event loop turn are written together, because a write costs more than formatting a
- * line. Each write is at most 4 KiB (PIPE_BUF), so it is atomic.
+ * line. Each write is at most 4 KiB, which is atomic on Linux. Other systems may take a part of it.
  */
 export class AccessLogPipe {
   readonly #fd: number
@@ -68,6 +68,11 @@ export class AccessLogPipe {
       if (result < 0 && errnoName(result) === 'EAGAIN') {
         this.#retryTimer = setTimeout(this.flush, retryDelayMs).unref()
         return
+      }
+      if (result > 0 && result < nextEntry.length) {
+        this.#queuedChunks[0] = nextEntry.slice(result)
+        this.#queuedBytes -= result
+        continue
       }
       // Any other error means that the parent is gone, and then the kid exits too.
       this.#queuedChunks.shift()

@@ -1,6 +1,6 @@
 /** Creates each kid's scoreboard entry, and reads it. */
 
-import { closeSync, ftruncateSync, readSync, writeSync } from 'node:fs'
+import { closeSync, readSync, writeSync } from 'node:fs'
 import type { ReportedEffect } from '../../../../core/events.js'
 import type { KidNumber } from '../../../../core/id-types.js'
 import { usesBuiltinKid } from '../../../../options/serve-target.js'
@@ -8,7 +8,7 @@ import type { KidResource } from '../../../../parent/kids/spawn/kid-resource.js'
 import type { KidSpec } from '../../../../parent/kids/spawn/kid-spec.js'
 import type { KidActivity, ParentFeature } from '../../../../parent/loop/features.js'
 import type { ServerView } from '../../../../parent/server/server-view.js'
-import { openMemoryFile } from '../../../../system/descriptors.js'
+import { openSharedMemory } from '../../../../system/files/shared-memory.js'
 import { entryFileSize, entrySizeBytes, readEntry, type ScoreboardEntry } from '../entry.js'
 import { type OutcomeRecord, outcomesOffset, outcomesSizeBytes, readOutcomes } from '../outcomes.js'
 import { FailedAndSlowRequests } from './request-records.js'
@@ -43,10 +43,8 @@ export class Scoreboard implements ParentFeature {
   createKidResource({ options, identifiers }: KidSpec): KidResource | undefined {
     if (identifiers.workerOf !== undefined)
       return this.#createWorkerResource(identifiers.number, identifiers.workerOf)
-    const fd = usesBuiltinKid(options.serves) ? openMemoryFile() : undefined
-    // Some systems have no memory-backed files.
+    const fd = usesBuiltinKid(options.serves) ? openSharedMemory(entryFileSize) : undefined
     if (fd === undefined) return undefined
-    ftruncateSync(fd, entryFileSize)
     this.#entryFileByKid.set(identifiers.number, { fd, offset: 0 })
     const shared = identifiers.isPrimary && { settings: () => ({ sharedWithWorkers: ['cardFd'] }) }
     return { fds: { cardFd: fd }, ...shared }

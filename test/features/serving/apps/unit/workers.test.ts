@@ -37,6 +37,7 @@ import {
 import { negatedErrno } from '../../../../../src/system/errno.js'
 import { hasFacility } from '../../../../../src/system/facilities.js'
 import { listOpenFds, waitUntil } from '../../../../harness/processes.js'
+import { replaceProperties } from '../../../../harness/replace.js'
 import { connectKid } from '../pipe-client.js'
 import { SimulatedServer } from '../simulated-server.js'
 
@@ -64,7 +65,7 @@ function recordLaunch() {
 function listenAsPrimary(t: Test) {
   const socket = randomUUID()
   const name = socketNameOf(socket)
-  const listener = listenAtName(name)
+  const listener = listenAtName(name) as number
   t.teardown(() => close(listener))
   return { socket, name, listener }
 }
@@ -148,6 +149,25 @@ test('rendezvous: the parent does not connect through a link to another socket',
   t.throws(() => acceptFromProcess(listener, process.pid), { code: 'EAGAIN' })
   t.equal(listOpenFds().length, fdCount)
   removeSocketFile(path)
+  close(listener)
+})
+
+test('rendezvous: on macOS, the parent connects only to a socket file whose owner listens', async (t) => {
+  replaceProperties(t, process, { platform: 'darwin' })
+  const [path, link] = [socketPathOf(randomUUID()), socketPathOf(randomUUID())]
+  const listener = listenAtFile(path) as number
+  t.teardown(() => removeSocketFile(path))
+  t.equal(listenAtName(socketNameOf(randomUUID())), undefined)
+  for (const createLink of [symlinkSync, linkSync]) {
+    createLink(path, link)
+    t.equal(connectToFile(link, 0), undefined)
+    removeSocketFile(link)
+  }
+  for (const fd of [connectToFile(path, 0) as number, acceptFromProcess(listener, 0)]) close(fd)
+  assertNoOtherClient(listener)
+  replaceProperties(t, binding, { getPeerCredentials: () => [0, statSync(path).uid + 1, 0] })
+  t.equal(connectToFile(path, 0), undefined, 'another user listens')
+  t.throws(() => assertNoOtherClient(listener), { code: 'EACCES' })
   close(listener)
 })
 

@@ -223,6 +223,18 @@ test('socket activation: a non-listener is rejected with its number, source and 
   for (const fd of [listener, connection]) close(fd)
 })
 
+test('socket activation: where SO_ACCEPTCONN cannot be read, only a connection is rejected', async (t) => {
+  const { getOption } = binding
+  const unreadable = failsWith('ENOPROTOOPT')
+  fakeCalls(t, {
+    getOption: (fd, name) => (name === 'SO_ACCEPTCONN' ? unreadable() : getOption(fd, name)),
+  })
+  closeListener(singleListener(await adopt(`fd:${openTcpListener()}`)))
+  const pair = binding.socketPair() as [number, number]
+  t.match(await listenErrorMessage(t, `fd:${pair[0]}`), /is a connection, not a listening socket/)
+  for (const fd of pair) close(fd)
+})
+
 test('socket activation: an inherited socket is never unlinked or shut down', async (t) => {
   const path = join(shortTempDirectory(t), 's')
   for (const end of [closeListener, closeListenerForAllProcesses]) {

@@ -143,6 +143,9 @@ export class UnitPrimary extends UnitMember {
     let plan: WorkerPlan | undefined
     try {
       fileListener = listenAtFile(socketPathOf(socket))
+      const firstListener = listener ?? fileListener
+      if (firstListener === undefined)
+        throw new KidError("cannot fork a worker: /tmp is not writable; set clusterPrimary: 'off'")
       const reply = this.requestFromParent({
         type: 'fork',
         socket,
@@ -154,19 +157,19 @@ export class UnitPrimary extends UnitMember {
       if (plan === undefined)
         throw new KidError(`cannot fork a worker: ${reply.error ?? 'the server has stopped'}`)
       for (const { fd, isNonBlocking, usesFile } of plan.pipes) {
-        const source = usesFile ? (fileListener as number) : listener
+        const source = usesFile ? (fileListener as number) : firstListener
         const pipe = acceptFromProcess(source, this.kid.startupInfo.settings.parent)
         pipes[fd - firstFd] = pipe
         setNonBlocking(pipe, isNonBlocking)
       }
-      assertNoOtherClient(listener)
+      assertNoOtherClient(firstListener)
       return { plan, pipes }
     } catch (error) {
       for (const fd of Object.values(pipes)) close(fd)
       if (plan !== undefined) this.#reportExit(plan.kid, spawnFailureExit)
       throw error
     } finally {
-      close(listener)
+      if (listener !== undefined) close(listener)
       if (fileListener !== undefined) {
         removeSocketFile(socketPathOf(socket))
         close(fileListener)

@@ -1,12 +1,13 @@
 /** Connects the parent to a process that it does not spawn, without passing a descriptor. */
 
-import { chmodSync, constants, fstatSync, openSync, unlinkSync } from 'node:fs'
+import { chmodSync, constants, fstatSync, lstatSync, openSync, unlinkSync } from 'node:fs'
 import { SystemError } from '../../../../../common/errors.js'
 import { binding } from '../../../../../system/binding.js'
 import { close, isReadable } from '../../../../../system/descriptors.js'
 import { throwIfErrno } from '../../../../../system/errno.js'
 import { hasFacility } from '../../../../../system/facilities.js'
 import { fdPath } from '../../../../../system/processes/proc.js'
+import { peerCredentials } from '../../../../../system/sockets/connection-ends.js'
 
 /*
  * A worker needs pipes to the parent, but its primary spawns it. So the primary listens on a Unix
@@ -19,6 +20,9 @@ import { fdPath } from '../../../../../system/processes/proc.js'
  *
  * Both sides check the pid of their peer (SO_PEERCRED). If the system does not report it, the
  * primary counts the connections instead: see `assertNoOtherClient`.
+ *
+ * Other systems than Linux have no abstract sockets, and report only the user of a peer. There the
+ * file is the only way, and its mode and its owner take the place of the pids.
  */
 
 const unixFamily = 1
@@ -32,8 +36,9 @@ export function openUnixSocket(): number {
   return throwIfErrno(binding.socket(unixFamily), 'socket')
 }
 
-/** Returns a listener. @throws SystemError */
-export function listenAtName(name: string): number {
+/** Returns a listener; undefined if the system has no abstract sockets. @throws SystemError */
+export function listenAtName(name: string): number | undefined {
+  if (!isLinux()) return undefined
   const fd = openUnixSocket()
   try {
     throwIfErrno(binding.bindUnix(fd, name), 'bind')
@@ -76,6 +81,7 @@ export function removeSocketFile(path: string): void {
  * the path, and must not be able to point it to another socket, which root would then connect to.
  */
 export function connectToFile(path: string, pid: number): number | undefined {
+  if (!isLinux()) return connectToOwnedFile(path, pid)
   if (!hasFacility('peerCredentials')) return undefined
   let file: number | undefined
   try {
@@ -87,6 +93,25 @@ export function connectToFile(path: string, pid: number): number | undefined {
   } finally {
     if (file !== undefined) close(file)
   }
+}
+
+/**
+ * Without O_PATH, the path can be swapped after the check. So the file's owner must be the user who
+ * listens, and a kid gains no connection that it could not make itself.
+ */
+function connectToOwnedFile(path: string, pid: number): number | undefined {
+  let fd: number | undefined
+  try {
+    const stats = lstatSync(path)
+    if (!stats.isSocket() || stats.nlink !== 1) return undefined
+    fd = connectToName(path, pid)
+    const listeningUid = peerCredentials(fd)?.uid ?? process.geteuid?.()
+    if (listeningUid === stats.uid) return fd
+  } catch {
+    // The primary could not create the file, or has died.
+  }
+  if (fd !== undefined) close(fd)
+  return undefined
 }
 
 /**
@@ -127,7 +152,7 @@ export function acceptFromProcess(listener: number, pid: number): number {
  * connected
  */
 export function assertNoOtherClient(listener: number): void {
-  if (!hasFacility('peerCredentials') && isReadable(listener)) {
+  if (!reportsPeerPid() && isReadable(listener)) {
     throw new SystemError('accept', 'EACCES', 'another process has connected')
   }
 }
@@ -138,7 +163,15 @@ export function duplicateFd(fd: number): number {
 }
 
 function mayBeExpectedPeer(fd: number, pid: number): boolean {
-  if (!hasFacility('peerCredentials')) return true
+  if (!reportsPeerPid()) return true
   const credentials = binding.getPeerCredentials(fd)
   return typeof credentials !== 'number' && credentials[0] === pid
+}
+
+function reportsPeerPid(): boolean {
+  return isLinux() && hasFacility('peerCredentials')
+}
+
+function isLinux(): boolean {
+  return process.platform === 'linux'
 }

@@ -159,12 +159,16 @@ function validateSocket(claim: ClaimedSocket): SocketAddress {
     const family = domain < 0 ? 'another address family' : `address family ${domain}`
     throw descriptorError(claim, `is of ${family}; pass an IPv4, IPv6 or Unix socket`)
   }
-  if (
-    throwIfErrno(binding.getOption(fd, 'SO_ACCEPTCONN'), 'getsockopt', `descriptor ${fd}`) !== 1
-  ) {
-    throw descriptorError(claim, describeNonListener(fd))
-  }
+  if (!mayBeListening(fd)) throw descriptorError(claim, describeNonListener(fd))
   return boundAddress
+}
+
+/** macOS cannot read SO_ACCEPTCONN. There, any socket without a peer counts as a listener. */
+function mayBeListening(fd: number): boolean {
+  const result = binding.getOption(fd, 'SO_ACCEPTCONN')
+  if (result < 0 && errnoName(result) === 'ENOPROTOOPT')
+    return typeof binding.getPeerName(fd) === 'number'
+  return throwIfErrno(result, 'getsockopt', `descriptor ${fd}`) === 1
 }
 
 const fileKinds = [
