@@ -34,3 +34,19 @@ jobs:
       # As root, the script installs the programs that tests need, runs the tests as the user
       # nobody, and then runs those that need root. sudo would reset PATH and CI.
       - run: sudo env "PATH=$PATH" CI=true .ci/run
+
+  macos:
+    name: macOS
+    runs-on: macos-15
+    timeout-minutes: 30
+    # Nobody has seen this job pass yet. Remove this line once it has.
+    continue-on-error: true
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/setup-node@v5
+        with:
+          node-version: 24
+      - run: npm ci
+      - run: npm test

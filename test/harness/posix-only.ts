@@ -1,4 +1,4 @@
-/** The tests that need more than POSIX, which `npm run suite -- posix` skips. */
+/** The tests that need more than POSIX, which `npm run suite -- posix` and macOS skip. */
 
 const testsByRequirement: Readonly<Record<string, readonly RegExp[]>> = {
   'the length of a queue': [
@@ -20,7 +20,7 @@ const testsByRequirement: Readonly<Record<string, readonly RegExp[]>> = {
 
 /** The reason to skip a test; false if it should run. */
 export function posixSkipReason(title: string): string | false {
-  if (process.env.PREFORKD_POSIX_ONLY !== '1') return false
+  if (process.platform === 'linux' && process.env.PREFORKD_POSIX_ONLY !== '1') return false
   const requirementEntry = Object.entries(testsByRequirement).find(([, tests]) =>
     tests.some((test) => test.test(title)),
   )

@@ -1,8 +1,13 @@
-/** Test helpers that inspect processes through /proc, and that wait with a timeout. */
+/**
+ * Test helpers that inspect processes through /proc, and that wait with a timeout. Without /proc,
+ * all lists of processes and descriptors are empty, so no leak is found.
+ */
 
-import { readdirSync, readFileSync, readlinkSync } from 'node:fs'
+import { existsSync, readdirSync, readFileSync, readlinkSync } from 'node:fs'
 import pTimeout from 'p-timeout'
 import { adjustedNow, setAdjustedTimeout } from './adjusted-timeout.js'
+
+const hasProc = existsSync('/proc/self')
 
 /**
  * The default timeout of any wait. It is far more than a busy machine needs, and less than the 30 s
@@ -49,8 +54,17 @@ export function readProcStat(pid: number) {
 
 /** Whether a process exists and is not a zombie. */
 export function isAlive(pid: number): boolean {
+  if (!hasProc) return canSignal(pid)
   const procStat = readProcStat(pid)
   return procStat !== undefined && !['Z', 'X'].includes(procStat.state)
+}
+
+function canSignal(pid: number): boolean {
+  try {
+    return process.kill(pid, 0)
+  } catch {
+    return false
+  }
 }
 
 /**
@@ -110,6 +124,7 @@ export async function waitForNewParent(old: number): Promise<number> {
 }
 
 function allPids(): number[] {
+  if (!hasProc) return []
   return readdirSync('/proc')
     .filter((name) => /^\d+$/.test(name))
     .map(Number)
@@ -120,6 +135,7 @@ function allPids(): number[] {
  * builds of OpenSSL open at their first use and never close.
  */
 export function listOpenFds(pid: number | 'self' = 'self'): string[] {
+  if (!hasProc) return []
   const found: string[] = []
   for (const fd of readdirSync(`/proc/${pid}/fd`)) {
     try {

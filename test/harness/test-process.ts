@@ -86,6 +86,7 @@ export class TestProcess {
       PATH: process.env.PATH,
       PREFORKD_TMPDIR,
       PREFORKD_TIME_SCALE: process.env.PREFORKD_TIME_SCALE,
+      NODE_OPTIONS: process.env.TEST_NODE_OPTIONS,
       ...env,
       PREFORKD_TEST_RUN: this.#envMarker,
     }
@@ -189,6 +190,8 @@ export class TestProcess {
   /** Kills all those processes, whatever the test's result. */
   killAll(): void {
     killAll(this.livePids())
+    // Without /proc, that list is empty.
+    if (this.process.pid !== undefined) this.process.kill('SIGKILL')
   }
 
   /** The last 30 lines of output. */

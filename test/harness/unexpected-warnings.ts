@@ -1,8 +1,9 @@
 /** Finds the warnings in a server's log that the test machine does not explain. */
 
-/** The tests may run as root, and next to programs that starve them of CPU for seconds. */
+/** The tests may run as root, on macOS, and next to programs that starve them of CPU for seconds. */
 const machineWarnings = [
   /^kids run as root, like their parent/,
+  /^preforkd has not been tested on /,
   /^overload (begins|is over|goes on: every slot)/,
   /^goes on after \d/,
 ]

@@ -3,7 +3,8 @@
  * named files, and of those only the top-level tests that match `--grep`. TAP=1 prints raw TAP.
  * SKIP_LOG=FILE records the skipped tests, and `--skipped FILE` runs only those, and fails if one
  * is skipped again for a reason that is not allowed. `--build`, which `npm test` passes, first
- * rebuilds what the tests need.
+ * rebuilds what the tests need. On other systems than Linux, only named files and those of
+ * portable.mjs run.
  */
 
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
@@ -15,6 +16,7 @@ import { commandFor, compileAll } from './compile.mjs'
 import { groupIntoProcesses } from './groups.mjs'
 import { longTests } from './long.mjs'
 import { reportPlainly } from './plain-reporter.mjs'
+import { selectPortableTests } from './portable.mjs'
 import { findNeededSteps, rebuild } from './rebuild.mjs'
 import { logSkipped, readSkipLog, titleFilterEnv, watchTests } from './skipped.mjs'
 
@@ -51,6 +53,16 @@ function selectFiles(files) {
   const missing = files.find((file) => !existsSync(file))
   if (missing !== undefined) exitWithError(`there is no test file ${missing}`)
   if (files.length > 0) return files.map((file) => relative('', file))
+  const linuxFiles = selectLinuxFiles()
+  if (process.platform === 'linux') return linuxFiles
+  const portableFiles = selectPortableTests(linuxFiles)
+  console.log(
+    `# on ${process.platform}, only ${portableFiles.length} of ${allTests().length} test files run, and leaks are not checked: the rest needs Linux`,
+  )
+  return portableFiles
+}
+
+function selectLinuxFiles() {
   if (all) return allTests()
   return long ? longTests : allTests().filter((file) => !longTests.includes(file))
 }

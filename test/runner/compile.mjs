@@ -138,8 +138,18 @@ export async function compileAll(programs) {
  * The command that runs a compiled test. It unsets two variables that would slow down every Node.js
  * child process. With NODE_OPTIONS, tap hooks into each child at half a second of CPU.
  * NODE_EXTRA_CA_CERTS takes as long to load as Node.js itself, and no test needs it.
+ * TEST_NODE_OPTIONS takes the place of NODE_OPTIONS, for a suite that needs a preload.
  */
 export function commandFor(program) {
   const unsetFlags = ['NODE_OPTIONS', 'NODE_EXTRA_CA_CERTS'].flatMap((name) => ['-u', name])
-  return ['env', ...unsetFlags, process.execPath, join(root, 'test/runner/start.mjs'), program]
+  const { TEST_NODE_OPTIONS } = process.env
+  const variables = TEST_NODE_OPTIONS ? [`NODE_OPTIONS=${TEST_NODE_OPTIONS}`] : []
+  return [
+    'env',
+    ...unsetFlags,
+    ...variables,
+    process.execPath,
+    join(root, 'test/runner/start.mjs'),
+    program,
+  ]
 }

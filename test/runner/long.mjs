@@ -150,6 +150,7 @@ export const longTests = [
   'test/process/limited-hosts.test.ts',
   'test/outside/gvisor.test.ts',
   'test/package/platforms.test.ts',
+  'test/process/first-steps.test.ts',
   'test/process/proxy-keep-alive.test.ts',
   // Sessions in reloads, and over TLS. `sticky.test.ts` covers the protocols.
   'test/process/sticky-lifecycle.test.ts',

@@ -23,7 +23,7 @@ const suites = {
   cures: { file: 'test/tools/herd/cures.ts', about: 'herd test on real servers, before and after each cure' },
   ladder: { file: 'test/bench/ladder.ts', about: 'the instructions that each layer of a kid costs' },
   sanitize: { file: 'test/runner/sanitize.mjs', about: 'the native code with sanitizers', isSelfContained: true },
-  posix: { file: 'test/runner/posix.mjs', about: 'the native code with POSIX features only', isSelfContained: true },
+  posix: { file: 'test/runner/posix.mjs', about: 'POSIX features only, also as macOS and without /proc', isSelfContained: true },
   installs: { file: 'test/package/installs.mjs', about: 'installing the package', isSelfContained: true },
 }
 
