@@ -60,8 +60,8 @@ static int is_foreground(int fd) {
 
 #ifdef __linux__
 /*
- * setGroupCapability(on): adds CAP_SETGID to this thread's effective set, or removes it. It stays in
- * the permitted set. Returns 1, or 0 if there was nothing to change.
+ * setGroupCapability(on): adds CAP_SETGID to this thread's effective set, or removes it. It stays
+ * in the permitted set. Returns 1, or 0 if there was nothing to change.
  */
 static int set_group_capability(int on) {
   struct __user_cap_header_struct self = { _LINUX_CAPABILITY_VERSION_3, 0 };

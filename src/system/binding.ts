@@ -131,8 +131,8 @@ export interface Binding {
   /** 1 if this process is in the foreground group of the terminal `fd`, otherwise 0. */
   isForeground(fd: number): SyscallResult
   /**
-   * Adds CAP_SETGID to this thread's effective capabilities, or removes it. Returns 1, or 0 if there
-   * was nothing to change. Linux only.
+   * Adds CAP_SETGID to this thread's effective capabilities, or removes it. Returns 1, or 0 if
+   * there was nothing to change. Linux only.
    */
   setGroupCapability(on: 0 | 1): SyscallResult
   /** -EFAULT if seccomp filters are supported. Installs none. Linux only. */

@@ -195,9 +195,9 @@ function isOnlyHalfClosed(fd: number): boolean {
 
 /**
  * Whether the client of an accepted connection disconnected while it waited. A reset counts, but on
- * macOS only with `countsClose`. With that, so does closing a Unix socket, or a FIN long after the request (see
- * `hasClientGivenUp`). False if the system cannot tell. Call it before sending anything. Never
- * blocks or throws.
+ * macOS only with `countsClose`. With that, so does closing a Unix socket, or a FIN long after the
+ * request (see `hasClientGivenUp`). False if the system cannot tell. Call it before sending
+ * anything. Never blocks or throws.
  */
 export function isClientGone(fd: number, countsClose: boolean): boolean {
   const events = binding.pollIn(fd)

@@ -1,6 +1,6 @@
 /** Finds the warnings in a server's log that the test machine does not explain. */
 
-/** The tests may run as root, on macOS, and next to programs that starve them of CPU for seconds. */
+/** Tests may run as root, on macOS, and next to programs that starve them of CPU for seconds. */
 const machineWarnings = [
   /^kids run as root, like their parent/,
   /^preforkd has not been tested on /,

@@ -1,7 +1,7 @@
 /**
  * `npm run suite -- posix`: exercises the code paths for macOS and the BSDs on Linux, with native
- * code built for plain POSIX (posix-only.h). It has two passes, and `--only NAME` selects one. Named
- * files replace the tests of a pass.
+ * code built for plain POSIX (posix-only.h). It has two passes, and `--only NAME` selects one.
+ * Named files replace the tests of a pass.
  *
  * - `darwin` runs what `npm test` runs on macOS, with that platform and without /proc.
  * - `native` runs the tests in test/process, and changes nothing else.

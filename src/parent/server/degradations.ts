@@ -7,8 +7,9 @@ import { hasSharedMemory } from '../../system/files/shared-memory.js'
 import type { Parent } from '../loop/parent.js'
 
 /**
- * `visibleKids`: /proc, if there is one, shows the kids to their parent. `sharedMemory`: a memfd or a
- * temporary file can be created. The timerfd is left out, because its fallback costs only a few wakeups.
+ * `visibleKids`: /proc, if there is one, shows the kids to their parent. `sharedMemory`: a memfd or
+ * a temporary file can be created. The timerfd is left out, because its fallback costs only a few
+ * wakeups.
  */
 export type HostRequirement =
   | Exclude<KernelFacility, 'timerfd' | 'memfd'>

@@ -36,7 +36,8 @@ export function spawnKeepingFlags<Child>(
   const ownGid = findSettableGid()
   if (ownGid === undefined) return spawnAndRestoreFlags(fds, spawn)
   // Before it sets the group, libuv drops all supplementary groups if it may. Without CAP_SETGID it
-  // may not, and exec gives the capability back. Other systems have no such way, so root loses them.
+  // may not, and exec gives the capability back. Other systems have no such way, so root loses
+  // them.
   const changed = binding.setGroupCapability(0)
   if (changed < 0 && changed !== negatedErrno('ENOTSUP')) return spawnAndRestoreFlags(fds, spawn)
   try {
