@@ -12,7 +12,6 @@ import type { Slot } from '../../../kid/runtime/contract.js'
 import { afterNextPollPhase } from '../../../kid/runtime/handler/after-poll.js'
 import type { Kid } from '../../../kid/runtime/handler/handler.js'
 import { clientClosedStatus } from '../../../kid/runtime/requests.js'
-import { readSendQueue } from '../../../system/sockets/send-queue.js'
 import type { ConnectionSocket } from '../sockets/connection-socket.js'
 import { onResponseClose } from './abandoned.js'
 import { currentConnectionContext } from './async-context.js'
@@ -60,7 +59,7 @@ export class HttpConnection implements QueueOwner, RequestSource {
     Partial<
       Pick<
         ConnectionSocket,
-        'expectsNothing' | 'clientHasEnded' | 'wasDropped' | 'framing' | 'owner' | 'descriptor'
+        'expectsNothing' | 'clientHasEnded' | 'wasDropped' | 'framing' | 'owner'
       >
     >
   readonly kid: Kid
@@ -411,8 +410,7 @@ export class HttpConnection implements QueueOwner, RequestSource {
     afterNextPollPhase(() => {
       if (!this.clientProgress.isStillIdle) return
       // Once the client has its last response, an RST loses nothing.
-      const { descriptor = -1, destroyed } = this.socket
-      this.socket.expectsNothing = destroyed || !readSendQueue(descriptor).isHeld
+      this.socket.expectsNothing = true
       this.#end()
     })
   }

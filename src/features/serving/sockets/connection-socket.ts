@@ -6,6 +6,7 @@
 import { Buffer } from 'node:buffer'
 import { Socket } from 'node:net'
 import type { Readable } from 'node:stream'
+import { readSendQueue } from '../../../system/sockets/send-queue.js'
 
 /**
  * The stages of a closing socket:
@@ -179,7 +180,7 @@ export class ConnectionSocket extends Socket {
   }
 
   override destroySoon(): void {
-    if (this.owner === undefined || this.expectsNothing) {
+    if (this.owner === undefined || this.isDestroyedSoon || mayCloseAtOnce(this)) {
       this.isDestroyedSoon = true
       super.destroySoon()
     } else {
@@ -190,7 +191,7 @@ export class ConnectionSocket extends Socket {
 
   /** Node.js implements this with `destroySoon`, which must not linger here. */
   override resetAndDestroy(): this {
-    this.expectsNothing = true
+    this.isDestroyedSoon = true
     return super.resetAndDestroy()
   }
 
@@ -235,6 +236,16 @@ export class ConnectionSocket extends Socket {
 }
 
 function noop(): void {}
+
+/** A shorter response arrives within a few round trips, which is not worth a system call. */
+const minSlowResponseBytes = 65_536
+
+/** A stray byte, or the close_notify of TLS, would reset a response that is still on its way. */
+function mayCloseAtOnce(socket: ConnectionSocket): boolean {
+  if (!socket.expectsNothing) return false
+  if (socket.destroyed || socket.bytesWritten < minSlowResponseBytes) return true
+  return socket.writableLength === 0 && !readSendQueue(socket.descriptor).isHeld
+}
 
 /** Copying a larger body would cost more than it saves. */
 const maxJoinedBodyBytes = 4_096
