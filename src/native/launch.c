@@ -274,13 +274,11 @@ static void unprefix_environment(void) {
 
 /* ---- Exec ---- */
 
-#ifdef __linux__
 static bool is_same_file(int fd, const char *path) {
   struct stat opened, named;
   return fstat(fd, &opened) == 0 && stat(path, &named) == 0 && opened.st_dev == named.st_dev &&
          opened.st_ino == named.st_ino;
 }
-#endif
 
 /*
  * Like execv, for a program given by its descriptor. execveat fails with ENOSYS under qemu, with
@@ -288,21 +286,17 @@ static bool is_same_file(int fd, const char *path) {
  * interpreter could not open a descriptor that is closed on exec. The fallback needs a path.
  */
 static void execute_fd(int program, char **arguments) {
-#ifdef __linux__
   if (fcntl(program, F_SETFD, FD_CLOEXEC) == -1) return;
+#ifdef __linux__
   /* With AT_EMPTY_PATH, the descriptor alone identifies the file. */
   (void)syscall(SYS_execveat, program, "", arguments, environ, AT_EMPTY_PATH);
   if (errno != ENOSYS && errno != EPERM && errno != ENOENT) return;
+#endif
   if (is_same_file(program, arguments[0])) (void)execv(arguments[0], arguments);
   /* A deploy has replaced the file. The descriptor must stay open for an interpreter. */
   char path[32];
   (void)snprintf(path, sizeof path, "/proc/self/fd/%d", program);
   if (fcntl(program, F_SETFD, 0) == 0) (void)execv(path, arguments);
-#else
-  (void)program;
-  (void)arguments;
-  errno = ENOTSUP;
-#endif
 }
 
 /* ---- Main ---- */

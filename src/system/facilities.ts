@@ -36,6 +36,7 @@ const facilityProbes = {
   peerCredentials: () =>
     probeDescriptor(binding.socket(1), (fd) => {
       const credentials = binding.getPeerCredentials(fd)
+      if (credentials === negatedErrno('ENOTSUP')) return false
       return typeof credentials === 'number' || credentials[0] !== process.pid
     }),
   pidfd: () =>
