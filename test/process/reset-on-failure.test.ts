@@ -75,7 +75,13 @@ withServer(
     mayLog: [/the handler failed/, /a response was lost/],
   },
   async (t, served) => {
-    const expected = { cut: 'ECONNRESET', throw: 'ECONNRESET', finish: 1, 'await close': 1 }
+    const expected = {
+      cut: 'ECONNRESET',
+      throw: 'ECONNRESET',
+      return: 'ECONNRESET',
+      finish: 1,
+      'await close': 1,
+    }
     for (const [job, outcome] of Object.entries(expected))
       t.equal(await runJob(served, job), outcome, job)
   },

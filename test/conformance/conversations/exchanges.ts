@@ -147,6 +147,7 @@ const omissions: Readonly<Record<string, (conversation: Conversation) => unknown
   'a FIN aborts an HTTP/1 request whose body is unread': (c) => c.client.halfCloses && c.plan.upload > 0 && isHttp(c) && !isHttp2(c),
   'Node.js closes without lingering': ({ way, protocol, plan, client }) =>
     way.file === 'app' && protocol === 'HTTP/1.0' && (client.lateByteMs || plan.ignoresUpload),
+  'Node.js never closes a TLS socket with unread input': (c) => c.way.file === 'app' && c.protocol === 'raw' && c.transport === 'TLS' && c.plan.ignoresUpload,
   'nothing is promised after a crash': ({ way, plan }) => plan.setting === 'crash' && !hasFlag(way, '--protocol') && !hasFlag(way, '--reset-on-failure'),
   'PROXY only changes how a connection begins': ({ way, plan }) => plan.setting !== 'steady' && hasFlag(way, '--proxy-protocol'),
   'connectionTimeout counts requests in apps with HTTP': (c) => c.plan.setting === 'connectionTimeout' && c.way.file === 'app' && !isHttp(c),

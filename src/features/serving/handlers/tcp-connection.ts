@@ -4,6 +4,7 @@
  */
 
 import type { Readable } from 'node:stream'
+import { leakTimeoutMs } from '../../../kid/runtime/abandoned-work.js'
 import type { ErrorOrigin } from '../../../kid/runtime/handler/app-errors.js'
 import type { Kid } from '../../../kid/runtime/handler/handler.js'
 import type { PeerState } from '../../../system/descriptors.js'
@@ -32,7 +33,7 @@ export class TcpConnection extends SocketConnection<TcpHandlerConfig> {
   #builtinEndListeners = 1
   #lossCause: LossCause | undefined
   /** Set from when `auto` has ended the socket under a writer until its outcome is known. */
-  #finishClose: FinishClose | undefined
+  #cutWriter: { finishClose: FinishClose; timer: NodeJS.Timeout } | undefined
 
   constructor(fd: number, kid: Kid, config: TcpHandlerConfig) {
     super(fd, kid, config)
@@ -92,13 +93,20 @@ export class TcpConnection extends SocketConnection<TcpHandlerConfig> {
   /** Ends our side, because the handler is not expected to. */
   endForHandler(): void {
     const { socket } = this
-    // `pipeline()` from a generator or a web stream is no pipe, but it listens for `drain`.
-    const hasWriter = !this.hasHandlerSettled && socket.listenerCount('drain') > 0
+    const hasWriter = this.#hasWriter
     const finishClose = hasWriter && this.config.resetsOnFailure ? withholdFin(socket) : noop
     this.#watchForLateWrites('auto')
     socket.allowHalfOpen = false
     socket.end()
-    if (hasWriter) this.#finishClose = finishClose
+    if (!hasWriter) return
+    // A handler that has returned gets as long to write as after a pipe.
+    const giveUp = () => this.#finishCloseOnce(this.hasHandlerSettled ? 'complete' : 'failed')
+    this.#cutWriter = { finishClose, timer: setTimeout(giveUp, leakTimeoutMs).unref() }
+  }
+
+  /** `pipeline()` from a generator or a web stream is no pipe, but it has these two listeners. */
+  get #hasWriter(): boolean {
+    return this.socket.listenerCount('drain') > 0 && this.socket.listenerCount('finish') > 0
   }
 
   protected override onPeerState(peer: PeerState): void {
@@ -119,7 +127,6 @@ export class TcpConnection extends SocketConnection<TcpHandlerConfig> {
   protected override onHandlerSettled(): void {
     const { socket } = this
     this.hasHandlerSettled = true
-    this.#finishCloseOnce('complete')
     if (socket.halfOpen === 'auto' && !socket.closed) {
       socket.allowHalfOpen = false
       if (socket.readableEnded && !socket.writableEnded) this.#endAfterPipes()
@@ -151,6 +158,11 @@ export class TcpConnection extends SocketConnection<TcpHandlerConfig> {
     if (socket.listenerCount('unpipe') > 0) socket.allowHalfOpen = true
     // A finished async iterator listens for `close` too, but removes its listener in this turn.
     else if (!this.hasHandlerSettled) setImmediate(() => this.#endIfHandlerAwaitsClose())
+    else if (this.config.resetsOnFailure && this.#hasWriter) {
+      // Node.js would send its FIN. The handler's `end` listeners may still end the socket.
+      socket.allowHalfOpen = true
+      setImmediate(() => this.#endAfterPipes())
+    }
   }
 
   /**
@@ -187,8 +199,8 @@ export class TcpConnection extends SocketConnection<TcpHandlerConfig> {
   /** Ends our side for `auto`. If a stream is piped to the socket, leaves that to the watcher. */
   #endAfterPipes(): void {
     const { socket } = this
-    if (socket.destroyed) return
-    if (socket.writable && this.#watcher?.postponeEnd()) socket.allowHalfOpen = true
+    if (!socket.writable) return
+    if (this.#watcher?.postponeEnd()) socket.allowHalfOpen = true
     else this.endForHandler()
   }
 
@@ -207,14 +219,15 @@ export class TcpConnection extends SocketConnection<TcpHandlerConfig> {
 
   /** The writer has used the closed socket, and would now wait for `drain` or `finish` forever. */
   #releaseCutWriter(outcome: Outcome): void {
-    if (this.#finishClose === undefined) return
+    if (this.#cutWriter === undefined) return
     this.#finishCloseOnce(outcome)
     this.onHandlerSettled()
   }
 
   #finishCloseOnce(outcome: Outcome): void {
-    this.#finishClose?.(outcome)
-    this.#finishClose = undefined
+    clearTimeout(this.#cutWriter?.timer)
+    this.#cutWriter?.finishClose(outcome)
+    this.#cutWriter = undefined
   }
 }
 
