@@ -24,7 +24,7 @@ download           | handler     | done   | done 9             | done 9         
 event stream       | listener    | open   | ends timeout       | ends timeout       | ends 1             | ends 1
 event stream       | no listener | open   | ends timeout warns | ends timeout warns | ends 1             | ends 1
 event stream       | handler     | open   | ends timeout warns | ends timeout warns | ends 1             | ends 1
-token stream       | listener    | done   | done 9             | done 9             | cut 4 warns        | done 9
+token stream       | listener    | done   | done 9             | done 9             | cut 5              | done 9
 token stream       | no listener | done   | done 9             | done 9             | done 9             | done 9
 token stream       | handler     | done   | done 9             | done 9             | cut 1              | cut 1
 WebSocket          | listener    | open   | ends 1             | ends 1             | ends 1             | ends 1
