@@ -162,7 +162,13 @@ const rawHandler = { handler: fixture('drain/handler.js'), env: { ROW: 'idle con
 
 withServer(
   'stop: teardown runs although a client waits in the backlog for the only slot',
-  { ...rawHandler, kids: 1, stopTimeout: '9s', logs: [/out of time/], mayLog: [/slots/] },
+  {
+    ...rawHandler,
+    kids: 1,
+    stopTimeout: '9s',
+    logs: [/out of time/, /^the stop resets 1 waiting connection .*stopTimeout gives more time/],
+    mayLog: [/slots/],
+  },
   async (t, served) => {
     await holdConnection(served)
     await served.client().connected
