@@ -5,7 +5,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { Effect, Event } from '../../src/core/events.js'
 import { compensateForSuspend } from '../../src/core/kids/deadline-clock.js'
-import { isFull, type Kid } from '../../src/core/kids/kid-record.js'
+import { isFull, isWithheldFromOrders, type Kid } from '../../src/core/kids/kid-record.js'
 import { getKidState, isExiting, isIdle, type KidState } from '../../src/core/kids/kid-states.js'
 import { isPoolMember } from '../../src/core/kids/pool-indexes.js'
 import { takePoolSnapshot } from '../../src/core/pool-snapshot.js'
@@ -233,7 +233,7 @@ export function stepViolations(
         () => `kid ${effect.kid} was ${previousState}`,
       )
       expect(
-        !isOvercommitting || ![...after.kids.values()].some(isIdle),
+        !isOvercommitting || ![...after.kids.values()].some(isAvailable),
         () => 'a kid stretches while no kid is idle',
       )
       // A standing order is for the next free slots, so it may be for more connections than slots.
@@ -268,9 +268,10 @@ function retirementViolations(before: State, effects: readonly Effect[], after: 
   return effects.flatMap((effect) => {
     const isDrained = effect.type === 'leaving' && effect.reason === 'retire'
     if (!isDrained && effect.type !== 'retire') return []
-    const { held, detached, waiting, parked, order, hasSessions } = after.kids.get(
-      effect.kid,
-    ) as Kid
+    const kid = after.kids.get(effect.kid) as Kid
+    // A kid that is recycled is asked too, and its detached connections do not keep it.
+    if (kid.lastJob !== undefined) return []
+    const { held, detached, waiting, parked, order, hasSessions } = kid
     // Only the kid can tell what its parked connections are.
     const clientCount = held + detached + (isDrained ? parked : waiting) + (order?.count ?? 0)
     return clientCount > 0 || hasSessions ? [`kid ${effect.kid} is retired with clients`] : []
@@ -312,6 +313,10 @@ function inPlaceViolations(
   return violations
 }
 
+function isAvailable(kid: Kid): boolean {
+  return isIdle(kid) && !isWithheldFromOrders(kid)
+}
+
 function stateOfKid({ kids }: State, number: number): KidState | undefined {
   const kid = kids.get(number)
   return kid && getKidState(kid)
@@ -330,7 +335,7 @@ function standingOrderViolations(
   const kid = kids.get(number)
   expect(phase === 'running', () => 'a standing order is given while the server runs')
   expect(
-    before === 'idle' || ![...kids.values()].some(isIdle),
+    before === 'idle' || ![...kids.values()].some(isAvailable),
     () => 'a busy kid gets a standing order while no kid is idle',
   )
   expect(kid?.supportsStandingOrders === true, () => `kid ${number} takes standing orders`)

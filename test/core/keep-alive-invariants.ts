@@ -35,7 +35,9 @@ export function keepAliveViolations(
   }
   const idleSince = Math.min(
     ...[...after.kids.values()]
-      .filter((kid) => isIdle(kid) && kid.replaceReason === '' && kid.waiting === 0)
+      .filter(
+        (kid) => isIdle(kid) && kid.replaceReason === '' && !kid.isOnStandby && kid.waiting === 0,
+      )
       .map(({ since }) => since),
   )
   let kidsInGrace = 0

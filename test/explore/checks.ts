@@ -2,6 +2,7 @@
 
 import type { Counters } from '../../src/core/counters.js'
 import type { Effect, Event } from '../../src/core/events.js'
+import { isWithheldFromOrders } from '../../src/core/kids/kid-record.js'
 import type { CoreSettings } from '../../src/core/settings.js'
 import type { State } from '../../src/core/state.js'
 import { step } from '../../src/core/state-machine.js'
@@ -225,6 +226,8 @@ export class Checks {
       const isIdle = state === 'sleeps' && !isStopped && now - sleptAt >= maxOrderDelayMs
       if (!isIdle || !kid.isUp || !canAccept(kid.scheduler) || kid.isLeaving) continue
       if (this.#misbehavingKids.has(kid.number)) continue
+      const record = parent.state.kids.get(kid.number)
+      if (record !== undefined && isWithheldFromOrders(record)) continue
       const waitedMs = Math.round(now - cameAt)
       this.faults.push(`a client has waited for ${waitedMs} ms while kid ${kid.number} was idle`)
     }
