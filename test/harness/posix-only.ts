@@ -11,10 +11,12 @@ const testsByRequirement: Readonly<Record<string, readonly RegExp[]>> = {
   ],
   'the time when data has come (TCP_INFO)': [
     /^a request that (waits|has waited) behind one that blocks/,
+    /^skipGone on: a TCP client that has reset is skipped/,
   ],
   'news of a client that has ended its side (POLLRDHUP)': [
     /^skipGone: HTTP clients that reset or gave up in the backlog are skipped/,
   ],
+  'the credentials of a peer (SO_PEERCRED)': [/^inetd-style program: the UCSPI variables/],
   'handles of processes (pidfd)': [/^a kid that (makes its parent trace it|dies while another)/],
 }
 

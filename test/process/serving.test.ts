@@ -45,15 +45,14 @@ withServer(
     const clients = await openHoldingClients(served, 8)
     // A client may get its response before the parent has read the accept.
     await served.until(() => served.server.status().states.busy === 2)
+    const knowsLimit = process.platform === 'linux' && process.env.PREFORKD_POSIX_ONLY !== '1'
     t.match(served.server.status(), {
       states: { busy: 2 },
       kids: [
         { held: 4, slots: 4 },
         { held: 4, slots: 4 },
       ],
-      listeners: [
-        { accepted: 8, waiting: 0, limit: process.platform === 'linux' ? Number : undefined },
-      ],
+      listeners: [{ accepted: 8, waiting: 0, limit: knowsLimit ? Number : undefined }],
     })
     const ninth = served.client()
     await ninth.connected
