@@ -73,11 +73,13 @@ export const logEvents = [
   'connections.lost',
   'connections.shed',
   'connections.cut',
+  'connections.refused',
   'connections.unserved',
 
   'request.slow',
 
   'overload.started',
+  'overload.clients',
   'overload.clients_giving_up',
   'overload.writes_abandoned',
   'overload.slots_exhausted',
@@ -214,6 +216,7 @@ export const logEvents = [
   'preforkd.handler.warm_up_failed',
   'preforkd.connection.failed',
   'preforkd.connection.abandoned',
+  'preforkd.connection.count_failed',
   'preforkd.detached.status_failed',
   'preforkd.detached.terminate_failed',
   'preforkd.http.request_failed',

@@ -66,6 +66,9 @@ export class ScriptedServer extends EventEmitter {
     return readStatus(this.parent as Parameters<typeof readStatus>[0], [], 0)
   }
 
+  /** No kid names its clients. */
+  async requestConnectionReport(): Promise<undefined> {}
+
   /** Puts a kid into a state directly, without the events that would lead there. */
   setKid(number: number, fields: object): void {
     Object.assign(this.scenario.kid(number), fields)

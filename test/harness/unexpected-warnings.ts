@@ -4,7 +4,7 @@
 const machineWarnings = [
   /^kids run as root, like their parent/,
   /^preforkd has not been tested on /,
-  /^overload (begins|is over|goes on: every slot)/,
+  /^overload (begins|is over|goes on: (every slot|of \d+ busy slot))/,
   /^goes on after \d/,
 ]
 

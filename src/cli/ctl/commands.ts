@@ -108,7 +108,7 @@ const commandHandlers: Readonly<Record<CommandName, (context: CommandContext) =>
     write(json ? `${JSON.stringify(status.raw)}\n` : formatServerStatus(status, isBrief))
     if (mustBeReady) await controlClient.assertReady()
   },
-  kids: createGetCommand<StatusResponse['kids']>('/kids', (kids) =>
+  kids: createGetCommand<StatusResponse['kids']>('/kids?clients', (kids) =>
     formatTable(kidColumns(Date.now(), kids), kids),
   ),
   kid: createGetCommand('/kids/N', formatKidDetails),

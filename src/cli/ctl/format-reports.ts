@@ -15,7 +15,12 @@ import type { KidInspection } from '../../features/admin/inputs.js'
 import type { ListMemberReport } from '../../features/admin/list-report.js'
 import { assessHealth } from '../../features/admin/report/health.js'
 import type { MachineReport } from '../../features/admin/report/machine.js'
-import type { KidDetails, KidReport, OptionReport } from '../../features/admin/report/report.js'
+import type {
+  KidDetails,
+  KidReport,
+  KidWithClients,
+  OptionReport,
+} from '../../features/admin/report/report.js'
 import { describeFreeze } from '../../parent/loop/releases.js'
 import type { RequestRecord, RequestRecords } from '../../parent/reporting/feature-stats.js'
 import type { ChannelTraffic } from '../../protocol/messaging.js'
@@ -289,8 +294,16 @@ export function kidColumns(now: number, kids: readonly KidReport[]): Column<KidR
       isRightAligned,
       text: ({ oldest }) => (oldest === 0 ? '-' : formatDuration(now - oldest, 'short')),
     },
+    ...(kids.some(formatClients) ? [{ title: 'clients', text: formatClients }] : []),
     { title: 'label', text: ({ label }) => label },
   ]
+}
+
+/** Empty for a server of an earlier release, and in any response but that to `ctl kids`. */
+function formatClients({ clients = [] }: KidReport & Partial<KidWithClients>): string {
+  return clients
+    .map(({ address, count }) => (count === 1 ? address : `${address} (${count})`))
+    .join(', ')
 }
 
 function formatKidState(kid: KidReport, now: number): string {

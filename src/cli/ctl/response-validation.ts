@@ -75,7 +75,12 @@ function objectShape(fields: Readonly<Record<string, ShapeValidator>> = {}): Sha
 }
 
 const trafficShape = optionalShape(objectShape({ received: objectShape(), sent: objectShape() }))
-const kidFieldShapes = { number: numberShape, state: textShape, label: textShape }
+const kidFieldShapes = {
+  number: numberShape,
+  state: textShape,
+  label: textShape,
+  clients: optionalShape(listShape(objectShape({ address: textShape, count: numberShape }))),
+}
 const kidsShape = listShape(objectShape(kidFieldShapes))
 const listenersShape = listShape(objectShape({ name: textShape, address: textShape }))
 const optionsShape = listShape(

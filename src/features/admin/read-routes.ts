@@ -7,6 +7,7 @@ import { apacheStatus, fpmJson, fpmStatus, fpmText } from './report/fpm-apache-s
 import { metricsContentType, renderMetrics } from './report/metrics.js'
 import { redactKid, redactListener, redactReport } from './report/redact.js'
 import {
+  fetchKidClients,
   fetchKidDetails,
   listEffectiveOptions,
   oldestConnections,
@@ -29,13 +30,20 @@ export function createReadRoutes(collector: StatusCollector, reports: ReportCach
         `${JSON.stringify(build(report, isTrusted))}\n`
       return { body: reports.cachedText(`${path} ${isTrusted}`, serializeReport) }
     }
+  const listKids = cachedRoute(({ kids }, full) => (full ? kids : kids.map(redactKid)))
   const page = readPage()
   return {
     '/': () => page,
     '/status': cachedRoute((report, full) =>
       full ? { ...report, options: listEffectiveOptions(server) } : redactReport(report),
     ),
-    '/kids': cachedRoute(({ kids }, full) => (full ? kids : kids.map(redactKid))),
+    // ?clients asks the busy kids for the addresses of their clients.
+    '/kids': async (request) => {
+      if (!request.isTrusted || !request.query.has('clients')) return listKids(request)
+      await server.parent?.pingSilentKids()
+      const { kids } = reports.currentReport()
+      return { body: await Promise.all(kids.map((kid) => fetchKidClients(collector, kid))) }
+    },
     '/kids/N': async ({ kidNumber, isTrusted }) => {
       await server.parent?.pingSilentKids()
       const kid = reports.currentReport().kids.find((each) => each.number === kidNumber)

@@ -1,5 +1,6 @@
 /** Formats the client of a connection for logs and reports. */
 
+import { isIP } from 'node:net'
 import type { ConnectionEndpoints } from './connection-ends.js'
 
 /** Describes the client of a connection that has no `net.Socket`. */
@@ -15,6 +16,24 @@ export function describeClient({ local, remote, credentials }: ConnectionEndpoin
 export function formatHostPort(address: string, port: number): string {
   const host = unmapIPv4(address)
   return host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`
+}
+
+/** How many connections an address has. */
+export interface ClientCount {
+  readonly address: string
+  readonly count: number
+}
+
+/** Counts the names from `formatHostPort` by address, most first. Ignores any other text. */
+export function countByAddress(names: readonly string[]): ClientCount[] {
+  const counts = new Map<string, number>()
+  for (const name of names) {
+    const [, address = ''] = /^\[?(.+?)\]?:\d+$/.exec(name) ?? []
+    if (isIP(address) !== 0) counts.set(address, (counts.get(address) ?? 0) + 1)
+  }
+  return [...counts]
+    .map(([address, count]) => ({ address, count }))
+    .sort((one, other) => other.count - one.count)
 }
 
 /**

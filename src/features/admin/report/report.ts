@@ -16,6 +16,7 @@ import {
 import type { ConnectionReport } from '../../../parent/server/connection-reports.js'
 import type { ServerView } from '../../../parent/server/server-view.js'
 import { type KidStatus, labelOrActivity } from '../../../parent/server/status.js'
+import { countByAddress } from '../../../system/sockets/client-name.js'
 import { readTimeScale } from '../../../system/time-scale.js'
 import { buildCanaryReport } from './canary.js'
 import type { StatusCollector } from './collector.js'
@@ -29,6 +30,9 @@ const cacheTtlMs = 100
 /** The most connections that one response lists. */
 const maxListedConnections = 100
 
+/** The most addresses that are listed for one kid. */
+const maxListedClients = 3
+
 /** How long to wait for a kid to describe its connections. It may be blocked. */
 const kidQueryTimeoutMs = 500
 
@@ -37,6 +41,8 @@ export type ServerReport = ReturnType<typeof buildServerReport>
 export type KidReport = ReturnType<typeof buildKidReport>
 /** A kid's report with its connections. */
 export type KidDetails = Awaited<ReturnType<typeof fetchKidDetails>>
+/** A kid's report with the addresses that hold its slots. */
+export type KidWithClients = Awaited<ReturnType<typeof fetchKidClients>>
 /** The effective value and origin of an option. */
 export type OptionReport = ReturnType<typeof listEffectiveOptions>[number]
 
@@ -204,6 +210,17 @@ export async function fetchKidDetails({ server, inputs }: StatusCollector, kid: 
     detachedConnections: reportedConnections?.detached ?? [],
     ...mergeStats(inputs.statusSources.map((source) => source.kidDetails?.(kid))),
   }
+}
+
+/** Adds the addresses that hold a kid's slots, most first. A blocked kid cannot name them. */
+export async function fetchKidClients({ server }: StatusCollector, kid: KidReport) {
+  const timeoutMs = kidQueryTimeoutMs * readTimeScale()
+  const report =
+    kid.blockedSince === undefined
+      ? await server.requestConnectionReport(kid.number, timeoutMs)
+      : undefined
+  const clients = countByAddress(report?.clients.map(({ text }) => text) ?? [])
+  return { ...kid, clients: clients.slice(0, maxListedClients) }
 }
 
 /** The oldest connections of all kids, at most 100. */

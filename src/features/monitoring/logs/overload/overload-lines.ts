@@ -1,14 +1,20 @@
 /** Formats the log lines for the start of an overload and for its summary. Pure. */
 
+import { pluralize } from '../../../../common/format.js'
 import type { OldConnection } from '../../../../core/events.js'
 import type { Options } from '../../../../options/registry.js'
 import type { LogLine } from '../../../../parent/reporting/log-lines.js'
 import { countsLongerThan, percentile } from '../../metrics/histogram.js'
+import type { SlotHolders } from './slot-holders.js'
 
-/** The line for the start of an overload, with the connections that have been held the longest. */
+/**
+ * The line for the start of an overload, with the connections that have been held the longest, and
+ * the clients that hold the most slots.
+ */
 export function overloadStartLine(
   held: readonly OldConnection[],
   mode: Options['overload'] = 'graceful',
+  holders?: SlotHolders,
 ): LogLine {
   const oldestConnections = held.map(({ kid, age, label }) => ({
     kid,
@@ -21,7 +27,20 @@ export function overloadStartLine(
     first && `; the oldest connection is in kid ${first.kid}, ${first.age} ms old${labelSuffix}`
   const consequence = mode === 'abrupt' ? 'new connections are closed' : 'connections are waiting'
   const text = `overload begins: all kids are busy and ${consequence}${detail ?? ''}`
-  return ['warn', { event: 'overload.started', oldest: oldestConnections }, text]
+  const fields = { event: 'overload.started', oldest: oldestConnections } as const
+  if (holders === undefined) return ['warn', fields, text]
+  return ['warn', { ...fields, clients: holders.clients }, `${text}; ${describeHolders(holders)}`]
+}
+
+/** Names the clients if the kids had not yet done so when the overload was logged. */
+export function slotHoldersLine(holders: SlotHolders): LogLine {
+  const fields = { event: 'overload.clients', clients: holders.clients } as const
+  return ['warn', fields, `overload goes on: ${describeHolders(holders)}`]
+}
+
+function describeHolders({ clients, heldCount }: SlotHolders): string {
+  const parts = clients.map(({ address, count }) => `${address} holds ${count}`)
+  return `of ${pluralize(heldCount, 'busy slot')}, ${parts.join(', ')}`
 }
 
 /** Logged once per overload, when kids start to serve the newest requests first. */

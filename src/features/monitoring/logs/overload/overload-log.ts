@@ -15,9 +15,11 @@ import {
   clientsGivingUpLine,
   overloadEndLine,
   overloadStartLine,
+  slotHoldersLine,
   slotShortageLine,
   writeOverloadLine,
 } from './overload-lines.js'
+import { findSlotHolders, type SlotHolders } from './slot-holders.js'
 import {
   areLoopsMostlyIdle,
   type KidLoopSample,
@@ -27,6 +29,8 @@ import {
 
 /** The most distinct request names to count. They are bounded because clients choose them. */
 const maxRequestNames = 1_000
+/** Overloads may begin many times a second, and each question costs every busy kid some lines. */
+const minHolderQueryIntervalMs = 500
 
 export class OverloadLog implements ParentFeature {
   readonly #server: ServerView
@@ -42,6 +46,9 @@ export class OverloadLog implements ParentFeature {
   #oldestConnections: readonly OldConnection[] = []
   /** How often each request name was sampled in the kids while connections were waiting. */
   readonly #sampleCountByRequest = new Map<string, number>()
+  /** The latest answer of the kids, until this episode has logged one. */
+  #slotHolders: SlotHolders | 'logged' | undefined
+  #holdersQueriedAt = Number.NEGATIVE_INFINITY
 
   /**
    * `readWaitHistogram` returns the histogram of all waiting times since startup, and `readBusyMs`
@@ -100,11 +107,13 @@ export class OverloadLog implements ParentFeature {
       }
       this.#loggedLines.clear()
       this.#sampleCountByRequest.clear()
+      this.#slotHolders = undefined
     }
     const isWaiting = overload.beganAt !== undefined
     if (isWaiting) {
       this.#oldestConnections = withActivityLabels(parent, oldestConnections(state, now))
       this.#sampleActivity(parent)
+      void this.#querySlotHolders(now)
     }
     const lastSeenAt = isWaiting && state.phase === 'running' ? now : overload.lastSeenAt
     const reportedEpisode = beganAt === undefined ? undefined : { beganAt, lastSeenAt }
@@ -120,9 +129,11 @@ export class OverloadLog implements ParentFeature {
       state.settings.timeScale,
     )
     if (this.#episode?.isLogged && !previousEpisode?.isLogged) {
+      const holders = this.#slotHolders === 'logged' ? undefined : this.#slotHolders
       this.#server.reporter.write(
-        overloadStartLine(this.#oldestConnections, state.settings.overload),
+        overloadStartLine(this.#oldestConnections, state.settings.overload, holders),
       )
+      if (holders !== undefined) this.#slotHolders = 'logged'
     }
     if (this.#isShortOfSlots(parent, now)) lines.push(slotShortageLine)
     for (const line of lines) {
@@ -133,9 +144,28 @@ export class OverloadLog implements ParentFeature {
     if (this.#episode === undefined && previousEpisode?.isLogged) this.#logSummary(previousEpisode)
   }
 
+  /** The warning does not wait for the answer, which is usually there a second before it. */
+  async #querySlotHolders(now: number): Promise<void> {
+    if (this.#hasLoggedHolders || now - this.#holdersQueriedAt < minHolderQueryIntervalMs) return
+    this.#holdersQueriedAt = now
+    const holders = await findSlotHolders(this.#server)
+    const isRunning = this.#server.parent?.state.phase === 'running'
+    if (holders === undefined || this.#hasLoggedHolders || !isRunning) return
+    if (this.loggedEpisode === undefined) this.#slotHolders = holders
+    else {
+      this.#slotHolders = 'logged'
+      this.#server.reporter.write(slotHoldersLine(holders))
+    }
+  }
+
+  get #hasLoggedHolders(): boolean {
+    return this.#slotHolders === 'logged'
+  }
+
   /** A stop ends an overload between two ticks, so the last tick has not seen all of it. */
   #recordEnd(): void {
     this.#loopSample = undefined
+    if (!this.#hasLoggedHolders) this.#slotHolders = undefined
     if (this.#episode === undefined) return
     const endedAt = this.#server.parent?.state.overload.lastSeenAt ?? 0
     this.#episode = { ...this.#episode, lastSeenAt: Math.max(this.#episode.lastSeenAt, endedAt) }
