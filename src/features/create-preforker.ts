@@ -39,6 +39,7 @@ import { inheritedFileTrust } from './operations/service/system/handover-format.
 import type { HandoverFeatures } from './operations/service/upgrade.js'
 import { watchFiles } from './operations/watch/in-parent.js'
 import { createAppFeature } from './serving/apps/in-parent.js'
+import { ClientLimits } from './serving/client-limits/in-parent.js'
 import { warnAboutPreload } from './serving/handlers/preload-warning.js'
 import {
   guardListeners,
@@ -68,8 +69,17 @@ function addFeatures(server: Server, isTrial: boolean): HandoverFeatures {
   const memory = limitMemory(server)
   const autoscaling = supportAutoscaling(server, (kid) => scoreboard.stats.readEventLoop(kid))
   const schedule = new Schedule(server)
+  const clientLimits = new ClientLimits(server)
   const adminInputs: AdminInputs = {
-    statusSources: [messages, scoreboard.stats, timings, memory, schedule, apps.stats],
+    statusSources: [
+      messages,
+      scoreboard.stats,
+      timings,
+      memory,
+      schedule,
+      apps.stats,
+      clientLimits,
+    ],
     runScheduledJobNow: () => schedule.runNow(),
     requestStatistics: scoreboard.stats,
     inspections: stacks.inspections,
@@ -94,6 +104,7 @@ function addFeatures(server: Server, isTrial: boolean): HandoverFeatures {
     ...apps.hooks,
     createCertificatesFeature(),
     stickySessions(),
+    clientLimits,
     overloadLog,
     listenerGuard,
     restoreSocketFiles(server),
@@ -120,7 +131,7 @@ function addFeatures(server: Server, isTrial: boolean): HandoverFeatures {
     accessLog,
     messaging: messages,
   })
-  return { admin, messages, schedule }
+  return { admin, messages, schedule, clientLimits }
 }
 
 function createServer(

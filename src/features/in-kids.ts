@@ -4,7 +4,7 @@
  */
 
 import type { FeatureEntry } from '../kid/lifecycle/startup.js'
-import type { KidSettings } from '../protocol/kid-settings.js'
+import { hasClientLimits, type KidSettings } from '../protocol/kid-settings.js'
 
 const usesProtocol =
   (...protocols: readonly string[]) =>
@@ -37,6 +37,7 @@ export const inKids: readonly FeatureEntry[] = [
   [usesProtocol('http'), () => import('./serving/http/in-kids.js')],
   [mayHaveSessions, () => import('./serving/sticky/in-kids.js')],
   [usesProtocol('scgi'), () => import('./serving/scgi/in-kids.js')],
+  [hasClientLimits, () => import('./serving/client-limits/in-kids.js')],
   [({ tlsListeners }) => tlsListeners !== undefined, () => import('./serving/tls/in-kids.js')],
   [
     ({ proxyProtocol }) => proxyProtocol !== 'off',

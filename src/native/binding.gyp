@@ -13,6 +13,7 @@
       'sources': [
         'preforkd.c',
         'addresses.c',
+        'byte-locks.c',
         'descriptors.c',
         'event-loop.c',
         'heap-limit.c',

@@ -10,6 +10,7 @@
 
 NAPI_MODULE_INIT() {
   CHECK(add_functions(env, exports, address_calls));
+  CHECK(add_functions(env, exports, byte_lock_calls));
   CHECK(add_functions(env, exports, descriptor_calls));
   CHECK(add_functions(env, exports, event_loop_calls));
   CHECK(add_functions(env, exports, heap_limit_calls));

@@ -7,6 +7,7 @@ import { accessLogOptionDefinitions, accessLogOptionRules } from './definitions/
 import { adminOptionDefinitions } from './definitions/admin.js'
 import { appOptionDefinitions } from './definitions/apps.js'
 import { blockingOptionDefinitions } from './definitions/blocking.js'
+import { clientLimitOptionDefinitions } from './definitions/client-limits.js'
 import { clientOptionDefinitions } from './definitions/clients.js'
 import { debuggerOptionDefinitions, debuggerOptionRules } from './definitions/debugger.js'
 import { canaryRule, deployOptionDefinitions } from './definitions/deploys.js'
@@ -58,6 +59,7 @@ type DefinitionsOfGroups = typeof servingOptionDefinitions &
   typeof messageOptionDefinitions &
   typeof appOptionDefinitions &
   typeof proxyOptionDefinitions &
+  typeof clientLimitOptionDefinitions &
   typeof stickyOptionDefinitions &
   typeof tlsOptionDefinitions &
   typeof memoryOptionDefinitions &
@@ -99,6 +101,7 @@ const optionGroups: readonly OptionGroup[] = [
   { definitions: messageOptionDefinitions, displayAfter: 'chdir' },
   { definitions: appOptionDefinitions, displayAfter: 'app' },
   { definitions: proxyOptionDefinitions, displayAfter: 'tcpKeepAlive' },
+  { definitions: clientLimitOptionDefinitions, displayAfter: 'tcpKeepAlive' },
   { definitions: stickyOptionDefinitions, displayAfter: 'maxDetached' },
   { definitions: tlsOptionDefinitions, displayAfter: 'trustedProxies', rules: tlsOptionRules },
   { definitions: memoryOptionDefinitions, displayAfter: 'maxAge' },

@@ -125,6 +125,10 @@ export interface KidSettings extends Pick<Options, OptionNamesReadBy<'kid'>>, Cr
   /** The numbers of the TLS listeners. If set, the kid has a pipe with the certificates. */
   readonly tlsListeners?: readonly number[] | undefined
   readonly certificatesFd?: number
+  /** With `allowFrom` or `maxPerClient`: the pipe on which the kid reports refused connections. */
+  readonly refusalsFd?: number
+  /** With `maxPerClient`: the file in which all kids lock a byte for each connection. */
+  readonly clientLocksFd?: number
   /** For sticky sessions: the file with the table of owners. */
   readonly sessionsFd?: number
   readonly relay?: {
@@ -144,12 +148,23 @@ export function processTitlePrefix(name: string | undefined): string {
   return name === undefined ? 'preforkd' : `preforkd ${name}`
 }
 
-/** The format version of the settings. Settings without a version are version 1. */
-export const settingsVersion = 1
+/** Whether some clients are refused by their address. */
+export function hasClientLimits({
+  allowFrom,
+  maxPerClient,
+}: Partial<Pick<Options, 'allowFrom' | 'maxPerClient'>>): boolean {
+  return allowFrom !== undefined || maxPerClient !== undefined
+}
+
+/**
+ * The newest format version of the settings. Settings without a version are version 1. Version 2
+ * is written only with client limits, so that a kid that would ignore them refuses to start.
+ */
+export const settingsVersion = 2
 
 /** Serializes the settings for the environment variable. */
 export function encodeKidSettings(settings: object): string {
-  return JSON.stringify({ version: settingsVersion, ...settings })
+  return JSON.stringify({ version: hasClientLimits(settings) ? 2 : 1, ...settings })
 }
 
 /** The prefix of the stderr line in which a kid explains why it cannot start. */

@@ -118,6 +118,8 @@ export interface Binding {
    * releases the lock.
    */
   lockRecord(fd: number, forWriting: 0 | 1): SyscallResult
+  /** Takes or releases a write lock that belongs to this process, without waiting. */
+  setByteLock(fd: number, offset: bigint, isLocked: boolean): SyscallResult
   getStatusFlags(fd: number): SyscallResult
   setStatusFlags(fd: number, flags: number): SyscallResult
   setCloseOnExec(fd: number): SyscallResult

@@ -35,11 +35,11 @@ interface Case {
 }
 
 const laterReleaseError =
-  'the running server is a later release, and this one cannot take over its listeners (handover version 2, not 1): stop it, then start this release'
+  'the running server is a later release, and this one cannot take over its listeners (handover version 3, not 2): stop it, then start this release'
 
 const cases: Readonly<Record<string, Case>> = {
   'upgrade handover: one from a later release is rejected, and the old parent gets the reason': {
-    handover: (_listener, _at, inodes) => ({ version: 2, inodes, estate: {} }),
+    handover: (_listener, _at, inodes) => ({ version: 3, inodes, estate: {} }),
     listen: '127.0.0.1:1',
     answer: laterReleaseError,
     stderr: `preforkd: ${laterReleaseError}\n`,

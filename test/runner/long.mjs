@@ -22,6 +22,8 @@ export const longTests = [
   'test/cli/under-systemd.test.ts',
   'test/cli/relative-sockets.test.ts',
   'test/process/raw-connections.test.ts',
+  'test/process/client-limits.test.ts',
+  'test/cli/client-limits.test.ts',
   'test/process/listed-patches.test.ts',
   'test/process/last-job.test.ts',
   // Outages and backoffs in real time.

@@ -51,6 +51,12 @@ export interface ServedConnection {
 /** Wraps an accepted descriptor in a connection, which then owns it. */
 export type Serve = (fd: number, kid: Kid) => ServedConnection
 
+/**
+ * Decides whether a connection is served, after its PROXY header. `address` is undefined for a
+ * Unix socket. `isProxyItself`: the header has named no client, so `address` is the proxy's.
+ */
+export type AdmitClient = (kid: Kid, address: string | undefined, isProxyItself: boolean) => boolean
+
 /** Whether a listener carries plain HTTP, HTTP over TLS, or neither. */
 export type HttpKind = 'plain' | 'tls' | undefined
 

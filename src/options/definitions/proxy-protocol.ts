@@ -4,7 +4,8 @@ import type { OptionDefinitions } from '../option-definition.js'
 import { choiceKind, type OptionKind, throwInvalidValue } from '../option-kinds.js'
 import { parseTrustedProxies } from '../trusted-networks.js'
 
-const networkListKind: OptionKind<string | readonly string[], readonly string[]> = {
+/** A list of addresses and networks. */
+export const networkListKind: OptionKind<string | readonly string[], readonly string[]> = {
   placeholder: 'ADDRESS',
   isList: true,
   parse(input, optionName) {

@@ -44,6 +44,8 @@ export interface Handover {
   claimListeners(key: string, name?: string): Listener[]
   /** Takes all remaining listeners. */
   claimAllListeners(): KeyedListener[]
+  /** Takes the lock file of `maxPerClient`, if the old parent has one. The caller must close it. */
+  takeClientLocks(): number | undefined
   /** Takes the socket to the old parent, for features. The caller must close it. */
   takeSocket(): number | undefined
   /**

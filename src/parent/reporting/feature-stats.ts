@@ -37,6 +37,8 @@ export interface ServerStats {
    * reason. Undefined like `requests`.
    */
   readonly keepAliveCloses?: Readonly<Record<CloseReason, number>> | undefined
+  /** The connections that each of these options has refused since startup; only if one was set. */
+  readonly refused?: { readonly allowFrom: number; readonly maxPerClient: number } | undefined
   /** Only with the `schedule` option. */
   readonly schedule?: ScheduleReport | undefined
   /** The last memory leak of the current generation, within a day. */

@@ -25,6 +25,16 @@ export function readConnectionEndpoints(fd: number) {
 }
 
 /**
+ * The IP address of the peer, which a Unix socket does not have. Returns `gone` if the system
+ * cannot tell, as after a reset. Never throws.
+ */
+export function readPeerAddress(fd: number): { readonly address: string | undefined } | 'gone' {
+  const peer = binding.getPeerName(fd)
+  if (typeof peer === 'number') return 'gone'
+  return { address: peer.family === 'unix' ? undefined : peer.host }
+}
+
+/**
  * The pid, uid and gid of a Unix socket's peer at connect time. The pid is 0 if the system does
  * not report it.
  */

@@ -21,7 +21,7 @@ import {
   startProcess,
 } from '../../../system/processes/start-process.js'
 import { newParentUpLine } from './system/handover.js'
-import { encodeHandover } from './system/handover-format.js'
+import { type ClientLimitsHandover, encodeHandover } from './system/handover-format.js'
 
 /** Like a kid, a new parent that has to wait for a CPU gets up to this many times its timeout. */
 const maxTimeoutFactor = 10
@@ -59,6 +59,7 @@ export class NewParent {
     workers: number,
     fileTrust?: FileTrustRecord,
     schedule?: object,
+    clientLimits?: ClientLimitsHandover,
   ) {
     const [answerFd, theirAnswerFd] = openSocketPair()
     let sockets: readonly [number, number] | undefined
@@ -71,12 +72,14 @@ export class NewParent {
         workers,
         fileTrust,
         schedule,
+        clientLimits,
       )
+      const lockFds = clientLimits?.lockFd === undefined ? [] : [clientLimits.lockFd]
       const flags = fileTrust?.users.length ? flagsWithoutEnvFiles() : process.execArgv
       this.#process = startProcess(nodePath, [...flags, scriptPath, ...process.argv.slice(2)], {
         cwd: symlinkedWorkingDirectory(),
         env: { ...env, ...variables },
-        stdio: ['inherit', 'inherit', 'inherit', ...fds, sockets[1]],
+        stdio: ['inherit', 'inherit', 'inherit', ...fds, sockets[1], ...lockFds],
       })
     } catch (error) {
       close(answerFd)

@@ -14,6 +14,7 @@ import type { Server } from '../../../parent/server/server.js'
 import type { UpgradeEnvironment } from '../../../parent/server/server-view.js'
 import { slowStartMs } from '../../../parent/server/startup-exits.js'
 import { isRunning, isStopping, outcomeOf } from '../../../parent/server/states.js'
+import { hasClientLimits } from '../../../protocol/kid-settings.js'
 import {
   resolveCommandForNode,
   resolvePreforkdCommand,
@@ -24,6 +25,7 @@ import { sendLostLineCounts } from './lost-log-lines.js'
 import { NewParent } from './new-parent.js'
 import type { PidFile } from './pid-file.js'
 import { describeSupervisorConflict, readProcess } from './supervisor.js'
+import type { ClientLimitsHandover } from './system/handover-format.js'
 import { isUpgrade } from './system/handover-variable.js'
 import type { ServiceNotifier } from './system/notify.js'
 
@@ -49,6 +51,7 @@ export interface HandoverFeatures {
     sendToNewParent(socket: Duplex, ready: () => Promise<void>): Promise<void>
   }
   readonly schedule: { readonly handoverState: object | undefined }
+  readonly clientLimits?: ClientLimitsHandover
 }
 
 /**
@@ -170,7 +173,7 @@ export class Upgrade {
     // If our workers exit first, waiting for as many new ones would only hold up the clients.
     const workers = isInPlace ? 0 : this.#countWorkers()
     const firstKid = nextKid + reservedKidNumbers
-    const { admin, messages, schedule } = this.#features
+    const { admin, messages, schedule, clientLimits } = this.#features
     const listeners = [...server.openListeners, ...(admin?.handoverListeners ?? [])]
     const newParent = new NewParent(
       command,
@@ -180,6 +183,7 @@ export class Upgrade {
       workers,
       server.fileTrust.trustRecord,
       schedule.handoverState,
+      hasClientLimits(server.options) ? clientLimits : undefined,
     )
     this.#newParent = newParent
     const { readyTimeout } = server.parent?.state.settings ?? server.options

@@ -3,6 +3,7 @@
 import { performance } from 'node:perf_hooks'
 import type { KidFeature, KidService } from '../../../kid/lifecycle/feature.js'
 import type { KidProcess } from '../../../kid/lifecycle/kid-process.js'
+import type { AdmitClient } from '../../../kid/runtime/contract.js'
 import { parseTrustedProxies } from '../../../options/trusted-networks.js'
 import type { KidSettings } from '../../../protocol/kid-settings.js'
 import { loadModule, requireDefaultFunction } from '../handlers/load.js'
@@ -15,7 +16,8 @@ import { type BlockingHandler, serveSequentially } from './serve-sequentially.js
 const leavePollIntervalMs = 50
 
 export function attach(kid: KidProcess): KidFeature {
-  return { serve: () => serveBlocking(kid.startupInfo.settings, createLeavePoll(kid)) }
+  const admit: AdmitClient = (...args) => kid.connections.admitProxiedClient(...args)
+  return { serve: () => serveBlocking(kid.startupInfo.settings, createLeavePoll(kid), admit) }
 }
 
 /** Aborts `kid.signal` although the event loop is blocked. The drain follows after the handler. */
@@ -29,7 +31,11 @@ function createLeavePoll(kid: KidProcess): () => void {
   }
 }
 
-async function serveBlocking(settings: KidSettings, onBlocking: () => void): Promise<KidService> {
+async function serveBlocking(
+  settings: KidSettings,
+  onBlocking: () => void,
+  admit: AdmitClient,
+): Promise<KidService> {
   const { serves, proxyProtocol, trustedProxies } = settings
   const { path, protocol } = serves as Extract<typeof serves, { kind: 'handler' }>
   const module = await loadModule(path)
@@ -41,7 +47,7 @@ async function serveBlocking(settings: KidSettings, onBlocking: () => void): Pro
       scgiLimitsFromSettings(settings),
     )
   if (proxyProtocol === 'required')
-    handler = withProxyHeader(handler, parseTrustedProxies(trustedProxies))
+    handler = withProxyHeader(handler, parseTrustedProxies(trustedProxies), admit)
   const serve = serveSequentially(handler, {
     // In SCGI, a normal close means that the response is complete.
     resetsOnFailure: protocol === 'scgi' || settings.resetOnFailure === 'on',

@@ -3,24 +3,33 @@
  * `proxyProtocol`).
  */
 
+import type { AdmitClient } from '../../../kid/runtime/contract.js'
 import { isTrustedPeer, type TrustedProxies } from '../../../options/trusted-networks.js'
 import { waitForDescriptor } from '../../../system/descriptors.js'
+import { readPeerAddress } from '../../../system/sockets/connection-ends.js'
 import { ProxyHeaderReader } from '../proxy-protocol/header-reader.js'
-import { applyProxiedAddresses, headerTimeoutMs } from '../proxy-protocol/receive.js'
+import {
+  applyProxiedAddresses,
+  hasProxiedAddresses,
+  headerTimeoutMs,
+} from '../proxy-protocol/receive.js'
 import type { BlockingConnection } from './connection.js'
 import { ConnectionError, ConnectionTimeout } from './errors.js'
 import type { BlockingHandler } from './serve-sequentially.js'
 
 /**
  * Wraps a handler so that it only gets connections from a trusted proxy that sent a valid header in
- * time.
+ * time, for a client that `admit` accepts.
  */
 export function withProxyHeader(
   handler: BlockingHandler,
   trustedProxies: TrustedProxies,
+  admit: AdmitClient = () => true,
 ): BlockingHandler {
   return (connection, kid) => {
     receiveProxyHeaderSync(connection, trustedProxies)
+    if (!admit(kid, connection.remoteAddress, !hasProxiedAddresses(connection)))
+      rejectConnection(connection, 'its client was refused')
     return handler(connection, kid)
   }
 }
@@ -29,6 +38,9 @@ function receiveProxyHeaderSync(
   connection: BlockingConnection,
   trustedProxies: TrustedProxies,
 ): void {
+  // After a reset the connection has no addresses, and would pass for that of a Unix socket.
+  if (connection.remoteAddress === undefined && readPeerAddress(connection.descriptor) === 'gone')
+    rejectConnection(connection, 'the client has reset it')
   if (!isTrustedPeer(trustedProxies, connection)) {
     rejectConnection(connection, `${connection.remoteAddress} is not in trustedProxies`)
   }

@@ -129,6 +129,11 @@ export function applyProxiedAddresses(
   }
 }
 
+/** False after a header without a client, such as the LOCAL of a proxy's own health check. */
+export function hasProxiedAddresses(connection: object): boolean {
+  return Object.hasOwn(connection, 'remoteAddress')
+}
+
 /** Undocumented in Node.js: `_parent` is the socket that a `TLSSocket` wraps. */
 type WrappingSocket = Socket & { readonly _parent?: WrappingSocket | null }
 

@@ -79,6 +79,8 @@ export class Connection implements scheduler.ConnectionRecord, Slot, ConnectionE
   activity: ConnectionActivity | undefined
   /** The unit of work that started last. */
   lastWork: Work | undefined
+  /** Set by `maxPerClient`, which counts the connection until it is complete. */
+  onComplete: (() => void) | undefined
   readonly #owner: ConnectionOwner
   readonly #timeouts: ConnectionTimeouts | undefined
   #phase: Phase = 'open'
@@ -299,6 +301,7 @@ export class Connection implements scheduler.ConnectionRecord, Slot, ConnectionE
       this.#waitForAppWork(this.activity)
       return
     }
+    this.onComplete?.()
     if (this.#phase === 'detached') {
       this.#phase = 'complete'
       this.#owner.openConnections.add(this)

@@ -9,7 +9,7 @@ import {
   maxParkedPerKid,
 } from '../../../system/processes/descriptor-limits.js'
 import { acceptedSocketOf } from '../compat/older-app.js'
-import type { Serve, ServedConnection } from '../contract.js'
+import type { AdmitClient, Serve, ServedConnection } from '../contract.js'
 import { ArraySet } from '../handler/array-set.js'
 import type { Detached, KidListener } from '../handler/handler.js'
 import { openLog } from '../handler/log.js'
@@ -40,6 +40,8 @@ export class Connections implements ConnectionOwner {
   readonly onEmpty: () => void
   /** Set once the handler has loaded. */
   serve: Serve | undefined
+  /** Set by `allowFrom` and `maxPerClient`. */
+  admitProxiedClient: AdmitClient = () => true
   /** Set by sticky sessions: whether a connection only waits for the events of a session. */
   sessionStreamOf: (connection: Connection) => 'long poll' | 'stream' | undefined = () => undefined
   /** Set by sticky sessions: whether a connection carries a request that they track. */

@@ -123,8 +123,8 @@ test('upgrade handover: the oldest format is accepted only if addresses match an
 test('Handover.take: rejects a later handover version, and reports that to the old parent', async (t) => {
   const { answerFd, readAnswer, closeOnExec } = fakeDescriptors(t)
   const inodes = Array.from({ length: answerFd - 2 }, (_, i) => String(3 + i))
-  const env = { PREFORKD_BEQUEST: JSON.stringify({ version: 2, inodes }) }
-  t.throws(() => Handover.takeFromEnvironment(env), /handover version 2, not 1/)
+  const env = { PREFORKD_BEQUEST: JSON.stringify({ version: 3, inodes }) }
+  t.throws(() => Handover.takeFromEnvironment(env), /handover version 3, not 2/)
   t.match(readAnswer(), /^the running server is a later release/)
   t.equal(closeOnExec.size, 0)
 })

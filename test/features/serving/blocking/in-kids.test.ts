@@ -32,6 +32,7 @@ test('blocking handler: protocol and proxyProtocol select SCGI and PROXY header 
     const serves = { kind: 'handler', path, protocol }
     const settings = { serves, proxyProtocol, trustedProxies: ['unix'], given: [] }
     const service = await attach({
+      connections: { admitProxiedClient: () => true },
       startupInfo: { settings },
       loop: { pollForLeave: () => false },
     } as unknown as KidProcess).serve?.()

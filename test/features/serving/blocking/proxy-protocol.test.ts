@@ -5,6 +5,7 @@ import { BlockingConnection } from '../../../../src/features/serving/blocking/co
 import { withProxyHeader } from '../../../../src/features/serving/blocking/proxy-protocol.js'
 import type { Kid } from '../../../../src/kid/runtime/handler/handler.js'
 import { parseTrustedProxies } from '../../../../src/options/trusted-networks.js'
+import { binding } from '../../../../src/system/binding.js'
 import {
   close,
   openSocketPair,
@@ -13,6 +14,7 @@ import {
   shutdownWrite,
   writeText,
 } from '../../../../src/system/descriptors.js'
+import { negatedErrno } from '../../../../src/system/errno.js'
 import { replaceProperties } from '../../../harness/replace.js'
 
 const header = 'PROXY TCP4 192.0.2.1 192.0.2.2 1234 80\r\n'
@@ -61,4 +63,12 @@ test('blocking PROXY protocol: an untrusted peer or a bad header is reset before
     t.throws(() => serve(connection), { name: 'ConnectionError', code: 'PROXY', message })
     t.throws(() => connection.read(), /this connection was reset/)
   }
+})
+
+test('blocking PROXY protocol: a peer that has reset does not pass for a Unix client', async (t) => {
+  const connection = connect(t, header)
+  Reflect.deleteProperty(connection, 'remoteAddress')
+  replaceProperties(t, binding, { getPeerName: () => negatedErrno('ENOTCONN') })
+  const handler = withProxyHeader(() => t.fail('it was served'), parseTrustedProxies(['unix']))
+  t.throws(() => handler(connection, {} as Kid), { code: 'PROXY' })
 })

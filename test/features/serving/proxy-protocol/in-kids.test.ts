@@ -11,6 +11,7 @@ t.test(
     new FakeClock(t, { timersOnly: true })
     const feature = attach({
       startupInfo: { settings: { trustedProxies: ['127.0.0.1'] } },
+      connections: { admitProxiedClient: () => true },
     } as never)
     const events: unknown[] = []
     const handler = await feature.wrapHandler?.(async ({ remoteAddress }) => {

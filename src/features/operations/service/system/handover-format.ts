@@ -17,9 +17,16 @@ export const firstInheritedFd = 3
 
 /**
  * The version of everything that passes between the two parents: this JSON, the answer, and the
- * store's lines. docs/dev/contributing.md explains when to raise it.
+ * store's lines. docs/dev/contributing.md explains when to raise it. Version 2 is written only with
+ * client limits, so that a release that would ignore their variables refuses to take over.
  */
-const handoverVersion = 1
+const handoverVersion = 2
+
+/** What a server with `allowFrom` or `maxPerClient` hands over. */
+export interface ClientLimitsHandover {
+  /** The file in which kids count the connections of each client. */
+  readonly lockFd: number | undefined
+}
 
 interface EncodedHandover {
   readonly version: number
@@ -38,6 +45,8 @@ interface EncodedHandover {
   readonly fileTrust?: FileTrustRecord | undefined
   /** The state of features/operations/schedule. Missing without a schedule. */
   readonly schedule?: object | undefined
+  /** The inode of the lock file of `maxPerClient`, which follows the socket for the store. */
+  readonly clientLocks?: string | undefined
 }
 
 /** The decoded handover. */
@@ -46,6 +55,7 @@ interface DecodedHandover {
   readonly replyFd: number
   /** The socket that carries the shared store, if the old parent has one. */
   readonly socketFd?: number | undefined
+  readonly clientLocksFd?: number | undefined
   /** Why this release cannot take over. If set, only `replyFd` is valid. */
   readonly refusalReason?: string
   readonly firstKid?: number | undefined
@@ -56,7 +66,8 @@ interface DecodedHandover {
 
 /**
  * Returns the descriptors (from 3 on) and the environment variable for spawning the new parent. The
- * last descriptor is the answer socket. The caller appends one more, for all other state.
+ * last descriptor is the answer socket. The caller appends one more, for all other state, and then
+ * the lock file of `clientLimits`.
  */
 export function encodeHandover(
   left: readonly KeyedListener[],
@@ -65,16 +76,18 @@ export function encodeHandover(
   workers: number,
   fileTrust?: FileTrustRecord,
   schedule?: object,
+  clientLimits?: ClientLimitsHandover,
 ): { fds: number[]; env: Record<string, string> } {
   const fds = [...left.map(({ listener }) => listener.fd), answerFd]
   const handover: EncodedHandover = {
-    version: handoverVersion,
+    version: clientLimits === undefined ? 1 : 2,
     inodes: fds.map(inodeOf),
     left: left.map(({ key, listener }) => ({ key, ...listener })),
     firstKid,
     workers,
     fileTrust,
     schedule,
+    clientLocks: clientLimits?.lockFd === undefined ? undefined : inodeOf(clientLimits.lockFd),
   }
   // The device and inode of a Unix socket's file are bigints, which JSON cannot represent.
   const text = JSON.stringify(handover, (_, value: unknown) =>
@@ -106,8 +119,19 @@ export function decodeHandover(text: string): DecodedHandover {
           return { key, listener: { ...listener, fd: firstInheritedFd + i } }
         })
         const socketFd = hasStoreSocket ? replyFd + 1 : undefined
-        const { fileTrust, schedule } = handover
-        return { left: listeners, replyFd, socketFd, firstKid, workers, fileTrust, schedule }
+        const { fileTrust, schedule, clientLocks } = handover
+        const hasLocks = clientLocks !== undefined && clientLocks === inodeOf(replyFd + 2)
+        const clientLocksFd = hasLocks ? replyFd + 2 : undefined
+        return {
+          left: listeners,
+          replyFd,
+          socketFd,
+          firstKid,
+          workers,
+          fileTrust,
+          schedule,
+          clientLocksFd,
+        }
       }
     }
   } catch {

@@ -25,6 +25,7 @@ export class Handover implements Left {
   readonly schedule: object | undefined
   readonly #replyFd: number
   #socketFd: number | undefined
+  #clientLocksFd: number | undefined
   #unclaimedListeners: readonly KeyedListener[]
   /**
    * Callbacks that take ownership of the claimed listeners, unless the old parent did not own them
@@ -40,7 +41,9 @@ export class Handover implements Left {
     firstKid = 1,
     listeningWorkerCount = 0,
     schedule?: object,
+    clientLocksFd?: number,
   ) {
+    this.#clientLocksFd = clientLocksFd
     this.schedule = schedule
     this.listeningWorkerCount = listeningWorkerCount
     this.firstKid = firstKid
@@ -59,7 +62,7 @@ export class Handover implements Left {
     const text = env[handoverVariable]
     delete env[handoverVariable]
     if (text === undefined) return undefined
-    const { left, replyFd, socketFd, refusalReason, firstKid, workers, schedule } =
+    const { left, replyFd, socketFd, refusalReason, firstKid, workers, schedule, clientLocksFd } =
       decodeHandover(text)
     if (refusalReason !== undefined) {
       write(replyFd, Buffer.from(refusalReason))
@@ -67,7 +70,8 @@ export class Handover implements Left {
     }
     const fds = [...left.map(({ listener }) => listener.fd), replyFd, socketFd ?? replyFd]
     for (const fd of fds) setCloseOnExec(fd)
-    return new Handover(left, replyFd, socketFd, firstKid, workers, schedule)
+    if (clientLocksFd !== undefined) setCloseOnExec(clientLocksFd)
+    return new Handover(left, replyFd, socketFd, firstKid, workers, schedule, clientLocksFd)
   }
 
   /**
@@ -118,6 +122,12 @@ export class Handover implements Left {
     return fd
   }
 
+  takeClientLocks(): number | undefined {
+    const fd = this.#clientLocksFd
+    this.#clientLocksFd = undefined
+    return fd
+  }
+
   /** Returns a descriptor on which the old parent reports its lost log lines, if it does. */
   openLostLineReports(): number | undefined {
     if (!sendsLostLineReports(this.#replyFd)) return undefined
@@ -144,8 +154,7 @@ export class Handover implements Left {
     // A pipe write of up to 4 KiB is atomic. If the old parent is gone, the error is irrelevant.
     if (reason !== undefined) write(this.#replyFd, Buffer.from(reason.slice(0, 1_000)))
     close(this.#replyFd)
-    const socketFd = this.takeSocket()
-    if (socketFd !== undefined) close(socketFd)
+    for (const fd of [this.takeSocket(), this.takeClientLocks()]) if (fd !== undefined) close(fd)
     for (const { listener } of this.#unclaimedListeners) close(listener.fd)
     this.#unclaimedListeners = []
   }
