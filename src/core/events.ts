@@ -4,6 +4,7 @@ import type { Status } from '../protocol/statuses.js'
 import type { KidNumber, ListenerNumber } from './id-types.js'
 import type { LoadReading } from './pool/load.js'
 import type { MemoryReading } from './pool/memory.js'
+import type { ConnectionCounts } from './rollout/connection-evidence.js'
 import type { CheckResult } from './rollout/rollout-record.js'
 import type { RolloutStrategy } from './rollout/strategies.js'
 import type {
@@ -132,6 +133,14 @@ export type Event =
       baselineFailureRate: number
       failingPath: string
       busiestOldKid: KidNumber | undefined
+    }
+  /** The same for kids without status codes: how their connections have ended. */
+  | {
+      type: 'connectionCounts'
+      generation: number
+      candidate: ConnectionCounts
+      old: ConnectionCounts
+      baselineFailureRate: number
     }
   /** Makes the canary pass as soon as it is up. */
   | { type: 'promote' }
@@ -371,6 +380,7 @@ type Notification =
       failure: CanaryFailure
       candidate: ReleaseStats
       old: ReleaseStats
+      countsConnections?: boolean
       failingPath: string
       kid: KidNumber | undefined
       onRejection: RolloutStrategy['onRejection']

@@ -59,6 +59,7 @@ import { countOpenOrders, type OpenOrders } from './pool-snapshot.js'
 import {
   abortCanary,
   evaluateCanary,
+  onConnectionCounts,
   onReload,
   onResponseCounts,
   updateCanaryOnGuardRecycle,
@@ -201,6 +202,7 @@ const eventHandlers: {
     traffic.responses = responses
   },
   responses: onResponseCounts,
+  connectionCounts: onConnectionCounts,
   promote({ state: { rollout } }) {
     if (rollout?.canary !== undefined) rollout.canary.isPromoted = true
   },

@@ -98,6 +98,7 @@ export const longTests = [
   'test/cli/deploy-environment.test.ts',
   // All variants of bad releases and canaries. `process/reload-check.test.ts` covers one of each.
   'test/cli/reload-check.test.ts',
+  'test/process/failed-connections.test.ts',
   'test/cli/canary.test.ts',
   // Apps with background work after their responses, and apps that allow only one instance.
   'test/process/pending-work.test.ts',

@@ -177,9 +177,19 @@ function releaseLines(release: StatusResponse['release'], hasCanary: boolean): S
 /**
  * Keep-alive connections say nothing about the load, so requests are shown where they are known.
  */
-function trafficLines({ requests, rates, url }: StatusResponse): StatusLine[] {
+function trafficLines({ requests, failedConnections, rates, url }: StatusResponse): StatusLine[] {
   if (requests === undefined) {
-    return url === '' ? [] : [['traffic', `${formatRounded(rates[10].accepted)} connections/s`]]
+    if (url === '') return []
+    const trafficLine: StatusLine = [
+      'traffic',
+      `${formatRounded(rates[10].accepted)} connections/s`,
+    ]
+    if (!failedConnections?.total) return [trafficLine]
+    const { share, total } = failedConnections
+    return [
+      trafficLine,
+      ['errors', `${formatRounded(100 * share)}% of connections fail; ${total} in total`],
+    ]
   }
   const { perSecond, total, shareOf5xx, errors5xx, p50, p99 } = requests
   return [

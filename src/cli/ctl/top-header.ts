@@ -77,6 +77,7 @@ export function headerLines(
     `${formatRounded(report.rates[10].accepted)} connections/s`,
     { text: `${waitingCount} waiting`, style: isOverloaded ? ('lost' as const) : undefined },
     `${counters.held} held`,
+    ...failedConnectionSpans(report),
   ]
   return [
     ...wrapSpans(title, columns),
@@ -104,13 +105,22 @@ function requestSpans(report: StatusResponse): TextSpan[] {
   const { requests } = report
   if (requests === undefined) return []
   const { perSecond, p50, p99, shareOf5xx } = requests
-  const errors = shareOf5xx >= 0.05 ? 'lost' : shareOf5xx >= 0.01 ? 'late' : undefined
   return [
     { text: `${formatRounded(perSecond)} requests/s`, style: 'bold' },
     { text: `p50 ${formatLatency(p50)}`, style: 'bold' },
     { text: `p99 ${formatLatency(p99)}`, style: 'bold' },
-    { text: `${formatRounded(100 * shareOf5xx)}% errors (5xx)`, style: errors },
+    { text: `${formatRounded(100 * shareOf5xx)}% errors (5xx)`, style: errorRateStyle(shareOf5xx) },
   ]
+}
+
+function failedConnectionSpans({ failedConnections }: StatusResponse): TextSpan[] {
+  if (!failedConnections) return []
+  const { share } = failedConnections
+  return [{ text: `${formatRounded(100 * share)}% failed`, style: errorRateStyle(share) }]
+}
+
+function errorRateStyle(share: number): TextStyle | undefined {
+  return share >= 0.05 ? 'lost' : share >= 0.01 ? 'late' : undefined
 }
 
 function kidSpans(report: StatusResponse): TextSpan[] {

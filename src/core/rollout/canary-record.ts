@@ -1,7 +1,8 @@
 /** The state of a canary (a new release on trial with real traffic). */
 
 import type { KidNumber } from '../id-types.js'
-import { emptyReleaseStats, type ReleaseStats } from './verdict.js'
+import { type ConnectionCounts, withConnectionCounts } from './connection-evidence.js'
+import { type CanaryEvidence, emptyReleaseStats, type ReleaseStats } from './verdict.js'
 
 type Mutable<Type> = { -readonly [Key in keyof Type]: Type[Key] }
 
@@ -26,6 +27,8 @@ export interface Canary {
    * Whether the counts come from `responses` events. If not, each connection counts as a request.
    */
   hasResponseCounts: boolean
+  /** How those connections have ended, if the new kids count that. */
+  connectionCounts: Readonly<Record<'candidate' | 'old', ConnectionCounts>> | undefined
   /** See `VerdictInput`. */
   earlierFailureRate: number
   /** Method and path of a failed or unanswered request; empty if there is none. */
@@ -44,6 +47,25 @@ export interface Canary {
   isBlockingNextChange: boolean
 }
 
+/** A snapshot of what is known about both releases. */
+export function collectEvidence(canary: Canary): CanaryEvidence {
+  const { candidate, old, hasResponseCounts, connectionCounts, guardReason } = canary
+  if (hasResponseCounts || connectionCounts === undefined)
+    return {
+      candidate: { ...candidate },
+      old: { ...old },
+      countsResponses: hasResponseCounts,
+      guardReason,
+    }
+  return {
+    candidate: withConnectionCounts(candidate, connectionCounts.candidate),
+    old: withConnectionCounts(old, connectionCounts.old),
+    countsResponses: false,
+    countsConnections: true,
+    guardReason,
+  }
+}
+
 export function newCanary(durationMs: number, now: number): Canary {
   return {
     durationMs,
@@ -56,6 +78,7 @@ export function newCanary(durationMs: number, now: number): Canary {
     candidate: { ...emptyReleaseStats },
     old: { ...emptyReleaseStats },
     hasResponseCounts: false,
+    connectionCounts: undefined,
     earlierFailureRate: 0,
     failingPath: '',
     guardReason: undefined,

@@ -16,7 +16,7 @@ import { mayHaveBacklog, type State } from '../state.js'
 import { type Step, scheduleTurn } from '../step.js'
 import { doesAppFork, isClusterWorker } from '../units/members.js'
 import { kidsOfNewGeneration } from './canary-kids.js'
-import { type Canary, newCanary } from './canary-record.js'
+import { type Canary, collectEvidence, newCanary } from './canary-record.js'
 import {
   adoptCanaryIntoPool,
   beginRollout,
@@ -211,6 +211,17 @@ export function onResponseCounts(step: Step, event: Event & { type: 'responses' 
   rebalanceKeepAliveClients(step, canary, event.busiestOldKid)
 }
 
+/** Stores how the connections of both releases have ended. */
+export function onConnectionCounts(
+  { state }: Step,
+  event: Event & { type: 'connectionCounts' },
+): void {
+  const { canary, generation } = state.rollout ?? {}
+  if (canary === undefined || generation !== event.generation) return
+  canary.connectionCounts = { candidate: event.candidate, old: event.old }
+  canary.earlierFailureRate = event.baselineFailureRate
+}
+
 /** Computes the verdict and acts on it. Call this in every turn of a running server. */
 export function evaluateCanary(step: Step, backlogLengths: readonly number[]): void {
   const { state, now } = step
@@ -231,14 +242,16 @@ export function evaluateCanary(step: Step, backlogLengths: readonly number[]): v
   updateTrafficShare(step, canary)
   const verdict = judgeRelease(collectVerdictInput(step, canary, kids, canary.upAt))
   if (verdict !== 'wait' && verdict !== 'deploy') {
-    const { candidate, old, failingPath, kidToBlame } = canary
+    const { failingPath, kidToBlame } = canary
+    const { candidate, old, countsConnections } = collectEvidence(canary)
     drainCanaryKids(step, rollout, 'its release has failed')
     step.effects.push({
       type: 'canaryFailed',
       generation,
       failure: verdict,
-      candidate: { ...candidate },
-      old: { ...old },
+      candidate,
+      old,
+      ...(countsConnections && { countsConnections }),
       failingPath,
       kid: kidToBlame,
       onRejection: rolloutStrategyOf(rollout.settings).onRejection,
@@ -279,7 +292,7 @@ function newCanaryAttempt(canary: Canary, now: number): NonNullable<Canary['curr
   return { upAt: now, earlierGoodResponses: countSuccesses(canary) }
 }
 
-/** Without status codes, every connection counts. */
+/** Without status codes, every connection counts, so that only failures can extend a check. */
 function countSuccesses({ candidate, hasResponseCounts }: Canary): number {
   return hasResponseCounts ? candidate.succeeded : candidate.requests
 }
@@ -290,7 +303,7 @@ function collectVerdictInput(
   kids: readonly Kid[],
   upAt: number,
 ): VerdictInput {
-  const { candidate, old, durationMs, hasResponseCounts, earlierFailureRate } = canary
+  const { durationMs, hasResponseCounts, earlierFailureRate } = canary
   // An on-demand pool replaces a crashed kid only when a client arrives, which may never happen.
   const isVacant = !isSideBySideCheck(state) && kids.length === 0
   const attempt = canary.currentAttempt ?? (isVacant ? newCanaryAttempt(canary, now) : undefined)
@@ -300,9 +313,7 @@ function collectVerdictInput(
   const isManualTest =
     lastAt <= canary.beganAt && Math.max(responses, state.counters.accepted) < minTrafficRequests
   return {
-    candidate,
-    old,
-    countsResponses: hasResponseCounts,
+    ...collectEvidence(canary),
     earlierFailureRate,
     durationMs,
     ageMs: now - upAt,
@@ -331,8 +342,8 @@ function areCanaryKidsResponsive(step: Step, canary: Canary, kids: readonly Kid[
 
 function acceptCanary(step: Step, rollout: Rollout, canary: Canary): void {
   const { generation } = rollout
-  const { durationMs, isPromoted, candidate, old, hasResponseCounts, guardReason } = canary
-  const evidence = { candidate, old, countsResponses: hasResponseCounts, guardReason }
+  const { durationMs, isPromoted } = canary
+  const evidence = collectEvidence(canary)
   rollout.checkResult = evidence
   endCanaryCheck(rollout)
   step.effects.push({ type: 'canaryAccepted', generation, durationMs, isPromoted, evidence })

@@ -51,8 +51,10 @@ export const emptyReleaseStats: ReleaseStats = {
 export interface CanaryEvidence {
   readonly candidate: ReleaseStats
   readonly old: ReleaseStats
-  /** Whether kids classify their requests. If not, only connections and crashes are known. */
+  /** Whether kids classify their requests. If not, each connection counts as one. */
   readonly countsResponses: boolean
+  /** Whether kids classify those connections. If they do neither, only crashes are known. */
+  readonly countsConnections?: boolean
   /** Why a memory guard has replaced a kid of the new release, if one has. */
   readonly guardReason?: string | undefined
 }
@@ -153,7 +155,9 @@ export function judgeRelease(input: VerdictInput): CanaryDecision {
     (!countsResponses || isMostlyGood(candidate))
   const isOver = hasEnoughResponses || currentAttempt.ageMs >= defaultCheckDurationMs
   if (!isOver && !hasNoTraffic) return 'wait'
-  if (!countsResponses || ageMs >= maxCheckDurationMs) return 'deploy'
+  if (ageMs >= maxCheckDurationMs) return 'deploy'
+  // A connection may stay open for hours, so it is no use waiting for good ones to end.
+  if (!countsResponses) return looksWorseThanOld(input) ? 'wait' : 'deploy'
   const awaitsFirstResponse =
     !hasNoTraffic && countEndedRequests(candidate) === 0 && countEndedRequests(old) > 0
   const awaitsMoreResponses =
@@ -170,10 +174,10 @@ function isOnCourseToPass(candidate: ResponseCounts): boolean {
 }
 
 export function assessRelease(evidence: CanaryEvidence): ReleaseAssessment {
-  const { candidate, countsResponses, guardReason } = evidence
+  const { candidate, countsResponses, countsConnections, guardReason } = evidence
   if (guardReason !== undefined) return 'replacedByGuard'
   if (candidate.requests === 0) return 'noRequests'
-  if (!countsResponses) return 'noStatusCodes'
+  if (!countsResponses && !countsConnections) return 'noStatusCodes'
   if (candidate.crashes >= minCrashesToFail) return 'bothCrash'
   if (!isMostlyGood(candidate)) return 'mostlyNotGood'
   if (candidate.succeeded < minRequestsToJudge) return 'tooFewGood'

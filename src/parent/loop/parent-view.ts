@@ -26,6 +26,7 @@ export type FeatureEvent = Extract<
       | 'listeningChanged'
       | 'traffic'
       | 'responses'
+      | 'connectionCounts'
       | 'fork'
       | 'appReady'
       | 'workerExit'

@@ -32,6 +32,8 @@ export interface ServerStats {
   readonly messages?: ChannelTraffic | undefined
   /** Undefined if the kids do not record requests. */
   readonly requests?: DetailedRequestsReport | undefined
+  /** Only for TCP handlers, blocking handlers and programs. */
+  readonly failedConnections?: FailedConnectionsReport | undefined
   /**
    * How many keep-alive connections the kids have asked their clients to close since startup, by
    * reason. Undefined like `requests`.
@@ -121,6 +123,14 @@ export interface RequestsReport {
   readonly errors5xx: number
   /** The fraction of 5xx responses in the window, from 0 to 1. */
   readonly shareOf5xx: number
+}
+
+/** Connections whose handler threw or rejected, or whose program could not be started. */
+export interface FailedConnectionsReport {
+  /** Since startup. */
+  readonly total: number
+  /** Their fraction of the connections that were served in the last 10 s, from 0 to 1. */
+  readonly share: number
 }
 
 /** The figures plus the failed and slow requests, whose paths may contain tokens. */

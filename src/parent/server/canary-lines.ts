@@ -4,6 +4,7 @@ import { pluralize } from '../../common/format.js'
 import type { CheckResult, CheckSkipReason } from '../../core/rollout/rollout-record.js'
 import {
   assessRelease,
+  type CanaryEvidence,
   countErrors,
   minRequestsToJudge,
   type ReleaseAssessment,
@@ -96,13 +97,15 @@ export function describeCheck(
     const texts = { ...skipReasonTexts, noTraffic, notRequested: whyNotRequested }
     return { verdict: 'not checked', detail: texts[check.skipReason] }
   }
-  const { candidate, old, countsResponses, guardReason } = check
+  const { candidate, old, countsResponses, countsConnections, guardReason } = check
   const crashes =
     candidate.crashes === 0 ? '' : `; crashes: ${candidate.crashes} (old release: ${old.crashes})`
-  const counts = countsResponses
-    ? describeCounts(candidate, old)
-    : `connections: ${candidate.requests}`
-  const good = pluralize(candidate.succeeded, 'good response')
+  const counts =
+    countsResponses || countsConnections
+      ? describeCounts(check)
+      : `connections: ${candidate.requests}`
+  const goodName = countsConnections ? 'good connection' : 'good response'
+  const good = pluralize(candidate.succeeded, goodName)
   const assessment = assessRelease(check)
   const details: Record<ReleaseAssessment, string> = {
     passed: counts,
@@ -116,7 +119,7 @@ export function describeCheck(
     tooFewGood: `only ${good}, and it takes ${minRequestsToJudge} to pass; ${counts}`,
     mostlyNotGood:
       candidate.succeeded === 0
-        ? `no good response; ${counts}`
+        ? `no ${goodName}; ${counts}`
         : `only ${good}, and it takes more than half to pass; ${counts}`,
     worseThanOld: `it did worse than the old release, but not clearly enough to fail; ${counts}`,
   }
@@ -124,13 +127,24 @@ export function describeCheck(
   return { verdict, detail: details[assessment] + crashes }
 }
 
+type ComparedCounts = Pick<CanaryEvidence, 'candidate' | 'old' | 'countsConnections'>
+
 /** Such as `3 of 20 requests failed, 2 got no response (old release: 0 of 21)`. */
-function describeCounts(candidate: ResponseCounts, old: ResponseCounts): string {
+function describeCounts({ candidate, old, countsConnections }: ComparedCounts): string {
+  if (countsConnections) return describeConnectionCounts(candidate, old)
   const [[count, outcome] = [0, 'failed'], ...others] = listProblems(candidate)
   const oldOthers = listProblems(old).filter(([, each]) => each !== 'failed')
   const format = (problems: Problem[]) => problems.map((each) => `, ${each.join(' ')}`).join('')
   const oldCounts = `${old.failed} of ${old.requests}${outcome === 'failed' ? '' : ' failed'}`
   return `${count} of ${candidate.requests} requests ${outcome}${format(others)}${describeInProgress(candidate)} (old release: ${oldCounts}${format(oldOthers)}${describeInProgress(old)})`
+}
+
+/** Such as `3 of 20 connections failed, 2 still open (old release: 0 of 21)`. */
+function describeConnectionCounts(candidate: ResponseCounts, old: ResponseCounts): string {
+  const { failed, requests, intentional5xx, unfinished } = candidate
+  const unknown = intentional5xx === 0 ? '' : `, ${intentional5xx} had an unknown result`
+  const open = unfinished === 0 ? '' : `, ${unfinished} still open`
+  return `${failed} of ${requests} connections failed${unknown}${open} (old release: ${old.failed} of ${old.requests})`
 }
 
 /** Requests that take unusually long, but have not failed. */
@@ -152,16 +166,17 @@ function listProblems(counts: ResponseCounts): Problem[] {
 
 /** Describes the evidence against a release. `crashedKid` is its last kid that died. */
 export function describeCanaryFailure(
-  { failure, candidate, old, failingPath }: ReportedEffectOf<'canaryFailed'>,
+  effect: ReportedEffectOf<'canaryFailed'>,
   crashedKid: ExitedKid | undefined,
   lastError: string | undefined,
 ): string {
+  const { failure, candidate, old, failingPath } = effect
   const error = lastError === undefined ? '' : `; last error: ${lastError}`
   if (failure === 'crashes') {
     const counts = `${candidate.crashes} new kids crashed or hung under traffic (old release: ${old.crashes})`
     return `${counts}${crashedKid === undefined ? '' : `; ${describeCrash(crashedKid)}`}${error}`
   }
-  return `${describeCounts(candidate, old)}${failingPath === '' ? '' : `, such as ${failingPath}`}${error}`
+  return `${describeCounts(effect)}${failingPath === '' ? '' : `, such as ${failingPath}`}${error}`
 }
 
 /** What the user can do about a rejected release that is in fact good. */

@@ -1,5 +1,6 @@
 /** The part of a server's status that shows a canary. */
 
+import { collectEvidence } from '../../core/rollout/canary-record.js'
 import { countErrors, type ReleaseStats } from '../../core/rollout/verdict.js'
 import type { State } from '../../core/state.js'
 
@@ -35,6 +36,7 @@ export interface CanaryStatus {
 export function getCanaryStatus({ rollout }: State, epoch: number): CanaryStatus | undefined {
   if (rollout?.canary === undefined) return undefined
   const { canary } = rollout
+  const { candidate, old } = collectEvidence(canary)
   const summarize = (generation: number, stats: ReleaseStats) => ({
     generation,
     requests: stats.requests,
@@ -45,7 +47,7 @@ export function getCanaryStatus({ rollout }: State, epoch: number): CanaryStatus
   return {
     durationMs: canary.durationMs,
     since: canary.upAt === undefined ? undefined : Math.round(epoch + canary.upAt),
-    new: summarize(rollout.generation, canary.candidate),
-    old: summarize(rollout.previousGeneration.generation, canary.old),
+    new: summarize(rollout.generation, candidate),
+    old: summarize(rollout.previousGeneration.generation, old),
   }
 }

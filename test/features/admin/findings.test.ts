@@ -151,3 +151,14 @@ t.test('diagnose: formats extreme CPU, memory and time values readably', async (
     t.match(finding?.text, `once in ${span}.`)
   }
 })
+
+t.test('diagnose: failed connections have the same thresholds as 5xx responses', async (t) => {
+  const titlesAt = (share: number) =>
+    diagnoseProblems({
+      now,
+      machine,
+      requests: undefined,
+      failedConnections: { total: 9, share },
+    }).map(({ title }) => title)
+  t.strictSame([0.009, 0.01, 0.05].map(titlesAt), [[], [''], ['Connections are failing']])
+})

@@ -5,6 +5,7 @@
 
 import { formatBytes, formatDuration, formatPercent } from '../../../common/format.js'
 import type {
+  FailedConnectionsReport,
   LeakReport,
   RequestRecord,
   RequestRecords,
@@ -28,11 +29,12 @@ export interface DiagnosisInput {
   readonly failing?: boolean | undefined
   readonly crashing?: boolean | undefined
   readonly leak?: LeakReport | undefined
+  readonly failedConnections?: FailedConnectionsReport | undefined
   readonly machine: MachineReport | undefined
   readonly requests: (RequestsReport & Partial<RequestRecords>) | undefined
 }
 
-/** The fractions of 5xx responses from which a finding is a warning, or bad. */
+/** The fractions of 5xx responses or failed connections that are a warning, or bad. */
 const errorRateThresholds = { warn: 0.01, bad: 0.05 }
 /**
  * The same thresholds for CPUs that the server waited for. They apply only if it waited more than
@@ -67,6 +69,7 @@ export function diagnoseProblems(input: DiagnosisInput): HealthFinding[] {
     crashing ? crashLoopFinding : undefined,
     failing && !crashing ? noKidCanStartFinding : undefined,
     ...(requests === undefined ? [] : [diagnoseFailures(requests, now)]),
+    input.failedConnections && diagnoseFailedConnections(input.failedConnections),
     leak && diagnoseLeak(leak, now),
     ...(machine === undefined ? [] : [diagnoseCpu(machine, timeScale), diagnoseMemory(machine)]),
   ].filter((finding) => finding !== undefined)
@@ -126,6 +129,17 @@ function diagnoseFailures(
     about: 'requests',
     title: isBad ? `Requests are failing${pathSuffix}` : '',
     text: `${formatPercent(shareOf5xx, 2)} of responses are server errors (5xx). ${failureText(first, now)}.`,
+  }
+}
+
+function diagnoseFailedConnections({ share }: FailedConnectionsReport): HealthFinding | undefined {
+  if (share < errorRateThresholds.warn) return undefined
+  const isBad = share >= errorRateThresholds.bad
+  return {
+    kind: isBad ? 'bad' : 'warn',
+    about: 'requests',
+    title: isBad ? 'Connections are failing' : '',
+    text: `${formatPercent(share, 2)} of recent connections have failed. The log has their errors.`,
   }
 }
 

@@ -24,6 +24,7 @@ export function redactReport(report: ServerReport): object {
     now,
     machine,
     requests,
+    failedConnections: report.failedConnections,
     leak,
     failing,
     crashing,

@@ -147,6 +147,7 @@ export function buildServerReport(collector: StatusCollector) {
       timeScale: readTimeScale(),
       now,
       requests: figures.requests,
+      failedConnections: figures.failedConnections,
       leak: figures.leak,
       machine,
       failing: isFailing,

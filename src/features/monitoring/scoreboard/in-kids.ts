@@ -6,12 +6,14 @@
 import { closeSync, fstatSync } from 'node:fs'
 import type { KidFeature } from '../../../kid/lifecycle/feature.js'
 import type { KidProcess } from '../../../kid/lifecycle/kid-process.js'
+import { observeConnectionOutcomes } from '../../../kid/runtime/connection-outcomes.js'
 import { requestObservers } from '../../../kid/runtime/requests.js'
 import { mapFile } from '../../../system/descriptors.js'
 import { EventLoopRecorder } from '../../../system/event-loop.js'
 import { currentConnectionContext } from '../../serving/http/async-context.js'
 import { serverHooks } from '../../serving/http/server/server-hooks.js'
 import { entryFileSize, entrySizeBytes, eventLoopRecordEnd, recordsRequests } from './entry.js'
+import { createConnectionWriter } from './kid/connection-writer.js'
 import { EntryWriter, resetRequestCounts } from './kid/entry-writer.js'
 import { OutcomeWriter } from './kid/outcome-writer.js'
 import { createRecorderForOlderParent, createRequestRecorder } from './kid/request-recorder.js'
@@ -30,7 +32,12 @@ export function attach({ startupInfo, connections }: KidProcess): KidFeature | u
       : new EventLoopRecorder(memory, entrySizeBytes)
   // Start measuring after the app has loaded, because no client waits for that.
   const startEventLoop = () => eventLoop?.start()
-  if (!recordsRequests(startupInfo.settings)) return { onHandlerLoaded: startEventLoop }
+  if (!recordsRequests(startupInfo.settings)) {
+    const servesConnections = serves.kind === 'handler' || serves.kind === 'program'
+    if (servesConnections && memory.byteLength >= entryFileSize)
+      observeConnectionOutcomes(createConnectionWriter(memory))
+    return { onHandlerLoaded: startEventLoop }
+  }
   const outcomes = memory.byteLength < entryFileSize ? undefined : new OutcomeWriter(memory)
   if (outcomes !== undefined) connections.parking.countClose = outcomes.countClose.bind(outcomes)
   const isScgi = serves.kind === 'handler' && serves.protocol === 'scgi'

@@ -5,6 +5,7 @@
 import type { ParentFeature } from '../../../parent/loop/features.js'
 import type { ServerView } from '../../../parent/server/server-view.js'
 import { CanarySampler } from './parent/canary-sampler.js'
+import { ConnectionCanarySampler } from './parent/connection-canary-sampler.js'
 import { Scoreboard } from './parent/scoreboard.js'
 import { ScoreboardStats } from './parent/scoreboard-stats.js'
 
@@ -16,8 +17,11 @@ interface RequestTracking {
 export function trackRequests(server: ServerView): RequestTracking {
   const scoreboard = new Scoreboard(server)
   const canarySampler = new CanarySampler(server, (kid) => scoreboard.readWithOutcomes(kid))
+  const connectionSampler = new ConnectionCanarySampler(server, (kid) =>
+    scoreboard.readConnections(kid),
+  )
   return {
-    hooks: [scoreboard, canarySampler],
+    hooks: [scoreboard, canarySampler, connectionSampler],
     stats: new ScoreboardStats(server, scoreboard, canarySampler),
   }
 }

@@ -7,7 +7,8 @@ import { closeReasons } from '../../../protocol/close-reasons.js'
 
 /**
  * The record has a page of its own, after the entry and the event loop record. That leaves room
- * for both to grow, and for more fields here. An older parent's file ends before it.
+ * for both to grow, and for more fields here. Its last quarter holds the connection record.
+ * An older parent's file ends before it.
  */
 export const outcomesOffset = 12_288
 export const outcomesSizeBytes = 4_096
@@ -35,6 +36,9 @@ export const outcomeFieldIndex = {
   /** One counter for each of `closeReasons`. */
   keepAliveCloses: 64,
 } as const
+
+/** An idle kid's older history no longer reflects the health of its release. */
+export const maxHistoryAgeMs = 10_000
 
 /** The number of responses in `history`. */
 export const responseHistoryLength = 32
@@ -65,15 +69,23 @@ export function countWaitsLongerThan(histogram: readonly number[], minMs: number
   )
 }
 
+/** Reads a field as a whole number; 0 if the kid has written nonsense. */
+export function readCountAt(bytes: Buffer, index: number): number {
+  const value = bytes.readDoubleLE(8 * index)
+  return value >= 0 && value <= Number.MAX_SAFE_INTEGER ? Math.floor(value) : 0
+}
+
+/** The number of bits that are set in a `history` field. */
+export function countRecentFailures(history: number): number {
+  return (history >>> 0).toString(2).replaceAll('0', '').length
+}
+
 /** A parsed record. */
 export interface OutcomeRecord extends ReturnType<typeof readOutcomes> {}
 
 /** Parses a record. The kid may have written anything, and may be writing right now. */
 export function readOutcomes(bytes: Buffer) {
-  const readCount = (index: number) => {
-    const value = bytes.readDoubleLE(8 * index)
-    return value >= 0 && value <= Number.MAX_SAFE_INTEGER ? Math.floor(value) : 0
-  }
+  const readCount = (index: number) => readCountAt(bytes, index)
   const readHistogram = (first: number) =>
     Array.from({ length: waitBucketCount }, (_, bucket) => readCount(first + bucket))
   const readExample = (offset: number) =>
@@ -86,8 +98,7 @@ export function readOutcomes(bytes: Buffer) {
     streams: readCount(outcomeFieldIndex.streams),
     endedStreams: readCount(outcomeFieldIndex.endedStreams),
     /** How many of the last `responseHistoryLength` responses failed. */
-    recentlyFailed: (readCount(outcomeFieldIndex.history) >>> 0).toString(2).replaceAll('0', '')
-      .length,
+    recentlyFailed: countRecentFailures(readCount(outcomeFieldIndex.history)),
     answered: readHistogram(outcomeFieldIndex.answered),
     abandoned: readHistogram(outcomeFieldIndex.abandoned),
     waiting: readHistogram(outcomeFieldIndex.waiting),

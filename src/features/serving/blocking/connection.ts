@@ -6,6 +6,7 @@
 import { performance } from 'node:perf_hooks'
 import { type Bytes, toBytes } from '../../../common/bytes.js'
 import { enableCrossCopyInstanceof } from '../../../common/cross-copy-instanceof.js'
+import type { ConnectionOutcome } from '../../../kid/runtime/connection-outcomes.js'
 import {
   cancelResetOnClose,
   read,
@@ -21,6 +22,7 @@ import {
   readConnectionEndpoints,
 } from '../../../system/sockets/connection-ends.js'
 import { readTcpOutput } from '../../../system/tcp-info.js'
+import { hasClosedWithoutInput } from '../sockets/empty-close.js'
 import { TransferProgress } from '../sockets/transfer-progress.js'
 import { ConnectionError, ConnectionTimeout } from './errors.js'
 
@@ -54,6 +56,10 @@ export class BlockingConnection {
   #cachedEndpoints: ConnectionEndpoints | 'gone' | undefined
   #state: 'open' | 'ended' | 'reset' | 'closed' = 'open'
   #clientHasEnded = false
+  #hasRead = false
+  /** Whether a call has timed out, or has found the connection reset. */
+  #hasClientFailed = false
+  #outcomeOfThrow: ConnectionOutcome | undefined
   /** The `timeout` that the handler has set. */
   #explicitTimeoutMs: number | undefined
   /** Whether the handler has asked for `fd`, and so a child process may share the socket. */
@@ -247,6 +253,20 @@ export class BlockingConnection {
     return true
   }
 
+  /** Records an error of the handler. It is a failure unless the client has left. @internal */
+  recordHandlerError(): void {
+    if (this.#state === 'closed') return
+    const hasClientLeft =
+      this.#hasClientFailed || (!this.#hasRead && hasClosedWithoutInput(this.#fd))
+    this.#outcomeOfThrow ??= hasClientLeft ? 'abandoned' : 'failed'
+  }
+
+  /** Valid once the handler is done. @internal */
+  get outcome(): ConnectionOutcome {
+    const hasClientLeft = this.#hasClientFailed || (!this.#hasRead && this.#clientHasEnded)
+    return this.#outcomeOfThrow ?? (hasClientLeft && !this.hasWritten ? 'abandoned' : 'good')
+  }
+
   /** Input that reaches a closed socket resets it, and the kernel then drops the unsent output. */
   #mustLinger(hasEnded: boolean): boolean {
     if (this.#clientHasEnded) return false
@@ -281,12 +301,15 @@ export class BlockingConnection {
       this.#onBlocking?.()
       if (this.#state === 'reset') throw new Error('read: this connection was reset')
       const count = read(this.#fd, readBuffer)
-      if (count > 0) return Buffer.from(readBuffer.subarray(0, count))
+      if (count > 0) {
+        this.#hasRead = true
+        return Buffer.from(readBuffer.subarray(0, count))
+      }
       if (count === 0) {
         this.#clientHasEnded = true
         return emptyBuffer
       }
-      throwUnlessRetriable(count, 'reading from')
+      this.#throwUnlessRetriable(count, 'reading from')
       this.#waitOrThrow('readable', deadline)
     }
   }
@@ -302,14 +325,22 @@ export class BlockingConnection {
       if (writtenBytes === bytes.length) return
       if (writtenBytes >= 0) bytes = bytes.subarray(writtenBytes)
       else {
-        throwUnlessRetriable(writtenBytes, 'writing to')
+        this.#throwUnlessRetriable(writtenBytes, 'writing to')
         waitUntilWritable()
       }
     }
   }
 
+  #throwUnlessRetriable(result: number, action: 'reading from' | 'writing to'): void {
+    if (shouldRetryRead(result)) return
+    this.#hasClientFailed = true
+    const code = errnoName(result)
+    throw new ConnectionError(code, `${action} the client failed: ${code}`)
+  }
+
   #waitOrThrow(direction: Direction, deadline: number): void {
     if (this.#waitUntilReady(direction, deadline)) return
+    this.#hasClientFailed = true
     const verb = direction === 'readable' ? 'sent' : 'read'
     throw new ConnectionTimeout(`the client ${verb} nothing for ${this.timeout} ms`)
   }
@@ -335,12 +366,6 @@ export class BlockingConnection {
       )
     }
   }
-}
-
-function throwUnlessRetriable(result: number, action: 'reading from' | 'writing to'): void {
-  if (shouldRetryRead(result)) return
-  const code = errnoName(result)
-  throw new ConnectionError(code, `${action} the client failed: ${code}`)
 }
 
 enableCrossCopyInstanceof({ BlockingConnection })

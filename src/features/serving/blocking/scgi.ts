@@ -207,6 +207,7 @@ function finishResponse(connection: BlockingConnection, output: ResponseOutput, 
   output.flush()
   if (output.begun || kid.gone?.aborted) return
   logMissingResponse(kid)
+  connection.recordHandlerError()
   connection.write(formatErrorResponse(500))
 }
 
@@ -225,6 +226,7 @@ function failRequest(
   const isClientError = error instanceof ConnectionError
   if (!isClientError) {
     kid.log.error({ event: 'preforkd.handler.failed', err: error }, 'the SCGI handler failed')
+    connection.recordHandlerError()
     forwardAppError(error, origin, kid)
   }
   if (output.begun) connection.reset()

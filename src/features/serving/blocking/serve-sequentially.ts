@@ -1,6 +1,10 @@
 /** Serves connections with a blocking handler, one at a time (option `blocking`). */
 
 import { firstLineOfError } from '../../../common/errors.js'
+import {
+  type ConnectionOutcome,
+  reportConnectionOutcome,
+} from '../../../kid/runtime/connection-outcomes.js'
 import type { ConnectionEvents, Serve } from '../../../kid/runtime/contract.js'
 import { type ErrorOrigin, forwardAppError } from '../../../kid/runtime/handler/app-errors.js'
 import type { Kid } from '../../../kid/runtime/handler/handler.js'
@@ -53,9 +57,10 @@ export function serveSequentially(
     let events: ConnectionEvents | undefined
     let hasEnded = false
     let hasSeenFin = false
-    const end = () => {
+    const end = (outcome: ConnectionOutcome = connection.outcome) => {
       if (hasEnded) return
       hasEnded = true
+      reportConnectionOutcome(outcome)
       const mustDrain = connection.complete()
       if (!mustDrain) close(fd)
       events?.complete()
@@ -84,9 +89,10 @@ export function serveSequentially(
           { event: 'preforkd.handler.failed', err: error },
           'the handler failed; its connection is closed',
         )
+        connection.recordHandlerError()
         forwardAppError(error, origin, kid)
       }
-      end()
+      end(error instanceof ConnectionError && !connection.hasWritten ? 'abandoned' : undefined)
     }
     const runHandler = () => {
       try {
@@ -117,7 +123,7 @@ export function serveSequentially(
       destroy() {
         if (hasEnded) return
         connection.reset()
-        end()
+        end('abandoned')
       },
       /**
        * Runs only with an asynchronous handler, because a synchronous one blocks the event loop.

@@ -5,12 +5,17 @@
 
 import type { Readable } from 'node:stream'
 import { leakTimeoutMs } from '../../../kid/runtime/abandoned-work.js'
+import {
+  type ConnectionOutcome,
+  reportConnectionOutcome,
+} from '../../../kid/runtime/connection-outcomes.js'
 import type { ErrorOrigin } from '../../../kid/runtime/handler/app-errors.js'
 import type { Kid } from '../../../kid/runtime/handler/handler.js'
 import type { PeerState } from '../../../system/descriptors.js'
 import type { ConnectionSocket, HalfOpen, SocketChange } from '../sockets/connection-socket.js'
 import type { LossCause, WarnOfLoss } from '../sockets/lost-response.js'
 import { type HandlerConfig, SocketConnection } from '../sockets/socket-connection.js'
+import { classifyEnd, classifyThrow } from './classify-connection.js'
 import { isHttpHandler } from './detect-http-handler.js'
 import { situations } from './half-close-rules.js'
 import { HalfCloseWatcher } from './half-close-watcher.js'
@@ -34,6 +39,7 @@ export class TcpConnection extends SocketConnection<TcpHandlerConfig> {
   #lossCause: LossCause | undefined
   /** Set from when `auto` has ended the socket under a writer until its outcome is known. */
   #cutWriter: { finishClose: FinishClose; timer: NodeJS.Timeout } | undefined
+  #hasReportedOutcome = false
 
   constructor(fd: number, kid: Kid, config: TcpHandlerConfig) {
     super(fd, kid, config)
@@ -144,10 +150,24 @@ export class TcpConnection extends SocketConnection<TcpHandlerConfig> {
     super.onHandlerError(error, origin)
   }
 
+  protected override onHandlerFailed(): void {
+    this.#reportOutcomeOnce(classifyThrow)
+  }
+
+  protected override onFinished(): void {
+    this.#reportOutcomeOnce(classifyEnd)
+  }
+
   protected override describeFailure(): string {
     return isHttpHandler(this.config.handler)
       ? 'the handler failed: it expects HTTP requests, which needs --protocol http'
       : super.describeFailure()
+  }
+
+  #reportOutcomeOnce(classify: (socket: ConnectionSocket) => ConnectionOutcome): void {
+    if (this.#hasReportedOutcome) return
+    this.#hasReportedOutcome = true
+    reportConnectionOutcome(classify(this.socket))
   }
 
   #onClientEnded(): void {

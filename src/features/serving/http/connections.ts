@@ -73,6 +73,7 @@ export class HttpConnections implements SharedServerState {
   serveConnection(socket: Socket, kid: Kid): void {
     // In HTTP, a client that half-closes still expects its response.
     ;(socket as Partial<ConnectionSocket>).halfOpen = 'on'
+    ;(socket as Partial<ConnectionSocket>).catchesErrors = true
     runInConnectionContext(() => {
       const connection = this.#addConnection(socket, kid)
       this.#server.emit(connectionEventName(this.#server, socket), socket)

@@ -55,6 +55,7 @@ export function serveScgi(produce: Produce, limits: ScgiLimits): Handler {
     // With `protocol: 'tcp'` too, a client that half-closes still expects the response.
     socket.allowHalfOpen = true
     ;(socket as Partial<ConnectionSocket>).halfOpen = 'on'
+    ;(socket as Partial<ConnectionSocket>).catchesErrors = true
     const header = await readHeader(socket, limits)
     if (header === undefined) {
       socket.end()

@@ -84,6 +84,10 @@ export class ConnectionSocket extends Socket {
   clientHasEnded = false
   /** Whether preforkd has destroyed the socket, for a limit or in a drain. */
   wasDropped = false
+  /** Whether the socket has emitted `timeout`. */
+  hasTimedOut = false
+  /** Set by a protocol that answers the app's errors itself, so that no handler throws. */
+  catchesErrors = false
   /** How to react to the client's FIN. Protocols may override it. */
   halfOpen: HalfOpen = 'on'
   /** How many more incoming bytes may be discarded; undefined unless input is being discarded. */
@@ -231,6 +235,7 @@ export class ConnectionSocket extends Socket {
     if (event === 'close') this.owner?.onSocketChange('closed')
     else if (event === 'finish') this.owner?.onSocketChange('finished')
     else if (event === 'pipe' || event === 'unpipe') this.owner?.onPipeChange?.(event, args[0])
+    else if (event === 'timeout') this.hasTimedOut = true
     return hadListeners
   }
 }

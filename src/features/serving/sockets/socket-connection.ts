@@ -15,7 +15,7 @@ import { isPromise } from '../../../kid/runtime/handler/promise.js'
 import { MAX_LINGER_BYTES } from '../../../protocol/linger-limit.js'
 import { type PeerState, pollPeerState } from '../../../system/descriptors.js'
 import { formatHostPort } from '../../../system/sockets/client-name.js'
-import { isClientAbortError } from './client-abort.js'
+import { isClientAbortError, isSocketError } from './client-abort.js'
 import { ConnectionSocket, type SocketChange, type SocketOwner } from './connection-socket.js'
 import { lingeringSockets } from './lingering-close.js'
 import { socketSettingsOf, tcpKeepAliveDelayMs } from './server-settings.js'
@@ -228,6 +228,7 @@ export class SocketConnection<Config extends HandlerConfig = HandlerConfig>
   #finishIfDone(): void {
     const { socket } = this
     if (this.#phase === 'closed') {
+      this.onFinished()
       this.#events?.closed()
       return
     }
@@ -242,6 +243,7 @@ export class SocketConnection<Config extends HandlerConfig = HandlerConfig>
     }
     if (!socket.writableFinished || this.#phase === 'reading') return
     lingeringSockets.add(socket)
+    this.onFinished()
     this.#events?.complete()
   }
 
@@ -258,6 +260,7 @@ export class SocketConnection<Config extends HandlerConfig = HandlerConfig>
         'the connection has closed, and what the handler returned has not settled: its slot was released',
       )
       this.destroy()
+      this.onFinished()
       this.#events?.closed()
     }
     const task = { isAppWorking: () => this.#isHandlerAbandoned, onLeak }
@@ -269,7 +272,8 @@ export class SocketConnection<Config extends HandlerConfig = HandlerConfig>
     // An async iterator or a pipeline passes the socket's own ECONNRESET on to the handler.
     const { socket } = this
     const { errored, clientHasEnded, wasDropped } = socket
-    const isReset = errored !== null && error === errored && clientHasEnded
+    const isReset =
+      errored !== null && error === errored && clientHasEnded && isSocketError(errored)
     // They also throw if a drain or a timeout has closed the socket.
     const isCut = wasDropped && code === 'ERR_STREAM_PREMATURE_CLOSE'
     if (isReset || isCut || isClientAbortError(error, this.kid)) {
@@ -281,6 +285,7 @@ export class SocketConnection<Config extends HandlerConfig = HandlerConfig>
       socket.destroy()
       return
     }
+    this.onHandlerFailed()
     const hadResponded = this.hasResponded
     forwardAppError(error, origin, this.kid, () => {
       // The app's error handler has ended the connection itself.
@@ -289,6 +294,12 @@ export class SocketConnection<Config extends HandlerConfig = HandlerConfig>
       socket.destroy()
     })
   }
+
+  /** Called for an error of the handler that the socket has not caused. */
+  protected onHandlerFailed(): void {}
+
+  /** Called before the connection's end is reported, maybe more than once. */
+  protected onFinished(): void {}
 
   /** The log message for an error of the handler. */
   protected describeFailure(): string {

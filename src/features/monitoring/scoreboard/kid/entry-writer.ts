@@ -104,11 +104,7 @@ export class EntryWriter {
   }
 
   /** Saves a finished request for the parent if it is the slowest recent one. */
-  #saveIfSlowest(
-    recordIndex: number,
-    duration: number,
-    { endedAt: now, status }: FinishedRequest,
-  ): void {
+  #saveIfSlowest(recordIndex: number, duration: number, now: number, status: number): void {
     const isSlowest = duration > (this.#numericFields[entryFieldIndex.slowest] as number)
     if (!isSlowest && now - this.#slowestSavedAt < slowestRequestRetentionMs) return
     const offset = runningRequestsLayout.first + recordIndex * runningRequestsLayout.size
@@ -128,7 +124,8 @@ export class EntryWriter {
    */
   #saveFailedRequest(
     recordIndex: number,
-    { startedAt, endedAt, status, method, url }: FinishedRequest,
+    { startedAt, endedAt, method, url }: FinishedRequest,
+    status: number,
   ): void {
     if (this.#entryBytes.length < entrySizeBytes) return
     const fields = this.#numericFields
@@ -170,15 +167,16 @@ export class EntryWriter {
   /**
    * Records the end of a request. `request.startedAt` is the time that was recorded at its start.
    */
-  onResponseEnd(recordIndex: number, request: FinishedRequest): void {
-    const { startedAt, endedAt, status } = request
+  onResponseEnd(recordIndex: number, request: FinishedRequest, status = request.status): void {
+    const { startedAt, endedAt } = request
     const fields = this.#numericFields
     const startField = (runningRequestsLayout.first + recordIndex * runningRequestsLayout.size) / 8
     const duration = endedAt - startedAt
-    if (status >= failedRequestsLayout.from) this.#saveFailedRequest(recordIndex, request)
+    if (status >= failedRequestsLayout.from) this.#saveFailedRequest(recordIndex, request, status)
     if (recordIndex !== overflowRecordIndex) this.#freeRecordIndexes.push(recordIndex)
     if (fields[startField] === startedAt) {
-      if (duration >= slowRequestThresholdMs) this.#saveIfSlowest(recordIndex, duration, request)
+      if (duration >= slowRequestThresholdMs)
+        this.#saveIfSlowest(recordIndex, duration, endedAt, status)
       fields[startField] = 0
     }
     // An app may respond with any status from 100 to 999.

@@ -52,20 +52,17 @@ export class OutcomeWriter {
     return request
   }
 
-  onResponseEnd(request: OpenRequest, observed: ObservedRequest): void {
+  /** Returns undefined if the client or a limit has cut the response. */
+  onResponseEnd(request: OpenRequest, observed: ObservedRequest): RequestOutcome | undefined {
     const { sentStatus, endedAt } = observed
+    let outcome: RequestOutcome | undefined
     if (sentStatus !== undefined && observed.isComplete !== false)
-      this.endRequest(
-        request,
-        observed.isBodyShort ? 'failed' : classifyStatus(sentStatus),
-        endedAt,
-      )
-    else if (observed.wasDestroyedByApp) this.endRequest(request, 'failed', endedAt)
-    else {
-      if (sentStatus !== undefined && request.openIndex >= 0)
-        this.#onOpenBody(request, sentStatus, endedAt)
-      this.endRequest(request, undefined, endedAt)
-    }
+      outcome = observed.isBodyShort ? 'failed' : classifyStatus(sentStatus)
+    else if (observed.wasDestroyedByApp) outcome = 'failed'
+    else if (sentStatus !== undefined && request.openIndex >= 0)
+      this.#onOpenBody(request, sentStatus, endedAt)
+    this.endRequest(request, outcome, endedAt)
+    return outcome
   }
 
   countClose(reason: CloseReason): void {

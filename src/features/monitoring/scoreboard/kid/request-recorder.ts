@@ -15,8 +15,10 @@ export function createRequestRecorder(
     onRequest: (observed: ObservedRequest): OpenRequest =>
       outcomes.onRequest(observed, entry.onRequest(observed)),
     onResponseEnd(request: OpenRequest, observed: ObservedRequest): void {
-      entry.onResponseEnd(request.entryRecordIndex, observed)
-      outcomes.onResponseEnd(request, observed)
+      const hasFailed = outcomes.onResponseEnd(request, observed) === 'failed'
+      // The status was sent before the app failed, so it must not count as a success.
+      const isBroken = hasFailed && observed.sentStatus !== undefined && observed.status < 500
+      entry.onResponseEnd(request.entryRecordIndex, observed, isBroken ? 500 : observed.status)
     },
   }
 }

@@ -18,7 +18,12 @@ import type { ParentView } from '../../../../parent/loop/parent-view.js'
 import { withErrorLogging } from '../../../../parent/reporting/error-logging.js'
 import type { ServerView } from '../../../../parent/server/server-view.js'
 import type { ScoreboardEntry } from '../entry.js'
-import { countWaitsLongerThan, type OutcomeRecord, responseHistoryLength } from '../outcomes.js'
+import {
+  countWaitsLongerThan,
+  maxHistoryAgeMs,
+  type OutcomeRecord,
+  responseHistoryLength,
+} from '../outcomes.js'
 import { countResponses, percentile, RequestTotals } from './request-totals.js'
 
 /**
@@ -26,10 +31,6 @@ import { countResponses, percentile, RequestTotals } from './request-totals.js'
  */
 const checkIntervalMs = 25
 const canaryIntervalMs = 100
-/**
- * The history of a kid that has been idle for longer no longer reflects the health of its release.
- */
-const maxHistoryAgeMs = 10_000
 
 type KidReading = ScoreboardEntry & { readonly outcomes: OutcomeRecord }
 

@@ -25,6 +25,7 @@ import {
 import { entrySizeBytes, subBucketCount } from '../entry.js'
 import type { CanarySampler } from './canary-sampler.js'
 import { addEventLoopSample, type EventLoopHistory } from './event-loops.js'
+import { FailedConnections } from './failed-connections.js'
 import { RequestSampler } from './request-sampler.js'
 import { percentile, type RequestTotals } from './request-totals.js'
 import type { Scoreboard } from './scoreboard.js'
@@ -34,6 +35,7 @@ export class ScoreboardStats implements StatusSource {
   readonly #scoreboard: Scoreboard
   readonly #canarySampler: CanarySampler
   readonly #requestSampler = new RequestSampler()
+  readonly #failedConnections = new FailedConnections()
   /** Event loop history by kid number. */
   #eventLoops = new Map<number, EventLoopHistory>()
 
@@ -46,11 +48,13 @@ export class ScoreboardStats implements StatusSource {
   /** Replaces `takeSample` for a second in which there was no request. */
   repeatLastSample(): void {
     this.#requestSampler.repeatLastSample()
+    this.#failedConnections.repeatLastSample()
   }
 
   /** Call this once per second. `cpuTimeOf` is undefined for a kid whose time was not just read. */
   takeSample(cpuTimeOf: (kid: number) => number | undefined): void {
     this.#requestSampler.takeSample(this.#scoreboard)
+    this.#failedConnections.addSample(this.#scoreboard.readConnectionTotals())
     const previousLoops = this.#eventLoops
     this.#eventLoops = new Map()
     for (const { number, ping } of this.#server.parent?.state.kids.values() ?? []) {
@@ -87,6 +91,7 @@ export class ScoreboardStats implements StatusSource {
     const { latestTotals } = this.#requestSampler
     return {
       requests: this.#requestSampler.detailedReport(),
+      failedConnections: this.#failedConnections.report,
       keepAliveCloses:
         latestTotals &&
         (Object.fromEntries(closesByReason(latestTotals)) as Record<CloseReason, number>),
@@ -100,11 +105,14 @@ export class ScoreboardStats implements StatusSource {
     }
   }
 
-  metrics(_: ServerStats, kids: readonly (KidIdentity & KidStats)[]): Metric[] {
+  metrics({ failedConnections }: ServerStats, kids: readonly (KidIdentity & KidStats)[]): Metric[] {
     const { latestTotals } = this.#requestSampler
     return [
       ...eventLoopMetrics(kids),
       ...(latestTotals === undefined ? [] : requestMetrics(latestTotals)),
+      ...(failedConnections === undefined
+        ? []
+        : [failedConnectionsMetric(failedConnections.total)]),
     ]
   }
 }
@@ -119,6 +127,11 @@ function eventLoopMetrics(kids: readonly (KidIdentity & KidStats)[]): Metric[] {
     ['gauge', 'kid_event_loop_delay_seconds', 'Longest event loop iteration of a kid in the last 5 s.', seriesPerLoop(({ delay }) => Math.round(1_000 * delay) / 1e6)],
     ['counter', 'kid_event_loop_busy_seconds_total', 'Total time that the event loop of a kid was busy.', seriesPerLoop(({ busy }) => Math.round(busy) / 1_000)],
   ]
+}
+
+function failedConnectionsMetric(total: number): Metric {
+  const help = 'Connections whose handler threw, or whose program could not be started.'
+  return ['counter', 'connections_failed_total', help, total]
 }
 
 function closesByReason({ keepAliveCloses }: RequestTotals): [CloseReason, number][] {

@@ -3,12 +3,23 @@
 import { closeSync, readSync, writeSync } from 'node:fs'
 import type { ReportedEffect } from '../../../../core/events.js'
 import type { KidNumber } from '../../../../core/id-types.js'
+import {
+  addConnectionCounts,
+  type ConnectionCounts,
+  noConnections,
+} from '../../../../core/rollout/connection-evidence.js'
 import { usesBuiltinKid } from '../../../../options/serve-target.js'
 import type { KidResource } from '../../../../parent/kids/spawn/kid-resource.js'
 import type { KidSpec } from '../../../../parent/kids/spawn/kid-spec.js'
 import type { KidActivity, ParentFeature } from '../../../../parent/loop/features.js'
 import type { ServerView } from '../../../../parent/server/server-view.js'
 import { openSharedMemory } from '../../../../system/files/shared-memory.js'
+import {
+  type ConnectionRecord,
+  connectionRecordBytes,
+  connectionRecordOffset,
+  readConnectionRecord,
+} from '../connection-record.js'
 import { entryFileSize, entrySizeBytes, readEntry, type ScoreboardEntry } from '../entry.js'
 import { type OutcomeRecord, outcomesOffset, outcomesSizeBytes, readOutcomes } from '../outcomes.js'
 import { FailedAndSlowRequests } from './request-records.js'
@@ -35,6 +46,7 @@ export class Scoreboard implements ParentFeature {
   readonly #entryFileByKid = new Map<KidNumber, { readonly fd: number; readonly offset: number }>()
   /** The totals of kids that have exited. */
   readonly #exitedTotals = new RequestTotals()
+  #exitedConnections: ConnectionCounts | undefined
 
   constructor(server: ServerView) {
     this.onTick = createSlowRequestLog(server, (kid) => this.readEntry(kid))
@@ -71,6 +83,7 @@ export class Scoreboard implements ParentFeature {
     if (event.type !== 'gone') return
     // The entry is no longer needed, so keep only its totals.
     this.#addEntryTo(event.kid, this.#exitedTotals)
+    this.#exitedConnections = this.#addConnectionsTo(event.kid, this.#exitedConnections)
     this.failedAndSlowRequests.removeKid(event.kid)
     const { fd } = this.#entryFileByKid.get(event.kid) ?? {}
     this.#entryFileByKid.delete(event.kid)
@@ -90,6 +103,27 @@ export class Scoreboard implements ParentFeature {
       if (entry !== undefined) countByKid.set(kid, countResponses(entry))
     }
     return countByKid.size > 0 || countResponses(sums) > 0 ? { sums, countByKid } : undefined
+  }
+
+  /** How all connections since startup have ended; undefined if no kid has counted them. */
+  readConnectionTotals(): ConnectionCounts | undefined {
+    let sums = this.#exitedConnections
+    for (const kid of this.#entryFileByKid.keys()) sums = this.#addConnectionsTo(kid, sums)
+    return sums
+  }
+
+  /** Undefined if the kid records requests instead, or nothing. */
+  readConnections(kid: KidNumber): ConnectionRecord | undefined {
+    const bytes = this.readBytes(kid, connectionRecordOffset, connectionRecordBytes)
+    return bytes && readConnectionRecord(bytes)
+  }
+
+  #addConnectionsTo(
+    kid: KidNumber,
+    sums: ConnectionCounts | undefined,
+  ): ConnectionCounts | undefined {
+    const record = this.readConnections(kid)
+    return record === undefined ? sums : addConnectionCounts(sums ?? noConnections, record)
   }
 
   /**

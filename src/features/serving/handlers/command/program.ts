@@ -6,6 +6,10 @@
 import type { ChildProcess } from 'node:child_process'
 import { firstLineOfError } from '../../../../common/errors.js'
 import type { KidService } from '../../../../kid/lifecycle/feature.js'
+import {
+  type ConnectionOutcome,
+  reportConnectionOutcome,
+} from '../../../../kid/runtime/connection-outcomes.js'
 import type { Serve } from '../../../../kid/runtime/contract.js'
 import { close, setNonBlocking } from '../../../../system/descriptors.js'
 import {
@@ -74,6 +78,7 @@ function createProgramConnectionServer(
     let child: ChildProcess | undefined
     let client = 'a client'
     let killTimer: NodeJS.Timeout | undefined
+    let connectionOutcome: ConnectionOutcome = 'abandoned'
     const killGroup = () => signalGroup(child?.pid, 'SIGKILL')
     const logStartFailure = (reason: string) => {
       kid.log.error(
@@ -134,6 +139,7 @@ function createProgramConnectionServer(
           // Kill the rest of the group now, before its id can be reused.
           if (killTimer !== undefined) killGroup()
           logExit(code, signal)
+          if (killTimer === undefined) connectionOutcome = classifyExit(code, signal)
           resolve()
         })
       })
@@ -147,13 +153,17 @@ function createProgramConnectionServer(
 
     return {
       start(events) {
-        const endPromise = runProgram().catch((error) => logStartFailure(firstLineOfError(error)))
+        const endPromise = runProgram().catch((error) => {
+          connectionOutcome = 'failed'
+          logStartFailure(firstLineOfError(error))
+        })
         const program = { exited: endPromise, kill: killGroup }
         runningPrograms.add(program)
         const socketClosed = closeSocket(endPromise)
         void endPromise.then(async () => {
           clearTimeout(killTimer)
           runningPrograms.delete(program)
+          reportConnectionOutcome(connectionOutcome)
           events.complete()
           // The id of the group may be reused while the connection lingers.
           child = undefined
@@ -172,6 +182,13 @@ function createProgramConnectionServer(
       },
     }
   }
+}
+
+/** Many programs exit with other codes because of their client, so those prove nothing. */
+function classifyExit(code: number | null, signal: NodeJS.Signals | null): ConnectionOutcome {
+  if (code === 0) return 'good'
+  if (signal === 'SIGPIPE') return 'abandoned'
+  return code !== null && code in execFailureReasons ? 'failed' : 'neutral'
 }
 
 function signalGroup(pid: number | undefined, signal: NodeJS.Signals): void {
