@@ -74,7 +74,10 @@ t.test('tcp.md: in an abrupt overload, a client that has written is reset', opti
   await first.end()
   await server.stop(t)
   t.match(server.stdout, /\nfull\nfree again\n$/)
-  const reports = server.lines(/^(overload|stopped)/).map((line) => line.replace(/\d+ ms/, 'N ms'))
+  // The line that names the clients is there only if the kid has answered before its client left.
+  const reports = server
+    .lines(/^(overload (?!goes on: of )|stopped)/)
+    .map((line) => line.replace(/\d+ ms/, 'N ms'))
   t.strictSame(
     reports.map((line) => line.replace(/; (the oldest|kids spent).*/, '')),
     [
