@@ -52,6 +52,7 @@ const optionsWithoutDefault: readonly OptionName[] = [
     'keepAliveTimeout',
     'drainGrace',
     'timeZone',
+    'allowFrom',
     'tlsKey',
     'user',
   ] as const),
