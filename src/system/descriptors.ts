@@ -123,11 +123,6 @@ export function resetOnClose(fd: number): number {
   return binding.setLinger(fd, 0)
 }
 
-/** Copies a descriptor, close-on-exec. Returns the copy or a negated errno. Never throws. */
-export function duplicate(fd: number): number {
-  return binding.duplicate(fd, 3)
-}
-
 /** Undoes `resetOnClose`. Returns 0 or a negated errno. Never throws. */
 export function cancelResetOnClose(fd: number): number {
   return binding.setLinger(fd, -1)

@@ -39,11 +39,6 @@ function tcpInfo(fd: number) {
   }
 }
 
-/** Of the latest `tcpInfo`. A reset discards the output, but the kernel goes on counting it. */
-function hasUnsentOutput(): boolean {
-  return tcpInfoWords[wordOffsets.unsentBytes] !== 0 && tcpInfoBytes[0] !== TCP_CLOSE
-}
-
 /** Fields of TCP_INFO. Ages are in milliseconds, with a resolution of up to 10. */
 export interface TcpActivity {
   /** Time since data was last sent and last received. Both start at the connect. */
@@ -73,24 +68,22 @@ export function hasTcpInfo(fd: number): boolean {
   return typeof tcpInfo(fd) !== 'number'
 }
 
-/**
- * Milliseconds since data was last sent and last received. Negative if unknown. Output that waits
- * in the kernel for a slow reader counts as being sent now.
- */
+/** Milliseconds since data was last sent and last received. Negative if unknown. */
 export function readTcpIdleTimes(fd: number): { msSinceSent: number; msSinceReceived: number } {
   const info = tcpInfo(fd)
-  if (typeof info === 'number') return { msSinceSent: info, msSinceReceived: info }
-  return hasUnsentOutput() ? { ...info, msSinceSent: 0 } : info
+  return typeof info === 'number' ? { msSinceSent: info, msSinceReceived: info } : info
 }
 
 /** The state of a TCP connection's output. Returns undefined if the system reports none. */
 export function readTcpOutput(fd: number) {
   const info = tcpInfo(fd)
   if (typeof info === 'number') return undefined
-  const { bytesAcked, unackedSegments } = wordOffsets
+  const { bytesAcked, unackedSegments, unsentBytes } = wordOffsets
+  const isPending = tcpInfoWords[unackedSegments] !== 0 || tcpInfoWords[unsentBytes] !== 0
   return {
     acknowledgedBytes: Number(new BigUint64Array(tcpInfoWords.buffer)[bytesAcked / 2]),
-    isHeld: tcpInfoWords[unackedSegments] !== 0 || hasUnsentOutput(),
+    // A reset discards the output, but the kernel goes on counting it as unsent.
+    isHeld: isPending && tcpInfoBytes[0] !== TCP_CLOSE,
     // A full peer answers window probes but gets no data. A dead one gets data but sends no ACK.
     idleMs: Math.max(info.msSinceSent, info.msSinceAck),
   }

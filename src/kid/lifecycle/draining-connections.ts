@@ -158,8 +158,9 @@ export class DrainingConnections {
     const { fd, servedConnection, waitingWork } = connection
     const socket = servedConnection?.socket
     if (fd === undefined || socket === undefined || socket.destroyed) return 0
-    // Backpressure stops the traffic too.
-    if (socket.writableLength + socket.readableLength + waitingWork.length > 0) return 0
+    // Backpressure stops the traffic too. Input that the app has forgotten is none.
+    const unreadBytes = servedConnection?.isSilent ? 0 : socket.readableLength
+    if (socket.writableLength + unreadBytes + waitingWork.length > 0) return 0
     const { msSinceSent, msSinceReceived } = this.#kid.connections.io.tcpAgesOf(fd)
     if (msSinceSent >= 0) return Math.min(msSinceSent, msSinceReceived)
     const byteCount = socket.bytesRead + socket.bytesWritten

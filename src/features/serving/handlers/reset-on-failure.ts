@@ -1,7 +1,12 @@
 /** Implements the option `resetOnFailure` for handlers that get a socket. */
 
 import type { Handler } from '../../../kid/runtime/handler/handler.js'
-import { cancelResetOnClose, close, duplicate, resetOnClose } from '../../../system/descriptors.js'
+import {
+  cancelResetOnClose,
+  close,
+  resetOnClose,
+  tryDuplicate,
+} from '../../../system/descriptors.js'
 import type { ConnectionSocket } from '../sockets/connection-socket.js'
 
 /**
@@ -35,7 +40,7 @@ export type FinishClose = (outcome: Outcome) => void
  */
 export function withholdFin(socket: ConnectionSocket): FinishClose {
   socket._final = finishWithoutFin
-  const fd = duplicate(socket.descriptor)
+  const fd = tryDuplicate(socket.descriptor)
   return (outcome) => {
     // Without a spare descriptor, the socket's own close has reset the connection.
     if (fd < 0) return

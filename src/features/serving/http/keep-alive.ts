@@ -19,6 +19,8 @@ import type { ConnectionResponses, Response } from './responses.js'
 
 /** A request that waited this long closes its connection, even if the client is remote. */
 const longWaitMs = 200
+/** A body that ends this soon after the response's headers was on its way already. */
+const shortUploadMs = 500
 
 /** The keep-alive state that all connections of a server share. */
 export interface ServerKeepAlive {
@@ -43,9 +45,8 @@ export class KeepAlive {
   #isFirstRequest = true
   /** Whether the connection counts toward the kid's limit of idle proxy connections. */
   #hasProxyLimit = false
-  /** Where the latest request and the next begin in `bytesRead`. Known only after a postponed close. */
-  #requestOffset: number | undefined
-  #nextRequestOffset: number | undefined
+  /** Whether a close was postponed for a body that then ended at once. */
+  #hadShortUpload = false
 
   constructor(
     server: ServerKeepAlive,
@@ -84,8 +85,6 @@ export class KeepAlive {
     const { latestResponse: previous } = this.#responses
     if (this.#isForcedClose && previous?.headersSent === false) previous.shouldKeepAlive = true
     this.#isForcedClose = false
-    this.#requestOffset = this.#nextRequestOffset
-    this.#nextRequestOffset = undefined
   }
 
   /**
@@ -142,13 +141,14 @@ export class KeepAlive {
     const socket = this.#socket
     const isLatest = () => response === this.#responses.latestResponse
     // A short body arrives with its head, but is parsed only after the app has got the request.
-    const endOffset = (this.#requestOffset ?? Number.NaN) + measureRequestLength(request)
+    const endOffset = (this.#progress.requestOffset ?? Number.NaN) + measureRequestLength(request)
     const isUploading = () =>
       request.listenerCount('data') + request.listenerCount('readable') > 0 &&
       !(request.complete || socket.bytesRead >= endOffset)
     const decideAndWriteHead = (...args: unknown[]): Response => {
-      if (isLatest() && response.shouldKeepAlive && !isUploading())
-        this.#closeAfterResponse(response, reason)
+      const mayPostpone = reason !== 'disabled' && !this.#hadShortUpload && isUploading()
+      if (mayPostpone) this.#timeUpload(request)
+      else if (isLatest() && response.shouldKeepAlive) this.#closeAfterResponse(response, reason)
       return Reflect.apply(writeHead, response, args)
     }
     response.writeHead = decideAndWriteHead
@@ -159,8 +159,13 @@ export class KeepAlive {
       response._last = false
       this.#progress.phase = 'busy'
     })
+  }
+
+  /** A client that only sends short bodies in chunks would otherwise keep its connection forever. */
+  #timeUpload(request: IncomingMessage): void {
+    const respondedAt = performance.now()
     request.once('end', () => {
-      if (isLatest()) this.#nextRequestOffset = socket.bytesRead
+      this.#hadShortUpload = performance.now() - respondedAt < shortUploadMs
     })
   }
 

@@ -9,9 +9,10 @@ import { isFlushed, type Response } from './responses.js'
  * HTTP/1.0, which nginx speaks by default. Call it just before the socket is destroyed.
  */
 export function resetIfTruncated(response: Response, socket = response.socket): void {
-  const { _header: header, chunkedEncoding, req: request } = response
+  const { _header: header, req: request } = response
   if (!header || isFlushed(response) || request.method === 'HEAD') return
-  if (chunkedEncoding || /^content-length:/im.test(header)) return
+  // Not `chunkedEncoding`, because the sticky relay passes chunks on as they are.
+  if (/^(content-length|transfer-encoding):/im.test(header)) return
   const { descriptor, destroyed } = (socket ?? {}) as Partial<ConnectionSocket>
   // This fails only if the client has disconnected. A Unix socket ignores it.
   if (descriptor !== undefined && !destroyed) resetOnClose(descriptor)

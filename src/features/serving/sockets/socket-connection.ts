@@ -12,6 +12,7 @@ import type { ConnectionEvents, ServedConnection } from '../../../kid/runtime/co
 import { type ErrorOrigin, forwardAppError } from '../../../kid/runtime/handler/app-errors.js'
 import type { Handler, Kid } from '../../../kid/runtime/handler/handler.js'
 import { isPromise } from '../../../kid/runtime/handler/promise.js'
+import { idleAfterMs } from '../../../kid/runtime/loop/idle-connections.js'
 import { MAX_LINGER_BYTES } from '../../../protocol/linger-limit.js'
 import { type PeerState, pollPeerState } from '../../../system/descriptors.js'
 import { formatHostPort } from '../../../system/sockets/client-name.js'
@@ -128,6 +129,10 @@ export class SocketConnection<Config extends HandlerConfig = HandlerConfig>
     return remoteAddress === undefined ? '' : formatHostPort(remoteAddress, remotePort ?? 0)
   }
 
+  get belongsToApp(): boolean {
+    return false
+  }
+
   destroy(): void {
     this.socket.wasDropped = true
     this.socket.destroy()
@@ -172,17 +177,15 @@ export class SocketConnection<Config extends HandlerConfig = HandlerConfig>
     const wasHeld = progress.isOutputHeld
     const idleMs = progress.idleMs(performance.now())
     // The last bytes may have arrived a moment ago, so the client gets one more period.
-    return progress.isOutputHeld ? idleMs < this.idleTimeoutMs : wasHeld
+    if (!progress.isOutputHeld) return wasHeld
+    // The kernel goes on sending after a close, so a drain need not wait for a client that pauses.
+    if (this.kid.signal?.aborted) return idleMs < idleAfterMs
+    return this.belongsToApp || idleMs < HALF_CLOSED_IDLE_MS
   }
 
   /** Logs why preforkd closes a connection that nothing else would close. */
   logAbandoned(message: string): void {
     this.config.logDebug(this.kid, 'preforkd.connection.abandoned', message)
-  }
-
-  /** How long the transfer may stand still after our side has ended. */
-  protected get idleTimeoutMs(): number {
-    return HALF_CLOSED_IDLE_MS
   }
 
   /** Closes the socket of a client that has gone, which a socket that is not read never notices. */
@@ -204,7 +207,6 @@ export class SocketConnection<Config extends HandlerConfig = HandlerConfig>
   }
 
   #closeWhenIdle(timeoutMs: number): void {
-    if (timeoutMs === Number.POSITIVE_INFINITY) return
     this.#idleTimer ??= startIdleTimer(trackSocketProgress(this.fd, this.socket), timeoutMs, () =>
       this.onIdleTimeout(),
     )
@@ -238,7 +240,7 @@ export class SocketConnection<Config extends HandlerConfig = HandlerConfig>
     if (this.#phase === 'open') {
       // If the client has already sent its FIN, Node.js closes the socket itself.
       this.#phase = socket.isRead && !socket.readableEnded ? 'reading' : 'flushing'
-      if (this.#phase === 'reading') this.#closeWhenIdle(this.idleTimeoutMs)
+      if (this.#phase === 'reading') this.#closeWhenIdle(HALF_CLOSED_IDLE_MS)
       else if (!socket.readableEnded && !isChildStdio(socket)) socket.dropRest(MAX_LINGER_BYTES)
     }
     if (!socket.writableFinished || this.#phase === 'reading') return

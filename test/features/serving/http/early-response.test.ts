@@ -47,11 +47,13 @@ test('forced close: an app that begins to read after its response gets the whole
 })
 
 test('forced close: a later response closes the connection of an early one', async (t) => {
-  for (const next of [rawGet(), rawPost(2, 'cd')]) {
+  const chunkedPost = 'POST / HTTP/1.1\r\nHost: a\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\n'
+  for (const next of [rawGet(), rawPost(2, 'cd'), chunkedPost]) {
     const store = createStore('reads first')
     const testServer = await serve(t, store.app, longKeepAlive)
     testServer.isNearParkedLimit = true
-    const client = testServer.client(rawPost(2, 'ab'))
+    // A chunked body counts as still arriving, although this one comes with its head.
+    const client = testServer.client(chunkedPost)
     await client.waitFor(/ 202 /)
     client.socket.write(next)
     const { text } = await client.outcome
@@ -59,8 +61,13 @@ test('forced close: a later response closes the connection of an early one', asy
   }
 })
 
-test('forced close: does not wait for a body that the app does not read', async (t) => {
-  const testServer = await serve(t, createStore('never reads').app, longKeepAlive)
-  testServer.isNearParkedLimit = true
-  t.match((await testServer.ask(rawPost(4, 'ab'))).text, /Connection: close/)
+test('forced close: does not wait for a body that has arrived, or that the app does not read', async (t) => {
+  for (const [order, length] of [
+    ['reads first', 2],
+    ['never reads', 4],
+  ] as const) {
+    const testServer = await serve(t, createStore(order).app, longKeepAlive)
+    testServer.isNearParkedLimit = true
+    t.match((await testServer.ask(rawPost(length, 'ab'))).text, /Connection: close/, order)
+  }
 })

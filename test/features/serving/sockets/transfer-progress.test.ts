@@ -63,7 +63,8 @@ async function serve(t: Test, kind: string, handler: Handler, Connection = Socke
   const { fd, theirs: client } = await acceptConnection(t, address)
   client.pause().on('error', noop).allowHalfOpen = true
   const listener = { address: kind === 'Unix' ? 'unix:/s' : '127.0.0.1:80' }
-  const { kid } = createLoggingKid({ listener } as object)
+  const drain = new AbortController()
+  const { kid } = createLoggingKid({ listener, signal: drain.signal } as object)
   const connection = new Connection(fd, kid, { handler, logDebug: noop })
   const { socket } = connection
   const clock = new FakeClock(t)
@@ -91,7 +92,7 @@ async function serve(t: Test, kind: string, handler: Handler, Connection = Socke
     connection.destroy()
     return pollUntil(() => socket.closed)
   }
-  return { connection, socket, client, pass, passUntilClosed, readSome, close }
+  return { connection, socket, client, drain, pass, passUntilClosed, readSome, close }
 }
 
 const endWithLargeResponse: Handler = (socket) => socket.on('data', noop).end(Buffer.alloc(40e6))
@@ -144,6 +145,20 @@ for (const kind of ['TCP', 'Unix']) {
     await pollUntil(() => client.readableEnded)
     t.equal(client.bytesRead, heldBytes)
     await passUntilClosed(LINGER_TIMEOUT_MS)
+  })
+
+  test(`lingering ${kind} socket: an app's waits for a client that pauses, but not in a drain`, async (t) => {
+    const { socket, drain, pass, passUntilClosed } = await serve(
+      t,
+      kind,
+      endIntoKernel,
+      AppConnection as never,
+    )
+    await pollUntil(() => socket.writableFinished)
+    for (let period = 0; period < 30; period++) await pass(LINGER_TIMEOUT_MS)
+    t.notOk(socket.destroyed)
+    drain.abort()
+    await t.resolves(passUntilClosed(LINGER_TIMEOUT_MS))
   })
 
   test(`lingering ${kind} socket: closes if its client never reads`, async (t) => {

@@ -5,9 +5,11 @@
 import { leakTimeoutMs } from '../../../../kid/runtime/abandoned-work.js'
 import { canPark } from '../../../../kid/runtime/close-reason.js'
 import { type ConnectionEvents, type Slot, slotOf, Work } from '../../../../kid/runtime/contract.js'
-import { idleAfterMs, isIdleConnection } from '../../../../kid/runtime/loop/idle-connections.js'
+import {
+  hasNoRecentTraffic,
+  isIdleConnection,
+} from '../../../../kid/runtime/loop/idle-connections.js'
 import type { PeerState } from '../../../../system/descriptors.js'
-import { readSendQueue } from '../../../../system/sockets/send-queue.js'
 import { readTcpIdleTimes } from '../../../../system/tcp-info.js'
 import { SocketConnection } from '../../sockets/socket-connection.js'
 
@@ -34,18 +36,25 @@ export class AppConnection extends SocketConnection {
   #held: { readonly bytes: unknown; readonly since: number } | undefined
   /** Since when the client's side has been closed while the app does not read. */
   #unreadSince: number | undefined
+  /** The app has ended its side and still reads, but the transfer has stalled. */
+  #hasStalledAfterEnd = false
 
-  get belongsToApp(): boolean {
+  override get belongsToApp(): boolean {
     return true
   }
 
-  /** A connection stays parked while the app sends, but then it is not idle. */
+  /** A connection stays without its slot while the app sends, but then it is not idle. */
   get isSilent(): boolean {
     const { socket } = this
-    if (!socket.isSilent || socket.writableLength > 0) return false
-    if (socket.destroyed) return true
-    const { isHeld, idleMs = idleAfterMs } = readSendQueue(this.fd)
-    return !isHeld && idleMs >= idleAfterMs
+    if (socket.writableLength > 0) return false
+    if (this.#isForgotten) return true
+    if (!socket.isSilent && !this.#hasStalledAfterEnd) return false
+    return socket.destroyed || hasNoRecentTraffic(readTcpIdleTimes(this.fd))
+  }
+
+  get #isForgotten(): boolean {
+    const since = this.#unreadSince
+    return since !== undefined && !this.socket.isRead && performance.now() - since >= leakTimeoutMs
   }
 
   override start(events: ConnectionEvents): void {
@@ -83,9 +92,13 @@ export class AppConnection extends SocketConnection {
     this.#slot.release(this.#work)
   }
 
-  /** As under node, only the app or its client ends a transfer. */
-  protected override get idleTimeoutMs(): number {
-    return Number.POSITIVE_INFINITY
+  /** As under node, only the app or its client closes a socket that the app has ended. */
+  protected override onIdleTimeout(): void {
+    if (!this.socket.writableEnded) super.onIdleTimeout()
+    else {
+      this.#hasStalledAfterEnd = true
+      this.#releaseSlot()
+    }
   }
 
   /**
@@ -94,14 +107,16 @@ export class AppConnection extends SocketConnection {
    */
   protected override onPeerState(peer: PeerState): void {
     const { socket } = this
-    const slot = slotOf(this.kid)
-    if (slot?.activity !== undefined || socket.readableEnded) super.onPeerState(peer)
+    if (slotOf(this.kid)?.activity !== undefined || socket.readableEnded) super.onPeerState(peer)
     else if (peer === 'open' || socket.isRead) this.#unreadSince = undefined
     else {
       this.#unreadSince ??= performance.now()
-      const isForgotten = performance.now() - this.#unreadSince >= leakTimeoutMs
-      if (isForgotten && !this.config.hasConnectionTimeout) slot?.release(this.#work)
+      if (peer === 'gone' || this.#isForgotten) this.#releaseSlot()
     }
+  }
+
+  #releaseSlot(): void {
+    if (!this.config.hasConnectionTimeout) slotOf(this.kid)?.release(this.#work)
   }
 
   onDataAfterIdle(bytes: unknown): boolean {

@@ -40,6 +40,8 @@ export class ClientProgress {
    * one to close the connection. Undefined until that is known.
    */
   hasProxyKeepAlive: boolean | undefined
+  /** The value of `bytesRead` at the start of the latest request, if that is known. */
+  requestOffset: number | undefined
   readonly #limits: HttpLimits
   /**
    * When the phase, or the latest pipelined request, started. Moved forward as body bytes arrive.
@@ -98,6 +100,7 @@ export class ClientProgress {
   /** Enters the phase `busy`. The request's timeout counts from its first byte. */
   markRequestReceived(now: number): void {
     if (this.phase !== 'head') this.#phaseStartedAt = now
+    this.requestOffset = this.phase === 'busy' ? undefined : this.#bytesReadAtRequestEnd
     this.phase = 'busy'
   }
 

@@ -12,7 +12,7 @@ import {
   shutdownWrite,
   writeText,
 } from '../../../../../src/system/descriptors.js'
-import { FakeClock } from '../../../../harness/fake-clock.js'
+import { FakeClock, pollUntil } from '../../../../harness/fake-clock.js'
 import { createFakeSlot } from '../../../../kid/runtime/fake-slot.js'
 
 function openConnection(
@@ -46,13 +46,14 @@ function openConnection(
       binding,
       'readOption',
       (_fd: number, _name: string, bytes: Uint8Array) => {
-        Object.assign(new Uint32Array(bytes.buffer).fill(1), { 11: sentMs, 13: receivedMs, 36: 0 })
+        Object.assign(new Uint32Array(bytes.buffer).fill(1), { 11: sentMs, 13: receivedMs })
         return bytes.length
       },
     )
     connection.onTick()
+    const { isSilent } = connection
     tcpInfo.restore()
-    return connection.isSilent
+    return isSilent
   }
   return { connection, socket, clientFd, calls, asked, ended, tick }
 }
@@ -114,24 +115,43 @@ test('AppConnection: data that gets no slot within 1 s is delivered once, and is
 })
 
 test('AppConnection: a parked connection is not idle while its output is on its way', async (t) => {
-  const { connection, socket, tick } = openConnection(t)
-  t.equal(tick(), true)
+  const { socket, tick } = openConnection(t)
+  t.strictSame([tick(), tick(100), tick()], [true, false, true])
+  socket.cork()
   socket.write('a')
-  t.equal(connection.isSilent, false)
+  t.equal(tick(), false)
 })
 
 test('AppConnection: keeps unread input after its client has left, and frees its slot after 30 s', async (t) => {
   const { socket, clientFd, ended, tick } = openConnection(t, { isRead: false })
   writeText(clientFd, 'job')
-  // A Unix socket that is shut down in both directions counts as gone.
-  for (const fd of [clientFd, socket.descriptor]) shutdownWrite(fd)
+  shutdownWrite(clientFd)
   const clock = new FakeClock(t)
   tick()
   clock.advance(29_999)
   tick()
   t.strictSame(ended, [])
   clock.advance(1)
-  tick()
+  t.equal(tick(), true, 'a drain takes it for idle')
   t.strictSame(ended, [undefined])
   t.equal(String(await once(socket, 'data')), 'job')
+})
+
+test('AppConnection: frees its slot at once if its client is gone and nothing reads', async (t) => {
+  const { socket, clientFd, ended, tick } = openConnection(t, { isRead: false })
+  // A Unix socket that is shut down in both directions counts as gone.
+  for (const fd of [clientFd, socket.descriptor]) shutdownWrite(fd)
+  tick()
+  t.strictSame([ended, socket.destroyed], [[undefined], false])
+})
+
+test('AppConnection: frees its slot, and stays open, if its client stays after end()', async (t) => {
+  const { socket, ended } = openConnection(t)
+  const clock = new FakeClock(t)
+  socket.end()
+  await pollUntil(() => {
+    clock.advance(30_000)
+    return ended.length > 0
+  })
+  t.notOk(socket.destroyed)
 })
