@@ -56,14 +56,18 @@ testScripts({
   'maxConnections: a reload drains a kid that is on its last job': [
     freshKid,
     `
-      ${lastJobRuns}; reload; turn: spawn 3; 3 says idle 1: up 3, leaving 2 reload, leave 2;
-      pass 1000: leaving 1 reload, leave 1, reloaded`,
+      ${lastJobRuns}; reload; turn: spawn 3;
+      3 says idle 1: up 3, leaving 2 reload, leave 2, leaving 1 reload, leave 1, reloaded`,
   ],
   'maxConnections: after a failed reload, the last job still has no deadline': [
     freshKid,
     `
       ${lastJobRuns}; reload; turn: spawn 3; 3 dies: gone 3, reloadFailed 3; pass 60000;
       1 finishes: done 1 1; turn: leaving 1 maxConnections, leave 1`,
+  ],
+  'maxConnections: a reload that sets leaveTimeout does not shorten the last job': [
+    freshKid,
+    `${lastJobRuns}; pass 60000; reloadWithTimeout 16000; turn: spawn 3; pass 1000`,
   ],
   'maxConnections: a stop serves the backlog with the successor': [
     freshKid,

@@ -85,6 +85,13 @@ const actions: Readonly<
   kill: (scenario, _, kid) => scenario.dispatch({ type: 'kill', kid }),
   tick: (scenario) => scenario.dispatch({ type: 'tick' }),
   pingAll: (scenario) => scenario.dispatch({ type: 'pingAll' }),
+  reloadWithTimeout: (scenario, [ms]) => {
+    const timeouts = { leaveTimeout: Number(ms), hasExplicitLeaveTimeout: true }
+    return scenario.dispatch({
+      type: 'reload',
+      settings: { ...scenario.state.settings, ...timeouts },
+    })
+  },
   hurry: (scenario) => scenario.dispatch({ type: 'reloadQueued' }),
   freeze: (scenario, words) =>
     scenario.dispatch({ type: 'freeze', thawsOnStart: words.includes('thawsOnStart') }),

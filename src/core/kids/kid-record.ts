@@ -63,6 +63,8 @@ export interface ActiveConnectionBatch {
 /** The wait for the job of a kid with one slot that is to be recycled: see last-job.ts. */
 export interface LastJob {
   readonly since: number
+  /** As they were when the wait began. A reload that changes them gives its own deadline. */
+  readonly timeouts: Pick<CoreSettings, 'leaveTimeout' | 'hasExplicitLeaveTimeout'>
   /** Whether the kid was sent `expire`, and whether it was reported as overdue. */
   isExpired: boolean
   isReported: boolean

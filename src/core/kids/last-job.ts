@@ -51,7 +51,13 @@ export function tryFinishLastJob(step: Step, kid: Kid): boolean {
 }
 
 function beginLastJob(step: Step, kid: Kid): void {
-  kid.lastJob ??= { since: step.now, isExpired: false, isReported: false, isRetireDue: true }
+  kid.lastJob ??= {
+    since: step.now,
+    timeouts: settingsForKid(step.state, kid),
+    isExpired: false,
+    isReported: false,
+    isRetireDue: true,
+  }
   step.state.hasJobsToSupervise = true
   step.cachedSnapshot = undefined
   superviseLastJob(step, kid, kid.lastJob)
@@ -90,8 +96,8 @@ function hasJob({ held, waiting, queued, order }: Kid): boolean {
 }
 
 function superviseLastJob(step: Step, kid: Kid, job: LastJob): void {
-  const { state, now, effects } = step
-  const { hasExplicitLeaveTimeout, leaveTimeout } = settingsForKid(state, kid)
+  const { now, effects } = step
+  const { hasExplicitLeaveTimeout, leaveTimeout } = job.timeouts
   const isExpired = kid.replaceReason === 'maxAge'
   const isFree = !hasJob(kid)
   if (

@@ -171,7 +171,10 @@ export function onSuccessorUp(step: Step, successor: Kid): void {
   if (successor.replaceReason === '') {
     if (successor.unit !== undefined) drainAllReplacedKids(step)
     // With in-place replacement, the old kid has already exited.
-    else if (!replacesInPlace(step.state.settings)) drainOneReplacedKid(step)
+    else if (!replacesInPlace(step.state.settings)) {
+      drainOneReplacedKid(step)
+      if (step.state.pool.initialKidsLeft === 0) drainOldKidsOnLastJob(step)
+    }
   }
   finishReloadIfDone(step)
 }
@@ -183,6 +186,13 @@ export function drainOneReplacedKid(step: Step): void {
   const rankKid = (kid: Kid) => Number(isPromotedCanary(step.state, kid))
   const [first] = candidates.sort((a, b) => rankKid(a) - rankKid(b) || compareLoad(a, b))
   if (first !== undefined) drainReplacedKid(step, first)
+}
+
+/** No new kid is started for these, because their own successors are among the old kids. */
+function drainOldKidsOnLastJob(step: Step): void {
+  const { current } = step.state.generations
+  for (const kid of replaceableKids(step))
+    if (kid.lastJob !== undefined && kid.generation !== current) drainReplacedKid(step, kid)
 }
 
 /** Drains all kids that are marked for replacement, because a unit replaces the whole pool. */
