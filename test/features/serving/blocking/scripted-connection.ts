@@ -38,6 +38,8 @@ export class ScriptedConnection {
     this.write(data)
   }
 
+  recordHandlerError(): void {}
+
   end(): void {}
 
   reset(): void {
