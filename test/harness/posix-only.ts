@@ -5,6 +5,7 @@ const testsByRequirement: Readonly<Record<string, readonly RegExp[]>> = {
     /^graceful overload: clients wait at no cost to the parent/,
     /^shedAfter: clients wait that long/,
     /^shedAfter: a request that waits in its kid/,
+    /^shedAfter: an upload on a kept-alive connection/,
     /^a new client and one that is kept are served in turns/,
     /^blocking: with several slots, a kid accepts a batch/,
     /^standing order, a blocking handler: the next connection is accepted without a new order/,
@@ -12,12 +13,34 @@ const testsByRequirement: Readonly<Record<string, readonly RegExp[]>> = {
   'the time when data has come (TCP_INFO)': [
     /^a request that (waits|has waited) behind one that blocks/,
     /^skipGone on: a TCP client that has reset is skipped/,
+    /^kid\.waited: is the time/,
+    /^app: idle TCP clients release their slots/,
+    /^app: is signaled once no client waits for a response/,
+    /^stop: clients of a subscription without recent traffic/,
+    // The time between a request and its FIN shows that the client has given up.
+    /^SCGI with blocking (on|off): kid\.gone fires for a FIN well after/,
+    /^newest-first mode(?!, HTTP\/2|: waiting clients, event streams)/,
   ],
+  'the round-trip time of a client (TCP_INFO)': [
+    /^keep-alive: an exported function gets the long timeout/,
+    /^proxy keep-alive: the default is longer for a local proxy/,
+    /^proxy keep-alive: Fastify's default stays, with a warning behind a proxy/,
+    /^proxy keep-alive: an idle socket has no timeout/,
+  ],
+  'socket filters': [/^stop: a client that connects meanwhile is served or refused/],
   'news of a client that has ended its side (POLLRDHUP)': [
     /^skipGone: HTTP clients that reset or gave up in the backlog are skipped/,
+    /^connections_failed_total counts the failures of a blocking handler/,
   ],
   'the credentials of a peer (SO_PEERCRED)': [/^inetd-style program: the UCSPI variables/],
-  'handles of processes (pidfd)': [/^a kid that (makes its parent trace it|dies while another)/],
+  'handles of processes (pidfd)': [
+    /^a kid that (makes its parent trace it|dies while another)/,
+    // The parent takes a stack trace through a pidfd.
+    /^(hang|ready)Timeout: the log has the source line/,
+    /^hangTimeout: the stack of a TypeScript app/,
+    /^a briefly blocked kid continues, and its inspector is closed again/,
+    /^slowAfter: a slow request is logged while it runs/,
+  ],
 }
 
 /** The reason to skip a test; false if it should run. */

@@ -4,6 +4,7 @@ import { spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { createInterface } from 'node:readline'
 import { type Test, test } from 'tap'
+import { hasFacility } from '../../src/system/facilities.js'
 import { withTimeout } from '../harness/processes.js'
 import { CliRun } from '../harness/run.js'
 import { fixture } from '../harness/test-server.js'
@@ -49,7 +50,7 @@ async function createNetworks(t: Test, delayMs: number) {
 const node = process.execPath
 
 test('keep-alive: a local client gets a longer timeout than a remote one', {
-  skip,
+  skip: skip || (!hasFacility('tcpInfo') && 'needs TCP_INFO'),
 }, async (t) => {
   const { near, far, close } = await createNetworks(t, 10)
   const args = ['--handler', fixture('apps/whence.js'), '--protocol', 'http', '--kids', '1']
@@ -79,7 +80,9 @@ for (const [host, who, wrapper] of [
   ['0.0.0.0', 'without CAP_NET_ADMIN', unprivilegedPrefix],
   ['[::]', 'without CAP_NET_ADMIN', unprivilegedPrefix],
 ] as const) {
-  test(`stop: on ${host} ${who}, no remote client is reset`, { skip }, async (t) => {
+  test(`stop: on ${host} ${who}, no remote client is reset`, {
+    skip: skip || (!hasFacility('socketFilter') && 'needs socket filters'),
+  }, async (t) => {
     const { near, far, close } = await createNetworks(t, 100)
     const handler = ['--handler', fixture('handlers/waits-for-words.js'), '--kids', '2']
     // Avoid a backlog, whose draining would give the handshakes enough time anyway.

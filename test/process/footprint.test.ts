@@ -6,6 +6,7 @@
 import { readFileSync } from 'node:fs'
 import { type Test, test } from 'tap'
 import { isTestedNodeVersion } from '../../src/kid/lifecycle/node-internals.js'
+import { hasFacility } from '../../src/system/facilities.js'
 import { type CliRun, type RunOptions, startServer } from '../harness/run.js'
 import { DeployDirectory } from './deploy.js'
 
@@ -87,7 +88,9 @@ for (const [title, args, isRejected] of [
   ['a kid with other V8 flags starts without it', ['--node-args=--no-opt'], true],
   ['none is made for kids with a heap limit', ['--node-args=--max-old-space-size=200'], null],
 ] as const) {
-  test(`code cache: ${title}, and its stack traces have preforkd's function names`, async (t) => {
+  test(`code cache: ${title}, and its stack traces have preforkd's function names`, {
+    skip: isRejected !== null && !hasFacility('memfd') && 'needs memfd_create',
+  }, async (t) => {
     const { run, ask } = await serveValue(
       t,
       '[globalThis.isRejected, new Error().stack]',

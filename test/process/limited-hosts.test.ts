@@ -5,6 +5,7 @@ import { copyFileSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { type Test, test } from 'tap'
+import { hasFacility } from '../../src/system/facilities.js'
 import { Connection, fetchBody } from '../clients/http.js'
 import { CliRun, fixture, startServer } from '../harness/run.js'
 import { cliPath, TestProcess } from '../harness/test-process.js'
@@ -66,7 +67,7 @@ test('limited host: without execveat, kids still start after the Node.js binary 
 })
 
 test('limited host: a backlog length that always reads 0 is ignored, with one warning', {
-  skip,
+  skip: skip || (!hasFacility('tcpInfo') && 'needs TCP_INFO'),
 }, async (t) => {
   const run = await startServer(t, [app], hostWith(t, 'zero-backlog'))
   t.strictSame(await requestPids(run), run.kids)

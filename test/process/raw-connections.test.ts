@@ -1,6 +1,7 @@
 /** Raw connections that a child process serves, that resume in a full kid, or that never end. */
 
 import { test } from 'tap'
+import { hasFacility } from '../../src/system/facilities.js'
 import { fixture, startServer } from '../harness/run.js'
 
 const app = fixture('drain/app.js')
@@ -15,7 +16,8 @@ test('raw connections', { jobs: 3 }, async (t) => {
     await run.stop(t)
   })
 
-  void t.test('a parked connection resumes while a chatty one has the only slot', async (t) => {
+  const title = 'a parked connection resumes while a chatty one has the only slot'
+  void t.test(title, { skip: !hasFacility('tcpInfo') && 'needs TCP_INFO' }, async (t) => {
     const run = await startServer(t, ['--slots', '1', app], { env: { ROW: 'chatty connection' } })
     const quiet = run.client({ send: 'hello' })
     await run.waitForOutput('holding')
