@@ -20,6 +20,7 @@ import { findReferencedHandles } from '../../../../../src/features/serving/apps/
 import { OutboundRequests } from '../../../../../src/features/serving/apps/kid/pending-work/requests.js'
 import { OutboundSockets } from '../../../../../src/features/serving/apps/kid/pending-work/sockets.js'
 import { PendingTimers } from '../../../../../src/features/serving/apps/kid/pending-work/timers.js'
+import { PendingWork } from '../../../../../src/features/serving/apps/kid/pending-work/work.js'
 import { WorkerThreads } from '../../../../../src/features/serving/apps/kid/pending-work/worker-threads.js'
 import { findConnectionsAwaitingResponse } from '../../../../../src/features/serving/apps/system/awaited-responses.js'
 import { systemIo } from '../../../../../src/kid/runtime/loop/kid-io.js'
@@ -537,4 +538,33 @@ test('ChildProcesses: forgets a child that has exited while its output stays ope
     () => children.listPending(anyTime, findReferencedHandles()).length === 0,
     'the end of the grace period',
   )
+})
+
+test('PendingWork: a drain awaits the save and the flush that follow the work of a surplus kid', async (t) => {
+  restoreProperties(t, Socket.prototype)
+  restoreSubscriptions(t)
+  const { keep, signal } = watchTimers(t)
+  const createWork = () => new PendingWork({ handleDependencies: { signal } } as never, new Set())
+  const scheduleSave = () => keep(setTimeout(() => 'save', hourMs))
+  const firstSave = scheduleSave()
+  const [declined, neverAsked] = [createWork(), createWork()]
+  for (const work of [declined, neverAsked]) work.onKidUp()
+  clearTimeout(firstSave)
+
+  const job = keep(setTimeout(() => 'job', hourMs / 2))
+  t.ok(await declined.isWorking())
+  clearTimeout(job)
+  scheduleSave()
+  keep(setInterval(() => {}, hourMs))
+
+  const listAwaited = async (work: PendingWork, flushGraceMs: number) => {
+    const scope = { ...anyTime, lastClientAt: performance.now() - 60_000, flushGraceMs }
+    const pending = await work.poll(() => nextTurn(), scope)
+    return pending
+      .filter((each) => !each.isDueAfterDeadline && /timer|interval/.test(each.description))
+      .map(({ description }) => description)
+      .sort()
+  }
+  t.strictSame(await listAwaited(neverAsked, 0), [])
+  t.strictSame(await listAwaited(declined, 2 * hourMs), ['a timer', 'an interval'])
 })

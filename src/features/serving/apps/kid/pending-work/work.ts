@@ -113,16 +113,16 @@ export class PendingWork implements AppWork {
     return pending
   }
 
-  /** Whether more than background work is pending. Leaves no trace for the polls of a drain. */
+  /**
+   * Whether a surplus kid has more than background work. Such work ends before the drain can see it,
+   * and may leave a debounced save that looks like a loop, or data for an interval to flush. So it
+   * counts as having lasted until the drain's first poll.
+   */
   async isWorking(): Promise<boolean> {
-    const startedAt = performance.now()
-    const { busyShare, hasRunnableThread } = await measureCpuUsage(
-      () => new Promise((resolve) => setTimeout(resolve, cpuSampleMs, kidTimerMark)),
-    )
-    if (busyShare > minBusyCpuShare || hasRunnableThread) return true
-    if (this.#sockets.hasBusyQueueWorker) return true
-    const scope = scopeOfSurplusKid(startedAt, this.#upAt)
-    return this.#listPending(scope, startedAt, newWorkHistory()).some(isAwaitedWork)
+    if (!(await this.#hasWorkOfSurplusKid())) return false
+    this.#wasWorking = true
+    this.#hasRequestWork = true
+    return true
   }
 
   beforeListeners(): void {
@@ -140,6 +140,17 @@ export class PendingWork implements AppWork {
     // CPU time cannot be measured without a pause, so only a recent poll shows a computation.
     if (this.#wasBusy && now - this.#lastPollAt < recentPollMs) pending.push(computation)
     return pending.filter((each) => this.#kindsBeforeSignal.has(kindOf(each)))
+  }
+
+  async #hasWorkOfSurplusKid(): Promise<boolean> {
+    const startedAt = performance.now()
+    const { busyShare, hasRunnableThread } = await measureCpuUsage(
+      () => new Promise((resolve) => setTimeout(resolve, cpuSampleMs, kidTimerMark)),
+    )
+    if (busyShare > minBusyCpuShare || hasRunnableThread) return true
+    if (this.#sockets.hasBusyQueueWorker) return true
+    const scope = scopeOfSurplusKid(startedAt, this.#upAt)
+    return this.#listPending(scope, startedAt, newWorkHistory()).some(isAwaitedWork)
   }
 
   #recordPoll(followsClient: boolean): void {
