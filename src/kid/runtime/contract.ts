@@ -110,7 +110,10 @@ export interface ConnectionActivity extends AppTask {
   readonly isIdleKeepAlive?: boolean
   /** Since when that has been so. Absent in older releases. */
   readonly idleSince?: number | undefined
-  /** Whether its open responses have all been handed to the kernel. Absent in older releases. */
+  /**
+   * Whether its open responses have all been handed to the kernel. Absent for HTTP/2 and up to
+   * 0.6.0. Such a response then counts as lost if the process exits before its `finish` event.
+   */
   readonly hasFlushedResponses?: boolean
   /** The most demanding kind of response that is in progress, if any. */
   responseKind(): ResponseKind | undefined
@@ -124,7 +127,8 @@ export type PeerKind = 'local' | 'proxyProtocol' | 'remote'
 
 /**
  * A protocol's access to the slot scheduler, for one connection. Other releases reach it through
- * src/kid/runtime/compat. After any change to it or its parts, give `slotKey` a new number.
+ * src/kid/runtime/compat if their `slotKey` differs. Give that key a new number after any change to
+ * it or its parts, except for a new optional member that either side can do without.
  */
 export interface Slot extends ConnectionFacts {
   /**
