@@ -2,7 +2,8 @@
  * The drain contract: what becomes of each thing that a kid holds. A cell has:
  *
  * - What the client gets. `done`: the response, data or work is complete. `cut`: it is not. For
- *   something endless, `ends`: it ends with the kid, and `open`: it is left alone.
+ *   something endless, `ends`: it ends with the kid, and `open`: it is left alone. `stays`: it
+ *   looks like a job, so its kid declines to retire. The rest of that cell is about a later stop.
  * - The longest wait for the kid's exit, in seconds, with the default timeouts of 30 s. Slow things
  *   take 9 s. `timeout`: the kid uses most of its timeout, however long that is.
  * - `warns`, if the log has a warning.
@@ -64,8 +65,8 @@ cron job           | listener    | ends   | ends 1             | ends 1         
 cron job           | no listener | ends   | ends 1             | ends 1             | ends 1             | ends 1
 imminent cron job  | listener    | ends   | ends 1             | ends 1             | ends 1             | ends 1
 imminent cron job  | no listener | ends   | ends 1             | ends 1             | ends 1             | ends 1
-queue poller       | listener    | ends timeout       | ends timeout       | ends timeout       | ends 3       | ends 3
-queue poller       | no listener | ends timeout warns | ends timeout warns | ends timeout warns | ends 3 warns | ends 3 warns
+queue poller       | listener    | stays 3       | ends timeout       | ends timeout       | ends 3       | ends 3
+queue poller       | no listener | stays 3 warns | ends timeout warns | ends timeout warns | ends 3 warns | ends 3 warns
 idle thread        | listener    | ends   | ends 3             | ends 3             | ends 3             | ends 3
 idle thread        | no listener | ends   | ends 3             | ends 3             | ends 3             | ends 3
 busy thread        | listener    | done   | done 1             | done 1             | done 1             | done 1
@@ -74,7 +75,7 @@ busy thread        | no listener | done   | done 1             | done 1         
 
 export type Serves = 'listener' | 'no listener' | 'handler'
 export type Cause = 'shrink' | 'recycle' | 'reload' | 'single reload' | 'stop'
-export type Result = 'done' | 'cut' | 'ends' | 'open'
+export type Result = 'done' | 'cut' | 'ends' | 'open' | 'stays'
 
 export interface Cell {
   readonly row: string

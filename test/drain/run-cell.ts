@@ -86,10 +86,13 @@ async function runCell(cell: Cell, command: Command, onStarted: () => void): Pro
     onStarted()
 
     let wasLeftOpen = false
+    let hasStayed = false
     if (cause === 'shrink') {
       await letTimePass(shrinkWatchMs)
       wasLeftOpen = !client.destroyed
       client.destroy()
+      hasStayed = cell.result === 'stays' && !(await hasHolderLeft(server))
+      if (hasStayed) server.signal('SIGTERM')
     } else if (cause === 'recycle') {
       for (let count = 1; count < maxConnections; count++) {
         const probe = open().resume()
@@ -104,14 +107,15 @@ async function runCell(cell: Cell, command: Command, onStarted: () => void): Pro
     const waitSeconds = (performance.now() - startedAt) / 1_000
 
     if (cause.endsWith('reload')) await server.logged(/^reloaded/)
-    if (cause !== 'stop') server.signal('SIGTERM')
+    if (cause !== 'stop' && !hasStayed) server.signal('SIGTERM')
     // A child process of the app may keep the output open.
     await withTimeout(server.ended, 'the server to stop')
     const isDone = received.includes('done') || printed(`done ${kid}\\b`) !== null
-    const isEndless = cell.result === 'open' || cell.result === 'ends'
+    const isEndless = cell.result !== 'done' && cell.result !== 'cut'
+    const endlessResult = hasStayed ? 'stays' : wasLeftOpen ? 'open' : 'ends'
     const isSaved = serves === 'no listener' || printed(`saved ${kid}\\b`) !== null
     return {
-      result: isDone ? 'done' : !isEndless ? 'cut' : wasLeftOpen ? 'open' : 'ends',
+      result: isDone ? 'done' : isEndless ? endlessResult : 'cut',
       waitSeconds,
       warnings: unexpectedWarnings(server.log).map(({ msg }) => msg),
       isUnclean: !isSaved || server.lines(/^killed kid/).length > 0,
@@ -124,6 +128,12 @@ async function runCell(cell: Cell, command: Command, onStarted: () => void): Pro
     server.killAll()
     upstream?.close().closeAllConnections()
   }
+}
+
+/** The pool may have started and retired another kid meanwhile. */
+async function hasHolderLeft(server: TestProcess): Promise<boolean> {
+  const { kid } = await server.logged(/^holding /)
+  return server.lines(new RegExp(`^kid ${kid} leaves`)).length > 0
 }
 
 /** Sends a token every second, and the last one after 9 s. */
