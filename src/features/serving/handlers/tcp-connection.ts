@@ -158,10 +158,13 @@ export class TcpConnection extends SocketConnection<TcpHandlerConfig> {
     this.#reportOutcomeOnce(classifyEnd)
   }
 
-  protected override describeFailure(): string {
-    return isHttpHandler(this.config.handler)
-      ? 'the handler failed: it expects HTTP requests, which needs --protocol http'
-      : super.describeFailure()
+  protected override logFailure(err: unknown): void {
+    if (!isHttpHandler(this.config.handler)) super.logFailure(err)
+    else
+      this.kid.log.error(
+        { event: 'preforkd.handler.failed', err },
+        'the handler failed: it expects HTTP requests, which needs --protocol http',
+      )
   }
 
   #reportOutcomeOnce(classify: (socket: ConnectionSocket) => ConnectionOutcome): void {

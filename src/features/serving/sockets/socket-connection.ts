@@ -292,7 +292,7 @@ export class SocketConnection<Config extends HandlerConfig = HandlerConfig>
     forwardAppError(error, origin, this.kid, () => {
       // The app's error handler has ended the connection itself.
       if (this.hasResponded && !hadResponded) return
-      this.kid.log.error({ event: 'preforkd.handler.failed', err: error }, this.describeFailure())
+      this.logFailure(error)
       socket.destroy()
     })
   }
@@ -303,9 +303,11 @@ export class SocketConnection<Config extends HandlerConfig = HandlerConfig>
   /** Called before the connection's end is reported, maybe more than once. */
   protected onFinished(): void {}
 
-  /** The log message for an error of the handler. */
-  protected describeFailure(): string {
-    return 'the handler failed; its connection is closed'
+  protected logFailure(err: unknown): void {
+    this.kid.log.error(
+      { event: 'preforkd.handler.failed', err },
+      'the handler failed; its connection is closed',
+    )
   }
 }
 
