@@ -6,6 +6,7 @@ const testsByRequirement: Readonly<Record<string, readonly RegExp[]>> = {
     /^shedAfter: clients wait that long/,
     /^shedAfter: a request that waits in its kid/,
     /^shedAfter: an upload on a kept-alive connection/,
+    /^app: holds more WebSockets than the default maxDetached/,
     /^a new client and one that is kept are served in turns/,
     /^blocking: with several slots, a kid accepts a batch/,
     /^standing order, a blocking handler: the next connection is accepted without a new order/,
@@ -13,13 +14,15 @@ const testsByRequirement: Readonly<Record<string, readonly RegExp[]>> = {
   'the time when data has come (TCP_INFO)': [
     /^a request that (waits|has waited) behind one that blocks/,
     /^skipGone on: a TCP client that has reset is skipped/,
+    /^keep-alive: a request that waited behind a blocking one/,
+    /^drain: the log names the work that was cut off/,
     /^kid\.waited: is the time/,
     /^app: idle TCP clients release their slots/,
     /^app: is signaled once no client waits for a response/,
     /^stop: clients of a subscription without recent traffic/,
     // The time between a request and its FIN shows that the client has given up.
     /^SCGI with blocking (on|off): kid\.gone fires for a FIN well after/,
-    /^newest-first mode(?!, HTTP\/2|: waiting clients, event streams)/,
+    /^newest-first mode(?!, HTTP\/2)/,
   ],
   'the round-trip time of a client (TCP_INFO)': [
     /^keep-alive: an exported function gets the long timeout/,

@@ -39,7 +39,9 @@ const skip = !hasFacility('schedstat') && 'needs /proc/PID/schedstat'
 test('autoscaling', { skip }, async (t) => {
   t.jobs = 4
 
-  void t.test('autoscaling: requests that wait for I/O do not grow the pool', async (t) => {
+  // Without the length of the backlog, kids accept one connection at a time.
+  const burst = { skip: !hasFacility('tcpInfo') && 'needs TCP_INFO' }
+  void t.test('autoscaling: requests that wait for I/O do not grow the pool', burst, async (t) => {
     const run = await start(t, '--start-kids', '2')
     const requests = Array.from({ length: 800 }, () => sendRequest(run.address(), '/wait/5000'))
     t.strictSame([...new Set((await Promise.all(requests)).map(({ status }) => status))], [200])

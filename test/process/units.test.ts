@@ -2,6 +2,7 @@
 
 import { readFileSync } from 'node:fs'
 import { test } from 'tap'
+import { hasFacility } from '../../src/system/facilities.js'
 import { fetchBody, fetchJson, sendRequest } from '../clients/http.js'
 import { Client } from '../clients/tcp.js'
 import { isAlive, readProcStat, waitUntil } from '../harness/processes.js'
@@ -162,7 +163,8 @@ test('node:cluster app: the access log, the PROXY protocol, metrics and ctl work
   const findKid = async () => /^ +([23]) .*GET \/spin/m.exec(await server.ctl('kids'))?.[1]
   await waitUntil(async () => (await findKid()) !== undefined, 'a worker to spin')
   const kid = await findKid()
-  t.match(await server.ctl('stack', String(kid)), /spinForever/)
+  const expectedStack = hasFacility('pidfd') ? /spinForever/ : /pidfd_open is unavailable/
+  t.match(await server.ctl('stack', String(kid)), expectedStack)
   await server.ctl('kill', String(kid))
   await spinningRequest.outcome
   await server.run.logged(new RegExp(`^kid ${kid} died: 1 connection lost`))
