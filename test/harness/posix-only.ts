@@ -14,7 +14,8 @@ const testsByRequirement: Readonly<Record<string, readonly RegExp[]>> = {
   'the time when data has come (TCP_INFO)': [
     /^a request that (waits|has waited) behind one that blocks/,
     /^skipGone on: a TCP client that has reset is skipped/,
-    /^keep-alive: a request that waited behind a blocking one/,
+    /^keep-alive: a request that waited behind a (slow|blocking) one/,
+    /^keep-alive: a local client whose requests often wait briefly/,
     /^drain: the log names the work that was cut off/,
     /^kid\.waited: is the time/,
     /^app: idle TCP clients release their slots/,
