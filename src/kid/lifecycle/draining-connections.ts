@@ -119,7 +119,9 @@ export class DrainingConnections {
    * any `finish` event. The kernel still delivers them, so they must not count as lost.
    */
   completeFlushed(): void {
-    for (const connection of this.#open.filter(isFlushed)) connection.complete()
+    // A TCP handler's job may go on after `end()`, until its promise settles.
+    const known = this.#open.filter((each) => each.activity !== undefined || this.isRaw(each))
+    for (const connection of known.filter(isFlushed)) connection.complete()
   }
 
   cutAll(): void {
