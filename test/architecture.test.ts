@@ -66,7 +66,7 @@ const importsByGroup: Readonly<Record<string, readonly string[]>> = {
  */
 const featureDependencies: readonly { feature: string; of: string; why: string }[] = [
   {
-    feature: 'handlers http scgi apps tls blocking',
+    feature: 'proxy-protocol handlers http scgi apps tls blocking',
     of: 'sockets',
     why: 'they serve connections through them',
   },

@@ -95,6 +95,13 @@ const ways: [string, string, PreforkerOptions, ClientOptions[], ClientOptions[]]
     [asking('x')],
   ],
   [
+    'a TCP handler whose parser fails on the empty input of a port check',
+    `async (socket) => (await import('node:stream/promises')).pipeline(socket, (await import('node:zlib')).createGunzip(), socket)`,
+    { mayLog: [/failed/] },
+    [portCheck],
+    [asking('not gzip')],
+  ],
+  [
     'a blocking handler',
     `(connection) => {
       if (String(connection.read()) !== 'good') throw new Error('broken')
@@ -163,10 +170,29 @@ for (const [protocol = 'http', code, client] of halfResponses) {
   )
 }
 
+withHandler(
+  'a response that the app closes on purpose does not count as 5xx',
+  `(req, res) => {
+    if (req.url === '/events') res.writeHead(200, { 'Content-Type': 'text/event-stream' })
+    if (req.url === '/timeout') res.setTimeout(1)
+    res.write('half', () => req.url === '/events' && res.destroy())
+  }`,
+  { protocol: 'http' },
+  async (t, served) => {
+    for (const path of ['/events', '/timeout'])
+      await served.exchange({ send: `GET ${path} HTTP/1.1\r\nHost: a\r\n\r\n` })
+    t.equal(await waitForMetric('http_requests_total{code="2xx"}', 2), 2)
+    t.match(await readMetrics(), 'http_requests_total{code="5xx"} 0')
+  },
+)
+
 /** Runs `action` while real clients alternate with two port checks each. */
-async function underTraffic(served: TestServer, action: () => Promise<void>): Promise<void> {
+async function underTraffic(
+  served: TestServer,
+  action: () => Promise<void>,
+  clients = [asking('x'), portCheck, portCheck],
+): Promise<void> {
   let isStopped = false
-  const clients = [asking('x'), portCheck, portCheck]
   for (let count = 0; count < 10; count++) await served.exchange(clients[0])
   const traffic = (async () => {
     for (let count = 0; !isStopped; count++) await served.exchange(clients[count % 3])
@@ -196,4 +222,17 @@ withHandler(
       site.link('two', handlerFiles(answering("socket.end('two')")))
       await t.resolves(served.server.reload())
     }),
+)
+
+const proxied = (address: string) => asking(`PROXY TCP4 ${address} 127.0.0.1 1000 2000\r\nx`)
+
+withHandler(
+  'reload() rejects a TCP handler that always throws, although most clients are refused',
+  answering("socket.end('one')"),
+  { proxyProtocol: 'required', allowFrom: ['127.0.0.2'], mayLog: [/failed/, /refused/] },
+  (t, served) =>
+    underTraffic(served, async () => {
+      site.link('bad', handlerFiles(answering("throw new Error('broken')")))
+      await t.rejects(served.server.reload(), /because (\d+) of \d+ connections failed/)
+    }, [proxied('127.0.0.2'), proxied('127.0.0.3'), asking('no header\r\n')]),
 )

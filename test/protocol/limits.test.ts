@@ -15,6 +15,7 @@ t.test('protocol constants: version 1 matches docs/reference/protocol.md', async
       PARKED_SEQ: 0,
       // Only preforkd's own kids use it: see docs/dev/design.md.
       ADOPTED_SEQ: Number.MAX_SAFE_INTEGER,
+      MAX_RETIRE_DELAY_MS: 3_600_000,
       PROTOCOL_FEATURES: ['parking', 'ends', 'next', 'clients', 'pings', 'more'],
       environmentNames: {
         protocol: 'PREFORKD_PROTOCOL',

@@ -15,6 +15,7 @@ const root = fileURLToPath(new URL('../..', import.meta.url))
 /** Files that check for root for a purpose other than skipping a test. */
 const allowedRootChecks: Readonly<Record<string, string>> = {
   'runner/start.mjs': 'root has no use for XDG_RUNTIME_DIR',
+  'runner/posix.mjs': 'an ordinary user needs a user namespace to hide /proc',
   'faults/requirements.ts': 'it decides which fault rows are skipped',
   'features/admin/page.test.ts': 'Chromium needs a flag as root',
   'features/monitoring/logs/log-file.test.ts': 'skips one test as root, and one as another user',

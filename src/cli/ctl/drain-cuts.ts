@@ -26,6 +26,7 @@ export function formatDrainCuts(cuts: readonly DrainCut[] = []): string {
  */
 export class RunningRequestsNotice {
   readonly #reportedKids = new Set<number>()
+  readonly #startedAt = performance.now()
 
   /** Never rejects for the server's sake, because the reload request reports that. */
   async poll(control: ControlClient): Promise<void> {
@@ -37,9 +38,12 @@ export class RunningRequestsNotice {
   }
 
   print(draining: readonly DrainingKid[]): void {
+    // A kid that has drained for longer does so for another reason than this reload.
+    const reloadAgeMs = performance.now() - this.#startedAt
+    const isDue = (drainedMs: number) => drainedMs >= shortDrainWaitMs && drainedMs <= reloadAgeMs
     const kids = draining.filter(
       ({ kid, active = 0, drainedMs = 0 }) =>
-        active > 0 && drainedMs >= shortDrainWaitMs && !this.#reportedKids.has(kid),
+        active > 0 && isDue(drainedMs) && !this.#reportedKids.has(kid),
     )
     if (kids.length === 0) return
     const lines = describeRunningRequests(kids)

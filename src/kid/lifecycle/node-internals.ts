@@ -51,7 +51,7 @@ export const nodeInternals: readonly NodeInternal[] = [
   { kind: 'private', name: 'the list of options of net.createServer()', purpose: 'applying every option to accepted connections', probe: hasNoNewServerOption },
   { kind: 'private', name: 'pauseOnCreate and emitClose of net.Socket', purpose: 'pauseOnConnect, and the close event of connections', probe: readsSocketOptions },
   { kind: 'private', name: 'socket.server, and socket._read() from outside', purpose: 'sockets like those of a net.Server, and lingering close', probe: () => hasFunction(loadBuiltinModule('net').Socket.prototype, '_read') },
-  { kind: 'private', name: "bytesWritten, writeQueueSize and _parent of a socket's handle", purpose: 'noticing that a large write to a Unix socket still moves' },
+  { kind: 'private', name: "bytesWritten, writeQueueSize and _parent of socket._handle", purpose: 'noticing that a large write to a Unix socket still moves' },
   { kind: 'private', name: "fd, reading, readStart() and readStop() of a socket's handle", purpose: 'reading no further than a PROXY header' },
   { kind: 'private', name: 'the symbol kIsUsedAsStdio of a socket', purpose: "leaving a child process's socket alone", probe: () => String(Reflect.get(loadBuiltinModule('child_process').ChildProcess.prototype, 'spawn')).includes('kIsUsedAsStdio') },
   { kind: 'patch', name: 'destroy(), destroySoon(), emit(), end(), push() and resetAndDestroy() of an accepted socket', purpose: 'freeing its slot, lingering close, and errors without a listener' },

@@ -7,7 +7,7 @@
  * - `good`: served without an error.
  * - `failed`: the handler threw or rejected, or the program could not be started.
  * - `neutral`: served, but the kid cannot tell how well.
- * - `abandoned`: the client left or timed out before it was served, as a port check does.
+ * - `abandoned`: the client left, timed out or was refused before it was served.
  */
 export type ConnectionOutcome = 'good' | 'failed' | 'neutral' | 'abandoned'
 

@@ -47,6 +47,8 @@ export interface ObservedRequest {
   readonly isBodyShort?: boolean
   /** For a missing or incomplete response: whether the app is the cause. */
   readonly wasDestroyedByApp: boolean
+  /** For such a response: whether the app closed it without an error. Absent in older releases. */
+  readonly wasClosedOnPurpose?: boolean
 }
 
 export interface RequestObserver<Data = unknown> {

@@ -2,6 +2,7 @@
 
 import type { KidFeature } from '../../../kid/lifecycle/feature.js'
 import type { KidProcess } from '../../../kid/lifecycle/kid-process.js'
+import { reportConnectionOutcome } from '../../../kid/runtime/connection-outcomes.js'
 import type { Serve, ServedConnection } from '../../../kid/runtime/contract.js'
 import { parseTrustedProxies } from '../../../options/trusted-networks.js'
 import { closeAcceptedSocket, setCloseOnExec } from '../../../system/descriptors.js'
@@ -44,6 +45,7 @@ function refuseConnection(fd: number): ServedConnection {
   return {
     start(events) {
       closeAcceptedSocket(fd)
+      reportConnectionOutcome('abandoned')
       events.closed()
     },
     client: '',

@@ -15,7 +15,7 @@ export function classifyThrow(socket: ConnectionSocket): ConnectionOutcome {
 
 /** For a connection that has ended without an error of its handler. */
 export function classifyEnd(socket: ConnectionSocket): ConnectionOutcome {
-  if (hasClientLeft(socket) && !socket.bytesWritten) return 'abandoned'
+  if (socket.wasRefused || (hasClientLeft(socket) && !socket.bytesWritten)) return 'abandoned'
   return socket.catchesErrors ? 'neutral' : 'good'
 }
 

@@ -4,6 +4,7 @@ import type { ServerResponse } from 'node:http'
 import type { Http2Stream } from 'node:http2'
 import type { Socket } from 'node:net'
 import { http2StreamOf } from './http2-stream-of.js'
+import type { Response } from './responses.js'
 
 /** The errors with which Node.js destroys a socket because of its client. */
 const clientErrorPattern =
@@ -48,4 +49,18 @@ export function wasDestroyedByApp(response: ServerResponse, socket: Socket | und
   }
   // preforkd's own timeouts end the socket first, after a 408 or 503.
   return !clientHasEnded && !socket.writableEnded && !clientErrorPattern.test(code)
+}
+
+/** The responses that were cut off because their listener threw. */
+export const thrownResponses = new WeakSet<object>()
+
+/**
+ * Whether an incomplete response was closed as a matter of course: after `end()`, for the app's own
+ * timeout, or as an event stream. Other closes may be Express handling an error.
+ */
+export function wasClosedOnPurpose(response: Response, socket: Socket): boolean {
+  if (isResponseComplete(response) || response.errored || thrownResponses.has(response))
+    return false
+  if (response.writableEnded || (socket as { hasTimedOut?: boolean }).hasTimedOut) return true
+  return /^content-type: *text\/event-stream/im.test(response._header ?? '')
 }

@@ -14,6 +14,7 @@ import {
 import type { Kid } from '../../../kid/runtime/handler/handler.js'
 import { observeUnhandledRejections } from '../../../kid/runtime/handler/promise-watch.js'
 import { isClientAbortError } from '../sockets/client-abort.js'
+import { thrownResponses } from './destroyed-by-app.js'
 import { cutResponse, respondWithStatus } from './http2-endings.js'
 import { http2StreamOf } from './http2-stream-of.js'
 import { resetIfTruncated } from './truncated-response.js'
@@ -107,6 +108,7 @@ function createFallback(err: unknown, response: Response, kid: Kid): () => void 
         { event: 'preforkd.http.response_aborted', err },
         'the app failed in the middle of a response; it is cut off',
       )
+      thrownResponses.add(response)
       if (stream !== undefined) cutResponse(stream, 'the app failed in the middle of its response')
       else {
         resetIfTruncated(response as ServerResponse)

@@ -9,7 +9,7 @@ import {
   reportResponseEnd,
   requestObservers,
 } from '../../../kid/runtime/requests.js'
-import { isResponseComplete, wasDestroyedByApp } from './destroyed-by-app.js'
+import { isResponseComplete, wasClosedOnPurpose, wasDestroyedByApp } from './destroyed-by-app.js'
 import { isBodyShort } from './short-body.js'
 
 /** Reports a new request. Returns undefined if there are no observers. */
@@ -97,5 +97,9 @@ export class ObservedHttpRequest implements ObservedRequest {
 
   get wasDestroyedByApp(): boolean {
     return wasDestroyedByApp(this.#response, this.socket)
+  }
+
+  get wasClosedOnPurpose(): boolean {
+    return wasClosedOnPurpose(this.#response, this.socket)
   }
 }

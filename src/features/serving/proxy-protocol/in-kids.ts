@@ -6,6 +6,7 @@
 import type { KidFeature } from '../../../kid/lifecycle/feature.js'
 import type { KidProcess } from '../../../kid/lifecycle/kid-process.js'
 import { parseTrustedProxies } from '../../../options/trusted-networks.js'
+import type { ConnectionSocket } from '../sockets/connection-socket.js'
 import { hasProxiedAddresses, receiveProxyHeader } from './receive.js'
 
 export function attach({ startupInfo, connections }: KidProcess): KidFeature {
@@ -18,8 +19,9 @@ export function attach({ startupInfo, connections }: KidProcess): KidFeature {
       else if (
         connections.admitProxiedClient(kid, socket.remoteAddress, !hasProxiedAddresses(socket))
       )
-        await handler(socket, kid)
-      else socket.destroy()
+        return void (await handler(socket, kid))
+      ;(socket as ConnectionSocket).wasRefused = true
+      socket.destroy()
     },
   }
 }

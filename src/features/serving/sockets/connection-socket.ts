@@ -84,6 +84,8 @@ export class ConnectionSocket extends Socket {
   clientHasEnded = false
   /** Whether preforkd has destroyed the socket, for a limit or in a drain. */
   wasDropped = false
+  /** Set if it never reaches the handler, because of its PROXY header or its TLS handshake. */
+  declare wasRefused?: boolean
   /** Whether the socket has emitted `timeout`. */
   hasTimedOut = false
   /** Set by a protocol that answers the app's errors itself, so that no handler throws. */

@@ -274,8 +274,10 @@ export class SocketConnection<Config extends HandlerConfig = HandlerConfig>
     // An async iterator or a pipeline passes the socket's own ECONNRESET on to the handler.
     const { socket } = this
     const { errored, clientHasEnded, wasDropped } = socket
+    const isPassedOn = errored !== null && error === errored && clientHasEnded
+    // A port check's empty input fails in any parser, such as gunzip.
     const isReset =
-      errored !== null && error === errored && clientHasEnded && isSocketError(errored)
+      isPassedOn && (isSocketError(errored) || (socket.bytesRead === 0 && !('syscall' in errored)))
     // They also throw if a drain or a timeout has closed the socket.
     const isCut = wasDropped && code === 'ERR_STREAM_PREMATURE_CLOSE'
     if (isReset || isCut || isClientAbortError(error, this.kid)) {

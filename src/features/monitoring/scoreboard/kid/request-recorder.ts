@@ -17,7 +17,11 @@ export function createRequestRecorder(
     onResponseEnd(request: OpenRequest, observed: ObservedRequest): void {
       const hasFailed = outcomes.onResponseEnd(request, observed) === 'failed'
       // The status was sent before the app failed, so it must not count as a success.
-      const isBroken = hasFailed && observed.sentStatus !== undefined && observed.status < 500
+      const isBroken =
+        hasFailed &&
+        observed.sentStatus !== undefined &&
+        observed.status < 500 &&
+        !observed.wasClosedOnPurpose
       entry.onResponseEnd(request.entryRecordIndex, observed, isBroken ? 500 : observed.status)
     },
   }

@@ -100,6 +100,7 @@ export function withTlsHandshake(
     cancelTimeout()
     handshakes.delete(socket)
     if (!(outcome instanceof Error)) return handler(outcome, kid)
+    socket.wasRefused = true
     const { code = '', message, reason = message } = outcome
     return logFailure(messagesByCode[code] ?? reason)
   }
