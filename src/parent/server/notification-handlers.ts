@@ -400,7 +400,8 @@ export function createParentEvents(
       const record = lifecycle.parent?.state.kids.get(kid)
       const { killReason, workerOf } = record ?? {}
       const wasDraining = record?.isExitExpected || record?.announcedLeaving
-      if (wasDraining && exit.code === 0)
+      // A quick stop is no drain: it drops the connections.
+      if (wasDraining && exit.code === 0 && record.deadlineReason !== 'quick stop')
         components.activeAtCleanExit.set(kid, record.held + record.waiting + record.queued)
       const end = { ...exit, outOfMemory, killReason }
       const { label, wasUp } = getKidLogInfo(lifecycle.parent, kid)
