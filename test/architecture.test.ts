@@ -109,10 +109,15 @@ const impureGlobals = new Set([
   'queueMicrotask',
 ])
 
-/** Only libuv knows how much of a large write a Unix socket has taken. Linux has no such counter. */
-const readerOfWriteQueue = 'features/serving/sockets/transfer-progress.ts'
-/** `pause()` does not stop libuv from reading past a PROXY header. */
-const stopperOfReads = 'features/serving/proxy-protocol/receive.ts'
+/** The only files that may name a socket's private `_handle`. */
+const usersOfSocketHandle = new Set([
+  // Only libuv knows how much of a large write a Unix socket has taken.
+  'features/serving/sockets/transfer-progress.ts',
+  // Nothing public keeps Node.js from reading past a PROXY header.
+  'features/serving/proxy-protocol/receive.ts',
+  // The list of private members.
+  'kid/lifecycle/node-internals.ts',
+])
 
 const forbiddenWords = /\b(master|slave|utils|helpers)s?\b/i
 
@@ -387,7 +392,7 @@ function textViolations(files: SourceFiles): string[] {
         `${path} puts a whole message into a sentence: firstLineOfError() takes its first line`,
       )
     }
-    if (/\b_handle\b/.test(text) && path !== readerOfWriteQueue && path !== stopperOfReads)
+    if (/\b_handle\b/.test(text) && !usersOfSocketHandle.has(path))
       violations.push(`${path} reaches for Node's private _handle`)
     const word = forbiddenWords.exec(text)
     if (word !== null) violations.push(`${path} contains ${JSON.stringify(word[0])}`)
