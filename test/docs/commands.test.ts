@@ -22,7 +22,7 @@ const blockTimeoutMs = 60_000
 const skippedBlocks: readonly [beginning: RegExp, why: string][] = [
   // Sample output and file contents, not commands.
   [
-    /^(# configuration file|# HELP|kids cannot|killed kid|192\.0\.2\.|\{|preforkd: |kid \d|accepted =|terminationGrace|00 00)/,
+    /^(# configuration file|# HELP|kids cannot|killed kid|refused \d|overload begins|192\.0\.2\.|\{|preforkd: |kid \d|accepted =|terminationGrace|00 00)/,
     'this is printed',
   ],
   [
@@ -44,6 +44,7 @@ const skippedBlocks: readonly [beginning: RegExp, why: string][] = [
     'needs a program that is not installed',
   ],
   [/^preforkd .*--inspect-kids$/, 'debugging.test.ts connects to a debugger'],
+  [/^preforkd --listen 'fcgi=/, 'needs fcgiwrap'],
   [/^preforkd .*--tls-cert/, 'needs a certificate; tls.test.ts makes some'],
   [/^preforkd .*--user/, 'needs root, and a folder that this user may read; see test/system'],
   // Slow commands that have their own tests.
