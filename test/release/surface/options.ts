@@ -79,6 +79,7 @@ const sampleByPlaceholder: Readonly<Record<string, string | number | readonly st
   USER: 'nobody',
   WORD: ['word'],
   ZONE: 'europe/berlin',
+  allowFrom: '10.0.0.0/8',
   trustedProxies: '10.0.0.0/8',
 }
 
