@@ -24,7 +24,7 @@ async function readMetrics(): Promise<string> {
 function withHandler(
   title: string,
   code: string,
-  options: PreforkerOptions,
+  options: PreforkerOptions & { mayLog?: RegExp[] },
   body: Parameters<typeof withServer>[2],
 ): void {
   withServer(
@@ -97,7 +97,7 @@ const ways: [string, string, PreforkerOptions, ClientOptions[], ClientOptions[]]
   [
     'a TCP handler whose parser fails on the empty input of a port check',
     `async (socket) => (await import('node:stream/promises')).pipeline(socket, (await import('node:zlib')).createGunzip(), socket)`,
-    { mayLog: [/failed/] },
+    {},
     [portCheck],
     [asking('not gzip')],
   ],

@@ -51,11 +51,14 @@ function createContext(kid: KidProcess) {
   }
   const handling = {
     handler: ((socket) => socket.resume() && print('handler')) as Handler,
-    halfOpen: 'off' as const,
     logDebug: () => {},
   }
   const service: KidService = {
-    serve: (fd, handle) => new SocketConnection(fd, handle, handling),
+    serve(fd, handle) {
+      const connection = new SocketConnection(fd, handle, handling)
+      connection.socket.allowHalfOpen = false
+      return connection
+    },
     hooks,
     onKidUp: () => print('up'),
     end: step('end'),
