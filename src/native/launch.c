@@ -11,6 +11,7 @@
  *                 inherited.
  *   -x            Descriptor COUNT is the program, which may have been unlinked (Linux). It is
  *                 closed on exec. See execute_fd for systems that cannot execute a descriptor.
+ *   (always)      Restore the default action of signals 32 and 33 (Linux).
  *   -m UMASK      Set the umask, in octal.
  *   -u -g -G      Drop privileges. On Linux, first give up root's keyring, the capability
  *                 bounding set and OOM protection. Set the groups, which needs root, then the
@@ -138,6 +139,24 @@ static void close_from(int first) {
   long max = sysconf(_SC_OPEN_MAX);
   if (max < 0 || max > 65536) max = 65536;
   for (int fd = first; fd < max; fd++) (void)close(fd);
+#endif
+}
+
+/* ---- Signals ---- */
+
+/*
+ * glibc reserves signals 32 and 33. Its posix_spawn leaves them ignored, which exec preserves, and
+ * its sigaction refuses to change them.
+ */
+static void reset_reserved_signals(void) {
+#ifdef __linux__
+  /* The layout of the kernel's struct varies, but all zeros always means SIG_DFL. */
+  const unsigned long default_action[8] = { 0 };
+  for (int signal = 32; signal <= 33; signal++) {
+    if (syscall(SYS_rt_sigaction, signal, default_action, NULL, (size_t)(_NSIG / 8)) == 0) continue;
+    /* EINVAL: an emulator keeps the signal for itself. */
+    if (errno != EINVAL) fail("reset its signals", "");
+  }
 #endif
 }
 
@@ -336,6 +355,7 @@ int main(int argc, char **argv) {
   }
 
   close_from((int)keep + has_program_fd);
+  reset_reserved_signals();
   if (mask >= 0) (void)umask((mode_t)mask);
   if (changes_user) drop_privileges((uid_t)user, (gid_t)group, groups);
   if (directory != NULL && chdir(directory) == -1) fail("enter the directory ", directory);

@@ -53,6 +53,19 @@ test('launcher: closes descriptors on a kernel without close_range', {
   t.equal(out, '0\n1\n2\n3\n4\n')
 })
 
+// Only the raw system call, rt_sigaction, can change these signals. SIG_IGN is 1.
+const ignoreReservedSignals = `
+  my $action = pack('Q4', 1);
+  syscall(${process.arch === 'x64' ? 13 : 134}, $_, $action, 0, 8) == 0 or die for 32, 33;
+  exec @ARGV`
+const ignoringSignals = ['perl', '-e', ignoreReservedSignals, '--']
+test("launcher: resets signals 32 and 33, which glibc's posix_spawn leaves ignored", {
+  skip: !isLinux ? 'needs Linux' : canRun(...ignoringSignals, 'true') ? false : 'needs perl',
+}, async (t) => {
+  const { out } = launch({}, ['grep', 'SigIgn', '/proc/self/status'], { by: ignoringSignals })
+  t.match(out, /^SigIgn:\s+0+\n$/)
+})
+
 test("launcher: sets LISTEN_PID to the program's pid, and keeps the other variables", async (t) => {
   const env = { PATH: process.env.PATH, A: 'b' }
   const command = ['sh', '-c', 'test "$LISTEN_PID" = $$ && echo mine; echo "$A"']
