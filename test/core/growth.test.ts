@@ -182,6 +182,27 @@ test('waitingRequests: is reported at the second sample, if the kids are full an
   }
 })
 
+test('waitingRequests: is not reported while the machine has no room for another kid', async (t) => {
+  const memory = { limit: 3e8, used: 2e8, kidsTotalBytes: 2e8, kidAverageBytes: 1e8 }
+  for (const [tight, ample] of [
+    [
+      { type: 'memory', memory },
+      { type: 'memory', memory: { ...memory, limit: 9e8 } },
+    ],
+    [
+      { type: 'taskLimit', kidsThatFit: 3 },
+      { type: 'taskLimit', kidsThatFit: 4 },
+    ],
+  ] as const) {
+    const pool = new MeasuredPool()
+    pool.dispatch(tight)
+    pool.connect(3)
+    t.equal(ofType(pool.advance(1_000), 'waitingRequests').length, 0, `${tight.type}: no room`)
+    const effects = [...pool.dispatch(ample), ...pool.advance(1_000)]
+    t.equal(ofType(effects, 'waitingRequests').length, 1, `${tight.type}: room again`)
+  }
+})
+
 test('sumLoad: totals that have fallen count as no load', async (t) => {
   const after = { computingMs: 0, busyMs: 0, iterationMs: 0, isRunnable: true }
   const before = { ...after, computingMs: 100, busyMs: 100 }

@@ -41,6 +41,8 @@ export function handleGrowthObstacle(step: Step, obstacle: GrowthObstacle): void
     case 'load':
       keepSamplingLoad(step)
       if (pool.waitingRequestsReported || !areKidsFullOfWaitingRequests(step)) break
+      // The report advises minSpare, which adds no kid at the limit of memory or tasks.
+      if (countStartableKids(step) === 0) break
       step.effects.push({ type: 'waitingRequests', kids })
       pool.waitingRequestsReported = true
       break
