@@ -21,6 +21,13 @@ import {
 import { anonymousBytes } from '../../../system/processes/process-memory.js'
 import { isLimitedByMemory, measurePoolMemory } from './memory.js'
 
+interface Shortage {
+  readonly problem: string
+  readonly advice: string
+  /** The error at the hard limit. Undefined if the user's pool size wins, with a warning. */
+  readonly refusal?: string
+}
+
 export class ReloadMemory {
   /** The size of each kid when it came up. A new kid lacks the caches and leaks of an old one. */
   readonly #startBytesByKid = new Map<KidNumber, number>()
@@ -50,40 +57,45 @@ export class ReloadMemory {
     if (kind !== 'normal' && isFilledByStartingKids(parent)) return { drainsFirst: true }
     // A rollback often follows a switchover at once, whose draining kids would count as a shortage.
     const needsWholePool = switchesAtOnce(options) && kind !== 'rollback'
-    const shortage =
-      (needsWholePool ? checkWholePool(parent, options) : undefined) ??
-      this.#checkFirstKid(parent, options)
-    if (shortage === undefined) return { drainsFirst: false }
+    const findShortage = (limit: MemoryLimit | undefined) =>
+      (needsWholePool ? checkWholePool(parent, options, limit) : undefined) ??
+      this.#checkFirstKid(parent, options, limit)
+    const shortage = findShortage(lowestHardMemoryLimit())
+    if (shortage?.refusal === undefined) {
+      // The soft limit only slows processes down, so it is no reason to refuse.
+      const risk = shortage ? 'kill kids' : 'slow the kids down, as it does above memory.high'
+      const { problem, advice } = shortage ?? findShortage(lowestMemoryLimit()) ?? {}
+      if (problem !== undefined)
+        this.#warn(`memory is short for a reload: ${problem}, so the kernel may ${risk}; ${advice}`)
+      return { drainsFirst: false }
+    }
     if (kind === 'normal') {
       throw new UsageError(
-        `${shortage}; to deploy now, with a pause for clients, use preforkd reload --force`,
+        `${shortage.refusal}; to deploy now, with a pause for clients, use preforkd reload --force`,
       )
     }
     this.#warn('memory is short for a reload: the old kids drain first, while clients wait')
     return { drainsFirst: true }
   }
 
-  /**
-   * Describes the shortage if only the last serving kid could make room. If the user has set the
-   * pool size, it only warns.
-   */
-  #checkFirstKid(parent: ParentView, options: Options): string | undefined {
+  /** Finds a shortage if a new kid does not fit, and no old kid would drain to make room. */
+  #checkFirstKid(
+    parent: ParentView,
+    options: Options,
+    limit: MemoryLimit | undefined,
+  ): Shortage | undefined {
     const neededBytes = this.#newKidBytes(parent)
     // The reload waits for the memory of kids that are draining.
     const availableBytes = [...parent.state.kids.values()]
       .filter(isExiting)
-      .reduce(
-        (sum, { number }) => sum + bytesOfKid(parent, number),
-        freeBytes(lowestHardMemoryLimit()),
-      )
+      .reduce((sum, { number }) => sum + bytesOfKid(parent, number), freeBytes(limit))
     if (neededBytes <= availableBytes) return undefined
-    const problem = `memory is short for a reload: a new kid needs ${formatBytes(neededBytes)}, but only ${formatBytes(availableBytes)} is free`
+    const problem = `a new kid needs ${formatBytes(neededBytes)}, but only ${formatBytes(availableBytes)} is free`
     const advice =
       'start the server with --reload-step 0, or set reloadStep: 0 in its configuration, to stop each old kid first'
-    if (isLimitedByMemory(options))
-      return listServingKids(parent).length > 1 ? undefined : `${problem}; ${advice}`
-    this.#warn(`${problem}, so the kernel may kill kids; ${advice}`)
-    return undefined
+    if (!isLimitedByMemory(options)) return { problem, advice }
+    if (listServingKids(parent).length > 1) return undefined
+    return { problem, advice, refusal: `memory is short for a reload: ${problem}; ${advice}` }
   }
 
   #warn(message: string): void {
@@ -109,14 +121,23 @@ function isFilledByStartingKids(parent: ParentView): boolean {
   return extraKidsThatFit(pool.memory, kids.size) === 0
 }
 
-/** Describes the shortage if all new kids do not fit beside all old ones. */
-function checkWholePool(parent: ParentView, { startKids, maxKids }: Options): string | undefined {
+/** Finds a shortage if all new kids do not fit beside all old ones. */
+function checkWholePool(
+  parent: ParentView,
+  { startKids, maxKids }: Options,
+  limit: MemoryLimit | undefined,
+): Shortage | undefined {
   const { size } = parent.state.kids
   const wantedKidCount = Math.min(maxKids, Math.max(startKids, size))
   const memory = measurePoolMemory(parent)
-  const room = extraKidsThatFit(memory && { ...memory, ...lowestHardMemoryLimit() }, size)
+  const room = extraKidsThatFit(memory && { ...memory, ...limit }, size)
   if (room >= wantedKidCount) return undefined
-  return `reloadStep all needs memory for ${wantedKidCount} more kids, but there is only room for ${room}: set it to a number`
+  const problem = `reloadStep all needs memory for ${wantedKidCount} more kids, but there is only room for ${room}`
+  return {
+    problem,
+    advice: 'set reloadStep to a number',
+    refusal: `${problem}: set it to a number`,
+  }
 }
 
 function listServingKids({ state }: ParentView): KidView[] {

@@ -291,6 +291,38 @@ test('limitMemory: a reload is refused only if a new kid cannot fit beside the l
   t.doesNotThrow(check(), 'swap counts')
 })
 
+test('limitMemory: a reload that would pass memory.high warns once, and is not refused', async (t) => {
+  const slow = /^warn: memory is short for a reload: .* slow the kids down.*reloadStep/
+  const rows: [title: string, kids: number, Partial<Options>, highMb: number, RegExp[]][] = [
+    ['the only kid', 1, {}, 250, [slow]],
+    ['enough room', 1, {}, 300, []],
+    ['one of two kids drains first', 2, {}, 250, []],
+    ['no kid of a fixed pool drains first', 2, { fixed: true }, 250, [slow]],
+    ['reloadStep 0', 1, { reloadStep: 0 }, 250, []],
+    ['reloadStep all', 2, { reloadStep: 'all', startKids: 2, maxKids: 2 }, 350, [slow]],
+  ]
+  for (const [title, kids, changes, highMb, lines] of rows) {
+    await t.test(title, async (t) => {
+      const { server, feature } = setUp(t, 2_000)
+      fakeMachine(t, 2_000, {
+        '/proc/self/cgroup': '0::/',
+        '/sys/fs/cgroup/memory.max': 'max',
+        '/sys/fs/cgroup/memory.high': `${highMb * 1e6}`,
+        '/sys/fs/cgroup/memory.current': '200000000',
+        '/sys/fs/cgroup/memory.stat': '',
+      })
+      if (kids === 1) server.scenario.state.kids.delete(2)
+      for (const kid of server.scenario.state.kids.keys()) feature.onEvent?.({ type: 'up', kid })
+      for (const kind of ['normal', 'forced'] as const) {
+        const plan = feature.checkReload({ ...server.options, ...changes }, kind)
+        const logged = server.takeLines()
+        t.strictSame([plan, logged.length], [{ drainsFirst: false }, lines.length], kind)
+        for (const line of lines) t.match(logged[0], line)
+      }
+    })
+  }
+})
+
 test('limitMemory: a forced reload first ends a starting kid that is about to fill the memory', async (t) => {
   for (const [totalMb, drainsFirst] of [
     [150, true],
