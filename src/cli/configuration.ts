@@ -96,9 +96,9 @@ export async function readConfiguration(
     throw new UsageError(`configuration file ${previousFile} was removed after the server started`)
   }
   const fromFile = file === undefined ? [] : await loadConfigurationFile(file, only)
-  const isScheduled = [...fromFlags, ...variables, ...fromFile].some(
-    ([name, value]) => name === 'schedule' && !isAuto(name, value),
-  )
+  const [, schedule = 'off'] =
+    [...fromFlags, ...variables, ...fromFile].find(([name]) => name === 'schedule') ?? []
+  const isScheduled = schedule !== 'off' && !isAuto('schedule', schedule)
   const platformTexts = new Map(
     env.WEB_CONCURRENCY && !isScheduled ? [['kids', env.WEB_CONCURRENCY]] : [],
   )

@@ -185,6 +185,23 @@ test('--single: implies kids 1 and reloadStep 0, and overrides sources of lower 
   }
 })
 
+test('configuration: WEB_CONCURRENCY is ignored only while a schedule is in effect', async (t) => {
+  const file = (schedule: string) => ({ 'preforkd.config.json': JSON.stringify({ schedule }) })
+  const rows: [ConfigSources, kids: number | undefined][] = [
+    [{ argv: ['--schedule=off'] }, 7],
+    [{ env: { PREFORKD_SCHEDULE: 'off' } }, 7],
+    [{ files: file('off') }, 7],
+    [{ argv: ['--schedule=off'], files: file('@daily') }, 7],
+    [{ argv: ['--schedule=auto'], files: file('@daily') }, 7],
+    [{ argv: ['--schedule=@daily'], files: file('off') }, undefined],
+  ]
+  for (const [sources, kids] of rows) {
+    const app = { PREFORKD_APP: '/a.js', PREFORKD_LISTEN: 'off', WEB_CONCURRENCY: '7' }
+    const { options, refusal } = await configure(t, { ...sources, env: { ...app, ...sources.env } })
+    t.strictSame([refusal, options?.kids], [undefined, kids], JSON.stringify(sources))
+  }
+})
+
 test('configuration: variables override the file, and the file overrides WEB_CONCURRENCY', async (t) => {
   const files = {
     'preforkd.config.mjs': 'export default { handler: "/f.js", slots: 4, backlog: 9, kids: 2 }',
