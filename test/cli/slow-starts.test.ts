@@ -20,17 +20,18 @@ function runLateApp(t: Test, flags: readonly string[]) {
   return { deploy, run: new CliRun(t, ['--kids', '1', ...flags, deploy.handler], options) }
 }
 
-test('slow start: after 10 s the server and --check say what they wait for, without advice', async (t) => {
+test('slow start: after 10 s the server and --check say what they wait for', async (t) => {
   // Side by side, so that the test waits only once.
   const server = runLateApp(t, [])
   const check = runLateApp(t, ['--check'])
   await server.run.logged(/^kid 1 is not up yet, because its program has not called listen\(\): /)
-  await check.run.waitForOutput('has not called listen(): waiting for the app to start\n')
+  await check.run.waitForOutput('has not called listen(): waiting for the app to start; ')
   for (const { deploy } of [server, check]) deploy.write('', 'listen')
   await server.run.ready()
   await server.run.stop(t)
   t.equal(await check.run.end(t), 0)
-  t.notMatch(server.run.stderr + check.run.stderr, /stuck|listen: 'off'/)
+  t.notMatch(server.run.stderr + check.run.stderr, /stuck|still waiting/)
+  for (const { run } of [server, check]) t.match(run.stderr, /if it never listens.*listen: 'off'/)
   t.equal(check.run.stdout, 'configuration and handler are valid\n')
 })
 

@@ -22,7 +22,7 @@ import {
   type TcpListener,
 } from '../../../../system/sockets/tcp-listeners.js'
 
-/** A CMS may take half a minute to listen, and `listen: 'off'` would be the wrong advice for it. */
+/** The advice gets a line of its own only this late, because a CMS may take half a minute. */
 export const listenAdviceDelayMs = 60_000
 
 /** Does nothing unless the server runs an app. */
@@ -47,7 +47,7 @@ export function warnAboutSlowStarts(server: ServerView): ParentFeature {
         warnedKids.add(number)
         if (waitedMs < listenAdviceDelayMs) continue
         advisedKids.add(number)
-        adviseListenOff(server, kid, options)
+        if (mayNeverListen(server, options)) adviseListenOff(server, number)
       }
     },
     onKidExit(kid) {
@@ -77,28 +77,26 @@ function warnAboutSlowKid(
       : awaitsOnlyListen
         ? `its program has not called listen()${portsNote}`
         : `its program ${describePendingStartupStep(options, hasListened)}`
-  const message = `kid ${kid} is not up yet, because ${reason}: waiting for the app to start`
+  const hint = mayNeverListen(server, options) ? `; ${listenOffHint}` : ''
+  const message = `kid ${kid} is not up yet, because ${reason}: waiting for the app to start${hint}`
   log.warn({ event: 'kid.start_slow', kid }, message)
   reporter.emit('slowStart', { kid, message })
 }
 
-function adviseListenOff(
-  server: ServerView,
-  { number: kid, servedListeners }: KidView,
-  options: Options,
-): void {
-  if (!hasClients(options) || servedListeners?.size || isKnownToListen(server)) return
+function adviseListenOff(server: ServerView, kid: KidNumber): void {
   const message = `still waiting for kid ${kid} to listen: ${listenOffHint}`
   server.log.warn({ event: 'kid.not_listening', kid }, message)
   server.reporter.emit('slowStart', { kid, message })
 }
 
-/** Whether another kid has listened. In an upgrade, only its listeners show that. */
-function isKnownToListen({ parent, options, activatedListenerCount }: ServerView): boolean {
-  if (parent === undefined) return false
+/** Whether no kid has listened yet. In an upgrade, only the app's listeners show that one has. */
+function mayNeverListen(server: ServerView, options: Options): boolean {
+  const { parent, activatedListenerCount } = server
+  if (parent === undefined || !hasClients(options) || parent.state.pool.hasEverBeenUp) return false
   const hasProgramListeners =
-    options.listen.length === 0 && parent.listeners.length > activatedListenerCount
-  return parent.state.pool.hasEverBeenUp || hasProgramListeners
+    server.options.listen.length === 0 && parent.listeners.length > activatedListenerCount
+  const isListening = [...parent.state.kids.values()].some((kid) => kid.servedListeners?.size)
+  return !hasProgramListeners && !isListening
 }
 
 /**

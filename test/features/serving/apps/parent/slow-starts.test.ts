@@ -69,7 +69,7 @@ for (const [options, prepare, reason, hasHint] of cases) {
     const text = `kid 1 is not up yet, because ${reason}`
     const hint = `still waiting for kid 1 to listen: ${listenOffHint}`
     const line = `${text}: waiting for the app to start`
-    t.strictSame(warningsAfter(t, server), hasHint ? [line, hint] : [line])
+    t.strictSame(warningsAfter(t, server), hasHint ? [`${line}; ${listenOffHint}`, hint] : [line])
     t.strictSame(
       server.reported,
       server.logged.map((message) => ['slowStart', { kid: 1, message }]),
@@ -125,7 +125,7 @@ test('slow start: no advice to set listen off if other kids listen', async (t) =
   t.strictSame(warningsAfter(t, newParent), [warning(1)])
 })
 
-test('slow start: no advice to set listen off in the first minute', async (t) => {
+test('slow start: the first minute has only one warning', async (t) => {
   for (const ageMs of [slowStartMs, listenAdviceDelayMs - 1]) {
     t.match(warningsAfter(t, new SimulatedServer(), ageMs).join('\n'), /^kid 1 is not up yet.*$/)
   }
