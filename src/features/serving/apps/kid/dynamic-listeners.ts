@@ -86,7 +86,7 @@ export class DynamicListeners implements ListenerClaims {
     const type = this.#servesExportedApp ? 'export' : 'listen'
     const probedPort = request.port === 0 ? this.#portProbes?.takeProbedPort() : undefined
     const wantedRequest = probedPort === undefined ? request : { ...request, port: probedPort }
-    // A bare port means loopback.
+    // A bare port leaves the host to the parent.
     const address =
       this.#servesExportedApp && request.host === undefined
         ? `${request.port}`

@@ -236,7 +236,11 @@ export class AppListeners {
     const activatedIndex = address.kind === 'fd' ? address.fd - firstListenerFd : -1
     if (activatedIndex >= 0 && activatedIndex < this.#activatedListenerCount)
       return this.#createReply([activatedIndex])
-    if (address.kind === 'loopback') return this.#openListener(address)
+    if (address.kind === 'loopback') {
+      // An exported app without `PORT`. Nobody could reach it on a container's localhost.
+      const isContainer = this.#parent.options.container === 'on'
+      return this.#openListener(isContainer ? parseListenAddress(`:${address.port}`) : address)
+    }
     if (address.kind !== 'tcp' && address.kind !== 'unix') return { type: 'alone' }
     if (address.kind === 'tcp') {
       if (address.port !== 0) return this.#openTcp(kid, address)

@@ -72,6 +72,19 @@ test("listen requests: only a kid's first listen(0) is shared", async (t) => {
   t.strictSame(await connect(3).ask('export 8000'), [0], 'an exported app takes what is open')
 })
 
+test('listen requests: an export without a host is on localhost, except in a container', async (t) => {
+  const rows = [
+    ['off', 'export 0', /^127\.0\.0\.1$/],
+    ['on', 'export 0', /^(::|0\.0\.0\.0)$/],
+    ['on', anyPort, /^127\.0\.0\.1$/],
+  ] as const
+  for (const [container, request, host] of rows) {
+    const { server, connect } = startPrograms(t, { options: { container } })
+    await connect(1).ask(request)
+    t.match(server.listeners[0]?.address, { host }, `container ${container}, ${request}`)
+  }
+})
+
 test('listen requests: a port from listen(0) is freed on close, and its socket is reused', async (t) => {
   const { server, connect } = startPrograms(t)
   server.bringUp(1)
