@@ -26,6 +26,7 @@ export const longTests = [
   'test/cli/client-limits.test.ts',
   'test/process/listed-patches.test.ts',
   'test/process/last-job.test.ts',
+  'test/features/admin/last-metrics.test.ts',
   // Outages and backoffs in real time.
   'test/process/outages.test.ts',
   'test/cli/recovery.test.ts',

@@ -2,16 +2,19 @@
  * Reports the prom-client metrics of a handler or app to the parent. Set up once, at startup.
  */
 
+import { isDeepStrictEqual } from 'node:util'
 import { formatLabels } from '../../../common/prometheus-format.js'
 import { addExitHook } from '../../../kid/runtime/handler/exit-hooks.js'
 import type { Kid } from '../../../kid/runtime/handler/handler.js'
-import { appKidKey } from '../../../kid/runtime/handler/shared-symbols.js'
+import { appKidKey, exitHooksKey } from '../../../kid/runtime/handler/shared-symbols.js'
 import {
   type Aggregator,
+  coversOnlyLiveKids,
   encodeNumber,
   metricsMessageType,
   type ReportedMetric,
 } from './protocol.js'
+import { type RegistryMetric, snapshotRegistry } from './registry-snapshot.js'
 
 /** A prom-client registry, or any object that returns metrics in the same format. */
 export interface MetricsRegistry {
@@ -19,27 +22,11 @@ export interface MetricsRegistry {
   getMetricsAsJSON(): unknown
 }
 
-/** One metric from `getMetricsAsJSON`. */
-interface RegistryMetric {
-  readonly name: string
-  readonly help: string
-  readonly type: string
-  readonly aggregator?: string
-  readonly values?: readonly RegistryValue[]
-}
-
-interface RegistryValue {
-  readonly value: number
-  readonly labels?: Readonly<Record<string, string | number>>
-  /** The metric's name with its suffix: `_bucket`, `_sum` or `_count`. */
-  readonly metricName?: string
-}
-
 /**
  * Publishes a registry's metrics on the parent's `/metrics` page, aggregated with those of all
  * other kids. Call and await this in `setup`. Rejects with Error if the server runs without the
- * `messages` option, and with ChannelError if the parent does not accept the metrics. A kid has one
- * registry: combine several with prom-client's `Registry.merge`.
+ * `messages` option, and with ChannelError if the parent does not accept the metrics. Further calls
+ * add their registries. If several have a metric of the same name, the newest registry wins.
  *
  * An app that listens by itself passes only the registry. Outside preforkd, that call does
  * nothing.
@@ -50,21 +37,45 @@ export async function shareMetrics(
   first: Kid | MetricsRegistry,
   registry?: MetricsRegistry,
 ): Promise<void> {
-  if (registry !== undefined) return startReporting(first as Kid, registry)
+  if (registry !== undefined) return reporterOf(first as Kid)(registry)
   const kid = (process as { [appKidKey]?: Promise<Kid> })[appKidKey]
-  if (kid !== undefined) await startReporting(await kid, first as MetricsRegistry)
+  if (kid !== undefined) await reporterOf(await kid)(first as MetricsRegistry)
 }
 
-async function startReporting(kid: Kid, registry: MetricsRegistry): Promise<void> {
+/** Adds a registry to the kid's reports, and sends one. */
+type Reporter = (registry: MetricsRegistry) => Promise<void>
+
+/** Global, because a bundler may give each part of an app its own copy of this module. */
+const reporterKey = Symbol.for('preforkd.metricsReporter')
+
+/**
+ * A process must have only one reporter. The parent compares each report with the previous one, so
+ * it would count a metric again whenever a report in between lacked it.
+ */
+function reporterOf(kid: Kid): Reporter {
+  // Each connection has its own `kid` object, but they share the exit hooks.
+  const owner: object & { [reporterKey]?: Reporter } =
+    (kid as { [exitHooksKey]?: object })[exitHooksKey] ?? kid
+  owner[reporterKey] ??= createReporter(kid)
+  return owner[reporterKey]
+}
+
+function createReporter(kid: Kid): Reporter {
+  const registries = new Set<MetricsRegistry>()
   let lastReport: Promise<unknown> = Promise.resolve()
+  let acceptedMetrics: readonly ReportedMetric[] = []
   let isQueued = false
+  let hasExited = false
   // Send reports one at a time: a count that arrives after a later one would look like a counter
   // reset.
   const report = () => {
     const reportPromise = lastReport.then(async () => {
       isQueued = false
-      const metrics = (await registry.getMetricsAsJSON()) as readonly RegistryMetric[]
-      await kid.ask(metricsMessageType, toReportedMetrics(metrics))
+      const lists = await Promise.all([...registries].map((each) => each.getMetricsAsJSON()))
+      if (hasExited) return
+      const metrics = toReportedMetrics(uniqueByName(lists.flat() as RegistryMetric[]))
+      await kid.ask(metricsMessageType, metrics)
+      acceptedMetrics = metrics
     })
     lastReport = reportPromise.catch(() => {})
     return reportPromise
@@ -81,7 +92,43 @@ async function startReporting(kid: Kid, registry: MetricsRegistry): Promise<void
     )
   })
   addExitHook(kid, report)
-  await report()
+  // The exit hooks do not run after `process.exit()`, a crash or the end of a script.
+  process.once('exit', () => {
+    hasExited = true
+    try {
+      const metrics = toReportedMetrics(uniqueByName([...registries].flatMap(snapshotRegistry)))
+      const changed = selectChangedCounts(metrics, acceptedMetrics)
+      if (changed.length > 0) kid.ask(metricsMessageType, changed).catch(() => {})
+    } catch {
+      // An unreadable registry must not change the exit code, or skip the app's listeners.
+    }
+  })
+  return (registry) => {
+    registries.add(registry)
+    return report()
+  }
+}
+
+function uniqueByName(metrics: readonly RegistryMetric[]): RegistryMetric[] {
+  return [...new Map(metrics.map((metric) => [metric.name, metric])).values()]
+}
+
+/**
+ * The series that outlive the kid and differ from `previous`. The report at the exit has only these,
+ * because it is lost unless it fits into the pipe.
+ */
+function selectChangedCounts(
+  metrics: readonly ReportedMetric[],
+  previous: readonly ReportedMetric[],
+): ReportedMetric[] {
+  const previousSeries = new Map(previous.map(({ name, series }) => [name, series]))
+  return metrics.flatMap((metric) => {
+    if (coversOnlyLiveKids(metric)) return []
+    const changed = Object.entries(metric.series).filter(
+      ([labels, values]) => !isDeepStrictEqual(values, previousSeries.get(metric.name)?.[labels]),
+    )
+    return changed.length === 0 ? [] : { ...metric, series: Object.fromEntries(changed) }
+  })
 }
 
 /**

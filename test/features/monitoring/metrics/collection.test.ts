@@ -2,10 +2,15 @@
 
 import { EventEmitter } from 'node:events'
 import { setImmediate as nextTurn } from 'node:timers/promises'
+import * as prom from 'prom-client'
 import { test } from 'tap'
 import { AggregatedMetrics } from '../../../../src/features/monitoring/metrics/aggregated-metrics.js'
 import { Histogram, percentile } from '../../../../src/features/monitoring/metrics/histogram.js'
 import { KidMetrics } from '../../../../src/features/monitoring/metrics/in-parent.js'
+import {
+  type RegistryMetric,
+  snapshotRegistry,
+} from '../../../../src/features/monitoring/metrics/registry-snapshot.js'
 import {
   shareMetrics,
   toReportedMetrics,
@@ -91,6 +96,83 @@ test('shareMetrics: sends metrics at startup, on request and at exit, one report
   await countAfter(() => pending[2]?.reject(new Error('closed')))
   t.strictSame(lines, ['warn: the parent does not know the metrics: this kid could not send them'])
   t.equal(await countAfter(() => [...exitHooks].map((hook) => hook())), 4)
+})
+
+test('shareMetrics: the kid objects of one process share a report, with each name once', async (t) => {
+  const reports: unknown[] = []
+  const exitHooks = new Set()
+  const share = (...counters: [name: string, value: number][]) => {
+    const kid = {
+      [exitHooksKey]: exitHooks,
+      on() {},
+      ask: async (_: string, data: unknown) => reports.push(data),
+    }
+    const metrics = counters.map(([name, value]) => ({
+      name,
+      help: '',
+      type: 'counter',
+      values: [{ value }],
+    }))
+    return shareMetrics(kid as unknown as Kid, { getMetricsAsJSON: () => metrics })
+  }
+  await share(['a', 1], ['b', 2])
+  await share(['b', 3])
+  t.strictSame(reports.at(-1), [metric('a', { '': [1] }), metric('b', { '': [3] })])
+  t.equal(exitHooks.size, 1)
+})
+
+test('snapshotRegistry: gives the same report as getMetricsAsJSON of prom-client', async (t) => {
+  const registry = new prom.Registry()
+  registry.setDefaultLabels({ app: 'shop', way: 'default' })
+  for (const labelNames of [[], ['way', 'code']]) {
+    const define = (name: string) => ({
+      name: name + labelNames.length,
+      help: 'Help.',
+      labelNames,
+      registers: [registry],
+    })
+    const counter = new prom.Counter(define('counter'))
+    const gauge = new prom.Gauge({ ...define('gauge'), aggregator: 'max' })
+    const histogram = new prom.Histogram({ ...define('histogram'), buckets: [0.5, 2, 10] })
+    const summary = new prom.Summary(define('summary'))
+    new prom.Histogram(define('unused'))
+    for (const value of [0.25, 1, 2, 7, 50]) {
+      const labels =
+        labelNames.length === 0 ? {} : value > 1 ? { way: 'in', code: 200 } : { code: 500 }
+      counter.inc(labels, value)
+      gauge.set(labels, value)
+      histogram.observe(labels, value)
+      summary.observe(labels, value)
+    }
+  }
+  const expected = toReportedMetrics(
+    (await registry.getMetricsAsJSON()) as unknown as RegistryMetric[],
+  )
+  t.equal(expected.length, 9)
+  const opaque: { getMetricsAsJSON(): unknown } = registry
+  t.strictSame(toReportedMetrics(snapshotRegistry(opaque)), expected)
+})
+
+test('snapshotRegistry: reads other registries only as far as it knows them', async (t) => {
+  const head = { name: 'a', help: '', type: 'summary' }
+  const read = (getMetricsAsJSON: () => unknown) => snapshotRegistry({ getMetricsAsJSON })
+  t.strictSame(
+    read(() => [head]),
+    [head],
+  )
+  t.strictSame(
+    read(() => Promise.reject(new Error('ignored'))),
+    [],
+  )
+  const readStore = (series: object) =>
+    toReportedMetrics(
+      snapshotRegistry({
+        getMetricsAsJSON() {},
+        getMetricsAsArray: () => [{ ...head, store: new Set([series]) }],
+      }),
+    )
+  t.strictSame(readStore({ value: { count: 2, sum: 7 } }), [metric('a', { '': [2, 7] }, 'summary')])
+  t.strictSame(readStore({ renamed: 2 }), [])
 })
 
 test('toReportedMetrics: drops quantiles, empty metrics and unknown types', async (t) => {
