@@ -64,20 +64,24 @@ export async function converse(
   /** Paces the reads from the first byte of the answer. */
   async function* receive(): AsyncGenerator<Buffer> {
     let startedAt: number | undefined
+    let slowUntil = client.slowReadMs ? Infinity : 0
     let bytes = 0
+    const onReloaded = () => {
+      slowUntil = performance.now() + (client.slowReadMs ?? 0)
+      if (client.lateByteMs) setTimeout(() => call?.sendLateByte(), client.lateByteMs).unref()
+    }
     for await (const chunk of socket.iterator({ destroyOnReturn: false })) {
       yield chunk
       if (startedAt === undefined) {
         if (received.bytes === 0) continue
-        await cues.reloaded
         if (client.resets === 'reading') return await leave()
         if (client.readPauseMs) await pause(client.readPauseMs)
-        if (client.lateByteMs) setTimeout(() => call?.sendLateByte(), client.lateByteMs).unref()
         startedAt = performance.now()
+        // Reading goes on meanwhile. A drain makes no promise to a client that pauses for 5 s.
+        cues.reloaded.then(onReloaded, onReloaded)
       }
       bytes += chunk.length
-      const dueAt = startedAt + Math.min(bytes / slowBytesPerMs, client.slowReadMs ?? 0)
-      await sleepUntil(dueAt)
+      await sleepUntil(Math.min(startedAt + bytes / slowBytesPerMs, slowUntil))
     }
     if (missedReset !== undefined) throw missedReset
   }
