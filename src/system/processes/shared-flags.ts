@@ -33,13 +33,14 @@ export function spawnKeepingFlags<Child>(
   const fds = Array.isArray(stdio) ? stdio.slice(3).filter((fd) => typeof fd === 'number') : []
   const forksAnyway = (uid ?? gid) != null || alwaysForks(process.platform, process.versions.uv)
   if (fds.length === 0 || forksAnyway) return spawn({})
+  const spawnAndRestore = () => spawnAndRestoreFlags([...fds, ...listTemporaryFds(stdio)], spawn)
   const ownGid = findSettableGid()
-  if (ownGid === undefined) return spawnAndRestoreFlags(fds, spawn)
+  if (ownGid === undefined) return spawnAndRestore()
   // Before it sets the group, libuv drops all supplementary groups if it may. Without CAP_SETGID it
   // may not, and exec gives the capability back. Other systems have no such way, so root loses
   // them.
   const changed = binding.setGroupCapability(0)
-  if (changed < 0 && changed !== negatedErrno('ENOTSUP')) return spawnAndRestoreFlags(fds, spawn)
+  if (changed < 0 && changed !== negatedErrno('ENOTSUP')) return spawnAndRestore()
   try {
     return spawn({ gid: ownGid })
   } finally {
@@ -72,6 +73,14 @@ function probeGid(gid: number): boolean | undefined {
   const { error } = spawnSync('/dev/null/none', { gid, stdio: 'ignore' })
   const { code = '' } = (error ?? {}) as NodeJS.ErrnoException
   return shortageErrnos.includes(code) ? undefined : code === 'ENOTDIR'
+}
+
+/**
+ * The numbers to which libuv may move descriptors in the child: the first ones after `stdio` that
+ * it does not pass. By mistake, it makes this process's descriptors with those numbers blocking.
+ */
+function listTemporaryFds({ length }: NonNullable<SpawnRequest['stdio']> = []): number[] {
+  return Array.from({ length: 2 * length }, (_, index) => length + index)
 }
 
 /** The last resort, in which the descriptors are blocking until the child has called exec. */

@@ -92,4 +92,13 @@ for (const [host, limitHost] of [
     })
     t.ok(isNonBlocking(fd))
   })
+
+  test(`spawnKeepingFlags: also restores a descriptor that it did not pass if ${host}`, async (t) => {
+    pretendLibuv(t, '1.53.0')
+    limitHost(t)
+    const [passed, bystander] = [openNonBlockingFd(t), openNonBlockingFd(t)]
+    const stdio = Array.from({ length: bystander }, () => passed)
+    spawnKeepingFlags({ stdio }, () => setNonBlocking(bystander, false))
+    t.ok(isNonBlocking(bystander))
+  })
 }
