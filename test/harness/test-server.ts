@@ -256,7 +256,7 @@ export class TestServer {
       )
     }
     const unexpectedMessages = unexpectedWarnings(this.log, [...logs, ...mayLog]).map(
-      ({ msg }) => msg,
+      ({ msg, err }) => (err === undefined ? msg : `${msg} ${JSON.stringify(err)}`),
     )
     t.strictSame(unexpectedMessages, [], 'the log has no unexpected warning')
     // Newlines in the output of kids appear escaped, so check for both forms.

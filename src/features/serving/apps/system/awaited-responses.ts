@@ -7,7 +7,6 @@ import { performance } from 'node:perf_hooks'
 import { binding } from '../../../../system/binding.js'
 import { pollPeerState } from '../../../../system/descriptors.js'
 import { listFds } from '../../../../system/processes/proc.js'
-import { readConnectionEndpoints } from '../../../../system/sockets/connection-ends.js'
 import { readTcpActivity, type TcpActivity } from '../../../../system/tcp-info.js'
 
 /** The coarsest resolution of the kernel's clock. */
@@ -54,7 +53,8 @@ export function findConnectionsAwaitingResponse(
   const awaitedConnections: OutboundConnection[] = []
   for (const fd of listFds('self')) {
     // Most are the hundreds of unbound sockets that a kid inherits.
-    if (typeof binding.getPeerName(fd) === 'number') continue
+    const remote = binding.getPeerName(fd)
+    if (typeof remote === 'number' || remote.family === 'unix') continue
     // With this order of checks, a response counts as either pending or unread, whenever it
     // arrives.
     const isOpen = pollPeerState(fd) === 'open'
@@ -63,10 +63,11 @@ export function findConnectionsAwaitingResponse(
     const isNew = activity.msSinceReceived <= performance.now() - since + maxClockTickMs
     const isUnread = isNew && binding.pollIn(fd) > 0
     if (!isUnread && !(isOpen && isAwaitingResponse(activity))) continue
-    const ends = readConnectionEndpoints(fd)
-    if (ends === 'gone' || ends.local.family === 'unix' || ends.remote.family === 'unix') continue
-    const { host: remoteHost, port: remotePort } = ends.remote
-    awaitedConnections.push({ localPort: ends.local.port, remoteHost, remotePort })
+    // Another thread may close its socket at any moment.
+    const local = binding.getSocketName(fd)
+    if (typeof local === 'number' || local.family === 'unix') continue
+    const { host: remoteHost, port: remotePort } = remote
+    awaitedConnections.push({ localPort: local.port, remoteHost, remotePort })
   }
   return awaitedConnections
 }

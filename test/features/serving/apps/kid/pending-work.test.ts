@@ -29,6 +29,7 @@ import { hasFacility } from '../../../../../src/system/facilities.js'
 import { shortTempDirectory } from '../../../../harness/addresses.js'
 import { FakeClock } from '../../../../harness/fake-clock.js'
 import { waitUntil } from '../../../../harness/processes.js'
+import { failsWith, fakeCalls } from '../../../../system/fakes.js'
 import { restoreProperties, restoreSubscriptions } from './restore-globals.js'
 
 const never = Number.POSITIVE_INFINITY
@@ -411,6 +412,9 @@ test('findConnectionsAwaitingResponse: lists a connection with an unanswered wri
     findConnectionsAwaitingResponse().filter((each) => each.localPort === port)
   client.write('a')
   t.strictSame(find(localPort), [{ localPort, remoteHost: '127.0.0.1', remotePort }])
+  const restoreCalls = fakeCalls(t, { getSocketName: failsWith('EBADF') })
+  t.strictSame(find(localPort), [], 'another thread has closed it meanwhile')
+  restoreCalls()
   peer.resume().end()
   await once(client.resume(), 'end')
   t.strictSame(find(localPort), [], 'a peer that has closed will not respond')
