@@ -11,6 +11,7 @@ import type { HerdFlags } from './flags.js'
 import { checkSystemLimits, parseLabOptions } from './lab/lab-options.js'
 import { type Progress, runLab } from './lab.js'
 import type { ResultLine, RunLine } from './results.js'
+import { checkReportDirectory } from './show/own-files.js'
 import { writeReport } from './show/write-report.js'
 import { formatTables } from './text-tables.js'
 
@@ -69,7 +70,7 @@ function outputResults(
   process.stderr.write(`preforkd herd: report written to ${writeReport(out, allLines)}\n`)
 }
 
-/** Creates an empty results.jsonl and returns its path. */
+/** Creates an empty results.jsonl and returns its path. Refuses a directory before the long run. */
 function createResultsFile(directory: string): string {
   const file = join(directory, 'results.jsonl')
   if (existsSync(file)) {
@@ -77,6 +78,7 @@ function createResultsFile(directory: string): string {
       `--out ${directory} already contains a results.jsonl: choose another directory`,
     )
   }
+  checkReportDirectory(directory)
   try {
     mkdirSync(directory, { recursive: true })
     writeFileSync(file, '', { flag: 'wx' })

@@ -3,6 +3,7 @@
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { exitCodes, UsageError } from '../../../common/errors.js'
+import { checkReportDirectory } from '../show/own-files.js'
 import { writePage } from '../show/write-report.js'
 import type { HerdTestFlags } from './flags.js'
 import { findListener } from './listener.js'
@@ -24,6 +25,7 @@ export async function runHerdTest({ address, send, out, json }: HerdTestFlags): 
   if (out !== undefined && existsSync(join(out, 'results.jsonl'))) {
     throw new UsageError(`--out ${out} contains a run of the lab: choose another directory`)
   }
+  if (out !== undefined) checkReportDirectory(out)
   const listener = await findListener(target)
   const processes = requireServerProcesses(listener.inodes, target.label)
   if (process.stderr.isTTY) process.stderr.write(`Testing ${target.label} for up to 15 s\n\n`)

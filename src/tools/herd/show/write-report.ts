@@ -3,17 +3,15 @@
  * herd report`.
  */
 
-import { mkdirSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs'
+import { randomUUID } from 'node:crypto'
+import { mkdirSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { SystemError, UsageError } from '../../../common/errors.js'
 import type { ResultLine, RunLine } from '../results.js'
+import { checkReportDirectory } from './own-files.js'
 import { type NamedPlot, renderSvg } from './plots/plot.js'
 import { buildPlots } from './plots/plots.js'
 import { renderReport } from './report.js'
-
-/** Matches the file names of generated plots, from any run. */
-const plotFilePattern =
-  /^(switches|timeline|latency|cost|drain|queue-depth|shares|lorenz)-[a-z0-9-]+\.svg$/
 
 /** Writes the report of a lab run, with `writePage`. */
 export function writeReport(directory: string, lines: readonly [RunLine, ...ResultLine[]]): string {
@@ -24,9 +22,11 @@ export function writeReport(directory: string, lines: readonly [RunLine, ...Resu
 /**
  * Writes `report.html`, and one SVG file per plot in `plots`. Creates the directory if needed and
  * removes the plots of earlier runs. Returns the path of the page.
- * @throws UsageError if the directory cannot be created, SystemError if writing fails
+ * @throws UsageError if the directory cannot be created or a file of the user is in the way,
+ * SystemError if writing fails
  */
 export function writePage(directory: string, html: string, plots: readonly NamedPlot[]): string {
+  const oldPlots = checkReportDirectory(directory)
   const plotsDirectory = join(directory, 'plots')
   try {
     mkdirSync(plotsDirectory, { recursive: true })
@@ -35,17 +35,25 @@ export function writePage(directory: string, html: string, plots: readonly Named
   }
   const reportPath = join(directory, 'report.html')
   try {
-    for (const oldFile of readdirSync(plotsDirectory))
-      if (plotFilePattern.test(oldFile)) rmSync(join(plotsDirectory, oldFile))
+    for (const path of oldPlots) rmSync(path)
     for (const [file, plot] of plots)
-      writeFileSync(join(plotsDirectory, `${file}.svg`), renderSvg(plot, true))
-    // Write and rename, so that a browser never loads a partly written page.
-    writeFileSync(`${reportPath}.new`, html)
-    renameSync(`${reportPath}.new`, reportPath)
+      writeAtomically(join(plotsDirectory, `${file}.svg`), renderSvg(plot, true))
+    writeAtomically(reportPath, html)
   } catch (error) {
     throw new SystemError('writing the report', errorCode(error), directory)
   }
   return reportPath
+}
+
+/** A browser must not load a partly written file, and the next run would not recognize one. */
+function writeAtomically(path: string, content: string): void {
+  const temporaryPath = `${path}.${randomUUID()}`
+  try {
+    writeFileSync(temporaryPath, content)
+    renameSync(temporaryPath, path)
+  } finally {
+    rmSync(temporaryPath, { force: true })
+  }
 }
 
 function errorCode(error: unknown): string {
