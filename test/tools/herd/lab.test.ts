@@ -6,9 +6,13 @@
 import { existsSync, readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { type Test, test } from 'tap'
+import { close } from '../../../src/system/descriptors.js'
 import { childPids } from '../../../src/system/processes/proc.js'
+import { ClientProcess } from '../../../src/tools/herd/lab/client-process.js'
+import { loadForShape } from '../../../src/tools/herd/lab/lab-load.js'
 import type { MeasurementLine, ResultLine } from '../../../src/tools/herd/results.js'
 import { readResults } from '../../../src/tools/herd/show/read-results.js'
+import { listenOnLoopback } from '../../../src/tools/herd/system/loopback.js'
 import { shortTempDirectory } from '../../harness/addresses.js'
 import { defaultTimeoutMs, isAlive, pidsWithEnv, waitUntil } from '../../harness/processes.js'
 import { assertCliFails, CliRun } from '../../harness/run.js'
@@ -133,6 +137,17 @@ test('herd benchmark: on SIGINT, prints and saves the results so far', async (t)
   assertAllServed(t, readMeasurements(outDirectory))
   const message = `--out ${outDirectory} already contains a results.jsonl: choose another directory`
   await assertCliFails(t, ['herd', '--out', outDirectory], 2, message)
+})
+
+test('herd load client: connections that a server cannot keep up with fail in time', async (t) => {
+  const { fd, port } = listenOnLoopback(0, 4096, { reusePort: false })
+  const client = new ClientProcess()
+  t.teardown(() => client.stop().finally(() => close(fd)))
+  // Four times as many connections as may be open at once, and nobody accepts them.
+  const plan = loadForShape('open', { kids: 1, clients: 1, rate: 20_000 })
+  const result = await client.generateLoad({ ...plan, port, durationMs: 100, seed: 1 })
+  t.equal(result.answeredCount, 0)
+  t.ok(result.failedCount > 1_500, `${result.failedCount} failed`)
 })
 
 test('herd benchmark: on SIGKILL, its kids and its load client die with it', async (t) => {

@@ -20,6 +20,7 @@ import {
 import { addToEpoll, openEpoll, setTimerSlack, waitOnEpoll } from './syscalls.js'
 
 const EAGAIN = negatedErrno('EAGAIN')
+const ETIMEDOUT = negatedErrno('ETIMEDOUT')
 const loopback = '127.0.0.1'
 /** The longest wait before timeouts are checked again. */
 const maxWaitUs = 20_000
@@ -29,7 +30,6 @@ const sendRetryUs = 500
 interface Connection {
   readonly fd: number
   readonly scheduledAt: number
-  readonly startedAt: number
   readonly isHeavy: boolean
   isSent: boolean
   isAnswered: boolean
@@ -60,7 +60,8 @@ export function generateLoad(load: LabLoad): LabLoadResult {
   const openConnection = (now: number) => {
     const scheduledAt = arrivals.takeDueArrival(now)
     const isHeavy = load.heavyFraction > 0 && random() < load.heavyFraction
-    const fd = connect(loopback, load.port)
+    // Without this limit, a rate beyond the server's capacity would prolong the load without bound.
+    const fd = hasTimedOut(scheduledAt, now) ? ETIMEDOUT : connect(loopback, load.port)
     if (fd < 0) {
       failedCount++
       arrivals.onConnectionEnded(now, false)
@@ -70,7 +71,6 @@ export function generateLoad(load: LabLoad): LabLoadResult {
     const connection = {
       fd,
       scheduledAt,
-      startedAt: now,
       isHeavy,
       isSent: false,
       isAnswered: false,
@@ -121,7 +121,7 @@ export function generateLoad(load: LabLoad): LabLoadResult {
     lastCheckAt = now
     for (const connection of [...unsentConnections]) sendRequest(connection)
     for (const connection of [...openConnections.values()]) {
-      if (now - connection.startedAt > connectionTimeoutMs * 1000) end(connection, false)
+      if (hasTimedOut(connection.scheduledAt, now)) end(connection, false)
     }
   }
 
@@ -160,6 +160,10 @@ export function generateLoad(load: LabLoad): LabLoadResult {
     cpuUs: user + system,
     cpuFraction: (user + system) / elapsedUs,
   }
+}
+
+function hasTimedOut(scheduledAt: number, now: number): boolean {
+  return now - scheduledAt > connectionTimeoutMs * 1000
 }
 
 function nowUs(): number {

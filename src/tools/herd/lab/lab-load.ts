@@ -33,7 +33,7 @@ export interface LabLoad {
   readonly requests: RequestPayloads
   /** The fraction (0 to 1) of connections that send the heavy request. */
   readonly heavyFraction: number
-  /** The duration of the load. No connection starts after it. */
+  /** The duration of the load. No connection is scheduled after it. */
   readonly durationMs: number
   readonly seed: number
 }
@@ -53,7 +53,7 @@ export interface LabLoadResult {
   readonly cpuFraction: number
 }
 
-/** A connection that takes longer than this counts as failed. */
+/** A connection that has not ended this long after its scheduled start counts as failed. */
 export const connectionTimeoutMs = 5_000
 
 /** Further connections are delayed, but their latency still counts from their scheduled start. */
