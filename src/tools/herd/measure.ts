@@ -2,10 +2,9 @@
  * Takes one measurement: warms up, reads the counters, runs the load, and reads the counters again.
  */
 
-import { availableParallelism } from 'node:os'
 import { setTimeout as pause } from 'node:timers/promises'
+import { type CpuUsage, readAllowedCpuUsage } from '../../system/processes/allowed-cpus.js'
 import {
-  readSystemBusySeconds,
   readTotalCost,
   type SchedulingCost,
   schedulingCostBetween,
@@ -60,8 +59,7 @@ interface CounterSnapshot {
   readonly waitCount: number
   readonly listenOverflows: number
   readonly listenDrops: number
-  /** System-wide busy CPU time, in seconds. */
-  readonly systemBusySeconds: number
+  readonly allowedCpus: CpuUsage
   readonly ownCpuSeconds: number
   readonly takenAt: number
 }
@@ -171,13 +169,13 @@ function takeSnapshot(herd: Herd, threads: 'main' | 'all'): CounterSnapshot {
     emptyAcceptCount: sumCounterOverKids(sharedCounters, kids, 'empty'),
     waitCount: sumCounterOverKids(sharedCounters, kids, 'waits'),
     ...readListenDrops(),
-    systemBusySeconds: readSystemBusySeconds(),
+    allowedCpus: readAllowedCpuUsage(),
     ownCpuSeconds: process.cpuUsage().user / 1e6 + process.cpuUsage().system / 1e6,
     takenAt: performance.now() / 1000,
   }
 }
 
-/** The fraction of all CPUs that was used by processes unrelated to the lab. */
+/** The fraction of the lab's CPUs that was used by unrelated processes. */
 function otherProcessesCpuShare(
   before: CounterSnapshot,
   after: CounterSnapshot,
@@ -188,11 +186,11 @@ function otherProcessesCpuShare(
   const herdSeconds =
     (delta(({ kidsCost }) => kidsCost.cpuNs) + delta(({ parentCost }) => parentCost.cpuNs)) / 1e9
   const otherSeconds =
-    delta(({ systemBusySeconds }) => systemBusySeconds) -
+    delta(({ allowedCpus }) => allowedCpus.busySeconds) -
     herdSeconds -
     clientSeconds -
     delta(({ ownCpuSeconds }) => ownCpuSeconds)
-  return otherSeconds / (delta(({ takenAt }) => takenAt) * availableParallelism())
+  return Math.min(1, otherSeconds / (delta(({ takenAt }) => takenAt) * after.allowedCpus.count))
 }
 
 function sumCounterOverKids(

@@ -170,7 +170,7 @@ const measurementSchema = z
     overflows: countSchema,
     drops: countSchema,
     /**
-     * The fraction (0 to 1) of all CPUs that other programs used. Absent in files from early
+     * The fraction (0 to 1) of the lab's CPUs that other programs used. Absent in files from early
      * releases.
      */
     others: amountSchema.optional(),

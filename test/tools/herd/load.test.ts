@@ -1,6 +1,7 @@
 /** Tests the pure parts of the herd lab: arrivals, bursts, histograms, fairness and planning. */
 
 import { test } from 'tap'
+import { parseAllowedCpuUsage } from '../../../src/system/processes/allowed-cpus.js'
 import { loadForShape } from '../../../src/tools/herd/lab/lab-load.js'
 import { parseLabOptions } from '../../../src/tools/herd/lab/lab-options.js'
 import {
@@ -234,4 +235,21 @@ test('herd plan: the estimate of the remaining time is scaled by the actual time
     Math.round(estimateRemainingMs([first], rest, 1, 2 * estimateDurationMs(first, 1))),
     Math.round(2 * remainingMs),
   )
+})
+
+test('parseAllowedCpuUsage: counts only the CPUs on which the lab may run', async (t) => {
+  const lines = [1, 2, 4, 8].map(
+    (seconds, id) => `cpu${id} ${seconds * 50} 0 ${seconds * 50} 999 9`,
+  )
+  const stat = ['cpu  750 0 750 3996 36', ...lines].join('\n')
+  for (const [list, count, busySeconds] of [
+    ['0-63', 4, 15],
+    ['1', 1, 2],
+    ['0,2-3', 3, 13],
+    ['8-11', 4, 15],
+  ] as const) {
+    const status = `Cpus_allowed:\tf\nCpus_allowed_list:\t${list}\n`
+    t.strictSame(parseAllowedCpuUsage(status, stat), { count, busySeconds }, list)
+  }
+  t.strictSame(parseAllowedCpuUsage('', ''), { count: 1, busySeconds: 0 })
 })
