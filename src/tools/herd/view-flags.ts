@@ -22,11 +22,11 @@ export function createViewCommands(onRequest: (request: ViewRequest) => void): C
     .helpOption('--help', 'Print this help.')
     .argument('[FILE]')
     .option('--out <DIR>', 'Where to write report.html and plots (default: next to the file).')
-    .action((file: string | undefined, { out }: { out?: string }, { args }: Command) => {
+    .action((file: string | undefined, _: unknown, command: Command) => {
       onRequest({
         subcommand: 'report',
-        file: singleArgument(file, args, 'report', 'a results file'),
-        out,
+        file: singleArgument(file, command.args, 'report', 'a results file'),
+        out: readFlag(command, 'out'),
       })
     })
   const watch = new Command('watch')
@@ -45,14 +45,19 @@ it has only one child. vol/s and invol/s are voluntary and involuntary context s
 each wakeup counts as a voluntary one. CPU is relative to one core. delay is the time spent runnable
 but waiting for a core. Showing the queues of another user's processes requires root. Linux only.`,
     )
-    .action((pid: string | undefined, { seconds }: { seconds?: string }, { args }: Command) => {
+    .action((pid: string | undefined, _: unknown, command: Command) => {
       onRequest({
         subcommand: 'watch',
-        pid: singleArgument(pid, args, 'watch', 'the pid of a server'),
-        seconds,
+        pid: singleArgument(pid, command.args, 'watch', 'the pid of a server'),
+        seconds: readFlag(command, 'seconds'),
       })
     })
   return [report, watch]
+}
+
+/** `herd` has these flags too, and takes them if they come before the name of the subcommand. */
+export function readFlag(command: Command, name: 'out' | 'seconds'): string | undefined {
+  return command.getOptionValue(name) ?? command.parent?.getOptionValue(name)
 }
 
 /** Returns the only argument of the subcommand `name`. @throws UsageError */

@@ -1,13 +1,13 @@
 /** Defines the flags of `preforkd herd test` for commander. */
 
 import { Command } from 'commander'
-import { singleArgument } from '../view-flags.js'
+import { readFlag, singleArgument } from '../view-flags.js'
 
 /** The raw values from the command line. */
 export interface HerdTestFlags {
   readonly address: string
   readonly send?: string
-  readonly out?: string
+  readonly out?: string | undefined
   readonly json?: boolean
 }
 
@@ -33,9 +33,13 @@ at most 64 at a time, within 15 s. Run this as the server's user or as root.
 Every verdict exits with 0. Linux only.`,
     )
     .action(
-      (address: string | undefined, flags: Omit<HerdTestFlags, 'address'>, { args }: Command) => {
+      (address: string | undefined, flags: Omit<HerdTestFlags, 'address'>, command: Command) => {
         const description = 'the address of a server, such as http://localhost:8000/'
-        onFlags({ ...flags, address: singleArgument(address, args, 'test', description) })
+        onFlags({
+          ...flags,
+          out: readFlag(command, 'out'),
+          address: singleArgument(address, command.args, 'test', description),
+        })
       },
     )
 }

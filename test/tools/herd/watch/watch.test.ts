@@ -281,6 +281,7 @@ t.test('herd watch and report: reject invalid pids, numbers and arguments', asyn
     [['watch', '1', '--rounds', '1'], "unknown option '--rounds'"],
     [['report'], 'herd report requires a results file'],
     [['report', 'a', 'b'], 'unexpected argument "b"'],
+    [['--seconds', '0', 'watch', '1'], '--seconds must be a whole number from 1 to 86400, not "0"'],
     [['report', '/none/x.jsonl', '--out', '/none'], 'cannot read /none/x.jsonl: ENOENT'],
   ] as const) {
     t.equal(await outcomeFor(...argv), message)
