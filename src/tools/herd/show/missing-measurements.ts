@@ -3,7 +3,9 @@
  * hit its time limit. Pure.
  */
 
+import { pluralize } from '../../../common/format.js'
 import { MAX_LAB_KIDS } from '../load-shapes.js'
+import { planUnits } from '../plan.js'
 import type { ResultLine, RunLine } from '../results.js'
 import { groupMeasurements } from './aggregate.js'
 
@@ -13,7 +15,6 @@ export function describeMissingMeasurements(
   lines: readonly ResultLine[],
 ): string[] {
   const cells = groupMeasurements(lines)
-  if (cells.length === 0) return ['This run was interrupted before anything was measured.']
   const roundCounts = (strategy: string) =>
     cells
       .filter((cell) => cell.strategy === strategy)
@@ -25,6 +26,10 @@ export function describeMissingMeasurements(
   const expectedStrategies = options.strategies.filter(
     (strategy) => !unavailableStrategies.includes(strategy),
   )
+  if (expectedStrategies.length === 0)
+    return cells.length === 0 ? ['Nothing was measured, because no strategy could run.'] : []
+  const cause = options.quick ? 'ran out of time or was interrupted' : 'was interrupted'
+  if (cells.length === 0) return [`This run ${cause} before anything was measured.`]
   const unmeasuredStrategies = expectedStrategies.filter(
     (strategy) => roundCounts(strategy).length === 0,
   )
@@ -41,8 +46,7 @@ export function describeMissingMeasurements(
     const sizes = sweep.filter((cell) => cell.strategy === strategy).map(({ kids }) => kids)
     return sizes.length > 0 && !sizes.includes(MAX_LAB_KIDS)
   })
-  const cause = options.quick ? 'ran out of time or was interrupted' : 'was interrupted'
-  return [
+  const notes = [
     ...(shortSweeps.length === 0
       ? []
       : [`The sweep ended before ${MAX_LAB_KIDS} kids: ${shortSweeps.join(', ')}.`]),
@@ -54,4 +58,15 @@ export function describeMissingMeasurements(
       : [`Measured in fewer than ${options.rounds} rounds: ${incompleteNames}.`]),
     ...(shapes.length === 0 ? [] : [`Nothing was measured under ${shapes.join(', ')}.`]),
   ]
+  if (notes.length > 0) return notes
+  // What remains is a run that ended within its only round, or between two kid counts.
+  const plannedUnits = planUnits({ ...options, strategies: expectedStrategies, rounds: 1 })
+  const gaps = plannedUnits.filter(({ strategy, kids, shapes }) => {
+    const measured = cells.filter((cell) => cell.strategy === strategy && cell.kids === kids)
+    return measured.length < shapes.length
+  })
+  const names = gaps.map(({ strategy, kids }) => `${strategy} with ${pluralize(kids, 'kid')}`)
+  return names.length === 0
+    ? []
+    : [`Measurements are missing, because the run ${cause}: ${names.join(', ')}.`]
 }

@@ -44,7 +44,10 @@ export const coldCpuNote =
 export function buildVerdict(lines: readonly ResultLine[]): Verdict {
   const warning = noisyMachineWarning(lines)
   const isBusy = warning !== undefined
-  const cells = groupMeasurements(lines)
+  // Without a connection, all costs per connection are recorded as 0, which would read as no herd.
+  const cells = groupMeasurements(
+    lines.filter((line) => line.type === 'measurement' && line.connections > 0),
+  )
   const findings = ['server', 'lab']
     .flatMap((kind) => strategies.filter((strategy) => strategy.kind === kind))
     .flatMap(({ name }) => {

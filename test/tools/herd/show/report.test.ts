@@ -184,6 +184,32 @@ t.test('herd report: an interrupted run shows its partial results', async (t) =>
   t.strictSame(describeMissingMeasurements(sampleRunLine, sampleRun()), [])
 })
 
+t.test('describeMissingMeasurements: gives the real cause, and finds every gap', async (t) => {
+  const describe = (changes: Partial<RunLine['options']>, ...lines: ResultLine[]) => {
+    const plan = { strategies: ['accept', 'poll'], shapes: ['trickle'], rounds: 1 } as const
+    const options = { ...sampleRunLine.options, ...plan, ...changes }
+    return describeMissingMeasurements({ ...sampleRunLine, options }, lines).join(' ')
+  }
+  const both = [sampleMeasurement('accept', 'trickle'), sampleMeasurement('poll', 'trickle')]
+  const failed = { type: 'unavailable', strategy: 'poll', reason: '' } as const
+  t.equal(describe({}, ...both), '')
+  t.equal(describe({}, sampleMeasurement('accept', 'trickle'), failed), '')
+  t.match(describe({ strategies: [] }), 'no strategy could run')
+  t.match(describe({ strategies: ['poll'] }, failed), 'no strategy could run')
+  t.match(describe({ quick: true }), 'ran out of time')
+  t.match(describe({ kids: [8, 16] }, ...both), /missing, .*poll with 16 kids/)
+  t.match(
+    describe({ shapes: ['trickle', 'open'] }, ...both, sampleMeasurement('accept', 'open')),
+    /interrupted: poll with 8 kids\.$/,
+  )
+})
+
+t.test('buildVerdict: a measurement without a connection gives no verdict', async (t) => {
+  const line = sampleMeasurement('epoll', 'trickle', 8, 1, { connections: 0 })
+  const perConnection = { ...line.perConnection, kidSwitchesVoluntary: 0 }
+  t.strictSame(buildVerdict([{ ...line, perConnection }]).rows, [])
+})
+
 t.test(
   'herd report: plots come before the detailed tables, and each strategy has a distinct color',
   async (t) => {
