@@ -34,7 +34,10 @@ export interface Observations {
   /** The same probes, for the threads of processes that have several waiters. */
   readonly threadProbes: readonly Probe[]
   readonly backends: readonly Backend[]
-  /** The outcome of each probe's connection, including those that could not be measured. */
+  /**
+   * The outcome of each probe's connection, including those that could not be measured. Those of
+   * the warm-up, if its failures ended the test.
+   */
   readonly outcomes: readonly Outcome[]
   readonly burstSize: number
   /** For each burst, the pid that held each connection, as far as one did. */
@@ -106,7 +109,8 @@ class ServerObserver {
   async run(): Promise<Observations> {
     const connectionsBefore = this.#listOtherConnections()
     await this.#detectProtocol()
-    await this.#repeat('warmUp', () => this.#exchange())
+    const warmUp = await this.#repeat('warmUp', () => this.#exchange())
+    const hasFailedWarmUp = this.#failures >= maxFailures
     const processes = await this.#inspectProcesses()
     const threads = processes.flatMap(({ waiters }) => listRivalThreads(waiters))
     const hasRivals = processes.length > 1 || threads.length > 0
@@ -131,7 +135,7 @@ class ServerObserver {
       probes: measured.map((step) => step.processes),
       threadProbes: measured.map((step) => step.threads),
       backends: await this.#findBackends(),
-      outcomes: steps.map(({ outcome }) => outcome),
+      outcomes: hasFailedWarmUp ? warmUp : steps.map(({ outcome }) => outcome),
       burstSize,
       bursts: hasRivals ? await this.#repeat('bursts', () => this.#traceBurst(burstSize)) : [],
       otherConnections,

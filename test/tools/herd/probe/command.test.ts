@@ -136,6 +136,14 @@ t.test('herd test', async (t) => {
   })
 })
 
+t.test('herd test: names a server that stops replying during the warm-up', async (t) => {
+  const port = await freePort()
+  await startCluster(t, 'rr', 2, 'limited', { host, port })
+  const { verdict, warnings } = await runJson(t, `http://${host}:${port}/`)
+  t.match(verdict, 'the server stopped replying')
+  t.match(warnings.join(), /\d of \d+ connections failed/)
+})
+
 const skip = process.geteuid?.() !== 0 && 'needs root'
 
 t.test("herd test: refuses another user's server", { skip }, async (t) => {
