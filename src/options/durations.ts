@@ -8,9 +8,12 @@ export const MAX_DURATION_MS = 24 * 24 * 3_600_000
 const msPerUnit = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000 } as const
 type DurationUnit = keyof typeof msPerUnit
 
-/** A number and its unit, in the spellings of systemd, nginx, gunicorn and plain English. */
+/**
+ * A number and its unit, in the spellings of systemd, nginx, gunicorn and plain English. The
+ * lookahead keeps `m` from matching the start of `milliseconds`.
+ */
 const DURATION_PART_PATTERN =
-  /(\d+(?:\.\d+)?)\s*(ms|s|m|h|d|msec|sec|min|(?:milli)?seconds?|minutes?|hours?|days?)/
+  /(\d+(?:\.\d+)?)\s*(ms|s|m|h|d|msec|sec|min|(?:milli)?seconds?|minutes?|hours?|days?)(?![a-z])/
 const DURATION_PATTERN = new RegExp(`^(${DURATION_PART_PATTERN.source}\\s*)+$`, 'i')
 const ALL_PARTS_PATTERN = new RegExp(DURATION_PART_PATTERN.source, 'gi')
 

@@ -29,6 +29,26 @@ t.test('parseDuration: accepts every unit and common spelling', async (t) => {
   }
 })
 
+t.test(
+  'parseDuration: each spelling of a unit means the same, also before another part',
+  async (t) => {
+    for (const [ms, ...units] of [
+      [1, 'ms', 'msec', 'millisecond', 'milliseconds', 'Milliseconds'],
+      [1_000, 's', 'sec', 'second', 'seconds'],
+      [60_000, 'm', 'min', 'minute', 'minutes'],
+      [3_600_000, 'h', 'hour', 'hours'],
+      [86_400_000, 'd', 'day', 'days'],
+    ] as const) {
+      for (const unit of units)
+        t.strictSame(
+          [parseDuration(`2 ${unit}`), parseDuration(`2${unit}5ms`)],
+          [2 * ms, 2 * ms + 5],
+          unit,
+        )
+    }
+  },
+)
+
 t.test('parseDuration: rejects invalid strings', async (t) => {
   for (const text of ['', '-5s', '+5s', 's', '1e3s', 'never', '5x', '5s x', '1.s', '.5s']) {
     t.equal(
