@@ -247,6 +247,18 @@ export function formatNamedAddress(address: ListenAddress): string {
   return isListenerName(address.name) ? `${address.name}=${addressText}` : addressText
 }
 
+/** Whether the addresses are the same, but a listener's name or a socket's mode or owner is not. */
+export function differOnlyInSocketSettings(
+  before: readonly ListenAddress[],
+  after: readonly ListenAddress[],
+): boolean {
+  const differIn = (describe: (address: ListenAddress) => unknown) =>
+    JSON.stringify(before.map(describe)) !== JSON.stringify(after.map(describe))
+  const accessOf = (address: ListenAddress) =>
+    address.kind === 'unix' && [address.mode, address.user, address.group]
+  return !differIn(formatAddressWithTls) && (differIn(formatNamedAddress) || differIn(accessOf))
+}
+
 /**
  * Formats an address for messages, without name, mode, owner or `?tls`. An abstract Unix name
  * starts with @.

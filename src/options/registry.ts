@@ -28,6 +28,7 @@ import { slowRequestOptionDefinitions } from './definitions/slow-requests.js'
 import { stickyOptionDefinitions } from './definitions/sticky.js'
 import { tlsOptionDefinitions, tlsOptionRules } from './definitions/tls.js'
 import { watchOptionDefinitions } from './definitions/watch.js'
+import { differOnlyInSocketSettings } from './listen-address.js'
 import type {
   CrossOptionRule,
   OptionConsumer,
@@ -284,7 +285,11 @@ export function findUnreloadableChanges(
 
 /** The names of the options that differ, and that only a restart can change. */
 export function findRestartOptions(before: Options, after: Options): string[] {
-  return findUnreloadableChanges('restart', before, after).map(({ name }) => name)
+  const names = findUnreloadableChanges('restart', before, after).map(({ name }) => name)
+  const addressNames = (['listen', 'status', 'agent'] as const).filter((name) =>
+    differOnlyInSocketSettings([before[name] ?? []].flat(), [after[name] ?? []].flat()),
+  )
+  return [...addressNames, ...names]
 }
 
 /**

@@ -7,9 +7,11 @@ import t from 'tap'
 import type { OptionConsumer } from '../../src/options/option-definition.js'
 import { parseOptions } from '../../src/options/parse.js'
 import {
+  findRestartOptions,
   findUnreloadableChanges,
   getOptionDefinition,
   isOption,
+  keepRestartOptions,
   type OptionName,
   optionNames,
 } from '../../src/options/registry.js'
@@ -112,6 +114,27 @@ t.test(
     ])
   },
 )
+
+t.test("option registry: a socket's mode, owner and name need a restart", async (t) => {
+  for (const [name, from, to, needsRestart] of [
+    ['listen', 'unix:/a?mode=0666', 'unix:/a?mode=0660', true],
+    ['listen', 'unix:/a', 'unix:/a?user=me', true],
+    ['listen', 'unix:/a?group=a', 'unix:/a?group=b', true],
+    ['listen', 'web=8000', 'api=8000', true],
+    ['status', 'unix:/a', 'unix:/a?mode=0600', true],
+    ['agent', 'unix:/a', 'unix:/a?mode=0600', true],
+    ['status', 'unix:/a', 'unix:/b?mode=0600', true],
+    ['listen', 'unix:/a?mode=660&user=me', 'unix:/a?user=me&mode=0660', false],
+    ['listen', ':8000', '*:8000', false],
+    // A reload refuses another address instead.
+    ['listen', 'web=8000', 'api=8001', false],
+  ] as const) {
+    const before = parseOptions({ handler: 'h.js', [name]: from })
+    const after = parseOptions({ handler: 'h.js', [name]: to })
+    t.strictSame(findRestartOptions(before, after), needsRestart ? [name] : [], `${from} to ${to}`)
+    t.strictSame(keepRestartOptions(before, after)[name], (needsRestart ? before : after)[name])
+  }
+})
 
 t.test('option registry: a path is formatted in quotes, and a keyword is not', async (t) => {
   for (const name of optionNames) {
