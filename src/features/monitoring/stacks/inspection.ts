@@ -52,6 +52,8 @@ export class KidInspector {
    * host lacks what it takes to signal it safely.
    */
   #cannotBeSignalled = false
+  /** The kid has waited for the parent to disconnect, so another connection would delay its exit. */
+  #isKidExiting = false
   /** The result of the last examination; undefined until one has finished. */
   lastResult: InspectionResult | undefined
 
@@ -118,7 +120,10 @@ export class KidInspector {
         (await this.#connect(timeoutMs)) ??
         ((await openInspector()) && (await this.#connect(timeoutMs)))
       if (!client) return undefined
-      return await action(client).finally(() => resumeAndClose(client))
+      return await action(client).finally(async () => {
+        // A timeout or an oversized message ends the connection, but leaves the inspector open.
+        if (!(await resumeAndClose(client)) && !this.#isKidExiting) void this.#closeInspector()
+      })
     } finally {
       this.isBusy = false
     }
@@ -135,10 +140,16 @@ export class KidInspector {
       this.inspectorNotices.expectAddress((address) => {
         this.#address = address
         resolve(true)
-        if (!this.isBusy) void this.#connect().then((client) => client && resumeAndClose(client))
+        if (!this.isBusy) void this.#closeInspector()
       }, this),
     )
     return pTimeout(opened, { milliseconds: openTimeoutMs, fallback: () => false })
+  }
+
+  /** Closes the inspector over a connection of its own, if it is still open. */
+  async #closeInspector(): Promise<void> {
+    const client = await this.#connect()
+    if (client !== undefined) await resumeAndClose(client)
   }
 
   /**
@@ -156,7 +167,10 @@ export class KidInspector {
     if (user === undefined || user !== uidOfProcess(pid)) return undefined
     const session = new AbortController()
     const timer = setTimeout(() => session.abort(), timeoutMs).unref()
-    this.inspectorNotices.expectClient(() => session.abort())
+    this.inspectorNotices.expectClient(() => {
+      this.#isKidExiting = true
+      session.abort()
+    })
     const client = await InspectorClient.open(address, maxMessageBytes, session.signal).catch(
       () => undefined,
     )

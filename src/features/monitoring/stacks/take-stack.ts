@@ -122,14 +122,18 @@ const closeInspectorScript = `setImmediate(() => setImmediate(() => {
   process._debugEnd()
 }))`
 
-/** Resumes the kid, which closes its inspector as soon as its event loop turns. Never rejects. */
-export async function resumeAndClose(client: InspectorClient): Promise<void> {
-  try {
+/**
+ * Resumes the kid, which closes its inspector as soon as its event loop turns. Returns false if the
+ * connection ended before the kid had confirmed that. Never rejects.
+ */
+export async function resumeAndClose(client: InspectorClient): Promise<boolean> {
+  // Both calls are sent at once. A kid in native code answers neither before the session times out,
+  // but still runs them afterwards, in order.
+  const [, closing] = await Promise.allSettled([
     // Otherwise the next expression would be paused too.
-    await client.call('Debugger.disable')
-    await client.call('Runtime.evaluate', { expression: closeInspectorScript, silent: true })
-  } catch {
-    // The kid has died, or someone else has closed the inspector.
-  }
+    client.call('Debugger.disable'),
+    client.call('Runtime.evaluate', { expression: closeInspectorScript, silent: true }),
+  ])
   client.close()
+  return closing.status === 'fulfilled'
 }

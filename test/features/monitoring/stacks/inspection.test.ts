@@ -4,22 +4,21 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { test } from 'tap'
+import { type Test, test } from 'tap'
 import { KidInspector } from '../../../../src/features/monitoring/stacks/inspection.js'
 import { InspectorNotices } from '../../../../src/features/monitoring/stacks/inspector-notices.js'
-import { captureJsStack } from '../../../../src/features/monitoring/stacks/take-stack.js'
+import {
+  captureJsStack,
+  resumeAndClose,
+} from '../../../../src/features/monitoring/stacks/take-stack.js'
+import { InspectorClient } from '../../../../src/system/processes/inspector-client.js'
 import { findListenerUid } from '../../../../src/system/sockets/listening-user.js'
 import { shortTempDirectory } from '../../../harness/addresses.js'
-import { FakeClock, pollUntil } from '../../../harness/fake-clock.js'
+import { FakeClock, pollUntil, runTurns } from '../../../harness/fake-clock.js'
 import { defaultTimeoutMs, waitUntil } from '../../../harness/processes.js'
 
-test('KidInspector: takes a source-mapped stack, then resumes the kid and closes its inspector', async (t) => {
-  const directory = shortTempDirectory(t)
-  const map = { version: 3, sources: ['app.ts'], names: [], mappings: 'AAIE' }
-  const spin =
-    "function spin() { fs.writeSync(1, 'x'); while (!fs.existsSync(__filename + '.end')); }"
-  const code = `const fs = require('fs'); ${spin}\nprocess.stdin.on('data', spin)\n//# sourceMappingURL=app.map`
-  writeFileSync(join(directory, 'app.map'), JSON.stringify(map))
+/** Runs a script whose function `spin` prints a character when it has begun. */
+async function startSpinning(t: Test, directory: string, code: string) {
   writeFileSync(join(directory, 'app.cjs'), code)
   const kid = spawn(process.execPath, ['--inspect=127.0.0.1:0', join(directory, 'app.cjs')])
   const closed = once(kid, 'close')
@@ -37,6 +36,28 @@ test('KidInspector: takes a source-mapped stack, then resumes the kid and closes
   const notices = new InspectorNotices()
   const openInspector = () => Boolean(setImmediate(() => notices.scanStderr(Buffer.from(stderr))))
   const inspection = new KidInspector({ pid: kid.pid, openInspector }, notices)
+  const port = Number(/:(\d+)\//.exec(stderr)?.[1])
+  const release = () => {
+    writeFileSync(join(directory, 'app.cjs.end'), '')
+    return waitUntil(
+      async () => (await findListenerUid(port)) === undefined,
+      'the inspector to close',
+    )
+  }
+  return { inspection, address: /ws:\S+/.exec(stderr)?.[0] ?? '', release }
+}
+
+const spin =
+  "function spin() { fs.writeSync(1, 'x'); while (!fs.existsSync(__filename + '.end')); }"
+const scriptOf = (spin: string) =>
+  `const fs = require('fs'); ${spin}\nprocess.stdin.on('data', spin)\n`
+
+test('KidInspector: takes a source-mapped stack, then resumes the kid and closes its inspector', async (t) => {
+  const directory = shortTempDirectory(t)
+  const map = { version: 3, sources: ['app.ts'], names: [], mappings: 'AAIE' }
+  writeFileSync(join(directory, 'app.map'), JSON.stringify(map))
+  const code = `${scriptOf(spin)}//# sourceMappingURL=app.map`
+  const { inspection, release } = await startSpinning(t, directory, code)
   const session = inspection.withInspector(
     (client) => captureJsStack(client, defaultTimeoutMs),
     defaultTimeoutMs,
@@ -46,10 +67,33 @@ test('KidInspector: takes a source-mapped stack, then resumes the kid and closes
   const frame = (await session)?.find(({ name }) => name === 'spin')
   t.strictSame(frame, { name: 'spin', file: `file://${directory}/app.ts`, line: 5, column: 3 })
   t.notOk(inspection.isBusy)
+  await release()
+})
 
-  writeFileSync(join(directory, 'app.cjs.end'), '')
-  const port = Number(/:(\d+)\//.exec(stderr)?.[1])
-  await waitUntil(async () => (await findListenerUid(port)) === undefined, 'the inspector to close')
+const spinInChild = `function spin() {
+  const loop = 'printf x; until [ -e "$0.end" ] || ! kill -0 $PPID; do sleep 0.02; done'
+  require('child_process').execFileSync('sh', ['-c', loop, __filename], { stdio: 'inherit' })
+}`
+
+test('KidInspector: closes the inspector after an oversized message has ended the session', async (t) => {
+  const code = `${scriptOf(spin)}//# sourceMappingURL=data:,${'x'.repeat(2 ** 20)}`
+  const { inspection, release } = await startSpinning(t, shortTempDirectory(t), code)
+  const session = inspection.withInspector(
+    (client) => captureJsStack(client, defaultTimeoutMs),
+    defaultTimeoutMs,
+  )
+  await t.rejects(session, /ECONNRESET/)
+  await release()
+})
+
+test('resumeAndClose: a kid in native code closes its inspector, although the session has ended', async (t) => {
+  const { address, release } = await startSpinning(t, shortTempDirectory(t), scriptOf(spinInChild))
+  const session = new AbortController()
+  const closing = resumeAndClose(await InspectorClient.open(address, 2 ** 20, session.signal))
+  await runTurns()
+  session.abort()
+  t.equal(await closing, false)
+  await release()
 })
 
 test('KidInspector: says why an inspector did not open', async (t) => {
