@@ -5,7 +5,7 @@
 
 import { durationBucketsMs } from '../../../protocol/duration-buckets.js'
 import type { KidSettings } from '../../../protocol/kid-settings.js'
-import { eventLoopRecordBytes } from '../../../system/event-loop.js'
+import { eventLoopRecordBytes, monotonicOffsetMs } from '../../../system/event-loop.js'
 import { outcomesOffset, outcomesSizeBytes } from './outcomes.js'
 
 /**
@@ -43,11 +43,11 @@ export function recordsRequests({
 
 /**
  * The index of each numeric field, in units of 8 bytes. Those from `sum` to `history` describe
- * requests, and are reset after a warm-up. Index 127 is free, and outcomes.ts has more room.
+ * requests, and are reset after a warm-up. None is free, but outcomes.ts has more room.
  */
 export const entryFieldIndex = {
   version: 0,
-  /** The offset that converts the entry's times to epoch milliseconds. */
+  /** The offset that converts the entry's times to epoch milliseconds, as of the kid's start. */
   epoch: 1,
   /** The total duration of all requests, in milliseconds. */
   sum: 2,
@@ -73,6 +73,8 @@ export const entryFieldIndex = {
   lastEnded: 125,
   /** One bit for each recent response, set if its status was 500. Also for older parents. */
   history: 126,
+  /** The offset that converts the entry's times to the monotonic clock; 0 in older kids. */
+  monotonicOffset: 127,
 } as const
 
 /**
@@ -93,9 +95,22 @@ export const maxRequestTextLength = runningRequestsLayout.size - runningRequests
 /** A ring buffer of the most recent failed requests follows, with the same record layout. */
 export const failedRequestsLayout = { first: 4_096, count: 16, from: 500 } as const
 
+/**
+ * The clock of a parsed entry: epoch milliseconds as if the system's time had not been set since
+ * this process started. NTP and a suspend move `Date.now()`, which would distort every duration.
+ */
+export function steadyNow(): number {
+  return performance.timeOrigin + performance.now()
+}
+
+/** What to add to a time of `steadyNow` to get the time of day. */
+export function readClockStepMs(): number {
+  return Date.now() - Math.floor(steadyNow())
+}
+
 /** A request in progress. */
 interface RunningRequest {
-  /** Epoch milliseconds. */
+  /** On the clock of `steadyNow`. */
   readonly startedAt: number
   /** A lower bound for the milliseconds that it waited before it started; 0 if unknown. */
   readonly queuedMs: number
@@ -138,7 +153,11 @@ export function readEntry(bytes: Buffer) {
     Array.from({ length: count }, (_, index) => readNumber(first + index))
   if (bytes.length < entrySizeBytes || readNumber(entryFieldIndex.version) !== entryVersion)
     return undefined
-  const epoch = readNumber(entryFieldIndex.epoch)
+  const kidOffsetMs = readNumber(entryFieldIndex.monotonicOffset)
+  const epoch =
+    kidOffsetMs === 0
+      ? readNumber(entryFieldIndex.epoch)
+      : Math.max(0, performance.timeOrigin + (kidOffsetMs - monotonicOffsetMs))
   /** Returns an array with one request, or an empty one if the record is unused. */
   const readRequestAt = (offset: number): RunningRequest[] => {
     const since = readNumber(offset / 8)
@@ -208,7 +227,7 @@ export function readEntry(bytes: Buffer) {
     )[0],
     /** The number of requests with a status of 500 or more. */
     failures,
-    /** Epoch milliseconds; 0 if no request has ended. */
+    /** On the clock of `steadyNow`; 0 if no request has ended. */
     lastEndedAt:
       readNumber(entryFieldIndex.lastEnded) && epoch + readNumber(entryFieldIndex.lastEnded),
     /** The most recent failed requests, oldest first. */

@@ -45,7 +45,7 @@ export function attach({ startupInfo, connections }: KidProcess): KidFeature | u
   // Not before it is needed, because the entry marks this kid as one that records requests.
   const startRecording = () => {
     if (entry !== undefined) return
-    entry = new EntryWriter(memory, isScgi || slowAfter !== undefined, eventLoop)
+    entry = new EntryWriter(memory, isScgi || slowAfter !== undefined, eventLoop, slowAfter)
     requestObservers.push(
       outcomes === undefined
         ? createRecorderForOlderParent(entry, memory)

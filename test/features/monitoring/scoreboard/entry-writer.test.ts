@@ -49,6 +49,29 @@ test('EntryWriter: the slowest request is replaced by a slower one, or after two
   }
 })
 
+test('EntryWriter: a slow request is saved however many others are open, down to slowAfter', async (t) => {
+  for (const [openCount, slowAfter, durationMs, isSaved] of [
+    [0, 50, 49, false],
+    [0, 50, 50, true],
+    [0, 1_000, 100, true],
+    [10, undefined, 100, true],
+    [30, 50, 50, true],
+  ] as const) {
+    const memory = new ArrayBuffer(entrySizeBytes)
+    const writer = new EntryWriter(memory, false, undefined, slowAfter)
+    for (let i = 0; i < openCount; i++) writer.beginRequest(1 + i, 'GET', '/stream', undefined)
+    const record = writer.beginRequest(100, 'GET', '/slow', undefined)
+    writer.beginRequest(101, 'GET', '/later', undefined)
+    const request = { startedAt: 100, endedAt: 100 + durationMs, status: 200 }
+    writer.onResponseEnd(record, { ...request, method: 'GET', url: '/slow' })
+    const { slowest, running = [] } = readEntry(Buffer.from(memory)) ?? {}
+    const startedAt = performance.timeOrigin + 100
+    const saved = { startedAt, queuedMs: 0, text: 'GET /slow', durationMs, status: 200 }
+    t.strictSame(slowest, isSaved ? saved : undefined, `${durationMs} ms beside ${openCount}`)
+    t.equal(running.at(-1)?.text, 'GET /later')
+  }
+})
+
 test('EntryWriter: records the request id, and the wait time only if that is enabled', async (t) => {
   const rawHeaders = ['X-Request-ID', 'abc', 'Content-Type', 'x-request-id']
   const response = { req: { method: 'PUT', url: '/a', rawHeaders } } as ServerResponse

@@ -4,10 +4,12 @@ import { fstatSync, writeSync } from 'node:fs'
 import { type Test, test } from 'tap'
 import type { ReportedEffect } from '../../../../src/core/events.js'
 import {
+  entryFieldIndex,
   entrySizeBytes,
   recordsRequests,
 } from '../../../../src/features/monitoring/scoreboard/entry.js'
 import { trackRequests } from '../../../../src/features/monitoring/scoreboard/in-parent.js'
+import { resetRequestCounts } from '../../../../src/features/monitoring/scoreboard/kid/entry-writer.js'
 import type { Scoreboard } from '../../../../src/features/monitoring/scoreboard/parent/scoreboard.js'
 import type { KidSpec } from '../../../../src/parent/kids/spawn/kid-spec.js'
 import { formatMetrics } from '../../../../src/parent/reporting/metric-rows.js'
@@ -67,6 +69,43 @@ test("Scoreboard: cluster workers share their primary's file, which closes when 
   t.doesNotThrow(() => fstatSync(fd))
   exit(4)
   t.throws(() => fstatSync(fd), { code: 'EBADF' })
+})
+
+test('Scoreboard: warm-up requests never enter the totals', async (t) => {
+  const { server, scoreboard, spawn, exit } = setUp(t)
+  const options = { ...server.options, preload: 'on' }
+  const total = () => scoreboard.readTotals()?.sums.countsByStatusClass[1]
+  publish(spawn(1).fd, new KidEntry().respond(200))
+  const [{ fd }, kid] = [spawn(2, {}, options), new KidEntry()]
+  publish(fd, kid.respond(200).respond(200))
+  publish(spawn(3, {}, options).fd, kid)
+  exit(3)
+  t.equal(total(), 1, 'one kid warms up, and one has died in its warm-up')
+  resetRequestCounts(kid.memory)
+  scoreboard.onEvent({ type: 'up', kid: 2 })
+  publish(fd, kid.respond(200))
+  t.equal(total(), 2)
+})
+
+test("Scoreboard: a request's times do not depend on when the system's time was set", async (t) => {
+  const { clock, scoreboard, spawn } = setUp(t)
+  const [{ fd }, kid] = [spawn(1), new KidEntry()]
+  // The parent, the kid and the fake clock have each seen another time of day.
+  const fields = new Float64Array(kid.memory)
+  fields[entryFieldIndex.epoch] = performance.timeOrigin - 60_000
+  kid.writer.beginRequest(clock.now - 300, 'GET', '/open', undefined)
+  publish(fd, kid.respond(500, { ended: clock.now - 200 }))
+  t.equal(scoreboard.readEntry(1)?.lastEndedAt, performance.timeOrigin + clock.now - 200)
+  scoreboard.readTotals()
+  const [task] = scoreboard.getKidActivity(1)?.tasks ?? []
+  const [failed] = scoreboard.failedAndSlowRequests.records.failed
+  const ageOf = (time = 0) => Math.round((Date.now() - time) / 10) * 10
+  t.strictSame([ageOf(task?.startedAt), ageOf(failed?.at)], [300, 200])
+
+  fields[entryFieldIndex.monotonicOffset] = 0
+  publish(fd, kid)
+  const olderKidEndedAt = performance.timeOrigin - 60_000 + clock.now - 200
+  t.equal(scoreboard.readEntry(1)?.lastEndedAt, olderKidEndedAt, 'an older kid has only its epoch')
 })
 
 test('ScoreboardStats: rates, latencies and errors cover the requested window', async (t) => {

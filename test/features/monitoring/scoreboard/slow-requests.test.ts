@@ -6,7 +6,7 @@ import {
   createSlowRequestLog,
   slowRequestLine,
 } from '../../../../src/features/monitoring/scoreboard/parent/slow-requests.js'
-import { epoch, FakeClock } from '../../../harness/fake-clock.js'
+import { FakeClock } from '../../../harness/fake-clock.js'
 import { useRealTimeScale } from '../../../harness/time-scale.js'
 import { ScriptedServer } from '../../scripted-server.js'
 
@@ -25,7 +25,12 @@ function setUp(t: Test) {
   return { server, entries, tick }
 }
 
-const request = (text: string, since: number) => ({ text, startedAt: epoch + since, queuedMs: 0 })
+// The fake `Date.now` is far from `timeOrigin`, as after the system's time was set.
+const request = (text: string, since: number) => ({
+  text,
+  startedAt: performance.timeOrigin + since,
+  queuedMs: 0,
+})
 const served = 'warn: kid 1 has served GET /a for'
 
 // biome-ignore format: a table
@@ -55,6 +60,12 @@ test('slow log: one line names the oldest request, and counts the others', async
   server.setKid(1, { ping: { timeoutStartedAt: 7_000 } })
   entries.set(1, { running: [request('GET /b', 6_000)], slowest: ended(1_000) })
   t.strictSame(tick(), [`${served} 1.0 s, and has answered it; 1 more are slow too`])
+})
+
+test('slow log: a request that got no response is not called answered', async (t) => {
+  const { entries, tick } = setUp(t)
+  entries.set(1, { slowest: { ...request('GET /a', 5_000), durationMs: 1_000, status: 499 } })
+  t.strictSame(tick(), [`${served} 1.0 s, until its connection closed`])
 })
 
 test('slowRequestLine: mentions a wait only if it does not round to zero', async (t) => {

@@ -4,7 +4,7 @@
  */
 
 import type { ObservedRequest } from '../../../../kid/runtime/requests.js'
-import type { EventLoopRecorder } from '../../../../system/event-loop.js'
+import { type EventLoopRecorder, monotonicOffsetMs } from '../../../../system/event-loop.js'
 import {
   entryFieldIndex,
   entrySizeBytes,
@@ -20,7 +20,7 @@ const overflowRecordIndex = runningRequestsLayout.count - 1
 
 const questionMark = 0x3f
 
-/** Faster requests are never recorded as the slowest. */
+/** Faster requests are not recorded as the slowest, unless `slowAfter` asks for them. */
 const slowRequestThresholdMs = 100
 /** How long the slowest request is protected from faster ones. The parent reads once per second. */
 const slowestRequestRetentionMs = 2_000
@@ -31,6 +31,7 @@ export class EntryWriter {
   /** Whether to measure how long requests waited before they started. It costs a system call. */
   readonly #measuresWaitTimes: boolean
   readonly #eventLoop: EventLoopRecorder | undefined
+  readonly #minSlowestMs: number
   readonly #numericFields: Float64Array
   readonly #entryBytes: Uint8Array
   #slowestSavedAt = 0
@@ -40,12 +41,19 @@ export class EntryWriter {
   )
 
   /** `memory` is a zero-filled entry. An older parent's entry is shorter. */
-  constructor(memory: ArrayBuffer, measuresWaitTimes = false, eventLoop?: EventLoopRecorder) {
+  constructor(
+    memory: ArrayBuffer,
+    measuresWaitTimes = false,
+    eventLoop?: EventLoopRecorder,
+    slowAfter = slowRequestThresholdMs,
+  ) {
+    this.#minSlowestMs = Math.min(slowAfter, slowRequestThresholdMs)
     this.#eventLoop = eventLoop
     this.#measuresWaitTimes = measuresWaitTimes
     this.#numericFields = new Float64Array(memory)
     this.#entryBytes = new Uint8Array(memory)
     this.#numericFields[entryFieldIndex.epoch] = performance.timeOrigin
+    this.#numericFields[entryFieldIndex.monotonicOffset] = monotonicOffsetMs
     this.#numericFields[entryFieldIndex.version] = entryVersion
   }
 
@@ -103,43 +111,44 @@ export class EntryWriter {
     return length + read
   }
 
-  /** Saves a finished request for the parent if it is the slowest recent one. */
-  #saveIfSlowest(recordIndex: number, duration: number, now: number, status: number): void {
-    const isSlowest = duration > (this.#numericFields[entryFieldIndex.slowest] as number)
-    if (!isSlowest && now - this.#slowestSavedAt < slowestRequestRetentionMs) return
+  /** Copies a request's record. If another request has overwritten it, the text is written again. */
+  #copyRecord(
+    recordIndex: number,
+    { startedAt, method, url }: FinishedRequest,
+    target: number,
+  ): void {
+    const fields = this.#numericFields
     const offset = runningRequestsLayout.first + recordIndex * runningRequestsLayout.size
-    this.#entryBytes.copyWithin(
-      runningRequestsLayout.first + runningRequestsLayout.count * runningRequestsLayout.size,
-      offset,
-      offset + runningRequestsLayout.size,
-    )
-    this.#numericFields[entryFieldIndex.slowest] = duration
-    this.#numericFields[entryFieldIndex.slowestStatus] = status
-    this.#slowestSavedAt = now
+    if (fields[offset / 8] === startedAt)
+      this.#entryBytes.copyWithin(target, offset, offset + runningRequestsLayout.size)
+    else {
+      this.#writeRequestLine(target, method, url)
+      fields[(target + runningRequestsLayout.waited) / 8] = 0
+      fields[target / 8] = startedAt
+    }
   }
 
-  /**
-   * Saves a failed request. If another request has overwritten its record, the text is written
-   * again.
-   */
-  #saveFailedRequest(
-    recordIndex: number,
-    { startedAt, endedAt, method, url }: FinishedRequest,
-    status: number,
-  ): void {
+  /** Saves a finished request for the parent if it is the slowest recent one. */
+  #saveIfSlowest(recordIndex: number, request: FinishedRequest, status: number): void {
+    const { startedAt, endedAt } = request
+    const duration = endedAt - startedAt
+    const isSlowest = duration > (this.#numericFields[entryFieldIndex.slowest] as number)
+    if (!isSlowest && endedAt - this.#slowestSavedAt < slowestRequestRetentionMs) return
+    const { first, count, size } = runningRequestsLayout
+    this.#copyRecord(recordIndex, request, first + count * size)
+    this.#numericFields[entryFieldIndex.slowest] = duration
+    this.#numericFields[entryFieldIndex.slowestStatus] = status
+    this.#slowestSavedAt = endedAt
+  }
+
+  #saveFailedRequest(recordIndex: number, request: FinishedRequest, status: number): void {
     if (this.#entryBytes.length < entrySizeBytes) return
+    const { startedAt, endedAt } = request
     const fields = this.#numericFields
     const failures = fields[entryFieldIndex.failures] as number
     const ringIndex = failures % failedRequestsLayout.count
-    const targetIndex = failedRequestsLayout.first + ringIndex * runningRequestsLayout.size
-    const offset = runningRequestsLayout.first + recordIndex * runningRequestsLayout.size
-    if (fields[offset / 8] === startedAt)
-      this.#entryBytes.copyWithin(targetIndex, offset, offset + runningRequestsLayout.size)
-    else {
-      this.#writeRequestLine(targetIndex, method, url)
-      fields[(targetIndex + runningRequestsLayout.waited) / 8] = 0
-      fields[targetIndex / 8] = startedAt
-    }
+    const target = failedRequestsLayout.first + ringIndex * runningRequestsLayout.size
+    this.#copyRecord(recordIndex, request, target)
     fields[entryFieldIndex.failureTimes + ringIndex] = endedAt - startedAt
     fields[entryFieldIndex.failureStatuses + ringIndex] = status
     fields[entryFieldIndex.failures] = failures + 1
@@ -174,11 +183,8 @@ export class EntryWriter {
     const duration = endedAt - startedAt
     if (status >= failedRequestsLayout.from) this.#saveFailedRequest(recordIndex, request, status)
     if (recordIndex !== overflowRecordIndex) this.#freeRecordIndexes.push(recordIndex)
-    if (fields[startField] === startedAt) {
-      if (duration >= slowRequestThresholdMs)
-        this.#saveIfSlowest(recordIndex, duration, endedAt, status)
-      fields[startField] = 0
-    }
+    if (duration >= this.#minSlowestMs) this.#saveIfSlowest(recordIndex, request, status)
+    if (fields[startField] === startedAt) fields[startField] = 0
     // An app may respond with any status from 100 to 999.
     const answersIndex = entryFieldIndex.answers + Math.min(5, Math.floor(status / 100)) - 1
     const durationsIndex = entryFieldIndex.durations + subBucketIndex(duration)

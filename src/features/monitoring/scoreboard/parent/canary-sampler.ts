@@ -17,7 +17,7 @@ import type { ParentFeature } from '../../../../parent/loop/features.js'
 import type { ParentView } from '../../../../parent/loop/parent-view.js'
 import { withErrorLogging } from '../../../../parent/reporting/error-logging.js'
 import type { ServerView } from '../../../../parent/server/server-view.js'
-import type { ScoreboardEntry } from '../entry.js'
+import { type ScoreboardEntry, steadyNow } from '../entry.js'
 import {
   countWaitsLongerThan,
   maxHistoryAgeMs,
@@ -182,8 +182,7 @@ export class CanarySampler implements ParentFeature {
     for (const [kid, entry] of this.#readAllKids(parent)) {
       this.#lastReadings.set(kid, entry)
       earlier.add(entry)
-      const isRecent =
-        performance.timeOrigin + performance.now() - entry.lastEndedAt < maxHistoryAgeMs
+      const isRecent = steadyNow() - entry.lastEndedAt < maxHistoryAgeMs
       if (!isRecent) continue
       const failureRate = entry.outcomes.recentlyFailed / responseHistoryLength
       this.#baselineFailureRate = Math.max(this.#baselineFailureRate, failureRate)

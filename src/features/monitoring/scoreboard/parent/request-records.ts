@@ -25,7 +25,16 @@ export class FailedAndSlowRequests {
   readonly #recordedByKid = new Map<number, { failures: number; slowest: number }>()
 
   /** Records the new failed and slow requests in a kid's entry. */
-  readEntry(kid: number, { failures, failed, slowest }: ScoreboardEntry, now: number): void {
+  readEntry(
+    kid: number,
+    { failures, failed, slowest }: ScoreboardEntry,
+    now: number,
+    clockStepMs = 0,
+  ): void {
+    const toTimeOfDay = (request: EndedRequest) => ({
+      ...request,
+      startedAt: request.startedAt + clockStepMs,
+    })
     const recordedSoFar = this.#recordedByKid.get(kid) ?? { failures: 0, slowest: 0 }
     this.#recordedByKid.set(kid, { failures, slowest: slowest?.startedAt ?? 0 })
     const newFailures = Math.max(0, failures - recordedSoFar.failures)
@@ -33,15 +42,19 @@ export class FailedAndSlowRequests {
     for (const request of newFailedRequests) {
       mergeRecord(
         this.#failedRecords,
-        createRecord(kid, request, newFailures / newFailedRequests.length, now),
+        createRecord(kid, toTimeOfDay(request), newFailures / newFailedRequests.length, now),
         () => true,
       )
     }
     if (slowest === undefined || slowest.startedAt === recordedSoFar.slowest) return
     if (slowest.durationMs < slowRequestThresholdMs) return
-    mergeRecord(this.#slowRecords, createRecord(kid, slowest, 1, now), (one, previous) => {
-      return one.lasted >= previous.lasted || one.at - previous.at > groupExpiryMs
-    })
+    mergeRecord(
+      this.#slowRecords,
+      createRecord(kid, toTimeOfDay(slowest), 1, now),
+      (one, previous) => {
+        return one.lasted >= previous.lasted || one.at - previous.at > groupExpiryMs
+      },
+    )
   }
 
   /** Forgets a kid that has exited. */

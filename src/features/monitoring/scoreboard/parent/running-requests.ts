@@ -7,12 +7,19 @@ import type { ScoreboardEntry } from '../entry.js'
 /** The most requests that one label names. */
 const maxListedRequests = 3
 
-/** The label is empty if the kid has no requests. */
-export function describeRunningRequests({ running, culprit }: ScoreboardEntry): KidActivity {
+/** The label is empty if the kid has no requests. The tasks have the time of day. */
+export function describeRunningRequests(
+  { running, culprit }: ScoreboardEntry,
+  clockStepMs = 0,
+): KidActivity {
+  const tasks = running.map((request) => ({
+    ...request,
+    startedAt: request.startedAt + clockStepMs,
+  }))
   if (culprit !== undefined) {
     const othersSuffix = running.length === 1 ? '' : `, and ${running.length - 1} more`
     const label = `${escapeInvisibleCharacters(culprit.text)}, whose connection raised an error${othersSuffix}`
-    return { label, tasks: running }
+    return { label, tasks }
   }
   const namedRequests = running
     .slice(0, maxListedRequests)
@@ -22,5 +29,5 @@ export function describeRunningRequests({ running, culprit }: ScoreboardEntry): 
     unnamedCount > 0
       ? `${namedRequests.join(', ')} and ${unnamedCount} more`
       : namedRequests.join(', ')
-  return { label, tasks: running }
+  return { label, tasks }
 }

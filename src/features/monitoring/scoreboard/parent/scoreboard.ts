@@ -20,7 +20,13 @@ import {
   connectionRecordOffset,
   readConnectionRecord,
 } from '../connection-record.js'
-import { entryFileSize, entrySizeBytes, readEntry, type ScoreboardEntry } from '../entry.js'
+import {
+  entryFileSize,
+  entrySizeBytes,
+  readClockStepMs,
+  readEntry,
+  type ScoreboardEntry,
+} from '../entry.js'
 import { type OutcomeRecord, outcomesOffset, outcomesSizeBytes, readOutcomes } from '../outcomes.js'
 import { FailedAndSlowRequests } from './request-records.js'
 import { countResponses, RequestTotals } from './request-totals.js'
@@ -44,6 +50,8 @@ export class Scoreboard implements ParentFeature {
    * The file and offset of each kid's entry. Workers share their primary's file, at higher offsets.
    */
   readonly #entryFileByKid = new Map<KidNumber, { readonly fd: number; readonly offset: number }>()
+  /** These kids reset their counts after the warm-up, and the totals must never fall. */
+  readonly #warmingKids = new Set<KidNumber>()
   /** The totals of kids that have exited. */
   readonly #exitedTotals = new RequestTotals()
   #exitedConnections: ConnectionCounts | undefined
@@ -58,6 +66,7 @@ export class Scoreboard implements ParentFeature {
     const fd = usesBuiltinKid(options.serves) ? openSharedMemory(entryFileSize) : undefined
     if (fd === undefined) return undefined
     this.#entryFileByKid.set(identifiers.number, { fd, offset: 0 })
+    if (options.preload !== 'off') this.#warmingKids.add(identifiers.number)
     const shared = identifiers.isPrimary && { settings: () => ({ sharedWithWorkers: ['cardFd'] }) }
     return { fds: { cardFd: fd }, ...shared }
   }
@@ -76,15 +85,17 @@ export class Scoreboard implements ParentFeature {
 
   getKidActivity(kid: KidNumber): KidActivity | undefined {
     const entry = this.readEntry(kid)
-    return entry && describeRunningRequests(entry)
+    return entry && describeRunningRequests(entry, readClockStepMs())
   }
 
   onEvent(event: ReportedEffect): void {
+    if (event.type === 'up') this.#warmingKids.delete(event.kid)
     if (event.type !== 'gone') return
     // The entry is no longer needed, so keep only its totals.
     this.#addEntryTo(event.kid, this.#exitedTotals)
     this.#exitedConnections = this.#addConnectionsTo(event.kid, this.#exitedConnections)
     this.failedAndSlowRequests.removeKid(event.kid)
+    this.#warmingKids.delete(event.kid)
     const { fd } = this.#entryFileByKid.get(event.kid) ?? {}
     this.#entryFileByKid.delete(event.kid)
     const isShared = [...this.#entryFileByKid.values()].some((file) => file.fd === fd)
@@ -137,12 +148,12 @@ export class Scoreboard implements ParentFeature {
   }
 
   #addEntryTo(kid: KidNumber, sums: RequestTotals): ScoreboardEntry | undefined {
-    const entry = this.readEntry(kid)
+    const entry = this.#warmingKids.has(kid) ? undefined : this.readEntry(kid)
     if (entry === undefined) return undefined
     sums.add(entry)
     const outcomes = this.#readOutcomes(kid)
     if (outcomes !== undefined) sums.addKeepAliveCloses(outcomes)
-    this.failedAndSlowRequests.readEntry(kid, entry, Date.now())
+    this.failedAndSlowRequests.readEntry(kid, entry, Date.now(), readClockStepMs())
     return entry
   }
 

@@ -6,6 +6,7 @@
 import { performance } from 'node:perf_hooks'
 import { formatDuration } from '../../../../common/format.js'
 import type { KidView } from '../../../../core/state-view.js'
+import { clientClosedStatus } from '../../../../kid/runtime/requests.js'
 import { escapeInvisibleCharacters } from '../../../../parent/kids/kid-output.js'
 import {
   describeActivity,
@@ -16,7 +17,7 @@ import {
 import type { ServerView } from '../../../../parent/server/server-view.js'
 import { getKidLogInfo } from '../../../../parent/server/status.js'
 import { readTimeScale } from '../../../../system/time-scale.js'
-import type { EndedRequest, ScoreboardEntry } from '../entry.js'
+import { type EndedRequest, type ScoreboardEntry, steadyNow } from '../entry.js'
 
 /** A line that a kid sends this long after a request began comes from a later event loop turn. */
 const laterTurnThresholdMs = 100
@@ -30,6 +31,7 @@ const blockedAfterMs = 2_000
 interface SlowRequest extends Omit<EndedRequest, 'status'> {
   readonly kid: number
   readonly hasEnded: boolean
+  readonly status?: number
 }
 
 /**
@@ -51,15 +53,15 @@ export function createSlowRequestLog(
     const { parent, options } = server
     const { slowAfter } = options
     if (slowAfter === undefined || parent === undefined) return
-    const now = Date.now()
-    const epoch = now - performance.now()
+    const now = steadyNow()
     const slowRequests: SlowRequest[] = []
     for (const kid of parent.state.kids.values()) {
       const { running = [], slowest } = readKidEntry(kid.number) ?? {}
       for (const request of running) {
         const durationMs = now - request.startedAt
         // Log nothing until it is known whether the kid's event loop is free or blocked.
-        const isFree = epoch + kid.lastStatusAt - request.startedAt > laterTurnThresholdMs
+        const isFree =
+          performance.timeOrigin + kid.lastStatusAt - request.startedAt > laterTurnThresholdMs
         if (durationMs >= slowAfter && (isFree || isBlocked(kid))) {
           slowRequests.push({ ...request, kid: kid.number, durationMs, hasEnded: false })
         }
@@ -88,7 +90,7 @@ const minReportedWaitMs = 50
  * ended.
  */
 export function slowRequestLine(
-  { kid, text, durationMs, queuedMs, hasEnded }: Omit<SlowRequest, 'startedAt'>,
+  { kid, text, durationMs, queuedMs, hasEnded, status }: Omit<SlowRequest, 'startedAt'>,
   others: number,
   kidInfo: KidLogInfo | undefined,
 ): LogLine {
@@ -102,7 +104,9 @@ export function slowRequestLine(
     kidInfo === undefined
       ? '; it waits, the event loop is free'
       : describeActivity(kidInfo) || '; it is blocked'
-  const outcome = hasEnded ? ', and has answered it' : activity
+  const ending =
+    status === clientClosedStatus ? ', until its connection closed' : ', and has answered it'
+  const outcome = hasEnded ? ending : activity
   const fields = {
     kid,
     request,
