@@ -25,8 +25,6 @@ type ValuesByLabels = ReadonlyMap<string, readonly number[]>
 
 interface AggregatedMetric {
   readonly definition: MetricDefinition
-  /** The newest kid that has reported this metric. */
-  newestReportingKid: number
   /**
    * The totals over all kids, including exited ones. They stay 0 for metrics that cover only live
    * kids.
@@ -97,33 +95,24 @@ export class AggregatedMetrics {
   }
 
   /**
-   * Finds or creates a reported metric. If its definition differs, a newer kid resets the metric
-   * and an older kid is rejected.
+   * Finds or creates a reported metric. A different definition resets the metric, but is rejected
+   * while a newer kid reports the known one. After a failed reload, no such kid is left.
    */
-  #resolveMetric(
-    newestReportingKid: number,
-    reportedMetric: ReportedMetric,
-  ): AggregatedMetric | undefined {
+  #resolveMetric(kid: number, reportedMetric: ReportedMetric): AggregatedMetric | undefined {
     const { name, help, type, aggregator = 'sum', bounds = [] } = reportedMetric
     const knownMetric = this.#metrics.get(name)
     if (knownMetric !== undefined) {
-      if (
-        type === knownMetric.definition.type &&
-        isDeepStrictEqual(bounds, knownMetric.definition.bounds)
-      ) {
-        knownMetric.newestReportingKid = Math.max(
-          knownMetric.newestReportingKid,
-          newestReportingKid,
-        )
-        return knownMetric
-      }
-      if (newestReportingKid < knownMetric.newestReportingKid) return undefined
+      const known = knownMetric.definition
+      const isSameKind = type === known.type && aggregator === known.aggregator
+      if (isSameKind && isDeepStrictEqual(bounds, known.bounds)) return knownMetric
+      for (const [otherKid, report] of this.#lastReports)
+        if (otherKid > kid && report.has(name)) return undefined
       this.#removeMetric(knownMetric)
     }
     if (!this.#reserveValues(1 + bounds.length)) return undefined
     // Copy only the known fields, because a kid may have sent more.
     const definition = { name, help, type, aggregator, bounds }
-    const metric: AggregatedMetric = { definition, newestReportingKid, totalsByLabels: new Map() }
+    const metric: AggregatedMetric = { definition, totalsByLabels: new Map() }
     this.#metrics.set(name, metric)
     return metric
   }

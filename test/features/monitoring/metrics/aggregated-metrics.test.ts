@@ -113,6 +113,27 @@ t.test("AggregatedMetrics: the newest kid's definition of a metric wins", async 
   t.match(aggregated.toPrometheusText(), 'jobs gauge\njobs 1\n')
 })
 
+for (const [what, before, after] of [
+  ['type', { type: 'counter' }, { type: 'gauge' }],
+  ['aggregator', { type: 'gauge' }, { type: 'gauge', aggregator: 'max' }],
+] as const) {
+  t.test(`AggregatedMetrics: a new ${what} applies only while its kids live`, async (t) => {
+    const aggregated = new AggregatedMetrics()
+    const valueAfter = (kid: number, definition: object, value: number) => {
+      aggregated.mergeReport(kid, [
+        { name: 'jobs', help: '', ...definition, series: { '': [value] } },
+      ])
+      return Number(parseSamples(aggregated.toPrometheusText()).get('jobs{}'))
+    }
+    t.strictSame(
+      [valueAfter(1, before, 1), valueAfter(2, after, 10), valueAfter(1, before, 2)],
+      [1, 10, 10],
+    )
+    aggregated.removeKid(2)
+    t.equal(valueAfter(1, before, 3), 3, 'the old kid counts again after a failed reload')
+  })
+}
+
 t.test('AggregatedMetrics: a total grows by each increase, and survives a reset', async (t) => {
   const aggregated = new AggregatedMetrics()
   const totalAfter = (count: number, type = 'counter') => {
