@@ -13,6 +13,11 @@ import { FdWatcher } from '../../system/watch.js'
 
 /** Further clients wait in the backlog. */
 const maxClients = 16
+/**
+ * Each open status page has an event stream that never ends, so streams are limited separately.
+ * Beyond this, the oldest is dropped: its peer may be long gone, and a browser reconnects.
+ */
+const maxStreams = 64
 /** How long a client may take to send its request or to read its response. */
 const clientTimeoutMs = 10_000
 /** How long a client may stay idle while others wait for a connection. */
@@ -30,6 +35,8 @@ export interface AdminClient {
   readonly uid: number | undefined
   /** Whether a request from this client is being handled. */
   hasActiveRequest: boolean
+  /** Whether the response to that request is a stream. */
+  isStreaming?: boolean
   /** How many bytes the client had read at the last check, and when it last made progress. */
   bytesDelivered: number
   lastProgressAt: number
@@ -37,7 +44,7 @@ export interface AdminClient {
 
 /** Counts of admin clients that got no response, over all addresses since startup. */
 export interface ClientCounts {
-  /** Clients that timed out, or were dropped while idle to make room for others. */
+  /** Clients that timed out, or were dropped to make room for others, without their response. */
   dropped: number
   /** Clients without permission to administer the server. */
   refused: number
@@ -74,7 +81,8 @@ export function createAcceptor(
     watch.start()
   }
   const dropClient = (client: AdminClient) => {
-    counts.dropped++
+    // A scraper keeps its connection open after the response.
+    if (client.hasActiveRequest || client.socket.bytesWritten === 0) counts.dropped++
     // Remove it now rather than on 'close', so that the next client can be accepted immediately.
     clients.delete(client)
     client.socket.destroy()
@@ -134,7 +142,9 @@ export function createAcceptor(
    * response takes half a millisecond, and many clients may arrive at once.
    */
   const acceptOneClient = () => {
-    if (clients.size >= maxClients && !dropLongestIdleClient()) {
+    const streams = [...clients].filter(({ isStreaming }) => isStreaming)
+    while (streams.length > maxStreams) dropClient(streams.shift() as AdminClient)
+    if (clients.size - streams.length >= maxClients && !dropLongestIdleClient()) {
       pauseFor(idleTimeoutWhenFullMs)
       return
     }

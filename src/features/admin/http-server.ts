@@ -79,6 +79,7 @@ export class AdminHttpServer {
     client.hasActiveRequest = true
     response.once('close', () => {
       client.hasActiveRequest = false
+      client.isStreaming = false
       client.lastProgressAt = performance.now()
     })
     this.#handleRequest(request, response, connection).catch((error: unknown) => {
@@ -136,6 +137,7 @@ export class AdminHttpServer {
       body,
     }
     const result = await handler(adminRequest)
+    client.isStreaming = 'stream' in result
     if ('stream' in result) await result.stream(response)
     else this.#sendResponse(response, result)
   }

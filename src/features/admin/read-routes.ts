@@ -93,7 +93,7 @@ export function createReadRoutes(collector: StatusCollector, reports: ReportCach
     '/metrics': async ({ path, isTrusted }) => {
       const kidMetrics = await inputs.appMetrics()
       const body = reports.cachedText(`${path} ${isTrusted}`, (report) =>
-        renderMetrics(report, isTrusted, inputs.statusSources),
+        renderMetrics(report, isTrusted, inputs.statusSources, server.state === 'starting'),
       )
       return { contentType: metricsContentType, body: body + kidMetrics }
     },

@@ -234,6 +234,12 @@ withServer(
       (each) => typeof each === 'string',
     )
     t.strictSame(unansweredRequests, [], 'all of 100 concurrent requests get a response')
+    const streams = Array.from({ length: 16 }, () => connect(controlPath).on('error', () => {}))
+    for (const socket of streams) socket.write('GET /events HTTP/1.1\r\nHost: localhost\r\n\r\n')
+    const heads = streams.map((socket) => new Promise((resolve) => socket.once('data', resolve)))
+    await withTimeout(Promise.all(heads), 'the event streams')
+    t.equal((await ask(controlPath, '/healthz')).status, 200, 'beside 16 open status pages')
+    for (const socket of streams) socket.destroy()
     const idleSockets = Array.from({ length: 100 }, () =>
       connect(controlPath).on('error', () => {}),
     )

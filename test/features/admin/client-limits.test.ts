@@ -98,6 +98,27 @@ test('admin acceptor: drops clients that neither send nor read for ten seconds',
   t.strictSame(closedAfter(1), [0, 2])
 })
 
+test('admin acceptor: an idle client that has had its response is not unanswered', async (t) => {
+  const { clock, counts, acceptor, connectClients, closed } = await setUp(t)
+  const [answered] = await connectClients(2)
+  answered.socket.write('response')
+  await pollOnce()
+  acceptor.dropStalledClients()
+  clock.advance(10_001)
+  acceptor.dropStalledClients()
+  t.strictSame([closed(), counts.dropped], [[0, 1], 1])
+})
+
+test('admin acceptor: streams never keep other clients out, and 64 of them stay', async (t) => {
+  const { connectClients, closed } = await setUp(t)
+  for (let i = 0; i < 65; i++) {
+    const [client] = await connectClients(1)
+    client.hasActiveRequest = client.isStreaming = true
+  }
+  await connectClients(16)
+  t.strictSame(closed(), [0])
+})
+
 test('admin acceptor: a drain waits for responses, but only until its timeout', async (t) => {
   const { clock, acceptor, connectClients, closed } = await setUp(t)
   const [, active] = await connectClients(2)

@@ -95,6 +95,10 @@ test('redactReport: keeps the figures, without paths, addresses and error texts'
   })
 })
 
+test('metrics: a server that is starting is not running', async (t) => {
+  t.match(renderMetrics(serverReport(), false, [], true), /^preforkd_running 0$/m)
+})
+
 test('metrics: include overload, phase and canary, and listener names only for trusted clients', async (t) => {
   const listeners = [{ name: 'web', address: '', waiting: 3, limit: 9, overflows: 0, accepted: 0 }]
   const calm = renderMetrics(serverReport({ listeners }), false, [])

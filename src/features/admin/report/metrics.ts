@@ -33,12 +33,13 @@ const zeroKillsByReason: Readonly<Record<KillReason, 0>> = {
 
 /**
  * Renders all metrics. Listeners are labelled by name only if `full`, because a name may be an
- * address.
+ * address. `isStarting` is needed because the phase is `running` before any kid is up.
  */
 export function renderMetrics(
   report: ServerReport,
   full: boolean,
   sources: readonly StatusSource[],
+  isStarting = false,
 ): string {
   const { counters, states, listeners, kids } = report
   const sum = (select: (kid: (typeof kids)[number]) => number) =>
@@ -52,7 +53,7 @@ export function renderMetrics(
   return formatMetrics([
     ['gauge', 'start_time_seconds', 'Start time of the server, in seconds since the Unix epoch.', report.startedAt / 1_000],
     ['gauge', 'generation', 'Generation of kids that is currently serving.', report.generation],
-    ['gauge', 'running', 'Whether the server is running: 0 while it is starting, parked or stopping.', Number(report.phase === 'running')],
+    ['gauge', 'running', 'Whether the server is running: 0 while it is starting, parked or stopping.', Number(report.phase === 'running' && !isStarting)],
     ['gauge', 'kids', 'Kids by state.', seriesByLabel('state', Object.entries(states))],
     ['gauge', 'kids_limit', 'Maximum number of kids.', report.maxKids],
     ['gauge', 'slots', 'Slots of all kids that are up.', sum(({ slots }) => slots)],
