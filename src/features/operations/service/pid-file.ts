@@ -100,10 +100,11 @@ export class PidFile {
 
   #rename(to: string): void {
     const oldPath = this.#file.path
-    if (oldPath === to) return
+    // A deploy may have deleted the file, or switched a symlink on its path. Then the name is not
+    // ours, and the new parent checks whatever is there.
+    if (oldPath === to || !isSameFileAtPath(this.#file)) return
     assertReplaceable(to)
     try {
-      if (!isSameFileAtPath(this.#file)) throw new UsageError('it was replaced by another file')
       renameSync(oldPath, to)
       this.#file = { ...this.#file, path: to }
     } catch (error) {

@@ -214,7 +214,7 @@ export class Service {
 
   /** Reports RELOADING to the service manager until `change` has settled. */
   #withReloadingStatus<T>(change: () => Promise<T>): Promise<T> {
-    this.#notifier?.notifyReloading()
+    if (this.#server.state !== 'starting') this.#notifier?.notifyReloading()
     this.#pendingReloadCount++
     const done = change()
     const onSettled = () => {
@@ -360,6 +360,8 @@ export class Service {
   /** Sends READY=1 to the service manager. */
   #notifyReady(): void {
     const server = this.#server
+    // A reload may end while the first start is still being retried.
+    if (server.state === 'starting') return
     if (isStopping(server.state) || this.#notifier?.notifyReady(statusSummary(server)) !== false)
       return
     server.log.warn(

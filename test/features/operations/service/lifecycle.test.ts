@@ -179,6 +179,17 @@ test('Service: notifies systemd of RELOADING until the last reload settles or a 
   t.strictSame(server.takeCalls(), ['start', 'reopenLog', 'reopenLog', 'reloadNow', 'reopenLog'])
 })
 
+test('Service: a reload that fails during the first start tells systemd nothing', async (t) => {
+  const { server, service, takeNotifications } = createService(t)
+  server.state = 'starting'
+  const finishReload = server.hold('reloadNow')
+  const failure = t.rejects(service.reload(), /still broken/)
+  await nextTurn()
+  finishReload(new Error('still broken'))
+  await failure
+  t.strictSame(takeNotifications(), [])
+})
+
 test('Service: reload and rollback apply logLevel', async (t) => {
   const { server, service, configuration } = createService(t, {}, { NOTIFY_SOCKET: '' })
   const first = server.options

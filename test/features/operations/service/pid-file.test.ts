@@ -207,17 +207,19 @@ test('PidFile: restoreAfterFailedUpgrade() restores the name after the new paren
   t.notOk(existsSync(path))
 })
 
-test('PidFile: renameForUpgrade() fails if the file has been replaced', async (t) => {
-  const path = join(t.testdir(), 'p.pid')
-  const file = await PidFile.acquire(path)
-  unlinkSync(path)
-  mkdirSync(path)
-  t.throws(
-    () => file.renameForUpgrade(),
-    new UsageError(`pidFile ${path} cannot be written: it was replaced by another file`),
-  )
-  file.remove()
-  t.ok(existsSync(path))
+test('PidFile: a file that was deleted or replaced is left to the new parent', async (t) => {
+  const cwd = t.testdir()
+  const path = join(cwd, 'p.pid')
+  for (const replace of [() => {}, () => writeFileSync(path, '1\n'), () => mkdirSync(path)]) {
+    const file = await PidFile.acquire(path)
+    unlinkSync(path)
+    replace()
+    const names = readdirSync(cwd)
+    file.renameForUpgrade()
+    file.restoreAfterFailedUpgrade()
+    file.remove()
+    t.strictSame(readdirSync(cwd), names)
+  }
 })
 
 test('PidFile: leaves no temporary file and no descriptor, whatever the outcome', async (t) => {
