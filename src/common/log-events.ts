@@ -157,6 +157,7 @@ export const logEvents = [
   'schedule.run_failed',
 
   'watch.file_changed',
+  'watch.limit_reached',
   'watch.polling',
 
   'admin.listening',

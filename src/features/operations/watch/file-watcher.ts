@@ -10,7 +10,9 @@ import { fileVersion } from './loaded-files.js'
 /** Changes are debounced, because an editor saves several files at once. */
 const debounceMs = 100
 /** Each watched directory uses one of the user's inotify watches. */
-const maxDirectories = 1_000
+const maxDirectories = 2_000
+/** Trees may use only some of them, so that a large one leaves room for the loaded files. */
+const maxDirectoriesForTrees = 1_000
 /** How many missing ancestor directories a file may have. */
 const maxMissingAncestors = 20
 
@@ -48,17 +50,20 @@ export class FileWatcher {
   #rescanTimer: NodeJS.Timeout | undefined
   #firstChangedPath = ''
   #onPollingFallback: (pollingReason: string) => void
+  #onLimitReached: (directory: string) => void
 
   /**
    * `onChange` receives the first path of each burst of changes. `onPollingFallback` receives the
-   * reason if polling is needed.
+   * reason if polling is needed, and `onLimitReached` the first directory that is left out.
    */
   constructor(
     onChange: (path: string) => void,
     onPollingFallback: (pollingReason: string) => void = () => {},
+    onLimitReached: (directory: string) => void = () => {},
   ) {
     this.#onChange = onChange
     this.#onPollingFallback = onPollingFallback
+    this.#onLimitReached = onLimitReached
   }
 
   /**
@@ -147,7 +152,7 @@ export class FileWatcher {
   }
 
   #watchTree(directory: string): void {
-    if (this.#watchers.size >= maxDirectories) return
+    if (!this.#hasRoomFor(directory, maxDirectoriesForTrees)) return
     this.#watchDirectory(directory)
     try {
       for (const entry of readdirSync(directory, { withFileTypes: true })) {
@@ -162,7 +167,7 @@ export class FileWatcher {
   }
 
   #watchDirectory(directory: string): void {
-    if (this.#watchers.has(directory) || this.#watchers.size >= maxDirectories) return
+    if (this.#watchers.has(directory) || !this.#hasRoomFor(directory, maxDirectories)) return
     const onEvent = (name: string | null) => this.#onEvent(directory, name)
     let pollingReason: string | undefined = `${directory} is on a network file system`
     try {
@@ -181,6 +186,14 @@ export class FileWatcher {
     this.#onPollingFallback(pollingReason)
     // Warn only once.
     this.#onPollingFallback = () => {}
+  }
+
+  #hasRoomFor(directory: string, limit: number): boolean {
+    if (this.#watchers.size < limit) return true
+    this.#onLimitReached(directory)
+    // Warn only once.
+    this.#onLimitReached = () => {}
+    return false
   }
 
   #onEvent(directory: string, name: string | null): void {

@@ -12,7 +12,12 @@ import type { ServerView } from '../../../parent/server/server-view.js'
 import { isStopping } from '../../../parent/server/states.js'
 import { openFilesOf } from '../../../system/processes/proc.js'
 import { FileWatcher } from './file-watcher.js'
-import { fileVersion, parseLoadedFile, reportDependenciesVariable } from './loaded-files.js'
+import {
+  fileVersion,
+  type LoadedFile,
+  parseLoadedFile,
+  reportDependenciesVariable,
+} from './loaded-files.js'
 
 /** The most files to track per generation, because kids could report any number. */
 const maxFilesPerGeneration = 10_000
@@ -21,11 +26,18 @@ export function watchFiles(server: ServerView): ParentFeature {
   /** The files that each generation's kids have loaded or failed to find. */
   const loadedByGeneration = new Map<number, Set<string>>()
   let watcher: FileWatcher | undefined
+  /** The files that kids have loaded before there was a watcher, as during the first start. */
+  const uncheckedFiles = new Map<string, LoadedFile>()
 
   const onPollingFallback = (reason: string) =>
     server.log.warn(
       { event: 'watch.polling' },
       `--watch looks for changes only once a second: ${reason}`,
+    )
+  const onLimitReached = (directory: string) =>
+    server.log.warn(
+      { event: 'watch.limit_reached' },
+      `--watch has too many directories, and leaves out ${escapeInvisibleCharacters(directory)} and later ones: name a smaller directory`,
     )
   const onChange = (path: string) => {
     // The path comes from a kid, so it may contain anything.
@@ -68,8 +80,10 @@ export function watchFiles(server: ServerView): ParentFeature {
     for (const loadedGeneration of loadedByGeneration.keys())
       if (loadedGeneration !== current && loadedGeneration !== last)
         loadedByGeneration.delete(loadedGeneration)
-    watcher ??= new FileWatcher(onChange, onPollingFallback)
+    watcher ??= new FileWatcher(onChange, onPollingFallback, onLimitReached)
     watcher.startWatching(targets, loadedByGeneration.values())
+    for (const file of uncheckedFiles.values()) reportIfChanged(watcher, file)
+    uncheckedFiles.clear()
   }
 
   const onLoadedFiles = (generation: number, lines: string) => {
@@ -85,10 +99,8 @@ export function watchFiles(server: ServerView): ParentFeature {
         continue
       knownFiles.add(file.path)
       watcher?.addLoadedFiles([file.path])
-      // The file may have changed after the kid read it, e.g. in the middle of a git checkout.
-      const currentVersion = fileVersion(file.path)
-      if (currentVersion && file.version !== undefined && currentVersion !== file.version)
-        watcher?.reportChange(file.path)
+      if (watcher === undefined) uncheckedFiles.set(file.path, file)
+      else reportIfChanged(watcher, file)
     }
   }
 
@@ -115,6 +127,13 @@ export function watchFiles(server: ServerView): ParentFeature {
     onReady: updateWatchedFiles,
     close: () => void watcher?.close(),
   }
+}
+
+/** A file may have changed after the kid read it, e.g. in the middle of a git checkout. */
+function reportIfChanged(watcher: FileWatcher, { path, version }: LoadedFile): void {
+  const currentVersion = fileVersion(path)
+  if (currentVersion && version !== undefined && currentVersion !== version)
+    watcher.reportChange(path)
 }
 
 /**

@@ -197,6 +197,7 @@ function createScriptedWatcher(t: Test) {
   const watcher = new FileWatcher(
     (path) => changes.push(path.slice(root.length + 1)),
     (reason) => warnings.push(reason),
+    (directory) => warnings.push(directory),
   )
   const begin = (directories: string[], files: string[] = []) =>
     watcher.startWatching({
@@ -258,8 +259,8 @@ test('FileWatcher: a missing directory is reported when it appears, and only the
   }
 })
 
-test('FileWatcher: watches at most 1000 directories', async (t) => {
-  const { at, watcher, begin } = createScriptedWatcher(t)
+test('FileWatcher: watches at most 1000 directories of a tree, warns once, and still watches loaded files', async (t) => {
+  const { at, inotify, watcher, warnings, begin, changesAfter } = createScriptedWatcher(t)
   let listings = 0
   const entries = Array.from({ length: 1_500 }, (_, i) => ({
     name: `${i}`,
@@ -270,7 +271,9 @@ test('FileWatcher: watches at most 1000 directories', async (t) => {
   begin(['app'])
   restore()
   watcher.addLoadedFiles([at('other/o.js')])
-  t.strictSame([watcher.directories, listings], [1_000, 1_000])
+  t.strictSame([watcher.directories, listings], [1_001, 1_000])
+  inotify.change(at('other/o.js'))
+  t.strictSame([changesAfter(100), warnings], [['other/o.js'], [at('app/999')]])
 })
 
 for (const [cause, calls, reason] of [

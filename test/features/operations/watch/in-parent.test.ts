@@ -123,6 +123,21 @@ test('watch option: a file that changed after a kid read it causes one reload', 
   t.equal(await report(1, lineFor('lib/3', '1-1')), false, 'another kid of that generation')
 })
 
+test('watch option: a file that changed during the first start causes a reload after it', async (t) => {
+  for (const isEdited of [false, true]) {
+    await t.test(isEdited ? 'edited' : 'unchanged', async (t) => {
+      const { path, clock, feature, reloads, report, lineFor } = setUp(t)
+      await report(1, lineFor('lib/1'))
+      if (isEdited) writeFileSync(path('lib/1'), 'saved again')
+      for (let i = 0; i < 2; i++) {
+        feature.onReady?.()
+        clock.advance(100)
+      }
+      t.equal(reloads.length, Number(isEdited))
+    })
+  }
+})
+
 test('watch option: covers at most 10000 files of a generation', async (t) => {
   const { feature, report, lineFor, watchedOf } = setUp(t)
   const lines = Array.from({ length: 9_999 }, (_, i) => `file:///no/${i}\n`)
