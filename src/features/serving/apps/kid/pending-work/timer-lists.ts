@@ -44,7 +44,9 @@ export function* timersInList(list: TimerListNode): Generator<Timer> {
 
 /** Add this to a time of `performance.now()` to compare it with the fields of a timer. */
 export function timerClockOffsetMs(): number {
-  return probeTimer()._idleStart - performance.now()
+  // In this order, a pause between the two readings makes timers look older, so they are awaited.
+  const now = performance.now()
+  return probeTimer()._idleStart - now
 }
 
 /** The function in which a library such as zone.js wraps every timer's callback, if any. */
