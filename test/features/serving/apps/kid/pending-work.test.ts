@@ -17,6 +17,7 @@ import { Server } from 'socket.io'
 import { type Test, test } from 'tap'
 import { ChildProcesses } from '../../../../../src/features/serving/apps/kid/pending-work/child-processes.js'
 import { findReferencedHandles } from '../../../../../src/features/serving/apps/kid/pending-work/handles.js'
+import { LiveMap } from '../../../../../src/features/serving/apps/kid/pending-work/live-map.js'
 import { OutboundRequests } from '../../../../../src/features/serving/apps/kid/pending-work/requests.js'
 import { OutboundSockets } from '../../../../../src/features/serving/apps/kid/pending-work/sockets.js'
 import { PendingTimers } from '../../../../../src/features/serving/apps/kid/pending-work/timers.js'
@@ -99,6 +100,20 @@ test('PendingTimers: awaits an interval that is due soon, until it has fired aft
   t.strictSame(list(soon, { lastWorkAt: now }), ['awaits an interval'])
   t.strictSame(list(soon), ['cuts an interval'])
   t.strictSame(list({ ...soon, flushGraceMs: 0 }, { lastWorkAt: now }), ['cuts an interval'])
+})
+
+test('PendingTimers: an interval does not seem to have fired if the kid is preempted', async (t) => {
+  const { keep, list } = watchTimers(t)
+  keep(setInterval(() => {}, hourMs))
+  const now = performance.now.bind(performance)
+  const scope = { ...anyTime, lastClientAt: now(), flushGraceMs: 2 * hourMs }
+  const clock = t.capture(performance, 'now', () => {
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 10)
+    return now()
+  })
+  const pending = list(scope)
+  clock.restore()
+  t.strictSame(pending, ['awaits an interval'])
 })
 
 test('PendingTimers: a timer like one from the startup is a loop unless a request may have set it', async (t) => {
@@ -542,6 +557,41 @@ test('ChildProcesses: forgets a child that has exited while its output stays ope
     () => children.listPending(anyTime, findReferencedHandles()).length === 0,
     'the end of the grace period',
   )
+})
+
+test('pending work: ends even if the app has removed all listeners', async (t) => {
+  restoreSubscriptions(t)
+  restoreProperties(t, Socket.prototype, ['connect'])
+  const [children, workers] = [new ChildProcesses(), new WorkerThreads()]
+  const [sockets, requests] = [new OutboundSockets(), new OutboundRequests()]
+  const socketPath = `${shortTempDirectory(t)}/s`
+  const server = createHttpServer().listen(socketPath)
+  t.teardown(() => new Promise((resolve) => server.close(resolve)))
+  const child = spawn('sleep', ['60'], { stdio: 'ignore' })
+  const worker = new Worker('setInterval(() => {}, 1_000)', { eval: true, execArgv: [], env: {} })
+  const request = get({ socketPath, agent: false })
+  await once(server, 'request')
+  const counts = () =>
+    [
+      children.listPending(anyTime, findReferencedHandles()),
+      workers.listPending(anyTime),
+      sockets.allSockets,
+      requests.socketsAwaitingResponse([], true),
+    ].map(({ length }) => length)
+  t.strictSame(counts(), [1, 1, 1, 1])
+  child.removeAllListeners().kill()
+  request.removeAllListeners().socket?.removeAllListeners().destroy()
+  await Promise.all([once(child, 'exit'), worker.removeAllListeners().terminate()])
+  t.strictSame(counts(), [0, 0, 0, 0])
+})
+
+test('LiveMap: drops ended entries as it grows, with few checks and without being read', async (t) => {
+  let checks = 0
+  const map = new LiveMap<number, boolean>((_, hasEnded) => ++checks > 0 && hasEnded)
+  for (let key = 0; key < 10_000; key++) map.set(key, key % 10 !== 0)
+  t.strictSame([map.get(5_000), map.get(5_001)], [false, undefined])
+  t.ok(checks <= 20_000, `${checks} checks`)
+  t.equal(map.list().length, 1_000)
 })
 
 test('PendingWork: a drain awaits the save and the flush that follow the work of a surplus kid', async (t) => {

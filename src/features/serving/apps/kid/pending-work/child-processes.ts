@@ -6,13 +6,21 @@ import { subscribe } from 'node:diagnostics_channel'
 import type { PendingWorkScope } from '../../../../../kid/lifecycle/feature.js'
 import type { PendingItem } from '../../../../../kid/lifecycle/unfinished-work.js'
 import type { Handles } from './handles.js'
+import { LiveMap } from './live-map.js'
 
 /** How long after its exit a child's output may take to arrive. A grandchild may hold the pipe. */
 const outputGraceMs = 100
 
+interface ChildTimes {
+  readonly startedAt: number
+  /** -Infinity until its `exit` event, which is missed if the app removes all listeners. */
+  exitedAt: number
+}
+
 export class ChildProcesses {
-  /** The start time of each running child. */
-  readonly #startTimeByChild = new Map<ChildProcess, number>()
+  readonly #children = new LiveMap<ChildProcess, ChildTimes>(
+    (child, { exitedAt }) => hasExited(child) && performance.now() - exitedAt >= outputGraceMs,
+  )
 
   /** The children that were started earlier are long-lived, and belong to no request. */
   #backgroundStartedBefore = 0
@@ -35,9 +43,10 @@ export class ChildProcesses {
     { childrenStartedSince, includesBackground, startupEndedAt }: PendingWorkScope,
     referenced: Handles,
   ): PendingItem[] {
-    return [...this.#startTimeByChild]
-      .filter(([child]) => referenced.has(child) || (child.exitCode ?? child.signalCode) !== null)
-      .map(([child, startedAt]) => {
+    return this.#children
+      .list()
+      .filter(([child]) => referenced.has(child) || hasExited(child))
+      .map(([child, { startedAt }]) => {
         const isBackground =
           !includesBackground && startedAt <= (startupEndedAt ?? this.#backgroundStartedBefore)
         const isLongLived = !includesBackground && startedAt < childrenStartedSince
@@ -51,9 +60,15 @@ export class ChildProcesses {
     // Skip cluster workers: they exit only after their primary has finished its work.
     const isWorker = Object.values(cluster.workers ?? {}).some((each) => each?.process === child)
     if (child.pid === undefined || isWorker) return
-    this.#startTimeByChild.set(child, performance.now())
-    const forgetChild = () => this.#startTimeByChild.delete(child)
-    child.once('close', forgetChild)
-    child.once('exit', () => setTimeout(forgetChild, outputGraceMs).unref())
+    const times = { startedAt: performance.now(), exitedAt: Number.NEGATIVE_INFINITY }
+    this.#children.set(child, times)
+    child.once('close', () => this.#children.delete(child))
+    child.once('exit', () => {
+      times.exitedAt = performance.now()
+    })
   }
+}
+
+function hasExited({ exitCode, signalCode }: ChildProcess): boolean {
+  return typeof exitCode === 'number' || typeof signalCode === 'string'
 }

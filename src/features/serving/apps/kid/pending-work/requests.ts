@@ -5,6 +5,7 @@ import type { ClientRequest } from 'node:http'
 import type { Socket } from 'node:net'
 import type { Readable } from 'node:stream'
 import { types } from 'node:util'
+import { LiveMap } from './live-map.js'
 
 /** The diagnostics_channel message of undici, which implements `fetch`. */
 interface UndiciMessage {
@@ -18,7 +19,9 @@ interface UndiciMessage {
  */
 export class OutboundRequests {
   /** The socket of each pending HTTP/1 request. */
-  readonly #socketByRequest = new Map<object, Socket>()
+  readonly #socketByRequest = new LiveMap<object, Socket>(
+    (request, socket) => socket.destroyed || (request as Partial<ClientRequest>).destroyed === true,
+  )
   /** The requests that were pending at startup, such as subscriptions. */
   #backgroundRequests = new WeakSet<object>()
 
@@ -33,7 +36,8 @@ export class OutboundRequests {
     subscribe('undici:client:sendHeaders', (message) => {
       const { request, socket } = message as UndiciMessage
       // undici publishes no message for the response to a WebSocket upgrade.
-      if (!request.upgrade) this.#socketByRequest.set(request, socket)
+      if (!request.upgrade)
+        this.#socketByRequest.set(request, socket)
     })
     const onEnd = (message: unknown) =>
       void this.#socketByRequest.delete((message as UndiciMessage).request)
@@ -57,7 +61,7 @@ export class OutboundRequests {
 
   /** Leaves out the responses that cannot finish, because the app does not read them. */
   #pendingRequests(sockets: readonly Socket[]): (readonly [request: object, socket: Socket])[] {
-    const http1 = [...this.#socketByRequest].filter(([request, socket]) => {
+    const http1 = this.#socketByRequest.list().filter(([request, socket]) => {
       const { res } = request as { res?: { readonly complete: boolean } | null }
       return res?.complete !== true && !socket.readableLength
     })

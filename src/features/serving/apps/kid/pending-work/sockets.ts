@@ -7,6 +7,7 @@
 import { Socket } from 'node:net'
 import { performance } from 'node:perf_hooks'
 import type { Handles } from './handles.js'
+import { LiveMap } from './live-map.js'
 
 /**
  * TCP_INFO cannot order a read and a write within one tick of the kernel's clock. Such a write may
@@ -37,7 +38,7 @@ interface OutboundSocketState {
 }
 
 export class OutboundSockets {
-  readonly #sockets = new Map<Socket, OutboundSocketState>()
+  readonly #sockets = new LiveMap<Socket, OutboundSocketState>((socket) => socket.destroyed)
   readonly #subscriptionSockets = new WeakSet<Socket>()
 
   /** Wraps `connect()`. Call it before the app runs: database pools connect at startup. */
@@ -57,13 +58,13 @@ export class OutboundSockets {
    * them.
    */
   markAsBackgroundWork(): void {
-    for (const [socket, outbound] of this.#sockets) {
+    for (const [socket, outbound] of this.#sockets.list()) {
       if (isAwaitingResponse(socket, outbound)) this.#subscriptionSockets.add(socket)
     }
   }
 
   get allSockets(): Socket[] {
-    return [...this.#sockets.keys()]
+    return this.#sockets.list().map(([socket]) => socket)
   }
 
   /** A worker sends its first blocking pop only after the startup, and then one after another. */
@@ -76,15 +77,20 @@ export class OutboundSockets {
    * the startup, because the queue was not empty, would otherwise pass for background work.
    */
   get hasBusyQueueWorker(): boolean {
-    return [...this.#sockets].some(([socket, outbound]) =>
-      this.#isAwaitingJob(socket) ? !isAwaitingResponse(socket, outbound) : outbound.hasWorkerName,
-    )
+    return this.#sockets
+      .list()
+      .some(([socket, outbound]) =>
+        this.#isAwaitingJob(socket)
+          ? !isAwaitingResponse(socket, outbound)
+          : outbound.hasWorkerName,
+      )
   }
 
   /** The sockets that have received nothing since the app's last write, if that still counts. */
   socketsAwaitingResponse(includesBackground: boolean, referenced: Handles): Socket[] {
     const since = performance.now() - recentWriteMs
-    return [...this.#sockets]
+    return this.#sockets
+      .list()
       .filter(([socket]) => referenced.has(socket))
       .filter(([socket]) => includesBackground || !this.#subscriptionSockets.has(socket))
       .filter(([socket]) => includesBackground || !this.#isAwaitingJob(socket))
@@ -106,7 +112,7 @@ export class OutboundSockets {
   }
 
   #trackSocket(socket: Socket, path: string | undefined): void {
-    if (this.#sockets.has(socket)) return
+    if (this.#sockets.get(socket) !== undefined) return
     const connectedAt = Number.NEGATIVE_INFINITY
     const outbound = {
       path,

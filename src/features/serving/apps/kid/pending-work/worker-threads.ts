@@ -4,21 +4,22 @@ import { subscribe } from 'node:diagnostics_channel'
 import type { Worker } from 'node:worker_threads'
 import type { PendingWorkScope } from '../../../../../kid/lifecycle/feature.js'
 import type { PendingItem } from '../../../../../kid/lifecycle/unfinished-work.js'
+import { LiveMap } from './live-map.js'
 
 export class WorkerThreads {
-  readonly #workers = new Set<Worker>()
-  #startupWorkers = new WeakSet<Worker>()
+  readonly #workers = new LiveMap<Worker, { isBackground: boolean }>(hasExited)
 
   /** Tracks every worker that is created from now on. */
   constructor() {
     subscribe('worker_threads', (message) => {
       const { worker } = message as { worker: Worker }
-      this.#workers.add(worker.once('exit', () => this.#workers.delete(worker)))
+      this.#workers.set(worker, { isBackground: false })
+      worker.once('exit', () => this.#workers.delete(worker))
     })
   }
 
   markAsBackgroundWork(): void {
-    this.#startupWorkers = new WeakSet(this.#workers)
+    for (const [, state] of this.#workers.list()) state.isBackground = true
   }
 
   /**
@@ -27,13 +28,17 @@ export class WorkerThreads {
    */
   listPending(scope: PendingWorkScope): PendingItem[] {
     const now = performance.now()
-    return [...this.#workers].filter(isReferenced).map((worker) => {
-      const isBackground = this.#startupWorkers.has(worker)
+    const referenced = this.#workers.list().filter(([worker]) => isReferenced(worker))
+    return referenced.map(([, { isBackground }]) => {
       const deadline = isBackground ? scope.backgroundDeadline : scope.timersDeadline
       const isDueAfterDeadline = now >= deadline
       return { description: 'a worker thread', count: 1, isBackground, isDueAfterDeadline }
     })
   }
+}
+
+function hasExited(worker: Worker): boolean {
+  return worker.threadId === -1
 }
 
 /** A worker has no `hasRef()`, but its native part has. */
