@@ -21,6 +21,7 @@ export const longTests = [
   // Each starts many servers, or waits for idle connections.
   'test/cli/under-systemd.test.ts',
   'test/cli/relative-sockets.test.ts',
+  'test/cli/app-socket-files.test.ts',
   'test/process/raw-connections.test.ts',
   'test/process/client-limits.test.ts',
   'test/cli/client-limits.test.ts',

@@ -71,7 +71,7 @@ export const nodeInternals: readonly NodeInternal[] = [
   { kind: 'private', name: 'the event internalMessage for messages whose cmd begins with NODE_', purpose: 'messages between a primary and its workers that the app does not see' },
   { kind: 'private', name: "node:cluster's listener for NODE_DEBUG_ENABLED", purpose: 'taking the stack of a primary without opening the inspectors of its workers', probe: () => String(Reflect.get(loadBuiltinModule('cluster'), 'setupPrimary') ?? 'NODE_DEBUG_ENABLED').includes('NODE_DEBUG_ENABLED') },
   { kind: 'private', name: 'worker.state', purpose: 'the event listening, and telling disconnect() from destroy()', probe: () => Reflect.get(new (loadBuiltinModule('cluster').Worker)(), 'state') === 'none' },
-  { kind: 'patch', name: 'unlink() and rm() of node:fs in all their forms', purpose: 'keeping a socket file that a primary removes before it forks' },
+  { kind: 'patch', name: 'unlink() and rm() of node:fs in all their forms', purpose: 'keeping a socket file that all kids share, and that the app removes' },
 
   // node:http
   { kind: 'patch', name: 'writeHead() and _last of a response that is to close its connection', purpose: 'keeping the connection for a request body that the app still reads' },

@@ -17,6 +17,7 @@ import type { ClusterRole } from './kid/cluster.js'
 import { DynamicListeners } from './kid/dynamic-listeners.js'
 import { type ListenerClaims, noListenerClaims, StaticListeners } from './kid/listener-claims.js'
 import { AppRuntime } from './kid/serve.js'
+import { protectSocketFiles } from './kid/socket-files.js'
 import { reportStartupFailures } from './kid/startup-failure.js'
 
 export function attach(kid: KidProcess): KidFeature {
@@ -38,6 +39,7 @@ export function attach(kid: KidProcess): KidFeature {
   const { listeners } = startupInfo
   // `DynamicListeners` empties the list.
   const inheritedListeners = [...listeners]
+  protectSocketFiles(inheritedListeners)
   const claims = createListenerClaims(startupInfo)
   const channel = channelOf(kid)
   const role = isWorker

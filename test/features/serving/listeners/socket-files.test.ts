@@ -78,6 +78,17 @@ test('socket files: a reload replaces a deleted one with a new socket on the sam
   t.strictSame(tick(2), [0, 1], 'another deletion is reported again')
 })
 
+test('socket files: a new socket has a backup link if the old one had one', async (t) => {
+  const { path, listener, feature, prepare } = await setUp(t)
+  listener.file = addBackupLink(listener.file as SocketFile)
+  for (const file of [path, listener.file.link as string]) unlinkSync(file)
+  await prepare('reload')
+  feature.onReloadEnded?.(true)
+  unlinkSync(path)
+  feature.onKidExit?.(1, {} as never, 'crashed')
+  await t.resolves(connectQueued(t, listener))
+})
+
 test('socket files: a failed reload closes the new socket, and a failed bind is logged', async (t) => {
   const { path, listener, server, feature, prepare } = await setUp(t)
   unlinkSync(path)

@@ -14,7 +14,11 @@ import {
   type Listener,
 } from '../../../../system/sockets/listeners.js'
 import { openListener } from '../../../../system/sockets/open-listener.js'
-import { isSameFileAtPath, restoreFromBackupLink } from '../../../../system/sockets/socket-file.js'
+import {
+  addBackupLink,
+  isSameFileAtPath,
+  restoreFromBackupLink,
+} from '../../../../system/sockets/socket-file.js'
 import { switchToReplacementSocket } from './system/replacement-socket.js'
 
 /** How often to check whether an old socket's backlog is empty. */
@@ -52,7 +56,11 @@ export function restoreSocketFiles(server: ServerView): ParentFeature {
   const openReplacementSockets = async ({ backlog }: Options) => {
     for (const listener of listenersWithoutFile()) {
       try {
-        listener.successor = await openListener(listener.address, backlog)
+        const successor = await openListener(listener.address, backlog)
+        // An old kid may still delete the file when its app exits.
+        if (listener.file?.link !== undefined && successor.file !== undefined)
+          successor.file = addBackupLink(successor.file)
+        listener.successor = successor
       } catch (error) {
         server.log.error({ event: 'listener.reopen_failed' }, firstLineOfError(error))
       }

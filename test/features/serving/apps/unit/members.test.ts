@@ -6,13 +6,13 @@ import fs, { existsSync } from 'node:fs'
 import { relative } from 'node:path'
 import { promisify } from 'node:util'
 import { test } from 'tap'
+import { protectSocketFiles } from '../../../../../src/features/serving/apps/kid/socket-files.js'
 import {
   type InheritedListener,
   internalMessageCmd,
   onInternalMessage,
   UnitMember,
 } from '../../../../../src/features/serving/apps/unit/kid/member.js'
-import { protectSocketFiles } from '../../../../../src/features/serving/apps/unit/kid/socket-files.js'
 import { workerStdio } from '../../../../../src/features/serving/apps/unit/kid/worker-spawn.js'
 import type { UnitRequest } from '../../../../../src/features/serving/apps/unit/protocol.js'
 import { shortTempDirectory } from '../../../../harness/addresses.js'

@@ -26,7 +26,6 @@ import {
   onInternalMessage,
   UnitMember,
 } from './member.js'
-import { protectSocketFiles } from './socket-files.js'
 import { type InheritedFds, spawnWorker, workerStdio } from './worker-spawn.js'
 
 /** The signals that ask a worker to exit. It may handle any other signal and keep running. */
@@ -67,7 +66,6 @@ export class UnitPrimary extends UnitMember {
     this.#sharedFds = Object.fromEntries(
       sharedWithWorkers.map((name) => [name, duplicateFd(Reflect.get(settings, name))]),
     )
-    protectSocketFiles(this.inheritedListeners)
     Reflect.set(cluster, 'fork', (env?: object) => this.#forkWorker(env))
     syncBuiltinESMExports()
   }

@@ -1,12 +1,13 @@
-/** Keeps a primary from unlinking a socket file that the previous generation still serves. */
+/** Keeps an app from unlinking a socket file that the parent has opened for all kids. */
 
 import fs, { type PathLike } from 'node:fs'
+import { syncBuiltinESMExports } from 'node:module'
 import { resolve } from 'node:path'
-import type { KidListener } from '../../../../../kid/runtime/handler/handler.js'
+import type { KidListener } from '../../../../kid/runtime/handler/handler.js'
 
 /*
- * Primaries often remove a stale socket file before they fork. The parent restores it at the fork,
- * but until then clients would get ENOENT. So the removal becomes a no-op. Nothing is patched
+ * Apps remove a stale socket file before they listen or fork, and their own when they exit. The
+ * clients of all kids would then get ENOENT. So the removal becomes a no-op. Nothing is patched
  * unless the kid has inherited a Unix socket.
  */
 export function protectSocketFiles(listeners: readonly KidListener[]): void {
@@ -24,4 +25,5 @@ export function protectSocketFiles(listeners: readonly KidListener[]): void {
   skip(fs, ['unlinkSync', 'rmSync'], () => {})
   skip(fs, ['unlink', 'rm'], (callback) => process.nextTick(callback as () => void, null))
   skip(fs.promises, ['unlink', 'rm'], async () => {})
+  syncBuiltinESMExports()
 }
