@@ -12,10 +12,11 @@ import {
   type MemoryReading,
   maxOldSpaceBytesPerKid,
 } from '../../../core/pool/memory.js'
-import { parseNodeFlags } from '../../../options/node-flags.js'
+import { parseNodeOptions } from '../../../options/node-flags.js'
 import type { Options } from '../../../options/registry.js'
 import { usesBuiltinKid } from '../../../options/serve-target.js'
 import { collectNodeFlags } from '../../../parent/kids/spawn/node-arguments.js'
+import { readEnvironment } from '../../../parent/kids/spawn/release.js'
 import type { LogLine, ReportedEffectOf } from '../../../parent/reporting/log-lines.js'
 import { isLimitedByMemory, measureMemory } from './memory.js'
 
@@ -89,12 +90,10 @@ const heapLimitScript = 'process.stdout.write(String(v8.getHeapStatistics().heap
  */
 export function probeHeapLimit(options: Options): number | undefined {
   if (!usesBuiltinKid(options.serves)) return undefined
-  const { NODE_OPTIONS = '', ...env } = { ...process.env, ...options.env }
-  const words = [
-    ...NODE_OPTIONS.split(/\s+/),
-    ...collectNodeFlags(options).flatMap((flag) => flag.originalArgs),
-  ]
-  const flags = parseNodeFlags(words.filter((word) => word !== ''))
+  // The probe runs as the parent's user, so it gets no other variable of the kids' env files.
+  const { NODE_OPTIONS: fromEnvFile = '' } = readEnvironment(options).envFileVariables
+  const { NODE_OPTIONS = fromEnvFile, ...env } = { ...process.env, ...options.env }
+  const flags = [...parseNodeOptions(NODE_OPTIONS), ...collectNodeFlags(options)]
     .filter(({ name }) => heapFlagPattern.test(name))
     .flatMap((flag) => flag.originalArgs)
   try {

@@ -1,6 +1,8 @@
 /** What the parent does about memory, on a machine whose /proc is scripted. */
 
 import childProcess from 'node:child_process'
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
 import { type Test, test } from 'tap'
 import { limitMemory } from '../../../../src/features/monitoring/memory/in-parent.js'
 import { measureKidMemory } from '../../../../src/features/monitoring/memory/kid-memory.js'
@@ -14,6 +16,7 @@ import { parseOptions } from '../../../../src/options/parse.js'
 import type { Options } from '../../../../src/options/registry.js'
 import type { ReloadKind } from '../../../../src/parent/loop/features.js'
 import { privateBytes } from '../../../../src/system/processes/process-memory.js'
+import { shortTempDirectory } from '../../../harness/addresses.js'
 import { FakeClock } from '../../../harness/fake-clock.js'
 import { replaceProperties } from '../../../harness/replace.js'
 import { fakeCalls, fakeFiles, throwsErrno } from '../../../system/fakes.js'
@@ -259,6 +262,23 @@ test("probeHeapLimit: runs Node.js with the kids' heap flags, and no others", as
   for (const execFileSync of [() => '', throwsErrno('ETIMEDOUT')]) {
     replaceProperties(t, childProcess, { execFileSync })
     t.equal(probeHeapLimit(options), undefined)
+  }
+})
+
+test('probeHeapLimit: reads NODE_OPTIONS as a kid gets it, with quotes or from an env file', async (t) => {
+  const envFile = join(shortTempDirectory(t), '.env')
+  writeFileSync(envFile, 'NODE_OPTIONS=--max-old-space-size=64')
+  replaceProperties(t, process, { env: {} })
+  replaceProperties(t, childProcess, {
+    execFileSync: (_: string, args: string[]) =>
+      /^--max-old-space-size=(\d+)$/.exec(`${args[0]}`)?.[1],
+  })
+  for (const [options, limit] of [
+    [{ envFile }, 64],
+    [{ envFileIfExists: envFile }, 64],
+    [{ envFile, env: { NODE_OPTIONS: '--max-old-space-size="96"' } }, 96],
+  ] as const) {
+    t.equal(probeHeapLimit(parseOptions({ handler: 'h.js', ...options })), limit)
   }
 })
 
