@@ -92,9 +92,7 @@ export function createControlRoutes(
       await respondConflictOnFailure(() =>
         update ? service.upgradeWith(update) : service.upgrade(),
       )
-      return {
-        body: { ok: true, ...server.lastReload, warnings: listWarnings(service.warnings()) },
-      }
+      return { body: { ok: true, warnings: listWarnings(service.warnings()) } }
     },
     '/park': () => {
       requireState(server, 'park')

@@ -123,6 +123,15 @@ test('metrics: include overload, phase and canary, and listener names only for t
   ])
 })
 
+test("control routes: an upgrade does not report an earlier reload's release and check", async (t) => {
+  const { server, call } = setUp(t)
+  Object.assign(server, {
+    lastReload: { release: '/earlier', check: { verdict: 'passed' } },
+    service: { upgrade: async () => {}, warnings: () => [] },
+  })
+  t.equal(await call('/upgrade'), ok)
+})
+
 test('control routes: a bad request is refused with its cause', async (t) => {
   const { server, state, call } = setUp(t)
   Object.assign(server.parent ?? {}, { signalKid: () => false })
