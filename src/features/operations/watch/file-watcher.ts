@@ -27,7 +27,7 @@ export interface WatchTargets {
   readonly directories: readonly string[]
   /** Individual files to watch, including the symlinks on their paths. */
   readonly files: readonly string[]
-  /** Files to ignore, because the server itself writes them. */
+  /** Files that the server itself writes. Also ignored with a number, as in a rotated `log.1`. */
   readonly ignoredFiles: readonly string[]
 }
 
@@ -222,7 +222,9 @@ export class FileWatcher {
   #isRelevant(path: string): boolean {
     if (this.#files.has(path)) return true
     if (this.#loadedFiles.has(path)) return existsSync(path)
-    return this.#isInWatchedTree(path) && !this.#targets.ignoredFiles.includes(path)
+    const names = [path, path.replace(/\.\d+$/, '')]
+    const isIgnored = this.#targets.ignoredFiles.some((file) => names.includes(file))
+    return this.#isInWatchedTree(path) && !isIgnored
   }
 
   #isInWatchedTree(path: string): boolean {

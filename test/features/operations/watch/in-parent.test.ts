@@ -69,7 +69,14 @@ test("watch option: covers the app, its configuration and added paths, but not p
   fakeFiles(t, Object.fromEntries(outputs.map((name, fd) => [`/proc/self/fd/${fd}`, path(name)])))
   feature.onReady?.()
   const followed = ['app/h.js', 'conf/c', 'extra/new', 'extra/in']
-  const ignored = ['app/other', 'extra/pid', 'extra/pid.old', 'extra/out', 'extra/err']
+  const ignored = [
+    'app/other',
+    'extra/pid',
+    'extra/pid.old',
+    'extra/pid.1',
+    'extra/out',
+    'extra/err',
+  ]
   t.strictSame(watchedOf(...followed, ...ignored), followed)
   inotify.change(path('conf/c'))
   clock.advance(100)
