@@ -5,6 +5,7 @@ import { spawnSync } from 'node:child_process'
 /** `isSelfContained`: the suite builds a copy of the project, or the package, itself. */
 // biome-ignore format: one row a line
 const suites = {
+  release: { file: 'test/runner/release.mjs', about: 'the suites that a release must pass, with a table of results', isSelfContained: true },
   nodes: { file: 'test/runner/nodes.mjs', about: 'all tests on Node.js 20, 22, 24 and 26' },
   without: { file: 'test/runner/without.mjs', about: 'the base server without any feature', isSelfContained: true },
   previous: { file: 'test/release/previous/main.ts', about: "the previous release's own tests and examples, against this build" },

@@ -1,0 +1,57 @@
+/** The checks of a release, and what their results mean. Pure; release.mjs runs them. */
+
+/**
+ * @typedef {{ name: string, suite: string[], env?: Record<string, string> }} Check
+ * @typedef {{ verdict: 'passed' | 'failed' | 'not run', seconds?: number, note?: string }} Result
+ */
+
+/**
+ * Each Node.js version is a check of its own, so that an interrupted run loses less.
+ * @param {string | undefined} suitesFolder the checkouts of the third-party test suites
+ * @returns {Check[]}
+ */
+export function listChecks(suitesFolder) {
+  const plain = (name) => ({ name, suite: [name] })
+  const suitesFlag = suitesFolder === undefined ? [] : ['--suites', suitesFolder]
+  return [
+    plain('previous'),
+    ...['20', '22', '24', '26'].map((version) => ({
+      name: `nodes-${version}`,
+      suite: ['nodes'],
+      env: { NODES: version },
+    })),
+    plain('conformance'),
+    { name: 'third-party', suite: ['conformance', '--apps', '', ...suitesFlag] },
+    ...['drain', 'faults', 'posix', 'sanitize', 'programs'].map(plain),
+  ]
+}
+
+/**
+ * The third-party check exits with 0 if it finds no suite, which must not count as passed.
+ * @param {string} name
+ * @param {{ status: number | null, signal: string | null, output: string }} ending
+ * @returns {Result}
+ */
+export function judgeCheck(name, { status, signal, output }) {
+  if (signal === 'SIGINT' || status === 130) return { verdict: 'not run', note: 'interrupted' }
+  if (status !== 0) return { verdict: 'failed', note: signal ?? `exit code ${status}` }
+  const missing = [...output.matchAll(/^skipped: the suites? of ([^:]+):/gm)].map(([, it]) => it)
+  if (name === 'third-party' && missing.length > 0) {
+    const names = [...new Set(missing.join(', ').split(', '))].join(', ')
+    return { verdict: 'not run', note: `--suites has no checkout of ${names}` }
+  }
+  return { verdict: 'passed' }
+}
+
+/**
+ * @param {readonly Check[]} checks
+ * @param {Readonly<Record<string, Result>>} results
+ */
+export function formatResults(checks, results) {
+  const rows = checks.map(({ name }) => {
+    const { verdict = 'not run', seconds, note = '' } = results[name] ?? {}
+    const time = seconds === undefined ? '' : `${seconds} s`
+    return `${name.padEnd(12)} ${verdict.padEnd(8)} ${time.padStart(7)}  ${note}`.trimEnd()
+  })
+  return rows.join('\n')
+}

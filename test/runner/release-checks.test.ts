@@ -1,0 +1,35 @@
+/** The table of `npm run suite -- release` never reports a check as passed that did not run. */
+
+import { test } from 'tap'
+import { formatResults, judgeCheck, listChecks } from './release-checks.mjs'
+
+test('judgeCheck: only a complete run with exit code 0 has passed', async (t) => {
+  const withoutAll = 'skipped: the suites of node, node, ws: --suites DIR says where they are'
+  const withoutKoa = 'suite of ws: ...\nskipped: the suite of koa: not in /s with all it needs'
+  for (const [name, status, signal, output, verdict, note] of [
+    ['drain', 0, null, '', 'passed'],
+    ['drain', 1, null, '', 'failed', 'exit code 1'],
+    ['drain', null, 'SIGKILL', '', 'failed', 'SIGKILL'],
+    ['drain', null, 'SIGINT', '', 'not run', 'interrupted'],
+    ['conformance', 0, null, withoutAll, 'passed'],
+    ['third-party', 0, null, 'suite of ws: ...', 'passed'],
+    ['third-party', 0, null, withoutAll, 'not run', '--suites has no checkout of node, ws'],
+    ['third-party', 0, null, withoutKoa, 'not run', '--suites has no checkout of koa'],
+    ['third-party', 1, null, withoutKoa, 'failed', 'exit code 1'],
+  ] as const) {
+    const result = judgeCheck(name, { status, signal, output })
+    t.strictSame([result.verdict, result.note], [verdict, note], `${name} ${status ?? signal}`)
+  }
+})
+
+test('formatResults: a check without a result is shown as not run', async (t) => {
+  const table = formatResults(listChecks(undefined).slice(0, 3), {
+    previous: { verdict: 'passed', seconds: 75 },
+    'nodes-20': { verdict: 'failed', seconds: 1_800, note: 'exit code 1' },
+  })
+  t.strictSame(table.split('\n'), [
+    'previous     passed      75 s',
+    'nodes-20     failed    1800 s  exit code 1',
+    'nodes-22     not run',
+  ])
+})
