@@ -75,6 +75,18 @@ test('JSON output: a 64-bit integer keeps its digits', async (t) => {
   t.equal(logLine(`{${fields}}`), `{"level":30,${fields},"kid":3,"stream":"stdout","msg":""}\n`)
 })
 
+test('JSON output: beside a 64-bit integer, depth, length and the order of keys are kept', async (t) => {
+  const id = '{"z":"$1","id":9007199254740993}'
+  for (const value of [
+    `${'{"a":'.repeat(98)}${id}${'}'.repeat(98)}`,
+    `[${Array(300).fill(id).join()}]`,
+    `{${Array.from({ length: 300 }, (_, index) => `"k${index}":${id}`).join()}}`,
+  ]) {
+    const expected = `{"level":30,"a":${value},"kid":3,"stream":"stdout","msg":""}\n`
+    t.equal(logLine(`{"a":${value}}`), expected)
+  }
+})
+
 test("JSON output: cannot override the server's name, and is at least a warning on stderr", async (t) => {
   t.strictSame(JSON.parse(logLine('{"level":"info","name":"app"}', 'stderr', 'shop')), {
     level: 40,

@@ -37,6 +37,17 @@ export function parseJsonObject(
   }
 }
 
+/** Like JSON.stringify, but writes a bigint as a number. @throws TypeError for a cycle */
+export function stringifyWithBigints(value: unknown): string {
+  integerMarker ??= randomUUID()
+  const markBigint = (_: string, each: unknown) =>
+    typeof each === 'bigint' ? `${integerMarker}${each}` : each
+  return JSON.stringify(value, markBigint).replace(
+    new RegExp(`"${integerMarker}(-?\\d+)"`, 'g'),
+    '$1',
+  )
+}
+
 function markLongIntegers(text: string): string {
   integerMarker ??= randomUUID()
   return text.replace(stringOrLongIntegerPattern, (match, digits?: string) =>

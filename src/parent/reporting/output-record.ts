@@ -5,7 +5,7 @@
 import { type Level, type Logger, pino } from 'pino'
 import type { OutputLine } from '../kids/kid-output.js'
 import { sanitizeLine, stripColors } from '../kids/sanitize.js'
-import { type JsonObject, parseJsonObject } from './json-object.js'
+import { type JsonObject, parseJsonObject, stringifyWithBigints } from './json-object.js'
 
 /** pino's and bunyan's numbers, and the names of winston, syslog and Google Cloud. */
 const levelAliases: Readonly<Record<Level, readonly unknown[]>> = {
@@ -74,7 +74,33 @@ export function outputLogLine(
 export function createOutputLogger(logger: Logger): Logger {
   const names = Object.keys(Reflect.get(logger, pino.symbols.serializersSym) ?? {})
   const serializers = Object.fromEntries(names.map((name) => [name, (value: unknown) => value]))
-  return logger.child({}, { serializers })
+  const child = logger.child({}, { serializers })
+  replaceFallbackStringifier(child)
+  return child
+}
+
+/**
+ * If JSON.stringify throws, as it does for a bigint, pino falls back to a function that keeps only
+ * 5 levels and 100 items. A child logger has no option for that. Higher limits for the whole logger
+ * would let a circular error from a hook grow without bound.
+ */
+function replaceFallbackStringifier(child: Logger): void {
+  const { description } = pino.symbols.stringifySafeSym
+  for (let owner: object | null = child; owner !== null; owner = Object.getPrototypeOf(owner)) {
+    // The user's own logger may come from another copy of pino, which has other symbols.
+    const key = Object.getOwnPropertySymbols(owner).find((key) => key.description === description)
+    if (key === undefined) continue
+    const original: (value: unknown) => string = Reflect.get(owner, key)
+    Reflect.set(child, key, (value: unknown) => {
+      try {
+        return stringifyWithBigints(value)
+      } catch {
+        // The user's `mixin` has added a circular object.
+        return original(value)
+      }
+    })
+    return
+  }
 }
 
 function parseLevel(value: unknown): Level | undefined {
