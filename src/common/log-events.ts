@@ -49,6 +49,7 @@ export const logEvents = [
   'kid.crashed',
   'kid.restart_delayed',
   'kid.unreaped',
+  'kid.output_closed',
   'kid.shutdown_requested',
   'kid.shutdown_refused',
 

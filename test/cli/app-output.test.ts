@@ -77,6 +77,39 @@ test('kid output: nothing is lost if an app exits right after it has filled the 
   t.equal(run.stdout.slice(2_000 * 1_001), 'the last line\n')
 })
 
+for (const ending of ['', "throw new Error('failed')"]) {
+  test(`kid output: the exit waits for a reader that lags, if the job ${ending ? 'throws' : 'ends'}`, async (t) => {
+    const job = `for (let line = 0; line < 2_000; line++) console.log('x'.repeat(999)); ${ending}`
+    const args = ['--listen', 'off', '--auto-restart', 'off', '--kid-output', 'raw']
+    const { run } = startIn(t, { 'app.cjs': job }, args)
+    const { stdout } = run.process
+    // 64 KiB at most in each 100 ms.
+    stdout?.on('data', () => {
+      stdout.pause()
+      setTimeout(() => stdout.resume(), 100)
+    })
+    await run.ended
+    t.equal(run.stdout.length, 2_000_000)
+  })
+}
+
+test('kid output: a child that outlives its kid is still logged, and does not delay the stop', async (t) => {
+  const worker = `
+    const script = 'while [ -e app.cjs ]; do echo tick; sleep 0.1; done'
+    if (!require('node:fs').existsSync('started'))
+      require('node:child_process').spawn('sh', ['-c', script], { stdio: 'inherit' }).unref()
+    require('node:fs').writeFileSync('started', '')
+    setInterval(() => {}, 1_000)`
+  const { run } = startIn(t, { 'app.cjs': worker }, ['--listen', 'off', '--log-level', 'debug'])
+  await run.ready()
+  run.signal('SIGHUP')
+  await run.logged(/^kid 1 has gone/)
+  const countTicks = () => run.stderr.split('"tick"').length
+  const before = countTicks()
+  await waitUntil(() => countTicks() > before + 15, 'lines of the child')
+  t.equal(await run.signalAndWait('SIGTERM'), 0)
+})
+
 test('hooks: an error that a hook leaves unhandled is logged, and any other crashes the parent', async (t) => {
   const configuration = `
     import { connect } from 'node:net'

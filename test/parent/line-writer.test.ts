@@ -6,6 +6,7 @@ import { pino } from 'pino'
 import { type Test, test } from 'tap'
 import { LineWriter, maxBufferedBytes } from '../../src/parent/reporting/line-writer.js'
 import { openOnStderr, wrapExternalLogger } from '../../src/parent/reporting/log.js'
+import { waitForSlowReaders } from '../../src/parent/reporting/log-flush.js'
 import { exitImmediately } from '../../src/system/processes/process.js'
 import { FakeClock } from '../harness/fake-clock.js'
 import { replaceProperties } from '../harness/replace.js'
@@ -254,4 +255,63 @@ test("wrapExternalLogger: uses the embedding program's own logger, with the serv
   const logger = pino({ base: null }, { write: () => {} })
   t.equal(wrapExternalLogger(logger).logger, logger)
   t.strictSame(wrapExternalLogger(logger, 'shop').logger.bindings(), { name: 'shop' })
+})
+
+/** A log on stderr with 100 raw lines of 4 KiB. */
+function openSlowLog(t: Test) {
+  const clock = new FakeClock(t)
+  const disk = fakeDisk(t)
+  replaceProperties(t, fs, { fstatSync: () => ({ isFile: () => false }) })
+  t.teardown(() => void process.off('exit', exitImmediately))
+  const log = openOnStderr({ logLevel: 'info' })
+  for (let i = 0; i < 100; i++) log.writeRaw?.('stderr', Buffer.from(`${'x'.repeat(4_095)}\n`))
+  /** Completes a write every `intervalMs`, and returns how long `promise` took. */
+  const readUntil = async (promise: Promise<void>, intervalMs: number) => {
+    let elapsedMs = 0
+    while (!(await hasSettled(promise)) && elapsedMs < 60_000) {
+      await clock.advanceAsync(100)
+      elapsedMs += 100
+      if (elapsedMs % intervalMs === 0 && disk.inFlight.length > 0) disk.complete()
+    }
+    return elapsedMs
+  }
+  return { clock, disk, log, readUntil }
+}
+
+for (const [title, intervalMs, timeoutMs, isQuick, maxMs, arrived] of [
+  ['a slow reader gets every line', 200, 30_000, false, 21_000, 'all'],
+  ['a reader that is too slow gets a report, in time', 200, 5_000, false, 5_000, 'report'],
+  ['a stalled reader is given up', Number.NaN, 30_000, false, 6_000, 'nothing'],
+  ['a quick stop reports the loss to a slow reader', 200, 30_000, true, 1_500, 'report'],
+] as const) {
+  test(`log at a stop: ${title}`, async (t) => {
+    const { clock, disk, log, readUntil } = openSlowLog(t)
+    const waited = waitForSlowReaders(log.writers ?? [], clock.now + timeoutMs, () => isQuick)
+    const elapsedMs = await readUntil(
+      waited.then(() => log.close()),
+      intervalMs,
+    )
+    t.ok(elapsedMs <= maxMs, `took ${elapsedMs} ms`)
+    const lines = disk.files[2]?.trimEnd().split('\n') ?? []
+    if (arrived !== 'report') return void t.equal(lines.length, arrived === 'all' ? 100 : 0)
+    const { event, lost } = JSON.parse(lines.pop() ?? '')
+    t.equal(event, 'log.lines_dropped')
+    t.ok(lines.every(({ length }) => length === 4_095))
+    t.ok(lost >= 100 - lines.length && lost <= 116 - lines.length, 'counts the write in flight too')
+  })
+}
+
+test('log at a stop: a stalled stdout is reported on stderr', async (t) => {
+  const clock = new FakeClock(t)
+  const disk = fakeDisk(t)
+  replaceProperties(t, fs, { fstatSync: (ino: number) => ({ ino, isFile: () => false }) })
+  t.teardown(() => void process.off('exit', exitImmediately))
+  const log = openOnStderr({ logLevel: 'info' })
+  for (const line of ['one\n', 'two\n']) log.writeRaw?.('stdout', Buffer.from(line))
+  disk.inFlight.length = 0
+  const closed = log.close()
+  await clock.advanceAsync(1_000)
+  disk.completeAll()
+  await closed
+  t.has(JSON.parse(disk.files[2] ?? ''), { event: 'log.lines_dropped', lost: 2 })
 })

@@ -1,6 +1,7 @@
 /** Tests how fast the parent reads a kid's output, and that it closes the pipe in every case. */
 
 import { type Test, test } from 'tap'
+import { LeftoverPipes, maxLeftoverPipes } from '../../src/parent/kids/leftover-pipes.js'
 import { openLinePipe, readLines } from '../../src/parent/kids/line-pipe.js'
 import { eofTimeoutMs, type OutputEvents, OutputPipe } from '../../src/parent/kids/output-pipe.js'
 import { openPipePair } from '../../src/parent/kids/spawn/pipes.js'
@@ -113,6 +114,32 @@ test('OutputPipe: if another process keeps the pipe open, end() reads the rest a
   await clock.advanceAsync(1)
   await ended
   t.strictSame([chunks, countOpenEnds(), clock.timerCount], [[1, 2_000], 1, 0])
+})
+
+test('LeftoverPipes: a pipe that outlives its kid is read until its EOF, or until the stop', async (t) => {
+  const clock = new FakeClock(t)
+  const leftovers = new LeftoverPipes(() => t.fail('no pipe is evicted'))
+  const [first, second] = [openOutput(t, clock), openOutput(t, clock)]
+  const ended = [first, second].map(({ pipe }) => pipe.end((open) => leftovers.add(1, open)))
+  await clock.advanceAsync(eofTimeoutMs)
+  await Promise.all(ended)
+  first.write(7)
+  first.exit()
+  await pollUntil(() => first.countOpenEnds() === 0)
+  second.write(8)
+  leftovers.closeAll()
+  t.strictSame([first.chunks, second.chunks, second.countOpenEnds()], [[7], [8], 1])
+})
+
+test('LeftoverPipes: beyond the limit, the oldest open pipe is closed and reported', async (t) => {
+  const log: string[] = []
+  const leftovers = new LeftoverPipes((kid) => log.push(`reported ${kid}`))
+  for (let kid = 0; kid <= maxLeftoverPipes + 1; kid++) {
+    const closed = kid === 0 ? Promise.resolve() : new Promise<void>(() => {})
+    leftovers.add(kid, { closed, readRestAndClose: () => void log.push(`closed ${kid}`) })
+    await Promise.resolve()
+  }
+  t.strictSame(log, ['closed 1', 'reported 1'])
 })
 
 test('line pipe: an abandoned pipe is closed at both ends', async (t) => {

@@ -40,6 +40,8 @@ interface OutputSettings {
   readonly isRaw?: boolean
   /** Receives an exception from handling a line. Later lines are still handled. */
   readonly onError?: ((error: unknown) => void) | undefined
+  /** Takes over a pipe that is still open after the kid's death. Without this, it is closed. */
+  readonly onPipeLeftOpen?: ((pipe: OutputPipe) => void) | undefined
 }
 
 /** What a kid's output shows about its failure. Complete once `KidOutput.end` has settled. */
@@ -197,8 +199,12 @@ export class KidOutput implements KidResource, OutputSummary {
    */
   async end(): Promise<void> {
     if (--this.#writerCount > 0) return sleep(lastLinesWaitMs)
-    await Promise.all(this.#streams.map(({ pipe }) => pipe.end()))
-    for (const stream of this.#streams) if (stream.partial.bytes > 0) this.#endLine(stream)
+    await Promise.all(this.#streams.map(({ pipe }) => pipe.end(this.#settings.onPipeLeftOpen)))
+    for (const stream of this.#streams) {
+      const endPartialLine = () => stream.partial.bytes > 0 && this.#endLine(stream)
+      endPartialLine()
+      void stream.pipe.closed.then(endPartialLine)
+    }
   }
 
   #openStream(name: OutputLine['stream'], openPipe: OpenPipe): void {

@@ -9,6 +9,7 @@ import { ChildProcesses } from './child-processes.js'
 import { CpuStarvation } from './cpu-starvation.js'
 import { KidOutput, type OutputLine } from './kid-output.js'
 import { KidPipes, type PipeEvents } from './kid-pipes.js'
+import type { OutputPipe } from './output-pipe.js'
 import type { KidResource } from './spawn/kid-resource.js'
 import type { KidSpec } from './spawn/kid-spec.js'
 import { launchKid } from './spawn/launch.js'
@@ -48,6 +49,8 @@ export interface KidEvents extends PipeEvents {
   onOutputLine(line: OutputLine): void
   /** Receives an exception from handling output, which is otherwise uncaught. */
   readonly onOutputError?: ((error: unknown) => void) | undefined
+  /** Takes over an output pipe that another process keeps open after the kid's death. */
+  readonly onOutputLeftOpen?: (pipe: OutputPipe) => void
 }
 
 /** Creates a feature's per-kid resources. */
@@ -103,7 +106,11 @@ export class KidProcess {
     // A kid that runs as another user must not be able to block the parent.
     const openPipe =
       launcher?.open ?? (identityOf(options)?.differsFromParent ? openGuardedPipe : openPlainPipe)
-    const settings = { isRaw: options.kidOutput === 'raw', onError: on.onOutputError }
+    const settings = {
+      isRaw: options.kidOutput === 'raw',
+      onError: on.onOutputError,
+      onPipeLeftOpen: on.onOutputLeftOpen,
+    }
     this.output =
       launcher?.output ??
       new KidOutput((line) => on.onOutputLine(line), openPipe, this.#resources, settings)

@@ -23,6 +23,8 @@ const bulkBuffer = Buffer.allocUnsafe(65_536)
 const throttlePauseMs = 20
 /** How long the output of all kids together may take in one event loop turn. */
 const turnBudgetMs = 2
+/** Enough bulk reads for the 208 KiB of a socket pair, which `openGuardedPipe` may return. */
+const maxFinalReads = 4
 /** How long to wait for EOF after a kid has died. Another process may keep its pipe open. */
 export const eofTimeoutMs = 500
 
@@ -53,8 +55,9 @@ export interface OutputEvents {
 export class OutputPipe {
   /** The kid's end of the pipe. */
   readonly kidFd: number
-  /** Settles when the pipe is closed. */
   readonly #ended = new Deferred()
+  /** Settles when the pipe is closed. */
+  readonly closed = this.#ended.promise
   readonly #fd: number
   readonly #callbacks: OutputEvents
   readonly #watch: FdWatcher
@@ -83,12 +86,24 @@ export class OutputPipe {
     this.close()
   }
 
-  /** Call this after the kid has died. Settles at EOF, or after a short timeout. Never rejects. */
-  async end(): Promise<void> {
+  /**
+   * Call this after the kid has died. Settles at EOF, or after a short timeout. A pipe that is still
+   * open then is closed, or else passed to `keepOpen` and read on. Never rejects.
+   */
+  async end(keepOpen?: (pipe: OutputPipe) => void): Promise<void> {
     this.#isKidDead = true
     await pTimeout(this.#ended.promise, { milliseconds: eofTimeoutMs, fallback: () => undefined })
     // A busy parent may not have read the kid's last lines yet, which usually explain its death.
-    if (!this.#isClosed) this.#readChunk(bulkBuffer)
+    if (keepOpen === undefined) return this.readRestAndClose()
+    this.#readRest()
+    // The remaining writer is throttled like a live kid.
+    this.#isKidDead = false
+    if (!this.#isClosed) keepOpen(this)
+  }
+
+  /** Reads what the pipe holds now, and closes it. Idempotent. */
+  readRestAndClose(): void {
+    this.#readRest()
     this.close()
   }
 
@@ -119,6 +134,11 @@ export class OutputPipe {
     // too.
     if (!this.#isKidDead)
       this.#pauseReading(Math.min(performance.now() - startedAt, throttlePauseMs))
+  }
+
+  #readRest(): void {
+    for (let count = 0; count < maxFinalReads && !this.#isClosed; count++)
+      if (this.#readChunk(bulkBuffer) < bulkBuffer.length) return
   }
 
   /** Returns the result of read(2). */

@@ -264,6 +264,7 @@ export class ActionExecutor {
       onExit: (end) => this.#onKidExit(number, end),
       onOutputLine: (line) => this.#callbacks.onKidOutput(number, line),
       onOutputError: this.#callbacks.onOutputError,
+      onOutputLeftOpen: (pipe) => this.#callbacks.onOutputLeftOpen?.(number, pipe),
       onSpawned: (pid) => this.#callbacks.onKidSpawned(number, pid),
     }
     let process: KidProcess

@@ -224,11 +224,20 @@ export interface LostLineCounter {
   forwardLostLines(send: (lines: number, cause: string) => boolean): void
 }
 
+/** How far a log has come with writing its lines. Implemented by `LineWriter`. */
+export interface WriteProgress {
+  readonly isWriting: boolean
+  readonly lastProgressAt: number
+  useSmallWrites(): void
+}
+
 /** Implemented in features/monitoring/access-log. */
 export interface ReopenableLog {
   /** Reopens the file after a rotation. */
   reopen(): void
   readonly lostLines: LostLineCounter
+  /** What a stop waits for, if the reader is slow. */
+  readonly writers?: readonly WriteProgress[]
 }
 
 /** Implemented in features/serving/messages. `Preforker` documents the members. */

@@ -4,6 +4,7 @@ import type { KidEnding, ReportedEffect } from '../../core/events.js'
 import type { KidNumber } from '../../core/id-types.js'
 import type { OutputLine } from '../kids/kid-output.js'
 import type { KidExit } from '../kids/kid-process.js'
+import type { OutputPipe } from '../kids/output-pipe.js'
 import type { Pause } from './pauses.js'
 
 /** Notifications from the core, and process events. */
@@ -15,6 +16,8 @@ export interface ParentEvents {
   onKidOutput(kid: KidNumber, line: OutputLine): void
   /** Receives an exception from handling a kid's output. */
   readonly onOutputError?: (error: unknown) => void
+  /** Takes over an output pipe that another process keeps open after the kid's death. */
+  onOutputLeftOpen?(kid: KidNumber, pipe: OutputPipe): void
   /** The parent has resumed after a pause. */
   onResumedFromPause(pause: Pause): void
   /** Called at the end of every turn in which anything happened. */

@@ -10,8 +10,10 @@ import {
   write,
   writeSync,
 } from 'node:fs'
+import { performance } from 'node:perf_hooks'
+import { maxAtomicWriteBytes } from '../../system/descriptors.js'
 import { fdPath } from '../../system/processes/proc.js'
-import type { LostLineCounter } from '../loop/features.js'
+import type { LostLineCounter, WriteProgress } from '../loop/features.js'
 
 /** How many bytes may be buffered for a slow destination. Further lines are dropped and counted. */
 export const maxBufferedBytes = 8 * 1_048_576
@@ -21,9 +23,15 @@ export const maxBufferedBytes = 8 * 1_048_576
 const minChunkBytes = 64
 /** After EAGAIN from a full non-blocking pipe, the retry delay doubles from 1 ms up to this. */
 const maxRetryMs = 100
+/**
+ * The most that one write passes to a pipe, a socket or a terminal. A blocking write returns only
+ * when all of it has left, so a larger one would hide the progress of a slow reader.
+ */
+const maxStreamWriteBytes = 65_536
 
 const stderrFd = 2
 const newline = 0x0a
+const noBytes = Buffer.alloc(0)
 
 /** Called when writing works again, after `lines` lines were dropped because of `cause`. */
 export type OnLinesLost = (lines: number, cause: string) => void
@@ -35,11 +43,13 @@ interface Chunk {
 }
 
 /*
- * Only one write is in flight at a time, and it takes all buffered lines. If it fails (a full or
- * broken disk), its lines are dropped: keeping them would displace new lines for an unknown time.
+ * Only one batch is in flight at a time, and it takes all buffered lines. If a write fails (a full
+ * or broken disk), the batch is dropped: keeping it would displace new lines for an unknown time.
  */
-export class LineWriter implements LostLineCounter {
+export class LineWriter implements LostLineCounter, WriteProgress {
   droppedLines = 0
+  /** When the last batch began or the last write ended, by `performance.now()`. */
+  lastProgressAt = 0
   #fd: number
   /** The file to switch to as soon as no write to the old one is in flight. */
   #nextFd: number | undefined
@@ -47,6 +57,12 @@ export class LineWriter implements LostLineCounter {
   readonly #path: string | undefined
   #pendingChunks: Chunk[] = []
   #chunksInFlight: Chunk[] = []
+  /** The rest of the batch in flight. */
+  #unwritten: Buffer = noBytes
+  /** Unlimited for a regular file, so that the appends of other processes cannot split a batch. */
+  #maxWriteBytes: number
+  /** The size of the write in flight. */
+  #writeSize = 0
   #bufferedBytes = 0
   #isWriting = false
   /**
@@ -60,7 +76,7 @@ export class LineWriter implements LostLineCounter {
   #sendLostLines: ((lines: number, cause: string) => boolean) | undefined
   #lossCause = ''
   #closePromise: Promise<void> | undefined
-  #onIdle: (() => void) | undefined
+  readonly #idleListeners: (() => void)[] = []
 
   /**
    * @param fd is closed at the end, unless it is stdout or stderr
@@ -70,7 +86,13 @@ export class LineWriter implements LostLineCounter {
     this.#path = path
     this.#endsInPartialLine = endsInPartialLine(fd, path)
     this.#fd = fd
+    this.#maxWriteBytes = isRegularFile(fd) ? Number.POSITIVE_INFINITY : maxStreamWriteBytes
     this.#onLinesLost = onLinesLost
+  }
+
+  /** Whether any lines are still to be written. */
+  get isWriting(): boolean {
+    return this.#isWriting
   }
 
   /** Queues newline-terminated lines for writing. Never throws and never blocks. */
@@ -120,14 +142,37 @@ export class LineWriter implements LostLineCounter {
     }
   }
 
+  /** Shows the progress of even a very slow reader, at the cost of more system calls. */
+  useSmallWrites(): void {
+    if (this.#maxWriteBytes === maxStreamWriteBytes) this.#maxWriteBytes = maxAtomicWriteBytes
+  }
+
+  /** Settles when no lines are left to write. Never rejects, but stays pending if a write hangs. */
+  async flushed(): Promise<void> {
+    if (this.#isWriting) await new Promise<void>((resolve) => this.#idleListeners.push(resolve))
+  }
+
+  /**
+   * Drops all lines after those of the write in flight. Returns how many lines have not arrived,
+   * including those in flight, which still may.
+   */
+  dropUnwrittenLines(): number {
+    let lines = countLines(this.#unwritten)
+    for (const { bytes, reportedLostLines } of this.#pendingChunks)
+      lines += reportedLostLines || countLines(bytes)
+    const lineEnd = this.#unwritten.indexOf(newline, Math.max(0, this.#writeSize - 1))
+    if (lineEnd !== -1) this.#unwritten = this.#unwritten.subarray(0, lineEnd + 1)
+    this.#pendingChunks = []
+    this.#bufferedBytes = 0
+    this.droppedLines += lines
+    return lines
+  }
+
   /** Flushes the buffered lines, then closes. Never rejects, but stays pending if a write hangs. */
   close(): Promise<void> {
     if (this.#closePromise !== undefined) return this.#closePromise
     this.#reportLosses()
-    this.#closePromise = new Promise<void>((resolve) => {
-      if (this.#isWriting) this.#onIdle = resolve
-      else resolve()
-    }).then(() => closeFile(this.#fd))
+    this.#closePromise = this.flushed().then(() => closeFile(this.#fd))
     return this.#closePromise
   }
 
@@ -155,31 +200,43 @@ export class LineWriter implements LostLineCounter {
     this.#isWriting = this.#pendingChunks.length > 0
     const bytes = this.#takeBuffered()
     if (this.#isWriting) this.#writeBatch(bytes)
-    else this.#onIdle?.()
+    else for (const listener of this.#idleListeners.splice(0)) listener()
   }
 
   #writeBatch(bytes: Buffer): void {
+    this.#unwritten = bytes
+    this.lastProgressAt = performance.now()
     const writeBytes = () => {
       this.#switchFile()
-      this.#writeBytes(this.#prependNewlineIfNeeded(bytes))
+      this.#unwritten = this.#prependNewlineIfNeeded(this.#unwritten)
+      this.#writeBytes()
     }
     const preparation = this.prepareWrite(bytes.length)
     if (preparation === undefined) writeBytes()
     else void preparation.then(writeBytes)
   }
 
-  #writeBytes(bytes: Buffer, retryMs = 1): void {
-    write(this.#fd, bytes, 0, bytes.length, null, (error, written) => {
+  #writeBytes(retryMs = 1): void {
+    const piece = takeWholeLines(this.#unwritten, this.#maxWriteBytes)
+    this.#writeSize = piece.length
+    write(this.#fd, piece, 0, piece.length, null, (error, written) => {
       if (error?.code === 'EAGAIN') {
-        setTimeout(() => this.#writeBytes(bytes, Math.min(2 * retryMs, maxRetryMs)), retryMs)
+        setTimeout(() => this.#writeBytes(Math.min(2 * retryMs, maxRetryMs)), retryMs)
         return
       }
+      const bytes = this.#unwritten
+      this.#unwritten = noBytes
+      this.#writeSize = 0
+      this.lastProgressAt = performance.now()
       if (error !== null || written === 0) {
         this.#dropUnwritten(bytes.length, error?.code ?? 'nothing was written')
       } else {
         // A batch of raw output may end within a long line, which the next one continues.
         this.#endsInPartialLine = written < bytes.length && bytes[written - 1] !== newline
-        if (written < bytes.length) return this.#writeBytes(bytes.subarray(written))
+        if (written < bytes.length) {
+          this.#unwritten = bytes.subarray(written)
+          return this.#writeBytes()
+        }
         this.#reportLosses()
       }
       this.#switchFile()
@@ -223,6 +280,22 @@ export class LineWriter implements LostLineCounter {
     this.#fd = this.#nextFd
     this.#nextFd = undefined
     this.#endsInPartialLine = endsInPartialLine(this.#fd, this.#path)
+  }
+}
+
+/** The start of `bytes`, up to `maxBytes`. It ends within a line only if that line is too long. */
+function takeWholeLines(bytes: Buffer, maxBytes: number): Buffer {
+  if (bytes.length <= maxBytes) return bytes
+  const start = bytes.subarray(0, maxBytes)
+  return start.subarray(0, start.lastIndexOf(newline) + 1 || maxBytes)
+}
+
+function isRegularFile(fd: number): boolean {
+  try {
+    return fstatSync(fd).isFile()
+  } catch {
+    // An embedding program may have closed its standard streams.
+    return false
   }
 }
 

@@ -1,20 +1,17 @@
 /** The parent's log, which goes to stderr unless a feature replaces it. Writing never blocks. */
 
 import { fstatSync } from 'node:fs'
-import pTimeout from 'p-timeout'
 import { type DestinationStream, type Logger, type LoggerOptions, pino } from 'pino'
 import type { EventLogger } from '../../common/log-events.js'
 import { acceptForeignPinoSymbols } from '../../common/pino-symbols.js'
 import type { Options } from '../../options/registry.js'
-import { exitImmediately } from '../../system/processes/process.js'
 import type { OutputLine } from '../kids/kid-output.js'
 import type { LostLineCounter } from '../loop/features.js'
 import { LineWriter } from './line-writer.js'
+import { closeWriters } from './log-flush.js'
 
 const stdoutFd = 1
 const stderrFd = 2
-/** How long to wait for the last lines when the log is closed. */
-const flushTimeoutMs = 1_000
 
 export interface Log {
   readonly logger: Logger
@@ -26,6 +23,8 @@ export interface Log {
   droppedLines(): number
   /** Undefined for the user's own logger, and so is `writeRaw`. */
   readonly lostLines?: LostLineCounter
+  /** What a stop waits for, if the reader is slow. */
+  readonly writers?: readonly LineWriter[]
   /** Writes a kid's output unchanged. */
   writeRaw?(stream: OutputLine['stream'], bytes: Buffer): void
   /** Reopens the file after a log rotation, and logs the result. Does nothing without a file. */
@@ -70,25 +69,25 @@ export function openOnStderr(
   )
   /** For raw output. Undefined if `writer` serves that too. */
   const stdoutWriter = isStdoutSameAsStderr() ? undefined : openWriter(stdoutFd)
+  // stdout comes first, because it reports its losses in the log when it is closed.
+  const writers = stdoutWriter === undefined ? [writer] : [stdoutWriter, writer]
   return {
     logger,
+    writers,
     droppedLines: () => writer.droppedLines + (stdoutWriter?.droppedLines ?? 0),
     lostLines: writer,
     writeRaw: (stream, bytes) => ((stream === 'stdout' && stdoutWriter) || writer).write(bytes),
     reopen: () => {},
-    close: async () => {
-      openWriters.delete(writer)
-      openWriters.delete(stdoutWriter ?? writer)
+    close: () => {
+      for (const each of writers) openWriters.delete(each)
       if (openWriters.size === 0) process.off('exit', flushOpenWriters)
-      // This one first, because it reports its losses in the log.
-      const stdoutClosed = stdoutWriter && waitForLogFlush(stdoutWriter.close())
-      await Promise.all([stdoutClosed, closeLog(logger, writer)])
+      return closeLog(logger, writers)
     },
   }
 }
 
 /** Two writers to one pipe or terminal could interleave their lines, and would lose their order. */
-function isStdoutSameAsStderr(): boolean {
+export function isStdoutSameAsStderr(): boolean {
   try {
     const [stdout, stderr] = [stdoutFd, stderrFd].map((fd) => fstatSync(fd, { bigint: true }))
     return stdout?.dev === stderr?.dev && stdout?.ino === stderr?.ino
@@ -116,11 +115,25 @@ export function logDroppedLines(logger: EventLogger, lost: number, cause: string
 
 /**
  * Flushes and closes the log. Anything that outlives the server, such as an upgrade, is silenced.
+ * A loss is also reported through `fallbackLogger`, for a log whose reader may never see it.
  */
-export function closeLog(logger: Logger, writer: LineWriter): Promise<void> {
-  const closed = writer.close()
+export async function closeLog(
+  logger: Logger,
+  writers: readonly LineWriter[],
+  fallbackLogger?: Logger,
+): Promise<void> {
+  await closeWriters(writers, (lost) => {
+    for (const each of [logger, fallbackLogger]) if (each) logUnwrittenLines(each, lost)
+  })
   logger.level = 'silent'
-  return waitForLogFlush(closed)
+}
+
+function logUnwrittenLines(logger: EventLogger, lost: number): void {
+  const level = logger.isLevelEnabled('warn') ? 'warn' : 'error'
+  logger[level](
+    { event: 'log.lines_dropped', lost },
+    `log lines are lost at the exit: up to ${lost} were not read in time`,
+  )
 }
 
 export function createLogger(
@@ -131,13 +144,6 @@ export function createLogger(
   const logger = pino({ level: logLevel, base: { name, pid: process.pid }, ...lines }, stream)
   acceptForeignPinoSymbols(logger, pino.symbols)
   return logger
-}
-
-/** Waits for the last lines, with a timeout, because a hanging write must not prevent the exit. */
-export async function waitForLogFlush(closed: Promise<void>): Promise<void> {
-  // A normal exit would wait for the thread that is stuck in write(2).
-  const exitWithoutWaiting = () => void process.prependOnceListener('exit', exitImmediately)
-  await pTimeout(closed, { milliseconds: flushTimeoutMs, fallback: exitWithoutWaiting })
 }
 
 /**

@@ -28,12 +28,14 @@ import { identityOf, rootKidsWarning } from '../../system/processes/identity.js'
 import { findLauncher } from '../../system/processes/launcher.js'
 import { closeListener, type Listener, releaseSocketFile } from '../../system/sockets/listeners.js'
 import { Deferred } from '../kids/deferred.js'
+import { LeftoverPipes, maxLeftoverPipes } from '../kids/leftover-pipes.js'
 import { pinRelease, type Release, readEnvironment } from '../kids/spawn/release.js'
 import { checkServerCommand } from '../kids/spawn/server-command.js'
 import type { Handover, KeyedListener, ServerFeatures } from '../loop/features.js'
 import { Parent } from '../loop/parent.js'
 import type { ParentEvents } from '../loop/parent-events.js'
 import { Releases } from '../loop/releases.js'
+import { waitForSlowReaders } from '../reporting/log-flush.js'
 import { stopProgressLogLine } from '../reporting/log-lines.js'
 import type { Reporter } from '../reporting/reporter.js'
 import { ChangeQueue } from './change-queue.js'
@@ -73,6 +75,12 @@ export class ServerLifecycle {
   /** The queue of all reloads, and of a service's upgrades. */
   readonly changeQueue = new ChangeQueue(() => this.parent?.dispatch({ type: 'reloadQueued' }))
   readonly startupExits = new StartupExitTracker()
+  readonly leftoverPipes = new LeftoverPipes((kid) =>
+    this.reporter.logger.warn(
+      { event: 'kid.output_closed', kid },
+      `closed an output pipe of dead kid ${kid}: more than ${maxLeftoverPipes} are held by processes that kids have left behind; set killChildren to end those`,
+    ),
+  )
   features: ServerFeatures = { hooks: [] }
   /** Set before the event `ready`, if there is one. It has been logged. */
   startNotice: InstanceCountNotice | undefined
@@ -112,8 +120,10 @@ export class ServerLifecycle {
   /** What the server is doing: see states.ts. */
   get state(): ServerState {
     const { phase, rollout, shutdown } = this.parent?.state ?? {}
-    // The core stops by itself if none of the first kids can start.
-    return serverStateOf(shutdown?.gaveUp ? advanceStage(this.#stage, 'quitting') : this.#stage, {
+    // The core stops by itself if none of the first kids can start. The wait for their output
+    // follows, and a quick stop can still end it.
+    const isGivingUp = shutdown?.gaveUp === true && phase !== 'stopped'
+    return serverStateOf(isGivingUp ? advanceStage(this.#stage, 'quitting') : this.#stage, {
       change: this.changeQueue.currentKind,
       hasCanary: rollout?.canary !== undefined,
       isParked: phase === 'parked' && !this.changeQueue.isPending('reload'),
@@ -297,6 +307,8 @@ export class ServerLifecycle {
     const parent = this.parent
     // Wait for the remaining output of dead kids.
     await parent?.actions.outputFlushed
+    this.leftoverPipes.closeAll()
+    await this.#waitForLogReaders()
     const noneStarted = parent?.state.pool.hasEverBeenUp === false && parent.state.shutdown.gaveUp
     // A failure that a kid reported by its exit code takes precedence, even if the others died too.
     if (noneStarted && this.#failure === undefined) {
@@ -311,6 +323,20 @@ export class ServerLifecycle {
     }
     this.ready.settle()
     await this.#close(this.#failure ?? this.#unkillableProcessesError())
+  }
+
+  /** This precedes the state `stopped`, in which signals and commands have no effect. */
+  #waitForLogReaders(): Promise<void> {
+    const writers = [this.reporter.log, this.features.accessLog].flatMap(
+      (log) => log?.writers ?? [],
+    )
+    const shutdown = this.parent?.state.shutdown
+    // A failed start ends like a quick stop, but it may be a job that has printed a lot and thrown.
+    const deadline =
+      shutdown === undefined || shutdown.gaveUp
+        ? performance.now() + this.options.stopTimeout
+        : shutdown.stopBy
+    return waitForSlowReaders(writers, deadline, () => this.#stage === 'quitting')
   }
 
   /** The error for a stop that leaves processes behind, if it does. */

@@ -422,6 +422,7 @@ export function createParentEvents(
     },
     onKidOutput: (kid, line) => reporter.writeOutput(kid, line, lifecycle.options.name),
     onOutputError: createErrorLog(reporter.logger, "logging a kid's output"),
+    onOutputLeftOpen: (kid, pipe) => lifecycle.leftoverPipes.add(kid, pipe),
     onResumedFromPause: (pause) => reporter.write(pauseLogLine(pause)),
     onTurnEnd: () => reporter.emit('round'),
   }

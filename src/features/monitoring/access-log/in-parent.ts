@@ -5,7 +5,7 @@
 
 import { openLinePipe } from '../../../parent/kids/line-pipe.js'
 import type { KidTask, ParentFeature, ReopenableLog } from '../../../parent/loop/features.js'
-import { waitForLogFlush } from '../../../parent/reporting/log.js'
+import { closeWriters } from '../../../parent/reporting/log-flush.js'
 import type { ServerView } from '../../../parent/server/server-view.js'
 import type { KidSettings } from '../../../protocol/kid-settings.js'
 import { reopenLogFile } from '../logs/in-parent.js'
@@ -40,7 +40,14 @@ export function openAccessLog(server: ServerView): (ParentFeature & ReopenableLo
     },
     reopen: () => reopenLogFile(file, 'access log', server.log),
     lostLines: file,
-    close: () => waitForLogFlush(file.close()),
+    writers: [file],
+    close: () =>
+      closeWriters([file], (lost) =>
+        server.log.warn(
+          { event: 'access_log.lines_dropped', lost },
+          `access log lines are lost at the exit: up to ${lost} were not read in time`,
+        ),
+      ),
   }
 }
 

@@ -8,9 +8,11 @@ import type { DestinationStream, LoggerOptions } from 'pino'
 import { firstLineOfError } from '../../../common/errors.js'
 import type { EventLogger } from '../../../common/log-events.js'
 import { parseJsonObject } from '../../../parent/reporting/json-object.js'
+import { LineWriter } from '../../../parent/reporting/line-writer.js'
 import {
   closeLog,
   createLogger,
+  isStdoutSameAsStderr,
   type Log,
   type LogOptions,
   logDroppedLines,
@@ -78,9 +80,14 @@ function openFileLog(path: string, options: LogOptions, lines: LoggerOptions): L
     isSeparateFromStderr: true,
     droppedLines: () => file.droppedLines,
     lostLines: file,
+    writers: [file],
     writeRaw: (_, bytes) => file.write(bytes),
     reopen: () => reopenLogFile(file, 'log file', logger),
-    close: () => closeLog(logger, file),
+    close() {
+      if (path !== '-' || isStdoutSameAsStderr()) return closeLog(logger, [file])
+      const stderr = new LineWriter(stderrFd)
+      return closeLog(logger, [file, stderr], createLogger(stderr, options, lines))
+    },
   }
 }
 
