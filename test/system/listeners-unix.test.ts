@@ -395,3 +395,18 @@ test('withPathLock: retries a busy lock for 2 s, and then runs the action withou
 })
 
 test('the Unix listener tests leave no descriptor open', assertNoLeak)
+
+test('openListener: probes a relative path whose absolute form is too long for a socket', async (t) => {
+  const directory = join(shortTempDirectory(t), 'd'.repeat(110))
+  mkdirSync(directory)
+  const cwd = process.cwd()
+  process.chdir(directory)
+  try {
+    createStaleSocket('a.sock')
+    const listener = await openListener(unixAddress('a.sock'), 5)
+    await t.rejects(openListener(unixAddress('a.sock'), 5), /in use by a running server/)
+    closeListener(listener)
+  } finally {
+    process.chdir(cwd)
+  }
+})

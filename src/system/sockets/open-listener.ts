@@ -173,7 +173,7 @@ const occupiedPathMessages = {
  */
 async function removeStaleSocket(address: UnixAddress, path: string): Promise<void> {
   try {
-    const state = await probePath(path)
+    const state = await probePath(path, address.path)
     if (state.kind === 'stale') unlinkIfSameFile(state.file)
     else if (state.kind !== 'nothing') {
       // That is how bind(2) fails on any existing path.

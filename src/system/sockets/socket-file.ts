@@ -52,15 +52,16 @@ export function identifySocketFile(path: string): SocketFile {
 /**
  * Determines what occupies a path. A socket is probed by connecting, because only ECONNREFUSED
  * proves it stale; a running server sees a connection that closes at once.
+ * @param connectPath another spelling of `path`, such as a relative one that fits into sun_path
  * @throws a node:fs error if the path cannot be read
  */
-export async function probePath(path: string): Promise<PathOccupant> {
+export async function probePath(path: string, connectPath = path): Promise<PathOccupant> {
   const stats = lstatIfExists(path)
   if (stats === undefined) return { kind: 'nothing' }
   // Do not follow the link, or a user who can write here could choose which file we replace.
   if (stats.isSymbolicLink()) return { kind: 'symbolic link' }
   if (!stats.isSocket()) return { kind: 'no socket' }
-  const code = await tryToConnect(path)
+  const code = await tryToConnect(connectPath)
   if (code === 'ECONNREFUSED') {
     return { kind: 'stale', file: { path, dev: stats.dev, ino: stats.ino } }
   }
