@@ -62,8 +62,8 @@ export function createListenError(
 export function toListenError(address: SocketAddress, call: string, caught: unknown): ListenError {
   if (caught instanceof ListenError) return caught
   const code = (caught as NodeJS.ErrnoException).code ?? 'an unknown error'
-  const port = address.kind === 'tcp' && code === 'EADDRINUSE' ? address.port : undefined
-  const holderPid = port === undefined ? undefined : findPreforkdOnPort(port)
+  const isPortTaken = address.kind === 'tcp' && code === 'EADDRINUSE'
+  const holderPid = isPortTaken ? findPreforkdOnPort(address.port, address.host) : undefined
   if (holderPid !== undefined) {
     const reason = `another preforkd already listens there, pid ${holderPid}; run \`preforkd stop\`, or choose another port`
     return createListenError(address, reason, caught)

@@ -84,11 +84,26 @@ const hostWithServers = {
 
 test('findPreforkdOnPort: finds the preforkd parent that listens on a port, and no other process', async (t) => {
   fakeFiles(t, hostWithServers)
-  t.strictSame([80, 81, 82, 8].map(findPreforkdOnPort), [4, undefined, 3, undefined])
+  t.strictSame(
+    [80, 81, 82, 8].map((port) => findPreforkdOnPort(port, '::')),
+    [4, undefined, 3, undefined],
+  )
   const readdirSync = t.captureFn(() => [])
   replaceProperties(t, fs, { readdirSync })
-  findPreforkdOnPort(8)
+  findPreforkdOnPort(8, '::')
   t.equal(readdirSync.calls.length, 0, 'the slow search is skipped if nothing listens')
+})
+
+test('findPreforkdOnPort: blames neither a server on another address nor this process', async (t) => {
+  fakeFiles(t, hostWithServers)
+  t.strictSame(
+    ['127.0.0.1', '0.0.0.0', 'localhost', '127.0.0.2', '::1'].map((host) =>
+      findPreforkdOnPort(80, host),
+    ),
+    [4, 4, 4, undefined, undefined],
+  )
+  replaceProperties(t, process, { pid: 4 })
+  t.equal(findPreforkdOnPort(80, '0.0.0.0'), undefined)
 })
 
 test('toListenError: explains each errno for the kind of address', async (t) => {
