@@ -2,7 +2,7 @@
 
 import { readdirSync, readFileSync } from 'node:fs'
 import { tryStat } from '../../common/directory.js'
-import { readFdTarget, readOrEmpty } from './proc.js'
+import { listOrEmpty, readFdTarget, readOrEmpty } from './proc.js'
 
 /** The arguments of a process, or its title. @throws if the process has exited or is hidden */
 export function readCommandLine(pid: number): string[] {
@@ -59,16 +59,12 @@ export function readSocketInodes(pid: number, maxFds: number): number[] | undefi
 export function hasFlock(pid: number, inode: bigint): boolean {
   const lockPattern = new RegExp(`^lock:.* FLOCK .* WRITE .*:${inode} `, 'm')
   const directory = `/proc/${pid}/fdinfo`
-  try {
-    return readdirSync(directory).some((fd) => {
-      const text = readFileSync(`${directory}/${fd}`, 'latin1')
-      // The octal flags end in 0 for O_RDONLY.
-      return lockPattern.test(text) && !/^flags:\s+\d*0$/m.test(text)
-    })
-  } catch {
-    // The process does not exist, or belongs to another user.
-    return false
-  }
+  return listOrEmpty(directory).some((fd) => {
+    // A descriptor that has been closed meanwhile must not end the search.
+    const text = readOrEmpty(`${directory}/${fd}`)
+    // The octal flags end in 0 for O_RDONLY.
+    return lockPattern.test(text) && !/^flags:\s+\d*0$/m.test(text)
+  })
 }
 
 /** The effective uid of a process, or 0 if it is not dumpable. Undefined if it has exited. */
