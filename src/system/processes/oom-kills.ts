@@ -4,6 +4,7 @@
  */
 
 import { closeSync, constants, openSync, readlinkSync, readSync } from 'node:fs'
+import { performance } from 'node:perf_hooks'
 import { cgroupDirectories } from './cgroups.js'
 import { readOrEmpty } from './proc.js'
 
@@ -14,19 +15,30 @@ const maxKernelMessages = 50_000
 const hostPidNamespace = 'pid:[4026531836]'
 
 /**
- * Returns a function that checks whether a process was OOM-killed since the previous call. If
- * /dev/kmsg cannot answer that, any OOM kill in this process's cgroup since then counts. `root` is
- * a path prefix for /proc, /sys and /dev.
+ * The kernel often kills several kids before the first is reaped. Kills that no kid has claimed
+ * within this time have hit other processes.
+ */
+const claimTimeoutMs = 5_000
+
+/**
+ * Returns a function that checks whether a process that has just died was OOM-killed. If /dev/kmsg
+ * cannot answer that, each new OOM kill in this process's cgroup counts for one process. `root` is a
+ * path prefix for /proc, /sys and /dev.
  */
 export function createOomKillDetector(root = ''): (pid: number) => boolean {
   /** The OOM kill counts of the machine and of this process's cgroup. */
-  let lastKillCounts = { machine: machineOomKills(root), group: cgroupOomKills(root) }
+  let seen = { machine: machineOomKills(root), group: cgroupOomKills(root) }
+  let claimed = seen
+  let seenAt = performance.now()
   return (pid) => {
-    const previousKillCounts = lastKillCounts
-    const machineKills = machineOomKills(root)
-    if (machineKills === previousKillCounts.machine) return false
-    lastKillCounts = { machine: machineKills, group: cgroupOomKills(root) }
-    return isKillInKernelLog(pid, root) ?? lastKillCounts.group > previousKillCounts.group
+    if (performance.now() - seenAt > claimTimeoutMs) claimed = seen
+    const machine = machineOomKills(root)
+    if (machine <= claimed.machine) return false
+    if (machine !== seen.machine) seenAt = performance.now()
+    seen = { machine, group: cgroupOomKills(root) }
+    const wasKilled = isKillInKernelLog(pid, root) ?? seen.group > claimed.group
+    if (wasKilled) claimed = { machine: claimed.machine + 1, group: claimed.group + 1 }
+    return wasKilled
   }
 }
 

@@ -12,6 +12,7 @@ import {
 } from '../../../../src/system/processes/memory-limit.js'
 import { createOomKillDetector } from '../../../../src/system/processes/oom-kills.js'
 import { lowestTaskLimit } from '../../../../src/system/processes/task-limit.js'
+import { FakeClock } from '../../../harness/fake-clock.js'
 import { replaceProperties } from '../../../harness/replace.js'
 import { errnoError, fakeFiles, throwsErrno } from '../../../system/fakes.js'
 
@@ -235,6 +236,28 @@ t.test(
       countKills(machine, group)
       t.equal(wasOomKilled(42), expected, `${machine} kills, ${group} of them in the cgroup`)
     }
+  },
+)
+
+t.test(
+  'OOM kill detection: kills that come together count for as many kids, but not for long',
+  async (t) => {
+    const clock = new FakeClock(t)
+    const countKills = (count: number) =>
+      fakeFiles(t, {
+        '/host/proc/vmstat': `oom_kill ${count}`,
+        '/host/proc/self/cgroup': '0::/',
+        '/host/sys/fs/cgroup/memory.events': `oom_kill ${count}`,
+      })
+    countKills(0)
+    const wasOomKilled = createOomKillDetector('/host')
+    clock.now += 60_000
+    countKills(2)
+    t.strictSame([1, 2, 3].map(wasOomKilled), [true, true, false])
+    countKills(4)
+    t.ok(wasOomKilled(4))
+    clock.now += 60_000
+    t.notOk(wasOomKilled(5), 'the other kill has hit another process')
   },
 )
 
