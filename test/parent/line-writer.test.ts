@@ -301,6 +301,18 @@ for (const [title, intervalMs, timeoutMs, isQuick, maxMs, arrived] of [
   })
 }
 
+test('LineWriter: a reader that takes every write keeps up with 512 KiB per write', async (t) => {
+  const disk = fakeDisk(t)
+  replaceProperties(t, fs, { fstatSync: () => ({ isFile: () => false }) })
+  const writer = new LineWriter(10)
+  const lines = Buffer.from(`${'x'.repeat(1_023)}\n`.repeat(512))
+  for (let turn = 0; turn < 50; turn++) {
+    writer.write(lines)
+    disk.complete()
+  }
+  t.equal(writer.droppedLines, 0)
+})
+
 test('log at a stop: a stalled stdout is reported on stderr', async (t) => {
   const clock = new FakeClock(t)
   const disk = fakeDisk(t)

@@ -228,6 +228,7 @@ export interface LostLineCounter {
 export interface WriteProgress {
   readonly isWriting: boolean
   readonly lastProgressAt: number
+  readonly writeSize: number
   useSmallWrites(): void
 }
 

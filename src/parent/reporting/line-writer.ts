@@ -24,10 +24,10 @@ const minChunkBytes = 64
 /** After EAGAIN from a full non-blocking pipe, the retry delay doubles from 1 ms up to this. */
 const maxRetryMs = 100
 /**
- * The most that one write passes to a pipe, a socket or a terminal. A blocking write returns only
- * when all of it has left, so a larger one would hide the progress of a slow reader.
+ * The usual limit of a write to a pipe, a socket or a terminal. A blocking write returns only when
+ * all of it has left, so a larger one hides the progress of a slow reader.
  */
-const maxStreamWriteBytes = 65_536
+export const streamWriteBytes = 65_536
 
 const stderrFd = 2
 const newline = 0x0a
@@ -50,6 +50,8 @@ export class LineWriter implements LostLineCounter, WriteProgress {
   droppedLines = 0
   /** When the last batch began or the last write ended, by `performance.now()`. */
   lastProgressAt = 0
+  /** The size of the write in flight. */
+  writeSize = 0
   #fd: number
   /** The file to switch to as soon as no write to the old one is in flight. */
   #nextFd: number | undefined
@@ -59,10 +61,8 @@ export class LineWriter implements LostLineCounter, WriteProgress {
   #chunksInFlight: Chunk[] = []
   /** The rest of the batch in flight. */
   #unwritten: Buffer = noBytes
-  /** Unlimited for a regular file, so that the appends of other processes cannot split a batch. */
-  #maxWriteBytes: number
-  /** The size of the write in flight. */
-  #writeSize = 0
+  readonly #isRegularFile: boolean
+  #usesSmallWrites = false
   #bufferedBytes = 0
   #isWriting = false
   /**
@@ -86,7 +86,7 @@ export class LineWriter implements LostLineCounter, WriteProgress {
     this.#path = path
     this.#endsInPartialLine = endsInPartialLine(fd, path)
     this.#fd = fd
-    this.#maxWriteBytes = isRegularFile(fd) ? Number.POSITIVE_INFINITY : maxStreamWriteBytes
+    this.#isRegularFile = isRegularFile(fd)
     this.#onLinesLost = onLinesLost
   }
 
@@ -144,7 +144,7 @@ export class LineWriter implements LostLineCounter, WriteProgress {
 
   /** Shows the progress of even a very slow reader, at the cost of more system calls. */
   useSmallWrites(): void {
-    if (this.#maxWriteBytes === maxStreamWriteBytes) this.#maxWriteBytes = maxAtomicWriteBytes
+    this.#usesSmallWrites = true
   }
 
   /** Settles when no lines are left to write. Never rejects, but stays pending if a write hangs. */
@@ -160,7 +160,7 @@ export class LineWriter implements LostLineCounter, WriteProgress {
     let lines = countLines(this.#unwritten)
     for (const { bytes, reportedLostLines } of this.#pendingChunks)
       lines += reportedLostLines || countLines(bytes)
-    const lineEnd = this.#unwritten.indexOf(newline, Math.max(0, this.#writeSize - 1))
+    const lineEnd = this.#unwritten.indexOf(newline, Math.max(0, this.writeSize - 1))
     if (lineEnd !== -1) this.#unwritten = this.#unwritten.subarray(0, lineEnd + 1)
     this.#pendingChunks = []
     this.#bufferedBytes = 0
@@ -216,17 +216,25 @@ export class LineWriter implements LostLineCounter, WriteProgress {
     else void preparation.then(writeBytes)
   }
 
+  get #maxWriteBytes(): number {
+    // One append cannot be split by those of other processes.
+    if (this.#isRegularFile) return Number.POSITIVE_INFINITY
+    if (this.#usesSmallWrites) return maxAtomicWriteBytes
+    // There is one write per event loop turn, in which kids can deliver far more than 64 KiB.
+    return Math.max(streamWriteBytes, Math.floor(this.#bufferedBytes / 4))
+  }
+
   #writeBytes(retryMs = 1): void {
     const piece = takeWholeLines(this.#unwritten, this.#maxWriteBytes)
-    this.#writeSize = piece.length
+    this.writeSize = piece.length
     write(this.#fd, piece, 0, piece.length, null, (error, written) => {
+      this.writeSize = 0
       if (error?.code === 'EAGAIN') {
         setTimeout(() => this.#writeBytes(Math.min(2 * retryMs, maxRetryMs)), retryMs)
         return
       }
       const bytes = this.#unwritten
       this.#unwritten = noBytes
-      this.#writeSize = 0
       this.lastProgressAt = performance.now()
       if (error !== null || written === 0) {
         this.#dropUnwritten(bytes.length, error?.code ?? 'nothing was written')

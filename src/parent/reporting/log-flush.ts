@@ -8,9 +8,9 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import pTimeout from 'p-timeout'
 import { exitImmediately } from '../../system/processes/process.js'
 import type { WriteProgress } from '../loop/features.js'
-import type { LineWriter } from './line-writer.js'
+import { type LineWriter, streamWriteBytes } from './line-writer.js'
 
-/** A reader that has taken nothing for this long has stalled. */
+/** A reader has stalled if a write takes this long, or this long per 64 KiB if it is larger. */
 const stallTimeoutMs = 5_000
 const pollIntervalMs = 10
 /** How long to wait for the last lines when a log is closed. That is all a quick stop waits. */
@@ -29,7 +29,8 @@ export async function waitForSlowReaders(
 ): Promise<void> {
   const waitUntil = deadline - flushTimeoutMs - reportTimeoutMs
   const isProgressing = (writer: WriteProgress) =>
-    writer.isWriting && !hasStalled(writer, stallTimeoutMs)
+    writer.isWriting &&
+    !hasStalled(writer, stallTimeoutMs * Math.max(1, writer.writeSize / streamWriteBytes))
   const isWaiting = () => !isCanceled() && performance.now() < waitUntil
   while (isWaiting() && writers.some(isProgressing)) {
     for (const writer of writers) writer.useSmallWrites()
