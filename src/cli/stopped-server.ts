@@ -48,9 +48,12 @@ function isLocal({ command, systemd, projects }: ServerRecord, cwd: string): boo
   return systemd !== undefined && projects.some(({ path }) => isSameFile(path, cwd))
 }
 
-/** A daemon gets none: it is the result of a repeated command, and must not repeat it again. */
+/** Successful starts come first, so a failed one counts only for a server that has never been up. */
 function readRecords(): ServerRecord[] {
-  return process.env[daemonVariable] === undefined ? readServerRecords(process.env) : []
+  // A daemon is the result of a repeated command, and must not repeat it again.
+  if (process.env[daemonVariable] !== undefined) return []
+  const records = readServerRecords(process.env)
+  return [...records.filter((each) => !each.isAttempt), ...records.filter((each) => each.isAttempt)]
 }
 
 /** Returns undefined if no server of that name is known. @throws UsageError with what to type */

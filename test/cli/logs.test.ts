@@ -206,6 +206,32 @@ test('selectSources: prefers the logs of the current project, and the latest run
   }
 })
 
+test('selectSources: a failed start is shown beside the last successful one, until the next', async (t) => {
+  const kinds = { running: { pid: 7 }, started: {}, failed: { isAttempt: true } }
+  const rows = [
+    ['failed started', 'failed started'],
+    ['running failed started', 'running failed'],
+    ['running started failed', 'running'],
+    ['started failed', 'started'],
+    ['failed failed', 'failed'],
+  ] as const
+  for (const [history, expected] of rows) {
+    const sources = history.split(' ').map(
+      (path): LogSource => ({
+        name: 'api',
+        isSupervisor: false,
+        projects: [projectAt('/shop')],
+        log: { kind: 'file', path },
+        ...kinds[path as keyof typeof kinds],
+      }),
+    )
+    for (const name of ['api', undefined]) {
+      const selected = selectSources(sources, name, projectAt('/shop'))
+      t.equal(selected.map(({ log }) => 'path' in log && log.path).join(' '), expected, history)
+    }
+  }
+})
+
 test('parseUnit: finds system units and user units in both cgroup versions', async (t) => {
   const userPath = '/user.slice/user-1000.slice/user@1000.service/app.slice/a.service'
   t.has(parseUnit(`1:name=systemd:/\n0::${userPath}\n`), { unit: 'a.service', isUserUnit: true })

@@ -64,3 +64,31 @@ test('CLI: the name "all" selects every server of the user, unless a server has 
   await account.output(['delete', 'b'])
   await account.waitUntilEmpty()
 })
+
+test('start NAME and startup: a failed start does not replace the saved command', async (t) => {
+  const account = new Account(t, { 'web.js': webSource, 'bad.js': "throw new Error('boom')" })
+  const PORT = `${await freePort()}`
+  const flags = ['-d', '--name', 'web', '--kids', '1']
+  await account.output([...flags, 'web.js'], { env: { PORT, NODE_ENV: 'first' } })
+  const duplicate = await account.run([...flags, 'web.js', 'extra'], { env: { PORT } })
+  t.match(duplicate, { stderr: /cannot listen on/ })
+  t.match(await account.run([...flags, '--retry-start', 'on', 'bad.js']), { exit: 3 })
+  t.match(await account.output(['logs', 'web', '-n', '200']), /ready: 1 kid.*boom/s)
+  await account.output(['stop', 'all'])
+  await account.waitUntilEmpty()
+  t.match(await account.output(['startup']), /NODE_ENV=first\n.*ExecStart=[^\n]* web\.js\n/s)
+  const again = await account.run(['start', 'web'])
+  t.match(again, { exit: 0, stderr: /repeating "NODE_ENV=first .* web\.js" in / })
+  t.notMatch(await account.output(['logs', 'web', '-n', '200']), 'boom')
+  await account.output(['stop', 'web'])
+  await account.waitUntilEmpty()
+})
+
+test('start NAME: repeats a failed command if the server has never been up', async (t) => {
+  const account = new Account(t, { 'job.js': "throw new Error('boom')" })
+  t.match(await account.run(['-d', '--name', 'queue', '--listen', 'off', 'job.js']), { exit: 3 })
+  account.write('job.js', jobSource)
+  t.match(await account.output(['start', 'queue']), /^queue: ready/)
+  await account.output(['stop', 'queue'])
+  await account.waitUntilEmpty()
+})

@@ -12,7 +12,7 @@ import { close, openPipe } from '../../system/descriptors.js'
 import { resolvePreforkdCommand } from '../../system/processes/preforkd-command.js'
 import { onSpawnError, signalProcess, startProcess } from '../../system/processes/start-process.js'
 import type { Invocation } from '../run-server.js'
-import { writeCommandRecord } from '../state/command-record.js'
+import { readCommandRecord, writeCommandRecord } from '../state/command-record.js'
 import { closeUnnamedFdsOnExec } from '../system/inherited-fds.js'
 import { type DaemonReport, daemonVariable, parseLine } from './reports.js'
 
@@ -47,14 +47,17 @@ export async function launchDaemon({ argv, env, cwd }: Invocation): Promise<numb
   const lines = createInterface({ input: new Socket({ fd: readFd, writable: false }) })
   const printReport = createReportPrinter()
   let hasGivenUp = false
+  let isAnyServerUp = false
   const started = new Promise<number>((resolve) => {
     lines.on('line', (line) => {
       const { output, report } = parseLine(line)
       if (output !== undefined) process.stderr.write(`${output}\n`)
       hasGivenUp = output?.startsWith('preforkd: no kid can start') === true
       const exitCode = report === undefined || wasInterrupted ? undefined : printReport(report)
+      isAnyServerUp ||= report?.type === 'ready'
       if (exitCode === undefined) return
-      writeCommandRecord(env, cwd, argv)
+      if (isAnyServerUp || readCommandRecord(env, cwd) === undefined)
+        writeCommandRecord(env, cwd, argv)
       resolve(exitCode)
     })
   })

@@ -51,7 +51,7 @@ export async function findRunningSources(selector: ServerSelector): Promise<LogS
 /**
  * Prefers the servers of `ownProject`, and else takes all. `sources` has the running servers first,
  * and then the records from new to old. A name also selects the supervisor of that server, which
- * logs its crashes. Pure.
+ * logs its crashes. A failed start is shown beside the last successful one. Pure.
  */
 export function selectSources(
   sources: readonly LogSource[],
@@ -62,6 +62,8 @@ export function selectSources(
     const isEarlierRunOfServer = (newer: LogSource) =>
       newer.name === source.name &&
       newer.isSupervisor === source.isSupervisor &&
+      // A running server is first in `sources`, but may be older than an attempt.
+      (source.isAttempt ? newer.pid === undefined : !newer.isAttempt) &&
       isInProject(newer, source.projects[0]) &&
       isInProject(source, newer.projects[0])
     return source.pid !== undefined || !sources.slice(0, index).some(isEarlierRunOfServer)
@@ -73,11 +75,12 @@ export function selectSources(
     filterUnlessEmpty(namedSources, isLocal),
     ({ pid }) => pid !== undefined,
   )
-  const supervisors = currentSources.filter(
-    ({ isSupervisor, projects }) =>
-      isSupervisor && servers.some((server) => isInProject(server, projects[0])),
+  const relatedSources = currentSources.filter(
+    (source) =>
+      (source.isSupervisor || (source.isAttempt && source.name === name)) &&
+      servers.some((server) => isInProject(server, source.projects[0])),
   )
-  return [...servers, ...supervisors]
+  return [...new Set([...servers, ...relatedSources])]
 }
 
 export function isInProject({ projects }: LogSource, project: Project | undefined): boolean {

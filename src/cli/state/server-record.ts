@@ -20,6 +20,7 @@ import {
   appNameForDirectory,
   createStateFileName,
   readRecords,
+  removeRecord,
   writeRecord,
 } from './state-directory.js'
 import { findOwningUnit, type OwningUnit } from './systemd-unit.js'
@@ -37,6 +38,8 @@ export interface ServerRecord {
   readonly isDaemon?: boolean
   /** The unit that ran a named server, or its list. */
   readonly systemd?: OwningUnit | undefined
+  /** Whether this start has failed, or has not succeeded yet. */
+  readonly isAttempt?: boolean
 }
 
 /** Names a server's record and default log. The same command gets the same name every time. */
@@ -52,7 +55,10 @@ export function createSupervisorStateName(file: string): string {
   return createStateFileName('supervisor', ['', file])
 }
 
-/** Call this before the server starts, because the log of a failed start is of interest too. */
+/**
+ * Call this before the server starts, because the log of a failed start is of interest too. Until
+ * the server is ready, the record of the last successful start stays as it is.
+ */
 export function recordServer(service: Service, env: NodeJS.ProcessEnv, stateName: string): void {
   const { options } = service.server
   const { name = '', logFile } = options
@@ -62,8 +68,23 @@ export function recordServer(service: Service, env: NodeJS.ProcessEnv, stateName
   const isDaemon = env[daemonVariable] !== undefined
   const mainPid = env[supervisedVariable] === undefined ? process.pid : process.ppid
   const systemd = name === '' || isDaemon ? undefined : findOwningUnit(mainPid)
-  const fields = { name, isSupervisor: false, projects, command, isDaemon, systemd }
-  writeServerRecord(env, stateName, fields, logFile)
+  const log = findRecordableLog(env, logFile)
+  if (log === undefined) return
+  const record: ServerRecord = {
+    name,
+    isSupervisor: false,
+    projects,
+    command,
+    isDaemon,
+    systemd,
+    log,
+  }
+  writeRecord(env, 'attempts', stateName, { ...record, isAttempt: true })
+  // First, because the user's next command may follow as soon as readiness is reported.
+  service.server.prependOnceListener('ready', () => {
+    writeRecord(env, 'servers', stateName, record)
+    removeRecord(env, 'attempts', stateName)
+  })
 }
 
 function currentCommand(name: string, env: NodeJS.ProcessEnv): CommandRecord {
@@ -80,29 +101,30 @@ export function recordSupervisor(
   env: NodeJS.ProcessEnv,
   logFile: string | undefined,
 ): void {
-  const fields = { name: '', isSupervisor: true, projects: [findProjectOrDirectory(dirname(file))] }
-  writeServerRecord(env, createSupervisorStateName(file), fields, logFile)
+  const log = findRecordableLog(env, logFile)
+  if (log === undefined) return
+  const projects = [findProjectOrDirectory(dirname(file))]
+  const record: ServerRecord = { name: '', isSupervisor: true, projects, log }
+  writeRecord(env, 'servers', createSupervisorStateName(file), record)
 }
 
 /**
  * Skips a log that cannot be read later, so that a trial run in a terminal does not hide the log of
  * the daemon that crashed before it.
  */
-function writeServerRecord(
+function findRecordableLog(
   env: NodeJS.ProcessEnv,
-  stateName: string,
-  fields: Omit<ServerRecord, 'log'>,
   logFile: string | undefined,
-): void {
+): LogDestination | undefined {
   // A server that was started without a home directory does not write to one unasked.
-  if (!(env.XDG_STATE_HOME || env.HOME || env[daemonVariable])) return
+  if (!(env.XDG_STATE_HOME || env.HOME || env[daemonVariable])) return undefined
   const log = findLogDestination(process.pid, logFile)
-  if (log.kind !== 'stream') writeRecord(env, 'servers', stateName, { ...fields, log })
+  return log.kind === 'stream' ? undefined : log
 }
 
-/** Returns the newest record first. */
+/** Returns the newest record first. Attempts are included. */
 export function readServerRecords(env: NodeJS.ProcessEnv): ServerRecord[] {
-  return readRecords(env, 'servers').flatMap((record) =>
+  return readRecords(env, 'servers', 'attempts').flatMap((record) =>
     isServerRecord(record)
       ? [{ ...record, command: parseCommandRecord(record.command), systemd: readUnit(record) }]
       : [],

@@ -16,8 +16,11 @@ const recordVersion = 1
 /** The most records in one folder. The oldest are removed. */
 const maxRecords = 200
 
-/** `servers` says where each server logs. `commands` has each directory's last `--daemon`. */
-type RecordFolder = 'servers' | 'commands'
+/**
+ * `servers` says where each server logs, and `attempts` does so for starts that have not succeeded.
+ * `commands` has each directory's last `--daemon`.
+ */
+type RecordFolder = 'servers' | 'attempts' | 'commands'
 
 /** `$XDG_STATE_HOME/preforkd`. Undefined for a user without a home directory. */
 function findStateDirectory(env: NodeJS.ProcessEnv): string | undefined {
@@ -90,20 +93,31 @@ export function writeRecord(
     mkdirSync(dirname(path), { recursive: true, mode: 0o700 })
     writeFileSync(temporaryPath, `${text}\n`, { mode: 0o600, flag: 'wx' })
     renameSync(temporaryPath, path)
-    for (const oldPath of listNewestFirst(dirname(path)).slice(maxRecords)) rmSync(oldPath)
+    for (const oldPath of listNewestFirst([dirname(path)]).slice(maxRecords)) rmSync(oldPath)
   } catch {
     // The home directory is read-only or full. A leftover file is removed once it is the oldest.
+  }
+}
+
+/** Failures are ignored, because a newer record hides a leftover one. */
+export function removeRecord(env: NodeJS.ProcessEnv, folder: RecordFolder, name: string): void {
+  const stateDirectory = findStateDirectory(env)
+  if (stateDirectory === undefined) return
+  try {
+    rmSync(join(stateDirectory, folder, `${name}.json`))
+  } catch {
+    // It could not be written, or the user has deleted it.
   }
 }
 
 /** This host's records, newest first. The caller must check their fields. */
 export function readRecords(
   env: NodeJS.ProcessEnv,
-  folder: RecordFolder,
+  ...folders: RecordFolder[]
 ): Record<string, unknown>[] {
   const stateDirectory = findStateDirectory(env)
   if (stateDirectory === undefined) return []
-  const paths = listNewestFirst(join(stateDirectory, folder))
+  const paths = listNewestFirst(folders.map((folder) => join(stateDirectory, folder)))
   return paths
     .filter((path) => path.endsWith('.json'))
     .flatMap((path) => {
@@ -117,9 +131,9 @@ export function readRecords(
     })
 }
 
-function listNewestFirst(directory: string): string[] {
-  return listOrEmpty(directory)
-    .map((name) => join(directory, name))
+function listNewestFirst(directories: readonly string[]): string[] {
+  return directories
+    .flatMap((directory) => listOrEmpty(directory).map((name) => join(directory, name)))
     .map((path) => ({ path, changedAt: tryStat(path)?.mtimeMs ?? 0 }))
     .sort((a, b) => b.changedAt - a.changedAt)
     .map(({ path }) => path)
