@@ -10,7 +10,7 @@
 
 export const kidEventPrefix = 'preforkd.'
 
-/** The product needs only the type, so this list is in no bundle. */
+/** A server needs only the type. `preforkd logs` tells preforkd's lines from an app's by this list. */
 export const logEvents = [
   'server.ready',
   'server.start_failed',

@@ -5,7 +5,7 @@ import { hostname } from 'node:os'
 import { join } from 'node:path'
 import { gzipSync } from 'node:zlib'
 import { test } from 'tap'
-import { formatHumanReadable, parseEntry } from '../../src/cli/logs/entries.js'
+import { formatHumanReadable, isAboutOtherServer, parseEntry } from '../../src/cli/logs/entries.js'
 import { parseLogsFlags } from '../../src/cli/logs/flags.js'
 import { maxLineBytes } from '../../src/cli/logs/line-reader.js'
 import { LogReader } from '../../src/cli/logs/log-reader.js'
@@ -50,6 +50,27 @@ test('logs command: lines are formatted for people', async (t) => {
     formatHumanReadable(parseEntry('{"level":30,"ti', 0), { ...style, label: 'api' }),
     'api {"level":30,"ti\n',
   )
+})
+
+test('logs NAME: hides only the lines that preforkd has logged about another server', async (t) => {
+  const rows: [fields: object, isHidden: boolean][] = [
+    [{ name: 'api', event: 'server.ready' }, false],
+    [{ name: 'web', event: 'server.ready' }, true],
+    [{ event: 'server.ready', msg: 'ready' }, true],
+    [{ name: 'api', kid: 1, stream: 'stdout' }, false],
+    [{ name: 'web', kid: 1, stream: 'stderr', event: 'order.paid' }, true],
+    [{ event: 'supervisor.server_stopped', msg: 'api was stopped' }, false],
+    [{ event: 'supervisor.server_stopped', msg: 'api2 was stopped' }, true],
+    // An app's own records, with `kidOutput: 'raw'`.
+    [{ pid: 7, hostname: 'h', msg: 'payment failed' }, false],
+    [{ name: 'payments', msg: 'failed' }, false],
+    [{ event: 'order.paid', stream: 'orders' }, false],
+  ]
+  for (const [fields, isHidden] of rows) {
+    const line = JSON.stringify({ level: 50, time: noon, ...fields })
+    t.equal(isAboutOtherServer(parseEntry(line, 0), 'api'), isHidden, line)
+  }
+  t.notOk(isAboutOtherServer(parseEntry('plain text', 0), 'api'))
 })
 
 test('logs command: --since accepts durations and local times, and an invalid flag gets an error', async (t) => {

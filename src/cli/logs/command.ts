@@ -11,7 +11,13 @@ import { exitOnStdoutError } from '../output-errors.js'
 import { createJournalCommand } from '../state/log-destination.js'
 import { readServerRecords } from '../state/server-record.js'
 import { appNameForDirectory } from '../state/state-directory.js'
-import { formatAsJson, formatHumanReadable, type LogEntry, meetsMinLevel } from './entries.js'
+import {
+  formatAsJson,
+  formatHumanReadable,
+  isAboutOtherServer,
+  type LogEntry,
+  meetsMinLevel,
+} from './entries.js'
 import { type LogsRequest, parseLogsFlags } from './flags.js'
 import { LogReader } from './log-reader.js'
 import { mergeByTime } from './merge.js'
@@ -155,11 +161,7 @@ async function* withSource(
 function matchesLogFilters(entry: LogEntry, request: LogsRequest): boolean {
   const { name } = request.selector
   if (!meetsMinLevel(entry, request.minLevel)) return false
-  if (name === undefined || entry.fields === undefined) return true
-  if (entry.fields.name !== undefined) return entry.fields.name === name
-  // A supervisor's lines about a server begin with its name.
-  const { msg } = entry.fields
-  return typeof msg === 'string' && msg.startsWith(`${name} `)
+  return name === undefined || !isAboutOtherServer(entry, name)
 }
 
 /** Prints all but the first `skipCount` entries, at the pace of the reader of stdout. */

@@ -1,5 +1,6 @@
 /** Pure functions that parse, filter and format the lines of a log. */
 
+import { logEvents } from '../../common/log-events.js'
 import { formatRecordLines } from '../../features/monitoring/logs/record-text.js'
 import {
   escapeInvisibleCharacters,
@@ -27,6 +28,8 @@ export interface LogEntry {
   readonly fields: Readonly<JsonObject> | undefined
 }
 
+const ownEvents: ReadonlySet<unknown> = new Set(logEvents)
+
 /** The range of `Date`. */
 const maxDateMs = 8.64e15
 
@@ -43,6 +46,20 @@ export function parseEntry(line: string, estimatedTime: number): LogEntry {
 /** Output that has bypassed the logger passes every filter, because it may explain a crash. */
 export function meetsMinLevel({ fields }: LogEntry, minLevel: number): boolean {
   return fields === undefined || numericLevelOf(fields) >= minLevel
+}
+
+/**
+ * Several servers may share a file. Only what preforkd has logged tells which one it is about: in a
+ * record that an app has written with `kidOutput: 'raw'`, `name` is that of the app's logger.
+ */
+export function isAboutOtherServer({ fields }: LogEntry, serverName: string): boolean {
+  if (fields === undefined) return false
+  const { name, event, stream, msg } = fields
+  const isKidOutput = fields.kid !== undefined && (stream === 'stdout' || stream === 'stderr')
+  if (!isKidOutput && !ownEvents.has(event)) return false
+  if (name !== undefined) return name !== serverName
+  // A supervisor's lines about a server begin with its name.
+  return typeof msg !== 'string' || !msg.startsWith(`${serverName} `)
 }
 
 /** With `logSeverity`, the level is a word. */
