@@ -4,6 +4,7 @@ import { UsageError } from '../common/errors.js'
 import { isUpgrade } from '../features/operations/service/system/handover-variable.js'
 import { isAppEntry } from './commands.js'
 import { findConfigurationFile } from './configuration-file.js'
+import type { FoundServer } from './ctl/discovery.js'
 import { expandCommand } from './node-command.js'
 import { normalizeArgs } from './normalize-args.js'
 import { describeDifferenceFromPm2, findMisplacedFlags } from './pm2-commands.js'
@@ -72,11 +73,13 @@ async function resolveStartCommand(
   const request = parseStartRequest(args)
   if (request === undefined) return undefined
   const { name, isFlag, ctlFlags } = request
-  const [{ findSupervisors, belongsToCurrentUser }, { isOtherProjectsList, isInWorkingDirectory }] =
-    await Promise.all([import('./ctl/discovery.js'), import('./ctl/targets.js')])
+  const { findServers, findSupervisors, belongsToCurrentUser, isOwnProcess } = await import(
+    './ctl/discovery.js'
+  )
+  const { isOtherProjectsList, isInWorkingDirectory } = await import('./ctl/targets.js')
   const isFile = !isFlag && isAppEntry(name, cwd)
-  const isMeant = (await findSupervisors()).some((list) => {
-    if (isReplica(list)) return false
+  const lists = (await findSupervisors()).filter((list) => !isReplica(list))
+  const isMeant = lists.some((list) => {
     // Another user's list must not keep root from starting a server of its own.
     if (list.report.isStopping || ((isFile || isFlag) && !belongsToCurrentUser(list))) return false
     const member = list.report.servers.find((each) => each.name === name)
@@ -92,8 +95,14 @@ async function resolveStartCommand(
   const localServer = findLocalServer(name, cwd)
   // A server is often named after its file, as `worker` is after worker.js.
   const isBareName = !isFlag && (localServer !== undefined || (!isFile && !/[./]/.test(name)))
-  const isJob = isFile && (await isScheduledJob(name, cwd))
-  if (isMeant || isJob || (isBareName && (await isRunning(name)))) {
+  const found = isMeant || isFile || isBareName ? await findServers({ name }) : undefined
+  const servers = found?.responsiveServers.filter((each) => !isReplica(each)) ?? []
+  const isJob = isFile && (await hasScheduledJob(servers.filter(belongsToCurrentUser), cwd))
+  // A server that does not respond must not get a second copy.
+  const isRunning = servers.length > 0 || found?.unresponsiveServers.some(isOwnProcess)
+  if (isMeant || isJob || (isBareName && isRunning)) {
+    const { assertNoNameConflict } = await import('./name-conflict.js')
+    await assertNoNameConflict(name, cwd, { servers, lists, localServer })
     return { args: ['ctl', 'start', '--name', name, ...ctlFlags] }
   }
   warnAboutPossibleUnit(name)
@@ -112,26 +121,17 @@ function isReplica(found: { readonly isInOtherNamespace: boolean }): boolean {
   return found.isInOtherNamespace && process.pid === 1
 }
 
-async function isRunning(name: string): Promise<boolean> {
-  const { findServers } = await import('./ctl/discovery.js')
-  return (await findServers({ name })).responsiveServers.some((each) => !isReplica(each))
-}
-
-/** Whether this user has a scheduled job of that name, and not in another project. */
-async function isScheduledJob(name: string, cwd: string): Promise<boolean> {
-  const [{ findServers, belongsToCurrentUser }, { findProject }, { isOtherProject }] =
-    await Promise.all([
-      import('./ctl/discovery.js'),
-      import('../features/admin/project.js'),
-      import('./project-match.js'),
-    ])
+/** Whether one of `servers` is a scheduled job, and not in another project. */
+async function hasScheduledJob(servers: readonly FoundServer[], cwd: string): Promise<boolean> {
+  const [{ findProject }, { isOtherProject }] = await Promise.all([
+    import('../features/admin/project.js'),
+    import('./project-match.js'),
+  ])
   const project = findProject(cwd)
-  return (await findServers({ name })).responsiveServers
-    .filter((each) => belongsToCurrentUser(each) && !isReplica(each))
-    .some(
-      ({ report: { schedule, projects } }) =>
-        schedule && !(project && isOtherProject(project, projects)),
-    )
+  return servers.some(
+    ({ report: { schedule, projects } }) =>
+      schedule && !(project && isOtherProject(project, projects)),
+  )
 }
 
 /** Returns undefined unless the arguments are a name alone, or with flags that suit `ctl start`. */
