@@ -11,7 +11,7 @@ import {
 } from '../features/operations/service/supervised.js'
 import { isUpgrade } from '../features/operations/service/system/handover-variable.js'
 import { writeErrorLines } from '../system/processes/journal.js'
-import { exitCommand } from './output-errors.js'
+import { exitCommand, flushCommandOutput } from './output-errors.js'
 import { reexecWithoutPreloads } from './reexec.js'
 
 async function main(): Promise<number> {
@@ -21,7 +21,7 @@ async function main(): Promise<number> {
   startBufferingSignals()
   await reexecWithoutPreloads()
   const { runCommand } = await import('./run-command.js')
-  return runCommand(process.argv.slice(2))
+  return runCommand(process.argv.slice(2)).finally(flushCommandOutput)
 }
 
 /**

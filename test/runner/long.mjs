@@ -143,6 +143,7 @@ export const longTests = [
   // Daily operation: daemons, lists, discovery, retries and child processes.
   'test/cli/daemon.test.ts',
   'test/cli/repeated-start.test.ts',
+  'test/cli/slow-reader.test.ts',
   'test/docs/guide.test.ts',
   'test/cli/discovery.test.ts',
   'test/cli/list-commands.test.ts',
