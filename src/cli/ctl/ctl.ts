@@ -141,6 +141,11 @@ async function runPrompt(controlClient: ControlClient, json: boolean): Promise<n
     if (runningCommand === undefined) lines.close()
     else runningCommand.abort()
   })
+  // Input may end while a command runs. Since Node.js 24, `prompt` then throws.
+  let isClosed = false
+  lines.once('close', () => {
+    isClosed = true
+  })
   lines.prompt()
   for await (const line of lines) {
     const [name = '', ...args] = line.trim().split(/\s+/)
@@ -157,7 +162,7 @@ async function runPrompt(controlClient: ControlClient, json: boolean): Promise<n
       }).catch(printError)
     }
     runningCommand = undefined
-    lines.prompt()
+    if (!isClosed) lines.prompt()
   }
   lines.close()
   return ctlExitCodes.done

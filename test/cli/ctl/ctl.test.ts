@@ -289,6 +289,14 @@ test('ctl prompt: runs one command per line, and survives mistakes', async (t) =
   t.strictSame(posts, ['/park'])
 })
 
+test('ctl prompt: runs all commands of an input that has already ended', async (t) => {
+  const { stdio, addServer, run } = setUp(t)
+  const { posts } = await addServer('a', pidA)
+  stdio.stdin.end('park\nresume\n')
+  t.match(await run('ctl'), /exit 0$/)
+  t.strictSame(posts, ['/park', '/resume'])
+})
+
 test('ctl prompt: Ctrl-C ends the running command first, and then the prompt', async (t) => {
   const { stdio, addServer, run } = setUp(t)
   stdio.stdout.isTTY = true
