@@ -53,22 +53,21 @@ export async function describeRunningInstance(
   for (const server of responsiveServers.filter(isOwnProcess)) {
     const { pid, phase, failing } = server.report
     const isStopping = phase !== 'running' && phase !== 'parked' && phase !== 'new'
-    if (isStopping || !(await hasStartIdentity(server, start))) continue
+    if (isStopping || !(await isLastingCopy(server, start))) continue
     const [label, selector] = name === '' ? ['this server', `--pid ${pid}`] : [name, name]
     return `${label} (pid ${pid}${failing ? ', failing' : ''}); nothing was started: preforkd reload ${selector} applies changes, and another --name starts a second copy`
   }
   return undefined
 }
 
-async function hasStartIdentity(
-  { controlClient }: FoundServer,
-  { directory, hash }: StartIdentity,
-) {
+/** Whether the server was started in this way, and is not in the `stopDelay` of a stop. */
+async function isLastingCopy({ controlClient }: FoundServer, { directory, hash }: StartIdentity) {
   try {
     const { start } = await controlClient.get<{ start?: StartIdentity }>('/configuration')
     return (
       start?.hash === hash &&
-      (start.directory === directory || isSameFile(start.directory, directory))
+      (start.directory === directory || isSameFile(start.directory, directory)) &&
+      !(await controlClient.isStopping())
     )
   } catch (error) {
     // It has just exited, or its release has no such route.

@@ -2,6 +2,7 @@
 
 import { test } from 'tap'
 import { freePort } from '../harness/addresses.js'
+import { signal, waitUntil } from '../harness/processes.js'
 import { Account, pidIn } from './account.js'
 
 const webSource = `require('node:http')
@@ -90,5 +91,18 @@ test('start NAME: repeats a failed command if the server has never been up', asy
   account.write('job.js', jobSource)
   t.match(await account.output(['start', 'queue']), /^queue: ready/)
   await account.output(['stop', 'queue'])
+  await account.waitUntilEmpty()
+})
+
+test('--daemon and start NAME: a server in its stopDelay is not "already running"', async (t) => {
+  const account = new Account(t, { 'web.js': webSource })
+  const env = { PORT: `${await freePort()}` }
+  const args = ['-d', '--name', 'web', '--kids', '1', '--stop-delay', '5m', 'web.js']
+  const pid = pidIn(await account.output(args, { env }))
+  await signal(pid, 'SIGTERM')
+  await waitUntil(() => account.readLog('web').includes('server.stop_delayed'), 'the stop delay')
+  t.match(await account.run(['start', 'web']), { exit: 1, stderr: /is still stopping/ })
+  t.match(await account.run(args, { env }), { stderr: /cannot listen on/ })
+  await signal(pid, 'SIGQUIT')
   await account.waitUntilEmpty()
 })

@@ -90,16 +90,24 @@ export class ControlClient {
 
   /** Resolves if `/readyz` answers 200. Throws like `get`, with the server's reason. */
   async assertReady(): Promise<void> {
+    const reason = await this.#fetchUnreadyReason()
+    if (reason !== undefined) throw new RequestRefusedError(`not ready: ${reason}`)
+  }
+
+  /** Unlike the phase in the status, this covers `stopDelay`. Throws like `get`. */
+  async isStopping(): Promise<boolean> {
+    return (await this.#fetchUnreadyReason()) === 'the server is stopping'
+  }
+
+  async #fetchUnreadyReason(): Promise<string | undefined> {
     const response = await this.#fetchResponse(
       'GET',
       '/readyz',
       AbortSignal.timeout(this.#timeoutMs),
     )
     const reason = await this.#readText(response, { remainingChars: maxErrorLength })
-    if (response.statusCode === 200) return
-    throw new RequestRefusedError(
-      `not ready: ${escapeInvisibleCharacters(reason.trim().slice(0, 200))}`,
-    )
+    if (response.statusCode === 200) return undefined
+    return escapeInvisibleCharacters(reason.trim().slice(0, 200))
   }
 
   /**

@@ -178,7 +178,12 @@ const commandHandlers: Readonly<Record<CommandName, (context: CommandContext) =>
 
 /** A server with a control socket is running. For the others, see list-commands.ts. */
 async function runStart(context: CommandContext): Promise<void> {
-  const { schedule } = await context.controlClient.getStatus()
+  const { schedule, pid } = await context.controlClient.getStatus()
+  if (await context.controlClient.isStopping()) {
+    throw new RequestRefusedError(
+      `the server with pid ${pid} is still stopping: preforkd stop --pid ${pid} waits for its exit, and then it can be started`,
+    )
+  }
   if (schedule !== undefined && schedule.runningSince === undefined) {
     return createPostCommand('/run', 'run started; preforkd list shows its result')(context)
   }

@@ -61,6 +61,18 @@ test('ctl: a command that changes a server names it in its first line', async (t
   }
 })
 
+test('ctl start: fails for a server that is stopping, but not for another unready one', async (t) => {
+  const { run, replies } = await setUp(t)
+  for (const [reason, expected] of [
+    ['is stopping', /^exit 1: the server with pid 100 is still stopping/],
+    ['is parked', /^already running/],
+  ] as const) {
+    replies['/readyz'] = (response: ServerResponse) =>
+      response.writeHead(503).end(`the server ${reason}\n`)
+    t.match(await run('start'), expected)
+  }
+})
+
 test('ctl: a mistake or an old server is reported before anything is changed', async (t) => {
   const { run, posts, replies } = await setUp(t)
   replies['/status'] = { ...serverReport(), canary: undefined }
