@@ -217,7 +217,7 @@ async function runThroughSupervisor(
   context: ListCommandContext,
 ): Promise<void> {
   const list = foundList as FoundSupervisor
-  const { json, env, write } = context
+  const { json, env, canary, write } = context
   const { state = 'ended', pid } = member ?? {}
   const phase = phaseByState[state]
   const isReload = command === 'reload' || command === 'restart'
@@ -235,7 +235,8 @@ async function runThroughSupervisor(
     (selectionKind === 'list' || (state !== 'up' && state !== 'ended'))
   ) {
     await stopListMember(list, { name }, context)
-  } else if (isReload && selectionKind === 'list' && env === undefined) {
+  } else if (isReload && selectionKind === 'list' && env === undefined && canary === undefined) {
+    // A signal can carry neither variables nor a canary's duration.
     await postToSupervisor(list, '/reload', name)
     writeResult(context, name, 'sent SIGHUP, and only the log has the result')
   } else if (pid === undefined) {

@@ -162,6 +162,7 @@ test("ctl: commands for a listed server without a control socket go to the list'
     ['up', 'reload a', noSocket],
     ['up', `stop now ${wholeList}`, stopped, '/stop?graceful=no&name=a'],
     ['up', `reload ${wholeList}`, 'sent SIGHUP, and only the log', '/apply', '/reload?name=a'],
+    ['up', `reload --canary 1m ${wholeList}`, noSocket, '/apply'],
     ['up', `promote ${wholeList}`, noSocket],
     ['ended', 'start a --json', '{"pid":7}\nexit 0', '/start?name=a'],
     ['ended', 'start new', 'started (server new', '/start?name=new'],
