@@ -62,6 +62,7 @@ test('CLI: the name "all" selects every server of the user, unless a server has 
   await account.waitUntilEmpty()
   t.match(await account.output(['start', 'b'], { cwd: '/' }), /^b: ready/)
   t.match(await account.run(['list']), { stdout: / b /, stderr: /not running: a \(stopped\)/ })
+  t.match(await account.output(['startup']), /^ExecStart=.*main\.js start b$/m)
   await account.output(['delete', 'b'])
   await account.waitUntilEmpty()
 })

@@ -148,7 +148,10 @@ async function planSystemdUnit(
 
 async function parseServerFlags(args: readonly string[], cwd: string): Promise<ServerFlags> {
   try {
-    const flags = parseFlags((await resolveArgs(args, cwd)).args)
+    const resolved = await resolveArgs(args, cwd)
+    // At boot, the server that `start NAME` finds running now comes from the configuration file.
+    const isRunningName = args[0] === 'start' && resolved.args[0] === 'ctl'
+    const flags = parseFlags(isRunningName ? [] : resolved.args)
     if (flags.action === 'serve') return flags
   } catch (error) {
     const [, ownFlag] = /unknown option '(--install|--system|--unit)/.exec(String(error)) ?? []
