@@ -343,7 +343,7 @@ t.test('docs: every test that the security checklist cites exists', async (t) =>
   }
 })
 
-t.test('docs: handlers.md lists every SCGI limit with its default', async (t) => {
+t.test('docs: scgi.md lists every SCGI limit with its default', async (t) => {
   const documentedLimits: Record<string, string> = {
     maxHeaderBytes: '65,536 bytes',
     maxHeaders: '256',
@@ -356,7 +356,7 @@ t.test('docs: handlers.md lists every SCGI limit with its default', async (t) =>
     const text = documentedLimits[name] as keyof typeof numbers
     t.equal(numbers[text], value, name)
     t.match(
-      readText('docs/reference/handlers.md'),
+      readText('docs/reference/scgi.md'),
       new RegExp(`^\\| \`${name}\` +\\|.*\\b${text}\\b`, 'm'),
     )
   }

@@ -337,13 +337,13 @@ t.test(
   },
 )
 
-t.test('docs/reference/handlers.md: the sample SCGI handlers respond', async (t) => {
+t.test('docs/reference/scgi.md: the sample SCGI handlers respond', async (t) => {
   const answers: Record<string, RegExp> = {
     'count.mjs': /^Status: 200 OK\r\n.*\r\n\r\nGET \/: 0 bytes\n$/s,
     'hello.mjs': /^Status: 200 OK\r\nX-Kid: 1\r\n.*\r\n\r\nhello\n$/s,
   }
   for (const [file, answer] of Object.entries(answers)) {
-    const path = join(t.testdir({ [file]: codeSample('docs/reference/handlers.md', file) }), file)
+    const path = join(t.testdir({ [file]: codeSample('docs/reference/scgi.md', file) }), file)
     const scgiServer = await ScgiTestServer.start(t, scgi((await import(path)).default))
     const bytes = scgiRequest('', { REQUEST_METHOD: 'GET', REQUEST_URI: '/' })
     t.match((await scgiServer.ask(bytes)).text, answer, file)
