@@ -21,6 +21,7 @@
         'options.c',
         'processes.c',
         'sockets.c',
+        'spawn.c',
         'watch.c',
       ],
     },

@@ -135,8 +135,7 @@ static napi_value wait_for(napi_env env, napi_callback_info info) {
 }
 #endif
 
-/* Builds an argv array from consecutive NUL-terminated strings. Returns NULL if out of memory. */
-static char **split_strings(char *texts, size_t size) {
+char **split_strings(char *texts, size_t size) {
   size_t count = 0;
   for (size_t at = 0; at < size; at++) count += texts[at] == '\0';
   char **list = calloc(count + 1, sizeof *list);

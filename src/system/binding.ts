@@ -146,6 +146,13 @@ export interface Binding {
   exitAtOnce(code: number): never
   /** Calls execve with NUL-terminated strings. Returns only on failure. */
   execute(program: Buffer, argv: Buffer, variables: Buffer): SyscallResult
+  /**
+   * With vfork, executes the first of `paths` that works, with `fd` as its stdin and stdout. The
+   * lists are NUL-terminated strings. Returns a pid, which the caller must reap. Linux only.
+   */
+  spawnOnSocket(fd: number, paths: Buffer, argv: Buffer, variables: Buffer): SyscallResult
+  /** -ENOEXEC if `spawnOnSocket` works here. Missing in older addons, which lack both. */
+  probeSpawn?(): SyscallResult
   /** The soft RLIMIT_NOFILE, which kids inherit; 2^31 - 1 if it is unlimited. */
   descriptorLimit(): number
   /** The memory page size in bytes: nearly always 4 KiB, but 16 or 64 KiB on some ARM systems. */

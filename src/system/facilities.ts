@@ -44,6 +44,11 @@ const facilityProbes = {
   timerfd: () => probeDescriptor(binding.timerOpen()),
   memfd: () => probeDescriptor(binding.memoryFile(), (fd) => binding.seal(fd) === 0),
   seccomp: () => binding.probeSeccomp() === negatedErrno('EFAULT'),
+  /** Needs close_range, and a vfork that shares memory, which qemu's does not. */
+  directSpawn: () => {
+    const name = errnoName(binding.probeSpawn?.() ?? negatedErrno('ENOTSUP'))
+    return name === 'EAGAIN' || name === 'ENOMEM' ? undefined : name === 'ENOEXEC'
+  },
   /** macOS has no /proc, and a chroot may have none. */
   procfs: () => probeFile('/proc/self/statm'),
   /** gVisor does not list signal handlers, and qemu lists its own, which catch every signal. */

@@ -198,6 +198,7 @@ export const longTests = [
   'test/process/http-compatibility.test.ts',
   'test/process/indexes.test.ts',
   'test/process/programs.test.ts',
+  'test/system/program-spawner.test.ts',
   'test/process/proxy-protocol.test.ts',
   'test/process/recycling.test.ts',
   'test/process/secure-apps.test.ts',

@@ -8,11 +8,11 @@ import type { Parent } from '../loop/parent.js'
 
 /**
  * `visibleKids`: /proc, if there is one, shows the kids to their parent. `sharedMemory`: a memfd or
- * a temporary file can be created. The timerfd is left out, because its fallback costs only a few
- * wakeups.
+ * a temporary file can be created. The timerfd and the direct spawn are left out, because their
+ * fallbacks cost only CPU time.
  */
 export type HostRequirement =
-  | Exclude<KernelFacility, 'timerfd' | 'memfd'>
+  | Exclude<KernelFacility, 'timerfd' | 'memfd' | 'directSpawn'>
   | 'visibleKids'
   | 'sharedMemory'
 

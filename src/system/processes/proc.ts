@@ -90,13 +90,9 @@ export function openFilesOf(pid: number | 'self'): (readonly [fd: number, target
   })
 }
 
-/** Linux assigns pids in ascending order, and wraps around at `pid_max`. */
-export function listPidsSince(first: number): number[] {
-  const pids = listPids()
-  const last = Number(readSmallProcFile('/proc/loadavg').split(' ')[4])
-  return pids.filter((pid) =>
-    first <= last ? pid >= first && pid <= last : pid >= first || pid <= last,
-  )
+/** The pid that Linux has assigned last; 0 if that is unknown. */
+export function readLastPid(): number {
+  return Number(readSmallProcFile('/proc/loadavg').split(' ')[4] ?? 0)
 }
 
 /** Whether the descriptors of a process cannot be listed. */

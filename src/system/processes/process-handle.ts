@@ -8,21 +8,10 @@ import { binding } from '../binding.js'
 import { close } from '../descriptors.js'
 import { hasFacility } from '../facilities.js'
 import { FdWatcher } from '../watch.js'
+import { decodeExitStatus, type ExitStatus } from './exit-status.js'
 
 /** P_PIDFD, the idtype for waitid. */
 const P_PIDFD = 3
-
-/** The si_code values CLD_EXITED, CLD_KILLED and CLD_DUMPED. */
-const CLD_EXITED = 1
-const CLD_KILLED = 2
-const CLD_DUMPED = 3
-
-/** Signal names by number. For aliases, Node.js uses the first name. */
-const signalNames = new Map(
-  Object.entries(constants.signals)
-    .reverse()
-    .map(([name, number]) => [number, name as NodeJS.Signals]),
-)
 
 /**
  * The state of a child:
@@ -59,20 +48,15 @@ export class ProcessHandle {
   get childState(): ChildState {
     const result = binding.waitFor(P_PIDFD, this.#watch.fd, 0)
     if (typeof result === 'number') return result === 0 ? 'alive' : 'reaped'
-    return isExitCode(result[1]) ? 'dead' : 'alive'
+    return decodeExitStatus(result) === undefined ? 'alive' : 'dead'
   }
 
   /**
    * Reaps the process if it is dead, and returns its exit status. Only for a child that nothing
    * else waits for.
    */
-  reap() {
-    const result = binding.waitFor(P_PIDFD, this.#watch.fd, 1)
-    if (typeof result === 'number' || !isExitCode(result[1])) return undefined
-    const [, code, status] = result
-    return code === CLD_EXITED
-      ? { code: status, signal: null }
-      : { code: null, signal: signalNames.get(status) ?? null }
+  reap(): ExitStatus | undefined {
+    return decodeExitStatus(binding.waitFor(P_PIDFD, this.#watch.fd, 1))
   }
 
   /** Sends a signal, by name or number. Returns false if the process no longer exists. */
@@ -86,9 +70,4 @@ export class ProcessHandle {
     this.#watch.close()
     close(this.#watch.fd)
   }
-}
-
-/** waitid also reports stops of a traced process, which are not exits. */
-function isExitCode(code: number): boolean {
-  return code === CLD_EXITED || code === CLD_KILLED || code === CLD_DUMPED
 }

@@ -3,7 +3,6 @@
  * and stdout.
  */
 
-import type { ChildProcess } from 'node:child_process'
 import { firstLineOfError } from '../../../../common/errors.js'
 import type { KidService } from '../../../../kid/lifecycle/feature.js'
 import {
@@ -11,14 +10,9 @@ import {
   reportConnectionOutcome,
 } from '../../../../kid/runtime/connection-outcomes.js'
 import type { Serve } from '../../../../kid/runtime/contract.js'
-import { close, setNonBlocking } from '../../../../system/descriptors.js'
-import {
-  findLauncher,
-  launchArguments,
-  launchEnvironment,
-  splitCommand,
-} from '../../../../system/processes/launcher.js'
-import { onSpawnError, startProcess } from '../../../../system/processes/start-process.js'
+import { close } from '../../../../system/descriptors.js'
+import { findLauncher, splitCommand } from '../../../../system/processes/launcher.js'
+import { ProgramSpawner } from '../../../../system/processes/program-spawner.js'
 import {
   describeClient,
   printableSocketPath,
@@ -50,7 +44,7 @@ interface RunningProgram {
 
 /**
  * Prepares to serve each connection with a program.
- * @throws SystemError if the launcher that starts the programs is missing
+ * @throws SystemError if the launcher is missing
  */
 export function prepareProgram(command: ProgramCommand): KidService {
   findLauncher()
@@ -72,14 +66,14 @@ function createProgramConnectionServer(
   command: ProgramCommand,
   runningPrograms: Set<RunningProgram>,
 ): Serve {
-  const env = commonEnvironment(process.env)
+  const spawner = new ProgramSpawner(...splitCommand(command), commonEnvironment(process.env))
   const commandText = JSON.stringify(typeof command === 'string' ? command : command.join(' '))
   return (fd, kid) => {
-    let child: ChildProcess | undefined
+    let pid: number | undefined
     let client = 'a client'
     let killTimer: NodeJS.Timeout | undefined
     let connectionOutcome: ConnectionOutcome = 'abandoned'
-    const killGroup = () => signalGroup(child?.pid, 'SIGKILL')
+    const killGroup = () => signalGroup(pid, 'SIGKILL')
     const logStartFailure = (reason: string) => {
       kid.log.error(
         { event: 'preforkd.program.spawn_failed' },
@@ -87,7 +81,7 @@ function createProgramConnectionServer(
       )
     }
     const logExit = (code: number | null, signal: NodeJS.Signals | null) => {
-      const outcome = signal === null ? `exit status ${code}` : signal
+      const outcome = code === null ? (signal ?? 'an unknown signal') : `exit status ${code}`
       if (killTimer !== undefined) {
         const level = kid.signal.aborted ? 'info' : 'warn'
         kid.log[level](
@@ -114,41 +108,24 @@ function createProgramConnectionServer(
       const endpoints = readConnectionEndpoints(fd)
       if (endpoints === 'gone') return
       client = describeClient(endpoints)
-      // Programs expect blocking I/O. O_NONBLOCK is shared by all copies of the descriptor.
-      setNonBlocking(fd, false)
-      const launchOptions = {
-        keptDescriptorCount: 3,
-        umask: undefined,
-        chdir: undefined,
-        filesToRead: [],
-      }
-      const args = launchArguments(
-        { ...launchOptions, identity: undefined },
-        ...splitCommand(command),
-      )
-      const startedProcess = startProcess(findLauncher(), args, {
-        env: launchEnvironment({ ...env, ...connectionEnvironment(endpoints) }),
-        stdio: [fd, fd, 2],
-        // A new session, so that the whole process group can be signalled.
-        detached: true,
-      })
-      child = startedProcess
       await new Promise<void>((resolve, reject) => {
-        onSpawnError(startedProcess, reject)
-        startedProcess.once('exit', (code, signal) => {
-          // Kill the rest of the group now, before its id can be reused.
-          if (killTimer !== undefined) killGroup()
-          logExit(code, signal)
-          if (killTimer === undefined) connectionOutcome = classifyExit(code, signal)
-          resolve()
+        pid = spawner.spawn(fd, connectionEnvironment(endpoints), {
+          onError: reject,
+          onExit({ code, signal }) {
+            // Kill the rest of the group now, before its id can be reused.
+            if (killTimer !== undefined) killGroup()
+            logExit(code, signal)
+            if (killTimer === undefined) connectionOutcome = classifyExit(code, signal)
+            resolve()
+          },
         })
       })
     }
     const closeSocket = async (exited: Promise<void>): Promise<void> => {
-      const pid = child?.pid
-      if (pid !== undefined) await waitUntilReleased(fd, pid, exited)
-      if (pid === undefined || killTimer !== undefined) close(fd)
-      else await closeSharedSocket(fd, pid, kid)
+      const programPid = pid
+      if (programPid !== undefined) await waitUntilReleased(fd, programPid, exited)
+      if (programPid === undefined || killTimer !== undefined) close(fd)
+      else await closeSharedSocket(fd, programPid, kid)
     }
 
     return {
@@ -166,7 +143,7 @@ function createProgramConnectionServer(
           reportConnectionOutcome(connectionOutcome)
           events.complete()
           // The id of the group may be reused while the connection lingers.
-          child = undefined
+          pid = undefined
           await socketClosed
           events.closed()
         })
@@ -178,7 +155,7 @@ function createProgramConnectionServer(
       destroy() {
         if (killTimer !== undefined) return
         killTimer = setTimeout(killGroup, killGraceMs)
-        signalGroup(child?.pid, 'SIGTERM')
+        signalGroup(pid, 'SIGTERM')
       },
     }
   }

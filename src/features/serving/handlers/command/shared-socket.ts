@@ -5,33 +5,27 @@
 
 import type { Kid } from '../../../../kid/runtime/handler/handler.js'
 import { close, peek, pollPeerState } from '../../../../system/descriptors.js'
-import {
-  areFdsHidden,
-  listPidsSince,
-  openFilesOf,
-  readFdTarget,
-} from '../../../../system/processes/proc.js'
+import { hasFacility } from '../../../../system/facilities.js'
+import { mayHaveDescendant } from '../../../../system/processes/descendants.js'
+import { areFdsHidden, openFilesOf, readFdTarget } from '../../../../system/processes/proc.js'
 import { readProcessStat } from '../../../../system/processes/stat.js'
 import { closeWithLingering } from '../../sockets/close-descriptor.js'
 
 const minPollIntervalMs = 10
 const maxPollIntervalMs = 1_000
-/** Bounds the search on a machine that starts processes faster than they can be checked. */
-const maxScans = 8
 
 /**
  * Resolves when the program has exited or closed the socket. No event reports the latter, so this
  * polls, and is late by up to a tenth of the wait.
  */
 export function waitUntilReleased(fd: number, pid: number, exited: Promise<void>): Promise<void> {
-  const target = readFdTarget('self', fd)
-  if (target === undefined) return Promise.resolve()
+  if (!hasFacility('procfs')) return Promise.resolve()
   return new Promise((resolve) => {
     let timer: NodeJS.Timeout
     const schedulePoll = (waitedMs: number): void => {
       const delayMs = Math.min(maxPollIntervalMs, Math.max(minPollIntervalMs, waitedMs / 10))
       timer = setTimeout(() => {
-        if (mayHoldSocket(pid, target, pid)) schedulePoll(waitedMs + delayMs)
+        if (mayHoldSocket(pid, fd, pid)) schedulePoll(waitedMs + delayMs)
         else resolve()
       }, delayMs)
     }
@@ -50,22 +44,14 @@ export async function closeSharedSocket(fd: number, programPid: number, kid: Kid
   else await new Promise<void>((resolve) => closeWithLingering(fd, kid, resolve))
 }
 
-/** Checks every process since the program, because a daemon leaves its group and its parent. */
 function mayHaveOtherHolder(fd: number, programPid: number): boolean {
-  const target = readFdTarget('self', fd)
-  if (target === undefined) return true
-  const checkedPids = new Set([process.pid])
-  // A holder may fork and exit during a scan.
-  for (let scan = 0; scan < maxScans; scan++) {
-    const pids = listPidsSince(programPid).filter((pid) => !checkedPids.has(pid))
-    if (pids.length === 0) return false
-    if (pids.some((pid) => mayHoldSocket(pid, target, programPid))) return true
-    for (const pid of pids) checkedPids.add(pid)
-  }
-  return true
+  if (!hasFacility('procfs')) return true
+  return mayHaveDescendant(programPid, (pid) => mayHoldSocket(pid, fd, programPid))
 }
 
-function mayHoldSocket(pid: number, target: string, programPid: number): boolean {
+function mayHoldSocket(pid: number, fd: number, programPid: number): boolean {
+  const target = readFdTarget('self', fd)
+  if (target === undefined) return true
   if (readFdTarget(pid, 1) === target) return true
   const files = openFilesOf(pid)
   if (files.length > 0) return files.some(([, each]) => each === target)
