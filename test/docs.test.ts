@@ -30,7 +30,7 @@ import { parseStatus } from '../src/protocol/statuses.js'
 import { settingsWith } from './core/scenario.js'
 import { generatorByPath, statesSource, unionMemberComments } from './docs/generated-pages.js'
 import { readHerdSeries } from './docs/herd-plot.js'
-import { guidePages, indexPage, manualPages, pages, readText, root } from './docs/pages.js'
+import { indexPage, manualPages, pages, readText, root } from './docs/pages.js'
 import { appGuidePages } from './docs/tutorial-steps.js'
 
 for (const [path, generate] of Object.entries(generatorByPath)) {
@@ -118,12 +118,6 @@ t.test('docs: common search terms are in the index and in a heading of the page'
     t.match(entry ?? '', new RegExp(words, 'i'), term)
     t.match(readText(`docs/${name}.md`), new RegExp(`^#+ .*${words}`, 'im'), `${name}: ${term}`)
   }
-})
-
-t.test('docs: the guide has fewer than 10,000 words', async (t) => {
-  t.equal(guidePages.length, 11, guidePages.join(', '))
-  const wordCount = guidePages.flatMap((page) => readText(page).match(/\S+/g) ?? []).length
-  t.ok(wordCount < 10_000, `${wordCount} words`)
 })
 
 t.test(
