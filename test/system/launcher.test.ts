@@ -259,6 +259,16 @@ test('splitCommand: a line runs as in a shell, and a single program replaces the
     const value = /A="?([\d ]+)\b/.exec(prefix)?.[1] ?? ''
     t.equal(runLine(`${prefix}sh -c 'echo "$PPID<$A>"'`), `${process.pid}<${value}>`, prefix)
   }
+  for (const line of [
+    '(echo one)',
+    'X="1 2" A=$X printenv A',
+    'A=~root/x printenv A',
+    'A=1 exec printenv A',
+    'A=$(echo 1) printenv A',
+    'A=`echo 1` printenv A',
+  ]) {
+    t.equal(runLine(line), launch({}, ['/bin/sh', '-c', line]).out.trimEnd(), line)
+  }
 })
 
 test('launchArguments: passes seccomp only with an identity, and read checks only for another user', async (t) => {

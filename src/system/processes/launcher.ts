@@ -57,8 +57,12 @@ function requireExecutable(path: string): string {
 
 /** Matches quoted and escaped parts of a shell command. */
 const quotedPattern = /'[^']*'|"(?:\\.|[^"\\])*"|\\./gs
-/** Matches the separators between shell commands. */
-const separatorPattern = /[;|\n]|(?<![<>])&/
+/** Matches the separators between shell commands, and a subshell. */
+const separatorPattern = /[;|\n]|(?<![<>])&|^\s*\(/
+/** Matches the variable assignments before a command. */
+const assignmentsPattern = /^\s*(?:[A-Za-z_]\w*=\S*\s+)*/
+/** Matches the start of a substitution, which may hold unquoted spaces. */
+const substitutionPattern = /`|\$\(|\$\{[^}]*\s/
 
 /**
  * Splits a command into program and arguments. A string is run by the shell with `exec`, unless it
@@ -70,11 +74,16 @@ export function splitCommand(command: string | readonly string[]): [string, read
   return [program, args]
 }
 
-/** Prefixes `exec`, unless the user already has. Leading variable assignments need `exec env`. */
+/** Puts `exec` before the command, and so after any variable assignments. */
 function prefixWithExec(line: string): string {
-  if (separatorPattern.test(line.replace(quotedPattern, 'x'))) return line
   const command = line.replace(/^\s*exec\s+/, '')
-  return /^\s*[A-Za-z_]\w*=/.test(command) ? `exec env ${command}` : `exec ${command}`
+  const masked = command.replace(quotedPattern, (quoted) => 'x'.repeat(quoted.length))
+  if (separatorPattern.test(masked)) return line
+  const assignments = assignmentsPattern.exec(masked)?.[0] ?? ''
+  // It takes a shell's parser to find the end of such an assignment.
+  if (substitutionPattern.test(assignments)) return `exec env ${command}`
+  const rest = command.slice(assignments.length).replace(/^exec\s+/, '')
+  return `${command.slice(0, assignments.length)}exec ${rest}`
 }
 
 /**
