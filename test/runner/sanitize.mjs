@@ -38,7 +38,10 @@ withProjectCopy('sanitize', (folder, copy) => {
     CFLAGS: `${sanitizerFlags} -fno-sanitize-recover=undefined -fno-omit-frame-pointer -g`,
     LDFLAGS: `${sanitizerFlags} ${object}`,
   }
-  run('npm', ['run', '--silent', 'build'], { cwd: copy, env })
+  // The build of the JavaScript loads the addon, which plain Node.js can do only without sanitizers.
+  run('npm', ['run', '--silent', 'build:addons'], { cwd: copy })
+  run(process.execPath, ['src/scripts/build.mjs'], { cwd: copy })
+  run('npm', ['run', '--silent', 'build:addons'], { cwd: copy, env })
   const named = process.argv.slice(2)
   const system = readdirSync(join(copy, 'test/system')).filter((file) => file.endsWith('.test.ts'))
   const files = named.length > 0 ? named : system.map((file) => `test/system/${file}`)
