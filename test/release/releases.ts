@@ -29,6 +29,7 @@ export const releases = [
   '9df8080e',
   '35bf462c',
   '45a407e8',
+  '6969163e',
 ] as const
 
 /** It has no admin interface, no messages, and only the entry points for HTTP and SCGI. */
