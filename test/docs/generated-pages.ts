@@ -91,23 +91,32 @@ function optionsDoc(): string {
   return `${generatedMarker('src/options/definitions')}
 # Options
 
-\`maxKids\` in code and in a configuration file is \`--max-kids\` on the command
-line, and \`PREFORKD_MAX_KIDS\` in the environment (not for ${withoutEnvVariable.join(' and ')}).
-Options with the default "in code", and [hooks](config-files.md#hooks), work
-only in the library and in a configuration file.
+This page lists each option by the name that it has in code and in a
+configuration file, such as \`maxKids\`. On the command line, that option is
+\`--max-kids\`, and in the environment it is \`PREFORKD_MAX_KIDS\`. Only
+${withoutEnvVariable.join(' and ')} have no environment variable. Options whose default is
+shown as "in code", and [hooks](config-files.md#hooks), work only in the library
+and in a configuration file.
 
-Times have a unit: \`500ms\`, \`5s\`, \`2m\`, \`1h\`. Sizes too: \`300MB\`, \`1GiB\`. In
-code, a number means milliseconds or bytes.
+If an option is set in several places, [a flag wins over the environment, and
+the environment over the file](config-files.md#which-value-counts).
 
-If an option is set in several places, [the first
-counts](config-files.md#which-value-counts). A kid is a worker process.
+Times need a unit, as in \`500ms\`, \`5s\`, \`2m\` or \`1h\`. So do sizes, as in \`300MB\`
+or \`1GiB\`. In code, you can also give a number of milliseconds or bytes.
 
-\`auto\` leaves an option unset, except where it could be a name, a path or other
-text. Other values apply as written: \`readyTimeout: '10s'\` also limits an app.
+A kid is a worker process, and a slot is its capacity for one connection or
+request. The [glossary](glossary.md) explains the other terms. A note such as
+"(http, scgi)" names the values of \`protocol\` to which an option applies.
 
-An app that calls \`listen()\` sets up its own HTTP timeouts and TLS, so
-\`firstByteTimeout\` is off, and [some
-options](apps.md#what-differs-from-node-serverjs) are only for handlers.
+A default of \`auto\` means that preforkd chooses the value, as the table
+describes. Setting an option to \`auto\` is the same as not setting it, except for
+options that take a name, a path or other text, where it is just that text. Any
+other value applies as you wrote it. For example, an app has no \`readyTimeout\`
+by default, but \`readyTimeout: '10s'\` limits an app too.
+
+An app that calls \`listen()\` sets up its own HTTP timeouts and TLS. So
+\`firstByteTimeout\` is off for such an app, and [some
+options](apps.md#what-differs-from-node-serverjs) apply only to handlers.
 
 ${tables.join('')}## Flags that are not options
 
@@ -119,14 +128,15 @@ The variable \`PREFORKD_CONFIG\` has the same effect as \`--config\`.
 
 ## What a reload changes
 
-After a reload, new kids have the new value of an option. These need more:
+If you change an option and reload, the new kids use the new value. The
+following options are exceptions, which a reload cannot change:
 
 ${markdownTable(
-  ['it takes', 'options'],
+  ['what a change needs', 'options'],
   [
-    ['an upgrade or a restart; a reload is refused', optionsRequiring('upgrade').join(', ')],
+    ['An upgrade or a restart. A reload is refused.', optionsRequiring('upgrade').join(', ')],
     [
-      'an upgrade (`backlog`: only for new addresses) or a restart; a reload warns',
+      'An upgrade or a restart. A reload warns and keeps the old value. An upgrade applies `backlog` only to new addresses.',
       optionsRequiring('restart').join(', '),
     ],
   ],

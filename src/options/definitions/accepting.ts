@@ -45,15 +45,16 @@ export const acceptOptionDefinitions = {
     // Such apps are written for a single process that handles many requests concurrently.
     appDefault: 100,
     appDefaultDescription: '100, but no hard limit',
-    autoDescription: '1, but a soft limit of 100 for app',
-    description: 'Maximum number of concurrent connections per kid.',
+    autoDescription: '1, but a soft limit of 100 for an app',
+    description:
+      'How many connections a kid serves at a time. By default, a kid that runs an app may exceed its 100 slots, but kids with fewer connections are preferred.',
     consumers: ['core', 'kid'],
     excludedBy: [serverOptionConflict],
   },
   pick: {
     kind: choiceKind(['warm', 'fair']),
     default: 'warm',
-    autoDescription: 'warm, but kids take turns at new sticky sessions',
+    autoDescription: 'warm, but new sticky sessions go to the kids in turn',
     description:
       'Which of the least loaded kids gets the next connection: the most recently used (warm) or the least recently used (fair).',
     consumers: ['core'],
@@ -62,7 +63,7 @@ export const acceptOptionDefinitions = {
     kind: integerKind(1, 10_000),
     defaultDescription: 'no limit',
     description:
-      'Maximum number of unanswered accept orders per listener. The classic round is maxOrders 1 with lateAfter never.',
+      'The parent orders a kid to accept each connection. This is how many such orders may be unanswered at a time, per listener. For the classic preforking behavior, in which the parent waits for each answer, set this to 1 and lateAfter to never.',
     consumers: ['core', 'kid'],
     excludedBy: [serverOptionConflict],
   },
@@ -71,7 +72,7 @@ export const acceptOptionDefinitions = {
     // An answer takes well under 1 ms.
     default: '5ms',
     description:
-      'If a kid does not answer an accept order within this time, other kids are ordered instead.',
+      'If a kid does not answer an order to accept a connection within this time, the parent gives the order to other kids.',
     consumers: ['core', 'kid'],
     shorterThan: {
       option: 'acceptTimeout',
@@ -82,7 +83,7 @@ export const acceptOptionDefinitions = {
     kind: choiceKind(['on', 'off']),
     default: 'on',
     description:
-      'When all kids are busy and connections are waiting, send kids their next accept orders in advance.',
+      'When all kids are busy and connections are waiting, whether the parent sends each kid its next order to accept in advance.',
     consumers: ['core'],
     excludedBy: [serverOptionConflict],
   },
@@ -90,7 +91,7 @@ export const acceptOptionDefinitions = {
     kind: choiceKind(['graceful', 'abrupt']),
     default: 'graceful',
     description:
-      'When all slots are in use, let connections wait (graceful) or close them (abrupt).',
+      'What happens to new connections when all slots are in use: they wait (graceful), or they are closed (abrupt).',
     consumers: ['core', 'kid'],
     excludedBy: [serverOptionConflict],
   },
@@ -98,16 +99,16 @@ export const acceptOptionDefinitions = {
     kind: choiceKind(['adaptive', 'adaptive-all', 'fifo']),
     default: 'adaptive',
     description:
-      'In graceful overload, serve the newest GET, HEAD or OPTIONS request first while clients are giving up (adaptive), the newest of any method (adaptive-all), or always the oldest (fifo).',
+      'Which waiting request is served first in a graceful overload. While clients are giving up, adaptive serves the newest GET, HEAD or OPTIONS request first, and adaptive-all the newest request of any method. With fifo, the oldest request always comes first.',
     consumers: ['core', 'kid'],
     excludedBy: [serverOptionConflict],
   },
   shedAfter: {
     kind: durationOrOffKind,
     default: 'off',
-    autoDescription: 'only an outage sheds',
+    autoDescription: 'off, except in an outage',
     description:
-      'Load shedding: in graceful overload, close connections that have waited longer than this.',
+      'Load shedding: in a graceful overload, close connections that have waited longer than this. By default, waiting connections are closed only in an outage, when the server has had no kid for 10 s and a new one has failed to start.',
     consumers: ['core', 'kid'],
     excludes: [
       {
@@ -121,7 +122,7 @@ export const acceptOptionDefinitions = {
     kind: overloadReplyKind,
     defaultDescription: 'nothing',
     description:
-      'What to send before a connection is shed: `http` for a 503 with Retry-After, or any other text.',
+      'What to send to a client before load shedding closes its connection: `http` for a 503 with Retry-After, or any other text, which is sent as it is.',
     consumers: ['parent'],
     excludedBy: [serverOptionConflict],
   },
@@ -130,7 +131,8 @@ export const acceptOptionDefinitions = {
     // As in the essay that describes the classic round.
     default: '1s',
     defaultDescription: '1s, but hangTimeout for blocked kids',
-    description: 'A kid that does not answer an order within this time is killed.',
+    description:
+      'A kid is killed if it does not answer an order to accept a connection within this time. Unless you set this option, hangTimeout applies instead to a kid whose event loop is blocked.',
     consumers: ['core'],
   },
   readyTimeout: {
@@ -138,14 +140,14 @@ export const acceptOptionDefinitions = {
     // For comparison: pm2 uses 3 s, and puma 60 s.
     default: '10s',
     appDefaultDescription: 'no limit',
-    autoDescription: '10s, but no limit for app',
+    autoDescription: '10s, but no limit for an app',
     description: 'A kid that does not start within this time is killed.',
     consumers: ['core', 'kid'],
   },
   connectionTimeout: {
     kind: durationOrOffKind,
     default: 'off',
-    description: 'Maximum time that a connection may hold its slot.',
+    description: 'The longest time that a connection may occupy a slot of its kid.',
     consumers: ['core', 'kid'],
     excludedBy: [serverOptionConflict],
   },
@@ -155,7 +157,7 @@ export const acceptOptionDefinitions = {
     default: '30s',
     defaultDescription: '30s, but kids with one slot are only logged',
     description:
-      'A kid whose event loop is blocked for this long is killed. Until then it gets no new connections, but keeps those that it has.',
+      'A kid whose event loop is blocked for this long is killed. Until then, it gets no new connections, but keeps those that it has. Unless you set this option, a blocked kid with one slot is only logged, and not killed.',
     consumers: ['core'],
     excludedBy: [serverOptionConflict],
   },
@@ -171,14 +173,14 @@ export const acceptOptionDefinitions = {
     default: '30s',
     defaultDescription: 'same as stopTimeout if that is set, else 30s',
     description:
-      'How long a replaced kid may take to drain its connections. If memory is low, it may be ended once stopTimeout has passed.',
+      'How long a kid that is being replaced, as in a reload, may take to finish its connections. If memory is low, the kid may be ended earlier, once it has had as long as stopTimeout.',
     consumers: ['core', 'kid'],
   },
   stopDelay: {
     kind: durationOrOffKind,
     default: 'off',
     description:
-      'Keep serving for this long before a graceful shutdown while reporting not ready, so that load balancers can deregister the server.',
+      'Before a graceful shutdown, keep serving for this long but report that the server is not ready, so that load balancers can deregister it.',
     consumers: ['parent'],
     isIgnoredByCheck: true,
   },

@@ -44,7 +44,8 @@ export const accessLogOptionDefinitions = {
   accessLog: {
     kind: accessLogTargetKind,
     default: 'off',
-    description: 'File that gets one line per completed request; - for standard output.',
+    description:
+      'The file that gets one line for each completed request. Use - for standard output.',
     consumers: ['parent', 'kid'],
     changeRequires: 'restart',
     excludes: [
@@ -61,7 +62,7 @@ export const accessLogOptionDefinitions = {
     kind: choiceKind(['combined', 'json']),
     default: 'combined',
     description:
-      'Access log format: Apache combined, followed by duration, kid and request number, or JSON.',
+      "The format of the access log: Apache's combined format with the duration, the kid and the request number appended (combined), or JSON (json).",
     consumers: ['kid'],
     requiredOptions: { options: { accessLog: 'any' }, reason: 'the access log is off without it' },
     isIgnoredByCheck: true,
@@ -69,8 +70,9 @@ export const accessLogOptionDefinitions = {
   accessLogMaxSize: {
     kind: sizeOrOffKind,
     default: 'off',
-    autoDescription: 'off, but 10MB for - with --daemon',
-    description: 'Size at which `accessLog` is renamed to FILE.1, and a new file begins.',
+    autoDescription: 'off, but 10MB if --daemon chooses the file',
+    description:
+      'Rotate the access log when it reaches this size: `accessLog` is renamed to FILE.1, and a new file begins. With --daemon, --access-log - writes to a file that preforkd chooses, instead of to standard output. Only that file is rotated by default.',
     consumers: ['parent'],
     changeRequires: 'restart',
     requiredOptions: { options: { accessLog: 'any' }, reason: 'the access log is off without it' },

@@ -84,7 +84,7 @@ export const adminOptionDefinitions = {
     kind: controlSocketKind,
     defaultDescription: 'on for the command, off in the library',
     description:
-      'Unix socket that `preforkd ctl` uses to inspect and control the server: on for the default location, or a path.',
+      'The Unix socket through which `preforkd ctl` inspects and controls the server. Use on for the default location, or give a path.',
     consumers: ['parent'],
     changeRequires: 'restart',
     createsAtPath: 'socket',
@@ -102,7 +102,7 @@ export const adminOptionDefinitions = {
     kind: choiceKind(['on', 'off']),
     default: 'off',
     description:
-      'Whether `status` also shows request paths, labels, options, pids and reasons, which may contain secrets.',
+      'Whether the page at the `status` address also shows request paths, labels, options, pids and reasons, which may contain secrets.',
     consumers: ['parent'],
   },
   statusHosts: {
@@ -116,7 +116,7 @@ export const adminOptionDefinitions = {
     kind: addressKind,
     default: 'off',
     description:
-      "Address for HAProxy's agent-check, which reports how much traffic the server can take; set `weight 100` in HAProxy.",
+      "The address at which the server answers HAProxy's agent-check, to report how much traffic it can take. Set `weight 100` for the server in HAProxy.",
     consumers: ['parent'],
     changeRequires: 'restart',
     isIgnoredByCheck: true,

@@ -25,7 +25,7 @@ export const appOptionDefinitions = {
   appArgs: {
     kind: argumentListKind,
     default: [],
-    description: 'An argument to pass to app.',
+    description: 'A command-line argument to pass to the app.',
     consumers: ['parent'],
     requiredOptions: { options: { app: 'any' }, reason: 'only app takes arguments, so use env' },
   },
@@ -33,7 +33,7 @@ export const appOptionDefinitions = {
     kind: choiceKind(['on', 'off']),
     default: 'off',
     description:
-      "Whether a kid counts as up only after app has called process.send('ready'), as with pm2.",
+      "Whether a kid counts as ready only after the app has called process.send('ready'), as with pm2.",
     consumers: ['parent', 'kid'],
     requiredOptions: { options: { app: 'any' }, reason: 'a handler module uses setup instead' },
   },
@@ -41,7 +41,7 @@ export const appOptionDefinitions = {
     kind: switchOrDurationKind,
     default: 'on',
     description:
-      'Whether a draining kid waits for the I/O, child processes and timers that app still has pending after its responses. A duration sets how long they may delay its SIGTERM listener, instead of 3 s in a stop and half of leaveTimeout in a reload.',
+      "Whether a kid that is shutting down waits for the I/O, child processes and timers that the app still has pending after its responses. By default, this work can delay the app's SIGTERM listener by up to 3 s in a stop, and by up to half of leaveTimeout in a reload. A duration replaces both limits.",
     consumers: ['kid'],
     requiredOptions: { options: { app: 'any' }, reason: 'a handler module uses teardown instead' },
   },
@@ -49,7 +49,7 @@ export const appOptionDefinitions = {
     kind: choiceKind(['on', 'off']),
     default: 'on',
     description:
-      "Whether the first kid of an app is the primary of node:cluster, and may fork. With off every kid is a cluster worker, as with pm2, and the pool is preforkd's own.",
+      'Whether the first kid of an app is the primary of node:cluster, so that the app can call cluster.fork(). With off, every kid is a cluster worker, as with pm2, and preforkd decides how many there are.',
     consumers: ['parent'],
     requiredOptions: { options: { app: 'any' }, reason: 'no other kid sees a cluster' },
   },

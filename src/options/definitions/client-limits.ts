@@ -27,7 +27,7 @@ export const clientLimitOptionDefinitions = {
     kind: countOrOffKind,
     default: 'off',
     description:
-      'Maximum number of open connections of one client address, across all kids. IPv6 counts by /64.',
+      'How many connections one client address may have open, across all kids. IPv6 addresses in the same /64 network count as one client.',
     consumers: ['kid'],
     excludes: [unenforceableConflict],
   },
@@ -35,7 +35,7 @@ export const clientLimitOptionDefinitions = {
     kind: networkListKind,
     defaultDescription: 'every client',
     description:
-      'The only clients that are served: addresses, networks such as 10.0.0.0/8, loopback or unix.',
+      'Serve only these clients. Each value is an address, a network such as 10.0.0.0/8, loopback or unix.',
     consumers: ['kid'],
     excludes: [unenforceableConflict],
   },

@@ -29,7 +29,7 @@ export const clientOptionDefinitions = {
     kind: durationOrOffKind,
     default: requestLimits.headersTimeout,
     plainTcpDefault: 'off',
-    autoDescription: "the HTTP server's own, or 10s",
+    autoDescription: 'the setting of your HTTP server, or 10s',
     description: 'Timeout for receiving the request headers (http, scgi).',
     consumers: ['kid'],
     requiredOptions: requiresRequestProtocol,
@@ -39,7 +39,7 @@ export const clientOptionDefinitions = {
     default: requestLimits.requestTimeout,
     defaultDescription: '1m, plus 1s for every 500 bytes received',
     plainTcpDefault: 'off',
-    autoDescription: "the HTTP server's own, or 1m plus 1s per 500 bytes received",
+    autoDescription: 'the setting of your HTTP server, or 1m plus 1s per 500 bytes received',
     description: 'Timeout for receiving a whole request (http, scgi).',
     consumers: ['kid'],
     requiredOptions: requiresRequestProtocol,
@@ -59,9 +59,9 @@ export const clientOptionDefinitions = {
     default: requestLimits.keepAliveTimeout,
     plainTcpDefault: 'off',
     autoDescription:
-      "the HTTP server's own, or 5s; 950s for local and PROXY protocol clients, so that proxies close first",
+      'the setting of your HTTP server, or 5s; 950s for local and PROXY protocol clients, so that proxies close first',
     description:
-      'How long an idle keep-alive connection stays open; off disables keep-alive (http).',
+      'How long an idle keep-alive connection stays open (http). With off, keep-alive is disabled.',
     consumers: ['kid'],
     requiredOptions: requiresHttpProtocol,
   },
@@ -69,7 +69,7 @@ export const clientOptionDefinitions = {
     kind: durationOrOffKind,
     defaultDescription: 'keepAliveTimeout, at most half of stopTimeout; 1 s in a stop',
     description:
-      'How long a draining kid keeps idle connections open, so that the next response can send Connection: close (http).',
+      'How long a kid that is shutting down keeps an idle keep-alive connection open, so that it can answer one more request with Connection: close (http).',
     consumers: ['kid'],
     requiredOptions: requiresHttpProtocol,
     shorterThan: { option: 'stopTimeout', reason: 'the grace period is part of that time' },
@@ -78,7 +78,7 @@ export const clientOptionDefinitions = {
     kind: integerKind(1, 100_000),
     default: 10_000,
     description:
-      'Maximum number of idle keep-alive connections per kid, if it has enough file descriptors (http).',
+      'How many idle keep-alive connections a kid keeps open, provided that it has enough file descriptors (http).',
     consumers: ['kid'],
     requiredOptions: requiresHttpProtocol,
   },
@@ -86,8 +86,9 @@ export const clientOptionDefinitions = {
     kind: integerKind(0, 100_000),
     default: 1_000,
     appDefaultDescription: 'no limit',
-    autoDescription: '1000, but no limit for app',
-    description: 'Maximum number of detached connections per kid.',
+    autoDescription: '1000, but no limit for an app',
+    description:
+      'How many detached connections a kid can have. These are long-lived connections, such as WebSockets, that no longer occupy a slot.',
     consumers: ['kid'],
     excludes: [handlersOnlyConflict],
   },
@@ -97,8 +98,10 @@ export const clientOptionDefinitions = {
     default: 'on',
     plainTcpDefault: 'off',
     appDefaultDescription: 'only GET requests in an overload',
-    autoDescription: 'on for http and scgi, off for tcp; for app, GET requests in an overload',
-    description: 'Whether to skip a connection whose client disconnected while it was queued.',
+    autoDescription:
+      'on for http and scgi, off for tcp; an app skips only GET requests, and only in an overload',
+    description:
+      'Whether to skip a connection, instead of serving it, if its client has disconnected while it was waiting.',
     consumers: ['kid'],
     excludes: [handlersOnlyConflict],
   },
@@ -106,7 +109,7 @@ export const clientOptionDefinitions = {
     kind: choiceKind(['auto', 'on', 'off']),
     default: 'auto',
     description:
-      "When the client closes its side, keep the socket open while a stream is piped to it, or the handler's promise is pending and it does not listen for `close` (auto), until the handler closes it (on), or not at all (off).",
+      "Whether the socket stays open for writing after the client has closed its side. With auto, it stays open while a stream is piped to it, or while the handler's promise is pending and the handler does not listen for `close`. With on, it stays open until the handler closes it. With off, it does not stay open.",
     consumers: ['kid'],
     requiredOptions: {
       options: { handler: 'any', protocol: ['tcp'] },
@@ -118,7 +121,7 @@ export const clientOptionDefinitions = {
     kind: choiceKind(['on', 'off']),
     default: 'off',
     description:
-      'Whether to reset a TCP connection that its handler has not ended, as after a throw, a crash or a kill.',
+      'Whether the client gets a TCP reset if the handler has not ended the connection, as after a throw, a crash or a kill. The client can then tell a partial response from a complete one.',
     consumers: ['kid'],
     requiredOptions: {
       options: { handler: 'any', protocol: ['tcp'] },

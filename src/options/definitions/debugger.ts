@@ -49,7 +49,7 @@ export const debuggerOptionDefinitions = {
     kind: debuggerAddressKind,
     default: 'off',
     description:
-      'Run one kid, which waits for a debugger at the given address or at 127.0.0.1:9229 and pauses at the first line, as in Node.js.',
+      'Run only one kid, which waits for a debugger at the given address or at 127.0.0.1:9229, and pauses at the first line, as with node --inspect-brk.',
     consumers: ['parent'],
     excludes: [
       ...nodeKidsOnlyConflict,

@@ -9,14 +9,14 @@ export const deployOptionDefinitions = {
     kind: choiceKind(['on', 'off']),
     default: 'on',
     description:
-      'A reload first tries one new kid on real traffic for a few seconds, or more if in doubt. It fails if that kid crashes, hangs or fails most requests.',
+      'Whether a reload first tries one new kid on real traffic. The trial takes a few seconds, or longer if its result is unclear. The reload fails if that kid crashes, hangs or fails most of its requests.',
     consumers: ['parent'],
   },
   canary: {
     kind: durationOrOffKind,
     default: 'off',
     description:
-      'A reload keeps the new release on one kid for this long, and fails if its error rate is clearly higher.',
+      'A reload runs the new release on only one kid for this long. The reload fails if that kid has a clearly higher error rate than the old release.',
     consumers: ['parent'],
   },
 } satisfies OptionDefinitions

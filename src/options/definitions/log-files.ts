@@ -32,7 +32,7 @@ export const logFileOptionDefinitions = {
     kind: choiceKind(['on', 'off']),
     default: 'off',
     description:
-      'Whether each log line has its level as a word, as Google Cloud, Datadog and Loki expect.',
+      'Whether each log line gives its level as a word instead of a number, as Google Cloud, Datadog and Loki expect.',
     consumers: ['parent'],
     changeRequires: 'restart',
     excludedBy: [{ options: ['log'], reason: 'your own logger controls the format' }],
@@ -41,7 +41,7 @@ export const logFileOptionDefinitions = {
   logFile: {
     kind: logTargetKind,
     defaultDescription: 'standard error',
-    description: 'File to append the log to; - for standard output.',
+    description: 'The file to which the log is appended. Use - for standard output.',
     consumers: ['parent'],
     changeRequires: 'restart',
     excludedBy: [{ options: ['log'], reason: 'your own logger controls the destination' }],
@@ -51,15 +51,17 @@ export const logFileOptionDefinitions = {
   logMaxSize: {
     kind: sizeOrOffKind,
     default: 'off',
-    autoDescription: 'off, but 10MB for the default log of --daemon',
-    description: 'Size at which `logFile` is renamed to FILE.1, and a new file begins.',
+    autoDescription: 'off, but 10MB if --daemon chooses the file',
+    description:
+      'Rotate the log when it reaches this size: `logFile` is renamed to FILE.1, and a new file begins.',
     consumers: ['parent'],
     changeRequires: 'restart',
   },
   logMaxFiles: {
     kind: integerKind(1, 1_000),
     default: defaultMaxFiles,
-    description: 'How many old files `logMaxSize` and `accessLogMaxSize` each keep.',
+    description:
+      'How many old files are kept when `logMaxSize` or `accessLogMaxSize` rotates a log. Each log keeps this many.',
     consumers: ['parent'],
     changeRequires: 'restart',
   },

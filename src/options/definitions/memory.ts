@@ -13,14 +13,15 @@ export const memoryOptionDefinitions = {
   killRss: {
     kind: sizeOrOffKind,
     default: 'off',
-    description: 'A kid with more resident memory is killed, even while it is busy or blocked.',
+    description:
+      'A kid whose resident memory exceeds this size is killed, even while it is busy or blocked.',
     consumers: ['parent'],
   },
   leakGuard: {
     kind: choiceKind(['on', 'off']),
     default: 'on',
     description:
-      'Whether a kid that keeps growing is replaced before it runs out of heap or memory, and the log names the code that leaks.',
+      'Whether to replace a kid whose memory keeps growing before it runs out of heap or memory, and to log which code leaks.',
     consumers: ['parent', 'kid'],
   },
 } satisfies OptionDefinitions

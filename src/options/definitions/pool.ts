@@ -60,7 +60,8 @@ export const poolOptionDefinitions = {
   startKids: {
     kind: integerKind(0, 10_000),
     defaultDescription: 'one per core, at most maxSpare; 0 on demand',
-    description: 'Number of kids to spawn at startup.',
+    description:
+      'How many kids to start when the server starts. A pool that runs on demand (minSpare 0) starts with none by default.',
     consumers: ['core'],
     excludedBy: elasticPoolOnly('startKids'),
   },
@@ -69,7 +70,7 @@ export const poolOptionDefinitions = {
     defaultDescription: `${poolDefaults.minSpare}`,
     autoDescription: `${poolDefaults.minSpare}, but apps and one-slot handlers grow with their load`,
     description:
-      'Minimum number of idle kids; with 0, the first connection starts a kid (on demand).',
+      'The minimum number of idle kids. With 0, the pool runs on demand: the first connection starts a kid.',
     consumers: ['core'],
     excludedBy: elasticPoolOnly('minSpare'),
   },
@@ -77,7 +78,7 @@ export const poolOptionDefinitions = {
     kind: integerKind(1, 10_000),
     defaultDescription: `${poolDefaults.maxSpare}, at least minSpare`,
     description:
-      'Maximum number of idle kids. After 10 to 20 s above it, one surplus kid is retired per second.',
+      'The maximum number of idle kids. If there have been more for 10 to 20 s, one kid is retired per second.',
     consumers: ['core'],
     excludedBy: elasticPoolOnly('maxSpare'),
   },
@@ -106,26 +107,28 @@ export const poolOptionDefinitions = {
     kind: percentageKind,
     default: '10%',
     description:
-      'Random variation of maxConnections per kid, so that kids are not all replaced at once.',
+      'How much maxConnections varies from kid to kid, at random, so that the kids are not all replaced at once.',
     consumers: ['core'],
   },
   maxAge: {
     kind: durationOrOffKind,
     default: 'off',
-    description: 'A kid of this age is replaced. With one slot, it finishes its job first.',
+    description:
+      'A kid is replaced when it reaches this age. A kid with one slot first finishes the connection or request that it is serving.',
     consumers: ['core'],
   },
   reloadStep: {
     kind: integerOrKeywordKind('all', 0, 10_000),
     defaultDescription: 'a quarter of the pool, at least 1',
     description:
-      'How many new kids a reload starts at a time; each one that comes up replaces an old one. With 0, a new kid starts only after the old one has exited. With all, all traffic switches to the new release at once.',
+      'How many new kids a reload starts at a time. Each new kid replaces an old one as soon as it is ready. With 0, a new kid starts only after the old one has exited. With all, all traffic switches to the new release at once.',
     consumers: ['core', 'kid'],
   },
   warmupDelay: {
     kind: durationOrOffKind,
     default: 'off',
-    description: 'Delay between starting one kid and the next (server).',
+    description:
+      'With the server option, how long to wait between starting one process and the next.',
     consumers: ['parent'],
     requiredOptions: {
       options: { server: 'any' },

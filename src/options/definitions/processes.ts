@@ -107,7 +107,8 @@ export const processOptionDefinitions = {
   seccomp: {
     kind: choiceKind(['on', 'off']),
     default: 'on',
-    description: 'Whether to block system calls that kids do not need, if user is set (Linux).',
+    description:
+      'Whether to block the system calls that kids do not need. This applies only on Linux, and only if the user option is set.',
     consumers: ['parent'],
   },
   name: {
@@ -133,7 +134,7 @@ export const processOptionDefinitions = {
     kind: choiceKind(['off', 'on', 'required'], '[off|on|required]'),
     default: 'off',
     description:
-      "Whether each kid runs its handler's warm and warmRequests before it is up; required is the same as on.",
+      'Whether each kid warms up before it serves clients, using the warm function and the warmRequests that its handler exports. The value required means the same as on.',
     consumers: ['parent', 'kid'],
     excludes: [
       {
@@ -146,7 +147,7 @@ export const processOptionDefinitions = {
     kind: choiceKind(['batch', 'normal']),
     default: 'batch',
     description:
-      'CPU scheduling policy. With batch, parent and kids do not preempt running processes when they wake up (Linux).',
+      'The CPU scheduling policy on Linux. With batch, the parent and the kids do not preempt a running process when they wake up.',
     consumers: ['kid', 'command'],
     // Kids inherit this from the parent, and a new parent from the old one.
     changeRequires: 'restart',
@@ -167,7 +168,7 @@ export const processOptionDefinitions = {
     kind: choiceKind(['on', 'off']),
     default: 'on',
     description:
-      'Whether to resolve symlinks once per generation, so that all its kids run the same release; with off, each new kid resolves them again.',
+      'Whether symlinks, such as current -> releases/42, are resolved only once per start or reload, so that all kids run the same release. With off, each new kid resolves them again.',
     consumers: ['parent'],
   },
   env: {
@@ -185,14 +186,15 @@ export const processOptionDefinitions = {
   },
   envFileIfExists: {
     kind: envFilesKind,
-    description: 'Like envFile, and read after it, but a missing file is ignored.',
+    description:
+      'Like envFile, but a missing file is ignored. These files are read after those of envFile.',
     consumers: ['parent'],
   },
   killChildren: {
     kind: choiceKind(['on', 'off']),
     default: 'off',
     description:
-      'Whether to end the processes that a kid has started when it exits, crashes or is killed: with SIGTERM, and 2 s later with SIGKILL.',
+      'When a kid exits, crashes or is killed, whether to end the processes that it has started. They get SIGTERM, and SIGKILL 2 s later.',
     consumers: ['parent', 'kid'],
   },
 } satisfies OptionDefinitions

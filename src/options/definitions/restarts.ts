@@ -9,15 +9,16 @@ export const restartOptionDefinitions = {
     default: 'off',
     autoDescription: 'off, but on with watch',
     description:
-      'Whether to keep retrying if no kid comes up at startup, instead of exiting. The pauses grow from 1 s to 30 s.',
+      'Whether to keep trying if no kid starts successfully when the server starts, instead of exiting. The pauses between the attempts grow from 1 s to 30 s.',
     consumers: ['parent'],
     excludes: [{ options: ['autoRestart'], reason: 'a retry would restart a kid that has exited' }],
   },
   retryDelay: {
     kind: durationOrOffKind,
     default: 'off',
-    autoDescription: 'off, but watch waits for a change',
-    description: 'A fixed pause between the attempts of retryStart, instead of the growing one.',
+    autoDescription: 'off; with watch, the next attempt waits for a file to change',
+    description:
+      'With retryStart, pause for this long between the attempts, instead of for a growing time.',
     consumers: ['core'],
     requiredOptions: { options: { retryStart: ['on'] }, reason: 'otherwise there are no pauses' },
   },
@@ -32,7 +33,7 @@ export const restartOptionDefinitions = {
     default: 'on',
     compatibleValues: ['always'],
     description:
-      'Whether a kid that exits or crashes is replaced. With off, the server stops after its last kid, as a one-off job needs. With always, no app is taken for such a job, and restartDelay also follows exit code 0.',
+      'Whether a kid that exits or crashes is replaced. With off, the server stops when its last kid has exited, which suits a one-off job. With on, preforkd still does not restart an app that looks like a script that has finished. With always, it restarts that too, and restartDelay also applies after exit code 0.',
     consumers: ['core', 'kid'],
   },
 } satisfies OptionDefinitions

@@ -59,7 +59,7 @@ export const scheduleOptionDefinitions = {
     kind: cronKind,
     default: 'off',
     description:
-      "Run app as a job at these times, such as '0 3 * * *' for 03:00 every day. Runs never overlap.",
+      "Run the app as a job at these times, such as '0 3 * * *' for 03:00 every day. Runs never overlap.",
     consumers: ['parent', 'kid'],
     excludes: [
       { options: ['retryStart'], reason: 'a failed run is not repeated before its next time' },
@@ -69,7 +69,7 @@ export const scheduleOptionDefinitions = {
   timeZone: {
     kind: timeZoneKind,
     defaultDescription: "the parent's local time",
-    description: 'The time zone of schedule, such as Europe/Berlin.',
+    description: 'The time zone for the times in schedule, such as Europe/Berlin.',
     consumers: ['parent'],
     requiredOptions: {
       options: { schedule: 'any' },

@@ -26,7 +26,7 @@ export const serviceOptionDefinitions = {
     kind: choiceKind(['auto', 'on', 'off'], '[auto|on|off]'),
     default: 'auto',
     description:
-      'Whether USR2 may replace the parent; auto allows it unless a known supervisor would start a second server.',
+      'Whether SIGUSR2 may replace the parent with a new one. With auto, it may, unless preforkd runs under a known supervisor that would then start a second server.',
     consumers: ['command'],
   },
 } satisfies OptionDefinitions

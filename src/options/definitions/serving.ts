@@ -82,34 +82,35 @@ export const servingOptionDefinitions = {
   handler: {
     kind: moduleKind,
     description:
-      'Module that exports the connection handler. One of handler, app, program, kid and server is required.',
+      'The module that exports the connection handler. You must set one of the options handler, app, program, kid and server.',
     consumers: ['parent', 'kid'],
     excludes: [{ options: ['program', 'kid', 'server'], reason: servingConflictReason }],
   },
   app: {
     kind: moduleKind,
     description:
-      "Node.js app that calls listen(). It runs unchanged, and gets its connections from the server's listeners.",
+      "A Node.js app that calls listen(). It runs unchanged, and gets its connections from the server's listening sockets.",
     consumers: ['parent', 'kid'],
     excludes: [{ options: ['handler', 'program', 'kid', 'server'], reason: servingConflictReason }],
   },
   program: {
     kind: commandKind,
     description:
-      'Shell command run for each connection, with the socket as its standard input and output.',
+      'A shell command to run for each connection, with the socket as its standard input and output.',
     consumers: ['parent', 'kid'],
     excludes: [{ options: ['kid', 'server'], reason: servingConflictReason }],
   },
   kid: {
     kind: commandKind,
-    description: 'Shell command that runs a custom kid, which implements the kid protocol.',
+    description:
+      'A shell command that starts a kid of your own, which must implement the kid protocol.',
     consumers: ['parent'],
     excludes: [{ options: ['server'], reason: servingConflictReason }],
   },
   server: {
     kind: commandKind,
     description:
-      'Shell command that accepts connections on the inherited listeners itself; $(preforkd.sockets.NAME) expands to a file descriptor number.',
+      'A shell command that starts a server which inherits the listening sockets and accepts connections itself. In the command, $(preforkd.sockets.NAME) expands to the file descriptor of the listener NAME.',
     consumers: ['parent'],
   },
   protocol: {
@@ -128,7 +129,8 @@ export const servingOptionDefinitions = {
     kind: addressesKind,
     // Without a host, only clients on this machine can connect.
     default: '8000',
-    autoDescription: "8000, but the command uses the app's addresses, or PORT",
+    autoDescription:
+      '8000, but the preforkd command uses the addresses that the app listens on, or PORT',
     description:
       'Where to listen: 8000 for localhost only, HOST:8000, [::1]:8000, :8000 for all interfaces, unix:/PATH?mode=0660, fd:3, systemd or systemd:NAME. The prefix NAME= names a listener, and the suffix ?tls enables TLS. Use off for an app without clients, such as a queue consumer.',
     consumers: ['parent'],
@@ -138,7 +140,8 @@ export const servingOptionDefinitions = {
     kind: integerKind(1, 65_535),
     // Same as gunicorn.
     default: 2048,
-    description: 'Length of the listen queue; the kernel caps it at somaxconn.',
+    description:
+      "How many connections can wait in the kernel's listen queue. The kernel limits this to its somaxconn setting.",
     consumers: ['parent', 'core'],
     changeRequires: 'restart',
   },

@@ -8,7 +8,7 @@ export const slowRequestOptionDefinitions = {
     kind: durationOrOffKind,
     default: 'off',
     description:
-      'Log HTTP and SCGI requests that take longer than this, with what their kid is doing (Linux).',
+      'Log each HTTP or SCGI request that takes longer than this, together with what its kid is doing (Linux).',
     consumers: ['parent', 'kid'],
   },
 } satisfies OptionDefinitions

@@ -26,7 +26,7 @@ export const stickyOptionDefinitions = {
     kind: stickyKind,
     default: 'auto',
     description:
-      'Which requests go to the kid that created their session: those of Socket.IO and MCP (auto), also those with a session cookie (cookie:NAME), or none (off).',
+      'Which requests are routed to the kid that created their session. With auto, those of Socket.IO and MCP are. With cookie:NAME, so are requests with that session cookie. With off, none are.',
     consumers: ['parent', 'kid'],
     excludes: [handlersOnlyConflict],
   },

@@ -38,7 +38,7 @@ export const tlsOptionDefinitions = {
     kind: choiceKind(['off', 'ask', 'require']),
     default: 'off',
     description:
-      'Whether to request a client certificate (mTLS): require rejects clients without a valid one, ask does not.',
+      'Whether to request a client certificate (mTLS). With require, clients without a valid one are rejected. With ask, they are served anyway.',
     consumers: ['kid'],
     requiredOptions: {
       options: { tlsCert: 'any', tlsCa: 'any' },

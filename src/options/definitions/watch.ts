@@ -28,7 +28,7 @@ export const watchOptionDefinitions = {
     kind: watchPathsKind,
     default: 'off',
     description:
-      'For development: reload when the configuration or a file loaded by kids changes. PATH adds another file or directory.',
+      'For development: reload the server when its configuration changes, or a file that the kids have loaded. PATH names another file or directory to watch.',
     consumers: ['parent', 'kid', 'command'],
   },
 } satisfies OptionDefinitions
