@@ -255,7 +255,11 @@ export class HttpConnection implements QueueOwner, RequestSource {
     if (this.clientProgress.phase !== 'busy' || latestResponse === undefined) return
     if (!isFlushed(latestResponse) || this.isClosing) return
     this.queue.release()
-    if (isRequestComplete(latestResponse.req)) this.clientProgress.waitForNextRequest('idle', now)
+    if (!isRequestComplete(latestResponse.req)) return
+    this.clientProgress.waitForNextRequest('idle', now)
+    // Otherwise a request of each connection would survive every scavenge, and V8 would grow the
+    // young generation for them.
+    this.#responses.latestResponse = undefined
   }
 
   /**
@@ -307,7 +311,8 @@ export class HttpConnection implements QueueOwner, RequestSource {
   /** Handles a declined Upgrade. Calls `reparse` once all earlier responses have been sent. */
   reparseAfterResponses(reparse: () => void): void {
     const { latestResponse } = this.#responses
-    // A response may be fully sent before Node.js emits its `close`, so wait for that event.
+    // A response may be fully sent before Node.js emits its `close`, so wait for that event. One
+    // that was sent synchronously finishes in the next tick, before the socket flows again.
     if (latestResponse?.destroyed === false)
       latestResponse.once('close', () => this.reparseAfterResponses(reparse))
     else if (!this.isClosing && !this.socket.destroyed) {
@@ -329,9 +334,6 @@ export class HttpConnection implements QueueOwner, RequestSource {
     if (this.queue.state === 'waits') clientProgress.excludeSlotWait(tickMs)
     // The rest of the request body may have arrived after the response.
     this.#releaseSlotIfFlushed(now)
-    // Otherwise everything that the app attached to the last request would live as long as the
-    // connection.
-    if (clientProgress.phase === 'idle') this.#responses.latestResponse = undefined
     const { latestResponse } = this.#responses
     if (!clientProgress.hasTimedOut(now, tickMs, latestResponse?.req)) return
     if (clientProgress.phase === 'idle') {

@@ -193,7 +193,7 @@ export class KeepAlive {
     return (
       this.#server.isKeepAliveDelay(timeoutMs) &&
       this.#progress.phase !== 'upgraded' &&
-      this.#responses.latestResponse?.writableFinished === true
+      this.#responses.latestResponse?.writableFinished !== false
     )
   }
 

@@ -28,7 +28,7 @@ const noRequests: readonly AbandonedRequest[] = []
 
 export class ConnectionResponses implements ConnectionActivity {
   readonly isSequential = true
-  /** The response to the latest request. */
+  /** The response to the latest request; undefined while the connection is idle. */
   latestResponse: Response | undefined
   /** Whether their requests wait for a slot, and so have not reached the app. */
   areQueued = false

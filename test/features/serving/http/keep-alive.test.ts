@@ -81,13 +81,14 @@ test('keep-alive: an idle connection is parked, and takes a slot again for its n
   await waitUntil(() => testServer.freeSlots === 1, 'the slot to be free')
 })
 
-test('keep-alive: an idle connection retains nothing of its last request', async (t) => {
+test('keep-alive: a connection retains nothing of a finished request, even briefly', async (t) => {
   setFlagsFromString('--expose-gc')
   const collectGarbage = runInNewContext('gc')
   const requests: WeakRef<object>[] = []
   const server = createServer((request, response) => {
     requests.push(new WeakRef(request))
-    response.end('done')
+    if (request.url === '/later') setImmediate(() => response.end('done'))
+    else response.end('done')
   })
   const log = createAccessLog(() => {}, {
     accessLogFormat: 'combined',
@@ -96,15 +97,15 @@ test('keep-alive: an idle connection retains nothing of its last request', async
   })
   requestObservers.push(new RequestLogger(log))
   t.teardown(() => void requestObservers.pop())
-  const testServer = await serve(t, server, { ...longKeepAlive, sendTimeout: 40 })
-  const client = testServer.client(rawGet())
-  await client.waitFor(/done$/)
-  await waitUntil(() => {
+  const testServer = await serve(t, server, longKeepAlive)
+  const client = testServer.client()
+  for (const [index, request] of [rawGet(), rawGet('/later'), rawPost(2, 'ab')].entries()) {
+    client.send(request)
+    await client.waitFor(new RegExp(`(done[^]*){${index + 1}}`))
+    await new Promise(setImmediate)
     collectGarbage()
-    return requests[0]?.deref() === undefined
-  }, 'the request to be collected')
-  client.send(rawGet())
-  await client.waitFor(/done[\s\S]+done$/)
+    t.equal(requests[index]?.deref()?.constructor.name, undefined, request.split('\r', 1)[0])
+  }
 })
 
 test('keep-alive: a client that has not sent complete headers holds no slot', async (t) => {
