@@ -52,6 +52,7 @@ const beaconCloseWindowMs = 200
 /** State shared by all connections of a server. */
 export interface SharedServerState extends ServerKeepAlive {
   readonly router: RequestRouter | undefined
+  removeConnection(connection: HttpConnection): void
 }
 
 export class HttpConnection implements QueueOwner, RequestSource {
@@ -387,7 +388,11 @@ export class HttpConnection implements QueueOwner, RequestSource {
   onClose(): void {
     this.#keepAlive.onClose()
     this.clientProgress.stopSendTimeout()
-    if (this.queue.state === 'waits') return
+    if (this.queue.state !== 'waits') this.#abandonResponses()
+    this.#serverState.removeConnection(this)
+  }
+
+  #abandonResponses(): void {
     const { clientHasEnded = true } = this.socket
     if (clientHasEnded && this.#hasClientGivenUp()) this.#slot.countAbandoned(this.queue)
     this.#responses.markAbandoned(!clientHasEnded || this.#slot.isGoneSignalUsed)

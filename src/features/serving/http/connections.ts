@@ -103,10 +103,7 @@ export class HttpConnections implements SharedServerState {
     taggedSocket[httpConnectionKey] = connection
     taggedSocket[socketKidKey] = kid
     this.#openConnections.add(connection)
-    socket.once('close', () => {
-      connection.onClose()
-      this.#removeConnection(connection)
-    })
+    socket.on('close', onSocketClose)
     if (this.#tickTimer === undefined) this.#scheduleTick()
     return connection
   }
@@ -118,7 +115,7 @@ export class HttpConnections implements SharedServerState {
     if (accepted === undefined || previousConnection === undefined) return
     adoptTlsSocket(tlsSocket, accepted, tlsSocket.allowHalfOpen)
     this.#addConnection(tlsSocket, previousConnection.kid)
-    this.#removeConnection(previousConnection)
+    this.removeConnection(previousConnection)
   }
 
   /** Switches a connection to HTTP/2. Returns undefined if preforkd did not accept its socket. */
@@ -129,18 +126,12 @@ export class HttpConnections implements SharedServerState {
     ;(socket as TaggedSocket)[httpConnectionKey] = undefined
     const connection = new Http2Connection(session, socket, kid, this.limits, this.router)
     this.#openConnections.add(connection)
-    socket.once('close', () => this.#removeConnection(connection))
-    this.#removeConnection(previousConnection)
+    socket.once('close', () => this.removeConnection(connection))
+    this.removeConnection(previousConnection)
     return connection
   }
 
-  #removeConnection(connection: Connection): void {
-    const taggedSocket = connection.socket as TaggedSocket
-    // Drop the reference, because V8 may retain a closed socket: see `closed` in
-    // kid/runtime/loop/connection.ts.
-    if (connection.socket.destroyed && taggedSocket[httpConnectionKey] === connection) {
-      taggedSocket[httpConnectionKey] = undefined
-    }
+  removeConnection(connection: Connection): void {
     if (this.#openConnections.delete(connection) && this.#openConnections.size === 0) this.onEmpty()
   }
 
@@ -208,7 +199,7 @@ export class HttpConnections implements SharedServerState {
     const blockedMs = now - dueAt
     for (const connection of this.#openConnections) {
       // The app may have removed all of the socket's listeners, including ours.
-      if (connection.socket.destroyed) this.#removeConnection(connection)
+      if (connection.socket.destroyed) this.removeConnection(connection)
       // The event loop was blocked. Data that clients sent meanwhile has not been read yet.
       else if (blockedMs > tickMs) connection.extendTimeouts(blockedMs)
       else connection.onTick(now, tickMs)
@@ -216,6 +207,15 @@ export class HttpConnections implements SharedServerState {
     // No timer runs without connections, so an idle kid can sleep.
     if (this.#openConnections.size > 0) this.#scheduleTick()
   }
+}
+
+/** All sockets share this listener, so a connection needs no closure. */
+function onSocketClose(this: TaggedSocket): void {
+  const connection = this[httpConnectionKey]
+  // Drop the reference, because V8 may retain a closed socket: see `closed` in
+  // kid/runtime/loop/connection.ts.
+  this[httpConnectionKey] = undefined
+  connection?.onClose()
 }
 
 const drainCallbacks = new WeakMap<AbortSignal, (() => void)[]>()

@@ -76,6 +76,8 @@ export class SocketConnection<Config extends HandlerConfig = HandlerConfig>
   readonly kid: Kid
   readonly config: Config
   hasHandlerSettled = false
+  /** Called once, before the connection is reported as closed. */
+  onClosed: (() => void) | undefined
   /** Kept here, because a TLS socket may come from another release's `preforkd/http`. */
   protected readonly fd: number
   /** The handler has called `end()`. */
@@ -230,8 +232,7 @@ export class SocketConnection<Config extends HandlerConfig = HandlerConfig>
   #finishIfDone(): void {
     const { socket } = this
     if (this.#phase === 'closed') {
-      this.onFinished()
-      this.#events?.closed()
+      this.#reportClosed()
       return
     }
     if (!socket.writableEnded || socket.destroyed) return
@@ -249,6 +250,13 @@ export class SocketConnection<Config extends HandlerConfig = HandlerConfig>
     this.#events?.complete()
   }
 
+  #reportClosed(): void {
+    this.onFinished()
+    this.onClosed?.()
+    this.onClosed = undefined
+    this.#events?.closed()
+  }
+
   /** Whether the client or a limit has closed the socket, and the handler's promise is pending. */
   get #isHandlerAbandoned(): boolean {
     // A handler that has responded, or destroyed the socket itself, is still running on purpose.
@@ -262,8 +270,7 @@ export class SocketConnection<Config extends HandlerConfig = HandlerConfig>
         'the connection has closed, and what the handler returned has not settled: its slot was released',
       )
       this.destroy()
-      this.onFinished()
-      this.#events?.closed()
+      this.#reportClosed()
     }
     const task = { isAppWorking: () => this.#isHandlerAbandoned, onLeak }
     return new AbandonedWork(task, { timeoutMs: leakTimeoutFor(this.socket) })

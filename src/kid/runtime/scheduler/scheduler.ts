@@ -206,11 +206,12 @@ function replyToOrder(
   // A standing order stays open for further slots, unless the backlog is empty.
   const staysOpen = order.type === 'next' && count > 0 && remaining > 0 && code === ''
   const isBacklogDrained = count < attemptedCount
-  const statusActions = sendStatuses(
-    scheduler,
+  const statuses = takeUnreportedChanges(scheduler)
+  statuses.push(
     code === '' ? { type: 'accepted', seq, count } : { type: 'failed', seq, count, code },
-    ...(staysOpen && isBacklogDrained ? [{ type: 'accepted', seq, count: 0 } as const] : []),
   )
+  if (staysOpen && isBacklogDrained) statuses.push({ type: 'accepted', seq, count: 0 })
+  const statusActions = writeStatuses(scheduler, statuses)
   if (order.type === 'queue') {
     scheduler.parkedCount += count
     return statusActions
@@ -389,12 +390,15 @@ function dequeue(scheduler: Scheduler, request: QueuedWork): void {
   if (connection.waitingWork.length === 0 && connection.runningWork === 0) scheduler.waitingCount--
 }
 
-/** Sends statuses to the parent, preceded by all unreported changes. */
-function sendStatuses(scheduler: Scheduler, ...statuses: Status[]): Action[] {
-  const statusAction: Action = {
-    type: 'writeStatuses',
-    statuses: [...takeUnreportedChanges(scheduler), ...statuses],
-  }
+/** Sends all unreported changes to the parent, and then `status`. */
+function sendStatuses(scheduler: Scheduler, status?: Status): Action[] {
+  const statuses = takeUnreportedChanges(scheduler)
+  if (status !== undefined) statuses.push(status)
+  return writeStatuses(scheduler, statuses)
+}
+
+function writeStatuses(scheduler: Scheduler, statuses: Status[]): Action[] {
+  const statusAction: Action = { type: 'writeStatuses', statuses }
   if (scheduler.standingOrder === undefined) return [statusAction]
   // If the parent now knows of a free slot, it expects the answer to the standing order.
   return [statusAction, ...reportIfOrderDue(scheduler)]

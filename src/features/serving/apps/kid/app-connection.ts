@@ -4,7 +4,7 @@
 
 import { leakTimeoutMs } from '../../../../kid/runtime/abandoned-work.js'
 import { canPark } from '../../../../kid/runtime/close-reason.js'
-import { type ConnectionEvents, type Slot, slotOf, Work } from '../../../../kid/runtime/contract.js'
+import { type Slot, slotOf, Work } from '../../../../kid/runtime/contract.js'
 import {
   hasNoRecentTraffic,
   isIdleConnection,
@@ -23,8 +23,6 @@ const maxResumeWaitMs = 1_000
  * never idle keep theirs forever. It then goes on without one, and stays in line for the next.
  */
 export class AppConnection extends SocketConnection {
-  /** Called once, when the connection has closed. */
-  onClosed: (() => void) | undefined
   /** Set if the connection may be parked. */
   #slot: Slot | undefined
   /**
@@ -55,18 +53,6 @@ export class AppConnection extends SocketConnection {
   get #isForgotten(): boolean {
     const since = this.#unreadSince
     return since !== undefined && !this.socket.isRead && performance.now() - since >= leakTimeoutMs
-  }
-
-  override start(events: ConnectionEvents): void {
-    super.start({
-      complete: () => events.complete(),
-      clientGone: () => events.clientGone(),
-      closed: () => {
-        this.onClosed?.()
-        this.onClosed = undefined
-        events.closed()
-      },
-    })
   }
 
   /** Lets the connection release its slot while it is idle. */

@@ -43,6 +43,12 @@ export interface ServerEvents {
   onUnsharedListen(target: string, server: Server, request: ListenRequest): void
 }
 
+/** The open connections of a server, which may have been closed or reopened since. */
+interface ConnectionCounter {
+  count: number
+  readonly onClosed: () => void
+}
+
 /** The original methods, for servers that have no shared listener. */
 const { listen, close, address, getConnections } = Server.prototype
 const originalListeningGetter = Object.getOwnPropertyDescriptor(Server.prototype, 'listening')?.get
@@ -59,8 +65,7 @@ export class ServerInterceptor {
   readonly #listeningServers = new Map<Server, ListeningServer>()
   /** The entries whose server has emitted `listening`. */
   readonly #serversThatEmittedListening = new WeakSet<ListeningServer>()
-  /** Open connections per server, which may have been closed or reopened since. */
-  readonly #connectionCounts = new WeakMap<Server, number>()
+  readonly #connectionCounters = new WeakMap<Server, ConnectionCounter>()
   /** The `listen()` calls that wait for DNS. `close()` and another `listen()` cancel them. */
   readonly #listensAwaitingDns = new Map<Server, ListenRequest>()
   /** Whether a server gets a listener only if the port or path matches exactly. */
@@ -151,23 +156,27 @@ export class ServerInterceptor {
    * `maxConnections`.
    */
   admitConnection(server: Server, socket: ConnectionSocket): boolean {
-    const count = this.#countConnections(server)
-    if (!admitConnection(server, count, socket)) return false
-    this.#connectionCounts.set(server, count + 1)
+    const counter = this.#connectionCounters.get(server) ?? this.#addConnectionCounter(server)
+    if (!admitConnection(server, counter.count, socket)) return false
+    counter.count++
     const connection = socket.owner as AppConnection
-    connection.onClosed = this.#onConnectionClosed.bind(this, server)
+    connection.onClosed = counter.onClosed
     return true
   }
 
-  #onConnectionClosed(server: Server): void {
-    const count = this.#countConnections(server) - 1
-    // The entry stays at 0, because V8 builds a new hash table whenever one becomes empty.
-    this.#connectionCounts.set(server, count)
-    if (count === 0) this.#emitCloseIfDone(server)
+  #addConnectionCounter(server: Server): ConnectionCounter {
+    const counter: ConnectionCounter = {
+      count: 0,
+      onClosed: () => {
+        if (--counter.count === 0) this.#emitCloseIfDone(server)
+      },
+    }
+    this.#connectionCounters.set(server, counter)
+    return counter
   }
 
   #countConnections(server: Server): number {
-    return this.#connectionCounts.get(server) ?? 0
+    return this.#connectionCounters.get(server)?.count ?? 0
   }
 
   #interceptListen(server: Server, request: ListenRequest): void {
