@@ -60,3 +60,13 @@ test('HTTP upgrade: returning false does not decline it once the app has written
   client.send('hello')
   t.equal((await client.outcome).text, 'mine only')
 })
+
+test('HTTP upgrade: a declined request may follow one that was answered synchronously', async (t) => {
+  const app: RequestListener = ({ url }, response) => response.end(`<${url}>`)
+  const server = await HttpTestServer.start(t, http(app, { keepAliveTimeout: 600_000 }))
+  const client = server.client(rawGet('/first') + rawGet('/second', offer('h2c')))
+  await client.waitFor(/<\/second>$/)
+  client.send(rawGet('/third'))
+  await client.waitFor(/<\/third>$/)
+  t.strictSame((await client.drop()).text.match(/<.*?>/g), ['</first>', '</second>', '</third>'])
+})

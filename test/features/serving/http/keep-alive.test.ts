@@ -87,8 +87,8 @@ test('keep-alive: a connection retains nothing of a finished request, even brief
   const requests: WeakRef<object>[] = []
   const server = createServer((request, response) => {
     requests.push(new WeakRef(request))
-    if (request.url === '/later') setImmediate(() => response.end('done'))
-    else response.end('done')
+    if (request.url === '/now') response.end('done')
+    else request.resume().on('end', () => setImmediate(() => response.end('done')))
   })
   const log = createAccessLog(() => {}, {
     accessLogFormat: 'combined',
@@ -99,12 +99,12 @@ test('keep-alive: a connection retains nothing of a finished request, even brief
   t.teardown(() => void requestObservers.pop())
   const testServer = await serve(t, server, longKeepAlive)
   const client = testServer.client()
-  for (const [index, request] of [rawGet(), rawGet('/later'), rawPost(2, 'ab')].entries()) {
+  for (const [index, request] of [rawGet('/now'), rawGet(), rawPost(2, 'ab')].entries()) {
     client.send(request)
     await client.waitFor(new RegExp(`(done[^]*){${index + 1}}`))
     await new Promise(setImmediate)
     collectGarbage()
-    t.equal(requests[index]?.deref()?.constructor.name, undefined, request.split('\r', 1)[0])
+    t.equal(requests[index]?.deref()?.constructor.name, undefined, JSON.stringify(request))
   }
 })
 
