@@ -49,6 +49,15 @@ t.test('README: the handler serves, from the command and from the library', opti
   }
 })
 
+t.test('README: the blocking handler answers a line', options, async (t) => {
+  const reader = await createReader(t)
+  const [, , start = '', connect = ''] = commandsUnder('Serve TCP with a handler')
+  const server = reader.start(start)
+  await server.ready()
+  t.equal(await reader.type(connect), 'hello world\n')
+  await server.stop(t)
+})
+
 t.test('README: the lab prints its tables and writes its report', options, async (t) => {
   const reader = await createReader(t)
   const [command = ''] = commandsUnder('Load-test the thundering herd')

@@ -39,11 +39,11 @@ t.test('tcp.md: the main program serves, reloads and stops', options, async (t) 
   await server.stop(t)
 })
 
-t.test('tcp.md: each command serves the same handler', options, async (t) => {
+t.test('tcp.md: each command serves the same protocol', options, async (t) => {
   const reader = await Reader.create(t)
   reader.saveFilesOf(page)
   const commands = page.match(/(?<=^ {4})npx .+/gm) ?? []
-  t.equal(commands.length, 2)
+  t.equal(commands.length, 3)
   for (const command of commands) {
     const server = reader.start(`${command} --listen 127.0.0.1:8000`)
     await server.ready()
