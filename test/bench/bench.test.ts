@@ -4,6 +4,7 @@ import { test } from 'tap'
 import { Bench } from './bench.js'
 import type { App } from './candidates.js'
 import { repeatHarmedCases } from './measure/harm.js'
+import { sumYoungGenerationsMb } from './measure/memory.js'
 import { fullPlan, quickPlan } from './plan.js'
 import { mainServers, type Server } from './results.js'
 
@@ -63,4 +64,10 @@ void test('bench: only a harmed case is repeated alone, and for all its rounds',
   }
   await repeatHarmedCases(bench, ['stall'])
   t.strictSame(repeats, Array(fullPlan.harm.rounds).fill('stall, new, alone'))
+})
+
+void test('bench: the young generations are the latest ones of the threads that still run', async (t) => {
+  const mb = 2 ** 20
+  const records = [`7 0 ${mb}`, `7 1 ${2 * mb}`, `8 0 ${64 * mb}`, `7 0 ${4 * mb}`, '7 1 9']
+  t.equal(sumYoungGenerationsMb(records.join('\n'), [7]), 6, 'without a line that is cut off')
 })

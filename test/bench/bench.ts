@@ -22,6 +22,7 @@ export interface BenchOptions {
 }
 
 type Start = (server: Server) => Promise<App>
+type Use = (apps: readonly App[]) => Promise<unknown>
 type Measure = (app: App) => Promise<Figures>
 
 export class Bench {
@@ -39,12 +40,13 @@ export class Bench {
     this.#servers = servers
   }
 
+  /** Like `withStartedApps`, but skips `use` if no server has started. */
+  withApps(servers: readonly Server[], start: Start, use: Use): Promise<void> {
+    return this.withStartedApps(servers, start, async (apps) => apps.length > 0 && use(apps))
+  }
+
   /** Starts the servers one by one, passes those that did start to `use`, and stops them. */
-  async withApps(
-    servers: readonly Server[],
-    start: Start,
-    use: (apps: readonly App[]) => Promise<unknown>,
-  ): Promise<void> {
+  async withStartedApps(servers: readonly Server[], start: Start, use: Use): Promise<void> {
     const apps: App[] = []
     try {
       for (const server of servers) {
@@ -52,7 +54,7 @@ export class Bench {
         const app = (await startOnce()) ?? (await startOnce())
         if (app !== undefined) apps.push(app)
       }
-      if (apps.length > 0) await use(apps)
+      await use(apps)
     } finally {
       await Promise.all(
         apps.map((app) => app.stop().catch((error) => this.recordFailure(error, app.server))),

@@ -5,11 +5,13 @@ import { cpSync, existsSync, mkdtempSync, rmSync, statSync, writeFileSync } from
 import { join } from 'node:path'
 import { computePoolLimits } from '../../src/options/parse.js'
 import { usableCpus } from '../../src/system/processes/cgroups.js'
+import { resolveEndpoint } from '../clients/tcp.js'
 import { root } from '../docs/pages.js'
-import { freePorts } from '../harness/addresses.js'
+import { freePorts, isListening } from '../harness/addresses.js'
 import { waitUntil } from '../harness/processes.js'
 import { cliPath, type TestProcess } from '../harness/test-process.js'
 import { buildNext } from '../programs/folder.js'
+import { echoProgram } from './classic-servers.js'
 import { wattVersion } from './packages.js'
 import { cpuMs } from './process-costs.js'
 import type { Server } from './results.js'
@@ -38,6 +40,8 @@ export interface AppSpec {
   readonly workers: number
   /** Further flags for preforkd. */
   readonly flags?: readonly string[]
+  /** A configuration file for preforkd, which then ignores all of the above. */
+  readonly options?: object
 }
 
 /** An app whose workers all listen. */
@@ -46,6 +50,8 @@ export interface App {
   /** The first of `ports`. Only the candidate 'ports' has several. */
   readonly port: number
   readonly ports: readonly number[]
+  /** Where the workers write if they load served/young-generation.mjs. */
+  readonly youngGenerationFile: string
   /** From the start of the command until all workers listened. */
   readonly startMs: number
   /** All its processes, starting with the supervisor. */
@@ -63,7 +69,11 @@ export interface App {
 
 /** How to operate a server. The commands are arguments of node, and run in the app's folder. */
 interface Commands {
+  /** What runs `start` instead of node. */
+  readonly program?: string
   readonly start: readonly string[]
+  /** Its workers do not report that they listen, so it is up once its port is open. */
+  readonly hasSilentWorkers?: boolean
   /** Without a command, SIGHUP reloads. */
   readonly reload?: (pid: number) => readonly string[]
   /** For a server that has files outside the app's folder to remove. */
@@ -100,6 +110,13 @@ function commandsOf(
     const file = join(packagesFolder, 'node_modules', path)
     if (existsSync(file)) return file
     throw new Error(`${path} could not be installed for Node.js ${process.version}`)
+  }
+  if (spec.options !== undefined) {
+    return {
+      start: [preforkdCli, '--config', 'options.json', '--listen', `127.0.0.1:${port}`],
+      hasSilentWorkers: true,
+      stopSignal: 'SIGQUIT',
+    }
   }
   switch (server) {
     case 'preforkd':
@@ -159,11 +176,25 @@ function commandsOf(
     }
     case 'ports':
       return { start: ['server.js'] }
+    case 'tcpserver':
+      return {
+        program: 'tcpserver',
+        // No DNS or ident lookups, and Node's backlog, because the default is below `clientCount`.
+        start: ['-H', '-R', '-l', '0', '-b', '511', '127.0.0.1', `${port}`, echoProgram],
+        hasSilentWorkers: true,
+      }
+    case 'net-server':
+      return {
+        program: 'perl',
+        start: ['echo-prefork.pl', `${port}`, `${workers}`],
+        hasSilentWorkers: true,
+      }
   }
 }
 
 /** Creates a project whose server.js is the app, and from which the packages resolve. */
-function createProject(packagesFolder: string, { file, workers }: AppSpec, port: number): string {
+function createProject(packagesFolder: string, spec: AppSpec, port: number): string {
+  const { file, workers, options } = spec
   if (file === 'next.mjs') buildNext(packagesFolder)
   const folder = mkdtempSync(join(packagesFolder, 'app-'))
   const writeJson = (name: string, content: object) =>
@@ -172,6 +203,7 @@ function createProject(packagesFolder: string, { file, workers }: AppSpec, port:
   cpSync(join(folder, file), join(folder, 'server.js'))
   writeFileSync(join(folder, 'listening'), '')
   writeJson('package.json', { name: 'app', type: 'module', main: 'server.js' })
+  if (options !== undefined) writeJson('options.json', options)
   writeJson('watt.json', {
     $schema: `https://schemas.platformatic.dev/@platformatic/node/${wattVersion}.json`,
     runtime: {
@@ -194,7 +226,8 @@ export async function startApp(
 ): Promise<App> {
   const portCount = server === 'ports' ? spec.workers : 1
   const port = await freePorts(portCount)
-  const { start, reload, stopSignal } = commandsOf(server, spec, port, packagesFolder, preforkdCli)
+  const commands = commandsOf(server, spec, port, packagesFolder, preforkdCli)
+  const { program = process.execPath, start, reload, stopSignal } = commands
   const ports = Array.from({ length: portCount }, (_, index) => port + index)
   const folder = createProject(packagesFolder, spec, port)
   const env = {
@@ -202,6 +235,7 @@ export async function startApp(
     PATH: searchPath,
     NODE_ENV: 'production',
     LISTENING_FILE: join(folder, 'listening'),
+    YOUNG_GENERATION_FILE: join(folder, 'young-generation'),
     HOME: folder,
     PM2_HOME: join(folder, 'pm2'),
     TMPDIR: folder,
@@ -211,12 +245,12 @@ export async function startApp(
 
   const startedAt = performance.now()
   const programs = ports.map((each) =>
-    startProgram([process.execPath, ...start], { ...env, APP_PORT: `${each}` }, folder),
+    startProgram([program, ...start], { ...env, APP_PORT: `${each}` }, folder),
   )
   const supervisor = programs[0] as TestProcess
   const pids = () => programs.flatMap(listProcessTree)
   const stop = async () => {
-    for (const program of programs) await stopProgram(program, stopSignal)
+    for (const each of programs) await stopProgram(each, stopSignal)
     rmSync(folder, { recursive: true, force: true })
   }
   const workers = defaultPools.includes(server)
@@ -224,6 +258,7 @@ export async function startApp(
     : spec.workers
   const areAllListening = () => {
     if (supervisor.exit !== undefined) throw new Error(`it has exited with ${supervisor.exit}`)
+    if (commands.hasSilentWorkers) return isListening(resolveEndpoint(port))
     return statSync(env.LISTENING_FILE).size >= workers
   }
   try {
@@ -237,6 +272,7 @@ export async function startApp(
     server,
     port,
     ports,
+    youngGenerationFile: env.YOUNG_GENERATION_FILE,
     startMs: performance.now() - startedAt,
     pids,
     cpuTimeUs: () => 1_000 * cpuMs(pids()),

@@ -12,6 +12,7 @@ import { readText, root } from '../docs/pages.js'
 import { Bench } from './bench.js'
 import { startApp } from './candidates.js'
 import { inspectEnvironment } from './environment.js'
+import { measureClassic } from './measure/classic.js'
 import { measurePool } from './measure/default-pool.js'
 import { measureDeploys } from './measure/deploys.js'
 import { measureHarm } from './measure/harm.js'
@@ -59,6 +60,7 @@ npm run bench -- SECTION     prints one of: ${sectionNames.join(', ')}
   --render        with SECTION, uses the figures of its last run instead of measuring
 
 Needs Linux, nginx, wrk and an idle machine. Watt needs Node.js 22 or later.
+tcpserver and Net::Server are skipped if they are not installed.
 `
 
 const benchmarks: Readonly<Record<SectionName, (bench: Bench) => Promise<void>>> = {
@@ -69,6 +71,7 @@ const benchmarks: Readonly<Record<SectionName, (bench: Bench) => Promise<void>>>
   throughput: measureThroughput,
   pool: measurePool,
   fresh: measureFirstSeconds,
+  classic: measureClassic,
   memory: measureMemory,
   start: measureStart,
   herd: measureHerd,

@@ -50,9 +50,12 @@ export interface Plan {
   }
   readonly pool: { readonly rounds: number; readonly seconds: number }
   readonly fresh: { readonly rounds: number; readonly seconds: number }
+  /** For each server, over all its turns. */
+  readonly classic: { readonly warmUpSeconds: number; readonly seconds: number }
   readonly memory: {
     readonly rounds: number
-    readonly seconds: number
+    /** The same for all servers, because a heap grows with the requests that it has served. */
+    readonly requests: number
     readonly settleSeconds: number
   }
   readonly start: { readonly rounds: number }
@@ -87,7 +90,8 @@ export const fullPlan: Plan = {
   },
   pool: { rounds: 3, seconds: 12 },
   fresh: { rounds: 7, seconds: 3 },
-  memory: { rounds: 1, seconds: 40, settleSeconds: 2 },
+  classic: { warmUpSeconds: 3, seconds: 5 },
+  memory: { rounds: 3, requests: 300_000, settleSeconds: 2 },
   start: { rounds: 7 },
   herd: {
     sizes: [1, 8, 16, 32, 64],
@@ -113,7 +117,8 @@ export const quickPlan: Plan = {
   throughput: { rounds: 1, slices: 2, sliceMs: 500, warmUpRequests: { 'keep-alive': 1, new: 1 } },
   pool: { rounds: 1, seconds: 2 },
   fresh: { rounds: 1, seconds: 1 },
-  memory: { rounds: 1, seconds: 1, settleSeconds: 1 },
+  classic: { warmUpSeconds: 1, seconds: 1 },
+  memory: { rounds: 1, requests: 2_000, settleSeconds: 1 },
   start: { rounds: 1 },
   herd: {
     sizes: [1, 8],

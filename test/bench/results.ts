@@ -16,6 +16,8 @@ export const serverNames = {
   watt: 'Watt',
   fastify: 'under-pressure',
   ports: 'A port per process',
+  tcpserver: 'tcpserver',
+  'net-server': 'Net::Server::PreFork',
 } as const
 
 export type Server = keyof typeof serverNames
@@ -41,6 +43,7 @@ export const sectionNames = [
   'throughput',
   'pool',
   'fresh',
+  'classic',
   'memory',
   'start',
   'herd',

@@ -1,10 +1,13 @@
 /** Runs wrk, the load generator for maximum throughput. */
 
 import { execFile, type PromiseWithChild } from 'node:child_process'
+import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 
 /** How long a load generator may run beyond the measurement time. */
 const extraTimeoutMs = 20_000
+/** Only a bound, for a load that ends after a number of requests. */
+const maxCountedSeconds = 300
 export const clientCount = 32
 
 export interface Throughput {
@@ -51,6 +54,28 @@ export function runWrk(
     url,
   ]
   return runLoadGenerator('wrk', args, seconds, parseWrkOutput)
+}
+
+/**
+ * Sends `count` requests on keep-alive connections, plus those that are then in flight.
+ * @throws Error if fewer are answered
+ */
+export async function runWrkForCount(port: number, count: number): Promise<Throughput> {
+  const script = fileURLToPath(new URL('count-responses.lua', import.meta.url))
+  const args = [
+    '-t1',
+    `-c${clientCount}`,
+    `-d${maxCountedSeconds}s`,
+    `--script=${script}`,
+    `http://127.0.0.1:${port}/`,
+    `${count}`,
+  ]
+  const load = runLoadGenerator('wrk', args, maxCountedSeconds, parseWrkOutput)
+  load.child.stderr?.once('data', () => load.child.kill('SIGINT'))
+  const result = await load
+  if (result.requests < count)
+    throw new Error(`it answered ${result.requests} of ${count} requests`)
+  return result
 }
 
 export function parseWrkOutput(output: string): Throughput {

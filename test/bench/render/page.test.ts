@@ -99,8 +99,15 @@ const results: Results = {
       sample('Blocks for 30 ms', 'preforkd', { kids: 16, perSecond: 500, totalMb: 200, failed: 7 }),
     ),
     fresh: section(sample('hello', 'preforkd', { perSecond: 1_500 })),
+    classic: section(
+      sample('tcpserver', 'tcpserver', { perSecond: 2_000, failed: 0 }),
+      sample('Array', 'preforkd', { perSecond: 1_500, failed: 3 }),
+    ),
     memory: section(
       sample('express', 'watt', { startMb: 300.4, peakMb: 410, totalMb: 350, supervisorMb: null }),
+      ...[32, 64, 16].map((youngMb, round) =>
+        sample('express', 'pm2', { totalMb: 150 + youngMb, youngMb, restMb: 150 }, round),
+      ),
     ),
     start: section(
       sample('hello', 'pm2', { startMs: 1_234, supervisorCpuMs: 300.4, workerMb: 12.34 }),
@@ -127,7 +134,7 @@ const emptyResults: Results = { ...results, sections: {} }
 const collapseSpaces = (text = '') => text.replaceAll(/\s+/g, ' ')
 
 const expectations: readonly [block: string, title: string, text: string][] = [
-  ['method', 'the date and the duration', 'on 2026-01-02 and took 12 min'],
+  ['method', 'the date and the duration', 'on 2026-01-02 and took 13 min'],
   ['method', 'the machine, in ASCII', '2 CPU cores (Chip 9). It used Node.js 22.1.0.'],
   ['overload', 'the capacity', 'The capacity is 46.5 requests/s'],
   ['overload', 'a server that copes', '| preforkd | - | - | - | 87%, 123 ms | 0.4 s |'],
@@ -161,6 +168,10 @@ const expectations: readonly [block: string, title: string, text: string][] = [
     '| Watt | 10,000 | 0.25 (0.25-0.25) | 20.0 | 1 | 1 |',
   ],
   ['memory', 'a server without worker processes', '| Watt | 300 | 410 | 350 | - | - |'],
+  ['memory', 'the young generations apart', '| pm2 | 166-214 | 32 | 16-64 | 150 |'],
+  ['headlines', 'the young generations', 'young generations | - | - | 32 | - |'],
+  ['classic', 'the ratio to tcpserver', '| Array | 1,500 | 0.75 (0.75-0.75) | 3 | |'],
+  ['classic', 'a missing server', 'not measured: SCHED_NONE; Net::Server::PreFork;'],
   ['start', 'time, CPU time and memory', '| pm2 | 1.23 (1.23-1.23) | 300 | - | - | 12.3 |'],
   ['herd', 'context switches', '| preforkd | - | 4.26 | - |'],
   ['herd', 'CPU time against the herd', '| preforkd / SCHED_NONE | - | 1.50 (1.50-1.50) | - |'],
@@ -233,7 +244,7 @@ void test('bench rendering: failed requests have a column only if the servers di
     })
     return collapseSpaces(`${memory}${headlines}`)
   }
-  t.match(render(0), /Workers \| \|.* Failed requests: 0\. .* 1 \/ 2 \| \*\*Warning/)
+  t.match(render(0), /Workers \| \|.* Failed requests: 0\. .* 1 \/ 2 \| \| Of the settled/)
   t.match(render(9), /Workers \| Failed requests \|.* 9 \|.* 1 \/ 2 \(failed requests: 9\)/)
 })
 
@@ -308,7 +319,10 @@ void test('bench rendering: a run of one section replaces only its rows in the R
     'a\n<!-- Made by npm run bench: headlines. Do not edit. -->\n<!-- end -->\n| b |\n',
     renderBlocks(results),
   )
-  const memory = section(sample('express', 'watt', { peakMb: 410, totalMb: 533 }))
+  const memory = section(
+    sample('express', 'watt', { peakMb: 410, totalMb: 533 }),
+    sample('express', 'pm2', { totalMb: 182, youngMb: 32 }),
+  )
   t.match(readme, ' 350 ')
   t.equal(
     updateHeadlines(readme, { ...results, sections: { memory } }),

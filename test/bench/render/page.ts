@@ -177,6 +177,9 @@ function headlineRows(results: Results): string[][] {
       const failed = series.sum('failed')
       return sizes.join(' / ') + (failed > 0 ? ` (failed requests: ${formatNumber(failed)})` : '')
     }),
+    row("Of the settled memory, V8's young generations", (server) =>
+      formatNumber(new Series(results, 'memory', 'express', server).median('youngMb')),
+    ),
   ]
 }
 

@@ -53,6 +53,8 @@ const styles: Record<Server, { readonly color: string; readonly marker: string }
   before: cross,
   fastify: cross,
   ports: cross,
+  tcpserver: cross,
+  'net-server': cross,
 }
 
 const box = { width: 400, height: 260, left: 48, right: 22, top: 48, bottom: 30 }

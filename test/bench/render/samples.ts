@@ -77,3 +77,9 @@ export function formatQuartiles(values: readonly number[]): string {
   )
   return `${middle} (${lower}-${upper})`
 }
+
+/** The lowest and the highest value, as integers. */
+export function formatRange(values: readonly number[]): string {
+  if (values.length === 0) return noFigure
+  return `${formatNumber(Math.min(...values))}-${formatNumber(Math.max(...values))}`
+}

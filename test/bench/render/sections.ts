@@ -24,6 +24,7 @@ import {
   throughputServers,
 } from '../scenarios.js'
 import { traffics } from '../traffic.js'
+import { renderClassic } from './classic.js'
 import { renderHarm } from './harm.js'
 import { renderHerd, renderParent } from './pool-sizes.js'
 import {
@@ -31,6 +32,7 @@ import {
   formatNumber,
   formatPercent,
   formatQuartiles,
+  formatRange,
   listServers,
   noFigure,
   Series,
@@ -230,7 +232,7 @@ function renderFirstSeconds(results: Results): string[] {
 }
 
 function renderMemory(results: Results): string[] {
-  const { rounds, seconds, settleSeconds } = results.plan.memory
+  const { rounds, requests, settleSeconds } = results.plan.memory
   const seriesOf = (server: Server) => new Series(results, 'memory', 'express', server)
   const servers = listServers(results, memoryServers)
   const totals = ['startMb', 'peakMb', 'totalMb']
@@ -245,9 +247,25 @@ function renderMemory(results: Results): string[] {
       formatNumber(seriesOf(server).sum('failed')),
     ],
   )
-  const caption = `Rounds: ${rounds}. The load is ${seconds} s of wrk, and the
-    settled figure is read ${settleSeconds} s later.`
-  return [wrapText(caption), sizes]
+  const head = [
+    'Settled, in MB',
+    'Range of the total',
+    'Young generations',
+    'Their range',
+    'The rest',
+  ]
+  const parts = serverTable(head, servers, (server) => {
+    const series = seriesOf(server)
+    return [
+      formatRange(series.values('totalMb')),
+      formatNumber(series.median('youngMb')),
+      formatRange(series.values('youngMb')),
+      formatNumber(series.median('restMb')),
+    ]
+  })
+  const caption = `Rounds: ${rounds}. In each, a new server gets ${formatNumber(requests)} requests
+    from wrk, and the settled figure is read ${settleSeconds} s later.`
+  return [wrapText(caption), sizes, parts]
 }
 
 function renderStart(results: Results): string[] {
@@ -312,6 +330,7 @@ export const sectionRenderers: Readonly<Record<SectionName, (results: Results) =
   throughput: renderThroughput,
   pool: renderPool,
   fresh: renderFirstSeconds,
+  classic: renderClassic,
   memory: renderMemory,
   start: renderStart,
   herd: renderHerd,

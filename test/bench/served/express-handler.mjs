@@ -1,5 +1,6 @@
-/** The app of express.mjs as an HTTP handler for preforkd. */
+/** The app of express-memory.mjs as an HTTP handler for preforkd. */
 
+import './young-generation.mjs'
 import express from 'express'
 import { reportListening } from './listen.mjs'
 
