@@ -5,6 +5,7 @@
 
 import type { Options } from '../../options/registry.js'
 import { environmentNames } from '../../protocol/limits.js'
+import { splitCommand } from '../../system/processes/launcher.js'
 import type { ConformanceCase } from './case.js'
 import { cases } from './cases.js'
 import { Harness, type HarnessSettings } from './harness.js'
@@ -106,8 +107,7 @@ function withUnsupportedVersion(options: Options): Options | undefined {
   const { serves } = options
   const envPrefix = ['env', `${environmentNames.protocol}=${unsupportedVersion}`]
   if (serves.kind !== 'kid') return undefined
-  const { command } = serves
-  const prefixedCommand =
-    typeof command === 'string' ? `${envPrefix.join(' ')} ${command}` : [...envPrefix, ...command]
-  return { ...options, serves: { kind: 'kid', command: prefixedCommand } }
+  // `env` runs the shell, so that the variable reaches each command of a line like `cd a; exec b`.
+  const command = [...envPrefix, ...splitCommand(serves.command).flat()]
+  return { ...options, serves: { kind: 'kid', command } }
 }

@@ -147,6 +147,20 @@ t.test('conform: a kid that parks connections passes, including the parking case
   }
 })
 
+t.test('conform: the other protocol version reaches a kid in any shell command', async (t) => {
+  const ignoresVersion = `sh -c 'echo idle 1 >&$PREFORKD_STATUS_FD; exec sleep 60'`
+  const checksVersion = `sh -c '[ $PREFORKD_PROTOCOL = 1 ] && echo idle 1 >&$PREFORKD_STATUS_FD && exec sleep 60'`
+  for (const prefix of ['', 'exec ', 'A=b ', 'cd / && exec ', 'true; exec ']) {
+    const outcomes = []
+    for (const command of [checksVersion, ignoresVersion]) {
+      const options = parseOptions({ kid: prefix + command, kids: 1, lateAfter: 'never' })
+      for await (const result of runConformanceCases(options, generousLimits, 'another protocol'))
+        outcomes.push(result.outcome)
+    }
+    t.strictSame(outcomes, ['ok', 'FAIL'], JSON.stringify(prefix))
+  }
+})
+
 t.test('conform: ending the iteration early leaves no kid behind', async (t) => {
   const kids = childPids(process.pid)
   for await (const { outcome } of runConformanceCases(optionsForKid('behaves'), generousLimits)) {
