@@ -8,7 +8,7 @@ import { parse as parseYaml } from 'yaml'
 import { decodeText } from '../../common/decode-text.js'
 import { workingDirectory } from '../../common/directory.js'
 import { firstLineOfError, UsageError } from '../../common/errors.js'
-import { explainUnreadableFile } from '../../system/files/unreadable.js'
+import { explainUnreadableFile, isDirectoryMessage } from '../../system/files/unreadable.js'
 import {
   computedValuePlaceholder,
   replaceWithReferences,
@@ -52,6 +52,8 @@ export interface Ecosystem {
   readonly assignedVariables: readonly string[]
   /** The variables that it reads, and that no reference names. */
   readonly untrackedVariables: readonly string[]
+  /** The variables that it reads more often than references name them, as in a condition. */
+  readonly partlyTrackedVariables: readonly string[]
   /** The variables and fields whose values it gets from elsewhere, and that are copied. */
   readonly externallySourcedNames: readonly string[]
 }
@@ -77,8 +79,11 @@ export async function readEcosystem(path: string): Promise<Ecosystem> {
   const source = decodeText(readFileSync(file))
   // `__dirname` and the like are no secrets.
   const knownText = [source, file, workingDirectory(), homedir()].join('\n')
-  const envFiles = real.envFiles.map(readEnvFile)
-  const referencedNames = new Set<string>()
+  // dotenv ignores a directory, such as a Python virtual environment in `.env`.
+  const envFiles = real.envFiles
+    .filter((path) => explainUnreadableFile(path) !== isDirectoryMessage)
+    .map(readEnvFile)
+  const referenceCounts = new Map<string, number>()
   const copiedNames = new Set<string>()
   /** Replaces the value that `select` finds in the export of each run. */
   function insertVariableReferences(select: ValueSelector): unknown {
@@ -91,7 +96,8 @@ export async function readEcosystem(path: string): Promise<Ecosystem> {
     }
     const value = replaceWithReferences(values, real.variablesRead, source)
     for (const part of typeof value === 'string' ? splitReferences(value) : []) {
-      if (typeof part !== 'string') referencedNames.add(part.name)
+      if (typeof part === 'string') continue
+      referenceCounts.set(part.name, (referenceCounts.get(part.name) ?? 0) + 1)
     }
     return value
   }
@@ -160,7 +166,10 @@ export async function readEcosystem(path: string): Promise<Ecosystem> {
     assignedVariables: namesSet.filter(
       (name) => !loadedEnvFiles.some(({ variables }) => name in variables),
     ),
-    untrackedVariables: [...namesRead].filter((name) => !referencedNames.has(name)),
+    untrackedVariables: [...namesRead].filter((name) => !referenceCounts.has(name)),
+    partlyTrackedVariables: [...referenceCounts]
+      .filter(([name, count]) => (real.readCounts[name] ?? 0) > count)
+      .map(([name]) => name),
     externallySourcedNames: [...copiedNames],
   }
 }
@@ -183,7 +192,13 @@ async function loadFile(file: string): Promise<LoadedFile> {
   const type = extname(file).toLowerCase()
   if (type === '.yml' || type === '.yaml') {
     return {
-      real: { exported: readYaml(file), variablesRead: {}, environment: process.env, envFiles: [] },
+      real: {
+        exported: readYaml(file),
+        variablesRead: {},
+        readCounts: {},
+        environment: process.env,
+        envFiles: [],
+      },
     }
   }
   const json = /^\.json[5c]?$/.test(type) ? decodeText(readFileSync(file)) : undefined

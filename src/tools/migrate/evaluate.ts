@@ -19,6 +19,8 @@ export interface Evaluation {
   readonly exported: unknown
   /** The variables that the file read, each with the value that it got. */
   readonly variablesRead: Readonly<Record<string, string | null>>
+  /** How often the file read each of them. */
+  readonly readCounts: Readonly<Record<string, number>>
   /** `process.env` after the file has run. */
   readonly environment: Readonly<Record<string, string | undefined>>
   /** The absolute paths of the files like `.env` that it tried to read. */
@@ -38,6 +40,7 @@ const url = require('node:url')
 const { file, json, mode } = JSON.parse(fs.readFileSync(0, 'utf8'))
 const realEnv = process.env
 const variablesRead = {}
+const readCounts = {}
 const envFiles = new Set()
 
 function recordEnvFiles(object, method) {
@@ -45,7 +48,7 @@ function recordEnvFiles(object, method) {
   if (original === undefined) return
   object[method] = (...args) => {
     const name = args[0] instanceof URL ? url.fileURLToPath(args[0]) : String(args[0] ?? '.env')
-    if (/(^|\.)env(\.(?![cm]?[jt]s$|json$)|$)/.test(path.basename(name))) {
+    if (/(^|\.)env(\.|$)/.test(path.basename(name)) && !/\.([cm]?[jt]s|json|ya?ml)$/.test(name)) {
       envFiles.add(path.resolve(name))
     }
     return original.apply(object, args)
@@ -62,6 +65,7 @@ process.env = new Proxy(realEnv, {
     if (typeof name !== 'string' || name in Object.prototype || isInternal) return target[name]
     const marker = '\uE000Env:' + name + '\uE001'
     variablesRead[name] = { real: target[name], marked: marker }[mode]
+    readCounts[name] = (readCounts[name] ?? 0) + 1
     return variablesRead[name]
   },
   set: (target, name, value) => Reflect.set(target, name, value),
@@ -74,7 +78,9 @@ async function evaluate() {
     ? { default: require('node:vm').runInThisContext('0,' + json) }
     : await import(url.pathToFileURL(file))
   const exported = module.default ?? { ...module }
-  const evaluation = { exported, variablesRead, environment: realEnv, envFiles: [...envFiles] }
+  const evaluation = {
+    exported, variablesRead, readCounts, environment: realEnv, envFiles: [...envFiles],
+  }
   return JSON.stringify(evaluation, (_, value) => value ?? null)
 }
 evaluate()

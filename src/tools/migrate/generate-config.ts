@@ -123,6 +123,11 @@ function headerLines({
       `TODO ${untrackedVariables.join(', ')}: ${name} reads it, but this file does not: check the values that depended on it`,
     )
   }
+  if (ecosystem.partlyTrackedVariables.length > 0) {
+    texts.push(
+      `TODO ${ecosystem.partlyTrackedVariables.join(', ')}: ${name} reads it in more places than this file does: check the values that depended on it`,
+    )
+  }
   if (ecosystem.externallySourcedNames.length > 0) {
     texts.push(
       `TODO ${ecosystem.externallySourcedNames.join(', ')}: ${name} computes it or reads it from elsewhere, but this file has a fixed copy: check that it is no secret and never changes`,

@@ -452,6 +452,29 @@ test('migrate: values from the environment are not written, but read at each sta
   t.same(config.env, { URL: 'db://u:new@localhost/`', PORT: '80', COPY: 'new', A: 'b' })
 })
 
+test('migrate: a condition on a variable gets a TODO, also if the variable is passed on', async (t) => {
+  const todo = '// TODO MIGRATE_MODE: ecosystem.config.cjs reads it in more places than this file'
+  const env = "MODE: process.env.MIGRATE_MODE || 'test'"
+  const choice = "process.env.MIGRATE_MODE === 'live' ? 4 : 1"
+  for (const [fields, hasTodo] of [
+    [`env: { ${env}, DB: ${choice} }`, true],
+    [`env: { ${env} }, instances: ${choice}`, true],
+    [`env: { ${env} }, env_live: { ${env} }`, false],
+  ] as const) {
+    const written = await migrateText(t, `module.exports = { script: 'a.js', ${fields} }`)
+    t.equal(written.includes(todo), hasTodo, fields)
+  }
+})
+
+test('migrate: a directory, a module or JSON named like an env file is not loaded as one', async (t) => {
+  const more = { '.env': {}, 'env.live.json': '{}', 'env.live.cjs': '', 'env.yml': 'a: b' }
+  const text = `for (const name of ${JSON.stringify(Object.keys(more))}) {
+      try { require('fs').readFileSync(__dirname + '/' + name) } catch {}
+    }
+    module.exports = { script: 'a.js' }`
+  t.match(await migrateText(t, text, { more }), /^\nexport default \{/)
+})
+
 test('migrate: a value derived from a required environment variable is omitted, with a TODO', async (t) => {
   process.env.MIGRATE_SECRET = '{"key":"hidden"}'
   t.teardown(() => delete process.env.MIGRATE_SECRET)
