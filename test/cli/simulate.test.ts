@@ -52,6 +52,21 @@ test('simulate: --target finds the smallest pool that meets it, and estimates it
   t.match(unreachableRun.stdout, /too few cores: more kids would not help/)
 })
 
+test('simulate command: --out does not replace a file that the simulation reads', async (t) => {
+  const cwd = shortTempDirectory(t)
+  for (const [text, ...flags] of [
+    ['preforkd-load 1\n0 3 20\n', '--from', 'a.json'],
+    ['3\n', '--rate', '9/s', '--compare', 'service=1ms cpu,1ms cpu + a.json wait'],
+    ['{ "handler": "h.js" }', ...loadFlags, '--config', 'a.json'],
+  ] as const) {
+    writeFileSync(join(cwd, 'a.json'), text)
+    const run = new CliRun(t, ['simulate', ...flags, '--out', './a.json'], { cwd })
+    t.equal(await run.end(t), 2)
+    t.match(run.stderr, '--out ./a.json is an input of this simulation')
+    t.equal(readFileSync(join(cwd, 'a.json'), 'utf8'), text)
+  }
+})
+
 test('simulate command: invalid input gets a one-sentence error', async (t) => {
   for (const [argv, message] of [
     [[], "simulate requires a load: --rate 300/s --service '3ms cpu + 20ms wait', or --from FILE"],

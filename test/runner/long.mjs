@@ -116,6 +116,7 @@ export const longTests = [
   'test/cli/health.test.ts',
   // The predictions of the simulator.
   'test/tools/simulate/queues.test.ts',
+  'test/tools/simulate/scenarios.test.ts',
   'test/cli/simulate.test.ts',
   // Several hosts behind a load balancer, and Kubernetes-style pods.
   'test/outside/outside.test.ts',

@@ -3,8 +3,8 @@
  * prints how long clients wait.
  */
 
-import { writeFileSync } from 'node:fs'
-import { workingDirectory } from '../../common/directory.js'
+import { realpathSync, writeFileSync } from 'node:fs'
+import { isFile, workingDirectory } from '../../common/directory.js'
 import { exitCodes, UsageError } from '../../common/errors.js'
 import { flagName } from '../../options/option-text.js'
 import { formatSize, parseSize } from '../../options/sizes.js'
@@ -33,7 +33,9 @@ export async function runSimulate(
   const rows: ResultRow[] = []
   const conclusions: string[] = []
   let meetsTarget = true
-  for (const variant of expandVariants(simulation)) {
+  const variants = expandVariants(simulation)
+  if (out !== undefined) assertIsNoInput(out, variants)
+  for (const variant of variants) {
     if (target === undefined) {
       rows.push({ name: variant.name, result: await simulate(variant) })
       continue
@@ -95,6 +97,19 @@ function describePoolSize(kids: number, size: number | undefined, hosts: number)
   return size === undefined
     ? `${are} enough; pass --memory to estimate ${need}`
     : `${are} enough; ${need} is ${formatSize(kids * size)}`
+}
+
+/** The chart replaces its file, so a slip such as `--from x --out x` would lose a recording. */
+function assertIsNoInput(out: string, variants: readonly Variant[]): void {
+  const inputs = variants.flatMap(({ flagValues: { from, config, service = '' } }) => [
+    ...[from, config].filter((path) => path !== undefined),
+    ...service.split(/\s+/),
+  ])
+  if (
+    isFile(out) &&
+    inputs.some((path) => isFile(path) && realpathSync(path) === realpathSync(out))
+  )
+    throw new UsageError(`--out ${out} is an input of this simulation: choose another file`)
 }
 
 function writeSvg(file: string, rows: readonly ResultRow[]): void {

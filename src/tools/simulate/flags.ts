@@ -10,7 +10,7 @@ import { flagName, type OptionTexts } from '../../options/option-text.js'
 import {
   getOptionDefinition,
   type OptionName,
-  type Options,
+  type PreforkerOptions,
   textOptionNames,
 } from '../../options/registry.js'
 import { balanceAlgorithms } from './sizing/balancer.js'
@@ -26,7 +26,7 @@ export type ReadConfiguration = (
   },
   env: NodeJS.ProcessEnv,
   cwd: string,
-) => Promise<{ readonly options: Options }>
+) => Promise<{ readonly explicitOptions: PreforkerOptions }>
 
 /** The command line, with raw flag values. */
 export interface SimulateRequest {

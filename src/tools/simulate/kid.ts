@@ -102,6 +102,7 @@ export class SimulatedKid {
     kernel: KidKernel,
     protocol: Protocol,
     overrides: Partial<KidSettings> = {},
+    isUnbounded = core.growsWithLoad,
   ) {
     this.number = number
     this.#kernel = kernel
@@ -113,7 +114,7 @@ export class SimulatedKid {
       number,
       index: number - 1,
       generation: 1,
-      isUnbounded: core.growsWithLoad,
+      isUnbounded,
       commandFd: fakeFds.orders,
       statusFd: fakeFds.statuses,
       features: new Set<string>(PROTOCOL_FEATURES),

@@ -7,10 +7,12 @@ import { availableParallelism } from 'node:os'
 import { UsageError } from '../../common/errors.js'
 import { findClosestWord } from '../../options/did-you-mean.js'
 import { parseDuration } from '../../options/durations.js'
+import { hasClients } from '../../options/listen-address.js'
 import { flagName } from '../../options/option-text.js'
-import { computePoolLimits } from '../../options/parse.js'
-import type { Options } from '../../options/registry.js'
+import { parseOptions } from '../../options/parse.js'
+import type { PreforkerOptions } from '../../options/registry.js'
 import { buildCoreSettings } from '../../parent/loop/settings.js'
+import { hasNoSlotLimit } from '../../protocol/kid-settings.js'
 import {
   type ReadConfiguration,
   type SimulateRequest,
@@ -90,24 +92,27 @@ export async function buildScenario(
   }
   const clientTimeoutMs =
     flagValues.timeout === undefined ? undefined : parseDuration(flagValues.timeout, '--timeout')
-  const options = await resolveOptions(flagValues, cwd, readConfiguration)
-  const { serves, backlog, fixed, given } = options
+  // The pool's defaults and `kids: 'max'` follow the simulated cores, not those of this machine.
+  const options = parseOptions(await readServerOptions(flagValues, cwd, readConfiguration), cores)
+  const { serves, backlog } = options
   if (serves.kind === 'server') {
     throw new UsageError(
       'a server that accepts connections itself gets no orders, so there is nothing to simulate',
     )
   }
-  const sizes = Object.fromEntries(given.map((name) => [name, options[name as keyof Options]]))
-  const pool = fixed ? options : { ...options, ...computePoolLimits(sizes, cores) }
+  if (!hasClients(options)) {
+    throw new UsageError('a worker or a job has no clients, so there is nothing to simulate')
+  }
   const isHttp = serves.kind === 'app' || (serves.kind === 'handler' && serves.protocol === 'http')
   const settings = {
-    ...buildCoreSettings(pool, []),
+    ...buildCoreSettings(options, []),
     isBacklogLengthKnown: [true],
     appsCallListen: false,
     sendsPressureNotices: isHttp,
   }
   return {
     settings,
+    isUnbounded: hasNoSlotLimit(options),
     load,
     cores,
     backlog,
@@ -162,11 +167,11 @@ function parseLoad(flagValues: FlagValues): SimulatedLoad {
   )
 }
 
-async function resolveOptions(
+async function readServerOptions(
   flagValues: FlagValues,
   cwd: string,
   readConfiguration: ReadConfiguration,
-): Promise<Options> {
+): Promise<PreforkerOptions> {
   const { config = false, only } = flagValues
   const explicitFlags = Object.entries(flagValues).filter(([name]) =>
     simulatedOptions.some((one) => one === name),
@@ -180,7 +185,7 @@ async function resolveOptions(
     envFiles: [],
     optionTexts: new Map([...handlerEntries, ...explicitFlags]),
   } as const
-  return (await readConfiguration(serverFlags, {}, cwd)).options
+  return (await readConfiguration(serverFlags, {}, cwd)).explicitOptions
 }
 
 function parseIntegerFlag(

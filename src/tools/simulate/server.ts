@@ -48,6 +48,8 @@ export interface SimulationEnvironment {
   stall(): number
   /** Kid settings in addition to those derived from the core's settings. */
   readonly kidSettings: Partial<KidSettings>
+  /** Whether kids have no slot limit, like an app's. By default, if the pool grows with load. */
+  readonly isUnbounded?: boolean
   /** Replaces the core's `step`, so that tests can observe it. */
   readonly step: StepFunction
 }
@@ -204,7 +206,8 @@ export class SimulatedServer implements KidKernel, ParentKernel, AroundService {
 
   spawn(number: number): void {
     const { settings } = this.parent.state
-    const kid = new SimulatedKid(number, settings, this, this.service, this.environment.kidSettings)
+    const { kidSettings, isUnbounded } = this.environment
+    const kid = new SimulatedKid(number, settings, this, this.service, kidSettings, isUnbounded)
     kid.loop.onConnectionEnd = ({ servedConnection }, outcome) => {
       if (outcome === 'cut')
         this.environment.onConnectionCut(servedConnection as SimulatedConnection)

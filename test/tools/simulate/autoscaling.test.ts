@@ -1,7 +1,6 @@
 /** An app's default pool under simulated loads. */
 
 import { test } from 'tap'
-import { parseOptions } from '../../../src/options/parse.js'
 import { buildScenario } from '../../../src/tools/simulate/scenarios.js'
 import { runScenario } from '../../../src/tools/simulate/sizing/run-scenario.js'
 
@@ -14,7 +13,7 @@ interface Load {
 
 async function simulate({ cores, rate, service, seconds }: Load, options = {}) {
   const flags = { cores: `${cores}`, rate: `${rate}/s`, service, clients: `${rate * seconds}` }
-  const readConfiguration = async () => ({ options: parseOptions({ app: 'a.js', ...options }) })
+  const readConfiguration = async () => ({ explicitOptions: { app: 'a.js', ...options } })
   const { samples, unservedCount } = runScenario(await buildScenario(flags, '/', readConfiguration))
   return {
     unservedCount,

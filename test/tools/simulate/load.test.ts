@@ -157,6 +157,26 @@ t.test('simulate: reads a recorded load, or rejects an invalid file', async (t) 
   t.throws(() => readRecordedLoad(join(file, 'none')), /cannot be read: ENOTDIR/)
 })
 
+t.test('simulate: reads its files with any encoding, line ending and blank lines', async (t) => {
+  const file = join(t.testdir(), 'data')
+  const forms: Record<string, (text: string) => string | Buffer> = {
+    'byte order mark': (text) => `\ufeff${text}`,
+    'UTF-16 with CRLF': (text) => Buffer.from(`\ufeff${text.replaceAll('\n', '\r\n')}`, 'utf16le'),
+    CR: (text) => text.replaceAll('\n', '\r'),
+    'blank lines': (text) => `\n${text.replaceAll('\n', ' \n\t\n')}`,
+  }
+  for (const [name, save] of Object.entries(forms)) {
+    writeFileSync(file, save('preforkd-load 1\n0 3 20\n7 2 0\n'))
+    t.match(readRecordedLoad(file), { count: 2, durationMs: 7 }, name)
+    writeFileSync(file, save('5\n7\n'))
+    t.equal(parseServiceModel(`${file} cpu`)(() => 0.5)[0]?.durationMs, 7, name)
+  }
+  writeFileSync(file, '\n5\n\nx\n')
+  t.throws(() => parseServiceModel(`${file} cpu`), /"x" on line 4$/)
+  writeFileSync(file, '\n')
+  t.throws(() => parseServiceModel(`${file} cpu`), /in --service is empty$/)
+})
+
 t.test('simulate: finds the smallest pool in a logarithmic number of attempts', async (t) => {
   for (const expected of [1, 2, 3, 5, 17, 64, 200, 256]) {
     const triedSizes: number[] = []

@@ -91,7 +91,7 @@ t.test('simulate M/M/k: wait times match Erlang C', async (t) => {
     const {
       waitTimesMs,
       unservedCount,
-      slotUtilization: taken,
+      slotUtilization: taken = 0,
     } = serve(kids, busy, `exp ${meanServiceMs}ms wait`, { slots })
     const waitProbability = erlangC(servers, servers * busy)
     const drainRate = (servers * (1 - busy)) / meanServiceMs

@@ -1,10 +1,10 @@
 /** The traffic for a simulated server: Poisson arrivals at a given rate, or a recorded load. */
 
-import { readFileSync } from 'node:fs'
 import { UsageError } from '../../../common/errors.js'
 import { recordingHeader } from '../../../protocol/load-recording.js'
 import { seededRandom } from '../../herd/statistics/random.js'
 import type { HandlerPhase } from '../client.js'
+import { type DataLine, readDataLines } from './data-lines.js'
 import { exponential } from './distributions.js'
 import type { ServiceModel } from './service-time.js'
 
@@ -62,22 +62,22 @@ export function poissonLoad(
  * time, in milliseconds. Throws UsageError.
  */
 export function readRecordedLoad(file: string): SimulatedLoad {
-  let text: string
+  let allLines: DataLine[]
   try {
-    text = readFileSync(file, 'utf8')
+    allLines = readDataLines(file)
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException
     throw new UsageError(`--from ${file} cannot be read: ${code}`)
   }
-  const [first = '', ...lines] = text.trimEnd().split(/\r?\n/)
-  if (first.trim() !== recordingHeader) {
-    const hint = first.startsWith('preforkd-load ')
+  const [first, ...lines] = allLines
+  if (first?.text !== recordingHeader) {
+    const hint = first?.text.startsWith('preforkd-load ')
       ? ': it was written by a later release of preforkd'
       : ''
     throw new UsageError(`--from ${file} must begin with the line ${recordingHeader}${hint}`)
   }
   const sortedArrivals = lines.map(
-    (line, at): Arrival => parseArrival(line, `line ${at + 2} of ${file}`),
+    ({ number, text }): Arrival => parseArrival(text, `line ${number} of ${file}`),
   )
   sortedArrivals.sort((a, b) => a.offsetMs - b.offsetMs)
   const [begin, end] = [sortedArrivals[0], sortedArrivals.at(-1)]
@@ -95,7 +95,7 @@ export function readRecordedLoad(file: string): SimulatedLoad {
 }
 
 function parseArrival(line: string, location: string): Arrival {
-  const words = line.trim().split(/\s+/)
+  const words = line.split(/\s+/)
   if (words.length !== 3 || !words.every((word) => /^\d{1,15}(\.\d+)?$/.test(word))) {
     throw new UsageError(
       `${location} must contain three numbers in milliseconds (arrival time, CPU time and wait time), not ${JSON.stringify(line.slice(0, 60))}`,

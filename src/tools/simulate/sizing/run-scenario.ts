@@ -1,5 +1,7 @@
 /** Runs a load against simulated servers, and measures what clients and the operator would see. */
 
+import { UsageError } from '../../../common/errors.js'
+import { pluralize } from '../../../common/format.js'
 import { countQueuedInKids } from '../../../core/listeners/newest-first.js'
 import type { CoreSettings } from '../../../core/settings.js'
 import type { HandlerPhase, SimulatedRequest } from '../client.js'
@@ -12,6 +14,8 @@ const never = Number.POSITIVE_INFINITY
 
 export interface Scenario {
   readonly settings: CoreSettings
+  /** Whether kids have no slot limit, like those of an app without `slots`. */
+  readonly isUnbounded?: boolean
   readonly load: SimulatedLoad
   readonly cores: number
   /** The maximum length of the backlog. */
@@ -46,8 +50,8 @@ export interface SimulationResult {
    */
   readonly waitTimesMs: Float64Array
   readonly latenciesMs: Float64Array
-  /** The utilization (0 to 1) of the slots and of the CPUs. */
-  readonly slotUtilization: number
+  /** The utilization (0 to 1) of the slots, unless they are no limit, and of the CPUs. */
+  readonly slotUtilization: number | undefined
   readonly cpuUtilization: number
   readonly samples: readonly Sample[]
 }
@@ -61,6 +65,8 @@ const sampleCount = 1_000
 const retryDelaysMs = [1_000, 2_000, 4_000, 8_000, 16_000, 32_000]
 /** How long to keep simulating after the load ends, so that the last requests can finish. */
 const drainLimitMs = 3_600_000
+/** The time that a pool gets to come up, on top of starting its kids one after another. */
+const startupMarginMs = 600_000
 
 /** A request of the load, with its timestamps. */
 class TrackedRequest implements SimulatedRequest {
@@ -74,6 +80,7 @@ class TrackedRequest implements SimulatedRequest {
   ) {}
 }
 
+/** @throws UsageError if the pool does not come up */
 export function runScenario(scenario: Scenario): SimulationResult {
   const {
     settings,
@@ -84,12 +91,13 @@ export function runScenario(scenario: Scenario): SimulationResult {
     hostCount = 1,
     balanceAlgorithm = 'round-robin',
   } = scenario
-  const { clientTimeoutMs = never } = scenario
+  const { clientTimeoutMs = never, isUnbounded = settings.growsWithLoad } = scenario
   const [waits, latencies]: number[][] = [[], []]
   const clock = new Clock()
   const environment: Partial<SimulationEnvironment> = {
     cores,
     backlog,
+    isUnbounded,
     startupCpuMs: () => kidStartupCpuMs,
     onRequestStart(request) {
       const trackedRequest = request as TrackedRequest
@@ -110,8 +118,16 @@ export function runScenario(scenario: Scenario): SimulationResult {
   )
   const kidsUp = () =>
     servers.flatMap(({ kids }) => [...kids.values()].filter((kid) => kid.isUp && kid.isAlive))
-  while (kidsUp().length < settings.startKids * hostCount)
-    clock.run(clock.now + kidStartupCpuMs + 1)
+  const startupDeadline = settings.startKids * kidStartupCpuMs + startupMarginMs
+  while (kidsUp().length < settings.startKids * hostCount) {
+    if (clock.nextDueAt > startupDeadline) {
+      throw new UsageError(
+        `a pool of ${pluralize(settings.startKids, 'kid')} does not come up: lower --kid-starts, or raise --ready-timeout`,
+      )
+    }
+    // The clock advances only by running an entry.
+    clock.run(Math.max(clock.nextDueAt, clock.now + kidStartupCpuMs + 1))
+  }
 
   const startTime = clock.now
   const warmUpCount = Math.floor(load.count * warmUpFraction)
@@ -125,11 +141,7 @@ export function runScenario(scenario: Scenario): SimulationResult {
   const snapshots: Sample[] = []
   const sampleIntervalMs = Math.max(1, load.durationMs / sampleCount)
   let [usedBefore, measuredFrom, used, end] = [0, 0, 0, 0]
-  for (
-    let until = startTime;
-    until < startTime + load.durationMs + drainLimitMs;
-    until += sampleIntervalMs
-  ) {
+  for (let until = startTime; ; until += sampleIntervalMs) {
     clock.run(until)
     const runningKids = kidsUp()
     const takenSlots = sumOf(runningKids, ({ scheduler }) => scheduler.activeConnectionCount)
@@ -139,7 +151,7 @@ export function runScenario(scenario: Scenario): SimulationResult {
     )
     const usedNow = sumOf(servers, ({ machine }) => machine.usedCpuMs)
     if (generator.arrivedCount <= warmUpCount) [usedBefore, measuredFrom] = [usedNow, until]
-    if (!generator.isFinished) {
+    if (generator.finishedAt === never || snapshots.length === 0) {
       snapshots.push({
         atSeconds: (until - startTime) / 1_000,
         kidsUp: runningKids.length,
@@ -148,11 +160,14 @@ export function runScenario(scenario: Scenario): SimulationResult {
       })
       ;[used, end] = [usedNow, until]
     } else if (takenSlots + waitingCount + generator.retryingCount === 0) break
+    // Random arrivals can end hours after `durationMs`, so count from the last one.
+    if (until > generator.finishedAt + drainLimitMs) break
   }
   const countedSnapshots = snapshots.filter(
     ({ atSeconds }) => atSeconds * 1_000 + startTime > measuredFrom,
   )
   const totalSlots = sumOf(countedSnapshots, ({ kidsUp }) => kidsUp * settings.slots)
+  const totalUsedSlots = sumOf(countedSnapshots, ({ usedSlots }) => usedSlots)
   return {
     arrivedCount: load.count - warmUpCount,
     unservedCount: load.count - warmUpCount - (waits?.length ?? 0),
@@ -162,8 +177,7 @@ export function runScenario(scenario: Scenario): SimulationResult {
         : (1_000 * (waits?.length ?? 0)) / Math.max(1, end - measuredFrom),
     waitTimesMs: Float64Array.from(waits ?? []).sort(),
     latenciesMs: Float64Array.from(latencies ?? []).sort(),
-    slotUtilization:
-      totalSlots === 0 ? 0 : sumOf(countedSnapshots, ({ usedSlots }) => usedSlots) / totalSlots,
+    slotUtilization: isUnbounded ? undefined : totalUsedSlots / Math.max(1, totalSlots),
     cpuUtilization:
       end > measuredFrom ? (used - usedBefore) / (end - measuredFrom) / (cores * hostCount) : 0,
     samples: snapshots,
@@ -177,7 +191,8 @@ function sumOf<Item>(items: readonly Item[], value: (item: Item) => number): num
 /** Connects the clients of a load at their arrival times. */
 class LoadGenerator {
   arrivedCount = 0
-  isFinished = false
+  /** When the last client arrived; Infinity until then. */
+  finishedAt = never
   /** The number of clients that found the backlog full and will retry. */
   retryingCount = 0
   readonly #arrivals: Iterator<Arrival>
@@ -198,7 +213,7 @@ class LoadGenerator {
   #scheduleNextArrival(): void {
     const { done, value } = this.#arrivals.next()
     if (done) {
-      this.isFinished = true
+      this.finishedAt = this.clock.now
       return
     }
     const { clock } = this

@@ -3,9 +3,9 @@
  * --service, and `10%:50ms` for --block.
  */
 
-import { readFileSync } from 'node:fs'
 import { UsageError } from '../../../common/errors.js'
 import type { HandlerPhase } from '../client.js'
+import { type DataLine, readDataLines } from './data-lines.js'
 import {
   type Distribution,
   exponential,
@@ -67,20 +67,20 @@ function parseDistribution(words: readonly string[], text: string): Distribution
 
 /** Reads a file with one duration in milliseconds per line. */
 function readSamples(file: string): number[] {
-  let text: string
+  let lines: DataLine[]
   try {
-    text = readFileSync(file, 'utf8')
+    lines = readDataLines(file)
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException
     throw new UsageError(
       `${file} in --service is neither a time with a unit nor a readable file: ${code}`,
     )
   }
-  const lines = text.trim().split(/\s*\n\s*/)
-  const invalidIndex = lines.findIndex((line) => !/^\d+(\.\d+)?$/.test(line))
-  if (invalidIndex === -1) return lines.map(Number)
+  if (lines.length === 0) throw new UsageError(`${file} in --service is empty`)
+  const invalidLine = lines.find(({ text }) => !/^\d+(\.\d+)?$/.test(text))
+  if (invalidLine === undefined) return lines.map(({ text }) => Number(text))
   throw new UsageError(
-    `${file} must contain one number of milliseconds per line, not ${JSON.stringify(lines[invalidIndex]?.slice(0, 60))} on line ${invalidIndex + 1}`,
+    `${file} must contain one number of milliseconds per line, not ${JSON.stringify(invalidLine.text.slice(0, 60))} on line ${invalidLine.number}`,
   )
 }
 

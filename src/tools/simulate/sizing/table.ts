@@ -27,8 +27,8 @@ const resultColumns: readonly Omit<Column<ResultRow>, 'isRightAligned'>[] = [
       text: ({ result }: ResultRow) => percentileText(result[times], fraction),
     })),
   ),
-  { title: 'slots', text: ({ result }) => `${Math.round(100 * result.slotUtilization)}` },
-  { title: 'cores', text: ({ result }) => `${Math.round(100 * result.cpuUtilization)}` },
+  { title: 'slots', text: ({ result }) => percentText(result.slotUtilization) },
+  { title: 'cores', text: ({ result }) => percentText(result.cpuUtilization) },
   { title: 'kids', text: ({ result }) => [...new Set(kidCountRange(result.samples))].join('-') },
   { title: 'shed', text: ({ result }) => `${result.unservedCount}` },
 ]
@@ -70,6 +70,10 @@ function percentileText(sortedMs: SimulationResult['waitTimesMs'], fraction: num
   return ms < 9_999.5 ? formatNumber(ms) : formatDuration(ms, 'short')
 }
 
+function percentText(fraction: number | undefined): string {
+  return fraction === undefined ? '-' : `${Math.round(100 * fraction)}`
+}
+
 function kidCountRange(samples: SimulationResult['samples']): [least: number, most: number] {
   const counts = samples.map(({ kidsUp }) => kidsUp)
   return [Math.min(...counts), Math.max(...counts)]
@@ -96,7 +100,7 @@ function formatRemarks(name: string, result: SimulationResult): string[] {
   }
   if (cpuUtilization >= saturationThreshold) {
     remarks.push(`${prefix}too few cores: more kids would not help`)
-  } else if (slotUtilization >= saturationThreshold && goodput === undefined) {
+  } else if ((slotUtilization ?? 0) >= saturationThreshold && goodput === undefined) {
     remarks.push(`${prefix}too few slots: waiting times keep growing`)
   }
   return remarks
