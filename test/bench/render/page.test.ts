@@ -182,13 +182,11 @@ const expectations: readonly [block: string, title: string, text: string][] = [
   ['headlines', 'goodput', 'without a proxy | 87% | - | 0% | - |'],
   ['headlines', 'goodput behind nginx', 'capacity, behind nginx | - | - | 84% | - |'],
   ['headlines', 'latency in a spike', 'spike, behind nginx | - | - | 812 | - |'],
-  ['headlines', 'tail latency', 'block | 4% / 25.0 | - | - | - / 1,235 |'],
+  ['headlines', 'delayed requests', 'block | 4% | - | - | - |'],
+  ['headlines', 'tail latency', 'fast requests | 25.0 | - | - | 1,235 |'],
   ['headlines', 'lost requests', 'answers 500 | 12 | - | 1,800 | - |'],
-  [
-    'headlines',
-    'throughput',
-    'Fastify throughput, keep-alive / new connections | 0.90 / - | - | - | 0.25 / - |',
-  ],
+  ['headlines', 'throughput', 'Fastify throughput, keep-alive | 0.90 | - | - | 0.25 |'],
+  ['headlines', 'peak memory', 'Express workers | - | - | - | 410 |'],
 ]
 
 void test('bench rendering: each block shows the figures of its samples', async (t) => {
@@ -244,8 +242,8 @@ void test('bench rendering: failed requests have a column only if the servers di
     })
     return collapseSpaces(`${memory}${headlines}`)
   }
-  t.match(render(0), /Workers \| \|.* Failed requests: 0\. .* 1 \/ 2 \| \| Of the settled/)
-  t.match(render(9), /Workers \| Failed requests \|.* 9 \|.* 1 \/ 2 \(failed requests: 9\)/)
+  t.match(render(0), /Workers \| \|.* Failed requests: 0\. .* load( \| 1){4} \| \| Of the settled/)
+  t.match(render(9), /Workers \| Failed requests \|.* 9 \|.* 1 \(failed requests: 9\)/)
 })
 
 void test('bench rendering: only a section from a separate run has its own date', async (t) => {
@@ -338,4 +336,13 @@ void test('bench rendering: an interrupted run keeps the README row of a section
     collapseSpaces(renderBlocks({ ...results, sections }, readme).headlines),
     'answers 500 | 12 |',
   )
+})
+
+void test('bench rendering: the README has the headline rows in the order of a new run', async (t) => {
+  // A partial run keeps the other rows by their position.
+  const titlesIn = (text = '') => text.match(/(?<=^\| )[A-Za-z].*?(?= +\|)/gm) ?? []
+  const readme = readFileSync(join(root, 'README.md'), 'utf8')
+  const titles = titlesIn(readme.split('bench: headlines.')[1]?.split('<!-- end -->')[0])
+  t.ok(titles.length > 10)
+  t.strictSame(titles, titlesIn(renderBlocks(results).headlines).slice(0, titles.length))
 })

@@ -125,18 +125,18 @@ function headlineRows(results: Results): string[][] {
     title,
     ...deployServers.map(cellOf),
   ]
-  const throughputRow = (title: string, ...kinds: Traffic[]) =>
+  const throughputRow = (title: string, traffic: Traffic) =>
     row(title, (server) => {
-      const ratios = kinds.map((traffic) => {
-        const seriesOf = (each: Server) => new Series(results, 'throughput', traffic.title, each)
-        const defaultPool = traffic.app === 'echo' ? 'handler' : 'default'
-        const series = seriesOf(server === 'preforkd' ? defaultPool : server)
-        return median(series.ratiosTo(seriesOf(baseline), 'perSecond'))
-      })
-      if (!ratios.some(Number.isFinite)) return noFigure
-      return ratios.map((ratio) => formatNumber(ratio, 2)).join(' / ')
+      const seriesOf = (each: Server) => new Series(results, 'throughput', traffic.title, each)
+      const defaultPool = traffic.app === 'echo' ? 'handler' : 'default'
+      const series = seriesOf(server === 'preforkd' ? defaultPool : server)
+      return formatNumber(median(series.ratiosTo(seriesOf(baseline), 'perSecond')), 2)
     })
+  const latencyOf = (server: Server) =>
+    new Series(results, 'latency', latencyRoutes.fourWorkers.title, server)
+  const memoryOf = (server: Server) => new Series(results, 'memory', 'express', server)
   return [
+    throughputRow('TCP echo throughput, new connections', traffics.echo),
     row(`Goodput at ${maxLoad} times the capacity, without a proxy`, (server) =>
       formatPercent(spikeOf('direct', server).median('goodput')),
     ),
@@ -146,12 +146,12 @@ function headlineRows(results: Results): string[][] {
     row('Median latency in ms in that spike, behind nginx', (server) =>
       formatNumber(spikeOf('nginx', server).median('p50Ms')),
     ),
-    row(`Requests over ${delayedAfterMs} ms / p99 in ms, if others block`, (server) => {
-      const { title } = latencyRoutes.fourWorkers
-      const series = new Series(results, 'latency', title, server)
-      if (series.rounds === 0) return noFigure
-      return `${formatPercent(series.median('delayedShare'))} / ${formatMeasure(series.median('p99Ms'))}`
-    }),
+    row(`Fast requests over ${delayedAfterMs} ms, while other requests block`, (server) =>
+      formatPercent(latencyOf(server).median('delayedShare')),
+    ),
+    row('p99 latency in ms of those fast requests', (server) =>
+      formatMeasure(latencyOf(server).median('p99Ms')),
+    ),
     row(
       `Requests lost in ${results.plan.deploys.seconds} s to a release that answers 500`,
       (server) =>
@@ -159,26 +159,21 @@ function headlineRows(results: Results): string[][] {
           new Series(results, 'deploys', releases.errors.title, server).median('failed'),
         ),
     ),
-    throughputRow(
-      'Fastify throughput, keep-alive / new connections',
-      traffics.fastify,
-      traffics['fastify-new'],
+    throughputRow('Fastify throughput, keep-alive', traffics.fastify),
+    throughputRow('Fastify throughput, new connections', traffics['fastify-new']),
+    throughputRow('Express throughput, keep-alive', traffics.express),
+    throughputRow('Express throughput, new connections', traffics['express-new']),
+    row('Peak memory in MB, with 4 Express workers', (server) =>
+      formatNumber(memoryOf(server).median('peakMb')),
     ),
-    throughputRow(
-      'Express throughput, keep-alive / new connections',
-      traffics.express,
-      traffics['express-new'],
-    ),
-    throughputRow('TCP echo throughput, new connections', traffics.echo),
-    row('Memory in MB with 4 Express workers, settled / peak', (server) => {
-      const series = new Series(results, 'memory', 'express', server)
-      if (series.rounds === 0) return noFigure
-      const sizes = ['totalMb', 'peakMb'].map((name) => formatNumber(series.median(name)))
+    row('Settled memory in MB, after the load', (server) => {
+      const series = memoryOf(server)
       const failed = series.sum('failed')
-      return sizes.join(' / ') + (failed > 0 ? ` (failed requests: ${formatNumber(failed)})` : '')
+      const note = failed > 0 ? ` (failed requests: ${formatNumber(failed)})` : ''
+      return formatNumber(series.median('totalMb')) + note
     }),
     row("Of the settled memory, V8's young generations", (server) =>
-      formatNumber(new Series(results, 'memory', 'express', server).median('youngMb')),
+      formatNumber(memoryOf(server).median('youngMb')),
     ),
   ]
 }
