@@ -266,6 +266,7 @@ test('splitCommand: a line runs as in a shell, and a single program replaces the
     'A=1 exec printenv A',
     'A=$(echo 1) printenv A',
     'A=`echo 1` printenv A',
+    'A="$(echo "1 2")" printenv A',
   ]) {
     t.equal(runLine(line), launch({}, ['/bin/sh', '-c', line]).out.trimEnd(), line)
   }

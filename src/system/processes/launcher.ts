@@ -61,7 +61,7 @@ const quotedPattern = /'[^']*'|"(?:\\.|[^"\\])*"|\\./gs
 const separatorPattern = /[;|\n]|(?<![<>])&|^\s*\(/
 /** Matches the variable assignments before a command. */
 const assignmentsPattern = /^\s*(?:[A-Za-z_]\w*=\S*\s+)*/
-/** Matches the start of a substitution, which may hold unquoted spaces. */
+/** Matches the start of a substitution, which may hold spaces and quotes of its own. */
 const substitutionPattern = /`|\$\(|\$\{[^}]*\s/
 
 /**
@@ -79,11 +79,11 @@ function prefixWithExec(line: string): string {
   const command = line.replace(/^\s*exec\s+/, '')
   const masked = command.replace(quotedPattern, (quoted) => 'x'.repeat(quoted.length))
   if (separatorPattern.test(masked)) return line
-  const assignments = assignmentsPattern.exec(masked)?.[0] ?? ''
+  const assignments = command.slice(0, assignmentsPattern.exec(masked)?.[0].length)
   // It takes a shell's parser to find the end of such an assignment.
   if (substitutionPattern.test(assignments)) return `exec env ${command}`
   const rest = command.slice(assignments.length).replace(/^exec\s+/, '')
-  return `${command.slice(0, assignments.length)}exec ${rest}`
+  return `${assignments}exec ${rest}`
 }
 
 /**
