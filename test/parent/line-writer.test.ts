@@ -4,7 +4,11 @@ import fs from 'node:fs'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { pino } from 'pino'
 import { type Test, test } from 'tap'
-import { LineWriter, maxBufferedBytes } from '../../src/parent/reporting/line-writer.js'
+import {
+  LineWriter,
+  maxBufferedBytes,
+  streamWriteBytes,
+} from '../../src/parent/reporting/line-writer.js'
 import { openOnStderr, wrapExternalLogger } from '../../src/parent/reporting/log.js'
 import { waitForSlowReaders } from '../../src/parent/reporting/log-flush.js'
 import { exitImmediately } from '../../src/system/processes/process.js'
@@ -196,6 +200,15 @@ test('LineWriter: flushAtExit writes the buffered lines once, and never throws',
   writer.write('lost\n')
   Object.freeze(disk.files)
   t.doesNotThrow(() => writer.flushAtExit(), 'if the write fails')
+})
+
+test('LineWriter: flushAtExit writes the rest of a batch that takes several writes', async (t) => {
+  const { writer, disk } = openWriter(t)
+  writer.write(`${'x'.repeat(streamWriteBytes - 1)}\nrest\n`)
+  writer.write('buffered\n')
+  writer.flushAtExit()
+  writer.flushAtExit()
+  t.strictSame(disk.files, { 10: 'rest\nbuffered\n' })
 })
 
 const messagesIn = (text = '') => text.match(/(?<="msg":")[^"]*/g) ?? []

@@ -134,8 +134,12 @@ export class LineWriter implements LostLineCounter, WriteProgress {
    * in flight.
    */
   flushAtExit(): void {
+    // The exit waits for the write in flight, but nothing starts the next one of its batch.
+    const rest = this.#unwritten.subarray(this.writeSize)
+    this.#unwritten = this.#unwritten.subarray(0, this.writeSize)
     try {
-      if (this.#pendingChunks.length > 0)
+      if (rest.length > 0) writeSync(this.#fd, Buffer.concat([rest, this.#takeBuffered()]))
+      else if (this.#pendingChunks.length > 0)
         writeSync(this.#fd, this.#prependNewlineIfNeeded(this.#takeBuffered()))
     } catch {
       // There is nowhere else to report the error.
