@@ -17,6 +17,7 @@ import { daemonVariable } from './daemon/reports.js'
 import type { StartedServer } from './multi-server/servers.js'
 import { type Invocation, runServer } from './run-server.js'
 import type { ServerFlags } from './server-flags.js'
+import { writeCommandRecord } from './state/command-record.js'
 import { recordSupervisor } from './state/server-record.js'
 
 /** Resolves to the exit code. @throws UsageError */
@@ -58,7 +59,17 @@ export async function runMultipleServers(
       recordSupervisor(file, start.env, logOptions?.logFile)
       daemon?.onStarted(startedServers)
     }
-    return runServers({ file, serverNames, argsForServer, onlyServerName, logOptions, onStarted })
+    // `--daemon` saves a command that succeeds, but has returned by the time that a retry does.
+    const onLateStart = daemon && (() => writeCommandRecord(start.env, start.cwd, start.argv))
+    return runServers({
+      file,
+      serverNames,
+      argsForServer,
+      onlyServerName,
+      logOptions,
+      onStarted,
+      onLateStart,
+    })
   }
   let exitCode: number = exitCodes.stopped
   for (const name of serverNames) {

@@ -1,5 +1,6 @@
 /** `preforkd --handler FILE`: runs the server until it is stopped. Resolves to the exit code. */
 
+import { workingDirectory } from '../common/directory.js'
 import { exitCodes, PreforkdError } from '../common/errors.js'
 import { createServiceFromOptions } from '../features/create-preforker.js'
 import { logUncaughtHookErrors } from '../features/operations/service/hooks.js'
@@ -16,6 +17,7 @@ import { areVariablesStale } from './configuration-environment.js'
 import { detachWhenStarted, withDaemonLogs } from './daemon/detach.js'
 import { daemonVariable } from './daemon/reports.js'
 import { describeRunningInstance } from './repeated-start.js'
+import { writeCommandRecord } from './state/command-record.js'
 import { createServerStateName, recordServer } from './state/server-record.js'
 import type { TypedCommand } from './typed-command.js'
 
@@ -83,6 +85,15 @@ export async function runService(
   service.server.once('spawn', () => setImmediate(shrinkHeap))
   service.server.once('ready', releaseFreeMemory)
   recordServer(service, env, stateName)
+  if (isDaemon && !isStartedByPreforkd(initialEnv)) saveCommandAfterLateStart(service, initialEnv)
   await service.run()
   return exitCodes.stopped
+}
+
+/** `--daemon` saves a command that succeeds, but has returned by the time that a retry does. */
+function saveCommandAfterLateStart({ server }: Service, env: NodeJS.ProcessEnv): void {
+  const cwd = workingDirectory() ?? '/'
+  server.once('startFailed', () =>
+    server.once('ready', () => writeCommandRecord(env, cwd, process.argv.slice(2))),
+  )
 }

@@ -107,3 +107,25 @@ test('--daemon and start NAME: a server in its stopDelay is not "already running
   await signal(pid, 'SIGQUIT')
   await account.waitUntilEmpty()
 })
+
+test('startup: repeats a command that has succeeded only after a retry', async (t) => {
+  const server = { name: 'queue', app: 'job.js', listen: 'off', retryStart: 'on' }
+  for (const [kind, configuration] of Object.entries({ server, list: [server] })) {
+    await t.test(kind, async (t) => {
+      const account = new Account(t, {
+        'job.js': jobSource,
+        'preforkd.config.mjs': `export default ${JSON.stringify(configuration)}`,
+      })
+      await account.output(['-d'], { env: { NODE_ENV: 'first' } })
+      await account.output(['stop', 'all'])
+      await account.waitUntilEmpty()
+      account.write('job.js', "throw new Error('the database is down')")
+      t.match(await account.run(['-d'], { env: { NODE_ENV: 'second' } }), { exit: 3 })
+      account.write('job.js', jobSource)
+      const isSaved = async () => (await account.output(['startup'])).includes('NODE_ENV=second')
+      await waitUntil(isSaved, 'the second command')
+      await account.output(['stop', 'all'])
+      await account.waitUntilEmpty()
+    })
+  }
+})

@@ -35,6 +35,8 @@ export interface ListRunOptions extends ListSource {
   readonly logOptions?: Partial<LogOptions> | undefined
   /** Called once, when each server has come up or failed. Not called if none is started. */
   readonly onStarted?: ((servers: readonly StartedServer[]) => void) | undefined
+  /** Called once, if the first server comes up only after `onStarted`. */
+  readonly onLateStart?: (() => void) | undefined
 }
 
 /**
@@ -70,6 +72,7 @@ async function startSupervisor(run: ListRunOptions, names: readonly string[]) {
   const stopReaping = reapOrphans(logger)
   const startedServers = names.map((name) => list.get(name))
   let isReady = false
+  let hasAnyBeenUp = false
 
   const reportStart = () => {
     const namesByState = (isUp: boolean) =>
@@ -87,6 +90,10 @@ async function startSupervisor(run: ListRunOptions, names: readonly string[]) {
     changes.on('change', () => {
       const { servers } = list
       notifier?.notifyStatus(servers.map(({ name, state }) => `${name}: ${state}`).join(', '))
+      if (!hasAnyBeenUp && servers.some(({ state }) => state === 'up')) {
+        hasAnyBeenUp = true
+        if (isReady) run.onLateStart?.()
+      }
       // A server that fails to start must not delay readiness for the others.
       if (!isReady && !list.isStopping && servers.every(({ hasStartResult }) => hasStartResult)) {
         isReady = true
