@@ -139,6 +139,7 @@ export const longTests = [
   'test/process/as-under-node.test.ts',
   // Every way to name or export an app. `process/app.test.ts` also serves apps.
   'test/cli/app.test.ts',
+  'test/cli/late-listen.test.ts',
   // Port 0 and hundreds of ports, across reloads and upgrades.
   'test/cli/any-port.test.ts',
   // Daily operation: daemons, lists, discovery, retries and child processes.

@@ -48,7 +48,8 @@ export class DynamicListeners implements ListenerClaims {
   readonly #expectedListeners: Set<number>
   /** Set only if other kids have already opened ports. */
   readonly #portProbes: PortProbes | undefined
-  #servesExportedApp = false
+  /** What `addressForExportedApp()` has returned. The app's own calls have other options. */
+  #exportOptions: ListenOptions | undefined
 
   /** Empties `listeners`, and adds each one back when the app claims it. */
   constructor(settings: DynamicListenerSettings, listeners: InheritedListener[]) {
@@ -83,14 +84,13 @@ export class DynamicListeners implements ListenerClaims {
     // Such a server waits for a single client, like an FTP data port, or only probes whether the
     // port is free.
     if (server.maxConnections === 1) return 'alone'
-    const type = this.#servesExportedApp ? 'export' : 'listen'
+    const isExport = request.options !== undefined && request.options === this.#exportOptions
+    const type = isExport ? 'export' : 'listen'
     const probedPort = request.port === 0 ? this.#portProbes?.takeProbedPort() : undefined
     const wantedRequest = probedPort === undefined ? request : { ...request, port: probedPort }
     // A bare port leaves the host to the parent.
     const address =
-      this.#servesExportedApp && request.host === undefined
-        ? `${request.port}`
-        : formatAddress(wantedRequest)
+      isExport && request.host === undefined ? `${request.port}` : formatAddress(wantedRequest)
     const reply = this.#sendRequest({ type, address })
     if (reply.type === 'alone') {
       if (reply.isFull)
@@ -113,9 +113,11 @@ export class DynamicListeners implements ListenerClaims {
   }
 
   addressForExportedApp(): ListenOptions {
-    this.#servesExportedApp = true
     const { PORT = '' } = process.env
-    return /^\s*\d{1,5}\s*$/.test(PORT) ? { port: Number(PORT), host: '::' } : { port: defaultPort }
+    this.#exportOptions = /^\s*\d{1,5}\s*$/.test(PORT)
+      ? { port: Number(PORT), host: '::' }
+      : { port: defaultPort }
+    return this.#exportOptions
   }
 
   get missingAddresses(): string[] {

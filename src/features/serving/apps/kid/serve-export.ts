@@ -13,6 +13,7 @@ import { readOrEmpty } from '../../../../system/processes/proc.js'
 import { type detectProtocol, unwrapExports } from '../../handlers/load.js'
 import { resolveApp } from '../../http/server/apps.js'
 import type { ListenerClaims } from './listener-claims.js'
+import type { ServerInterceptor } from './servers.js'
 
 /** Imports the running app to get its exports. Settles when its module has been evaluated. */
 export async function importApp(path: string, load: ImportModule): Promise<LoadedModule> {
@@ -39,22 +40,28 @@ function toModuleNamespace({ exports, filename, loaded }: NodeJS.Module): object
   return { ...Object.fromEntries(hooks.map((name) => [name, exports[name]])), default: exports }
 }
 
-/** Calls `listen()` on the app's behalf until each of the kid's listeners has a server. */
+/**
+ * Calls `listen()` on the app's behalf until each of the kid's listeners has a server. Resolves with
+ * false if the app has called it first.
+ */
 export async function listenForExportedApp(
   exported: unknown,
   protocol: ReturnType<typeof detectProtocol>,
   path: string,
   claims: ListenerClaims,
-): Promise<void> {
+  interceptor: ServerInterceptor,
+): Promise<boolean> {
+  let hasListened = false
   const listenOptions = claims.addressForExportedApp()
   do {
     const { server, ready } =
       protocol === 'tcp'
         ? { server: new Server({ allowHalfOpen: true }), ready: async () => {} }
         : resolveApp(exported, `the export of ${path}`, createRequire(path))
-    // The app has only one server, and it already listens on the first port.
-    if (server.listening) return
     await ready?.()
-    server.listen(listenOptions)
+    // An app's own server may have the first port by now, or Fastify's `listen()` awaited `ready`.
+    if (!interceptor.listenForExport(server, listenOptions, exported)) break
+    hasListened = true
   } while (!claims.hasClaimedAll && !claims.opensListenersOnRequest)
+  return hasListened
 }

@@ -220,8 +220,14 @@ export class AppRuntime {
     if (this.#router.hasServers || this.#hasForked) return
     this.#exportedModule = module
     if (protocol === 'tcp') await this.#router.setHandler(defaultExport as Handler)
-    await listenForExportedApp(defaultExport, protocol, path, this.#listenerClaims)
-    if (!this.#role.isPrimary) return
+    const isServed = await listenForExportedApp(
+      defaultExport,
+      protocol,
+      path,
+      this.#listenerClaims,
+      this.#serverInterceptor,
+    )
+    if (!isServed || !this.#role.isPrimary) return
     process.stdout.write(
       `serves ${exportDescriptions[protocol]} that ${path} exports, because that does not call listen()\n`,
     )

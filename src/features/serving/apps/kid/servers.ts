@@ -4,7 +4,7 @@
  */
 
 import { type EventEmitter, errorMonitor } from 'node:events'
-import { type AddressInfo, isIP, Server } from 'node:net'
+import { type AddressInfo, isIP, type ListenOptions, Server } from 'node:net'
 import { constants } from 'node:os'
 import { getSystemErrorMap } from 'node:util'
 import { loadBuiltinModule } from '../../../../common/builtins.js'
@@ -70,6 +70,8 @@ export class ServerInterceptor {
   readonly #listensAwaitingDns = new Map<Server, ListenRequest>()
   /** Whether a server gets a listener only if the port or path matches exactly. */
   #requiresExactMatch = false
+  /** The entries that `listenForExport()` has made, each with the export that it serves. */
+  readonly #exportByEntry = new Map<ListeningServer, unknown>()
 
   /** Patches the prototype for the whole process. Call it before the app runs. */
   constructor(listenerClaims: ListenerClaims, events: ServerEvents, isWorker = false) {
@@ -79,6 +81,7 @@ export class ServerInterceptor {
     const servers = this
     const methods = {
       listen(this: Server, ...args: unknown[]): Server {
+        if (servers.#exportByEntry.size > 0) servers.#stopExportIfReplaced(this, args)
         if (servers.#listeningServers.has(this)) throw alreadyListeningError()
         servers.#listensAwaitingDns.delete(this)
         const request = this.listening ? undefined : parseListenArguments(args)
@@ -146,6 +149,18 @@ export class ServerInterceptor {
     }
   }
 
+  /**
+   * Listens on behalf of an app that has only exported itself so far. Returns false if `listen()`
+   * has already been called on this server.
+   */
+  listenForExport(server: Server, options: ListenOptions, exported: unknown): boolean {
+    if (server.listening || this.#listensAwaitingDns.has(server)) return false
+    server.listen(options)
+    const entry = this.#listeningServers.get(server)
+    if (entry !== undefined) this.#exportByEntry.set(entry, exported)
+    return true
+  }
+
   /** The servers that use the kid's shared listeners. */
   get sharedServers(): Server[] {
     return [...this.#listeningServers.keys()]
@@ -177,6 +192,23 @@ export class ServerInterceptor {
 
   #countConnections(server: Server): number {
     return this.#connectionCounters.get(server)?.count ?? 0
+  }
+
+  /**
+   * An app may call `listen()` after its export was served, as when its database was slow. That call
+   * takes over if it is for the same server, app or port. Any other is for a further server.
+   */
+  #stopExportIfReplaced(server: Server, args: readonly unknown[]): void {
+    const request = parseListenArguments(args)
+    if (request === undefined) return
+    const isReplaced = [...this.#exportByEntry].some(
+      ([entry, exported]) =>
+        entry.server === server ||
+        (request.port !== 0 && server.listeners('request').some((each) => each === exported)) ||
+        (this.#listenerClaims.opensListenersOnRequest && overlapsPort(request, entry)),
+    )
+    if (isReplaced)
+      for (const entry of [...this.#exportByEntry.keys()]) this.#releaseListeners(entry, false)
   }
 
   #interceptListen(server: Server, request: ListenRequest): void {
@@ -268,6 +300,7 @@ export class ServerInterceptor {
 
   #releaseListeners(listeningServer: ListeningServer, immediately: boolean): void {
     this.#listeningServers.delete(listeningServer.server)
+    this.#exportByEntry.delete(listeningServer)
     this.#listenerClaims.releaseListeners(listeningServer.listeners, immediately)
     this.#events.onClosed(listeningServer)
   }

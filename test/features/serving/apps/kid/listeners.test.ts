@@ -142,8 +142,10 @@ test('DynamicListeners: each form of listen() becomes an address for the parent'
     ['none', '8000'],
   ]) {
     process.env.PORT = text
-    t.equal(claim(claims.addressForExportedApp()).line, `export ${address}`)
+    const options = claims.addressForExportedApp()
+    t.equal(claim({ ...options, options }).line, `export ${address}`)
   }
+  t.equal(claim({ port: 82 }).line, 'listen [::]:82', "the app's own call is not for its export")
 })
 
 test('DynamicListeners: a path that is too long for a request fails in the kid', async (t) => {

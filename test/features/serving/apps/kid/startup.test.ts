@@ -1,11 +1,13 @@
 /** The parts of a kid's startup: exports, failures, jobs and ticket keys. */
 
+import { once } from 'node:events'
 import { createServer } from 'node:http'
 import { Server } from 'node:net'
 import { createServer as createTlsServer, type TlsOptions } from 'node:tls'
 import { type Test, test } from 'tap'
 import { exitWhenIdle } from '../../../../../src/features/serving/apps/kid/clientless-app.js'
 import {
+  type ListenerClaims,
   noListenerClaims,
   StaticListeners,
 } from '../../../../../src/features/serving/apps/kid/listener-claims.js'
@@ -145,11 +147,46 @@ test('listenForExportedApp: an exported function gets a server per port, and an 
     [createServer(), 'http', fixed(), 1],
   ] as const) {
     const interceptor = new ServerInterceptor(claims, events)
-    await listenForExportedApp(exported, protocol, '/app.js', claims)
+    await listenForExportedApp(exported, protocol, '/app.js', claims, interceptor)
     t.equal(interceptor.sharedServers.length, count, protocol)
     if (protocol === 'tcp')
       t.equal(Reflect.get(interceptor.sharedServers[0] ?? {}, 'allowHalfOpen'), true)
     for (const server of interceptor.sharedServers) server.close()
+  }
+})
+
+test("listenForExportedApp: the app's own listen() takes over only for the same server, app or port", async (t) => {
+  restoreProperties(t, Server.prototype)
+  const events = { onListening() {}, onClosed() {}, onUnsharedListen() {} }
+  const claims: ListenerClaims = {
+    ...noListenerClaims,
+    addressForExportedApp: () => ({ port: 80 }),
+  }
+  const [app, exportedServer] = [() => {}, createServer()]
+  const rows = [
+    ['the same server', exportedServer, exportedServer, 81, true],
+    ['the same app', app, createServer(app), 81, true],
+    ['the same port', app, createServer(), 80, true],
+    ['a further server', app, createServer(), 81, false],
+    ['the same app on a private port', app, createServer(app), 0, false],
+  ] as const
+  for (const [name, exported, server, port, takesOver] of rows) {
+    const interceptor = new ServerInterceptor(claims, events)
+    t.ok(await listenForExportedApp(exported, 'http', '/app.js', claims, interceptor))
+    server.on('close', () => t.fail(`${name}: the app sees a close event`))
+    await once(server.listen(port), 'listening')
+    t.equal(interceptor.sharedServers.length, takesOver ? 1 : 2, name)
+    for (const each of interceptor.sharedServers) each.removeAllListeners('close').close()
+  }
+  for (const host of ['127.0.0.1', 'localhost']) {
+    const interceptor = new ServerInterceptor(claims, events)
+    const server = createServer()
+    const listening = once(server, 'listening')
+    const fastify = { server, ready: () => void server.listen(81, host) }
+    t.notOk(await listenForExportedApp(fastify, 'http', '/app.js', claims, interceptor), host)
+    await listening
+    t.match(server.address(), { port: 81 }, 'a listen() during ready() wins')
+    server.close()
   }
 })
 
