@@ -22,9 +22,10 @@ test('node internals: the table names every private member that the source uses'
     .filter((file) => file.endsWith('.ts') && !file.endsWith('node-internals.ts'))
     .flatMap((file) => readFileSync(join(source, file), 'utf8').match(/(?<=\.)_[a-z]\w+/g) ?? [])
   t.ok(usedInternals.includes('_load'), 'the search finds private members')
+  // These belong to pg-pool, in the table of connection timers, and to prom-client.
+  const libraryNames = ['_remove', '_defaultLabels']
   t.strictSame(
-    // `_remove` is pg-pool's, in the table of connection timers.
-    usedInternals.filter((name) => !listedNames.includes(name) && name !== '_remove'),
+    usedInternals.filter((name) => !listedNames.includes(name) && !libraryNames.includes(name)),
     [],
   )
 })
