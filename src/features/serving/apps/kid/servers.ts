@@ -196,7 +196,8 @@ export class ServerInterceptor {
 
   /**
    * An app may call `listen()` after its export was served, as when its database was slow. That call
-   * takes over if it is for the same server, app or port. Any other is for a further server.
+   * takes over if it is for the same server or port. With the option `listen`, which overrides the
+   * port, the same app counts instead. Otherwise the export stays, because it may have clients.
    */
   #stopExportIfReplaced(server: Server, args: readonly unknown[]): void {
     const request = parseListenArguments(args)
@@ -204,8 +205,9 @@ export class ServerInterceptor {
     const isReplaced = [...this.#exportByEntry].some(
       ([entry, exported]) =>
         entry.server === server ||
-        (request.port !== 0 && server.listeners('request').some((each) => each === exported)) ||
-        (this.#listenerClaims.opensListenersOnRequest && overlapsPort(request, entry)),
+        (this.#listenerClaims.opensListenersOnRequest
+          ? overlapsPort(request, entry)
+          : request.port !== 0 && server.listeners('request').some((each) => each === exported)),
     )
     if (isReplaced)
       for (const entry of [...this.#exportByEntry.keys()]) this.#releaseListeners(entry, false)

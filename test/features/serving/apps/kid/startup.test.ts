@@ -155,24 +155,26 @@ test('listenForExportedApp: an exported function gets a server per port, and an 
   }
 })
 
-test("listenForExportedApp: the app's own listen() takes over only for the same server, app or port", async (t) => {
+test("listenForExportedApp: the app's own listen() takes over only if it needs the export's place", async (t) => {
   restoreProperties(t, Server.prototype)
   const events = { onListening() {}, onClosed() {}, onUnsharedListen() {} }
   const claims: ListenerClaims = {
     ...noListenerClaims,
     addressForExportedApp: () => ({ port: 80 }),
   }
+  const fixed = new StaticListeners([{ number: 0, port: 80 }])
   const [app, exportedServer] = [() => {}, createServer()]
   const rows = [
     ['the same server', exportedServer, exportedServer, 81, true],
-    ['the same app', app, createServer(app), 81, true],
+    ['the same app on another port', app, createServer(app), 81, false],
+    ['the same app, with the option listen', app, createServer(app), 81, true, fixed],
     ['the same port', app, createServer(), 80, true],
     ['a further server', app, createServer(), 81, false],
     ['the same app on a private port', app, createServer(app), 0, false],
   ] as const
-  for (const [name, exported, server, port, takesOver] of rows) {
-    const interceptor = new ServerInterceptor(claims, events)
-    t.ok(await listenForExportedApp(exported, 'http', '/app.js', claims, interceptor))
+  for (const [name, exported, server, port, takesOver, rowClaims = claims] of rows) {
+    const interceptor = new ServerInterceptor(rowClaims, events)
+    t.ok(await listenForExportedApp(exported, 'http', '/app.js', rowClaims, interceptor))
     server.on('close', () => t.fail(`${name}: the app sees a close event`))
     await once(server.listen(port), 'listening')
     t.equal(interceptor.sharedServers.length, takesOver ? 1 : 2, name)
