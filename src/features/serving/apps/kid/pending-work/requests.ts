@@ -36,8 +36,7 @@ export class OutboundRequests {
     subscribe('undici:client:sendHeaders', (message) => {
       const { request, socket } = message as UndiciMessage
       // undici publishes no message for the response to a WebSocket upgrade.
-      if (!request.upgrade)
-        this.#socketByRequest.set(request, socket)
+      if (!request.upgrade) this.#socketByRequest.set(request, socket)
     })
     const onEnd = (message: unknown) =>
       void this.#socketByRequest.delete((message as UndiciMessage).request)
