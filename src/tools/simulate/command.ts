@@ -3,8 +3,8 @@
  * prints how long clients wait.
  */
 
-import { realpathSync, writeFileSync } from 'node:fs'
-import { isFile, workingDirectory } from '../../common/directory.js'
+import { writeFileSync } from 'node:fs'
+import { isFile, isSameFile, workingDirectory } from '../../common/directory.js'
 import { exitCodes, UsageError } from '../../common/errors.js'
 import { flagName } from '../../options/option-text.js'
 import { formatSize, parseSize } from '../../options/sizes.js'
@@ -105,10 +105,7 @@ function assertIsNoInput(out: string, variants: readonly Variant[]): void {
     ...[from, config].filter((path) => path !== undefined),
     ...service.split(/\s+/),
   ])
-  if (
-    isFile(out) &&
-    inputs.some((path) => isFile(path) && realpathSync(path) === realpathSync(out))
-  )
+  if (isFile(out) && inputs.some((path) => isSameFile(path, out)))
     throw new UsageError(`--out ${out} is an input of this simulation: choose another file`)
 }
 
