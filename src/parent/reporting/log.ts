@@ -104,10 +104,14 @@ function flushOpenWriters(): void {
   for (const writer of openWriters) writer.flushAtExit()
 }
 
+/** A loss must show even if warnings are turned off. */
+function levelForLoss(logger: EventLogger): 'warn' | 'error' {
+  return logger.isLevelEnabled('warn') ? 'warn' : 'error'
+}
+
 /** Logs how many lines were dropped. */
 export function logDroppedLines(logger: EventLogger, lost: number, cause: string): void {
-  const level = logger.isLevelEnabled('warn') ? 'warn' : 'error'
-  logger[level](
+  logger[levelForLoss(logger)](
     { event: 'log.lines_dropped', lost },
     `log lines can be written again: ${lost} were lost (${cause})`,
   )
@@ -129,8 +133,7 @@ export async function closeLog(
 }
 
 function logUnwrittenLines(logger: EventLogger, lost: number): void {
-  const level = logger.isLevelEnabled('warn') ? 'warn' : 'error'
-  logger[level](
+  logger[levelForLoss(logger)](
     { event: 'log.lines_dropped', lost },
     `log lines are lost at the exit: up to ${lost} were not read in time`,
   )
