@@ -3,19 +3,19 @@
 import { readOrEmpty } from './proc.js'
 
 /** The cumulative use of a set of CPUs. */
-export interface CpuUsage {
+export interface AllowedCpuUsage {
   readonly count: number
   /** Of all of them together. The resolution is 10 ms. */
   readonly busySeconds: number
 }
 
 /** Leaves out the CPUs that `taskset` or a cpuset has taken away. */
-export function readAllowedCpuUsage(): CpuUsage {
+export function readAllowedCpuUsage(): AllowedCpuUsage {
   return parseAllowedCpuUsage(readOrEmpty('/proc/self/status'), readOrEmpty('/proc/stat'))
 }
 
 /** Takes the contents of /proc/self/status and /proc/stat. Pure. */
-export function parseAllowedCpuUsage(status: string, stat: string): CpuUsage {
+export function parseAllowedCpuUsage(status: string, stat: string): AllowedCpuUsage {
   const list = /^Cpus_allowed_list:\s+(\S+)/m.exec(status)?.[1]
   const ranges = list?.split(',').map((range) => range.split('-').map(Number)) ?? []
   const all = [...stat.matchAll(/^cpu(\d+) +(.*)/gm)].map(([, id, ticks = '']) => {

@@ -3,7 +3,7 @@
  */
 
 import { setTimeout as pause } from 'node:timers/promises'
-import { type CpuUsage, readAllowedCpuUsage } from '../../system/processes/allowed-cpus.js'
+import { type AllowedCpuUsage, readAllowedCpuUsage } from '../../system/processes/allowed-cpus.js'
 import {
   readTotalCost,
   type SchedulingCost,
@@ -59,7 +59,7 @@ interface CounterSnapshot {
   readonly waitCount: number
   readonly listenOverflows: number
   readonly listenDrops: number
-  readonly allowedCpus: CpuUsage
+  readonly allowedCpus: AllowedCpuUsage
   readonly ownCpuSeconds: number
   readonly takenAt: number
 }
