@@ -60,7 +60,9 @@ for (const flags of [[], ['--reload-step', '0']]) {
 
 test('reload command: the warning for a listener that was cut names waitForWork and killChildren', async (t) => {
   const options = { env: { XDG_RUNTIME_DIR: shortTempDirectory(t) } }
-  const run = await startServer(t, ['--leave-timeout', '6s', app, 'endless child'], options)
+  // The new kid's listener never ends either, so the final stop takes nearly all of stopTimeout.
+  const timeouts = ['--leave-timeout', '6s', '--stop-timeout', '6s']
+  const run = await startServer(t, [...timeouts, app, 'endless child'], options)
   await fetchBody(run, '/work')
   t.match(
     await runForStdout(t, ['reload', '--pid', `${run.pid}`], options),
