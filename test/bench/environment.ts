@@ -5,7 +5,7 @@ import { readFileSync } from 'node:fs'
 import { availableParallelism, cpus, release } from 'node:os'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { readSystemBusySeconds } from '../../src/system/processes/scheduling-counters.js'
-import { installedVersion } from '../programs/folder.js'
+import { installedVersion } from '../suites/programs/folder.js'
 import type { Environment } from './results.js'
 import { searchPath } from './servers.js'
 

@@ -10,8 +10,8 @@ import { connect } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { freePort } from '../harness/addresses.js'
-import { waitUntil } from '../harness/processes.js'
+import { freePort } from '../support/harness/addresses.js'
+import { waitUntil } from '../support/harness/processes.js'
 import { listProcessTree, startProgram, stopProgram } from './servers.js'
 import {
   handlerArguments,

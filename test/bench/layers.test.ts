@@ -3,7 +3,7 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'tap'
-import { root } from '../docs/pages.js'
+import { root } from '../integration/docs/pages.js'
 import { applyEdit, layers, speedPatches } from './layers.js'
 
 void test('ladder: every edit applies to the current source', async (t) => {

@@ -1,6 +1,6 @@
 /** Installs the other servers and the apps' packages, outside the project. */
 
-import { installManifest } from '../programs/folder.js'
+import { installManifest } from '../suites/programs/folder.js'
 
 export const wattVersion = '3.65.0'
 

@@ -7,9 +7,9 @@ import {
   launchArguments,
   launchEnvironment,
 } from '../../src/system/processes/launcher.js'
-import { portOf } from '../clients/tcp.js'
-import { childPids, isAlive, killAll, waitUntil } from '../harness/processes.js'
-import { TestProcess } from '../harness/test-process.js'
+import { portOf } from '../support/clients/tcp.js'
+import { childPids, isAlive, killAll, waitUntil } from '../support/harness/processes.js'
+import { TestProcess } from '../support/harness/test-process.js'
 
 export const startTimeoutMs = 30_000
 /** After this time, a program that has not stopped is killed. */

@@ -1,6 +1,6 @@
 /** Renders the comparison with classic TCP servers. Pure. */
 
-import { markdownTable, wrapText } from '../../docs/markdown.js'
+import { markdownTable, wrapText } from '../../integration/docs/markdown.js'
 import { type ClassicTable, classicTables } from '../classic-servers.js'
 import type { Results } from '../results.js'
 import { formatNumber, formatQuartiles, listServers, noFigure, Series } from './samples.js'

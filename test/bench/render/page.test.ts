@@ -3,7 +3,7 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'tap'
-import { root } from '../../docs/pages.js'
+import { root } from '../../integration/docs/pages.js'
 import { fullPlan, quickPlan } from '../plan.js'
 import { type Figures, type Results, type Sample, type Server, sectionNames } from '../results.js'
 import { memoryServers } from '../scenarios.js'

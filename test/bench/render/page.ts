@@ -1,6 +1,6 @@
 /** Renders everything that a run writes into the performance page and the README. Pure. */
 
-import { markdownTable, wrapText } from '../../docs/markdown.js'
+import { markdownTable, wrapText } from '../../integration/docs/markdown.js'
 import { type Results, type Server, sectionNames, serverNames } from '../results.js'
 import {
   baseline,

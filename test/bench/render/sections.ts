@@ -1,6 +1,6 @@
 /** Renders the results of each benchmark as Markdown. Pure. */
 
-import { markdownTable, wrapText } from '../../docs/markdown.js'
+import { markdownTable, wrapText } from '../../integration/docs/markdown.js'
 import {
   measuredServers,
   type Results,

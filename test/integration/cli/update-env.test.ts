@@ -1,0 +1,115 @@
+/** `restart` keeps the environment, and `restart --update-env` merges the caller's into it. */
+
+import { test } from 'tap'
+import { Client } from '../../support/clients/tcp.js'
+import { UserSession } from './user-session.js'
+
+/** Answers with some of its variables, and does not start with FLAG=bad. */
+const handler = `
+  const { FLAG, KEPT, PREFORKD_X, LISTEN_X } = process.env
+  if (FLAG === 'bad') throw new Error('bad flag')
+  export default (socket) => socket.end([FLAG, KEPT, PREFORKD_X, LISTEN_X].join())`
+const server = { handler: './handler.mjs', listen: '127.0.0.1:0', kids: 1 }
+
+test('restart --update-env: the merged variables survive a failed update and an upgrade', async (t) => {
+  const user = new UserSession(t, {
+    'handler.mjs': handler,
+    '.env': 'FLAG=file',
+    'preforkd.config.json': server,
+  })
+  const run = user.start('--env-file .env', { KEPT: 'kept' })
+  await run.ready()
+  const restart = await user.run('restart', 0, { FLAG: 'new' })
+  t.match(restart.stdout, /^reloaded .*, and kept the old environment: add --update-env/)
+  t.equal(await run.exchange(), 'file,kept,,')
+
+  const env = { FLAG: 'new', PREFORKD_X: 'x', LISTEN_X: 'x', LARGE: 'x'.repeat(100_000) }
+  let isUpdating = true
+  const update = user.run('restart --update-env --force', 0, env).finally(() => {
+    isUpdating = false
+  })
+  const answers = new Set<string>()
+  while (isUpdating) answers.add(await run.exchange())
+  t.equal((await update).stderr, '')
+  t.strictSame(
+    [...answers].filter((text) => !/^(file|new),kept,,$/.test(text)),
+    [],
+    'no client failed',
+  )
+  t.equal(await run.exchange(), 'new,kept,,')
+
+  t.match((await user.run('restart --update-env', 1, { FLAG: 'bad' })).stderr, /bad flag/)
+  await user.run('reload')
+  t.equal(await run.exchange(), 'new,kept,,', 'the failed update was undone')
+  await user.run('ctl upgrade')
+  await run.logged(/^stopped$/)
+  t.equal(await run.exchange(), 'new,kept,,')
+  await user.run('stop')
+  await run.end(t)
+})
+
+test('restart --update-env: it overrides a default that the configuration file sets', async (t) => {
+  const config = `process.env.FLAG ??= 'default'; export default ${JSON.stringify(server)}`
+  const user = new UserSession(t, { 'handler.mjs': handler, 'preforkd.config.mjs': config })
+  const run = user.start('')
+  await run.ready()
+  await user.run('restart --update-env', 0, { FLAG: 'new' })
+  t.equal(await run.exchange(), 'new,,,')
+  await run.stop(t)
+})
+
+test('reload --update-env: warns about a variable that the env option overrides', async (t) => {
+  const config = { ...server, env: { FLAG: 'option' } }
+  const user = new UserSession(t, { 'handler.mjs': handler, 'preforkd.config.json': config })
+  const run = user.start('')
+  await run.ready()
+  const { stdout } = await user.run('reload --update-env', 0, { FLAG: 'secret', KEPT: 'new' })
+  t.match(stdout, /\n--update-env does not change FLAG, because the env option/)
+  t.notMatch(stdout, 'secret')
+  t.equal(await run.exchange(), 'option,new,,')
+  await run.stop(t)
+})
+
+test('restart --update-env: a server of a list keeps its variables when it is started again', async (t) => {
+  const servers = ['a', 'b'].map((name) => ({ ...server, name }))
+  const user = new UserSession(t, { 'handler.mjs': handler, 'preforkd.config.json': servers })
+  const list = user.start('', { FLAG: 'old' })
+  await list.logged(/^up: a, b$/)
+  await user.run('restart a --update-env', 0, { FLAG: 'new' })
+  await user.run('stop a')
+  await user.run('start a')
+  const entries = await user.list()
+  const ask = async (name: string) =>
+    (await new Client(entries[name]?.listeners?.[0]?.address).outcome).text
+  t.strictSame([await ask('a'), await ask('b')], ['new,,,', 'old,,,'])
+  await list.stop(t)
+})
+
+test("reload: warns if a variable changed in an env file is overridden by the server's environment", async (t) => {
+  const cases = [
+    ['--env-file', '--env-file my.env', {}, 'my.env'],
+    ['envFile', '', { envFile: 'my.env' }, 'my.env'],
+    ['a file that the app loads', '', {}, '.env'],
+  ] as const
+  for (const [title, flags, options, file] of cases) {
+    const user = new UserSession(t, {
+      'handler.mjs': handler,
+      [file]: 'FLAG=old\nKEPT=default',
+      'preforkd.config.json': { ...server, ...options, reloadCheck: 'off' },
+    })
+    const run = user.start(flags, { KEPT: 'kept' })
+    await run.ready()
+    await user.run('restart --update-env', 0, { FLAG: 'old' })
+    user.write(file, 'FLAG=secret\nKEPT=other')
+    const warning = /the env file has changed FLAG, but the server's environment overrides it/
+    t.match((await user.run('reload')).stdout, warning, title)
+    await run.logged(warning)
+    t.notMatch(run.stderr, 'secret')
+    t.notMatch((await user.run('restart --update-env', 0, { FLAG: 'secret' })).stdout, warning)
+    t.equal(await run.exchange(), 'secret,kept,,')
+    user.write(file, 'FLAG=third')
+    t.match((await user.run('ctl upgrade')).stderr, warning, 'an upgrade warns too')
+    await user.run('stop')
+    await run.end(t)
+  }
+})

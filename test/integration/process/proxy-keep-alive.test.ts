@@ -1,0 +1,90 @@
+/** Which keep-alive timeout a reverse proxy gets, and the warning if the app's own is too short. */
+
+import { once } from 'node:events'
+import { Connection } from '../../support/clients/http.js'
+import { connectTo, resolveEndpoint, type Target } from '../../support/clients/tcp.js'
+import { letTimePass, withTimeout } from '../../support/harness/processes.js'
+import { fixture, type ServerOptions, withServer } from '../../support/harness/test-server.js'
+import { httpApp } from './helpers.js'
+
+const proxyHeader = 'PROXY TCP4 192.0.2.7 192.0.2.1 40000 80\r\n'
+const request = (header = '') => `GET / HTTP/1.1\r\nHost: a\r\n${header}\r\n`
+const forwarded = request('X-Forwarded-For: 192.0.2.7\r\n')
+const proxied = proxyHeader + request()
+
+const warning = /^keepAliveTimeout may be too short for the proxy: .* sets 72 s/
+const fastify = { app: fixture('listening/keep-alive.js'), kids: 1 } as const
+const withProxyProtocol = { proxyProtocol: 'required' } as const
+
+type Row = [title: string, options: ServerOptions, send: string, seconds: number, warns: boolean]
+// biome-ignore format: one per line
+const rows: Row[] = [
+  ['the default is longer for a local proxy', httpApp('whence'), forwarded, 950, false],
+  ['the default is longer with the PROXY protocol', { ...httpApp('whence'), ...withProxyProtocol }, proxied, 950, false],
+  ['the option applies to the PROXY protocol too', { ...httpApp('whence'), ...withProxyProtocol, keepAliveTimeout: '15s' }, proxied, 15, false],
+  ["Fastify's default stays, with a warning behind a proxy", fastify, forwarded, 72, true],
+  ["Fastify's default stays, with a warning for the PROXY protocol", { ...fastify, ...withProxyProtocol }, proxied, 72, true],
+  ["Fastify's default causes no warning without a proxy", fastify, request(), 72, false],
+  ['a long timeout of the app stays, without a warning', { ...fastify, env: { KEEP_ALIVE_MS: '620000' } }, forwarded, 620, false],
+]
+
+for (const [title, options, send, seconds, warns] of rows)
+  withServer(
+    `proxy keep-alive: ${title}`,
+    { ...options, logs: warns ? [warning] : [] },
+    async (t, served) => {
+      for (let i = 0; i < 2; i++) {
+        const socket = connectTo(resolveEndpoint(served))
+        socket.write(send)
+        const [response] = await withTimeout(once(socket, 'data'), 'a response')
+        t.match(`${response}`, `Keep-Alive: timeout=${seconds}\r\n`)
+        await withTimeout(once(socket.end().resume(), 'close'), 'the connection to close')
+      }
+      // The stop reads the kid's output to its end.
+      await served.server.stop()
+      t.equal(served.log.filter(({ msg }) => warning.test(msg)).length, Number(warns), 'warnings')
+    },
+  )
+
+withServer(
+  'proxy keep-alive: an idle connection with a PROXY header outlasts the usual 5 s',
+  { ...httpApp('whence'), ...withProxyProtocol },
+  async (t, served) => {
+    const socket = connectTo(resolveEndpoint(served))
+    socket.write(proxied)
+    await withTimeout(once(socket, 'data'), 'a response')
+    await letTimePass(7_500)
+    socket.write(request())
+    t.match(`${await withTimeout(once(socket, 'data'), 'the second response')}`, /^HTTP\/1.1 200/)
+    socket.destroy()
+  },
+)
+
+/** Sends requests on one connection. Returns whether it had a timeout during and after each. */
+async function timeoutsAround(served: Target, paths: string[]): Promise<boolean[]> {
+  const connection = new Connection(served)
+  for (const path of paths) await connection.request(path)
+  const { keepAliveDelayMs, timeouts } = JSON.parse((await connection.request('/')).text)
+  await connection.disconnect()
+  return timeouts.slice(0, -1).map((timeoutMs: number) => timeoutMs === keepAliveDelayMs)
+}
+
+const timeoutsApp = { app: fixture('listening/socket-timeouts.js'), kids: 1 } as const
+
+withServer(
+  "proxy keep-alive: an idle socket has no timeout, but a request's own timeout applies",
+  timeoutsApp,
+  async (t, served) => {
+    const paths = ['/', '/?later', '/?set', '/?set&later']
+    const expected = [false, false, false, false, true, false, true, false]
+    t.strictSame(await timeoutsAround(served, paths), expected)
+  },
+)
+
+withServer(
+  'proxy keep-alive: server.timeout applies, even if it equals the keep-alive delay',
+  { ...timeoutsApp, env: { SERVER_TIMEOUT: '1' } },
+  async (t, served) => {
+    t.strictSame(await timeoutsAround(served, ['/', '/?later']), [true, true, true, true])
+  },
+)

@@ -1,0 +1,151 @@
+/**
+ * The log line for a blocked kid names the source line that it is stuck in, or what it is waiting
+ * for.
+ */
+
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { transformSync } from 'esbuild'
+import type { Test } from 'tap'
+import { fetchBody, sendRequest } from '../../support/clients/http.js'
+import { shortTempDirectory } from '../../support/harness/addresses.js'
+import { waitUntil } from '../../support/harness/processes.js'
+import {
+  fixture,
+  handlerOptions,
+  type TestServer,
+  withNewServer,
+  withServer,
+} from '../../support/harness/test-server.js'
+import { useRealTimeScale } from '../../support/harness/time-scale.js'
+import { listeningPorts } from './procfs.js'
+
+useRealTimeScale()
+
+const file = fixture('listening/hangs.js')
+const app = { app: file, readyTimeout: 24_000, slots: 2, hangTimeout: 5_000 } as const
+
+/** The number of the fixture's line that contains a text. */
+function lineOf(text: string): number {
+  const lines = readFileSync(file, 'utf8').split('\n')
+  return 1 + lines.findIndex((line) => line.includes(text))
+}
+
+/** Blocks a kid, and returns the log line for its kill. */
+async function blockUntilKilled(served: TestServer, path: string) {
+  const answer = sendRequest(served, { path: `/${path}`, timeout: 60_000 })
+  const { kid } = await served.event('order')
+  // On a loaded machine, kids are given more time.
+  await served.until(() => served.seen('kill').length > 0, 'a kid to be killed', 60_000)
+  const line = await served.logged(/^killed kid/)
+  await answer
+  return { kid, line, stack: (line.stack ?? []) as string[] }
+}
+
+const expectedLogs = [/^killed kid \d: hangs/, /^kid \d died/]
+
+const cases = [
+  ['an endless loop', 'loop', 'spin', lineOf('function spin') + 1],
+  ['a regular expression', 'regex', 'match', lineOf('function match') + 1],
+  ['a timer', 'timer', 'later', lineOf('function later') + 1],
+  ['Atomics.wait', 'wait', 'wait', lineOf('function wait') + 1],
+] as const
+
+for (const [what, path, name, line] of cases) {
+  withServer(
+    `hangTimeout: the log has the source line of a kid that is blocked in ${what}`,
+    { ...app, kids: 1, logs: expectedLogs },
+    async (t, served) => {
+      const found = await blockUntilKilled(served, path)
+      const location = `${name} (${file}:${line}:`
+      t.ok(found.stack[0]?.startsWith(location), `${found.stack[0]} begins with ${location}`)
+      t.ok(found.line.msg.includes(`in ${location}`), found.line.msg)
+      t.strictSame(served.seen('kill')[0]?.stack, found.stack, 'the kill event has the same stack')
+      const inspectorLines = served.log.filter(({ msg }) => /debugger|inspector/i.test(msg))
+      t.strictSame(inspectorLines, [], 'the log does not mention the inspector')
+    },
+  )
+}
+
+withServer(
+  'hangTimeout: the log names the child process that a blocked kid is waiting for',
+  { ...app, kids: 1, logs: expectedLogs },
+  async (t, served) => {
+    const { line } = await blockUntilKilled(served, 'child')
+    t.match(line.msg, /it was asleep, possibly waiting for sleep \(pid \d+\); .* killChildren$/)
+    t.notOk('stack' in line)
+  },
+)
+
+/** The number of ports on which a process listens. */
+const countPorts = (pid: number) => listeningPorts(pid).length
+
+withServer(
+  'a briefly blocked kid continues, and its inspector is closed again',
+  { ...app, kids: 1 },
+  async (t, served) => {
+    t.equal(countPorts(served.pid(1)), 1, 'only the server listens')
+    const briefResponse = fetchBody(served, '/brief')
+    await waitUntil(() => countPorts(served.pid(1)) === 2, 'the inspector to be opened')
+    t.match(await briefResponse, /from \d+$/)
+    await waitUntil(() => countPorts(served.pid(1)) === 1, 'the inspector to be closed')
+    t.match(await fetchBody(served), /from \d+$/)
+    t.strictSame(served.counters.kills, {})
+  },
+)
+
+withNewServer(
+  'readyTimeout: the log has the source line of a kid that is blocked in setup',
+  {
+    ...handlerOptions('loops-in-setup'),
+    kids: 1,
+    readyTimeout: 6_000,
+    logs: [/^killed kid 1: ready timeout/],
+  },
+  async (t, served) => {
+    await t.rejects(served.server.start(), /did not start within/)
+    const line = await served.logged(/^killed/)
+    t.match((line.stack as string[])[0], /^setup \(.*loops-in-setup\.js:\d+:\d+\)$/)
+  },
+)
+
+/** Compiles a TypeScript handler with an external source map. */
+function compileHandler(t: Test): string {
+  const folder = shortTempDirectory(t)
+  const source = `interface Never {
+  readonly read: string
+}
+
+export default function serve(): void {
+  const never: Never | undefined = undefined
+  while (never === undefined);
+}
+`
+  mkdirSync(join(folder, 'src'))
+  writeFileSync(join(folder, 'src/serve.ts'), source)
+  const { code, map } = transformSync(source, {
+    loader: 'ts',
+    sourcefile: 'src/serve.ts',
+    sourcemap: 'external',
+    minifyWhitespace: true,
+  })
+  const path = join(folder, 'serve.mjs')
+  writeFileSync(path, `${code}//# sourceMappingURL=serve.mjs.map\n`)
+  writeFileSync(`${path}.map`, map)
+  return path
+}
+
+withServer(
+  'hangTimeout: the stack of a TypeScript app follows its source map',
+  (t) => ({
+    handler: compileHandler(t),
+    kids: 1,
+    slots: 2,
+    hangTimeout: 5_000,
+    logs: expectedLogs,
+  }),
+  async (t, served) => {
+    const { stack } = await blockUntilKilled(served, '')
+    t.match(stack[0], /^serve \(.*\/src\/serve\.ts:7:\d+\)$/)
+  },
+)

@@ -1,0 +1,200 @@
+/** Tests that a server keeps working when a deploy removes or replaces preforkd's own files. */
+
+import { copyFileSync, linkSync, renameSync, rmSync, symlinkSync } from 'node:fs'
+import { get } from 'node:http'
+import { dirname, join } from 'node:path'
+import { text } from 'node:stream/consumers'
+import { test } from 'tap'
+import { shortTempDirectory } from '../../support/harness/addresses.js'
+import { waitUntil } from '../../support/harness/processes.js'
+import { CliRun } from '../../support/harness/run.js'
+import { DeployDirectory, handlerSource, ServerUnderLoad } from '../process/deploy.js'
+import { skipIfNodeIsShared } from '../process/peers.js'
+import {
+  buildRelease,
+  cliPathOf,
+  currentCheckout,
+  install,
+  releases,
+  skipWithoutHistory,
+} from './releases.js'
+
+/** Kills every kid, and waits until all are replaced. */
+async function killKids(server: ServerUnderLoad): Promise<void> {
+  const { kids } = server
+  for (const kid of kids) server.signal('SIGKILL', kid)
+  const areNew = () => !server.kids.some((kid) => kids.includes(kid))
+  await waitUntil(() => areNew() && server.kids.length === kids.length, 'new kids')
+}
+
+/** Deploys another handler, and reloads the server. */
+async function reload(server: ServerUnderLoad, deploy: DeployDirectory): Promise<void> {
+  deploy.write(handlerSource('two'))
+  server.signal('SIGHUP')
+  await server.waitForLog(/^reloaded: /)
+  await server.waitForVersion('two')
+}
+
+function fetchPage(socketPath: string, path: string): Promise<string> {
+  return new Promise((resolve, reject) => {
+    get({ socketPath, path }, (response) => resolve(text(response))).on('error', reject)
+  })
+}
+
+test('removed installation: the server keeps serving and answers ctl, even without its Node.js binary', {
+  skip: skipIfNodeIsShared,
+}, async (t) => {
+  const deploy = new DeployDirectory(t)
+  install(currentCheckout, deploy.path('release'))
+  const node = deploy.path('node')
+  try {
+    linkSync(process.execPath, node)
+  } catch {
+    copyFileSync(process.execPath, node)
+  }
+  const control = deploy.path('control')
+  const args = ['--handler', deploy.handler, '--kids', '2', '--control', control]
+  const server = new ServerUnderLoad(t, args, undefined, {
+    program: cliPathOf(deploy.path('release')),
+    node,
+  })
+  await server.waitForLog(/^ready: /)
+  rmSync(deploy.path('release'), { recursive: true })
+  rmSync(node)
+
+  const ctl = new CliRun(t, ['ctl', '--control', control, 'status'])
+  t.equal(await ctl.end(t), 0, ctl.stderr)
+  t.match(await fetchPage(control, '/'), /<!doctype html>/i)
+  t.match(await fetchPage(control, '/metrics'), 'preforkd_')
+  await killKids(server)
+  await server.waitForVersion('one')
+  await reload(server, deploy)
+
+  rmSync(deploy.handler)
+  server.signal('SIGHUP')
+  t.match(await server.waitForLog(/^reload failed: /), `handler ${deploy.handler} does not exist`)
+  t.match(await server.ask(), /^two /, 'the old kids keep serving')
+  await server.end(t)
+})
+
+for (const commit of releases) {
+  test(`replaced installation: ${commit} and this release can overwrite each other while one is running`, {
+    skip: skipWithoutHistory,
+  }, async (t) => {
+    const oldRelease = buildRelease(commit)
+    for (const [running, installed] of [
+      [oldRelease, currentCheckout],
+      [currentCheckout, oldRelease],
+    ] as const) {
+      const deploy = new DeployDirectory(t)
+      const folder = deploy.path('release')
+      install(running, folder)
+      const args = ['--handler', deploy.handler, '--kids', '2']
+      const server = new ServerUnderLoad(t, args, undefined, { program: cliPathOf(folder) })
+      await server.waitForLog(/^ready: /)
+      rmSync(folder, { recursive: true })
+      install(installed, folder)
+      await killKids(server)
+      await server.waitForVersion('one')
+      await reload(server, deploy)
+      await server.end(t)
+    }
+  })
+}
+
+test('removed installation: a 0.1.0 server keeps serving when ctl, list or another server probes it', {
+  skip: skipWithoutHistory,
+}, async (t) => {
+  const oldRelease = buildRelease('ed51a5a')
+  const deploy = new DeployDirectory(t)
+  const env = { XDG_RUNTIME_DIR: deploy.path('.') }
+  for (const [at, control] of ['on', deploy.path('control')].entries()) {
+    const folder = deploy.path(`release${at}`)
+    install(oldRelease, folder)
+    const args = ['--handler', deploy.handler, '--kids', '1', '--control', control]
+    const program = cliPathOf(folder)
+    const server = new ServerUnderLoad(t, args, undefined, {
+      program,
+      env: { ...process.env, ...env },
+    })
+    await server.waitForLog(/^ready: /)
+    rmSync(folder, { recursive: true })
+    const selector = at === 0 ? ['--pid', `${server.parent}`] : ['--control', control]
+    const ctl = new CliRun(t, ['ctl', 'status', ...selector], { env })
+    t.equal(await ctl.end(t), 1)
+    t.match(
+      ctl.stderr,
+      `the server with pid ${server.parent} runs preforkd 0.1.0 from deleted files`,
+    )
+    const listRun = new CliRun(t, ['list'], { env })
+    await listRun.end(t)
+    const sameNamedSocket = join(shortTempDirectory(t), 'control')
+    const addressArgs = [
+      '--listen',
+      '127.0.0.1:0',
+      ...(at === 0 ? [] : ['--control', sameNamedSocket]),
+    ]
+    const nextRun = new CliRun(t, ['--handler', deploy.handler, ...addressArgs], { env })
+    await nextRun.ready()
+    if (at > 0) {
+      const otherRun = new CliRun(t, ['ctl', 'status', '--control', sameNamedSocket], { env })
+      t.equal(await otherRun.end(t), 0, `a socket of the same name may be asked ${otherRun.stderr}`)
+    }
+    nextRun.signal('SIGTERM')
+    await nextRun.end(t)
+    await server.waitForVersion('one')
+    await server.end(t)
+  }
+})
+
+test("removed installation: ctl still works when a kid's socket resembles a 0.1.0 control socket", async (t) => {
+  const deploy = new DeployDirectory(t)
+  const folder = deploy.path('release')
+  install(currentCheckout, folder)
+  const [control, served] = [join(shortTempDirectory(t), 's'), join(shortTempDirectory(t), 's')]
+  const args = ['--handler', deploy.handler, '--control', control, '--listen', `unix:${served}`]
+  const server = new CliRun(t, [...args, '--kids', '1'], { program: cliPathOf(folder) })
+  await server.ready()
+  rmSync(folder, { recursive: true })
+  // Now the kid's socket can no longer be distinguished from the control socket by its path.
+  renameSync(dirname(served), `${dirname(served)}.moved`)
+  const ctl = new CliRun(t, ['ctl', 'status', '--control', control])
+  t.equal(await ctl.end(t), 0, ctl.stderr)
+  renameSync(`${dirname(served)}.moved`, dirname(served))
+  await server.stop(t)
+})
+
+test('symlinked directory: a reload and an upgrade follow the symlink', async (t) => {
+  const deploy = new DeployDirectory(t)
+  const currentPath = deploy.path('current')
+  const useRelease = (name: string) => {
+    install(currentCheckout, join(deploy.path(name), 'node_modules/preforkd'))
+    deploy.write(
+      `import { readFileSync } from 'node:fs'
+      export default (s) => s.end(readFileSync('name', 'utf8') + ' ' + process.pid)`,
+      `${name}/h.mjs`,
+    )
+    deploy.write(name, `${name}/name`)
+    symlinkSync(name, deploy.path('next'))
+    renameSync(deploy.path('next'), currentPath)
+  }
+  useRelease('one')
+  const server = new ServerUnderLoad(t, ['--handler', 'h.mjs', '--kids', '1'], undefined, {
+    program: 'node_modules/preforkd/dist/cli/main.js',
+    cwd: currentPath,
+    env: { PWD: currentPath },
+  })
+  await server.waitForLog(/^ready: /)
+  t.match(await server.ask(), /^one /)
+  useRelease('two')
+  rmSync(deploy.path('one'), { recursive: true })
+  server.signal('SIGHUP')
+  await server.waitForLog(/^reloaded: /)
+  t.match(await server.ask(), /^two /)
+  useRelease('three')
+  rmSync(deploy.path('two'), { recursive: true })
+  server.signal('SIGUSR2')
+  await server.waitForLog(/^ready: /, 2)
+  await server.waitForVersion('three')
+  await server.end(t)
+})

@@ -1,3 +1,0 @@
-/** The program that the systemd unit runs; boot.sh installs it as /srv/preforkd/server.js. */
-
-import('/opt/preforkd/test/outside/server.mjs')

@@ -1,0 +1,53 @@
+/** The verdict on a release whose kids count connections instead of responses. */
+
+import { test } from 'tap'
+import { collectEvidence, newCanary } from '../../../src/core/rollout/canary-record.js'
+import {
+  type ConnectionCounts,
+  noConnections,
+} from '../../../src/core/rollout/connection-evidence.js'
+import { assessRelease, judgeRelease } from '../../../src/core/rollout/verdict.js'
+
+type Connections = Partial<ConnectionCounts> & { readonly open?: number }
+
+const countAll = (counts: Connections) => Object.values(counts).reduce((sum, n) => sum + n, 0)
+
+function decide(candidate: Connections, old: Connections, ageMs: number): string {
+  const canary = newCanary(0, 0)
+  canary.candidate.requests = countAll(candidate)
+  canary.old.requests = countAll(old)
+  canary.connectionCounts = {
+    candidate: { ...noConnections, ...candidate },
+    old: { ...noConnections, ...old },
+  }
+  const evidence = collectEvidence(canary)
+  const decision = judgeRelease({
+    ...evidence,
+    durationMs: 0,
+    ageMs,
+    currentAttempt: { ageMs, goodResponses: countAll({ ...candidate, open: 0 }) },
+    hasNoTraffic: false,
+    earlierFailureRate: 0,
+  })
+  return decision === 'deploy' ? assessRelease(evidence) : decision
+}
+
+test('judgeRelease: for connections, only failures extend a check or reject a release', async (t) => {
+  const healthy = { good: 20 }
+  const table: [string, Connections, Connections, number, string][] = [
+    ['20 good', { good: 20 }, healthy, 100, 'passed'],
+    ['19 good', { good: 19 }, healthy, 100, 'wait'],
+    ['few clients', { good: 2 }, healthy, 3_000, 'tooFewGood'],
+    ['only open connections', { open: 9 }, healthy, 3_000, 'mostlyNotGood'],
+    ['only port checks', { abandoned: 20 }, healthy, 100, 'noRequests'],
+    ['only unknown results', { neutral: 20 }, healthy, 100, 'mostlyNotGood'],
+    ['one failure', { failed: 1, abandoned: 19 }, healthy, 3_000, 'wait'],
+    ['failures among port checks', { failed: 10, abandoned: 90 }, healthy, 100, 'failures'],
+    ['old connections are long', { failed: 10 }, { open: 10 }, 100, 'failures'],
+    ['old results are unknown', { failed: 10 }, { neutral: 10 }, 100, 'failures'],
+    ['most are open', { failed: 10, open: 30 }, healthy, 30_000, 'mostlyNotGood'],
+    ['an outage', { failed: 20 }, { failed: 20, abandoned: 40 }, 100, 'mostlyNotGood'],
+  ]
+  for (const [title, candidate, old, ageMs, expected] of table)
+    t.equal(decide(candidate, old, ageMs), expected, title)
+})

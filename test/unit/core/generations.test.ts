@@ -1,0 +1,315 @@
+/** Tests rolling reloads, failed reloads, parking, resizing and handover. */
+
+import { test } from 'tap'
+import { getKidState } from '../../../src/core/kids/kid-states.js'
+import type { CoreSettings } from '../../../src/core/settings.js'
+import { ofType, Scenario } from './scenario.js'
+import { testScripts } from './scripts.js'
+
+/** A fixed pool whose reloads start all new kids at once, unless `changes` overrides that. */
+function fixedPool(kids: number, changes: Partial<CoreSettings> = {}): Scenario {
+  const poolSizes = { startKids: kids, maxKids: kids, minKids: kids }
+  return Scenario.ready({ ...poolSizes, reloadStep: kids, ...changes })
+}
+
+function reload(scenario: Scenario, changes: Partial<CoreSettings> = {}): void {
+  scenario.dispatch({ type: 'reload', settings: { ...scenario.state.settings, ...changes } })
+}
+
+/** The number of kids that can take orders, now or when they have a free slot. */
+function countServingKids(scenario: Scenario): number {
+  return scenario.poolSnapshot.stayingCount - scenario.poolSnapshot.startingCount
+}
+
+function runTurns(scenario: Scenario): void {
+  while (scenario.turn().some(({ type }) => type === 'again'));
+}
+
+/** Advances time in one-second steps, bringing pending kids up and reaping exiting ones. */
+function settle(scenario: Scenario, seconds = 20): void {
+  for (let i = 0; i < seconds; i++) {
+    runTurns(scenario)
+    for (const kid of scenario.kidsInState('pending')) scenario.receiveLine(kid, 'idle 1')
+    for (const kid of scenario.kidsInState('leaving')) {
+      while (scenario.kid(kid).held > 0) scenario.finishConnection(kid)
+      scenario.reap(kid)
+    }
+    for (const kid of scenario.kidsInState('killed')) scenario.reap(kid)
+    scenario.advance(1_000)
+  }
+}
+
+test('reload: is reported as stuck if new kids keep dying, and the next one replaces all kids', async (t) => {
+  const scenario = fixedPool(3, { reloadStep: 1 })
+  reload(scenario)
+  runTurns(scenario)
+  scenario.receiveLine(4, 'idle 1')
+  const stuckReports: number[] = []
+  for (let deaths = 1; deaths <= 4; deaths++) {
+    runTurns(scenario)
+    const [kid = 0] = scenario.kidsInState('pending')
+    for (const effect of ofType(scenario.reap(kid), 'reloadStuck'))
+      stuckReports.push(deaths, effect.kid)
+  }
+  t.same(stuckReports, [3, 7])
+  t.same(scenario.kidsInState('idle'), [2, 3, 4], 'old and new kids serve')
+
+  reload(scenario)
+  runTurns(scenario)
+  t.equal(ofType(scenario.reap(scenario.kidsInState('pending')[0] ?? 0), 'reloadFailed').length, 1)
+  t.equal(scenario.state.generations.current, 2)
+  t.same(scenario.kidsInState('idle'), [2, 3, 4], 'a failed reload changes nothing')
+
+  reload(scenario)
+  settle(scenario)
+  t.equal(scenario.state.rollout, undefined)
+  t.ok([...scenario.state.kids.values()].every(({ generation }) => generation === 4))
+  t.equal(countServingKids(scenario), 3)
+})
+
+test('reload: if a new kid dies before any is up, the old generation keeps serving', async (t) => {
+  const scenario = fixedPool(3)
+  const before = scenario.state.settings
+  reload(scenario, { stopTimeout: 5 })
+  runTurns(scenario)
+  const effects = scenario.reap(5)
+  t.same(
+    ofType(effects, 'reloadFailed').map(({ generation, kid }) => [generation, kid]),
+    [[2, 5]],
+  )
+  t.same(
+    ofType(effects, 'kill').map(({ kid, reason }) => [kid, reason]),
+    [
+      [4, 'failed reload'],
+      [6, 'failed reload'],
+    ],
+    'the remaining new kids are killed',
+  )
+  t.equal(scenario.state.generations.current, 1)
+  t.equal(scenario.state.settings, before, 'the old settings are restored')
+  for (const kid of [4, 6]) scenario.reap(kid)
+  t.same(scenario.kidsInState('idle'), [1, 2, 3])
+  t.equal(ofType(scenario.arriveAndTurn(3), 'order').length, 3, 'all old kids take orders')
+  for (const kid of [1, 2, 3]) scenario.answerOrder(kid, 1)
+  for (const kid of [1, 2, 3]) scenario.finishConnection(kid)
+  t.same(ofType(scenario.advance(30_000), 'leave'), [], 'no old kid is drained')
+  t.same(ofType(scenario.advance(30_000), 'spawn'), [])
+})
+
+test('reload: a new kid that misses readyTimeout fails the reload', async (t) => {
+  const scenario = fixedPool(1)
+  reload(scenario, { readyTimeout: 1_000 })
+  runTurns(scenario)
+  t.same(
+    ofType(scenario.advance(1_001), 'kill').map(({ reason }) => reason),
+    ['ready timeout'],
+  )
+  t.equal(ofType(scenario.reap(2), 'reloadFailed').length, 1)
+})
+
+test('reload: a second reload is ignored while the first has no kid up', async (t) => {
+  const scenario = fixedPool(2)
+  reload(scenario)
+  runTurns(scenario)
+  reload(scenario, { acceptTimeout: 7 })
+  t.equal(scenario.state.generations.current, 2)
+  t.not(scenario.state.settings.acceptTimeout, 7)
+})
+
+test('reload: a busy elastic pool is replaced at its current size', async (t) => {
+  const scenario = Scenario.ready({
+    startKids: 5,
+    minKids: 0,
+    minSpare: 1,
+    maxSpare: 5,
+    maxKids: 5,
+    reloadStep: 5,
+  })
+  scenario.arriveAndTurn(5)
+  for (let kid = 1; kid <= 5; kid++) scenario.answerOrder(kid, 1)
+  reload(scenario, { startKids: 1 })
+  runTurns(scenario)
+  t.equal(scenario.poolSnapshot.startingCount, 5)
+  settle(scenario)
+  t.equal(scenario.state.rollout, undefined)
+  t.ok(
+    [...scenario.state.kids.values()].every(({ generation }) => generation === 2),
+    'no old kid is left',
+  )
+  t.equal(scenario.counters.done, 5)
+})
+
+test('reload: finishes even if the pool is shrunk meanwhile', async (t) => {
+  const scenario = fixedPool(3)
+  reload(scenario)
+  scenario.turn()
+  for (let i = 0; i < 2; i++) scenario.dispatch({ type: 'resize', by: -1 })
+  settle(scenario)
+  t.equal(scenario.state.rollout, undefined)
+  t.same(scenario.kidsInState('idle').length, 1)
+})
+
+test('reload: to a smaller pool retires the surplus old kids one per second', async (t) => {
+  const scenario = fixedPool(4)
+  reload(scenario, { startKids: 2, maxKids: 2, minKids: 2 })
+  settle(scenario)
+  t.equal(scenario.state.rollout, undefined)
+  t.same(
+    [...scenario.state.kids.values()].map((kid) => [kid.generation, getKidState(kid)]),
+    [
+      [2, 'idle'],
+      [2, 'idle'],
+    ],
+  )
+})
+
+test('reload: works normally after the server was parked during the previous one', async (t) => {
+  const scenario = fixedPool(2)
+  reload(scenario, { stopTimeout: 7 })
+  runTurns(scenario)
+  scenario.dispatch({ type: 'park' })
+  t.equal(
+    scenario.state.generations.current,
+    1,
+    'the generation is restored, because no new kid was up',
+  )
+  t.not(scenario.state.settings.stopTimeout, 7)
+  for (const kid of scenario.kidsInState('leaving'))
+    t.same(ofType(scenario.reap(kid), 'reloaded'), [])
+  reload(scenario)
+  settle(scenario)
+  t.equal(scenario.state.generations.current, 3)
+  t.equal(scenario.poolSnapshot.idleCount, 2)
+})
+
+for (const graceful of [true, false]) {
+  test(`reload: ends without a result in a ${graceful ? 'graceful' : 'quick'} stop`, async (t) => {
+    const scenario = fixedPool(2)
+    reload(scenario)
+    runTurns(scenario)
+    scenario.stop(graceful)
+    const effects = scenario.turn()
+    for (const kid of [...scenario.state.kids.keys()]) effects.push(...scenario.reap(kid))
+    t.same(ofType(effects, 'reloaded'), [])
+    t.same(ofType(effects, 'reloadFailed'), [])
+    t.equal(scenario.state.phase, 'stopped')
+  })
+}
+
+testScripts({
+  'reload: each new kid that comes up drains exactly one old kid': [
+    { startKids: 3, maxKids: 3, minKids: 3, reloadStep: 3 },
+    `
+      reload; turn: spawn 4; turn: spawn 5; turn: spawn 6;
+      kids: idle, idle, idle, pending, pending, pending (the new ones stand beside the old);
+      4 says idle 1: up 4, leaving 1 reload, leave 1;
+      kids: leaving, idle, idle, idle, pending, pending (never fewer than before);
+      5 says idle 1: up 5, leaving 2 reload, leave 2;
+      kids: leaving, leaving, idle, idle, idle, pending (never fewer than before);
+      6 says idle 1: up 6, leaving 3 reload, leave 3, reloaded;
+      kids: leaving, leaving, leaving, idle, idle, idle (never fewer than before)`,
+  ],
+  'reload: finishes even while a replacement kid is still starting': [
+    { startKids: 2, maxKids: 2, minKids: 2, reloadStep: 2 },
+    `
+      reload; turn: spawn 3; turn: spawn 4; 3 says idle 1: up 3, leaving 1 reload, leave 1;
+      3 says leaving served its time: leaving 3 served its time; turn: spawn 5;
+      4 says idle 1: up 4, leaving 2 reload, leave 2, reloaded;
+      kids: leaving, leaving, leaving, idle, pending`,
+  ],
+  'reload: old kids take orders until they are drained': [
+    { startKids: 2, maxKids: 2, minKids: 2, reloadStep: 2 },
+    `
+      reload; turn: spawn 3; turn: spawn 4; come 2: unwatch, order 2 x 1, order 1 x 1;
+      1 accepts 1; 2 accepts 1; kids: busy, busy, pending, pending`,
+  ],
+  'reload: a busy old kid is drained last, and finishes its connection': [
+    { startKids: 2, maxKids: 2, minKids: 2, reloadStep: 2 },
+    `
+      2 takes; reload; turn: watch, spawn 3; turn: spawn 4;
+      3 says idle 1: up 3, leaving 1 reload, leave 1;
+      4 says idle 1: up 4, leaving 2 reload, leave 2, reloaded; 2 finishes: done 2 1`,
+  ],
+  'reload: the number of a failed generation is not reused': [
+    { startKids: 1, maxKids: 1, minKids: 1, reloadStep: 1 },
+    `
+      reload; turn: spawn 2; 2 dies: gone 2, reloadFailed 2; reload; turn: spawn 3;
+      3 says idle 1: up 3, leaving 1 reload, leave 1, reloaded`,
+  ],
+  'reload: once a new kid has been up, further kid deaths no longer roll it back': [
+    { startKids: 2, maxKids: 2, minKids: 2, reloadStep: 2 },
+    `
+      reload; turn: spawn 3; turn: spawn 4; 3 says idle 1: up 3, leaving 1 reload, leave 1;
+      4 dies: gone 4; 1 dies: gone 1; turn: spawn 5;
+      kids: idle, idle, pending (another takes the place of the one that died);
+      5 says idle 1: up 5, leaving 2 reload, leave 2, reloaded`,
+  ],
+  'reload: an on-demand pool tests the new handler with one kid': [
+    { startKids: 0, minKids: 0, minSpare: 0, idleTimeout: 60000 },
+    'begin; turn: watch; reload; turn: spawn 1; 1 dies: gone 1, reloadFailed 1',
+  ],
+  'parked server: drains all kids but keeps the listeners, and a reload serves the backlog': [
+    { startKids: 2, maxKids: 2, minKids: 2, reloadStep: 2 },
+    `
+      park: leave 1, leave 2, unwatch, parked; 1 dies: gone 1; 2 dies: gone 2;
+      arrive 3 (nobody looks); pass 60000; reload; turn: spawn 3; turn: spawn 4;
+      3 says idle 1: up 3, reloaded; turn: order 3 x 1`,
+  ],
+  'upgrade handover: the old parent leaves the backlog alone, and counts nothing as abandoned': [
+    { startKids: 1, maxKids: 1, minKids: 1, reloadStep: 1 },
+    `
+      1 takes; arrive 5; handOver: leave 1, closeListener; 1 finishes: done 1 1;
+      1 dies: gone 1, stopped`,
+  ],
+  'upgrade handover: a parked server stops immediately': [
+    { startKids: 1, maxKids: 1, minKids: 1, reloadStep: 1 },
+    'park: leave 1, unwatch, parked; 1 dies: gone 1; handOver: closeListener, stopped',
+  ],
+})
+
+testScripts({
+  'reload: is not failed by a kid of an earlier generation that never came up': [
+    { startKids: 1, maxKids: 1 },
+    '1 recycle; turn: spawn 2; reload; 2 dies: gone 2; turn: spawn 3',
+  ],
+})
+
+test('reload: parking the server keeps the new generation only if one of its kids has been up', async (t) => {
+  for (const isUp of [false, true]) {
+    const scenario = Scenario.ready()
+    scenario.dispatch({ type: 'reload', settings: scenario.state.settings })
+    scenario.turn()
+    if (isUp) scenario.receiveLine(3, 'idle 1')
+    scenario.dispatch({ type: 'park' })
+    t.equal(scenario.state.generations.current, isUp ? 2 : 1)
+  }
+})
+
+for (const reloadStep of [1, 0]) {
+  test(`reload: an elastic pool keeps its old kids if only one new kid starts (reloadStep ${reloadStep})`, async (t) => {
+    const elastic = { startKids: 4, minKids: 0, minSpare: 1, maxSpare: 4, maxKids: 8 }
+    const scenario = Scenario.ready({ ...elastic, reloadStep })
+    scenario.dispatch({ type: 'reload', settings: scenario.state.settings })
+    const run = (seconds: number, starts: (kid: number) => boolean) => {
+      for (let second = 0; second < seconds; second++) {
+        scenario.advance(1_000)
+        for (const kid of scenario.kidsInState('pending')) {
+          if (starts(kid)) scenario.receiveLine(kid, 'idle 1')
+          else scenario.reap(kid)
+        }
+        for (const kid of scenario.kidsInState('leaving')) scenario.reap(kid)
+      }
+      return scenario.kidsInState('idle').map((kid) => scenario.kid(kid).generation)
+    }
+    const keptCount = reloadStep === 0 ? 2 : 3
+    t.strictSame(
+      run(40, (kid) => kid === 5),
+      [...new Array(keptCount).fill(1), 2],
+    )
+    t.strictSame(
+      run(45, () => true),
+      [2, 2, 2, 2],
+      'the reload completes once new kids start',
+    )
+  })
+}

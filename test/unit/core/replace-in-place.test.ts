@@ -1,0 +1,177 @@
+/**
+ * Tests `reloadStep: 0`: a kid never runs at the same time as its successor, whatever replaces it.
+ */
+
+import t from 'tap'
+import type { CoreSettings } from '../../../src/core/settings.js'
+import { Scenario } from './scenario.js'
+import { testScripts } from './scripts.js'
+
+/** A fixed pool with in-place replacement. */
+function inPlace(kids: number, changes: Partial<CoreSettings> = {}): Scenario {
+  const poolSizes = { startKids: kids, maxKids: kids, minKids: kids }
+  return Scenario.ready({ ...poolSizes, reloadStep: 0, ...changes })
+}
+
+function runTurns(scenario: Scenario): void {
+  while (scenario.turn().some(({ type }) => type === 'again'));
+}
+
+function reload(scenario: Scenario, changes: Partial<CoreSettings> = {}): void {
+  scenario.dispatch({ type: 'reload', settings: { ...scenario.state.settings, ...changes } })
+  runTurns(scenario)
+}
+
+t.test('reloadStep 0: an empty pool retries every second, even after many failures', async (t) => {
+  const scenario = inPlace(1)
+  reload(scenario)
+  scenario.reap(1)
+  runTurns(scenario)
+  let tries = 0
+  for (let second = 0; second < 60; second++) {
+    for (const kid of scenario.kidsInState('pending')) scenario.reap(kid)
+    const { spawns } = scenario.counters
+    scenario.advance(1_000)
+    if (scenario.counters.spawns > spawns) tries++
+  }
+  t.ok(tries >= 59, `${tries} seconds with a try`)
+  for (const kid of scenario.kidsInState('pending')) scenario.receiveLine(kid, 'idle 1')
+  t.equal(scenario.kidsInState('idle').length, 1, 'the first kid that comes up serves')
+})
+
+for (const [condition, replace] of Object.entries({
+  recycled: (scenario: Scenario) => scenario.dispatch({ type: 'recycle', kid: 1 }),
+  'over maxRss': (scenario: Scenario) =>
+    scenario.dispatch({ type: 'recycle', kid: 1, reason: 'maxRss: 300 MB' }),
+  'killed and not reaped yet': (scenario: Scenario) => scenario.dispatch({ type: 'kill', kid: 1 }),
+  'leaving by itself': (scenario: Scenario) => scenario.receiveLine(1, 'leaving tired'),
+})) {
+  t.test(
+    `reloadStep 0: a kid that is ${condition} gets no successor until it has exited`,
+    async (t) => {
+      const scenario = inPlace(1)
+      replace(scenario)
+      runTurns(scenario)
+      scenario.advance(3_000)
+      t.same([...scenario.state.kids.keys()], [1])
+      t.notSame(scenario.states(), ['idle'])
+      scenario.reap(1)
+      runTurns(scenario)
+      t.same(scenario.kidsInState('pending'), [2])
+    },
+  )
+}
+
+t.test(
+  'reloadStep 0: a kid near maxConnections gets no successor until it has exited',
+  async (t) => {
+    const scenario = inPlace(1, { maxConnections: 10 })
+    for (let served = 0; served < 10; served++) {
+      t.same(scenario.states(), ['idle'])
+      scenario.arriveAndTurn()
+      scenario.answerOrder(1, 1)
+      scenario.finishConnection(1)
+      runTurns(scenario)
+    }
+    t.same(scenario.states(), ['leaving'])
+    scenario.reap(1)
+    runTurns(scenario)
+    t.same(scenario.states(), ['pending'])
+  },
+)
+
+testScripts({
+  'reloadStep 0: the only kid exits before its successor starts, and clients wait': [
+    { startKids: 1, maxKids: 1, minKids: 1, reloadStep: 0 },
+    `
+      reload; turn: leaving 1 reload, leave 1; kids: leaving; come 3: unwatch;
+      pass 5000 (that is no overload); kids: leaving (however long it takes); 1 dies: gone 1;
+      turn: spawn 2; kids: pending; 2 says idle 1: up 2, reloaded;
+      turn: order 2 x 1 (who has waited is served)`,
+  ],
+  'reloadStep 0: kids are replaced one at a time, while the others serve': [
+    { startKids: 3, maxKids: 3, minKids: 3, reloadStep: 0 },
+    `
+      reload; turn: leaving 1 reload, leave 1; kids: leaving, idle, idle; 1 dies: gone 1;
+      turn: spawn 4; kids: idle, idle, pending; 4 says idle 1: up 4;
+      turn: leaving 2 reload, leave 2; kids: leaving, idle, idle; 2 dies: gone 2;
+      turn: spawn 5; kids: idle, idle, pending; 5 says idle 1: up 5;
+      turn: leaving 3 reload, leave 3; kids: leaving, idle, idle; 3 dies: gone 3;
+      turn: spawn 6; kids: idle, idle, pending; 6 says idle 1: up 6, reloaded; turn;
+      kids: idle, idle, idle`,
+  ],
+  'reloadStep 0: if the first successor fails, no further old kid is drained': [
+    { startKids: 3, maxKids: 3, minKids: 3, reloadStep: 0 },
+    `
+      reload; turn: leaving 1 reload, leave 1; 1 dies: gone 1; turn: spawn 4;
+      4 dies: gone 4, reloadFailed 4; turn: spawn 5;
+      kids: idle, idle, pending (another try, in the place that is free)`,
+  ],
+  'reloadStep 0: an elastic pool has the same size after the reload': [
+    { startKids: 4, reloadStep: 0, minKids: 0, minSpare: 1, maxSpare: 4, maxKids: 12 },
+    `
+      reload; turn: leaving 1 reload, leave 1; 1 dies: gone 1; turn: spawn 5;
+      5 says idle 1: up 5; turn: leaving 2 reload, leave 2; 2 dies: gone 2; turn: spawn 6;
+      6 says idle 1: up 6; turn: leaving 3 reload, leave 3; 3 dies: gone 3; turn: spawn 7;
+      7 says idle 1: up 7; turn: leaving 4 reload, leave 4; 4 dies: gone 4; turn: spawn 8;
+      8 says idle 1: up 8, reloaded; turn; kids: idle, idle, idle, idle;
+      come 9: unwatch, order 8 x 1, order 7 x 1, order 6 x 1, order 5 x 1, spawn 9;
+      turn (it grows if connections wait)`,
+  ],
+  "reloadStep 0: the old kid's idle connections are closed after a second": [
+    { startKids: 1, maxKids: 1, minKids: 1, reloadStep: 0, sendsPressureNotices: true },
+    `
+      1 takes; 1 says park 1 1; reload; turn: watch, leaving 1 reload, leave 1; pass 990;
+      pass 20: unpark 1 stop`,
+  ],
+})
+
+/** An elastic pool of one kid, and new settings with which it would grow beside that kid. */
+function growingPool(): { scenario: Scenario; settings: CoreSettings } {
+  const scenario = Scenario.ready({ startKids: 1, minKids: 1, minSpare: 1, maxKids: 8 })
+  return { scenario, settings: { ...scenario.state.settings, startKids: 2 } }
+}
+
+for (const reloadStep of [1, 'all'] as const) {
+  for (const outcome of ['succeeds', 'fails'] as const) {
+    t.test(
+      `a reload that drains first and ${outcome} overlaps no kids, and keeps reloadStep ${reloadStep}`,
+      async (t) => {
+        const { scenario, settings } = growingPool()
+        scenario.state.settings = { ...scenario.state.settings, reloadStep }
+        scenario.dispatch({
+          type: 'reload',
+          settings: { ...settings, reloadStep },
+          drainsFirst: true,
+        })
+        runTurns(scenario)
+        scenario.advance(3_000)
+        t.strictSame(scenario.states(), ['leaving'])
+        scenario.reap(1)
+        runTurns(scenario)
+        for (const kid of scenario.kidsInState('pending')) {
+          if (outcome === 'fails') scenario.reap(kid)
+          else scenario.receiveLine(kid, 'idle 1')
+        }
+        scenario.advance(1_000)
+        const { rollout, generations, kids } = scenario.state
+        t.strictSame(
+          [rollout, generations.current, scenario.state.settings.reloadStep, kids.size > 0],
+          [undefined, outcome === 'fails' ? 1 : 2, reloadStep, true],
+        )
+      },
+    )
+  }
+}
+
+t.test(
+  'reloadStep 0: a pool with memory for one kid does not grow beside the old one',
+  async (t) => {
+    const { scenario, settings } = growingPool()
+    const memory = { limit: 500e6, used: 300e6, kidsTotalBytes: 300e6, kidAverageBytes: 300e6 }
+    scenario.dispatch({ type: 'memory', memory })
+    reload(scenario, { ...settings, reloadStep: 0 })
+    scenario.advance(3_000)
+    t.strictSame(scenario.states(), ['leaving'])
+  },
+)

@@ -1,0 +1,309 @@
+/**
+ * Tests standing orders: when they are given, their size, and that they delay no client and blame
+ * no kid.
+ */
+
+import { test } from 'tap'
+import type { CoreSettings } from '../../../src/core/settings.js'
+import { describeOrders, effectTypes, ofType, Scenario } from './scenario.js'
+import { testScripts } from './scripts.js'
+
+/** A connection that holds a slot for this long is not quick. */
+const quickMs = 5
+
+/** Kids that are up and support standing orders, each with `taken` connections. */
+function busyKids(changes: Partial<CoreSettings> = {}, taken = 1): Scenario {
+  const scenario = new Scenario({ startKids: 1, maxKids: changes.startKids ?? 1, ...changes })
+  const { startKids, slots } = scenario.state.settings
+  for (let kid = 1; kid <= startKids; kid++) scenario.turn()
+  for (let kid = 1; kid <= startKids; kid++) scenario.receiveLine(kid, `idle ${slots} next`)
+  scenario.turn()
+  if (taken === 0) return scenario
+  scenario.arriveAndTurn(startKids * taken)
+  for (let kid = 1; kid <= startKids; kid++) scenario.answerOrder(kid, taken)
+  scenario.turn()
+  return scenario
+}
+
+/** The standing orders among the effects, formatted as `KID x COUNT`. */
+function standingOrders(effects: ReturnType<Scenario['turn']>): string[] {
+  return describeOrders(effects.filter((effect) => effect.type === 'order' && effect.isStanding))
+}
+
+test('standing orders: accepting nothing is not a fault, and the kid is ordered again immediately', async (t) => {
+  const scenario = busyKids()
+  for (let i = 0; i < 4; i++) {
+    scenario.arriveAndTurn()
+    scenario.finishConnection(1)
+    scenario.answerOrder(1, 0)
+    t.strictSame(describeOrders(scenario.turn()), ['1 x 1'])
+    scenario.answerOrder(1, 1)
+  }
+  t.equal(scenario.kid(1).emptyAnswers[0], 0)
+})
+
+test("standing orders: a kid is not blamed if another's standing order took its connection", async (t) => {
+  for (const firstKid of [1, 2]) {
+    const scenario = busyKids({ startKids: 2 })
+    scenario.arriveAndTurn(2)
+    scenario.finishConnection(2)
+    scenario.answerOrder(2, 1)
+    scenario.finishConnection(2)
+    t.strictSame(describeOrders(scenario.turn()), ['2 x 1'])
+    // The first kid accepts the connection that the second was ordered for.
+    scenario.finishConnection(1)
+    const answers = [() => scenario.answerOrder(1, 1), () => scenario.answerOrder(2, 0)]
+    for (const answer of firstKid === 1 ? answers : answers.reverse()) answer()
+    t.strictSame(
+      describeOrders(scenario.arriveAndTurn()),
+      ['2 x 1'],
+      'the kid is ordered immediately for the next client',
+    )
+    t.equal(scenario.kid(2).emptyAnswers[0], 0)
+  }
+})
+
+test('standing orders: a kid with several slots gets its share of the backlog, within maxConnections', async (t) => {
+  const scenario = busyKids({ startKids: 2, slots: 3, maxConnections: 5 }, 3)
+  t.strictSame(standingOrders(scenario.arriveAndTurn(4)), ['1 x 2', '2 x 2'])
+  const last = busyKids({ slots: 3, maxConnections: 4 }, 3)
+  t.strictSame(standingOrders(last.arriveAndTurn(9)), ['1 x 1'])
+})
+
+test('standing orders: a fast kid gets one order for several consecutive connections', async (t) => {
+  const scenario = busyKids({ startKids: 2 })
+  for (const kid of [1, 2]) {
+    scenario.finishConnection(kid)
+    scenario.arriveAndTurn()
+    scenario.answerOrder(kid, 1)
+  }
+  t.strictSame(standingOrders(scenario.arriveAndTurn(13)), ['1 x 3', '2 x 3'], 'half of its share')
+  for (let i = 0; i < 2; i++) {
+    scenario.finishConnection(1)
+    scenario.answerOrder(1, 1)
+    t.equal(scenario.kidState(1), 'booked', 'the order stays open')
+    t.strictSame(
+      ofType(scenario.advance(60_000), 'kill'),
+      [],
+      'the order waits for the next free slot',
+    )
+  }
+  scenario.finishConnection(1)
+  scenario.answerOrder(1, 1)
+  t.equal(scenario.kidState(1), 'busy')
+  scenario.finishConnection(2)
+  scenario.answerOrder(2, 1)
+  scenario.answerOrder(2, 0)
+  t.equal(scenario.kidState(2), 'busy', 'an empty answer ends the order')
+  t.match(scenario.poolSnapshot.orders, [
+    { standingConnections: 0, reservedConnections: 0, openOrderCount: 0 },
+  ])
+})
+
+test('standing orders: alternate between listeners', async (t) => {
+  const scenario = busyKids({ isBacklogLengthKnown: [true, true] })
+  const listeners: number[] = []
+  scenario.arrive(9, 0)
+  scenario.arrive(9, 1)
+  for (let i = 0; i < 6; i++) {
+    listeners.push(...ofType(scenario.advance(quickMs), 'order').map(({ listener }) => listener))
+    scenario.finishConnection(1)
+    scenario.answerOrder(1, 1)
+  }
+  t.strictSame(listeners.sort(), [0, 0, 0, 1, 1, 1])
+  const twoListenerPool = busyKids({ startKids: 2, isBacklogLengthKnown: [true, true] })
+  twoListenerPool.arrive(9, 0)
+  twoListenerPool.arrive(9, 1)
+  const orderedListeners = ofType(twoListenerPool.turn(), 'order').map(({ listener }) => listener)
+  t.strictSame(orderedListeners.sort(), [0, 1], 'also if several kids are ordered at once')
+})
+
+const disablingSettings: Record<string, Partial<CoreSettings>> = {
+  'with standingOrders off': { standingOrders: 'off' },
+  'in the classic round': { maxOrders: 1, lateAfter: Number.POSITIVE_INFINITY },
+  'with shedAfter': { shedAfter: 1_000 },
+  'with abrupt overload': { overload: 'abrupt' },
+}
+
+for (const [when, changes] of Object.entries(disablingSettings)) {
+  test(`standing orders: none are given ${when}`, async (t) => {
+    t.strictSame(standingOrders(busyKids(changes).arriveAndTurn(3)), [])
+  })
+}
+
+test('standing orders: neither hide an overload nor keep the pool from growing', async (t) => {
+  const scenario = busyKids()
+  scenario.arriveAndTurn(3)
+  t.equal(ofType(scenario.advance(200), 'overloadBegan').length, 1)
+  const growingPool = busyKids({ maxKids: 2 })
+  t.strictSame(effectTypes(growingPool.arriveAndTurn(1)), ['unwatch', 'order', 'spawn'])
+})
+
+test('standing orders: all orders together never exceed the number of waiting connections', async (t) => {
+  const scenario = busyKids({ startKids: 3, slots: 4 }, 3)
+  for (let i = 0; i < 3; i++) scenario.finishConnection(1)
+  for (const number of [2, 3]) scenario.kid(number).hasShortConnections = true
+  const orders = ofType(scenario.arriveAndTurn(6), 'order')
+  const sum = orders.reduce((total, { count }) => total + count, 0)
+  t.equal(orders.length, 3)
+  t.equal(sum, 6, JSON.stringify(orders.map(({ kid, count }) => [kid, count])))
+})
+
+testScripts({
+  'standing orders: a busy kid gets exactly one when connections wait': [
+    { startKids: 1, maxKids: 1 },
+    `
+      begin; turn: watch, spawn 1; 1 says idle 1 next: up 1; turn; 1 serves;
+      come 2: unwatch, next 1 x 1; kids: booked; come 1 (a kid has one order at a time);
+      count orders standing: 2, 1`,
+  ],
+  'standing orders: the next one is sent after `done` and `accepted` arrive together': [
+    { startKids: 1, maxKids: 1 },
+    `
+      begin; turn: watch, spawn 1; 1 says idle 1 next: up 1; turn; 1 serves;
+      come 2: unwatch, next 1 x 1; 1 finishes: done 1 1; 1 accepts 1; kids: busy; turn: next 1 x 1;
+      count accepted done empty late: 2, 1, 0, 0`,
+  ],
+  'standing orders: an idle kid still gets an ordinary order': [
+    { startKids: 2, maxKids: 2 },
+    `
+      begin; turn: watch, spawn 1; turn: spawn 2; 1 says idle 1 next: up 1;
+      2 says idle 1 next: up 2; turn; come 2: unwatch, order 2 x 1, order 1 x 1; 1 accepts 1;
+      2 accepts 1; turn: watch; come 2: unwatch, next 1 x 1, next 2 x 1; 2 finishes: done 2 1;
+      2 accepts 0; turn: order 2 x 1 (it found nothing, and another has come since);
+      kids: booked, ordered; 2 accepts 1; 1 finishes: done 1 1; 1 accepts 1`,
+  ],
+  'standing orders: never become late, and no client waits for a blocked kid': [
+    { startKids: 2, maxKids: 2 },
+    `
+      begin; turn: watch, spawn 1; turn: spawn 2; 1 says idle 1 next: up 1;
+      2 says idle 1 next: up 2; turn; come 2: unwatch, order 2 x 1, order 1 x 1; 1 accepts 1;
+      2 accepts 1; turn: watch; come 2: unwatch, next 1 x 1, next 2 x 1;
+      pass 60000: overloadBegan; 2 finishes: done 2 1; 2 accepts 1; 2 finishes: done 2 1;
+      turn: order 2 x 1; 2 accepts 1; turn: watch (the backlog is empty, so it is watched);
+      kids: booked, busy`,
+  ],
+  'standing orders: acceptTimeout starts when a slot is free': [
+    { startKids: 1, maxKids: 1 },
+    `
+      begin; turn: watch, spawn 1; 1 says idle 1 next: up 1; turn; 1 serves;
+      come 1: unwatch, next 1 x 1; pass 5000: overloadBegan; 1 finishes: done 1 1;
+      kids: booked (it gets no other order meanwhile); pass 999;
+      pass 1: kill 1 for accept timeout, spawn 2`,
+  ],
+  'standing orders: acceptTimeout stops when a resumed connection takes the slot again': [
+    { startKids: 1, maxKids: 1 },
+    `
+      begin; turn: watch, spawn 1; 1 says idle 1 next: up 1; turn; 1 serves;
+      come 1: unwatch, next 1 x 1; 1 says park 1 1; pass 500: overloadBegan; 1 says resume 1 1;
+      pass 5000; 1 finishes: done 1 1; pass 999; 1 accepts 1; kids: busy`,
+  ],
+  'standing orders: a kid that declines one while busy gets no more until it accepts again': [
+    { startKids: 1, maxKids: 1 },
+    `
+      begin; turn: watch, spawn 1; 1 says idle 1 next: up 1; turn; 1 serves;
+      come 1: unwatch, next 1 x 1; 1 accepts 0; kids: busy;
+      come 1 (or the two would do nothing else); 1 finishes: done 1 1; turn: order 1 x 1;
+      1 accepts 1; turn: next 1 x 1 (until it has accepted again)`,
+  ],
+  'standing orders: a busy kid gets none while another is idle': [
+    { startKids: 2, maxKids: 2 },
+    `
+      begin; turn: watch, spawn 1; turn: spawn 2; 1 says idle 1 next: up 1;
+      2 says idle 1 next: up 2; turn; come 2: unwatch, order 2 x 1, order 1 x 1; 2 accepts 1;
+      1 accepts 0; come 3 (also if that one has just found nothing)`,
+  ],
+  'standing orders: none are given while fewer connections wait than there are kids': [
+    { startKids: 3, maxKids: 3 },
+    `
+      begin; turn: watch, spawn 1; turn: spawn 2; turn: spawn 3; 1 says idle 1 next: up 1;
+      2 says idle 1 next: up 2; 3 says idle 1 next: up 3; turn;
+      come 3: unwatch, order 3 x 1, order 2 x 1, order 1 x 1; 1 accepts 1; 2 accepts 1;
+      3 accepts 1; turn: watch; come 2: unwatch; come 1: next 1 x 1, next 2 x 1, next 3 x 1`,
+  ],
+  'standing orders: a fast kid gets one even when it is idle': [
+    { startKids: 2, maxKids: 2 },
+    `
+      begin; turn: watch, spawn 1; turn: spawn 2; 1 says idle 1 next: up 1;
+      2 says idle 1 next: up 2; turn; come 2: unwatch, order 2 x 1, order 1 x 1; 1 accepts 1;
+      2 accepts 1; turn: watch; 1 finishes: done 1 1; 2 finishes: done 2 1;
+      come 8: unwatch, next 2 x 2, next 1 x 2; 1 accepts 0;
+      turn: order 1 x 1 (but not after it has found nothing); pass 999: overloadBegan;
+      pass 1: kill 1 for accept timeout, kill 2 for accept timeout, spawn 3 (it must answer)`,
+  ],
+  'standing orders: a slow kid gets one connection at a time': [
+    { startKids: 1, maxKids: 1 },
+    `
+      begin; turn: watch, spawn 1; 1 says idle 1 next: up 1; turn; 1 serves; pass 5;
+      1 finishes: done 1 1; 1 takes; come 7: next 1 x 1`,
+  ],
+  'standing orders: when a kid dies, at most as many connections as its slots count as unanswered':
+    [
+      { startKids: 1, maxKids: 1 },
+      `
+      begin; turn: watch, spawn 1; 1 says idle 1 next: up 1; turn; 1 serves; 1 finishes: done 1 1;
+      1 takes; come 99: next 1 x 8; 1 dies: lost 1 and 1 of 1, gone 1`,
+    ],
+  'standing orders: a listener with a short backlog does not starve next to a long one': [
+    { startKids: 2, maxKids: 2, isBacklogLengthKnown: [true, true] },
+    `
+      begin; turn: watch, watch 1, spawn 1; turn: spawn 2; 1 says idle 1 next: up 1;
+      2 says idle 1 next: up 2; turn; come 2: unwatch, order 2 x 1, order 1 x 1; 1 accepts 1;
+      2 accepts 1; turn: watch; arrive 9: unwatch; arrive 1 at 1: unwatch 1;
+      turn (or no kid would ever be idle); 1 finishes: done 1 1;
+      turn: order 1 x 1 of 1, next 2 x 1; 1 accepts 1; 1 finishes: done 1 1;
+      turn: next 1 x 2, watch 1; 1 accepts 1 (it is served next or after that); turn;
+      kids: booked, booked (then there are standing orders again)`,
+  ],
+  'standing orders: a kid without the `next` capability gets none': [
+    { startKids: 1, maxKids: 1 },
+    '1 takes; come 3',
+  ],
+  'standing orders: a kid with waiting requests gets none': [
+    { startKids: 1, maxKids: 1 },
+    `
+      begin; turn: watch, spawn 1; 1 says idle 1 next: up 1; turn; 1 serves; 1 says park 1 1;
+      1 takes; 1 says waiting 1; come 3`,
+  ],
+  'standing orders: none are given during a stop': [
+    { startKids: 1, maxKids: 1 },
+    `
+      begin; turn: watch, spawn 1; 1 says idle 1 next: up 1; turn; 1 serves;
+      come 2: unwatch, next 1 x 1; stop; 1 finishes: done 1 1; 1 accepts 1; turn;
+      1 finishes: done 1 1; turn: order 1 x 1`,
+  ],
+  'standing orders: a draining kid may answer 0 at any time': [
+    { startKids: 1, maxKids: 1 },
+    `
+      begin; turn: watch, spawn 1; 1 says idle 1 next: up 1; turn; 1 serves;
+      come 1: unwatch, next 1 x 1; 1 says leaving tired: leaving 1 tired; 1 accepts 0;
+      1 finishes: done 1 1; pass 2000: spawn 2; 1 dies: gone 1`,
+  ],
+  'standing orders: count as unanswered when their kid dies': [
+    { startKids: 1, maxKids: 1 },
+    `
+      begin; turn: watch, spawn 1; 1 says idle 1 next: up 1; turn; 1 serves;
+      come 1: unwatch, next 1 x 1; 1 dies: lost 1 and 1 of 1, gone 1; kids`,
+  ],
+  'standing orders: do not cover connections that another idle kid is ordered for': [
+    { startKids: 2, maxKids: 2, slots: 4 },
+    `
+      up next; 2 takes; 2 finishes: done 2 1; come 1: order 2 x 1; 2 accepts 1;
+      come 4: order 1 x 3, order 2 x 1`,
+  ],
+})
+
+testScripts({
+  'standing order: one that could not be sent is not counted': [
+    { startKids: 1, maxKids: 1 },
+    `
+      up next; come 3: unwatch, order 1 x 1; 1 accepts 1; turn: next 1 x 1; 1 unsent gone 2;
+      count orders standing: 1, 0`,
+  ],
+  'standing order: ends with an accept() error, even after some connections': [
+    { startKids: 1, maxKids: 1, slots: 2 },
+    `
+      up next; come 9: unwatch, order 1 x 2; 1 accepts 2; turn: next 1 x 2; 1 finishes: done 1 1;
+      1 fails ECONNABORTED 1; kids: busy`,
+  ],
+})

@@ -1,0 +1,204 @@
+/** The status page in a real browser: changes in the server appear without a page reload. */
+
+import { execFileSync } from 'node:child_process'
+import { type Test, test } from 'tap'
+import { skipIfMissing } from '../../../integration/process/peers.js'
+import { signal } from '../../../support/harness/processes.js'
+import {
+  handlerOptions,
+  type ServerOptions,
+  withServer,
+} from '../../../support/harness/test-server.js'
+import { ask } from './admin-client.js'
+import { servePage } from './fake/server.js'
+
+/** Longer than any step takes, even on a busy machine. */
+const timeoutMs = 60_000
+
+interface Locator {
+  waitFor(): Promise<void>
+  count(): Promise<number>
+  click(): Promise<void>
+  focus(): Promise<void>
+  getAttribute(name: string): Promise<string | null>
+}
+
+/** The subset of Playwright's Page that is used here. */
+interface BrowserPage {
+  setDefaultTimeout(milliseconds: number): void
+  goto(url: string): Promise<unknown>
+  locator(selector: string, options?: { hasText: string }): Locator
+  on(event: 'pageerror' | 'load', listener: (payload: unknown) => void): void
+  readonly keyboard: { press(key: string): Promise<void> }
+}
+
+// Imported through a variable, so that type checking works without this large package.
+const playwrightPackage = 'playwright-core' as string
+const playwright = await import(playwrightPackage).catch(() => undefined)
+const skip = skipIfMissing('chromium') || (playwright === undefined && 'needs playwright-core')
+
+const title = 'status page: a browser shows changes in the server as they happen'
+const hostileMarkup = '<img src=x onerror=alert(1)>'
+
+const options: ServerOptions = {
+  ...handlerOptions('labels'),
+  kids: 2,
+  status: '127.0.0.1:0',
+  statusFull: 'on',
+  name: 'seen',
+  logs: [/^kid \d died: 1 connection lost/],
+  mayLog: [/^kid \d ended/],
+}
+
+/** Opens the page in a browser, and closes the browser afterwards. */
+async function withPage(
+  t: Test,
+  url: string,
+  use: (page: BrowserPage) => Promise<void>,
+): Promise<void> {
+  const executablePath = execFileSync('sh', ['-c', 'command -v chromium'], { encoding: 'utf8' })
+  const browser = await playwright.chromium.launch({
+    executablePath: executablePath.trim(),
+    // Chromium's sandbox does not work as root.
+    args: process.geteuid?.() === 0 ? ['--no-sandbox'] : [],
+    timeout: timeoutMs,
+  })
+  try {
+    const page: BrowserPage = await browser.newPage()
+    page.setDefaultTimeout(timeoutMs)
+    const pageErrors: string[] = []
+    page.on('pageerror', (error) => pageErrors.push(String(error)))
+    await page.goto(url)
+    await use(page)
+    t.equal(await page.locator('img').count(), 0, 'markup from kids and clients is escaped')
+    t.strictSame(pageErrors, [])
+  } finally {
+    await browser.close()
+  }
+}
+
+/** Returns a function that waits until the element with `id` contains `text`. */
+function textWaiter(t: Test, page: BrowserPage) {
+  return async (id: string, text: string) => {
+    await page.locator(`#${id}`, { hasText: text }).waitFor()
+    t.pass(`${id}: ${text}`)
+  }
+}
+
+if (skip !== false) void test(title, { skip }, async () => {})
+else {
+  withServer(title, options, async (t, served) => {
+    const { msg } = await served.logged(/^status at /)
+    const url = `http://${msg.replace('status at ', '')}/`
+    await withPage(t, url, async (page) => {
+      let loads = 0
+      page.on('load', () => loads++)
+      const waitForText = textWaiter(t, page)
+      await waitForText('phase', 'Serving')
+      await waitForText('about', 'server seen')
+      for (const summary of ['Effective options', 'Kid starts and exits']) {
+        await page.locator('summary', { hasText: summary }).click()
+      }
+      await waitForText('options', 'statusFull')
+
+      t.comment('an overload begins and ends')
+      const holders = [1, 2].map(() => served.client({ send: hostileMarkup, timeout: timeoutMs }))
+      await Promise.all(holders.map(({ answered }) => answered))
+      await waitForText('held', hostileMarkup)
+      await waitForText('kids', hostileMarkup)
+      const lateClient = served.client({ send: hostileMarkup, timeout: timeoutMs })
+      await waitForText('phase', 'Overloaded')
+      await waitForText('troubles', 'all kids are busy')
+      await waitForText('events', 'Overload began')
+      for (const client of holders) client.socket.destroy()
+      await waitForText('events', 'Overload ended')
+      await waitForText('phase', 'Serving')
+
+      t.comment('a kid dies and is replaced')
+      await lateClient.answered
+      const holder = served.server.status().kids.find(({ held }) => held === 1)
+      await signal(holder?.pid as number, 'SIGKILL')
+      await waitForText('events', `Kid ${holder?.number} died with 1 connection: ${hostileMarkup}`)
+      await waitForText('events', `Kid ${holder?.number} exited on SIGKILL`)
+      await waitForText('troubles', '1 lost connection. 1 crash since startup, at ')
+      t.equal(await page.locator('#troubles li', { hasText: 'crash' }).count(), 1)
+      t.equal(await page.locator('#crashes:visible').count(), 0, 'the crash is reported once')
+      await waitForText('lifecycle', 'came up. The last was kid 3')
+      await waitForText('kids', '3idle')
+
+      t.comment('a reload')
+      await served.server.reload()
+      await waitForText('events', 'Generation 2 is serving')
+      await waitForText('about', 'generation 2')
+      t.equal(loads, 0, 'the page was not reloaded')
+    })
+    const { port, hostname: host } = new URL(url)
+    const { headers } = await ask({ kind: 'tcp', name: '', host, port: Number(port) }, '/')
+    t.match(headers['content-security-policy'], /^default-src 'none'; script-src 'sha256-/)
+  })
+
+  withServer(
+    'status page: a kid with a client and a free slot is serving',
+    { ...options, kids: 1, slots: 2, logs: [] },
+    async (t, served) => {
+      const { msg } = await served.logged(/^status at /)
+      await withPage(t, `http://${msg.replace('status at ', '')}/`, async (page) => {
+        const client = served.client({ send: 'a label', timeout: timeoutMs })
+        await textWaiter(t, page)('kids', 'Kid 1serving')
+        client.socket.destroy()
+      })
+    },
+  )
+
+  test('status page: with 400 kids in trouble it names the problems, and works by keyboard', async (t) => {
+    const pageServer = await servePage({ scene: 'trouble', kids: 400, requests: true })
+    t.teardown(() => pageServer.close())
+    await withPage(t, pageServer.url, async (page) => {
+      const waitForText = textWaiter(t, page)
+      await waitForText('phase', 'Requests are failing')
+      await waitForText('troubles', 'all kids are busy')
+      await waitForText('troubles', '21 kids are blocked')
+      await waitForText('troubles', '8.3% of responses are server errors')
+      await waitForText('troubles', 'The last reload failed')
+      await waitForText('failed', 'POST /orders/*/pay')
+      await waitForText('first', 'Response time, p992.3s')
+      await waitForText('states', '21 blocked')
+      t.equal(await page.locator('#kids > *').count(), 400)
+      // This scene has 120 routine kid events, which must not hide these.
+      await waitForText('events', '3 kids were killed: hangs')
+      await waitForText('events', 'The server is ready')
+
+      t.comment('keys select a kid, and a point in the charts')
+      await page.locator('#kids').focus()
+      await page.keyboard.press('End')
+      await waitForText('kid', 'Kid 440: ')
+      const charts = page.locator('#charts')
+      await charts.focus()
+      await page.keyboard.press('PageDown')
+      t.equal(await charts.getAttribute('aria-valuenow'), '-60')
+      t.match(await charts.getAttribute('aria-valuetext'), /^\d\d:\d\d:\d\d: .*Waiting \d+/)
+      await page.keyboard.press('Escape')
+      t.match(await charts.getAttribute('aria-valuetext'), /^now: /)
+
+      t.comment('the 24-hour view')
+      await page.locator('#day').click()
+      await waitForText('times', '24 h ago')
+      await waitForText('charts', 'Errors (5xx), in %')
+
+      t.comment('another server, which counts no requests, takes over the address')
+      pageServer.show({ scene: 'empty', kids: 4 })
+      await waitForText('phase', 'Serving')
+      await waitForText('first', 'Connections0per second')
+      await waitForText('first', 'Lost in 10 min0none since startup')
+      t.notMatch(
+        await charts.getAttribute('aria-valuetext'),
+        '-',
+        'the counters restart without negative values',
+      )
+      t.equal(await page.locator('#kids > *').count(), 4)
+
+      await pageServer.close()
+      await waitForText('phase', 'No response')
+    })
+  })
+}

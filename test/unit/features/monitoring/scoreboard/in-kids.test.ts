@@ -1,0 +1,105 @@
+/** What a kid records in the file that its parent has passed, including an older parent's. */
+
+import { fstatSync, openSync, readFileSync, writeFileSync } from 'node:fs'
+import { createServer, type ServerResponse } from 'node:http'
+import { join } from 'node:path'
+import { type Test, test } from 'tap'
+import {
+  entryFileSize,
+  entrySizeBytes,
+  eventLoopRecordEnd,
+  readEntry,
+} from '../../../../../src/features/monitoring/scoreboard/entry.js'
+import { attach } from '../../../../../src/features/monitoring/scoreboard/in-kids.js'
+import {
+  outcomesOffset,
+  readOutcomes,
+} from '../../../../../src/features/monitoring/scoreboard/outcomes.js'
+import { observeRequest } from '../../../../../src/features/serving/http/observed-request.js'
+import { serverHooks } from '../../../../../src/features/serving/http/server/server-hooks.js'
+import type { KidProcess } from '../../../../../src/kid/lifecycle/kid-process.js'
+import type { Kid } from '../../../../../src/kid/runtime/handler/handler.js'
+import { requestObservers } from '../../../../../src/kid/runtime/requests.js'
+import { shortTempDirectory } from '../../../../support/harness/addresses.js'
+import { createFakeSlot } from '../../../kid/runtime/fake-slot.js'
+
+/** Attaches the feature, and takes what it has registered out of this process's globals. */
+function startKid(t: Test, protocol: string, fileSize = entryFileSize, slowAfter?: number) {
+  const path = join(shortTempDirectory(t), 'entry')
+  writeFileSync(path, Buffer.alloc(fileSize))
+  const cardFd = openSync(path, 'r+')
+  const settings = { cardFd, slowAfter, serves: { kind: 'handler', protocol } }
+  const [serverCount, requestCount] = [serverHooks.length, requestObservers.length]
+  t.teardown(() => void requestObservers.splice(requestCount))
+  const { parking } = createFakeSlot()
+  const monitorCount = process.listenerCount('uncaughtExceptionMonitor')
+  const feature = attach({
+    startupInfo: { settings },
+    connections: { parking },
+  } as unknown as KidProcess)
+  t.throws(() => fstatSync(cardFd), { code: 'EBADF' }, 'the app does not inherit the file')
+  for (const monitor of process.listeners('uncaughtExceptionMonitor').slice(monitorCount)) {
+    process.off('uncaughtExceptionMonitor', monitor)
+  }
+  const [onServer] = serverHooks.splice(serverCount)
+  return { feature, onServer, parking, path, read: () => readEntry(readFileSync(path)) }
+}
+
+/** Reports a request whose response will have this status. */
+function startRequest(statusCode: number, url = '/a') {
+  const req = { method: 'GET', url, rawHeaders: [] }
+  const response = { req, headersSent: true, statusCode } as unknown as ServerResponse
+  return observeRequest(response, 1, { waited: 7 } as Kid)
+}
+
+test('scoreboard in a kid: an SCGI kid records from the start, but not its warm-up', async (t) => {
+  const { feature, read } = startKid(t, 'scgi', entrySizeBytes)
+  t.strictSame(read()?.countsByStatusClass, [0, 0, 0, 0, 0])
+  const request = startRequest(404)
+  t.has(read()?.running, [{ text: 'GET /a' }])
+  request?.end(499)
+  t.strictSame(read()?.countsByStatusClass, [0, 0, 0, 1, 0])
+  await feature?.warmUp?.({} as never)
+  t.strictSame(read()?.countsByStatusClass, [0, 0, 0, 0, 0])
+})
+
+test('scoreboard in a kid: an HTTP kid records once it has an HTTP server', async (t) => {
+  const { onServer, read } = startKid(t, 'http', entryFileSize, 1_000)
+  const server = createServer()
+  onServer?.(server, false)
+  t.equal(read(), undefined)
+  onServer?.(server, true)
+  startRequest(200)
+  t.has(read()?.running, [{ text: 'GET /a', queuedMs: 7 }])
+})
+
+test('scoreboard in a kid: a TCP kid records no requests, and an empty file disables recording', async (t) => {
+  t.strictSame([startKid(t, 'tcp').onServer, startRequest(200)], [undefined, undefined])
+  t.equal(startKid(t, 'http', 0).feature, undefined)
+})
+
+test("scoreboard in a kid: records requests in an older parent's shorter file", async (t) => {
+  const { read, path } = startKid(t, 'scgi', eventLoopRecordEnd)
+  for (const status of [200, 500, 500, 503, 999]) startRequest(status)?.end(499)
+  t.strictSame(read()?.countsByStatusClass, [0, 1, 0, 0, 4])
+  const fields = [123, 124, 126].map((index) => readFileSync(path).readDoubleLE(8 * index))
+  t.strictSame(fields, [2, 1, 0b1100], 'that parent judges a reload by these')
+})
+
+test('scoreboard in a kid: a request that ends leaves both records, and the others stay', async (t) => {
+  const { read, path } = startKid(t, 'scgi')
+  startRequest(200, '/open')
+  startRequest(500)?.end(499)
+  t.strictSame(
+    read()?.running.map(({ text }) => text),
+    ['GET /open'],
+  )
+  t.has(readOutcomes(readFileSync(path).subarray(outcomesOffset)), { received: 2, failed: 1 })
+})
+
+test('scoreboard in a kid: counts each keep-alive close under its reason', async (t) => {
+  const { parking, path } = startKid(t, 'http')
+  for (const reason of ['drain', 'proxyLimit', 'drain'] as const) parking.countClose(reason)
+  const { keepAliveCloses } = readOutcomes(readFileSync(path).subarray(outcomesOffset))
+  t.strictSame(keepAliveCloses, [2, 0, 0, 0, 0, 0, 0, 0, 1])
+})

@@ -1,0 +1,168 @@
+/** How a new parent validates its handover. Complete upgrades are tested in test/integration/cli. */
+
+import fs, { fstatSync, unlinkSync } from 'node:fs'
+import { type Test, test } from 'tap'
+import { UsageError } from '../../../../../src/common/errors.js'
+import { Handover } from '../../../../../src/features/operations/service/system/handover.js'
+import {
+  decodeHandover,
+  encodeHandover,
+  inheritedAddresses,
+} from '../../../../../src/features/operations/service/system/handover-format.js'
+import { handoverVariable } from '../../../../../src/features/operations/service/system/handover-variable.js'
+import { read, setNonBlocking } from '../../../../../src/system/descriptors.js'
+import type { Listener } from '../../../../../src/system/sockets/listeners.js'
+import { listOpenFds } from '../../../../support/harness/processes.js'
+import { replaceProperties } from '../../../../support/harness/replace.js'
+import { fakeCalls } from '../../../system/fakes.js'
+import { anyPath, openTestListener, openTestPipe } from '../../../system/sockets.js'
+
+const forgedError = new UsageError('PREFORKD_BEQUEST is set, but not by preforkd: unset it')
+
+test('Handover.take: rejects a variable that lists other descriptors, and touches none', async (t) => {
+  const inodeOf = (fd: number) => {
+    try {
+      return String(fstatSync(fd).ino)
+    } catch {
+      return 'none'
+    }
+  }
+  const before = listOpenFds()
+  for (const value of [
+    '',
+    '1',
+    'null',
+    '[]',
+    '[1]',
+    '{}',
+    '{"inodes":[],"left":[]}',
+    JSON.stringify({ inodes: ['1', '2'], left: [{ key: 'a', fd: 0 }] }),
+    JSON.stringify({ inodes: [inodeOf(3)], left: [{ key: 'a', fd: 0 }] }),
+    JSON.stringify({ inodes: ['none', 'none'], left: [{ key: 'a', fd: 0 }] }),
+  ]) {
+    const env = { PREFORKD_BEQUEST: value }
+    t.throws(() => Handover.takeFromEnvironment(env), forgedError, value)
+    t.strictSame(env, {}, 'the variable is deleted, so that kids do not inherit it')
+  }
+  t.strictSame(listOpenFds(), before)
+})
+
+test('Handover.take: returns undefined without the variable', async (t) => {
+  t.equal(Handover.takeFromEnvironment({}), undefined)
+})
+
+test('upgrade handover: carries the number of cluster workers, which defaults to 0', async (t) => {
+  // Every Node.js process has a descriptor 3. Here it stands for the answer pipe, and is not used.
+  const text = encodeHandover([], 3, 1, 4).env[handoverVariable] as string
+  t.equal(decodeHandover(text).workers, 4)
+  const { workers, ...earlier } = JSON.parse(text)
+  t.match({ workers, version: earlier.version }, { workers: 4, version: 1 })
+  t.equal(decodeHandover(JSON.stringify(earlier)).workers, 0)
+})
+
+const listenerOn = (port: number, inherited = false): Listener => ({
+  fd: port,
+  name: 'old',
+  address: { kind: 'tcp', name: 'old', host: '127.0.0.1', port },
+  depthKnown: true,
+  file: undefined,
+  inherited,
+})
+
+/** Makes each descriptor's inode its number, and records what is done to descriptors. */
+function fakeDescriptors(t: Test, pipeFd = -1) {
+  const answerPipe = openTestPipe(t)
+  setNonBlocking(answerPipe.readFd, true)
+  const [closed, closeOnExec] = [[] as number[], new Set<number>()]
+  replaceProperties(t, fs, {
+    fstatSync: (fd: number) => ({ ino: fd, isFIFO: () => fd === pipeFd }),
+  })
+  fakeCalls(t, {
+    close: (fd) => closed.push(fd),
+    setCloseOnExec: (fd) => closeOnExec.add(fd).size,
+    getSocketName: (port) => ({ family: 'tcp4', host: '127.0.0.1', port, path: '' }),
+  })
+  const readAnswer = () => {
+    const buffer = Buffer.alloc(4_096)
+    return buffer.toString('utf8', 0, Math.max(0, read(answerPipe.readFd, buffer)))
+  }
+  return { closed, closeOnExec, answerFd: answerPipe.writeFd, readAnswer }
+}
+
+test('upgrade handover: listeners round-trip, and their descriptors become close-on-exec', async (t) => {
+  const { closeOnExec } = fakeDescriptors(t)
+  const file = { path: '/s', dev: 1n, ino: 2n ** 63n }
+  const left = [3, 4].map((fd) => ({ key: `${fd}`, listener: { ...listenerOn(fd), file } }))
+  const { fds, env } = encodeHandover(left, 5, 101, 2)
+  t.strictSame(fds, [3, 4, 5])
+  t.strictSame(decodeHandover(env[handoverVariable] as string).left, left)
+  t.strictSame(inheritedAddresses(env), ['old=127.0.0.1:3', 'old=127.0.0.1:4'])
+  const handover = Handover.takeFromEnvironment(env)
+  t.strictSame(
+    [handover?.firstKid, handover?.listeningWorkerCount, [...closeOnExec]],
+    [101, 2, [3, 4, 5, 6]],
+  )
+  t.strictSame([handover?.takeSocket(), handover?.takeSocket()], [6, undefined])
+  t.strictSame(inheritedAddresses(env), [])
+  t.throws(() => decodeHandover('{"inodes":["3","5"],"left":[{}]}'), forgedError, 'one differs')
+  t.throws(() => decodeHandover('{"inodes":[],"version":2}'), forgedError, 'none is listed')
+})
+
+test('upgrade handover: the oldest format is accepted only if addresses match and a pipe follows', async (t) => {
+  const decode = (...ports: number[]) =>
+    decodeHandover(JSON.stringify(ports.map((port) => listenerOn(port))))
+  fakeDescriptors(t, 5)
+  const left = [3, 4].map((port) => ({ listener: { address: { port } } }))
+  t.hasStrict(decode(3, 4), { left, replyFd: 5, socketFd: undefined })
+  t.throws(() => decode(3, 9), forgedError)
+  t.throws(() => decode(3), forgedError)
+  replaceProperties(t, fs, { fstatSync: () => ({ isFIFO: () => true }) })
+  t.throws(() => decode(), forgedError)
+})
+
+test('Handover.take: rejects a later handover version, and reports that to the old parent', async (t) => {
+  const { answerFd, readAnswer, closeOnExec } = fakeDescriptors(t)
+  const inodes = Array.from({ length: answerFd - 2 }, (_, i) => String(3 + i))
+  const env = { PREFORKD_BEQUEST: JSON.stringify({ version: 3, inodes }) }
+  t.throws(() => Handover.takeFromEnvironment(env), /handover version 3, not 2/)
+  t.match(readAnswer(), /^the running server is a later release/)
+  t.equal(closeOnExec.size, 0)
+})
+
+test('Handover: claimed listeners count as inherited until answer(), which closes unclaimed ones', async (t) => {
+  const { closed, answerFd, readAnswer } = fakeDescriptors(t)
+  const left = [listenerOn(901), listenerOn(902, true), listenerOn(903), listenerOn(904)]
+  const keyed = left.map((listener, i) => ({ key: i < 2 ? 'both' : `key ${i}`, listener }))
+  const handover = new Handover(keyed, answerFd, 905)
+  const claimed = [
+    ...handover.claimListeners('both'),
+    ...handover.claimListeners('127.0.0.1:903', 'new'),
+  ]
+  const describe = () =>
+    claimed.map((each) => `${each.name} ${each.address.name} ${each.inherited}`)
+  t.strictSame(handover.claimListeners('both'), [], 'each is claimed once')
+  t.strictSame(describe(), ['old old true', 'old old true', 'new new true'])
+  handover.confirmTakeover()
+  t.strictSame(describe(), ['old old false', 'old old true', 'new new false'])
+  t.strictSame(
+    [readAnswer(), closed, handover.claimAllListeners()],
+    ['up\n', [answerFd, 905, 904], []],
+  )
+})
+
+test('Handover: a Unix socket whose file is gone is not claimed, and a failure reason is truncated', async (t) => {
+  const addresses = [anyPath(t), anyPath(t)] as const
+  const [kept, lost] = [
+    await openTestListener(t, addresses[0]),
+    await openTestListener(t, addresses[1]),
+  ]
+  unlinkSync(addresses[1].path)
+  const { closed, answerFd, readAnswer } = fakeDescriptors(t)
+  const handover = new Handover(
+    [kept, lost].map((listener) => ({ key: 'k', listener })),
+    answerFd,
+  )
+  t.strictSame(handover.claimAllListeners(), [{ key: 'k', listener: { ...kept, inherited: true } }])
+  handover.discard('x'.repeat(2_000))
+  t.strictSame([readAnswer(), closed], ['x'.repeat(1_000), [answerFd, lost.fd]])
+})

@@ -1,0 +1,210 @@
+/** The action for each signal, checked for every sequence of three signals. */
+
+import t from 'tap'
+import {
+  actionForSignal,
+  handledSignals,
+  type Signal,
+  type SignalContext,
+} from '../../../../../src/features/operations/service/signal-actions.js'
+import { type ServerState, serverStates } from '../../../../../src/parent/server/states.js'
+import { stateAfterAction } from './state-after-signal.js'
+
+const baseContext = {
+  isUpgrading: false,
+  hasWaitingSupervisor: false,
+  isOnTerminal: false,
+  msSinceSigterm: undefined,
+  msSinceTerminalClosed: undefined,
+}
+const allStates = ['starting', 'running', 'parked', 'draining', 'quitting'] as const
+const signalTriples = handledSignals.flatMap((a) =>
+  handledSignals.flatMap((b) => handledSignals.map((c) => [a, b, c])),
+)
+
+/** How far each state is into a stop. A server never goes back to a lower rank. */
+const stopRankByState: Partial<Record<ServerState, number>> = {
+  starting: 0,
+  running: 0,
+  parked: 0,
+  draining: 1,
+  quitting: 2,
+}
+
+function allContexts(): SignalContext[] {
+  const booleans = [false, true]
+  return allStates.flatMap((state) =>
+    booleans.flatMap((isUpgrading) =>
+      booleans.flatMap((hasWaitingSupervisor) =>
+        booleans.map((isOnTerminal) => {
+          return { ...baseContext, state, isUpgrading, hasWaitingSupervisor, isOnTerminal }
+        }),
+      ),
+    ),
+  )
+}
+
+/**
+ * Milliseconds between two signals: forwarded by a wrapper, or sent again by a person who has
+ * waited.
+ */
+const pausesMs = [1, 1_000]
+
+/**
+ * Simulates a parent that receives the signals with `pause` between them. Returns its actions and
+ * its final state.
+ */
+function simulate(first: SignalContext, sequence: readonly Signal[], pause: number) {
+  let context = first
+  let termAt: number | undefined
+  const actions = sequence.map((signal, i) => {
+    const now = i * pause
+    context = { ...context, msSinceSigterm: termAt === undefined ? undefined : now - termAt }
+    if (signal === 'SIGTERM') termAt ??= now
+    const action = actionForSignal(signal, context)
+    const isUpgrading = context.isUpgrading || action === 'upgrade'
+    context = { ...context, isUpgrading, state: stateAfterAction(action, context.state) }
+    return action
+  })
+  return { actions, end: context.state }
+}
+
+/** The final state according to the manual, implemented independently. */
+function documentedState(
+  first: SignalContext,
+  sequence: readonly Signal[],
+  pause: number,
+): ServerState {
+  let state = first.state
+  for (const [i, signal] of sequence.entries()) {
+    const isAgain = pause >= 1_000 && sequence.slice(0, i).includes('SIGTERM')
+    const isServing = state === 'running' || state === 'parked'
+    if (signal === 'SIGINT' || signal === 'SIGQUIT') state = 'quitting'
+    else if (signal === 'SIGTERM' && stopRankByState[state] === 0) state = 'draining'
+    else if (signal === 'SIGTERM' && isAgain) state = 'quitting'
+    else if (signal === 'SIGHUP' && isServing) state = 'running'
+    else if (signal === 'SIGWINCH' && state === 'running' && !first.isOnTerminal) state = 'parked'
+  }
+  return state
+}
+
+t.test(
+  'actionForSignal: every sequence of three signals ends in the documented state, in every context',
+  async (t) => {
+    const mismatches: string[] = []
+    for (const context of allContexts()) {
+      for (const triple of signalTriples) {
+        for (const pauseMs of pausesMs) {
+          const { actions, end } = simulate(context, triple as Signal[], pauseMs)
+          const expected = documentedState(context, triple as Signal[], pauseMs)
+          if (end !== expected)
+            mismatches.push(
+              `${JSON.stringify(context)} ${triple} ${pauseMs}: ${end}, not ${expected}`,
+            )
+          // There is never a second upgrade, nor one during a stop.
+          const isUpgradeForbidden =
+            context.isUpgrading ||
+            context.hasWaitingSupervisor ||
+            stopRankByState[context.state] !== 0
+          const upgradeCount = actions.filter((action) => action === 'upgrade').length
+          if (upgradeCount > (isUpgradeForbidden ? 0 : 1))
+            mismatches.push(`${JSON.stringify(context)} ${triple}`)
+        }
+      }
+    }
+    t.same(mismatches.slice(0, 10), [])
+    t.equal(signalTriples.length, 729)
+  },
+)
+
+t.test(
+  'actionForSignal: a duplicated SIGTERM counts once, and a later one makes the stop quick',
+  async (t) => {
+    const sigterms: Signal[] = ['SIGTERM', 'SIGTERM', 'SIGTERM']
+    for (const state of ['starting', 'running', 'parked', 'draining'] as const) {
+      // The first SIGTERM does not speed up a stop that began in another way.
+      const firstAction = state === 'draining' ? 'nothing' : 'stop'
+      t.same(simulate({ state, ...baseContext }, sigterms, 499).actions, [
+        firstAction,
+        'nothing',
+        'nothing',
+      ])
+      t.same(simulate({ state, ...baseContext }, sigterms, 1_000).actions, [
+        firstAction,
+        'quit',
+        'nothing',
+      ])
+    }
+  },
+)
+
+t.test(
+  'actionForSignal: signals that need a running server are deferred during startup',
+  async (t) => {
+    const context = { ...baseContext, state: 'starting' } as const
+    for (const isOnTerminal of [false, true]) {
+      const deferredSignals = handledSignals.filter(
+        (signal) => actionForSignal(signal, { ...context, isOnTerminal }) === 'later',
+      )
+      const windowSignals = isOnTerminal ? [] : ['SIGWINCH']
+      t.same(deferredSignals, ['SIGHUP', 'SIGUSR2', 'SIGTTIN', 'SIGTTOU', ...windowSignals])
+    }
+  },
+)
+
+t.test(
+  'actionForSignal: an upgrade is refused if a supervisor waits for this process',
+  async (t) => {
+    for (const state of ['running', 'parked'] as const) {
+      const context = { ...baseContext, state, hasWaitingSupervisor: true }
+      t.equal(actionForSignal('SIGUSR2', context), 'refuseUpgrade')
+      t.equal(simulate(context, ['SIGUSR2', 'SIGUSR2'], 1).end, state)
+    }
+  },
+)
+
+t.test('actionForSignal: SIGUSR1 reopens the log in every state', async (t) => {
+  for (const context of allContexts()) t.equal(actionForSignal('SIGUSR1', context), 'reopenLog')
+})
+
+t.test(
+  'actionForSignal: SIGHUP from a terminal hangup stops the server, and a later one reloads',
+  async (t) => {
+    for (const state of allStates) {
+      const actionForSighup = (msSinceTerminalClosed: number) =>
+        actionForSignal('SIGHUP', { ...baseContext, state, msSinceTerminalClosed })
+      t.equal(actionForSighup(1_999), stopRankByState[state] === 0 ? 'stop' : 'nothing')
+      t.equal(actionForSighup(2_000), actionForSignal('SIGHUP', { ...baseContext, state }))
+    }
+  },
+)
+
+t.test(
+  'actionForSignal: signals act as usual in a reload or upgrade, except SIGUSR2 in an upgrade',
+  async (t) => {
+    for (const state of ['reloading', 'canary', 'upgrading'] as const) {
+      for (const signal of handledSignals) {
+        const whileRunning = actionForSignal(signal, { ...baseContext, state: 'running' })
+        const expected = state === 'upgrading' && signal === 'SIGUSR2' ? 'nothing' : whileRunning
+        t.equal(actionForSignal(signal, { ...baseContext, state }), expected, `${signal}, ${state}`)
+      }
+    }
+  },
+)
+
+t.test(
+  'actionForSignal: a second SIGTERM does not shorten stopDelay, but SIGINT does',
+  async (t) => {
+    const context = { ...baseContext, state: 'stopDelay', msSinceSigterm: 5_000 } as const
+    t.equal(actionForSignal('SIGTERM', context), 'nothing')
+    t.equal(actionForSignal('SIGINT', context), 'quit')
+  },
+)
+
+t.test('actionForSignal: SIGHUP is not deferred while a failed start is retried', async (t) => {
+  for (const state of serverStates) {
+    const usual = actionForSignal('SIGHUP', { ...baseContext, state })
+    const action = actionForSignal('SIGHUP', { ...baseContext, state, isRetryingStart: true })
+    t.equal(action, state === 'starting' ? 'reload' : usual, state)
+  }
+})

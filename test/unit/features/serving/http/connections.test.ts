@@ -1,0 +1,212 @@
+/** How a kid closes HTTP/1 connections: when it has too many, drains, or was blocked. */
+
+import { createServer, type ServerResponse } from 'node:http'
+import { type Test, test } from 'tap'
+import { httpConnectionOf } from '../../../../../src/features/serving/http/connection.js'
+import {
+  type HttpOptions,
+  resolveHttpLimits,
+} from '../../../../../src/features/serving/http/limits/limits.js'
+import { setRouter } from '../../../../../src/features/serving/http/request-router.js'
+import { attachServer } from '../../../../../src/features/serving/http/server/attach.js'
+import { slotKey } from '../../../../../src/kid/runtime/handler/shared-symbols.js'
+import { FakeClock, pollUntil, runTurns } from '../../../../support/harness/fake-clock.js'
+import { createFakeSlot, drainsOn, type SlotMembers } from '../../../kid/runtime/fake-slot.js'
+import { connectPair } from '../../socket-pair.js'
+import { rawGet } from './test-server.js'
+
+/** The app responds at once to `/`. The router marks `/poll` as a stream, and relays `/relay`. */
+function setUp(t: Test, options: HttpOptions = {}, slotMembers: SlotMembers = {}) {
+  const clock = new FakeClock(t)
+  const held: ServerResponse[] = []
+  const server = createServer(({ url }, response) => {
+    if (url === '/') response.end('done')
+    else held.push(response)
+  })
+  setRouter(server, {
+    routeRequest({ url }, response, source) {
+      if (url === '/poll') source.markStream(true)
+      return url === '/relay' ? () => void held.push(response) : undefined
+    },
+    routeUpgrade: () => undefined,
+    routeStream: () => undefined,
+  })
+  const connections = attachServer(server, resolveHttpLimits(options), false)
+  const drain = new AbortController()
+  const counts = { cut: 0, abandoned: 0 }
+  const kidEvents = { closeExcess(_: number) {}, unpark() {} }
+  const closeReasons: string[] = []
+  const slot = createFakeSlot({
+    markCut: () => counts.cut++,
+    countAbandoned: () => counts.abandoned++,
+    ...slotMembers,
+    parking: drainsOn(drain.signal)({
+      onExcess: (closeExcess) => Object.assign(kidEvents, { closeExcess }),
+      onUnpark: (unpark) => Object.assign(kidEvents, { unpark }),
+      countClose: (reason) => closeReasons.push(reason),
+      ...slotMembers.parking,
+    }),
+  })
+  const pairs: ReturnType<typeof connectPair>[] = []
+  const connect = async (request = '') => {
+    const pair = connectPair(t)
+    pairs.push(pair)
+    connections.serveConnection(pair.socket, { signal: drain.signal, [slotKey]: slot } as never)
+    pair.peer.write(request)
+    await pollUntil(() => pair.socket.bytesRead === request.length)
+    await runTurns()
+    return pair
+  }
+  /** One digit per connection, in order of arrival. */
+  const areOpen = async () => {
+    await runTurns()
+    return pairs.map(({ socket }) => Number(socket.writable)).join('')
+  }
+  return { clock, held, connections, drain, counts, closeReasons, kidEvents, connect, areOpen }
+}
+
+test('too many HTTP connections: those that sent nothing close first, then the longest idle', async (t) => {
+  const { clock, counts, kidEvents, connect, areOpen } = setUp(t)
+  await connect(rawGet('/hold'))
+  const reused = await connect(rawGet())
+  clock.advance(1)
+  for (const request of [rawGet(), '', '', 'GET']) await connect(request)
+  clock.advance(1_000)
+  reused.peer.write(rawGet())
+  await pollUntil(() => reused.peer.text.split('done').length === 3)
+  await connect()
+  const steps = [
+    [1, '1110111'],
+    [2, '1100011'],
+    [9, '1000011'],
+  ] as const
+  for (const [excess, expected] of steps) {
+    kidEvents.closeExcess(excess)
+    t.equal(await areOpen(), expected)
+  }
+  t.equal(counts.cut, 2, 'only the silent ones count as cut off')
+})
+
+test('drainGrace: idle connections close when it expires, and new ones after a second of silence', async (t) => {
+  const { clock, held, drain, kidEvents, connect, areOpen } = setUp(t, { drainGrace: 300 })
+  await connect(rawGet())
+  await connect()
+  const busy = await connect(rawGet('/hold'))
+  drain.abort()
+  kidEvents.unpark()
+  clock.advance(299)
+  t.equal(await areOpen(), '111', 'the parent cannot cut short an explicit drainGrace')
+  clock.advance(1)
+  t.equal(await areOpen(), '011')
+  clock.advance(1_000)
+  t.equal(await areOpen(), '001')
+  held[0]?.end()
+  await pollUntil(() => busy.peer.closed)
+  t.match(busy.peer.text, /Connection: close/)
+})
+
+test('HTTP timeouts: pause while the kid is blocked, and their check also removes closed sockets', async (t) => {
+  const { clock, connections, counts, connect, areOpen } = setUp(t, { headersTimeout: 4_000 })
+  let emptyCount = 0
+  connections.onEmpty = () => emptyCount++
+  const [first, second] = [await connect('GET'), await connect()]
+  clock.advance(1_000)
+  clock.now += 11_000
+  clock.advance(2_000)
+  t.equal(await areOpen(), '11')
+  clock.advance(1_000)
+  await pollUntil(() => first.peer.closed && connections.count === 1)
+  t.match(first.peer.text, /^HTTP\/1.1 408 /)
+  t.strictSame([counts.cut, emptyCount, httpConnectionOf(first.socket)], [1, 0, undefined])
+  second.socket.removeAllListeners('close').destroy()
+  clock.advance(1_000)
+  t.strictSame([connections.count, emptyCount], [0, 1])
+})
+
+// biome-ignore format: one per line
+const disconnects: [request: string, afterMs: number, hasGivenUp: boolean][] = [
+  [rawGet('/hold'), 0, true],
+  [rawGet('/'), 0, false],
+  [rawGet('/poll'), 999, false],
+  [rawGet('/relay'), 999, false],
+  [rawGet('/beacon').replace('GET', 'POST'), 200, false],
+  [rawGet('/hold').replace('GET', 'POST'), 201, true],
+]
+for (const [request, afterMs, hasGivenUp] of disconnects) {
+  const [line] = request.split(' HTTP')
+  const outcome = hasGivenUp ? 'has given up' : 'is no sign of overload'
+  test(`HTTP disconnect: a client that closes ${afterMs} ms after ${line} ${outcome}`, async (t) => {
+    const { clock, connections, counts, connect } = setUp(t)
+    const { socket, peer } = await connect(request)
+    const connection = httpConnectionOf(socket)
+    t.equal(connection?.queue.state, /hold|beacon/.test(request) ? 'runs' : 'over')
+    t.equal(connection?.isRelaying, request.includes('/relay'))
+    clock.advance(afterMs)
+    peer.destroy()
+    await pollUntil(() => connections.count === 0)
+    t.equal(counts.abandoned, Number(hasGivenUp))
+  })
+}
+
+test('server.timeout: closes a running request and an idle connection, but not a relayed request', async (t) => {
+  const { connect, areOpen } = setUp(t)
+  for (const path of ['/hold', '/', '/relay']) (await connect(rawGet(path))).socket.emit('timeout')
+  t.equal(await areOpen(), '001')
+})
+
+test("server.timeout: the app's listener decides about an idle connection", async (t) => {
+  const { connect, areOpen } = setUp(t)
+  const { socket } = await connect(rawGet())
+  const sockets: unknown[] = []
+  Reflect.get(socket, 'server').on('timeout', (each: unknown) => sockets.push(each))
+  socket.emit('timeout')
+  t.ok(sockets[0] === socket)
+  t.equal(await areOpen(), '1')
+})
+
+test('keep-alive: an idle connection with a PROXY header stays open for 950 s', async (t) => {
+  const { clock, connect, areOpen } = setUp(t, {}, { peerKind: 'proxyProtocol' })
+  const { socket, peer } = await connect(rawGet())
+  t.match(peer.text, /Keep-Alive: timeout=950/)
+  socket.emit('timeout')
+  clock.advance(949_000)
+  t.equal(await areOpen(), '1')
+  clock.advance(1_000)
+  t.equal(await areOpen(), '0')
+})
+
+test('keep-alive: a connection is closed after a long wait, except on its first request', async (t) => {
+  const { closeReasons, connect } = setUp(t, {}, { measureWaitMs: () => 200 })
+  const { peer } = await connect(rawGet())
+  t.strictSame(closeReasons, [])
+  peer.write(rawGet())
+  await pollUntil(() => peer.closed)
+  t.match(peer.text, /Connection: keep-alive.*Connection: close/s)
+  t.strictSame(closeReasons, ['longWait'])
+})
+
+for (const [title, peerKind, encrypted, expected] of [
+  ['a plain connection of a local proxy', 'local', {}, ['proxyLimit']],
+  ['no TLS connection of a local proxy', 'local', { encrypted: true }, []],
+  ['no connection of a remote client', 'remote', {}, []],
+] as const) {
+  test(`keep-alive: waits of 199 ms close ${title}`, async (t) => {
+    const members = { peerKind, measureWaitMs: () => 199, parking: { maxKids: 2 } } as const
+    const { clock, closeReasons, connect } = setUp(t, {}, members)
+    clock.advance(6_000)
+    await connect(rawGet())
+    const { socket, peer } = await connect()
+    Object.assign(socket, encrypted)
+    peer.write(rawGet().repeat(4))
+    await pollUntil(() => peer.text.split('done').length > 4)
+    t.strictSame(closeReasons, expected)
+  })
+}
+
+test('keep-alive: pipelined requests count as one close, and their wait is not measured', async (t) => {
+  const measureWaitMs = () => Number(t.fail('the result is already known'))
+  const { closeReasons, connect } = setUp(t, {}, { measureWaitMs, parking: { isOverfull: true } })
+  await connect(rawGet('/hold').repeat(3))
+  await connect(rawGet('/', 'Connection: close\r\n'))
+  t.strictSame(closeReasons, ['overfull'], "a client's own close is not counted")
+})

@@ -1,0 +1,61 @@
+/** When the steps of a drain end, and how fast its streams are closed. */
+
+import { test } from 'tap'
+import {
+  computeDrainDeadlines,
+  type DrainInputs,
+} from '../../../../src/kid/lifecycle/drain-deadlines.js'
+import { StreamCloser } from '../../../../src/kid/lifecycle/stream-closer.js'
+import { FakeClock } from '../../../support/harness/fake-clock.js'
+
+const reload: DrainInputs = {
+  startedAt: 0,
+  lastResponseAt: 1_000,
+  lastRawActivityAt: 0,
+  killDeadline: 30_000,
+  timeoutMs: 30_000,
+  isExitUrgent: false,
+  hasShutdownCode: true,
+  waitForWork: 'on',
+}
+
+// biome-ignore format: one per line
+const rows: [title: string, facts: Partial<DrainInputs>, workTimersPollsRawSignalCloseExit: number[]][] = [
+  ['a reload', {}, [16_000, 25_000, 5_000, 25_000, 25_000, 27_000, 29_500]],
+  ['a stop', { isExitUrgent: true }, [4_000, 4_000, 0, 5_000, 25_000, 27_000, 29_500]],
+  ['a duration in a reload', { waitForWork: 8_000 }, [9_000, 25_000, 5_000, 25_000, 25_000, 27_000, 29_500]],
+  ['a duration in a stop', { waitForWork: 8_000, isExitUrgent: true }, [9_000, 9_000, 0, 5_000, 25_000, 27_000, 29_500]],
+  ['a duration beyond the timeout', { waitForWork: 60_000 }, [25_000, 25_000, 5_000, 25_000, 25_000, 27_000, 29_500]],
+  ['a late response', { lastResponseAt: 24_000, isExitUrgent: true }, [25_000, 25_000, 0, 5_000, 25_000, 27_000, 29_500]],
+  ['raw traffic in a reload', { lastRawActivityAt: 8_000 }, [23_000, 25_000, 5_000, 25_000, 25_000, 27_000, 29_500]],
+  ['raw traffic in a stop', { lastRawActivityAt: 8_000, isExitUrgent: true }, [5_000, 11_000, 0, 5_000, 25_000, 27_000, 29_500]],
+  ['no shutdown code', { hasShutdownCode: false }, [16_000, 25_000, 5_000, 25_000, 25_000, 29_000, 29_500]],
+  ['a short timeout', { killDeadline: 4_000, timeoutMs: 4_000 }, [2_000, 2_000, 2_000, 2_000, 2_000, 3_000, 3_600]],
+]
+for (const [title, facts, expected] of rows) {
+  test(`computeDrainDeadlines: ${title}`, async (t) => {
+    t.strictSame(Object.values(computeDrainDeadlines({ ...reload, ...facts })), expected)
+  })
+}
+
+for (const [count, lastAt, maxPerPoll] of [
+  [1, 0, 1],
+  [5, 400, 1],
+  [3_000, 5_000, 30],
+] as const) {
+  test(`StreamCloser: closes each of ${count} streams once, within the given time`, async (t) => {
+    const clock = new FakeClock(t)
+    const [closer, startedAt, closedAt] = [new StreamCloser(), clock.now, [] as number[]]
+    const destroy = () => closedAt.push(clock.now - startedAt)
+    const streams = Array.from({ length: count }, () => ({ destroy }))
+    let most = 0
+    for (let poll = 0; poll < 200; poll++) {
+      const before = closedAt.length
+      closer.closeDueConnections(streams as never, 5_000)
+      most = Math.max(most, closedAt.length - before)
+      clock.advance(50)
+    }
+    t.strictSame([closedAt.length, closedAt.at(-1)], [count, lastAt])
+    t.ok(most <= maxPerPoll + 1, `at most ${most} in one poll`)
+  })
+}

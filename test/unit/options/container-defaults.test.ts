@@ -1,0 +1,29 @@
+/** The defaults of the option `container`. */
+
+import { test } from 'tap'
+import { parseOptions } from '../../../src/options/parse.js'
+import type { PreforkerOptions } from '../../../src/options/registry.js'
+
+const parse = (options: PreforkerOptions) => {
+  const {
+    container: _,
+    given: __,
+    ...values
+  } = parseOptions({ handler: '/h.js', protocol: 'http', ...options })
+  return values
+}
+
+test('container: changes four defaults, and explicit options win', async (t) => {
+  const defaults = { listen: ':8000', logFile: '-', logSeverity: 'on', stopTimeout: 9_000 } as const
+  const { listen } = parse(defaults)
+  t.strictSame(parse({ container: 'on' }), { ...parse({}), ...defaults, listen })
+  const explicit = {
+    listen: '8000',
+    logFile: '/dev/stderr',
+    logSeverity: 'off',
+    stopTimeout: '1m',
+  } as const
+  t.strictSame(parse({ container: 'on', ...explicit }), parse(explicit))
+  t.has(parse({ container: 'on', drainGrace: '20s' }), { drainGrace: 20_000, stopTimeout: 9_000 })
+  t.equal(parse({ container: 'on', kidOutput: 'raw' }).logFile, undefined)
+})

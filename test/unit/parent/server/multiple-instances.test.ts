@@ -1,0 +1,85 @@
+/** When the server advises `--single`. */
+
+import { test } from 'tap'
+import type { StateView } from '../../../../src/core/state-view.js'
+import { parseOptions } from '../../../../src/options/parse.js'
+import {
+  describeMultipleInstances,
+  PartialStartDetector,
+} from '../../../../src/parent/server/multiple-instances.js'
+
+const app = (changes = {}) => parseOptions({ app: 'a.js', ...changes })
+
+function createState(forking: number[] = []) {
+  const kids = new Map<number, object>()
+  const state = {
+    phase: 'running',
+    kids,
+    numbers: { nextKid: 1 },
+    generations: { current: 1, forking },
+  }
+  return state as typeof state & StateView
+}
+
+test('describeMultipleInstances: returns a notice only for an app without an explicit pool size', async (t) => {
+  t.match(
+    describeMultipleInstances(app(), createState()),
+    /share no memory.* use --single \(--kids 1/,
+  )
+  const silent = [
+    { kids: 4 },
+    { maxKids: 4 },
+    { single: true },
+    { single: false },
+    { listen: 'off' },
+  ]
+  for (const changes of silent)
+    t.equal(
+      describeMultipleInstances(app(changes), createState()),
+      undefined,
+      JSON.stringify(changes),
+    )
+  t.equal(describeMultipleInstances(parseOptions({ handler: 'h.js' }), createState()), undefined)
+  t.equal(describeMultipleInstances(app(), createState([1])), undefined, 'the program forks')
+})
+
+/**
+ * `u`: a kid comes up. `x`: the newest of those exits. A digit: so many kids start together and
+ * die. `r`: a reload begins. Returns the script with `!` wherever the advice is given.
+ */
+function play(script: string): string {
+  const [state, detector] = [createState(), new PartialStartDetector()]
+  let generation = 1
+  const spawn = (stage: string) => {
+    const number = state.numbers.nextKid++
+    state.kids.set(number, { number, stage, generation })
+    return number
+  }
+  const die = (kid: number) => {
+    const dead = { kid, pid: 1, exit: { code: 1, signal: null }, ending: 'startFailed' as const }
+    const advice = detector.onEarlyDeath(dead, app(), state)
+    state.kids.delete(kid)
+    return advice === undefined ? '' : '!'
+  }
+  return script.replace(/./g, (step) => {
+    if (step === 'u') spawn('up') && detector.onKidUp(state)
+    if (step === 'x') state.kids.delete(Math.max(...state.kids.keys()))
+    if (step === 'r') generation++
+    const kids = Array.from({ length: Number(step) || 0 }, () => spawn('pending'))
+    return step + kids.map(die).join('')
+  })
+}
+
+test('--single advice: is given once, after three kids fail to start while exactly one is up', async (t) => {
+  for (const expected of [
+    'u111!111',
+    'u77',
+    'u777!',
+    '1111',
+    'u11u111',
+    'uux1111',
+    'ur1111',
+    'u11xu111!',
+  ])
+    t.equal(play(expected.replace('!', '')), expected)
+})
