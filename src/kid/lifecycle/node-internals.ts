@@ -2,7 +2,7 @@
 
 /*
  * Most of these would fail silently in a new release, so a kid probes them on one that we have not
- * tested. Add a row with every new patch or private field. test/integration/process/listed-patches.test.ts
+ * tested. Add a row with every new patch or private field. test/integration/process/listed-patches.long.test.ts
  * looks here for the owner and the name of each property in which a kid differs from plain node.
  */
 

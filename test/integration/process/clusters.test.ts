@@ -1,6 +1,6 @@
 /**
  * The cluster that programs see: their kids talk to each other and to a primary. For programs that
- * fork, see units.test.ts.
+ * fork, see units.long.test.ts.
  */
 
 import { fetchBody, fetchJson } from '../../support/clients/http.js'

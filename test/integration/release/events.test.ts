@@ -1,4 +1,4 @@
-/** The quick part of frozen.test.ts, so that `npm test` notices a changed event. */
+/** The quick part of frozen.long.test.ts, so that `npm test` notices a changed event. */
 
 import { test } from 'tap'
 import { findMissing, readFrozenLines } from './frozen/list.js'

@@ -16,7 +16,7 @@ import { applyProbe } from './mutations.js'
 const excludedTests =
   /^test\/(bench|unit\/(architecture|tools)|integration\/(docs|package|release\/(?!handover))|suites\/(mutants|outside|explore\/state-spaces|conformance\/corpus))/
 /** The slowest file, which is started first. */
-const slowestFile = 'test/suites/faults/quick.test.ts'
+const slowestFile = 'test/suites/faults/quick.long.test.ts'
 /**
  * A file faster than `shortFileMs` is run whole. Of a test slower than `longTestMs`, only the
  * relevant subtests are run.

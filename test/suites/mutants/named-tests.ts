@@ -14,11 +14,10 @@ function cpuSeconds({ pid }: ChildProcess): number {
 }
 
 /** The files of `npm test` whose paths start with one of `prefixes`. */
-export async function findQuickTests(prefixes: readonly string[]): Promise<string[]> {
-  const { longTests } = await import(new URL('../../support/runner/long.mjs', import.meta.url).href)
+export function findQuickTests(prefixes: readonly string[]): string[] {
   return readdirSync('test', { recursive: true, encoding: 'utf8' })
     .map((file) => `test/${file}`)
-    .filter((file) => file.endsWith('.test.ts') && !longTests.includes(file))
+    .filter((file) => file.endsWith('.test.ts') && !file.endsWith('.long.test.ts'))
     .filter((file) => prefixes.some((prefix) => file.startsWith(prefix)))
 }
 

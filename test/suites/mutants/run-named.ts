@@ -5,7 +5,7 @@ import { beginReport, parseCommandLine } from './command-line.js'
 import { findQuickTests, runNamedTests } from './named-tests.js'
 
 const { seed, count, only, tests } = parseCommandLine()
-const testFiles = await findQuickTests(tests)
+const testFiles = findQuickTests(tests)
 if (testFiles.length === 0) throw new Error('--tests selects no file of `npm test`')
 const mutations = sampleMutations(seed, count, only)
 const report = beginReport(seed, mutations.length)

@@ -14,7 +14,6 @@ import { parseArgs } from 'node:util'
 import { isAllowedSkip } from './allowed-skips.mjs'
 import { commandFor, compileAll } from './compile.mjs'
 import { groupIntoProcesses } from './groups.mjs'
-import { longTests } from './long.mjs'
 import { reportPlainly } from './plain-reporter.mjs'
 import { selectPortableTests } from './portable.mjs'
 import { findNeededSteps, rebuild } from './rebuild.mjs'
@@ -64,7 +63,7 @@ function selectFiles(files) {
 
 function selectLinuxFiles() {
   if (all) return allTests()
-  return long ? longTests : allTests().filter((file) => !longTests.includes(file))
+  return allTests().filter((file) => file.endsWith('.long.test.ts') === Boolean(long))
 }
 
 function exitWithError(message) {

@@ -3,7 +3,6 @@
 import { readdirSync } from 'node:fs'
 import { test } from 'tap'
 import { groupIntoProcesses } from './groups.mjs'
-import { longTests } from './long.mjs'
 
 const files = readdirSync(new URL('../..', import.meta.url), { recursive: true, encoding: 'utf8' })
   .filter((file) => file.endsWith('.test.ts'))
@@ -32,11 +31,4 @@ test('test groups: a new file changes neither the group nor the order of any oth
       .filter((group) => group.files.length > 0)
     t.equal(JSON.stringify(after), JSON.stringify(before), newFile)
   }
-})
-
-test('long tests: the list names each file once, and only files that exist', async (t) => {
-  t.strictSame(
-    [...longTests].sort(),
-    files.filter((file) => longTests.includes(file)),
-  )
 })

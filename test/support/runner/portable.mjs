@@ -7,7 +7,7 @@
 const portableFolders = ['core', 'options', 'protocol', 'kid/runtime/scheduler']
 
 /** Tests with real servers. They also run if they are long. */
-const portableProcessTests = ['first-steps', 'serving', 'handlers', 'blocking']
+const portableProcessTests = ['first-steps.long', 'serving', 'handlers', 'blocking']
 
 /**
  * @param {readonly string[]} files the tests that would run on Linux

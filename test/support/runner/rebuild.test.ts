@@ -15,7 +15,7 @@ test('rebuild: runs only the build steps whose output a test file uses', async (
     [file, 'new URL("../../dist/cli/main.js")', build],
     [file, 'import { spawn } from "node:child_process"', build],
     [file, 'require("./preforkd.node")', build],
-    ['test/integration/package/types.test.ts', '', [...build, 'types']],
+    ['test/integration/package/types.long.test.ts', '', [...build, 'types']],
   ] as const) {
     t.strictSame(findNeededSteps([path], [code]), steps, `${path}: ${code}`)
   }

@@ -16,7 +16,7 @@ const runCount = Number(process.env.RUNS ?? 15)
 t.test(
   'exhaustive search: no ordering of events violates an invariant or leaves a client unserved',
   async (t) => {
-    // The other state spaces are in state-spaces.test.ts.
+    // The other state spaces are in state-spaces.long.test.ts.
     const { settings, scope } = stateSpaces[0]
     const { isCut, faults } = explore(settings, scope, (states) => states > 2_000)
     t.strictSame(faults, [])

@@ -1,7 +1,7 @@
 /**
  * Guards what users and other releases rely on: the types in frozen/types.api.md and the names in
  * frozen/frozen.txt must still exist. Additions pass; `FREEZE=1` adds them to both files.
- * compatibility.test.ts compares behavior with earlier releases, while this test needs no history
+ * compatibility.long.test.ts compares behavior with earlier releases, while this test needs no history
  * and also covers unreleased names.
  */
 

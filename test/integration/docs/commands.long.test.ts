@@ -1,6 +1,6 @@
 /**
  * Runs every indented command block in the docs as written, in a folder that contains the page's
- * example files. guide.test.ts, readme.test.ts and tcp.test.ts type the commands of their pages.
+ * example files. guide.long.test.ts, readme.long.test.ts and tcp.long.test.ts type the commands of their pages.
  */
 
 import { chmodSync, cpSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
@@ -38,14 +38,14 @@ const skippedBlocks: readonly [beginning: RegExp, why: string][] = [
     /^(npm (ci|run|test)|ALL=1|FUZZ=|npx tap|node src\/|\.ci\/run)/,
     'the work on this repository itself',
   ],
-  [/^(systemctl|systemd-socket-activate)/, 'needs systemd; examples.test.ts tries the units'],
+  [/^(systemctl|systemd-socket-activate)/, 'needs systemd; examples.long.test.ts tries the units'],
   [
     /^(some-supervisor|nvm|start_server|sudo|journalctl|docker|kubectl|heroku|fly|echo 'set server|haproxy -W) ?/,
     'needs a program that is not installed',
   ],
-  [/^preforkd .*--inspect-kids$/, 'debugging.test.ts connects to a debugger'],
+  [/^preforkd .*--inspect-kids$/, 'debugging.long.test.ts connects to a debugger'],
   [/^preforkd --listen 'fcgi=/, 'needs fcgiwrap'],
-  [/^preforkd .*--tls-cert/, 'needs a certificate; tls.test.ts makes some'],
+  [/^preforkd .*--tls-cert/, 'needs a certificate; tls.long.test.ts makes some'],
   [/^preforkd .*--user/, 'needs root, and a folder that this user may read; see test/unit/system'],
   // Slow commands that have their own tests.
   [
@@ -54,7 +54,7 @@ const skippedBlocks: readonly [beginning: RegExp, why: string][] = [
   ],
   [
     /^(\$|node examples|npx preforkd .*examples|npx preforkd --program|cc )/,
-    'examples.test.ts runs the examples',
+    'examples.long.test.ts runs the examples',
   ],
   [
     /^preforkd (list|ctl|top|status)/,

@@ -1,6 +1,6 @@
 /**
  * `preforkd server.js` serves a program that listens by itself or exports an app. Errors are in
- * startup-errors.test.ts.
+ * startup-errors.long.test.ts.
  */
 
 import { mkdirSync, writeFileSync } from 'node:fs'
