@@ -2,8 +2,9 @@
 
 /*
  * Most of these would fail silently in a new release, so a kid probes them on one that we have not
- * tested. Add a row with every new patch or private field. test/integration/process/listed-patches.long.test.ts
- * looks here for the owner and the name of each property in which a kid differs from plain node.
+ * tested. Add a row with every new patch or private field.
+ * test/integration/process/listed-patches.long.test.ts looks here for the owner and the name of
+ * each property in which a kid differs from plain node.
  */
 
 import { EventEmitter } from 'node:events'

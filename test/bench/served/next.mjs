@@ -1,4 +1,7 @@
-/** Serves the Next.js app of test/suites/programs, which the benchmark has built in the parent folder. */
+/**
+ * Serves the Next.js app of test/suites/programs, which the benchmark has built in the parent
+ * folder.
+ */
 
 import { createServer } from 'node:http'
 import next from 'next'

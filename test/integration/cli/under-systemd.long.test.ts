@@ -1,4 +1,6 @@
-/** What the command does differently under systemd. test/suites/outside/startup.ts uses a real one. */
+/**
+ * What the command does differently under systemd. test/suites/outside/startup.ts uses a real one.
+ */
 
 import { spawnSync } from 'node:child_process'
 import { chmodSync, closeSync, fstatSync, openSync, readFileSync } from 'node:fs'

@@ -1,6 +1,7 @@
 /**
  * Runs every indented command block in the docs as written, in a folder that contains the page's
- * example files. guide.long.test.ts, readme.long.test.ts and tcp.long.test.ts type the commands of their pages.
+ * example files. guide.long.test.ts, readme.long.test.ts and tcp.long.test.ts type the commands of
+ * their pages.
  */
 
 import { chmodSync, cpSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'

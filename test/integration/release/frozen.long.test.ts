@@ -1,8 +1,8 @@
 /**
  * Guards what users and other releases rely on: the types in frozen/types.api.md and the names in
  * frozen/frozen.txt must still exist. Additions pass; `FREEZE=1` adds them to both files.
- * compatibility.long.test.ts compares behavior with earlier releases, while this test needs no history
- * and also covers unreleased names.
+ * compatibility.long.test.ts compares behavior with earlier releases, while this test needs no
+ * history and also covers unreleased names.
  */
 
 import { join } from 'node:path'

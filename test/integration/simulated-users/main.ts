@@ -1,6 +1,6 @@
 /**
- * Runs the user test standalone for any duration: `tsx test/integration/simulated-users/main.ts SECONDS
- * [POOL]`. Set SEED to repeat a run.
+ * Runs the user test standalone for any duration:
+ * `tsx test/integration/simulated-users/main.ts SECONDS [POOL]`. Set SEED to repeat a run.
  */
 
 import { runSeed } from '../../suites/faults/run-row.js'

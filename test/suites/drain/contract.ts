@@ -9,9 +9,9 @@
  * - `warns`, if the log has a warning.
  *
  * In every cell the app's shutdown code runs to its end, and the parent kills no kid. The apps are
- * in test/support/fixtures/drain. Only an app's pending work is tracked, so those rows have no handler.
- * A token stream is an event stream that relays a slow response of another server.
- * A long debounce takes 14 s. An awaited one has a cron job's delay, and sets `waitForWork`.
+ * in test/support/fixtures/drain. Only an app's pending work is tracked, so those rows have no
+ * handler. A token stream is an event stream that relays a slow response of another server. A long
+ * debounce takes 14 s. An awaited one has a cron job's delay, and sets `waitForWork`.
  */
 
 const table = `

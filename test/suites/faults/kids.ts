@@ -1,6 +1,6 @@
 /**
- * Options for foreign kids: scripted ones run by kid.pl, and programs in test/support/fixtures/kids. The
- * server's other kids behave correctly.
+ * Options for foreign kids: scripted ones run by kid.pl, and programs in
+ * test/support/fixtures/kids. The server's other kids behave correctly.
  */
 
 import { mkdirSync, writeFileSync } from 'node:fs'

@@ -60,7 +60,9 @@ const recordedEventNames = [
   'stop',
 ] as const satisfies readonly (keyof PreforkerEvents)[]
 
-/** The options for a server whose kids are a third-party program, from test/support/fixtures/kids. */
+/**
+ * The options for a server whose kids are a third-party program, from test/support/fixtures/kids.
+ */
 export function foreignKidOptions(
   name: string,
   env: Record<string, string> = {},

@@ -1,6 +1,7 @@
 /*
  * Makes the native code compile as if for a plain POSIX system, much like macOS and the BSDs.
- * test/support/runner/posix.mjs includes this before every source file, with PREFORKD_POSIX_ONLY defined.
+ * test/support/runner/posix.mjs includes this before every source file, with PREFORKD_POSIX_ONLY
+ * defined.
  */
 
 #pragma once

@@ -1,6 +1,7 @@
 /**
- * Runs the tests in test/unit/system, or the named files, with native code built with AddressSanitizer
- * and UBSan. Everything is built in a temporary folder. Needs Linux, gcc and patchelf.
+ * Runs the tests in test/unit/system, or the named files, with native code built with
+ * AddressSanitizer and UBSan. Everything is built in a temporary folder. Needs Linux, gcc and
+ * patchelf.
  */
 
 import { cpSync, readdirSync, writeFileSync } from 'node:fs'

@@ -1,6 +1,6 @@
 /**
- * Serves the status page of a fake server: `npx tsx test/unit/features/admin/fake/main.ts trouble 400
- * requests`. With a socket path as the last argument, `preforkd top --control PATH` shows it.
+ * Serves the status page of a fake server: `npx tsx test/unit/features/admin/fake/main.ts trouble
+ * 400 requests`. With a socket path as the last argument, `preforkd top --control PATH` shows it.
  */
 
 import { type Scene, scenes } from './reports.js'

@@ -1,4 +1,6 @@
-/** How a new parent validates its handover. Complete upgrades are tested in test/integration/cli. */
+/**
+ * How a new parent validates its handover. Complete upgrades are tested in test/integration/cli.
+ */
 
 import fs, { fstatSync, unlinkSync } from 'node:fs'
 import { type Test, test } from 'tap'

@@ -1,5 +1,6 @@
 /**
- * The arithmetic of QueueDelay, with a fake clock. queue-delay.long.test.ts uses real CPU contention.
+ * The arithmetic of QueueDelay, with a fake clock. queue-delay.long.test.ts uses real CPU
+ * contention.
  */
 
 import { test } from 'tap'

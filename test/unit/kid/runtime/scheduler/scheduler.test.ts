@@ -1,6 +1,7 @@
 /**
- * A table of scenarios for a kid's slot scheduler and the statuses it sends. test/suites/explore checks
- * the invariants in every event order: no work waits beside a free slot, and parent and kid agree.
+ * A table of scenarios for a kid's slot scheduler and the statuses it sends. test/suites/explore
+ * checks the invariants in every event order: no work waits beside a free slot, and parent and kid
+ * agree.
  */
 
 import { test } from 'tap'
