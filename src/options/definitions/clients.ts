@@ -69,7 +69,7 @@ export const clientOptionDefinitions = {
     kind: durationOrOffKind,
     defaultDescription: 'keepAliveTimeout, at most half of stopTimeout; 1 s in a stop',
     description:
-      'How long a kid that is shutting down keeps an idle keep-alive connection open, so that it can answer one more request with Connection: close (http).',
+      'How long a kid that is shutting down keeps an idle keep-alive connection open, so that it can answer one more request with Connection: close (http). An app cannot set this option, and gets the default for a keepAliveTimeout of 5s.',
     consumers: ['kid'],
     requiredOptions: requiresHttpProtocol,
     shorterThan: { option: 'stopTimeout', reason: 'the grace period is part of that time' },
@@ -99,9 +99,9 @@ export const clientOptionDefinitions = {
     plainTcpDefault: 'off',
     appDefaultDescription: 'only GET requests in an overload',
     autoDescription:
-      'on for http and scgi, off for tcp; an app skips only GET requests, and only in an overload',
+      'on for http and scgi, off for tcp; an app skips only GET, HEAD and OPTIONS requests and TLS handshakes, and only in an overload',
     description:
-      'Whether to skip a connection, instead of serving it, if its client has disconnected while it was waiting.',
+      'Whether to skip a connection, instead of serving it, if its client has disconnected while it was waiting. With on, an app also skips any connection that was reset before a kid accepted it, even one with a POST request.',
     consumers: ['kid'],
     excludes: [handlersOnlyConflict],
   },

@@ -7,7 +7,8 @@ export const memoryOptionDefinitions = {
   maxRss: {
     kind: sizeOrOffKind,
     default: 'off',
-    description: 'A kid with this much resident memory is replaced as soon as it is idle.',
+    description:
+      'A kid whose resident memory exceeds this size is replaced, even while it is busy. It then has leaveTimeout to finish its connections.',
     consumers: ['parent'],
   },
   killRss: {

@@ -68,9 +68,9 @@ export const poolOptionDefinitions = {
   minSpare: {
     kind: integerKind(0, 10_000),
     defaultDescription: `${poolDefaults.minSpare}`,
-    autoDescription: `${poolDefaults.minSpare}, but apps and one-slot handlers grow with their load`,
+    autoDescription: `${poolDefaults.minSpare}, if another kid would help`,
     description:
-      'The minimum number of idle kids. With 0, the pool runs on demand: the first connection starts a kid.',
+      'The minimum number of idle kids. Unless you set this option, an app without a slots limit or a handler with one slot gets another kid only if its measured load shows that this would help. Setting it, even to 1, turns that check off. With 0, the pool runs on demand: the first connection starts a kid.',
     consumers: ['core'],
     excludedBy: elasticPoolOnly('minSpare'),
   },
@@ -85,7 +85,7 @@ export const poolOptionDefinitions = {
   maxKids: {
     kind: integerKind(1, 10_000),
     defaultDescription: `two per core, at least ${poolDefaults.maxKids}`,
-    autoDescription: `two per core, at least ${poolDefaults.maxKids}, if memory allows (Linux)`,
+    autoDescription: `${poolDefaults.maxKids} or two per core, whichever is more; fewer if memory is short (Linux)`,
     description: 'Maximum number of kids.',
     consumers: ['core', 'kid'],
     excludedBy: elasticPoolOnly('maxKids'),
@@ -128,7 +128,7 @@ export const poolOptionDefinitions = {
     kind: durationOrOffKind,
     default: 'off',
     description:
-      'With the server option, how long to wait between starting one process and the next.',
+      'How long to wait between starting one kid and the next. This option works only if the kids run a command that you give with --server.',
     consumers: ['parent'],
     requiredOptions: {
       options: { server: 'any' },

@@ -134,7 +134,7 @@ export const processOptionDefinitions = {
     kind: choiceKind(['off', 'on', 'required'], '[off|on|required]'),
     default: 'off',
     description:
-      'Whether each kid warms up before it serves clients, using the warm function and the warmRequests that its handler exports. The value required means the same as on.',
+      'Whether each kid warms up before it serves clients, using the warm function and the warmRequests that its handler exports. The value required means the same as on. An app cannot use this option.',
     consumers: ['parent', 'kid'],
     excludes: [
       {

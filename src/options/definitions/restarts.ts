@@ -33,7 +33,7 @@ export const restartOptionDefinitions = {
     default: 'on',
     compatibleValues: ['always'],
     description:
-      'Whether a kid that exits or crashes is replaced. With off, the server stops when its last kid has exited, which suits a one-off job. With on, preforkd still does not restart an app that looks like a script that has finished. With always, it restarts that too, and restartDelay also applies after exit code 0.',
+      'Whether a kid that exits or crashes is replaced. With off, the server stops when its last kid has exited, which suits a one-off job. With on, preforkd still does not restart a finished script: an app with listen off that has not failed, and has nothing left to do once its top-level code, including any await, has run. With always, it restarts that too, and restartDelay also applies after exit code 0.',
     consumers: ['core', 'kid'],
   },
 } satisfies OptionDefinitions

@@ -104,6 +104,9 @@ the environment over the file](config-files.md#which-value-counts).
 Times need a unit, as in \`500ms\`, \`5s\`, \`2m\` or \`1h\`. So do sizes, as in \`300MB\`
 or \`1GiB\`. In code, you can also give a number of milliseconds or bytes.
 
+A value in square brackets is optional on the command line, where the flag alone
+means \`on\`. For example, \`--preload\` is the same as \`--preload on\`.
+
 A kid is a worker process, and a slot is its capacity for one connection or
 request. The [glossary](glossary.md) explains the other terms. A note such as
 "(http, scgi)" names the values of \`protocol\` to which an option applies.
