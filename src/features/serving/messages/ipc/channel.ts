@@ -104,8 +104,8 @@ export class Channel {
   }
 
   /**
-   * Sends a message. `data` is a JSON value, or bytes (a Buffer, another typed array, a DataView or
-   * an ArrayBuffer), which are copied. Returns false on backpressure: await `drained()` before
+   * Sends a message. `data` is a JSON value, or bytes (a Buffer, a Uint8Array, a DataView or an
+   * ArrayBuffer), which are copied. Returns false on backpressure: await `drained()` before
    * sending more. Otherwise messages beyond `maxWaiting` are dropped and counted in `traffic`.
    * Messages to a closed channel are lost too.
    * @throws ChannelError (TOO_LONG); TypeError if the data is not serializable or the type is not

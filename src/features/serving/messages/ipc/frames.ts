@@ -6,7 +6,7 @@
 import { viewBytes } from '../../../../common/bytes.js'
 import type { Data } from '../../../../protocol/messaging.js'
 import { ChannelError } from './errors.js'
-import { stringifyData } from './json.js'
+import { isArrayOfNumbers, stringifyData } from './json.js'
 
 /** The size of the header that precedes each frame's type and data. */
 export const headerLength = 12
@@ -52,7 +52,7 @@ export function encodeFrame(kind: FrameKind, type: string, id: number, data: Dat
       `a message type must be 1 to 255 printable ASCII characters, not ${JSON.stringify(type)}`,
     )
   }
-  const bytes = viewBytes(data)
+  const bytes = isArrayOfNumbers(data) ? undefined : viewBytes(data)
   const encoding =
     bytes !== undefined
       ? dataEncodings.bytes

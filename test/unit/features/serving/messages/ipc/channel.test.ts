@@ -47,13 +47,23 @@ test('Channel: bytes of every kind arrive as they were when they were sent', asy
   const received: string[] = []
   other.on('x', (data: Buffer) => void received.push(data.toString('hex')))
   const memory = new ArrayBuffer(4)
-  const views = [Buffer.from(memory, 1, 2), new Uint16Array(memory, 2), new DataView(memory, 3)]
+  const views = [Buffer.from(memory, 1, 2), new Uint8Array(memory, 2), new DataView(memory, 3)]
   for (const [at, data] of [memory, ...views].entries()) {
     new Uint8Array(memory).fill(at + 1)
     one.send('x', data)
   }
   await one.close()
   t.strictSame(received, ['01010101', '0202', '0303', '04'])
+})
+
+test('Channel: other typed arrays than Uint8Array keep their numbers, as JSON', async (t) => {
+  const [one, other] = Channel.pair()
+  const received: unknown[] = []
+  other.on('x', (data) => void received.push(data))
+  for (const data of [Float64Array.of(1.5, -2), Int8Array.of(-1), new Uint16Array()])
+    one.send('x', data)
+  await one.close()
+  t.strictSame(received, [{ 0: 1.5, 1: -2 }, { 0: -1 }, {}])
 })
 
 test('Channel: data that JSON would lose is refused', async (t) => {
