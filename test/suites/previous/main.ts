@@ -5,9 +5,17 @@
 
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { chmodSync, cpSync, existsSync, mkdtempSync, readdirSync, rmSync } from 'node:fs'
+import {
+  chmodSync,
+  cpSync,
+  existsSync,
+  mkdtempSync,
+  readdirSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs'
 import { availableParallelism, tmpdir } from 'node:os'
-import { join, resolve } from 'node:path'
+import { dirname, join, relative, resolve } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { parseArgs } from 'node:util'
 import {
@@ -16,7 +24,7 @@ import {
   install,
   releases,
 } from '../../integration/release/releases.js'
-import { expectedFailures } from './expected-failures.js'
+import { expectedFailures, replacedHelpers } from './expected-failures.js'
 
 /** Up to 0.6.0, these folders were directly in test/, and long tests had no suffix. */
 const userLevelTests =
@@ -43,6 +51,11 @@ async function assembleProject(folder: string): Promise<void> {
   extractRelease(commit, folder, ['.', ':!src', ':!package.json'])
   install(currentCheckout, folder)
   cpSync(join(currentCheckout, 'src'), join(folder, 'src'), { recursive: true })
+  for (const [path, successor] of Object.entries(replacedHelpers)) {
+    cpSync(join(currentCheckout, successor), join(folder, successor))
+    if (path !== successor)
+      writeFileSync(join(folder, path), `export * from './${relative(dirname(path), successor)}'`)
+  }
   // The runners share these outputs, and must not write them at the same time.
   process.chdir(folder)
   await import(runnerPath('modules.mjs'))
@@ -77,7 +90,8 @@ async function checkFile(file: string): Promise<boolean> {
   const failures = [...output.matchAll(/^ {2}not ok (.*)/gm)].map(([, title = '']) => title)
   const listed = expectedFailures.filter((each) => each.file === file)
   const seen = listed.filter(({ title }) => failures.some((failure) => title.test(failure)))
-  const stale = values.grep === undefined ? listed.filter((each) => !seen.includes(each)) : []
+  const required = values.grep === undefined ? listed.filter((each) => !each.dependsOnTiming) : []
+  const stale = required.filter((each) => !seen.includes(each))
   const unexpected = failures.filter((failure) => !listed.some(({ title }) => title.test(failure)))
   const isBroken = unexpected.length > 0 || (!hasPassed && failures.length === 0)
   const isOk = !isBroken && stale.length === 0
