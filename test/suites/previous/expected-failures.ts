@@ -31,6 +31,16 @@ export const expectedFailures: readonly ExpectedFailure[] = [
     corrected: 'a shrinking pool cut the job of a queue poller, which is two cells of the table',
   },
   {
+    file: 'test/process/app.test.ts',
+    title: /^app: is signaled once no client waits for a response, .* > the log warns of/,
+    corrected: 'an app that ended its connections and exited was logged as dead, with losses',
+  },
+  {
+    file: 'test/process/app.test.ts',
+    title: /^app: is signaled in time for its listeners to finish .* > the log warns of/,
+    corrected: 'a response that the SIGTERM listener had ended was logged as cut off',
+  },
+  {
     file: 'test/process/drain.test.ts',
     title: /^stop: teardown runs although a client waits .* > the log has no unexpected warning/,
     corrected: 'a stop reset a waiting client without a warning',
