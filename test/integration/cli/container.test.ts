@@ -89,15 +89,18 @@ test('process 1: a sidecar finds a neighbor, but a loading replica does not', {
   const options = { ...asProcess1, cwd, env: { PREFORKD_TMPDIR: shortTempDirectory(t) } }
   const neighbor = new CliRun(t, ['--kids=1', 'app.cjs'], options)
   const replica = new CliRun(t, ['--config=slow.mjs'], options)
-  await Promise.all([neighbor.ready(), replica.waitForOutput('loading')])
-  const flags = [`--target=${replica.kids[0]}`, '-U', '-p', '-m', '--preserve-credentials']
+  await replica.waitForOutput('loading')
+  const replicaPid = replica.kids[0] as number
+  // Otherwise it gives up on its configuration after 10 s.
+  process.kill(replicaPid, 'SIGSTOP')
+  await neighbor.ready()
+  const flags = [`--target=${replicaPid}`, '-U', '-p', '-m', '--preserve-credentials']
   const inReplica = { ...options, node: 'nsenter', flags: [...flags, process.execPath] }
   const checks = [options, inReplica].map(
     (each) => new CliRun(t, ['status', '--ready'], each).ended,
   )
   t.strictSame(await Promise.all(checks), [0, 3])
-  for (const run of [neighbor, replica]) {
-    process.kill(run.kids[0] as number, 'SIGTERM')
-    await run.end(t)
-  }
+  process.kill(neighbor.kids[0] as number, 'SIGTERM')
+  process.kill(replicaPid, 'SIGKILL')
+  for (const run of [neighbor, replica]) await run.end(t)
 })
