@@ -50,3 +50,13 @@ test('app ports: kids can share a port, each listen on their own, and open or cl
   t.match(await fetchBody(port), `${port} `, 'the other ports stay open')
   await run.stop(t)
 })
+
+test('app ports: a port that a running app has probed is free for a server with one client', async (t) => {
+  const port = await freePorts(2)
+  const env = { PORT: `${port}` }
+  const run = new CliRun(t, ['--kids', '1', fixture('listening/as-told.cjs')], { env })
+  await run.ready()
+  for (const attempt of ['first', 'again'])
+    t.equal(await fetchBody(port, `/probe/${port + 1}`), 'was free', attempt)
+  await run.stop(t)
+})

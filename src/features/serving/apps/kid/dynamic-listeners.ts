@@ -48,6 +48,7 @@ export class DynamicListeners implements ListenerClaims {
   readonly #expectedListeners: Set<number>
   /** Set only if other kids have already opened ports. */
   readonly #portProbes: PortProbes | undefined
+  readonly #portByClosedListener = new Map<number, number>()
   /** What `addressForExportedApp()` has returned. The app's own calls have other options. */
   #exportOptions: ListenOptions | undefined
 
@@ -83,7 +84,10 @@ export class DynamicListeners implements ListenerClaims {
   claimListeners(request: ListenRequest, server: Server): ClaimResult {
     // Such a server waits for a single client, like an FTP data port, or only probes whether the
     // port is free.
-    if (server.maxConnections === 1) return 'alone'
+    if (server.maxConnections === 1) {
+      this.#freeClosedPort(request.port)
+      return 'alone'
+    }
     const isExport = request.options !== undefined && request.options === this.#exportOptions
     const type = isExport ? 'export' : 'listen'
     const probedPort = request.port === 0 ? this.#portProbes?.takeProbedPort() : undefined
@@ -104,6 +108,7 @@ export class DynamicListeners implements ListenerClaims {
     if (reply.type === 'failed') return { code: reply.code }
     return reply.places.map(({ listener, spare }) => {
       this.#expectedListeners.delete(listener)
+      this.#portByClosedListener.delete(listener)
       const inheritedListener =
         this.#inheritedListeners[listener] ??
         this.#listenerFromSpareSocket(listener, spare as number)
@@ -132,9 +137,22 @@ export class DynamicListeners implements ListenerClaims {
 
   releaseListeners(claimedAddresses: readonly ListenerAddress[], immediately: boolean): void {
     const type = immediately ? immediateCloseRequest(this.#settings) : 'close'
-    for (const { number } of claimedAddresses) {
+    for (const { number, port } of claimedAddresses) {
       delete this.#listeners[number]
       this.#sendRequest({ type, listener: number })
+      if (port !== undefined) this.#portByClosedListener.set(number, port)
+    }
+  }
+
+  /**
+   * The parent keeps a closed port open for a moment. An app that has only probed it, and now opens
+   * it for itself, would get EADDRINUSE.
+   */
+  #freeClosedPort(port: number | undefined): void {
+    for (const [listener, closedPort] of this.#portByClosedListener) {
+      if (closedPort !== port) continue
+      this.#portByClosedListener.delete(listener)
+      this.#sendRequest({ type: immediateCloseRequest(this.#settings), listener })
     }
   }
 

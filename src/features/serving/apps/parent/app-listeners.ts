@@ -130,11 +130,14 @@ export class AppListeners {
     const { state } = this.#parent
     if ('listener' in request) {
       const { type, listener } = request
-      // The number is untrusted. A kid may free only a listener that its app has claimed.
+      // The number is untrusted. A kid may free only a listener that its app has claimed, or
+      // was the last to close.
       const { servedListeners, stage } = state.kids.get(kid) ?? {}
       // The app has searched for a free port, as get-port does, so release that port at once.
       const wasProbe = stage === 'pending' && this.#openerKidByListener.get(listener) === kid
-      const isImmediate = (type === 'free' || wasProbe) && servedListeners?.has(listener) === true
+      const isOwn =
+        servedListeners?.has(listener) === true || state.listeners[listener]?.closedBy?.kid === kid
+      const isImmediate = (type === 'free' || wasProbe) && isOwn
       if (listener < state.listeners.length) this.#closeListener(kid, listener, isImmediate)
       return { type: 'alone' }
     }
