@@ -73,9 +73,12 @@ test('autoscaling', { skip }, async (t) => {
 
   for (const path of ['/wait/100', '/download/4000']) {
     void t.test(`autoscaling: the pool shrinks under steady ${path}, and cuts none`, async (t) => {
-      const run = await start(t, '--start-kids', '3', '--max-spare', '2', '--leave-timeout', '2s')
+      // Half of stopTimeout limits how long a surplus kid keeps an idle connection.
+      const timeouts = ['--leave-timeout', '2s', '--stop-timeout', '4m']
+      const run = await start(t, '--start-kids', '3', '--max-spare', '2', ...timeouts)
       const retired = run.logged(/leaves: retire/, 1, 120_000)
-      t.strictSame(await requestUntil(run, 9, path, retired), [200])
+      const outcomes = await requestUntil(run, 9, path, retired)
+      t.strictSame(outcomes, [200], 'every request is answered', { log: run.lines(/^/) })
       await run.stop(t)
     })
   }
