@@ -60,3 +60,18 @@ test('app ports: a port that a running app has probed is free for a server with 
     t.equal(await fetchBody(port, `/probe/${port + 1}`), 'was free', attempt)
   await run.stop(t)
 })
+
+test('app ports: a draining kid can still use a port that it has probed', async (t) => {
+  const port = await freePorts(2)
+  const env = { PORT: `${port}` }
+  const run = new CliRun(t, ['--kids', '1', fixture('listening/as-told.cjs')], { env })
+  await run.ready()
+  const client = run.client()
+  client.send(`POST /probe/${port + 1} HTTP/1.1\r\nHost: a\r\nContent-Length: 1\r\n\r\n`)
+  await run.waitForOutput('probe requested')
+  run.signal('SIGHUP')
+  await run.logged(/^reloaded/)
+  client.send('x')
+  t.match((await client.outcome).text, /was free/)
+  await run.stop(t)
+})
