@@ -87,14 +87,15 @@ async function serveAndReload(t: Test): Promise<string[]> {
   return [...lines]
 }
 
-/** Returns only the lines of this event. */
+/** Returns only the lines of this event and of its hook. */
 async function startUntil(t: Test, event: keyof PreforkerEvents, options: PreforkerOptions) {
   const { server, lines, waitFor } = createRecordedServer(t, options)
   // The stop makes it reject.
   const started = server.start().catch(() => {})
   await waitFor(event)
   await Promise.allSettled([server.stop({ graceful: false }), started])
-  return [...lines].filter((line) => line.startsWith(`event ${event}`))
+  const labels = [`event ${event}`, `hook ${hookByEvent[event]}`]
+  return [...lines].filter((line) => labels.some((label) => line.startsWith(label)))
 }
 
 function createRecordedServer(t: Test, ownOptions: PreforkerOptions) {
