@@ -96,6 +96,37 @@ test('app ports: a running app can move its server to another address on the sam
   await run.stop(t)
 })
 
+for (const variant of ['by the program', 'by --listen']) {
+  test(`app ports: a release that only probes its port and then fails is refused (${variant})`, async (t) => {
+    const port = await freePorts(1)
+    const listenFlags = variant === 'by --listen' ? ['--listen', `127.0.0.1:${port}`] : []
+    const flags = ['--kids', '1', '--reload-check', 'off', ...listenFlags]
+    const { deploy, run } = await start(t, `open(${port})`, ...flags)
+    const pid = await fetchBody(port)
+    const probe = `const probe = open(${port}).on('listening', () => probe.close())`
+    const failure = `setTimeout(() => { throw new Error('no database') }, 1_000)`
+    deploy.write(programSource(`setTimeout(() => { ${probe}; ${failure} })`))
+    run.signal('SIGHUP')
+    await run.logged(/^reload(ed| failed)/)
+    t.same(run.lines(/^reloaded/), [])
+    t.equal(await fetchBody(port), pid, 'the old kid still serves')
+    await run.stop(t)
+  })
+}
+
+test('app ports: later kids that probe other addresses of their port cause no warning', async (t) => {
+  const port = await freePorts(1)
+  const body = `setTimeout(async () => {
+    for (const host of Array(20).fill('0.0.0.0'))
+      await new Promise((resolve) => { const s = open(${port}, host).on('listening', () => s.close(resolve)) })
+    setTimeout(open, 50, ${port})
+  })`
+  const { run } = await start(t, body, '--kids', '3')
+  t.match(await fetchBody(port), /^\d+$/)
+  t.same(run.lines(/requires a restart/), [])
+  await run.stop(t)
+})
+
 test('a reload warns that another address on the same port requires a restart', async (t) => {
   const port = await freePorts(1)
   // Each kid probes another address first, which must not cause a warning.

@@ -2,6 +2,7 @@
 
 import { EventEmitter, once } from 'node:events'
 import type { KidProcess } from '../../../../kid/lifecycle/kid-process.js'
+import { systemIo } from '../../../../kid/runtime/loop/kid-io.js'
 import type { ListenerClaims } from './listener-claims.js'
 
 /** How long to wait for a first `listen()` after the app's module has been evaluated. */
@@ -17,6 +18,7 @@ export class AppReadiness {
   /** Settles when the app has called `process.send('ready')`, or does not need to. */
   readonly readySignal: Promise<unknown> = once(this.#startupEvents, 'ready')
   #listenTimer: NodeJS.Timeout | undefined
+  #hasForked = false
 
   constructor(kid: KidProcess, listenerClaims: ListenerClaims, isListening: () => boolean) {
     this.#kid = kid
@@ -30,6 +32,7 @@ export class AppReadiness {
 
   /** Ends every wait, because the parent decides when a unit is up. */
   onFirstFork(): void {
+    this.#hasForked = true
     clearTimeout(this.#listenTimer)
     this.#startupEvents.emit('complete')
     this.markReady()
@@ -42,10 +45,21 @@ export class AppReadiness {
     else if (!isUp) this.#waitForMoreListenCalls()
   }
 
-  /** Settles when the app opens the last expected address, or the wait for that times out. */
-  waitForRemainingAddresses(): Promise<unknown> {
-    if (this.#isListening()) this.#waitForMoreListenCalls()
-    return once(this.#startupEvents, 'complete')
+  /**
+   * Settles when the app opens the last expected address, when the wait for that times out, or when
+   * the app forks. A server that is closed in its `listening` callback has only probed its port, so
+   * a server counts if it is still open at the end of this turn of the event loop.
+   */
+  async waitForAddresses(): Promise<void> {
+    if (!this.#listenerClaims.hasClaimedAll) {
+      if (this.#isListening()) this.#waitForMoreListenCalls()
+      await once(this.#startupEvents, 'complete')
+    }
+    while (true) {
+      await new Promise<void>((resolve) => systemIo.setImmediate(resolve))
+      if (this.#isListening() || this.#hasForked) return
+      await once(this.#startupEvents, 'complete')
+    }
   }
 
   /** Gives an app whose module has been evaluated a moment to listen. */

@@ -139,8 +139,7 @@ export class AppRuntime {
       startJob = () =>
         exitWhenIdle(this.#kid, this.#clientlessApp, () => this.#hasForked && this.#mayBeScript)
     } else if (!this.#router.hasServers) this.#serveExportedApp().catch(exitWithStartupError)
-    if (!this.#listenerClaims.hasClaimedAll && !this.#isInUnit)
-      await this.#readiness.waitForRemainingAddresses()
+    if (this.#hasClients && !this.#isInUnit) await this.#readiness.waitForAddresses()
     await this.#ticketKeysShared
     if (this.#settings.waitReady === 'on') await this.#readiness.readySignal
     const { setup, teardown } = this.#exportedModule ?? {}
