@@ -49,14 +49,9 @@ export function onListeningChanged(
     if (kid.stage === 'up') listener.listenDelayMs = now - kid.upAt
     return
   }
-  const wasServing = kid.servedListeners?.delete(listener.number)
-  if (state.phase !== 'running' || !state.settings.appsCallListen) return
-  // An exiting app closes its servers, but other kids will keep serving the listener. It can free
-  // the port only in a second step, when it opens that port for itself.
-  if (isExiting(kid) && (wasServing || !event.atOnce)) {
-    listener.closedBy ??= { kid: kid.number, at: now }
-    return
-  }
+  kid.servedListeners?.delete(listener.number)
+  // An exiting app closes its servers, but other kids will keep serving the listener.
+  if (isExiting(kid) || state.phase !== 'running' || !state.settings.appsCallListen) return
   if (unit !== undefined && isClusterWorker(kid)) unit.vacatedAt = now
   else listener.closedBy = { kid: kid.number, at: now }
   // Many apps probe a port at startup, and then need it to be free.

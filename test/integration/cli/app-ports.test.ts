@@ -51,17 +51,7 @@ test('app ports: kids can share a port, each listen on their own, and open or cl
   await run.stop(t)
 })
 
-test('app ports: a port that a running app has probed is free for a server with one client', async (t) => {
-  const port = await freePorts(2)
-  const env = { PORT: `${port}` }
-  const run = new CliRun(t, ['--kids', '1', fixture('listening/as-told.cjs')], { env })
-  await run.ready()
-  for (const attempt of ['first', 'again'])
-    t.equal(await fetchBody(port, `/probe/${port + 1}`), 'was free', attempt)
-  await run.stop(t)
-})
-
-test('app ports: a draining kid can still use a port that it has probed', async (t) => {
+test('app ports: a port that an app has probed is free for a server with one client, also in a drain', async (t) => {
   const port = await freePorts(2)
   const env = { PORT: `${port}` }
   const run = new CliRun(t, ['--kids', '1', fixture('listening/as-told.cjs')], { env })
@@ -69,6 +59,8 @@ test('app ports: a draining kid can still use a port that it has probed', async 
   const client = run.client()
   client.send(`POST /probe/${port + 1} HTTP/1.1\r\nHost: a\r\nContent-Length: 1\r\n\r\n`)
   await run.waitForOutput('probe requested')
+  t.equal(await fetchBody(port, `/probe/${port + 1}`), 'was free')
+  t.equal(await fetchBody(port, `/probe/${port}`), 'EADDRINUSE')
   run.signal('SIGHUP')
   await run.logged(/^reloaded/)
   client.send('x')

@@ -99,10 +99,7 @@ export const programs: readonly Program[] = [
   localProgram('socket-io.cjs', ['socket.io', 'socket.io-client'], { protocol: 'socket.io' }),
   localProgram('grpc.cjs', ['@grpc/grpc-js'], { protocol: 'grpc' }),
   localProgram('smtp.cjs', ['smtp-server', 'nodemailer'], { protocol: 'smtp' }),
-  localProgram('ftp.cjs', ['ftp-srv', 'basic-ftp'], {
-    protocol: 'ftp',
-    expected: [/^only this kid serves .* too many addresses/],
-  }),
+  localProgram('ftp.cjs', ['ftp-srv', 'basic-ftp'], { protocol: 'ftp' }),
   packageCli('http-server', 'http-server/bin/http-server', ['site', '-p', 'PORT', '-s']),
   packageCli('serve', 'serve/build/main.js', ['site', '-l', 'PORT', '-L']),
   packageCli('json-server', 'json-server/lib/cli/bin.js', [

@@ -40,7 +40,7 @@ export function attach(kid: KidProcess): KidFeature {
   // `DynamicListeners` empties the list.
   const inheritedListeners = [...listeners]
   protectSocketFiles(inheritedListeners)
-  const claims = createListenerClaims(startupInfo)
+  const claims = createListenerClaims(startupInfo, () => kid.isUp)
   const channel = channelOf(kid)
   const role = isWorker
     ? { id: 0, isPrimary: false, channel }
@@ -57,14 +57,17 @@ export function attach(kid: KidProcess): KidFeature {
   }
 }
 
-function createListenerClaims({ listeners, settings }: KidStartupInfo): ListenerClaims {
+function createListenerClaims(
+  { listeners, settings }: KidStartupInfo,
+  isKidUp: () => boolean,
+): ListenerClaims {
   if (settings.primaryPid !== undefined && settings.firstListenerFd === undefined)
     return noListenerClaims
   return settings.places === undefined
     ? new StaticListeners(
         listeners.map(({ number, fd }) => ({ number, ...addressOfDescriptor(fd) })),
       )
-    : new DynamicListeners(settings.places, listeners)
+    : new DynamicListeners(settings.places, listeners, isKidUp)
 }
 
 /** Reads and removes the cluster role that the parent put in the environment. */

@@ -41,6 +41,7 @@ type InheritedListener = KidStartupInfo['listeners'][number]
 export class DynamicListeners implements ListenerClaims {
   readonly opensListenersOnRequest = true
   readonly #settings: DynamicListenerSettings
+  readonly #isKidUp: () => boolean
   /** The listeners that this kid may get orders for, by number. */
   readonly #listeners: InheritedListener[]
   readonly #inheritedListeners: readonly InheritedListener[]
@@ -48,13 +49,17 @@ export class DynamicListeners implements ListenerClaims {
   readonly #expectedListeners: Set<number>
   /** Set only if other kids have already opened ports. */
   readonly #portProbes: PortProbes | undefined
-  readonly #portByClosedListener = new Map<number, number>()
   /** What `addressForExportedApp()` has returned. The app's own calls have other options. */
   #exportOptions: ListenOptions | undefined
 
   /** Empties `listeners`, and adds each one back when the app claims it. */
-  constructor(settings: DynamicListenerSettings, listeners: InheritedListener[]) {
+  constructor(
+    settings: DynamicListenerSettings,
+    listeners: InheritedListener[],
+    isKidUp: () => boolean,
+  ) {
     this.#settings = settings
+    this.#isKidUp = isKidUp
     this.#expectedListeners = new Set(settings.usual)
     this.#inheritedListeners = listeners.splice(0)
     this.#listeners = listeners
@@ -82,12 +87,7 @@ export class DynamicListeners implements ListenerClaims {
   }
 
   claimListeners(request: ListenRequest, server: Server): ClaimResult {
-    // Such a server waits for a single client, like an FTP data port, or only probes whether the
-    // port is free.
-    if (server.maxConnections === 1) {
-      this.#freeClosedPort(request.port)
-      return 'alone'
-    }
+    if (isPrivateServer(server, this.#isKidUp())) return 'alone'
     const isExport = request.options !== undefined && request.options === this.#exportOptions
     const type = isExport ? 'export' : 'listen'
     const probedPort = request.port === 0 ? this.#portProbes?.takeProbedPort() : undefined
@@ -108,7 +108,6 @@ export class DynamicListeners implements ListenerClaims {
     if (reply.type === 'failed') return { code: reply.code }
     return reply.places.map(({ listener, spare }) => {
       this.#expectedListeners.delete(listener)
-      this.#portByClosedListener.delete(listener)
       const inheritedListener =
         this.#inheritedListeners[listener] ??
         this.#listenerFromSpareSocket(listener, spare as number)
@@ -137,22 +136,9 @@ export class DynamicListeners implements ListenerClaims {
 
   releaseListeners(claimedAddresses: readonly ListenerAddress[], immediately: boolean): void {
     const type = immediately ? immediateCloseRequest(this.#settings) : 'close'
-    for (const { number, port } of claimedAddresses) {
+    for (const { number } of claimedAddresses) {
       delete this.#listeners[number]
       this.#sendRequest({ type, listener: number })
-      if (port !== undefined) this.#portByClosedListener.set(number, port)
-    }
-  }
-
-  /**
-   * The parent keeps a closed port open for a moment. An app that has only probed it, and now opens
-   * it for itself, would get EADDRINUSE.
-   */
-  #freeClosedPort(port: number | undefined): void {
-    for (const [listener, closedPort] of this.#portByClosedListener) {
-      if (closedPort !== port) continue
-      this.#portByClosedListener.delete(listener)
-      this.#sendRequest({ type: immediateCloseRequest(this.#settings), listener })
     }
   }
 
@@ -180,6 +166,18 @@ export class DynamicListeners implements ListenerClaims {
       return { type: 'failed', code: 'ENAMETOOLONG' }
     return sendRequestSync<ListenerReply>(this.#settings.pipes, line) ?? deadParentReply
   }
+}
+
+/**
+ * Whether a server belongs to its kid alone: it waits for a single client, like an FTP data port,
+ * or it accepts none, and so only probes whether its port is free. The parent would hold a probed
+ * port for a moment after the close. A probe at startup is still shared, because in later kids it
+ * must succeed although the parent holds the app's port.
+ */
+function isPrivateServer(server: Server, isKidUp: boolean): boolean {
+  if (server.maxConnections === 1) return true
+  // On Node.js 20, 0 means no limit, so it does not show a probe by itself.
+  return isKidUp && server.maxConnections === 0 && server.listenerCount('connection') === 0
 }
 
 /**

@@ -130,14 +130,11 @@ export class AppListeners {
     const { state } = this.#parent
     if ('listener' in request) {
       const { type, listener } = request
-      // The number is untrusted. A kid may free only a listener that its app has claimed, or
-      // was the last to close.
+      // The number is untrusted. A kid may free only a listener that its app has claimed.
       const { servedListeners, stage } = state.kids.get(kid) ?? {}
       // The app has searched for a free port, as get-port does, so release that port at once.
       const wasProbe = stage === 'pending' && this.#openerKidByListener.get(listener) === kid
-      const isOwn =
-        servedListeners?.has(listener) === true || state.listeners[listener]?.closedBy?.kid === kid
-      const isImmediate = (type === 'free' || wasProbe) && isOwn
+      const isImmediate = (type === 'free' || wasProbe) && servedListeners?.has(listener) === true
       if (listener < state.listeners.length) this.#closeListener(kid, listener, isImmediate)
       return { type: 'alone' }
     }

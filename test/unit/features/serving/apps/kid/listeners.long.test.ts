@@ -103,7 +103,7 @@ async function createDynamic(t: Test, changes: object = {}) {
     knowsFree: true,
     ...changes,
   }
-  const claims = new DynamicListeners(settings, listeners)
+  const claims = new DynamicListeners(settings, listeners, () => false)
   /** Runs `action` with the parent's reply already in the pipe. */
   const exchange = (
     action: () => unknown,
