@@ -97,7 +97,7 @@ export const clientOptionDefinitions = {
     // nginx does the same (status 499), and so does unicorn with check_client_connection.
     default: 'on',
     plainTcpDefault: 'off',
-    appDefaultDescription: 'only GET requests in an overload',
+    appDefaultDescription: 'only GET, HEAD and OPTIONS requests in an overload',
     autoDescription:
       'on for http and scgi, off for tcp; an app skips only GET, HEAD and OPTIONS requests and TLS handshakes, and only in an overload',
     description:
