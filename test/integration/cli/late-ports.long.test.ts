@@ -114,6 +114,18 @@ for (const variant of ['by the program', 'by --listen']) {
   })
 }
 
+test('app ports: a kid is up before the callbacks that follow its listen() run', async (t) => {
+  const port = await freePorts(1)
+  const body = `import { existsSync, writeFileSync } from 'node:fs'
+  open(${port})
+  if (!existsSync('crashed')) setImmediate(() => { writeFileSync('crashed', ''); process.exit(1) })`
+  const flags = ['--kids', '1', '--listen', `127.0.0.1:${port}`, '--log-level', 'debug']
+  const { run } = await start(t, body, ...flags)
+  await run.logged(/^kid 2 is up/)
+  t.same(run.lines(/^kid 1 is up/), ['kid 1 is up'], 'the crash is not a failed start')
+  await run.stop(t)
+})
+
 test('app ports: later kids that probe other addresses of their port cause no warning', async (t) => {
   const port = await freePorts(1)
   const body = `setTimeout(async () => {

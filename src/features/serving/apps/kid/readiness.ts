@@ -2,7 +2,6 @@
 
 import { EventEmitter, once } from 'node:events'
 import type { KidProcess } from '../../../../kid/lifecycle/kid-process.js'
-import { systemIo } from '../../../../kid/runtime/loop/kid-io.js'
 import type { ListenerClaims } from './listener-claims.js'
 
 /** How long to wait for a first `listen()` after the app's module has been evaluated. */
@@ -47,8 +46,8 @@ export class AppReadiness {
 
   /**
    * Settles when the app opens the last expected address, when the wait for that times out, or when
-   * the app forks. A server that is closed in its `listening` callback has only probed its port, so
-   * a server counts if it is still open at the end of this turn of the event loop.
+   * the app forks. A server that is closed in its `listening` callback has only probed its port, and
+   * does not count.
    */
   async waitForAddresses(): Promise<void> {
     if (!this.#listenerClaims.hasClaimedAll) {
@@ -56,7 +55,8 @@ export class AppReadiness {
       await once(this.#startupEvents, 'complete')
     }
     while (true) {
-      await new Promise<void>((resolve) => systemIo.setImmediate(resolve))
+      // Not setImmediate(): a crash or long work in the app's next callback would fail the start.
+      await new Promise((resolve) => process.nextTick(resolve))
       if (this.#isListening() || this.#hasForked) return
       await once(this.#startupEvents, 'complete')
     }
