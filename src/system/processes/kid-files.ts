@@ -85,6 +85,8 @@ function copyInMemory(path: string, withCodeCache: boolean): number {
     return fd
   } catch (error) {
     close(fd)
+    // RLIMIT_FSIZE limits a memfd too.
+    if ((error as NodeJS.ErrnoException).code === 'EFBIG') return openSync(path, 'r')
     throw error
   }
 }

@@ -45,6 +45,16 @@ test("openKidFiles: opens nothing without /proc, or under Yarn Plug'n'Play", asy
   t.strictSame(openKidFiles(), [])
 })
 
+test('openKidFiles: opens the script itself if its copy exceeds the file size limit', async (t) => {
+  const before = listOpenFds()
+  const restore = replaceProperties(t, fs, { writeFileSync: throwsErrno('EFBIG') })
+  const files = openKidFiles()
+  restore()
+  t.equal(readlinkSync(fdPath(files[0] as number)), realpathSync(distFilePath('kid.cjs')))
+  closeKidFiles(files)
+  t.strictSame(listOpenFds(), before)
+})
+
 test('openKidFiles: a failure names its cause and leaves nothing open', async (t) => {
   t.ok(hasFacility('memfd'), 'probed before seal() fails')
   const before = listOpenFds()
