@@ -145,5 +145,8 @@ if (app !== undefined) {
   patchRefMethod('ref')
   patchRefMethod('unref')
   patchListen()
-  serving = await app.waitUntilListening()
+  // Not awaited, because the test listens only after this module has been evaluated.
+  void app.waitUntilListening().then((service) => {
+    serving = service
+  })
 }
