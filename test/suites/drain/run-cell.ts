@@ -94,11 +94,13 @@ async function runCell(cell: Cell, command: Command, onStarted: () => void): Pro
       hasStayed = cell.result === 'stays' && !(await hasHolderLeft(server))
       if (hasStayed) server.signal('SIGTERM')
     } else if (cause === 'recycle') {
-      for (let count = 1; count < maxConnections; count++) {
+      // All at once, because a late one would go to the successor, which has less load.
+      const closes = Array.from({ length: maxConnections - 1 }, () => {
         const probe = open().resume()
         probe.write(requestFor('/probe'))
-        await withTimeout(once(probe, 'close'), 'a probe to end')
-      }
+        return once(probe, 'close')
+      })
+      await withTimeout(Promise.all(closes), 'the probes to end')
     } else server.signal(cause === 'stop' ? 'SIGTERM' : 'SIGHUP')
     if (cause === 'recycle' || cause === 'reload') await server.logged(/^kid \d+ leaves/)
     const startedAt = performance.now()
