@@ -29,7 +29,8 @@ export class LongLivedScenario {
     writeFileSync(this.#journal, '')
     const args = [
       ...['--listen', '127.0.0.1:0', ...poolFlags.split(' '), ...flags],
-      ...(mode === 'app' && slots === 100 ? [] : ['--slots', String(slots)]),
+      // Without this option, an app's pool would not grow for clients that only wait.
+      ...['--slots', String(slots)],
       ...(mode === 'app' ? ['app.mjs'] : ['--handler', `./${name}.mjs`]),
     ]
     const env = { PORT: '0', SERVER: name, JOURNAL: this.#journal }
