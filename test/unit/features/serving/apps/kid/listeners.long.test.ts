@@ -80,7 +80,7 @@ test('StaticListeners: reports an address as missing until listen() claims its p
 })
 
 /** `DynamicListeners` with listener 0 inherited and a spare for listener 1. */
-async function createDynamic(t: Test, changes: object = {}) {
+async function createDynamic(t: Test, changes: object = {}, isKidUp = false) {
   restoreProperties(t, Socket.prototype)
   restoreProperties(t, process.env, ['LISTEN_FDS', 'LISTEN_PID', 'LISTEN_FDNAMES'])
   const open = async () =>
@@ -103,7 +103,7 @@ async function createDynamic(t: Test, changes: object = {}) {
     knowsFree: true,
     ...changes,
   }
-  const claims = new DynamicListeners(settings, listeners, () => false)
+  const claims = new DynamicListeners(settings, listeners, () => isKidUp)
   /** Runs `action` with the parent's reply already in the pipe. */
   const exchange = (
     action: () => unknown,
@@ -146,6 +146,28 @@ test('DynamicListeners: each form of listen() becomes an address for the parent'
     t.equal(claim({ ...options, options }).line, `export ${address}`)
   }
   t.equal(claim({ port: 82 }).line, 'listen [::]:82', "the app's own call is not for its export")
+})
+
+test('DynamicListeners: a server for one client, or a probe in a kid that is up, is not shared', async (t) => {
+  for (const [isKidUp, maxConnections, onConnection, isShared] of [
+    [false, 1, () => {}, false],
+    [true, 1, () => {}, false],
+    [true, 0, undefined, false],
+    [false, 0, undefined, true],
+    [true, 0, () => {}, true],
+    [true, 2, undefined, true],
+    [true, undefined, undefined, true],
+  ] as const) {
+    const { claims, exchange } = await createDynamic(t, {}, isKidUp)
+    const server = Object.assign(new Server(onConnection), { maxConnections })
+    t.strictSame(
+      exchange(() => claims.claimListeners({ port: 1, host }, server)),
+      isShared
+        ? { line: `listen ${host}:1`, result: { code: 'EACCES' } }
+        : { line: '', result: 'alone' },
+      JSON.stringify({ isKidUp, maxConnections, hasListener: onConnection !== undefined }),
+    )
+  }
 })
 
 test('DynamicListeners: a path that is too long for a request fails in the kid', async (t) => {
