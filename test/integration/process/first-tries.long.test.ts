@@ -28,9 +28,7 @@ function runProgram(t: Test, files: Record<string, string>): Promise<ProgramResu
     writeFileSync(join(directory, name), name.endsWith('.mjs') ? prelude + text : text)
   }
   return new Promise((resolve) => {
-    // On Node.js 26, tap adds --no-warnings to NODE_OPTIONS.
-    const env = { ...process.env, NODE_OPTIONS: process.env.TEST_NODE_OPTIONS }
-    const options = { cwd: directory, env, timeout: 60_000, killSignal: 'SIGKILL' } as const
+    const options = { cwd: directory, timeout: 60_000, killSignal: 'SIGKILL' } as const
     execFile(process.execPath, Object.keys(files).slice(0, 1), options, (_, stdout, stderr) =>
       resolve({ stdout, stderr, directory }),
     )

@@ -77,8 +77,17 @@ const bundledTapPlugin = {
 /** Tests check their process for leaks, so tests from different files must not run concurrently. */
 const sequentialCheck = `import t from 'tap'; if (t.jobs !== 1) t.fail('a file has set t.jobs for all others')`
 
-/** Runs before each file, so that none depends on the files before it in its process. */
-const prologue = `import { useGenerousTimeScale } from './test/support/harness/time-scale.js'; useGenerousTimeScale()`
+/**
+ * Runs before each file, so that none depends on the files before it in its process. On Node.js 26,
+ * importing tap adds `--no-warnings` to NODE_OPTIONS, which would hide warnings in child processes.
+ */
+const prologue = `
+  import 'tap'
+  import { useGenerousTimeScale } from './test/support/harness/time-scale.js'
+  useGenerousTimeScale()
+  if (process.env.TEST_NODE_OPTIONS) process.env.NODE_OPTIONS = process.env.TEST_NODE_OPTIONS
+  else delete process.env.NODE_OPTIONS
+`
 
 /** Generates the entry module of each bundle, which imports its test files. */
 const entryPlugin = (programs) => ({
