@@ -59,7 +59,7 @@ const skippedBlocks: readonly [beginning: RegExp, why: string][] = [
   ],
   [
     /^preforkd (list|ctl|top|status)/,
-    'asks a server that runs, as test/integration/cli/ctl.test.ts does',
+    'asks a server that runs, as test/integration/cli/ctl.long.test.ts does',
   ],
   [/^(ssh|curl) /, 'asks a server that runs, as test/unit/features/admin does'],
 ]
