@@ -14,7 +14,7 @@ import { parseArgs } from 'node:util'
 import { run, withProjectCopy } from './copy.mjs'
 
 /** Tests of kid confinement and tamper detection, much of which needs Linux. */
-const linuxOnlyTests = ['identity.long', 'inheritance', 'inventory']
+const linuxOnlyTests = ['identity.long', 'inheritance.long', 'inventory']
 
 /** Tests that need more than POSIX check this variable (test/support/harness/posix-only.ts). */
 const env = { ...process.env, PREFORKD_POSIX_ONLY: '1' }

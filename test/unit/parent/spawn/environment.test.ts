@@ -1,6 +1,6 @@
 /**
  * Tests how the `env` option shapes a kid's environment. Inheritance is tested in
- * test/integration/process/inheritance.test.ts.
+ * test/integration/process/inheritance.long.test.ts.
  */
 
 import { test } from 'tap'

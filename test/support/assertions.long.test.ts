@@ -58,7 +58,7 @@ test('assertions: no pattern has an empty [] or {}; use t.strictSame for those',
   const files = readdirSync(folder, { recursive: true, encoding: 'utf8' }).filter(
     (file) => file.endsWith('.ts') && !/(^|\/)(node_modules|\.tap)\//.test(file),
   )
-  t.ok(files.includes('support/assertions.test.ts'), 'the tests were found')
+  t.ok(files.includes('support/assertions.long.test.ts'), 'the tests were found')
   const locations = files.flatMap((file) =>
     findEmptyPatterns(readFileSync(new URL(file, folder), 'utf8')).map(
       (line) => `test/${file}:${line}`,
