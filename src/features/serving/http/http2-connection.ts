@@ -13,6 +13,7 @@ import { forwardAppError } from '../../../kid/runtime/handler/app-errors.js'
 import type { Kid } from '../../../kid/runtime/handler/handler.js'
 import { socketKidKey } from '../../../kid/runtime/handler/shared-symbols.js'
 import type { CloseReason } from '../../../protocol/close-reasons.js'
+import { pollPeerState } from '../../../system/descriptors.js'
 import type { ConnectionSocket } from '../sockets/connection-socket.js'
 import { LINGER_TIMEOUT_MS } from '../sockets/lingering-close.js'
 import { type TransferProgress, trackSocketProgress } from '../sockets/transfer-progress.js'
@@ -40,6 +41,8 @@ const tunnelProgress = { idleMs: () => 0 }
 export class Http2Connection implements ConnectionActivity {
   readonly isSequential = false
   readonly socket: Socket
+  /** -1 for a socket that the kid has not accepted. */
+  readonly #fd: number
   readonly #kid: Kid
   readonly #session: ServerHttp2Session
   readonly #slot: Slot
@@ -68,10 +71,8 @@ export class Http2Connection implements ConnectionActivity {
     this.#router = router
     this.#slot = resolveSlot(kid)
     this.#limits = limits
-    this.#progress = trackSocketProgress(
-      (socket as Partial<ConnectionSocket>).descriptor ?? -1,
-      socket,
-    )
+    this.#fd = (socket as Partial<ConnectionSocket>).descriptor ?? -1
+    this.#progress = trackSocketProgress(this.#fd, socket)
     this.#slot.activity = this
     if (this.#slot.parking.isDraining) this.#closeForReason('drain')
   }
@@ -180,6 +181,7 @@ export class Http2Connection implements ConnectionActivity {
     const progress = this.#slot.isAdopted ? tunnelProgress : this.#progress
     for (const request of this.#requests) request.onTick(now, tickMs, progress)
     if (this.#requests.size > 0) return
+    this.#closeIfClientIsGone()
     const idleMs = now - this.#idleSince
     const { keepAliveTimeout, sendTimeout, isDefaultKeepAlive } = this.#limits
     if (this.#session.destroyed) {
@@ -198,6 +200,15 @@ export class Http2Connection implements ConnectionActivity {
         idleMs < proxyKeepAliveMs && isDefaultKeepAlive && this.#slot.peerKind !== 'remote'
       if (!keepOpen) this.#sendGoaway()
     }
+  }
+
+  /** Node.js can miss a reset that arrives during a write, and then keeps the session forever. */
+  #closeIfClientIsGone(): void {
+    if (pollPeerState(this.#fd) !== 'gone') return
+    // The client's last request may still be unread.
+    afterNextPollPhase(() => {
+      if (this.#requests.size === 0) this.socket.destroy()
+    })
   }
 
   extendTimeouts(delayMs: number): void {

@@ -22,7 +22,12 @@ import type { RequestRouter } from '../../../../../src/features/serving/http/req
 import { LINGER_TIMEOUT_MS } from '../../../../../src/features/serving/sockets/lingering-close.js'
 import type { Work } from '../../../../../src/kid/runtime/contract.js'
 import { slotKey } from '../../../../../src/kid/runtime/handler/shared-symbols.js'
-import { close, openSocketPair, read } from '../../../../../src/system/descriptors.js'
+import {
+  close,
+  openSocketPair,
+  read,
+  shutdownWrite,
+} from '../../../../../src/system/descriptors.js'
 import { FakeClock, pollUntil, runTurns } from '../../../../support/harness/fake-clock.js'
 import { createFakeSlot, type SlotMembers } from '../../../kid/runtime/fake-slot.js'
 import { openSocket } from '../../socket-pair.js'
@@ -363,4 +368,23 @@ test('HTTP/2: the socket of an ended session is destroyed if the client does not
     connection.onTick(clock.now + 2 * timeoutMs, tickMs)
     t.ok(socket.destroyed)
   }
+})
+
+test('HTTP/2: an idle connection is closed if Node.js has missed that its client is gone', async (t) => {
+  const [ours, theirs] = openSocketPair()
+  // This socket reads nothing, so only a poll of the descriptor can tell.
+  const socket = Object.assign(new Socket(), { descriptor: ours })
+  t.teardown(() => close(ours))
+  const kid = { [slotKey]: createFakeSlot() } as never
+  const limits = resolveHttpLimits({ keepAliveTimeout: 3_600_000 })
+  const connection = new Http2Connection({} as never, socket, kid, limits)
+  const isOpenAfterTick = async () => {
+    connection.onTick(performance.now(), tickMs)
+    await runTurns()
+    return !socket.destroyed
+  }
+  shutdownWrite(theirs)
+  t.ok(await isOpenAfterTick(), 'a client that half-closes may still read')
+  close(theirs)
+  t.notOk(await isOpenAfterTick())
 })
