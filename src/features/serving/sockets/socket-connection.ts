@@ -8,7 +8,11 @@ import { firstLineOfError } from '../../../common/errors.js'
 import type { LogEvent } from '../../../common/log-events.js'
 import { legacyNameOfOnSocketChange } from '../../../compat/socket-owner.js'
 import { AbandonedWork, leakTimeoutMs } from '../../../kid/runtime/abandoned-work.js'
-import type { ConnectionEvents, ServedConnection } from '../../../kid/runtime/contract.js'
+import {
+  type ConnectionEvents,
+  type ServedConnection,
+  slotOf,
+} from '../../../kid/runtime/contract.js'
 import { type ErrorOrigin, forwardAppError } from '../../../kid/runtime/handler/app-errors.js'
 import type { Handler, Kid } from '../../../kid/runtime/handler/handler.js'
 import { isPromise } from '../../../kid/runtime/handler/promise.js'
@@ -180,9 +184,19 @@ export class SocketConnection<Config extends HandlerConfig = HandlerConfig>
     const idleMs = progress.idleMs(performance.now())
     // The last bytes may have arrived a moment ago, so the client gets one more period.
     if (!progress.isOutputHeld) return wasHeld
-    // The kernel goes on sending after a close, so a drain need not wait for a client that pauses.
-    if (this.kid.signal?.aborted) return idleMs < idleAfterMs
-    return this.belongsToApp || idleMs < HALF_CLOSED_IDLE_MS
+    return idleMs < this.#maxLingerStallMs
+  }
+
+  /**
+   * The kernel goes on sending after a close, but only until the client sends anything, such as an
+   * HTTP/2 PING. And a slow reader with a large buffer looks stalled for many seconds. So a drain
+   * gives up early only if its exit is urgent, or if plain Node.js would not linger at all.
+   */
+  get #maxLingerStallMs(): number {
+    const parking = slotOf(this.kid)?.parking
+    if (parking?.isExitUrgent) return idleAfterMs
+    if (!this.belongsToApp) return HALF_CLOSED_IDLE_MS
+    return parking?.isDraining && this.socket.expectsNothing ? idleAfterMs : Infinity
   }
 
   /** Logs why preforkd closes a connection that nothing else would close. */

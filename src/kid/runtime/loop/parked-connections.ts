@@ -40,6 +40,8 @@ export class ParkedConnections implements Parking {
   isDraining: boolean
   /** Set by the parent's command `closing`. */
   isStopping = false
+  /** Set at each poll of the drain. */
+  isExitUrgent = false
   /** Set by the scoreboard. */
   countClose: (reason: CloseReason) => void = () => {}
   readonly #unparkListeners = new Set<() => void>()
@@ -115,7 +117,8 @@ export class ParkedConnections implements Parking {
   }
 
   /** Lets protocols close the connections that have become idle during the drain. */
-  pollDrain(): void {
+  pollDrain(isExitUrgent: boolean): void {
+    this.isExitUrgent = isExitUrgent
     for (const listener of this.#drainPollListeners) listener()
   }
 

@@ -77,8 +77,11 @@ export async function converse(
         if (client.resets === 'reading') return await leave()
         if (client.readPauseMs) await pause(client.readPauseMs)
         startedAt = performance.now()
-        // Reading goes on meanwhile. A drain makes no promise to a client that pauses for 5 s.
-        cues.reloaded.then(onReloaded, onReloaded)
+        const reloaded = cues.reloaded.then(onReloaded, onReloaded)
+        if (client.stallMs) {
+          await reloaded
+          await letTimePass(client.stallMs)
+        }
       }
       bytes += chunk.length
       await sleepUntil(Math.min(startedAt + bytes / slowBytesPerMs, slowUntil))

@@ -17,6 +17,8 @@ export interface Behavior {
   /** A pause after the first bytes. If the server has a timeout, it lasts until that expires. */
   readonly readPauseMs?: number
   readonly writePauseMs?: number
+  /** Reads nothing until this long after the reload, as a slow reader with a large buffer seems to. */
+  readonly stallMs?: number
   /** Sends a FIN with its request, or a GOAWAY in HTTP/2. */
   readonly halfCloses?: true
   /** Sends a line feed, or a PING in HTTP/2, this long after the answer began. */
@@ -39,6 +41,7 @@ const clients = {
   'half-closes': { halfCloses: true },
   'half-closes and reads slowly': { halfCloses: true, slowReadMs: longMs },
   'sends a late byte': { slowReadMs: briefMs, lateByteMs: 5_000 },
+  'stalls and sends a late byte': { stallMs: 13_000, lateByteMs: 12_000 },
   'sends a very late byte': { slowReadMs: longMs, lateByteMs: 34_000 },
   'resets while reading': { resets: 'reading' },
   'resets while writing': { resets: 'writing' },
@@ -100,7 +103,7 @@ const exchanges: readonly (readonly [string, Exchange, (keyof typeof clients)[]]
   ['an exit', { setting: 'crash', answer: small, send: 'halves', failure: 'exit' }, ['is fast']],
   ['a kill', { setting: 'crash', answer: small, send: 'halves', failure: 'kill' }, ['is fast']],
   ['a reload in a large answer', { setting: 'reload', answer: large }, ['lags']],
-  ['a reload while the kernel holds the answer', { setting: 'reload', answer: medium }, ['lags', 'sends a late byte']],
+  ['a reload while the kernel holds the answer', { setting: 'reload', answer: medium }, ['lags', 'sends a late byte', 'stalls and sends a late byte']],
   ['a reload in an upload', { setting: 'reload', upload: small }, ['writes slowly']],
   ['a reload before an early answer', { setting: 'reload', upload: small, answersEarly: true }, ['writes slowly']],
   ['a timeout in the answer', { setting: 'connectionTimeout', answer: small, send: 'halves', quietMs: 20_000 }, ['is fast']],
@@ -147,6 +150,7 @@ const omissions: Readonly<Record<string, (conversation: Conversation) => unknown
   'a FIN aborts an HTTP/1 request whose body is unread': (c) => c.client.halfCloses && c.plan.upload > 0 && isHttp(c) && !isHttp2(c),
   'Node.js closes without lingering': ({ way, protocol, plan, client }) =>
     way.file === 'app' && protocol === 'HTTP/1.0' && (client.lateByteMs || plan.ignoresUpload),
+  'Node.js closes an idle connection without lingering': (c) => c.way.file === 'app' && c.protocol === 'HTTP/1.1' && c.client.stallMs,
   'Node.js never closes a TLS socket with unread input': (c) => c.way.file === 'app' && c.protocol === 'raw' && c.transport === 'TLS' && c.plan.ignoresUpload,
   'nothing is promised after a crash': ({ way, plan }) => plan.setting === 'crash' && !hasFlag(way, '--protocol') && !hasFlag(way, '--reset-on-failure'),
   'PROXY only changes how a connection begins': ({ way, plan }) => plan.setting !== 'steady' && hasFlag(way, '--proxy-protocol'),

@@ -10,11 +10,14 @@ import {
 import {
   msSinceMovement,
   startIdleTimer,
+  TransferProgress,
 } from '../../../../../src/features/serving/sockets/transfer-progress.js'
 import type { Handler } from '../../../../../src/kid/runtime/handler/handler.js'
+import { slotKey } from '../../../../../src/kid/runtime/handler/shared-symbols.js'
 import { pollPeerState } from '../../../../../src/system/descriptors.js'
 import { readSendQueue } from '../../../../../src/system/sockets/send-queue.js'
 import { FakeClock, pollUntil, runTurns } from '../../../../support/harness/fake-clock.js'
+import { createFakeSlot } from '../../../kid/runtime/fake-slot.js'
 import { acceptConnection, anyPath, anyPort } from '../../../system/sockets.js'
 import { createLoggingKid, recordEvents } from '../handlers/fakes.js'
 
@@ -63,8 +66,8 @@ async function serve(t: Test, kind: string, handler: Handler, Connection = Socke
   const { fd, theirs: client } = await acceptConnection(t, address)
   client.pause().on('error', noop).allowHalfOpen = true
   const listener = { address: kind === 'Unix' ? 'unix:/s' : '127.0.0.1:80' }
-  const drain = new AbortController()
-  const { kid } = createLoggingKid({ listener, signal: drain.signal } as object)
+  const slot = createFakeSlot()
+  const { kid } = createLoggingKid({ listener, [slotKey]: slot } as object)
   const connection = new Connection(fd, kid, { handler, logDebug: noop })
   const { socket } = connection
   const clock = new FakeClock(t)
@@ -92,10 +95,21 @@ async function serve(t: Test, kind: string, handler: Handler, Connection = Socke
     connection.destroy()
     return pollUntil(() => socket.closed)
   }
-  return { connection, socket, client, drain, pass, passUntilClosed, readSome, close }
+  return { connection, socket, client, slot, pass, passUntilClosed, readSome, close }
 }
 
 const endWithLargeResponse: Handler = (socket) => socket.on('data', noop).end(Buffer.alloc(40e6))
+
+const reload = { isDraining: true }
+const stop = { isDraining: true, isExitUrgent: true }
+const stallRows: [string, unknown, parking: object, expectsNothing: boolean, maxMs: number][] = [
+  ['an HTTP/1 app', AppConnection, {}, true, Infinity],
+  ['an HTTP/1 app in a reload', AppConnection, reload, true, 5_000],
+  ['any other app in a reload', AppConnection, reload, false, Infinity],
+  ['an app in a stop', AppConnection, stop, false, 5_000],
+  ['a handler in a reload', SocketConnection, reload, true, 30_000],
+  ['a handler in a stop', SocketConnection, stop, false, 5_000],
+]
 
 for (const kind of ['TCP', 'Unix']) {
   test(`half-closed ${kind} socket: stays open while its client reads, and closes once it stops`, async (t) => {
@@ -147,19 +161,25 @@ for (const kind of ['TCP', 'Unix']) {
     await passUntilClosed(LINGER_TIMEOUT_MS)
   })
 
-  test(`lingering ${kind} socket: an app's waits for a client that pauses, but not in a drain`, async (t) => {
-    const { socket, drain, pass, passUntilClosed } = await serve(
-      t,
-      kind,
-      endIntoKernel,
-      AppConnection as never,
-    )
-    await pollUntil(() => socket.writableFinished)
-    for (let period = 0; period < 30; period++) await pass(LINGER_TIMEOUT_MS)
-    t.notOk(socket.destroyed)
-    drain.abort()
-    await t.resolves(passUntilClosed(LINGER_TIMEOUT_MS))
-  })
+  for (const [name, Connection, parking, expectsNothing, maxStallMs] of stallRows) {
+    test(`lingering ${kind} socket: ${name} waits ${maxStallMs} ms for a stalled client`, async (t) => {
+      const { connection, socket, slot, close } = await serve(
+        t,
+        kind,
+        endIntoKernel,
+        Connection as never,
+      )
+      await pollUntil(() => socket.writableFinished)
+      Object.assign(slot.parking, parking)
+      socket.expectsNothing = expectsNothing
+      t.ok(connection.isDelivering())
+      let stallMs = 0
+      t.capture(TransferProgress.prototype, 'idleMs', () => stallMs)
+      for (stallMs of [4_999, 5_000, 29_999, 30_000, 3_600_000])
+        t.equal(connection.isDelivering(), stallMs < maxStallMs, `after ${stallMs} ms`)
+      await close()
+    })
+  }
 
   test(`lingering ${kind} socket: closes if its client never reads`, async (t) => {
     const { socket, passUntilClosed } = await serve(t, kind, endIntoKernel)
