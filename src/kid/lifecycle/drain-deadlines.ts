@@ -43,6 +43,8 @@ export interface DrainDeadlines {
   readonly longPollsDeadline: number
   /** Raw connections, and the work that follows them, delay the signal until then. */
   readonly rawDeadline: number
+  /** A lingering socket whose output has stalled is not closed before then. */
+  readonly stallDeadline: number
   /** The latest time for the signal, whatever is open, and for work without a listener. */
   readonly signalDeadline: number
   /** Whatever is still open is closed. */
@@ -64,11 +66,14 @@ export function computeDrainDeadlines(facts: DrainInputs): DrainDeadlines {
   const closeReserveMs = facts.hasShutdownCode
     ? Math.min(maxCleanupReserveMs, timeoutMs / 4)
     : Math.min(maxExitReserveMs, timeoutMs / 10)
+  // Shutdown code runs after the last socket, and must not lose all its time to a dead client.
+  const stallMs = facts.hasShutdownCode ? timeoutMs / 2 : timeoutMs
   return {
     workDeadline: Math.max(responseWorkEndsAt, Math.min(rawDeadline, rawWorkEndsAt)),
     timersDeadline: isExitUrgent ? Math.max(responseWorkEndsAt, rawWorkEndsAt) : signalDeadline,
     longPollsDeadline: Math.min(signalDeadline, startedAt + (isExitUrgent ? 0 : longPollGraceMs)),
     rawDeadline,
+    stallDeadline: Math.min(signalDeadline, startedAt + (isExitUrgent ? 0 : stallMs)),
     signalDeadline,
     closeDeadline: killDeadline - closeReserveMs,
     exitDeadline: killDeadline - Math.min(maxTeardownReserveMs, timeoutMs / 10),

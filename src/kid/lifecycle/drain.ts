@@ -433,7 +433,7 @@ export class DrainSequence {
     const { connections, loop } = this.#kid
     const now = performance.now()
     this.#clock.extendForQueue(loop.overload.queueShrankAt)
-    connections.parking.pollDrain(this.#clock.isExitUrgent)
+    connections.parking.pollDrain(this.#clock.isPast('stallDeadline'))
     this.#recordActivity()
     if (now >= this.#closeStreamsAt) {
       const endless = this.#connections.listEndless(

@@ -180,8 +180,8 @@ export interface Slot extends ConnectionFacts {
  */
 export interface Parking extends KidParkingState {
   readonly maxKids: number
-  /** Whether the kid drains, and somebody waits for its exit, as in a stop. Absent up to 0.6.0. */
-  readonly isExitUrgent?: boolean
+  /** Whether a drain has no more time for stalled lingering sockets. Absent up to 0.6.0. */
+  readonly isPastStallDeadline?: boolean
   /** Reports that a response closes its connection because of `isRebalancing`. */
   onRebalanced(): void
   /** Counts a connection whose client was asked to close it. Call it once per connection. */

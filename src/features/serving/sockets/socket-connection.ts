@@ -190,11 +190,11 @@ export class SocketConnection<Config extends HandlerConfig = HandlerConfig>
   /**
    * The kernel goes on sending after a close, but only until the client sends anything, such as an
    * HTTP/2 PING. And a slow reader with a large buffer looks stalled for many seconds. So a drain
-   * gives up early only if its exit is urgent, or if plain Node.js would not linger at all.
+   * gives up only when time is short, or after an app's HTTP/1 response, as plain Node.js would.
    */
   get #maxLingerStallMs(): number {
     const parking = slotOf(this.kid)?.parking
-    if (parking?.isExitUrgent) return idleAfterMs
+    if (parking?.isPastStallDeadline) return idleAfterMs
     if (!this.belongsToApp) return HALF_CLOSED_IDLE_MS
     return parking?.isDraining && this.socket.expectsNothing ? idleAfterMs : Infinity
   }

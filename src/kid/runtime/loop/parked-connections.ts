@@ -41,7 +41,7 @@ export class ParkedConnections implements Parking {
   /** Set by the parent's command `closing`. */
   isStopping = false
   /** Set at each poll of the drain. */
-  isExitUrgent = false
+  isPastStallDeadline = false
   /** Set by the scoreboard. */
   countClose: (reason: CloseReason) => void = () => {}
   readonly #unparkListeners = new Set<() => void>()
@@ -117,8 +117,8 @@ export class ParkedConnections implements Parking {
   }
 
   /** Lets protocols close the connections that have become idle during the drain. */
-  pollDrain(isExitUrgent: boolean): void {
-    this.isExitUrgent = isExitUrgent
+  pollDrain(isPastStallDeadline: boolean): void {
+    this.isPastStallDeadline = isPastStallDeadline
     for (const listener of this.#drainPollListeners) listener()
   }
 

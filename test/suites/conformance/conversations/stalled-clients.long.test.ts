@@ -6,7 +6,7 @@ import type { PreforkerOptions } from 'preforkd'
 import { connectTo, resolveEndpoint } from '../../../support/clients/tcp.js'
 import { shortTempDirectory } from '../../../support/harness/addresses.js'
 import { pollUntilEmpty } from '../../../support/harness/final-checks.js'
-import { listOpenFds } from '../../../support/harness/processes.js'
+import { listOpenFds, withTimeout } from '../../../support/harness/processes.js'
 import { withServer } from '../../../support/harness/test-server.js'
 
 const clientCount = 1_000
@@ -64,3 +64,23 @@ for (const [serve, options, formatRequest] of rows) {
     },
   )
 }
+
+withServer(
+  'a stop does not wait for its timeout if a client leaves a finished response unread',
+  (t) => ({
+    handler,
+    env: { SERVE: 'scgi' },
+    protocol: 'scgi',
+    kids: 1,
+    listen: `unix:${join(shortTempDirectory(t), 's')}`,
+    stopTimeout: '10m',
+  }),
+  async (t, served) => {
+    const client = connectTo(resolveEndpoint(served)).pause()
+    client.write(scgiRequest('/1'))
+    await served.until(() => served.counters.done === 1, 'the response to reach the kernel')
+    // Outside a drain, the kid would linger for 30 s.
+    await t.resolves(withTimeout(served.server.stop(), 'the stop', 25_000))
+    client.destroy()
+  },
+)

@@ -20,17 +20,17 @@ const reload: DrainInputs = {
 }
 
 // biome-ignore format: one per line
-const rows: [title: string, facts: Partial<DrainInputs>, workTimersPollsRawSignalCloseExit: number[]][] = [
-  ['a reload', {}, [16_000, 25_000, 5_000, 25_000, 25_000, 27_000, 29_500]],
-  ['a stop', { isExitUrgent: true }, [4_000, 4_000, 0, 5_000, 25_000, 27_000, 29_500]],
-  ['a duration in a reload', { waitForWork: 8_000 }, [9_000, 25_000, 5_000, 25_000, 25_000, 27_000, 29_500]],
-  ['a duration in a stop', { waitForWork: 8_000, isExitUrgent: true }, [9_000, 9_000, 0, 5_000, 25_000, 27_000, 29_500]],
-  ['a duration beyond the timeout', { waitForWork: 60_000 }, [25_000, 25_000, 5_000, 25_000, 25_000, 27_000, 29_500]],
-  ['a late response', { lastResponseAt: 24_000, isExitUrgent: true }, [25_000, 25_000, 0, 5_000, 25_000, 27_000, 29_500]],
-  ['raw traffic in a reload', { lastRawActivityAt: 8_000 }, [23_000, 25_000, 5_000, 25_000, 25_000, 27_000, 29_500]],
-  ['raw traffic in a stop', { lastRawActivityAt: 8_000, isExitUrgent: true }, [5_000, 11_000, 0, 5_000, 25_000, 27_000, 29_500]],
-  ['no shutdown code', { hasShutdownCode: false }, [16_000, 25_000, 5_000, 25_000, 25_000, 29_000, 29_500]],
-  ['a short timeout', { killDeadline: 4_000, timeoutMs: 4_000 }, [2_000, 2_000, 2_000, 2_000, 2_000, 3_000, 3_600]],
+const rows: [title: string, facts: Partial<DrainInputs>, workTimersPollsRawStallSignalCloseExit: number[]][] = [
+  ['a reload', {}, [16_000, 25_000, 5_000, 25_000, 15_000, 25_000, 27_000, 29_500]],
+  ['a stop', { isExitUrgent: true }, [4_000, 4_000, 0, 5_000, 0, 25_000, 27_000, 29_500]],
+  ['a duration in a reload', { waitForWork: 8_000 }, [9_000, 25_000, 5_000, 25_000, 15_000, 25_000, 27_000, 29_500]],
+  ['a duration in a stop', { waitForWork: 8_000, isExitUrgent: true }, [9_000, 9_000, 0, 5_000, 0, 25_000, 27_000, 29_500]],
+  ['a duration beyond the timeout', { waitForWork: 60_000 }, [25_000, 25_000, 5_000, 25_000, 15_000, 25_000, 27_000, 29_500]],
+  ['a late response', { lastResponseAt: 24_000, isExitUrgent: true }, [25_000, 25_000, 0, 5_000, 0, 25_000, 27_000, 29_500]],
+  ['raw traffic in a reload', { lastRawActivityAt: 8_000 }, [23_000, 25_000, 5_000, 25_000, 15_000, 25_000, 27_000, 29_500]],
+  ['raw traffic in a stop', { lastRawActivityAt: 8_000, isExitUrgent: true }, [5_000, 11_000, 0, 5_000, 0, 25_000, 27_000, 29_500]],
+  ['no shutdown code', { hasShutdownCode: false }, [16_000, 25_000, 5_000, 25_000, 25_000, 25_000, 29_000, 29_500]],
+  ['a short timeout', { killDeadline: 4_000, timeoutMs: 4_000 }, [2_000, 2_000, 2_000, 2_000, 2_000, 2_000, 3_000, 3_600]],
 ]
 for (const [title, facts, expected] of rows) {
   test(`computeDrainDeadlines: ${title}`, async (t) => {

@@ -101,7 +101,7 @@ async function serve(t: Test, kind: string, handler: Handler, Connection = Socke
 const endWithLargeResponse: Handler = (socket) => socket.on('data', noop).end(Buffer.alloc(40e6))
 
 const reload = { isDraining: true }
-const stop = { isDraining: true, isExitUrgent: true }
+const stop = { isDraining: true, isPastStallDeadline: true }
 const stallRows: [string, unknown, parking: object, expectsNothing: boolean, maxMs: number][] = [
   ['an HTTP/1 app', AppConnection, {}, true, Infinity],
   ['an HTTP/1 app in a reload', AppConnection, reload, true, 5_000],
