@@ -44,7 +44,7 @@ export interface RunResult {
 }
 
 /**
- * The same seed gives the same clients and the same disruptions. Run one pool at a time: concurrent
+ * Clients and disruptions share the seed, so timing varies both. Run one pool at a time: concurrent
  * pools starve each other of CPU, which would excuse waits of half a second.
  */
 export async function runUserTest(pool: Pool, seconds: number, seed: number): Promise<RunResult> {
@@ -77,13 +77,14 @@ async function runClients(
     cpuMonitor.watch(server.pid)
     const startedAt = now()
     const users = new Users(pool, endpoint, ledger, random)
+    let causedDeaths = 0
     while (now() < startedAt + seconds * 1_000) {
       await letTimePass(500 + 1_500 * random())
-      await disrupt(server, users, random)
+      if (await disrupt(server, users, random)) causedDeaths++
     }
     await withTimeout(users.end(), 'the last answers', drainTimeoutMs)
     const { counters, wrong: idleProblems } = await server.waitUntilIdle()
-    const problems = [...idleProblems, ...(await server.stop())]
+    const problems = [...idleProblems, ...(await server.stop(causedDeaths))]
     const history = new History(pool, server, ledger, now())
     explainLosses(history, ledger)
     const waits = new WaitAnalysis(history, cpuMonitor)
@@ -112,11 +113,12 @@ async function runClients(
   }
 }
 
-/** Causes a reload, a death, or a death during a reload. */
-async function disrupt(server: Server, users: Users, random: () => number): Promise<void> {
+/** Causes a reload, a death, or a death during a reload. Returns whether a kid was to die. */
+async function disrupt(server: Server, users: Users, random: () => number): Promise<boolean> {
   const causeKidDeath = () => (random() < 0.5 ? server.killOne(random) : users.poison())
   const kind = random()
   if (kind < 0.6) await server.reload()
   else if (kind < 0.85) await causeKidDeath()
   else await Promise.all([server.reload(), letTimePass(500 * random()).then(causeKidDeath)])
+  return kind >= 0.6
 }

@@ -22,6 +22,9 @@ const operationTimeoutMs = 60_000
 
 /** The warnings that the test itself causes. */
 const expectedWarnings = [/^kid \d+ ended (by SIGKILL|with exit code 1)/, /^kid \d+ died: /]
+/** If the test causes this many deaths, the server may rightly report a crash loop. */
+const minDeathsInCrashLoop = 3
+const crashLoopWarning = /^kids misbehave or die as soon as they are up: replacing them/
 
 export class Server {
   /** The start and end of each reload. */
@@ -120,8 +123,9 @@ export class Server {
   }
 
   /** Stops the server. Returns a message per problem. */
-  async stop(): Promise<string[]> {
-    const problems = await stopAndCheck(this.#process, expectedWarnings)
+  async stop(causedDeaths: number): Promise<string[]> {
+    const loopWarnings = causedDeaths >= minDeathsInCrashLoop ? [crashLoopWarning] : []
+    const problems = await stopAndCheck(this.#process, [...expectedWarnings, ...loopWarnings])
     if (existsSync(this.#controlPath)) problems.push('its control socket is left')
     const nonJsonLines = this.#process.stderr.split('\n').filter((line) => /^[^{]/.test(line))
     return [...problems, ...nonJsonLines]
