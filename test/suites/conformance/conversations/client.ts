@@ -19,7 +19,7 @@ export interface Cues {
   closed(): Promise<unknown>
   /** The server's code has read the whole upload, or is unlikely to. */
   uploaded(): Promise<unknown>
-  /** Settles when the reload is done, or at once if there is none. */
+  /** Settles when the reload or the stop is done, or at once if there is none. */
   readonly reloaded: Promise<unknown>
   /** A conversation that has not ended by then hangs. */
   readonly deadline: Promise<unknown>

@@ -1,7 +1,16 @@
 /** What clients do, what servers do, and which conversations the two make with each way to serve. */
 
 import { createHash } from 'node:crypto'
-import { hasFlag, type Protocol, type Setting, type Transport, type Way, ways } from './ways.js'
+import {
+  hasFlag,
+  isSharedDrain,
+  type Protocol,
+  type Setting,
+  sharedDrains,
+  type Transport,
+  type Way,
+  ways,
+} from './ways.js'
 
 /** Past the linger of 2 s, and past the other short timers. */
 const briefMs = 8_000
@@ -42,6 +51,8 @@ const clients = {
   'half-closes and reads slowly': { halfCloses: true, slowReadMs: longMs },
   'sends a late byte': { slowReadMs: briefMs, lateByteMs: 5_000 },
   'stalls and sends a late byte': { stallMs: 13_000, lateByteMs: 12_000 },
+  'reads slowly until the drain is over': { slowReadMs: 1 },
+  'stalls until the drain is over': { stallMs: 1 },
   'sends a very late byte': { slowReadMs: longMs, lateByteMs: 34_000 },
   'resets while reading': { resets: 'reading' },
   'resets while writing': { resets: 'writing' },
@@ -81,7 +92,7 @@ const medium = 1_000_000
 const small = 50_000
 
 // biome-ignore format: one row a line
-const exchanges: readonly (readonly [string, Exchange, (keyof typeof clients)[]])[] = [
+const exchanges: readonly (readonly [string, Exchange, readonly (keyof typeof clients)[]])[] = [
   ['a large answer', { answer: large }, ['reads slowly', 'pauses reading', 'pauses for over a minute', 'half-closes and reads slowly', 'resets while reading']],
   ['an answer that the kernel holds', { answer: medium }, ['is fast', 'half-closes', 'sends a late byte']],
   ['a longer answer that the kernel holds', { answer: largeForSmallBuffers }, ['sends a very late byte']],
@@ -106,6 +117,7 @@ const exchanges: readonly (readonly [string, Exchange, (keyof typeof clients)[]]
   ['a reload while the kernel holds the answer', { setting: 'reload', answer: medium }, ['lags', 'sends a late byte', 'stalls and sends a late byte']],
   ['a reload in an upload', { setting: 'reload', upload: small }, ['writes slowly']],
   ['a reload before an early answer', { setting: 'reload', upload: small, answersEarly: true }, ['writes slowly']],
+  ...sharedDrains.map((setting) => [`a ${setting}`, { setting, answer: 1.5 * medium }, ['reads slowly until the drain is over', 'stalls until the drain is over']] as const),
   ['a timeout in the answer', { setting: 'connectionTimeout', answer: small, send: 'halves', quietMs: 20_000 }, ['is fast']],
   ['a timeout in a quiet pipe', { setting: 'connectionTimeout', send: 'pipe, then end', quietMs: 20_000 }, ['half-closes']],
   ['an answer after the timeout', { setting: 'connectionTimeout', send: 'timer', quietMs: 12_000 }, ['is fast']],
@@ -134,6 +146,8 @@ export interface Conversation {
 
 export const isHttp2 = ({ protocol }: Conversation): boolean => protocol.endsWith('HTTP/2')
 const isHttp = ({ protocol }: Conversation): boolean => protocol.includes('HTTP')
+const hasSmallBuffers = ({ protocol, transport }: Pick<Conversation, 'protocol' | 'transport'>) =>
+  transport === 'Unix' || protocol === 'HTTP/2'
 
 /** The combinations that do not exist, show nothing, or are a race even under plain Node.js. */
 // biome-ignore format: one row a line
@@ -150,7 +164,9 @@ const omissions: Readonly<Record<string, (conversation: Conversation) => unknown
   'a FIN aborts an HTTP/1 request whose body is unread': (c) => c.client.halfCloses && c.plan.upload > 0 && isHttp(c) && !isHttp2(c),
   'Node.js closes without lingering': ({ way, protocol, plan, client }) =>
     way.file === 'app' && protocol === 'HTTP/1.0' && (client.lateByteMs || plan.ignoresUpload),
-  'Node.js closes an idle connection without lingering': (c) => c.way.file === 'app' && c.protocol === 'HTTP/1.1' && c.client.stallMs,
+  'Node.js closes an idle connection without lingering': (c) => c.way.file === 'app' && c.protocol === 'HTTP/1.1' && c.client.stallMs && c.client.lateByteMs,
+  'with small buffers, the answer is not finished before the drain': (c) => isSharedDrain(c.plan.setting) && hasSmallBuffers(c),
+  'as under Node.js, a raw TLS socket of an app is open until its client closes': (c) => isSharedDrain(c.plan.setting) && c.way.file === 'app' && c.protocol === 'raw' && c.transport === 'TLS',
   'Node.js never closes a TLS socket with unread input': (c) => c.way.file === 'app' && c.protocol === 'raw' && c.transport === 'TLS' && c.plan.ignoresUpload,
   'nothing is promised after a crash': ({ way, plan }) => plan.setting === 'crash' && !hasFlag(way, '--protocol') && !hasFlag(way, '--reset-on-failure'),
   'PROXY only changes how a connection begins': ({ way, plan }) => plan.setting !== 'steady' && hasFlag(way, '--proxy-protocol'),
@@ -177,8 +193,8 @@ export function listConversations(seed: number): Conversation[] {
       exchanges.flatMap(([title, exchange, clientNames]) =>
         clientNames.map((clientName): Conversation => {
           const name = `${wayName}, ${protocol} over ${transport}: ${title}, client ${clientName}`
-          const hasSmallBuffers = transport === 'Unix' || protocol === 'HTTP/2'
-          const plan = planFor(exchange, seed, name, hasSmallBuffers ? largeForSmallBuffers : large)
+          const maxAnswer = hasSmallBuffers({ protocol, transport }) ? largeForSmallBuffers : large
+          const plan = planFor(exchange, seed, name, maxAnswer)
           return { name, wayName, way, protocol, transport, plan, client: clients[clientName] }
         }),
       ),

@@ -11,7 +11,9 @@ import { converse } from './client.js'
 import type { Conversation } from './exchanges.js'
 import { judge, type Records, type Verdict } from './judge.js'
 import { RecordFolder } from './records.js'
+import { holdWithSecondParty } from './second-party.js'
 import { ConversationServer, type Site } from './server.js'
+import { isSharedDrain } from './ways.js'
 
 /** The verdict on a conversation, or on a server after its conversations. */
 export interface Result extends Verdict {
@@ -80,15 +82,16 @@ async function runGroup(
   onStarted: () => void,
 ): Promise<Result[]> {
   const { way, plan } = group[0] as Conversation
-  const isCompared = way.file === 'app' && plan.setting !== 'connectionTimeout'
+  const isCompared =
+    way.file === 'app' && plan.setting !== 'connectionTimeout' && !isSharedDrain(plan.setting)
   const ours = await ConversationServer.create(site, group)
   const plain = isCompared ? await ConversationServer.create(site, group, 'plain') : undefined
   try {
     await Promise.all([ours.waitUntilUp(), plain?.waitUntilUp()])
     onStarted()
-    const [ourRecords, plainRecords] = await Promise.all([
-      holdAll(site, ours, group, plan.setting === 'reload'),
-      plain && holdAll(site, plain, group, false),
+    const [{ records: ourRecords, faults }, plainRecords] = await Promise.all([
+      holdInSetting(site, ours, group),
+      plain && holdAll(site, plain, group),
     ])
     const results = group.map((conversation, at): Result => {
       const both = [ourRecords[at] as Records, plainRecords?.[at]] as const
@@ -100,17 +103,35 @@ async function runGroup(
         ...judge(conversation, ...both),
       }
     })
-    return [...results, { name, conversations: group, ...(await ours.inspect()) }]
+    const verdicts: Pick<Result, 'fault' | 'details'>[] = faults.map((details) => ({
+      fault: 'a slow client harms the drain',
+      details,
+    }))
+    if (plan.setting !== 'shared stop') verdicts.push(await ours.inspect())
+    return [...results, ...verdicts.map((verdict) => ({ name, conversations: group, ...verdict }))]
   } finally {
     await Promise.all([ours.quit(), plain?.quit()])
   }
+}
+
+/** Holds the conversations, and reloads or stops the server meanwhile if their setting says so. */
+async function holdInSetting(
+  site: Site,
+  server: ConversationServer,
+  group: readonly Conversation[],
+) {
+  const { setting } = (group[0] as Conversation).plan
+  if (isSharedDrain(setting))
+    return holdWithSecondParty(server, group, (...args) => holdAll(site, server, ...args))
+  const onBegun = setting === 'reload' ? () => server.reload() : undefined
+  return { records: await holdAll(site, server, group, onBegun), faults: [] }
 }
 
 async function holdAll(
   { records }: Site,
   server: ConversationServer,
   group: readonly Conversation[],
-  reloads: boolean,
+  onBegun?: () => Promise<void>,
 ): Promise<Records[]> {
   const ids = group.map(({ plan }) => records.addPlan(plan))
   let cancelDeadline = () => {}
@@ -119,8 +140,8 @@ async function holdAll(
   })
   // The judge reports whatever did not happen.
   const waitBriefly = (event: Promise<unknown>) => withTimeout(event, 'a record').catch(() => {})
-  const reloaded = reloads
-    ? waitBriefly(Promise.all(ids.map((id) => records.waitFor(id)))).then(() => server.reload())
+  const reloaded = onBegun
+    ? waitBriefly(Promise.all(ids.map((id) => records.waitFor(id)))).then(onBegun)
     : Promise.resolve()
 
   async function hold(conversation: Conversation, at: number): Promise<Records> {

@@ -14,7 +14,7 @@ import { letTimePass } from '../../../support/harness/processes.js'
 import { TestProcess } from '../../../support/harness/test-process.js'
 import { type Conversation, longMs } from './exchanges.js'
 import type { RecordFolder } from './records.js'
-import { flagsOf, hasFlag, type Setting, type Transport } from './ways.js'
+import { flagsOf, hasFlag, isSharedDrain, type Setting, type Transport } from './ways.js'
 
 /** What all servers of a run share. */
 export interface Site {
@@ -54,6 +54,7 @@ export class ConversationServer extends TestProcess {
     const env = {
       CONVERSATIONS: site.directory,
       SERVE: way.serve,
+      SHUTDOWN_CODE: isSharedDrain(plan.setting) ? 'on' : undefined,
       LISTEN: JSON.stringify(addresses),
       TLS_CERT: site.certificate.cert,
       TLS_KEY: site.certificate.key,
@@ -140,6 +141,6 @@ function argsFor(site: Site, group: readonly Conversation[], addresses: Addresse
 /** A blocking kid holds one conversation at a time. A reload needs all of them to have begun. */
 function countBlockingKids(group: readonly Conversation[]): number {
   const { setting } = (group[0] as Conversation).plan
-  if (setting === 'crash') return 1
+  if (setting === 'crash' || isSharedDrain(setting)) return 1
   return setting === 'steady' ? Math.ceil(group.length / 2) : group.length
 }

@@ -52,8 +52,19 @@ export const ways: Readonly<Record<string, Way>> = {
 
 export const hasFlag = (way: Way, flag: string): boolean => way.flags?.includes(flag) === true
 
+/** In these, the server has shutdown code, and gets a second client: see `second-party.ts`. */
+export const sharedDrains = ['shared stop', 'shared reload', 'shared --single reload'] as const
+export const isSharedDrain = (setting: Setting): boolean =>
+  sharedDrains.some((each) => each === setting)
+
 /** Each way gets a server for each setting, so that a reload or a crash disturbs nobody else. */
-export type Setting = 'steady' | 'reload' | 'crash' | 'connectionTimeout' | 'one slot'
+export type Setting =
+  | 'steady'
+  | 'reload'
+  | 'crash'
+  | 'connectionTimeout'
+  | 'one slot'
+  | (typeof sharedDrains)[number]
 
 /** Only `steady` has conversations that wait for `sendTimeout` and `requestTimeout`. */
 export function flagsOf(way: Way, setting: Setting): string {
@@ -64,5 +75,8 @@ export function flagsOf(way: Way, setting: Setting): string {
     crash: '',
     connectionTimeout: '--connection-timeout 3s',
     'one slot': '--slots 1',
+    'shared stop': '--stop-timeout 16s',
+    'shared reload': '--reload-check off --leave-timeout 16s',
+    'shared --single reload': '--single --reload-check off --leave-timeout 2m',
   }[setting]
 }

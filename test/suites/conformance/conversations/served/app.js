@@ -9,6 +9,7 @@ import https from 'node:https'
 import net from 'node:net'
 import tls from 'node:tls'
 import { respondHttp, respondRaw } from './respond.js'
+import { teardown } from './shutdown.js'
 
 const { SERVE, LISTEN, TLS_CERT, TLS_KEY } = process.env
 
@@ -31,5 +32,12 @@ const servers = Object.entries(JSON.parse(LISTEN)).map(([transport, address]) =>
     : createPlain(options, listener)
   ).listen(address),
 )
+if (teardown) {
+  process.once('SIGTERM', async () => {
+    await Promise.all(servers.map((server) => once(server.close(), 'close')))
+    await teardown()
+    process.exit(0)
+  })
+}
 await Promise.all(servers.map((server) => once(server, 'listening')))
 console.log('the app is up')

@@ -13,6 +13,8 @@ import {
   scgiHead,
 } from './respond.js'
 
+export { teardown } from './shutdown.js'
+
 const program = fileURLToPath(new URL('program.js', import.meta.url))
 
 export default {
