@@ -89,6 +89,13 @@ export function readTcpOutput(fd: number) {
   }
 }
 
+/** Whether the kernel has output that it has not sent even once. False if unknown. */
+export function hasUnsentOutput(fd: number): boolean {
+  return (
+    hasTcpInfo(fd) && tcpInfoWords[wordOffsets.unsentBytes] !== 0 && tcpInfoBytes[0] !== TCP_CLOSE
+  )
+}
+
 /** A shorter round trip means the same data center; a browser is further away. */
 const maxLocalRttUs = 3_000
 

@@ -21,7 +21,7 @@ import {
   type ConnectionEndpoints,
   readConnectionEndpoints,
 } from '../../../system/sockets/connection-ends.js'
-import { readTcpOutput } from '../../../system/tcp-info.js'
+import { hasUnsentOutput } from '../../../system/tcp-info.js'
 import { hasClosedWithoutInput } from '../sockets/empty-close.js'
 import { TransferProgress } from '../sockets/transfer-progress.js'
 import { ConnectionError, ConnectionTimeout } from './errors.js'
@@ -275,7 +275,10 @@ export class BlockingConnection {
     if (!shouldRetryRead(readResult)) return readResult > 0
     // Lingering would take the socket away from a child process that still uses it.
     if (this.#mayBeShared && !hasEnded) return false
-    return readTcpOutput(this.#fd)?.isHeld === true
+    if (!hasUnsentOutput(this.#fd)) return false
+    // Nagle's algorithm holds a second short write back until an ACK, or until the FIN.
+    shutdownWrite(this.#fd)
+    return hasUnsentOutput(this.#fd)
   }
 
   get #endpoints(): ConnectionEndpoints | undefined {

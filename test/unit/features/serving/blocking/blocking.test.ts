@@ -144,6 +144,26 @@ t.test(
   },
 )
 
+t.test(
+  'BlockingConnection: a short reply needs no lingering close, even before its ACK',
+  async (t) => {
+    for (const writeCount of [1, 3]) {
+      const { connection, client } = await connectPair(t)
+      connection.timeout = 25_000
+      // After a few quick exchanges, Linux delays its ACKs even on loopback.
+      for (let round = 0; round < 20; round++) {
+        connection.write('?')
+        waitForDescriptor(client, 'readable', 25_000)
+        read(client, Buffer.alloc(1))
+        send(client, '!')
+        connection.read()
+      }
+      for (let count = 0; count < writeCount; count++) connection.write('bye')
+      t.notOk(connection.complete(), `${writeCount} writes`)
+    }
+  },
+)
+
 t.test('BlockingConnection: after end() it can still read, but not write', async (t) => {
   const { connection, client } = await connectPair(t)
   connection.write('answer')
