@@ -77,6 +77,7 @@ export class DrainClock {
       killDeadline: this.killDeadline,
       timeoutMs: this.timeoutMs,
       isExitUrgent: this.isExitUrgent,
+      isBlockingClients: this.isBlockingClients,
       hasShutdownCode: this.#hasShutdownCode(),
       waitForWork: this.#settings.waitForWork,
     })

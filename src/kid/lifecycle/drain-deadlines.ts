@@ -29,6 +29,8 @@ export interface DrainInputs {
   readonly timeoutMs: number
   /** Whether somebody waits for the exit: in a stop, and with `reloadStep: 0`. */
   readonly isExitUrgent: boolean
+  /** Whether nobody serves new clients until the exit. */
+  readonly isBlockingClients: boolean
   /** Whether there is a SIGTERM listener, a `teardown` or an app to close. */
   readonly hasShutdownCode: boolean
   readonly waitForWork: KidSettings['waitForWork']
@@ -43,7 +45,7 @@ export interface DrainDeadlines {
   readonly longPollsDeadline: number
   /** Raw connections, and the work that follows them, delay the signal until then. */
   readonly rawDeadline: number
-  /** A lingering socket whose output has stalled is not closed before then. */
+  /** A socket whose output has stalled is not closed before then. */
   readonly stallDeadline: number
   /** The latest time for the signal, whatever is open, and for work without a listener. */
   readonly signalDeadline: number
@@ -51,6 +53,8 @@ export interface DrainDeadlines {
   readonly closeDeadline: number
   /** The end of the listener's time. */
   readonly exitDeadline: number
+  /** From then on, no socket lingers beyond its first 2 s, even if its output still moves. */
+  readonly lingerDeadline: number
 }
 
 export function computeDrainDeadlines(facts: DrainInputs): DrainDeadlines {
@@ -66,8 +70,10 @@ export function computeDrainDeadlines(facts: DrainInputs): DrainDeadlines {
   const closeReserveMs = facts.hasShutdownCode
     ? Math.min(maxCleanupReserveMs, timeoutMs / 4)
     : Math.min(maxExitReserveMs, timeoutMs / 10)
-  // Shutdown code runs after the last socket, and must not lose all its time to a dead client.
+  // Shutdown code runs after the last socket, and must not lose all its time to one client.
   const stallMs = facts.hasShutdownCode ? timeoutMs / 2 : timeoutMs
+  const closeDeadline = killDeadline - closeReserveMs
+  const lingerDeadline = facts.hasShutdownCode ? killDeadline - timeoutMs / 2 : closeDeadline
   return {
     workDeadline: Math.max(responseWorkEndsAt, Math.min(rawDeadline, rawWorkEndsAt)),
     timersDeadline: isExitUrgent ? Math.max(responseWorkEndsAt, rawWorkEndsAt) : signalDeadline,
@@ -75,8 +81,9 @@ export function computeDrainDeadlines(facts: DrainInputs): DrainDeadlines {
     rawDeadline,
     stallDeadline: Math.min(signalDeadline, startedAt + (isExitUrgent ? 0 : stallMs)),
     signalDeadline,
-    closeDeadline: killDeadline - closeReserveMs,
+    closeDeadline,
     exitDeadline: killDeadline - Math.min(maxTeardownReserveMs, timeoutMs / 10),
+    lingerDeadline: facts.isBlockingClients ? startedAt : lingerDeadline,
   }
 }
 

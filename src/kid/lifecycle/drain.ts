@@ -24,6 +24,7 @@ import {
   isRequestWork,
   logBackgroundWork,
   logBlockedReplacement,
+  logResponsesLeftToKernel,
   logUnfinishedWork,
   type PendingItem,
 } from './unfinished-work.js'
@@ -187,7 +188,9 @@ export class DrainSequence {
 
   /** The process exits, perhaps because the app has called `process.exit()`. */
   onExit(): void {
-    if (this.hasStarted) this.#connections.completeFlushed()
+    if (!this.hasStarted) return
+    this.#connections.completeFlushed()
+    this.#logResponsesLeftToKernel()
   }
 
   /** Polls now, because the current step may be done. */
@@ -216,7 +219,10 @@ export class DrainSequence {
       this.#work.some(isRequestWork) || this.#connections.describeResponses().length > 0
     // A worker without a listener dies of its primary's signal, and so has no `exit` event.
     if (this.shutdownSignal.hasListeners) process.once('exit', () => this.#logLeftovers())
-    else this.#logLeftovers()
+    else {
+      this.#logLeftovers()
+      this.#logResponsesLeftToKernel()
+    }
     this.#closeStreamsAt = performance.now() + streamCloseGraceMs
   }
 
@@ -409,6 +415,7 @@ export class DrainSequence {
     this.#phase = 'teardown'
     const kid = this.#kid
     const { features, service, handle } = kid
+    this.#logResponsesLeftToKernel()
     kid.loop.dispatch({ type: 'report' })
     // The parent may need several reads for the features' last output, so continue meanwhile.
     const { stopTimeout } = kid.startupInfo.settings
@@ -433,7 +440,10 @@ export class DrainSequence {
     const { connections, loop } = this.#kid
     const now = performance.now()
     this.#clock.extendForQueue(loop.overload.queueShrankAt)
-    connections.parking.pollDrain(this.#clock.isPast('stallDeadline'))
+    connections.parking.pollDrain({
+      isPastStallDeadline: this.#clock.isPast('stallDeadline'),
+      isPastLingerDeadline: this.#clock.isPast('lingerDeadline'),
+    })
     this.#recordActivity()
     if (now >= this.#closeStreamsAt) {
       const endless = this.#connections.listEndless(
@@ -565,6 +575,11 @@ export class DrainSequence {
       const work = this.#appWork?.listLeftovers?.(scope) ?? []
       this.#logUnfinishedWork('wait for work', work, workDeadline < signalDeadline)
     })
+  }
+
+  #logResponsesLeftToKernel(): void {
+    const count = this.#kid.connections.parking.takeLeftToKernelCount()
+    if (count > 0) logResponsesLeftToKernel(this.#kid.handle.log, count)
   }
 
   #logBlocking(now: number): void {

@@ -1,5 +1,6 @@
 /** Sorts a kid's connections by what its drain may do with them. */
 
+import { readTcpOutput } from '../../system/tcp-info.js'
 import type { Connection } from '../runtime/loop/connection.js'
 import type { Connections } from '../runtime/loop/connections.js'
 import type { DetachedConnections } from '../runtime/loop/detached.js'
@@ -61,7 +62,11 @@ export class DrainingConnections {
 
   /** The raw connections without recent traffic in either direction, whoever wrote last. */
   get quiet(): Closable[] {
-    return this.#toClosables(this.#raw.filter((each) => this.#measureQuietMs(each) >= idleAfterMs))
+    const quiet = this.#raw.filter((each) => this.#measureQuietMs(each) >= idleAfterMs)
+    const { isPastStallDeadline } = this.#kid.connections.parking
+    return this.#toClosables(
+      isPastStallDeadline ? quiet : quiet.filter((each) => !isOutputHeld(each)),
+    )
   }
 
   /** When a raw connection last carried data. -Infinity without one. */
@@ -171,6 +176,11 @@ export class DrainingConnections {
     this.#lastTraffic.set(connection, { byteCount, at: performance.now() })
     return 0
   }
+}
+
+/** After a close, the next byte from the client would make the kernel discard that output. */
+function isOutputHeld({ fd }: Connection): boolean {
+  return fd !== undefined && readTcpOutput(fd)?.isHeld === true
 }
 
 function isFlushed({ activity, servedConnection, waitingWork }: Connection): boolean {

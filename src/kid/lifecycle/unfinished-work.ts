@@ -1,5 +1,6 @@
 /** Logs what a step of a drain has left unfinished. */
 
+import { pluralize } from '../../common/format.js'
 import type { EventLogger } from '../../common/log-events.js'
 
 export type DrainStep = 'finish requests' | 'wait for work' | 'signal the app'
@@ -97,6 +98,14 @@ export function logBlockedReplacement(log: EventLogger, pending: readonly Pendin
   log.info(
     { event: 'preforkd.shutdown.clients_waiting' },
     `new clients wait until this kid has exited; it is held by: ${listNames(pending)}`,
+  )
+}
+
+/** This is no warning, because such responses usually arrive. The kid cannot see whether they do. */
+export function logResponsesLeftToKernel(log: EventLogger, responses: number): void {
+  log.info(
+    { event: 'preforkd.shutdown.left_to_kernel', responses },
+    `left to the kernel: ${pluralize(responses, 'finished response')} for slow clients; a client gets the rest unless it sends more data`,
   )
 }
 

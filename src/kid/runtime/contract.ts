@@ -182,6 +182,10 @@ export interface Parking extends KidParkingState {
   readonly maxKids: number
   /** Whether a drain has no more time for stalled lingering sockets. Absent up to 0.6.0. */
   readonly isPastStallDeadline?: boolean
+  /** The same for those whose output still moves. Absent up to 0.7.0. */
+  readonly isPastLingerDeadline?: boolean
+  /** Counts a socket that a drain closes while the kernel holds its output. Absent up to 0.7.0. */
+  countLeftToKernel?(): void
   /** Reports that a response closes its connection because of `isRebalancing`. */
   onRebalanced(): void
   /** Counts a connection whose client was asked to close it. Call it once per connection. */

@@ -47,6 +47,10 @@ export interface SocketOwner {
   onLateWrite?(): void
   /** Whether a lingering socket's output is still on its way to the client. */
   isDelivering?(): boolean
+  /** Whether a drain has no more time for the lingering socket. */
+  readonly isLingerOverdue?: boolean
+  /** The lingering socket is about to be closed, although its client has not closed. */
+  onLingerEnd?(): void
   /** Whether an unmodified app decides how the socket closes. */
   readonly belongsToApp?: boolean
 }
@@ -98,6 +102,8 @@ export class ConnectionSocket extends Socket {
   expectsNothing = false
   /** `destroySoon` was called, and does not wait for the client's FIN. */
   isDestroyedSoon = false
+  /** `destroySoon` was called, and lingers where Node.js would close the socket. */
+  isClosePostponed = false
   /** The connection is idle. Its next bytes go to `owner` instead of the socket's readers. */
   isSilent = false
   /**
@@ -190,6 +196,7 @@ export class ConnectionSocket extends Socket {
       this.isDestroyedSoon = true
       super.destroySoon()
     } else {
+      this.isClosePostponed = true
       if (this.mayDrop === undefined) this.dropRest(Number.POSITIVE_INFINITY)
       this.end()
     }

@@ -3,6 +3,7 @@
  * limit is reached.
  */
 
+import type { Server } from 'node:net'
 import { performance } from 'node:perf_hooks'
 import { ArraySet } from '../../../kid/runtime/handler/array-set.js'
 import type { ConnectionSocket } from './connection-socket.js'
@@ -49,6 +50,20 @@ export class LingeringSockets {
     this.#expiryTimer = undefined
   }
 
+  /** For each poll of a drain. */
+  readonly closeOverdueSockets = (): void => {
+    for (const socket of [...this.#sockets])
+      if (socket.owner?.isLingerOverdue) this.#closeSocket(socket)
+  }
+
+  /** How many sockets of a server plain Node.js would have closed, and so would no longer count. */
+  countPostponedCloses(server: Server): number {
+    let count = 0
+    for (const socket of this.#sockets)
+      if (socket.isClosePostponed && (socket as { server?: Server }).server === server) count++
+    return count
+  }
+
   #closeExpiredSockets(): void {
     this.#expiryTimer = undefined
     const now = performance.now()
@@ -69,7 +84,8 @@ export class LingeringSockets {
   }
 
   #closeSocket(socket: ConnectionSocket): void {
-    this.#sockets.delete(socket)
+    this.remove(socket)
+    socket.owner?.onLingerEnd?.()
     socket.destroy()
   }
 }

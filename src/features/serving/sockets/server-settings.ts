@@ -5,6 +5,7 @@
 import type { BlockList, Server, ServerOpts, Socket } from 'node:net'
 import { getDefaultHighWaterMark } from 'node:stream'
 import type { ConnectionSocket, SocketSettings } from './connection-socket.js'
+import { lingeringSockets } from './lingering-close.js'
 
 /**
  * Node.js stores the options of `net.createServer` as undocumented properties of the server, with
@@ -62,7 +63,7 @@ function isOnBlockList({ blockList }: Server & { blockList?: BlockList }, socket
 export function admitConnection(server: Server, connections: number, socket: Socket): boolean {
   const { maxConnections: max } = server as { maxConnections?: number }
   const limit = max || (max === 0 && zeroMaxConnectionsDropsAll) ? max : Number.POSITIVE_INFINITY
-  if (connections < limit) {
+  if (connections < limit || connections - lingeringSockets.countPostponedCloses(server) < limit) {
     if (isOnBlockList(server, socket)) {
       socket.destroy()
       return false

@@ -20,6 +20,7 @@ import { idleAfterMs } from '../../../kid/runtime/loop/idle-connections.js'
 import { MAX_LINGER_BYTES } from '../../../protocol/linger-limit.js'
 import { type PeerState, pollPeerState } from '../../../system/descriptors.js'
 import { formatHostPort } from '../../../system/sockets/client-name.js'
+import { readSendQueue } from '../../../system/sockets/send-queue.js'
 import { isClientAbortError, isSocketError } from './client-abort.js'
 import { ConnectionSocket, type SocketChange, type SocketOwner } from './connection-socket.js'
 import { lingeringSockets } from './lingering-close.js'
@@ -178,6 +179,7 @@ export class SocketConnection<Config extends HandlerConfig = HandlerConfig>
   }
 
   isDelivering(): boolean {
+    this.#watchLingerDeadline()
     this.#lingerProgress ??= trackSocketProgress(this.fd, this.socket)
     const progress = this.#lingerProgress
     const wasHeld = progress.isOutputHeld
@@ -185,6 +187,24 @@ export class SocketConnection<Config extends HandlerConfig = HandlerConfig>
     // The last bytes may have arrived a moment ago, so the client gets one more period.
     if (!progress.isOutputHeld) return wasHeld
     return idleMs < this.#maxLingerStallMs
+  }
+
+  /** A client that may still be sending gets its first period, or it might miss the response. */
+  get isLingerOverdue(): boolean {
+    const hasHadFirstPeriod = this.#lingerProgress !== undefined
+    const isPastDeadline = slotOf(this.kid)?.parking.isPastLingerDeadline === true
+    return isPastDeadline && (hasHadFirstPeriod || this.socket.expectsNothing)
+  }
+
+  onLingerEnd(): void {
+    const parking = slotOf(this.kid)?.parking
+    if (parking?.isDraining && !this.socket.destroyed && readSendQueue(this.fd).isHeld)
+      parking.countLeftToKernel?.()
+  }
+
+  /** Only a socket that can become overdue subscribes, so that the others cost nothing. */
+  #watchLingerDeadline(): void {
+    slotOf(this.kid)?.parking.onDrainPoll(lingeringSockets.closeOverdueSockets)
   }
 
   /**
@@ -260,6 +280,7 @@ export class SocketConnection<Config extends HandlerConfig = HandlerConfig>
     }
     if (!socket.writableFinished || this.#phase === 'reading') return
     lingeringSockets.add(socket)
+    if (socket.expectsNothing) this.#watchLingerDeadline()
     this.onFinished()
     this.#events?.complete()
   }

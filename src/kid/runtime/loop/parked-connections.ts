@@ -40,8 +40,9 @@ export class ParkedConnections implements Parking {
   isDraining: boolean
   /** Set by the parent's command `closing`. */
   isStopping = false
-  /** Set at each poll of the drain. */
+  /** These two are set at each poll of the drain. */
   isPastStallDeadline = false
+  isPastLingerDeadline = false
   /** Set by the scoreboard. */
   countClose: (reason: CloseReason) => void = () => {}
   readonly #unparkListeners = new Set<() => void>()
@@ -53,6 +54,7 @@ export class ParkedConnections implements Parking {
   readonly #io: KidIo
   #trimTimer: object | undefined
   #remainingRebalanceCloses = 0
+  #leftToKernelCount = 0
   /** Cached, because every response reads it. */
   #softLimit: number
 
@@ -104,7 +106,18 @@ export class ParkedConnections implements Parking {
     this.#drainPollListeners.add(listener)
   }
 
+  countLeftToKernel(): void {
+    this.#leftToKernelCount++
+  }
+
   // Called by the kid.
+
+  /** How often `countLeftToKernel` was called since the last call of this method. */
+  takeLeftToKernelCount(): number {
+    const count = this.#leftToKernelCount
+    this.#leftToKernelCount = 0
+    return count
+  }
 
   /** Stops further parking, because the server is about to stop. */
   stopParking(): void {
@@ -117,8 +130,9 @@ export class ParkedConnections implements Parking {
   }
 
   /** Lets protocols close the connections that have become idle during the drain. */
-  pollDrain(isPastStallDeadline: boolean): void {
-    this.isPastStallDeadline = isPastStallDeadline
+  pollDrain(progress: { isPastStallDeadline: boolean; isPastLingerDeadline: boolean }): void {
+    this.isPastStallDeadline = progress.isPastStallDeadline
+    this.isPastLingerDeadline = progress.isPastLingerDeadline
     for (const listener of this.#drainPollListeners) listener()
   }
 

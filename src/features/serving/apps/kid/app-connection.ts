@@ -34,6 +34,7 @@ export class AppConnection extends SocketConnection {
   #held: { readonly bytes: unknown; readonly since: number } | undefined
   /** Since when the client's side has been closed while the app does not read. */
   #unreadSince: number | undefined
+  #isPeerGone = false
   /** The app has ended its side and still reads, but the transfer has stalled. */
   #hasStalledAfterEnd = false
 
@@ -52,7 +53,10 @@ export class AppConnection extends SocketConnection {
 
   get #isForgotten(): boolean {
     const since = this.#unreadSince
-    return since !== undefined && !this.socket.isRead && performance.now() - since >= leakTimeoutMs
+    if (since === undefined || this.socket.isRead) return false
+    // A drain that is short of time still waits for pending work, which may read the input.
+    if (this.#isPeerGone && slotOf(this.kid)?.parking.isPastStallDeadline) return true
+    return performance.now() - since >= leakTimeoutMs
   }
 
   /** Lets the connection release its slot while it is idle. */
@@ -97,7 +101,8 @@ export class AppConnection extends SocketConnection {
     else if (peer === 'open' || socket.isRead) this.#unreadSince = undefined
     else {
       this.#unreadSince ??= performance.now()
-      if (peer === 'gone' || this.#isForgotten) this.#releaseSlot()
+      this.#isPeerGone = peer === 'gone'
+      if (this.#isPeerGone || this.#isForgotten) this.#releaseSlot()
     }
   }
 

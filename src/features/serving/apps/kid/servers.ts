@@ -11,6 +11,7 @@ import { loadBuiltinModule } from '../../../../common/builtins.js'
 import { canonicalHost, isSameHost } from '../../../../common/ip-address.js'
 import { replaceListeners, type StoredListener } from '../../../../kid/runtime/handler/listeners.js'
 import type { ConnectionSocket } from '../../sockets/connection-socket.js'
+import { lingeringSockets } from '../../sockets/lingering-close.js'
 import { admitConnection } from '../../sockets/server-settings.js'
 import type { AppConnection } from './app-connection.js'
 import { runAsPrimary } from './cluster-worker.js'
@@ -113,7 +114,8 @@ export class ServerInterceptor {
           : serverAddress(sharedServer, listenerClaims.opensListenersOnRequest)
       },
       getConnections(this: Server, callback: (error: Error | null, count: number) => void): Server {
-        const sharedCount = servers.#countConnections(this)
+        const sharedCount =
+          servers.#countConnections(this) - lingeringSockets.countPostponedCloses(this)
         return getConnections.call(this, (error, others) => callback(error, sharedCount + others))
       },
       async [Symbol.asyncDispose](this: Server): Promise<void> {

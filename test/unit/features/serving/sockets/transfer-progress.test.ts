@@ -2,7 +2,10 @@
 
 import { type Test, test } from 'tap'
 import { AppConnection } from '../../../../../src/features/serving/apps/kid/app-connection.js'
-import { LINGER_TIMEOUT_MS } from '../../../../../src/features/serving/sockets/lingering-close.js'
+import {
+  LINGER_TIMEOUT_MS,
+  lingeringSockets,
+} from '../../../../../src/features/serving/sockets/lingering-close.js'
 import {
   HALF_CLOSED_IDLE_MS,
   SocketConnection,
@@ -178,6 +181,26 @@ for (const kind of ['TCP', 'Unix']) {
       for (stallMs of [4_999, 5_000, 29_999, 30_000, 3_600_000])
         t.equal(connection.isDelivering(), stallMs < maxStallMs, `after ${stallMs} ms`)
       await close()
+    })
+  }
+
+  for (const expectsNothing of [false, true]) {
+    const outcome = expectsNothing ? 'closes at once if no input is due' : 'keeps its first 2 s'
+    test(`lingering ${kind} socket: past a drain's deadline, it ${outcome}`, async (t) => {
+      const { socket, slot, pass } = await serve(t, kind, endIntoKernel)
+      await pollUntil(() => socket.writableFinished)
+      socket.expectsNothing = expectsNothing
+      lingeringSockets.closeOverdueSockets()
+      t.notOk(socket.destroyed, 'not before the deadline')
+      let leftCount = 0
+      const countLeftToKernel = () => leftCount++
+      Object.assign(slot.parking, reload, { isPastLingerDeadline: true, countLeftToKernel })
+      lingeringSockets.closeOverdueSockets()
+      t.equal(socket.destroyed, expectsNothing)
+      await pass(LINGER_TIMEOUT_MS)
+      lingeringSockets.closeOverdueSockets()
+      await pollUntil(() => socket.closed)
+      t.equal(leftCount, 1)
     })
   }
 
