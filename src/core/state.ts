@@ -172,6 +172,8 @@ export function newState(settings: CoreSettings, firstKid: KidNumber = 1) {
       gaveUp: false,
       /** Another parent serves the listeners now. */
       handedOver: false,
+      /** The kids drain for a handover, and no stop has followed it. */
+      isOnlyHandover: false,
     },
   }
 }

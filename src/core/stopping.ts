@@ -22,6 +22,7 @@ const maxDrainReserveMs = 5_000
 export function beginStop(step: Step, graceful: boolean, backlogLengths: readonly number[]): void {
   const { state, now } = step
   if (state.phase === 'stopped') return
+  state.shutdown.isOnlyHandover = false
   if (!graceful) {
     quitAllKids(step, backlogLengths)
     return
@@ -107,6 +108,7 @@ export function drainAfterHandover(step: Step): void {
   if (state.phase !== 'running' && state.phase !== 'parked') return
   state.shutdown.since = now
   state.shutdown.stopBy = now + state.settings.leaveTimeout
+  state.shutdown.isOnlyHandover = true
   drainAllKids(step)
   closeListeners(step, [], true)
 }

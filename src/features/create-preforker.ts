@@ -27,7 +27,7 @@ import { createProcessActivitySampler } from './monitoring/stacks/process-activi
 import { Schedule } from './operations/schedule/in-parent.js'
 import { createHooksFeature } from './operations/service/hooks.js'
 import { createKidShutdownFeature } from './operations/service/kid-shutdown.js'
-import { receiveLostLineCounts } from './operations/service/lost-log-lines.js'
+import { OldParent } from './operations/service/old-parent.js'
 import {
   type OptionSourceInfo,
   type ReadOptions,
@@ -90,6 +90,7 @@ function addFeatures(server: Server, isTrial: boolean): HandoverFeatures {
     reloadWarnings: () => apps.reloadWarnings,
   }
   const admin = createAdminInterface(server, adminInputs)
+  const oldParent = new OldParent(server)
   // Each hook is called in this order. It matters in one place: the admin interface must have
   // claimed its listeners from the old parent before `messages` asks that parent for its store,
   // because the old kids may then drain.
@@ -116,7 +117,7 @@ function addFeatures(server: Server, isTrial: boolean): HandoverFeatures {
     createKidShutdownFeature(server),
     emitHealthEvents(server, adminInputs, admin?.collector),
     createHooksFeature(server),
-    receiveLostLineCounts(server),
+    oldParent,
   ]
   server.setFeatures({
     hooks: hooks.filter((feature) => feature !== undefined),
@@ -130,6 +131,7 @@ function addFeatures(server: Server, isTrial: boolean): HandoverFeatures {
     timings,
     accessLog,
     messaging: messages,
+    oldParent,
   })
   return { admin, messages, schedule, clientLimits }
 }

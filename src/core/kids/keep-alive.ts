@@ -86,7 +86,7 @@ function limitKidsInDrainGrace(step: Step): void {
  * drainGrace. After an ordinary reload or an upgrade, other kids are serving.
  */
 function isDrainGraceShortened({ phase, shutdown, settings }: State): boolean {
-  const isAwaited = (phase === 'leaving' && !shutdown.handedOver) || replacesInPlace(settings)
+  const isAwaited = (phase === 'leaving' && !shutdown.isOnlyHandover) || replacesInPlace(settings)
   return isAwaited && !settings.hasExplicitDrainGrace
 }
 

@@ -49,10 +49,10 @@ export interface Handover {
   /** Takes the socket to the old parent, for features. The caller must close it. */
   takeSocket(): number | undefined
   /**
-   * Returns a new descriptor on which the old parent reports its lost log lines, which the caller
-   * must close. Undefined if that release reports none.
+   * Returns a new descriptor of the socket that stays connected while the old parent drains, which
+   * the caller must close. Undefined if that release has none.
    */
-  openLostLineReports(): number | undefined
+  openLink(): number | undefined
   /** Notifies the old parent that this one is up. */
   confirmTakeover(): void
   /** Closes whatever was not claimed. `why` describes the failure. */
@@ -147,6 +147,15 @@ export interface ServerFeatures {
   readonly timings?: StepObserver
   readonly accessLog?: ReopenableLog | undefined
   readonly messaging?: ServerMessaging
+  readonly oldParent?: DrainingParent
+}
+
+/** The parent that an upgrade has replaced. Implemented in features/operations/service. */
+export interface DrainingParent {
+  /** Does nothing if there is no such parent. */
+  requestStop(graceful: boolean): void
+  /** Resolves when a parent that was asked to stop has done so, or its time is up. */
+  waitForStop(): Promise<void>
 }
 
 /** Implemented in features/serving/listeners/socket-activation. */

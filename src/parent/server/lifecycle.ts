@@ -308,6 +308,7 @@ export class ServerLifecycle {
     // Wait for the remaining output of dead kids.
     await parent?.actions.outputFlushed
     this.leftoverPipes.closeAll()
+    await this.features.oldParent?.waitForStop()
     await this.#waitForLogReaders()
     const noneStarted = parent?.state.pool.hasEverBeenUp === false && parent.state.shutdown.gaveUp
     // A failure that a kid reported by its exit code takes precedence, even if the others died too.

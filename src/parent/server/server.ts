@@ -122,6 +122,7 @@ export class Server extends EventEmitter<PreforkerEvents> implements ServerView 
   stop(options: { graceful?: boolean } = {}): Promise<void> {
     warnAboutStopArgument(options)
     const { graceful = true } = options
+    this.#lifecycle.features.oldParent?.requestStop(graceful)
     const closed = this.#lifecycle.stop(graceful)
     // End the canary now, because the server may keep running for stopDelay.
     this.reloads.abortCanary('the server is stopping')
@@ -284,6 +285,7 @@ export class Server extends EventEmitter<PreforkerEvents> implements ServerView 
   /** Like `park`, but settles when the last kid has exited. */
   async parkAndWait(): Promise<void> {
     const { parent } = this.#lifecycle
+    parent?.sendCommand('awaited')
     parent?.dispatch({ type: 'park' })
     while (parent !== undefined && parent.state.kids.size > 0) await once(this, 'gone')
   }

@@ -236,6 +236,10 @@ testScripts({
       handOver: leave 2, leave 3, leave 4, unwatch, closeListener;
       pass 1000: kill 4 for stop timeout`,
   ],
+  'drain grace: a stop after an upgrade handover shortens it': [
+    { startKids: 1, maxKids: 1 },
+    '1 parks 1; handOver: leave 1, unwatch, closeListener; pass 1000; stop; turn: unpark 1 stop',
+  ],
   'waiting requests: cause a spawn while no kid is idle': [
     { startKids: 1, maxKids: 3 },
     `

@@ -4,11 +4,7 @@
  * such as `log 12 ENOSPC`, on the socket on which the new parent has answered.
  */
 
-import type { ParentFeature } from '../../../parent/loop/features.js'
 import type { Server } from '../../../parent/server/server.js'
-import { LineSplitter } from '../../../protocol/line-splitter.js'
-import { close, read, shouldRetryRead } from '../../../system/descriptors.js'
-import { FdWatcher } from '../../../system/watch.js'
 
 type LostLineCounters = Pick<Server, 'lostLineCounters'>
 
@@ -22,31 +18,8 @@ export function sendLostLineCounts(
   }
 }
 
-/** Adds the old parent's losses to this server's logs, until the old parent exits. */
-export function receiveLostLineCounts(server: LostLineCounters): ParentFeature {
-  let watch: FdWatcher | undefined
-  const stopReading = () => {
-    if (watch === undefined) return
-    watch.close()
-    close(watch.fd)
-    watch = undefined
-  }
-  const splitter = new LineSplitter((line) => {
-    const [, name = '', lines, cause = ''] = /^(\w+) (\d{1,15}) ([\w ]+)$/.exec(line) ?? []
-    server.lostLineCounters.get(name)?.addLostLines(Number(lines), cause)
-  }, stopReading)
-  return {
-    async open(handover) {
-      const fd = handover?.openLostLineReports()
-      if (fd === undefined) return
-      const buffer = Buffer.allocUnsafe(4_096)
-      watch = new FdWatcher(fd, () => {
-        const bytes = read(fd, buffer)
-        if (bytes > 0) splitter.feed(buffer, bytes)
-        else if (!shouldRetryRead(bytes)) stopReading()
-      }).unref()
-      watch.start()
-    },
-    close: stopReading,
-  }
+/** Adds a loss of the old parent to this server's logs. Ignores any other line. */
+export function receiveLostLineCount({ lostLineCounters }: LostLineCounters, line: string): void {
+  const [, name = '', lines, cause = ''] = /^(\w+) (\d{1,15}) ([\w ]+)$/.exec(line) ?? []
+  lostLineCounters.get(name)?.addLostLines(Number(lines), cause)
 }

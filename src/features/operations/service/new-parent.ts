@@ -12,6 +12,7 @@ import { CpuStarvation } from '../../../parent/kids/cpu-starvation.js'
 import { escapeInvisibleCharacters } from '../../../parent/kids/kid-output.js'
 import { eofTimeoutMs } from '../../../parent/kids/output-pipe.js'
 import type { KeyedListener } from '../../../parent/loop/features.js'
+import { LineSplitter } from '../../../protocol/line-splitter.js'
 import { close, openSocketPair, writeText } from '../../../system/descriptors.js'
 import type { FileTrustRecord } from '../../../system/processes/file-trust.js'
 import type { PreforkdCommand } from '../../../system/processes/preforkd-command.js'
@@ -20,7 +21,7 @@ import {
   signalProcess,
   startProcess,
 } from '../../../system/processes/start-process.js'
-import { newParentUpLine } from './system/handover.js'
+import { newParentUpLine, stopLines } from './system/handover.js'
 import { type ClientLimitsHandover, encodeHandover } from './system/handover-format.js'
 
 /** Like a kid, a new parent that has to wait for a CPU gets up to this many times its timeout. */
@@ -138,7 +139,18 @@ export class NewParent {
     return !this.#replySocket.destroyed && writeText(this.#replyFd, line) === line.length
   }
 
-  /** Ends `send`. */
+  /** Calls `stop` if the new parent is asked to stop. Call this once that parent is up. */
+  onStopRequest(stop: (graceful: boolean) => void): void {
+    const onLine = (line: string): void => {
+      if (line === stopLines.graceful || line === stopLines.quick) stop(line === stopLines.graceful)
+    }
+    const splitter = new LineSplitter(onLine, () => this.disconnect())
+    this.#replySocket.on('data', (chunk: Buffer) => splitter.feed(chunk, chunk.length))
+    // If this fails, the new parent is gone or too old to ask.
+    this.send(`${stopLines.offer}\n`)
+  }
+
+  /** Ends `send` and `onStopRequest`. */
   disconnect(): void {
     this.#replySocket.destroy()
   }

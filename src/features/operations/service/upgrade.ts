@@ -207,6 +207,7 @@ export class Upgrade {
     this.#notifier?.notifyMainPid(newParent.pid)
     admin?.stopAcceptingForHandover()
     sendLostLineCounts(server, (line) => newParent.send(line))
+    newParent.onStopRequest((graceful) => void server.stop({ graceful }).catch(() => {}))
     const disconnect = () => newParent.disconnect()
     server.handOverListeners().then(disconnect, disconnect)
   }

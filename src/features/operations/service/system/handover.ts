@@ -17,6 +17,12 @@ import { handoverVariable } from './handover-variable.js'
 /** The line that the new parent writes when it is up. */
 export const newParentUpLine = 'up\n'
 
+/**
+ * The lines that pass a stop on to the old parent. The new parent waits for `offer`, because up to
+ * 0.7.0 an old parent takes `up` for a failure if it reads another line along with it.
+ */
+export const stopLines = { offer: 'stoppable', graceful: 'stop', quick: 'quit' } as const
+
 /** The listeners and state that the old parent has handed over. */
 export class Handover implements Left {
   /** The number for this parent's first kid. */
@@ -128,8 +134,8 @@ export class Handover implements Left {
     return fd
   }
 
-  /** Returns a descriptor on which the old parent reports its lost log lines, if it does. */
-  openLostLineReports(): number | undefined {
+  /** Returns a descriptor that stays connected while the old parent drains, if it has one. */
+  openLink(): number | undefined {
     if (!sendsLostLineReports(this.#replyFd)) return undefined
     const fd = binding.duplicate(this.#replyFd, firstInheritedFd)
     return fd < 0 ? undefined : fd
