@@ -174,9 +174,14 @@ export class BlockingConnection {
     })
   }
 
-  /** Shuts down the write side, so that the client reads EOF. Reading still works. */
-  end(): void {
+  /**
+   * Writes `data`, if any, and shuts down the write side, so that the client reads EOF. Reading
+   * still works.
+   */
+  end(data?: Bytes | string): void {
     this.#assertNotClosed()
+    // A handler that was written for a `net.Socket` may pass null or a callback.
+    if (data != null && typeof data !== 'function') this.write(data)
     if (this.#state !== 'open') return
     this.#state = 'ended'
     // Errors such as ENOTCONN are ignored: the client has already disconnected.

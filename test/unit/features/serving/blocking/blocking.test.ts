@@ -164,6 +164,24 @@ t.test(
   },
 )
 
+t.test('BlockingConnection: end(data) sends its data before the FIN', async (t) => {
+  for (const [data, expected] of [
+    ['text', 'text'],
+    [Buffer.from('bytes'), 'bytes'],
+    [null, ''],
+    [() => {}, ''],
+  ]) {
+    const { connection, client } = await connectPair(t)
+    connection.end(data as never)
+    const buffer = Buffer.alloc(100)
+    for (const text of [expected, '']) {
+      t.equal(waitForDescriptor(client, 'readable', 25_000), 'ready')
+      t.equal(buffer.toString('latin1', 0, read(client, buffer)), text)
+    }
+    t.throws(() => connection.end('lost'), /already closed/)
+  }
+})
+
 t.test('BlockingConnection: after end() it can still read, but not write', async (t) => {
   const { connection, client } = await connectPair(t)
   connection.write('answer')
