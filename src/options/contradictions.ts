@@ -82,12 +82,12 @@ export function areMutuallyExclusive(
 }
 
 function hasRequiredOptions(name: OptionName, givenOptions: OptionValues): boolean {
-  return Object.entries(getOptionDefinition(name).requiredOptions?.options ?? {}).every(
-    ([other, values]) => {
-      const value = givenOptions[other] ?? defaultValueOf(other as OptionName, givenOptions)
-      return values === 'any' ? value !== undefined : values.some((each) => each === value)
-    },
-  )
+  const { options = {}, alternative } = getOptionDefinition(name).requiredOptions ?? {}
+  if (alternative !== undefined && givenOptions[alternative] !== undefined) return true
+  return Object.entries(options).every(([other, values]) => {
+    const value = givenOptions[other] ?? defaultValueOf(other as OptionName, givenOptions)
+    return values === 'any' ? value !== undefined : values.some((each) => each === value)
+  })
 }
 
 /** Whether an option could be set beside the given ones. */

@@ -46,6 +46,8 @@ export interface OptionDefinition {
   /** The options that this one requires, each with its allowed values or `any`. */
   readonly requiredOptions?: {
     readonly options: Readonly<Record<string, readonly string[] | 'any'>>
+    /** An option that meets the requirement by itself. */
+    readonly alternative?: string
     readonly reason: string
   }
   /** What the parent creates at the option's path. */

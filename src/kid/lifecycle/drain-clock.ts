@@ -3,6 +3,7 @@
 import type { DeadlineCommand } from '../../protocol/commands.js'
 import { blocksClientsInDrain, extendDrainDeadline } from '../../protocol/drain-deadline.js'
 import { monotonicOffsetMs } from '../../system/event-loop.js'
+import type { DrainProgress } from '../runtime/contract.js'
 import type { KidStartupInfo } from '../runtime/loop/startup-info.js'
 import { computeDrainDeadlines, type DrainDeadlines } from './drain-deadlines.js'
 
@@ -79,8 +80,19 @@ export class DrainClock {
       isExitUrgent: this.isExitUrgent,
       isBlockingClients: this.isBlockingClients,
       hasShutdownCode: this.#hasShutdownCode(),
+      hasAppDrainGrace:
+        this.#settings.serves.kind === 'app' && this.#settings.given.includes('drainGrace'),
       waitForWork: this.#settings.waitForWork,
     })
+  }
+
+  get progress(): DrainProgress {
+    return {
+      isPastStallDeadline: this.isPast('stallDeadline'),
+      isPastLingerDeadline: this.isPast('lingerDeadline'),
+      isPastGraceDeadline: this.isPast('graceDeadline'),
+      isPastSignalDeadline: this.isPast('signalDeadline'),
+    }
   }
 
   isPast(limit: keyof DrainDeadlines): boolean {

@@ -33,6 +33,8 @@ export interface DrainInputs {
   readonly isBlockingClients: boolean
   /** Whether there is a SIGTERM listener, a `teardown` or an app to close. */
   readonly hasShutdownCode: boolean
+  /** Whether the kid runs an app, and the user has set `drainGrace`. */
+  readonly hasAppDrainGrace: boolean
   readonly waitForWork: KidSettings['waitForWork']
 }
 
@@ -55,6 +57,8 @@ export interface DrainDeadlines {
   readonly exitDeadline: number
   /** From then on, no socket lingers beyond its first 2 s, even if its output still moves. */
   readonly lingerDeadline: number
+  /** `drainGrace` ends then at the latest, because an app gets its signal only afterwards. */
+  readonly graceDeadline: number
 }
 
 export function computeDrainDeadlines(facts: DrainInputs): DrainDeadlines {
@@ -73,7 +77,8 @@ export function computeDrainDeadlines(facts: DrainInputs): DrainDeadlines {
   // Shutdown code runs after the last socket, and must not lose all its time to one client.
   const stallMs = facts.hasShutdownCode ? timeoutMs / 2 : timeoutMs
   const closeDeadline = killDeadline - closeReserveMs
-  const lingerDeadline = facts.hasShutdownCode ? killDeadline - timeoutMs / 2 : closeDeadline
+  const halfTimeAt = killDeadline - timeoutMs / 2
+  const lingerDeadline = facts.hasShutdownCode ? halfTimeAt : closeDeadline
   return {
     workDeadline: Math.max(responseWorkEndsAt, Math.min(rawDeadline, rawWorkEndsAt)),
     timersDeadline: isExitUrgent ? Math.max(responseWorkEndsAt, rawWorkEndsAt) : signalDeadline,
@@ -84,6 +89,7 @@ export function computeDrainDeadlines(facts: DrainInputs): DrainDeadlines {
     closeDeadline,
     exitDeadline: killDeadline - Math.min(maxTeardownReserveMs, timeoutMs / 10),
     lingerDeadline: facts.isBlockingClients ? startedAt : lingerDeadline,
+    graceDeadline: facts.hasAppDrainGrace ? halfTimeAt : closeDeadline,
   }
 }
 

@@ -440,10 +440,7 @@ export class DrainSequence {
     const { connections, loop } = this.#kid
     const now = performance.now()
     this.#clock.extendForQueue(loop.overload.queueShrankAt)
-    connections.parking.pollDrain({
-      isPastStallDeadline: this.#clock.isPast('stallDeadline'),
-      isPastLingerDeadline: this.#clock.isPast('lingerDeadline'),
-    })
+    connections.parking.pollDrain(this.#clock.progress)
     this.#recordActivity()
     if (now >= this.#closeStreamsAt) {
       const endless = this.#connections.listEndless(

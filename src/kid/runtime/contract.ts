@@ -174,16 +174,24 @@ export interface Slot extends ConnectionFacts {
   measureWaitMs(now: number): number
 }
 
+/** Which deadlines of a drain have passed. A kid of 0.7.0 has only the first, and older ones none. */
+export interface DrainProgress {
+  /** There is no more time for sockets whose output has stalled. */
+  readonly isPastStallDeadline: boolean
+  /** There is no more time for lingering sockets, even if their output moves. */
+  readonly isPastLingerDeadline: boolean
+  /** The `drainGrace` that the user has set for an app is over, whatever its value. */
+  readonly isPastGraceDeadline: boolean
+  /** The rest of the time belongs to the shutdown code. */
+  readonly isPastSignalDeadline: boolean
+}
+
 /**
  * The state of a kid's parked connections, which all its slots share. A listener that is added
  * through several connections is called once.
  */
-export interface Parking extends KidParkingState {
+export interface Parking extends KidParkingState, Partial<DrainProgress> {
   readonly maxKids: number
-  /** Whether a drain has no more time for stalled lingering sockets. Absent up to 0.6.0. */
-  readonly isPastStallDeadline?: boolean
-  /** The same for those whose output still moves. Absent up to 0.7.0. */
-  readonly isPastLingerDeadline?: boolean
   /** Counts a socket that a drain closes while the kernel holds its output. Absent up to 0.7.0. */
   countLeftToKernel?(): void
   /** Reports that a response closes its connection because of `isRebalancing`. */

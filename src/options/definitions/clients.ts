@@ -69,9 +69,13 @@ export const clientOptionDefinitions = {
     kind: durationOrOffKind,
     defaultDescription: 'keepAliveTimeout, at most half of stopTimeout; 1 s in a stop',
     description:
-      'How long a kid that is shutting down keeps an idle keep-alive connection open, so that it can answer one more request with Connection: close (http). An app cannot set this option, and gets the default for a keepAliveTimeout of 5s.',
+      'How long a kid that is shutting down keeps an idle keep-alive connection open, so that it can answer one more request with Connection: close (http). For an app, the default is that of a keepAliveTimeout of 5s, and a value that you set ends at half of the timeout of the drain.',
     consumers: ['kid'],
-    requiredOptions: requiresHttpProtocol,
+    requiredOptions: {
+      options: requiresHttpProtocol.options,
+      alternative: 'app',
+      reason: 'it applies only to HTTP handler modules and to apps',
+    },
     shorterThan: { option: 'stopTimeout', reason: 'the grace period is part of that time' },
   },
   maxParked: {

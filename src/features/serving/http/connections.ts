@@ -39,6 +39,12 @@ type Connection = HttpConnection | Http2Connection
 /** `_parent` is Node's undocumented reference to the TCP socket under a TLS socket. */
 type TlsSocketWithParent = TLSSocket & { readonly _parent?: ConnectionSocket }
 
+/**
+ * A distant client needs a round trip to send its next request, so a drain does not take a
+ * connection for idle any sooner.
+ */
+const minIdleMs = 1_000
+
 export class HttpConnections implements SharedServerState {
   readonly limits: HttpLimits
   /** Called whenever the last open connection closes. */
@@ -53,6 +59,7 @@ export class HttpConnections implements SharedServerState {
   #tickTimer: NodeJS.Timeout | undefined
   /** Until then, a draining kid keeps idle connections open. */
   #graceEndsAt = Number.POSITIVE_INFINITY
+  #isUnparked = false
   #hasWarnedAboutKeepAlive = false
 
   constructor(server: Server, limits: HttpLimits) {
@@ -147,7 +154,8 @@ export class HttpConnections implements SharedServerState {
     if (this.kid !== undefined) return
     this.kid = kid
     const beginDrain = () => {
-      for (const connection of this.#openConnections) connection.onDrain()
+      for (const connection of this.#openConnections)
+        connection.onDrain(this.#mayHaveRequestInFlight)
       // During the grace period, each client's next response can carry `Connection: close`, so that
       // no request is lost.
       this.#graceEndsAt = performance.now() + this.limits.drainGrace
@@ -158,13 +166,24 @@ export class HttpConnections implements SharedServerState {
 
   readonly #endDrainGrace = (): void => {
     this.#graceEndsAt = 0
+    this.#isUnparked = true
     this.#closeIdleConnections()
   }
 
   /** Runs at each poll of a drain, because a client that has just connected is not idle yet. */
   readonly #closeIdleConnections = (): void => {
-    if (performance.now() < this.#graceEndsAt) return
-    for (const connection of this.#openConnections) connection.endIfIdle()
+    const isGraceOver = performance.now() >= this.#graceEndsAt || this.#parking?.isPastGraceDeadline
+    for (const connection of this.#openConnections) {
+      if (connection instanceof Http2Connection) connection.onDrain(this.#mayHaveRequestInFlight)
+      if (isGraceOver && !this.#mayHaveRequestInFlight(connection)) connection.endIfIdle()
+    }
+  }
+
+  /** A close would reset that request. So would GOAWAY, after which Node.js stops reading. */
+  readonly #mayHaveRequestInFlight = ({ idleSince }: Connection): boolean => {
+    if (idleSince === undefined || this.#isUnparked || this.#parking?.isPastSignalDeadline)
+      return false
+    return performance.now() - idleSince < Math.min(minIdleMs, this.limits.drainGrace)
   }
 
   /**

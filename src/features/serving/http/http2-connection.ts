@@ -74,7 +74,6 @@ export class Http2Connection implements ConnectionActivity {
     this.#fd = (socket as Partial<ConnectionSocket>).descriptor ?? -1
     this.#progress = trackSocketProgress(this.#fd, socket)
     this.#slot.activity = this
-    if (this.#slot.parking.isDraining) this.#closeForReason('drain')
   }
 
   isAppWorking(): boolean {
@@ -155,8 +154,12 @@ export class Http2Connection implements ConnectionActivity {
     )
   }
 
-  onDrain(): void {
-    afterNextPollPhase(() => this.#closeForReason('drain'))
+  /** Sends GOAWAY once the pending input is read, unless `shouldWait` then returns true. */
+  onDrain(shouldWait?: (connection: Http2Connection) => boolean): void {
+    if (this.#isClosing) return
+    afterNextPollPhase(() => {
+      if (!shouldWait?.(this)) this.#closeForReason('drain')
+    })
   }
 
   /**

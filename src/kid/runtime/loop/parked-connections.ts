@@ -4,7 +4,7 @@
  */
 
 import type { CloseReason } from '../../../protocol/close-reasons.js'
-import type { Parking } from '../contract.js'
+import type { DrainProgress, Parking } from '../contract.js'
 import type { Scheduler } from '../scheduler/types.js'
 import type { KidIo } from './kid-io.js'
 import type { QueueDelay } from './queue-delay.js'
@@ -40,9 +40,11 @@ export class ParkedConnections implements Parking {
   isDraining: boolean
   /** Set by the parent's command `closing`. */
   isStopping = false
-  /** These two are set at each poll of the drain. */
+  /** These four are set at each poll of the drain. */
   isPastStallDeadline = false
   isPastLingerDeadline = false
+  isPastGraceDeadline = false
+  isPastSignalDeadline = false
   /** Set by the scoreboard. */
   countClose: (reason: CloseReason) => void = () => {}
   readonly #unparkListeners = new Set<() => void>()
@@ -130,9 +132,8 @@ export class ParkedConnections implements Parking {
   }
 
   /** Lets protocols close the connections that have become idle during the drain. */
-  pollDrain(progress: { isPastStallDeadline: boolean; isPastLingerDeadline: boolean }): void {
-    this.isPastStallDeadline = progress.isPastStallDeadline
-    this.isPastLingerDeadline = progress.isPastLingerDeadline
+  pollDrain(progress: DrainProgress): void {
+    Object.assign(this, progress)
     for (const listener of this.#drainPollListeners) listener()
   }
 

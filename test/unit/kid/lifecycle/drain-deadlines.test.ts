@@ -17,23 +17,25 @@ const reload: DrainInputs = {
   isExitUrgent: false,
   isBlockingClients: false,
   hasShutdownCode: true,
+  hasAppDrainGrace: false,
   waitForWork: 'on',
 }
 
 // biome-ignore format: one per line
-const rows: [title: string, facts: Partial<DrainInputs>, workTimersPollsRawStallSignalCloseExitLinger: number[]][] = [
-  ['a reload', {}, [16_000, 25_000, 5_000, 25_000, 15_000, 25_000, 27_000, 29_500, 15_000]],
-  ['a stop', { isExitUrgent: true }, [4_000, 4_000, 0, 5_000, 0, 25_000, 27_000, 29_500, 15_000]],
-  ['a duration in a reload', { waitForWork: 8_000 }, [9_000, 25_000, 5_000, 25_000, 15_000, 25_000, 27_000, 29_500, 15_000]],
-  ['a duration in a stop', { waitForWork: 8_000, isExitUrgent: true }, [9_000, 9_000, 0, 5_000, 0, 25_000, 27_000, 29_500, 15_000]],
-  ['a duration beyond the timeout', { waitForWork: 60_000 }, [25_000, 25_000, 5_000, 25_000, 15_000, 25_000, 27_000, 29_500, 15_000]],
-  ['a late response', { lastResponseAt: 24_000, isExitUrgent: true }, [25_000, 25_000, 0, 5_000, 0, 25_000, 27_000, 29_500, 15_000]],
-  ['raw traffic in a reload', { lastRawActivityAt: 8_000 }, [23_000, 25_000, 5_000, 25_000, 15_000, 25_000, 27_000, 29_500, 15_000]],
-  ['raw traffic in a stop', { lastRawActivityAt: 8_000, isExitUrgent: true }, [5_000, 11_000, 0, 5_000, 0, 25_000, 27_000, 29_500, 15_000]],
-  ['no shutdown code', { hasShutdownCode: false }, [16_000, 25_000, 5_000, 25_000, 25_000, 25_000, 29_000, 29_500, 29_000]],
-  ['a short timeout', { killDeadline: 4_000, timeoutMs: 4_000 }, [2_000, 2_000, 2_000, 2_000, 2_000, 2_000, 3_000, 3_600, 2_000]],
-  ['a --single reload', { isExitUrgent: true, isBlockingClients: true }, [4_000, 4_000, 0, 5_000, 0, 25_000, 27_000, 29_500, 0]],
-  ['a stop whose backlog took 10 s', { isExitUrgent: true, killDeadline: 20_000 }, [4_000, 4_000, 0, 5_000, 0, 15_000, 17_000, 19_500, 5_000]],
+const rows: [title: string, facts: Partial<DrainInputs>, workTimersPollsRawStallSignalCloseExitLingerGrace: number[]][] = [
+  ['a reload', {}, [16_000, 25_000, 5_000, 25_000, 15_000, 25_000, 27_000, 29_500, 15_000, 27_000]],
+  ['a stop', { isExitUrgent: true }, [4_000, 4_000, 0, 5_000, 0, 25_000, 27_000, 29_500, 15_000, 27_000]],
+  ['a duration in a reload', { waitForWork: 8_000 }, [9_000, 25_000, 5_000, 25_000, 15_000, 25_000, 27_000, 29_500, 15_000, 27_000]],
+  ['a duration in a stop', { waitForWork: 8_000, isExitUrgent: true }, [9_000, 9_000, 0, 5_000, 0, 25_000, 27_000, 29_500, 15_000, 27_000]],
+  ['a duration beyond the timeout', { waitForWork: 60_000 }, [25_000, 25_000, 5_000, 25_000, 15_000, 25_000, 27_000, 29_500, 15_000, 27_000]],
+  ['a late response', { lastResponseAt: 24_000, isExitUrgent: true }, [25_000, 25_000, 0, 5_000, 0, 25_000, 27_000, 29_500, 15_000, 27_000]],
+  ['raw traffic in a reload', { lastRawActivityAt: 8_000 }, [23_000, 25_000, 5_000, 25_000, 15_000, 25_000, 27_000, 29_500, 15_000, 27_000]],
+  ['raw traffic in a stop', { lastRawActivityAt: 8_000, isExitUrgent: true }, [5_000, 11_000, 0, 5_000, 0, 25_000, 27_000, 29_500, 15_000, 27_000]],
+  ['no shutdown code', { hasShutdownCode: false }, [16_000, 25_000, 5_000, 25_000, 25_000, 25_000, 29_000, 29_500, 29_000, 29_000]],
+  ['an app with drainGrace', { hasAppDrainGrace: true }, [16_000, 25_000, 5_000, 25_000, 15_000, 25_000, 27_000, 29_500, 15_000, 15_000]],
+  ['a short timeout', { killDeadline: 4_000, timeoutMs: 4_000 }, [2_000, 2_000, 2_000, 2_000, 2_000, 2_000, 3_000, 3_600, 2_000, 3_000]],
+  ['a --single reload', { isExitUrgent: true, isBlockingClients: true }, [4_000, 4_000, 0, 5_000, 0, 25_000, 27_000, 29_500, 0, 27_000]],
+  ['a stop whose backlog took 10 s', { isExitUrgent: true, killDeadline: 20_000 }, [4_000, 4_000, 0, 5_000, 0, 15_000, 17_000, 19_500, 5_000, 17_000]],
 ]
 for (const [title, facts, expected] of rows) {
   test(`computeDrainDeadlines: ${title}`, async (t) => {

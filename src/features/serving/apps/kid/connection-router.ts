@@ -133,13 +133,16 @@ export class ConnectionRouter {
 
   /** Our timeouts are off, because Node.js enforces those of the app's own server. */
   get #httpLimits(): HttpLimits {
+    const { given, drainGrace = 0, stopTimeout } = this.#settings
     return {
       ...resolveHttpLimits({
         headersTimeout: noTimeout,
         requestTimeout: noTimeout,
         sendTimeout: noTimeout,
       }),
-      drainGrace: Math.min(requestLimits.keepAliveTimeout, this.#settings.stopTimeout / 2),
+      drainGrace: given.includes('drainGrace')
+        ? drainGrace
+        : Math.min(requestLimits.keepAliveTimeout, stopTimeout / 2),
     }
   }
 

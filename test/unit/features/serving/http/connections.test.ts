@@ -105,6 +105,31 @@ test('drainGrace: idle connections close when it expires, and new ones after a s
   t.match(busy.peer.text, /Connection: close/)
 })
 
+// biome-ignore format: one row a line
+const lateResponseRows = [
+  ['by default', {}, {}, 1_000],
+  ['with a shorter drainGrace', { drainGrace: 300 }, {}, 300],
+  ['once a long drainGrace has reached its deadline', { drainGrace: 60_000 }, { isPastGraceDeadline: true }, 1_000],
+  ['when the shutdown code is due', {}, { isPastSignalDeadline: true }, 0],
+  ['after unpark', {}, {}, 0],
+] as const
+for (const [when, options, parking, openMs] of lateResponseRows) {
+  test(`drain: ${when}, a connection stays open for ${openMs} ms after a late response`, async (t) => {
+    const { clock, held, drain, kidEvents, connect, areOpen } = setUp(t, options, { parking })
+    await connect(rawGet('/hold'))
+    held[0]?.write('begun')
+    drain.abort()
+    if (when === 'after unpark') kidEvents.unpark()
+    clock.advance(6_000)
+    held[0]?.end()
+    await runTurns()
+    clock.advance(Math.max(0, openMs - 1))
+    t.equal(await areOpen(), '1')
+    clock.advance(100)
+    t.equal(await areOpen(), '0')
+  })
+}
+
 test('HTTP timeouts: pause while the kid is blocked, and their check also removes closed sockets', async (t) => {
   const { clock, connections, counts, connect, areOpen } = setUp(t, { headersTimeout: 4_000 })
   let emptyCount = 0

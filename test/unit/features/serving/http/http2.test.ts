@@ -165,9 +165,12 @@ for (const [name, settings, reason] of goawayRows) {
   })
 }
 
-test('HTTP/2: a connection that arrives during a drain gets GOAWAY at once', async (t) => {
-  const { connection } = await setUp(t, { slot: { parking: { isDraining: true } } })
-  t.equal(connection.idleSince, undefined)
+test('HTTP/2: a connection that arrives during a drain gets GOAWAY with its first request', async (t) => {
+  const { goaways, request, counts } = await setUp(t, { slot: { parking: { isDraining: true } } })
+  t.strictSame(goaways, [])
+  await request()
+  await pollUntil(() => goaways.length > 0)
+  t.equal(counts.dispatched, 1)
 })
 
 test('HTTP/2: the session closes 1 s after GOAWAY, even without a PING ack', async (t) => {
