@@ -67,6 +67,7 @@ export class KidPipes implements KidResource {
   /** Nothing more is read, because the kid is dead or about to be killed. */
   #hasStoppedReading = false
   #isClosed = false
+  #isDeliveringLines = false
 
   /** Opens both pipes. @throws SystemError if the parent is out of file descriptors */
   constructor(on: PipeEvents, openPipe: OpenPipe, descriptors: DescriptorOps = realDescriptorOps) {
@@ -114,16 +115,24 @@ export class KidPipes implements KidResource {
     return errnoName(result) === 'EAGAIN' ? 'full' : 'gone'
   }
 
-  /** Reads everything that the kid has sent so far. */
+  /**
+   * Reads everything that the kid has sent so far. Does nothing if it is called for one of this
+   * kid's statuses, as by `stop()` in an event listener: new lines would overtake those already read.
+   */
   readPendingStatuses(): void {
     this.#readStatuses(readBuffer)
   }
 
   #readStatuses(target: Buffer): void {
-    if (this.#hasStoppedReading) return
+    if (this.#hasStoppedReading || this.#isDeliveringLines) return
     const bytes = this.#descriptors.read(this.#statusFd, target)
     if (bytes > 0) {
-      this.#lineSplitter.feed(readBuffer, bytes)
+      this.#isDeliveringLines = true
+      try {
+        this.#lineSplitter.feed(readBuffer, bytes)
+      } finally {
+        this.#isDeliveringLines = false
+      }
       return
     }
     if (shouldRetryRead(bytes)) return

@@ -98,3 +98,18 @@ test('KidPipes: abandon() closes all four pipe ends, and a later reaped() does n
   t.equal(countOpenEnds(), 0)
   t.doesNotThrow(() => pipes.onReaped())
 })
+
+test('KidPipes: a read from within a status callback keeps the order of the lines', async (t) => {
+  const { pipes, events, sendStatus, exit } = startPipes(t)
+  events.push = (event: string) => {
+    if (Array.prototype.push.call(events, event) === 1) {
+      sendStatus('ne 1 1\n')
+      exit()
+    }
+    if (event !== 'hangup') pipes.readPendingStatuses()
+    return events.length
+  }
+  sendStatus('pong\naccepted 1 1\ndo')
+  await pollUntil(() => events.includes('hangup'))
+  t.strictSame([...events], ['pong', 'accepted', 'done', 'hangup'])
+})
