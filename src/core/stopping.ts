@@ -74,8 +74,7 @@ export function continueGracefulStop(
   )
   const canReplace = canReplaceKidInStop(step.state, drainBy)
   if (!isAllTaken && (stayingCount > 0 || canReplace) && step.now < drainBy) {
-    const unservedCount = unservedCounts.reduce((sum, count) => sum + count, 0)
-    if (canReplace) replaceKidInStop(step, unservedCount)
+    if (canReplace) replaceKidInStop(step, unservedCounts)
     scheduleTurn(step, drainBy)
     return
   }

@@ -44,11 +44,12 @@ export function canReplaceKidInStop(state: State, before: number): boolean {
   return poolSize > 0 && nextSpawnAt < before && !isFrozen(state)
 }
 
-/** Spawns one kid if the pool has lost one, and `unservedCount` connections need it. */
-export function replaceKidInStop(step: Step, unservedCount: number): void {
+/** Spawns one kid if the pool has lost one, and the unserved connections may need it. */
+export function replaceKidInStop(step: Step, unservedCounts: readonly number[]): void {
   const { state, now, effects } = step
   const { settings, shutdown, pool, generations } = state
-  if (unservedCount <= poolSnapshot(step).startingCount * settings.slots) return
+  if (maxUnservedCount(state, unservedCounts) <= poolSnapshot(step).startingCount * settings.slots)
+    return
   const kids = listPoolKids(state)
   const size = doesAppFork(state) ? 1 : Math.min(shutdown.poolSize, maxPoolSize(state))
   // With `reloadStep: 0`, a successor starts only when its predecessor has exited.
@@ -60,6 +61,16 @@ export function replaceKidInStop(step: Step, unservedCount: number): void {
     const { number, index, generation, isPrimary } = addKid(step)
     effects.push({ type: 'spawn', kid: number, index, generation, isPrimary }, { type: 'again' })
   }
+}
+
+/** A backlog of unknown length, as on a Unix socket, reads as 1 however many clients wait. */
+function maxUnservedCount({ listeners }: State, unservedCounts: readonly number[]): number {
+  const isUnknown = unservedCounts.some(
+    (count, number) => count > 0 && !listeners[number]?.depthKnown,
+  )
+  return isUnknown
+    ? Number.POSITIVE_INFINITY
+    : unservedCounts.reduce((sum, count) => sum + count, 0)
 }
 
 function listPoolKids({ kids }: State): Kid[] {

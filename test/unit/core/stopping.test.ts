@@ -249,3 +249,16 @@ testScripts({
       1 finishes: done 1 1; 1 dies code 0: gone 1; turn: spawn 2`,
   ],
 })
+
+const bothDieInStop = 'arrive 1: unwatch; stop; 1 dies: gone 1; 2 dies: gone 2'
+
+testScripts({
+  'graceful stop: starts only as many replacements as the backlog needs': [
+    { startKids: 2, maxKids: 9 },
+    `${bothDieInStop}; turn: spawn 3; turn`,
+  ],
+  'graceful stop: replaces all kids at once for a backlog of unknown length': [
+    { startKids: 2, maxKids: 9, isBacklogLengthKnown: [false] },
+    `${bothDieInStop}; turn: spawn 3; turn: spawn 4; turn`,
+  ],
+})
