@@ -153,7 +153,7 @@ const eventHandlers: {
     const kid = getKid(step.state, number)
     removeDeadKid(step, kid, ending)
     recordExitInStop(step, kid, ending)
-    updateCanaryOnKidExit(step, kid)
+    updateCanaryOnKidExit(step, kid, ending)
     if (!hasBeenUp(kid) && !isClusterWorker(kid)) failReload(step, kid)
     finishReloadIfDone(step)
     finishStopIfDone(step)

@@ -6,6 +6,7 @@
 import type { KidEnding } from '../events.js'
 import type { State } from '../state.js'
 import type { Kid } from './kid-record.js'
+import { hasReachedLimit } from './recycling.js'
 
 /** What the parent knows about the exit of a process. */
 export interface ExitStatus {
@@ -25,7 +26,8 @@ export function classifyEnding(state: State, kid: Kid, exit: ExitStatus): KidEnd
   if (kid.wasAskedToExit && !hasBeenUp(kid)) return 'startFailed'
   if (exit.wasRequested) return 'requested'
   if (exit.code !== 0) return failure
-  if (isWanted) return 'requested'
+  // A kid on its last job may exit before it is sent `leave`.
+  if (isWanted || hasReachedLimit(kid)) return 'requested'
   // A job may do all its work, and call `process.exit()`, while its module is still loading.
   const isJob = !settings.hasClients && (pool.hasEverBeenUp || settings.autoRestart !== 'on')
   return hasBeenUp(kid) || isJob ? 'finished' : 'startFailed'

@@ -60,3 +60,8 @@ export function isRecycledBetweenJobs(state: State, kid: Kid): boolean {
   const hasOneSlot = kid.slots === 1 && !kid.canOvercommit && !isInClusterUnit(kid)
   return hasOneSlot && kid.stage === 'up' && recyclesForLimits(settingsForKid(state, kid))
 }
+
+/** Whether a limit has ended a kid's service, so that it is replaced however it exits. */
+export function hasReachedLimit({ lastJob, acceptedCount, connectionLimit }: Kid): boolean {
+  return lastJob !== undefined || acceptedCount >= connectionLimit
+}

@@ -7,6 +7,7 @@ import type { KidEnding } from '../events.js'
 import { hasBeenUp } from '../kids/ending.js'
 import type { Kid } from '../kids/kid-record.js'
 import { isExiting } from '../kids/kid-states.js'
+import { hasReachedLimit } from '../kids/recycling.js'
 import { rolloutChangingPool } from '../rollout/rollout-record.js'
 import type { State } from '../state.js'
 import type { Step } from '../step.js'
@@ -16,6 +17,7 @@ import { doesAppFork, isClusterWorker } from '../units/members.js'
 function isExitWithoutRestart(state: State, kid: Kid): boolean {
   const { settings, generations } = state
   if (settings.autoRestart !== 'off' || kid.isExitExpected || isClusterWorker(kid)) return false
+  if (hasReachedLimit(kid)) return false
   // A kid that fails to start in a reload fails that reload instead.
   if (!hasBeenUp(kid) && rolloutChangingPool(state) !== undefined) return false
   return kid.generation === generations.current

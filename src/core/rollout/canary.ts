@@ -1,13 +1,13 @@
 /** Canary lifecycle: a reload tests its release on real traffic before the old kids are drained. */
 
-import type { Event } from '../events.js'
+import type { Event, KidEnding } from '../events.js'
 import { pingKid } from '../kids/blocked-kids.js'
 import { hasBeenUp } from '../kids/ending.js'
 import type { Kid } from '../kids/kid-record.js'
 import { isBlocked, isExiting } from '../kids/kid-states.js'
 import { tryFinishLastJob } from '../kids/last-job.js'
 import { lowestFreeIndex } from '../kids/pool-indexes.js'
-import { recyclesForLimits } from '../kids/recycling.js'
+import { hasReachedLimit, recyclesForLimits } from '../kids/recycling.js'
 import { minSpawnBackoffMs } from '../kids/restart-budget.js'
 import { addKid } from '../kids/stages.js'
 import { drainKid, drainKidPromptly } from '../kids/termination.js'
@@ -174,9 +174,10 @@ export function updateCanaryOnKidUp(step: Step, kid: Kid): void {
 }
 
 /** Counts a kid's death as a crash of its release, unless the exit was expected. */
-export function updateCanaryOnKidExit(step: Step, kid: Kid): void {
+export function updateCanaryOnKidExit(step: Step, kid: Kid, ending: KidEnding): void {
   const { rollout } = step.state
   if (rollout?.canary === undefined || kid.isExitExpected) return
+  if (ending === 'requested' && hasReachedLimit(kid)) return
   const { canary, generation } = rollout
   if (kid.generation !== generation) {
     if (hasBeenUp(kid) && !kid.isCanary) canary.old.crashes++

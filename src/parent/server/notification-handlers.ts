@@ -1,6 +1,7 @@
 /** Turns the parent's notifications into public events, log lines and lifecycle changes. */
 
 import type { ReportedEffect } from '../../core/events.js'
+import { hasReachedLimit } from '../../core/kids/recycling.js'
 import { formatListenAddress } from '../../options/listen-address.js'
 import { ThrottledCounter } from '../kids/throttled-counter.js'
 import type { ParentEvents } from '../loop/parent-events.js'
@@ -399,7 +400,8 @@ export function createParentEvents(
       const outOfMemory = isKilled && memory?.wasOutOfMemory(pid) === true
       const record = lifecycle.parent?.state.kids.get(kid)
       const { killReason, workerOf } = record ?? {}
-      const wasDraining = record?.isExitExpected || record?.announcedLeaving
+      const wasDraining =
+        record && (record.isExitExpected || record.announcedLeaving || hasReachedLimit(record))
       // A quick stop is no drain: it drops the connections.
       if (wasDraining && exit.code === 0 && record.deadlineReason !== 'quick stop')
         components.activeAtCleanExit.set(kid, record.held + record.waiting + record.queued)

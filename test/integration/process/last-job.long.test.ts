@@ -123,3 +123,17 @@ withServer(
     t.match((await client.outcome).text, /aborted true/)
   },
 )
+
+withServer(
+  'maxConnections 1: a kid that exits with 0 after its job is replaced, even with autoRestart off',
+  {
+    ...handler('exit'),
+    kids: 1,
+    maxConnections: 1,
+    autoRestart: 'off',
+    mayLog: [...mayLog, /exited during its drain/],
+  },
+  async (t, served) => {
+    for (const kid of [1, 2, 3]) t.match((await served.exchange()).text, `pid ${served.pid(kid)}`)
+  },
+)

@@ -26,6 +26,14 @@ testScripts({
       1 recycle; turn: spawn 2; 2 says idle 1: up 2, leaving 1 asked, leave 1; 1 dies: gone 1;
       turn; kids: idle`,
   ],
+  'autoRestart off: a kid that exits by itself at maxConnections is replaced': [
+    { ...pool(1), maxConnections: 1 },
+    '1 takes; 1 finishes: done 1 1; 1 hangup; 1 dies with 0: gone 1; turn: watch, spawn 2',
+  ],
+  'autoRestart off: a kid that exits by itself before maxConnections is not replaced': [
+    { ...pool(1), maxConnections: 100 },
+    '1 serves; 1 finishes: done 1 1; 1 dies with 0: gone 1; turn: finished 0',
+  ],
   'autoRestart off: restartDelay announces no restart': [
     { ...pool(1), restartDelay: 1_000 },
     '1 dies: gone 1; turn: finished 1',
