@@ -3,6 +3,7 @@
  * beyond `maxKids` meanwhile.
  */
 
+import { FIRST_REQUEST_TIMEOUT_MS } from '../../protocol/limits.js'
 import { settingsForKid } from '../rollout/canary-kids.js'
 import type { State } from '../state.js'
 import { isDueOrScheduleTurn, type Step } from '../step.js'
@@ -19,13 +20,10 @@ import { drainKid, markDraining } from './termination.js'
  *
  * Its successor starts early, and is on standby until the pool has room for another job. Whole kids
  * are counted instead of running jobs, because a parked connection may resume at any moment.
- */
-
-/**
+ *
  * A parked connection may be idle, or its first request may be on its way. Only the kid knows, so
- * it is sent `retire`. It may decline for this long, or a silent client would hold up the pool.
+ * it is sent `retire`. It may decline only briefly, or a silent client would hold up the pool.
  */
-const firstRequestTimeoutMs = 2_000
 
 /** Call this when a kid has come up. The next turn lets it serve, if there is room. */
 export function putOnStandbyIfRecycling({ state }: Step, kid: Kid): void {
@@ -102,7 +100,7 @@ function superviseLastJob(step: Step, kid: Kid, job: LastJob): void {
   const isFree = !hasJob(kid)
   if (
     isFree &&
-    (kid.parked === 0 || isDueOrScheduleTurn(step, job.since + firstRequestTimeoutMs))
+    (kid.parked === 0 || isDueOrScheduleTurn(step, job.since + FIRST_REQUEST_TIMEOUT_MS))
   ) {
     drainKid(step, kid, kid.replaceReason)
     return

@@ -72,6 +72,7 @@ export class Connection implements scheduler.ConnectionRecord, Slot, ConnectionE
   readonly parking: Parking
   /** The connection's descriptor, valid while the connection is open. */
   readonly fd: number | undefined
+  readonly acceptedAt: number
   /** The protocol's side of the connection. Set by `start`. */
   servedConnection: ServedConnection | undefined
   /** Set by the first periodic check, so that the next one knows that the connection is not new. */
@@ -108,6 +109,7 @@ export class Connection implements scheduler.ConnectionRecord, Slot, ConnectionE
     this.parking = owner.parking
     this.fd = fd
     const { io, settings } = owner
+    this.acceptedAt = io.now()
     if (hasConnectionTimeouts(settings)) this.#timeouts = new ConnectionTimeouts(this, io, settings)
   }
 

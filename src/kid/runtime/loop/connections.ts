@@ -113,11 +113,19 @@ export class Connections implements ConnectionOwner {
     return this.#detachedConnections.count === 0 && this.everyConnection(isBetweenRequests)
   }
 
-  /** Whether a job runs or waits, or a connection has yet to send its first request. */
+  /** Whether a job runs or waits. */
   get hasJob(): boolean {
-    for (const { isOpen, runningWork, waitingWork, lastWork } of this.openConnections)
-      if (isOpen && (runningWork + waitingWork.length > 0 || lastWork === undefined)) return true
+    for (const { isOpen, runningWork, waitingWork } of this.openConnections)
+      if (isOpen && runningWork + waitingWork.length > 0) return true
     return false
+  }
+
+  /** The age of the newest connection that has yet to send a request; Infinity if there is none. */
+  get newestUnusedAgeMs(): number {
+    let newestAt = Number.NEGATIVE_INFINITY
+    for (const { isOpen, lastWork, acceptedAt } of this.openConnections)
+      if (isOpen && lastWork === undefined) newestAt = Math.max(newestAt, acceptedAt)
+    return this.io.now() - newestAt
   }
 
   /** Whether a connection is known to only wait for events. */

@@ -1,5 +1,6 @@
 /** Answers `retire`, with which the parent asks whether a kid can leave without cutting anything. */
 
+import { FIRST_REQUEST_TIMEOUT_MS } from '../../../protocol/limits.js'
 import { RETIRING } from '../../../protocol/statuses.js'
 import type { Connections } from './connections.js'
 
@@ -14,6 +15,7 @@ export class Retirement {
   readonly #kid: RetiringKid
   #isRecycled = false
   #isCheckingWork = false
+  #firstRequestTimer: object | undefined
 
   constructor(kid: RetiringKid) {
     this.#kid = kid
@@ -29,7 +31,7 @@ export class Retirement {
   async onRetire(): Promise<void> {
     const kid = this.#kid
     if (this.#isRecycled) {
-      if (!kid.connections.hasJob) kid.announceAndDrain('drain', RETIRING)
+      this.#drainIfNoJobIsExpected()
       return
     }
     if (this.#isCheckingWork || !this.#isUnused) return
@@ -37,6 +39,17 @@ export class Retirement {
     if (kid.service?.isWorking && ((await this.#checkWork()) || !this.#isUnused)) return
     kid.announceAndDrain('drain', RETIRING)
     kid.connections.parking.closeAllIdle()
+  }
+
+  /** A new connection's request is probably on its way. A browser's spare may never be used. */
+  #drainIfNoJobIsExpected(): void {
+    const { io, hasJob, newestUnusedAgeMs } = this.#kid.connections
+    io.clearTimeout(this.#firstRequestTimer)
+    if (hasJob) return
+    const waitMs = FIRST_REQUEST_TIMEOUT_MS - newestUnusedAgeMs
+    if (waitMs <= 0) this.#kid.announceAndDrain('drain', RETIRING)
+    else
+      this.#firstRequestTimer = io.setTimeout(() => this.#drainIfNoJobIsExpected(), waitMs).unref()
   }
 
   /**
