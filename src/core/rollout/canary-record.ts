@@ -1,7 +1,11 @@
 /** The state of a canary (a new release on trial with real traffic). */
 
 import type { KidNumber } from '../id-types.js'
-import { type ConnectionCounts, withConnectionCounts } from './connection-evidence.js'
+import {
+  type ConnectionCounts,
+  orEarlierConnections,
+  withConnectionCounts,
+} from './connection-evidence.js'
 import { type CanaryEvidence, emptyReleaseStats, type ReleaseStats } from './verdict.js'
 
 type Mutable<Type> = { -readonly [Key in keyof Type]: Type[Key] }
@@ -29,6 +33,8 @@ export interface Canary {
   hasResponseCounts: boolean
   /** How those connections have ended, if the new kids count that. */
   connectionCounts: Readonly<Record<'candidate' | 'old', ConnectionCounts>> | undefined
+  /** The connections, when the canary began, of old kids that were full or were to drain first. */
+  readonly earlierOpenCount: number
   /** See `VerdictInput`. */
   earlierFailureRate: number
   /** Method and path of a failed or unanswered request; empty if there is none. */
@@ -59,14 +65,17 @@ export function collectEvidence(canary: Canary): CanaryEvidence {
     }
   return {
     candidate: withConnectionCounts(candidate, connectionCounts.candidate),
-    old: withConnectionCounts(old, connectionCounts.old),
+    old: orEarlierConnections(
+      withConnectionCounts(old, connectionCounts.old),
+      canary.earlierOpenCount,
+    ),
     countsResponses: false,
     countsConnections: true,
     guardReason,
   }
 }
 
-export function newCanary(durationMs: number, now: number): Canary {
+export function newCanary(durationMs: number, now: number, earlierOpenCount = 0): Canary {
   return {
     durationMs,
     beganAt: now,
@@ -79,6 +88,7 @@ export function newCanary(durationMs: number, now: number): Canary {
     old: { ...emptyReleaseStats },
     hasResponseCounts: false,
     connectionCounts: undefined,
+    earlierOpenCount,
     earlierFailureRate: 0,
     failingPath: '',
     guardReason: undefined,

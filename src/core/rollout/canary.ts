@@ -3,7 +3,7 @@
 import type { Event, KidEnding } from '../events.js'
 import { pingKid } from '../kids/blocked-kids.js'
 import { hasBeenUp } from '../kids/ending.js'
-import type { Kid } from '../kids/kid-record.js'
+import { countOpenConnections, isFull, type Kid } from '../kids/kid-record.js'
 import { isBlocked, isExiting } from '../kids/kid-states.js'
 import { tryFinishLastJob } from '../kids/last-job.js'
 import { lowestFreeIndex } from '../kids/pool-indexes.js'
@@ -72,9 +72,18 @@ export function onReload(
   const durationMs = rolloutStrategyOf(settings).runsCanaryBesideOldKids ? requestedMs : 0
   const skipReason =
     check === undefined ? 'notRequested' : reasonToSkipCheck(step, settings, durationMs)
-  beginRollout(step, settings, skipReason ?? newCanary(durationMs, now), drainsFirst)
+  const openCount = countBaselineConnections(state, settings)
+  beginRollout(step, settings, skipReason ?? newCanary(durationMs, now, openCount), drainsFirst)
   if (skipReason === undefined)
     effects.push({ type: 'canaryBegan', generation: state.generations.last })
+}
+
+/** The open connections of those old kids that may get no new ones to compare with. */
+function countBaselineConnections({ kids }: State, settings: CoreSettings): number {
+  const { runsCanaryBesideOldKids } = rolloutStrategyOf(settings)
+  return [...kids.values()]
+    .filter((kid) => isServing(kid) && (isFull(kid) || !runsCanaryBesideOldKids))
+    .reduce((sum, kid) => sum + countOpenConnections(kid), 0)
 }
 
 function reasonToSkipCheck(
@@ -93,8 +102,7 @@ function reasonToSkipCheck(
   if (durationMs > 0) return undefined
   const hasKidUp = [...state.kids.values()].some(({ stage }) => stage === 'up')
   if (!hasKidUp && !isBetweenRecycledKids(state)) return 'noOldKids'
-  const hasTraffic =
-    now < state.traffic.lastAt + noTrafficAfterMs || (!hasKidUp && mayHaveBacklog(state))
+  const hasTraffic = now < state.traffic.lastAt + noTrafficAfterMs || mayHaveBacklog(state)
   return hasTraffic ? undefined : 'noTraffic'
 }
 

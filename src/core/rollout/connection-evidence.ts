@@ -48,3 +48,11 @@ export function withConnectionCounts(
     unfinished,
   }
 }
+
+/**
+ * A full pool accepts nothing, so the connections that fill it are all that is known about the old
+ * release. Otherwise they are left out: they would hide an outage that fails only new connections.
+ */
+export function orEarlierConnections(old: ReleaseStats, openCount: number): ReleaseStats {
+  return old.requests > 0 ? old : { ...old, requests: openCount, unfinished: openCount }
+}

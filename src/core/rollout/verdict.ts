@@ -197,7 +197,8 @@ function findCanaryFailure(input: VerdictInput): CanaryFailure | undefined {
   const isDefaultCheck = ageMs < maxCheckDurationMs || durationMs === 0
   if (isDefaultCheck && comparisons.some((each) => mostlyFails(each, earlierFailureRate)))
     return 'failures'
-  if (ageMs >= maxCheckDurationMs && old.succeeded > 0 && comparisons.some(hasOnlyFailed))
+  const isOldServing = old.succeeded + old.unfinished > 0
+  if (ageMs >= maxCheckDurationMs && isOldServing && comparisons.some(hasOnlyFailed))
     return 'failures'
   if (durationMs === 0) return undefined
   // Later on, requests that are still waiting are left out: a canary may be slower.

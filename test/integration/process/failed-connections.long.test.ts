@@ -236,3 +236,18 @@ withHandler(
       await t.rejects(served.server.reload(), /because (\d+) of \d+ connections failed/)
     }, [proxied('127.0.0.2'), proxied('127.0.0.3'), asking('no header\r\n')]),
 )
+
+withHandler(
+  'reload() rejects a TCP handler that always throws while long connections fill the old pool',
+  "(socket) => { socket.resume().on('end', () => socket.end()).write('hello') }",
+  { slots: 4, mayLog: [/failed/, /^overload/] },
+  async (t, served) => {
+    const clients = Array.from({ length: 20 }, () => served.client({ send: 'join' }))
+    await served.until(() => served.counters.accepted === 4)
+    const fullAt = performance.now()
+    await waitUntil(() => performance.now() > fullAt + 2_000, 'the last accept to be 2 s old')
+    site.link('bad', handlerFiles("() => { throw new Error('broken') }"))
+    await t.rejects(served.server.reload(), /connections failed.*old release: 0 of 4/)
+    for (const client of clients) client.socket.end()
+  },
+)

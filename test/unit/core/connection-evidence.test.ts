@@ -12,8 +12,13 @@ type Connections = Partial<ConnectionCounts> & { readonly open?: number }
 
 const countAll = (counts: Connections) => Object.values(counts).reduce((sum, n) => sum + n, 0)
 
-function decide(candidate: Connections, old: Connections, ageMs: number): string {
-  const canary = newCanary(0, 0)
+function decide(
+  candidate: Connections,
+  old: Connections,
+  ageMs: number,
+  earlierOpenCount = 0,
+): string {
+  const canary = newCanary(0, 0, earlierOpenCount)
   canary.candidate.requests = countAll(candidate)
   canary.old.requests = countAll(old)
   canary.connectionCounts = {
@@ -50,4 +55,20 @@ test('judgeRelease: for connections, only failures extend a check or reject a re
   ]
   for (const [title, candidate, old, ageMs, expected] of table)
     t.equal(decide(candidate, old, ageMs), expected, title)
+})
+
+test('judgeRelease: open connections speak for the old release, but hide no outage', async (t) => {
+  const table: [string, Connections, Connections, number, number, string][] = [
+    ['few clients, which stay', { failed: 7 }, { open: 7 }, 30_000, 0, 'failures'],
+    ['too few failures', { failed: 4 }, { open: 4 }, 30_000, 99, 'mostlyNotGood'],
+    ['a full pool', { failed: 10 }, {}, 100, 4, 'failures'],
+    ['a full pool of one', { failed: 7 }, {}, 30_000, 1, 'failures'],
+    ['a full pool and a good release', { good: 20 }, {}, 100, 4, 'passed'],
+    ['nothing to compare with', { failed: 7 }, {}, 30_000, 0, 'mostlyNotGood'],
+    ['an outage', { failed: 20 }, { failed: 19, open: 1 }, 30_000, 99, 'mostlyNotGood'],
+    ['old programs exit with 1', { failed: 7 }, { neutral: 7 }, 30_000, 99, 'mostlyNotGood'],
+    ['only the old release fails', { good: 20 }, { failed: 20 }, 100, 99, 'passed'],
+  ]
+  for (const [title, candidate, old, ageMs, earlierOpenCount, expected] of table)
+    t.equal(decide(candidate, old, ageMs, earlierOpenCount), expected, title)
 })
