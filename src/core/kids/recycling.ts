@@ -65,3 +65,11 @@ export function isRecycledBetweenJobs(state: State, kid: Kid): boolean {
 export function hasReachedLimit({ lastJob, acceptedCount, connectionLimit }: Kid): boolean {
   return lastJob !== undefined || acceptedCount >= connectionLimit
 }
+
+/**
+ * Whether recycling explains that no kid is up. With `maxConnections: 1` and short jobs, a healthy
+ * pool spends most of its time starting kids.
+ */
+export function isBetweenRecycledKids({ settings, outage }: State): boolean {
+  return recyclesForLimits(settings) && outage?.hasFailedStart !== true
+}

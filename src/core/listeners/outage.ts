@@ -9,6 +9,7 @@ import type { Kid } from '../kids/kid-record.js'
 import { mustKeepFirstIndex } from '../pool/pool.js'
 import { shortenBackoffForOutage, spawnBackoffEndsAt } from '../pool/spawn-backoff.js'
 import { isRolloutAdvancing } from '../rollout/rollout-record.js'
+import { replacesInPlace } from '../rollout/strategies.js'
 import type { State } from '../state.js'
 import { type Step, scheduleTurn } from '../step.js'
 import { canServe, isClusterWorker } from '../units/members.js'
@@ -18,8 +19,12 @@ import { maxShedPerTurn } from './overload.js'
 export const maxOutageWaitMs = 10_000
 
 /** Records whether a reaped kid has failed to end the current outage. */
-export function recordExitInOutage({ outage }: State, kid: Kid, ending: KidEnding): void {
+export function recordExitInOutage({ outage, rollout }: State, kid: Kid, ending: KidEnding): void {
   if (outage === undefined || !isFailure(ending)) return
+  // This fails the reload, and says nothing about the old release, whose kids may be recycling.
+  const failsReload = rollout?.generation === kid.generation && rollout.phase === 'starting'
+  if (failsReload && rollout.switchoverAt === undefined && !replacesInPlace(rollout.settings))
+    return
   // A cluster worker is up once it has loaded, which may be long before it listens.
   const hasNeverListened = isClusterWorker(kid) && !canServe(kid) && !kid.hasAccepted
   if (ending === 'startFailed' || hasNeverListened) outage.hasFailedStart = true

@@ -7,7 +7,7 @@ import { countOpenConnections, isFull, type Kid } from '../kids/kid-record.js'
 import { isBlocked, isExiting } from '../kids/kid-states.js'
 import { tryFinishLastJob } from '../kids/last-job.js'
 import { lowestFreeIndex } from '../kids/pool-indexes.js'
-import { hasReachedLimit, recyclesForLimits } from '../kids/recycling.js'
+import { hasReachedLimit, isBetweenRecycledKids } from '../kids/recycling.js'
 import { minSpawnBackoffMs } from '../kids/restart-budget.js'
 import { addKid } from '../kids/stages.js'
 import { drainKid, drainKidPromptly } from '../kids/termination.js'
@@ -101,14 +101,9 @@ function reasonToSkipCheck(
     return 'mixedReleases'
   if (durationMs > 0) return undefined
   const hasKidUp = [...state.kids.values()].some(({ stage }) => stage === 'up')
-  if (!hasKidUp && !isBetweenRecycledKids(state)) return 'noOldKids'
+  if (!hasKidUp && (state.kids.size === 0 || !isBetweenRecycledKids(state))) return 'noOldKids'
   const hasTraffic = now < state.traffic.lastAt + noTrafficAfterMs || mayHaveBacklog(state)
   return hasTraffic ? undefined : 'noTraffic'
-}
-
-/** With `maxConnections: 1` and short jobs, a healthy pool spends most of its time starting kids. */
-function isBetweenRecycledKids({ settings, kids, outage }: State): boolean {
-  return recyclesForLimits(settings) && kids.size > 0 && outage?.hasFailedStart !== true
 }
 
 /** Whether a side-by-side canary needs a kid spawned now. */

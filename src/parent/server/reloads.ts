@@ -5,6 +5,7 @@
 
 import { firstLineOfError, KidError, UsageError } from '../../common/errors.js'
 import { hasBeenUp } from '../../core/kids/ending.js'
+import { isBetweenRecycledKids } from '../../core/kids/recycling.js'
 import { maxOutageWaitMs } from '../../core/listeners/outage.js'
 import { mustKeepFirstIndex } from '../../core/pool/pool.js'
 import { isSideBySideCheck, rolloutChangingPool } from '../../core/rollout/rollout-record.js'
@@ -484,7 +485,7 @@ function describeServingRelease(parent: Parent | undefined): string {
   if (!pool.hasEverBeenUp) return 'no kid has been up yet'
   // An on-demand pool may be empty, and starts a kid for the next client.
   const isEmpty = ![...kids.values()].some(({ stage }) => stage === 'up')
-  if (isEmpty && mustKeepFirstIndex(settings)) {
+  if (isEmpty && mustKeepFirstIndex(settings) && !isBetweenRecycledKids(parent.state)) {
     if (!settings.hasClients) return 'no kid is serving: the parent keeps retrying'
     const limit =
       settings.takesOrders && !settings.hasExplicitShedAfter

@@ -386,3 +386,24 @@ for (const [reloadStep, release, result] of [
     t.equal(site.server.status().release?.rejected, release === 'a')
   })
 }
+
+for (const [options, expected] of [
+  [{ reloadCheck: 'on' }, /; generation 1 keeps serving/],
+  [{ reloadCheck: 'off' }, /; generation 1 keeps serving/],
+  [{ reloadStep: 0 }, /; no kid is serving/],
+] as const) {
+  test(`reload: the error of one that fails between recycled kids, with ${JSON.stringify(options)}`, async (t) => {
+    const site = await startSite(t, { maxAge: '1h', ...options })
+    const { parent } = site
+    site.newKid = hangs
+    parent.dispatch({ type: 'traffic', lastAt: performance.now(), responses: 99 })
+    site.kids[0]?.exit({ code: 0 })
+    await site.advance(100)
+    site.pointTo('b')
+    site.newKid = crashes
+    const reloaded = site.server.reload()
+    await outcomeOf(reloaded)
+    await site.advance(2_000)
+    t.match(await outcomeOf(reloaded), expected)
+  })
+}
