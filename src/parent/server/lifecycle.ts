@@ -26,7 +26,8 @@ import { descriptorsWarning } from '../../system/processes/descriptor-limits.js'
 import { FileTrust } from '../../system/processes/file-trust.js'
 import { identityOf, rootKidsWarning } from '../../system/processes/identity.js'
 import { findLauncher } from '../../system/processes/launcher.js'
-import { closeListener, type Listener, releaseSocketFile } from '../../system/sockets/listeners.js'
+import { closeListener, type Listener } from '../../system/sockets/listeners.js'
+import { SocketPlaceholders } from '../../system/sockets/socket-placeholders.js'
 import { Deferred } from '../kids/deferred.js'
 import { LeftoverPipes, maxLeftoverPipes } from '../kids/leftover-pipes.js'
 import { pinRelease, type Release, readEnvironment } from '../kids/spawn/release.js'
@@ -75,6 +76,7 @@ export class ServerLifecycle {
   /** The queue of all reloads, and of a service's upgrades. */
   readonly changeQueue = new ChangeQueue(() => this.parent?.dispatch({ type: 'reloadQueued' }))
   readonly startupExits = new StartupExitTracker()
+  readonly socketPlaceholders = new SocketPlaceholders()
   readonly leftoverPipes = new LeftoverPipes((kid) =>
     this.reporter.logger.warn(
       { event: 'kid.output_closed', kid },
@@ -303,6 +305,7 @@ export class ServerLifecycle {
   /** Finishes the stop after all kids have exited and the parent's loop has ended. */
   async onStopped(): Promise<void> {
     clearInterval(this.#stopProgressTimer)
+    this.socketPlaceholders.close()
     this.#advanceStage('draining')
     const parent = this.parent
     // Wait for the remaining output of dead kids.
@@ -426,7 +429,9 @@ export class ServerLifecycle {
       } else log.info({ event: 'server.stopping_immediately' }, 'stops at once')
     }
     // After a handover the listeners are closed, and their files belong to the new parent.
-    for (const { listener } of this.openListeners) releaseSocketFile(listener)
+    for (const { listener } of this.openListeners) this.socketPlaceholders.removeFileOf(listener)
+    if ([...parent.state.kids.values()].some(({ stage }) => stage === 'pending'))
+      this.socketPlaceholders.create()
     parent.sendCommand('hurry')
     parent.stop(graceful)
     this.#logStopProgress()

@@ -392,6 +392,7 @@ export function createParentEvents(
       for (const onEvent of eventHooks) onEvent(notification)
     },
     onKidSpawned: (kid, pid) => {
+      lifecycle.socketPlaceholders.create()
       apps?.onKidSpawned(kid, pid)
       reporter.emit('spawn', { kid, pid })
     },

@@ -110,7 +110,10 @@ async function openUnix(address: UnixAddress, options: OpenOptions): Promise<Lis
 }
 
 /** Binds so that the file is created with the right mode. A later chmod could hit another file. */
-function bindWithMode(fd: number, { path, mode }: UnixAddress): number {
+export function bindWithMode(
+  fd: number,
+  { path, mode }: Pick<UnixAddress, 'path' | 'mode'>,
+): number {
   if (mode === undefined) return binding.bindUnix(fd, path)
   // On Linux the file gets no more permissions than its socket, so not even a default ACL, which
   // overrides the umask, can add any.

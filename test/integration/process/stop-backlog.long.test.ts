@@ -1,8 +1,9 @@
 /** What a graceful stop does for the clients that are already waiting, with real kids. */
 
-import { existsSync } from 'node:fs'
+import { once } from 'node:events'
+import { existsSync, rmSync, writeFileSync } from 'node:fs'
+import { connect } from 'node:net'
 import { fetchBody } from '../../support/clients/http.js'
-import { waitUntil } from '../../support/harness/processes.js'
 import {
   fixture,
   socketPath,
@@ -31,7 +32,7 @@ for (const [what, serves] of Object.entries({
   'an app': { app: streams },
 })) {
   withServer(
-    `stop: the waiting clients of ${what} are served by kids that die and recycle, at a Unix socket without a file`,
+    `stop: the waiting clients of ${what} are served by kids that die and recycle, at a Unix socket that takes no new client`,
     (t) => ({
       ...serves,
       ...oneSlot,
@@ -44,7 +45,7 @@ for (const [what, serves] of Object.entries({
       t.ok(existsSync(path))
       const waiting = await fillBacklog(served, 3)
       const stopped = served.server.stop()
-      await waitUntil(() => !existsSync(path), 'the socket file to be removed')
+      await t.rejects(once(connect(path), 'connect'), { code: /ENOENT|ECONNREFUSED/ })
       process.kill(served.pid(1), 'SIGKILL')
       for (const { outcome } of waiting) t.match((await outcome).text, /ended/)
       await stopped
@@ -86,3 +87,36 @@ withServer(
     t.match(msg, /connections: kid 1, \d+ s: GET \/600001, GET \/600002$/)
   },
 )
+
+for (const when of ['before', 'during']) {
+  withServer(
+    `stop: a kid that is spawned ${when} it can chmod its socket file, which takes no new client`,
+    (t) => {
+      const path = socketPath(t)
+      return {
+        app: fixture('listening/chmods-socket.cjs'),
+        ...oneSlot,
+        listen: `unix:${path}`,
+        env: { SOCKET: path },
+        mayLog: [/^kid 1 (died|ended)/, /^overload/],
+      }
+    },
+    async (t, served) => {
+      const path = served.server.url.replace(/^.*unix:/, '')
+      writeFileSync(`${path}.hold`, '')
+      const send = 'POST / HTTP/1.1\r\nHost: a\r\nContent-Length: 1\r\nExpect: 100-continue\r\n\r\n'
+      await served.client({ send }).waitFor(/100 Continue/)
+      const waiting = served.client({ send: request(0) })
+      await waiting.connected
+      if (when === 'during') void served.server.stop()
+      process.kill(served.pid(1), 'SIGKILL')
+      await served.event('spawn', ({ kid }) => kid === 2)
+      const stopped = served.server.stop()
+      await t.rejects(once(connect(path), 'connect'), { code: 'ECONNREFUSED' })
+      rmSync(`${path}.hold`)
+      t.match((await waiting.outcome).text, /ended/)
+      await stopped
+      t.notOk(existsSync(path))
+    },
+  )
+}
