@@ -154,8 +154,8 @@ export interface ServerFeatures {
 export interface DrainingParent {
   /** Does nothing if there is no such parent. */
   requestStop(graceful: boolean): void
-  /** Resolves when a parent that was asked to stop has done so, or its time is up. */
-  waitForStop(): Promise<void>
+  /** Resolves when this parent need not stay for that one any longer. */
+  waitForExit(): Promise<void>
 }
 
 /** Implemented in features/serving/listeners/socket-activation. */

@@ -86,6 +86,8 @@ export class ServerLifecycle {
   features: ServerFeatures = { hooks: [] }
   /** Set before the event `ready`, if there is one. It has been logged. */
   startNotice: InstanceCountNotice | undefined
+  /** False if the server stops by itself, which is no reason to hurry an old parent's clients. */
+  isStopRequested = false
   readonly #partialStartDetector = new PartialStartDetector()
   readonly #initialOptions: Options
   readonly #fileTrust: FileTrust
@@ -311,7 +313,7 @@ export class ServerLifecycle {
     // Wait for the remaining output of dead kids.
     await parent?.actions.outputFlushed
     this.leftoverPipes.closeAll()
-    await this.features.oldParent?.waitForStop()
+    await this.features.oldParent?.waitForExit()
     await this.#waitForLogReaders()
     const noneStarted = parent?.state.pool.hasEverBeenUp === false && parent.state.shutdown.gaveUp
     // A failure that a kid reported by its exit code takes precedence, even if the others died too.
@@ -432,6 +434,7 @@ export class ServerLifecycle {
     for (const { listener } of this.openListeners) this.socketPlaceholders.removeFileOf(listener)
     if ([...parent.state.kids.values()].some(({ stage }) => stage === 'pending'))
       this.socketPlaceholders.create()
+    if (this.isStopRequested) this.features.oldParent?.requestStop(graceful)
     parent.sendCommand('hurry')
     parent.stop(graceful)
     this.#logStopProgress()

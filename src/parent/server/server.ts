@@ -122,7 +122,7 @@ export class Server extends EventEmitter<PreforkerEvents> implements ServerView 
   stop(options: { graceful?: boolean } = {}): Promise<void> {
     warnAboutStopArgument(options)
     const { graceful = true } = options
-    this.#lifecycle.features.oldParent?.requestStop(graceful)
+    this.#lifecycle.isStopRequested = true
     const closed = this.#lifecycle.stop(graceful)
     // End the canary now, because the server may keep running for stopDelay.
     this.reloads.abortCanary('the server is stopping')

@@ -3,7 +3,7 @@
 import { once } from 'node:events'
 import { type Test, test } from 'tap'
 import { connectTo } from '../../support/clients/tcp.js'
-import { isAlive, waitUntil } from '../../support/harness/processes.js'
+import { childPids, isAlive, letTimePass, waitUntil } from '../../support/harness/processes.js'
 import { startServer } from '../../support/harness/run.js'
 import { DeployDirectory } from '../process/deploy.js'
 
@@ -20,7 +20,7 @@ async function upgradeWithClient(t: Test, flags: string[]) {
   run.signal('SIGUSR2')
   const newParent = (await run.logged(/^upgrade: the new parent is up/)).heir as number
   await run.logged(/^hands over/)
-  return { run, newParent }
+  return { run, client, newParent }
 }
 
 test('upgrade: a stop reaches the old parent, and waits for its shutdown code', async (t) => {
@@ -30,6 +30,26 @@ test('upgrade: a stop reaches the old parent, and waits for its shutdown code', 
   await waitUntil(() => !isAlive(newParent), 'the new parent to exit')
   t.strictSame(oldKids.map(isAlive), [false])
   await run.waitForOutput('saved', 2)
+  t.equal(await run.end(t), 0)
+})
+
+test('upgrade: a stop reaches the first parent after a second upgrade', async (t) => {
+  const { run, newParent } = await upgradeWithClient(t, ['--stop-timeout', '2s'])
+  process.kill(newParent, 'SIGUSR2')
+  const { heir } = await run.logged(/^upgrade: the new parent is up/, 2)
+  await waitUntil(() => childPids(newParent).length < 2, "the second parent's kid to exit")
+  process.kill(heir as number, 'SIGTERM')
+  t.equal(await run.end(t), 0)
+})
+
+test('upgrade: the old parent keeps its clients during stopDelay', async (t) => {
+  const flags = ['--stop-delay', '10m', '--stop-timeout', '1s']
+  const { run, client, newParent } = await upgradeWithClient(t, flags)
+  client.resume()
+  process.kill(newParent, 'SIGTERM')
+  await letTimePass(2_000)
+  t.ok(client.readable)
+  process.kill(newParent, 'SIGQUIT')
   t.equal(await run.end(t), 0)
 })
 

@@ -10,7 +10,7 @@ import { FdWatcher } from '../../../system/watch.js'
 import { receiveLostLineCount } from './lost-log-lines.js'
 import { stopLines } from './system/handover.js'
 
-const pollIntervalMs = 10
+const pollIntervalMs = 50
 /** Added to the timeout of a stop, because the old parent kills its kids before it exits. */
 const exitMarginMs = 1_000
 
@@ -49,18 +49,21 @@ export class OldParent implements ParentFeature, DrainingParent {
     this.#sendStop()
   }
 
-  /** A service manager kills whatever outlives this process, along with its shutdown code. */
-  async waitForStop(): Promise<void> {
-    while (this.#watcher !== undefined && this.#stop !== undefined && this.#acceptsStop) {
-      if (performance.now() >= this.#stop.deadline) {
-        this.#server.log.warn(
-          { event: 'upgrade.old_parent_remains' },
-          'the old parent of the upgrade has not stopped in time, and is still running',
-        )
-        return
-      }
+  /**
+   * Waits in a stop, because a service manager kills whatever outlives this process. Also waits after
+   * a further upgrade, because a stop can reach the old parent only through this one.
+   */
+  async waitForExit(): Promise<void> {
+    const { options, log, hasHandedOver } = this.#server
+    const relayUntil = hasHandedOver ? performance.now() + options.leaveTimeout : 0
+    const isRunning = (): boolean => this.#watcher !== undefined && this.#acceptsStop
+    while (isRunning() && performance.now() < (this.#stop?.deadline ?? relayUntil))
       await sleep(pollIntervalMs)
-    }
+    if (!isRunning() || this.#stop === undefined) return
+    log.warn(
+      { event: 'upgrade.old_parent_remains' },
+      'the old parent of the upgrade has not stopped in time, and is still running',
+    )
   }
 
   close(): void {
