@@ -180,8 +180,8 @@ export class BlockingConnection {
    */
   end(data?: Bytes | string): void {
     this.#assertNotClosed()
-    // A handler that was written for a `net.Socket` may pass null or a callback.
-    if (data != null && typeof data !== 'function') this.write(data)
+    // A handler that was written for a `net.Socket` may pass null, '' or a callback.
+    if (data != null && data !== '' && typeof data !== 'function') this.write(data)
     if (this.#state !== 'open') return
     this.#state = 'ended'
     // Errors such as ENOTCONN are ignored: the client has already disconnected.
