@@ -75,17 +75,17 @@ t.test('stop: does not wait for a raw client that never takes its output', async
   socket.destroy()
 })
 
-for (const kind of ['never reads', 'reads late']) {
+for (const kind of ['never reads', 'reads late', 'reads from an interval']) {
   t.test(`stop: ends in time after a Unix client has left an app that ${kind}`, async (t) => {
     const SOCKET = join(shortTempDirectory(t), 's')
     const { run } = await start(t, kind, ['--stop-timeout', '20s'], { SOCKET })
     const socket = connect(SOCKET)
-    socket.write('a job')
-    await once(socket, 'data')
+    await new Promise((resolve) => socket.write('a job', resolve))
+    if (kind !== 'reads from an interval') await once(socket, 'data')
     socket.destroy()
     await run.stop(t)
     t.strictSame(run.lines(/^the shutdown is out of time/), [])
-    t.equal(run.outputTail.includes('got a job'), kind === 'reads late')
+    t.equal(run.outputTail.includes('got a job'), kind !== 'never reads')
   })
 }
 
@@ -108,3 +108,16 @@ t.test(
     )
   },
 )
+
+t.test('stop: ends in time after a Unix client has left a handler that never reads', async (t) => {
+  const path = join(shortTempDirectory(t), 's')
+  const flags = ['--listen', `unix:${path}`, '--kids', '1', '--stop-timeout', '20s']
+  const run = new CliRun(t, ['--handler', fixture('drain/never-reads.js'), ...flags])
+  await run.ready()
+  const socket = connect(path)
+  socket.write('subscribe')
+  await once(socket, 'data')
+  socket.destroy()
+  await run.stop(t)
+  t.strictSame(run.lines(/^the shutdown is out of time/), [])
+})

@@ -55,7 +55,7 @@ export class AppConnection extends SocketConnection {
     const since = this.#unreadSince
     if (since === undefined || this.socket.isRead) return false
     // A drain that is short of time still waits for pending work, which may read the input.
-    if (this.#isPeerGone && slotOf(this.kid)?.parking.isPastStallDeadline) return true
+    if (this.#isPeerGone && this.isLeftInputOverdue) return true
     return performance.now() - since >= leakTimeoutMs
   }
 
