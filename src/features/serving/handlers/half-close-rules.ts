@@ -34,41 +34,8 @@ export interface HalfCloseRule {
 
 /** Leaves time for a last line after a pipe, such as the exit code of a child process. */
 const quietAfterMs = 200
+const portCheckTimeoutMs = 2 * silentLeakTimeoutMs
 const never = Number.POSITIVE_INFINITY
-
-/** Returns undefined if the handler keeps its socket and its slot for as long as it likes. */
-export function findHalfCloseRule(socket: HalfClosedSocket): HalfCloseRule | undefined {
-  const { hasHandlerSettled, hasReceived, hasWritten, isRead, source, isEndPostponed } = socket
-  const rule = (situation: string, releaseAfterMs: number, closeAfterMs: number) => ({
-    situation,
-    releaseAfterMs: socket.hasConnectionTimeout && source === 'open' ? never : releaseAfterMs,
-    closeAfterMs,
-  })
-
-  if (!hasHandlerSettled && !isEndPostponed) {
-    const waitsInVain = isRead && !hasReceived && !hasWritten
-    return waitsInVain ? rule(situations.silent, never, silentLeakTimeoutMs) : undefined
-  }
-  // A handler that has written and does not read has probably served a client that has left.
-  const releaseAfterMs = isEndPostponed || (hasWritten && !isRead) ? quietAfterMs : never
-  if (source === 'open') {
-    if (hasReceived) return rule(situations.quietSource, releaseAfterMs, never)
-    // A source may take any time, but port checks must not take all slots or pile up.
-    return isRead
-      ? rule(situations.quietSource, Math.min(releaseAfterMs, leakTimeoutMs), never)
-      : rule(situations.quietSource, releaseAfterMs, 2 * silentLeakTimeoutMs)
-  }
-  if (isEndPostponed) return rule(situations.noSource, never, quietAfterMs)
-  if (!isRead)
-    return rule(
-      situations.returned,
-      releaseAfterMs,
-      hasReceived ? leakTimeoutMs : silentLeakTimeoutMs,
-    )
-  // Node.js would have ended the socket at the FIN, but for a pipe. The user's limit covers it too.
-  const wasKeptByPipe = source !== 'none' && socket.isReadToEnd && !socket.hasConnectionTimeout
-  return wasKeptByPipe ? rule(situations.noSource, never, leakTimeoutMs) : undefined
-}
 
 /** What each rule logs when it closes a socket. */
 export const situations = {
@@ -77,3 +44,69 @@ export const situations = {
   noSource: 'the client had ended its side, and no stream is piped to it any more',
   returned: 'the client had ended its side, and the handler did not end its own',
 } as const
+
+/** The words of the table. */
+const facts = {
+  running: (socket) => !socket.hasHandlerSettled && !socket.isEndPostponed,
+  postponed: (socket) => socket.isEndPostponed,
+  received: (socket) => socket.hasReceived,
+  written: (socket) => socket.hasWritten,
+  read: (socket) => socket.isRead,
+  readToEnd: (socket) => socket.isReadToEnd,
+  piped: (socket) => socket.source !== 'none',
+  open: (socket) => socket.source === 'open',
+  timeout: (socket) => socket.hasConnectionTimeout,
+} satisfies Record<string, (socket: HalfClosedSocket) => boolean>
+
+type Fact = keyof typeof facts
+type Condition = Fact | `!${Fact}`
+type Row = readonly [
+  conditions: readonly Condition[],
+  situation: keyof typeof situations | undefined,
+  releaseAfterMs: number,
+  closeAfterMs: number,
+]
+
+/** The first row whose conditions all hold applies. */
+// biome-ignore format: a table
+const rows: readonly Row[] = [
+  [['running', 'read', '!received', '!written'], 'silent',      never,         silentLeakTimeoutMs],
+  [['running'],                                  undefined,     never,         never],
+  // A source may take any time, but port checks must not take all slots or pile up.
+  [['open', '!received', '!read', 'postponed'],  'quietSource', quietAfterMs,  portCheckTimeoutMs],
+  [['open', '!received', '!read', 'written'],    'quietSource', quietAfterMs,  portCheckTimeoutMs],
+  [['open', '!received', '!read'],               'quietSource', never,         portCheckTimeoutMs],
+  [['open', 'postponed'],                        'quietSource', quietAfterMs,  never],
+  [['open', '!read', 'written'],                 'quietSource', quietAfterMs,  never],
+  [['open', 'received'],                         'quietSource', never,         never],
+  [['open'],                                     'quietSource', leakTimeoutMs, never],
+  [['postponed'],                                'noSource',    never,         quietAfterMs],
+  // A handler that has written and does not read has probably served a client that has left.
+  [['!read', 'written', 'received'],             'returned',    quietAfterMs,  leakTimeoutMs],
+  [['!read', 'written'],                         'returned',    quietAfterMs,  silentLeakTimeoutMs],
+  [['!read', 'received'],                        'returned',    never,         leakTimeoutMs],
+  [['!read'],                                    'returned',    never,         silentLeakTimeoutMs],
+  // Node.js would have ended the socket at the FIN, but for a pipe. The user's limit covers it too.
+  [['piped', 'readToEnd', '!timeout'],           'noSource',    never,         leakTimeoutMs],
+]
+
+/** Returns undefined if the handler keeps its socket and its slot for as long as it likes. */
+export function findHalfCloseRule(socket: HalfClosedSocket): HalfCloseRule | undefined {
+  const row = rows.find(([conditions]) => conditions.every((each) => meetsCondition(socket, each)))
+  if (row === undefined) return undefined
+  const [, situation, releaseAfterMs, closeAfterMs] = row
+  if (situation === undefined) return undefined
+  // A connection that releases its slot would escape `connectionTimeout`.
+  const keepsSlot = socket.hasConnectionTimeout && socket.source === 'open'
+  return {
+    situation: situations[situation],
+    releaseAfterMs: keepsSlot ? never : releaseAfterMs,
+    closeAfterMs,
+  }
+}
+
+function meetsCondition(socket: HalfClosedSocket, condition: Condition): boolean {
+  return condition.startsWith('!')
+    ? !facts[condition.slice(1) as Fact](socket)
+    : facts[condition as Fact](socket)
+}
