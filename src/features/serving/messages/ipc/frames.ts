@@ -6,7 +6,7 @@
 import { viewBytes } from '../../../../common/bytes.js'
 import type { Data } from '../../../../protocol/messaging.js'
 import { ChannelError } from './errors.js'
-import { isArrayOfNumbers, stringifyData } from './json.js'
+import { isArrayOfNumbers, stringifyAnswer, stringifyData } from './json.js'
 
 /** The size of the header that precedes each frame's type and data. */
 export const headerLength = 12
@@ -53,13 +53,15 @@ export function encodeFrame(kind: FrameKind, type: string, id: number, data: Dat
     )
   }
   const bytes = isArrayOfNumbers(data) ? undefined : viewBytes(data)
+  const stringify = kind === 'answer' ? stringifyAnswer : stringifyData
+  const json = bytes === undefined && data !== undefined ? stringify(data) : undefined
   const encoding =
     bytes !== undefined
       ? dataEncodings.bytes
-      : data === undefined
+      : json === undefined
         ? dataEncodings.none
         : dataEncodings.json
-  const text = encoding === dataEncodings.json ? stringifyData(data) : ''
+  const text = json ?? ''
   const textLength = Buffer.byteLength(text)
   const head = Buffer.allocUnsafe(headerLength + type.length + textLength)
   head.writeUInt32BE(type.length + (bytes?.length ?? textLength), 0)

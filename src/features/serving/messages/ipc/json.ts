@@ -10,6 +10,7 @@ export function isArrayOfNumbers(data: Data): boolean {
 
 /** Like `JSON.stringify`. @throws TypeError instead of losing the whole value */
 export function stringifyData(data: Data): string {
+  if (data instanceof Error || types.isNativeError(data)) return stringifyError(data)
   const text = JSON.stringify(data) as string | undefined
   if (text === undefined) throw new TypeError(`a ${typeof data} cannot be serialized as JSON`)
   // Such as a Map, a Set, Headers or a promise, whose content JSON does not see.
@@ -17,4 +18,36 @@ export function stringifyData(data: Data): string {
   if (isOpaque && data.toJSON === undefined && !types.isTypedArray(data))
     throw new TypeError(`an instance of ${data[Symbol.toStringTag]} cannot be serialized as JSON`)
   return text
+}
+
+/**
+ * An answerer has done its work, and may return a Set, a function or a timer by accident. Returns
+ * undefined if there is nothing to send.
+ * @throws TypeError for a BigInt, which is data that the asker expects
+ */
+export function stringifyAnswer(answer: Data): string | undefined {
+  if (answer instanceof Error || types.isNativeError(answer)) return stringifyError(answer)
+  try {
+    return JSON.stringify(answer)
+  } catch (error) {
+    // V8 gives this error no code.
+    if (error instanceof TypeError && error.message.includes('circular structure')) return undefined
+    throw error
+  }
+}
+
+/** Errors are sent from `catch` blocks, so a field such as a socket is left out, not refused. */
+function stringifyError(error: Error): string {
+  const text = tryStringify(error)
+  if (text !== undefined) return text
+  const fields = Object.entries(error).filter(([, value]) => tryStringify(value) !== undefined)
+  return JSON.stringify(Object.fromEntries(fields))
+}
+
+function tryStringify(value: unknown): string | undefined {
+  try {
+    return JSON.stringify(value)
+  } catch {
+    return undefined
+  }
 }

@@ -106,10 +106,19 @@ export class IncomingQuestions {
       const settledAnswer = isPromise(answer) ? await answer : answer
       this.#sendFrame(encodeFrame('answer', '', id, settledAnswer))
     } catch (error) {
-      const reason = error instanceof Error ? error.message : String(error)
+      const reason = describeFailure(error)
       this.#sendFrame(encodeFrame('refusal', '', id, reason.slice(0, maxReasonLength)))
     } finally {
       this.#pendingAnswerCount--
     }
+  }
+}
+
+/** An answerer can throw anything, such as an object that has no `toString`. */
+function describeFailure(error: unknown): string {
+  try {
+    return String(error instanceof Error ? error.message : error)
+  } catch {
+    return 'the answerer failed'
   }
 }

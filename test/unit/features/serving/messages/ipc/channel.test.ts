@@ -73,6 +73,35 @@ test('Channel: data that JSON would lose is refused', async (t) => {
   for (const data of [{}, Object.create(null), null, new Date()]) t.ok(one.send('x', data))
 })
 
+test('Channel: an answerer that returns a value by accident is not refused', async (t) => {
+  const [one, other] = Channel.pair()
+  const timer = setInterval(() => {}, 1_000)
+  t.teardown(() => clearInterval(timer))
+  for (const [result, expected] of [
+    [new Set([1]), {}],
+    [Promise.resolve(new Map([[1, 2]])), {}],
+    [new DOMException('aborted'), {}],
+    [() => {}, undefined],
+    [timer, undefined],
+  ]) {
+    other.answer('x', () => result)
+    t.strictSame(await one.ask('x'), expected)
+  }
+})
+
+test('Channel: any error can be sent, and an answerer can throw any value', async (t) => {
+  const [one, other] = Channel.pair()
+  const circular = Object.assign(new Error('a'), { code: 'B', size: 1n, request: {} })
+  circular.request = { circular }
+  other.answer('echo', (data) => data)
+  t.strictSame(await one.ask('echo', AbortSignal.abort().reason), {})
+  t.strictSame(await one.ask('echo', circular), { code: 'B' })
+  for (const thrown of [Object.create(null), Object.assign(new Error(), { message: 404 })]) {
+    other.answer('x', () => Promise.reject(thrown))
+    await t.rejects(one.ask('x'), { code: 'REFUSED' })
+  }
+})
+
 test('Channel: synchronous work after ask() does not cause a timeout', async (t) => {
   const clock = new FakeClock(t, { timersOnly: true })
   const [one, other] = Channel.pair()
