@@ -82,7 +82,8 @@ export function serveScgi(produce: Produce, limits: ScgiLimits): Handler {
         const returnValue = produce(env, body, response, kid)
         origin = 'unhandledRejection'
         await returnValue
-        finishRequest(body, response, kid, warnOfLoss)
+        const isPipeCut = response.hasOpenPipe && !(await response.waitForPipes())
+        finishRequest(body, response, isPipeCut, kid, warnOfLoss)
       } catch (error) {
         failRequest(error, origin, body, response, kid)
       }
@@ -96,13 +97,14 @@ export function serveScgi(produce: Produce, limits: ScgiLimits): Handler {
 function finishRequest(
   body: RequestBody,
   out: Response,
+  isPipeCut: boolean,
   kid: Kid,
   warnOfLoss: (kid: Kid) => void,
 ): void {
   if (out.destroyed || out.writableEnded) return
   if (!out.hasStarted && body.errored instanceof ScgiClientError) {
     failRequest(body.errored, 'unhandledRejection', body, out, kid)
-  } else if (out.hasOpenPipe) {
+  } else if (isPipeCut) {
     warnOfLoss(kid)
     out.destroy(new Error(lostResponseMessage))
   } else out.endAfterReturn()

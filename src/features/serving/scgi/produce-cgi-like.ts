@@ -10,11 +10,16 @@ import {
   formatCgiHeader,
   toHeaderObject,
 } from './cgi-response.js'
+import { dropStaleFetchHeaders } from './fetched-headers.js'
 import type { Produce } from './handler.js'
 import type { ScgiEnv } from './header-parser.js'
 
 /** A streamed response body. */
 export type CgiStream = Readable | AsyncIterable<string | Uint8Array>
+
+/** The index signature lets `response.headers?.['Content-Type']` compile. */
+// biome-ignore lint/suspicious/noExplicitAny: with any other type, Headers and Map would not match
+type IndexableHeaderPairs = CgiHeaderPairs & { readonly [name: string]: any }
 
 /** A response. Every part is optional. */
 export interface CgiResponse {
@@ -27,7 +32,7 @@ export interface CgiResponse {
    * Without `Content-Type`, a string is sent as `text/plain; charset=utf-8` and anything else as
    * `application/octet-stream`.
    */
-  readonly headers?: CgiHeaders | CgiHeaderPairs | undefined
+  readonly headers?: CgiHeaders | IndexableHeaderPairs | undefined
   /**
    * A string or bytes, for which `Content-Length` is set; or a stream, which is destroyed if the
    * client disconnects.
@@ -58,7 +63,7 @@ export function produceCgiLike(respond: CgiLike): Produce {
     if (!isBuffered && typeof body?.[Symbol.asyncIterator] !== 'function') {
       throw new TypeError('the response body must be a string, bytes or a stream')
     }
-    const headers = toHeaderObject(response.headers ?? {})
+    const headers = toHeaderObject(dropStaleFetchHeaders(response.headers ?? {}))
     const existingHeaders = Object.entries(headers).filter(([, value]) => value !== undefined)
     const presentNames = new Set(existingHeaders.map(([name]) => name.toLowerCase()))
     // A `Location` header without a status means a redirect (RFC 3875, 6.2.3).

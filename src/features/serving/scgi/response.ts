@@ -22,6 +22,10 @@ type WriteCallback = (error?: Error | null) => void
 /** How much of a response is searched for its status. */
 const maxHeaderScanBytes = 4_096
 
+/** Together 1 s. Polls are counted, so that a blocked event loop does not use up the time. */
+const pipePollIntervalMs = 20
+const maxPipePolls = 50
+
 /** What a response needs to know of its request, and reports to it. */
 export interface ResponseOwner {
   /** Called before the connection is reset for a send timeout. */
@@ -89,6 +93,32 @@ export class Response extends Writable {
   /** Whether a stream that is piped to the response may still write. */
   get hasOpenPipe(): boolean {
     return this.#pipes?.state === 'open'
+  }
+
+  /**
+   * Gives open pipes time to end after the handler has returned: a child's output ends after its
+   * `exit` event. Resolves with false if a source has failed or is still open.
+   */
+  async waitForPipes(): Promise<boolean> {
+    let polls = 0
+    let resume = (): void => {}
+    const onUnpipe = (): void => resume()
+    const timer = setInterval(() => {
+      // A source cannot end while it waits for the client, which `sendTimeout` limits.
+      if (this.#socket.writableLength === 0) polls++
+      resume()
+    }, pipePollIntervalMs)
+    // Node.js unpipes a source that has ended, and all sources once this stream has closed.
+    this.on('unpipe', onUnpipe)
+    while (this.writableCorked > 0) this.uncork()
+    while (this.writable && this.hasOpenPipe && polls < maxPipePolls) {
+      await new Promise<void>((resolve) => {
+        resume = resolve
+      })
+    }
+    clearInterval(timer)
+    this.off('unpipe', onUnpipe)
+    return this.#pipes?.state === 'ended'
   }
 
   /** Ends the response for a handler that has returned without doing so. */

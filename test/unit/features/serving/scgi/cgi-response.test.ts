@@ -5,8 +5,11 @@
 
 import { once } from 'node:events'
 import { createReadStream } from 'node:fs'
+import { createServer } from 'node:http'
+import type { AddressInfo } from 'node:net'
 import { Readable } from 'node:stream'
 import { fileURLToPath } from 'node:url'
+import { brotliCompressSync, gzipSync } from 'node:zlib'
 import { type CgiLike, type CgiResponse, produceCgiLike, scgi } from 'preforkd/scgi'
 import t, { type Test } from 'tap'
 import { formatCgiHeader } from '../../../../../src/features/serving/scgi/cgi-response.js'
@@ -200,3 +203,39 @@ t.test(
     await withTimeout(Promise.all(testServer.complete), 'the connection to be complete')
   },
 )
+
+t.test(
+  'CGI response: the headers of a fetch() result describe the body that is sent',
+  async (t) => {
+    const bodies: Record<string, Buffer> = {
+      gzip: gzipSync('hello'),
+      'GZIP, br': brotliCompressSync(gzipSync('hello')),
+      'gzip, unknown': gzipSync('hello'),
+      // Only newer versions of Node.js decode it.
+      zstd: Buffer.from('28b52ffd200529000068656c6c6f', 'hex'),
+    }
+    const upstream = createServer(({ headers: { coding } }, response) => {
+      if (coding === undefined) response.write('chunked')
+      else response.setHeader('Content-Encoding', coding)
+      response.end(bodies[String(coding)])
+    }).listen(0, '127.0.0.1')
+    t.teardown(() => upstream.close().closeAllConnections())
+    await once(upstream, 'listening')
+    const url = `http://127.0.0.1:${(upstream.address() as AddressInfo).port}`
+    for (const [coding, encoded] of Object.entries(bodies)) {
+      const { text } = await serveOnce(t, () => fetch(url, { headers: { coding } }))
+      const expected = text.endsWith('\r\n\r\nhello')
+        ? null
+        : [`content-encoding: ${coding}`, `content-length: ${encoded.length}`]
+      t.strictSame(text.match(/^content-(encoding|length).*/gm), expected, coding)
+    }
+    t.notMatch((await serveOnce(t, () => fetch(url))).text, /transfer-encoding/)
+    const own = new Response(gzipSync('hello'), { headers: { 'Content-Encoding': 'gzip' } })
+    t.match((await serveOnce(t, () => own)).text, /content-encoding: gzip/)
+  },
+)
+
+t.test('CGI response: the type of its headers can be indexed by name', async (t) => {
+  const readType = (response: CgiResponse) => response.headers?.['Content-Type']
+  t.equal(readType({ headers: { 'Content-Type': 'a' } }), 'a')
+})

@@ -29,7 +29,7 @@ function header(contentLength: number, ...more: string[]): string {
 function serve(t: Test, produce: Produce, options?: ScgiOptions) {
   const { socket, peer } = connectPair(t)
   const counts = { cut: 0, errors: 0 }
-  const log = { debug() {}, error: () => counts.errors++ }
+  const log = { debug() {}, warn: () => counts.errors++, error: () => counts.errors++ }
   const kid = { log, waited: 4, [keepsErrorsKey]: true, [slotKey]: { markCut: () => counts.cut++ } }
   return { socket, peer, counts, served: scgi(produce, options)(socket, kid as never) }
 }
@@ -267,6 +267,38 @@ test('SCGI response: sendTimeout counts only while data is unsent, however late 
   for (let second = 0; second < 3; second++) await pass(1_000)
   t.match(response.errored, { code: 'ERR_SCGI_SEND_TIMEOUT', isTimeout: true })
   t.strictSame([socket.destroyed, timeoutCount], [true, 1])
+})
+
+test('SCGI: a source that ends after the handler has returned is sent whole, also to a slow client', async (t) => {
+  const clock = new FakeClock(t)
+  for (const end of [true, false]) {
+    const { socket, peer, counts, served } = serve(t, (_env, _body, out) => {
+      Readable.from([Buffer.alloc(4_000_000), 'a', 'b']).pipe(out, { end })
+    })
+    peer.pause().write(header(0))
+    await pollUntil(() => socket.writableLength > 0 || socket.destroyed)
+    clock.advance(5_000)
+    await runTurns()
+    peer.resume()
+    await served
+    await pollUntil(() => peer.closed)
+    t.strictSame([peer.text.length, counts.errors], [4_000_002, 0])
+  }
+})
+
+test('SCGI: a source that fails or stays open after the handler has returned is cut', async (t) => {
+  const clock = new FakeClock(t)
+  for (const fails of [true, false]) {
+    const source = new PassThrough()
+    source.write('half')
+    const { socket, peer, counts, served } = serve(t, (_env, _body, out) => source.pipe(out))
+    peer.on('error', () => {}).write(header(0))
+    await pollUntil(() => peer.text === 'half')
+    if (fails) source.destroy()
+    clock.advance(fails ? 20 : 1_000)
+    await served
+    t.strictSame([socket.destroyed, socket.writableEnded, counts.errors], [true, false, 1])
+  }
 })
 
 test('produceCgiLike: a result that would be lost is a TypeError', async (t) => {
