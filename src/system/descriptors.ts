@@ -129,6 +129,18 @@ export function cancelResetOnClose(fd: number): number {
 }
 
 /**
+ * Turns off an SO_LINGER with which close() would wait for the client. The kernel still sends the
+ * rest. A timeout of 0 stays, because it asks for a reset and never blocks.
+ */
+export function cancelBlockingClose(fd: number): void {
+  const linger = new Int32Array(2)
+  // Both calls fail only if the client has disconnected, and then close does not block.
+  binding.readOption(fd, 'SO_LINGER', new Uint8Array(linger.buffer))
+  const [isOn, seconds] = linger
+  if (isOn !== 0 && seconds !== 0) binding.setLinger(fd, -1)
+}
+
+/**
  * Closes a connection from a shared listener without blocking. A kid could have set SO_LINGER on
  * the listener, which accepted sockets inherit.
  */

@@ -94,13 +94,3 @@ export function openFilesOf(pid: number | 'self'): (readonly [fd: number, target
 export function readLastPid(): number {
   return Number(readSmallProcFile('/proc/loadavg').split(' ')[4] ?? 0)
 }
-
-/** Whether the descriptors of a process cannot be listed. */
-export function areFdsHidden(pid: number): boolean {
-  try {
-    readdirSync(`/proc/${pid}/fd`)
-    return false
-  } catch {
-    return true
-  }
-}

@@ -316,3 +316,55 @@ withServer(
     await served.until(() => served.counters.done === 1)
   },
 )
+
+const redirectingLoop = 'for i in $(seq 10000); do : </dev/null >/dev/null; done; echo end'
+
+for (const [who, program] of [
+  ['a shell', redirectingLoop],
+  ['a background shell', `(${redirectingLoop}) & sleep 0.02`],
+] as const)
+  withServer(
+    `inetd-style program: ${who} that moves its descriptors keeps its client`,
+    { program, kids: 1, slots: 4 },
+    async (t, served) => {
+      for (let count = 0; count < 10; count++) t.equal((await served.exchange()).text, 'end\n')
+    },
+  )
+
+/** Fills the send buffer and closes the socket, but keeps running: SIGCHLD would end the wait. */
+const lingeringProgram = `
+import os, signal, socket, struct
+client = socket.socket(fileno=0)
+if client.makefile().read() == 'fill':
+    client.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack('ii', 1, 600))
+    client.send(bytes(16_000_000), socket.MSG_DONTWAIT)
+    os.closerange(0, 2)
+    os.write(2, b'filled\\n')
+    signal.pause()
+client.send(b'served')
+`
+
+withServerUnless(
+  skipIfMissing('python3'),
+  "inetd-style program: its SO_LINGER does not block the kid's other clients",
+  {
+    program: ['python3', '-c', lingeringProgram],
+    kids: 1,
+    slots: 2,
+    mayLog: [/filled/, /SIGTERM$/],
+  },
+  async (t, served) => {
+    const countSockets = () => listOpenFds(served.pid(1)).filter((fd) => /socket:/.test(fd)).length
+    const socketCount = countSockets()
+    const stalled = served.client({ send: 'fill', halfClose: true })
+    stalled.socket.pause()
+    await served.logged(/filled/)
+    const [pid = 0] = childPids(served.pid(1))
+    await waitUntil(() => countSockets() === socketCount, 'the kid to close its copy')
+    t.match(await served.exchange({ send: 'next', halfClose: true }), { text: 'served' })
+    stalled.socket.resume()
+    t.equal((await stalled.outcome).result, 'ok')
+    signal(pid, 'SIGTERM')
+    await served.logged(/ended: SIGTERM$/)
+  },
+)

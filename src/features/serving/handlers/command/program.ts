@@ -10,7 +10,7 @@ import {
   reportConnectionOutcome,
 } from '../../../../kid/runtime/connection-outcomes.js'
 import type { Serve } from '../../../../kid/runtime/contract.js'
-import { close } from '../../../../system/descriptors.js'
+import { cancelBlockingClose, close } from '../../../../system/descriptors.js'
 import { findLauncher, splitCommand } from '../../../../system/processes/launcher.js'
 import { ProgramSpawner } from '../../../../system/processes/program-spawner.js'
 import {
@@ -124,6 +124,8 @@ function createProgramConnectionServer(
     const closeSocket = async (exited: Promise<void>): Promise<void> => {
       const programPid = pid
       if (programPid !== undefined) await waitUntilReleased(fd, programPid, exited)
+      // The program may have set SO_LINGER, and the last close() is the kid's.
+      cancelBlockingClose(fd)
       if (programPid === undefined || killTimer !== undefined) close(fd)
       else await closeSharedSocket(fd, programPid, kid)
     }

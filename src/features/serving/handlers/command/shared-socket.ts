@@ -7,8 +7,9 @@ import type { Kid } from '../../../../kid/runtime/handler/handler.js'
 import { close, peek, pollPeerState } from '../../../../system/descriptors.js'
 import { hasFacility } from '../../../../system/facilities.js'
 import { mayHaveDescendant } from '../../../../system/processes/descendants.js'
-import { areFdsHidden, openFilesOf, readFdTarget } from '../../../../system/processes/proc.js'
-import { readProcessStat } from '../../../../system/processes/stat.js'
+import { readOpenFileState } from '../../../../system/processes/open-file.js'
+import { readFdTarget } from '../../../../system/processes/proc.js'
+import { sessionOf } from '../../../../system/processes/process.js'
 import { closeWithLingering } from '../../sockets/close-descriptor.js'
 
 const minPollIntervalMs = 10
@@ -26,8 +27,13 @@ export function waitUntilReleased(fd: number, pid: number, exited: Promise<void>
       const delayMs = Math.min(maxPollIntervalMs, Math.max(minPollIntervalMs, waitedMs / 10))
       timer = setTimeout(() => {
         if (mayHoldSocket(pid, fd, pid)) schedulePoll(waitedMs + delayMs)
-        else resolve()
+        else timer = setTimeout(confirmClosed, minPollIntervalMs, waitedMs + delayMs)
       }, delayMs)
+    }
+    // Readings in a row can fall in step with a loop of the program, so repeat them later.
+    const confirmClosed = (waitedMs: number): void => {
+      if (mayHoldSocket(pid, fd, pid)) schedulePoll(waitedMs)
+      else resolve()
     }
     schedulePoll(0)
     void exited.then(() => {
@@ -52,9 +58,7 @@ function mayHaveOtherHolder(fd: number, programPid: number): boolean {
 function mayHoldSocket(pid: number, fd: number, programPid: number): boolean {
   const target = readFdTarget('self', fd)
   if (target === undefined) return true
-  if (readFdTarget(pid, 1) === target) return true
-  const files = openFilesOf(pid)
-  if (files.length > 0) return files.some(([, each]) => each === target)
-  // The descriptors of a setuid process are hidden.
-  return areFdsHidden(pid) && readProcessStat(pid)?.group === programPid
+  const state = readOpenFileState(pid, target)
+  // The program's session includes its group, and getsid() needs no access to /proc.
+  return state === 'unreadable' ? sessionOf(pid) === programPid : state !== 'closed'
 }
