@@ -186,6 +186,56 @@ withHandler(
   },
 )
 
+/** Ways in which `kid.signal` stops a handler that writes to `out`. */
+const aborts = {
+  timer: `await (await import('node:timers/promises')).setTimeout(1e6, 0, { signal: kid.signal })`,
+  reason: `await new Promise((resolve) => kid.signal.addEventListener('abort', resolve)); kid.signal.throwIfAborted()`,
+  pipeline: `await stream.promises.pipeline(new stream.PassThrough(), out, { signal: kid.signal })`,
+}
+const httpRequest = (headers = '') => ({ send: `GET / HTTP/1.1\r\nHost: a\r\n${headers}\r\n` })
+const upgradeRequest = httpRequest('Connection: upgrade\r\nUpgrade: a\r\n')
+const blockingScgi = { protocol: 'scgi', blocking: 'on' } as const
+
+// biome-ignore format: a table
+const abortedWays: [string, PreforkerOptions, parameters: string, ClientOptions, keyof typeof aborts, 'half' | '503'][] = [
+  ['TCP',           {},                   'out',          { send: 'x' },    'pipeline', 'half'],
+  ['blocking',      { blocking: 'on' },   'out',          {},               'reason',   'half'],
+  ['HTTP',          { protocol: 'http' }, 'a, out',       httpRequest(),    'pipeline', 'half'],
+  ['HTTP',          { protocol: 'http' }, 'a, out',       httpRequest(),    'timer',    'half'],
+  ['HTTP',          { protocol: 'http' }, 'a, out',       httpRequest(),    'reason',   '503'],
+  ['upgrade',       { protocol: 'http' }, 'a, out, b',    upgradeRequest,   'timer',    'half'],
+  ['SCGI',          { protocol: 'scgi' }, 'a, b, out',    scgiRequest('/'), 'timer',    'half'],
+  ['SCGI',          { protocol: 'scgi' }, 'a, b, out',    scgiRequest('/'), 'pipeline', '503'],
+  ['blocking SCGI', blockingScgi,         'a, b, c, out', scgiRequest('/'), 'timer',    '503'],
+]
+
+for (const [way, options, parameters, clientOptions, abort, expected] of abortedWays) {
+  withHandler(
+    `the AbortError of kid.signal is no failure: ${way}, ${abort}, ${expected}`,
+    `async function serve(${parameters}) {
+      ${expected === 'half' ? "out.write('half')" : ''}
+      kid.log.info('it waits')
+      ${aborts[abort]}
+    }
+    import stream from 'node:stream'
+    let kid
+    export const setup = (given) => { kid = given }
+    export const upgrade = serve`,
+    { ...options, mayLog: [] },
+    async (t, served) => {
+      const client = served.client(clientOptions)
+      await served.logged(/^it waits$/)
+      if (expected === 'half') await client.waitFor(/half/)
+      await served.server.reload()
+      t.match((await client.outcome).text, expected)
+      if (expected === '503') return
+      const isRequest = way === 'HTTP' || way === 'SCGI'
+      if (isRequest) await waitForMetric('http_requests_total{code="2xx"}', 1)
+      t.notMatch(await readMetrics(), /(connections_failed_total|code="5xx"\}) [1-9]/)
+    },
+  )
+}
+
 /** Runs `action` while real clients alternate with two port checks each. */
 async function underTraffic(
   served: TestServer,

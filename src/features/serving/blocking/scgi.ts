@@ -6,6 +6,7 @@
 import { format } from 'node:util'
 import { type Bytes, toBytes } from '../../../common/bytes.js'
 import { type ErrorOrigin, forwardAppError } from '../../../kid/runtime/handler/app-errors.js'
+import { isDrainAbortError, logDrainAbort } from '../../../kid/runtime/handler/drain-abort.js'
 import type { Kid } from '../../../kid/runtime/handler/handler.js'
 import { isPromise } from '../../../kid/runtime/handler/promise.js'
 import { extendTimeoutForBytes } from '../../../kid/runtime/handler/request-time.js'
@@ -224,14 +225,16 @@ function failRequest(
 ): void {
   if (isClientAbortError(error, kid)) throw new ConnectionError('ENDED', 'the client has gone')
   const isClientError = error instanceof ConnectionError
-  if (!isClientError) {
+  const isDrainAbort = isDrainAbortError(error, kid)
+  if (isDrainAbort) logDrainAbort(kid)
+  else if (!isClientError) {
     kid.log.error({ event: 'preforkd.handler.failed', err: error }, 'the SCGI handler failed')
     connection.recordHandlerError()
     forwardAppError(error, origin, kid)
   }
   if (output.begun) connection.reset()
   else {
-    connection.write(formatErrorResponse(statusForError(error)))
+    connection.write(formatErrorResponse(isDrainAbort ? 503 : statusForError(error)))
     connection.end()
   }
   if (isClientError) throw error

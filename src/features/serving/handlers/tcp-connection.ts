@@ -10,6 +10,7 @@ import {
   reportConnectionOutcome,
 } from '../../../kid/runtime/connection-outcomes.js'
 import type { ErrorOrigin } from '../../../kid/runtime/handler/app-errors.js'
+import { isDrainAbortError, logDrainAbort } from '../../../kid/runtime/handler/drain-abort.js'
 import type { Kid } from '../../../kid/runtime/handler/handler.js'
 import type { PeerState } from '../../../system/descriptors.js'
 import type { ConnectionSocket, HalfOpen, SocketChange } from '../sockets/connection-socket.js'
@@ -147,7 +148,10 @@ export class TcpConnection extends SocketConnection<TcpHandlerConfig> {
     this.#finishCloseOnce('failed')
     // `auto` would end the socket like a success while the app's error handler runs.
     if (this.socket.halfOpen === 'auto') this.socket.halfOpen = 'on'
-    super.onHandlerError(error, origin)
+    if (isDrainAbortError(error, this.kid)) {
+      logDrainAbort(this.kid)
+      if (!this.hasResponded) this.socket.destroy()
+    } else super.onHandlerError(error, origin)
   }
 
   protected override onHandlerFailed(): void {

@@ -3,6 +3,8 @@
 import type { ServerResponse } from 'node:http'
 import type { Http2Stream } from 'node:http2'
 import type { Socket } from 'node:net'
+import { isDrainAbortError } from '../../../kid/runtime/handler/drain-abort.js'
+import type { Kid } from '../../../kid/runtime/handler/handler.js'
 import { http2StreamOf } from './http2-stream-of.js'
 import type { Response } from './responses.js'
 
@@ -49,6 +51,15 @@ export function wasDestroyedByApp(response: ServerResponse, socket: Socket | und
   }
   // preforkd's own timeouts end the socket first, after a 408 or 503.
   return !clientHasEnded && !socket.writableEnded && !clientErrorPattern.test(code)
+}
+
+/** The responses whose listener threw the AbortError of `kid.signal`. */
+export const abortedResponses = new WeakSet<object>()
+
+/** Whether `kid.signal` has cut a response. `pipeline()` destroys it before the listener throws. */
+export function wasAbortedByDrain(response: ServerResponse, kid: Kid): boolean {
+  const { errored } = http2StreamOf(response) ?? response
+  return abortedResponses.has(response) || isDrainAbortError(errored, kid)
 }
 
 /** The responses that were cut off because their listener threw. */

@@ -11,10 +11,11 @@ import {
   forwardAppError,
   mustCatchRejections,
 } from '../../../kid/runtime/handler/app-errors.js'
+import { isDrainAbortError, logDrainAbort } from '../../../kid/runtime/handler/drain-abort.js'
 import type { Kid } from '../../../kid/runtime/handler/handler.js'
 import { observeUnhandledRejections } from '../../../kid/runtime/handler/promise-watch.js'
 import { isClientAbortError } from '../sockets/client-abort.js'
-import { thrownResponses } from './destroyed-by-app.js'
+import { abortedResponses, thrownResponses } from './destroyed-by-app.js'
 import { cutResponse, respondWithStatus } from './http2-endings.js'
 import { http2StreamOf } from './http2-stream-of.js'
 import { resetIfTruncated } from './truncated-response.js'
@@ -29,7 +30,8 @@ export function failRequest(
   kid: Kid,
   origin: ErrorOrigin = 'uncaughtException',
 ): void {
-  if (isClientAbortError(error, kid)) response.destroy()
+  if (isDrainAbortError(error, kid)) endAbortedRequest(response, kid)
+  else if (isClientAbortError(error, kid)) response.destroy()
   else forwardAppError(error, origin, kid, createFallback(error, response, kid))
 }
 
@@ -85,9 +87,9 @@ function onUnhandledRejection(reason: unknown, promise: unknown): boolean {
   const request = RequestTag.take(Object(promise))
   if (request === undefined) return false
   const { response, kid } = request
-  if (!isClientAbortError(reason, kid))
-    return containRejection(reason, kid, createFallback(reason, response, kid))
-  response.destroy()
+  if (isDrainAbortError(reason, kid)) endAbortedRequest(response, kid)
+  else if (isClientAbortError(reason, kid)) response.destroy()
+  else return containRejection(reason, kid, createFallback(reason, response, kid))
   return true
 }
 
@@ -109,39 +111,56 @@ function createFallback(err: unknown, response: Response, kid: Kid): () => void 
         'the app failed in the middle of a response; it is cut off',
       )
       thrownResponses.add(response)
-      if (stream !== undefined) cutResponse(stream, 'the app failed in the middle of its response')
-      else {
-        resetIfTruncated(response as ServerResponse)
-        response.destroy()
-      }
+      cutStartedResponse(response)
     } else {
       kid.log.error(
         { event: 'preforkd.http.request_failed', err },
         'the app failed; its request is answered with 500',
       )
-      if ('req' in response) {
-        sendServerError(response)
-        discardLateAnswer(response)
-      } else respondWithStatus(response, 500)
+      sendErrorResponse(response, 500)
     }
   }
 }
 
-function sendServerError(response: ServerResponse): void {
+/** Ends a request whose listener was stopped by `kid.signal`. */
+function endAbortedRequest(response: Response, kid: Kid): void {
+  logDrainAbort(kid)
+  abortedResponses.add(response)
+  if (!response.headersSent) sendErrorResponse(response, 503)
+  else if (!response.writableEnded) cutStartedResponse(response)
+}
+
+function cutStartedResponse(response: Response): void {
+  const stream = 'req' in response ? http2StreamOf(response) : response
+  if (stream !== undefined) cutResponse(stream, 'the app failed in the middle of its response')
+  else {
+    resetIfTruncated(response as ServerResponse)
+    response.destroy()
+  }
+}
+
+const reasonPhrases = { 500: 'Internal Server Error', 503: 'Service Unavailable' }
+
+function sendErrorResponse(response: Response, status: keyof typeof reasonPhrases): void {
+  if (!('req' in response)) {
+    respondWithStatus(response, status)
+    return
+  }
   for (const name of response.getHeaderNames()) response.removeHeader(name)
-  const reason = 'Internal Server Error'
+  const reason = reasonPhrases[status]
   const text = `${reason}\n`
   const headers = { 'Content-Type': 'text/plain', 'Content-Length': text.length }
   // Pass the reason phrase too, or the one that the app set would remain. HTTP/2 has none.
-  if (response.req.httpVersionMajor > 1) response.writeHead(500, headers)
-  else response.writeHead(500, reason, headers)
+  if (response.req.httpVersionMajor > 1) response.writeHead(status, headers)
+  else response.writeHead(status, reason, headers)
   response.end(text)
+  discardLateAnswer(response)
 }
 
 /** These throw ERR_HTTP_HEADERS_SENT once a response has started. */
 const headerMethods = ['writeHead', 'setHeader', 'setHeaders', 'appendHeader', 'removeHeader']
 
-/** The app does not know of the 500, and its own answer must not crash the kid. */
+/** The app does not know of our response, and its own answer must not crash the kid. */
 function discardLateAnswer(response: ServerResponse): void {
   for (const name of headerMethods) Reflect.set(response, name, () => response)
   // ERR_STREAM_WRITE_AFTER_END.

@@ -9,7 +9,12 @@ import {
   reportResponseEnd,
   requestObservers,
 } from '../../../kid/runtime/requests.js'
-import { isResponseComplete, wasClosedOnPurpose, wasDestroyedByApp } from './destroyed-by-app.js'
+import {
+  isResponseComplete,
+  wasAbortedByDrain,
+  wasClosedOnPurpose,
+  wasDestroyedByApp,
+} from './destroyed-by-app.js'
 import { isBodyShort } from './short-body.js'
 
 /** Reports a new request. Returns undefined if there are no observers. */
@@ -96,7 +101,9 @@ export class ObservedHttpRequest implements ObservedRequest {
   }
 
   get wasDestroyedByApp(): boolean {
-    return wasDestroyedByApp(this.#response, this.socket)
+    return (
+      wasDestroyedByApp(this.#response, this.socket) && !wasAbortedByDrain(this.#response, this.kid)
+    )
   }
 
   get wasClosedOnPurpose(): boolean {

@@ -3,6 +3,7 @@
 import type { IncomingMessage, Server } from 'node:http'
 import type { Socket } from 'node:net'
 import { type ErrorOrigin, forwardAppError } from '../../../kid/runtime/handler/app-errors.js'
+import { isDrainAbortError, logDrainAbort } from '../../../kid/runtime/handler/drain-abort.js'
 import type { Kid } from '../../../kid/runtime/handler/handler.js'
 import { httpConnectionOf } from './connection.js'
 import {
@@ -70,6 +71,11 @@ export function addUpgradeListener(server: Server, upgrade: Upgrade): void {
       if (upgradeResult === false && socket.bytesWritten === writtenBytes)
         reparseWithoutUpgrade(server, request, socket, head)
     } catch (error) {
+      if (isDrainAbortError(error, kid)) {
+        logDrainAbort(kid)
+        if (!socket.writableEnded) socket.destroy()
+        return
+      }
       kid.log.error(
         { event: 'preforkd.http.upgrade_failed', err: error },
         'the upgrade failed; its connection is closed',

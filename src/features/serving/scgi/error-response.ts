@@ -6,6 +6,7 @@ const reasonPhrases = {
   400: 'Bad Request',
   408: 'Request Timeout',
   500: 'Internal Server Error',
+  503: 'Service Unavailable',
 }
 
 /** Returns a complete CGI response with this status. */

@@ -7,6 +7,7 @@ import type { Readable, Writable } from 'node:stream'
 import { resolveSlot } from '../../../kid/runtime/compat/older-kid.js'
 import { setReadTimeout } from '../../../kid/runtime/handler/after-poll.js'
 import { type ErrorOrigin, forwardAppError } from '../../../kid/runtime/handler/app-errors.js'
+import { isDrainAbortError, logDrainAbort } from '../../../kid/runtime/handler/drain-abort.js'
 import type { Handler, Kid } from '../../../kid/runtime/handler/handler.js'
 import {
   clientClosedStatus,
@@ -74,6 +75,7 @@ export function serveScgi(produce: Produce, limits: ScgiLimits): Handler {
         onLateWrite: () => warnOfLoss(kid),
         onMissingResponse: () => logMissingResponse(kid),
         isClientGone: () => kid.gone?.aborted === true,
+        isDrainAbort: (error) => isDrainAbortError(error, kid),
       })
       watchForClientGone(socket, response, contentLength > 0, () => resolveSlot(kid).clientGone())
       observeRequest(env, startedAt, kid, socket, response)
@@ -118,6 +120,11 @@ function failRequest(
   out: Response,
   kid: Kid,
 ): void {
+  if (isDrainAbortError(error, kid)) {
+    logDrainAbort(kid)
+    if (!out.writableEnded) out.destroy(error as Error)
+    return
+  }
   const clientError =
     [body.errored, out.errored].find((cause) => cause instanceof ScgiClientError) ??
     (isClientAbortError(error, kid)
@@ -229,7 +236,8 @@ export function observeRequest(
     if (request.status !== clientClosedStatus) request.sentStatus = request.status
     request.isComplete = response.isComplete
     request.isBodyShort = socket.bytesWritten < promisedCgiBytes(response.firstBytes ?? '', request)
-    request.wasDestroyedByApp = !request.isComplete && !response.hasClientFailed
+    request.wasDestroyedByApp =
+      !request.isComplete && !response.hasClientFailed && !isDrainAbortError(response.errored, kid)
     reportResponseEnd(request, observerData)
   })
 }

@@ -36,6 +36,8 @@ export interface ResponseOwner {
   onMissingResponse(): void
   /** Whether `kid.gone` is aborted. */
   isClientGone(): boolean
+  /** Whether `kid.signal` has caused this error. */
+  isDrainAbort(error: Error | null): boolean
 }
 
 /**
@@ -191,7 +193,7 @@ export class Response extends Writable {
   #closeUnfinished(error: Error | null): void {
     const isClientError = error instanceof ScgiClientError
     const isGone = !isClientError && this.#owner?.isClientGone() === true
-    const status = isClientError ? error.status : 500
+    const status = isClientError ? error.status : this.#owner?.isDrainAbort(error) ? 503 : 500
     const socket = this.#socket
     this.hasClientFailed = isClientError || isGone
     if (error !== null && status !== undefined && !isGone && !this.hasSent && socket.writable) {
