@@ -30,7 +30,7 @@ export function failRequest(
   kid: Kid,
   origin: ErrorOrigin = 'uncaughtException',
 ): void {
-  if (isDrainAbortError(error, kid)) endAbortedRequest(response, kid)
+  if (isStoppedByDrain(error, response, kid)) endAbortedRequest(response, kid)
   else if (isClientAbortError(error, kid)) response.destroy()
   else forwardAppError(error, origin, kid, createFallback(error, response, kid))
 }
@@ -87,7 +87,7 @@ function onUnhandledRejection(reason: unknown, promise: unknown): boolean {
   const request = RequestTag.take(Object(promise))
   if (request === undefined) return false
   const { response, kid } = request
-  if (isDrainAbortError(reason, kid)) endAbortedRequest(response, kid)
+  if (isStoppedByDrain(reason, response, kid)) endAbortedRequest(response, kid)
   else if (isClientAbortError(reason, kid)) response.destroy()
   else return containRejection(reason, kid, createFallback(reason, response, kid))
   return true
@@ -120,6 +120,12 @@ function createFallback(err: unknown, response: Response, kid: Kid): () => void 
       sendErrorResponse(response, 500)
     }
   }
+}
+
+/** Since Node.js 24, an aborted `pipeline()` rejects with the premature close of its response. */
+function isStoppedByDrain(error: unknown, response: Response, kid: Kid): boolean {
+  const code = (error as NodeJS.ErrnoException | undefined)?.code
+  return isDrainAbortError(code === 'ERR_STREAM_PREMATURE_CLOSE' ? response.errored : error, kid)
 }
 
 /** Ends a request whose listener was stopped by `kid.signal`. */
