@@ -71,6 +71,8 @@ const typeChanges: [before: string, after: string, ...reports: string[]][] = [
   ['class X {}', 'interface X {}', ' is missing'],
   ['type X = A[]; type A = { a: 1 }', 'type X = B[]; type B = { a: 1 }'],
   ['type X = Promise<[{ a: 1 }][]>', 'type X = Promise<[{}][]>', '[0][][0].a is missing'],
+  ['type X = Set<1>', 'type X = Set<1> & { a?: 1 }'],
+  ['type X = Set<1>', 'type X = Set<2> & { a?: 1 }', '[0] = 1 is missing'],
   ['type X = Record<string, 1>', 'type X = Record<string, 2>', '[key] = 1 is missing'],
   ["type X = 'a' | 'b'", "type X = 'a' | 'b' | 'c'"],
   ["type X = 'a' | 'b'", "type X = 'a' | 'c'", ' = "b" is missing'],

@@ -238,6 +238,8 @@ function foreignNameOf(type: ts.Type): string | undefined {
 }
 
 function typeArgumentsOf(checker: ts.TypeChecker, type: ts.Type): readonly ts.Type[] {
+  // As in `foreignNameOf`, the first member stands for an intersection.
+  if (type.isIntersection()) return typeArgumentsOf(checker, type.types[0] as ts.Type)
   const isReference = (type as ts.ObjectType).objectFlags & ts.ObjectFlags.Reference
   return isReference ? checker.getTypeArguments(type as ts.TypeReference) : []
 }

@@ -10,7 +10,13 @@ import type { AddressInfo } from 'node:net'
 import { Readable } from 'node:stream'
 import { fileURLToPath } from 'node:url'
 import { brotliCompressSync, gzipSync } from 'node:zlib'
-import { type CgiLike, type CgiResponse, produceCgiLike, scgi } from 'preforkd/scgi'
+import {
+  type CgiHeaderPairs,
+  type CgiLike,
+  type CgiResponse,
+  produceCgiLike,
+  scgi,
+} from 'preforkd/scgi'
 import t, { type Test } from 'tap'
 import { formatCgiHeader } from '../../../../../src/features/serving/scgi/cgi-response.js'
 import { withTimeout } from '../../../../support/harness/processes.js'
@@ -237,5 +243,8 @@ t.test(
 
 t.test('CGI response: the type of its headers can be indexed by name', async (t) => {
   const readType = (response: CgiResponse) => response.headers?.['Content-Type']
+  const pairs: CgiHeaderPairs = [['A', 'b']]
+  for (const response of [{ headers: pairs }, { headers: [['A', 1]] }] satisfies CgiResponse[])
+    t.equal(readType(response), undefined, 'pairs still compile')
   t.equal(readType({ headers: { 'Content-Type': 'a' } }), 'a')
 })
