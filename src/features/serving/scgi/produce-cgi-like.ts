@@ -17,9 +17,12 @@ import type { ScgiEnv } from './header-parser.js'
 /** A streamed response body. */
 export type CgiStream = Readable | AsyncIterable<string | Uint8Array>
 
+/** Makes the compiler infer tuples in a literal such as `[['Allow', 'GET']]`. */
+type HeaderArray = readonly (readonly [string, CgiHeaders[string]])[]
+
 /** The index signature lets `response.headers?.['Content-Type']` compile. */
 // biome-ignore lint/suspicious/noExplicitAny: with any other type, Headers and Map would not match
-type IndexableHeaderPairs = CgiHeaderPairs & { readonly [name: string]: any }
+type IndexableHeaderPairs = (CgiHeaderPairs | HeaderArray) & { readonly [name: string]: any }
 
 /** A response. Every part is optional. */
 export interface CgiResponse {
