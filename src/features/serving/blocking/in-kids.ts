@@ -4,13 +4,10 @@ import { performance } from 'node:perf_hooks'
 import type { KidFeature, KidService } from '../../../kid/lifecycle/feature.js'
 import type { KidProcess } from '../../../kid/lifecycle/kid-process.js'
 import type { AdmitClient } from '../../../kid/runtime/contract.js'
-import { isDrainAbortError } from '../../../kid/runtime/handler/drain-abort.js'
-import { isPromise } from '../../../kid/runtime/handler/promise.js'
 import { parseTrustedProxies } from '../../../options/trusted-networks.js'
 import type { KidSettings } from '../../../protocol/kid-settings.js'
 import { loadModule, requireDefaultFunction } from '../handlers/load.js'
 import { scgiLimitsFromSettings } from '../scgi/limits.js'
-import { ConnectionError } from './errors.js'
 import { withProxyHeader } from './proxy-protocol.js'
 import { type BlockingProduce, createBlockingScgiHandler } from './scgi.js'
 import { type BlockingHandler, serveSequentially } from './serve-sequentially.js'
@@ -34,22 +31,6 @@ function createLeavePoll(kid: KidProcess): () => void {
   }
 }
 
-/** Turns the AbortError of `kid.signal` into an error that does not count as a failure. */
-function withDrainAbort(handler: BlockingHandler): BlockingHandler {
-  return (connection, kid) => {
-    const rethrow = (error: unknown): never => {
-      if (!isDrainAbortError(error, kid)) throw error
-      throw new ConnectionError('ENDED', 'kid.signal was aborted')
-    }
-    try {
-      const returnValue = handler(connection, kid)
-      return isPromise(returnValue) ? returnValue.then(undefined, rethrow) : returnValue
-    } catch (error) {
-      return rethrow(error)
-    }
-  }
-}
-
 async function serveBlocking(
   settings: KidSettings,
   onBlocking: () => void,
@@ -65,7 +46,6 @@ async function serveBlocking(
       exported as BlockingProduce,
       scgiLimitsFromSettings(settings),
     )
-  else handler = withDrainAbort(handler)
   if (proxyProtocol === 'required')
     handler = withProxyHeader(handler, parseTrustedProxies(trustedProxies), admit)
   const serve = serveSequentially(handler, {

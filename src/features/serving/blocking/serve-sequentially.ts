@@ -7,6 +7,7 @@ import {
 } from '../../../kid/runtime/connection-outcomes.js'
 import type { ConnectionEvents, Serve } from '../../../kid/runtime/contract.js'
 import { type ErrorOrigin, forwardAppError } from '../../../kid/runtime/handler/app-errors.js'
+import { isDrainAbortError, logDrainAbort } from '../../../kid/runtime/handler/drain-abort.js'
 import type { Kid } from '../../../kid/runtime/handler/handler.js'
 import { isPromise } from '../../../kid/runtime/handler/promise.js'
 import { close, isClientGone, pollPeerState } from '../../../system/descriptors.js'
@@ -78,8 +79,10 @@ export function serveSequentially(
     const handleError = (error: unknown, origin: ErrorOrigin = 'unhandledRejection') => {
       const { log } = kid
       if (hasEnded) return
-      // Any client can cause this, so log it at debug level only.
-      if (error instanceof ConnectionError) {
+      const isAborted = isDrainAbortError(error, kid)
+      if (isAborted) logDrainAbort(kid)
+      else if (error instanceof ConnectionError) {
+        // Any client can cause this, so log it at debug level only.
         log.debug(
           { event: 'preforkd.connection.failed' },
           `the connection has ended: ${firstLineOfError(error)}`,
@@ -92,7 +95,8 @@ export function serveSequentially(
         connection.recordHandlerError()
         forwardAppError(error, origin, kid)
       }
-      end(error instanceof ConnectionError && !connection.hasWritten ? 'abandoned' : undefined)
+      const wasInterrupted = isAborted || error instanceof ConnectionError
+      end(wasInterrupted && !connection.hasWritten ? 'abandoned' : undefined)
     }
     const runHandler = () => {
       try {
