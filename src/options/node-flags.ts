@@ -80,6 +80,23 @@ export function parseNodeFlags(words: readonly string[]): NodeFlag[] {
   return flags
 }
 
+/** After a flag without a value, only its name shows that this script is not the flag's value. */
+const tsNodeScriptPattern = /\/ts-node\/dist\/(bin|child\/child-entrypoint)\.js$/
+
+/**
+ * Parses `process.execArgv`. Launchers such as ts-node append their script and its arguments, so
+ * that `fork()` runs them again. Those are omitted, because they are not flags of Node.js.
+ */
+export function parseExecArgv(words: readonly string[]): NodeFlag[] {
+  const flags = parseNodeFlags(takeUntil(words, (word) => tsNodeScriptPattern.test(word)))
+  return takeUntil(flags, ({ name }) => !name.startsWith('-'))
+}
+
+function takeUntil<T>(items: readonly T[], isEnd: (item: T) => boolean): T[] {
+  const end = items.findIndex(isEnd)
+  return items.slice(0, end < 0 ? undefined : end)
+}
+
 /**
  * One word of NODE_OPTIONS, with its quotes. Node.js splits only on spaces, and recognizes
  * backslashes only inside quotes.

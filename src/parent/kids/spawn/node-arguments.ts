@@ -10,6 +10,7 @@ import { resolveDirectorySymlinks, workingDirectory } from '../../../common/dire
 import {
   importFlags,
   type NodeFlag,
+  parseExecArgv,
   parseNodeFlags,
   parseNodeOptions,
   pathFlags,
@@ -59,7 +60,7 @@ export function buildNodeArguments(
 }
 
 function mergeFlags(inheritedFlags: readonly string[], explicit: readonly string[]): NodeFlag[] {
-  const usableFlags = parseNodeFlags(inheritedFlags).filter(
+  const usableFlags = parseExecArgv(inheritedFlags).filter(
     (flag) => unsupportedFlagReason(flag) === undefined && !envFileFlags.has(flag.name),
   )
   return [...usableFlags, ...parseNodeFlags(explicit)]

@@ -128,3 +128,18 @@ test("Node.js flags of kids: other relative paths are resolved against the paren
     '--env-file=/a/b/.env',
   ])
 })
+
+test('Node.js flags of kids: the script and the arguments that a launcher has appended are omitted', async (t) => {
+  const tsNode = '/p/node_modules/ts-node'
+  for (const [flags, appended] of [
+    [[], [`${tsNode}/dist/bin.js`]],
+    [['--enable-source-maps'], [`${tsNode}/dist/bin.js`, '-T', '-r', 'x']],
+    [['--no-warnings'], [`${tsNode}/dist/child/child-entrypoint.js`, '--brotli-base64-config=a']],
+    [['-r', `${tsNode}/register/index.js`], []],
+    [
+      ['-r', '/a.js'],
+      ['/other/launcher.js', '--presets', 'x'],
+    ],
+  ] as const)
+    t.strictSame(resolveNodeArguments([...flags, ...appended], [], '/', '/').args, flags)
+})
