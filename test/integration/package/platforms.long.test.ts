@@ -4,7 +4,7 @@
  */
 
 import { spawnSync } from 'node:child_process'
-import { existsSync, readFileSync, writeFileSync } from 'node:fs'
+import { cpSync, existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import t from 'tap'
@@ -55,6 +55,30 @@ for (const [platform, status, steps] of [
     },
   )
 }
+
+t.test(
+  'install from git: a failed download of the headers is printed, with the remedy',
+  async (t) => {
+    const clone = shortTempDirectory(t)
+    for (const file of ['src/scripts/build-addons.sh', 'src/native/binding.gyp', 'package.json'])
+      cpSync(join(root, file), join(clone, file))
+    const { status, stderr } = spawnSync('npm', ['run', '--silent', 'build:addons'], {
+      cwd: clone,
+      env: {
+        PATH: process.env.PATH,
+        HOME: clone,
+        NODEJS_ORG_MIRROR: 'http://127.0.0.1:1',
+        // No installation has the headers of this version.
+        npm_config_target: '20.99.0',
+        npm_config_globalconfig: join(clone, 'none'),
+        npm_config_update_notifier: 'false',
+      },
+      encoding: 'utf8',
+    })
+    t.equal(status, 1)
+    t.match(stderr, /gyp ERR! stack .*set npm_config_nodedir/s)
+  },
+)
 
 t.test('Windows: every command says in one line that it needs WSL', async (t) => {
   for (const args of [['server.js'], ['status']]) {
