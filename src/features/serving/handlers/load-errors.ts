@@ -1,6 +1,10 @@
 /** Turns confusing module loader errors into one sentence with the cause and a remedy. */
 
-import { readFileSync } from 'node:fs'
+import { existsSync, readFileSync } from 'node:fs'
+import { createRequire } from 'node:module'
+import { basename, extname } from 'node:path'
+import { summarizeError } from '../../../common/errors.js'
+import { isPathAlias } from './path-aliases.js'
 
 /** Matches Node's error for a missing module. Captures the module and the file that imports it. */
 const moduleNotFoundPattern =
@@ -15,9 +19,7 @@ export function explainLoadError(error: unknown): string | undefined {
   if (!(error instanceof Error)) return undefined
   const [, missing, importer = ''] = moduleNotFoundPattern.exec(error.message) ?? []
   if (missing !== undefined) {
-    const reason = /^(file:|[./])/.test(missing)
-      ? 'does not exist'
-      : 'is not installed: run npm install'
+    const reason = explainMissingModule(missing, importer)
     return `${importer}${lineOfImport(missing, importer)} imports ${missing}, which ${reason}`
   }
   if (error instanceof SyntaxError && esmAsCommonJsPattern.test(error.message)) {
@@ -29,6 +31,42 @@ export function explainLoadError(error: unknown): string | undefined {
     return `Node.js ${process.versions.node} cannot run TypeScript: use 22.18 or later, or install tsx and pass --import=tsx`
   }
   return undefined
+}
+
+function explainMissingModule(name: string, importer: string): string {
+  const source = `${name.replace(/\.js$/, '')}.ts`
+  if (name.startsWith('/') && existsSync(source))
+    return `does not exist: import it as ${basename(source)}, or install tsx and pass --import=tsx`
+  if (/^(file:|[./])/.test(name)) return 'does not exist'
+  return isPathAlias(name, importer)
+    ? 'is a path alias that was not resolved: check its target, and use a bundler or --import=tsx, because Node.js does not read tsconfig.json'
+    : 'is not installed: run npm install'
+}
+
+/** What the ESM loader throws for source that was written for a compiler. */
+const uncompiledSourcePattern =
+  /^(ERR_MODULE_NOT_FOUND|ERR_(UNSUPPORTED|IMPORT)_\w+|ERR_INVALID_MODULE_SPECIFIER|SyntaxError|ReferenceError)$/
+
+/**
+ * Explains the failed import of a handler that a require hook such as ts-node's was meant to
+ * compile. Retrying with `require()` could run modules twice, and trying that first would change
+ * the handlers that Node.js can import.
+ */
+export function explainSkippedRequireHook(path: string, error: unknown): string | undefined {
+  const extension = extname(path)
+  const hasHook =
+    !/^\.([cm]?js|json|node)$/.test(extension) && extension in createRequire('/').extensions
+  if (!hasHook || !(error instanceof Error)) return undefined
+  const { code = error.name } = error as NodeJS.ErrnoException
+  // Tools such as tsx hook both loaders.
+  const mayHaveImportHook = /--(import|(experimental-)?loader)\b/.test(
+    `${process.execArgv} ${process.env.NODE_OPTIONS}`,
+  )
+  const isSkipped =
+    code === 'ERR_UNKNOWN_FILE_EXTENSION' ||
+    (!mayHaveImportHook && uncompiledSourcePattern.test(code))
+  if (!isSkipped) return undefined
+  return `import() skips the require hook for ${extension} files, so use a .cjs file as the handler, with the line module.exports = require('./${basename(path)}'); without the hook: ${summarizeError(error)}`
 }
 
 /** Returns `:LINE` for the import statement, or an empty string if it cannot be found. */

@@ -6,7 +6,7 @@ import type { LoadedModule } from '../../../kid/runtime/handler/handler.js'
 import { appHint, type Protocol } from '../../../options/serve-target.js'
 import { explainUnreadableFile } from '../../../system/files/unreadable.js'
 import { isHttpHandler } from './detect-http-handler.js'
-import { explainLoadError } from './load-errors.js'
+import { explainLoadError, explainSkippedRequireHook } from './load-errors.js'
 
 /**
  * Imports a handler module and validates all exports except the default one, which depends on the
@@ -99,7 +99,7 @@ async function importHandler(path: string): Promise<unknown> {
     // file.
     const unreadableReason = explainUnreadableFile(path)
     if (unreadableReason !== undefined) throw new KidError(`handler ${path} ${unreadableReason}`)
-    const explanation = explainLoadError(error)
+    const explanation = explainSkippedRequireHook(path, error) ?? explainLoadError(error)
     if (explanation !== undefined)
       throw new KidError(`handler ${path} failed to load: ${explanation}`)
     throw new KidError(`handler ${path} failed to load: ${summarizeError(error)}`, { cause: error })

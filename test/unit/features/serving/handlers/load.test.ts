@@ -112,3 +112,24 @@ test('explainLoadError: explains the errors that it knows, and no others', async
   ])
     t.equal(explainLoadError(error), undefined, String(error))
 })
+
+test('explainLoadError: tells a path alias and a TypeScript source from a missing package', async (t) => {
+  const project = t.testdir({
+    'tsconfig.base.json': `{ "compilerOptions": { "baseUrl": "src", "paths": {
+      // "old": ["x"],
+      "@app/*": ["*"], "lib/*": ["*"], "config": ["x"], "*": ["types/*"],
+    } } }`,
+    src: { 'db.ts': '' },
+  })
+  const explain = (name: string, importer = 'src/h.ts') =>
+    explainLoadError(
+      new Error(`Cannot find package '${name}' imported from ${project}/${importer}`),
+    )
+  for (const name of ['@/a', '~', '$lib', '@app/a', 'lib', 'lib/a', 'config', 'db'])
+    t.match(explain(name), /is a path alias/, name)
+  for (const name of ['express', '@apple/a', 'library', 'configure', 'old'])
+    t.match(explain(name), /run npm install$/, name)
+  t.match(explain('config', 'node_modules/a/index.js'), /run npm install$/)
+  for (const name of ['db', 'db.js'])
+    t.match(explain(`${project}/src/${name}`), /import it as db.ts/, name)
+})

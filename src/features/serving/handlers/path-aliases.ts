@@ -1,0 +1,54 @@
+/** Recognizes TypeScript's path aliases, which Node.js reports as missing packages. */
+
+import { existsSync, readdirSync, readFileSync } from 'node:fs'
+import { basename, dirname, resolve } from 'node:path'
+
+/** No package has such a name. */
+const aliasOnlyPattern = /^(@\/|[~$#])/
+/** Includes files such as tsconfig.base.json, which saves following `extends`. */
+const configNamePattern = /^[jt]sconfig(\..+)?\.json$/
+
+/** `name` is from Node's error. For an `import`, that is only the part that would name a package. */
+export function isPathAlias(name: string, importer: string): boolean {
+  if (aliasOnlyPattern.test(name)) return true
+  for (
+    let folder = dirname(importer);
+    basename(folder) !== 'node_modules';
+    folder = dirname(folder)
+  ) {
+    if (
+      readConfigs(folder).some(
+        (text) => isInPaths(name, text) || isUnderBaseUrl(name, text, folder),
+      )
+    )
+      return true
+    if (folder === dirname(folder)) break
+  }
+  return false
+}
+
+/** Returns text, because these files may have comments, and a kid has no parser for those. */
+function readConfigs(folder: string): string[] {
+  try {
+    return readdirSync(folder)
+      .filter((name) => configNamePattern.test(name))
+      .map((name) => readFileSync(resolve(folder, name), 'utf8').replace(/^\s*\/\/.*/gm, ''))
+  } catch {
+    return []
+  }
+}
+
+function isInPaths(name: string, config: string): boolean {
+  const [, paths = ''] = /"paths"\s*:\s*\{([^}]*)/.exec(config) ?? []
+  // The pattern "*" is skipped, because it matches every package too.
+  return [...paths.matchAll(/"([^"*]+)(\*[^"]*)?"\s*:/g)].some(([, prefix = '', wildcard]) =>
+    wildcard === undefined ? name === prefix : `${name}/`.startsWith(prefix),
+  )
+}
+
+function isUnderBaseUrl(name: string, config: string, folder: string): boolean {
+  const [, baseUrl] = /"baseUrl"\s*:\s*"([^"]*)"/.exec(config) ?? []
+  if (baseUrl === undefined) return false
+  const path = resolve(folder, baseUrl, name.replace(/\.js$/, ''))
+  return ['', '.ts', '.tsx', '.js'].some((extension) => existsSync(path + extension))
+}
