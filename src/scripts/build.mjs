@@ -219,7 +219,14 @@ export const { ${Object.keys(parentBundle[name]()).join(', ')} } = parent.${name
   )
   // Jest cannot require() an ES module.
   writeDistFile(`${name}.cjs`, `module.exports = require('./parent.cjs').${name}()\n`)
-  writeDistFile(`${name}.d.cts`, `export * from './${name}.js'\n`)
+}
+for (const entry of Object.values(entries).filter((each) => each.require !== undefined)) {
+  writeDistFile(
+    toModulePath(entry.require.types),
+    `// @ts-ignore With "module": "node16", TypeScript reports this import, but resolves it.
+export * from './${toModulePath(entry.types)}.js'
+`,
+  )
 }
 writeDistFile(
   'cli/main.js',

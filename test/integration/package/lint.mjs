@@ -5,10 +5,10 @@ import { checkPackage, createPackageFromTarballData } from '@arethetypeswrong/co
 import { publint } from 'publint'
 
 /**
- * Expected for an ESM-only package under CommonJS and old resolvers. docs/reference/handlers.md covers such
- * programs.
+ * The entry points for handlers are ES modules, which `require()` loads on current Node.js. They
+ * have CommonJS types, because TypeScript's `module: node16` does not know that.
  */
-const expectedProblems = ['CJSResolvesToESM', 'NoResolution']
+const expectedProblems = ['CJSResolvesToESM', 'FalseCJS']
 
 /** @returns {Promise<unknown[]>} */
 export async function lintPackage(tarball, unpacked) {

@@ -171,6 +171,23 @@ t.test('package: its examples, and the TypeScript in its docs, pass strict mode'
   t.ok(samples.length >= 4 && examples.length >= 15)
 })
 
+t.test('package: the types of every entry point resolve in a CommonJS project', async (t) => {
+  const project = join(tempDir, 'commonjs')
+  mkdirSync(join(project, 'node_modules'), { recursive: true })
+  symlinkSync(unpackedDir, join(project, 'node_modules/preforkd'))
+  const { exports } = JSON.parse(readFileSync(join(unpackedDir, 'package.json'), 'utf8'))
+  const imports = Object.keys(exports)
+    .filter((path) => !path.endsWith('.json'))
+    .map(
+      (path, at) => `import * as entry${at} from 'preforkd${path.slice(1)}'
+      export const hasExports${at}: {} extends typeof entry${at} ? never : true = true`,
+    )
+  const file = join(project, 'main.cts')
+  writeFileSync(file, imports.join('\n'))
+  for (const name of ['CommonJS', 'Node16', 'NodeNext'] as const)
+    t.same(typeCheck([file], { module: ts.ModuleKind[name], esModuleInterop: true }), [], name)
+})
+
 t.test("package: the manual's first handler serves a client", async (t) => {
   // Put the binaries where npm run prebuilds would.
   const prebuildDir = `package/prebuilds/${process.platform}-${process.arch}`
