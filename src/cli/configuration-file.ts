@@ -11,6 +11,7 @@ import pTimeout from 'p-timeout'
 import { decodeText, isMisdecoded } from '../common/decode-text.js'
 import { followWorkingDirectorySymlink, tryStat } from '../common/directory.js'
 import { summarizeError, UsageError } from '../common/errors.js'
+import { importModule } from '../common/import-module.js'
 import { describeValue } from '../options/option-kinds.js'
 import { checkOption, unknownOptionError } from '../options/parse.js'
 import { getOptionDefinition, isOption, type OptionName } from '../options/registry.js'
@@ -235,7 +236,7 @@ async function importUncached(file: string, realPath: string): Promise<unknown> 
   // CommonJS modules are cached by path, so a query does not help.
   delete require.cache[realPath]
   const url = `${pathToFileURL(realPath).href}?preforkd=${++loadCount}`
-  const module = (await withLoadTimeout(file, import(url))) as Record<string, unknown>
+  const module = (await withLoadTimeout(file, importModule(url))) as Record<string, unknown>
   if (!('default' in module)) {
     const names = Object.keys(module)
     throw new UsageError(

@@ -135,6 +135,8 @@ const bundledPackages = [
       .join('\n'),
     {
       plugins: [externalToolsPlugin, withoutTransportsPlugin],
+      // Loads the tools with require(). See common/import-module.ts.
+      supported: { 'dynamic-import': false },
       alias: { ...commonBuildOptions.alias, ...realTimersAlias },
       banner: { js: `${addressBanner}, ${realTimersBanner}` },
       // The library throws to the user's program, and Node.js prints the line of an uncaught error.
@@ -239,9 +241,16 @@ else require('../parent.cjs').command().command()
 `,
 )
 
+/** Bypasses the module hooks, like src/parent/kids/spawn/entry-stub.ts. */
+const loadKidBundle = `import Module from 'node:module'
+const require = Module.createRequire(import.meta.url)
+const filename = require.resolve('../kid.cjs')
+const kid = Object.assign(new Module(filename), { filename })
+kid._compile(require('node:fs').readFileSync(filename, 'utf8'), filename)`
+
 /** A parent without /proc starts kids from these paths, and so does one of the first release. */
-writeDistFile('kid/main.js', "import kid from '../kid.cjs'\nkid.main()\n")
-writeDistFile('kid/app.js', "import kid from '../kid.cjs'\nawait kid.app()\n")
+writeDistFile('kid/main.js', `${loadKidBundle}\nkid.exports.main()\n`)
+writeDistFile('kid/app.js', `${loadKidBundle}\nawait kid.exports.app()\n`)
 for (const [path, text] of Object.entries(legacyFiles)) writeDistFile(path, text)
 
 /** The licences of the bundled packages require that their text is included. */

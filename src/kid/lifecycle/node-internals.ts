@@ -32,6 +32,7 @@ interface NodeInternal {
 export const nodeInternals: readonly NodeInternal[] = [
   // The process
   { kind: 'private', name: 'Module._load(), process.mainModule', purpose: 'loading a CommonJS entry with its require hooks', probe: () => hasFunction(loadBuiltinModule('module'), '_load') },
+  { kind: 'private', name: 'module._compile()', purpose: "keeping the user's module hooks from compiling our bundles" },
   { kind: 'patch', name: 'process.execArgv, process.argv, process.execPath, process.title', purpose: 'hiding our own flags from the app and its child processes, and naming a kid in ps' },
   { kind: 'patch', name: 'symbols named preforkd.* on process, servers, sockets and responses', purpose: "state that the app's copy of preforkd must find too" },
   { kind: 'patch', name: 'the getters of process.stdout and process.stderr', purpose: 'blocking writes, so that no output is lost at exit', probe: hasStdioGetters },

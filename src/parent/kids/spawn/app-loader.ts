@@ -40,7 +40,7 @@ function buildLoaderUrl(bundle: PreloadSettings['bundle']): string {
   const lines = [
     `const settings = ${JSON.stringify(settings)}`,
     `const preload = ${String(preloadApp).replace(/^ +/gm, '')}`,
-    'await preload(settings)',
+    'await preload(settings, (url) => import(url))',
     // Otherwise the whole URL would be a line of the app's stack traces.
     '//# sourceURL=preforkd/dist/app-loader',
   ]

@@ -1,6 +1,6 @@
 /**
  * The code that runs before an app, in its process. app-loader.ts passes the source text of
- * `preloadApp` to Node.js, so that function can use only its parameter and globals.
+ * `preloadApp` to Node.js, so that function can use only its parameters and globals.
  */
 
 /** A kid bundle that the process inherits as a descriptor. */
@@ -21,8 +21,11 @@ export interface PreloadSettings {
   readonly commonJsEntryMark: string
 }
 
+/** A parameter, to keep `import()` out of the parent bundle. See common/import-module.ts. */
+type ImportModule = <Exports>(url: string) => Promise<{ default: Exports }>
+
 interface KidExports {
-  app(importModule: (url: string) => Promise<unknown>): Promise<void>
+  app(importModule: ImportModule): Promise<void>
 }
 
 interface CommonJsLoader {
@@ -30,11 +33,14 @@ interface CommonJsLoader {
 }
 
 /** Starts the kid, and then loads the app's entry if plain `node` would load it as CommonJS. */
-export async function preloadApp(settings: PreloadSettings): Promise<void> {
-  const importModule = (url: string) => import(url)
+export async function preloadApp(
+  settings: PreloadSettings,
+  importModule: ImportModule,
+): Promise<void> {
   // An `import` would call every getter of node:fs, and so load modules that few apps need.
   const Module: typeof import('node:module') =
-    process.getBuiltinModule?.('node:module') ?? (await importModule('node:module')).default
+    process.getBuiltinModule?.('node:module') ??
+    (await importModule<typeof import('node:module')>('node:module')).default
   const load = Module.createRequire('/')
   const fs: typeof import('node:fs') = load('node:fs')
   const path: typeof import('node:path') = load('node:path')

@@ -13,12 +13,13 @@ import { expandSocketPlaceholders } from './server-command.js'
 /**
  * A kid's executable, its arguments, and the files that it must read before it can report an error.
  * `extraFlags` are additional Node.js flags. `fd` is the kid's descriptor of the kid bundle;
- * undefined if this system needs a path.
+ * undefined if this system needs a path. `stubFd` is its descriptor of an entry stub, if any.
  */
 export function buildKidCommand(
   spec: KidSpec,
   extraFlags: readonly string[],
   fd: number | undefined,
+  stubFd?: number,
 ) {
   const { listeners, release } = spec
   const { serves } = spec.release
@@ -36,7 +37,7 @@ export function buildKidCommand(
   const handler = 'path' in serves ? [serves.path] : []
   return {
     program: process.execPath,
-    args: [...words, ...extraFlags, ...entryArguments(serves, path, fd)],
+    args: [...words, ...extraFlags, ...entryArguments(serves, path, stubFd ?? fd)],
     reads: [readFirst, ...preloadedModules, ...handler],
   }
 }

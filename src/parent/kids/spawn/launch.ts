@@ -1,6 +1,7 @@
 /** Spawns a kid through the native launcher, which then executes the kid's program. */
 
 import { usesBuiltinKid } from '../../../options/serve-target.js'
+import { close } from '../../../system/descriptors.js'
 import { identityOf } from '../../../system/processes/identity.js'
 import { kidFileOffsets } from '../../../system/processes/kid-files.js'
 import {
@@ -10,6 +11,7 @@ import {
 } from '../../../system/processes/launcher.js'
 import { fdPath } from '../../../system/processes/proc.js'
 import { startProcess } from '../../../system/processes/start-process.js'
+import { needsEntryStub, openEntryStub } from './entry-stub.js'
 import { buildKidEnvironment } from './environment.js'
 import { buildKidCommand } from './kid-command.js'
 import type { KidResource, ParentToKidFd } from './kid-resource.js'
@@ -39,35 +41,45 @@ export function launchKid(
   ]
   const toKidFd: ParentToKidFd = (fd) => descriptors.indexOf(fd)
   const identity = identityOf(options)
-  const hasOpenFiles = files.length > 0
-  const firstFileFd = descriptors.length
-  const {
-    program,
-    args,
-    reads: filesToRead,
-  } = buildKidCommand(
-    spec,
-    resources.flatMap(({ nodeFlags = [] }) => nodeFlags),
-    hasOpenFiles ? firstFileFd : undefined,
-  )
-  const launcher = hasOpenFiles ? fdPath(firstFileFd + kidFileOffsets.launcher) : findLauncher()
-  const isExecutableOpen = hasOpenFiles && usesBuiltinKid(options.serves)
-  const launch = {
-    keptDescriptorCount: isExecutableOpen ? firstFileFd + kidFileOffsets.node : firstFileFd,
-    isExecutableOpen,
-    umask: options.umask,
-    chdir: release.chdir,
-    filesToRead,
-    identity,
-    seccomp: options.seccomp === 'on',
+  const env = buildKidEnvironment(spec, resources, toKidFd, identity)
+  const stubFd = needsEntryStub(spec, env.NODE_OPTIONS)
+    ? openEntryStub(descriptors.length)
+    : undefined
+  if (stubFd !== undefined) descriptors.push(stubFd)
+  try {
+    const hasOpenFiles = files.length > 0
+    const firstFileFd = descriptors.length
+    const {
+      program,
+      args,
+      reads: filesToRead,
+    } = buildKidCommand(
+      spec,
+      resources.flatMap(({ nodeFlags = [] }) => nodeFlags),
+      hasOpenFiles ? firstFileFd : undefined,
+      stubFd === undefined ? undefined : toKidFd(stubFd),
+    )
+    const launcher = hasOpenFiles ? fdPath(firstFileFd + kidFileOffsets.launcher) : findLauncher()
+    const isExecutableOpen = hasOpenFiles && usesBuiltinKid(options.serves)
+    const launch = {
+      keptDescriptorCount: isExecutableOpen ? firstFileFd + kidFileOffsets.node : firstFileFd,
+      isExecutableOpen,
+      umask: options.umask,
+      chdir: release.chdir,
+      filesToRead,
+      identity,
+      seccomp: options.seccomp === 'on',
+    }
+    const child = startProcess(launcher, launchArguments(launch, program, args), {
+      env: launchEnvironment(env),
+      cwd: release.cwd,
+      stdio: [...descriptors, ...files],
+      // Give the kid its own session, so that it has no terminal to read, write or inject input into,
+      // and gets no keyboard signals.
+      detached: true,
+    })
+    return new SpawnedProcess(child, on)
+  } finally {
+    if (stubFd !== undefined) close(stubFd)
   }
-  const child = startProcess(launcher, launchArguments(launch, program, args), {
-    env: launchEnvironment(buildKidEnvironment(spec, resources, toKidFd, identity)),
-    cwd: release.cwd,
-    stdio: [...descriptors, ...files],
-    // Give the kid its own session, so that it has no terminal to read, write or inject input into,
-    // and gets no keyboard signals.
-    detached: true,
-  })
-  return new SpawnedProcess(child, on)
 }

@@ -1,0 +1,42 @@
+/**
+ * A small main script that keeps the kid bundle away from the user's module hooks. On Node.js 22
+ * and later, tsx compiles a main script that has no extension, which takes 130 MB for the bundle.
+ * An app's kid needs no stub, because app-preload.ts compiles its bundle.
+ */
+
+import { writeFileSync } from 'node:fs'
+import { isPreloadFlag, parseNodeOptions } from '../../../options/node-flags.js'
+import { usesBuiltinKid } from '../../../options/serve-target.js'
+import { close, openMemoryFile } from '../../../system/descriptors.js'
+import { fdPath } from '../../../system/processes/proc.js'
+import type { KidSpec } from './kid-spec.js'
+
+/** Whether the bundle would be the kid's main script, after a preload that may register hooks. */
+export function needsEntryStub({ files, release }: KidSpec, nodeOptions = ''): boolean {
+  const { serves, nodeArguments } = release
+  if (files.length === 0 || !usesBuiltinKid(serves) || serves.kind === 'app') return false
+  const names = parseNodeOptions(nodeOptions).map(({ name }) => name)
+  return [...nodeArguments.args, ...names].some(isPreloadFlag)
+}
+
+/**
+ * Opens a stub for one kid, which must inherit it as `kidFd` and the bundle as the next descriptor.
+ * Returns undefined if that fails, because the kid can start without it.
+ */
+export function openEntryStub(kidFd: number): number | undefined {
+  const source = `const fs = require('node:fs')
+const bundle = '${fdPath(kidFd + 1)}'
+fs.closeSync(${kidFd})
+module._compile(fs.readFileSync(bundle, 'utf8'), bundle)
+`
+  const fd = openMemoryFile()
+  if (fd === undefined) return undefined
+  try {
+    writeFileSync(fd, source)
+    return fd
+  } catch {
+    // RLIMIT_FSIZE limits a memfd too.
+    close(fd)
+    return undefined
+  }
+}
