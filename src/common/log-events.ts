@@ -134,6 +134,7 @@ export const logEvents = [
   'config.env_stale',
   'config.command_changed',
   'config.preload_changed',
+  'config.option_ignored',
 
   'memory.pool_limited',
   'memory.short_for_reload',
@@ -183,6 +184,7 @@ export const logEvents = [
   'access_log.rotation_failed',
 
   'debugger.waiting',
+  'debugger.parent_only',
 
   'security.running_as_root',
   'security.path_writable',

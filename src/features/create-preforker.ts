@@ -26,6 +26,7 @@ import { StackCapturer } from './monitoring/stacks/in-parent.js'
 import { createProcessActivitySampler } from './monitoring/stacks/process-activity.js'
 import { Schedule } from './operations/schedule/in-parent.js'
 import { createHooksFeature } from './operations/service/hooks.js'
+import { warnAboutIgnoredOptions } from './operations/service/ignored-options.js'
 import { createKidShutdownFeature } from './operations/service/kid-shutdown.js'
 import { OldParent } from './operations/service/old-parent.js'
 import {
@@ -114,6 +115,7 @@ function addFeatures(server: Server, isTrial: boolean): HandoverFeatures {
     activity,
     schedule,
     warnAboutPreload(server),
+    isTrial ? undefined : warnAboutIgnoredOptions(server),
     createKidShutdownFeature(server),
     emitHealthEvents(server, adminInputs, admin?.collector),
     createHooksFeature(server),

@@ -3,6 +3,7 @@
 import type { ReportedEffect } from '../../../core/events.js'
 import type { KidNumber } from '../../../core/id-types.js'
 import type { DebuggerAddress } from '../../../options/definitions/debugger.js'
+import { parseExecArgv, parseNodeOptions } from '../../../options/node-flags.js'
 import type { Options } from '../../../options/registry.js'
 import { usesBuiltinKid } from '../../../options/serve-target.js'
 import type { KidProcess } from '../../../parent/kids/kid-process.js'
@@ -89,6 +90,12 @@ export class StackCapturer implements ParentFeature {
     const warning = debuggerWarning(this.#server.options)
     if (warning !== undefined)
       this.#server.log.warn({ event: 'security.debugger_exposed' }, warning)
+    if (debugsOnlyParent(this.#server.options, process.execArgv, process.env.NODE_OPTIONS)) {
+      this.#server.log.info(
+        { event: 'debugger.parent_only' },
+        `--inspect debugs only the parent: for a breakpoint in a kid, set inspectKids to another port, such as ${process.debugPort + 1}`,
+      )
+    }
   }
 
   /**
@@ -135,6 +142,17 @@ export function debuggerAddress(
   const port = inspectKids.port + index
   // SIGTTIN may add a kid for which no port is left. That kid starts without a debugger.
   return port > maxPort ? undefined : { host: inspectKids.host, port }
+}
+
+/** Whether the parent's flags open a debugger, and the kids could have one but do not. */
+function debugsOnlyParent(
+  { inspectKids, serves }: Options,
+  execArgv: readonly string[],
+  nodeOptions = '',
+): boolean {
+  if (inspectKids !== undefined || !usesBuiltinKid(serves)) return false
+  const flags = [...parseExecArgv(execArgv), ...parseNodeOptions(nodeOptions)]
+  return flags.some(({ name }) => /^--inspect(-brk|-wait)?$/.test(name))
 }
 
 /** Returns a startup warning if other machines can reach the debuggers. */
