@@ -18,7 +18,11 @@ interface ProgramResult {
 }
 
 /** Runs the first of `files` in a project that has installed preforkd. */
-function runProgram(t: Test, files: Record<string, string>): Promise<ProgramResult> {
+function runProgram(
+  t: Test,
+  files: Record<string, string>,
+  nodeFlags: readonly string[] = [],
+): Promise<ProgramResult> {
   const directory = shortTempDirectory(t)
   mkdirSync(join(directory, 'node_modules'))
   symlinkSync(packageFolder(), join(directory, 'node_modules/preforkd'))
@@ -29,8 +33,11 @@ function runProgram(t: Test, files: Record<string, string>): Promise<ProgramResu
   }
   return new Promise((resolve) => {
     const options = { cwd: directory, timeout: 60_000, killSignal: 'SIGKILL' } as const
-    execFile(process.execPath, Object.keys(files).slice(0, 1), options, (_, stdout, stderr) =>
-      resolve({ stdout, stderr, directory }),
+    execFile(
+      process.execPath,
+      [...nodeFlags, ...Object.keys(files).slice(0, 1)],
+      options,
+      (_, stdout, stderr) => resolve({ stdout, stderr, directory }),
     )
   })
 }
@@ -169,4 +176,86 @@ test('library: a server starts, reloads and stops under fake timers', async (t) 
       console.log(server.status().phase)`,
   })
   t.equal(stdout, 'stopped\n')
+})
+
+test('library: an option that needs createService gets one warning, also in a reload', async (t) => {
+  const { stderr } = await runProgram(t, {
+    'main.mjs': `import { createService } from 'preforkd/service'
+      Object.assign(options, { logLevel: 'warn', watch: 'on', pidFile: 'pid', upgrade: 'off' })
+      const server = await createPreforker(options).start()
+      await server.reload({ upgrade: 'on' }, { force: true })
+      await server.stop()
+      const service = await createService({ configure: () => options })
+      service.server.once('ready', () => service.stop())
+      await service.run()`,
+  })
+  t.strictSame(stderr.match(/\w+(?=: use createService)/g), ['watch', 'pidFile', 'upgrade'])
+})
+
+test('library: a parent with --inspect names inspectKids once', async (t) => {
+  const main = `const server = await createPreforker({ ...options, logLevel: 'info' }).start()
+    await server.reload({}, { force: true })
+    await server.stop()`
+  for (const [flag, count] of [
+    ['--inspect=0', 1],
+    ['--inspect-port=0', 0],
+  ] as const) {
+    const { stderr } = await runProgram(t, { 'main.mjs': main }, [flag])
+    t.equal(stderr.split('set inspectKids').length - 1, count, flag)
+  }
+})
+
+test('library: a handler that needs a require hook gets an error that names a working wrapper', async (t) => {
+  const { stdout } = await runProgram(t, {
+    'main.mjs': `import { writeFileSync } from 'node:fs'
+      const start = (handler) => createPreforker({ ...options, handler, nodeArgs: ['-r', './hook.cjs'] }).start()
+      const { message } = await start('./h.ts').catch((error) => error)
+      writeFileSync('wrapper.cjs', /[.]cjs file .* the line (.*?);/.exec(message)[1])
+      await (await start('./wrapper.cjs')).stop()
+      console.log('started')`,
+    'hook.cjs':
+      "require.extensions['.ts'] = (module) => { module.exports.default = (socket) => socket.end() }",
+    'h.ts': "export { default } from './without-extension'",
+  })
+  t.equal(stdout, 'started\n')
+})
+
+test('library: under tsx, neither the parent nor a kid has its bundle compiled', async (t) => {
+  // A file that tsx has compiled has a source map.
+  const { stdout, stderr } = await runProgram(
+    t,
+    {
+      'main.mjs': `import { findSourceMap } from 'node:module'
+      import { connect } from 'node:net'
+      import { text } from 'node:stream/consumers'
+      console.log(findSourceMap(${JSON.stringify(join(packageFolder(), 'dist/parent.cjs'))}) !== undefined)
+      const server = await createPreforker({ ...options, handler: './h.mts' }).start()
+      console.log(await text(connect(server.address.port, '127.0.0.1')))
+      await server.stop()`,
+      'h.mts': `import { findSourceMap } from 'node:module'
+      const maps = Array.from({ length: 64 }, (_, fd) => findSourceMap('/proc/self/fd/' + fd))
+      const isCompiled: boolean = maps.some((map) => map?.payload.mappings.length > 10_000)
+      export default (socket) => socket.end(String(isCompiled))`,
+    },
+    ['--import', import.meta.resolve('tsx')],
+  )
+  t.equal(stdout, 'false\nfalse\n', stderr)
+})
+
+test('library: the entry stub of a kid with a preload leaves no descriptor or argument behind', async (t) => {
+  const { stdout, stderr } = await runProgram(t, {
+    'main.mjs': `import { connect } from 'node:net'
+      import { text } from 'node:stream/consumers'
+      import { countMemoryFiles } from './h.cjs'
+      for (const nodeArgs of [[], ['-r', 'node:os']]) {
+        const server = await createPreforker({ ...options, handler: './h.cjs', nodeArgs }).start()
+        console.log(countMemoryFiles(), await text(connect(server.address.port, '127.0.0.1')))
+        await server.stop()
+      }`,
+    'h.cjs': `const fs = require('node:fs')
+      exports.countMemoryFiles = () => fs.readdirSync('/proc/self/fd').map((fd) => '/proc/self/fd/' + fd)
+        .filter((path) => fs.existsSync(path) && fs.readlinkSync(path).includes('memfd')).length
+      exports.default = (socket) => socket.end([exports.countMemoryFiles(), process.argv, require.main].join())`,
+  })
+  t.match(stdout, /^(\d+ \d+,.*\n)\1$/, stderr)
 })
