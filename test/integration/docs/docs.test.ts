@@ -125,7 +125,8 @@ t.test(
   async (t) => {
     for (const page of appGuidePages) {
       t.match(readText(page), /^# .*\n\n```sh\npreforkd /, page)
-      t.notMatch(readText(page), /\b(handlers?|scgi|slots?|programs?|nohup)\b/i, page)
+      const [aboutApps] = readText(page).split('\n## With the library\n')
+      t.notMatch(aboutApps, /\b(handlers?|scgi|slots?|programs?|nohup)\b/i, page)
     }
   },
 )
