@@ -45,6 +45,7 @@ const skippedBlocks: readonly [beginning: RegExp, why: string][] = [
     'needs a program that is not installed',
   ],
   [/^preforkd .*--inspect-kids$/, 'debugging.long.test.ts connects to a debugger'],
+  [/^(npx esbuild|module\.exports)/, 'npm run suite -- recipes runs it'],
   [/^preforkd --listen 'fcgi=/, 'needs fcgiwrap'],
   [/^preforkd .*--tls-cert/, 'needs a certificate; tls.long.test.ts makes some'],
   [/^preforkd .*--user/, 'needs root, and a folder that this user may read; see test/unit/system'],

@@ -178,7 +178,8 @@ t.test('guide: the commands in its prose and tables work', options, async (t) =>
 })
 
 t.test('guide: every command in it is run by one of these tests', async (t) => {
-  const texts = appGuidePages.map(readPage)
+  // The section for the library needs other tools. See `npm run suite -- recipes`.
+  const texts = appGuidePages.map((page) => readPage(page).replace(/^## With the library$.*/ms, ''))
   const typedCommands = [
     ...texts.flatMap(parseSteps).flatMap(({ commands }) => splitCommands(commands)),
     ...inlineCommands,

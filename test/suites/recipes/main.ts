@@ -1,10 +1,11 @@
 /**
- * `npm run suite -- recipes`: runs the manual's test recipe in node:test, Vitest and Jest, and
- * checks preforkd against the real pino-http and dotenv. Arguments select scenarios by name.
+ * `npm run suite -- recipes`: runs the manual's test recipe in node:test, Vitest and Jest, and its
+ * recipes for c8, bundlers and ts-node. Also checks preforkd against the real pino-http and dotenv.
+ * Arguments select scenarios by name.
  */
 
 import assert from 'node:assert/strict'
-import { spawnSync } from 'node:child_process'
+import { execSync, spawnSync } from 'node:child_process'
 import { cpSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { join } from 'node:path'
@@ -107,6 +108,47 @@ function compareWithDotenv(): void {
   fc.assert(property, { numRuns: 20_000, seed: 1 })
 }
 
+const developmentPage = 'docs/development.md'
+
+/** Runs the page's `npx` command for a tool, and returns its output. */
+function runDocumentedCommand(tool: string, suffix = ''): string {
+  const text = readProjectFile(developmentPage).replaceAll('\\\n', '')
+  const [command] = new RegExp(`npx ${tool}[^\`\n]*`).exec(text) ?? assert.fail(tool)
+  return execSync(command + suffix, { cwd: folder, encoding: 'utf8', stdio: 'pipe' })
+}
+
+function checkCoverage(): void {
+  runVitest(recipe)
+  assert.match(runDocumentedCommand('c8', ' vitest.test.mjs'), /h\.mjs +\| +100 /)
+}
+
+/** The start fails unless a kid finds the built handler and its default export. */
+function checkBundler(tool: string): void {
+  const main = readCodeBlock(developmentPage, '### Bundling').replace(
+    '{ handler }).start()',
+    "{ handler, listen: '127.0.0.1:0' }).start().then((server) => server.stop())",
+  )
+  writeFileSync(join(folder, 'main.mjs'), main)
+  writeFileSync(join(folder, 'webpack.config.mjs'), readCodeBlock(developmentPage, 'With webpack'))
+  rmSync(join(folder, 'dist'), { recursive: true, force: true })
+  runDocumentedCommand(tool)
+  assert.match(runFile([], 'built.mjs', "import './dist/main.mjs'"), /ready: /)
+}
+
+function checkTsNode(): void {
+  const config = { compilerOptions: { module: 'commonjs', target: 'es2022' } }
+  writeFileSync(join(folder, 'tsconfig.json'), JSON.stringify(config))
+  writeFileSync(join(folder, 'handler.ts'), 'export default (socket: any) => socket.end()')
+  writeFileSync(join(folder, 'wrapper.cjs'), "module.exports = require('./handler.ts')")
+  const source = `import { createPreforker } from 'preforkd'
+const server = createPreforker({
+  handler: './wrapper.cjs', nodeArgs: ['-r', 'ts-node/register'], listen: '127.0.0.1:0', kids: 1, readyTimeout: '60s',
+})
+server.start().then(() => server.stop())`
+  const args = ['--enable-source-maps', 'node_modules/.bin/ts-node', '--transpile-only']
+  assert.match(runFile(args, 'main.ts', source), /ready: /)
+}
+
 const scenarios: Record<string, () => unknown> = {
   'node:test': () => runNodeTest(recipe),
   'node:test, fake timers': () =>
@@ -118,6 +160,10 @@ const scenarios: Record<string, () => unknown> = {
     assert.match(runVitest(recipe, ['--pool=threads'], 1), /set pool: 'forks'/),
   jest: () => runJest(recipe),
   'jest, fake timers': () => runJest(withFakeTimers('jest.useFakeTimers()')),
+  c8: checkCoverage,
+  esbuild: () => checkBundler('esbuild'),
+  webpack: () => checkBundler('webpack'),
+  'ts-node': checkTsNode,
   'pino-http': checkPinoHttp,
   dotenv: compareWithDotenv,
 }
