@@ -86,12 +86,14 @@ export class DrainClock {
     })
   }
 
-  get progress(): DrainProgress {
+  /** `isSignalled`: the app's listeners have been called. */
+  measureProgress(isSignalled: boolean): DrainProgress {
+    const isGraceShortened = this.isExitUrgent && !this.#settings.given.includes('drainGrace')
     return {
       isPastStallDeadline: this.isPast('stallDeadline'),
       isPastLingerDeadline: this.isPast('lingerDeadline'),
       isPastGraceDeadline: this.isPast('graceDeadline'),
-      isPastSignalDeadline: this.isPast('signalDeadline'),
+      hasNoTimeForRequests: isGraceShortened || isSignalled || this.isPast('signalDeadline'),
     }
   }
 

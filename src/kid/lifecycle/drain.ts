@@ -440,7 +440,9 @@ export class DrainSequence {
     const { connections, loop } = this.#kid
     const now = performance.now()
     this.#clock.extendForQueue(loop.overload.queueShrankAt)
-    connections.parking.pollDrain(this.#clock.progress)
+    connections.parking.pollDrain(
+      this.#clock.measureProgress(Number.isFinite(this.#closeStreamsAt)),
+    )
     this.#recordActivity()
     if (now >= this.#closeStreamsAt) {
       const endless = this.#connections.listEndless(

@@ -182,8 +182,8 @@ export interface DrainProgress {
   readonly isPastLingerDeadline: boolean
   /** The `drainGrace` that the user has set for an app is over, whatever its value. */
   readonly isPastGraceDeadline: boolean
-  /** The rest of the time belongs to the shutdown code. */
-  readonly isPastSignalDeadline: boolean
+  /** A further request would delay an exit that is waited for, or would meet the shutdown code. */
+  readonly hasNoTimeForRequests: boolean
 }
 
 /**

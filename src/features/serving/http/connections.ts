@@ -181,7 +181,7 @@ export class HttpConnections implements SharedServerState {
 
   /** A close would reset that request. So would GOAWAY, after which Node.js stops reading. */
   readonly #mayHaveRequestInFlight = ({ idleSince }: Connection): boolean => {
-    if (idleSince === undefined || this.#isUnparked || this.#parking?.isPastSignalDeadline)
+    if (idleSince === undefined || this.#isUnparked || this.#parking?.hasNoTimeForRequests)
       return false
     return performance.now() - idleSince < Math.min(minIdleMs, this.limits.drainGrace)
   }

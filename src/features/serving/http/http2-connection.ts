@@ -74,6 +74,7 @@ export class Http2Connection implements ConnectionActivity {
     this.#fd = (socket as Partial<ConnectionSocket>).descriptor ?? -1
     this.#progress = trackSocketProgress(this.#fd, socket)
     this.#slot.activity = this
+    if (this.#slot.parking.hasNoTimeForRequests) this.#closeForReason('drain')
   }
 
   isAppWorking(): boolean {

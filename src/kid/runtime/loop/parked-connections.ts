@@ -44,7 +44,7 @@ export class ParkedConnections implements Parking {
   isPastStallDeadline = false
   isPastLingerDeadline = false
   isPastGraceDeadline = false
-  isPastSignalDeadline = false
+  hasNoTimeForRequests = false
   /** Set by the scoreboard. */
   countClose: (reason: CloseReason) => void = () => {}
   readonly #unparkListeners = new Set<() => void>()

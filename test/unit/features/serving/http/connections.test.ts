@@ -110,7 +110,7 @@ const lateResponseRows = [
   ['by default', {}, {}, 1_000],
   ['with a shorter drainGrace', { drainGrace: 300 }, {}, 300],
   ['once a long drainGrace has reached its deadline', { drainGrace: 60_000 }, { isPastGraceDeadline: true }, 1_000],
-  ['when the shutdown code is due', {}, { isPastSignalDeadline: true }, 0],
+  ['when the shutdown code is due', {}, { hasNoTimeForRequests: true }, 0],
   ['after unpark', {}, {}, 0],
 ] as const
 for (const [when, options, parking, openMs] of lateResponseRows) {

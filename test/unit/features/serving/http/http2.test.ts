@@ -173,6 +173,12 @@ test('HTTP/2: a connection that arrives during a drain gets GOAWAY with its firs
   t.equal(counts.dispatched, 1)
 })
 
+test('HTTP/2: a connection that arrives during a stop gets GOAWAY at once', async (t) => {
+  const parking = { isDraining: true, hasNoTimeForRequests: true }
+  const { connection } = await setUp(t, { slot: { parking } })
+  t.equal(connection.idleSince, undefined)
+})
+
 test('HTTP/2: the session closes 1 s after GOAWAY, even without a PING ack', async (t) => {
   const { clock, session, tickAfter } = await setUp(t)
   tickAfter(5_000)
