@@ -7,7 +7,8 @@
  * - `good`: served without an error.
  * - `failed`: the handler threw or rejected, or the program could not be started.
  * - `neutral`: served, but the kid cannot tell how well.
- * - `abandoned`: the client left, timed out or was refused before it was served.
+ * - `abandoned`: the client left, timed out or was refused before it was served, or a drain
+ *   aborted its handler.
  */
 export type ConnectionOutcome = 'good' | 'failed' | 'neutral' | 'abandoned'
 

@@ -150,6 +150,8 @@ export class TcpConnection extends SocketConnection<TcpHandlerConfig> {
     if (this.socket.halfOpen === 'auto') this.socket.halfOpen = 'on'
     if (isDrainAbortError(error, this.kid)) {
       logDrainAbort(this.kid)
+      // As a good one, it would hide an outage of the old release from the reload check.
+      this.#reportOutcomeOnce(() => 'abandoned')
       if (!this.hasResponded) this.socket.destroy()
     } else super.onHandlerError(error, origin)
   }
