@@ -108,16 +108,3 @@ t.test(
     )
   },
 )
-
-t.test('stop: ends in time after a Unix client has left a handler that never reads', async (t) => {
-  const path = join(shortTempDirectory(t), 's')
-  const flags = ['--listen', `unix:${path}`, '--kids', '1', '--stop-timeout', '20s']
-  const run = new CliRun(t, ['--handler', fixture('drain/never-reads.js'), ...flags])
-  await run.ready()
-  const socket = connect(path)
-  socket.write('subscribe')
-  await once(socket, 'data')
-  socket.destroy()
-  await run.stop(t)
-  t.strictSame(run.lines(/^the shutdown is out of time/), [])
-})

@@ -96,7 +96,6 @@ export class SocketConnection<Config extends HandlerConfig = HandlerConfig>
   #idleTimer: IdleTimer | undefined
   #lingerProgress: TransferProgress | undefined
   #abandonedWork: AbandonedWork | undefined
-  #peerGoneAt: number | undefined
 
   /** `server` is the app's server, if any, whose options apply to the socket. */
   constructor(fd: number, kid: Kid, config: Config, server?: Server) {
@@ -229,7 +228,6 @@ export class SocketConnection<Config extends HandlerConfig = HandlerConfig>
   protected onPeerState(peer: PeerState): void {
     const { socket, hasHandlerSettled } = this
     if (peer !== 'gone' || socket.writableEnded) return
-    this.#peerGoneAt ??= performance.now()
     this.#events?.clientGone()
     const mayStillRead = socket.isRead ? !socket.readableEnded : this.#mayStartReading
     if (!mayStillRead) {
@@ -238,18 +236,8 @@ export class SocketConnection<Config extends HandlerConfig = HandlerConfig>
     } else if (hasHandlerSettled || !socket.isRead) this.#closeWhenIdle(leakTimeoutMs)
   }
 
-  /**
-   * Whether a drain stops waiting for a reader of the input that a departed client has left. A
-   * socket that was never written to may be a job in a queue, so that keeps its time.
-   */
-  protected get isLeftInputOverdue(): boolean {
-    return this.socket.bytesWritten > 0 && slotOf(this.kid)?.parking.isPastStallDeadline === true
-  }
-
   /** A Unix socket's client is also gone after an ordinary `close()`, and its input still counts. */
   get #mayStartReading(): boolean {
-    const goneMs = performance.now() - (this.#peerGoneAt ?? Number.POSITIVE_INFINITY)
-    if (this.isLeftInputOverdue && goneMs >= idleAfterMs) return false
     const hasInput = this.socket.readableLength > 0 && !this.hasHandlerSettled
     return hasInput && this.kid.listener?.address.startsWith('unix:') === true
   }

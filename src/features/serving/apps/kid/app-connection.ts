@@ -54,8 +54,10 @@ export class AppConnection extends SocketConnection {
   get #isForgotten(): boolean {
     const since = this.#unreadSince
     if (since === undefined || this.socket.isRead) return false
-    // A drain that is short of time still waits for pending work, which may read the input.
-    if (this.#isPeerGone && this.isLeftInputOverdue) return true
+    // A socket that the app has never written to may be a job in a queue. For the others, a drain
+    // still waits for pending work, which may read the input.
+    const wasOnlyWritten = this.#isPeerGone && this.socket.bytesWritten > 0
+    if (wasOnlyWritten && slotOf(this.kid)?.parking.isPastStallDeadline) return true
     return performance.now() - since >= leakTimeoutMs
   }
 
