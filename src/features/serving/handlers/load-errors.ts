@@ -6,6 +6,8 @@ import { basename, extname } from 'node:path'
 import { summarizeError } from '../../../common/errors.js'
 import { isPathAlias } from './path-aliases.js'
 
+const notInstalledReason = 'is not installed: run npm install'
+
 /** Matches Node's error for a missing module. Captures the module and the file that imports it. */
 const moduleNotFoundPattern =
   /^Cannot find (?:module|package) '(.+?)'(?: imported from |\nRequire stack:\n- )(.+)$/m
@@ -40,7 +42,7 @@ function explainMissingModule(name: string, importer: string): string {
   if (/^(file:|[./])/.test(name)) return 'does not exist'
   return isPathAlias(name, importer)
     ? 'is a path alias that was not resolved: check its target, and use a bundler or --import=tsx, because Node.js does not read tsconfig.json'
-    : 'is not installed: run npm install'
+    : notInstalledReason
 }
 
 /** What the ESM loader throws for source that was written for a compiler. */
@@ -65,7 +67,7 @@ export function explainSkippedRequireHook(path: string, error: unknown): string 
   const isSkipped =
     code === 'ERR_UNKNOWN_FILE_EXTENSION' ||
     (!mayHaveImportHook && uncompiledSourcePattern.test(code))
-  if (!isSkipped) return undefined
+  if (!isSkipped || explainLoadError(error)?.endsWith(notInstalledReason)) return undefined
   return `import() skips the require hook for ${extension} files, so use a .cjs file as the handler, with the line module.exports = require('./${basename(path)}'); without the hook: ${summarizeError(error)}`
 }
 
