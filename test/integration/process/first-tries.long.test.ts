@@ -259,3 +259,19 @@ test('library: the entry stub of a kid with a preload leaves no descriptor or ar
   })
   t.match(stdout, /^(\d+ \d+,.*\n)\1$/, stderr)
 })
+
+test('library: a preload can read the files of a stack trace, as source-map-support does', async (t) => {
+  const { stdout, stderr } = await runProgram(t, {
+    'main.mjs': `import { connect } from 'node:net'
+      import { text } from 'node:stream/consumers'
+      const server = await createPreforker({ ...options, handler: './h.cjs', nodeArgs: ['-r', 'node:os'] }).start()
+      console.log(await text(connect(server.address.port, '127.0.0.1')))
+      await server.stop()`,
+    'h.cjs': `exports.default = (socket) => {
+        Error.prepareStackTrace = (_, frames) => frames[1].getFileName()
+        const stat = require('node:fs').statSync(new Error().stack)
+        socket.end(String(stat.isFile() && stat.size > 0))
+      }`,
+  })
+  t.equal(stdout, 'true\n', stderr)
+})

@@ -5,6 +5,7 @@
  */
 
 import { writeFileSync } from 'node:fs'
+import { distFilePath } from '../../../common/package.js'
 import { isPreloadFlag, parseNodeOptions } from '../../../options/node-flags.js'
 import { usesBuiltinKid } from '../../../options/serve-target.js'
 import { close, openMemoryFile } from '../../../system/descriptors.js'
@@ -24,10 +25,13 @@ export function needsEntryStub({ files, release }: KidSpec, nodeOptions = ''): b
  * Returns undefined if that fails, because the kid can start without it.
  */
 export function openEntryStub(kidFd: number): number | undefined {
+  const bundle = fdPath(kidFd + 1)
+  // The bundle finds its addon through `__filename`. But stack frames must not name a descriptor that
+  // is reused: source-map-support reads the file of each frame, which could then be /dev/urandom.
   const source = `const fs = require('node:fs')
-const bundle = '${fdPath(kidFd + 1)}'
+const code = "__filename = '${bundle}';" + fs.readFileSync('${bundle}', 'utf8')
+module._compile(code, ${JSON.stringify(distFilePath('kid.cjs'))})
 fs.closeSync(${kidFd})
-module._compile(fs.readFileSync(bundle, 'utf8'), bundle)
 `
   const fd = openMemoryFile()
   if (fd === undefined) return undefined
