@@ -50,6 +50,3 @@ export const environmentNames = {
 
 /** How long a kid without connections may decline `retire` for its app's pending work. */
 export const MAX_RETIRE_DELAY_MS = 3_600_000
-
-/** How long a recycled kid may decline `retire` for a connection that has sent no request yet. */
-export const FIRST_REQUEST_TIMEOUT_MS = 2_000

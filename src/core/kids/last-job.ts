@@ -3,7 +3,7 @@
  * beyond `maxKids` meanwhile.
  */
 
-import { FIRST_REQUEST_TIMEOUT_MS } from '../../protocol/limits.js'
+import { FIRST_REQUEST_TIMEOUT_MS } from '../../protocol/first-request.js'
 import { settingsForKid } from '../rollout/canary-kids.js'
 import type { State } from '../state.js'
 import { isDueOrScheduleTurn, type Step } from '../step.js'

@@ -1,6 +1,6 @@
 /** Answers `retire`, with which the parent asks whether a kid can leave without cutting anything. */
 
-import { FIRST_REQUEST_TIMEOUT_MS } from '../../../protocol/limits.js'
+import { FIRST_REQUEST_TIMEOUT_MS } from '../../../protocol/first-request.js'
 import { RETIRING } from '../../../protocol/statuses.js'
 import type { Connections } from './connections.js'
 
