@@ -169,7 +169,8 @@ function settle(
   if (!runUntil(() => isSettled(world) && hasRightSize(parent.state)))
     return 'the pool has a wrong size'
   for (const listener of world.backlogs.keys()) world.connect(listener)
-  const end = world.now + settings.stopTimeout
+  // The rest of the timeout belongs to the shutdown code, so the backlog is reset then.
+  const end = world.now + settings.stopTimeout - Math.min(5_000, settings.stopTimeout / 3)
   const kidNumbers = [...world.kids.keys()]
   const isHonest = kidNumbers.length > 0 && kidNumbers.every((kid) => !world.misbehaving.has(kid))
   parent.stop(true)
