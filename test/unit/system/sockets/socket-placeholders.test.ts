@@ -18,10 +18,14 @@ async function listenAt(t: Test, path: string) {
   return listener
 }
 
-test('SocketPlaceholders: a placeholder has the owner and mode of the removed file', async (t) => {
+const skip = process.getuid?.() !== 0 && 'needs root'
+
+test('SocketPlaceholders: a placeholder has the owner and mode of the removed file', {
+  skip,
+}, async (t) => {
   const path = `${shortTempDirectory(t)}/socket`
   const listener = await listenAt(t, path)
-  if (process.getuid?.() === 0) chownSync(path, 65_534, 65_534)
+  chownSync(path, 65_534, 65_534)
   const { uid, gid, mode } = statSync(path)
   const placeholders = new SocketPlaceholders()
   placeholders.removeFileOf(listener)
