@@ -130,6 +130,7 @@ const own = {
       maxKids: 1,
       connectionTimeout: Number.POSITIVE_INFINITY,
       stopTimeout: 30_000,
+      given: [],
       waitForWork: 'off',
     },
   },
