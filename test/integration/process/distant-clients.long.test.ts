@@ -1,50 +1,21 @@
 /** Clients with a long round trip, simulated with network namespaces. Needs root. */
 
 import { spawn, spawnSync } from 'node:child_process'
-import { once } from 'node:events'
 import { createInterface } from 'node:readline'
 import { type Test, test } from 'tap'
 import { hasFacility } from '../../../src/system/facilities.js'
+import { distantLinkSkipReason, openDistantLink } from '../../support/harness/distant-link.js'
 import { withTimeout } from '../../support/harness/processes.js'
 import { CliRun } from '../../support/harness/run.js'
 import { fixture } from '../../support/harness/test-server.js'
 import { findProgram, skipIfMissing } from './peers.js'
 
-const skip = skipIfMissing('unshare', 'nsenter', 'ip', 'python3', 'setpriv') || networkSkipReason()
+const skip = distantLinkSkipReason() || skipIfMissing('setpriv')
 
-/** The reason why network namespaces with a tap device are unavailable, or false. */
-function networkSkipReason(): string | false {
-  const { status, stderr } = spawnSync('unshare', [
-    '-n',
-    'ip',
-    'tuntap',
-    'add',
-    'near',
-    'mode',
-    'tap',
-  ])
-  return status !== 0 && `no network of its own: ${String(stderr).trim()}`
-}
-
-/** Creates two network namespaces, linked with a one-way delay in milliseconds. */
-async function createNetworks(t: Test, delayMs: number) {
-  const unshareArgs = ['-n', 'python3', fixture('distance.py'), `${delayMs}`]
-  const network = spawn('unshare', unshareArgs, { stdio: ['pipe', 'pipe', 'inherit'] })
-  const end = once(network, 'exit')
-  t.teardown(() => network.stdin.end())
-  const [far] = await withTimeout(
-    once(createInterface(network.stdout), 'line'),
-    'the network to start',
-  )
-  const nsenterArgs = (pid: unknown) => ['-t', `${pid}`, '-n']
-  return {
-    near: nsenterArgs(network.pid),
-    far: nsenterArgs(far),
-    async close() {
-      network.stdin.end()
-      t.strictSame(await withTimeout(end, 'the network to stop'), [0, null])
-    },
-  }
+async function createNetworks(t: Test, roundTripMs: number) {
+  const link = await openDistantLink(roundTripMs)
+  t.teardown(link.close)
+  return link
 }
 
 const node = process.execPath
@@ -52,7 +23,7 @@ const node = process.execPath
 test('keep-alive: a local client gets a longer timeout than a remote one', {
   skip: skip || (!hasFacility('tcpInfo') && 'needs TCP_INFO'),
 }, async (t) => {
-  const { near, far, close } = await createNetworks(t, 10)
+  const { near, far, close } = await createNetworks(t, 20)
   const args = ['--handler', fixture('apps/whence.js'), '--protocol', 'http', '--kids', '1']
   const run = new CliRun(t, [...args, '--listen', '0.0.0.0:8000', '--control', 'off'], {
     node: findProgram('nsenter') as string,
@@ -83,7 +54,7 @@ for (const [host, who, wrapper] of [
   test(`stop: on ${host} ${who}, no remote client is reset`, {
     skip: skip || (!hasFacility('socketFilter') && 'needs socket filters'),
   }, async (t) => {
-    const { near, far, close } = await createNetworks(t, 100)
+    const { near, far, close } = await createNetworks(t, 200)
     const handler = ['--handler', fixture('handlers/waits-for-words.js'), '--kids', '2']
     // Avoid a backlog, whose draining would give the handshakes enough time anyway.
     handler.push('--slots', '100')
