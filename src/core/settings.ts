@@ -50,6 +50,8 @@ export type CoreSettings = { [Name in OptionNamesReadBy<'core'>]: OffAsInfinity<
   startsFirstKidAlone: boolean
   /** Whether a kid without connections may have work that only it knows of: see retirement.ts. */
   mayHavePendingWork: boolean
+  /** Whether the kids are preforkd's own, and run a handler. */
+  runsHandler: boolean
   /** Whether a failed first start is retried without limit. */
   retriesStart: boolean
   /** False with `listen: 'off'`. */

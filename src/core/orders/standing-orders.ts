@@ -11,6 +11,8 @@ import { sendAcceptOrder } from './orders.js'
  * order, the kid would wait for the parent between connections.
  */
 const maxStandingOrderSize = 8
+/** The size of a long order, which usually ends early, when the kid finds the backlog empty. */
+const longOrderSize = 64
 /**
  * A kid is quick if its last connection held a slot for less than this. So connections on another
  * listener wait at most 8 times this long for a free kid.
@@ -53,7 +55,7 @@ export function standingOrderSizeForIdleKid(
   uncoveredCount: number,
 ): number {
   return kid.hasShortConnections && canTakeStandingOrder(kid) && allowsStandingOrders(state)
-    ? standingOrderSize(kid, fairShare, uncoveredCount)
+    ? standingOrderSize(state, kid, fairShare, uncoveredCount)
     : 0
 }
 
@@ -84,6 +86,7 @@ export function sendStandingOrders(step: Step, unservedCounts: readonly number[]
       listener = (listener + 1) % uncoveredCounts.length
       if (!servesListener(kid, number)) continue
       const count = standingOrderSize(
+        state,
         kid,
         Math.floor((unservedCounts[number] ?? 0) / stayingCount),
         uncoveredCounts[number] ?? 0,
@@ -98,15 +101,33 @@ export function sendStandingOrders(step: Step, unservedCounts: readonly number[]
 
 /**
  * The size of a standing order, given the kid's `fairShare` of the backlog and the `uncoveredCount`
- * connections that have no standing order yet. A quick kid gets half its share, because idle kids
- * accept too, so the backlog empties sooner than it seems.
+ * connections that have no standing order yet. Without a long order, a quick kid gets half its
+ * share, because idle kids accept too, so the backlog empties sooner than it seems.
  */
-function standingOrderSize(kid: Kid, fairShare: number, uncoveredCount: number): number {
+function standingOrderSize(
+  state: State,
+  kid: Kid,
+  fairShare: number,
+  uncoveredCount: number,
+): number {
+  if (fairShare >= 1 && canTakeLongOrder(state, kid)) return longOrderSize
   const { hasShortConnections, slots, connectionLimit, acceptedCount } = kid
   const max = hasShortConnections
     ? Math.max(slots, Math.min(maxStandingOrderSize, Math.floor(fairShare / 2)))
     : slots
   return Math.min(fairShare, uncoveredCount, max, connectionLimit - acceptedCount)
+}
+
+/**
+ * A long order cannot be recalled. So it is only for a quick kid whose connections do not last, and
+ * only if the parent has no listeners, kids or releases to balance, and no last connection to announce.
+ */
+function canTakeLongOrder({ settings, listeners, rollout }: State, kid: Kid): boolean {
+  const hasNothingToBalance =
+    listeners.length === 1 && settings.pick === 'warm' && rollout === undefined
+  const isQuick = kid.hasShortConnections && kid.slots === 1 && kid.parked + kid.detached === 0
+  const isFarFromLimit = kid.acceptedCount + longOrderSize < kid.connectionLimit
+  return settings.runsHandler && hasNothingToBalance && isQuick && isFarFromLimit
 }
 
 /**

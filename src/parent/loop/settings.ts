@@ -48,6 +48,7 @@ export function buildCoreSettings(
     takesOrders,
     startsFirstKidAlone,
     mayHavePendingWork: isApp,
+    runsHandler: options.serves.kind === 'handler',
     retriesStart: options.retryStart === 'on',
     hasClients: hasClients(options),
     isScheduled: options.schedule !== undefined,

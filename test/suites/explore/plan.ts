@@ -65,6 +65,7 @@ export function randomSettings(seed: number): CoreSettings {
     standingOrders: random.pick(['on', 'on', 'off']),
     ...random.pick([{}, {}, {}, classicRoundSettings, { maxOrders: 2 }]),
     sendsPressureNotices,
+    runsHandler: true,
     isSequential: inTurn,
     maxConnections: random.pick([never, never, 1, 3, 50]),
     maxConnectionsJitter: random.pick([0, 0.1]),

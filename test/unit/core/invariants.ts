@@ -238,7 +238,8 @@ export function stepViolations(
       )
       // A standing order is for the next free slots, so it may be for more connections than slots.
       const freeSlots = isOvercommitting ? 1 : (kid?.slots ?? 0) - (kid?.held ?? 0)
-      const maxCount = isStanding ? Math.max(8, kid?.slots ?? 0) : freeSlots
+      const maxStandingCount = after.settings.runsHandler && kid?.slots === 1 ? 64 : 8
+      const maxCount = isStanding ? Math.max(maxStandingCount, kid?.slots ?? 0) : freeSlots
       expect(effect.count <= maxCount, () => `kid ${effect.kid} has slots for what it is ordered`)
       if (isStanding) violations.push(...standingOrderViolations(after, effect.kid, previousState))
       expect(!ordered.has(effect.kid), () => `kid ${effect.kid} got one order`)
@@ -380,7 +381,11 @@ function turnViolations(
     const hasStandingOrder = effects.some(
       (effect) => effect.type === 'order' && effect.listener === number && effect.isStanding,
     )
-    if (hasStandingOrder && reservedConnections + standingConnections > depth) {
+    // A long order is also for connections that have yet to arrive.
+    const hasLongOrder =
+      after.settings.runsHandler &&
+      effects.some((effect) => effect.type === 'order' && effect.count === 64)
+    if (hasStandingOrder && !hasLongOrder && reservedConnections + standingConnections > depth) {
       violations.push(`listener ${number} has more standing orders than connections`)
     }
     const isWatched = effects.some(

@@ -38,6 +38,7 @@ export function settingsWith(changes: Partial<CoreSettings> = {}): CoreSettings 
     sendsPressureNotices: false,
     measuresLoad: false,
     stopsAtFullCores: false,
+    runsHandler: false,
     hasExplicitAcceptTimeout: changes.acceptTimeout !== undefined,
     hasExplicitPickOption: changes.pick !== undefined,
     hasExplicitShedAfter: changes.shedAfter !== undefined,

@@ -100,6 +100,52 @@ test('standing orders: a fast kid gets one order for several consecutive connect
   ])
 })
 
+/** Two idle kids of a handler, whose last connections took `heldMs`. */
+function idleHandlers(changes: Partial<CoreSettings> = {}, heldMs = 0): Scenario {
+  const scenario = busyKids({ startKids: 2, runsHandler: true, ...changes })
+  scenario.advance(heldMs)
+  for (const kid of [1, 2]) scenario.finishConnection(kid)
+  return scenario
+}
+
+function orderSizes(scenario: Scenario, waitingCount: number): number[] {
+  return ofType(scenario.arriveAndTurn(waitingCount), 'order').map(({ count }) => count)
+}
+
+test('long orders: quick kids get them only if several connections wait for each', async (t) => {
+  t.strictSame(orderSizes(idleHandlers(), 1), [1])
+  t.strictSame(orderSizes(idleHandlers(), 3), [1, 1])
+  t.strictSame(orderSizes(idleHandlers(), 4), [64, 64])
+  t.strictSame(orderSizes(idleHandlers({}, quickMs), 4), [1, 1])
+})
+
+for (const [changes, size] of [
+  [{ runsHandler: false }, 3],
+  [{ slots: 2 }, 3],
+  [{ pick: 'fair' }, 3],
+  [{ isBacklogLengthKnown: [true, true] }, 3],
+  [{ maxConnections: 65, maxConnectionsJitter: 0 }, 3],
+  [{ maxConnections: 66, maxConnectionsJitter: 0 }, 64],
+] as [Partial<CoreSettings>, number][]) {
+  test(`long orders: a quick kid is ordered for ${size} with ${JSON.stringify(changes)}`, async (t) => {
+    t.strictSame(orderSizes(idleHandlers(changes), 12), [size, size])
+  })
+}
+
+test('long orders: none are given in a reload', async (t) => {
+  const scenario = idleHandlers()
+  scenario.dispatch({ type: 'reload', settings: scenario.state.settings })
+  t.strictSame(orderSizes(scenario, 12), [3, 3])
+})
+
+for (const status of ['park', 'detach']) {
+  test(`long orders: a kid gets none while it has a connection after \`${status}\``, async (t) => {
+    const scenario = busyKids({ runsHandler: true })
+    scenario.receiveLine(1, `${status} 1 1`)
+    t.strictSame(orderSizes(scenario, 6), [3])
+  })
+}
+
 test('standing orders: alternate between listeners', async (t) => {
   const scenario = busyKids({ isBacklogLengthKnown: [true, true] })
   const listeners: number[] = []
