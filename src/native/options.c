@@ -13,6 +13,10 @@
 #define SO_PASSRIGHTS 83
 #endif
 
+#if defined(__linux__) && !defined(SO_BUF_LOCK)
+#define SO_BUF_LOCK 72
+#endif
+
 #define OPTION(level, name) { #name, level, name }
 
 static const struct option {
@@ -48,6 +52,8 @@ static const struct option {
 #ifdef __linux__
   OPTION(SOL_SOCKET, SO_ATTACH_FILTER),
   OPTION(SOL_SOCKET, SO_PASSRIGHTS),
+  OPTION(SOL_SOCKET, SO_SNDBUF),
+  OPTION(SOL_SOCKET, SO_BUF_LOCK),
   OPTION(IPPROTO_TCP, TCP_DEFER_ACCEPT),
   OPTION(IPPROTO_TCP, TCP_INFO),
 #endif

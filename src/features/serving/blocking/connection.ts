@@ -23,6 +23,7 @@ import {
 } from '../../../system/sockets/connection-ends.js'
 import { hasUnsentOutput } from '../../../system/tcp-info.js'
 import { hasClosedWithoutInput } from '../sockets/empty-close.js'
+import { offloadOutput } from '../sockets/output-offload.js'
 import { TransferProgress } from '../sockets/transfer-progress.js'
 import { ConnectionError, ConnectionTimeout } from './errors.js'
 
@@ -66,6 +67,8 @@ export class BlockingConnection {
   #mayBeShared = false
   /** Set by a protocol that knows that the client has more to send. @internal */
   expectsInput = false
+  /** Cleared by a protocol whose `sendTimeout` ends with the write. @internal */
+  mayOffloadOutput = true
   /** Whether any output has been passed to the kernel. @internal */
   hasWritten = false
   /** Whether the kernel resets the connection if it closes before `end()`. */
@@ -334,7 +337,7 @@ export class BlockingConnection {
       if (writtenBytes >= 0) bytes = bytes.subarray(writtenBytes)
       else {
         this.#throwUnlessRetriable(writtenBytes, 'writing to')
-        waitUntilWritable()
+        if (!this.mayOffloadOutput || !offloadOutput(this.#fd)) waitUntilWritable()
       }
     }
   }

@@ -60,6 +60,8 @@ export class TcpConnection extends SocketConnection<TcpHandlerConfig> {
       if (socket.halfOpen === 'auto' && socket.readableEnded && !socket.allowHalfOpen)
         this.#watchForLateWrites('auto')
       this.#releaseCutWriter('complete')
+      // HTTP decides that itself, because it has to go on enforcing `sendTimeout`.
+      if (!socket.catchesErrors) this.offloadResponse()
     }
     super.onSocketChange(change)
     if (change === 'closed') this.#watcher?.onClosed()

@@ -231,6 +231,10 @@ export class HttpConnection implements QueueOwner, RequestSource {
 
   #awaitResponse(response: Response, observed: ObservedHttpRequest | undefined): void {
     this.socket.framing = this
+    if (this.socket.owner?.belongsToApp === false) {
+      if (response.writableEnded) this.offloadResponse()
+      else response.on('prefinish', onResponseEnd)
+    }
     onResponseClose(response, () => {
       const responses = this.#responses
       if (response.writableEnded) responses.deleteOpenResponse(response)
@@ -245,6 +249,14 @@ export class HttpConnection implements QueueOwner, RequestSource {
       // Node.js has already done this, unless the app set `Connection: keep-alive` itself.
       else if (response === responses.latestResponse) socket.destroySoon()
     })
+  }
+
+  /** Lets the kernel take the rest of a response that has ended. */
+  offloadResponse(): void {
+    if (!this.socket.owner?.offloadResponse?.()) return
+    this.clientProgress.isOffloaded = true
+    // It would start long before a slow client has the response.
+    this.#keepAlive.disableNodeTimer()
   }
 
   /**
@@ -331,6 +343,7 @@ export class HttpConnection implements QueueOwner, RequestSource {
       clientProgress.stopSendTimeout()
       return
     }
+    clientProgress.pollDelivery(now)
     if (!this.hasRelayTimeout) clientProgress.enforceSendTimeout(this)
     if (this.queue.state === 'waits') clientProgress.excludeSlotWait(tickMs)
     // The rest of the request body may have arrived after the response.
@@ -426,4 +439,9 @@ export class HttpConnection implements QueueOwner, RequestSource {
     this.clientProgress.phase = 'over'
     this.socket.destroySoon()
   }
+}
+
+/** All responses share this listener, so a request needs no closure. */
+function onResponseEnd(this: Response): void {
+  httpConnectionOf(this.socket ?? undefined)?.offloadResponse()
 }

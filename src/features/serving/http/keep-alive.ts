@@ -179,10 +179,15 @@ export class KeepAlive {
     // TLS connection is expensive.
     this.#hasProxyLimit = peerKind === 'local' && !('encrypted' in this.#socket)
     if (this.#hasProxyLimit) proxies.add(progress)
-    if (progress.hasProxyKeepAlive) this.#socket.ignoresTimeout = this.#isKeepAliveTimer.bind(this)
+    if (progress.hasProxyKeepAlive) this.disableNodeTimer()
     // A local client may also be curl or a health check, which is no reason for a warning.
     if (peerKind === 'proxyProtocol' || (peerKind === 'local' && isForwarded(request.headers)))
       this.#server.warnIfKeepAliveIsShort(kid)
+  }
+
+  /** Leaves the keep-alive timeout to `ClientProgress` alone. */
+  disableNodeTimer(): void {
+    this.#socket.ignoresTimeout ??= this.#isKeepAliveTimer.bind(this)
   }
 
   /**

@@ -45,6 +45,10 @@ export interface SocketOwner {
   onIteratorClose?(): void
   /** `end()` was called with data that can no longer be sent. */
   onLateWrite?(): void
+  /** A handler's response is complete. Returns whether the send buffer was enlarged for it. */
+  offloadResponse?(): boolean
+  /** Whether the kernel holds output that the client has not acknowledged. */
+  readonly isOutputHeld?: boolean
   /** Whether a lingering socket's output is still on its way to the client. */
   isDelivering?(): boolean
   /** Whether a drain has no more time for the lingering socket. */

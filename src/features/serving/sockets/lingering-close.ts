@@ -16,7 +16,7 @@ import type { ConnectionSocket } from './connection-socket.js'
 export const LINGER_TIMEOUT_MS = 2_000
 /**
  * Limit per process, because each lingering socket holds a descriptor. Exceeding it closes the
- * oldest.
+ * oldest one whose output has arrived, or else the oldest of all.
  */
 export const MAX_LINGERING_SOCKETS = 256
 
@@ -32,14 +32,17 @@ export class LingeringSockets {
   readonly #sockets = new ArraySet<ConnectionSocket>()
   #expiryTimer: NodeJS.Timeout | undefined
 
+  get size(): number {
+    return this.#sockets.size
+  }
+
   /**
    * Starts or restarts the timeout of a socket whose output is all in the kernel. On expiry the
    * socket is closed, unless that output is still on its way.
    */
   add(socket: ConnectionSocket): void {
     this.#restartTimeout(socket, performance.now())
-    if (this.#sockets.size > MAX_LINGERING_SOCKETS)
-      this.#closeSocket(this.#sockets.first as ConnectionSocket)
+    if (this.#sockets.size > MAX_LINGERING_SOCKETS) this.#closeSocket(this.#chooseExcess(socket))
     this.#expiryTimer ??= setTimeout(() => this.#closeExpiredSockets(), LINGER_TIMEOUT_MS)
   }
 
@@ -62,6 +65,13 @@ export class LingeringSockets {
     for (const socket of this.#sockets)
       if (socket.isClosePostponed && (socket as { server?: Server }).server === server) count++
     return count
+  }
+
+  /** The newest socket is spared, because its client has had no time to read the response. */
+  #chooseExcess(newest: ConnectionSocket): ConnectionSocket {
+    for (const socket of this.#sockets)
+      if (socket !== newest && !socket.owner?.isOutputHeld) return socket
+    return this.#sockets.first as ConnectionSocket
   }
 
   #closeExpiredSockets(): void {

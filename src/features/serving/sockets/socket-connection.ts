@@ -24,6 +24,7 @@ import { readSendQueue } from '../../../system/sockets/send-queue.js'
 import { isClientAbortError, isSocketError } from './client-abort.js'
 import { ConnectionSocket, type SocketChange, type SocketOwner } from './connection-socket.js'
 import { lingeringSockets } from './lingering-close.js'
+import { offloadOutput } from './output-offload.js'
 import { socketSettingsOf, tcpKeepAliveDelayMs } from './server-settings.js'
 import {
   type IdleTimer,
@@ -34,6 +35,9 @@ import {
 
 /** How long a transfer may stand still after a handler has ended its side. */
 export const HALF_CLOSED_IDLE_MS = 30_000
+
+/** Less output fits in any send buffer, although TLS reports it as buffered for a moment. */
+const minOffloadBytes = 16_384
 
 /** Logs a message about a connection at debug level. */
 type LogDebug = (kid: Kid, event: LogEvent, message: string) => void
@@ -96,6 +100,7 @@ export class SocketConnection<Config extends HandlerConfig = HandlerConfig>
   #idleTimer: IdleTimer | undefined
   #lingerProgress: TransferProgress | undefined
   #abandonedWork: AbandonedWork | undefined
+  #isOffloaded = false
 
   /** `server` is the app's server, if any, whose options apply to the socket. */
   constructor(fd: number, kid: Kid, config: Config, server?: Server) {
@@ -178,6 +183,17 @@ export class SocketConnection<Config extends HandlerConfig = HandlerConfig>
     this.socket = socket
   }
 
+  offloadResponse(): boolean {
+    const { socket } = this
+    if (socket.writableLength === 0 || socket.destroyed) return false
+    this.#isOffloaded ||= socket.bytesWritten >= minOffloadBytes && offloadOutput(this.fd)
+    return this.#isOffloaded
+  }
+
+  get isOutputHeld(): boolean {
+    return !this.socket.destroyed && readSendQueue(this.fd).isHeld
+  }
+
   isDelivering(): boolean {
     this.#watchLingerDeadline()
     this.#lingerProgress ??= trackSocketProgress(this.fd, this.socket)
@@ -198,8 +214,7 @@ export class SocketConnection<Config extends HandlerConfig = HandlerConfig>
 
   onLingerEnd(): void {
     const parking = slotOf(this.kid)?.parking
-    if (parking?.isDraining && !this.socket.destroyed && readSendQueue(this.fd).isHeld)
-      parking.countLeftToKernel?.()
+    if (parking?.isDraining && this.isOutputHeld) parking.countLeftToKernel?.()
   }
 
   /** Only a socket that can become overdue subscribes, so that the others cost nothing. */
@@ -215,6 +230,8 @@ export class SocketConnection<Config extends HandlerConfig = HandlerConfig>
   get #maxLingerStallMs(): number {
     const parking = slotOf(this.kid)?.parking
     if (parking?.isPastStallDeadline) return idleAfterMs
+    // In the kid's own buffer, this output would have waited without such a limit.
+    if (this.#isOffloaded) return Infinity
     if (!this.belongsToApp) return HALF_CLOSED_IDLE_MS
     return parking?.isDraining && this.socket.expectsNothing ? idleAfterMs : Infinity
   }

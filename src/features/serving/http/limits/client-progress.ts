@@ -4,6 +4,7 @@ import type { IncomingMessage } from 'node:http'
 import type { Socket } from 'node:net'
 import { performance } from 'node:perf_hooks'
 import { extendTimeoutForBytes } from '../../../../kid/runtime/handler/request-time.js'
+import { resetOnClose } from '../../../../system/descriptors.js'
 import type { ConnectionSocket } from '../../sockets/connection-socket.js'
 import {
   type IdleTimer,
@@ -42,6 +43,10 @@ export class ClientProgress {
   hasProxyKeepAlive: boolean | undefined
   /** The value of `bytesRead` at the start of the latest request, if that is known. */
   requestOffset: number | undefined
+  /** Whether the send buffer was enlarged. The timeouts then treat its content as unsent. */
+  isOffloaded = false
+  /** Whether such a buffer may still hold output. */
+  #isDelivering = false
   readonly #limits: HttpLimits
   /**
    * When the phase, or the latest pipelined request, started. Moved forward as body bytes arrive.
@@ -72,9 +77,8 @@ export class ClientProgress {
 
   /** When the last response ended; undefined before the first one and during a request. */
   get idleSince(): number | undefined {
-    return this.phase === 'idle' && this.#bytesReadAtRequestEnd > 0
-      ? this.#phaseStartedAt
-      : undefined
+    if (this.phase !== 'idle' || this.#bytesReadAtRequestEnd === 0) return undefined
+    return this.#isDelivering ? performance.now() : this.#phaseStartedAt
   }
 
   /** Whether the connection is idle and no bytes have arrived since. */
@@ -109,6 +113,14 @@ export class ClientProgress {
     this.phase = phase
     this.#phaseStartedAt = now
     this.#bytesReadAtRequestEnd = this.socket.bytesRead
+    this.#isDelivering = this.isOffloaded
+  }
+
+  /** Postpones the keep-alive timeout until offloaded output has arrived. Call it at each tick. */
+  pollDelivery(now: number): void {
+    if (!this.isOffloaded) return
+    if (this.#isDelivering && this.phase === 'idle') this.#phaseStartedAt = now
+    this.#isDelivering = (this.socket as ConnectionSocket).owner?.isOutputHeld === true
   }
 
   /** Switches to another protocol, which ends the HTTP timeouts. */
@@ -138,14 +150,18 @@ export class ClientProgress {
     const { socket } = this
     const { sendTimeout } = this.#limits
     if (this.phase === 'upgraded' || sendTimeout === Number.POSITIVE_INFINITY) return
+    const hasOutput = socket.writableLength > 0 || this.#isDelivering
     // A timeout that the app has set overrides ours.
-    if (socket.writableLength === 0 || socket.timeout) this.stopSendTimeout()
+    if (!hasOutput || socket.timeout) this.stopSendTimeout()
     else {
       // `http()` also serves sockets that preforkd did not accept.
       const { descriptor = -1 } = socket as Partial<ConnectionSocket>
-      this.#sendTimer ??= startIdleTimer(trackSocketProgress(descriptor, socket), sendTimeout, () =>
-        connection.drop(),
-      )
+      const drop = (): void => {
+        // Otherwise the kernel would keep the output. This fails only if the client has gone.
+        if (this.#isDelivering && !socket.destroyed) resetOnClose(descriptor)
+        connection.drop()
+      }
+      this.#sendTimer ??= startIdleTimer(trackSocketProgress(descriptor, socket), sendTimeout, drop)
     }
   }
 

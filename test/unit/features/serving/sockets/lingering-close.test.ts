@@ -21,7 +21,10 @@ function play(
   const world = Object.assign(new FakeWorld(), { nowMs: 0 })
   const log: string[] = []
   const create = (name: string, deliversUntil = 0) => {
-    const owner = { isDelivering: () => world.now() < deliversUntil }
+    const owner = {
+      isDelivering: () => world.now() < deliversUntil,
+      isOutputHeld: deliversUntil > 0,
+    }
     return { owner, destroy: () => log.push(`destroy ${name} at ${world.now()}`) } as never
   }
   withFakeClock(world, () => {
@@ -69,3 +72,16 @@ test('lingering close: the oldest socket closes early only when the limit is exc
   })
   t.strictSame(log.slice(0, 2), ['destroy 0 at 0', 'destroy 1 at 2000'])
 })
+
+for (const [delivered, closed] of [
+  [7, 7],
+  [MAX_LINGERING_SOCKETS, 0],
+]) {
+  test(`lingering close: the limit closes socket ${closed} if only ${delivered} has delivered`, async (t) => {
+    const log = play((sockets, create) => {
+      for (let i = 0; i <= MAX_LINGERING_SOCKETS; i++)
+        sockets.add(create(`${i}`, i === delivered ? 0 : 1))
+    })
+    t.equal(log[0], `destroy ${closed} at 0`)
+  })
+}

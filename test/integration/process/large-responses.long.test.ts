@@ -1,0 +1,145 @@
+/** Finished responses that do not fit in the send buffer of a new connection. Needs root. */
+
+import { execFileSync, spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { join } from 'node:path'
+import { json } from 'node:stream/consumers'
+import { type Test, test } from 'tap'
+import { binding } from '../../../src/system/binding.js'
+import { enlargeSendBuffer } from '../../../src/system/sockets/send-buffer.js'
+import {
+  distantLinkSkipReason,
+  nearHost,
+  openDistantLink,
+} from '../../support/harness/distant-link.js'
+import { waitUntil, withTimeout } from '../../support/harness/processes.js'
+import { CliRun } from '../../support/harness/run.js'
+import { fixture } from '../../support/harness/test-server.js'
+import { makeCertificate } from './certificates.js'
+import { findProgram } from './peers.js'
+
+function withSocket<T>(use: (fd: number) => T): T {
+  const fd = binding.socket(4)
+  const result = use(fd)
+  binding.close(fd)
+  return result
+}
+
+const lacksLock =
+  withSocket((fd) => binding.getOption(fd, 'SO_BUF_LOCK')) < 0 && 'this kernel lacks SO_BUF_LOCK'
+const skip = lacksLock || distantLinkSkipReason()
+
+const size = 250_000
+const keepAlive = 'GET / HTTP/1.1\r\nHost: a\r\n\r\n'
+const closing = 'GET / HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n'
+const http = ['--protocol', 'http']
+const endsResponse = '(request, response) => response.end(body())'
+
+/** Starts one kid with one slot, and clients that stall. */
+async function start(t: Test, handler: string, flags: string[], count: number, request = closing) {
+  const link = await openDistantLink(2)
+  t.teardown(link.close)
+  const directory = t.testdir({
+    'handler.mjs': `
+      const body = () => (console.error("responds"), Buffer.alloc(${size}, '#'))
+      export default ${handler}`,
+  })
+  const isTls = flags.includes('tls')
+  const args = ['--handler', join(directory, 'handler.mjs'), '--kids', '1', '--slots', '1']
+  args.push('--listen', `${nearHost}:8000${isTls ? '?tls' : ''}`, '--control', 'off')
+  args.push(...flags.filter((flag) => flag !== 'tls'))
+  if (isTls) {
+    const { cert, key } = makeCertificate(directory)
+    args.push('--tls-cert', cert, '--tls-key', key)
+  }
+  const nsenter = findProgram('nsenter') as string
+  const run = new CliRun(t, args, { node: nsenter, flags: [...link.near, process.execPath] })
+  await run.ready()
+  const clientArgs = [nearHost, `${count}`, isTls ? 'tls' : 'tcp', request]
+  const program = [process.execPath, fixture('stalled-clients.mjs'), ...clientArgs]
+  const clients = spawn(nsenter, [...link.far, ...program], { stdio: ['pipe', 'pipe', 'inherit'] })
+  t.teardown(() => clients.kill('SIGKILL'))
+  const responseCount = () => run.stderr.split('responds').length - 1
+  return {
+    responseCount,
+    waitForResponses: (wanted: number) =>
+      waitUntil(() => responseCount() >= wanted, `${wanted} responses`),
+    /** The server's side of each connection, as `ss` describes it. */
+    listSockets: () => execFileSync(nsenter, [...link.near, 'ss', '-Htni'], { encoding: 'utf8' }),
+    /** Returns the bytes of body that each client got. */
+    async resumeAndStop(input = '\r\n') {
+      clients.stdin.end(`${JSON.stringify(input)}\n`)
+      const output = Promise.all([json(clients.stdout), once(clients, 'close')])
+      const [results] = await withTimeout(output, 'the downloads', 60_000)
+      await run.stop(t)
+      await link.close()
+      return results
+    },
+  }
+}
+
+for (const [name, handler, flags] of [
+  ['a TCP handler', '(socket) => socket.end(body())', []],
+  ['a TLS handler', '(socket) => socket.end(body())', ['tls']],
+  ['a blocking handler', '(connection) => connection.write(body())', ['--blocking', 'on']],
+  ['an HTTP handler', endsResponse, http],
+  [
+    'an asynchronous HTTPS handler',
+    '(request, response) => void setImmediate(() => response.end(body()))',
+    [...http, 'tls'],
+  ],
+] as const) {
+  test(`large response: ${name} frees its slot before the client reads`, { skip }, async (t) => {
+    const server = await start(t, handler, [...flags], 3)
+    await server.waitForResponses(3)
+    t.strictSame(await server.resumeAndStop(), [size, size, size])
+  })
+}
+
+/** Waits until every client has taken nothing for that long. */
+function waitForStall(server: { listSockets(): string }, stallMs: number) {
+  const stalls = () => [...server.listSockets().matchAll(/lastsnd:(\d+)/g)]
+  return waitUntil(() => stalls().every(([, ms]) => Number(ms) > stallMs), 'the clients to stall')
+}
+
+test('large response: the 129th slow client keeps its slot', { skip }, async (t) => {
+  const server = await start(t, endsResponse, http, 132)
+  await server.waitForResponses(129)
+  await waitForStall(server, 300)
+  t.equal(server.responseCount(), 129)
+  t.strictSame(await server.resumeAndStop(), Array(132).fill(size))
+})
+
+for (const [kind, request] of Object.entries({ keepAlive, closing })) {
+  test(`large response: sendTimeout cuts it in the kernel too (${kind})`, { skip }, async (t) => {
+    const server = await start(t, endsResponse, [...http, '--send-timeout', '300ms'], 1, request)
+    await server.waitForResponses(1)
+    await waitUntil(() => server.listSockets() === '', 'the reset')
+    t.strictSame(await server.resumeAndStop(), ['reset'])
+  })
+}
+
+test('large response: the keep-alive timeout starts when it has arrived', { skip }, async (t) => {
+  const flags = [...http, '--keep-alive-timeout', '200ms']
+  const server = await start(t, endsResponse, flags, 1, keepAlive)
+  await server.waitForResponses(1)
+  await waitForStall(server, 1_500)
+  t.strictSame(await server.resumeAndStop(closing), [2 * size])
+})
+
+test('enlargeSendBuffer: keeps autotuning, and a size that was set', {
+  skip: lacksLock,
+}, async (t) => {
+  withSocket((fd) => {
+    const bytesBefore = binding.getOption(fd, 'SO_SNDBUF')
+    t.ok(enlargeSendBuffer(fd))
+    t.ok(binding.getOption(fd, 'SO_SNDBUF') > bytesBefore)
+    t.equal(binding.getOption(fd, 'SO_BUF_LOCK'), 0)
+    t.notOk(enlargeSendBuffer(fd), 'it is large enough now')
+  })
+  withSocket((fd) => {
+    binding.setOption(fd, 'SO_SNDBUF', 10_000)
+    t.notOk(enlargeSendBuffer(fd))
+    t.equal(binding.getOption(fd, 'SO_SNDBUF'), 20_000)
+  })
+})
