@@ -208,6 +208,7 @@ export const logEvents = [
   'supervisor.server_failed',
 
   // Logged in a kid.
+  'preforkd.app.awaiting_listen',
   'preforkd.app.finished',
   'preforkd.app.unexpected_listen',
   'preforkd.listener.not_shared',
