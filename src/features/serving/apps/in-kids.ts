@@ -35,7 +35,9 @@ export function attach(kid: KidProcess): KidFeature {
   kid.loop.commandWatcher.unref()
   // A scheduled job has no startup: whatever ends it is the result of its run.
   const hasStartup = !isWorker && startupInfo.settings.schedule === undefined
-  const stopReportingFailures = hasStartup ? reportStartupFailures(entryPath) : () => {}
+  const stopReportingFailures = hasStartup
+    ? reportStartupFailures(entryPath, () => app.hasExportToServe)
+    : () => {}
   const { listeners } = startupInfo
   // `DynamicListeners` empties the list.
   const inheritedListeners = [...listeners]

@@ -25,6 +25,8 @@ const noTimeout = Number.POSITIVE_INFINITY
 
 /** Knows which of the app's servers has each listener. */
 export class ConnectionRouter {
+  /** The TCP handler that the app exports. It gets no connection of the app's own servers. */
+  exportedHandler: Handler | undefined
   readonly #kid: KidProcess
   readonly #settings: KidProcess['startupInfo']['settings']
   readonly #serverInterceptor: ServerInterceptor
@@ -49,12 +51,7 @@ export class ConnectionRouter {
 
   /** Attaches the kid's features, also to the servers that listen already. */
   async start(): Promise<void> {
-    await this.setHandler((socket, kid) => this.#passToServer(socket as ConnectionSocket, kid))
-    for (const { server } of this.#serverByListener.values()) this.#prepareServer(server)
-  }
-
-  /** Sets what gets each connection after the kid's features. */
-  async setHandler(handler: Handler): Promise<void> {
+    const handler: Handler = (socket, kid) => this.#passToServer(socket as ConnectionSocket, kid)
     const { logLevel, tcpKeepAlive, connectionTimeout, killedAfter } = this.#settings
     this.#handlerConfig = {
       handler: await this.#kid.wrapWithFeatures(handler),
@@ -62,6 +59,7 @@ export class ConnectionRouter {
       tcpKeepAlive,
       hasConnectionTimeout: (connectionTimeout ?? killedAfter) !== undefined,
     }
+    for (const { server } of this.#serverByListener.values()) this.#prepareServer(server)
   }
 
   addServer(listeningServer: ListeningServer): void {
@@ -108,8 +106,12 @@ export class ConnectionRouter {
    */
   #passToServer(socket: ConnectionSocket, kid: Kid): unknown {
     const listeningServer = this.serverForListener(kid.listener)
-    if (listeningServer !== undefined)
-      return this.#emitConnection(socket, kid, listeningServer.server)
+    if (listeningServer !== undefined) {
+      const { exportedHandler } = this
+      return exportedHandler !== undefined && this.#serverInterceptor.servesExport(listeningServer)
+        ? exportedHandler(socket, kid)
+        : this.#emitConnection(socket, kid, listeningServer.server)
+    }
     // The next server may be closed again at once, because many apps probe a port first.
     return this.waitForRelisten().then((isListening) => {
       if (isListening) return this.#passToServer(socket, kid)

@@ -2,13 +2,20 @@
 
 import { EventEmitter, once } from 'node:events'
 import type { KidProcess } from '../../../../kid/lifecycle/kid-process.js'
+import { writeLogLine } from '../../../../kid/runtime/handler/log.js'
 import type { ListenerClaims } from './listener-claims.js'
 
 /** How long to wait for a first `listen()` after the app's module has been evaluated. */
 const firstListenTimeoutMs = 1_000
+/** The same if the export may be the app's `start()` function. */
+const startFunctionTimeoutMs = 10_000
+/** The part of `readyTimeout` that is kept for serving such an export after all. */
+const exportReserveMs = 2_000
 
 /** The progress of an app's startup. */
 export class AppReadiness {
+  /** Whether an empty event loop leads to serving the export, instead of a failed start. */
+  isAwaitingStartFunction = false
   readonly #kid: KidProcess
   readonly #listenerClaims: ListenerClaims
   readonly #isListening: () => boolean
@@ -68,6 +75,43 @@ export class AppReadiness {
       const timer = setTimeout(resolve, firstListenTimeoutMs)
       // Clear the timer, or it would count as pending work of the app.
       this.#startupEvents.once('complete', () => resolve(clearTimeout(timer)))
+    })
+  }
+
+  /**
+   * Replaces `waitForFirstListen()` for an export that may be the app's `start()`, which must not
+   * run again for each client. An app whose event loop is empty will not listen any more.
+   */
+  async waitForStartFunction(path: string): Promise<void> {
+    const { readyTimeout, given } = this.#kid.startupInfo.settings
+    const deadline = Math.min(
+      performance.now() + startFunctionTimeoutMs,
+      given.includes('readyTimeout') ? readyTimeout - exportReserveMs : Infinity,
+    )
+    const hasStarted = () => this.#isListening() || this.#hasForked
+    await this.waitForFirstListen()
+    const timeoutMs = deadline - performance.now()
+    if (hasStarted() || timeoutMs <= 0) return
+    writeLogLine(
+      'info',
+      'preforkd.app.awaiting_listen',
+      `waiting for the app to listen, for up to ${Math.ceil(timeoutMs / 1_000)} s more: the function that ${path} exports declares no parameter; if it is a TCP handler, use --handler`,
+    )
+    this.isAwaitingStartFunction = true
+    await new Promise((resolve) => {
+      const stopWaiting = () => {
+        this.isAwaitingStartFunction = false
+        clearTimeout(timer)
+        process.off('beforeExit', stopWaiting)
+        this.#startupEvents.off('complete', onComplete)
+        // A promise alone would not revive an empty event loop.
+        setImmediate(resolve)
+      }
+      // Deferred, because a probe is closed in its `listening` callback.
+      const onComplete = () => setImmediate(() => hasStarted() && stopWaiting())
+      const timer = setTimeout(stopWaiting, timeoutMs).unref()
+      process.on('beforeExit', stopWaiting)
+      this.#startupEvents.on('complete', onComplete)
     })
   }
 

@@ -165,6 +165,11 @@ export class AppRuntime {
     }
   }
 
+  /** Whether the export is served as soon as the event loop is empty. */
+  get hasExportToServe(): boolean {
+    return this.#readiness.isAwaitingStartFunction
+  }
+
   get #isInUnit(): boolean {
     return this.#hasForked || this.#worker !== undefined
   }
@@ -215,10 +220,12 @@ export class AppRuntime {
     const defaultExport = module?.default
     const protocol = detectProtocol(defaultExport)
     if (protocol === undefined || this.#router.hasServers) return
-    await this.#readiness.waitForFirstListen()
+    if (protocol === 'tcp' && (defaultExport as Handler).length === 0)
+      await this.#readiness.waitForStartFunction(path)
+    else await this.#readiness.waitForFirstListen()
     if (this.#router.hasServers || this.#hasForked) return
     this.#exportedModule = module
-    if (protocol === 'tcp') await this.#router.setHandler(defaultExport as Handler)
+    if (protocol === 'tcp') this.#router.exportedHandler = defaultExport as Handler
     const isServed = await listenForExportedApp(
       defaultExport,
       protocol,

@@ -168,6 +168,11 @@ export class ServerInterceptor {
     return [...this.#listeningServers.keys()]
   }
 
+  /** Whether `listenForExport()` has opened this server. */
+  servesExport(entry: ListeningServer): boolean {
+    return this.#exportByEntry.has(entry)
+  }
+
   /**
    * Prepares a socket for a server and returns true, or drops it if the server is at
    * `maxConnections`.

@@ -19,7 +19,10 @@ const framePattern = /^ +at (?:.*\()?((?:file:\/\/)?\/.+?):(\d+):\d+\)?$/
 const internalFramePattern = /^ +at .*(node:internal\/|preforkd\/dist\/)/
 
 /** Reports startup failures of the app until the returned function is called. */
-export function reportStartupFailures(entryPath: string): () => void {
+export function reportStartupFailures(
+  entryPath: string,
+  hasExportToServe = () => false,
+): () => void {
   const onError = (error: unknown) => {
     // The app handles uncaught exceptions itself.
     if (process.listenerCount('uncaughtException') > 0) return
@@ -34,11 +37,12 @@ export function reportStartupFailures(entryPath: string): () => void {
   // The kid does not keep the event loop alive before the app listens, so `beforeExit` means
   // that the app has finished.
   const onEnd = () => {
+    if (hasExportToServe()) return
     const reason = `exited without calling listen()${noExportHint}`
     exitWithStartupError(new KidError(`${entryPath} ${reason}`))
   }
   process.on('uncaughtExceptionMonitor', onError)
-  process.once('beforeExit', onEnd)
+  process.on('beforeExit', onEnd)
   return () => {
     process.off('uncaughtExceptionMonitor', onError)
     process.off('beforeExit', onEnd)
