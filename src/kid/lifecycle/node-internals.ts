@@ -103,6 +103,7 @@ export const nodeInternals: readonly NodeInternal[] = [
   { kind: 'private', name: 'requestCert, rejectUnauthorized and ca as properties of tls.Server', purpose: 'separate session tickets for different client rules', probe: keepsTlsOptions },
 
   // Pending work
+  { kind: 'private', name: '_connections of net.Server', purpose: 'keeping a surplus kid that has clients on a port of its own' },
   { kind: 'private', name: 'timerListMap in the scope of the Timeout class', purpose: 'listing timers while a kid drains', probe: hasTimerListMap },
   { kind: 'private', name: 'process._getActiveHandles(), and hasRef() of the handle of a worker thread', purpose: "ignoring unref'd handles while a kid drains", probe: () => hasFunction(process, '_getActiveHandles') },
   { kind: 'private', name: 'the repeating libuv timer of a busy DNS resolver', purpose: 'waiting for DNS queries while a kid drains' },
