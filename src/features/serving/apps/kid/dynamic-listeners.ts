@@ -106,6 +106,8 @@ export class DynamicListeners implements ListenerClaims {
       return 'alone'
     }
     if (reply.type === 'failed') return { code: reply.code }
+    // A stopping parent opens nothing, and this kid may not have read its `leave` yet.
+    if (reply.places.length === 0 && request.port === 0 && this.#isKidUp()) return 'alone'
     return reply.places.map(({ listener, spare }) => {
       this.#expectedListeners.delete(listener)
       const inheritedListener =

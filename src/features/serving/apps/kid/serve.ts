@@ -18,6 +18,7 @@ import { type ClusterRole, EmulatedCluster } from './cluster.js'
 import { ConnectionRouter } from './connection-router.js'
 import type { ListenerClaims } from './listener-claims.js'
 import { PendingWork, untrackedAppWork } from './pending-work/work.js'
+import { hasPrivateClients } from './private-servers.js'
 import { AppReadiness } from './readiness.js'
 import { importApp, listenForExportedApp } from './serve-export.js'
 import { type ListeningServer, type ServerEvents, ServerInterceptor } from './servers.js'
@@ -151,10 +152,13 @@ export class AppRuntime {
       onKidUp: () => {
         this.#isUp = true
         this.#pendingWork?.onKidUp()
+        this.#kid.handleDependencies.signal.addEventListener('abort', () => {
+          this.#serverInterceptor.isDraining = true
+        })
         startJob()
         this.#onServersChanged()
       },
-      isWorking: async () => (await this.#pendingWork?.isWorking()) ?? false,
+      isWorking: async () => (await this.#pendingWork?.isWorking()) || hasPrivateClients(),
       pendingWork: (isSignalled) => {
         if (isSignalled) return this.#pendingWork ?? untrackedAppWork
         // The timers of a primary without clients are not work that follows a response.

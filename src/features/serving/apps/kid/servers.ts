@@ -23,6 +23,7 @@ import {
   type ListenerAddress,
   type ListenerClaims,
 } from './listener-claims.js'
+import { trackPrivateServer } from './private-servers.js'
 
 /** A server on which the app has called `listen()`. */
 export interface ListeningServer {
@@ -59,6 +60,8 @@ const originalListeningGetter = Object.getOwnPropertyDescriptor(Server.prototype
  * the documented behavior, and calls the original for servers without a shared listener.
  */
 export class ServerInterceptor {
+  /** Set when a kid that was up has stopped accepting on its shared listeners. */
+  isDraining = false
   readonly #listenerClaims: ListenerClaims
   readonly #events: ServerEvents
   /** Whether this is a worker of the real node:cluster. */
@@ -278,6 +281,7 @@ export class ServerInterceptor {
   }
 
   #claimListeners(request: ListenRequest, server: Server): ClaimResult {
+    if (request.port === 0 && this.isDraining) return 'alone'
     // This is how a cluster worker requests a private port.
     if (request.port === 0 && request.options?.exclusive && this.#isWorker) return 'alone'
     const claim = this.#listenerClaims.claimListeners(request, server)
@@ -365,6 +369,7 @@ function listenExclusively(server: Server, { callback, options, ...target }: Lis
 /** Calls the original `listen`, which in a cluster worker would ask the primary. */
 function callOriginalListen(server: Server, args: readonly unknown[]): void {
   runAsPrimary(() => Reflect.apply(listen, server, args))
+  trackPrivateServer(server)
 }
 
 /**
