@@ -591,7 +591,9 @@ export class DrainSequence {
   #logUnfinishedWork(step: DrainStep, pending: readonly PendingItem[], isWorkLimit = false): void {
     const known = pending.filter(isRequestWork)
     if (known.length === 0 || this.#isTearingDown) return
-    logUnfinishedWork(this.#kid.handle.log, step, known, this.#chooseAdvice(step, isWorkLimit))
+    const needsTime = known.some(({ isNeverAwaited }) => !isNeverAwaited)
+    const advice = needsTime ? this.#chooseAdvice(step, isWorkLimit) : undefined
+    logUnfinishedWork(this.#kid.handle.log, step, known, advice)
   }
 
   #chooseAdvice(step: DrainStep, isWorkLimit: boolean): string | undefined {

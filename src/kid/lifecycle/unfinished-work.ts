@@ -17,6 +17,8 @@ export interface PendingItem {
   readonly isBackground?: boolean
   /** It may not be the app's work at all, so it is waited for but not logged. */
   readonly isUncertain?: boolean
+  /** No option makes the kid wait for it, so its warning names none. */
+  readonly isNeverAwaited?: boolean
   /** A timer that would be due in time, but is taken for a scheduler's. */
   readonly isDropped?: boolean
 }
