@@ -51,7 +51,7 @@ test('private ports', async (t) => {
       const response = run.exchange({ send: request(path) })
       await run.logged(/^has a request/)
       run.signal('SIGTERM')
-      await run.logged(/^stopping/)
+      await run.logged(/^stops gracefully/)
       writeFileSync(env.OPEN_FILE, '')
       await joinRoom(t, run)
       t.match(await response, /joined$/)
