@@ -7,6 +7,7 @@ import { randomUUID } from 'node:crypto'
 import { once } from 'node:events'
 import { type ClientHttp2Session, connect as connectHttp2 } from 'node:http2'
 import type { Socket } from 'node:net'
+import { PassThrough } from 'node:stream'
 import { text } from 'node:stream/consumers'
 import { Connection, type HttpResult, type Request } from '../../support/clients/http.js'
 import { connectTo, type Endpoint, portOf, resolveEndpoint } from '../../support/clients/tcp.js'
@@ -175,6 +176,13 @@ const clientFactories: Readonly<
         await client.access({ host, port })
         const files: { name: string }[] = await client.list()
         if (!files.some(({ name }) => name === 'ftp.cjs')) throw new Error('it lists no files')
+        // Like the listing, this opens a passive data connection.
+        const download = new PassThrough()
+        const [source] = await Promise.all([
+          text(download),
+          client.downloadTo(download, 'answer.cjs'),
+        ])
+        assertServed(source)
       } finally {
         client.close()
       }

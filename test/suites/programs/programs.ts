@@ -36,6 +36,8 @@ export interface Program {
   readonly expected?: readonly RegExp[]
   /** It calls `cluster.fork()`. It gets more reloads, and then an upgrade. */
   readonly forks?: boolean
+  /** Whether an upgrade follows the reloads. Defaults to `forks`. */
+  readonly upgrades?: boolean
   /** Each generation must print text that matches, and that no other generation prints. */
   readonly prints?: { readonly pattern: RegExp; readonly perClient?: boolean }
 }
@@ -99,7 +101,7 @@ export const programs: readonly Program[] = [
   localProgram('socket-io.cjs', ['socket.io', 'socket.io-client'], { protocol: 'socket.io' }),
   localProgram('grpc.cjs', ['@grpc/grpc-js'], { protocol: 'grpc' }),
   localProgram('smtp.cjs', ['smtp-server', 'nodemailer'], { protocol: 'smtp' }),
-  localProgram('ftp.cjs', ['ftp-srv', 'basic-ftp'], { protocol: 'ftp' }),
+  localProgram('ftp.cjs', ['ftp-srv', 'basic-ftp'], { protocol: 'ftp', upgrades: true }),
   packageCli('http-server', 'http-server/bin/http-server', ['site', '-p', 'PORT', '-s']),
   packageCli('serve', 'serve/build/main.js', ['site', '-l', 'PORT', '-L']),
   packageCli('json-server', 'json-server/lib/cli/bin.js', [
@@ -110,14 +112,12 @@ export const programs: readonly Program[] = [
     'PORT',
     '--quiet',
   ]),
-  packageCli('vite', 'vite/bin/vite.js', [
-    'preview',
-    '--outDir',
-    'site',
-    '--port',
-    'PORT',
-    '--bypass-lock',
-  ]),
+  packageCli(
+    'vite',
+    'vite/bin/vite.js',
+    ['preview', '--outDir', 'site', '--port', 'PORT', '--bypass-lock'],
+    { upgrades: true },
+  ),
   packageCli('next', 'next/dist/bin/next', ['start', 'next-app', '-p', 'PORT'], {
     packages: ['next', '@opentelemetry/instrumentation-http'],
     env: { TRACER: './tried/tracer.cjs' },

@@ -119,9 +119,17 @@ export async function testProgram(
   return { sent: ledger.sent, latenciesMs: ledger.waits, problems }
 }
 
-/** Serves clients while the server is reloaded, and upgraded if the program forks. */
+/** Serves clients while the server is reloaded, and upgraded if the program asks for that. */
 async function reloadUnderLoad(
-  { protocol, extraProtocols = [], ports = 1, posts = false, forks = false, prints }: Program,
+  {
+    protocol,
+    extraProtocols = [],
+    ports = 1,
+    posts = false,
+    forks = false,
+    upgrades = forks,
+    prints,
+  }: Program,
   folder: string,
   reloads: number,
   server: Server,
@@ -181,7 +189,7 @@ async function reloadUnderLoad(
       await server.reload(count)
       await checkNewGeneration()
     }
-    if (forks) {
+    if (upgrades) {
       await server.upgrade()
       await checkNewGeneration()
     }
