@@ -42,6 +42,10 @@ export interface OutboundConnection {
   readonly remotePort: number
 }
 
+interface AwaitedConnection extends OutboundConnection {
+  readonly fd: number
+}
+
 /**
  * The TCP connections on which this process sent last, or has unread data that arrived after
  * `since` (on the `performance.now()` clock). Older unread data is assumed to be unwanted. Empty
@@ -49,8 +53,8 @@ export interface OutboundConnection {
  */
 export function findConnectionsAwaitingResponse(
   since = Number.POSITIVE_INFINITY,
-): OutboundConnection[] {
-  const awaitedConnections: OutboundConnection[] = []
+): AwaitedConnection[] {
+  const awaitedConnections: AwaitedConnection[] = []
   for (const fd of listFds('self')) {
     // Most are the hundreds of unbound sockets that a kid inherits.
     const remote = binding.getPeerName(fd)
@@ -67,7 +71,7 @@ export function findConnectionsAwaitingResponse(
     const local = binding.getSocketName(fd)
     if (typeof local === 'number' || local.family === 'unix') continue
     const { host: remoteHost, port: remotePort } = remote
-    awaitedConnections.push({ localPort: local.port, remoteHost, remotePort })
+    awaitedConnections.push({ fd, localPort: local.port, remoteHost, remotePort })
   }
   return awaitedConnections
 }

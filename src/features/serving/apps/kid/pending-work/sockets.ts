@@ -8,6 +8,8 @@ import { Socket } from 'node:net'
 import { performance } from 'node:perf_hooks'
 import type { Handles } from './handles.js'
 import { LiveMap } from './live-map.js'
+import { parseBlockingKeys } from './redis-commands.js'
+import { StartupOperations, type Traffic } from './startup-operations.js'
 
 /**
  * TCP_INFO cannot order a read and a write within one tick of the kernel's clock. Such a write may
@@ -24,6 +26,8 @@ const workerNamePattern = /\r\nsetname\r\n\$\d+\r\nbull:[^:\r]+(?::w:.*)?\r\n/i
 const maxHandshakeBytes = 1_024
 /** Longer writes are no such command, and are not kept. */
 const maxCommandLength = 512
+/** How long a consumer that is still connecting when the kid comes up may take to start. */
+const consumerStartMs = 3_000
 
 interface OutboundSocketState {
   /** Set for a Unix socket. */
@@ -35,11 +39,16 @@ interface OutboundSocketState {
   lastCommand: string
   hasWorkerName: boolean
   connectedAt: number
+  /** Until then, its next blocking read belongs to the startup although the kid is up. */
+  consumerDeadline: number
 }
 
 export class OutboundSockets {
   readonly #sockets = new LiveMap<Socket, OutboundSocketState>((socket) => socket.destroyed)
-  readonly #subscriptionSockets = new WeakSet<Socket>()
+  readonly startupOperations = new StartupOperations<Socket>()
+  /** The Redis keys for which the startup has blocked. A request's result has another key. */
+  readonly #queueKeys = new Set<string>()
+  #isKidUp = false
 
   /** Wraps `connect()`. Call it before the app runs: database pools connect at startup. */
   constructor() {
@@ -53,13 +62,14 @@ export class OutboundSockets {
     }
   }
 
-  /**
-   * Sockets that are already waiting before the first client are subscriptions, so draining ignores
-   * them.
-   */
+  /** The operations that are pending when the kid comes up may never end, so a drain ignores them. */
   markAsBackgroundWork(): void {
+    this.#isKidUp = true
     for (const [socket, outbound] of this.#sockets.list()) {
-      if (isAwaitingResponse(socket, outbound)) this.#subscriptionSockets.add(socket)
+      this.startupOperations.add(socket, () => readTraffic(socket, outbound))
+      const isBusy = socket.bytesRead === 0 || isAwaitingResponse(socket, outbound)
+      if (isBusy && !this.#isConsuming(socket))
+        outbound.consumerDeadline = performance.now() + consumerStartMs
     }
   }
 
@@ -69,7 +79,7 @@ export class OutboundSockets {
 
   /** A worker sends its first blocking pop only after the startup, and then one after another. */
   get socketsAwaitingJobs(): Socket[] {
-    return this.allSockets.filter((socket) => this.#isAwaitingJob(socket))
+    return this.allSockets.filter((socket) => this.#isConsuming(socket))
   }
 
   /**
@@ -92,8 +102,8 @@ export class OutboundSockets {
     return this.#sockets
       .list()
       .filter(([socket]) => referenced.has(socket))
-      .filter(([socket]) => includesBackground || !this.#subscriptionSockets.has(socket))
-      .filter(([socket]) => includesBackground || !this.#isAwaitingJob(socket))
+      .filter(([socket]) => includesBackground || !this.startupOperations.has(socket))
+      .filter(([socket]) => includesBackground || !this.#isConsuming(socket))
       .filter(([socket, outbound]) =>
         isAwaitingResponse(socket, outbound)
           ? outbound.path !== undefined || outbound.lastWriteAt > since
@@ -111,6 +121,12 @@ export class OutboundSockets {
     return blockingPopPattern.test(this.#sockets.get(socket)?.lastCommand ?? '')
   }
 
+  /** Whether the last command waits for a job, in a worker of Bull or in the app's own loop. */
+  #isConsuming(socket: Socket): boolean {
+    const keys = parseBlockingKeys(this.#sockets.get(socket)?.lastCommand ?? '')
+    return this.#isAwaitingJob(socket) || keys.some((key) => this.#queueKeys.has(key))
+  }
+
   #trackSocket(socket: Socket, path: string | undefined): void {
     if (this.#sockets.get(socket) !== undefined) return
     const connectedAt = Number.NEGATIVE_INFINITY
@@ -121,6 +137,7 @@ export class OutboundSockets {
       lastCommand: '',
       hasWorkerName: false,
       connectedAt,
+      consumerDeadline: 0,
     }
     this.#sockets.set(socket, outbound)
     socket.once('connect', () => {
@@ -132,7 +149,8 @@ export class OutboundSockets {
       // A socket that connects again is already wrapped. A library's own method is left alone.
       if (typeof write !== 'function' || Object.hasOwn(socket, name)) continue
       const value = (...args: unknown[]) => {
-        this.#recordWrite(socket, args[0])
+        const [data] = args
+        this.#recordWrite(socket, Array.isArray(data) ? data.at(-1)?.chunk : data)
         return Reflect.apply(write, socket, args)
       }
       Object.defineProperty(socket, name, { value, writable: true, configurable: true })
@@ -148,7 +166,18 @@ export class OutboundSockets {
       typeof chunk === 'string' && chunk.length <= maxCommandLength ? chunk : ''
     if (outbound.bytesReadAtLastWrite < maxHandshakeBytes)
       outbound.hasWorkerName ||= workerNamePattern.test(outbound.lastCommand)
+    if (this.#isKidUp && outbound.lastWriteAt >= outbound.consumerDeadline) return
+    for (const key of parseBlockingKeys(outbound.lastCommand)) {
+      this.#queueKeys.add(key)
+      outbound.consumerDeadline = 0
+    }
   }
+}
+
+function readTraffic(socket: Socket, outbound: OutboundSocketState): Traffic | undefined {
+  if (socket.destroyed) return undefined
+  const isWaiting = isAwaitingResponse(socket, outbound)
+  return { isWaiting, sent: socket.bytesWritten, received: socket.bytesRead }
 }
 
 /** A socket without a reader, such as one to a log collector, expects no response. */

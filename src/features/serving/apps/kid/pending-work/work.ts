@@ -16,14 +16,17 @@ import { MAX_RETIRE_DELAY_MS } from '../../../../../protocol/limits.js'
 import { countLoopRequests } from '../../../../../system/event-loop.js'
 import { measureCpuUsage } from '../../../../../system/processes/busy-time.js'
 import { formatHostPort } from '../../../../../system/sockets/client-name.js'
+import { readTcpActivity } from '../../../../../system/tcp-info.js'
 import {
   findConnectionsAwaitingResponse,
+  isAwaitingResponse,
   type OutboundConnection,
 } from '../../system/awaited-responses.js'
 import { ChildProcesses } from './child-processes.js'
 import { findReferencedHandles, type Handles } from './handles.js'
 import { OutboundRequests } from './requests.js'
 import { OutboundSockets } from './sockets.js'
+import { StartupOperations, type Traffic } from './startup-operations.js'
 import { PendingTimers, type WorkHistory } from './timers.js'
 import { WorkerThreads } from './worker-threads.js'
 
@@ -51,8 +54,8 @@ export class PendingWork implements AppWork {
   readonly #children = new ChildProcesses()
   readonly #workers = new WorkerThreads()
   readonly #requests = new OutboundRequests()
-  /** Outbound TCP connections that were already waiting at startup, such as subscriptions. */
-  #subscriptionConnections: ReadonlySet<string> = new Set()
+  /** Those that TCP_INFO shows, by the key of their connection. */
+  readonly #startupOperations = new StartupOperations<string>()
   #upAt = 0
   #wasBusy = false
   #wasWorking = false
@@ -75,7 +78,8 @@ export class PendingWork implements AppWork {
   /** Whatever is pending when the kid comes up is background work. */
   onKidUp(): void {
     this.#upAt = performance.now()
-    this.#subscriptionConnections = new Set(findConnectionsAwaitingResponse().map(connectionKey))
+    for (const connection of findConnectionsAwaitingResponse())
+      this.#startupOperations.add(connectionKey(connection), () => readTcpTraffic(connection.fd))
     this.#sockets.markAsBackgroundWork()
     this.onFirstClient()
   }
@@ -167,17 +171,17 @@ export class PendingWork implements AppWork {
     const referenced = findReferencedHandles()
     return [
       ...listLoopRequests(),
-      ...this.#listAwaitedResponses(since, scope.includesBackground, referenced),
+      ...this.#listAwaitedResponses(since, scope, referenced),
       ...this.#timers.listPending(scope, history),
       ...this.#children.listPending(scope, referenced),
       ...this.#workers.listPending(scope),
     ].filter(({ count }) => count > 0)
   }
 
-  /** The connections that were already waiting at startup are background work. */
+  /** The operations that were already pending at startup are background work. */
   #listAwaitedResponses(
     since: number,
-    includesBackground: boolean,
+    { includesBackground, lastClientAt }: PendingWorkScope,
     referenced: Handles,
   ): PendingItem[] {
     const allPeers = this.#peersAwaitingResponse(since, true, referenced)
@@ -186,12 +190,32 @@ export class PendingWork implements AppWork {
         ? allPeers
         : this.#peersAwaitingResponse(since, false, referenced)
     const describe = (peer: string) => ({ description: `a response from ${peer}`, count: 1 })
+    const doubtfulPeers = Number.isFinite(lastClientAt) ? this.#peersOfReusedConnections() : []
     return [
       ...awaitedPeers.map(describe),
       ...allPeers
         .filter((peer) => !awaitedPeers.includes(peer))
-        .map((peer) => ({ ...describe(peer), isBackground: true, isDueAfterDeadline: true })),
+        .map((peer) =>
+          doubtfulPeers.includes(peer)
+            ? describeDoubtfulResponse(peer)
+            : { ...describe(peer), isBackground: true, isDueAfterDeadline: true },
+        ),
     ]
+  }
+
+  /** Where a loop from the startup cannot be told from the queries of requests. */
+  #peersOfReusedConnections(): string[] {
+    const consumers = this.#sockets.socketsAwaitingJobs
+    const consumerKeys = connectionsOf(consumers).map(connectionKey)
+    const sockets = this.#sockets.startupOperations.reusedConnections.filter(
+      (socket) => !consumers.includes(socket),
+    )
+    const keys = [
+      ...this.#startupOperations.reusedConnections.filter((key) => !consumerKeys.includes(key)),
+      ...connectionsOf(sockets).map(connectionKey),
+    ]
+    const paths = sockets.flatMap((socket) => this.#sockets.pathOf(socket) ?? [])
+    return [...keys.map(peerOfKey), ...paths.map((path) => `unix:${path}`)]
   }
 
   #peersAwaitingResponse(
@@ -205,7 +229,8 @@ export class PendingWork implements AppWork {
     )
     const written = this.#sockets.socketsAwaitingResponse(includesBackground, referenced)
     const backgroundKeys = new Set([
-      ...this.#subscriptionConnections,
+      ...this.#startupOperations.connections,
+      ...connectionsOf(this.#sockets.startupOperations.connections).map(connectionKey),
       ...connectionsOf(this.#sockets.socketsAwaitingJobs).map(connectionKey),
     ])
     const byTraffic = [
@@ -270,6 +295,19 @@ function listLoopRequests(): PendingItem[] {
   ]
 }
 
+/** Waiting could take forever, but the cut may lose the work of a request, so it gets a warning. */
+function describeDoubtfulResponse(peer: string): PendingItem {
+  const description = `a response from ${peer} (taken for a long poll, because its connection has been busy since the startup)`
+  return { description, count: 1, isDueAfterDeadline: true, isNeverAwaited: true }
+}
+
+function readTcpTraffic(fd: number): Traffic | undefined {
+  const activity = readTcpActivity(fd)
+  if (activity === undefined) return undefined
+  const { segmentsSent: sent, segmentsReceived: received } = activity
+  return { isWaiting: isAwaitingResponse(activity), sent, received }
+}
+
 function kindOf({ kind, description }: PendingItem): string {
   return kind ?? description
 }
@@ -285,4 +323,8 @@ function connectionsOf(sockets: readonly Socket[]): OutboundConnection[] {
 
 function connectionKey({ localPort, remoteHost, remotePort }: OutboundConnection): string {
   return `${localPort} ${formatHostPort(remoteHost, remotePort)}`
+}
+
+function peerOfKey(key: string): string {
+  return key.slice(key.indexOf(' ') + 1)
 }

@@ -383,6 +383,31 @@ test('OutboundSockets: the blocking pop of a queue worker is background work', a
   t.strictSame(counts, [1, 0, 1, 0, 1])
 })
 
+test('OutboundSockets: only the Redis keys that the startup has blocked on are queues', async (t) => {
+  restoreProperties(t, Socket.prototype)
+  const sockets = new OutboundSockets()
+  const open = await listen(t, { path: `${shortTempDirectory(t)}/s` })
+  const isQueue = async ({ client }: { client: Socket }, key: string) => {
+    const text = `*3\r\n$5\r\nblpop\r\n$1\r\n${key}\r\n$1\r\n0\r\n`
+    client.resume().cork()
+    client.write('*1\r\n$4\r\nping\r\n')
+    await new Promise((resolve) => {
+      client.write(text, resolve)
+      client.uncork()
+    })
+    return sockets.socketsAwaitingJobs.includes(client)
+  }
+  const [consumer, connecting, idle] = [await open(), await open(), await open()]
+  await Promise.all([sendTo(idle.peer), once(idle.client, 'data')])
+  t.ok(await isQueue(consumer, 'a'))
+  new FakeClock(t)
+  sockets.markAsBackgroundWork()
+  t.ok(await isQueue(connecting, 'b'), 'a consumer that was still connecting')
+  t.ok(await isQueue(await open(), 'a'), 'a consumer that has reconnected')
+  for (const each of [consumer, connecting, idle, await open()])
+    t.notOk(await isQueue(each, 'r'), "a request's result")
+})
+
 test('OutboundSockets: a queue worker is busy unless it waits in its blocking pop', async (t) => {
   restoreProperties(t, Socket.prototype)
   const sockets = new OutboundSockets()
@@ -424,7 +449,9 @@ test('findConnectionsAwaitingResponse: lists a connection with an unanswered wri
   const { client, peer } = await (await listen(t, { port: 0, host: '127.0.0.1' }))()
   const { localPort, remotePort } = client
   const find = (port: number | undefined) =>
-    findConnectionsAwaitingResponse().filter((each) => each.localPort === port)
+    findConnectionsAwaitingResponse()
+      .filter((each) => each.localPort === port)
+      .map(({ fd, ...addresses }) => addresses)
   client.write('a')
   t.strictSame(find(localPort), [{ localPort, remoteHost: '127.0.0.1', remotePort }])
   const restoreCalls = fakeCalls(t, { getSocketName: failsWith('EBADF') })
