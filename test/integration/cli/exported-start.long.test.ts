@@ -62,9 +62,10 @@ test('exported function', async (t) => {
     void t.test(
       `exported handler: is served when the event loop of ${name} is empty`,
       async (t) => {
-        const failIfLate = 'setTimeout(() => process.exit(1), 9_000).unref()'
-        const source = `${failIfLate}; ${prefix} ${handler}`
+        const logIfLate = "setTimeout(() => console.log('is late'), 9_900).unref()"
+        const source = `${logIfLate}; ${prefix} ${handler}`
         const run = await runApp(t, name, source)
+        t.match((await run.logged(/^(is late|serves )/)).msg, /^serves /)
         await run.ready()
         t.equal(await run.exchange(), 'handler')
         await run.stop(t)
