@@ -6,25 +6,36 @@ import { type ClientHttp2Session, connect } from 'node:http2'
 import { text } from 'node:stream/consumers'
 import { type Test, test } from 'tap'
 import { openDelayedLink } from '../../support/clients/delayed-link.js'
+import { nearHost } from '../../support/harness/distant-link.js'
 import { letTimePass, withTimeout } from '../../support/harness/processes.js'
-import { fixture, startServer } from '../../support/harness/run.js'
+import { CliRun, fixture, startServer } from '../../support/harness/run.js'
 
 const clientCount = 10
 
+/** `npm run suite -- distant` provides a real link. Otherwise a relay delays the data. */
+async function startBehindLink(t: Test, args: string[], env: NodeJS.ProcessEnv) {
+  const near = process.env.SERVER_NSENTER_ARGS?.split(' ')
+  if (near === undefined) {
+    const run = await startServer(t, args, { env })
+    const link = await openDelayedLink(run.address(), 50)
+    t.teardown(link.close)
+    return { run, url: link.url }
+  }
+  const options = { env, node: 'nsenter', flags: [...near, process.execPath] }
+  const run = new CliRun(t, ['--listen', `${nearHost}:0`, '--kids', '1', ...args], options)
+  return { run, url: `http://${(await run.ready()).addresses[0]}` }
+}
+
 async function start(t: Test, protocol: string, flags: string[] = [], env = {}) {
   const args = ['--reload-check', 'off', ...flags, fixture('drain/keep-alive.js'), protocol]
-  const run = await startServer(t, args, { env })
-  const link = await openDelayedLink(run.address(), 50)
+  const { run, url } = await startBehindLink(t, args, env)
   const agent = new Agent({ keepAlive: true })
-  t.teardown(() => {
-    agent.destroy()
-    link.close()
-  })
+  t.teardown(() => agent.destroy())
   const post = async (path = '/') =>
     (
-      await once(request(link.url + path, { method: 'POST', agent }).end('x'), 'response')
+      await once(request(url + path, { method: 'POST', agent }).end('x'), 'response')
     )[0] as IncomingMessage
-  return { run, url: link.url, post, oldKid: String(run.kids[0]) }
+  return { run, url, post, oldKid: String(run.kids[0]) }
 }
 
 test('reload: a POST right after a long response is answered', async (t) => {
@@ -37,6 +48,23 @@ test('reload: a POST right after a long response is answered', async (t) => {
     return post().then(text, String)
   })
   t.strictSame(await Promise.all(answers), Array(clientCount).fill(oldKid))
+  await run.stop(t)
+})
+
+test('reload: busy keep-alive clients lose no POST', async (t) => {
+  const { run, post, oldKid } = await start(t, 'http')
+  async function postUntilReplaced() {
+    let answer = oldKid
+    for (let count = 0; count < 2_000 && answer === oldKid; count++)
+      answer = await post().then(text).catch(String)
+    return answer
+  }
+  await Promise.all(Array.from({ length: clientCount }, () => post().then(text)))
+  const clients = Array.from({ length: clientCount }, postUntilReplaced)
+  run.signal('SIGHUP')
+  const answers = await withTimeout(Promise.all(clients), 'the new kid to answer')
+  const newKid = run.kids.map(String).find((pid) => pid !== oldKid)
+  t.strictSame(answers, Array(clientCount).fill(newKid))
   await run.stop(t)
 })
 

@@ -22,12 +22,13 @@ export function listChecks(suitesFolder) {
     })),
     plain('conformance'),
     { name: 'third-party', suite: ['conformance', '--apps', '', ...suitesFlag] },
-    ...['drain', 'faults', 'posix', 'sanitize', 'programs'].map(plain),
+    ...['drain', 'distant', 'faults', 'posix', 'sanitize', 'programs'].map(plain),
   ]
 }
 
 /**
- * The third-party check exits with 0 if it finds no suite, which must not count as passed.
+ * The third-party check exits with 0 if it finds no suite, and `distant` if it can open no link.
+ * Neither must count as passed.
  * @param {string} name
  * @param {{ status: number | null, signal: string | null, output: string }} ending
  * @returns {Result}
@@ -40,6 +41,8 @@ export function judgeCheck(name, { status, signal, output }) {
     const names = [...new Set(missing.join(', ').split(', '))].join(', ')
     return { verdict: 'not run', note: `--suites has no checkout of ${names}` }
   }
+  const skipReason = /^skipped: (.+)/m.exec(output)?.[1]
+  if (name === 'distant' && skipReason) return { verdict: 'not run', note: skipReason }
   return { verdict: 'passed' }
 }
 

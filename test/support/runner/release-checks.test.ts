@@ -11,6 +11,8 @@ test('judgeCheck: only a complete run with exit code 0 has passed', async (t) =>
     ['drain', 1, null, '', 'failed', 'exit code 1'],
     ['drain', null, 'SIGKILL', '', 'failed', 'SIGKILL'],
     ['drain', null, 'SIGINT', '', 'not run', 'interrupted'],
+    ['distant', 0, null, '', 'passed'],
+    ['distant', 0, null, 'skipped: needs root', 'not run', 'needs root'],
     ['conformance', 0, null, withoutAll, 'passed'],
     ['third-party', 0, null, 'suite of ws: ...', 'passed'],
     ['third-party', 0, null, withoutAll, 'not run', '--suites has no checkout of node, ws'],

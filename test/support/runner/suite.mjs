@@ -18,6 +18,7 @@ const suites = {
   sessions: { file: 'test/suites/sessions/main.ts', about: 'sticky sessions with real clients' },
   reloads: { file: 'test/suites/reloads/main.ts', about: 'the check of a reload, on good and bad releases' },
   drain: { file: 'test/suites/drain/main.ts', about: 'the drain contract, with the measured waits' },
+  distant: { file: 'test/suites/distant/main.ts', about: 'reloads under clients that are 50 ms away' },
   heaps: { file: 'test/suites/heaps/main.ts', about: 'the leak guard beside plain Node.js, on healthy heaps and leaks' },
   programs: { file: 'test/suites/programs/main.ts', about: 'real apps under load' },
   recipes: { file: 'test/suites/recipes/main.ts', about: 'the library with node:test, Vitest, Jest, pino-http and dotenv' },
