@@ -9,6 +9,7 @@ import { root } from '../integration/docs/pages.js'
 import { buildNext } from '../suites/programs/folder.js'
 import { resolveEndpoint } from '../support/clients/tcp.js'
 import { freePorts, isListening } from '../support/harness/addresses.js'
+import { type DistantLink, nearHost } from '../support/harness/distant-link.js'
 import { waitUntil } from '../support/harness/processes.js'
 import { cliPath, type TestProcess } from '../support/harness/test-process.js'
 import { echoProgram } from './classic-servers.js'
@@ -42,6 +43,8 @@ export interface AppSpec {
   readonly flags?: readonly string[]
   /** A configuration file for preforkd, which then ignores all of the above. */
   readonly options?: object
+  /** Runs the server at the near end of this link. preforkd then needs `options`. */
+  readonly link?: DistantLink
 }
 
 /** An app whose workers all listen. */
@@ -112,9 +115,11 @@ function commandsOf(
     throw new Error(`${path} could not be installed for Node.js ${process.version}`)
   }
   if (spec.options !== undefined) {
+    const host = spec.link === undefined ? '127.0.0.1' : nearHost
     return {
-      start: [preforkdCli, '--config', 'options.json', '--listen', `127.0.0.1:${port}`],
-      hasSilentWorkers: true,
+      start: [preforkdCli, '--config', 'options.json', '--listen', `${host}:${port}`],
+      // A port in another network namespace cannot be probed.
+      hasSilentWorkers: spec.link === undefined,
       stopSignal: 'SIGQUIT',
     }
   }
@@ -243,9 +248,10 @@ export async function startApp(
     PREFORKD_TMPDIR: folder,
   }
 
+  const prefix = spec.link === undefined ? [] : ['nsenter', ...spec.link.near]
   const startedAt = performance.now()
   const programs = ports.map((each) =>
-    startProgram([program, ...start], { ...env, APP_PORT: `${each}` }, folder),
+    startProgram([...prefix, program, ...start], { ...env, APP_PORT: `${each}` }, folder),
   )
   const supervisor = programs[0] as TestProcess
   const pids = () => programs.flatMap(listProcessTree)

@@ -1,11 +1,11 @@
-/** The rows of the comparison with classic TCP servers, which its measurement and rendering share. */
+/** The tables that compare ways to serve TCP, which their measurement and rendering share. */
 
 import { fileURLToPath } from 'node:url'
 import type { AppSpec } from './candidates.js'
 import type { Server } from './results.js'
+import { clientCount } from './wrk.js'
 
 export interface ClassicRow {
-  /** Unique, because it names the row's scenario. */
   readonly title: string
   readonly server: Server
   readonly spec: AppSpec
@@ -17,6 +17,16 @@ export interface ClassicTable {
   readonly rows: readonly [ClassicRow, ...ClassicRow[]]
   /** The connections that are open at its end do not count, so slow servers need longer turns. */
   readonly turnSeconds: number
+  readonly clients: number
+}
+
+export interface DistantTable extends ClassicTable {
+  /** Of a response. */
+  readonly bytes: number
+}
+
+export function rowScenario(table: ClassicTable, rowTitle: string): string {
+  return `${table.title}: ${rowTitle}`
 }
 
 /** Where echo-program.c is compiled to. */
@@ -31,27 +41,91 @@ function preforkdRow(title: string, options: object): ClassicRow {
 const asArray = { program: [echoProgram] }
 const inShell = { program: `'${echoProgram}'` }
 
+const handler = { handler: './echo-handler.mjs' }
+const blockingHandler = { handler: './echo-blocking.mjs', blocking: 'on' }
+
+export const defaultProgramRow = preforkdRow('Array', asArray)
+
+export const sizedProgramRows = [
+  [1, 16],
+  [2, 4],
+  [2, 16],
+  [4, 4],
+].map(([kids, slots]) => {
+  const flags = `\`--kids ${kids} --slots ${slots}\``
+  return { ...preforkdRow(`Array, ${flags}`, { ...asArray, kids, slots }), flags }
+})
+
+export const programTable: ClassicTable = {
+  title: 'A process per connection',
+  turnSeconds: 1,
+  clients: clientCount,
+  rows: [
+    { title: 'tcpserver', server: 'tcpserver', spec: echoApp },
+    defaultProgramRow,
+    ...sizedProgramRows,
+    preforkdRow('Shell', inShell),
+    preforkdRow('Shell, `--kids 2 --slots 16`', { ...inShell, kids: 2, slots: 16 }),
+  ],
+}
+
 export const classicTables: readonly ClassicTable[] = [
   {
     title: 'Preforked workers',
     turnSeconds: 0.25,
+    clients: clientCount,
     rows: [
       { title: 'SCHED_NONE', server: 'cluster-none', spec: echoApp },
       { title: 'Net::Server::PreFork', server: 'net-server', spec: echoApp },
-      preforkdRow('Handler', { handler: './echo-handler.mjs' }),
-      preforkdRow('Blocking handler', { handler: './echo-blocking.mjs', blocking: 'on' }),
+      preforkdRow('Handler', handler),
+      preforkdRow('Blocking handler', blockingHandler),
     ],
   },
-  {
-    title: 'A process per connection',
-    turnSeconds: 1,
-    rows: [
-      { title: 'tcpserver', server: 'tcpserver', spec: echoApp },
-      preforkdRow('Array', asArray),
-      preforkdRow('Array, 2 kids with 4 slots', { ...asArray, kids: 2, slots: 4 }),
-      preforkdRow('Array, 2 kids with 16 slots', { ...asArray, kids: 2, slots: 16 }),
-      preforkdRow('Shell', inShell),
-      preforkdRow('Shell, 2 kids with 16 slots', { ...inShell, kids: 2, slots: 16 }),
-    ],
-  },
+  programTable,
 ]
+
+export const clientTables = [
+  { kids: 2, clients: 1 },
+  { kids: 2, clients: 4 },
+  { kids: 2, clients: 32 },
+  { kids: 8, clients: 32 },
+].map(
+  ({ kids, clients }): ClassicTable => ({
+    title: `${kids} workers, ${clients} ${clients === 1 ? 'client' : 'clients'}`,
+    turnSeconds: 0.25,
+    clients,
+    rows: [
+      { title: 'SCHED_NONE', server: 'cluster-none', spec: { ...echoApp, workers: kids } },
+      preforkdRow('Handler', { ...handler, kids }),
+      preforkdRow('Blocking handler', { ...blockingHandler, kids }),
+    ],
+  }),
+)
+
+export const roundTripMs = 50
+
+export const distantRows: ClassicTable['rows'] = [
+  { title: 'node', server: 'ports', spec: { file: 'download-server.mjs', workers: 1 } },
+  preforkdRow('TCP handler', { kids: 2, handler: './download-handler.mjs' }),
+  preforkdRow('HTTP handler', { kids: 2, handler: './download-http.mjs', protocol: 'http' }),
+  preforkdRow('Blocking handler', { kids: 2, handler: './download-blocking.mjs', blocking: 'on' }),
+]
+
+export const distantTables: readonly DistantTable[] = [
+  { title: '100 bytes, 32 clients', bytes: 100, clients: 32, turnSeconds: 1, rows: distantRows },
+  { title: '200 kB, 32 clients', bytes: 200_000, clients: 32, turnSeconds: 2, rows: distantRows },
+  { title: '20 MB, one download', bytes: 20e6, clients: 1, turnSeconds: 0, rows: distantRows },
+]
+
+const holdingHandler = { handler: './echo-or-hold.mjs', kids: 2, maxDetached: 10_000 }
+
+export const perClientTables = [0, 10_000].map((openCount) => ({
+  title: `${openCount.toLocaleString('en-US')} other connections`,
+  openCount,
+  turnSeconds: 0.25,
+  clients: 1,
+  rows: [
+    preforkdRow('the default', holdingHandler),
+    preforkdRow('`maxPerClient: 8`', { ...holdingHandler, maxPerClient: 8 }),
+  ] as const,
+}))

@@ -13,8 +13,8 @@ export function compileEchoClient(): void {
   execFileSync('cc', ['-O2', '-o', program, join(root, 'test/bench/echo-client.c')])
 }
 
-export function runEchoClient(port: number, seconds: number): RunningLoad {
-  return runLoadGenerator(program, [port, clientCount, seconds].map(String), seconds, (output) => {
+export function runEchoClient(port: number, seconds: number, clients = clientCount): RunningLoad {
+  return runLoadGenerator(program, [port, clients, seconds].map(String), seconds, (output) => {
     const [requests = 0, failed = 0] = output.split(' ').map(Number)
     return { requests, perSecond: requests / seconds, failed }
   })

@@ -1,19 +1,17 @@
 /** Finds out on which machine, and with which programs, the benchmarks run. */
 
-import { spawnSync } from 'node:child_process'
+import { fork, spawnSync } from 'node:child_process'
+import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
 import { availableParallelism, cpus, release } from 'node:os'
-import { setTimeout as sleep } from 'node:timers/promises'
-import { readSystemBusySeconds } from '../../src/system/processes/scheduling-counters.js'
 import { installedVersion } from '../suites/programs/folder.js'
+import { withTimeout } from '../support/harness/processes.js'
+import type { Noise } from './noise.js'
 import type { Environment } from './results.js'
 import { searchPath } from './servers.js'
 
-/** How many CPU cores other programs may keep busy. */
-const maxOtherLoad = 0.25
-
 /** @throws Error if nginx or wrk is missing */
-export async function inspectEnvironment(packagesFolder: string): Promise<Environment> {
+export function inspectEnvironment(packagesFolder: string): Environment {
   const manifest = readFileSync(new URL('../../package.json', import.meta.url), 'utf8')
   const packageVersion = (name: string) =>
     installedVersion(packagesFolder, name) ?? '(not installed)'
@@ -28,14 +26,25 @@ export async function inspectEnvironment(packagesFolder: string): Promise<Enviro
     nginx: programVersion('nginx'),
     wrk: programVersion('wrk'),
   }
-  const busyBefore = readSystemBusySeconds()
-  await sleep(2_000)
   return {
     startedAt: new Date().toISOString(),
     cpuModel: cpus()[0]?.model.trim() ?? 'unknown',
     cpuCount: availableParallelism(),
-    isBusy: (readSystemBusySeconds() - busyBefore) / 2 > maxOtherLoad,
     versions,
+  }
+}
+
+/** Runs noise-probe.ts for as long as `work` takes. */
+export async function measureNoiseDuring(work: () => Promise<void>): Promise<Noise> {
+  const probe = fork(new URL('noise-probe.ts', import.meta.url))
+  const receive = () => withTimeout(once(probe, 'message'), 'the noise probe')
+  try {
+    await receive()
+    await work()
+    probe.send('report')
+    return (await receive())[0]
+  } finally {
+    probe.kill()
   }
 }
 

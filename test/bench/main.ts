@@ -9,20 +9,24 @@ import { dirname, join, resolve } from 'node:path'
 import { parseArgs } from 'node:util'
 import { drawHerdPlot } from '../integration/docs/herd-plot.js'
 import { readText, root } from '../integration/docs/pages.js'
+import { distantLinkSkipReason } from '../support/harness/distant-link.js'
 import { Bench } from './bench.js'
 import { startApp } from './candidates.js'
-import { inspectEnvironment } from './environment.js'
-import { measureClassic } from './measure/classic.js'
+import { inspectEnvironment, measureNoiseDuring } from './environment.js'
+import { measureClassic, measureClients } from './measure/classic.js'
 import { measurePool } from './measure/default-pool.js'
 import { measureDeploys } from './measure/deploys.js'
+import { measureDistant } from './measure/distant.js'
 import { measureHarm } from './measure/harm.js'
 import { measureLatency } from './measure/latency.js'
 import { measureLightLoad } from './measure/light-load.js'
 import { measureMemory } from './measure/memory.js'
 import { measureOverload } from './measure/overload.js'
+import { measurePerClient } from './measure/per-client.js'
 import { measureHerd, measureParent } from './measure/pool-sizes.js'
 import { measureStart } from './measure/start.js'
 import { measureFirstSeconds, measureThroughput } from './measure/throughput.js'
+import { repeatOnceIfNoisy } from './noise.js'
 import { installPackages } from './packages.js'
 import { fullPlan, type Plan, quickPlan } from './plan.js'
 import {
@@ -43,24 +47,32 @@ import { workloadNames } from './workloads.js'
 
 const allServers = Object.keys(serverNames) as Server[]
 const resultsFile = '.results/bench.json'
-const pages = ['docs/reference/performance.md', 'README.md'] as const
+const pages = [
+  'docs/reference/performance.md',
+  'README.md',
+  'docs/reference/other-programs.md',
+  'docs/reference/client-limits.md',
+] as const
 
 const usage = `npm run bench                measures all sections,
-                             and rewrites ${pages.join(' and ')}
+                             and rewrites ${pages[0]} and the pages that quote it
 npm run bench -- --render    rewrites them from ${resultsFile}, without measuring
 npm run bench -- SECTION     prints one of: ${sectionNames.join(', ')}
 
   --quick         uses the shortest rounds, to check that the benchmarks work
+  --no-repeat     shows a noisy section as unresolved, without measuring it again
   --before DIR    also measures the built preforkd in DIR, which is only printed
   --servers LIST  measures only some of: ${allServers.join(',')}
+  --sizes LIST    measures the herd with these numbers of workers
   --workloads LIST
                   limits the harm matrix to some of: ${workloadNames.join(',')}
   --write         with SECTION, also rewrites that section's tables and plot, and its
-                  rows in ${pages[1]}
+                  figures on other pages
   --render        with SECTION, uses the figures of its last run instead of measuring
 
 Needs Linux, nginx, wrk and an idle machine. Watt needs Node.js 22 or later.
-tcpserver and Net::Server are skipped if they are not installed.
+tcpserver and Net::Server are skipped if they are not installed, and the
+section distant is skipped without root.
 `
 
 const benchmarks: Readonly<Record<SectionName, (bench: Bench) => Promise<void>>> = {
@@ -72,6 +84,9 @@ const benchmarks: Readonly<Record<SectionName, (bench: Bench) => Promise<void>>>
   pool: measurePool,
   fresh: measureFirstSeconds,
   classic: measureClassic,
+  clients: measureClients,
+  distant: measureDistant,
+  'per-client': measurePerClient,
   memory: measureMemory,
   start: measureStart,
   herd: measureHerd,
@@ -88,10 +103,8 @@ async function measure(
   otherCli: string | undefined,
 ): Promise<Results> {
   const packagesFolder = installPackages()
-  const environment = await inspectEnvironment(packagesFolder)
-  if (environment.isBusy) console.error('WARNING: other programs are using the CPU')
-  const results: Results = { environment, plan, sections: {} }
-  for (const section of sections) {
+  const results: Results = { environment: inspectEnvironment(packagesFolder), plan, sections: {} }
+  const measureSection = async (section: SectionName) => {
     const startedAt = performance.now()
     const elapsedSeconds = () => Math.round((performance.now() - startedAt) / 1_000)
     const bench = new Bench({
@@ -101,9 +114,22 @@ async function measure(
         startApp(server, spec, packagesFolder, server === 'before' ? otherCli : undefined),
       log: (line) => console.error(`[${section}, ${elapsedSeconds()} s] ${line}`),
     })
-    await benchmarks[section](bench).catch((error) => bench.recordFailure(error))
-    const { samples, failures } = bench
-    results.sections[section] = { samples, failures, seconds: elapsedSeconds() }
+    const noise = await measureNoiseDuring(() =>
+      benchmarks[section](bench).catch((error) => bench.recordFailure(error)),
+    )
+    bench.log(`control: ${JSON.stringify(noise)}`)
+    return { samples: bench.samples, failures: bench.failures, seconds: elapsedSeconds(), noise }
+  }
+  for (const section of sections) {
+    const skipReason = section === 'distant' && distantLinkSkipReason()
+    if (skipReason) {
+      console.error(`[${section}] skipped: ${skipReason}`)
+      continue
+    }
+    const measureOnce = () => measureSection(section)
+    results.sections[section] = await (plan.repeatsIfNoisy
+      ? repeatOnceIfNoisy(measureOnce)
+      : measureOnce())
     writeFile(file, `${JSON.stringify(results, null, 1)}\n`)
   }
   return results
@@ -122,16 +148,16 @@ function writePages(results: Results): void {
   const blockNames = ['method', 'headlines', ...measured]
   for (const page of pages) writeFile(page, replaceBlocks(readText(page), blocks, blockNames))
   writePlots(results, measured)
-  console.log(`wrote ${pages.join(' and ')}`)
+  console.log(`wrote ${pages.join(', ')}`)
 }
 
 /** The manual describes only this build. */
 function withoutOtherBuild(results: Results): Results {
   const isKept = ({ server }: { server?: Server }) => server !== 'before'
   const sections = Object.entries(results.sections).map(
-    ([name, { samples, failures, seconds }]) => [
+    ([name, { samples, failures, ...rest }]) => [
       name,
-      { samples: samples.filter(isKept), failures: failures.filter(isKept), seconds },
+      { samples: samples.filter(isKept), failures: failures.filter(isKept), ...rest },
     ],
   )
   return { ...results, sections: Object.fromEntries(sections) }
@@ -175,6 +201,8 @@ async function run(): Promise<void> {
       render: { type: 'boolean', default: false },
       before: { type: 'string' },
       quick: { type: 'boolean', default: false },
+      'no-repeat': { type: 'boolean', default: false },
+      sizes: { type: 'string' },
       servers: { type: 'string', default: allServers.join() },
       workloads: { type: 'string', default: workloadNames.join() },
       write: { type: 'boolean', default: false },
@@ -188,7 +216,15 @@ async function run(): Promise<void> {
     .split(',')
     .map((name) => parseChoice(name, 'workload', workloadNames))
   const basePlan = values.quick ? quickPlan : fullPlan
-  const plan = { ...basePlan, harm: { ...basePlan.harm, workloads } }
+  const sizes = values.sizes?.split(',').map(Number) ?? basePlan.herd.sizes
+  if (!sizes.every((size) => Number.isInteger(size) && size > 0))
+    throw new Error(`the sizes must be positive integers, not ${values.sizes}`)
+  const plan = {
+    ...basePlan,
+    repeatsIfNoisy: basePlan.repeatsIfNoisy && !values['no-repeat'],
+    harm: { ...basePlan.harm, workloads },
+    herd: { ...basePlan.herd, sizes },
+  }
   const otherCli =
     values.before === undefined ? undefined : resolve(values.before, 'dist/cli/main.js')
   if (otherCli !== undefined && !existsSync(otherCli))
@@ -209,11 +245,11 @@ async function run(): Promise<void> {
     : await measure(sections, plan, servers, file, otherCli)
   printSections(results)
   if (values.write) {
-    const [page, readme] = pages
+    const measured = Object.keys(results.sections)
     const blocks = renderDatedBlocks(withoutOtherBuild(results))
-    writeFile(page, replaceBlocks(readText(page), blocks, sections))
-    writeFile(readme, updateHeadlines(replaceBlocks(readText(readme), blocks, sections), results))
-    writePlots(withoutOtherBuild(results), sections)
+    for (const page of pages)
+      writeFile(page, updateHeadlines(replaceBlocks(readText(page), blocks, measured), results))
+    writePlots(withoutOtherBuild(results), measured)
   }
   reportFailures(results)
 }

@@ -14,6 +14,7 @@ interface PoolSizesPlan {
 
 export interface Plan {
   readonly isQuick: boolean
+  readonly repeatsIfNoisy: boolean
   /** Of the benchmarks that measure latency and goodput. */
   readonly warmUpSeconds: number
   readonly overload: {
@@ -29,7 +30,7 @@ export interface Plan {
   }
   readonly harm: { readonly rounds: number; readonly workloads: readonly WorkloadName[] }
   readonly latency: {
-    /** For the README's route. The others get half as many. */
+    /** For the README's routes. The others get half as many. */
     readonly rounds: number
     readonly seconds: number
     /** Not counted, because preforkd first adapts the number of the proxy's connections. */
@@ -50,8 +51,9 @@ export interface Plan {
   }
   readonly pool: { readonly rounds: number; readonly seconds: number }
   readonly fresh: { readonly rounds: number; readonly seconds: number }
-  /** For each server, over all its turns. */
+  /** For each server, over all its turns. The sections `clients` and `per-client` use it too. */
   readonly classic: { readonly warmUpSeconds: number; readonly seconds: number }
+  readonly distant: { readonly rounds: number }
   readonly memory: {
     readonly rounds: number
     /** The same for all servers, because a heap grows with the requests that it has served. */
@@ -77,6 +79,7 @@ export interface Plan {
 /** A figure gets more rounds the more it varies. All servers get the same number. */
 export const fullPlan: Plan = {
   isQuick: false,
+  repeatsIfNoisy: true,
   warmUpSeconds: 3,
   overload: { rounds: 3, loads: [0.5, 1, 2, 5], seconds: 10, settleSeconds: 5, recoverySeconds: 3 },
   harm: { rounds: 3, workloads: workloadNames },
@@ -91,6 +94,7 @@ export const fullPlan: Plan = {
   pool: { rounds: 3, seconds: 12 },
   fresh: { rounds: 7, seconds: 3 },
   classic: { warmUpSeconds: 3, seconds: 5 },
+  distant: { rounds: 3 },
   memory: { rounds: 3, requests: 300_000, settleSeconds: 2 },
   start: { rounds: 7 },
   herd: {
@@ -109,6 +113,7 @@ export const fullPlan: Plan = {
 /** Only shows that the benchmarks work. */
 export const quickPlan: Plan = {
   isQuick: true,
+  repeatsIfNoisy: false,
   warmUpSeconds: 1,
   overload: { rounds: 1, loads: [0.5, 5], seconds: 4, settleSeconds: 3, recoverySeconds: 2 },
   harm: { rounds: 1, workloads: workloadNames },
@@ -118,6 +123,7 @@ export const quickPlan: Plan = {
   pool: { rounds: 1, seconds: 2 },
   fresh: { rounds: 1, seconds: 1 },
   classic: { warmUpSeconds: 1, seconds: 1 },
+  distant: { rounds: 1 },
   memory: { rounds: 1, requests: 2_000, settleSeconds: 1 },
   start: { rounds: 1 },
   herd: {

@@ -1,5 +1,6 @@
 /** The raw results of a run: plain data that the benchmarks write and the rendering reads. */
 
+import type { Noise } from './noise.js'
 import type { Plan } from './plan.js'
 
 export const serverNames = {
@@ -44,6 +45,9 @@ export const sectionNames = [
   'pool',
   'fresh',
   'classic',
+  'clients',
+  'distant',
+  'per-client',
   'memory',
   'start',
   'herd',
@@ -74,6 +78,10 @@ export interface SectionResults {
   readonly samples: readonly Sample[]
   readonly failures: readonly Failure[]
   readonly seconds: number
+  /** Absent if the run had no control. */
+  readonly noise?: Noise
+  /** Whether a noisy run was discarded before this one. */
+  readonly isRepeat?: boolean
 }
 
 /** The conditions of a run. */
@@ -82,8 +90,6 @@ export interface Environment {
   readonly startedAt: string
   readonly cpuModel: string
   readonly cpuCount: number
-  /** Whether other programs were using the CPUs when the run began. */
-  readonly isBusy: boolean
   /** By the name of the program. */
   readonly versions: Readonly<Record<string, string>>
 }

@@ -9,6 +9,8 @@ export interface Route {
   /** 0 for no proxy. */
   readonly nginxWorkers: number
   readonly servers: readonly Server[]
+  /** Makes this a repeat of that route, while other processes keep every CPU core busy. */
+  readonly quietRoute?: Route
 }
 
 /** preforkd without any option for its pool or its slots. */
@@ -41,8 +43,23 @@ export const latencyRoutes = {
     nginxWorkers: 4,
     servers: [...proxiedServers, 'before'],
   },
-  direct: { title: 'No proxy, new connections', nginxWorkers: 0, servers: mainServers },
+  direct: { title: 'No proxy, new connections', nginxWorkers: 0, servers: measuredServers },
 } satisfies Record<string, Route>
+
+/** The README shows these. */
+export const mainLatencyRoutes: readonly Route[] = [latencyRoutes.fourWorkers, latencyRoutes.direct]
+
+export const allLatencyRoutes: readonly Route[] = [
+  ...Object.values(latencyRoutes),
+  ...mainLatencyRoutes.map(
+    (quietRoute): Route => ({
+      title: `${quietRoute.title}, busy machine`,
+      nginxWorkers: quietRoute.nginxWorkers,
+      servers: ['preforkd', 'cluster-rr', 'cluster-none'],
+      quietRoute,
+    }),
+  ),
+]
 
 /** A fast request that takes longer has most likely waited behind one that blocks. */
 export const delayedAfterMs = 10
@@ -81,8 +98,8 @@ export function throughputServers({ app, connections }: Traffic): Server[] {
 /** The first seconds are measured only for these, because each round needs a new server. */
 export const freshServers: readonly Server[] = ['preforkd', baseline, 'before']
 
-/** An order, round-robin and a thundering herd. */
-export const herdServers: readonly Server[] = ['preforkd', 'cluster-rr', 'cluster-none']
+/** An order, round-robin, a thundering herd, and the other build. */
+export const herdServers: readonly Server[] = ['preforkd', 'cluster-rr', 'cluster-none', 'before']
 
 /** The servers that can run a kid in C. */
 export const parentServers: readonly Server[] = ['preforkd', 'before']

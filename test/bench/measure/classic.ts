@@ -10,11 +10,14 @@ import {
   type ClassicRow,
   type ClassicTable,
   classicTables,
+  clientTables,
   echoProgram,
+  rowScenario,
 } from '../classic-servers.js'
 import { compileEchoClient, runEchoClient } from '../echo-client.js'
 import type { Figures, Server } from '../results.js'
 import { searchPath } from '../servers.js'
+import type { Throughput } from '../wrk.js'
 
 /** After a turn, a server still works on its backlog. The next one waits for this share of a turn. */
 const pauseShare = 0.15
@@ -35,8 +38,14 @@ export async function measureClassic(bench: Bench): Promise<void> {
   execFileSync('cc', ['-O2', '-o', echoProgram, join(root, 'test/bench/echo-program.c')])
   for (const table of classicTables) {
     const rows = table.rows.filter((row) => isInstalled(bench, row))
-    await withRows(bench, rows, (running) => measureTable(bench, table, running))
+    await withRows(bench, rows, (running) => measureEcho(bench, table, running))
   }
+}
+
+export async function measureClients(bench: Bench): Promise<void> {
+  compileEchoClient()
+  for (const table of clientTables)
+    await withRows(bench, table.rows, (running) => measureEcho(bench, table, running))
 }
 
 function isInstalled(bench: Bench, { title, server }: ClassicRow): boolean {
@@ -49,7 +58,7 @@ function isInstalled(bench: Bench, { title, server }: ClassicRow): boolean {
 }
 
 /** Starts each row, and those of preforkd also with the other build. */
-function withRows(
+export function withRows(
   bench: Bench,
   [row, ...laterRows]: readonly ClassicRow[],
   use: (running: readonly RunningRow[]) => Promise<void>,
@@ -65,21 +74,38 @@ function withRows(
   )
 }
 
-async function measureTable(
+/** Warms up the rows of a table, and measures them with the echo client. */
+export async function measureEcho(
   bench: Bench,
-  { turnSeconds }: ClassicTable,
+  table: ClassicTable,
   running: readonly RunningRow[],
 ): Promise<void> {
   const { seconds, warmUpSeconds } = bench.plan.classic
-  const measure = async ({ port }: App): Promise<Figures> => {
-    const { requests, perSecond, failed } = await runEchoClient(port, turnSeconds)
+  const { turnSeconds, clients } = table
+  for (let second = 0; second < warmUpSeconds; second++)
+    for (const { app } of running)
+      await bench.attempt(app.server, () => runEchoClient(app.port, 1, clients))
+  await measureRows(bench, table, running, seconds / turnSeconds, async (port) => {
+    const throughput = await runEchoClient(port, turnSeconds, clients)
     await sleep(1_000 * pauseShare * turnSeconds)
+    return throughput
+  })
+}
+
+/** Gives each row one turn in each round. */
+export async function measureRows(
+  bench: Bench,
+  table: ClassicTable,
+  running: readonly RunningRow[],
+  rounds: number,
+  runTurn: (port: number) => Promise<Throughput>,
+): Promise<void> {
+  const measure = async ({ port }: App): Promise<Figures> => {
+    const { requests, perSecond, failed } = await runTurn(port)
     if (requests === 0) throw new Error('it has answered no request')
     return { perSecond, failed }
   }
-  for (let second = 0; second < warmUpSeconds; second++)
-    for (const { app } of running) await bench.attempt(app.server, () => runEchoClient(app.port, 1))
-  for (let round = 0; round < seconds / turnSeconds; round++)
+  for (let round = 0; round < rounds; round++)
     for (const { title, app } of rotate(running, round))
-      await bench.measureInTurns(title, round, [app], measure)
+      await bench.measureInTurns(rowScenario(table, title), round, [app], measure)
 }

@@ -1,5 +1,6 @@
 /** Measures the latency of fast requests while other requests block the event loop. */
 
+import { availableParallelism } from 'node:os'
 import { seededRandom } from '../../../src/tools/herd/statistics/random.js'
 import { percentile } from '../../../src/tools/herd/statistics/statistics.js'
 import {
@@ -15,12 +16,14 @@ import { offerLoad, sendRequests } from '../load.js'
 import { putBehindNginx } from '../nginx.js'
 import type { Figures, Server } from '../results.js'
 import {
+  allLatencyRoutes,
   delayedAfterMs,
   latencyPercentiles,
-  latencyRoutes,
+  mainLatencyRoutes,
   type Route,
   roundsScenario,
 } from '../scenarios.js'
+import { startProgram, stopProgram } from '../servers.js'
 
 /** At this rate, the slow requests keep one of the four workers busy. */
 const perSecond = 200
@@ -50,8 +53,9 @@ function summarize(outcomes: readonly Outcome[]): Figures {
  */
 async function measureRoute(bench: Bench, route: Route, apps: readonly App[]): Promise<void> {
   const { rounds, seconds } = bench.plan.latency
-  const roundCount =
-    route === latencyRoutes.fourWorkers ? rounds : Math.max(1, Math.floor(rounds / 2))
+  const roundCount = mainLatencyRoutes.includes(route)
+    ? rounds
+    : Math.max(1, Math.floor(rounds / 2))
   const allOutcomes = new Map<App, Outcome[]>(apps.map((app) => [app, []]))
   // One at a time, because servers that wait for the same CPU cores delay each other.
   for (let round = 0; round < roundCount; round++) {
@@ -66,8 +70,12 @@ async function measureRoute(bench: Bench, route: Route, apps: readonly App[]): P
   )
 }
 
+function occupyAllCores() {
+  const spin = () => startProgram(['sh', '-c', 'while :; do :; done'])
+  return Array.from({ length: availableParallelism() }, spin)
+}
+
 export async function measureLatency(bench: Bench): Promise<void> {
-  const routes: readonly Route[] = Object.values(latencyRoutes)
   const { rounds, settleSeconds } = bench.plan.latency
   const settle = ({ server, port }: App) =>
     bench.attempt(server, () => offerLoad(port, arrivalsOf(rounds, settleSeconds)))
@@ -78,10 +86,10 @@ export async function measureLatency(bench: Bench): Promise<void> {
 
   // The routes share the apps, each time behind a new nginx.
   const start = (server: Server) => bench.startApp(server, { file: 'express.mjs', workers: 4 })
-  const allServers = [...new Set(routes.flatMap(({ servers }) => servers))]
+  const allServers = [...new Set(allLatencyRoutes.flatMap(({ servers }) => servers))]
   await bench.withApps(allServers, start, async (apps) => {
     for (const app of apps) await bench.attempt(app.server, () => warmUp(app))
-    for (const route of routes) {
+    for (const route of allLatencyRoutes) {
       const { nginxWorkers, servers } = route
       const startFront = async (server: Server) => {
         const app = {
@@ -92,8 +100,13 @@ export async function measureLatency(bench: Bench): Promise<void> {
       }
       const running = apps.map(({ server }) => server).filter((server) => servers.includes(server))
       await bench.withApps(running, startFront, async (fronts) => {
-        await Promise.all(fronts.map(settle))
-        await measureRoute(bench, route, fronts)
+        const spinners = route.quietRoute === undefined ? [] : occupyAllCores()
+        try {
+          await Promise.all(fronts.map(settle))
+          await measureRoute(bench, route, fronts)
+        } finally {
+          for (const spinner of spinners) await stopProgram(spinner)
+        }
       })
     }
   })

@@ -1,26 +1,104 @@
-/** Renders the comparison with classic TCP servers. Pure. */
+/** Renders the tables that compare ways to serve TCP. Pure. */
 
 import { markdownTable, wrapText } from '../../integration/docs/markdown.js'
-import { type ClassicTable, classicTables } from '../classic-servers.js'
-import type { Results } from '../results.js'
-import { formatNumber, formatQuartiles, listServers, noFigure, Series } from './samples.js'
+import {
+  type ClassicRow,
+  type ClassicTable,
+  classicTables,
+  clientTables,
+  defaultProgramRow,
+  distantTables,
+  perClientTables,
+  programTable,
+  roundTripMs,
+  rowScenario,
+  sizedProgramRows,
+} from '../classic-servers.js'
+import type { Results, SectionName } from '../results.js'
+import { formatNumber, formatQuartiles, listServers, median, noFigure, Series } from './samples.js'
 
 export function renderClassic(results: Results): string[] {
-  const { seconds, warmUpSeconds } = results.plan.classic
   const turns = classicTables.map(({ turnSeconds }) => `${turnSeconds} s`).join(' and ')
   const missingTitles = classicTables
-    .flatMap(({ rows }) => rows)
-    .filter(({ title, server }) => new Series(results, 'classic', title, server).rounds === 0)
+    .flatMap((table) =>
+      table.rows.filter((row) => seriesOf(results, 'classic', table, row).rounds === 0),
+    )
     .map(({ title }) => title)
-  const caption = `After a warm-up of ${warmUpSeconds} s, each server is measured for ${seconds} s.
-    The turns of the two tables last ${turns}.
+  const caption = `${describeDuration(results)} The turns of the two tables last ${turns}.
     ${missingTitles.length === 0 ? '' : `These were not measured: ${missingTitles.join('; ')}.`}`
-  return [wrapText(caption), ...classicTables.map((table) => renderTable(results, table))]
+  const tables = classicTables.map((table) => renderTable(results, 'classic', table))
+  return [wrapText(caption), ...tables, renderClassicHeadline(results)]
 }
 
-function renderTable(results: Results, { title, rows }: ClassicTable): string {
+/** Names the best pool for programs. */
+export function renderClassicHeadline(results: Results): string {
+  const rateOf = (row: ClassicRow) =>
+    seriesOf(results, 'classic', programTable, row).median('perSecond')
+  const [best] = sizedProgramRows
+    .filter((row) => rateOf(row) > 0)
+    .sort((a, b) => rateOf(b) - rateOf(a))
+  if (best === undefined) return wrapText('No fixed pool was measured for programs.')
+  return wrapText(`For a short program on ${results.environment.cpuCount} CPU cores, the best of the
+    measured sizes was ${best.flags}, with ${formatNumber(rateOf(best))} connections/s. The default
+    pool served ${formatNumber(rateOf(defaultProgramRow))}.`)
+}
+
+export function renderClients(results: Results): string[] {
+  const tables = clientTables.map((table) => renderTable(results, 'clients', table))
+  const means = listServers(results, ['before']).map((server) => {
+    const ratios = clientTables
+      .filter(({ clients }) => clients > 1)
+      .flatMap((table) =>
+        table.rows.slice(1).map((row) => {
+          const other = seriesOf(results, 'clients', table, { ...row, server })
+          return median(seriesOf(results, 'clients', table, row).ratiosTo(other, 'perSecond'))
+        }),
+      )
+    const mean = ratios.reduce((product, ratio) => product * ratio) ** (1 / ratios.length)
+    return wrapText(`With several clients, the geometric mean of the ${ratios.length} ratios to the
+      other build is ${formatNumber(mean, 2)}.`)
+  })
+  return [wrapText(describeDuration(results)), ...tables, ...means]
+}
+
+export function renderDistant(results: Results): string[] {
+  const caption = `The round trip is ${roundTripMs} ms. Rounds: ${results.plan.distant.rounds}.`
+  return [
+    wrapText(caption),
+    ...distantTables.map((table) => renderTable(results, 'distant', table)),
+  ]
+}
+
+export function renderPerClient(results: Results): string[] {
+  const tables = perClientTables.map((table) => renderTable(results, 'per-client', table))
+  return [wrapText(describeDuration(results)), ...tables, renderPerClientHeadline(results)]
+}
+
+/** With one client, the inverse of the rate is the duration of a connection. */
+export function renderPerClientHeadline(results: Results): string {
+  const sentences = perClientTables.map((table) => {
+    const [withoutUs, withUs] = table.rows.map((row) =>
+      formatNumber(1e6 / seriesOf(results, 'per-client', table, row).median('perSecond')),
+    )
+    return `With ${table.title} open, a short connection took ${withUs} us with \`maxPerClient\`,
+      and ${withoutUs} us without.`
+  })
+  return wrapText(sentences.join(' '))
+}
+
+function describeDuration({ plan }: Results): string {
+  const { seconds, warmUpSeconds } = plan.classic
+  return `After a warm-up of ${warmUpSeconds} s, each server is measured for ${seconds} s.`
+}
+
+function seriesOf(results: Results, section: SectionName, table: ClassicTable, row: ClassicRow) {
+  return new Series(results, section, rowScenario(table, row.title), row.server)
+}
+
+function renderTable(results: Results, section: SectionName, table: ClassicTable): string {
+  const { title, rows } = table
   const [baseline] = rows
-  const baselineSeries = new Series(results, 'classic', baseline.title, baseline.server)
+  const baselineSeries = seriesOf(results, section, table, baseline)
   const otherBuilds = listServers(results, ['before'])
   const head = [
     title,
@@ -30,14 +108,17 @@ function renderTable(results: Results, { title, rows }: ClassicTable): string {
     ...otherBuilds.map(() => 'Ratio to the other build'),
   ]
   const cells = rows.map((row) => {
-    const series = new Series(results, 'classic', row.title, row.server)
+    const series = seriesOf(results, section, table, row)
+    const perSecond = series.median('perSecond')
     const ratioTo = (other: Series) => formatQuartiles(series.ratiosTo(other, 'perSecond'))
     return [
       row.title,
-      formatNumber(series.median('perSecond')),
+      formatNumber(perSecond, perSecond < 10 ? 2 : 0),
       row === baseline ? noFigure : ratioTo(baselineSeries),
       formatNumber(series.sum('failed')),
-      ...otherBuilds.map((server) => ratioTo(new Series(results, 'classic', row.title, server))),
+      ...otherBuilds.map((server) =>
+        ratioTo(seriesOf(results, section, table, { ...row, server })),
+      ),
     ]
   })
   return markdownTable(head, cells)

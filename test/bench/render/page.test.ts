@@ -4,6 +4,8 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'tap'
 import { root } from '../../integration/docs/pages.js'
+import { clientTables, rowScenario } from '../classic-servers.js'
+import { maxNoise } from '../noise.js'
 import { fullPlan, quickPlan } from '../plan.js'
 import { type Figures, type Results, type Sample, type Server, sectionNames } from '../results.js'
 import { memoryServers } from '../scenarios.js'
@@ -51,7 +53,6 @@ const results: Results = {
     startedAt: '2026-01-02T03:04:05.000Z',
     cpuModel: 'Chip\u00ae 9',
     cpuCount: 2,
-    isBusy: false,
     versions: { 'Node.js': '22.1.0' },
   },
   plan: fullPlan,
@@ -79,8 +80,9 @@ const results: Results = {
         failed: 0,
       }),
       ...[1.5, 31, 2].map((p90Ms, round) =>
-        sample('4 nginx workers, by round', 'preforkd', { p90Ms }, round),
+        sample('4 nginx workers, by round', 'preforkd', { p90Ms, delayedShare: round / 10 }, round),
       ),
+      sample('4 nginx workers, busy machine, by round', 'preforkd', { delayedShare: 0.3 }),
       sample('4 nginx workers', 'watt', { p50Ms: 1, p90Ms: 30, p99Ms: 1_234.5, failed: 3 }),
     ),
     deploys: section(
@@ -100,8 +102,21 @@ const results: Results = {
     ),
     fresh: section(sample('hello', 'preforkd', { perSecond: 1_500 })),
     classic: section(
-      sample('tcpserver', 'tcpserver', { perSecond: 2_000, failed: 0 }),
-      sample('Array', 'preforkd', { perSecond: 1_500, failed: 3 }),
+      sample('A process per connection: tcpserver', 'tcpserver', { perSecond: 2_000, failed: 0 }),
+      sample('A process per connection: Array', 'preforkd', { perSecond: 1_500, failed: 3 }),
+      sample('A process per connection: Array, `--kids 2 --slots 4`', 'preforkd', { perSecond: 9 }),
+      sample('A process per connection: Array, `--kids 4 --slots 4`', 'preforkd', {
+        perSecond: 10,
+      }),
+    ),
+    clients: section(),
+    distant: section(
+      sample('20 MB, one download: node', 'ports', { perSecond: 1.5 }),
+      sample('20 MB, one download: TCP handler', 'preforkd', { perSecond: 1.2 }),
+    ),
+    'per-client': section(
+      sample('10,000 other connections: the default', 'preforkd', { perSecond: 5_000 }),
+      sample('10,000 other connections: `maxPerClient: 8`', 'preforkd', { perSecond: 2_000 }),
     ),
     memory: section(
       sample('express', 'watt', { startMb: 300.4, peakMb: 410, totalMb: 350, supervisorMb: null }),
@@ -134,7 +149,7 @@ const emptyResults: Results = { ...results, sections: {} }
 const collapseSpaces = (text = '') => text.replaceAll(/\s+/g, ' ')
 
 const expectations: readonly [block: string, title: string, text: string][] = [
-  ['method', 'the date and the duration', 'on 2026-01-02 and took 13 min'],
+  ['method', 'the date and the duration', 'on 2026-01-02 and took 16 min'],
   ['method', 'the machine, in ASCII', '2 CPU cores (Chip 9). It used Node.js 22.1.0.'],
   ['overload', 'the capacity', 'The capacity is 46.5 requests/s'],
   ['overload', 'a server that copes', '| preforkd | - | - | - | 87%, 123 ms | 0.4 s |'],
@@ -169,7 +184,10 @@ const expectations: readonly [block: string, title: string, text: string][] = [
   ],
   ['memory', 'a server without worker processes', '| Watt | 300 | 410 | 350 | - | - |'],
   ['memory', 'the young generations apart', '| pm2 | 166-214 | 32 | 16-64 | 150 |'],
-  ['headlines', 'the young generations', 'young generations | - | - | 32 | - |'],
+  ['latency', 'the same rounds on a busy machine', 'from 0% to 30% for preforkd'],
+  ['distant', 'a download', '| TCP handler | 1.20 | 0.80 (0.80-0.80) |'],
+  ['per-client-headline', 'the cost', '500 us with `maxPerClient`, and 200 us without'],
+  ['classic-headline', 'the best pool', '`--kids 4 --slots 4`, with 10 connections/s'],
   ['classic', 'the ratio to tcpserver', '| Array | 1,500 | 0.75 (0.75-0.75) | 3 | |'],
   ['classic', 'a missing server', 'not measured: SCHED_NONE; Net::Server::PreFork;'],
   ['start', 'time, CPU time and memory', '| pm2 | 1.23 (1.23-1.23) | 300 | - | - | 12.3 |'],
@@ -180,10 +198,8 @@ const expectations: readonly [block: string, title: string, text: string][] = [
   ['parent', 'the growth', '| 50 | - | 60 | - | | Ratio to 8 kids | - | - | 1.20 (1.20-1.20) |'],
   ['light-load', 'CPU time and latency', '| preforkd | 457 | 120 | 1.14 (1.14-1.14) | 0.50 |'],
   ['headlines', 'goodput', 'without a proxy | 87% | - | 0% | - |'],
-  ['headlines', 'goodput behind nginx', 'capacity, behind nginx | - | - | 84% | - |'],
-  ['headlines', 'latency in a spike', 'spike, behind nginx | - | - | 812 | - |'],
-  ['headlines', 'delayed requests', 'block | 4% | - | - | - |'],
-  ['headlines', 'tail latency', 'fast requests | 25.0 | - | - | 1,235 |'],
+  ['headlines', 'delayed requests', 'behind nginx | 4% | - | - | - |'],
+  ['headlines', 'the cost of a request', 'microseconds | 20.0 | - | - | 20.0 |'],
   ['headlines', 'lost requests', 'answers 500 | 12 | - | 1,800 | - |'],
   ['headlines', 'throughput', 'Fastify throughput, keep-alive | 0.90 | - | - | 0.25 |'],
   ['headlines', 'peak memory', 'Express workers | - | - | - | 410 |'],
@@ -242,8 +258,8 @@ void test('bench rendering: failed requests have a column only if the servers di
     })
     return collapseSpaces(`${memory}${headlines}`)
   }
-  t.match(render(0), /Workers \| \|.* Failed requests: 0\. .* load( \| 1){4} \| \| Of the settled/)
-  t.match(render(9), /Workers \| Failed requests \|.* 9 \|.* 1 \(failed requests: 9\)/)
+  t.match(render(0), /Workers \| \|.* Failed requests: 0\. .* workers( \| 2){4} \|/)
+  t.match(render(9), /Workers \| Failed requests \|.* 9 \|.* 2 \(failed requests: 9\)/)
 })
 
 void test('bench rendering: only a section from a separate run has its own date', async (t) => {
@@ -256,13 +272,37 @@ void test('bench rendering: only a section from a separate run has its own date'
   t.match(renderDatedBlocks(results).memory, 'Measured separately, on 2026-01-02')
 })
 
+void test('bench rendering: the verdict of a control goes with every copy of its figures', async (t) => {
+  for (const [control, text, cell] of [
+    [{}, /^These figures were taken without a control/, 'none'],
+    [{ noise: maxNoise, isRepeat: true }, /^Control: .* second run/, 'passed'],
+    [{ noise: { ...maxNoise, steal: 0.2 } }, /Unresolved.* steal time 20.0%/, '**unresolved**'],
+  ] as const) {
+    const memory = { ...section(sample('express', 'watt', { peakMb: 410 })), ...control }
+    const blocks = renderBlocks({ ...results, sections: { memory, herd: memory } })
+    t.match(collapseSpaces(blocks.memory), text)
+    t.match(collapseSpaces(blocks.headlines), `| 410 | ${cell} |`)
+    t.equal(blocks['herd-headline']?.includes('Unresolved'), cell === '**unresolved**')
+  }
+})
+
+void test('bench rendering: the geometric mean of two builds leaves out the lone client', async (t) => {
+  const samples = clientTables.flatMap((table) =>
+    Object.entries({ Handler: 1, 'Blocking handler': 4 }).flatMap(([title, perSecond]) => [
+      sample(rowScenario(table, title), 'preforkd', { perSecond }),
+      sample(rowScenario(table, title), 'before', { perSecond: table.clients === 1 ? 9 : 1 }),
+    ]),
+  )
+  const { clients } = renderBlocks({ ...results, sections: { clients: section(...samples) } })
+  t.match(collapseSpaces(clients), 'the 6 ratios to the other build is 2.00.')
+})
+
 const failures = [
   { server: 'watt', message: 'one' },
   { server: 'watt', message: 'two' },
 ] as const
 const flawedRuns: readonly [title: string, changes: Partial<Results>, warning: string][] = [
   ['a quick run', { plan: quickPlan }, 'This was a quick run'],
-  ['a busy machine', { environment: { ...results.environment, isBusy: true } }, 'Other programs'],
   ['an interrupted run', { sections: { overload: section() } }, 'missing: harm, latency,'],
   [
     'a failed server',
@@ -310,6 +350,8 @@ void test('bench rendering: performance.md and the README have a marker for ever
     readFileSync(join(root, page), 'utf8').match(/(?<=^<!-- Made by npm run bench: )[\w-]+/gm)
   t.strictSame(blocksIn('docs/reference/performance.md'), ['method', ...sectionNames])
   t.strictSame(blocksIn('README.md'), ['herd-headline', 'headlines'])
+  t.strictSame(blocksIn('docs/reference/other-programs.md'), ['classic-headline'])
+  t.strictSame(blocksIn('docs/reference/client-limits.md'), ['per-client-headline'])
 })
 
 void test('bench rendering: a run of one section replaces only its rows in the README', async (t) => {
@@ -318,13 +360,13 @@ void test('bench rendering: a run of one section replaces only its rows in the R
     renderBlocks(results),
   )
   const memory = section(
-    sample('express', 'watt', { peakMb: 410, totalMb: 533 }),
+    sample('express', 'watt', { peakMb: 533 }),
     sample('express', 'pm2', { totalMb: 182, youngMb: 32 }),
   )
-  t.match(readme, ' 350 ')
+  t.match(readme, ' 410 ')
   t.equal(
     updateHeadlines(readme, { ...results, sections: { memory } }),
-    readme.replace(' 350 ', ' 533 '),
+    readme.replace(' 410 ', ' 533 '),
   )
 })
 
@@ -343,6 +385,6 @@ void test('bench rendering: the README has the headline rows in the order of a n
   const titlesIn = (text = '') => text.match(/(?<=^\| )[A-Za-z].*?(?= +\|)/gm) ?? []
   const readme = readFileSync(join(root, 'README.md'), 'utf8')
   const titles = titlesIn(readme.split('bench: headlines.')[1]?.split('<!-- end -->')[0])
-  t.ok(titles.length > 10)
-  t.strictSame(titles, titlesIn(renderBlocks(results).headlines).slice(0, titles.length))
+  t.equal(titles.length, 1 + 8)
+  t.strictSame(titles, titlesIn(renderBlocks(results).headlines))
 })

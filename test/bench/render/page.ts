@@ -1,7 +1,13 @@
-/** Renders everything that a run writes into the performance page and the README. Pure. */
+/** Renders everything that a run writes into the manual and the README. Pure. */
 
 import { markdownTable, wrapText } from '../../integration/docs/markdown.js'
-import { type Results, type Server, sectionNames, serverNames } from '../results.js'
+import {
+  type Results,
+  type SectionName,
+  type Server,
+  sectionNames,
+  serverNames,
+} from '../results.js'
 import {
   baseline,
   defaultPools,
@@ -10,10 +16,13 @@ import {
   latencyPercentiles,
   latencyRoutes,
   overloadRoutes,
+  type Route,
   releases,
   spikeScenario,
 } from '../scenarios.js'
 import { type Traffic, traffics } from '../traffic.js'
+import { renderClassicHeadline, renderPerClientHeadline } from './classic.js'
+import { formatVerdict, renderControl, renderNoiseWarning } from './noise.js'
 import { drawPlot } from './plot.js'
 import { renderHerdHeadline } from './pool-sizes.js'
 import {
@@ -28,23 +37,30 @@ import {
 import { sectionRenderers } from './sections.js'
 
 /**
- * Markdown by the name of its block: `method`, `headlines`, `herd-headline` or a section. A row of
+ * Markdown by the name of its block: `method`, `headlines`, a section or its headline. A row of
  * `headlines` that was not measured keeps its figures from `readme`.
  */
 export function renderBlocks(results: Results, readme = ''): Record<string, string> {
+  const headline = (name: SectionName, render: (results: Results) => string) =>
+    [...renderNoiseWarning(results.sections[name]), render(results)].join('\n')
   const blocks: Record<string, string> = {
     method: renderMethod(results),
-    'herd-headline': renderHerdHeadline(results),
+    'herd-headline': headline('herd', renderHerdHeadline),
+    'classic-headline': headline('classic', renderClassicHeadline),
+    'per-client-headline': headline('per-client', renderPerClientHeadline),
     headlines: [renderHeadlineTable(results, readme), ...renderWarnings(results)].join('\n'),
   }
-  for (const name of sectionNames) blocks[name] = sectionRenderers[name](results).join('\n')
+  for (const name of sectionNames) {
+    const control = renderControl(results.sections[name])
+    blocks[name] = [...control, ...sectionRenderers[name](results)].join('\n')
+  }
   return blocks
 }
 
 /** For a run of single sections, which the page's `method` does not describe. */
 export function renderDatedBlocks(results: Results): Record<string, string> {
-  const { startedAt, isBusy, versions } = results.environment
-  const warning = isBusy ? ', while other programs were using the CPU' : ''
+  const { startedAt, versions } = results.environment
+  const warning = results.plan.isQuick ? ', in rounds that are too short to compare servers' : ''
   const note = `Measured separately, on ${startedAt.slice(0, 10)} with Node.js ${versions['Node.js']}${warning}.`
   const blocks = renderBlocks(results)
   for (const name of sectionNames) blocks[name] = `${wrapText(note)}\n${blocks[name]}`
@@ -84,7 +100,7 @@ function renderMethod(results: Results): string {
 }
 
 /** Says what makes the figures of a run unreliable or incomplete. */
-function renderWarnings({ environment, plan, sections }: Results): string[] {
+function renderWarnings({ plan, sections }: Results): string[] {
   const gaps = sectionNames.flatMap((name) => {
     const failures = sections[name]?.failures ?? [{ server: undefined }]
     const culprits = failures.map(({ server }) => (server ? ` (${serverNames[server]})` : ''))
@@ -92,20 +108,19 @@ function renderWarnings({ environment, plan, sections }: Results): string[] {
   })
   const warnings = [
     plan.isQuick && 'This was a quick run, whose rounds are too short to compare servers.',
-    environment.isBusy && 'Other programs were using the CPU.',
     gaps.length > 0 && `Some measurements failed or are missing: ${gaps.join(', ')}.`,
   ].filter(Boolean)
   return warnings.length === 0 ? [] : [wrapText(`**Warning:** ${warnings.join(' ')}`)]
 }
 
-const headlineHead = ['Benchmark', ...deployServers.map((server) => serverNames[server])]
+const headlineHead = ['Benchmark', ...deployServers.map((server) => serverNames[server]), 'Control']
 
 const headlineTablePattern = /(?<=bench: headlines\..*\n\n)(\|.*\n)+/
 
 function renderHeadlineTable(results: Results, readme: string): string {
   const oldRows = headlineTablePattern.exec(readme)?.[0].trimEnd().split('\n').slice(2) ?? []
   const rows = headlineRows(results).map((row, index) => {
-    const isMeasured = row.slice(1).some((cell) => cell !== noFigure)
+    const isMeasured = row.slice(1, -1).some((cell) => cell !== noFigure)
     const oldCells = oldRows[index]?.split('|').slice(1, -1)
     return isMeasured || oldCells === undefined ? row : oldCells.map((cell) => cell.trim())
   })
@@ -119,62 +134,57 @@ export function updateHeadlines(readme: string, results: Results): string {
 
 function headlineRows(results: Results): string[][] {
   const maxLoad = Math.max(...results.plan.overload.loads)
-  const spikeOf = (route: keyof typeof overloadRoutes, server: Server) =>
-    new Series(results, 'overload', spikeScenario(overloadRoutes[route], maxLoad), server)
-  const row = (title: string, cellOf: (server: Server) => string) => [
+  const row = (
+    title: string,
+    section: SectionName,
+    scenario: string,
+    format: (series: Series) => string,
+    ours: Server = 'preforkd',
+  ) => [
     title,
-    ...deployServers.map(cellOf),
+    ...deployServers.map((server) =>
+      format(new Series(results, section, scenario, server === 'preforkd' ? ours : server)),
+    ),
+    formatVerdict(results.sections[section]),
   ]
-  const throughputRow = (title: string, traffic: Traffic) =>
-    row(title, (server) => {
-      const seriesOf = (each: Server) => new Series(results, 'throughput', traffic.title, each)
-      const defaultPool = traffic.app === 'echo' ? 'handler' : 'default'
-      const series = seriesOf(server === 'preforkd' ? defaultPool : server)
-      return formatNumber(median(series.ratiosTo(seriesOf(baseline), 'perSecond')), 2)
-    })
-  const latencyOf = (server: Server) =>
-    new Series(results, 'latency', latencyRoutes.fourWorkers.title, server)
-  const memoryOf = (server: Server) => new Series(results, 'memory', 'express', server)
+  const throughputRow = (title: string, traffic: Traffic, ours: Server) => {
+    const other = new Series(results, 'throughput', traffic.title, baseline)
+    const format = (series: Series) => formatNumber(median(series.ratiosTo(other, 'perSecond')), 2)
+    return row(title, 'throughput', traffic.title, format, ours)
+  }
+  const latencyRow = (where: string, route: Route) =>
+    row(`Fast requests over ${delayedAfterMs} ms, ${where}`, 'latency', route.title, (series) =>
+      formatPercent(series.median('delayedShare')),
+    )
   return [
-    throughputRow('TCP echo throughput, new connections', traffics.echo),
-    row(`Goodput at ${maxLoad} times the capacity, without a proxy`, (server) =>
-      formatPercent(spikeOf('direct', server).median('goodput')),
-    ),
-    row(`Goodput at ${maxLoad} times the capacity, behind nginx`, (server) =>
-      formatPercent(spikeOf('nginx', server).median('goodput')),
-    ),
-    row('Median latency in ms in that spike, behind nginx', (server) =>
-      formatNumber(spikeOf('nginx', server).median('p50Ms')),
-    ),
-    row(`Fast requests over ${delayedAfterMs} ms, while other requests block`, (server) =>
-      formatPercent(latencyOf(server).median('delayedShare')),
-    ),
-    row('p99 latency in ms of those fast requests', (server) =>
-      formatMeasure(latencyOf(server).median('p99Ms')),
+    latencyRow('without a proxy', latencyRoutes.direct),
+    latencyRow('behind nginx', latencyRoutes.fourWorkers),
+    row(
+      `Goodput at ${maxLoad} times the capacity, without a proxy`,
+      'overload',
+      spikeScenario(overloadRoutes.direct, maxLoad),
+      (series) => formatPercent(series.median('goodput')),
     ),
     row(
       `Requests lost in ${results.plan.deploys.seconds} s to a release that answers 500`,
-      (server) =>
-        formatNumber(
-          new Series(results, 'deploys', releases.errors.title, server).median('failed'),
-        ),
+      'deploys',
+      releases.errors.title,
+      (series) => formatNumber(series.median('failed')),
     ),
-    throughputRow('Fastify throughput, keep-alive', traffics.fastify),
-    throughputRow('Fastify throughput, new connections', traffics['fastify-new']),
-    throughputRow('Express throughput, keep-alive', traffics.express),
-    throughputRow('Express throughput, new connections', traffics['express-new']),
-    row('Peak memory in MB, with 4 Express workers', (server) =>
-      formatNumber(memoryOf(server).median('peakMb')),
+    throughputRow('TCP echo throughput, new connections', traffics.echo, 'handler'),
+    throughputRow('Fastify throughput, keep-alive', traffics.fastify, 'default'),
+    row(
+      'CPU time of such a request, in microseconds',
+      'throughput',
+      traffics.fastify.title,
+      (series) => formatMeasure(series.median('cpuUs')),
+      'default',
     ),
-    row('Settled memory in MB, after the load', (server) => {
-      const series = memoryOf(server)
+    row('Peak memory in MB, with 4 Express workers', 'memory', 'express', (series) => {
       const failed = series.sum('failed')
       const note = failed > 0 ? ` (failed requests: ${formatNumber(failed)})` : ''
-      return formatNumber(series.median('totalMb')) + note
+      return formatNumber(series.median('peakMb')) + note
     }),
-    row("Of the settled memory, V8's young generations", (server) =>
-      formatNumber(memoryOf(server).median('youngMb')),
-    ),
   ]
 }
 

@@ -21,7 +21,7 @@ export function renderHerd(results: Results): string[] {
   const seriesOf = (server: Server, size: number) =>
     new Series(results, 'herd', poolScenario(size), server)
   const medianRows = (figure: string, decimals: number) =>
-    herdServers.map(
+    listServers(results, herdServers).map(
       (server): Row => [
         serverNames[server],
         (size) => formatNumber(seriesOf(server, size).median(figure), decimals),

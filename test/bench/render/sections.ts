@@ -9,22 +9,23 @@ import {
   serverNames,
 } from '../results.js'
 import {
+  allLatencyRoutes,
   baseline,
   delayedAfterMs,
   deployServers,
   freshServers,
-  latencyRoutes,
   memoryServers,
   overloadRoutes,
   poolClientCount,
   poolLoads,
+  type Route,
   releases,
   roundsScenario,
   spikeScenario,
   throughputServers,
 } from '../scenarios.js'
 import { traffics } from '../traffic.js'
-import { renderClassic } from './classic.js'
+import { renderClassic, renderClients, renderDistant, renderPerClient } from './classic.js'
 import { renderHarm } from './harm.js'
 import { renderHerd, renderParent } from './pool-sizes.js'
 import {
@@ -103,7 +104,7 @@ function renderLatency(results: Results): string[] {
     'Failed requests',
     'Rounds',
   ]
-  const tables = Object.values(latencyRoutes).map((route) =>
+  const tables = allLatencyRoutes.map((route) =>
     serverTable([route.title, ...head], listServers(results, route.servers), (server) => {
       const all = new Series(results, 'latency', route.title, server)
       const byRound = new Series(results, 'latency', roundsScenario(route), server)
@@ -121,7 +122,26 @@ function renderLatency(results: Results): string[] {
   )
   const caption = `After ${settleSeconds} s of load to settle, the servers
     take turns in rounds of ${seconds} s. The percentiles are those of all rounds together.`
-  return [wrapText(caption), ...tables]
+  const effects = allLatencyRoutes.flatMap((route) => describeBusyMachine(results, route))
+  return [wrapText(caption), ...tables, ...effects]
+}
+
+/** Compares only the rounds that both routes have, because their arrivals are the same. */
+function describeBusyMachine(results: Results, route: Route): string[] {
+  const { quietRoute, servers } = route
+  if (quietRoute === undefined) return []
+  const changes = servers.map((server) => {
+    const sharesOf = (each: Route) =>
+      new Series(results, 'latency', roundsScenario(each), server).values('delayedShare')
+    const busy = sharesOf(route)
+    const [from, to] = [sharesOf(quietRoute).slice(0, busy.length), busy].map((shares) =>
+      formatPercent(shares.reduce((sum, share) => sum + share, 0) / shares.length),
+    )
+    return `from ${from} to ${to} for ${serverNames[server]}`
+  })
+  const text = `${quietRoute.title}: with the same arrivals, the busy machine takes the share over
+    ${delayedAfterMs} ms ${changes.join(', ')}.`
+  return [wrapText(text)]
 }
 
 /** What the clients of a deploy got in its last second. */
@@ -162,6 +182,7 @@ function throughputTable(
 ): string {
   const seriesOf = (server: Server) => new Series(results, section, scenario, server)
   const ratio = `Ratio to ${serverNames[baseline]}`
+  const otherBuilds = listServers(results, ['before'])
   const head = [
     title,
     'Requests/s',
@@ -170,6 +191,7 @@ function throughputTable(
     'Failed requests',
     'Rounds',
     'CPU ratio',
+    ...otherBuilds.map(() => 'Ratio to the other build'),
   ]
   return serverTable(head, listServers(results, servers), (server) => {
     const series = seriesOf(server)
@@ -182,6 +204,7 @@ function throughputTable(
       formatNumber(series.sum('failed')),
       formatNumber(series.rounds),
       formatQuartiles(ratiosOf('cpuUs')),
+      ...otherBuilds.map((other) => formatQuartiles(series.ratiosTo(seriesOf(other), 'perSecond'))),
     ]
   })
 }
@@ -200,7 +223,14 @@ function renderThroughput(results: Results): string[] {
       throughputServers(traffic),
     ),
   )
-  return [wrapText(caption), ...tables]
+  const [fastifyUs, expressUs] = [traffics.fastify, traffics.express].map(({ title }) => {
+    const cpuUsOf = (server: Server) =>
+      new Series(results, 'throughput', title, server).median('cpuUs')
+    return formatNumber(cpuUsOf('default') - cpuUsOf(baseline))
+  })
+  const cost = `Compared with ${serverNames[baseline]}, the default pool adds ${fastifyUs} us of CPU
+    time to a keep-alive request with Fastify, and ${expressUs} us with Express.`
+  return [wrapText(caption), ...tables, wrapText(cost)]
 }
 
 function renderPool(results: Results): string[] {
@@ -331,6 +361,9 @@ export const sectionRenderers: Readonly<Record<SectionName, (results: Results) =
   pool: renderPool,
   fresh: renderFirstSeconds,
   classic: renderClassic,
+  clients: renderClients,
+  distant: renderDistant,
+  'per-client': renderPerClient,
   memory: renderMemory,
   start: renderStart,
   herd: renderHerd,
