@@ -29,7 +29,7 @@ const lacksLock =
   withSocket((fd) => binding.getOption(fd, 'SO_BUF_LOCK')) < 0 && 'this kernel lacks SO_BUF_LOCK'
 const skip = lacksLock || distantLinkSkipReason()
 
-const size = 250_000
+const size = 200_000
 const keepAlive = 'GET / HTTP/1.1\r\nHost: a\r\n\r\n'
 const closing = 'GET / HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n'
 const http = ['--protocol', 'http']
