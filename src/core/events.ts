@@ -62,7 +62,7 @@ export type Event =
   /** A kid tampered with a listener. `code` is set if the repair failed. */
   | ({ type: 'listenerTampered' } & TamperReport)
   /** An app opened a listener. It gets the next number, or the one that it had before. */
-  | { type: 'opened'; listener: ListenerNumber; depthKnown: boolean }
+  | { type: 'opened'; listener: ListenerNumber; depthKnown: boolean; port?: number | undefined }
   /**
    * A kid's app started or stopped serving a listener. `atOnce`: shut the listener immediately,
    * because the app that closed its server needs the address.

@@ -13,13 +13,18 @@ import { type ListenerState, newListenerState } from './listener-record.js'
 
 /** Handles a listener that an app has opened or reopened. */
 export function onListenerOpened(
-  { state, effects }: Step,
+  { state, effects, now }: Step,
   event: Extract<Event, { type: 'opened' }>,
 ): void {
-  const { listener, depthKnown } = event
+  const { listener, depthKnown, port } = event
   const { accepted, dequeuedCount } = state.listeners[listener] ?? { accepted: 0, dequeuedCount: 0 }
   // Start from a fresh record, and carry over only the counts.
-  state.listeners[listener] = { ...newListenerState(listener, depthKnown), accepted, dequeuedCount }
+  state.listeners[listener] = {
+    ...newListenerState(listener, depthKnown),
+    accepted,
+    dequeuedCount,
+    opened: { at: now, port },
+  }
   if (!hasClosedListeners(state)) return
   // A stop began while the listener was being opened.
   state.listeners[listener].open = false
@@ -28,6 +33,8 @@ export function onListenerOpened(
 
 /** How long an app may take to exit after `server.close()`, or to open one more port. */
 const closeGraceMs = 1_000
+/** A port that is closed this soon after it was opened has only been probed. */
+const maxProbeMs = 1_000
 /** How much longer than its predecessor an app may take to open a port. */
 export const minPortWaitMs = 10_000
 /** A port that was opened later than this is not treated as part of the startup. */
@@ -45,19 +52,38 @@ export function onListeningChanged(
   if (event.on) {
     kid.servedListeners?.add(listener.number)
     listener.closedBy = undefined
+    if (listener.opened !== undefined) listener.opened.by ??= kid.number
     if (unit?.hasStarted === false) unit.listenedAt = now
     if (kid.stage === 'up') listener.listenDelayMs = now - kid.upAt
     return
   }
-  kid.servedListeners?.delete(listener.number)
+  const hadListened = kid.servedListeners?.delete(listener.number)
   // An exiting app closes its servers, but other kids will keep serving the listener.
   if (isExiting(kid) || state.phase !== 'running' || !state.settings.appsCallListen) return
   if (unit !== undefined && isClusterWorker(kid)) unit.vacatedAt = now
-  else listener.closedBy = { kid: kid.number, at: now }
-  // Many apps probe a port at startup, and then need it to be free.
-  const isProbe = kid.stage === 'pending' && !state.pool.hasEverBeenUp
+  // After a probe, a starting app keeps its whole time to listen there.
+  else if (kid.stage === 'up' || !hadListened) listener.closedBy = { kid: kid.number, at: now }
   const isServed = [...state.kids.values()].some((each) => servesListener(each, listener.number))
-  if (!isServed && (isProbe || event.atOnce)) shutDownListener(step, listener)
+  if (isServed) return
+  if (event.atOnce || (hadListened && isFreedAsProbe(step, kid, listener)))
+    shutDownListener(step, listener)
+}
+
+/**
+ * Whether to free a port as soon as its last kid has closed it. An app that has found a free port
+ * may pass it to a child process, but a shutdown resets the clients in the backlog.
+ */
+function isFreedAsProbe({ state, now }: Step, kid: Kid, { opened }: ListenerState): boolean {
+  // An inherited listener has clients, and its other owner keeps the port in use anyway.
+  if (opened === undefined) return false
+  const isRecent = now - opened.at < maxProbeMs
+  if (kid.stage === 'pending')
+    return isRecent || !state.pool.hasEverBeenUp || opened.by === kid.number
+  // The clients of a kid's only port wait for its replacement. A port may have several listeners.
+  const hasOtherPort = [...(kid.servedListeners ?? [])].some(
+    (other) => opened.port === undefined || getListener(state, other).opened?.port !== opened.port,
+  )
+  return isRecent && (hasOtherPort || kid.unit !== undefined)
 }
 
 /** How long a new kid may take to listen on a port that its predecessors have served. */

@@ -14,6 +14,8 @@ export function newListenerState(number: ListenerNumber, depthKnown: boolean) {
     emptyWakeups: 0,
     watched: false,
     open: true,
+    /** When this parent opened it for an app, and for which kid. Undefined if it was inherited. */
+    opened: undefined as { at: number; port: number | undefined; by?: KidNumber } | undefined,
     /** The last kid whose app closed its server here. Cleared when an app listens again. */
     closedBy: undefined as { kid: KidNumber; at: number } | undefined,
     /** How long after its kid came up an app last started listening here. */

@@ -170,7 +170,9 @@ export class Parent extends AcceptLoop implements ParentView {
     const number = this.listeners.indexOf(listener)
     this.actions.addListener(number)
     this.#features.listenerGuard?.watchListener(number, listener)
-    this.dispatch({ type: 'opened', listener: number, depthKnown: listener.depthKnown })
+    const { address, depthKnown } = listener
+    const port = address.kind === 'tcp' ? address.port : undefined
+    this.dispatch({ type: 'opened', listener: number, depthKnown, port })
     return number
   }
 

@@ -140,6 +140,8 @@ export class DynamicListeners implements ListenerClaims {
     const type = immediately ? immediateCloseRequest(this.#settings) : 'close'
     for (const { number } of claimedAddresses) {
       delete this.#listeners[number]
+      // The app may only have probed the port.
+      if (this.#settings.usual.includes(number)) this.#expectedListeners.add(number)
       this.#sendRequest({ type, listener: number })
     }
   }

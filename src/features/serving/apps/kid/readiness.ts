@@ -24,6 +24,10 @@ export class AppReadiness {
   /** Settles when the app has called `process.send('ready')`, or does not need to. */
   readonly readySignal: Promise<unknown> = once(this.#startupEvents, 'ready')
   #listenTimer: NodeJS.Timeout | undefined
+  #listenCount = 0
+  #hasTimedOut = false
+  /** Whether `waitForAddresses()` has settled. */
+  #hasFinished = false
   #hasForked = false
 
   constructor(kid: KidProcess, listenerClaims: ListenerClaims, isListening: () => boolean) {
@@ -46,9 +50,10 @@ export class AppReadiness {
 
   /** Called after each `listen()` of an app that is not part of a unit. */
   onListening(isUp: boolean): void {
-    clearTimeout(this.#listenTimer)
+    this.#listenCount++
+    // The timer keeps running, because this server may be a probe.
     if (this.#listenerClaims.hasClaimedAll) this.#startupEvents.emit('complete')
-    else if (!isUp) this.#waitForMoreListenCalls()
+    else if (!isUp && !this.#hasFinished) this.#waitForMoreListenCalls()
   }
 
   /**
@@ -62,11 +67,20 @@ export class AppReadiness {
       await once(this.#startupEvents, 'complete')
     }
     while (true) {
+      const listenCount = this.#listenCount
       // Not setImmediate(): a crash or long work in the app's next callback would fail the start.
       await new Promise((resolve) => process.nextTick(resolve))
-      if (this.#isListening() || this.#hasForked) return
+      if (this.#hasForked) return
+      // The next probe has begun meanwhile.
+      if (listenCount !== this.#listenCount) continue
+      if (this.#isListening()) {
+        if (this.#listenerClaims.hasClaimedAll || this.#hasTimedOut) break
+        if (this.#listenTimer === undefined) this.#waitForMoreListenCalls()
+      }
       await once(this.#startupEvents, 'complete')
     }
+    clearTimeout(this.#listenTimer)
+    this.#hasFinished = true
   }
 
   /** Gives an app whose module has been evaluated a moment to listen. */
@@ -123,8 +137,10 @@ export class AppReadiness {
     const claims = this.#listenerClaims
     const portWaitMs = claims.missingAddresses.length > 0 ? this.#portWaitMs : 0
     const stopWaiting = () => {
+      this.#listenTimer = undefined
       // The app may have closed the port again after probing it.
       if (!this.#isListening()) return
+      this.#hasTimedOut = true
       if (portWaitMs > 0) {
         const waitText = `${Math.round(portWaitMs / 1_000)} s`
         const missingList = claims.missingAddresses.join(', ')

@@ -47,8 +47,6 @@ export class AppListeners {
   readonly #isTrialRun: boolean
   /** For each listener, the id of the inherited unbound socket that it was made from. */
   readonly #spareIdByListener = new Map<ListenerNumber, number>()
-  /** The kid that opened each `listen(0)` listener. */
-  readonly #openerKidByListener = new Map<ListenerNumber, KidNumber>()
   /** Serializes requests, because two kids may ask for the same address at once. */
   #requestQueue: Promise<unknown> = Promise.resolve()
 
@@ -131,10 +129,8 @@ export class AppListeners {
     if ('listener' in request) {
       const { type, listener } = request
       // The number is untrusted. A kid may free only a listener that its app has claimed.
-      const { servedListeners, stage } = state.kids.get(kid) ?? {}
-      // The app has searched for a free port, as get-port does, so release that port at once.
-      const wasProbe = stage === 'pending' && this.#openerKidByListener.get(listener) === kid
-      const isImmediate = (type === 'free' || wasProbe) && servedListeners?.has(listener) === true
+      const isClaimed = state.kids.get(kid)?.servedListeners?.has(listener) === true
+      const isImmediate = type === 'free' && isClaimed
       if (listener < state.listeners.length) this.#closeListener(kid, listener, isImmediate)
       return { type: 'alone' }
     }
@@ -170,7 +166,9 @@ export class AppListeners {
       // A running app is moving its server to another address. One that is still starting is
       // only probing.
       const isMoving = closedBy?.kid === kid && state.kids.get(kid)?.stage === 'up'
-      if (isMoving) this.#closeListener(kid, listener, true)
+      // An inherited socket cannot be shut down, so the app would find its own port in use.
+      if (isMoving && !this.#parent.listeners[listener]?.inherited)
+        this.#closeListener(kid, listener, true)
     }
     const reply = open === undefined ? await this.#openListener(address) : this.#createReply([open])
     for (const { listener } of reply.type === 'at' ? reply.places : []) {
@@ -207,13 +205,9 @@ export class AppListeners {
     for (const number of this.#findListeners(hasSameName, false)) {
       const reopenedListener = reopenOnNewPort(listeners[number] as Listener, options.backlog)
       if (reopenedListener === undefined) continue
-      this.#openerKidByListener.set(number, kid)
       return this.#createReply([this.#parent.addListener(reopenedListener, number)])
     }
-    const reply = await this.#openListener(address)
-    if (reply.type === 'at')
-      for (const place of reply.places) this.#openerKidByListener.set(place.listener, kid)
-    return reply
+    return this.#openListener(address)
   }
 
   async #resolveListenerRequest(
