@@ -91,6 +91,8 @@ export const logEvents = [
   'listener.port_variable_ignored',
   'listener.owner_only',
   'listener.loopback_only',
+  'listener.opened',
+  'listener.narrowed',
   'listener.unused',
   'listener.activation_unused',
   'listener.address_not_changed',
