@@ -27,6 +27,11 @@ export function immediateCloseRequest({
   return knowsFree ? 'free' : 'close'
 }
 
+/** A parent that does not know the listen request `app` would kill the kid for it. */
+export function acceptsAppRequest({ knowsApp }: NonNullable<KidSettings['places']>): boolean {
+  return knowsApp === true
+}
+
 /** If not, a signal to the kid's process group would also reach the parent and the other kids. */
 export function hasOwnProcessGroup({ sharesGroup }: KidSettings): boolean {
   return !sharesGroup

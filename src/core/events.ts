@@ -63,6 +63,8 @@ export type Event =
   | ({ type: 'listenerTampered' } & TamperReport)
   /** An app opened a listener. It gets the next number, or the one that it had before. */
   | { type: 'opened'; listener: ListenerNumber; depthKnown: boolean; port?: number | undefined }
+  /** An app has chosen a more private address, so shut this listener although kids serve it. */
+  | { type: 'listenerNarrowed'; listener: ListenerNumber }
   /**
    * A kid's app started or stopped serving a listener. `atOnce`: shut the listener immediately,
    * because the app that closed its server needs the address.

@@ -23,6 +23,7 @@ import { onKidSuspended } from './kids/suspended-kids.js'
 import { killKid, markDraining, quitOldestDrainingKid, removeDeadKid } from './kids/termination.js'
 import {
   hasAvailableKid,
+  onListenerNarrowed,
   onListenerOpened,
   onListeningChanged,
   shutDownUnservedListeners,
@@ -160,6 +161,7 @@ const eventHandlers: {
   },
   listenerTampered: onListenerTampered,
   opened: onListenerOpened,
+  listenerNarrowed: onListenerNarrowed,
   listeningChanged: onListeningChanged,
   fork: onFork,
   appReady: onAppReady,

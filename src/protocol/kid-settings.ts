@@ -121,6 +121,8 @@ export interface KidSettings extends Pick<Options, OptionNamesReadBy<'kid'>>, Cr
     readonly handed: number
     /** Whether the parent understands the request `free`. Only src/compat reads it. */
     readonly knowsFree?: boolean
+    /** The same for the request `app`. */
+    readonly knowsApp?: boolean
   }
   /** The numbers of the TLS listeners. If set, the kid has a pipe with the certificates. */
   readonly tlsListeners?: readonly number[] | undefined

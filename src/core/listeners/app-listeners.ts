@@ -86,6 +86,14 @@ function isFreedAsProbe({ state, now }: Step, kid: Kid, { opened }: ListenerStat
   return isRecent && (hasOtherPort || kid.unit !== undefined)
 }
 
+/** Handles an app that has chosen a more private address than this listener's. */
+export function onListenerNarrowed(
+  step: Step,
+  event: Extract<Event, { type: 'listenerNarrowed' }>,
+): void {
+  shutDownListener(step, getListener(step.state, event.listener))
+}
+
 /** How long a new kid may take to listen on a port that its predecessors have served. */
 export function portWaitMs({ listenDelayMs }: ListenerView): number {
   return listenDelayMs > maxListenDelayMs ? closeGraceMs : minPortWaitMs + listenDelayMs

@@ -23,6 +23,7 @@ export type FeatureEvent = Extract<
       | 'upgrading'
       | 'inspected'
       | 'listenerTampered'
+      | 'listenerNarrowed'
       | 'listeningChanged'
       | 'traffic'
       | 'responses'

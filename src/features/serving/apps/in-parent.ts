@@ -83,7 +83,7 @@ function openAppListeners(
     beforeFirstSpawn() {
       const { parent, options, activatedListenerCount } = server
       if (parent === undefined || options.listen.length > 0) return
-      listeners = new AppListeners(parent, activatedListenerCount, isTrial)
+      listeners = new AppListeners(parent, server.log, activatedListenerCount, isTrial)
     },
     createKidResource({ options, identifiers }, _, open) {
       const { parent } = server
@@ -91,11 +91,17 @@ function openAppListeners(
       const portWaitMs = portWaitMsDuringReload(parent.state)
       return listeners?.createKidResource(identifiers, open) ?? { settings: () => ({ portWaitMs }) }
     },
-    onEvent({ type }) {
-      if (type === 'up' || type === 'reloaded') warnAboutAddressChanges()
+    onReady: () => listeners?.onReady(),
+    onKidExit: (kid) => listeners?.onKidExit(kid),
+    onEvent(event) {
+      if (event.type === 'up') listeners?.logNewAddresses(event.kid)
+      if (event.type === 'up' || event.type === 'reloaded') warnAboutAddressChanges()
     },
-    // An app may call `listen()` after its kid is up.
-    onTick: warnAboutAddressChanges,
+    onTick() {
+      // An app may call `listen()` after its kid is up.
+      warnAboutAddressChanges()
+      listeners?.replaceStrandedKids(performance.now())
+    },
     get reloadWarnings() {
       const isCurrent = unapplied?.generation === server.parent?.state.generations.current
       return isCurrent ? unapplied?.warnings : undefined

@@ -9,7 +9,7 @@ export const maxListenRequestBytes = 1_024
 export type ListenerRequest =
   /**
    * Listen on an address, in the syntax of the option `listen`. With `export`, the app only
-   * exports an app, so any address of the earlier kids will do.
+   * exports an app, so it gets the listeners that this app had in earlier kids.
    */
   | { readonly type: 'listen' | 'export'; readonly address: string }
   /**
@@ -17,6 +17,11 @@ export type ListenerRequest =
    * app is exiting. With `free`, the app binds the address itself right after the reply.
    */
   | { readonly type: 'close' | 'free'; readonly listener: number }
+  /**
+   * The server that has claimed this listener serves the exported app. The reply lists the
+   * listeners that the export must give up.
+   */
+  | { readonly type: 'app'; readonly listener: number }
 
 /** Encoded as JSON. */
 export type ListenerReply =
@@ -43,8 +48,8 @@ export function formatListenerRequest(request: ListenerRequest): string {
 
 /** Parses a line without its newline. Returns undefined if it is invalid. */
 export function parseListenerRequest(line: string): ListenerRequest | undefined {
-  const [, type, argument = ''] = /^(listen|export|close|free) (.+)$/.exec(line) ?? []
+  const [, type, argument = ''] = /^(listen|export|close|free|app) (.+)$/.exec(line) ?? []
   if (type === 'listen' || type === 'export') return { type, address: argument }
-  const isClose = type === 'close' || type === 'free'
-  return isClose && /^\d{1,6}$/.test(argument) ? { type, listener: Number(argument) } : undefined
+  const hasNumber = type === 'close' || type === 'free' || type === 'app'
+  return hasNumber && /^\d{1,6}$/.test(argument) ? { type, listener: Number(argument) } : undefined
 }

@@ -7,6 +7,7 @@ import { type ListenOptions, type Server, Socket } from 'node:net'
 import { resolve } from 'node:path'
 import { canonicalHost } from '../../../../common/ip-address.js'
 import {
+  acceptsAppRequest,
   defaultMaxSharedAddresses,
   immediateCloseRequest,
 } from '../../../../compat/older-parent.js'
@@ -124,6 +125,12 @@ export class DynamicListeners implements ListenerClaims {
       ? { port: Number(PORT), host: '::' }
       : { port: defaultPort }
     return this.#exportOptions
+  }
+
+  reportAppListener(listener: number): number[] {
+    if (!acceptsAppRequest(this.#settings)) return []
+    const reply = this.#sendRequest({ type: 'app', listener })
+    return reply.type === 'at' ? reply.places.map((place) => place.listener) : []
   }
 
   get missingAddresses(): string[] {

@@ -34,6 +34,11 @@ export interface ListenerClaims {
   /** The address for an app that is exported instead of listening. */
   addressForExportedApp(): ListenOptions
   /**
+   * Reports that the exported app has claimed a listener with its own `listen()`. Returns the
+   * numbers of the listeners that the export must give up.
+   */
+  reportAppListener?(listener: number): number[]
+  /**
    * Called when the app closes a server. `immediately`: Node.js is about to bind the same
    * address.
    */

@@ -223,6 +223,7 @@ export class AppRuntime {
     const module = await importApp(path, this.#kid.importModule).catch(() => undefined)
     const defaultExport = module?.default
     const protocol = detectProtocol(defaultExport)
+    if (protocol !== undefined) this.#serverInterceptor.setExport(defaultExport)
     if (protocol === undefined || this.#router.hasServers) return
     if (protocol === 'tcp' && (defaultExport as Handler).length === 0)
       await this.#readiness.waitForStartFunction(path)

@@ -10,12 +10,14 @@ import { getSystemErrorMap } from 'node:util'
 import { loadBuiltinModule } from '../../../../common/builtins.js'
 import { canonicalHost, isSameHost } from '../../../../common/ip-address.js'
 import { replaceListeners, type StoredListener } from '../../../../kid/runtime/handler/listeners.js'
+import { isTlsServer } from '../../http/server/server-kinds.js'
 import type { ConnectionSocket } from '../../sockets/connection-socket.js'
 import { lingeringSockets } from '../../sockets/lingering-close.js'
 import { admitConnection } from '../../sockets/server-settings.js'
 import type { AppConnection } from './app-connection.js'
 import { runAsPrimary } from './cluster-worker.js'
 import { publishListenDiagnostics } from './diagnostics-channels.js'
+import { recognizeServersOf } from './exported-app.js'
 import { type ListenRequest, parseListenArguments } from './listen-arguments.js'
 import {
   type ClaimResult,
@@ -76,6 +78,9 @@ export class ServerInterceptor {
   #requiresExactMatch = false
   /** The entries that `listenForExport()` has made, each with the export that it serves. */
   readonly #exportByEntry = new Map<ListeningServer, unknown>()
+  #hasServedExport = false
+  /** Set once the entry file has exported an app. */
+  #isServerOfExport: ((server: Server) => boolean) | undefined
 
   /** Patches the prototype for the whole process. Call it before the app runs. */
   constructor(listenerClaims: ListenerClaims, events: ServerEvents, isWorker = false) {
@@ -154,12 +159,20 @@ export class ServerInterceptor {
     }
   }
 
+  /** Sets the entry file's export. The parent learns where the app itself serves it. */
+  setExport(exported: unknown): void {
+    if (!this.#listenerClaims.opensListenersOnRequest) return
+    this.#isServerOfExport = recognizeServersOf(exported)
+    for (const entry of this.#listeningServers.values()) this.#reportIfExportedApp(entry)
+  }
+
   /**
    * Listens on behalf of an app that has only exported itself so far. Returns false if `listen()`
    * has already been called on this server.
    */
   listenForExport(server: Server, options: ListenOptions, exported: unknown): boolean {
     if (server.listening || this.#listensAwaitingDns.has(server)) return false
+    this.#hasServedExport = true
     server.listen(options)
     const entry = this.#listeningServers.get(server)
     if (entry !== undefined) this.#exportByEntry.set(entry, exported)
@@ -223,6 +236,19 @@ export class ServerInterceptor {
       for (const entry of [...this.#exportByEntry.keys()]) this.#releaseListeners(entry, false)
   }
 
+  #reportIfExportedApp(entry: ListeningServer): void {
+    const { server, listeners } = entry
+    if (this.#exportByEntry.has(entry) || !this.#isServerOfExport?.(server)) return
+    // A slower kid would serve its export there without TLS.
+    if (isTlsServer(server) && !this.#hasServedExport) return
+    const lost = listeners.flatMap(
+      ({ number }) => this.#listenerClaims.reportAppListener?.(number) ?? [],
+    )
+    for (const other of [...this.#exportByEntry.keys()])
+      if (other.listeners.some(({ number }) => lost.includes(number)))
+        this.#releaseListeners(other, false)
+  }
+
   #interceptListen(server: Server, request: ListenRequest): void {
     const { host = '', signal } = request
     if (this.#listenerClaims.opensListenersOnRequest && host !== '' && isIP(host) === 0) {
@@ -276,6 +302,7 @@ export class ServerInterceptor {
       if (this.#listeningServers.get(server) !== listeningServer) return
       this.#serversThatEmittedListening.add(listeningServer)
       this.#events.onListening(listeningServer)
+      this.#reportIfExportedApp(listeningServer)
       server.emit('listening')
     })
   }

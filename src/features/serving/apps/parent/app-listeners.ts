@@ -2,6 +2,7 @@
 
 import type { ListenError } from '../../../../common/errors.js'
 import type { KidNumber, ListenerNumber } from '../../../../core/id-types.js'
+import { isExiting } from '../../../../core/kids/kid-states.js'
 import { minPortWaitMs, portWaitMs } from '../../../../core/listeners/app-listeners.js'
 import { getListener, hasClosedListeners } from '../../../../core/state.js'
 import type { KidView, StateView } from '../../../../core/state-view.js'
@@ -18,6 +19,7 @@ import type { KidIdentifiers } from '../../../../parent/kids/spawn/kid-spec.js'
 import type { OpenPipe } from '../../../../parent/kids/spawn/pipes.js'
 import { firstListenerFd } from '../../../../parent/kids/spawn/server-command.js'
 import type { ParentView } from '../../../../parent/loop/parent-view.js'
+import type { ServerView } from '../../../../parent/server/server-view.js'
 import { identityOf } from '../../../../system/processes/identity.js'
 import {
   type Listener,
@@ -35,6 +37,7 @@ import {
   maxListenRequestBytes,
   parseListenerRequest,
 } from '../listen-requests.js'
+import { hasSamePort, isLoopback, isWiderThan, selectExportListeners } from './export-listeners.js'
 import { openRequestPipes } from './request-pipes.js'
 
 export class AppListeners {
@@ -43,10 +46,19 @@ export class AppListeners {
   /** The error of the last request, if it failed. Most apps exit after that. */
   lastError: ListenError | undefined
   readonly #parent: ParentView
+  readonly #log: ServerView['log']
   readonly #activatedListenerCount: number
   readonly #isTrialRun: boolean
   /** For each listener, the id of the inherited unbound socket that it was made from. */
   readonly #spareIdByListener = new Map<ListenerNumber, number>()
+  /** The kids whose export was served, each with the address that it asked for. */
+  readonly #exportAddressByKid = new Map<KidNumber, ListenAddress>()
+  /** Where the app has moved its export. Later exports open this instead of their default. */
+  #narrowedAddress: TcpAddress | undefined
+  /** The listeners that were shut under their kids, each with the time until which these may move. */
+  readonly #moveDeadlines = new Map<ListenerNumber, number>()
+  /** The addresses that the log has named. Undefined until the server is ready. */
+  #loggedAddresses: Set<string> | undefined
   /** Serializes requests, because two kids may ask for the same address at once. */
   #requestQueue: Promise<unknown> = Promise.resolve()
 
@@ -54,8 +66,14 @@ export class AppListeners {
    * The first `activatedListenerCount` listeners come from socket activation. In a trial run
    * (`isTrialRun`), an address that another server holds is replaced with a free one.
    */
-  constructor(parent: ParentView, activatedListenerCount: number, isTrialRun: boolean) {
+  constructor(
+    parent: ParentView,
+    log: ServerView['log'],
+    activatedListenerCount: number,
+    isTrialRun: boolean,
+  ) {
     this.#parent = parent
+    this.#log = log
     this.#activatedListenerCount = activatedListenerCount
     this.#isTrialRun = isTrialRun
   }
@@ -84,9 +102,58 @@ export class AppListeners {
           usual: commonListeners,
           handed: this.#activatedListenerCount,
           knowsFree: true,
+          knowsApp: true,
         },
       }),
     }
+  }
+
+  /** The line `ready` has named the listeners that are open now. */
+  onReady(): void {
+    this.#loggedAddresses = new Set(
+      this.#findListeners(() => true).map((each) => this.#addressTextOf(each)),
+    )
+  }
+
+  onKidExit(kid: KidNumber): void {
+    this.#exportAddressByKid.delete(kid)
+  }
+
+  /** Names each new address of a kid once. A kid that is still starting may only be probing. */
+  logNewAddresses(kid: KidNumber): void {
+    const { stage, servedListeners } = this.#parent.state.kids.get(kid) ?? {}
+    if (stage === 'pending' || this.#loggedAddresses === undefined) return
+    for (const listener of this.#findListeners((_, number) => servedListeners?.has(number))) {
+      const address = this.#addressTextOf(listener)
+      if (this.#loggedAddresses.has(address)) continue
+      this.#loggedAddresses.add(address)
+      this.#log.info({ event: 'listener.opened' }, `the app has opened ${address}`)
+    }
+  }
+
+  /** Replaces the kids that have not left a narrowed listener in time: they get no clients there. */
+  replaceStrandedKids(now: number): void {
+    for (const [listener, deadline] of this.#moveDeadlines) {
+      if (now < deadline) continue
+      this.#moveDeadlines.delete(listener)
+      if (getListener(this.#parent.state, listener).open) continue
+      for (const { number } of this.#kidsServing(listener))
+        this.#parent.dispatch({ type: 'recycle', kid: number })
+    }
+  }
+
+  #listenerOf(number: ListenerNumber): Listener {
+    return this.#parent.listeners[number] as Listener
+  }
+
+  #addressTextOf(number: ListenerNumber): string {
+    return formatListenAddress(this.#listenerOf(number).address)
+  }
+
+  #kidsServing(listener: ListenerNumber): KidView[] {
+    return [...this.#parent.state.kids.values()].filter(
+      (kid) => !isExiting(kid) && kid.servedListeners?.has(listener),
+    )
   }
 
   /** Queues a request behind earlier ones. Never rejects. */
@@ -128,8 +195,10 @@ export class AppListeners {
     const { state } = this.#parent
     if ('listener' in request) {
       const { type, listener } = request
-      // The number is untrusted. A kid may free only a listener that its app has claimed.
+      // The number is untrusted. A kid may name only a listener that its app has claimed.
       const isClaimed = state.kids.get(kid)?.servedListeners?.has(listener) === true
+      if (type === 'app')
+        return this.#createReply(isClaimed ? this.#onAppListener(kid, listener) : [])
       const isImmediate = type === 'free' && isClaimed
       if (listener < state.listeners.length) this.#closeListener(kid, listener, isImmediate)
       return { type: 'alone' }
@@ -141,6 +210,7 @@ export class AppListeners {
     // The kid may have died meanwhile.
     if (reply.type !== 'at' || !state.kids.has(kid)) return reply
     for (const { listener } of reply.places) this.#parent.setKidListening(kid, listener, true)
+    this.logNewAddresses(kid)
     return reply
   }
 
@@ -156,8 +226,105 @@ export class AppListeners {
     })
   }
 
+  /** Gives an export the listeners that the app had in earlier kids, or else opens `address`. */
+  async #openForExport(kid: KidNumber, address: ListenAddress): Promise<ListenerReply> {
+    const claimed = this.#parent.state.kids.get(kid)?.servedListeners
+    const candidates = this.#findListeners((_, number) => !claimed?.has(number)).map((number) => ({
+      ...this.#listenerOf(number),
+      number,
+      isActivated: number < this.#activatedListenerCount,
+    }))
+    const existing = selectExportListeners(candidates, address, !claimed?.size)
+    if (claimed !== undefined) this.#exportAddressByKid.set(kid, address)
+    const reply =
+      existing.length > 0
+        ? this.#createReply(existing)
+        : await this.#openAddress(kid, this.#narrowedAddress ?? address)
+    for (const listener of listenersOf(reply)) {
+      this.#listenerOf(listener).role = 'export'
+      // The app has not asked for this address.
+      this.addressChanges.onClose(kid, listener)
+    }
+    return reply
+  }
+
+  /** Handles a `listen()` of a kid whose export was served. On the export's port it takes over. */
+  async #openAfterExport(kid: KidNumber, address: ListenAddress): Promise<ListenerReply> {
+    const claimed = this.#parent.state.kids.get(kid)?.servedListeners
+    const openBefore = this.#findListeners(() => true)
+    const onPort = this.#appListenersOnPort(address)
+    const takesOver = onPort.length > 0 && !onPort.some((each) => claimed?.has(each))
+    let hasNarrowed = false
+    if (takesOver && address.kind === 'tcp')
+      for (const listener of onPort) if (this.#narrow(kid, listener, address)) hasNarrowed = true
+    const reply = await this.#openAddress(kid, address, hasNarrowed)
+    for (const number of listenersOf(reply).filter((each) => !openBefore.includes(each))) {
+      const listener = this.#listenerOf(number)
+      listener.role = takesOver ? 'export' : 'further'
+      if (takesOver && listener.address.kind === 'tcp') this.#narrowedAddress = listener.address
+    }
+    return reply
+  }
+
+  /** Handles the request `app`. On loopback, the app closes a container's default port. */
+  #onAppListener(kid: KidNumber, number: ListenerNumber): ListenerNumber[] {
+    const listener = this.#listenerOf(number)
+    if (listener.role !== 'export') listener.role = 'app'
+    const { address } = listener
+    const exportAddress = this.#exportAddressByKid.get(kid)
+    if (exportAddress?.kind !== 'loopback' || this.#parent.options.container !== 'on') return []
+    if (address.kind !== 'tcp' || !isLoopback(address)) return []
+    const defaults = this.#appListenersOnPort(exportAddress).filter((each) =>
+      isWiderThan(this.#listenerOf(each).address, address),
+    )
+    for (const each of defaults)
+      if (this.#narrow(kid, each, address)) this.#narrowedAddress = address
+    return defaults
+  }
+
+  /** The listeners on this port that were opened for the exported app, also closed ones. */
+  #appListenersOnPort(address: ListenAddress): ListenerNumber[] {
+    return [...this.#parent.listeners.keys()]
+      .slice(this.#activatedListenerCount)
+      .filter((number) => {
+        const listener = this.#listenerOf(number)
+        return listener.role === 'export' && hasSamePort(listener.address, address)
+      })
+  }
+
+  /**
+   * Shuts a listener that is more public than `wanted`, and returns whether it did. It does not wait
+   * for the other kids, because new ones could keep it open forever.
+   */
+  #narrow(kid: KidNumber, listener: ListenerNumber, wanted: TcpAddress): boolean {
+    const { state } = this.#parent
+    const { address, inherited } = this.#listenerOf(listener)
+    const ownKid = state.kids.get(kid)
+    if (ownKid === undefined || isExiting(ownKid) || state.phase !== 'running') return false
+    if (inherited || !getListener(state, listener).open || !isWiderThan(address, wanted))
+      return false
+    const addressText = formatListenAddress(address)
+    // An old release needs its address if the reload fails.
+    const needsIt = ({ number, generation }: KidView) =>
+      generation < ownKid.generation ||
+      this.addressChanges.hasRequested(number, listener, addressText)
+    if (this.#kidsServing(listener).some(needsIt)) return false
+    this.#parent.dispatch({ type: 'listenerNarrowed', listener })
+    this.#moveDeadlines.set(listener, performance.now() + minPortWaitMs)
+    this.#loggedAddresses?.delete(addressText)
+    this.#log.warn(
+      { event: 'listener.narrowed' },
+      `closed ${addressText}, where the export was served until the app called listen() for ${formatListenAddress(wanted)}: to serve nothing before that call, await the startup at the top level`,
+    )
+    return true
+  }
+
   /** Opens an address, or returns the listener that already has its port. */
-  async #openTcp(kid: KidNumber, address: TcpAddress): Promise<ListenerReply> {
+  async #openTcp(
+    kid: KidNumber,
+    address: TcpAddress,
+    hasNarrowed: boolean,
+  ): Promise<ListenerReply> {
     const { state } = this.#parent
     const addressText = formatListenAddress(address)
     const [open] = this.#findListeners((other) => formatListenAddress(other) === addressText)
@@ -167,11 +334,14 @@ export class AppListeners {
       // only probing.
       const isMoving = closedBy?.kid === kid && state.kids.get(kid)?.stage === 'up'
       // An inherited socket cannot be shut down, so the app would find its own port in use.
-      if (isMoving && !this.#parent.listeners[listener]?.inherited)
+      if (isMoving && !this.#listenerOf(listener).inherited)
         this.#closeListener(kid, listener, true)
     }
-    const reply = open === undefined ? await this.#openListener(address) : this.#createReply([open])
-    for (const { listener } of reply.type === 'at' ? reply.places : []) {
+    const reply =
+      open === undefined
+        ? await this.#openListener(address, hasNarrowed)
+        : this.#createReply([open])
+    for (const listener of listenersOf(reply)) {
       const isOnPort = this.#findListeners(matchesPort(address)).includes(listener)
       if (isOnPort) this.addressChanges.onListen(kid, listener, addressText)
     }
@@ -205,6 +375,7 @@ export class AppListeners {
     for (const number of this.#findListeners(hasSameName, false)) {
       const reopenedListener = reopenOnNewPort(listeners[number] as Listener, options.backlog)
       if (reopenedListener === undefined) continue
+      reopenedListener.role = undefined
       return this.#createReply([this.#parent.addListener(reopenedListener, number)])
     }
     return this.#openListener(address)
@@ -221,11 +392,17 @@ export class AppListeners {
       // For example an abstract socket name.
       return { type: 'alone' }
     }
-    const claimedListeners = this.#parent.state.kids.get(kid)?.servedListeners
-    const unclaimedListeners = this.#findListeners((_, number) => !claimedListeners?.has(number))
-    const isFirst = (claimedListeners?.size ?? 0) === 0
-    if (type === 'export' && isFirst && unclaimedListeners.length > 0)
-      return this.#createReply(unclaimedListeners)
+    if (type === 'export') return this.#openForExport(kid, address)
+    if (this.#exportAddressByKid.has(kid)) return this.#openAfterExport(kid, address)
+    return this.#openAddress(kid, address)
+  }
+
+  async #openAddress(
+    kid: KidNumber,
+    address: ListenAddress,
+    hasNarrowed = false,
+  ): Promise<ListenerReply> {
+    const isFirst = !this.#parent.state.kids.get(kid)?.servedListeners?.size
     // A kid's first descriptors are the socket-activated listeners.
     const activatedIndex = address.kind === 'fd' ? address.fd - firstListenerFd : -1
     if (activatedIndex >= 0 && activatedIndex < this.#activatedListenerCount)
@@ -237,7 +414,7 @@ export class AppListeners {
     }
     if (address.kind !== 'tcp' && address.kind !== 'unix') return { type: 'alone' }
     if (address.kind === 'tcp') {
-      if (address.port !== 0) return this.#openTcp(kid, address)
+      if (address.port !== 0) return this.#openTcp(kid, address, hasNarrowed)
       // A further port is private to the app, so its clients must reach this process.
       return isFirst ? this.#openAnyPort(kid, address) : { type: 'alone' }
     }
@@ -260,11 +437,12 @@ export class AppListeners {
     return { type: 'at', places }
   }
 
-  async #openListener(address: ListenAddress): Promise<ListenerReply> {
+  /** `hasNarrowed`: the app had this port until now, so it gains no privilege. */
+  async #openListener(address: ListenAddress, hasNarrowed = false): Promise<ListenerReply> {
     const { options, state } = this.#parent
     const identity = identityOf(options)
     const runsAsOtherUser = identity?.differsFromParent === true
-    if (runsAsOtherUser && state.pool.hasEverBeenUp) {
+    if (runsAsOtherUser && state.pool.hasEverBeenUp && !hasNarrowed) {
       // At startup an app may use the parent's privileges. Later it may not, because a kid could
       // be compromised.
       if (address.kind === 'unix') return { type: 'alone' }
@@ -284,6 +462,7 @@ export class AppListeners {
     try {
       if (closedListener !== undefined) {
         reopenListener(closedListener, options.backlog)
+        closedListener.role = undefined
         return this.#createReply([this.#parent.addListener(closedListener)])
       }
       const openedListeners = await openListeners(
@@ -338,6 +517,10 @@ export function portWaitMsDuringReload(
   return upKids.length > 0 && upKids.every(isOld) ? waitMs : undefined
 }
 
+function listenersOf(reply: ListenerReply): ListenerNumber[] {
+  return reply.type === 'at' ? reply.places.map(({ listener }) => listener) : []
+}
+
 function matchesPort(address: ListenAddress): (other: SocketAddress) => boolean {
   return (other) => address.kind === 'tcp' && other.kind === 'tcp' && other.port === address.port
 }
@@ -379,6 +562,10 @@ export class AddressChanges {
     this.#requestedAddresses.get(kid)?.delete(listener)
   }
 
+  hasRequested(kid: KidNumber, listener: ListenerNumber, address: string): boolean {
+    return this.#requestedAddresses.get(kid)?.get(listener)?.includes(address) === true
+  }
+
   /** Returns the warnings that have not been returned yet in this generation. */
   takeWarnings({ state, listeners }: ParentView): string[] {
     const warnings: string[] = []
@@ -390,6 +577,7 @@ export class AddressChanges {
         this.#loggedWarnings = { generation: kid.generation, texts: new Set() }
       }
       for (const [listener, addresses] of byListener) {
+        if (state.listeners[listener]?.open === false) continue
         const openAddress = formatListenAddress((listeners[listener] as Listener).address)
         if (addresses.includes(openAddress) || this.#loggedWarnings.texts.has(openAddress)) continue
         this.#loggedWarnings.texts.add(openAddress)
