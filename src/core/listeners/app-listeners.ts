@@ -52,6 +52,7 @@ export function onListeningChanged(
   if (event.on) {
     kid.servedListeners?.add(listener.number)
     listener.closedBy = undefined
+    listener.listenedAt = now
     if (listener.opened !== undefined) listener.opened.by ??= kid.number
     if (unit?.hasStarted === false) unit.listenedAt = now
     if (kid.stage === 'up') listener.listenDelayMs = now - kid.upAt
@@ -60,30 +61,39 @@ export function onListeningChanged(
   const hadListened = kid.servedListeners?.delete(listener.number)
   // An exiting app closes its servers, but other kids will keep serving the listener.
   if (isExiting(kid) || state.phase !== 'running' || !state.settings.appsCallListen) return
+  const outcome = hadListened ? classifyClose(step, kid, listener) : 'close'
   if (unit !== undefined && isClusterWorker(kid)) unit.vacatedAt = now
-  // After a probe, a starting app keeps its whole time to listen there.
-  else if (kid.stage === 'up' || !hadListened) listener.closedBy = { kid: kid.number, at: now }
+  else if (outcome !== 'keep') listener.closedBy = { kid: kid.number, at: now }
   const isServed = [...state.kids.values()].some((each) => servesListener(each, listener.number))
-  if (isServed) return
-  if (event.atOnce || (hadListened && isFreedAsProbe(step, kid, listener)))
-    shutDownListener(step, listener)
+  if (!isServed && (outcome === 'free' || event.atOnce)) shutDownListener(step, listener)
 }
 
 /**
- * Whether to free a port as soon as its last kid has closed it. An app that has found a free port
- * may pass it to a child process, but a shutdown resets the clients in the backlog.
+ * Decides whether a closed server was a probe, and what follows if no other kid serves its port.
+ * - `free` the port at once, because the app may pass it to a child process.
+ * - `keep` it for as long as if the app had not listened yet, because it may have clients.
+ * - `close` it after `closeGraceMs`: this was no probe.
  */
-function isFreedAsProbe({ state, now }: Step, kid: Kid, { opened }: ListenerState): boolean {
-  // An inherited listener has clients, and its other owner keeps the port in use anyway.
-  if (opened === undefined) return false
+function classifyClose(
+  { state, now }: Step,
+  kid: Kid,
+  listener: ListenerState,
+): 'free' | 'keep' | 'close' {
+  const { opened, listenedAt, listenDelayMs } = listener
+  const isStarting = kid.stage === 'pending'
+  if (opened === undefined) {
+    // A metrics port may bring the kid up before the app probes its inherited port.
+    const isLateProbe = now - listenedAt < maxProbeMs && listenDelayMs <= maxListenDelayMs
+    return isStarting || isLateProbe ? 'keep' : 'close'
+  }
   const isRecent = now - opened.at < maxProbeMs
-  if (kid.stage === 'pending')
-    return isRecent || !state.pool.hasEverBeenUp || opened.by === kid.number
+  if (isStarting)
+    return isRecent || !state.pool.hasEverBeenUp || opened.by === kid.number ? 'free' : 'keep'
   // The clients of a kid's only port wait for its replacement. A port may have several listeners.
   const hasOtherPort = [...(kid.servedListeners ?? [])].some(
     (other) => opened.port === undefined || getListener(state, other).opened?.port !== opened.port,
   )
-  return isRecent && (hasOtherPort || kid.unit !== undefined)
+  return isRecent && (hasOtherPort || kid.unit !== undefined) ? 'free' : 'close'
 }
 
 /** Handles an app that has chosen a more private address than this listener's. */

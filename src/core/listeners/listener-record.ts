@@ -18,6 +18,8 @@ export function newListenerState(number: ListenerNumber, depthKnown: boolean) {
     opened: undefined as { at: number; port: number | undefined; by?: KidNumber } | undefined,
     /** The last kid whose app closed its server here. Cleared when an app listens again. */
     closedBy: undefined as { kid: KidNumber; at: number } | undefined,
+    /** When an app last started listening here. */
+    listenedAt: Number.NEGATIVE_INFINITY,
     /** How long after its kid came up an app last started listening here. */
     listenDelayMs: 0,
     /** The minimum number of kids to order at once while orders are late: 0, 1, 2, 4 and so on. */

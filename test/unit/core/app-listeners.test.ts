@@ -43,6 +43,7 @@ test('app listeners: only kids whose app listens there are ordered', async (t) =
 
 test('app listeners: clients are refused after the last app has closed its server', async (t) => {
   const scenario = withListeners([0, 1], [0, 1])
+  scenario.advance(1_000)
   const closeListener = (kid: number) =>
     scenario.dispatch({ type: 'listeningChanged', kid, listener: 1, on: false })
   t.strictSame(effectTypes(closeListener(1)), [])
@@ -151,11 +152,11 @@ const program = {
 const listening = 'begin; turn: watch, watch 1, spawn 1; 1 listens 1; 1 opens: up 1'
 
 testScripts({
-  'app listeners: a port that the app opens and closes during the first start is freed at once': [
+  'app listeners: a probe closes no inherited listener, also after its kid is up': [
     program,
     `
-      begin; turn: watch, watch 1, spawn 1; 1 listens; 1 closes: unwatch, shutListener, unserved;
-      1 closes (only once)`,
+      begin; turn: watch, watch 1, spawn 1; 1 listens 1; 1 closes 1; 1 opens: up 1; pass 2000;
+      1 listens 1; 1 closes 1; pass 2000`,
   ],
   'app listeners: a draining app cannot shut one down': [
     program,
@@ -205,4 +206,39 @@ testScripts({
     { ...program, minKids: 0 },
     `${listening}; 1 dies: gone 1; pass 60000`,
   ],
+})
+
+test('app listeners: a port is freed at once only if its server was a probe', async (t) => {
+  for (const [who, ageMs, otherPort, isFreed] of [
+    ['first kid', 60_000, undefined, true],
+    ['starting kid', 60_000, undefined, true],
+    ['replacement', 999, undefined, true],
+    ['replacement', 1_000, undefined, false],
+    ['running kid', 999, 81, true],
+    ['running kid', 1_000, 81, false],
+    ['running kid', 0, undefined, false],
+    ['running kid', 0, 80, false],
+  ] as const) {
+    const scenario = new Scenario({ ...program, isBacklogLengthKnown: [], readyTimeout: Infinity })
+    let kid = 1
+    const open = (listener: number, port: number) => {
+      scenario.backlogs[listener] = 0
+      scenario.dispatch({ type: 'opened', listener, depthKnown: true, port })
+      listenAt(scenario, kid, [listener])
+    }
+    const replaceKid = () => {
+      scenario.reap(kid++)
+      scenario.turn()
+    }
+    scenario.turn()
+    if (who !== 'first kid') scenario.receiveLine(1, 'idle 1')
+    if (who === 'starting kid') replaceKid()
+    open(0, 80)
+    if (otherPort !== undefined) open(1, otherPort)
+    if (who === 'replacement') replaceKid()
+    scenario.advance(ageMs)
+    listenAt(scenario, kid, [0])
+    scenario.dispatch({ type: 'listeningChanged', kid, listener: 0, on: false })
+    t.equal(!scenario.listener(0).open, isFreed, `${who}, ${ageMs} ms, other port ${otherPort}`)
+  }
 })
