@@ -46,6 +46,7 @@ export interface StateView
   extends ReadonlyPick<State, 'phase' | 'settings' | 'counters' | 'isNewestFirst' | 'rollout'> {
   readonly kids: ReadonlyMap<KidNumber, KidView>
   readonly listeners: readonly ListenerView[]
+  readonly isUpgrading: boolean
   readonly numbers: ReadonlyPick<State['numbers'], 'nextKid'>
   readonly generations: ReadonlyPick<State['generations'], 'current' | 'last' | 'forking'>
   readonly overload: ReadonlyPick<State['overload'], 'beganAt' | 'reportedSince' | 'lastSeenAt'>

@@ -301,8 +301,9 @@ export class AppListeners {
     const { address, inherited } = this.#listenerOf(listener)
     const ownKid = state.kids.get(kid)
     if (ownKid === undefined || isExiting(ownKid) || state.phase !== 'running') return false
-    if (inherited || !getListener(state, listener).open || !isWiderThan(address, wanted))
-      return false
+    // In an upgrade, the other parent uses the same socket.
+    if (inherited || state.isUpgrading) return false
+    if (!getListener(state, listener).open || !isWiderThan(address, wanted)) return false
     const addressText = formatListenAddress(address)
     // An old release needs its address if the reload fails.
     const needsIt = ({ number, generation }: KidView) =>
