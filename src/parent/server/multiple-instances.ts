@@ -71,9 +71,12 @@ export class PartialStartDetector {
     if (!this.isFailurePersistent || this.#isDoneAdvising) return
     this.#isDoneAdvising = true
     const sentence = describeStartFailure(this.#firstDeath)
+    const portHint = sentence.includes('EADDRINUSE')
+      ? 'two kids can find the same free port, so use listen(0) instead of a search; '
+      : ''
     const advice =
       adviseOnUnlistedAddress(sentence, options) ??
-      `if the app cannot run twice, for example because it locks its data, use ${singleFlagHint}`
+      `${portHint}if the app cannot run twice, for example because it locks its data, use ${singleFlagHint}`
     return `only kid ${upKid.number} is up, and the others keep dying at their start (${sentence}): ${advice}`
   }
 }

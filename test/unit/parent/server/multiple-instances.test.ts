@@ -83,3 +83,19 @@ test('--single advice: is given once, after three kids fail to start while exact
   ])
     t.equal(play(expected.replace('!', '')), expected)
 })
+
+test('--single advice: also names listen(0) if the other kids find a port in use', async (t) => {
+  const [state, detector] = [createState(), new PartialStartDetector()]
+  state.kids.set(1, { number: 1, stage: 'up', generation: 1 })
+  const line = 'Error: listen EADDRINUSE: address already in use :::8001'
+  const advice = [2, 3, 4].map((kid) => {
+    state.kids.set(kid, { number: kid, stage: 'pending', generation: 1 })
+    const dead = {
+      kid,
+      exit: { code: 1, signal: null },
+      output: { recentLines: [line], lastError: { kind: 'error', message: line } },
+    }
+    return detector.onEarlyDeath(dead as never, app({ listen: 'program' }), state)
+  })
+  t.match(advice[2], /same free port, so use listen\(0\).* use --single/)
+})

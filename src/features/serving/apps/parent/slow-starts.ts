@@ -78,7 +78,13 @@ function warnAboutSlowKid(
         ? `its program has not called listen()${portsNote}`
         : `its program ${describePendingStartupStep(options, hasListened)}`
   const hint = mayNeverListen(server, options) ? `; ${listenOffHint}` : ''
-  const message = `kid ${kid} is not up yet, because ${reason}: waiting for the app to start${hint}`
+  const readyHint =
+    options.waitReady === 'on' &&
+    hasClients(options) &&
+    (hasListened || servedListeners === undefined)
+      ? '; with waitReady, an app cannot request its own pages before it is ready'
+      : ''
+  const message = `kid ${kid} is not up yet, because ${reason}: waiting for the app to start${readyHint}${hint}`
   log.warn({ event: 'kid.start_slow', kid }, message)
   reporter.emit('slowStart', { kid, message })
 }

@@ -68,7 +68,10 @@ for (const [options, prepare, reason, hasHint] of cases) {
     prepare(server)
     const text = `kid 1 is not up yet, because ${reason}`
     const hint = `still waiting for kid 1 to listen: ${listenOffHint}`
-    const line = `${text}: waiting for the app to start`
+    const readyHint = reason.includes('called process.send')
+      ? '; with waitReady, an app cannot request its own pages before it is ready'
+      : ''
+    const line = `${text}: waiting for the app to start${readyHint}`
     t.strictSame(warningsAfter(t, server), hasHint ? [`${line}; ${listenOffHint}`, hint] : [line])
     t.strictSame(
       server.reported,
