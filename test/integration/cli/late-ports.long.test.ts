@@ -114,6 +114,36 @@ for (const variant of ['by the program', 'by --listen']) {
   })
 }
 
+/** Defines `isFree(port, host)`. */
+const probeSource = `const isFree = (port, host) => new Promise((resolve) => {
+  const probe = open(port, host).on('error', () => resolve(false))
+  probe.on('listening', () => probe.close(() => resolve(true)))
+})`
+
+test('app ports: probes beside an open metrics port do not make a broken release ready', async (t) => {
+  const port = await freePorts(2)
+  const flags = ['--kids', '1', '--reload-check', 'off']
+  const { deploy, run } = await start(t, `open(${port + 1}); open(${port})`, ...flags)
+  deploy.write(
+    programSource(`${probeSource}
+  open(${port + 1})
+  for (const _ of [1, 2, 3]) await isFree(${port})
+  setTimeout(() => { throw new Error('no database') }, 1_500)`),
+  )
+  run.signal('SIGHUP')
+  t.match((await run.logged(/^reload(ed| failed)/)).msg, /^reload failed/)
+  await run.stop(t)
+})
+
+test('app ports: an app that probes its port on two addresses keeps it in an upgrade', async (t) => {
+  const port = await freePorts(2)
+  const body = `${probeSource}
+  open(await isFree(${port}) && await isFree(${port}, '0.0.0.0') ? ${port} : ${port + 1})`
+  const { run } = await start(t, body, '--kids', '1')
+  run.signal('SIGUSR2')
+  t.strictSame((await run.logged(/^ready: /, 2)).addresses, [`127.0.0.1:${port}`])
+})
+
 test('app ports: a kid is up before the callbacks that follow its listen() run', async (t) => {
   const port = await freePorts(1)
   const body = `import { existsSync, writeFileSync } from 'node:fs'

@@ -208,6 +208,7 @@ test('DynamicListeners: sets LISTEN_FDS for socket activation, and works with an
   const { LISTEN_FDS, LISTEN_PID, LISTEN_FDNAMES } = process.env
   t.strictSame([LISTEN_FDS, LISTEN_PID, LISTEN_FDNAMES], ['1', `${process.pid}`, 'a;b'])
   t.equal(exchange(() => claims.releaseListeners([{ number: 0 }], true)).line, 'close 0')
+  t.strictSame(claims.reportAppListener(0), [], 'sends no request that the parent does not know')
   const stderr = t.capture(process.stderr, 'write')
   const results = [false, true].map(
     (isFull) => claim({ port: 1 }, { type: 'alone', isFull }).result,

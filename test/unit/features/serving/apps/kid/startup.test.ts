@@ -218,3 +218,25 @@ test('shareTicketKeys: TLS servers share keys only if address and client certifi
   await sharing
   t.strictSame(server.getTicketKeys(), Buffer.alloc(48), "the program's own keys stay")
 })
+
+test('ServerInterceptor: an export gives up the listeners that its own listen() has closed', async (t) => {
+  restoreProperties(t, Server.prototype)
+  const reported: number[] = []
+  const claims: ListenerClaims = {
+    ...noListenerClaims,
+    claimListeners: ({ port = 0 }) => [{ number: port, port }],
+    reportAppListener(listener) {
+      reported.push(listener)
+      return [80]
+    },
+  }
+  const events = { onListening() {}, onClosed() {}, onUnsharedListen() {} }
+  const interceptor = new ServerInterceptor(claims, events)
+  const app = () => {}
+  interceptor.setExport(app)
+  interceptor.listenForExport(createServer(app), { port: 80 }, app)
+  const [metrics, own] = [createServer().listen(81), createServer(app).listen(82)]
+  await once(own, 'listening')
+  t.strictSame([reported, interceptor.sharedServers.length], [[82], 2])
+  for (const server of [metrics, own]) server.close()
+})

@@ -13,7 +13,7 @@ import type { KidResource } from '../../../../../../src/parent/kids/spawn/kid-re
 import type { ParentFeature } from '../../../../../../src/parent/loop/features.js'
 import { openPipe } from '../../../../../../src/system/descriptors.js'
 import { closeListener } from '../../../../../../src/system/sockets/listeners.js'
-import { shortTempDirectory } from '../../../../../support/harness/addresses.js'
+import { freePorts, shortTempDirectory } from '../../../../../support/harness/addresses.js'
 import { waitUntil } from '../../../../../support/harness/processes.js'
 import { connectKid, isOpen } from '../pipe-client.js'
 import { SimulatedServer } from '../simulated-server.js'
@@ -208,4 +208,76 @@ test('app with the listen option: its kids get no pipes for listen requests', as
   t.throws(() => feature.checkOptions({ ...server.options, listen: [] }), /app\.js/)
   server.options = { ...parseOptions({ handler: 'h.js' }), listen: [] }
   t.strictSame([partFor(1), feature.checkOptions(server.options)], [undefined, []])
+})
+
+/** Two kids that serve their export on all interfaces, as listener 0. */
+async function startExports(t: Test, host: '[::]:' | '') {
+  const programs = startPrograms(t, { options: { container: 'on' } })
+  const port = await freePorts(2)
+  const request = `export ${host}${port}`
+  const startKid = async (number: number) => {
+    const kid = programs.connect(number)
+    await kid.ask(request)
+    programs.server.bringUp(number)
+    return kid
+  }
+  return { ...programs, port, request, first: await startKid(1), second: await startKid(2) }
+}
+
+test('export: a narrowed address stays closed, and a kid that is left there is replaced', async (t) => {
+  const { server, feature, connect, port, request, first } = await startExports(t, '[::]:')
+  await first.ask('close 0')
+  t.strictSame(await first.ask(`listen 127.0.0.1:${port}`), [1])
+  await first.ask('free 1')
+  t.strictSame(await connect(3).ask(request), [1])
+  t.notOk(server.listener(0).open)
+  const recycled = () => server.events.filter(({ type }) => type === 'recycle')
+  feature.onTick()
+  t.strictSame(recycled(), [])
+  const later = performance.now() + 10_000
+  const clock = t.capture(performance, 'now', () => later)
+  feature.onTick()
+  clock.restore()
+  t.strictSame(recycled(), [{ type: 'recycle', kid: 2 }])
+})
+
+test('export: its address is not narrowed while another process needs it', async (t) => {
+  for (const reason of [
+    'old release',
+    'old parent',
+    'new parent',
+    'requested',
+    'probe at startup',
+  ]) {
+    const { server, connect, port, request, first, second } = await startExports(t, '[::]:')
+    let kid = first
+    if (reason === 'old release') {
+      kid = connect(server.reload())
+      await kid.ask(request)
+    } else if (reason === 'old parent') {
+      Object.assign(server.listeners[0] ?? {}, { inherited: true })
+      await second.ask('close 0')
+    } else if (reason === 'requested') await second.ask(`listen [::]:${port}`)
+    else if (reason === 'new parent') server.dispatch({ type: 'upgrading', on: true })
+    else kid = connect(3)
+    await kid.ask('close 0')
+    t.strictSame(await kid.ask(`listen 127.0.0.1:${port}`), [0], reason)
+  }
+})
+
+test("export: only the same app on loopback closes a container's default port", async (t) => {
+  for (const [exportHost, host, lost] of [
+    ['', '127.0.0.1', [0]],
+    ['', '0.0.0.0', []],
+    ['[::]:', '127.0.0.1', []],
+  ] as const) {
+    const { server, connect, port, request, first, second } = await startExports(t, exportHost)
+    for (const kid of [first, second]) {
+      t.strictSame(await kid.ask('app 1'), [], 'the kid has not claimed it')
+      await kid.ask(`listen ${host}:${port + 1}`)
+      t.strictSame(await kid.ask('app 1'), lost, `${request}, then ${host}`)
+      t.equal(server.listener(0).open, lost.length === 0)
+    }
+    t.strictSame(await connect(3).ask(request), [lost.length])
+  }
 })
