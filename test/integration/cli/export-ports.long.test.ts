@@ -67,7 +67,8 @@ test('exported app: never answers on the port of a further server in a reload or
     await run.logged(/^serves .* exports/, i + 2)
     if (signal === 'SIGUSR2') await run.logged(/^stopped/)
     const metrics = fetchBody('127.0.0.1', port + 1)
-    t.equal(await fetchBody('127.0.0.1', port), 'app', signal)
+    // An export that had the metrics port would answer there in the meantime.
+    for (let n = 0; n < 10; n++) t.equal(await fetchBody('127.0.0.1', port), 'app', signal)
     await startDatabase()
     t.equal(await metrics, 'metrics', signal)
     await run.logged(/^reloaded/)
