@@ -118,6 +118,7 @@ export const logEvents = [
 
   'release.link_changed',
   'release.link_followed',
+  'release.directory_replaced',
   'release.rolled_back',
 
   'upgrade.waiting',
@@ -191,6 +192,7 @@ export const logEvents = [
   'security.running_as_root',
   'security.path_writable',
   'security.debugger_exposed',
+  'security.allow_from_empty',
 
   'tls.certificate_not_valid',
 
