@@ -1,6 +1,6 @@
 /**
  * Tracks the working directory under the path that the user typed, because a deploy repoints a
- * symlink such as `current` to the next release.
+ * symlink such as `current` to the next release, or moves another directory to that path.
  */
 
 import { existsSync, realpathSync, type Stats, statSync } from 'node:fs'
@@ -80,7 +80,7 @@ export function workingDirectory(): string | undefined {
  * undefined.
  */
 export function symlinkedWorkingDirectory(): string | undefined {
-  const isLinked = currentDirectory() === currentRealCwd && logicalCwd !== initialRealCwd
+  const isLinked = currentDirectory() === currentRealCwd && logicalCwd !== currentRealCwd
   return isLinked && logicalCwd !== undefined && existsSync(logicalCwd) ? logicalCwd : undefined
 }
 
@@ -95,6 +95,39 @@ export function followWorkingDirectorySymlink(): void {
     // The release is not accessible to this user, or was just deleted. Reading its files will
     // report that.
   }
+}
+
+/**
+ * The path of the working directory if another directory is there now, as after `mv shop old; mv
+ * new shop`, or else undefined. A process stays in a renamed directory, and its children inherit it.
+ */
+export function replacedWorkingDirectory(): string | undefined {
+  const path = currentDirectory()
+  if (path === undefined || !tryStat(path)?.isDirectory() || isSameFile(path, '.')) return undefined
+  // After `sudo -u`, stat fails with EACCES inside a directory that has not changed.
+  return (tryStat('.') ?? tryStat(`${path}/.`)) ? path : undefined
+}
+
+/** The `cwd` for a new parent process. Undefined if it should inherit that of this process. */
+export function deployedWorkingDirectory(): string | undefined {
+  return symlinkedWorkingDirectory() ?? replacedWorkingDirectory()
+}
+
+/** Calls chdir if the working directory has been replaced, and then returns a warning. */
+export function enterReplacedDirectory(): string[] {
+  const path = replacedWorkingDirectory()
+  // The symlink may have moved on to another release.
+  if (path === undefined || !isSameFile(path, symlinkedWorkingDirectory() ?? path)) return []
+  const prefix = `the directory ${path} was replaced`
+  try {
+    process.chdir(path)
+  } catch (error) {
+    return [`${prefix}: cannot enter the new one (${(error as NodeJS.ErrnoException).code})`]
+  }
+  // Node.js caches the path again, before a deploy can rename this directory too.
+  const enteredPath = currentDirectory()
+  if (path === currentRealCwd) currentRealCwd = enteredPath
+  return [`${prefix}: the new one is used, and files left in the old one are no longer seen`]
 }
 
 /** Resolves a path against the working directory. */

@@ -13,6 +13,7 @@ import type { ListChanges } from '../../features/admin/list-report.js'
 import { writeErrorLines } from '../../system/processes/journal.js'
 import { ctlExitCodes, NoServerError, SlowServerError } from './client.js'
 import { type CommandContext, printSlowStarts, runCtlCommand } from './commands.js'
+import { printWarning } from './deploy-warnings.js'
 import { type FoundSupervisor, findServers, haveSameOwner } from './discovery.js'
 import { isAboutToStart, phaseByState } from './member-states.js'
 import type { CommandTarget, CommandTargets } from './targets.js'
@@ -23,6 +24,11 @@ type ListCommandContext = Omit<CommandContext, 'controlClient'>
 interface ServerTask {
   readonly name: string
   run(context: ListCommandContext): Promise<void>
+}
+
+interface StartResponse {
+  readonly pid?: number
+  readonly warnings?: readonly string[]
 }
 
 /** Half the time after which a server reports a slow start. */
@@ -265,7 +271,7 @@ async function waitAndReportStart(
       if (haveSameOwner(server, list)) printSlowStarts(server.controlClient, subscription.signal)
     }
   }, subscribeDelayMs)
-  const answer: { pid?: number } = await postToSupervisor(list, route, name).finally(() => {
+  const answer: StartResponse = await postToSupervisor(list, route, name).finally(() => {
     clearTimeout(subscribeTimer)
     subscription.abort()
   })
@@ -273,6 +279,7 @@ async function waitAndReportStart(
   context.write(
     context.json ? `${JSON.stringify(answer)}\n` : `started (server ${name}, ${pidText})\n`,
   )
+  for (const warning of answer.warnings ?? []) printWarning(warning)
 }
 
 function postToSupervisor(

@@ -69,7 +69,11 @@ function createListRoutes(list: ServerList, log: Log): Routes {
       return list.applyConfiguration()
     },
     // These two respond when the server is up.
-    '/start': (name) => list.start(name).then(() => waitForStart(name)),
+    '/start': async (name) => {
+      const warnings = list.followDirectory()
+      await list.start(name)
+      return { ...(await waitForStart(name)), ...(warnings.length > 0 && { warnings }) }
+    },
     '/wait': waitForStart,
     // Responds when the server has exited.
     '/stop': (name, { query }) => {

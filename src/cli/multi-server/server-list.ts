@@ -2,6 +2,7 @@
  * The servers of one configuration file, and the changes that signals and commands make to them.
  */
 
+import { enterReplacedDirectory } from '../../common/directory.js'
 import { exitCodes, UsageError } from '../../common/errors.js'
 import type { EventLogger } from '../../common/log-events.js'
 import type { ListChanges, ListReport } from '../../features/admin/list-report.js'
@@ -125,7 +126,15 @@ export class ServerList {
       server.updatedVariables = { ...server.updatedVariables, ...accepted }
   }
 
+  /** Enters the directory that has replaced the working directory. Returns the logged warnings. */
+  followDirectory(): string[] {
+    const warnings = enterReplacedDirectory()
+    for (const warning of warnings) this.#log.warn({ event: 'release.directory_replaced' }, warning)
+    return warnings
+  }
+
   async #readNames(): Promise<readonly string[]> {
+    this.followDirectory()
     const names = await readServerNames(this.#source.file)
     if (this.isStopping) throw new UsageError('the servers are stopping')
     return names

@@ -1,7 +1,7 @@
 /** Supervises one of several servers: runs it as a child process and restarts it when it fails. */
 
 import type { ChildProcess } from 'node:child_process'
-import { symlinkedWorkingDirectory } from '../../common/directory.js'
+import { deployedWorkingDirectory } from '../../common/directory.js'
 import { exitCodes, firstLineOfError } from '../../common/errors.js'
 import type { EventLogger } from '../../common/log-events.js'
 import { newRestartBudget, recordEarlyDeath, resetBudget } from '../../core/kids/restart-budget.js'
@@ -76,7 +76,7 @@ export class ServerProcess {
     if (this.#startCount++ === 0) this.hasStartResult = false
     const { nodePath, scriptPath } = resolvePreforkdCommand()
     const child = startProcess(nodePath, [...process.execArgv, scriptPath, ...this.#args], {
-      cwd: symlinkedWorkingDirectory(),
+      cwd: deployedWorkingDirectory(),
       // Each server loads the configuration file itself.
       env: { ...originalEnvironment(), ...this.updatedVariables, [supervisedVariable]: this.name },
       // Over the IPC channel the server reports that it is up, and notices when this process is

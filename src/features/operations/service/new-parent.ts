@@ -6,7 +6,7 @@
 import type { ChildProcess } from 'node:child_process'
 import { Socket } from 'node:net'
 import pTimeout from 'p-timeout'
-import { symlinkedWorkingDirectory } from '../../../common/directory.js'
+import { deployedWorkingDirectory } from '../../../common/directory.js'
 import { parseNodeFlags } from '../../../options/node-flags.js'
 import { CpuStarvation } from '../../../parent/kids/cpu-starvation.js'
 import { escapeInvisibleCharacters } from '../../../parent/kids/kid-output.js'
@@ -78,7 +78,7 @@ export class NewParent {
       const lockFds = clientLimits?.lockFd === undefined ? [] : [clientLimits.lockFd]
       const flags = fileTrust?.users.length ? flagsWithoutEnvFiles() : process.execArgv
       this.#process = startProcess(nodePath, [...flags, scriptPath, ...process.argv.slice(2)], {
-        cwd: symlinkedWorkingDirectory(),
+        cwd: deployedWorkingDirectory(),
         env: { ...env, ...variables },
         stdio: ['inherit', 'inherit', 'inherit', ...fds, sockets[1], ...lockFds],
       })

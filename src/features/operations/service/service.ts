@@ -4,6 +4,7 @@
  */
 
 import { fileURLToPath } from 'node:url'
+import { enterReplacedDirectory } from '../../../common/directory.js'
 import { firstLineOfError, KidError, UsageError } from '../../../common/errors.js'
 import type { LogEvent } from '../../../common/log-events.js'
 import type { Options, PreforkerConfig } from '../../../options/registry.js'
@@ -241,6 +242,7 @@ export class Service {
       const update = this.#pendingUpgrade
       this.#pendingUpgrade = undefined
       this.#warnings = [
+        ...this.#warn('release.directory_replaced', enterReplacedDirectory()),
         ...this.#warn('upgrade.node_removed', update === undefined ? describeRemovedNode() : []),
         ...this.#warn(
           'config.env_overridden',
@@ -311,12 +313,15 @@ export class Service {
     const undoUpdate = updateEnvironment(updates, this.#startEnv)
     this.#pendingVariables.clear()
     try {
+      // First, because the configuration may read files by relative path.
+      const directoryWarnings = this.#warn('release.directory_replaced', enterReplacedDirectory())
       const options = await this.#readOptions(server.fileTrust)
       // The server may have been parked or stopped while the options were being read.
       if (signal.aborted) return undoUpdate()
       if (isStopping(server.state)) throw new UsageError('the server is stopping')
       // Log these first, because they may explain a failure.
       this.#warnings = [
+        ...directoryWarnings,
         ...this.#warn('config.command_changed', this.#source.warnings?.() ?? []),
         ...this.#warn('config.env_overridden', this.#checkVariables(options, updates)),
       ]

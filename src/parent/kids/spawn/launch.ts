@@ -1,5 +1,6 @@
 /** Spawns a kid through the native launcher, which then executes the kid's program. */
 
+import { replacedWorkingDirectory } from '../../../common/directory.js'
 import { usesBuiltinKid } from '../../../options/serve-target.js'
 import { close } from '../../../system/descriptors.js'
 import { identityOf } from '../../../system/processes/identity.js'
@@ -72,7 +73,8 @@ export function launchKid(
     }
     const child = startProcess(launcher, launchArguments(launch, program, args), {
       env: launchEnvironment(env),
-      cwd: release.cwd,
+      // A kid loads its code by path, so it must get the files at that path too.
+      cwd: release.cwd ?? replacedWorkingDirectory(),
       stdio: [...descriptors, ...files],
       // Give the kid its own session, so that it has no terminal to read, write or inject input into,
       // and gets no keyboard signals.
