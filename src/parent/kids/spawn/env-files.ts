@@ -3,6 +3,7 @@
 import { readFileSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { decodeText, isMisdecoded } from '../../../common/decode-text.js'
+import { tryStat } from '../../../common/directory.js'
 import { UsageError } from '../../../common/errors.js'
 import { isVariableTooLarge } from '../../../common/variable-size.js'
 import { describeReadError } from '../../../system/files/unreadable.js'
@@ -11,6 +12,9 @@ import { parseEnvText } from './env-syntax.js'
 
 /** A file of another format would get a warning for each line. */
 const maxSyntaxWarnings = 10
+
+/** What each pipe last delivered, by path. A reload finds it drained. */
+const pipeContents = new Map<string, Buffer>()
 
 /** An env file as the user named it. `isRequired` is false if a missing file is ignored. */
 export interface EnvFile {
@@ -21,8 +25,8 @@ export interface EnvFile {
 /**
  * Returns the variables and the absolute paths of the files that exist. A later file overrides an
  * earlier one. `label` is the flag or option that names the files.
- * @throws UsageError if a file is unreadable or not trusted, or has a variable that no process can
- * be given
+ * @throws UsageError if a file is unreadable, not trusted or an empty pipe, or has a variable that
+ * no process can be given
  */
 export function readEnvFiles(
   files: readonly EnvFile[],
@@ -47,10 +51,31 @@ export function readEnvFiles(
       const { code = '' } = error as NodeJS.ErrnoException
       throw new UsageError(`${label} ${name} ${describeReadError(code)}`, { cause: error })
     }
+    if (isPipe(path)) bytes = retainPipeContent(path, bytes, `${label} ${name}`)
     Object.assign(variables, parseVariables(bytes, `${label} ${name}`))
     paths.push(path)
   }
   return { paths, variables }
+}
+
+/** A daemon has /dev/null in place of the pipe that its command had as stdin. */
+function isPipe(path: string): boolean {
+  return path === '/dev/stdin' || path === '/dev/fd/0' || tryStat(path)?.isFIFO() === true
+}
+
+/**
+ * Returns `bytes`, or else what the pipe delivered earlier. Node.js may drain an `--env-file` for
+ * its NODE_OPTIONS, even one after the script's name. @throws UsageError if there is neither
+ */
+function retainPipeContent(path: string, bytes: Buffer, description: string): Buffer {
+  const content = bytes.length > 0 ? bytes : pipeContents.get(path)
+  if (content === undefined) {
+    throw new UsageError(
+      `${description} is a pipe that is empty, or that Node.js or another process has already read: use a regular file, or export the variables`,
+    )
+  }
+  pipeContents.set(path, content)
+  return content
 }
 
 /** No message contains a value, because it may be secret. @throws UsageError */
