@@ -98,16 +98,20 @@ function formatDirectCommand({ env, nodeArgs, path, args }: NodeApp, cwd: string
 /** The variables of a package manager that apps commonly rely on. */
 function scriptEnvironment(words: readonly string[], cwd: string): NodeJS.ProcessEnv {
   const { name, version } = readPackageJson(cwd)
-  const binDirectory = join(cwd, 'node_modules', '.bin')
-  const otherDirectories = process.env.PATH?.split(delimiter).filter(
-    (each) => each !== binDirectory,
-  )
+  const { PATH } = process.env
   return {
-    ...(otherDirectories && { PATH: [binDirectory, ...otherDirectories].join(delimiter) }),
+    ...(PATH !== undefined && { PATH: prependBinDirectory(PATH, cwd) }),
     npm_lifecycle_event: words[/^run(-script)?$/.test(words[1] ?? '') ? 2 : 1],
     ...(typeof name === 'string' && { npm_package_name: name }),
     ...(typeof version === 'string' && { npm_package_version: version }),
   }
+}
+
+/** Puts the project's `node_modules/.bin` first in a PATH. */
+export function prependBinDirectory(searchPath: string, cwd: string): string {
+  const binDirectory = join(cwd, 'node_modules', '.bin')
+  const otherDirectories = searchPath.split(delimiter).filter((each) => each !== binDirectory)
+  return [binDirectory, ...otherDirectories].join(delimiter)
 }
 
 /** Goes by the name and the content, because a server may be called ecosystem.js too. */

@@ -64,6 +64,7 @@ export async function runService(
     warnings: () => command?.warnings ?? [],
     start: () => lastConfiguration?.start,
     upgradeEnv: command?.callerEnv,
+    command,
     originOf: (name) => lastConfiguration?.origins.get(name as OptionName) ?? '',
     env,
   })

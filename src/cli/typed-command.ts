@@ -3,9 +3,14 @@
 import { join } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
 import { firstLineOfError, UsageError } from '../common/errors.js'
+import {
+  type CommandVariables,
+  updatableVariables,
+  type Variables,
+} from '../features/operations/service/environment-update.js'
 import { pinVariables } from '../parent/kids/spawn/environment.js'
 import type { FileTrust } from '../system/processes/file-trust.js'
-import { type CommandApp, expandCommand } from './node-command.js'
+import { type CommandApp, expandCommand, prependBinDirectory } from './node-command.js'
 import type { ServerFlags } from './server-flags.js'
 
 const packageVariables = ['npm_package_name', 'npm_package_version']
@@ -14,7 +19,7 @@ const packageVariables = ['npm_package_name', 'npm_package_version']
  * A reload takes only the app, its arguments and the package's name and version, which concern
  * nobody but the kids. Flags and other variables configure the parent too, and that may be root.
  */
-export class TypedCommand {
+export class TypedCommand implements CommandVariables {
   /** What the last `refreshFlags` could not apply. */
   warnings: readonly string[] = []
   /** The environment before the command added its variables. A new parent adds them anew. */
@@ -47,6 +52,37 @@ export class TypedCommand {
     if (appArgs.length > 0) optionTexts.set('appArgs', appArgs)
     else optionTexts.delete('appArgs')
     return { ...flags, optionTexts }
+  }
+
+  restrictUpdate(updates: Variables): Variables {
+    const { env, assignedVariables } = this.#commandApp
+    return Object.fromEntries(
+      Object.entries(updates).flatMap(([name, value]) => {
+        if (!Object.hasOwn(env, name)) return [[name, value]]
+        const isExtended = name === 'PATH' && assignedVariables.PATH === undefined
+        return isExtended ? [[name, prependBinDirectory(value, this.#cwd)]] : []
+      }),
+    )
+  }
+
+  checkUpdate(updates: Variables, change: 'reload' | 'upgrade'): string[] {
+    const app = change === 'reload' ? this.#commandApp : this.#expandForUpgrade()
+    const names = Object.entries(updatableVariables(app?.assignedVariables ?? {}))
+      .filter(([name, value]) => Object.hasOwn(updates, name) && updates[name] !== value)
+      .map(([name]) => name)
+    if (names.length === 0) return []
+    return [
+      `--update-env does not change ${names.join(', ')}, because the server's script or command overrides the environment`,
+    ]
+  }
+
+  #expandForUpgrade(): CommandApp | undefined {
+    try {
+      return expandCommand(this.#commandWords, this.#cwd)
+    } catch {
+      // The new parent reports that.
+      return undefined
+    }
   }
 
   /** Returns the warnings. */

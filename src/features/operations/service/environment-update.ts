@@ -4,6 +4,14 @@ import { pinVariables } from '../../../parent/kids/spawn/environment.js'
 
 export type Variables = Readonly<Record<string, string>>
 
+/** A command such as `npm start`, whose variables apply on top of the caller's. */
+export interface CommandVariables {
+  /** What remains of `updates` once the command has set its own variables. */
+  restrictUpdate(updates: Variables): Variables
+  /** Returns a warning, without values, if the command assigns variables of `updates`. */
+  checkUpdate(updates: Variables, change: 'reload' | 'upgrade'): string[]
+}
+
 /**
  * Variables that configure preforkd, or that describe the calling process: its sockets, its service
  * manager, its IPC channel and its working directory.
@@ -12,7 +20,10 @@ const excludedVariablePattern =
   /^(PREFORKD_|LISTEN_|WATCHDOG_|NODE_CHANNEL_|(NOTIFY_SOCKET|SYSTEMD_EXEC_PID|NODE_UNIQUE_ID|PWD)$)/
 
 /** One record is enough, because a process has one environment. */
-let appliedUpdates: Variables = {}
+let updates: { readonly requested: Variables; readonly applied: Variables } = {
+  requested: {},
+  applied: {},
+}
 
 /** The variables that an update may change. */
 export function updatableVariables(variables: Variables): Variables {
@@ -23,23 +34,36 @@ export function updatableVariables(variables: Variables): Variables {
 
 /** All updates so far. They count as if the process had been started with them. */
 export function updatedVariables(): Variables {
-  return appliedUpdates
+  return updates.applied
+}
+
+/** The same as the callers sent them, for a process that adds the command's variables anew. */
+export function requestedVariables(): Variables {
+  return updates.requested
 }
 
 /**
  * Sets the variables in `process.env` and in `startEnv`, its copy from startup. Kids of existing
  * generations keep the old values. Returns a function that undoes the update.
  */
-export function updateEnvironment(variables: Variables, startEnv: NodeJS.ProcessEnv): () => void {
-  const accepted = updatableVariables(variables)
+export function updateEnvironment(
+  variables: Variables,
+  startEnv: NodeJS.ProcessEnv,
+  command?: CommandVariables,
+): () => void {
+  const requested = updatableVariables(variables)
+  const accepted = command?.restrictUpdate(requested) ?? requested
   const names = Object.keys(accepted)
-  const previousUpdates = appliedUpdates
+  const previousUpdates = updates
   const snapshots = [process.env, startEnv].map((env) => ({ env, before: { ...env } }))
   pinVariables(names.filter((name) => process.env[name] !== accepted[name]))
   for (const { env } of snapshots) Object.assign(env, accepted)
-  appliedUpdates = { ...appliedUpdates, ...accepted }
+  updates = {
+    requested: { ...updates.requested, ...requested },
+    applied: { ...updates.applied, ...accepted },
+  }
   return () => {
-    appliedUpdates = previousUpdates
+    updates = previousUpdates
     for (const { env, before } of snapshots) {
       for (const name of names) {
         if (before[name] === undefined) delete env[name]

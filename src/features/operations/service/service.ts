@@ -19,7 +19,7 @@ import { processTitlePrefix } from '../../../protocol/kid-settings.js'
 import type { FileTrust } from '../../../system/processes/file-trust.js'
 import { describeRemovedNode } from '../../../system/processes/preforkd-command.js'
 import { disableCoreDumps, useBatchScheduling } from '../../../system/processes/process.js'
-import { updateEnvironment, type Variables } from './environment-update.js'
+import { type CommandVariables, updateEnvironment, type Variables } from './environment-update.js'
 import { reapOrphans } from './orphans.js'
 import { PidFile } from './pid-file.js'
 import { checkEnvOption, readFileVariables, ShadowedVariables } from './shadowed-variables.js'
@@ -68,6 +68,7 @@ export interface OptionSourceInfo extends Omit<ServiceSource, 'configure' | 'wat
   readonly start?: () => StartIdentity | undefined
   /** Replaces `env` for the new parent of an upgrade. */
   readonly upgradeEnv?: NodeJS.ProcessEnv | undefined
+  readonly command?: CommandVariables | undefined
 }
 
 /**
@@ -246,7 +247,7 @@ export class Service {
         ...this.#warn('upgrade.node_removed', update === undefined ? describeRemovedNode() : []),
         ...this.#warn(
           'config.env_overridden',
-          this.#checkVariables(this.#server.options, update?.variables),
+          this.#checkVariables(this.#server.options, update?.variables, 'upgrade'),
         ),
       ]
       return this.#upgrade.run(this.configFiles(), this.#pidFile, update)
@@ -310,7 +311,7 @@ export class Service {
   async #reload(signal: AbortSignal, mode: ReloadMode): Promise<void> {
     const server = this.#server
     const updates: Variables = Object.assign({}, ...this.#pendingVariables)
-    const undoUpdate = updateEnvironment(updates, this.#startEnv)
+    const undoUpdate = updateEnvironment(updates, this.#startEnv, this.#source.command)
     this.#pendingVariables.clear()
     try {
       // First, because the configuration may read files by relative path.
@@ -339,7 +340,11 @@ export class Service {
   }
 
   /** Returns warnings if an edit of an env file, or one of `updates`, is overridden. */
-  #checkVariables(options: Options, updates: Variables = {}): string[] {
+  #checkVariables(
+    options: Options,
+    updates: Variables = {},
+    change: 'reload' | 'upgrade' = 'reload',
+  ): string[] {
     const flagFiles = this.#source.envFiles?.() ?? []
     const fileVariables = readFileVariables(options, flagFiles, this.#server.fileTrust)
     return [
@@ -348,6 +353,7 @@ export class Service {
         ...updates,
       }),
       ...checkEnvOption(options, updates),
+      ...(this.#source.command?.checkUpdate(updates, change) ?? []),
     ]
   }
 

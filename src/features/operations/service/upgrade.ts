@@ -20,7 +20,7 @@ import {
   resolvePreforkdCommand,
 } from '../../../system/processes/preforkd-command.js'
 import { readTimeScale } from '../../../system/time-scale.js'
-import { updatableVariables, updatedVariables } from './environment-update.js'
+import { requestedVariables, updatableVariables } from './environment-update.js'
 import { sendLostLineCounts } from './lost-log-lines.js'
 import { NewParent } from './new-parent.js'
 import type { PidFile } from './pid-file.js'
@@ -163,7 +163,7 @@ export class Upgrade {
     // as it should. The service manager learns the new pid before the first ping.
     const env = {
       ...this.#env,
-      ...updatedVariables(),
+      ...requestedVariables(),
       ...updatableVariables(update?.variables ?? {}),
       WATCHDOG_PID: undefined,
       SYSTEMD_EXEC_PID: undefined,
