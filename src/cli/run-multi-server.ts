@@ -17,8 +17,12 @@ import { daemonVariable } from './daemon/reports.js'
 import type { StartedServer } from './multi-server/servers.js'
 import { type Invocation, runServer } from './run-server.js'
 import type { ServerFlags } from './server-flags.js'
-import { writeCommandRecord } from './state/command-record.js'
-import { recordSupervisor } from './state/server-record.js'
+import { updateCommandRecord, writeCommandRecord } from './state/command-record.js'
+import {
+  createMemberStateName,
+  recordSupervisor,
+  updateServerRecord,
+} from './state/server-record.js'
 
 /** Resolves to the exit code. @throws UsageError */
 export async function runMultipleServers(
@@ -61,6 +65,13 @@ export async function runMultipleServers(
     }
     // `--daemon` saves a command that succeeds, but has returned by the time that a retry does.
     const onLateStart = daemon && (() => writeCommandRecord(start.env, start.cwd, start.argv))
+    // A running server rewrites its own record, but a stopped one cannot.
+    const onEnvironmentUpdated = (updates: NodeJS.ProcessEnv, names: readonly string[]) => {
+      if (!isDaemon) return
+      for (const name of names)
+        updateServerRecord(start.env, createMemberStateName(name, file), updates)
+      updateCommandRecord(start.env, start.cwd, updates)
+    }
     return runServers({
       file,
       serverNames,
@@ -69,6 +80,7 @@ export async function runMultipleServers(
       logOptions,
       onStarted,
       onLateStart,
+      onEnvironmentUpdated,
     })
   }
   let exitCode: number = exitCodes.stopped

@@ -9,6 +9,7 @@ import {
   connectToSupervisor,
   isStartedByPreforkd,
 } from '../features/operations/service/supervised.js'
+import { isUpgrade } from '../features/operations/service/system/handover-variable.js'
 import type { OptionName } from '../options/registry.js'
 import type { FileTrust } from '../system/processes/file-trust.js'
 import { releaseFreeMemory, shrinkHeap } from '../system/processes/own-memory.js'
@@ -17,8 +18,8 @@ import { areVariablesStale } from './configuration-environment.js'
 import { detachWhenStarted, withDaemonLogs } from './daemon/detach.js'
 import { daemonVariable } from './daemon/reports.js'
 import { describeRunningInstance } from './repeated-start.js'
-import { writeCommandRecord } from './state/command-record.js'
-import { createServerStateName, recordServer } from './state/server-record.js'
+import { updateCommandRecord, writeCommandRecord } from './state/command-record.js'
+import { createServerStateName, recordServer, updateServerRecord } from './state/server-record.js'
 import type { TypedCommand } from './typed-command.js'
 
 /** Ends the command without a failure: the server that was asked for is running. */
@@ -58,6 +59,10 @@ export async function runService(
     stateName ||= createServerStateName(lastConfiguration)
     return isDaemon ? withDaemonLogs(options, initialEnv, stateName) : options
   }
+  const saveVariables = (updates: NodeJS.ProcessEnv): void => {
+    if (hasRecord) updateServerRecord(initialEnv, stateName, updates)
+    if (isDaemon) updateCommandRecord(initialEnv, workingDirectory() ?? '/', updates)
+  }
   const service: Service = await createServiceFromOptions(readOptions, {
     files: () => [lastConfiguration?.file ?? [], lastConfiguration?.envFiles ?? []].flat(),
     envFiles: () => lastConfiguration?.envFiles ?? [],
@@ -65,6 +70,7 @@ export async function runService(
     start: () => lastConfiguration?.start,
     upgradeEnv: command?.callerEnv,
     command,
+    onEnvironmentUpdated: saveVariables,
     originOf: (name) => lastConfiguration?.origins.get(name as OptionName) ?? '',
     env,
   })
@@ -85,7 +91,10 @@ export async function runService(
   // This is a full GC, so do it while the first kid starts and no client is served yet.
   service.server.once('spawn', () => setImmediate(shrinkHeap))
   service.server.once('ready', releaseFreeMemory)
-  recordServer(service, env, stateName)
+  const hasRecord = recordServer(service, env, stateName)
+  // The upgrade may have had --update-env.
+  if (isUpgrade(initialEnv))
+    service.server.once('ready', () => saveVariables(command?.callerEnv ?? initialEnv))
   if (isDaemon && !isStartedByPreforkd(initialEnv)) saveCommandAfterLateStart(service, initialEnv)
   await service.run()
   return exitCodes.stopped

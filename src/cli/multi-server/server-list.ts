@@ -20,6 +20,8 @@ export interface ListSource {
   readonly serverNames: readonly string[]
   /** The arguments for preforkd. */
   argsForServer(name: string): readonly string[]
+  /** Called with the variables from `restart --update-env` that all these servers have now. */
+  onEnvironmentUpdated?(updates: Variables, serverNames: readonly string[]): void
 }
 
 export class ServerList {
@@ -124,6 +126,10 @@ export class ServerList {
         : [this.get(name)]
     for (const server of servers)
       server.updatedVariables = { ...server.updatedVariables, ...accepted }
+    const shared = Object.entries(accepted).filter(([variable, value]) =>
+      this.servers.every(({ updatedVariables }) => updatedVariables[variable] === value),
+    )
+    this.#source.onEnvironmentUpdated?.(Object.fromEntries(shared), this.#configuredNames)
   }
 
   /** Enters the directory that has replaced the working directory. Returns the logged warnings. */

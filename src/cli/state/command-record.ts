@@ -1,5 +1,6 @@
 /** Records the last `--daemon` command of each directory, for `preforkd startup`. */
 
+import { isDeepStrictEqual } from 'node:util'
 import { textOptionNames } from '../../options/registry.js'
 import { variableName } from '../variable-names.js'
 import {
@@ -17,6 +18,12 @@ export interface CommandRecord {
   /** The result of `pickServerVariables`. */
   readonly variables: Readonly<Record<string, string>>
 }
+
+/**
+ * The saved variables that `--update-env` rewrites. PORT and XDG_STATE_HOME are left out, because a
+ * reload moves neither the listeners nor the log.
+ */
+const rewrittenNames = ['NODE_ENV', 'NODE_OPTIONS', 'WEB_CONCURRENCY']
 
 /** The variables that decide how a server runs. Others are left out, because they may be secret. */
 export function pickServerVariables(env: NodeJS.ProcessEnv): Record<string, string> {
@@ -37,8 +44,37 @@ export function writeCommandRecord(
   cwd: string,
   args: readonly string[],
 ): void {
-  const record: CommandRecord = { cwd, args, variables: pickServerVariables(env) }
+  saveRecord(env, { cwd, args, variables: pickServerVariables(env) })
+}
+
+function saveRecord(env: NodeJS.ProcessEnv, record: CommandRecord): void {
+  const { cwd } = record
   writeRecord(env, 'commands', createStateFileName(appNameForDirectory(cwd), [cwd]), record)
+}
+
+/** The command with the variables of an `--update-env`. Undefined if that changes nothing. */
+export function applyUpdates(
+  command: CommandRecord,
+  updates: NodeJS.ProcessEnv,
+): CommandRecord | undefined {
+  const variables = { ...command.variables }
+  for (const name of rewrittenNames) {
+    const value = updates[name]
+    if (value === '') delete variables[name]
+    else if (value !== undefined) variables[name] = value
+  }
+  return isDeepStrictEqual(variables, command.variables) ? undefined : { ...command, variables }
+}
+
+/** Saves updated variables, unless the last daemon in `cwd` had other arguments than this one. */
+export function updateCommandRecord(
+  env: NodeJS.ProcessEnv,
+  cwd: string,
+  updates: NodeJS.ProcessEnv,
+): void {
+  const record = readCommandRecord(env, cwd)
+  const updated = record && applyUpdates(record, updates)
+  if (updated && isDeepStrictEqual(updated.args, process.argv.slice(2))) saveRecord(env, updated)
 }
 
 /** Returns undefined if no daemon was started in `cwd`. */

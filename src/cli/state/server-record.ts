@@ -14,11 +14,17 @@ import type { Service } from '../../features/operations/service/service.js'
 import { supervisedVariable } from '../../features/operations/service/supervised.js'
 import type { Configuration } from '../configuration.js'
 import { daemonVariable } from '../daemon/reports.js'
-import { type CommandRecord, parseCommandRecord, pickServerVariables } from './command-record.js'
+import {
+  applyUpdates,
+  type CommandRecord,
+  parseCommandRecord,
+  pickServerVariables,
+} from './command-record.js'
 import { findLogDestination, type LogDestination } from './log-destination.js'
 import {
   appNameForDirectory,
   createStateFileName,
+  readRecord,
   readRecords,
   removeRecord,
   writeRecord,
@@ -50,6 +56,11 @@ export function createServerStateName({ file, options }: Configuration): string 
   return createStateFileName(name || appNameForDirectory(directory), [name, source])
 }
 
+/** What `createServerStateName` returns in a server of the list in `file`. */
+export function createMemberStateName(name: string, file: string): string {
+  return createStateFileName(name, [name, file])
+}
+
 /** Like `createServerStateName`, for the supervisor of the list in `file`. */
 export function createSupervisorStateName(file: string): string {
   return createStateFileName('supervisor', ['', file])
@@ -57,9 +68,10 @@ export function createSupervisorStateName(file: string): string {
 
 /**
  * Call this before the server starts, because the log of a failed start is of interest too. Until
- * the server is ready, the record of the last successful start stays as it is.
+ * the server is ready, the record of the last successful start stays as it is. Returns whether
+ * this server gets a record.
  */
-export function recordServer(service: Service, env: NodeJS.ProcessEnv, stateName: string): void {
+export function recordServer(service: Service, env: NodeJS.ProcessEnv, stateName: string): boolean {
   const { options } = service.server
   const { name = '', logFile } = options
   const projects = findServerProjects(options, service.configFiles())
@@ -69,7 +81,7 @@ export function recordServer(service: Service, env: NodeJS.ProcessEnv, stateName
   const mainPid = env[supervisedVariable] === undefined ? process.pid : process.ppid
   const systemd = name === '' || isDaemon ? undefined : findOwningUnit(mainPid)
   const log = findRecordableLog(env, logFile)
-  if (log === undefined) return
+  if (log === undefined) return false
   const record: ServerRecord = {
     name,
     isSupervisor: false,
@@ -85,6 +97,19 @@ export function recordServer(service: Service, env: NodeJS.ProcessEnv, stateName
     writeRecord(env, 'servers', stateName, record)
     removeRecord(env, 'attempts', stateName)
   })
+  return true
+}
+
+/** Saves the variables of an `--update-env` for `start NAME`. */
+export function updateServerRecord(
+  env: NodeJS.ProcessEnv,
+  stateName: string,
+  updates: NodeJS.ProcessEnv,
+): void {
+  const record = readRecord(env, 'servers', stateName)
+  const savedCommand = parseCommandRecord(record?.command)
+  const command = savedCommand && applyUpdates(savedCommand, updates)
+  if (command !== undefined) writeRecord(env, 'servers', stateName, { ...record, command })
 }
 
 function currentCommand(name: string, env: NodeJS.ProcessEnv): CommandRecord {

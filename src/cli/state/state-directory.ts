@@ -120,15 +120,28 @@ export function readRecords(
   const paths = listNewestFirst(folders.map((folder) => join(stateDirectory, folder)))
   return paths
     .filter((path) => path.endsWith('.json'))
-    .flatMap((path) => {
-      try {
-        const record = JSON.parse(readFileSync(path, 'utf8'))
-        return record.version === recordVersion && record.host === hostname() ? [record] : []
-      } catch {
-        // It was just removed, or a power failure has left it empty.
-        return []
-      }
-    })
+    .flatMap((path) => readRecordFile(path) ?? [])
+}
+
+/** Like `readRecords`, for one record. */
+export function readRecord(
+  env: NodeJS.ProcessEnv,
+  folder: RecordFolder,
+  name: string,
+): Record<string, unknown> | undefined {
+  const stateDirectory = findStateDirectory(env)
+  if (stateDirectory === undefined) return undefined
+  return readRecordFile(join(stateDirectory, folder, `${name}.json`))
+}
+
+function readRecordFile(path: string): Record<string, unknown> | undefined {
+  try {
+    const record = JSON.parse(readFileSync(path, 'utf8'))
+    return record.version === recordVersion && record.host === hostname() ? record : undefined
+  } catch {
+    // It was just removed, or a power failure has left it empty.
+    return undefined
+  }
 }
 
 function listNewestFirst(directories: readonly string[]): string[] {

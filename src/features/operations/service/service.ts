@@ -69,6 +69,8 @@ export interface OptionSourceInfo extends Omit<ServiceSource, 'configure' | 'wat
   /** Replaces `env` for the new parent of an upgrade. */
   readonly upgradeEnv?: NodeJS.ProcessEnv | undefined
   readonly command?: CommandVariables | undefined
+  /** Called when a reload with a caller's variables has succeeded. */
+  readonly onEnvironmentUpdated?: (updates: Variables) => void
 }
 
 /**
@@ -329,6 +331,7 @@ export class Service {
       const reloadWarnings = await server.reloads.reloadNow(options, signal, mode)
       this.#warnings = [...this.#warnings, ...reloadWarnings]
       this.#applyLogLevel()
+      if (Object.keys(updates).length > 0) this.#source.onEnvironmentUpdated?.(updates)
     } catch (error) {
       undoUpdate()
       // The server has already logged failures of kids, but it does not see configuration errors.
