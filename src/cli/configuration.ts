@@ -157,6 +157,14 @@ export async function readConfiguration(
   }
 }
 
+/** An empty variable counts as unset, although an empty allowlist reads like "nobody". */
+export function checkEmptyAllowFrom({ env, explicitOptions }: Configuration): LogMessage[] {
+  if (env.PREFORKD_ALLOW_FROM?.trim() !== '' || explicitOptions.allowFrom !== undefined) return []
+  const message =
+    'PREFORKD_ALLOW_FROM is empty, so every client is admitted: list the allowed addresses, or unset it'
+  return [{ event: 'security.allow_from_empty', message }]
+}
+
 /** Returns the configuration with addresses for the unset `listen` option. */
 export function withListenAddresses(
   { explicitOptions, origins, ...rest }: Configuration,

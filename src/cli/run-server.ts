@@ -9,6 +9,7 @@ import { assertEnoughDescriptors } from '../system/processes/descriptor-limits.j
 import type { FileTrust } from '../system/processes/file-trust.js'
 import {
   type Configuration,
+  checkEmptyAllowFrom,
   readConfiguration,
   resolveConfigFile,
   withListenAddresses,
@@ -73,6 +74,8 @@ export async function runServer(
     process.stdout.write(formatConfiguration(configuration))
     return exitCodes.stopped
   }
+  for (const { message } of checkEmptyAllowFrom(configuration))
+    process.stderr.write(`preforkd: ${message}\n`)
   const { checkConfiguration, checkWithoutStarting } = await import('./check.js')
   if (!hasClients(configuration.options)) {
     checkWithoutStarting(configuration.options)

@@ -2,6 +2,7 @@
 
 import { workingDirectory } from '../common/directory.js'
 import { exitCodes, PreforkdError } from '../common/errors.js'
+import type { LogMessage } from '../common/log-events.js'
 import { createServiceFromOptions } from '../features/create-preforker.js'
 import { logUncaughtHookErrors } from '../features/operations/service/hooks.js'
 import type { Service } from '../features/operations/service/service.js'
@@ -13,10 +14,10 @@ import { isUpgrade } from '../features/operations/service/system/handover-variab
 import type { OptionName } from '../options/registry.js'
 import type { FileTrust } from '../system/processes/file-trust.js'
 import { releaseFreeMemory, shrinkHeap } from '../system/processes/own-memory.js'
-import type { Configuration } from './configuration.js'
+import { type Configuration, checkEmptyAllowFrom } from './configuration.js'
 import { areVariablesStale } from './configuration-environment.js'
 import { detachWhenStarted, withDaemonLogs } from './daemon/detach.js'
-import { daemonVariable } from './daemon/reports.js'
+import { daemonVariable, isLaunchingCommandWaiting } from './daemon/reports.js'
 import { describeRunningInstance } from './repeated-start.js'
 import { updateCommandRecord, writeCommandRecord } from './state/command-record.js'
 import { createServerStateName, recordServer, updateServerRecord } from './state/server-record.js'
@@ -59,6 +60,12 @@ export async function runService(
     stateName ||= createServerStateName(lastConfiguration)
     return isDaemon ? withDaemonLogs(options, initialEnv, stateName) : options
   }
+  const listWarnings = (): LogMessage[] => [
+    ...(command?.warnings ?? []).map(
+      (message): LogMessage => ({ event: 'config.command_changed', message }),
+    ),
+    ...(lastConfiguration ? checkEmptyAllowFrom(lastConfiguration) : []),
+  ]
   const saveVariables = (updates: NodeJS.ProcessEnv): void => {
     if (hasRecord) updateServerRecord(initialEnv, stateName, updates)
     if (isDaemon) updateCommandRecord(initialEnv, workingDirectory() ?? '/', updates)
@@ -66,7 +73,7 @@ export async function runService(
   const service: Service = await createServiceFromOptions(readOptions, {
     files: () => [lastConfiguration?.file ?? [], lastConfiguration?.envFiles ?? []].flat(),
     envFiles: () => lastConfiguration?.envFiles ?? [],
-    warnings: () => command?.warnings ?? [],
+    warnings: listWarnings,
     start: () => lastConfiguration?.start,
     upgradeEnv: command?.callerEnv,
     command,
@@ -75,6 +82,10 @@ export async function runService(
     env,
   })
   logUncaughtHookErrors(service.server.log)
+  for (const { event, message } of listWarnings()) {
+    service.server.log.warn({ event }, message)
+    if (isDaemon && isLaunchingCommandWaiting()) process.stderr.write(`preforkd: ${message}\n`)
+  }
   const { startupMessage } = lastConfiguration ?? {}
   if (startupMessage !== undefined) {
     const { event, message } = startupMessage

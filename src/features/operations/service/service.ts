@@ -6,7 +6,7 @@
 import { fileURLToPath } from 'node:url'
 import { enterReplacedDirectory } from '../../../common/directory.js'
 import { firstLineOfError, KidError, UsageError } from '../../../common/errors.js'
-import type { LogEvent } from '../../../common/log-events.js'
+import type { LogEvent, LogMessage } from '../../../common/log-events.js'
 import type { Options, PreforkerConfig } from '../../../options/registry.js'
 import type { InstanceCountNotice } from '../../../parent/server/multiple-instances.js'
 import type { Preforker } from '../../../parent/server/preforker.js'
@@ -64,7 +64,7 @@ export interface OptionSourceInfo extends Omit<ServiceSource, 'configure' | 'wat
   /** The env files among `files`. */
   readonly envFiles?: () => readonly string[]
   /** What the last reading of the options could not apply. */
-  readonly warnings?: () => readonly string[]
+  readonly warnings?: () => readonly LogMessage[]
   readonly start?: () => StartIdentity | undefined
   /** Replaces `env` for the new parent of an upgrade. */
   readonly upgradeEnv?: NodeJS.ProcessEnv | undefined
@@ -325,7 +325,9 @@ export class Service {
       // Log these first, because they may explain a failure.
       this.#warnings = [
         ...directoryWarnings,
-        ...this.#warn('config.command_changed', this.#source.warnings?.() ?? []),
+        ...(this.#source.warnings?.() ?? []).flatMap(({ event, message }) =>
+          this.#warn(event, [message]),
+        ),
         ...this.#warn('config.env_overridden', this.#checkVariables(options, updates)),
       ]
       const reloadWarnings = await server.reloads.reloadNow(options, signal, mode)
