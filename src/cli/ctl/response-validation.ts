@@ -176,6 +176,8 @@ const shapesByPath: Readonly<Record<string, ShapeValidator>> = {
   '/reload': reloadResultShape,
   '/environment': reloadResultShape,
   '/upgrade': reloadResultShape,
+  '/start': reloadResultShape,
+  '/wait': reloadResultShape,
   '/stop': objectShape({ cuts: optionalShape(listShape(objectShape())) }),
   '/drains': objectShape({
     cuts: listShape(objectShape()),
