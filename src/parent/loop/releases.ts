@@ -239,6 +239,11 @@ function unrestorableReason({
   if (!existsSync(directory) || pinnedPaths.hasDeletedTarget()) {
     return `the previous release, ${directory}, has been deleted`
   }
+  const isUnpinnedLink =
+    symlinkPath === directory && resolveDirectorySymlinks(directory) !== directory
+  if (isUnpinnedLink && pinnedPaths.hasMovedSymlink()) {
+    return `the previous release, ${directory}, has been replaced by a symlink`
+  }
   const followsLink = options.pinRelease === 'off' && pinnedPaths.hasMovedSymlink()
   return followsLink ? `with pinRelease off, kids always follow ${symlinkPath}` : undefined
 }
