@@ -63,7 +63,10 @@ export async function findStoppedServer(
 ): Promise<StoppedServer | undefined> {
   const file = findConfigurationFile(cwd)
   const defined = file === undefined ? undefined : await readDefinedNames(file)
-  if (defined?.names.includes(name)) return defined.isList ? 'listed' : 'single'
+  if (defined?.names.includes(name)) {
+    warnAboutOldDirectory(name, cwd)
+    return defined.isList ? 'listed' : 'single'
+  }
   const allRecords = readRecords()
   const record = allRecords.find((each) => each.name === name)
   if (record !== undefined) return startCommandOf(record)
@@ -73,6 +76,19 @@ export async function findStoppedServer(
   throw new UsageError(
     `there is no saved set of servers to start: type preforkd --daemon in the directory of a configuration file, or preforkd start NAME${escapeInvisibleCharacters(known)}`,
   )
+}
+
+/**
+ * A shell stays in a directory that a deploy has replaced, and still shows its old path. This only
+ * warns, because PWD is also stale if a program has spawned this command elsewhere on purpose.
+ */
+function warnAboutOldDirectory(name: string, cwd: string): void {
+  const { PWD = cwd } = process.env
+  if (isSameFile(PWD, cwd) || tryStat(PWD) === undefined) return
+  if (!readRecords().some((each) => each.name === name && each.command?.cwd === PWD)) return
+  const note = `the server ${name} ran in ${PWD}, but this command is in ${cwd}, and starts it there; if a deploy has replaced the directory, stop the server, type cd ${PWD}, and start it again`
+  process.stderr.write(`preforkd: ${escapeInvisibleCharacters(note)}
+`)
 }
 
 /** The command that starts a server again as a daemon. @throws UsageError with what to type */
