@@ -120,7 +120,8 @@ export function readRecords(
   const paths = listNewestFirst(folders.map((folder) => join(stateDirectory, folder)))
   return paths
     .filter((path) => path.endsWith('.json'))
-    .flatMap((path) => readRecordFile(path) ?? [])
+    .map(readRecordFile)
+    .filter((record) => record !== undefined)
 }
 
 /** Like `readRecords`, for one record. */
