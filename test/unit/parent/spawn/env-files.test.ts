@@ -1,6 +1,7 @@
 /** Tests which env files are read, and which variables come out of them. */
 
-import { spawnSync } from 'node:child_process'
+import { spawn, spawnSync } from 'node:child_process'
+import { once } from 'node:events'
 import { writeFileSync } from 'node:fs'
 import { test } from 'tap'
 import { UsageError } from '../../../../src/common/errors.js'
@@ -138,4 +139,24 @@ test('env files: hostile bytes give usable variables, or a plain message without
   })
   fc.assert(property, { numRuns: fuzzRuns })
   t.ok(parsedCount > fuzzRuns / 10, `${parsedCount} files were accepted`)
+})
+
+test('env files: an empty pipe is refused, unless it has delivered variables before', async (t) => {
+  const pipe = `${shortTempDirectory(t)}/pipe`
+  spawnSync('mkfifo', [pipe])
+  const read = (name: string) =>
+    readEnvFiles([{ name, isRequired: true }], '/', 'envFile').variables
+  const readFromWriter = async (text: string) => {
+    const writer = spawn('sh', ['-c', 'printf %s "$0" >"$1"', text, pipe], { stdio: 'ignore' })
+    try {
+      return read(pipe)
+    } finally {
+      await once(writer, 'exit')
+    }
+  }
+  await t.rejects(readFromWriter(''), { name: 'UsageError', message: /is a pipe that is empty/ })
+  t.strictSame(await readFromWriter('A=1'), { A: '1' })
+  t.strictSame(await readFromWriter(''), { A: '1' })
+  t.strictSame(await readFromWriter('A=2'), { A: '2' })
+  t.strictSame(read('/dev/null'), {})
 })
