@@ -115,7 +115,7 @@ async function reloadList(
   let listExitCode: number = ctlExitCodes.done
   try {
     if (context.env !== undefined)
-      await controlClient.postAndWait('/environment', undefined, context.env)
+      await controlClient.postAndWait('/environment?stopped=no', undefined, context.env)
     changes = await controlClient.post<ListChanges>('/apply', true)
   } catch (error) {
     if (!(error instanceof PreforkdError)) throw error
@@ -141,7 +141,11 @@ async function reloadList(
       tasks.push(createTask(targets, target, command))
   }
   const hasChanged = changes.started.length + changes.removed.length > 0
-  return (await runTasks(tasks, command, context, hasChanged)) || listExitCode
+  const exitCode = (await runTasks(tasks, command, context, hasChanged)) || listExitCode
+  // Stopped servers get the variables only once the others have accepted them.
+  if (context.env !== undefined && exitCode === ctlExitCodes.done)
+    await postToSupervisor(list, '/environment', '', context.env).catch(ignoreExitedServer)
+  return exitCode
 }
 
 /** Runs the tasks in parallel, except for `status`, whose output keeps the order of the list. */

@@ -82,8 +82,12 @@ function createListRoutes(list: ServerList, log: Log): Routes {
     },
     // For a server without a control socket. Only its log has the result.
     '/reload': (name) => list.get(name).signal('SIGHUP'),
-    '/environment': (name, { body }) =>
-      list.updateEnvironment(parseVariables(body), name || undefined),
+    '/environment': (name, { body, query }) =>
+      list.updateEnvironment(
+        parseVariables(body),
+        name || undefined,
+        query.get('stopped') === 'no',
+      ),
   }
   const toRoute = (handler: ListHandler) => async (request: AdminRequest) => {
     const { path, query, client } = request

@@ -116,13 +116,17 @@ export class ServerList {
   /**
    * Sets variables for the next starts of one server. Without a name, it applies to the servers
    * that are not running or will be added; the others first have to reload with them.
+   * `skipsStopped` leaves out those that a reload will not start, because it may still fail.
    */
-  updateEnvironment(variables: Variables, name: string | undefined): void {
+  updateEnvironment(variables: Variables, name: string | undefined, skipsStopped = false): void {
     const accepted = updatableVariables(variables)
     if (name === undefined) this.#updatedVariables = { ...this.#updatedVariables, ...accepted }
+    const isSkipped = (server: ServerProcess) =>
+      server.isRunning ||
+      (skipsStopped && server.state === 'ended' && this.#configuredNames.includes(server.name))
     const servers =
       name === undefined
-        ? [...this.#servers.values()].filter(({ isRunning }) => !isRunning)
+        ? [...this.#servers.values()].filter((server) => !isSkipped(server))
         : [this.get(name)]
     for (const server of servers)
       server.updatedVariables = { ...server.updatedVariables, ...accepted }

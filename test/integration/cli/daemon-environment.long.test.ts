@@ -70,6 +70,19 @@ test('--update-env: a list saves a NODE_ENV that all its servers have, even stop
   }
 })
 
+test('--update-env: a failed update does not reach a stopped server of a list', async (t) => {
+  const account = new Account(t, {
+    'server.js': reportingApp('env.NODE_ENV'),
+    'preforkd.config.json': listConfig,
+  })
+  await account.output(['-d'], withNodeEnv('good'))
+  await account.output(['stop', 'b'])
+  t.equal((await account.run(update, withNodeEnv('bad'))).exit, 1)
+  await account.output(['start', 'b'])
+  t.equal(await fetchReport(account, 'b'), 'good')
+  await stopServers(account)
+})
+
 test('--daemon: refuses an env file on stdin, which the daemon does not inherit', async (t) => {
   const account = new Account(t, { 'server.js': reportingApp('1') })
   account.write('preforkd.config.json', { envFile: '/dev/stdin' })
