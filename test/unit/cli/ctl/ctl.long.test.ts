@@ -238,9 +238,9 @@ test('ctl: a command for a server list reaches all its servers, and reports each
   )
   t.strictSame(list.posts.map((post) => post.replace(/ \{.*/, '')).sort(), [
     '/apply',
-    '/environment',
     '/environment?name=a',
     '/environment?name=b',
+    '/environment?stopped=no',
   ])
 
   a.replies['/stop'] = (response: { destroy(): void }) => response.destroy()
