@@ -210,6 +210,7 @@ export const logEvents = [
   'supervisor.server_stopped',
   'supervisor.server_restarting',
   'supervisor.server_failed',
+  'supervisor.server_skipped',
 
   // Logged in a kid.
   'preforkd.app.awaiting_listen',
