@@ -19,7 +19,7 @@ import { subcommands } from './subcommands.js'
 type ParsedCommandLine =
   | { action: 'print'; text: string }
   /** A subcommand, which resolves to the exit code. */
-  | { action: 'run'; run: () => Promise<number> }
+  | { action: 'run'; run: () => Promise<number>; warning?: string }
   | ServerFlags
 
 /** Flags of the CLI itself, which are not server options. */
@@ -38,7 +38,7 @@ export const cliOnlyFlags: readonly (readonly [flag: string, meaning: string])[]
 /** Parses `argv`, which excludes the program name. Throws UsageError for an unknown flag. */
 export function parseFlags(argv: readonly string[]): ParsedCommandLine {
   let printedText = ''
-  let subcommand: ParsedCommandLine | undefined
+  let runSubcommand: (() => Promise<number>) | undefined
   const rootCommand = createRootCommand(argv.some(isHelpFlag)).configureOutput({
     writeOut: (text) => {
       printedText += text
@@ -55,12 +55,16 @@ export function parseFlags(argv: readonly string[]): ParsedCommandLine {
   }
   for (const { create } of mayNeedSubcommands(argv) ? subcommands : []) {
     for (const command of create((run) => {
-      subcommand = { action: 'run', run }
+      runSubcommand = run
     })) {
       rootCommand.addCommand(command.copyInheritedSettings(rootCommand))
       for (const subcommand of command.commands) subcommand.copyInheritedSettings(rootCommand)
     }
   }
+  let ignoredFlags: readonly string[] = []
+  rootCommand.hook('preAction', (_, command) => {
+    if (command !== rootCommand) ignoredFlags = forwardSelectors(rootCommand, command)
+  })
   try {
     rootCommand.parse(argv, { from: 'user' })
   } catch (error) {
@@ -77,11 +81,33 @@ export function parseFlags(argv: readonly string[]): ParsedCommandLine {
     const argumentHint = mayBeNodeFlag && served ? `; ${argumentHints[served]}` : ''
     throw new UsageError(`${errorMessage}${nodeHint}${argumentHint}`)
   }
-  if (subcommand === undefined) return toServerFlags(rootCommand, envFiles)
+  if (runSubcommand === undefined) return toServerFlags(rootCommand, envFiles)
   if (rootCommand.opts().daemon) {
     throw new UsageError(`--daemon applies to a server, not to ${rootCommand.args[0]}`)
   }
-  return subcommand
+  if (ignoredFlags.length === 0) return { action: 'run', run: runSubcommand }
+  const warning = `ignoring ${ignoredFlags.join(', ')} before ${rootCommand.args[0]}: a command's own flags go after it`
+  return { action: 'run', run: runSubcommand, warning }
+}
+
+/**
+ * Passes on the flags before a subcommand that select a server, as in `--only mail ctl stop`.
+ * Returns the other flags that stand there. @throws UsageError
+ */
+function forwardSelectors(rootCommand: Command, command: Command): string[] {
+  const selectors = ['ctl', 'top'].includes(command.name()) ? ['only', 'name', 'control'] : []
+  const ignoredFlags: string[] = []
+  for (const option of rootCommand.options) {
+    const key = option.attributeName()
+    const value: unknown = rootCommand.getOptionValue(key)
+    // --config and --no-config share a key.
+    if (value === undefined || option.negate !== (value === false)) continue
+    const isKeyword = key === 'control' && /^(on|off|auto)$/i.test(String(value))
+    if (!selectors.includes(key) || isKeyword) ignoredFlags.push(`--${option.name()}`)
+    else if ((command.getOptionValue(key) ?? value) === value) command.setOptionValue(key, value)
+    else throw new UsageError(`--${key} has different values before and after ${command.name()}`)
+  }
+  return ignoredFlags
 }
 
 /** Whether an argument may name a subcommand, or ask for the help that lists them. */

@@ -94,22 +94,29 @@ async function resolveStartCommand(
     await import('./stopped-server.js')
   const localServer = findLocalServer(name, cwd)
   // A server is often named after its file, as `worker` is after worker.js.
-  const isBareName = !isFlag && (localServer !== undefined || (!isFile && !/[./]/.test(name)))
+  const isBareName = !isFlag && (localServer !== undefined || (!isFile && !name.includes('/')))
   const found = isMeant || isFile || isBareName ? await findServers({ name }) : undefined
   const servers = found?.responsiveServers.filter((each) => !isReplica(each)) ?? []
   const isJob = isFile && (await hasScheduledJob(servers.filter(belongsToCurrentUser), cwd))
   // A server that does not respond must not get a second copy.
   const isRunning = servers.length > 0 || found?.unresponsiveServers.some(isOwnProcess)
+  const throughCtl: ResolvedArgs = { args: ['ctl', 'start', '--name', name, ...ctlFlags] }
   if (isMeant || isJob || (isBareName && isRunning)) {
     const { assertNoNameConflict } = await import('./name-conflict.js')
     await assertNoNameConflict(name, cwd, { servers, lists, localServer })
-    return { args: ['ctl', 'start', '--name', name, ...ctlFlags] }
+    return throughCtl
   }
   warnAboutPossibleUnit(name)
   if (!isBareName) return undefined
   const stopped = localServer ? startCommandOf(localServer) : await findStoppedServer(name, cwd)
   if (typeof stopped === 'object') return { args: [], lastCommand: stopped }
   if (stopped === undefined) return undefined
+  // A name with a dot that is new in the file of the running list.
+  if (
+    stopped === 'listed' &&
+    lists.some((list) => !list.report.isStopping && isInWorkingDirectory(list))
+  )
+    return throughCtl
   const daemonFlags = args.filter((arg) => daemonFlagNames.includes(arg))
   // A list takes the name itself, and starts only that server.
   const argv = stopped === 'single' ? daemonFlags : ['start', ...daemonFlags, name]

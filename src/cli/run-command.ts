@@ -56,7 +56,10 @@ export async function runCommand(typedArgv: readonly string[]): Promise<number> 
     process.stdout.write(flags.text)
     return exitCodes.stopped
   }
-  if (flags.action === 'run') return flags.run()
+  if (flags.action === 'run') {
+    if (flags.warning !== undefined) process.stderr.write(`preforkd: ${flags.warning}\n`)
+    return flags.run()
+  }
   if (!isStartedByPreforkd(env) && env[daemonVariable] === undefined)
     warnAboutMisplacedFlags(flags, argv)
   // A daemon that still sees the flag, because it was typed twice, must not start another.

@@ -10,6 +10,7 @@ import { throwInvalidValue } from '../../options/option-kinds.js'
 import type { Options } from '../../options/registry.js'
 import { escapeInvisibleCharacters } from '../../parent/kids/sanitize.js'
 import { resolvePreforkdCommand } from '../../system/processes/preforkd-command.js'
+import { isAppEntry } from '../commands.js'
 import { readConfiguration } from '../configuration.js'
 import { findConfigurationFile, MultipleServersError } from '../configuration-file.js'
 import { findServers } from '../ctl/discovery.js'
@@ -130,6 +131,9 @@ async function planSystemdUnit(
     { ...process.env, ...variables },
     cwd,
   )
+  // A list takes the name of one of its servers in place of an app.
+  if (!hasServerList || !serverOptions.some(({ name }) => name === flags.optionTexts.get('app')))
+    warnAboutMissingFiles(serverOptions, cwd)
   const isLinked = resolveDirectorySymlinks(cwd) !== cwd
   const serverName =
     (hasServerList ? undefined : serverOptions[0]?.name) ?? appNameForDirectory(cwd)
@@ -143,6 +147,18 @@ async function planSystemdUnit(
     variables: { PATH: searchPath, ...(isLinked && { PWD: cwd }), ...variables },
     serverOptions,
     hasServerList,
+  }
+}
+
+/** This is no error, because a unit may be installed before the first deploy or build. */
+function warnAboutMissingFiles(servers: readonly Options[], cwd: string): void {
+  for (const path of new Set(
+    servers.flatMap(({ serves }) => ('path' in serves ? serves.path : [])),
+  )) {
+    if (isAppEntry(path, cwd)) continue
+    printNotice(
+      `the unit runs ${path}, but there is no such file; a word after startup names the app's file, and may be left out`,
+    )
   }
 }
 
