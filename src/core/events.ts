@@ -173,9 +173,10 @@ export type Event =
   | { type: 'handOver' }
   /**
    * Begins a stop, or turns a graceful stop into a quick one. `backlogLengths` is as in `turn`, and
-   * determines how many connections are still served.
+   * determines how many connections are still served. With `forbidsSpawns`, no kid is replaced to
+   * serve them.
    */
-  | { type: 'stop'; graceful: boolean; backlogLengths: readonly number[] }
+  | { type: 'stop'; graceful: boolean; backlogLengths: readonly number[]; forbidsSpawns?: boolean }
   /**
    * The check phase of an event loop turn, after all received statuses were handled.
    * `backlogLengths` has the backlog length of each listener (1 means "some" if the length is

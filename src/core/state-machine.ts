@@ -222,7 +222,10 @@ const eventHandlers: {
   },
   handOver: drainAfterHandover,
   shed: onConnectionsShed,
-  stop: (step, { graceful, backlogLengths }) => beginStop(step, graceful, backlogLengths),
+  stop: (step, { graceful, backlogLengths, forbidsSpawns }) => {
+    beginStop(step, graceful, backlogLengths)
+    if (forbidsSpawns) step.state.shutdown.poolSize = 0
+  },
   turn: (step, { backlogLengths }) => runEventLoopTurn(step, backlogLengths),
 }
 

@@ -99,11 +99,11 @@ export abstract class AcceptLoop extends ActionsHost {
    * read first, so that connections accepted earlier do not count toward those; on a busy machine
    * there may be many.
    */
-  stop(graceful: boolean): void {
+  stop(graceful: boolean, forbidsSpawns = false): void {
     const backlogLengths = this.backlogLengths()
     for (const kid of [...this.state.kids.keys()])
       this.actions.processOf(kid)?.pipes?.readPendingStatuses()
-    this.dispatch({ type: 'stop', graceful, backlogLengths })
+    this.dispatch({ type: 'stop', graceful, backlogLengths, forbidsSpawns })
   }
 
   /** Kills a kid at an operator's request, after reading its pending statuses. */

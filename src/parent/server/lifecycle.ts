@@ -8,6 +8,7 @@ import { isMainThread } from 'node:worker_threads'
 import pTimeout from 'p-timeout'
 import {
   firstLineOfError,
+  KidStopError,
   type PreforkdError,
   SystemError,
   UsageError,
@@ -273,8 +274,8 @@ export class ServerLifecycle {
     if (this.#failure !== undefined) return
     this.#failure = reason
     this.reporter.logger.error({ event: 'server.failed' }, reason.message)
-    // Defer the stop until the current step has finished.
-    setImmediate(() => {
+    // Defer the stop until the current step has finished, but not past a turn, which may spawn.
+    queueMicrotask(() => {
       this.#skipsStopDelay = true
       this.stop(true)
     })
@@ -436,7 +437,7 @@ export class ServerLifecycle {
       this.socketPlaceholders.create()
     if (this.isStopRequested) this.features.oldParent?.requestStop(graceful)
     parent.sendCommand('hurry')
-    parent.stop(graceful)
+    parent.stop(graceful, this.#failure instanceof KidStopError)
     this.#logStopProgress()
   }
 

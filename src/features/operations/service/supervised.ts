@@ -1,6 +1,6 @@
 /** A server's side of the link to the multi-server supervisor that started it. */
 
-import { exitCodes, type PreforkdError } from '../../../common/errors.js'
+import { exitCodes, KidStopError, type PreforkdError } from '../../../common/errors.js'
 import { isUpgrade } from './system/handover-variable.js'
 
 /** The environment variable that marks a supervised server. Its value is the server's name. */
@@ -21,7 +21,9 @@ export const unavailableFileExitCode = 75
 const diskErrorCodes = ['ENOSPC', 'EDQUOT', 'ENOENT', 'EACCES', 'EROFS', 'EIO', 'ESTALE']
 
 /** The exit code of a supervised server that has failed with `error`. */
-export function supervisedExitCode({ exitCode, cause }: PreforkdError): number {
+export function supervisedExitCode(error: PreforkdError): number {
+  if (error instanceof KidStopError) return exitCodes.doNotRestart
+  const { exitCode, cause } = error
   const { code = '' } = (cause ?? {}) as NodeJS.ErrnoException
   const isDiskError = exitCode === exitCodes.usage && diskErrorCodes.includes(code)
   return isDiskError ? unavailableFileExitCode : exitCode
