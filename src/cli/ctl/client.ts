@@ -30,6 +30,12 @@ export class RequestRefusedError extends PreforkdError {
   readonly exitCode = ctlExitCodes.refused
 }
 
+/** A server may crash while it is being stopped, and a supervisor exits with its last server. */
+export function ignoreExitedServer(error: unknown): false {
+  if (!(error instanceof NoServerError) || error instanceof SlowServerError) throw error
+  return false
+}
+
 /**
  * How long a server may take to respond. On a busy machine, or after a pause, it needs a few
  * seconds.
@@ -59,6 +65,8 @@ export class ControlClient {
   readonly path: string
   /** If set, the client is read-only: every POST throws this error instead. */
   readOnlyError: PreforkdError | undefined
+  /** Set if the server was in an upgrade when it was found. */
+  newParent: ControlClient | undefined
   readonly #timeoutMs: number
   readonly #expectedPeer: ExpectedPeer
 

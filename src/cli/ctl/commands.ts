@@ -27,6 +27,7 @@ import { formatLeakReport } from './leaks.js'
 import { saveLoadRecording } from './record-load.js'
 import { runReload } from './reload.js'
 import type { StatusResponse } from './status-response.js'
+import { stopAndWaitForExit } from './stop.js'
 import { runUpgrade } from './upgrade.js'
 import { type CommandName, commandUsages } from './usage.js'
 
@@ -41,6 +42,8 @@ export interface CommandContext {
   readonly isBrief?: boolean
   /** Whether `status` fails unless the server is ready. */
   readonly mustBeReady?: boolean | undefined
+  /** Whether `stop` leaves the wait for the exit to the server's supervisor. */
+  readonly isSupervised?: boolean
   /** The raw value of --seconds, for `profile`, `record` and `leaks`. */
   readonly seconds?: string
   /** The flags of `reload`. */
@@ -153,11 +156,7 @@ const commandHandlers: Readonly<Record<CommandName, (context: CommandContext) =>
   restart: runReload,
   promote: createPostCommand('/promote', 'promoted', true),
   rollback: createPostCommand<RollbackResult>('/rollback', ({ message }) => `${message}\n`, true),
-  stop: createPostCommand<Partial<DrainReport>>(
-    (context) => `/stop${hasKeywordArg(context, 'now') ? '?graceful=no' : ''}`,
-    ({ cuts }) => `stopped\n${formatDrainCuts(cuts)}`,
-    true,
-  ),
+  stop: runStop,
   upgrade: runUpgrade,
   resize: createPostCommand((context) => `/resize?by=${encodeFirstArg(context)}`, 'resized'),
   recycle: createPostCommand('/kids/N/recycle', 'it will exit once its replacement is up'),
@@ -178,7 +177,7 @@ const commandHandlers: Readonly<Record<CommandName, (context: CommandContext) =>
 
 /** A server with a control socket is running. For the others, see list-commands.ts. */
 async function runStart(context: CommandContext): Promise<void> {
-  const { schedule, pid } = await context.controlClient.getStatus()
+  const { schedule, pid, failing } = await context.controlClient.getStatus()
   if (await context.controlClient.isStopping()) {
     throw new RequestRefusedError(
       `the server with pid ${pid} is still stopping: preforkd stop --pid ${pid} waits for its exit, and then it can be started`,
@@ -187,7 +186,21 @@ async function runStart(context: CommandContext): Promise<void> {
   if (schedule !== undefined && schedule.runningSince === undefined) {
     return createPostCommand('/run', 'run started; preforkd list shows its result')(context)
   }
+  if (failing && schedule === undefined) {
+    throw new RequestRefusedError(
+      `the server with pid ${pid} cannot start a kid, and keeps trying: its log has the cause, and preforkd reload --pid ${pid} retries at once`,
+    )
+  }
   context.write(context.json ? '{"ok":true}\n' : 'already running\n')
+}
+
+async function runStop(context: CommandContext): Promise<void> {
+  const { controlClient, isSupervised, json, write } = context
+  const route = `/stop${hasKeywordArg(context, 'now') ? '?graceful=no' : ''}`
+  const response = isSupervised
+    ? await controlClient.post<Partial<DrainReport>>(route, true)
+    : await stopAndWaitForExit(controlClient, route)
+  write(json ? `${JSON.stringify(response)}\n` : `stopped\n${formatDrainCuts(response.cuts)}`)
 }
 
 function hasKeywordArg({ args }: CommandContext, allowedKeyword: string): boolean {

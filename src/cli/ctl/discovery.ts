@@ -1,6 +1,6 @@
 /** Discovers running servers and selects the target of `preforkd ctl`, `top` and `list`. */
 
-import { workingDirectory } from '../../common/directory.js'
+import { isSameFile, workingDirectory } from '../../common/directory.js'
 import { type PreforkdError, UsageError } from '../../common/errors.js'
 import { hasClosedListeners } from '../../core/state.js'
 import type { ListReport } from '../../features/admin/list-report.js'
@@ -13,9 +13,14 @@ import {
   type SocketKind,
   searchedSocketDirectories,
 } from '../../features/admin/socket-path.js'
+import { handoverVariable } from '../../features/operations/service/system/handover-variable.js'
 import { processTitlePrefix } from '../../protocol/kid-settings.js'
 import { isInOtherPidNamespace } from '../../system/processes/pid-namespace.js'
-import { readProcessTitle } from '../../system/processes/process-info.js'
+import {
+  readInitialVariable,
+  readProcessTitle,
+  workingDirectoryLink,
+} from '../../system/processes/process-info.js'
 import { readProcessStat } from '../../system/processes/stat.js'
 import { findListenerPid } from '../../system/sockets/connect-unix.js'
 import { explainUnknownName } from '../pm2-commands.js'
@@ -90,6 +95,53 @@ export async function findServers(
     return hasOtherName ? undefined : answer
   })
   return toSearchResult(answers)
+}
+
+/**
+ * Like `findServers`, but the two parents of an upgrade count as one server. The old one stands for
+ * it until the handover, because it can still cancel the upgrade.
+ */
+export async function findSelectableServers(
+  selector: ServerSelector = {},
+  timeoutMs?: number,
+): Promise<SearchResult> {
+  const { responsiveServers, unresponsiveServers } = await findServers(selector, timeoutMs)
+  const findOldParent = (pid: number, location: ProcessLocation): FoundServer | undefined => {
+    if (location.isInOtherNamespace || !readInitialVariable(pid, handoverVariable)) return undefined
+    const parentPid = readProcessStat(pid)?.parent
+    // Process 1 cannot be upgraded, but adopts the daemons of its container.
+    if (parentPid === 1) return undefined
+    return responsiveServers.find(
+      (each) => each.report.pid === parentPid && isActive(each) && haveSameOwner(each, location),
+    )
+  }
+  const selectable: FoundServer[] = []
+  for (const server of responsiveServers) {
+    const oldParent = findOldParent(server.report.pid, server)
+    if (oldParent === undefined) selectable.push(server)
+    else oldParent.controlClient.newParent = server.controlClient
+  }
+  return {
+    responsiveServers: selectable,
+    unresponsiveServers: unresponsiveServers.filter((each) => !findOldParent(each.pid, each)),
+  }
+}
+
+/**
+ * A server that does not respond cannot show how it was started, so it may be the one that is about
+ * to start. @throws SlowServerError if one of these namesakes runs in the working directory
+ */
+export function assertNoSilentNamesake({ unresponsiveServers }: SearchResult): void {
+  for (const { pid, error } of unresponsiveServers.filter(isOwnProcess)) {
+    // After a deploy, the server is still in the old release, and only its PWD leads here.
+    const directories = [
+      workingDirectoryLink(pid),
+      Buffer.from(readInitialVariable(pid, 'PWD') ?? '', 'latin1').toString(),
+    ]
+    const isLocal = directories.some((each) => isSameFile(each, workingDirectory() ?? '.'))
+    if (isLocal && error instanceof SlowServerError)
+      throw new SlowServerError(`${error.message}; no second copy was started in its directory`)
+  }
 }
 
 /** Finds the servers that this user may see, in all pid namespaces. */
@@ -324,7 +376,7 @@ export async function chooseServer(
     if (owner !== undefined) throw crashProneServerError(owner)
     return new ControlClient(control)
   }
-  return selectServer(await findServers(selector, timeoutMs), selector).controlClient
+  return selectServer(await findSelectableServers(selector, timeoutMs), selector).controlClient
 }
 
 /**

@@ -11,10 +11,11 @@ import {
 } from '../../common/errors.js'
 import type { ListChanges } from '../../features/admin/list-report.js'
 import { writeErrorLines } from '../../system/processes/journal.js'
-import { ctlExitCodes, NoServerError, SlowServerError } from './client.js'
+import { ctlExitCodes, ignoreExitedServer, NoServerError } from './client.js'
 import { type CommandContext, printSlowStarts, runCtlCommand } from './commands.js'
 import { printWarning } from './deploy-warnings.js'
 import { type FoundSupervisor, findServers, haveSameOwner } from './discovery.js'
+import { findSkippedInRollback } from './list-rollback.js'
 import { isAboutToStart, phaseByState } from './member-states.js'
 import type { CommandTarget, CommandTargets } from './targets.js'
 
@@ -54,9 +55,12 @@ export async function runOnTargets(
   }
   if (command === 'reload' || command === 'restart')
     return reloadList(targets, supervisor, command, context)
-  const tasks = servers.flatMap((target) =>
-    commandAppliesTo(targets, target, command) ? createTask(targets, target, command) : [],
-  )
+  const skipReasons = command === 'rollback' ? await findSkippedInRollback(servers) : undefined
+  const tasks = servers.flatMap((target) => {
+    const skipReason = skipReasons?.get(target.name)
+    if (skipReason !== undefined) return createSkippedTask(target.name, skipReason)
+    return commandAppliesTo(targets, target, command) ? createTask(targets, target, command) : []
+  })
   const exitCode = await runTasks(tasks, command, context)
   const hasRunningServer = servers.some(({ controlClient }) => controlClient !== undefined)
   if (command !== 'status' && tasks.length === 0) throw noServerRunningError(supervisor)
@@ -179,6 +183,13 @@ async function runTasks(
   return exitCodes.find((code) => code !== ctlExitCodes.done) ?? ctlExitCodes.done
 }
 
+function createSkippedTask(name: string, reason: string): ServerTask {
+  const message = `skipped, because ${reason}`
+  const run = async ({ json, write }: ListCommandContext) =>
+    write(`${json ? JSON.stringify({ ok: true, name, skipped: true, message }) : message}\n`)
+  return { name, run }
+}
+
 function createTask(targets: CommandTargets, target: CommandTarget, command: string): ServerTask {
   const { supervisor } = targets
   const { name, controlClient, error } = target
@@ -206,7 +217,7 @@ async function stopListMember(
 ) {
   const hasStopped =
     controlClient !== undefined &&
-    (await runCtlCommand('stop', { ...context, controlClient }).then(
+    (await runCtlCommand('stop', { ...context, controlClient, isSupervised: true }).then(
       () => true,
       ignoreExitedServer,
     ))
@@ -228,7 +239,7 @@ async function runThroughSupervisor(
 ): Promise<void> {
   const list = foundList as FoundSupervisor
   const { json, env, canary, write } = context
-  const { state = 'ended', pid } = member ?? {}
+  const { state = 'ended', pid, restarts } = member ?? {}
   const phase = phaseByState[state]
   const isReload = command === 'reload' || command === 'restart'
   const startsIt = command === 'restart' || (command === 'reload' && state !== 'ended')
@@ -239,7 +250,8 @@ async function runThroughSupervisor(
     if (env !== undefined) await postToSupervisor(list, '/environment', name, env)
     await waitAndReportStart(list, '/start', name, context)
   } else if (command === 'status' && selectionKind !== 'server' && !failsReadiness) {
-    if (!json) write(`server      ${name}\nphase       ${phase}\n`)
+    const entry = { name, pid: pid ?? null, phase, kids: [], restarts }
+    write(json ? `${JSON.stringify(entry)}\n` : `server      ${name}\nphase       ${phase}\n`)
   } else if (
     command === 'stop' &&
     (selectionKind === 'list' || (state !== 'up' && state !== 'ended'))
@@ -294,10 +306,4 @@ function postToSupervisor(
 ) {
   const path = `${route}${route.includes('?') ? '&' : '?'}name=${encodeURIComponent(name)}`
   return controlClient.postAndWait(path, undefined, body)
-}
-
-/** A server may crash while it is being stopped, and a supervisor exits with its last server. */
-function ignoreExitedServer(error: unknown): false {
-  if (!(error instanceof NoServerError) || error instanceof SlowServerError) throw error
-  return false
 }

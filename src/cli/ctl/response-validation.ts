@@ -172,6 +172,9 @@ const shapesByPath: Readonly<Record<string, ShapeValidator>> = {
     files: listShape(pathShape),
     node: optionalShape(pathShape),
     start: optionalShape(objectShape({ directory: pathShape })),
+    symlinks: optionalShape(
+      listShape(objectShape({ current: objectShape(), previous: optionalShape(objectShape()) })),
+    ),
   }),
   '/reload': reloadResultShape,
   '/environment': reloadResultShape,

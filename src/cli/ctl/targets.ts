@@ -13,7 +13,7 @@ import {
   belongsToCurrentUser,
   type FoundServer,
   type FoundSupervisor,
-  findServers,
+  findSelectableServers,
   findSupervisors,
   formatOwnerSuffix,
   haveSameOwner,
@@ -52,7 +52,7 @@ export async function chooseTargets(
   command: string,
 ): Promise<CommandTargets> {
   const { pid, name } = selector
-  const servers = await findServers(selector)
+  const servers = await findSelectableServers(selector)
   if (pid === undefined && name === undefined) return chooseDefaultTargets(servers, command)
   const matches = [...servers.responsiveServers, ...servers.unresponsiveServers]
   if (!matches.some(isOwnProcess)) {
@@ -64,7 +64,7 @@ export async function chooseTargets(
     if (supervisor !== undefined && (matches.length === 0 || isOwnProcess(supervisor))) {
       if (name === undefined)
         return {
-          servers: listTargets(supervisor, await findServers()),
+          servers: listTargets(supervisor, await findSelectableServers()),
           supervisor,
           selectionKind: 'list',
         }
@@ -94,7 +94,7 @@ export async function chooseTargets(
  * a server has that name. @throws NoServerError
  */
 export async function chooseAllTargets(): Promise<CommandTargets[] | undefined> {
-  const [servers, allLists] = await Promise.all([findServers(), findSupervisors()])
+  const [servers, allLists] = await Promise.all([findSelectableServers(), findSupervisors()])
   const members = allLists.flatMap(({ report }) => report.servers)
   const reports = servers.responsiveServers.map(({ report }) => report)
   if ([...reports, ...members].some(({ name }) => name === 'all')) return undefined

@@ -5,36 +5,42 @@
 
 import { isSameFile } from '../../common/directory.js'
 import { PreforkdError } from '../../common/errors.js'
+import type { ListReport } from '../../features/admin/list-report.js'
 import { isStartedByPreforkd } from '../../features/operations/service/supervised.js'
+import { SlowServerError } from '../ctl/client.js'
 import { mayBeStartedFrom } from '../ctl/compat/server-status.js'
 import {
+  assertNoSilentNamesake,
   type FoundServer,
   findServers,
   findSupervisors,
+  isActive,
   isOwnProcess,
+  type SearchResult,
   supervisorPid,
 } from '../ctl/discovery.js'
 import { phaseByState } from '../ctl/member-states.js'
+import { statusTimeoutMs } from '../repeated-start.js'
 import type { ServerFlags } from '../server-flags.js'
-import type { ListSource } from './server-list.js'
+import { waitForProcessExit } from '../system/process-exit.js'
+
+interface ListIdentity {
+  readonly file: string
+  readonly serverNames: readonly string[]
+}
+
+/** How often to check that a stopping server still responds. */
+const stopCheckIntervalMs = 5_000
 
 /**
  * Returns those of `names` that a new supervisor should start, and tells the user about the others.
- * A list counts as the same only if it shares a name, because a file may derive its names from the
- * environment.
  */
 export async function withoutRunningServers(
-  list: Pick<ListSource, 'file' | 'serverNames'>,
+  list: ListIdentity,
   names: readonly string[],
 ): Promise<readonly string[]> {
   const { file } = list
-  const lists = (await findSupervisors()).filter(isOwnProcess).map(({ report }) => report)
-  const runningList = lists.find(
-    (each) =>
-      !each.isStopping &&
-      isSameFile(each.file, file) &&
-      each.servers.some(({ name }) => list.serverNames.includes(name)),
-  )
+  const runningList = (await findSameLists(list)).find(({ isStopping }) => !isStopping)
   if (runningList !== undefined) {
     const states = runningList.servers.map(({ name, state }) =>
       state === 'up' ? name : `${name} (${phaseByState[state]})`,
@@ -54,14 +60,87 @@ export async function withoutRunningServers(
   return otherNames
 }
 
-/** The servers with these names that were started from `file`, by `--only` or by a list. */
+/** A list must share a name too, because a file may derive its names from the environment. */
+async function findSameLists({ file, serverNames }: ListIdentity): Promise<ListReport[]> {
+  return (await findSupervisors())
+    .filter(isOwnProcess)
+    .map(({ report }) => report)
+    .filter(
+      (each) =>
+        isSameFile(each.file, file) && each.servers.some(({ name }) => serverNames.includes(name)),
+    )
+}
+
+/** Waits until none of `names` is stopping, because it would still hold its port or its pid file. */
+export async function waitForStoppingServers(
+  list: ListIdentity,
+  names: readonly string[],
+): Promise<void> {
+  // A supervisor also knows a server that has not got its signal yet, or has no socket.
+  const stoppingMembers = (await findSameLists(list)).flatMap((each) =>
+    each.isStopping ? each.servers : [],
+  )
+  const waits = names.map(async (name) => {
+    const pid =
+      stoppingMembers.find((each) => each.name === name)?.pid ??
+      (await findStoppingPid(list.file, name))
+    if (pid === undefined) return
+    process.stderr.write(`preforkd: waiting for ${name} (pid ${pid}), which is stopping\n`)
+    while (!(await waitForProcessExit(pid, stopCheckIntervalMs)))
+      assertNoSilentNamesake(await findServers({ pid: `${pid}` }))
+  })
+  await Promise.all(waits)
+}
+
+async function findStoppingPid(file: string, name: string): Promise<number | undefined> {
+  const namesakes = await findServers({ name }, statusTimeoutMs)
+  const { running, stopping } = await findCopies(file, namesakes)
+  // Beside a running copy, the stopping one is the old parent of an upgrade.
+  return running.length === 0 ? stopping[0]?.report.pid : undefined
+}
+
+/**
+ * The servers with these names that were started from `file`, by `--only` or by a list.
+ * @throws SlowServerError if that is unknown
+ */
 async function findRunningServers(file: string, names: readonly string[]): Promise<FoundServer[]> {
-  const searches = await Promise.all(names.map((name) => findServers({ name })))
-  const namesakes = searches
-    .flatMap(({ responsiveServers }) => responsiveServers.filter(isOwnProcess))
-    .filter(({ report }) => report.phase === 'running' || report.phase === 'parked')
-  const matches = await Promise.all(namesakes.map((server) => wasStartedFromFile(server, file)))
-  return namesakes.filter((_, i) => matches[i])
+  const searches = names.map(async (name) => {
+    const namesakes = await findServers({ name })
+    const { running } = await findCopies(file, namesakes)
+    if (running.length === 0) assertNoSilentNamesake(namesakes)
+    return running
+  })
+  return (await Promise.all(searches)).flat()
+}
+
+/** Whether a supervisor that starts this server might start a second copy. */
+export async function mayBeRunning(file: string, name: string): Promise<boolean> {
+  try {
+    return (await findRunningServers(file, [name])).length > 0
+  } catch (error) {
+    if (error instanceof SlowServerError) return true
+    throw error
+  }
+}
+
+async function findCopies(
+  file: string,
+  { responsiveServers }: SearchResult,
+): Promise<Record<'running' | 'stopping', FoundServer[]>> {
+  const running: FoundServer[] = []
+  const stopping: FoundServer[] = []
+  for (const server of responsiveServers.filter(isOwnProcess)) {
+    if (!(await wasStartedFromFile(server, file))) continue
+    // Any error but a timeout means that it has just closed its socket.
+    const isStopping =
+      !isActive(server) ||
+      (await server.controlClient
+        .isStopping()
+        .catch((error: unknown) => !(error instanceof SlowServerError)))
+    if (isStopping) stopping.push(server)
+    else running.push(server)
+  }
+  return { running, stopping }
 }
 
 async function wasStartedFromFile(

@@ -11,6 +11,7 @@ import {
   type Variables,
 } from '../../features/operations/service/environment-update.js'
 import { readServerNames } from '../configuration-file.js'
+import { mayBeRunning } from './already-running.js'
 import { ServerProcess } from './server-process.js'
 
 /** Where a list comes from, and how to run one of its servers. */
@@ -86,10 +87,15 @@ export class ServerList {
    * none, and a stopped one stays stopped. @throws UsageError
    */
   async applyConfiguration(): Promise<ListChanges> {
-    const { removed, added } = this.#applyServerNames(await this.#readNames())
+    const names = await this.#readNames()
+    const outsiders = await this.#findOutsiders(names)
+    const { removed, added } = this.#applyServerNames(names)
     for (const server of removed) if (!server.isRunning) this.#retireServer(server)
     const started = this.servers.filter(
-      (server) => !server.isRunning && (added.includes(server) || server.state !== 'ended'),
+      (server) =>
+        !server.isRunning &&
+        !outsiders.includes(server.name) &&
+        (added.includes(server) || server.state !== 'ended'),
     )
     for (const server of started) server.start()
     return { started: started.map(({ name }) => name), removed: removed.map(({ name }) => name) }
@@ -100,11 +106,13 @@ export class ServerList {
    * and starts all others. @throws UsageError
    */
   async reloadAll(): Promise<void> {
-    const { removed } = this.#applyServerNames(await this.#readNames())
+    const names = await this.#readNames()
+    const outsiders = await this.#findOutsiders(names)
+    const { removed } = this.#applyServerNames(names)
     for (const server of removed) this.#retireServer(server)
     for (const server of this.#configuredNames.map((name) => this.get(name))) {
       if (server.isRunning) server.signal('SIGHUP')
-      else server.start()
+      else if (!outsiders.includes(server.name)) server.start()
     }
   }
 
@@ -148,6 +156,22 @@ export class ServerList {
     const names = await readServerNames(this.#source.file)
     if (this.isStopping) throw new UsageError('the servers are stopping')
     return names
+  }
+
+  /** Those of `names` that run outside this list, as after `--only`. @throws UsageError */
+  async #findOutsiders(names: readonly string[]): Promise<string[]> {
+    const outsiders: string[] = []
+    for (const name of names) {
+      if (this.#servers.get(name)?.isRunning || !(await mayBeRunning(this.#source.file, name)))
+        continue
+      this.#log.warn(
+        { event: 'supervisor.server_skipped' },
+        `${name} runs outside this list: preforkd reload ${name} reloads it`,
+      )
+      outsiders.push(name)
+    }
+    if (this.isStopping) throw new UsageError('the servers are stopping')
+    return outsiders
   }
 
   /** Takes over the file's names, and returns the servers that were added and removed. */

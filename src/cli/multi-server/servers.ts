@@ -15,7 +15,7 @@ import { ServiceNotifier } from '../../features/operations/service/system/notify
 import { TerminalWatcher } from '../../features/operations/service/terminal.js'
 import type { Log, LogOptions } from '../../parent/reporting/log.js'
 import { withPathLock } from '../../system/sockets/socket-file.js'
-import { withoutRunningServers } from './already-running.js'
+import { waitForStoppingServers, withoutRunningServers } from './already-running.js'
 import { openListControl } from './list-control.js'
 import { type ListSource, ServerList } from './server-list.js'
 import type { ServerProcess } from './server-process.js'
@@ -44,12 +44,11 @@ export interface ListRunOptions extends ListSource {
  * left, to 0 if all were stopped, or else to the exit code of the first failed server.
  */
 export async function runServers(run: ListRunOptions): Promise<number> {
+  const wantedNames = run.onlyServerName === undefined ? run.serverNames : [run.onlyServerName]
+  await waitForStoppingServers(run, wantedNames)
   // The lock orders two simultaneous starts, so that the second finds the socket of the first.
   const started = await withPathLock(run.file, async () => {
-    const names = await withoutRunningServers(
-      run,
-      run.onlyServerName === undefined ? run.serverNames : [run.onlyServerName],
-    )
+    const names = await withoutRunningServers(run, wantedNames)
     return names.length === 0 ? undefined : startSupervisor(run, names)
   })
   return started?.exited ?? exitCodes.stopped

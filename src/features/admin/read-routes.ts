@@ -76,6 +76,7 @@ export function createReadRoutes(collector: StatusCollector, reports: ReportCach
           files: service?.configFiles() ?? [],
           node: nodePath,
           start: service?.startIdentity(),
+          symlinks: server.listSymlinks(),
         },
       }
     },

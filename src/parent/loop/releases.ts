@@ -4,7 +4,8 @@
  */
 
 import { existsSync } from 'node:fs'
-import { resolveDirectorySymlinks } from '../../common/directory.js'
+import { basename, dirname, join } from 'node:path'
+import { listDirectoriesUpFrom, resolveDirectorySymlinks } from '../../common/directory.js'
 import { InternalError, UsageError } from '../../common/errors.js'
 import type { LogEvent } from '../../common/log-events.js'
 import { isExiting } from '../../core/kids/kid-states.js'
@@ -31,6 +32,19 @@ export interface ReleaseStatus {
   readonly thawsOnStart: boolean
 }
 
+/** Where a symlink pointed for a release, and when that was deployed, in epoch milliseconds. */
+interface SymlinkDeploy {
+  readonly target: string
+  readonly at: number
+}
+
+/** A symlink on the way to the code. Commands of other releases read these fields. */
+export interface SymlinkHistory {
+  readonly path: string
+  readonly current: SymlinkDeploy
+  readonly previous?: SymlinkDeploy | undefined
+}
+
 interface GenerationRelease {
   release: Release
   /**
@@ -52,10 +66,13 @@ export class Releases {
   readonly #generations = new Map<number, GenerationRelease>()
   /** Releases that no rollback may restore. */
   readonly #failedReleases = new WeakSet<Release>()
+  /** By the path of the symlink. Neither a rollback nor a reload in place is a new deploy. */
+  readonly #deploys = new WeakMap<Release, ReadonlyMap<string, SymlinkDeploy>>()
   readonly #log: (event: LogEvent, message: string) => void
 
   constructor(first: Release, log: (event: LogEvent, message: string) => void) {
     this.#log = log
+    this.#recordDeploy(first)
     this.#generations.set(1, {
       release: first,
       previous: undefined,
@@ -75,6 +92,7 @@ export class Releases {
     const { release: serving, previous } = this.#getGeneration(generations.current)
     const isGood = rolloutChangingPool(state) === undefined && !this.#failedReleases.has(serving)
     const isInPlace = release.directory === serving.directory
+    this.#recordDeploy(release, serving)
     this.#generations.set(generations.last + 1, {
       release,
       previous: isGood && !isInPlace ? serving : (previous ?? serving),
@@ -103,6 +121,7 @@ export class Releases {
     const reason = reasonToFollowSymlink(release) ?? emptyPoolUnpinReason(state, entry, number)
     if (reason !== undefined && release.pinnedPaths.hasMovedSymlink()) {
       entry.release = pinRelease(release.options, release)
+      this.#recordDeploy(entry.release, release)
       this.#log(
         'release.link_followed',
         `generation ${generation} follows ${release.symlinkPath} to ${entry.release.directory}: ${reason}`,
@@ -203,6 +222,31 @@ export class Releases {
       frozen: isFrozen(state),
       thawsOnStart: isFrozen(state) && state.pool.thawsOnStart,
     }
+  }
+
+  /** Lets a command compare the releases of servers that share a symlink. */
+  listSymlinks(state: State): SymlinkHistory[] {
+    const { release, previous } = this.#getGeneration(state.generations.current)
+    const hasPrevious = previous !== undefined && previous.directory !== release.directory
+    const earlier = hasPrevious ? this.#deploys.get(previous) : undefined
+    return [...(this.#deploys.get(release) ?? [])].map(([path, current]) => ({
+      path,
+      current,
+      previous: earlier?.get(path),
+    }))
+  }
+
+  #recordDeploy(release: Release, replaced?: Release): void {
+    if (release.symlinkPath === release.directory || this.#deploys.has(release)) return
+    const deploys = new Map<string, SymlinkDeploy>()
+    for (const path of listDirectoriesUpFrom(release.symlinkPath)) {
+      const target = resolveDirectorySymlinks(path)
+      const isSymlink = target !== join(resolveDirectorySymlinks(dirname(path)), basename(path))
+      const earlier = replaced && this.#deploys.get(replaced)?.get(path)
+      if (isSymlink)
+        deploys.set(path, earlier?.target === target ? earlier : { target, at: Date.now() })
+    }
+    this.#deploys.set(release, deploys)
   }
 
   #getGeneration(generation: number): GenerationRelease {

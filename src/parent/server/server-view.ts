@@ -4,6 +4,7 @@ import type { PreforkdError } from '../../common/errors.js'
 import type { EventLogger } from '../../common/log-events.js'
 import type { Listener } from '../../system/sockets/listeners.js'
 import type { ParentView } from '../loop/parent-view.js'
+import type { SymlinkHistory } from '../loop/releases.js'
 import type { Reporter } from '../reporting/reporter.js'
 import type { ConnectionReport } from './connection-reports.js'
 import type { Preforker } from './preforker.js'
@@ -32,6 +33,8 @@ export interface ServerView extends Omit<Preforker, 'log'> {
   readonly hasHandedOver: boolean
   /** A kid's report on its connections; empty if it does not answer within `timeoutMs`. */
   requestConnectionReport(kid: number, timeoutMs: number): Promise<ConnectionReport | undefined>
+  /** The symlinks that lead to the current release. */
+  listSymlinks(): readonly SymlinkHistory[]
   /** Logs a fatal error and stops the server; `closed` rejects with the error. */
   stopWithError(reason: PreforkdError): void
 }
@@ -69,4 +72,6 @@ export interface StartIdentity {
   /** The working directory, with its symlinks. */
   readonly directory: string
   readonly hash: string
+  /** For a named server: without the file's app, arguments and env files. Not sent up to 0.7.0. */
+  readonly namedHash?: string
 }

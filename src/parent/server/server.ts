@@ -19,6 +19,7 @@ import {
   type ServerMessaging,
 } from '../loop/features.js'
 import type { ParentView } from '../loop/parent-view.js'
+import type { SymlinkHistory } from '../loop/releases.js'
 import { withErrorLogging } from '../reporting/error-logging.js'
 import type { PreforkerEvents } from '../reporting/events.js'
 import { type OpenLog, openOnStderr } from '../reporting/log.js'
@@ -127,6 +128,11 @@ export class Server extends EventEmitter<PreforkerEvents> implements ServerView 
     // End the canary now, because the server may keep running for stopDelay.
     this.reloads.abortCanary('the server is stopping')
     return closed
+  }
+
+  listSymlinks(): readonly SymlinkHistory[] {
+    const { parent } = this.#lifecycle
+    return parent?.releases.listSymlinks(parent.state) ?? []
   }
 
   get lastReload(): ReloadReport | undefined {

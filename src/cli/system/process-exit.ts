@@ -1,0 +1,27 @@
+/** Waits for the exit of a process that is not a child of this one. */
+
+import { setTimeout as sleep } from 'node:timers/promises'
+import { readProcessStat } from '../../system/processes/stat.js'
+
+const pollIntervalMs = 20
+
+/** Resolves to false if the process is still running after `timeoutMs`. */
+export async function waitForProcessExit(pid: number, timeoutMs: number): Promise<boolean> {
+  const deadline = performance.now() + timeoutMs
+  while (isRunning(pid)) {
+    if (performance.now() >= deadline) return false
+    await sleep(pollIntervalMs)
+  }
+  return true
+}
+
+function isRunning(pid: number): boolean {
+  try {
+    process.kill(pid, 0)
+  } catch {
+    // ESRCH, or EPERM if another user's process has the pid by now.
+    return false
+  }
+  // In a container without an init process, nobody reaps a daemon.
+  return readProcessStat(pid)?.state !== 'Z'
+}
