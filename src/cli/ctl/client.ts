@@ -107,6 +107,11 @@ export class ControlClient {
     return (await this.#fetchUnreadyReason()) === 'the server is stopping'
   }
 
+  /** Whether the first start has not succeeded yet. Throws like `get`. */
+  async isStarting(): Promise<boolean> {
+    return (await this.#fetchUnreadyReason()) === 'the server is starting'
+  }
+
   async #fetchUnreadyReason(): Promise<string | undefined> {
     const response = await this.#fetchResponse(
       'GET',

@@ -186,9 +186,9 @@ async function runStart(context: CommandContext): Promise<void> {
   if (schedule !== undefined && schedule.runningSince === undefined) {
     return createPostCommand('/run', 'run started; preforkd list shows its result')(context)
   }
-  if (failing && schedule === undefined) {
+  if (failing && (await context.controlClient.isStarting())) {
     throw new RequestRefusedError(
-      `the server with pid ${pid} cannot start a kid, and keeps trying: its log has the cause, and preforkd reload --pid ${pid} retries at once`,
+      `the server with pid ${pid} has failed to start, and keeps trying: its log has the cause, and preforkd reload --pid ${pid} retries at once`,
     )
   }
   context.write(context.json ? '{"ok":true}\n' : 'already running\n')

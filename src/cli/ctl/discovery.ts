@@ -1,7 +1,7 @@
 /** Discovers running servers and selects the target of `preforkd ctl`, `top` and `list`. */
 
 import { isSameFile, workingDirectory } from '../../common/directory.js'
-import { type PreforkdError, UsageError } from '../../common/errors.js'
+import { firstLineOfError, type PreforkdError, UsageError } from '../../common/errors.js'
 import { hasClosedListeners } from '../../core/state.js'
 import type { ListReport } from '../../features/admin/list-report.js'
 import { findProject } from '../../features/admin/project.js'
@@ -140,7 +140,9 @@ export function assertNoSilentNamesake({ unresponsiveServers }: SearchResult): v
     ]
     const isLocal = directories.some((each) => isSameFile(each, workingDirectory() ?? '.'))
     if (isLocal && error instanceof SlowServerError)
-      throw new SlowServerError(`${error.message}; no second copy was started in its directory`)
+      throw new SlowServerError(
+        `${firstLineOfError(error)}; no second copy was started in its directory`,
+      )
   }
 }
 

@@ -1,4 +1,4 @@
-/** Waits for the exit of a process that is not a child of this one. */
+/** Waits for the exit of a process that is not a child of this one. Linux only. */
 
 import { setTimeout as sleep } from 'node:timers/promises'
 import { readProcessStat } from '../../system/processes/stat.js'
@@ -16,12 +16,7 @@ export async function waitForProcessExit(pid: number, timeoutMs: number): Promis
 }
 
 function isRunning(pid: number): boolean {
-  try {
-    process.kill(pid, 0)
-  } catch {
-    // ESRCH, or EPERM if another user's process has the pid by now.
-    return false
-  }
+  const state = readProcessStat(pid)?.state
   // In a container without an init process, nobody reaps a daemon.
-  return readProcessStat(pid)?.state !== 'Z'
+  return state !== undefined && state !== 'Z'
 }
