@@ -262,3 +262,16 @@ testScripts({
     `${bothDieInStop}; turn: spawn 3; turn: spawn 4; turn`,
   ],
 })
+
+t.test('graceful stop: with forbidsSpawns, no kid is replaced for the backlog', async (t) => {
+  for (const forbidsSpawns of [false, true]) {
+    const scenario = Scenario.ready({ startKids: 1, maxKids: 1 })
+    scenario.arrive(2)
+    scenario.dispatch({ type: 'stop', graceful: true, backlogLengths: [2], forbidsSpawns })
+    scenario.dispatch({ type: 'reaped', kid: 1, ending: 'crashed' })
+    t.equal(
+      effectTypes([...scenario.turn(), ...scenario.advance(2_000)]).includes('spawn'),
+      !forbidsSpawns,
+    )
+  }
+})

@@ -177,7 +177,7 @@ test("ctl: commands for a listed server without a control socket go to the list'
     ['failed', 'reload a', started, '/start?name=a'],
     ['failed', 'status a', notRunning('failed')],
     ['failed', `status ${wholeList}`, /^server +a\nphase +failed\nexit 3$/],
-    ['failed', `status --json ${wholeList}`, /^exit 3$/],
+    ['failed', `status --json ${wholeList}`, /^{"name":"a","pid":null,"phase":"failed".*\nexit 3$/],
     ['failed', `status --ready ${wholeList}`, notRunning('failed')],
     ['up', `status --ready ${wholeList}`, noSocket],
     ['resting', 'stop', stopped, '/stop?name=a'],
