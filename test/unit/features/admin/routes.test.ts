@@ -54,6 +54,7 @@ test('read-only admin routes: only trusted clients see labels, options and files
   server.setKid(1, { activeBatches: [{ seq: 1, count: 1, startedAt: 5, label: 'secret' }] })
   const clients = ['first', 'later', 'other'].map((text, i) => ({ seq: i < 2 ? 1 : 2, text }))
   Object.assign(server, { requestConnectionReport: async () => ({ clients, detached: [] }) })
+  Object.assign(server, { listSymlinks: () => [] })
   for (const url of ['/status', '/kids', '/kids/N', '/connections', '/fpm?full']) {
     t.match(await call(url), 'secret', url)
     t.notMatch(await call(url, { isTrusted: false }), /secret|^4/, url)
