@@ -3,6 +3,7 @@
  * users and other containers must not keep them from starting.
  */
 
+import { setTimeout as sleep } from 'node:timers/promises'
 import { isSameFile } from '../../common/directory.js'
 import { PreforkdError } from '../../common/errors.js'
 import type { ListReport } from '../../features/admin/list-report.js'
@@ -31,6 +32,7 @@ interface ListIdentity {
 
 /** How often to check that a stopping server still responds. */
 const stopCheckIntervalMs = 5_000
+const reapPollIntervalMs = 100
 
 /**
  * Returns those of `names` that a new supervisor should start, and tells the user about the others.
@@ -88,6 +90,9 @@ export async function waitForStoppingServers(
     process.stderr.write(`preforkd: waiting for ${name} (pid ${pid}), which is stopping\n`)
     while (!(await waitForProcessExit(pid, stopCheckIntervalMs)))
       assertNoSilentNamesake(await findServers({ pid: `${pid}` }))
+    // Until its supervisor has reaped it, that still reports it as running.
+    const hasMember = ({ servers }: ListReport): boolean => servers.some((each) => each.pid === pid)
+    while ((await findSameLists(list)).some(hasMember)) await sleep(reapPollIntervalMs)
   })
   await Promise.all(waits)
 }

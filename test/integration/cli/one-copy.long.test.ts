@@ -2,7 +2,7 @@
 
 import { existsSync, readFileSync, rmSync, symlinkSync } from 'node:fs'
 import { test } from 'tap'
-import { signal, waitUntil } from '../../support/harness/processes.js'
+import { signal, waitUntil, withTimeout } from '../../support/harness/processes.js'
 import { Account, appSource, pidIn } from './account.js'
 
 const file = 'preforkd.config.json'
@@ -83,7 +83,8 @@ test('server list: a start waits for a server in its stopDelay', async (t) => {
   const second = account.start(['-d'])
   await waitUntil(() => second.stderr.includes('waiting for web'), 'the notice')
   await signal(pid, 'SIGQUIT')
-  await waitUntil(() => second.stdout.includes('web: ready'), 'the new server')
+  await withTimeout(second.ended, 'the second start')
+  t.match(second.stdout, /^web: ready/, second.stderr)
   await stopAll(account)
 })
 
@@ -166,9 +167,12 @@ test('start NAME: fails while the first start is being retried', async (t) => {
 
 test('startup: warns about a missing app, but not about a server of a list', async (t) => {
   const account = new Account(t, { 'job.js': jobSource })
-  account.write(file, job('a'))
-  t.match(await account.run(['startup', 'a']), { exit: 0, stderr: /shop\/a, but there is no such/ })
+  account.write(file, job('website'))
+  t.match(await account.run(['startup', 'website']), {
+    exit: 0,
+    stderr: /website, but there is no such/,
+  })
   t.notMatch((await account.run(['startup', 'job'])).stderr, 'no such')
-  account.write(file, [job('a')])
-  t.notMatch((await account.run(['startup', 'a'])).stderr, 'no such')
+  account.write(file, [job('website')])
+  t.notMatch((await account.run(['startup', 'website'])).stderr, 'no such')
 })
