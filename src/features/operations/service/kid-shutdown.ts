@@ -55,7 +55,7 @@ export function createKidShutdownFeature(server: ServerView): ParentFeature {
       if (wasUp && !mayKidsStopServer(server.options)) return
       const reason = `kid ${kid} ended with exit code ${code}, which asks for no restart: the server is stopping`
       server.stopWithError(new KidStopError(reason))
-      if (record?.stage !== 'leaving' || !record.hasClosedPipe || record.isExitExpected) return
+      if (record?.stage !== 'leaving' || record.isExitExpected) return
       // A successor is spawned when the pipes close, just before the exit code is known. A graceful
       // stop would let it load the app.
       for (const { number, stage, since } of server.parent?.state.kids.values() ?? []) {
