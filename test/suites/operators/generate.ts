@@ -1,7 +1,14 @@
 /** Generates a sequence from a seed, by a random walk of the model. */
 
 import { Random } from '../explore/random.js'
-import { applyStep, createModel, isRunning, isSpecified, type Model } from './model.js'
+import {
+  applyStep,
+  createModel,
+  isRunning,
+  isSpecified,
+  type Model,
+  selectServers,
+} from './model.js'
 import {
   type Action,
   actions,
@@ -37,14 +44,23 @@ export function generateSequence(seed: number, stepCount: number): Sequence {
   for (let index = 0; index < stepCount; index++) {
     const { release, broken } = model.disk
     const isInUse = model.servers.some(({ current }) => current.release === release)
-    if (random.chance(isInUse || broken.length > 0 ? 55 : 15)) {
+    const canDeploy = !racesWithRestart(model, { action: 'deploy' })
+    if (canDeploy && random.chance(isInUse || broken.length > 0 ? 55 : 15)) {
       const name = random.pick(names)
       addStep(random.chance(25) ? { action: 'deploy-broken', name } : { action: 'deploy' })
     }
-    const choices = allSteps.filter((step) => isSpecified(model, step))
+    const choices = allSteps.filter(
+      (step) => isSpecified(model, step) && !racesWithRestart(model, step),
+    )
     addStep(random.pick(choices.flatMap((step) => Array<Step>(weighStep(model, step)).fill(step))))
   }
   return { setup, steps }
+}
+
+/** Whether the result depends on how far a parent's start has got, which no seed can replay. */
+function racesWithRestart(model: Model, step: Step): boolean {
+  const isRestarting = selectServers(model, step).some(({ phase }) => phase === 'restarting')
+  return isRestarting && step.action !== 'stop'
 }
 
 /** Favors the steps that change something, and those that are seldom possible. */

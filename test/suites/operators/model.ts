@@ -19,8 +19,11 @@ export interface Copy {
 
 export interface Server {
   readonly name: ServerName
-  /** A `failing` server has no good code, and retries. It may come up at any time after a deploy. */
-  phase: 'stopped' | 'up' | 'failing'
+  /**
+   * Without good code, a `failing` server keeps starting kids, and the list of a `restarting` one
+   * keeps starting parents. After a deploy, both may come up at any time.
+   */
+  phase: 'stopped' | 'up' | 'failing' | 'restarting'
   /** What runs while the server is up. */
   current: Copy
   /** What a rollback returns to. */
@@ -68,7 +71,8 @@ export function isRunning({ phase }: Server): boolean {
   return phase !== 'stopped'
 }
 
-function selectServers({ servers }: Model, { name }: Step): Server[] {
+/** The servers that a step is for. */
+export function selectServers({ servers }: Model, { name }: Step): Server[] {
   return servers.filter((server) => name === undefined || server.name === name)
 }
 
@@ -168,7 +172,7 @@ function startServers(model: Model, step: Step, shell: Environment): boolean[] {
 
 function startServer(model: Model, server: Server): boolean {
   if (!model.disk.broken.includes(server.name)) return upgradeServer(model, server, server.env)
-  if (model.setup.shape === 'list') server.phase = 'failing'
+  if (model.setup.shape === 'list') server.phase = 'restarting'
   return false
 }
 

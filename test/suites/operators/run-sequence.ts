@@ -10,9 +10,17 @@ import {
   isSpecified,
   type Model,
   type Server,
+  selectServers,
   shellEnvironment,
 } from './model.js'
-import { formatSequence, formatStep, type Sequence, type Setup, type Step } from './sequence.js'
+import {
+  type Action,
+  formatSequence,
+  formatStep,
+  type Sequence,
+  type Setup,
+  type Step,
+} from './sequence.js'
 import { expectedReport, Site } from './site.js'
 
 /** The first difference from the model. */
@@ -56,9 +64,9 @@ export async function runSequence(
         record.command = command
         const startsCanary = action === 'canary' && model.succeeds
         if (startsCanary) await command.waitForOutput('canary: ')
-        else await checkExitCode(command, 'the command', model.succeeds)
+        else await checkExitCode(command, action, model.succeeds)
         if (startsCanary || !model.servers.some(({ canary }) => canary)) {
-          if (canaryCommand) await checkExitCode(canaryCommand, 'the canary', action === 'promote')
+          if (canaryCommand) await checkExitCode(canaryCommand, 'canary', action === 'promote')
           canaryCommand = startsCanary ? command : undefined
         }
       }
@@ -91,16 +99,18 @@ function commandArgs({ shape }: Setup, { action, name }: Step): string[] {
   return [action === 'reload-env' ? 'restart' : action, ...selector, ...updateEnv]
 }
 
-async function killCopies(site: Site, { servers }: Model, step: Step): Promise<void> {
-  const names = step.name === undefined ? servers.map(({ name }) => name) : [step.name]
-  for (const pid of names.flatMap((name) => site.copyPids(name))) await signal(pid, 'SIGKILL')
+async function killCopies(site: Site, model: Model, step: Step): Promise<void> {
+  const pids = selectServers(model, step).flatMap(({ name }) => site.copyPids(name))
+  for (const pid of pids) await signal(pid, 'SIGKILL')
 }
 
-async function checkExitCode(command: TestProcess, label: string, succeeds: boolean) {
-  const exit = await withTimeout(command.ended, `the exit of ${label}`)
-  // 1 is for what a server could not do, and 3 for kids that cannot start.
-  if (!(succeeds ? [0] : [1, 3]).includes(exit as number))
-    throw new Error(`${label} should ${succeeds ? 'succeed' : 'fail'}, but exited with ${exit}`)
+async function checkExitCode(command: TestProcess, action: Action, succeeds: boolean) {
+  const exit = await withTimeout(command.ended, `the exit of ${action}`)
+  // A failed start has the code of a parent, or that of a command if it asks a running list.
+  const failureCodes = action === 'start' ? [1, 3] : [1]
+  const codes = succeeds ? [0] : failureCodes
+  if (!codes.includes(exit as number))
+    throw new Error(`${action} exited with ${exit} instead of ${codes.join(' or ')}`)
 }
 
 /**
@@ -117,7 +127,8 @@ async function checkServer(site: Site, model: Model, server: Server, { action }:
   const findDifference = async () => {
     const reports = (await site.collectReports(name)).sort()
     if (site.hasWorkerOverlapped()) throw new Error('two copies of the worker ran at once')
-    if (phase === 'failing' || reports.join() === expected.join()) return []
+    if (phase === 'failing' || phase === 'restarting') return []
+    if (reports.join() === expected.join()) return []
     const mayBeDraining = phase === 'up' && expected.every((each) => reports.includes(each))
     if (!mayBeStarting && !mayBeDraining) throw new Error(describe('runs', reports))
     return [describe('runs', reports)]
