@@ -17,7 +17,7 @@ import type { ParentIo } from './parent-io.js'
 /*
  * In each event loop iteration, timers and poll callbacks dispatch events, and the first event
  * schedules a setImmediate. There `#runTurn` runs once, after all events, so the round has seen
- * every received status (see core/state-machine.ts).
+ * every received status (see core/round.ts).
  *
  * Each event is one step of the core. All effects of a step are performed and reported before the
  * next step. Events that occur in the meantime, such as a closed pipe or a call to stop(), are
