@@ -14,7 +14,21 @@ concurrency:
   cancel-in-progress: ${{ github.event_name == 'pull_request' }}
 
 jobs:
+  lint:
+    name: Lint and types
+    runs-on: ubuntu-24.04
+    timeout-minutes: 15
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/setup-node@v5
+        with:
+          node-version: 24
+      - run: .ci/run lint
+
   test:
+    needs: lint
     name: Node.js ${{ matrix.node }}
     runs-on: ubuntu-24.04
     timeout-minutes: 90
@@ -33,7 +47,7 @@ jobs:
           node-version: ${{ matrix.node }}
       # As root, the script installs the programs that tests need, runs the tests as the user
       # nobody, and then runs those that need root. sudo would reset PATH and CI.
-      - run: sudo env "PATH=$PATH" CI=true .ci/run
+      - run: sudo env "PATH=$PATH" CI=true .ci/run quick long package
 
   macos:
     name: macOS

@@ -158,6 +158,15 @@ t.test('docs: the index links to every manual page exactly once', async (t) => {
   )
 })
 
+t.test('docs: the functions and tests of the rules in design.md exist', async (t) => {
+  const rules = [...readText('docs/dev/design.md').matchAll(/`(\S+)` in `(\S+)` \| `(\S+)` \|$/gm)]
+  t.ok(rules.length > 0)
+  for (const [, name, source = '', testFile = ''] of rules) {
+    t.ok(readText(source).includes(`${name}(`), `${source} has ${name}`)
+    t.ok(existsSync(join(root, testFile)), testFile)
+  }
+})
+
 t.test('docs: config-files.md lists every hook', async (t) => {
   const page = readText('docs/reference/config-files.md')
   for (const name of Object.keys(hookOptionDefinitions)) t.match(page, `\`${name}\``)
@@ -168,7 +177,7 @@ t.test(
   async (t) => {
     const screen = readText('README.md').split('\n').slice(0, 24).join('\n')
     t.match(screen, '    npm ci && npm start\n    npm ci && npm test\n')
-    t.match(readText('.ci/run'), /^\(npm ci && npm test\)$/m)
+    t.match(readText('.ci/run'), /^npm ci$.* npm test$/ms)
     const { version } = JSON.parse(readText('package.json'))
     t.match(screen, `Version ${version}`)
     t.match(readText('CHANGELOG.md'), `\n## ${version}`)
