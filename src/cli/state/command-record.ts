@@ -21,9 +21,10 @@ export interface CommandRecord {
 
 /**
  * The saved variables that `--update-env` rewrites. PORT and XDG_STATE_HOME are left out, because a
- * reload moves neither the listeners nor the log.
+ * reload moves neither the listeners nor the log. So is NODE_OPTIONS: a debugger's terminal preloads
+ * a temporary file with it, and no later start would succeed without that file.
  */
-const rewrittenNames = ['NODE_ENV', 'NODE_OPTIONS', 'WEB_CONCURRENCY']
+const rewrittenNames = ['NODE_ENV', 'WEB_CONCURRENCY']
 
 /** The variables that decide how a server runs. Others are left out, because they may be secret. */
 export function pickServerVariables(env: NodeJS.ProcessEnv): Record<string, string> {

@@ -38,14 +38,20 @@ test('--update-env: the variables of npm start apply on top, and a warning names
 })
 
 test('--update-env: only a success rewrites the NODE_ENV of start NAME and startup', async (t) => {
-  const account = new Account(t, { 'server.js': reportingApp('[env.NODE_ENV, env.KEY, env.PORT]') })
+  const account = new Account(t, {
+    'server.js': reportingApp(
+      '[env.NODE_ENV, env.KEY, env.PORT, /expose-gc/.test(env.NODE_OPTIONS)]',
+    ),
+  })
   await account.output([...serverFlags, 'server.js'])
-  await account.output(update, { env: { NODE_ENV: 'production', KEY: 'secret', PORT: '1' } })
+  await account.output(update, {
+    env: { NODE_ENV: 'production', KEY: 'secret', PORT: '1', NODE_OPTIONS: '--expose-gc' },
+  })
   t.equal((await account.run(update, withNodeEnv('bad'))).exit, 1)
   t.match(await account.output(['startup']), 'NODE_ENV=production')
   await stopServers(account)
   await account.output(['start', 'a'])
-  t.equal(await fetchReport(account), 'production,,')
+  t.equal(await fetchReport(account), 'production,,,false')
   await upgradeServer(account, ['--update-env'], withNodeEnv('staging'))
   t.match(await account.output(['startup']), 'NODE_ENV=staging')
   await stopServers(account)
