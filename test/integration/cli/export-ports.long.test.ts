@@ -75,3 +75,17 @@ test('exported app: never answers on the port of a further server in a reload or
   }
   t.strictSame(run.lines(/^the app has opened/), [`the app has opened 127.0.0.1:${port + 1}`])
 })
+
+test('exported app: probes on loopback in two kids at once do not leave its port there', async (t) => {
+  const late = `const probe = require('node:net').createServer()
+    process.once('SIGURG', () =>
+      probe.close(() => createServer(app).listen(port, () => console.log('has moved'))))
+    probe.listen(port, '127.0.0.1', () => console.log('probes', process.pid))`
+  const { run, port, startDatabase } = await start(t, late, 2)
+  await startDatabase()
+  for (const [i, line] of run.lines(/^probes /).entries()) {
+    process.kill(Number(line.split(' ')[1]), 'SIGURG')
+    await run.logged(/^has moved/, i + 1)
+  }
+  t.equal(await fetchBody('127.0.0.2', port), 'app')
+})

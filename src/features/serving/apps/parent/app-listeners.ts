@@ -293,8 +293,9 @@ export class AppListeners {
   }
 
   /**
-   * Shuts a listener that is more public than `wanted`, and returns whether it did. It does not wait
-   * for the other kids, because new ones could keep it open forever.
+   * Shuts a listener that is more public than `wanted`, or that only a probe has narrowed, and
+   * returns whether it did. It does not wait for the other kids, because new ones could keep it
+   * open forever.
    */
   #narrow(kid: KidNumber, listener: ListenerNumber, wanted: TcpAddress): boolean {
     const { state } = this.#parent
@@ -303,7 +304,9 @@ export class AppListeners {
     if (ownKid === undefined || isExiting(ownKid) || state.phase !== 'running') return false
     // In an upgrade, the other parent uses the same socket.
     if (inherited || state.isUpgrading) return false
-    if (!getListener(state, listener).open || !isWiderThan(address, wanted)) return false
+    if (!getListener(state, listener).open || address.kind !== 'tcp') return false
+    const undoesProbe = this.#narrowedAddress !== undefined && isWiderThan(wanted, address)
+    if (!undoesProbe && !isWiderThan(address, wanted)) return false
     const addressText = formatListenAddress(address)
     // An old release needs its address if the reload fails.
     const needsIt = ({ number, generation }: KidView) =>
