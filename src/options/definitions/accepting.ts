@@ -132,7 +132,7 @@ export const acceptOptionDefinitions = {
     default: '1s',
     defaultDescription: '1s, but hangTimeout for blocked kids',
     description:
-      'A kid is killed if it does not answer an order to accept a connection within this time. Unless you set this option, hangTimeout applies instead to a kid whose event loop is blocked.',
+      'A kid is killed if it does not answer an order to accept a connection within this time. If its event loop is blocked, hangTimeout applies instead, unless you set this option, or set lateAfter to never as in the classic round.',
     consumers: ['core'],
   },
   readyTimeout: {
