@@ -40,8 +40,7 @@ export function openLog(options: LogOptions): Log {
   const hasColors = !process.env.NO_COLOR
   return {
     ...openOnStderr(options, {
-      wrapDestination: (destination) =>
-        prettyDestination(destination, hasColors, options.name !== undefined),
+      wrapDestination: (destination) => prettyDestination(destination, hasColors, options),
     }),
     hasColors,
   }
@@ -112,12 +111,12 @@ export function reopenLogFile(
 function prettyDestination(
   destination: DestinationStream,
   hasColors: boolean,
-  hasServerName: boolean,
+  options: LogOptions,
 ): DestinationStream {
   return {
     write(line) {
       const record = parseJsonObject(line) ?? { time: Date.now(), msg: line.trimEnd() }
-      destination.write(prettyPrint(record, hasColors, hasServerName))
+      destination.write(prettyPrint(record, hasColors, options))
     },
   }
 }

@@ -4,6 +4,7 @@
  */
 
 import type { JsonObject } from '../../../parent/reporting/json-object.js'
+import type { LogOptions } from '../../../parent/reporting/log.js'
 import { formatRecordLines } from './record-text.js'
 
 /**
@@ -21,8 +22,15 @@ const levelStyles: readonly (readonly [level: number, colour: number, word: stri
 const LISTEN_ADDRESS_PATTERN = /(?<= on |, )(\[[\da-f:]+\]|[\d.]+):(\d+)/g
 const wildcardHosts = new Set(['0.0.0.0', '[::]'])
 
+type ServerOptions = Pick<LogOptions, 'name' | 'serves' | 'listen'>
+
 /** Formats one line, including its newline. `line` is pino's JSON record. */
-export function prettyPrint(line: JsonObject, hasColours: boolean, hasServerName = false): string {
+export function prettyPrint(
+  line: JsonObject,
+  hasColours: boolean,
+  options: ServerOptions = {},
+): string {
+  const hasServerName = options.name !== undefined
   const { time, level, stream } = line
   const clockTime = new Date(typeof time === 'number' ? time : Date.now())
     .toTimeString()
@@ -34,9 +42,16 @@ export function prettyPrint(line: JsonObject, hasColours: boolean, hasServerName
   const texts = stream === undefined ? [lines.join('\n')] : lines
   const format = (text: string) =>
     hasColours
-      ? `\x1b[2m${clockTime}\x1b[0m \x1b[${colour}m${text.startsWith('ready: ') ? hyperlinkAddresses(text) : text}\x1b[0m\n`
+      ? `\x1b[2m${clockTime}\x1b[0m \x1b[${colour}m${text.startsWith('ready: ') && mayServePlainHttp(options) ? hyperlinkAddresses(text) : text}\x1b[0m\n`
       : `${clockTime} ${stream === undefined ? prefix : ''}${text}\n`
   return texts.map(format).join('')
+}
+
+/** The parent does not know the protocol of an `app` or a `server`, but it is usually HTTP. */
+function mayServePlainHttp({ serves, listen }: ServerOptions): boolean {
+  if (listen?.some(({ tls }) => tls)) return false
+  if (serves?.kind === 'handler') return serves.protocol === 'http'
+  return serves?.kind !== 'program' && serves?.kind !== 'kid'
 }
 
 /** Wraps addresses in OSC 8 hyperlinks, which terminals make clickable. */

@@ -37,3 +37,20 @@ test('prettyPrint: the addresses of the ready line are links that a browser can 
   t.match(line, '\x1b]8;;http://localhost:80\x1b\\0.0.0.0:80\x1b]8;;\x1b\\')
   t.match(line, '\x1b]8;;http://[::1]:81\x1b\\[::1]:81\x1b]8;;\x1b\\')
 })
+
+test('prettyPrint: the ready line has no http:// link for raw TCP, SCGI or TLS', async (t) => {
+  const http = { kind: 'handler', path: '/h.mjs', protocol: 'http' } as const
+  for (const [options, hasLink] of [
+    [{ serves: http }, true],
+    [{ serves: { kind: 'app', path: '/app.js', args: [] } }, true],
+    [{ serves: { kind: 'server', command: 'gunicorn' } }, true],
+    [{ serves: { ...http, protocol: 'tcp' } }, false],
+    [{ serves: { ...http, protocol: 'scgi' } }, false],
+    [{ serves: { kind: 'program', command: 'cat' } }, false],
+    [{ serves: { kind: 'kid', command: './kid' } }, false],
+    [{ serves: http, listen: [{ kind: 'loopback', name: '80', port: 80, tls: true }] }, false],
+  ] as const) {
+    const line = prettyPrint({ time, msg: 'ready: 1 kid on 127.0.0.1:80' }, true, options)
+    t.equal(line.includes('http://'), hasLink, JSON.stringify(options))
+  }
+})
