@@ -61,7 +61,8 @@ export async function describeRunningInstance(
     const [label, selector] = name === '' ? ['this server', `--pid ${pid}`] : [name, name]
     return `${label} (pid ${pid}${failing ? ', failing' : ''}); nothing was started: preforkd reload ${selector} applies changes, and another --name starts a second copy`
   }
-  assertNoSilentNamesake(namesakes)
+  // Servers without a name are no namesakes: one directory may have several different ones.
+  if (name !== '') assertNoSilentNamesake(namesakes)
   return undefined
 }
 

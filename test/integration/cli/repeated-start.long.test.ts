@@ -40,6 +40,17 @@ test('--daemon --name: a second start on the same port does nothing, and start N
   t.match(await account.run(['start', 'all']), { exit: 2, stderr: /start NAME \(recent: web\)/ })
 })
 
+test('--daemon: a second start of a worker without a name does nothing', async (t) => {
+  const account = new Account(t, { 'job.js': jobSource, 'other.js': jobSource })
+  const flags = ['-d', '--listen', 'off']
+  await account.output([...flags, 'job.js'])
+  t.match(await account.run([...flags, 'job.js']), { exit: 0, stderr: /already running/ })
+  await account.output([...flags, 'other.js'])
+  t.equal(namesIn(await account.output(['list', '--json'])).length, 2)
+  await account.output(['kill'])
+  await account.waitUntilEmpty()
+})
+
 test('CLI: the name "all" selects every server of the user, unless a server has that name', async (t) => {
   const job = (name: string) => ({ name, app: 'job.js', listen: 'off' })
   const account = new Account(t, {
