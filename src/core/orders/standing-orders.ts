@@ -1,16 +1,12 @@
 /** Decides which kids get standing orders: busy kids, and idle kids that are quick. */
 
+import { MAX_STANDING_ORDER_SIZE } from '../../protocol/standing-order-size.js'
 import { isWithheldFromOrders, type Kid, servesListener } from '../kids/kid-record.js'
 import { getKidState } from '../kids/kid-states.js'
 import type { State } from '../state.js'
 import { poolSnapshot, type Step } from '../step.js'
 import { sendAcceptOrder } from './orders.js'
 
-/**
- * The maximum number of connections in one standing order for a quick kid. With one connection per
- * order, the kid would wait for the parent between connections.
- */
-const maxStandingOrderSize = 8
 /** The size of a long order, which usually ends early, when the kid finds the backlog empty. */
 const longOrderSize = 64
 /**
@@ -113,7 +109,7 @@ function standingOrderSize(
   if (fairShare >= 1 && canTakeLongOrder(state, kid)) return longOrderSize
   const { hasShortConnections, slots, connectionLimit, acceptedCount } = kid
   const max = hasShortConnections
-    ? Math.max(slots, Math.min(maxStandingOrderSize, Math.floor(fairShare / 2)))
+    ? Math.max(slots, Math.min(MAX_STANDING_ORDER_SIZE, Math.floor(fairShare / 2)))
     : slots
   return Math.min(fairShare, uncoveredCount, max, connectionLimit - acceptedCount)
 }

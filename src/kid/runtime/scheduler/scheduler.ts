@@ -5,6 +5,7 @@
 
 import type { OrderCommand } from '../../../protocol/commands.js'
 import { PARKED_SEQ } from '../../../protocol/limits.js'
+import { MAX_STANDING_ORDER_SIZE } from '../../../protocol/standing-order-size.js'
 import type { Status } from '../../../protocol/statuses.js'
 import { isWriteRequest, nextRequestToStart } from './request-queue.js'
 import type {
@@ -54,6 +55,7 @@ export function createScheduler(rules: SchedulerRules): Scheduler {
     admittedWork: undefined,
     takesOrders: true,
     standingOrder: undefined,
+    hasDetachedInLongOrder: false,
     reservedUntil: undefined,
     isSlotOwedToBacklog: false,
     isBacklogsTurn: false,
@@ -88,6 +90,7 @@ export function step(scheduler: Scheduler, event: Event): Action[] {
     case 'next':
       if (!scheduler.takesOrders) return [acceptAction(scheduler, event)]
       scheduler.standingOrder = event
+      scheduler.hasDetachedInLongOrder = false
       // A blocking kid handles the standing order after it has read all its commands.
       return !scheduler.rules.isSequential && isStandingOrderDue(scheduler) && canAccept(scheduler)
         ? [acceptAction(scheduler, event)]
@@ -131,6 +134,7 @@ export function step(scheduler: Scheduler, event: Event): Action[] {
       markChanged(scheduler, connection)
       const statusActions = sendStatuses(scheduler, { type: 'detach', seq, count: 1 })
       scheduler.reportedActiveCount--
+      scheduler.hasDetachedInLongOrder = isLongOrder(scheduler, scheduler.standingOrder)
       removeConnection(scheduler, connection)
       return [...statusActions, ...assignFreeSlots(scheduler), ...reportIfOrderDue(scheduler)]
     }
@@ -197,6 +201,16 @@ function acceptAction(scheduler: Scheduler, order: OrderCommand): Action {
   return { type: 'accept', order, count: takesOrders ? count : 0 }
 }
 
+/** The parent cannot recall a long order, so one kid would get a whole burst of lasting connections. */
+function mustEndLongOrder(scheduler: Scheduler, order: OrderCommand): boolean {
+  const hasLastingConnection = scheduler.parkedCount > 0 || scheduler.hasDetachedInLongOrder
+  return hasLastingConnection && isLongOrder(scheduler, order)
+}
+
+function isLongOrder({ rules }: Scheduler, order: OrderCommand | undefined): boolean {
+  return rules.slots === 1 && order !== undefined && order.count > MAX_STANDING_ORDER_SIZE
+}
+
 function replyToOrder(
   scheduler: Scheduler,
   { order, attemptedCount, count, code }: Extract<Event, { type: 'accepted' }>,
@@ -205,18 +219,18 @@ function replyToOrder(
   const remaining = order.count - count
   // A standing order stays open for further slots, unless the backlog is empty.
   const staysOpen = order.type === 'next' && count > 0 && remaining > 0 && code === ''
-  const isBacklogDrained = count < attemptedCount
+  const endsEarly = count < attemptedCount || mustEndLongOrder(scheduler, order)
   const statuses = takeUnreportedChanges(scheduler)
   statuses.push(
     code === '' ? { type: 'accepted', seq, count } : { type: 'failed', seq, count, code },
   )
-  if (staysOpen && isBacklogDrained) statuses.push({ type: 'accepted', seq, count: 0 })
+  if (staysOpen && endsEarly) statuses.push({ type: 'accepted', seq, count: 0 })
   const statusActions = writeStatuses(scheduler, statuses)
   if (order.type === 'queue') {
     scheduler.parkedCount += count
     return statusActions
   }
-  if (staysOpen && !isBacklogDrained) scheduler.standingOrder = { ...order, count: remaining }
+  if (staysOpen && !endsEarly) scheduler.standingOrder = { ...order, count: remaining }
   scheduler.activeConnectionCount += count
   scheduler.reportedActiveCount += count
   scheduler.isSlotOwedToBacklog = attemptedCount === 0 && scheduler.takesOrders

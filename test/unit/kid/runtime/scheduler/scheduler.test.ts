@@ -281,3 +281,23 @@ test('kid scheduler: detach drops waiting requests, and is not reported urgently
   t.strictSame([kid.started, kid.connection('a').waitingWork, kid.urgent], [['a'], [], 0])
   t.equal(kid.take(), 'resume 1 1\ndetach 1 1\n')
 })
+
+for (const [fate, count, endsEarly] of [
+  ['parked', 64, true],
+  ['detached', 64, true],
+  ['closed', 64, false],
+  ['parked', 8, false],
+  ['detached', 8, false],
+] as const) {
+  const result = endsEarly ? 'ends' : 'stays open'
+  test(`a standing order for ${count} ${result} after a ${fate} connection`, async (t) => {
+    const kid = new SchedulerHarness()
+    kid.backlog = 100
+    kid.order(count, true)
+    if (fate === 'parked') kid.end('1.0')
+    else if (fate === 'closed') kid.complete('1.0')
+    else kid.dispatch({ type: 'detach', connection: kid.connection('1.0') })
+    t.equal(kid.report().endsWith('accepted 1 0\n'), endsEarly)
+    t.equal(kid.scheduler.standingOrder === undefined, endsEarly)
+  })
+}
