@@ -60,8 +60,11 @@ async function start(t: Test, handler: string, flags: string[], count: number, r
   const clients = spawn(nsenter, [...link.far, ...program], { stdio: ['pipe', 'pipe', 'inherit'] })
   t.teardown(() => clients.kill('SIGKILL'))
   const responseCount = () => run.stderr.split('responds').length - 1
+  let stopped: Promise<unknown> | undefined
+  const stop = () => (stopped ??= run.stop(t))
   return {
     responseCount,
+    stop,
     waitForResponses: (wanted: number) =>
       waitUntil(() => responseCount() >= wanted, `${wanted} responses`),
     /** The server's side of each connection, as `ss` describes it. */
@@ -71,7 +74,7 @@ async function start(t: Test, handler: string, flags: string[], count: number, r
       clients.stdin.end(`${JSON.stringify(input)}\n`)
       const output = Promise.all([json(clients.stdout), once(clients, 'close')])
       const [results] = await withTimeout(output, 'the downloads', 60_000)
-      await run.stop(t)
+      await stop()
       await link.close()
       return results
     },
@@ -108,6 +111,24 @@ test('large response: the 129th slow client keeps its slot', { skip }, async (t)
   await waitForStall(server, 300)
   t.equal(server.responseCount(), 129)
   t.strictSame(await server.resumeAndStop(), Array(132).fill(size))
+})
+
+test('large response: a blocking write with a long timeout keeps its slot', { skip }, async (t) => {
+  const handler = '(connection) => { connection.timeout = 120_000; connection.write(body()) }'
+  const server = await start(t, handler, ['--blocking', 'on'], 2)
+  await server.waitForResponses(1)
+  await waitForStall(server, 300)
+  t.equal(server.responseCount(), 1)
+  t.strictSame(await server.resumeAndStop(), [size, size])
+})
+
+test('large response: a stop waits for a client that has stalled', { skip }, async (t) => {
+  const server = await start(t, '(socket) => socket.end(body())', [], 1)
+  await server.waitForResponses(1)
+  await waitForStall(server, 5_000)
+  void server.stop()
+  await waitForStall(server, 9_000)
+  t.strictSame(await server.resumeAndStop(), [size])
 })
 
 for (const [kind, request] of Object.entries({ keepAlive, closing })) {

@@ -337,7 +337,9 @@ export class BlockingConnection {
       if (writtenBytes >= 0) bytes = bytes.subarray(writtenBytes)
       else {
         this.#throwUnlessRetriable(writtenBytes, 'writing to')
-        if (!this.mayOffloadOutput || !offloadOutput(this.#fd)) waitUntilWritable()
+        // The lingering close would give up on a stalled client before a longer timeout.
+        const mayOffload = this.mayOffloadOutput && this.timeout <= defaultTimeoutMs
+        if (!mayOffload || !offloadOutput(this.#fd)) waitUntilWritable()
       }
     }
   }

@@ -229,9 +229,9 @@ export class SocketConnection<Config extends HandlerConfig = HandlerConfig>
    */
   get #maxLingerStallMs(): number {
     const parking = slotOf(this.kid)?.parking
-    if (parking?.isPastStallDeadline) return idleAfterMs
     // In the kid's own buffer, this output would have waited without such a limit.
     if (this.#isOffloaded) return Infinity
+    if (parking?.isPastStallDeadline) return idleAfterMs
     if (!this.belongsToApp) return HALF_CLOSED_IDLE_MS
     return parking?.isDraining && this.socket.expectsNothing ? idleAfterMs : Infinity
   }
