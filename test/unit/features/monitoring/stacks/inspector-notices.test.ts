@@ -64,8 +64,13 @@ test('KidInspector: an exiting process does not wait for the parent to disconnec
   const kid = spawn(process.execPath, ['--inspect=127.0.0.1:0', '-e', code])
   t.teardown(() => kid.kill('SIGKILL'))
   const notices = new InspectorNotices()
-  kid.stderr.on('data', (chunk) => notices.scanStderr(chunk))
-  const inspection = new KidInspector({ pid: kid.pid, openInspector: () => true }, notices)
+  // On a busy machine, Node.js needs longer to start than an inspector may take to open.
+  await once(kid.stderr, 'readable')
+  const openInspector = () => {
+    kid.stderr.on('data', (chunk) => notices.scanStderr(chunk))
+    return true
+  }
+  const inspection = new KidInspector({ pid: kid.pid, openInspector }, notices)
   const exit = once(kid, 'exit')
   const limit = 60_000
   const startedAt = performance.now()
