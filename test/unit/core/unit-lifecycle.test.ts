@@ -134,8 +134,8 @@ testScripts({
   'cluster unit: a port that only the primary served is shut 1 s after it closes it': [
     { ...program, appsCallListen: true },
     `
-      begin; turn: watch, spawn 1; 1 opens: up 1; 1 forks: spawn 2; 1 closes; pass 999;
-      pass 1: unwatch, shutListener, unserved`,
+      begin; turn: watch, spawn 1; 1 opens: up 1; 1 forks: spawn 2; pass 1000 (so it is no probe);
+      1 closes; pass 999; pass 1: unwatch, shutListener, unserved`,
   ],
   'cluster unit as a canary: a worker that dies early does not count as a failed start': [
     program,
