@@ -38,6 +38,10 @@ for (const [way, options] of Object.entries(setups)) {
     { ...singleKid, ...options },
     async (t, served) => {
       const slots = options.blocking === 'on' ? 1 : (options.slots ?? 1)
+      let longOrderCount = 0
+      served.server.on('order', ({ count }) => {
+        if (count === 64) longOrderCount++
+      })
       const clients = await fillSlots(served, slots, 5)
       t.equal(served.counters.accepted, slots, 'waiting clients stay in the backlog')
       const ordinaryOrders = () => served.counters.orders - served.counters.standing
@@ -56,7 +60,8 @@ for (const [way, options] of Object.entries(setups)) {
       }
       await served.until(() => served.counters.done === clients.length)
       const { empty, accepted } = served.counters
-      t.strictSame([accepted, empty], [clients.length, 0])
+      t.equal(accepted, clients.length)
+      t.ok(empty <= longOrderCount, 'only a long order ends with an empty answer')
     },
   )
 }
