@@ -62,7 +62,10 @@ export class MultipleServersError extends UsageError {
   }
 }
 
-/** Loads a file that exports a list of servers and returns their names. @throws UsageError */
+/**
+ * Loads a file that exports a list of servers and returns their names.
+ * @throws UsageError
+ */
 export async function readServerNames(file: string): Promise<readonly string[]> {
   const exportedConfig = await loadExportedConfig(file)
   if (Array.isArray(exportedConfig)) return listServerNames(exportedConfig, file)

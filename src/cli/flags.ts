@@ -92,7 +92,8 @@ export function parseFlags(argv: readonly string[]): ParsedCommandLine {
 
 /**
  * Passes on the flags before a subcommand that select a server, as in `--only mail ctl stop`.
- * Returns the other flags that stand there. @throws UsageError
+ * Returns the other flags that stand there.
+ * @throws UsageError
  */
 function forwardSelectors(rootCommand: Command, command: Command): string[] {
   const selectors = ['ctl', 'top'].includes(command.name()) ? ['only', 'name', 'control'] : []
@@ -123,7 +124,8 @@ function isHelpFlag(arg: string): boolean {
 
 /**
  * Parses the arguments of a command that is not part of the root command. Returns the help text if
- * that was requested. @throws UsageError
+ * that was requested.
+ * @throws UsageError
  */
 export function parseCommand(command: Command, argv: readonly string[]): string | undefined {
   let helpText = ''

@@ -25,7 +25,8 @@ interface ResolvedArgs {
 
 /**
  * Returns the arguments in canonical form. Adds the variables that a command such as `npm start`
- * sets to `process.env`. @throws UsageError
+ * sets to `process.env`.
+ * @throws UsageError
  */
 export async function resolveArgs(argv: readonly string[], cwd: string): Promise<ResolvedArgs> {
   // The new parent of an upgrade repeats the command line of a server.

@@ -24,7 +24,10 @@ import {
   updateServerRecord,
 } from './state/server-record.js'
 
-/** Resolves to the exit code. @throws UsageError */
+/**
+ * Resolves to the exit code.
+ * @throws UsageError
+ */
 export async function runMultipleServers(
   { file, serverNames }: MultipleServersError,
   flags: ServerFlags,

@@ -31,8 +31,8 @@ export interface Invocation {
 }
 
 /**
- * Resolves to the exit code. @throws PreforkdError; MultipleServersError if the configuration file
- * defines several
+ * Resolves to the exit code.
+ * @throws PreforkdError; MultipleServersError if the configuration file defines several
  */
 export async function runServer(
   flags: ServerFlags,

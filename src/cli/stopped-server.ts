@@ -56,7 +56,10 @@ function readRecords(): ServerRecord[] {
   return [...records.filter((each) => !each.isAttempt), ...records.filter((each) => each.isAttempt)]
 }
 
-/** Returns undefined if no server of that name is known. @throws UsageError with what to type */
+/**
+ * Returns undefined if no server of that name is known.
+ * @throws UsageError with what to type
+ */
 export async function findStoppedServer(
   name: string,
   cwd: string,
@@ -91,7 +94,10 @@ function warnAboutOldDirectory(name: string, cwd: string): void {
 `)
 }
 
-/** The command that starts a server again as a daemon. @throws UsageError with what to type */
+/**
+ * The command that starts a server again as a daemon.
+ * @throws UsageError with what to type
+ */
 export function startCommandOf(record: ServerRecord): CommandRecord {
   const { name, projects, command } = record
   const systemd = findServerUnit(record)
@@ -107,7 +113,10 @@ export function startCommandOf(record: ServerRecord): CommandRecord {
   throw new UsageError(`the server ${name} is stopped, and no running list has it: ${advice}`)
 }
 
-/** Runs the command again in the background. Resolves to the exit code. @throws PreforkdError */
+/**
+ * Runs the command again in the background. Resolves to the exit code.
+ * @throws PreforkdError
+ */
 export function rerunCommandAsDaemon(
   { cwd, args, variables }: CommandRecord,
   callerEnv: NodeJS.ProcessEnv,

@@ -13,7 +13,10 @@ export function viewBytes(data: unknown): Buffer | undefined {
   return types.isAnyArrayBuffer(data) ? Buffer.from(data) : undefined
 }
 
-/** Like `viewBytes`, but also encodes a string as UTF-8. @throws TypeError for anything else */
+/**
+ * Like `viewBytes`, but also encodes a string as UTF-8.
+ * @throws TypeError for anything else
+ */
 export function toBytes(data: Bytes | string): Buffer {
   const bytes = typeof data === 'string' ? Buffer.from(data) : viewBytes(data)
   if (bytes === undefined) throw new TypeError('the data to write must be a string or bytes')

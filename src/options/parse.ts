@@ -50,7 +50,10 @@ export function namesServeTarget(input: PreforkerConfig): boolean {
   return servingOptionNames.some((name) => input?.[name] !== undefined)
 }
 
-/** Validates each option on its own. @throws UsageError */
+/**
+ * Validates each option on its own.
+ * @throws UsageError
+ */
 export function parseOptionChanges(input: object): OptionChanges {
   if (typeof input !== 'object' || input === null) throwInvalidValue('options', 'an object', input)
   const changes = new Map<OptionName, unknown>()
@@ -68,7 +71,8 @@ export function parseOptionChanges(input: object): OptionChanges {
 
 /**
  * Returns the options that the user would have got by setting `changes` as well. So the defaults
- * that depend on a changed option follow it. @throws UsageError
+ * that depend on a changed option follow it.
+ * @throws UsageError
  */
 export function applyOptionChanges(
   options: Options,

@@ -64,16 +64,16 @@ export interface ServerStore {
   /** Returns a value, or undefined if it is missing or expired. */
   get(key: string): Data
   /**
-   * Sets a JSON-serializable value. @throws Error if the store is full, TypeError for an invalid
-   * key or value
+   * Sets a JSON-serializable value.
+   * @throws Error if the store is full, TypeError for an invalid key or value
    */
   set(key: string, value: Data, expiry?: Expiry): void
   /** Deletes a value. Returns whether it existed. */
   delete(key: string): boolean
   /**
    * Adds `by` to a number and returns the sum. A missing value starts at 0, with `expires` counted
-   * from now. An existing value keeps its expiry. @throws like `set`; TypeError if the value is not
-   * a number
+   * from now. An existing value keeps its expiry.
+   * @throws like `set`; TypeError if the value is not a number
    */
   increment(key: string, by?: number, expiry?: Expiry): number
   /**

@@ -18,7 +18,10 @@ const EINTR = negatedErrno('EINTR')
  */
 export type Pipe = ReturnType<typeof openPipe>
 
-/** Opens a pipe. @throws SystemError (EMFILE, ENFILE) */
+/**
+ * Opens a pipe.
+ * @throws SystemError (EMFILE, ENFILE)
+ */
 export function openPipe() {
   const [readFd, writeFd] = throwIfErrno(binding.pipe(), 'pipe')
   return { readFd, writeFd }
@@ -48,7 +51,10 @@ export function openGuardedPipe(ours: keyof Pipe): Pipe {
     : { readFd: theirFd, writeFd: ourFd }
 }
 
-/** Opens two connected sockets. @throws SystemError (EMFILE, ENFILE) */
+/**
+ * Opens two connected sockets.
+ * @throws SystemError (EMFILE, ENFILE)
+ */
 export function openSocketPair(): [number, number] {
   return throwIfErrno(binding.socketPair(), 'socketpair')
 }
@@ -241,7 +247,10 @@ export function setNonBlocking(fd: number, on: boolean): void {
   throwIfErrno(binding.setStatusFlags(fd, newFlags), 'setting descriptor flags', `descriptor ${fd}`)
 }
 
-/** Whether O_NONBLOCK is set. @throws SystemError */
+/**
+ * Whether O_NONBLOCK is set.
+ * @throws SystemError
+ */
 export function isNonBlocking(fd: number): boolean {
   const flags = throwIfErrno(
     binding.getStatusFlags(fd),

@@ -81,7 +81,10 @@ export class ControlClient {
     this.#timeoutMs = timeoutMs
   }
 
-  /** Sends a GET and parses the JSON response. @throws NoServerError, RequestRefusedError */
+  /**
+   * Sends a GET and parses the JSON response.
+   * @throws NoServerError, RequestRefusedError
+   */
   async get<Body>(resource: string, budget?: ReadBudget): Promise<Body> {
     const signal = AbortSignal.timeout(this.#timeoutMs)
     return (await this.#readJson(
@@ -124,8 +127,8 @@ export class ControlClient {
   }
 
   /**
-   * Sends a POST. With `isLongRunning` there is no timeout. @throws NoServerError,
-   * RequestRefusedError
+   * Sends a POST. With `isLongRunning` there is no timeout.
+   * @throws NoServerError, RequestRefusedError
    */
   async post<Body extends object>(resource: string, isLongRunning = false): Promise<Body> {
     // Detect an unresponsive server before waiting without a timeout.
@@ -141,7 +144,8 @@ export class ControlClient {
 
   /**
    * Has the server open an endpoint, and calls `use` with its address. The server closes the
-   * endpoint when this client disconnects. @throws NoServerError, RequestRefusedError
+   * endpoint when this client disconnects.
+   * @throws NoServerError, RequestRefusedError
    */
   async withTemporaryEndpoint(
     resource: string,
@@ -214,7 +218,8 @@ export class ControlClient {
 
   /**
    * Only root can reach the sockets of other users, so only root checks who listens. A request body
-   * is always the caller's environment. @throws NoServerError, RequestRefusedError, UsageError
+   * is always the caller's environment.
+   * @throws NoServerError, RequestRefusedError, UsageError
    */
   #connect(hasBody: boolean): Socket {
     if (process.geteuid?.() !== 0) return connect(this.path)

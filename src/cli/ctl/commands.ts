@@ -209,7 +209,10 @@ function hasKeywordArg({ args }: CommandContext, allowedKeyword: string): boolea
   throw new UsageError(`the only allowed argument is ${allowedKeyword}, not ${JSON.stringify(arg)}`)
 }
 
-/** Runs a command. @throws UsageError, NoServerError, RequestRefusedError */
+/**
+ * Runs a command.
+ * @throws UsageError, NoServerError, RequestRefusedError
+ */
 export async function runCtlCommand(name: string, context: CommandContext): Promise<void> {
   assertValidCommand(name, context.args)
   const subscription = new AbortController()
@@ -304,8 +307,8 @@ export function assertValidCommand(
  */
 
 /**
- * Derives the page's URL from the `status` option. @throws RequestRefusedError if a browser cannot
- * reach that address
+ * Derives the page's URL from the `status` option.
+ * @throws RequestRefusedError if a browser cannot reach that address
  */
 export function pageUrl(status: string): string {
   if (status === 'off') {

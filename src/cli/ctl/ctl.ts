@@ -25,8 +25,8 @@ import {
 const writeToStdout = (text: string) => void process.stdout.write(text)
 
 /**
- * Runs one command, or the prompt. Resolves to the exit code. @throws UsageError, NoServerError,
- * RequestRefusedError
+ * Runs one command, or the prompt. Resolves to the exit code.
+ * @throws UsageError, NoServerError, RequestRefusedError
  */
 export async function runCtl(invocation: AdminInvocation): Promise<number> {
   const {

@@ -129,7 +129,8 @@ export async function findSelectableServers(
 
 /**
  * A server that does not respond cannot show how it was started, so it may be the one that is about
- * to start. @throws SlowServerError if one of these namesakes runs in the working directory
+ * to start.
+ * @throws SlowServerError if one of these namesakes runs in the working directory
  */
 export function assertNoSilentNamesake({ unresponsiveServers }: SearchResult): void {
   for (const { pid, error } of unresponsiveServers.filter(isOwnProcess)) {

@@ -33,7 +33,8 @@ export function requireRedirectedOutput(kind: keyof typeof exampleFileNames): vo
 }
 
 /**
- * Profiles a kid's CPU for `seconds` and writes the result. @throws UsageError, RequestRefusedError
+ * Profiles a kid's CPU for `seconds` and writes the result.
+ * @throws UsageError, RequestRefusedError
  */
 export async function saveCpuProfile(
   control: ControlClient,
@@ -63,7 +64,10 @@ export async function saveHeapSnapshot(control: ControlClient, kid: string, writ
   })
 }
 
-/** Calls `use` with a client for the kid's inspector. @throws UsageError, RequestRefusedError */
+/**
+ * Calls `use` with a client for the kid's inspector.
+ * @throws UsageError, RequestRefusedError
+ */
 export async function withKidInspector(
   control: ControlClient,
   kid: string,

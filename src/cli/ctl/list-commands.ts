@@ -272,7 +272,10 @@ async function runThroughSupervisor(
   }
 }
 
-/** Waits until a server is up. @throws RequestRefusedError if it fails to start */
+/**
+ * Waits until a server is up.
+ * @throws RequestRefusedError if it fails to start
+ */
 async function waitAndReportStart(
   list: FoundSupervisor,
   route: '/start' | '/wait',

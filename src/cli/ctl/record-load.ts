@@ -65,8 +65,8 @@ const recorderScript = (name: string, durationMs: number) => `((tell) => {
 })(${name})`
 
 /**
- * Records the HTTP requests that all kids serve within `seconds`. @throws UsageError,
- * RequestRefusedError
+ * Records the HTTP requests that all kids serve within `seconds`.
+ * @throws UsageError, RequestRefusedError
  */
 export async function saveLoadRecording(
   control: ControlClient,

@@ -12,7 +12,10 @@ import { type ControlClient, ignoreExitedServer, RequestRefusedError } from './c
 /** Hooks get 5 s. The new parent of a canceled upgrade may need its whole `stopTimeout`. */
 const exitTimeoutMs = 120_000
 
-/** Resolves to the response to `route`. @throws NoServerError, RequestRefusedError */
+/**
+ * Resolves to the response to `route`.
+ * @throws NoServerError, RequestRefusedError
+ */
 export async function stopAndWaitForExit(
   client: ControlClient,
   route: string,

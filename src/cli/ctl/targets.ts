@@ -91,7 +91,8 @@ export async function chooseTargets(
 
 /**
  * What the name `all` selects: each list of this user, and this user's other servers. Undefined if
- * a server has that name. @throws NoServerError
+ * a server has that name.
+ * @throws NoServerError
  */
 export async function chooseAllTargets(): Promise<CommandTargets[] | undefined> {
   const [servers, allLists] = await Promise.all([findSelectableServers(), findSupervisors()])

@@ -26,8 +26,8 @@ const maxSamples = 600
 const maxEvents = 50
 
 /**
- * Shows the server until `q`, Ctrl-C or the server's exit. Resolves to the exit code. @throws
- * UsageError, NoServerError
+ * Shows the server until `q`, Ctrl-C or the server's exit. Resolves to the exit code.
+ * @throws UsageError, NoServerError
  */
 export async function runTop(invocation: AdminInvocation): Promise<number> {
   const { stdin, stdout } = process

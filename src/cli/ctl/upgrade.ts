@@ -8,8 +8,8 @@ import { appForksWarning, fetchStatusIfPossible, printWarning } from './deploy-w
 import type { ReloadContext } from './reload.js'
 
 /**
- * With `env`, the new parent also gets this command's Node.js. @throws NoServerError,
- * RequestRefusedError
+ * With `env`, the new parent also gets this command's Node.js.
+ * @throws NoServerError, RequestRefusedError
  */
 export async function runUpgrade({
   controlClient,

@@ -87,7 +87,10 @@ export function detachWhenStarted(service: Service): void {
   })
 }
 
-/** The parts of a `ListRunOptions` that make its supervisor a daemon. @throws UsageError */
+/**
+ * The parts of a `ListRunOptions` that make its supervisor a daemon.
+ * @throws UsageError
+ */
 export function prepareDaemonList(file: string, env: NodeJS.ProcessEnv) {
   const logOptions = createDefaultLog(env, createSupervisorStateName(file))
   sendReport({ type: 'listStarting' })

@@ -21,7 +21,10 @@ const stopSignals = ['SIGINT', 'SIGTERM', 'SIGQUIT'] as const
 
 const printError = (message: string) => void process.stderr.write(`preforkd: ${message}\n`)
 
-/** Resolves to the exit code. `argv` must not contain the flag. @throws PreforkdError */
+/**
+ * Resolves to the exit code. `argv` must not contain the flag.
+ * @throws PreforkdError
+ */
 export async function launchDaemon({ argv, env, cwd }: Invocation): Promise<number> {
   if (process.pid === 1) {
     throw new UsageError('--daemon cannot be process 1, whose exit stops the container: omit it')

@@ -47,7 +47,10 @@ interface EntryWithSource extends LogEntry {
 const printNotice = (text: string) =>
   process.stderr.write(`preforkd: ${escapeInvisibleCharacters(text)}\n`)
 
-/** Resolves to the exit code. With `--follow` it never does. @throws PreforkdError */
+/**
+ * Resolves to the exit code. With `--follow` it never does.
+ * @throws PreforkdError
+ */
 export async function runLogs(argv: readonly string[], cwd: string): Promise<number> {
   const parsed = parseLogsFlags(argv, Date.now())
   exitOnStdoutError()

@@ -20,7 +20,10 @@ export interface LogsRequest {
   readonly minLevel: number
 }
 
-/** Returns the help text if that was requested. @throws UsageError */
+/**
+ * Returns the help text if that was requested.
+ * @throws UsageError
+ */
 export function parseLogsFlags(argv: readonly string[], now: number): LogsRequest | string {
   const command = new Command('preforkd logs')
     .description("Print the last lines of a server's log, also after it has stopped or crashed.")

@@ -73,7 +73,10 @@ export class ServerList {
     throw this.#unknownServerError(name)
   }
 
-  /** Starts one server, which may be new in the file. @throws UsageError */
+  /**
+   * Starts one server, which may be new in the file.
+   * @throws UsageError
+   */
   async start(name: string): Promise<void> {
     const names = await this.#readNames()
     if (!names.includes(name)) throw this.#unknownServerError(name)
@@ -84,7 +87,8 @@ export class ServerList {
 
   /**
    * For `preforkd reload`: starts the servers that are new in the file or have failed. It stops
-   * none, and a stopped one stays stopped. @throws UsageError
+   * none, and a stopped one stays stopped.
+   * @throws UsageError
    */
   async applyConfiguration(): Promise<ListChanges> {
     const names = await this.#readNames()
@@ -103,7 +107,8 @@ export class ServerList {
 
   /**
    * For SIGHUP: stops the servers that are no longer in the file, reloads those that are running,
-   * and starts all others. @throws UsageError
+   * and starts all others.
+   * @throws UsageError
    */
   async reloadAll(): Promise<void> {
     const names = await this.#readNames()
@@ -158,7 +163,10 @@ export class ServerList {
     return names
   }
 
-  /** Those of `names` that run outside this list, as after `--only`. @throws UsageError */
+  /**
+   * Those of `names` that run outside this list, as after `--only`.
+   * @throws UsageError
+   */
   async #findOutsiders(names: readonly string[]): Promise<string[]> {
     const outsiders: string[] = []
     for (const name of names) {

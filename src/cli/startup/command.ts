@@ -36,7 +36,10 @@ interface StartupFlags {
 const printNotice = (text: string) =>
   void process.stderr.write(`preforkd: ${escapeInvisibleCharacters(text)}\n`)
 
-/** Resolves to the exit code. @throws PreforkdError */
+/**
+ * Resolves to the exit code.
+ * @throws PreforkdError
+ */
 export async function runStartup(argv: readonly string[], cwd: string): Promise<number> {
   const command = new Command('preforkd startup')
     .description('Print a systemd unit that starts the server of this directory at boot.')

@@ -58,7 +58,10 @@ export function appNameForDirectory(directory: string): string {
   return basename(basename(directory) === 'current' ? dirname(directory) : directory)
 }
 
-/** Creates the folder for daemons' logs, and returns its path. @throws UsageError */
+/**
+ * Creates the folder for daemons' logs, and returns its path.
+ * @throws UsageError
+ */
 export function makeLogDirectory(env: NodeJS.ProcessEnv): string {
   const remedy = 'set XDG_STATE_HOME to a writable directory'
   const stateDirectory = findStateDirectory(env)

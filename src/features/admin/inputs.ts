@@ -22,7 +22,10 @@ export interface AdminInputs {
   appMetrics(): Promise<string>
   /** What the serving generation's reload could not apply, for the caller of that reload. */
   reloadWarnings(): readonly string[] | undefined
-  /** Starts a run of a scheduled job. @throws UsageError if that is not possible now */
+  /**
+   * Starts a run of a scheduled job.
+   * @throws UsageError if that is not possible now
+   */
   runScheduledJobNow(): void
   /** By kid number. Missing for a kid that cannot be inspected. */
   readonly inspections: ReadonlyMap<number, KidInspection>

@@ -62,13 +62,19 @@ export function kidNotFound(number: number): HttpError {
   return new HttpError(404, `there is no kid ${number}: it has exited, or never existed`)
 }
 
-/** Returns the parent after checking that it has this kid. @throws HttpError if it does not */
+/**
+ * Returns the parent after checking that it has this kid.
+ * @throws HttpError if it does not
+ */
 export function requireKid({ parent }: ServerView, number: number): ParentView {
   if (parent?.state.kids.has(number) !== true) throw kidNotFound(number)
   return parent
 }
 
-/** Parses a body that is a JSON object of environment variables. @throws HttpError */
+/**
+ * Parses a body that is a JSON object of environment variables.
+ * @throws HttpError
+ */
 export function parseVariables(body: string): Record<string, string> {
   const isVariable = ([name, value]: [string, unknown]) =>
     /^[^=\0]+$/.test(name) && typeof value === 'string' && !value.includes('\0')

@@ -125,7 +125,10 @@ function isWritable(path: string): boolean {
   }
 }
 
-/** Creates the directory if it is missing. @throws ListenError if it is unusable or unsafe */
+/**
+ * Creates the directory if it is missing.
+ * @throws ListenError if it is unusable or unsafe
+ */
 export function makeSocketDirectory(directory: string): void {
   try {
     mkdirSync(directory, { mode: 0o700 })

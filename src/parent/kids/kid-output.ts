@@ -123,7 +123,10 @@ export class KidOutput implements KidResource, OutputSummary {
   /** How many kids write to these pipes. A primary shares them with its workers. */
   #writerCount = 1
 
-  /** Opens the pipes. @throws SystemError if the parent is out of file descriptors */
+  /**
+   * Opens the pipes.
+   * @throws SystemError if the parent is out of file descriptors
+   */
   constructor(
     onLine: (line: OutputLine) => void,
     openPipe: OpenPipe,

@@ -69,7 +69,10 @@ export class KidPipes implements KidResource {
   #isClosed = false
   #isDeliveringLines = false
 
-  /** Opens both pipes. @throws SystemError if the parent is out of file descriptors */
+  /**
+   * Opens both pipes.
+   * @throws SystemError if the parent is out of file descriptors
+   */
   constructor(on: PipeEvents, openPipe: OpenPipe, descriptors: DescriptorOps = realDescriptorOps) {
     this.#callbacks = on
     this.#descriptors = descriptors

@@ -21,8 +21,8 @@ const newline = 0x0a
 type OnLines = (lines: string, count: number) => void
 
 /**
- * Opens the pipe, whose fd the kid finds under `name` in its settings. @throws SystemError if the
- * parent is out of file descriptors
+ * Opens the pipe, whose fd the kid finds under `name` in its settings.
+ * @throws SystemError if the parent is out of file descriptors
  */
 export function openLinePipe(name: string, onLines: OnLines, openPipe: OpenPipe): KidResource {
   const pipe = new OutputPipe(readLines(onLines), openPipe)

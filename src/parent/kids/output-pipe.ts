@@ -65,7 +65,10 @@ export class OutputPipe {
   #isClosed = false
   #isKidDead = false
 
-  /** Opens the pipe. @throws SystemError if the parent is out of file descriptors */
+  /**
+   * Opens the pipe.
+   * @throws SystemError if the parent is out of file descriptors
+   */
   constructor(on: OutputEvents, openPipe: OpenPipe) {
     this.#callbacks = on
     const { readFd, writeFd } = openPipe('readFd')

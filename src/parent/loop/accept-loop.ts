@@ -41,8 +41,8 @@ export abstract class AcceptLoop extends ActionsHost {
   protected step = step
 
   /**
-   * Takes ownership of the listeners, and closes them when the server stops. @throws SystemError if
-   * the process is out of file descriptors
+   * Takes ownership of the listeners, and closes them when the server stops.
+   * @throws SystemError if the process is out of file descriptors
    */
   constructor(
     io: ParentIo,

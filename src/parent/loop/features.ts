@@ -90,7 +90,10 @@ export interface KidActivity {
  * `ServerFeatures`.
  */
 export interface ParentFeature extends KidResourceFactory {
-  /** Validates the options, at startup and on each reload. Returns warnings. @throws UsageError */
+  /**
+   * Validates the options, at startup and on each reload. Returns warnings.
+   * @throws UsageError
+   */
   checkOptions?(options: Options): readonly LogMessage[]
   /**
    * Opens the feature's resources, or takes them from the handover, before the first kid is
@@ -134,8 +137,8 @@ export const notificationHooks = [
 export interface ServerFeatures {
   readonly hooks: readonly ParentFeature[]
   /**
-   * Returns the handover from an old parent, if any. @throws UsageError if it is incompatible with
-   * this release
+   * Returns the handover from an old parent, if any.
+   * @throws UsageError if it is incompatible with this release
    */
   readonly takeHandover?: () => Handover | undefined
   readonly socketActivation?: SocketActivation
@@ -163,7 +166,8 @@ export interface SocketActivation {
   /** Whether this process was started with activated sockets. */
   readonly hasActivatedSockets: boolean
   /**
-   * Turns the inherited sockets of these addresses into listeners. @throws ListenError, UsageError
+   * Turns the inherited sockets of these addresses into listeners.
+   * @throws ListenError, UsageError
    */
   adoptSockets(addresses: readonly ActivatedAddress[]): AdoptedListeners
 }
@@ -181,7 +185,10 @@ export interface ReloadMemoryPlan {
 export interface MemoryLimits {
   /** The memory available to kids; undefined if memory does not limit the pool. */
   readMemory(): MemoryReading | undefined
-  /** Called before a reload or a rollback. @throws UsageError if a normal reload cannot fit */
+  /**
+   * Called before a reload or a rollback.
+   * @throws UsageError if a normal reload cannot fit
+   */
   checkReload(options: Options, kind: ReloadKind): ReloadMemoryPlan
   /**
    * Whether the OOM killer killed a process. Called for each SIGKILL that the parent did not send.

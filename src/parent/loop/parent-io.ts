@@ -45,7 +45,10 @@ export function createSystemIo() {
     closeListener,
     retireListener: closeListenerForAllProcesses,
     close,
-    /** Spawns a kid. @throws SystemError if there are no file descriptors for its pipes */
+    /**
+     * Spawns a kid.
+     * @throws SystemError if there are no file descriptors for its pipes
+     */
     spawn: ({ kid, resourceFactories, launcher }: SpawnRequest, on: KidEvents) =>
       new KidProcess(kid, on, resourceFactories, launcher),
   }

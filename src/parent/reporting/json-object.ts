@@ -37,7 +37,10 @@ export function parseJsonObject(
   }
 }
 
-/** Like JSON.stringify, but writes a bigint as a number. @throws TypeError for a cycle */
+/**
+ * Like JSON.stringify, but writes a bigint as a number.
+ * @throws TypeError for a cycle
+ */
 export function stringifyWithBigints(value: unknown): string {
   integerMarker ??= randomUUID()
   const markBigint = (_: string, each: unknown) =>

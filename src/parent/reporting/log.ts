@@ -38,7 +38,10 @@ export interface Log {
 /** The options that configure the log. */
 export type LogOptions = Pick<Options, 'logLevel'> & Partial<Options>
 
-/** Opens a server's log. @throws UsageError if the log cannot be opened safely */
+/**
+ * Opens a server's log.
+ * @throws UsageError if the log cannot be opened safely
+ */
 export type OpenLog = (options: LogOptions) => Log
 
 /** How lines are formatted: pino's options, and a transform in front of the destination. */

@@ -17,8 +17,8 @@ export class Reporter {
   #outputLogger: Logger | undefined
 
   /**
-   * Opens the log, unless the options supply a logger. @throws UsageError if the log file cannot be
-   * opened safely
+   * Opens the log, unless the options supply a logger.
+   * @throws UsageError if the log file cannot be opened safely
    */
   constructor(emitter: EventEmitter<PreforkerEvents>, options: Options, openLog: OpenLog) {
     const { log, name } = options

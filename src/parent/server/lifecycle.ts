@@ -156,8 +156,8 @@ export class ServerLifecycle {
   }
 
   /**
-   * Validates the options against this machine and the features, and logs warnings. @throws
-   * UsageError
+   * Validates the options against this machine and the features, and logs warnings.
+   * @throws UsageError
    */
   checkOptions(options: Options): void {
     identityOf(options)
@@ -165,7 +165,10 @@ export class ServerLifecycle {
     for (const { event, message } of warnings) this.reporter.logger.warn({ event }, message)
   }
 
-  /** Creates the release for a new generation. @throws UsageError */
+  /**
+   * Creates the release for a new generation.
+   * @throws UsageError
+   */
   createRelease(options: Options): Release {
     const release = pinRelease(options, readEnvironment(options, this.#fileTrust))
     this.#fileTrust.addUntrustedKidUser(options)

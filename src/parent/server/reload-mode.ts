@@ -19,7 +19,8 @@ export interface ReloadMode {
 
 /**
  * Validates a reload mode as far as possible before the options are read, so that a typo does not
- * end a running canary. @throws UsageError
+ * end a running canary.
+ * @throws UsageError
  */
 export function validateReloadMode(mode: ReloadMode): void {
   const { force = false, canary = 'off', ...others } = mode

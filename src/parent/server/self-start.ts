@@ -5,7 +5,10 @@ import { UsageError } from '../../common/errors.js'
 import type { ServeTarget } from '../../options/serve-target.js'
 import { getServedFiles } from '../../protocol/served-files.js'
 
-/** A kid may start a server for another file. @throws UsageError */
+/**
+ * A kid may start a server for another file.
+ * @throws UsageError
+ */
 export function assertNotSelfStart(serves: ServeTarget): void {
   if (serves.kind !== 'handler' && serves.kind !== 'app') return
   // An app's path may omit its extension, and then names no file.

@@ -32,8 +32,8 @@ export function openSafely(path: string, flags: number, description: string): nu
 }
 
 /**
- * Checks whether `openSafely` could create or open the file, without doing so. @throws UsageError
- * with the reason
+ * Checks whether `openSafely` could create or open the file, without doing so.
+ * @throws UsageError with the reason
  */
 export function assertCanOpenSafely(path: string, description: string): void {
   try {

@@ -50,7 +50,10 @@ function readIpcVariables(): Record<string, string> {
 const joinNulTerminated = (texts: readonly string[]) =>
   Buffer.from(texts.map((text) => `${text}\0`).join(''))
 
-/** Returns only on failure, with nothing changed. @throws SystemError, or a Node.js error */
+/**
+ * Returns only on failure, with nothing changed.
+ * @throws SystemError, or a Node.js error
+ */
 export function replaceProcessImage(
   program: string,
   argv: readonly string[],

@@ -32,7 +32,10 @@ export class FileTrust {
     return { users: [...this.#kidUsers.values()], paths: [...this.#startupPaths] }
   }
 
-  /** Call this before kids start with these options. @throws UsageError like `identityOf` */
+  /**
+   * Call this before kids start with these options.
+   * @throws UsageError like `identityOf`
+   */
   addUntrustedKidUser(options: IdentityOptions): void {
     const identity = identityOf(options)
     if (identity?.differsFromParent !== true) return

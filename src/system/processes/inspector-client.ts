@@ -45,7 +45,8 @@ export class InspectorClient {
   }
 
   /**
-   * Connects. A message larger than `maxMessageBytes` closes the connection. @throws SystemError
+   * Connects. A message larger than `maxMessageBytes` closes the connection.
+   * @throws SystemError
    */
   static async open(address: string, maxMessageBytes: number, signal: AbortSignal) {
     // Loaded lazily, because most servers never need it.

@@ -4,7 +4,10 @@ import { readdirSync, readFileSync } from 'node:fs'
 import { tryStat } from '../../common/directory.js'
 import { listOrEmpty, readFdTarget, readOrEmpty } from './proc.js'
 
-/** The arguments of a process, or its title. @throws if the process has exited or is hidden */
+/**
+ * The arguments of a process, or its title.
+ * @throws if the process has exited or is hidden
+ */
 export function readCommandLine(pid: number): string[] {
   return readFileSync(`/proc/${pid}/cmdline`, 'utf8').split('\0')
 }

@@ -11,7 +11,8 @@ const unixFamily = 1
 
 /**
  * `uid` is the user who called listen(). Unlike the owner of the path, it cannot be changed by
- * swapping a symlink. @throws SystemError
+ * swapping a symlink.
+ * @throws SystemError
  */
 export function connectToUnixSocket(path: string): { socket: Socket; uid: number } {
   const fd = throwIfErrno(binding.socket(unixFamily), 'socket')

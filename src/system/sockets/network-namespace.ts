@@ -26,7 +26,10 @@ export interface UnixSocket {
 /** The value of __SO_ACCEPTCON in the Flags column. */
 const listeningFlags = '00010000'
 
-/** The Unix sockets of this network namespace. @throws without /proc */
+/**
+ * The Unix sockets of this network namespace.
+ * @throws without /proc
+ */
 export function readUnixSockets(): UnixSocket[] {
   const rows = readFileSync('/proc/net/unix', 'utf8').matchAll(
     /^\w+: \w+ \w+ (\w+) \w+ \w+ +(\d+) ?(.*)$/gm,

@@ -35,8 +35,8 @@ export interface Herd {
 }
 
 /**
- * Starts a strategy and resolves when all its kids are ready. @throws KidError or SystemError,
- * after stopping all its processes
+ * Starts a strategy and resolves when all its kids are ready.
+ * @throws KidError or SystemError, after stopping all its processes
  */
 export async function startHerd(
   strategy: StrategyName,

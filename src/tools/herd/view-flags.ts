@@ -60,7 +60,10 @@ export function readFlag(command: Command, name: 'out' | 'seconds'): string | un
   return command.getOptionValue(name) ?? command.parent?.getOptionValue(name)
 }
 
-/** Returns the only argument of the subcommand `name`. @throws UsageError */
+/**
+ * Returns the only argument of the subcommand `name`.
+ * @throws UsageError
+ */
 export function singleArgument(
   value: string | undefined,
   args: readonly string[],

@@ -9,7 +9,8 @@ import type { StatusResponse } from '../status-response.js'
 
 /**
  * Such a server would deploy to every kid at once. `status` is undefined if the server could not
- * report it. @throws RequestRefusedError
+ * report it.
+ * @throws RequestRefusedError
  */
 export function assertCanarySupport(
   control: ControlClient,
@@ -23,7 +24,8 @@ export function assertCanarySupport(
 
 /**
  * Such a server would reject the variables as too large a body. It also lacks /configuration, and
- * the error for that names the cause. @throws NoServerError, RequestRefusedError
+ * the error for that names the cause.
+ * @throws NoServerError, RequestRefusedError
  */
 export async function assertEnvironmentSupport(control: ControlClient): Promise<void> {
   await control.get('/configuration')
@@ -31,7 +33,8 @@ export async function assertEnvironmentSupport(control: ControlClient): Promise<
 
 /**
  * The server's Node.js executable; undefined if the server is too old to report it. Such a server
- * would ignore `--update-env` in an upgrade. @throws NoServerError, RequestRefusedError
+ * would ignore `--update-env` in an upgrade.
+ * @throws NoServerError, RequestRefusedError
  */
 export async function fetchNodeForUpgrade(
   control: ControlClient,

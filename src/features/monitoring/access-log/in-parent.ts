@@ -16,7 +16,10 @@ import { formatAccessLine } from './access-lines.js'
 /** The status that a proxy returns when its upstream connection breaks. */
 const badGatewayStatus = 502
 
-/** Undefined without the option. @throws UsageError if the file cannot be opened safely */
+/**
+ * Undefined without the option.
+ * @throws UsageError if the file cannot be opened safely
+ */
 export function openAccessLog(server: ServerView): (ParentFeature & ReopenableLog) | undefined {
   const { accessLog } = server.options
   if (accessLog === undefined) return undefined

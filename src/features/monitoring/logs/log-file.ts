@@ -123,7 +123,10 @@ function runsWithoutError(action: () => void): boolean {
   }
 }
 
-/** Returns a descriptor. @throws UsageError with one sentence that names the file and the reason */
+/**
+ * Returns a descriptor.
+ * @throws UsageError with one sentence that names the file and the reason
+ */
 export function openForAppending(path: string, option: LogFileOption = 'logFile'): number {
   return openSafely(path, openFlags, `${option} ${path}`)
 }

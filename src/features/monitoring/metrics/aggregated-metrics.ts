@@ -60,7 +60,10 @@ export class AggregatedMetrics {
     return [...this.#lastReports.keys()]
   }
 
-  /** Merges a kid's report. @throws TypeError if it is not an array */
+  /**
+   * Merges a kid's report.
+   * @throws TypeError if it is not an array
+   */
   mergeReport(kid: number, reportedMetrics: unknown): void {
     if (!Array.isArray(reportedMetrics)) throw new TypeError('metrics must be sent as an array')
     if (this.#isFull) this.#removeUnreportedMetrics()

@@ -79,7 +79,10 @@ export class Schedule implements ParentFeature, StatusSource {
     return this.#isScheduled ? { polledAt, lastDueAt, lastRun: this.#lastRun } : undefined
   }
 
-  /** Starts a run outside the schedule. @throws UsageError if that is not possible now */
+  /**
+   * Starts a run outside the schedule.
+   * @throws UsageError if that is not possible now
+   */
   runNow(): void {
     if (!this.#isScheduled) throw new UsageError('the server has no schedule')
     if (this.#isRunInProgress) throw new UsageError('the previous run has not ended yet')

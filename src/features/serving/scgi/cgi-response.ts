@@ -11,7 +11,10 @@ export type CgiHeaders = Readonly<
 /** Headers as pairs of a name and a value, such as a `Headers` object or a Map. */
 export type CgiHeaderPairs = Iterable<readonly [string, CgiHeaders[string]]>
 
-/** Turns pairs into an object. @throws TypeError if `headers` is neither pairs nor an object */
+/**
+ * Turns pairs into an object.
+ * @throws TypeError if `headers` is neither pairs nor an object
+ */
 export function toHeaderObject(headers: CgiHeaders | CgiHeaderPairs): CgiHeaders {
   if (typeof headers !== 'object' || headers === null || isPromise(headers))
     throw new TypeError(invalidHeadersMessage)

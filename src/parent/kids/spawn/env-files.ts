@@ -65,7 +65,8 @@ function isPipe(path: string): boolean {
 
 /**
  * Returns `bytes`, or else what the pipe delivered earlier. Node.js may drain an `--env-file` for
- * its NODE_OPTIONS, even one after the script's name. @throws UsageError if there is neither
+ * its NODE_OPTIONS, even one after the script's name.
+ * @throws UsageError if there is neither
  */
 function retainPipeContent(path: string, bytes: Buffer, description: string): Buffer {
   const content = bytes.length > 0 ? bytes : pipeContents.get(path)
@@ -78,7 +79,10 @@ function retainPipeContent(path: string, bytes: Buffer, description: string): Bu
   return content
 }
 
-/** No message contains a value, because it may be secret. @throws UsageError */
+/**
+ * No message contains a value, because it may be secret.
+ * @throws UsageError
+ */
 export function parseVariables(
   bytes: Buffer,
   description: string,

@@ -3,14 +3,14 @@
 import { close, type Pipe } from '../../../system/descriptors.js'
 
 /**
- * Opens a pipe to a kid. `parentEnd` is the end that the parent keeps. @throws SystemError (EMFILE,
- * ENFILE)
+ * Opens a pipe to a kid. `parentEnd` is the end that the parent keeps.
+ * @throws SystemError (EMFILE, ENFILE)
  */
 export type OpenPipe = (parentEnd: keyof Pipe) => Pipe
 
 /**
- * Opens a pipe to the kid (`toKid`) and one from it (`toParent`), or neither. @throws SystemError
- * (EMFILE, ENFILE)
+ * Opens a pipe to the kid (`toKid`) and one from it (`toParent`), or neither.
+ * @throws SystemError (EMFILE, ENFILE)
  */
 export function openPipePair(openPipe: OpenPipe): { toKid: Pipe; toParent: Pipe } {
   const downPipe = openPipe('writeFd')

@@ -42,8 +42,8 @@ export interface Release {
 }
 
 /**
- * Creates a release by resolving the symlinks in these options now. @throws UsageError if an env
- * file is unreadable
+ * Creates a release by resolving the symlinks in these options now.
+ * @throws UsageError if an env file is unreadable
  */
 export function pinRelease(
   options: Options,
@@ -91,7 +91,10 @@ export function pinRelease(
   }
 }
 
-/** Reads the variables of a new release. @throws UsageError like `readEnvFiles` */
+/**
+ * Reads the variables of a new release.
+ * @throws UsageError like `readEnvFiles`
+ */
 export function readEnvironment(
   options: Options,
   trust?: FileTrust,

@@ -31,8 +31,8 @@ export class RpcProcess {
   }
 
   /**
-   * Sends a message and waits for the reply, one at a time. @throws LoadClientError on exit or
-   * timeout, or the signal's abort reason
+   * Sends a message and waits for the reply, one at a time.
+   * @throws LoadClientError on exit or timeout, or the signal's abort reason
    */
   async request(
     payload: object,
@@ -77,7 +77,10 @@ export class ClientProcess extends RpcProcess {
     super(pathToFileURL(distFilePath('herd/lab-client.js')))
   }
 
-  /** Generates one load at a time. @throws LoadClientError, or the signal's abort reason */
+  /**
+   * Generates one load at a time.
+   * @throws LoadClientError, or the signal's abort reason
+   */
   generateLoad(load: LabLoad, signal?: AbortSignal): Promise<LabLoadResult> {
     const timeoutMs = load.durationMs + 2 * connectionTimeoutMs
     return this.request(load, timeoutMs, signal) as Promise<LabLoadResult>

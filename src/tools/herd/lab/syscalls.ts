@@ -34,7 +34,10 @@ export function acceptBlocking(listenerFd: number): number {
   return addon.acceptBlocking(listenerFd)
 }
 
-/** Creates a close-on-exec epoll instance. @throws SystemError (EMFILE) */
+/**
+ * Creates a close-on-exec epoll instance.
+ * @throws SystemError (EMFILE)
+ */
 export function openEpoll(): number {
   return throwIfErrno(addon.epollCreate(), 'epoll_create1')
 }
@@ -73,22 +76,34 @@ export function sleep(microseconds: number): number {
   return addon.sleep(microseconds)
 }
 
-/** Sets the timer slack of this thread (50,000 ns by default). @throws SystemError */
+/**
+ * Sets the timer slack of this thread (50,000 ns by default).
+ * @throws SystemError
+ */
 export function setTimerSlack(nanoseconds: number): void {
   throwIfErrno(addon.timerSlack(nanoseconds), 'prctl')
 }
 
-/** Creates an empty, close-on-exec memfd. @throws SystemError, also if the addon fails to load */
+/**
+ * Creates an empty, close-on-exec memfd.
+ * @throws SystemError, also if the addon fails to load
+ */
 export function createMemfd(): number {
   return throwIfErrno(addon.memoryFile(), 'memfd_create')
 }
 
-/** Maps the first `size` bytes of a file as shared memory. @throws SystemError */
+/**
+ * Maps the first `size` bytes of a file as shared memory.
+ * @throws SystemError
+ */
 export function mapShared(fd: number, size: number): ArrayBuffer {
   return throwIfErrno(addon.mapShared(fd, size), 'mmap')
 }
 
-/** Returns why EPOLLEXCLUSIVE is unavailable, or undefined if it works. @throws SystemError */
+/**
+ * Returns why EPOLLEXCLUSIVE is unavailable, or undefined if it works.
+ * @throws SystemError
+ */
 export function checkEpollExclusive(listenerFd: number): string | undefined {
   const epollFd = openEpoll()
   try {

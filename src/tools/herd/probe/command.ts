@@ -14,7 +14,10 @@ import { formatResult, renderResult } from './report.js'
 import { buildResult } from './result.js'
 import { parseTarget } from './target.js'
 
-/** Runs the test and resolves to the exit code. @throws UsageError or SystemError */
+/**
+ * Runs the test and resolves to the exit code.
+ * @throws UsageError or SystemError
+ */
 export async function runHerdTest({ address, send, out, json }: HerdTestFlags): Promise<number> {
   if (process.platform !== 'linux') {
     throw new UsageError(

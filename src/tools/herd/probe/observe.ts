@@ -79,7 +79,10 @@ const maxBurstSize = 64
 const burstAcceptMs = 50
 const maxBurstPolls = 10
 
-/** Runs the test. @throws UsageError if the first connection fails or gets no reply */
+/**
+ * Runs the test.
+ * @throws UsageError if the first connection fails or gets no reply
+ */
 export function observeServer(
   target: Target,
   listener: Listener,

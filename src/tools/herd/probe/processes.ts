@@ -43,7 +43,10 @@ export function findServerProcesses(inodes: readonly number[]): ServerProcess[] 
   return assignRoles(findSocketHolders(inodes), parentByPid)
 }
 
-/** Like `findServerProcesses`. @throws UsageError if we may not read their descriptors */
+/**
+ * Like `findServerProcesses`.
+ * @throws UsageError if we may not read their descriptors
+ */
 export function requireServerProcesses(inodes: readonly number[], label: string): ServerProcess[] {
   const processes = findServerProcesses(inodes)
   if (processes.length > 0 && processes.every(({ pid }) => readSocketInodes(pid, 0) !== undefined))

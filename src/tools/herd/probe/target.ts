@@ -20,7 +20,10 @@ export interface Target {
   readonly keepAliveRequest: Buffer
 }
 
-/** Parses ADDRESS and --send. @throws UsageError */
+/**
+ * Parses ADDRESS and --send.
+ * @throws UsageError
+ */
 export function parseTarget(address: string, send: string | undefined): Target {
   if (/^http:\/\//i.test(address)) {
     throwUsageErrorIf(send !== undefined, '--send needs a port or a Unix socket, not a URL')

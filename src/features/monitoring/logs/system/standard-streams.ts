@@ -9,7 +9,10 @@ import { throwIfErrno } from '../../../../system/errno.js'
 
 const outputFds = [1, 2]
 
-/** Makes stdout and stderr copies of `fd`. @throws SystemError */
+/**
+ * Makes stdout and stderr copies of `fd`.
+ * @throws SystemError
+ */
 export function redirectOutput(fd: number): void {
   for (const outputFd of outputFds) replaceFd(outputFd, fd)
 }

@@ -98,7 +98,8 @@ export function encodeHandover(
 
 /**
  * Decodes the old parent's handover. Anyone can set the variable, so it is trusted only if this
- * process has exactly the files that it lists. @throws UsageError otherwise
+ * process has exactly the files that it lists.
+ * @throws UsageError otherwise
  */
 export function decodeHandover(text: string): DecodedHandover {
   try {
@@ -142,7 +143,8 @@ export function decodeHandover(text: string): DecodedHandover {
 
 /**
  * The old parent's addresses, in the syntax of the `listen` option. Empty if this process was not
- * started by an upgrade. @throws UsageError like `decodeHandover`
+ * started by an upgrade.
+ * @throws UsageError like `decodeHandover`
  */
 export function inheritedAddresses(env: NodeJS.ProcessEnv): readonly string[] {
   const text = env[handoverVariable]
@@ -152,7 +154,8 @@ export function inheritedAddresses(env: NodeJS.ProcessEnv): readonly string[] {
 
 /**
  * What the old parent knows about the files that may be loaded. Undefined if this process was not
- * started by an upgrade. @throws UsageError like `decodeHandover`
+ * started by an upgrade.
+ * @throws UsageError like `decodeHandover`
  */
 export function inheritedFileTrust(env: NodeJS.ProcessEnv): FileTrustRecord | undefined {
   const text = env[handoverVariable]

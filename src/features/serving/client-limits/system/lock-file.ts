@@ -12,7 +12,10 @@ import { negatedErrno, throwIfErrno } from '../../../../system/errno.js'
 const lockedErrnos = [negatedErrno('EAGAIN'), negatedErrno('EACCES')]
 const EINTR = negatedErrno('EINTR')
 
-/** Creates the file without a name, so that no other user can lock it. @throws SystemError */
+/**
+ * Creates the file without a name, so that no other user can lock it.
+ * @throws SystemError
+ */
 export function openLockFile(): number {
   return openMemoryFile() ?? openUnlinkedFile()
 }

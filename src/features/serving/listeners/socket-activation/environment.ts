@@ -80,8 +80,8 @@ export function takeInheritedSockets(
 type Environment = Readonly<Record<string, string | undefined>>
 
 /**
- * Returns the sockets that `env` lists, in the order of the variables and their values. @throws
- * UsageError
+ * Returns the sockets that `env` lists, in the order of the variables and their values.
+ * @throws UsageError
  */
 export function parseInheritedSockets(env: Environment, pid: number): InheritedSocket[] {
   const sockets = [

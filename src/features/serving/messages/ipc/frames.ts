@@ -106,8 +106,8 @@ export class FrameReader {
   }
 
   /**
-   * Returns the next frame, or undefined if it is incomplete. @throws ChannelError if the input is
-   * malformed
+   * Returns the next frame, or undefined if it is incomplete.
+   * @throws ChannelError if the input is malformed
    */
   next(): Frame | undefined {
     if (this.#partialFrame !== undefined) return this.#fillPartialFrame(this.#partialFrame)

@@ -8,7 +8,10 @@ export function isArrayOfNumbers(data: Data): boolean {
   return types.isTypedArray(data) && !types.isUint8Array(data)
 }
 
-/** Like `JSON.stringify`. @throws TypeError instead of losing the whole value */
+/**
+ * Like `JSON.stringify`.
+ * @throws TypeError instead of losing the whole value
+ */
 export function stringifyData(data: Data): string {
   if (data instanceof Error || types.isNativeError(data)) return stringifyError(data)
   const text = JSON.stringify(data) as string | undefined

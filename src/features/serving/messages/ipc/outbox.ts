@@ -61,7 +61,10 @@ export class Outbox {
     return this.#stream.writableLength
   }
 
-  /** Sends a frame. Returns false on backpressure. @throws ChannelError (TOO_LONG) */
+  /**
+   * Sends a frame. Returns false on backpressure.
+   * @throws ChannelError (TOO_LONG)
+   */
   write(frame: readonly Buffer[]): boolean {
     const { maxMessage, maxWaiting } = this.#limits
     let size = 0

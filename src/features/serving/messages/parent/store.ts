@@ -70,8 +70,8 @@ export class Store implements ServerStore {
   }
 
   /**
-   * Executes a kid's request. Each method validates its own arguments. @throws TypeError for an
-   * unknown operation
+   * Executes a kid's request. Each method validates its own arguments.
+   * @throws TypeError for an unknown operation
    */
   executeRequest(question: Partial<StoreQuestion> | undefined): Data {
     const { key = '', value, expected, by, expires } = (question ?? {}) as StoreQuestion
@@ -148,7 +148,10 @@ export class Store implements ServerStore {
   }
 }
 
-/** Returns undefined for a missing value and for bytes. @throws like `stringifyData` */
+/**
+ * Returns undefined for a missing value and for bytes.
+ * @throws like `stringifyData`
+ */
 function serialize(value: Data): string | undefined {
   return value === undefined || value instanceof Uint8Array ? undefined : stringifyData(value)
 }

@@ -35,7 +35,10 @@ export class TunnelServer {
     this.#sockets = sockets
   }
 
-  /** Makes sure that other kids can connect. @throws if the socket cannot be opened */
+  /**
+   * Makes sure that other kids can connect.
+   * @throws if the socket cannot be opened
+   */
   listen(): void {
     if (this.isClosed || this.#listener !== undefined) return
     const fd = this.#sockets.listen(this.#kid.startupInfo.number)

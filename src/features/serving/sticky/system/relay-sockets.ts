@@ -39,7 +39,10 @@ export class RelaySockets {
     this.#table = table
   }
 
-  /** Opens the listener of a kid. @throws an error of the file system, or SystemError */
+  /**
+   * Opens the listener of a kid.
+   * @throws an error of the file system, or SystemError
+   */
   listen(kid: number): number {
     const path = this.#socketPathIn(this.#createDirectory(), kid)
     const fd = throwIfErrno(binding.socket(unixFamily), 'socket')

@@ -131,7 +131,10 @@ export class UnitPrimary extends UnitMember {
     return index
   }
 
-  /** Registers a worker with the parent, and accepts its pipes. @throws KidError, SystemError */
+  /**
+   * Registers a worker with the parent, and accepts its pipes.
+   * @throws KidError, SystemError
+   */
   #connectWorker(index: number): { plan: WorkerPlan; pipes: number[] } {
     const socket = loadBuiltinModule('crypto').randomUUID()
     const listener = listenAtName(socketNameOf(socket))

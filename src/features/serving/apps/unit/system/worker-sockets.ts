@@ -36,7 +36,10 @@ export function openUnixSocket(): number {
   return throwIfErrno(binding.socket(unixFamily), 'socket')
 }
 
-/** Returns a listener; undefined if the system has no abstract sockets. @throws SystemError */
+/**
+ * Returns a listener; undefined if the system has no abstract sockets.
+ * @throws SystemError
+ */
 export function listenAtName(name: string): number | undefined {
   if (!isLinux()) return undefined
   const fd = openUnixSocket()
@@ -157,7 +160,10 @@ export function assertNoOtherClient(listener: number): void {
   }
 }
 
-/** Returns a copy of a descriptor, close-on-exec. @throws SystemError (EMFILE) */
+/**
+ * Returns a copy of a descriptor, close-on-exec.
+ * @throws SystemError (EMFILE)
+ */
 export function duplicateFd(fd: number): number {
   return throwIfErrno(binding.duplicate(fd, 3), 'fcntl', `descriptor ${fd}`)
 }
