@@ -5,6 +5,7 @@ import { relative, resolve } from 'node:path'
 import { isSameFile } from '../common/directory.js'
 import { PreforkdError } from '../common/errors.js'
 import type { OptionName } from '../options/registry.js'
+import type { ServeTarget } from '../options/serve-target.js'
 import type { EnvFile } from '../parent/kids/spawn/env-files.js'
 import type { StartIdentity } from '../parent/server/server-view.js'
 import type { Configuration } from './configuration.js'
@@ -29,7 +30,7 @@ export function computeStartIdentity(
     // The order of `localeCompare`, which other releases use. Its collator takes 25 ms to load.
     .sort(([one], [other]) => (one.toLowerCase() < other.toLowerCase() ? -1 : 1))
   const port = explicitOptions.env?.PORT ?? env.PORT
-  const computeHash = (envPaths: readonly string[], serves?: object): string => {
+  const computeHash = (envPaths: readonly string[], serves?: ServeTarget): string => {
     const parts = [file, envPaths, typedOptions, port, options.name, serves, explicitOptions.listen]
     // The same directory may be reached through a symlink or not.
     const text = JSON.stringify(parts, (_, value) =>
