@@ -90,8 +90,7 @@ function warnAboutOldDirectory(name: string, cwd: string): void {
   if (isSameFile(PWD, cwd) || tryStat(PWD) === undefined) return
   if (!readRecords().some((each) => each.name === name && each.command?.cwd === PWD)) return
   const note = `the server ${name} ran in ${PWD}, but this command is in ${cwd}, and starts it there; if a deploy has replaced the directory, stop the server, type cd ${PWD}, and start it again`
-  process.stderr.write(`preforkd: ${escapeInvisibleCharacters(note)}
-`)
+  process.stderr.write(`preforkd: ${escapeInvisibleCharacters(note)}\n`)
 }
 
 /**

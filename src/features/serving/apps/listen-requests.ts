@@ -53,3 +53,8 @@ export function parseListenerRequest(line: string): ListenerRequest | undefined 
   const hasNumber = type === 'close' || type === 'free' || type === 'app'
   return hasNumber && /^\d{1,6}$/.test(argument) ? { type, listener: Number(argument) } : undefined
 }
+
+/** The numbers of the listeners that a reply names. */
+export function listenersOf(reply: ListenerReply): number[] {
+  return reply.type === 'at' ? reply.places.map(({ listener }) => listener) : []
+}

@@ -20,6 +20,7 @@ import {
   formatListenerRequest,
   type ListenerReply,
   type ListenerRequest,
+  listenersOf,
   maxListenRequestBytes,
 } from '../listen-requests.js'
 import type { ListenRequest } from './listen-arguments.js'
@@ -129,8 +130,7 @@ export class DynamicListeners implements ListenerClaims {
 
   reportAppListener(listener: number): number[] {
     if (!acceptsAppRequest(this.#settings)) return []
-    const reply = this.#sendRequest({ type: 'app', listener })
-    return reply.type === 'at' ? reply.places.map((place) => place.listener) : []
+    return listenersOf(this.#sendRequest({ type: 'app', listener }))
   }
 
   get missingAddresses(): string[] {

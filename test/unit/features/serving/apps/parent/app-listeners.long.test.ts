@@ -3,10 +3,8 @@
 import { existsSync, unlinkSync } from 'node:fs'
 import { type Test, test } from 'tap'
 import { createAppFeature } from '../../../../../../src/features/serving/apps/in-parent.js'
-import {
-  AddressChanges,
-  portWaitMsDuringReload,
-} from '../../../../../../src/features/serving/apps/parent/app-listeners.js'
+import { AddressChanges } from '../../../../../../src/features/serving/apps/parent/address-changes.js'
+import { portWaitMsDuringReload } from '../../../../../../src/features/serving/apps/parent/app-listeners.js'
 import type { ServerMessages } from '../../../../../../src/features/serving/messages/in-parent.js'
 import { parseOptions } from '../../../../../../src/options/parse.js'
 import type { KidResource } from '../../../../../../src/parent/kids/spawn/kid-resource.js'
