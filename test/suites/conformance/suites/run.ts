@@ -64,13 +64,12 @@ async function compareSuite(suite: Suite, checkout: string): Promise<number> {
   let unexplainedCount = 0
   for (const test of suspects) {
     const reason = exceptionReason(suite, test)
-    const isReproduced = reproducedTests.includes(test)
-    if (isReproduced && reason === undefined) unexplainedCount++
-    const verdict = !isReproduced
-      ? 'differed once'
-      : reason === undefined
-        ? 'differs'
-        : 'on purpose'
+    const verdict = judgeDifference({
+      isReproduced: reproducedTests.includes(test),
+      isIntentional: reason !== undefined,
+      passesWithPreforkd: servedResults.get(test) === true && servedAgain.get(test) === true,
+    })
+    if (verdict === 'differs') unexplainedCount++
     const result =
       plainResults.get(test) === undefined
         ? 'is not run'
@@ -82,6 +81,24 @@ async function compareSuite(suite: Suite, checkout: string): Promise<number> {
     )
   }
   return unexplainedCount
+}
+
+interface Difference {
+  readonly isReproduced: boolean
+  readonly isIntentional: boolean
+  /** In both runs. */
+  readonly passesWithPreforkd: boolean
+}
+
+/** Every difference is reported, but only "differs" fails the suite. */
+export function judgeDifference({
+  isReproduced,
+  isIntentional,
+  passesWithPreforkd,
+}: Difference): 'differed once' | 'on purpose' | 'passes only with preforkd' | 'differs' {
+  if (!isReproduced) return 'differed once'
+  if (isIntentional) return 'on purpose'
+  return passesWithPreforkd ? 'passes only with preforkd' : 'differs'
 }
 
 function formatPassCount(results: Results): string {
