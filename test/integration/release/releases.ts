@@ -30,6 +30,7 @@ export const releases = [
   '35bf462c',
   '45a407e8',
   '6969163e',
+  '6bff1324',
 ] as const
 
 /** It has no admin interface, no messages, and only the entry points for HTTP and SCGI. */

@@ -5,15 +5,7 @@
 
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import {
-  chmodSync,
-  cpSync,
-  existsSync,
-  mkdtempSync,
-  readdirSync,
-  rmSync,
-  writeFileSync,
-} from 'node:fs'
+import { chmodSync, cpSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { availableParallelism, tmpdir } from 'node:os'
 import { dirname, join, relative, resolve } from 'node:path'
 import { text } from 'node:stream/consumers'
@@ -26,12 +18,11 @@ import {
 } from '../../integration/release/releases.js'
 import { expectedFailures, replacedHelpers } from './expected-failures.js'
 
-/** Up to 0.6.0, these folders were directly in test/, and long tests had no suffix. */
 const userLevelTests =
-  /^test\/(integration\/|suites\/)?(examples|(cli|process|drain|simulated-users)\/[^/]+|docs\/(guide|tcp))(\.long)?\.test\.ts$/
+  /^test\/(unit\/cli\/.+|suites\/drain\/.+|integration\/(examples|(cli|process|simulated-users)\/.+|docs\/(guide|tcp)))(\.long)?\.test\.ts$/
 
 /** These compare internals with each other, such as the help with the option registry. */
-const internalTests = ['test/cli/flags.test.ts']
+const internalTests = ['test/unit/cli/flags.test.ts']
 
 const { values, positionals } = parseArgs({
   options: { grep: { type: 'string' } },
@@ -41,7 +32,7 @@ const commit = releases.at(-1) as string
 
 /** The path of a module of the release's test runner. */
 function runnerPath(file: string): string {
-  return resolve(existsSync('test/runner') ? 'test/runner' : 'test/support/runner', file)
+  return resolve('test/support/runner', file)
 }
 
 /** The folder gets none of the release's product, so even imports from src test this checkout. */
