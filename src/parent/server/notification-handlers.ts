@@ -145,7 +145,7 @@ const notificationHandlers: {
     log: ({ kid, lasted }) => [
       'warn',
       { event: 'kid.overdue', kid, lasted: Math.round(lasted) },
-      `kid ${kid} is overdue: it reached maxAge ${Math.round(lasted / 1_000)} s ago, and is replaced when its job is done; set connectionTimeout to limit a job`,
+      `kid ${kid} is overdue: it reached maxAge ${Math.round(lasted / 1_000)} s ago, and is replaced when its connection ends; set connectionTimeout to limit that wait`,
     ],
   },
   unpark: {
