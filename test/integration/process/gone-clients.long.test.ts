@@ -9,7 +9,7 @@ import type { Client } from '../../support/clients/tcp.js'
 import { letTimePass, withTimeout } from '../../support/harness/processes.js'
 import { handlerOptions, type TestServer, withServer } from '../../support/harness/test-server.js'
 import { useRealTimeScale } from '../../support/harness/time-scale.js'
-import { rawGet } from '../../unit/features/serving/http/test-server.js'
+import { rawGet, rawUpgrade } from '../../unit/features/serving/http/test-server.js'
 import { httpApp, isIdle } from './helpers.js'
 
 useRealTimeScale()
@@ -131,6 +131,29 @@ for (const skipGone of ['on', 'off'] as const) {
         cut: 0,
         lost: 0,
       })
+    },
+  )
+}
+
+for (const [kind, request, response] of [
+  ['request', rawGet(), /^HTTP\/1\.1 200 /],
+  ['WebSocket upgrade', rawUpgrade(), /^HTTP\/1\.1 101 /],
+] as const) {
+  withServer(
+    `skipGone: a ${kind} that waits for a slot is answered although its client has half-closed`,
+    httpApp('ws'),
+    async (t, served) => {
+      const client = served.client()
+      await served.until(() => served.counters.accepted === 1)
+      const holder = served.client({ send: rawGet('/slow', 'Content-Length: 2\r\n') })
+      await holder.waitFor(/^HTTP/)
+      await once(client.socket.end(request), 'finish')
+      // The kid reads the request and the FIN before it echoes this byte, or in the same turn.
+      holder.send('@')
+      await holder.waitFor(/@/)
+      holder.send('.')
+      t.match((await client.outcome).text, response)
+      await holder.drop()
     },
   )
 }

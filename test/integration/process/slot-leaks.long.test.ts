@@ -8,7 +8,7 @@ import {
   type ServerOptions,
   withServer,
 } from '../../support/harness/test-server.js'
-import { rawGet } from '../../unit/features/serving/http/test-server.js'
+import { rawUpgrade } from '../../unit/features/serving/http/test-server.js'
 import { request } from '../../unit/features/serving/scgi/requests.js'
 import { type ClientMixOptions, runClientMix } from './client-mix.js'
 import { isIdle } from './helpers.js'
@@ -116,10 +116,7 @@ testNoSlotLeak(
   },
 )
 
-const upgradeRequest = rawGet(
-  '/',
-  'Connection: Upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Version: 13\r\nSec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n',
-)
+const upgradeRequest = rawUpgrade()
 
 testNoSlotLeak(
   'no slot leaks with rejected HTTP upgrades',
