@@ -3,8 +3,8 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { nginxConfig } from '../integration/process/peers.js'
 import { freePorts } from '../support/harness/addresses.js'
+import { nginxConfig } from '../support/harness/peers.js'
 import type { App } from './candidates.js'
 import { startProgram, stopProgram } from './servers.js'
 

@@ -6,24 +6,22 @@ import { join } from 'node:path'
 import { buffer } from 'node:stream/consumers'
 import { fileURLToPath } from 'node:url'
 import { brotliDecompressSync, gzipSync } from 'node:zlib'
-import { scgi } from 'preforkd/scgi'
 import { io } from 'socket.io-client'
 import t, { type Test } from 'tap'
 import { parseFlags } from '../../src/cli/flags.js'
 import { checkOption, parseOptions } from '../../src/options/parse.js'
 import { formatDefaultValue, type OptionName } from '../../src/options/registry.js'
 import { fetchBody, sendRequest } from '../support/clients/http.js'
+import { rawGet } from '../support/clients/raw-http.js'
+import { request as scgiRequest } from '../support/clients/scgi-requests.js'
 import { Client, portOf } from '../support/clients/tcp.js'
 import { shortTempDirectory } from '../support/harness/addresses.js'
+import { skipIfMissing, startPeer } from '../support/harness/peers.js'
 import { waitUntil, withTimeout } from '../support/harness/processes.js'
 import { CliRun, freePorts, runForStdout, startServer } from '../support/harness/run.js'
 import { cliPath } from '../support/harness/test-process.js'
 import { useRealTimeScale } from '../support/harness/time-scale.js'
 import { unexpectedWarnings } from '../support/harness/unexpected-warnings.js'
-import { rawGet } from '../unit/features/serving/http/test-server.js'
-import { request as scgiRequest } from '../unit/features/serving/scgi/requests.js'
-import { ScgiTestServer } from '../unit/features/serving/scgi/test-server.js'
-import { skipIfMissing, startPeer } from './process/peers.js'
 
 useRealTimeScale()
 
@@ -344,9 +342,10 @@ t.test('docs/reference/scgi.md: the sample SCGI handlers respond', async (t) => 
   }
   for (const [file, answer] of Object.entries(answers)) {
     const path = join(t.testdir({ [file]: codeSample('docs/reference/scgi.md', file) }), file)
-    const scgiServer = await ScgiTestServer.start(t, scgi((await import(path)).default))
+    const server = await startServer(t, ['--handler', path, '--protocol', 'scgi'])
     const bytes = scgiRequest('', { REQUEST_METHOD: 'GET', REQUEST_URI: '/' })
-    t.match((await scgiServer.ask(bytes)).text, answer, file)
+    t.match((await new Client(server, { send: bytes }).outcome).text, answer, file)
+    await server.stop(t)
   }
 })
 

@@ -446,6 +446,16 @@ t.test('architecture: the source code violates no rule', async (t) => {
   t.strictSame(findViolations(files), [])
 })
 
+t.test('architecture: unit and integration tests share helpers only through support', async (t) => {
+  const root = fileURLToPath(new URL('..', import.meta.url))
+  const foreignImports = readdirSync(root, { recursive: true, encoding: 'utf8' })
+    .filter((path) => /^(unit|integration|support)\/.*\.ts$/.test(path))
+    .filter((path) =>
+      /from '(\.\.\/)+(unit|integration)\//.test(readFileSync(join(root, path), 'utf8')),
+    )
+  t.strictSame(foreignImports, [])
+})
+
 t.test('architecture: there are at most 14 hooks, and each has at least two users', async (t) => {
   const files = readSource()
   const hooksPath = 'parent/loop/features.ts'

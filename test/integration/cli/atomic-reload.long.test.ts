@@ -5,9 +5,9 @@
 
 import { test } from 'tap'
 import { Connection, fetchBody } from '../../support/clients/http.js'
+import { DeployDirectory, ServerUnderLoad } from '../../support/harness/deploy.js'
 import { waitUntil, withTimeout } from '../../support/harness/processes.js'
 import type { CliRun } from '../../support/harness/run.js'
-import { DeployDirectory, ServerUnderLoad } from '../process/deploy.js'
 
 /** An app that responds to every request with its release number. */
 const releaseFiles = (number: number) =>

@@ -2,10 +2,10 @@
 
 import { type Test, test } from 'tap'
 import { Visits } from '../../support/clients/visits.js'
+import { ServerUnderLoad } from '../../support/harness/deploy.js'
 import { waitUntil } from '../../support/harness/processes.js'
 import { fixture, runForStdout } from '../../support/harness/run.js'
 import { socketPath } from '../../support/harness/test-server.js'
-import { ServerUnderLoad } from '../process/deploy.js'
 
 const handler = ['--handler', fixture('handlers/greets-and-stays.js'), '--kids', '1']
 

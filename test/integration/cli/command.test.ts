@@ -8,6 +8,7 @@ import { chmodSync, copyFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { type Test, test } from 'tap'
 import { shortTempDirectory } from '../../support/harness/addresses.js'
+import { skipIfNodeIsShared } from '../../support/harness/peers.js'
 import {
   isAlive,
   letTimePass,
@@ -18,7 +19,6 @@ import {
 import { CliRun, fixture, type RunOptions, startServer } from '../../support/harness/run.js'
 import { unexpectedWarnings } from '../../support/harness/unexpected-warnings.js'
 import { noOtherUser } from '../process/another-user.js'
-import { skipIfNodeIsShared } from '../process/peers.js'
 
 const handlerFlags = (name: string) => ['--handler', fixture(`handlers/${name}.js`)]
 

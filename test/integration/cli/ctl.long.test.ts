@@ -8,6 +8,7 @@ import { join } from 'node:path'
 import { type Test, test } from 'tap'
 import { ControlClient } from '../../../src/cli/ctl/client.js'
 import { chooseServer, findServers, type ServerSelector } from '../../../src/cli/ctl/discovery.js'
+import { ask, Subscription } from '../../support/clients/admin.js'
 import {
   defaultTimeoutMs,
   isAlive,
@@ -16,7 +17,6 @@ import {
 } from '../../support/harness/processes.js'
 import { CliRun, fixture, runForStdout, startServer } from '../../support/harness/run.js'
 import { socketPath } from '../../support/harness/test-server.js'
-import { ask, Subscription } from '../../unit/features/admin/admin-client.js'
 import { ctlOutput } from './ctl-output.js'
 import { noTerminal, preforkdCommand, Terminal } from './pseudo-terminal.js'
 

@@ -5,7 +5,7 @@
 
 import { rmSync } from 'node:fs'
 import { test } from 'tap'
-import { DeployDirectory, handlerSource, ServerUnderLoad } from '../process/deploy.js'
+import { DeployDirectory, handlerSource, ServerUnderLoad } from '../../support/harness/deploy.js'
 
 test('reload and upgrade: a deleted configuration file is logged, and the server keeps running', async (t) => {
   const deploy = new DeployDirectory(t)

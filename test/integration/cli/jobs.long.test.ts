@@ -5,9 +5,9 @@
 
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { test } from 'tap'
+import { DeployDirectory } from '../../support/harness/deploy.js'
 import { isAlive, waitUntil } from '../../support/harness/processes.js'
 import { assertCheckFails, CliRun, runForStdout } from '../../support/harness/run.js'
-import { DeployDirectory } from '../process/deploy.js'
 
 /** A job worker that must be the only instance. On SIGTERM it finishes its current job. */
 const workerSource = `import { appendFileSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs'

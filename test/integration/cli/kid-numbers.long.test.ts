@@ -1,8 +1,8 @@
 /** A kid's number is its cluster id in a program, so it must be unique within a server. */
 
 import { test } from 'tap'
+import { DeployDirectory, ServerUnderLoad } from '../../support/harness/deploy.js'
 import { isAlive, waitUntil } from '../../support/harness/processes.js'
-import { DeployDirectory, ServerUnderLoad } from '../process/deploy.js'
 
 test("upgrade: the new parent's kids are numbered after the old parent's", async (t) => {
   const deploy = new DeployDirectory(t)

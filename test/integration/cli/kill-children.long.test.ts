@@ -2,9 +2,9 @@
 
 import { readFileSync } from 'node:fs'
 import { type Test, test } from 'tap'
+import { DeployDirectory } from '../../support/harness/deploy.js'
 import { isAlive, waitUntil } from '../../support/harness/processes.js'
 import { CliRun } from '../../support/harness/run.js'
-import { DeployDirectory } from '../process/deploy.js'
 
 /** Starts a plain child, one that ignores SIGTERM, and a detached one with a child of its own. */
 const appSource = `import { spawn } from 'node:child_process'

@@ -8,9 +8,9 @@ import { type Test, test } from 'tap'
 import { sendRequest } from '../../support/clients/http.js'
 import type { Target } from '../../support/clients/tcp.js'
 import { shortTempDirectory } from '../../support/harness/addresses.js'
+import { DeployDirectory } from '../../support/harness/deploy.js'
 import { waitUntil } from '../../support/harness/processes.js'
 import { CliRun, freePorts, runForStdout } from '../../support/harness/run.js'
-import { DeployDirectory } from '../process/deploy.js'
 
 /** Sends a request on a new connection. Returns the response body, or the kind of failure. */
 async function fetchBody(target: Target, path = '/'): Promise<string> {

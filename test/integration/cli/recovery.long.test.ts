@@ -3,9 +3,9 @@
 import { existsSync, mkdirSync, readFileSync } from 'node:fs'
 import { createServer } from 'node:net'
 import { type Test, test } from 'tap'
+import { DeployDirectory } from '../../support/harness/deploy.js'
 import { waitUntil } from '../../support/harness/processes.js'
 import { assertCliFails, CliRun } from '../../support/harness/run.js'
-import { DeployDirectory } from '../process/deploy.js'
 
 /** Starts an app without clients. In `source`, `run` is the number of its run, from 1. */
 function startJob(t: Test, source: string, ...flags: string[]) {

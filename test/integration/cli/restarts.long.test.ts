@@ -3,9 +3,9 @@
 import { readFileSync, rmSync } from 'node:fs'
 import { type Test, test } from 'tap'
 import { fetchBody } from '../../support/clients/http.js'
+import { DeployDirectory } from '../../support/harness/deploy.js'
 import { waitUntil } from '../../support/harness/processes.js'
 import { CliRun } from '../../support/harness/run.js'
-import { DeployDirectory } from '../process/deploy.js'
 
 const recordRun = `import { appendFileSync, existsSync } from 'node:fs'
 import { createServer } from 'node:http'

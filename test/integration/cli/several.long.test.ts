@@ -8,11 +8,11 @@ import { chmodSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { type Test, test } from 'tap'
 import { Client } from '../../support/clients/tcp.js'
+import { fakeServiceManager } from '../../support/fakes/service-manager.js'
 import { shortTempDirectory } from '../../support/harness/addresses.js'
 import { letTimePass, waitUntil } from '../../support/harness/processes.js'
 import { assertCheckFails, CliRun, fixture } from '../../support/harness/run.js'
 import { socketPath } from '../../support/harness/test-server.js'
-import { fakeServiceManager } from '../../unit/features/operations/service/service-manager.js'
 
 const handler = fixture('handlers/says-its-pid.js')
 const serverConfig = (name: string, more = {}) => ({

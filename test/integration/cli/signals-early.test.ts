@@ -4,8 +4,8 @@
 
 import { existsSync } from 'node:fs'
 import { test } from 'tap'
+import { DeployDirectory, ServerUnderLoad } from '../../support/harness/deploy.js'
 import { waitUntil } from '../../support/harness/processes.js'
-import { DeployDirectory, ServerUnderLoad } from '../process/deploy.js'
 
 /** A configuration that keeps loading until the file `go` exists. */
 const slowConfiguration = `import { existsSync, writeFileSync } from 'node:fs'

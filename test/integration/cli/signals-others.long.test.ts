@@ -5,10 +5,10 @@
 
 import { test } from 'tap'
 import { Client } from '../../support/clients/tcp.js'
+import { DeployDirectory, ServerUnderLoad } from '../../support/harness/deploy.js'
 import { letTimePass, readProcStat, waitUntil } from '../../support/harness/processes.js'
 import { CliRun } from '../../support/harness/run.js'
 import { useRealTimeScale } from '../../support/harness/time-scale.js'
-import { DeployDirectory, ServerUnderLoad } from '../process/deploy.js'
 
 useRealTimeScale()
 

@@ -8,10 +8,10 @@ import {
   type Signal,
 } from '../../../src/features/operations/service/signal-actions.js'
 import type { ServerState } from '../../../src/parent/server/states.js'
+import { stateAfterAction } from '../../support/fakes/state-after-signal.js'
+import { ServerUnderLoad } from '../../support/harness/deploy.js'
 import { isAlive, waitUntil } from '../../support/harness/processes.js'
 import { fixture } from '../../support/harness/run.js'
-import { stateAfterAction } from '../../unit/features/operations/service/state-after-signal.js'
-import { ServerUnderLoad } from '../process/deploy.js'
 
 /** How many servers run concurrently. */
 const concurrency = 4

@@ -4,7 +4,7 @@
  */
 
 import { test } from 'tap'
-import { DeployDirectory, handlerSource, ServerUnderLoad } from '../process/deploy.js'
+import { DeployDirectory, handlerSource, ServerUnderLoad } from '../../support/harness/deploy.js'
 
 const validConfiguration = 'export default { kids: 2, readyTimeout: "4s" }\n'
 

@@ -6,10 +6,15 @@ import { existsSync } from 'node:fs'
 import { createServer } from 'node:net'
 import { type Test, test } from 'tap'
 import { Client } from '../../support/clients/tcp.js'
+import {
+  DeployDirectory,
+  handlerSource,
+  readPidFile,
+  ServerUnderLoad,
+} from '../../support/harness/deploy.js'
 import { isAlive, waitForNewParent, waitUntil } from '../../support/harness/processes.js'
 import { fixture } from '../../support/harness/run.js'
 import { socketPath } from '../../support/harness/test-server.js'
-import { DeployDirectory, handlerSource, readPidFile, ServerUnderLoad } from '../process/deploy.js'
 
 const flags = (deploy: DeployDirectory) => [
   '--handler',

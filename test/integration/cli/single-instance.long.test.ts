@@ -4,9 +4,9 @@
  */
 
 import { test } from 'tap'
+import { DeployDirectory, ServerUnderLoad } from '../../support/harness/deploy.js'
 import { isAlive, waitUntil } from '../../support/harness/processes.js'
 import { CliRun } from '../../support/harness/run.js'
-import { DeployDirectory, ServerUnderLoad } from '../process/deploy.js'
 
 /** A handler that starts only if no other process holds its lock file. */
 const lockingHandler = (

@@ -4,9 +4,9 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { text } from 'node:stream/consumers'
 import { type Test, test } from 'tap'
+import { serverReport } from '../../support/fakes/fixed-reports.js'
+import { startMockControl } from '../../support/fakes/mock-control.js'
 import { withTimeout } from '../../support/harness/processes.js'
-import { startMockControl } from '../../unit/cli/ctl/mock-control.js'
-import { serverReport } from '../../unit/features/admin/fixed-reports.js'
 import { cliPathOf, currentCheckout } from '../release/releases.js'
 
 const name = 'x'.repeat(4_000_000)

@@ -1,9 +1,9 @@
 /** What the log and `--check` say about an app that never listens, or has the wrong protocol. */
 
 import { type Test, test } from 'tap'
+import { DeployDirectory } from '../../support/harness/deploy.js'
 import { CliRun } from '../../support/harness/run.js'
 import { useRealTimeScale } from '../../support/harness/time-scale.js'
-import { DeployDirectory } from '../process/deploy.js'
 
 useRealTimeScale()
 

@@ -7,9 +7,9 @@ import { connect } from 'node:net'
 import { text } from 'node:stream/consumers'
 import { type Test, test } from 'tap'
 import { sendRequest } from '../../support/clients/http.js'
+import { DeployDirectory, ServerUnderLoad } from '../../support/harness/deploy.js'
 import { letTimePass, waitUntil } from '../../support/harness/processes.js'
 import { CliRun } from '../../support/harness/run.js'
-import { DeployDirectory, ServerUnderLoad } from '../process/deploy.js'
 
 const app = `export default (request, response) => response.end(String(process.pid))`
 

@@ -3,9 +3,9 @@
 import { once } from 'node:events'
 import { type Test, test } from 'tap'
 import { connectTo } from '../../support/clients/tcp.js'
+import { DeployDirectory } from '../../support/harness/deploy.js'
 import { childPids, isAlive, letTimePass, waitUntil } from '../../support/harness/processes.js'
 import { startServer } from '../../support/harness/run.js'
-import { DeployDirectory } from '../process/deploy.js'
 
 const handler = (serve: string) => `export default (socket) => void ${serve}
 export const teardown = () => console.log('saved')`

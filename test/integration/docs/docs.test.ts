@@ -27,7 +27,7 @@ import {
 } from '../../../src/protocol/limits.js'
 import { MAX_LINGER_BYTES } from '../../../src/protocol/linger-limit.js'
 import { parseStatus } from '../../../src/protocol/statuses.js'
-import { settingsWith } from '../../unit/core/scenario.js'
+import { settingsWith } from '../../support/harness/core-settings.js'
 import { generatorByPath, statesSource, unionMemberComments } from './generated-pages.js'
 import { readHerdSeries } from './herd-plot.js'
 import { indexPage, manualPages, pages, readText, root } from './pages.js'

@@ -4,7 +4,7 @@ import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
 import { strategyNames } from '../../../src/tools/herd/strategies.js'
-import { skipIfMissing } from '../process/peers.js'
+import { skipIfMissing } from '../../support/harness/peers.js'
 import { root } from './pages.js'
 import { Reader } from './reader.js'
 

@@ -6,12 +6,12 @@
 import { connect, constants } from 'node:http2'
 import { text } from 'node:stream/consumers'
 import { Connection, fetchBody } from '../../support/clients/http.js'
+import { rawGet, rawPost } from '../../support/clients/raw-http.js'
 import { adjustedNow } from '../../support/harness/adjusted-timeout.js'
 import { withTimeout } from '../../support/harness/processes.js'
+import { httpApp } from '../../support/harness/server-helpers.js'
 import { fixture, withServer } from '../../support/harness/test-server.js'
 import { useRealTimeScale } from '../../support/harness/time-scale.js'
-import { rawGet, rawPost } from '../../unit/features/serving/http/test-server.js'
-import { httpApp } from './helpers.js'
 
 useRealTimeScale()
 

@@ -9,16 +9,16 @@ import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import type { Test } from 'tap'
 import { fetchBody, sendRequest } from '../../support/clients/http.js'
+import { request } from '../../support/clients/scgi-requests.js'
 import { portOf, resolveEndpoint } from '../../support/clients/tcp.js'
 import { waitUntil } from '../../support/harness/processes.js'
+import { httpApp } from '../../support/harness/server-helpers.js'
 import {
   fixture,
   handlerOptions,
   type TestServer,
   withServer,
 } from '../../support/harness/test-server.js'
-import { request } from '../../unit/features/serving/scgi/requests.js'
-import { httpApp } from './helpers.js'
 
 const httpOptions = httpApp('sums-bodies')
 

@@ -4,13 +4,13 @@
 
 import { Connection, fetchBody } from '../../support/clients/http.js'
 import { withTimeout } from '../../support/harness/processes.js'
+import { httpApp } from '../../support/harness/server-helpers.js'
 import {
   handlerOptions,
   type ServerOptions,
   type TestServer,
   withServer,
 } from '../../support/harness/test-server.js'
-import { httpApp } from './helpers.js'
 
 /** A kid's stdout lines, in order. */
 function stdoutOf({ log }: TestServer, kid: number): string[] {

@@ -8,6 +8,7 @@ import { once } from 'node:events'
 import { existsSync, rmSync } from 'node:fs'
 import { connect } from 'node:http2'
 import { fetchBody, sendRequest } from '../../support/clients/http.js'
+import { rawGet } from '../../support/clients/raw-http.js'
 import { resolveEndpoint } from '../../support/clients/tcp.js'
 import { waitUntil, withTimeout } from '../../support/harness/processes.js'
 import {
@@ -17,7 +18,6 @@ import {
   withNewServer,
   withServer,
 } from '../../support/harness/test-server.js'
-import { rawGet } from '../../unit/features/serving/http/test-server.js'
 
 const app = (name: string) => fixture(`listening/${name}`)
 

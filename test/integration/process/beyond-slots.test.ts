@@ -4,8 +4,8 @@
  */
 
 import { fetchBody } from '../../support/clients/http.js'
+import { rawGet } from '../../support/clients/raw-http.js'
 import { fixture, withServer } from '../../support/harness/test-server.js'
-import { rawGet } from '../../unit/features/serving/http/test-server.js'
 
 const app = fixture('listening/patient.js')
 

@@ -4,13 +4,13 @@ import { createPreforker } from 'preforkd'
 import { type Test, test } from 'tap'
 import { Visits } from '../../support/clients/visits.js'
 import { shortTempDirectory } from '../../support/harness/addresses.js'
+import { makeCertificate } from '../../support/harness/certificates.js'
 import {
   handlerOptions,
   type ServerOptions,
   socketPath,
   withServer,
 } from '../../support/harness/test-server.js'
-import { makeCertificate } from './certificates.js'
 
 const handler = handlerOptions('greets-and-stays')
 const pool = { kids: 2, slots: 4, mayLog: [/^refused /] }

@@ -1,10 +1,10 @@
 /** The clients that a real kid lists when the parent requests a report. */
 
 import type { Server } from '../../../src/parent/server/server.js'
+import { rawGet } from '../../support/clients/raw-http.js'
 import { defaultTimeoutMs } from '../../support/harness/processes.js'
+import { httpApp } from '../../support/harness/server-helpers.js'
 import { withServer } from '../../support/harness/test-server.js'
-import { rawGet } from '../../unit/features/serving/http/test-server.js'
-import { httpApp } from './helpers.js'
 
 withServer(
   'client report: lists the client of a running request, but not of an idle connection',

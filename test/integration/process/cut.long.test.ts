@@ -2,16 +2,16 @@
 
 import { spawnSync } from 'node:child_process'
 import { Connection, sendRequest } from '../../support/clients/http.js'
+import { rawGet, rawPost } from '../../support/clients/raw-http.js'
 import { type ClientOptions, portOf } from '../../support/clients/tcp.js'
+import { findProgram, skipIfMissing } from '../../support/harness/peers.js'
 import { waitUntil } from '../../support/harness/processes.js'
+import { httpApp, isIdle } from '../../support/harness/server-helpers.js'
 import {
   handlerOptions,
   type ServerOptions,
   withServer,
 } from '../../support/harness/test-server.js'
-import { rawGet, rawPost } from '../../unit/features/serving/http/test-server.js'
-import { httpApp, isIdle } from './helpers.js'
-import { findProgram, skipIfMissing } from './peers.js'
 
 const httpOptions = httpApp('says-what-it-serves')
 const scgiOptions = { ...handlerOptions('speaks-scgi'), protocol: 'scgi' } as const

@@ -5,10 +5,10 @@ import { createInterface } from 'node:readline'
 import { type Test, test } from 'tap'
 import { hasFacility } from '../../../src/system/facilities.js'
 import { distantLinkSkipReason, openDistantLink } from '../../support/harness/distant-link.js'
+import { findProgram, skipIfMissing } from '../../support/harness/peers.js'
 import { withTimeout } from '../../support/harness/processes.js'
 import { CliRun } from '../../support/harness/run.js'
 import { fixture } from '../../support/harness/test-server.js'
-import { findProgram, skipIfMissing } from './peers.js'
 
 const skip = distantLinkSkipReason() || skipIfMissing('setpriv')
 

@@ -5,12 +5,12 @@ import { join } from 'node:path'
 import { completeStatus } from '../../../src/cli/ctl/compat/server-status.js'
 import { formatServerStatus } from '../../../src/cli/ctl/format-reports.js'
 import type { EventLoopReport } from '../../../src/parent/reporting/feature-stats.js'
+import { ask as askAdmin, pollUntil } from '../../support/clients/admin.js'
 import { sendRequest } from '../../support/clients/http.js'
 import { shortTempDirectory } from '../../support/harness/addresses.js'
+import { httpApp } from '../../support/harness/server-helpers.js'
 import { handlerOptions, socketPath, withServer } from '../../support/harness/test-server.js'
 import { useRealTimeScale } from '../../support/harness/time-scale.js'
-import { ask as askAdmin, pollUntil } from '../../unit/features/admin/admin-client.js'
-import { httpApp } from './helpers.js'
 
 useRealTimeScale()
 

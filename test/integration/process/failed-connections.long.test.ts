@@ -3,10 +3,10 @@
 import { once } from 'node:events'
 import { get } from 'node:http'
 import type { PreforkerOptions } from 'preforkd'
+import { request } from '../../support/clients/scgi-requests.js'
 import type { ClientOptions } from '../../support/clients/tcp.js'
 import { waitUntil } from '../../support/harness/processes.js'
 import { type TestServer, withServer } from '../../support/harness/test-server.js'
-import { request } from '../../unit/features/serving/scgi/requests.js'
 import { Site } from '../cli/releases.js'
 
 let site: Site

@@ -11,12 +11,12 @@ import { type Test, test } from 'tap'
 import { fetchBody, sendRequest } from '../../support/clients/http.js'
 import { connectTo, resolveEndpoint } from '../../support/clients/tcp.js'
 import { freePort, shortTempDirectory } from '../../support/harness/addresses.js'
+import { makeCertificate } from '../../support/harness/certificates.js'
+import { skipIfMissing } from '../../support/harness/peers.js'
 import { killAll, waitUntil, withTimeout } from '../../support/harness/processes.js'
 import { CliRun, fixture, startServer } from '../../support/harness/run.js'
 import { cliPath, TestProcess } from '../../support/harness/test-process.js'
 import { unexpectedWarnings } from '../../support/harness/unexpected-warnings.js'
-import { makeCertificate } from './certificates.js'
-import { skipIfMissing } from './peers.js'
 
 const ownPidApp = fixture('apps/own-pid.cjs')
 

@@ -7,8 +7,8 @@ import { readFileSync } from 'node:fs'
 import { type Test, test } from 'tap'
 import { isTestedNodeVersion } from '../../../src/kid/lifecycle/node-internals.js'
 import { hasFacility } from '../../../src/system/facilities.js'
+import { DeployDirectory } from '../../support/harness/deploy.js'
 import { type CliRun, type RunOptions, startServer } from '../../support/harness/run.js'
-import { DeployDirectory } from './deploy.js'
 
 /** Serves the value of `expression` as JSON. Returns a function that makes one request. */
 async function serveValue(t: Test, expression: string, args: string[] = [], options?: RunOptions) {

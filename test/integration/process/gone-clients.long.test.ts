@@ -5,12 +5,12 @@
 
 import { once } from 'node:events'
 import { fetchBody } from '../../support/clients/http.js'
+import { rawGet, rawUpgrade } from '../../support/clients/raw-http.js'
 import type { Client } from '../../support/clients/tcp.js'
 import { letTimePass, withTimeout } from '../../support/harness/processes.js'
+import { httpApp, isIdle } from '../../support/harness/server-helpers.js'
 import { handlerOptions, type TestServer, withServer } from '../../support/harness/test-server.js'
 import { useRealTimeScale } from '../../support/harness/time-scale.js'
-import { rawGet, rawUpgrade } from '../../unit/features/serving/http/test-server.js'
-import { httpApp, isIdle } from './helpers.js'
 
 useRealTimeScale()
 

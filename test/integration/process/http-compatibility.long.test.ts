@@ -4,10 +4,10 @@
  */
 
 import { sendRequest } from '../../support/clients/http.js'
+import { rawGet } from '../../support/clients/raw-http.js'
 import { letTimePass } from '../../support/harness/processes.js'
+import { httpApp } from '../../support/harness/server-helpers.js'
 import { withServer } from '../../support/harness/test-server.js'
-import { rawGet } from '../../unit/features/serving/http/test-server.js'
-import { httpApp } from './helpers.js'
 
 /** Whether Node's parser reads the body of an Upgrade request. */
 const parsesBodies = Number.parseInt(process.versions.node, 10) >= 26

@@ -7,13 +7,13 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Test } from 'tap'
 import { Connection, fetchBody, sendRequest } from '../../support/clients/http.js'
+import { countMatches, rawGet } from '../../support/clients/raw-http.js'
 import { portOf } from '../../support/clients/tcp.js'
 import { shortTempDirectory } from '../../support/harness/addresses.js'
+import { nginxConfig, skipIfMissing, startPeer } from '../../support/harness/peers.js'
 import { listOpenFds, waitUntil, withTimeout } from '../../support/harness/processes.js'
+import { httpApp } from '../../support/harness/server-helpers.js'
 import { fixture, type TestServer, withServer } from '../../support/harness/test-server.js'
-import { countMatches, rawGet } from '../../unit/features/serving/http/test-server.js'
-import { httpApp } from './helpers.js'
-import { nginxConfig, skipIfMissing, startPeer } from './peers.js'
 
 /**
  * A keep-alive timeout beyond any test's length. Overload may be logged when clients outnumber

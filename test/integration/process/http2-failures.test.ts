@@ -5,8 +5,8 @@ import { type ClientHttp2Session, connect, constants } from 'node:http2'
 import { createConnection } from 'node:net'
 import { portOf } from '../../support/clients/tcp.js'
 import { withTimeout } from '../../support/harness/processes.js'
+import { httpApp } from '../../support/harness/server-helpers.js'
 import { withServer } from '../../support/harness/test-server.js'
-import { httpApp } from './helpers.js'
 
 const options = httpApp('fails-on-http2')
 const reset = `reset ${constants.NGHTTP2_INTERNAL_ERROR}`

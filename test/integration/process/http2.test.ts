@@ -7,8 +7,8 @@ import { once } from 'node:events'
 import { type ClientHttp2Session, connect, type OutgoingHttpHeaders } from 'node:http2'
 import { text } from 'node:stream/consumers'
 import { withTimeout } from '../../support/harness/processes.js'
+import { httpApp } from '../../support/harness/server-helpers.js'
 import { withServer } from '../../support/harness/test-server.js'
-import { httpApp } from './helpers.js'
 
 const options = httpApp('counts-requests')
 

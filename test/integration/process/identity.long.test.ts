@@ -5,6 +5,7 @@ import { statSync } from 'node:fs'
 import { type Test, test } from 'tap'
 import { isAlive, signal, waitUntil } from '../../support/harness/processes.js'
 import { CliRun, startServer } from '../../support/harness/run.js'
+import { withServerUnless } from '../../support/harness/server-helpers.js'
 import {
   fixture,
   handlerOptions,
@@ -13,7 +14,6 @@ import {
   withServer,
 } from '../../support/harness/test-server.js'
 import { noOtherUser, userNobody } from './another-user.js'
-import { withServerUnless } from './helpers.js'
 
 /** The output of the fixture `tells-what-it-has`. */
 interface ProcessReport {

@@ -10,9 +10,9 @@ import { fileURLToPath } from 'node:url'
 import { type Test, test } from 'tap'
 import { parseOptions } from '../../../src/options/parse.js'
 import { type CaseResult, caseTitles, runConformanceCases } from '../../../src/tools/conform/run.js'
+import { skipIfMissing } from '../../support/harness/peers.js'
 import { withTimeout } from '../../support/harness/processes.js'
 import { TestServer } from '../../support/harness/test-server.js'
-import { skipIfMissing } from './peers.js'
 
 const root = fileURLToPath(new URL('../../..', import.meta.url))
 const readRepoFile = (path: string) => readFileSync(join(root, path), 'utf8')

@@ -7,16 +7,16 @@ import { json } from 'node:stream/consumers'
 import { type Test, test } from 'tap'
 import { binding } from '../../../src/system/binding.js'
 import { enlargeSendBuffer } from '../../../src/system/sockets/send-buffer.js'
+import { makeCertificate } from '../../support/harness/certificates.js'
 import {
   distantLinkSkipReason,
   nearHost,
   openDistantLink,
 } from '../../support/harness/distant-link.js'
+import { findProgram } from '../../support/harness/peers.js'
 import { waitUntil, withTimeout } from '../../support/harness/processes.js'
 import { CliRun } from '../../support/harness/run.js'
 import { fixture } from '../../support/harness/test-server.js'
-import { makeCertificate } from './certificates.js'
-import { findProgram } from './peers.js'
 
 function withSocket<T>(use: (fd: number) => T): T {
   const fd = binding.socket(4)

@@ -2,9 +2,9 @@
 
 import { readFileSync } from 'node:fs'
 import { test } from 'tap'
+import { DeployDirectory, readPidFile } from '../../support/harness/deploy.js'
 import { waitUntil, withTimeout } from '../../support/harness/processes.js'
 import { fixture, TestProcess } from '../../support/harness/test-process.js'
-import { DeployDirectory, readPidFile } from './deploy.js'
 
 const start = [
   'configure 1',

@@ -7,10 +7,10 @@ import { join } from 'node:path'
 import { type Test, test } from 'tap'
 import { hasFacility } from '../../../src/system/facilities.js'
 import { Connection, fetchBody } from '../../support/clients/http.js'
+import { skipIfMissing, skipIfNodeIsShared } from '../../support/harness/peers.js'
 import { CliRun, fixture, startServer } from '../../support/harness/run.js'
 import { cliPath, TestProcess } from '../../support/harness/test-process.js'
 import { unexpectedWarnings } from '../../support/harness/unexpected-warnings.js'
-import { skipIfMissing, skipIfNodeIsShared } from './peers.js'
 
 const skip = skipIfMissing('cc')
 const app = fixture('apps/own-pid.cjs')

@@ -4,9 +4,9 @@ import { existsSync, readFileSync } from 'node:fs'
 import { test } from 'tap'
 import { kidEventPrefix, logEvents } from '../../../src/common/log-events.js'
 import { Client, resolveEndpoint } from '../../support/clients/tcp.js'
+import { DeployDirectory } from '../../support/harness/deploy.js'
 import { waitUntil } from '../../support/harness/processes.js'
 import { CliRun, runForStdout, startServer } from '../../support/harness/run.js'
-import { DeployDirectory } from './deploy.js'
 
 const app = `
 import { createServer } from 'node:http'

@@ -12,6 +12,7 @@ import type { Test } from 'tap'
 import { Connection, fetchBody, sendRequest } from '../../support/clients/http.js'
 import { connectTo, portOf, resolveEndpoint, type Target } from '../../support/clients/tcp.js'
 import { shortTempDirectory } from '../../support/harness/addresses.js'
+import { makeCertificate } from '../../support/harness/certificates.js'
 import { signal, withTimeout } from '../../support/harness/processes.js'
 import {
   fixture,
@@ -20,7 +21,6 @@ import {
   withServer,
 } from '../../support/harness/test-server.js'
 import { useRealTimeScale } from '../../support/harness/time-scale.js'
-import { makeCertificate } from './certificates.js'
 
 useRealTimeScale()
 

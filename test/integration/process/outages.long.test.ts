@@ -9,8 +9,8 @@ import { get } from 'node:http'
 import { createServer, type Socket } from 'node:net'
 import { createPreforker, type PreforkerEvents, type PreforkerOptions } from 'preforkd'
 import { type Test, test } from 'tap'
+import { DeployDirectory } from '../../support/harness/deploy.js'
 import { waitUntil } from '../../support/harness/processes.js'
-import { DeployDirectory } from './deploy.js'
 
 /** The longest backoff, the end of a crash loop, and 30 s of good health. */
 const recoveryTimeoutMs = 150_000

@@ -9,9 +9,9 @@ import type { Socket } from 'node:net'
 import type { Test } from 'tap'
 import { Client, connectTo, portOf, resolveEndpoint } from '../../support/clients/tcp.js'
 import { listOpenFds, waitUntil } from '../../support/harness/processes.js'
+import { httpApp, openHoldingClients } from '../../support/harness/server-helpers.js'
 import { handlerOptions, type TestServer, withServer } from '../../support/harness/test-server.js'
 import { useRealTimeScale } from '../../support/harness/time-scale.js'
-import { httpApp, openHoldingClients } from './helpers.js'
 
 useRealTimeScale()
 

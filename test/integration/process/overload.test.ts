@@ -4,9 +4,9 @@
 
 import type { Client } from '../../support/clients/tcp.js'
 import { letTimePass } from '../../support/harness/processes.js'
+import { openHoldingClients } from '../../support/harness/server-helpers.js'
 import { handlerOptions, withServer } from '../../support/harness/test-server.js'
 import { useRealTimeScale } from '../../support/harness/time-scale.js'
-import { openHoldingClients } from './helpers.js'
 
 useRealTimeScale()
 

@@ -6,6 +6,7 @@ import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { type Client, portOf } from '../../support/clients/tcp.js'
 import { shortTempDirectory } from '../../support/harness/addresses.js'
+import { skipIfMissing } from '../../support/harness/peers.js'
 import {
   childPids,
   isAlive,
@@ -14,14 +15,13 @@ import {
   signal,
   waitUntil,
 } from '../../support/harness/processes.js'
+import { withServerUnless } from '../../support/harness/server-helpers.js'
 import {
   fixture,
   socketPath,
   type TestServer,
   withServer,
 } from '../../support/harness/test-server.js'
-import { withServerUnless } from './helpers.js'
-import { skipIfMissing } from './peers.js'
 import { sessionOf } from './procfs.js'
 
 /**

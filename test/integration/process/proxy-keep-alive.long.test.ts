@@ -4,8 +4,8 @@ import { once } from 'node:events'
 import { Connection } from '../../support/clients/http.js'
 import { connectTo, resolveEndpoint, type Target } from '../../support/clients/tcp.js'
 import { letTimePass, withTimeout } from '../../support/harness/processes.js'
+import { httpApp } from '../../support/harness/server-helpers.js'
 import { fixture, type ServerOptions, withServer } from '../../support/harness/test-server.js'
-import { httpApp } from './helpers.js'
 
 const proxyHeader = 'PROXY TCP4 192.0.2.7 192.0.2.1 40000 80\r\n'
 const request = (header = '') => `GET / HTTP/1.1\r\nHost: a\r\n${header}\r\n`

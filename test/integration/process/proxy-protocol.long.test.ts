@@ -10,15 +10,15 @@ import { closeListener, type Listener } from '../../../src/system/sockets/listen
 import { openListener } from '../../../src/system/sockets/open-listener.js'
 import { connectTo, portOf, resolveEndpoint } from '../../support/clients/tcp.js'
 import { shortTempDirectory } from '../../support/harness/addresses.js'
+import { skipIfMissing, startPeer } from '../../support/harness/peers.js'
 import { withTimeout } from '../../support/harness/processes.js'
+import { withServerUnless } from '../../support/harness/server-helpers.js'
 import {
   handlerOptions,
   socketPath,
   type TestServer,
   withServer,
 } from '../../support/harness/test-server.js'
-import { withServerUnless } from './helpers.js'
-import { skipIfMissing, startPeer } from './peers.js'
 
 /** Starts HAProxy in front of the server, with one port per header version. */
 async function startHaproxy(t: Test, served: TestServer, modes: readonly string[]) {

@@ -2,12 +2,12 @@
 
 import { test } from 'tap'
 import { limitDescriptors } from '../../suites/faults/fd-limit.js'
+import { DeployDirectory, ServerUnderLoad } from '../../support/harness/deploy.js'
+import { skipIfMissing } from '../../support/harness/peers.js'
 import { waitUntil } from '../../support/harness/processes.js'
 import { fixture } from '../../support/harness/test-server.js'
 import { unexpectedWarnings } from '../../support/harness/unexpected-warnings.js'
 import { noOtherUser } from './another-user.js'
-import { DeployDirectory, ServerUnderLoad } from './deploy.js'
-import { skipIfMissing } from './peers.js'
 
 test('upgrade: fails cleanly on EMFILE, and the old parent keeps serving', {
   skip: skipIfMissing('prlimit'),

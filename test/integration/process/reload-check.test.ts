@@ -2,10 +2,10 @@
 
 import { once } from 'node:events'
 import { KidError, UsageError } from 'preforkd'
+import { request } from '../../support/clients/scgi-requests.js'
 import { Traffic } from '../../support/clients/traffic.js'
 import { waitUntil } from '../../support/harness/processes.js'
 import { withServer } from '../../support/harness/test-server.js'
-import { request } from '../../unit/features/serving/scgi/requests.js'
 import { Site } from '../cli/releases.js'
 
 const releaseFiles = (body: string) => ({

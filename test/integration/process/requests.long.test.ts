@@ -3,8 +3,11 @@
  * died.
  */
 
+import { adminPort, ask as askAdmin, pollUntil } from '../../support/clients/admin.js'
 import { Connection, sendRequest } from '../../support/clients/http.js'
+import { request } from '../../support/clients/scgi-requests.js'
 import { letTimePass } from '../../support/harness/processes.js'
+import { httpApp } from '../../support/harness/server-helpers.js'
 import {
   fixture,
   handlerOptions,
@@ -12,9 +15,6 @@ import {
   withServer,
 } from '../../support/harness/test-server.js'
 import { useRealTimeScale } from '../../support/harness/time-scale.js'
-import { adminPort, ask as askAdmin, pollUntil } from '../../unit/features/admin/admin-client.js'
-import { request } from '../../unit/features/serving/scgi/requests.js'
-import { httpApp } from './helpers.js'
 
 useRealTimeScale()
 

@@ -1,16 +1,16 @@
 /** How the client of a real SCGI kid can tell a complete response from one that was cut. */
 
 import type { Test } from 'tap'
+import { request } from '../../support/clients/scgi-requests.js'
 import { Client, resolveEndpoint } from '../../support/clients/tcp.js'
 import { shortTempDirectory } from '../../support/harness/addresses.js'
+import { makeCertificate } from '../../support/harness/certificates.js'
 import { letTimePass } from '../../support/harness/processes.js'
 import {
   handlerOptions,
   type ServerOptions,
   withServer,
 } from '../../support/harness/test-server.js'
-import { request } from '../../unit/features/serving/scgi/requests.js'
-import { makeCertificate } from './certificates.js'
 
 const options = {
   ...handlerOptions('cuts-scgi'),

@@ -5,12 +5,12 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Test } from 'tap'
 import { Connection, fetchBody } from '../../support/clients/http.js'
+import { badRequests, request } from '../../support/clients/scgi-requests.js'
 import { shortTempDirectory } from '../../support/harness/addresses.js'
+import { nginxConfig, skipIfMissing, startPeer } from '../../support/harness/peers.js'
 import { waitUntil } from '../../support/harness/processes.js'
+import { withServerUnless } from '../../support/harness/server-helpers.js'
 import { handlerOptions, type TestServer, withServer } from '../../support/harness/test-server.js'
-import { badRequests, request } from '../../unit/features/serving/scgi/requests.js'
-import { withServerUnless } from './helpers.js'
-import { nginxConfig, skipIfMissing, startPeer } from './peers.js'
 
 const options = { ...handlerOptions('speaks-scgi'), protocol: 'scgi', kids: 1 } as const
 

@@ -7,15 +7,15 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fetchBody } from '../../support/clients/http.js'
 import { shortTempDirectory } from '../../support/harness/addresses.js'
+import { skipIfMissing } from '../../support/harness/peers.js'
 import { isAlive, waitUntil } from '../../support/harness/processes.js'
+import { withServerUnless } from '../../support/harness/server-helpers.js'
 import {
   fixture,
   type ServerOptions,
   withNewServer,
   withServer,
 } from '../../support/harness/test-server.js'
-import { withServerUnless } from './helpers.js'
-import { skipIfMissing } from './peers.js'
 
 const takesFd = fixture('servers/takes-fd.js')
 

@@ -1,7 +1,7 @@
 /** How a healthy server distributes connections over kids and slots. */
 
+import { openHoldingClients } from '../../support/harness/server-helpers.js'
 import { handlerOptions, socketPath, withServer } from '../../support/harness/test-server.js'
-import { openHoldingClients } from './helpers.js'
 
 withServer(
   '100 sequential connections are each accepted on the first order',

@@ -1,17 +1,17 @@
 /** Clients that close in every possible way are all served, and leave no slot occupied. */
 
+import { rawUpgrade } from '../../support/clients/raw-http.js'
+import { request } from '../../support/clients/scgi-requests.js'
 import { adjustedNow } from '../../support/harness/adjusted-timeout.js'
 import { withTimeout } from '../../support/harness/processes.js'
+import { isIdle } from '../../support/harness/server-helpers.js'
 import {
   fixture,
   handlerOptions,
   type ServerOptions,
   withServer,
 } from '../../support/harness/test-server.js'
-import { rawUpgrade } from '../../unit/features/serving/http/test-server.js'
-import { request } from '../../unit/features/serving/scgi/requests.js'
 import { type ClientMixOptions, runClientMix } from './client-mix.js'
-import { isIdle } from './helpers.js'
 
 /**
  * The limit for becoming idle, and for the graceful stop. A loaded machine needs four times as long

@@ -7,9 +7,9 @@ import { text } from 'node:stream/consumers'
 import { connect as connectTls } from 'node:tls'
 import t, { type Test } from 'tap'
 import { freePort, shortTempDirectory } from '../../support/harness/addresses.js'
+import { makeCertificate } from '../../support/harness/certificates.js'
 import { waitUntil } from '../../support/harness/processes.js'
 import { CliRun, fixture } from '../../support/harness/run.js'
-import { makeCertificate } from './certificates.js'
 
 const app = fixture('drain/slow-clients.js')
 const ignore = () => {}

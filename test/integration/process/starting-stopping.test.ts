@@ -6,13 +6,13 @@ import { createPreforker, ListenError, UsageError } from 'preforkd'
 import { test } from 'tap'
 import { readProcessStat } from '../../../src/system/processes/stat.js'
 import { isAlive, waitUntil, withTimeout } from '../../support/harness/processes.js'
+import { httpApp } from '../../support/harness/server-helpers.js'
 import {
   fixture,
   handlerOptions,
   withNewServer,
   withServer,
 } from '../../support/harness/test-server.js'
-import { httpApp } from './helpers.js'
 
 withNewServer(
   'start: a server can be started only once',

@@ -7,9 +7,9 @@ import { io } from 'socket.io-client'
 import { sendRequest } from '../../support/clients/http.js'
 import { portOf } from '../../support/clients/tcp.js'
 import { isAlive, signal, waitUntil, withTimeout } from '../../support/harness/processes.js'
+import { withServerUnless } from '../../support/harness/server-helpers.js'
 import { fixture, type TestServer, withServer } from '../../support/harness/test-server.js'
 import { noOtherUser } from './another-user.js'
-import { withServerUnless } from './helpers.js'
 import {
   connectToKid,
   openPollingSession,

@@ -12,9 +12,9 @@ import { text } from 'node:stream/consumers'
 import { type ConnectionOptions, connect as connectSecurely } from 'node:tls'
 import { connectTo, portOf, resolveEndpoint } from '../../support/clients/tcp.js'
 import { shortTempDirectory } from '../../support/harness/addresses.js'
+import { makeCertificate } from '../../support/harness/certificates.js'
 import { waitUntil, withTimeout } from '../../support/harness/processes.js'
 import { fixture, type TestServer, withServer } from '../../support/harness/test-server.js'
-import { makeCertificate } from './certificates.js'
 import { sendToKid, sessionHandler, sessionProgram, twoKids } from './sessions.js'
 
 async function requestOverHttp2(

@@ -1,9 +1,9 @@
 /** Connection timeouts, and that a stalled parent does not blame its kids for the delay. */
 
+import { rawGet } from '../../support/clients/raw-http.js'
 import { blockEventLoop, signal, withTimeout } from '../../support/harness/processes.js'
 import { fixture, handlerOptions, withServer } from '../../support/harness/test-server.js'
 import { useRealTimeScale } from '../../support/harness/time-scale.js'
-import { rawGet } from '../../unit/features/serving/http/test-server.js'
 
 useRealTimeScale()
 

@@ -5,9 +5,9 @@ import { parseOptions } from '../../../src/options/parse.js'
 import { buildCoreSettings } from '../../../src/parent/loop/settings.js'
 import { readTimeScale } from '../../../src/system/time-scale.js'
 import { fixture, startServer } from '../../support/harness/run.js'
+import { openHoldingClients } from '../../support/harness/server-helpers.js'
 import { handlerOptions, withServer } from '../../support/harness/test-server.js'
 import { useRealTimeScale } from '../../support/harness/time-scale.js'
-import { openHoldingClients } from './helpers.js'
 
 test('time scale: is 1 unless its environment variable is set to a greater number', async (t) => {
   useRealTimeScale(t)

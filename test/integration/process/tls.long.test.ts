@@ -14,7 +14,14 @@ import type { Test } from 'tap'
 import { fetchBody, fetchJson } from '../../support/clients/http.js'
 import { type Endpoint, portOf, resolveEndpoint } from '../../support/clients/tcp.js'
 import { shortTempDirectory } from '../../support/harness/addresses.js'
+import {
+  type CertificateOptions,
+  type CertificatePair,
+  makeCertificate,
+} from '../../support/harness/certificates.js'
+import { skipIfMissing } from '../../support/harness/peers.js'
 import { listOpenFds, waitUntil, withTimeout } from '../../support/harness/processes.js'
+import { httpApp, withServerUnless } from '../../support/harness/server-helpers.js'
 import {
   fixture,
   handlerOptions,
@@ -22,9 +29,6 @@ import {
   type TestServer,
 } from '../../support/harness/test-server.js'
 import { noOtherUser } from './another-user.js'
-import { type CertificateOptions, type CertificatePair, makeCertificate } from './certificates.js'
-import { httpApp, withServerUnless } from './helpers.js'
-import { skipIfMissing } from './peers.js'
 
 const httpOptions = { ...httpApp('tells-of-tls'), slots: 1 }
 

@@ -4,9 +4,9 @@ import { copyFileSync } from 'node:fs'
 import type { Test } from 'tap'
 import { fetchJson } from '../../support/clients/http.js'
 import { Traffic } from '../../support/clients/traffic.js'
+import { DeployDirectory } from '../../support/harness/deploy.js'
 import { waitUntil } from '../../support/harness/processes.js'
 import { CliRun, fixture, type RunOptions, runForStdout } from '../../support/harness/run.js'
-import { DeployDirectory } from './deploy.js'
 
 export interface ForkPlan {
   readonly release?: string

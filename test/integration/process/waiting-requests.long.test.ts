@@ -6,13 +6,13 @@
 import type { Test } from 'tap'
 import { Connection, type HttpResult, sendRequest } from '../../support/clients/http.js'
 import { withTimeout } from '../../support/harness/processes.js'
+import { httpApp, isIdle } from '../../support/harness/server-helpers.js'
 import {
   type ServerOptions,
   type TestServer,
   withServer,
 } from '../../support/harness/test-server.js'
 import { useRealTimeScale } from '../../support/harness/time-scale.js'
-import { httpApp, isIdle } from './helpers.js'
 
 useRealTimeScale()
 

@@ -6,10 +6,10 @@ import { dirname, join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { test } from 'tap'
 import { shortTempDirectory } from '../../support/harness/addresses.js'
+import { DeployDirectory, handlerSource, ServerUnderLoad } from '../../support/harness/deploy.js'
+import { skipIfNodeIsShared } from '../../support/harness/peers.js'
 import { waitUntil } from '../../support/harness/processes.js'
 import { CliRun } from '../../support/harness/run.js'
-import { DeployDirectory, handlerSource, ServerUnderLoad } from '../process/deploy.js'
-import { skipIfNodeIsShared } from '../process/peers.js'
 import {
   buildRelease,
   cliPathOf,

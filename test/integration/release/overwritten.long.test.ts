@@ -5,7 +5,7 @@
 
 import { writeFileSync } from 'node:fs'
 import { test } from 'tap'
-import { DeployDirectory, handlerSource, ServerUnderLoad } from '../process/deploy.js'
+import { DeployDirectory, handlerSource, ServerUnderLoad } from '../../support/harness/deploy.js'
 import { cliPathOf, currentCheckout, install } from './releases.js'
 
 test('overwritten installation: kids still start after their bundle was overwritten in place', async (t) => {

@@ -1,10 +1,10 @@
 /** In an upgrade, kids that start one after another may miss the old parent's deadline. */
 
 import { test } from 'tap'
+import { DeployDirectory } from '../../support/harness/deploy.js'
 import { isAlive, waitUntil } from '../../support/harness/processes.js'
 import { CliRun } from '../../support/harness/run.js'
 import { useRealTimeScale } from '../../support/harness/time-scale.js'
-import { DeployDirectory } from '../process/deploy.js'
 
 useRealTimeScale()
 

@@ -9,12 +9,12 @@ import { connect } from 'node:http2'
 import { text as readText } from 'node:stream/consumers'
 import { type Test, test } from 'tap'
 import { Connection } from '../../support/clients/http.js'
+import { request } from '../../support/clients/scgi-requests.js'
+import { makeCertificate } from '../../support/harness/certificates.js'
+import { DeployDirectory, ServerUnderLoad } from '../../support/harness/deploy.js'
 import { isAlive, waitUntil } from '../../support/harness/processes.js'
 import { type CliRun, runForStdout, startServer } from '../../support/harness/run.js'
 import { unexpectedWarnings } from '../../support/harness/unexpected-warnings.js'
-import { request } from '../../unit/features/serving/scgi/requests.js'
-import { makeCertificate } from '../process/certificates.js'
-import { DeployDirectory, ServerUnderLoad } from '../process/deploy.js'
 import {
   buildRelease,
   cliPathOf,

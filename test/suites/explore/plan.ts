@@ -1,7 +1,8 @@
 /** The plan of a simulation. It determines the whole run, so a failing plan can be shrunk. */
 
 import type { CoreSettings } from '../../../src/core/settings.js'
-import { classicRoundSettings, settingsWith } from '../../unit/core/scenario.js'
+import { settingsWith } from '../../support/harness/core-settings.js'
+import { classicRoundSettings } from '../../unit/core/scenario.js'
 import { type Fault, faults } from './faults.js'
 import { Random } from './random.js'
 

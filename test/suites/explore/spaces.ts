@@ -4,7 +4,8 @@
  */
 
 import type { CoreSettings } from '../../../src/core/settings.js'
-import { classicRoundSettings, settingsWith } from '../../unit/core/scenario.js'
+import { settingsWith } from '../../support/harness/core-settings.js'
+import { classicRoundSettings } from '../../unit/core/scenario.js'
 import type { MoveBudget } from './moves.js'
 
 export interface StateSpace {

@@ -5,7 +5,7 @@
 
 import { fileURLToPath } from 'node:url'
 import type { PreforkerOptions } from 'preforkd'
-import { makeCertificate } from '../../integration/process/certificates.js'
+import { makeCertificate } from '../../support/harness/certificates.js'
 import type { Requirement } from './requirements.js'
 import type { LaunchOptions } from './server.js'
 import type { TestBed } from './test-bed.js'

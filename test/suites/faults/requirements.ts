@@ -4,7 +4,7 @@ import { spawnSync } from 'node:child_process'
 import { accessSync, constants } from 'node:fs'
 import { release } from 'node:os'
 import { noOtherUser } from '../../integration/process/another-user.js'
-import { findProgram } from '../../integration/process/peers.js'
+import { findProgram } from '../../support/harness/peers.js'
 import { canCreateCgroups } from './cgroups.js'
 
 const requirementChecks = {

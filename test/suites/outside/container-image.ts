@@ -5,7 +5,7 @@ import { mkdirSync, readFileSync, realpathSync, rmSync, writeFileSync } from 'no
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { root } from '../../integration/docs/pages.js'
-import { findProgram } from '../../integration/process/peers.js'
+import { findProgram } from '../../support/harness/peers.js'
 import { debianRootfs } from './debian-rootfs.js'
 
 export interface ImageSource {

@@ -1,7 +1,7 @@
 /** Starts the programs of a scenario that needs no network but the loopback of its namespace. */
 
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
-import { findProgram } from '../../integration/process/peers.js'
+import { findProgram } from '../../support/harness/peers.js'
 import { cliPath, TestProcess } from '../../support/harness/test-process.js'
 import type { RequestSource } from './losses.js'
 

@@ -7,7 +7,7 @@ import { spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { text } from 'node:stream/consumers'
 import { fileURLToPath } from 'node:url'
-import { findProgram, skipIfMissing } from '../../integration/process/peers.js'
+import { findProgram, skipIfMissing } from '../../support/harness/peers.js'
 import type { Observation, Result, Scenario } from './scenario.js'
 
 /**

@@ -7,8 +7,9 @@ import { assignConnections } from '../../../src/core/orders/assign-connections.j
 import type { CoreSettings } from '../../../src/core/settings.js'
 import { getListener, newState, type State } from '../../../src/core/state.js'
 import { newStep } from '../../../src/core/step.js'
+import { settingsWith } from '../../support/harness/core-settings.js'
 import fc from '../../support/harness/fast-check.js'
-import { Scenario, settingsWith } from './scenario.js'
+import { Scenario } from './scenario.js'
 
 const never = Number.POSITIVE_INFINITY
 

@@ -4,7 +4,8 @@ import { test } from 'tap'
 import { newKid } from '../../../src/core/kids/kid-record.js'
 import { isPoolMember, lowestFreeIndex } from '../../../src/core/kids/pool-indexes.js'
 import type { CoreSettings } from '../../../src/core/settings.js'
-import { Scenario, settingsWith } from './scenario.js'
+import { settingsWith } from '../../support/harness/core-settings.js'
+import { Scenario } from './scenario.js'
 
 function fixedPool(kids: number, changes: Partial<CoreSettings> = {}): Scenario {
   const pool = { startKids: kids, maxKids: kids, minKids: kids, minSpare: kids, maxSpare: kids }

@@ -2,7 +2,7 @@
 
 import { type Kid, newKid } from '../../../src/core/kids/kid-record.js'
 import { newState, type State } from '../../../src/core/state.js'
-import { settingsWith } from './scenario.js'
+import { settingsWith } from '../../support/harness/core-settings.js'
 
 export const settings = settingsWith({ startsFirstKidAlone: true, backlog: 1_000 })
 

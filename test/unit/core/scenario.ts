@@ -17,49 +17,12 @@ import {
   type State,
 } from '../../../src/core/state.js'
 import { step } from '../../../src/core/state-machine.js'
-import { parseOptions } from '../../../src/options/parse.js'
-import { buildCoreSettings } from '../../../src/parent/loop/settings.js'
 import { parseStatus } from '../../../src/protocol/statuses.js'
+import { settingsWith } from '../../support/harness/core-settings.js'
 import { cloneState } from './clone.js'
 import { stateViolations, stepViolations } from './invariants.js'
 
 const never = Number.POSITIVE_INFINITY
-
-const defaults = buildCoreSettings(parseOptions({ handler: 'h.js' }), [])
-
-/** The CLI's default settings, with a pool of one kid that parks nothing. */
-export function settingsWith(changes: Partial<CoreSettings> = {}): CoreSettings {
-  return {
-    ...defaults,
-    isBacklogLengthKnown: [true],
-    startKids: 1,
-    maxKids: Math.max(4, changes.startKids ?? 1),
-    ...staticPool(changes.startKids ?? 1),
-    sendsPressureNotices: false,
-    measuresLoad: false,
-    stopsAtFullCores: false,
-    runsHandler: false,
-    hasExplicitAcceptTimeout: changes.acceptTimeout !== undefined,
-    hasExplicitPickOption: changes.pick !== undefined,
-    hasExplicitShedAfter: changes.shedAfter !== undefined,
-    hasExplicitHangTimeout: changes.hangTimeout !== undefined,
-    leaveTimeout: changes.stopTimeout ?? defaults.leaveTimeout,
-    ...changes,
-  }
-}
-
-/** Settings for a pool that keeps no spares, never shrinks and never recycles. */
-export function staticPool(minKids: number) {
-  return {
-    minKids,
-    minSpare: 0,
-    maxSpare: never,
-    idleTimeout: never,
-    maxConnections: never,
-    maxConnectionsJitter: 0,
-    maxAge: never,
-  }
-}
 
 /** The classic round: one order at a time, always awaited. */
 export const classicRoundSettings = { maxOrders: 1, lateAfter: never } as const

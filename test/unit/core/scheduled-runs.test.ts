@@ -1,7 +1,8 @@
 /** Tests the pool of a scheduled job: one kid for each run, and none in between. */
 
 import { test } from 'tap'
-import { ofType, Scenario, settingsWith } from './scenario.js'
+import { settingsWith } from '../../support/harness/core-settings.js'
+import { ofType, Scenario } from './scenario.js'
 import { testScripts } from './scripts.js'
 
 const job = {

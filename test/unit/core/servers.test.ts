@@ -4,7 +4,8 @@
  */
 
 import t from 'tap'
-import { effectTypes, ofType, Scenario, staticPool } from './scenario.js'
+import { staticPool } from '../../support/harness/core-settings.js'
+import { effectTypes, ofType, Scenario } from './scenario.js'
 import { testScripts } from './scripts.js'
 
 /** The settings for a fixed pool of `count` such servers. */

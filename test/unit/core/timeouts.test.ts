@@ -3,7 +3,7 @@
 import t from 'tap'
 import { type KidTimeouts, kidTimeouts } from '../../../src/core/kids/timeouts.js'
 import type { CoreSettings } from '../../../src/core/settings.js'
-import { settingsWith } from './scenario.js'
+import { settingsWith } from '../../support/harness/core-settings.js'
 
 const never = Number.POSITIVE_INFINITY
 

@@ -8,7 +8,7 @@ import { AcceptLoop } from '../../../src/parent/loop/accept-loop.js'
 import type { ParentEvents } from '../../../src/parent/loop/parent-events.js'
 import type { ParentIo } from '../../../src/parent/loop/parent-io.js'
 import type { Listener } from '../../../src/system/sockets/listeners.js'
-import { settingsWith } from '../core/scenario.js'
+import { settingsWith } from '../../support/harness/core-settings.js'
 
 class Parent extends AcceptLoop {
   readonly order: string[] = []

@@ -5,9 +5,9 @@ import { connect, type Socket } from 'node:net'
 import { fileURLToPath } from 'node:url'
 import { createPreforker, type Hooks, type PreforkerEvents, type PreforkerOptions } from 'preforkd'
 import type { Test } from 'tap'
+import { DeployDirectory } from '../../../support/harness/deploy.js'
 import { waitUntil } from '../../../support/harness/processes.js'
 import { useRealTimeScale } from '../../../support/harness/time-scale.js'
-import { DeployDirectory } from '../../process/deploy.js'
 
 const kidFile = fileURLToPath(new URL('event-kid.mjs', import.meta.url))
 

@@ -7,9 +7,9 @@ import { fileURLToPath } from 'node:url'
 import type { Test } from 'tap'
 import { sendRequest } from '../../../support/clients/http.js'
 import { connectTo, resolveEndpoint } from '../../../support/clients/tcp.js'
+import { DeployDirectory } from '../../../support/harness/deploy.js'
 import { pollUntilEmpty } from '../../../support/harness/final-checks.js'
 import { CliRun } from '../../../support/harness/run.js'
-import { DeployDirectory } from '../../process/deploy.js'
 import { cliPathOf } from '../releases.js'
 
 const kid = fileURLToPath(new URL('kid.mjs', import.meta.url))

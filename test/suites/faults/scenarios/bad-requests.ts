@@ -2,9 +2,9 @@
 
 import assert from 'node:assert/strict'
 import type { PreforkerOptions } from 'preforkd'
+import { badRequests, request } from '../../../support/clients/scgi-requests.js'
 import { fixture } from '../../../support/harness/test-process.js'
 import { chunkedPost, malformedRequests } from '../../../unit/features/serving/http/malformed.js'
-import { badRequests, request } from '../../../unit/features/serving/scgi/requests.js'
 import { corruptBytes } from '../corrupt.js'
 import { httpHandlerPath } from '../kids.js'
 import { exchange, forEachConcurrently } from '../raw-clients.js'

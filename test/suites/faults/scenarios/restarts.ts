@@ -5,7 +5,7 @@
 
 import assert from 'node:assert/strict'
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
-import { readPidFile } from '../../../integration/process/deploy.js'
+import { readPidFile } from '../../../support/harness/deploy.js'
 import {
   isAlive,
   letTimePass,

@@ -2,7 +2,7 @@
 
 import { cpSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { skipIfMissing } from '../../../integration/process/peers.js'
+import { skipIfMissing } from '../../../support/harness/peers.js'
 import { fixture } from '../../../support/harness/test-process.js'
 import { installManifest } from '../folder.js'
 import { longLivedServers } from './clients.js'

@@ -4,10 +4,15 @@ import type { ServerResponse } from 'node:http'
 import { type Test, test } from 'tap'
 import { ControlClient, SlowServerError } from '../../../../src/cli/ctl/client.js'
 import { type CommandContext, pageUrl, runCtlCommand } from '../../../../src/cli/ctl/commands.js'
+import { canaryReport, now, serverReport } from '../../../support/fakes/fixed-reports.js'
+import {
+  describeFailure,
+  refusal,
+  replaceStdio,
+  startMockControl,
+} from '../../../support/fakes/mock-control.js'
 import { waitUntil } from '../../../support/harness/processes.js'
 import { replaceProperties } from '../../../support/harness/replace.js'
-import { canaryReport, now, serverReport } from '../../features/admin/fixed-reports.js'
-import { describeFailure, refusal, replaceStdio, startMockControl } from './mock-control.js'
 
 async function setUp(t: Test) {
   const mock = await startMockControl(t, {

@@ -8,15 +8,15 @@ import { adminSubcommand } from '../../../../src/cli/ctl/flags.js'
 import type { ListMemberReport } from '../../../../src/features/admin/list-report.js'
 import { findProject } from '../../../../src/features/admin/project.js'
 import type { ServerReport } from '../../../../src/features/admin/report/report.js'
-import { waitUntil } from '../../../support/harness/processes.js'
-import { serverReport } from '../../features/admin/fixed-reports.js'
+import { serverReport } from '../../../support/fakes/fixed-reports.js'
 import {
   describeFailure,
   isolateDiscovery,
   refusal,
   replaceStdio,
   startMockControl,
-} from './mock-control.js'
+} from '../../../support/fakes/mock-control.js'
+import { waitUntil } from '../../../support/harness/processes.js'
 
 /** Linux has no pids this high, so /proc has no entries for the mock servers. */
 const [pidA, pidB, listPid] = [5_000_001, 5_000_002, 5_000_009]

@@ -14,7 +14,12 @@ import {
   listenersText,
 } from '../../../../src/cli/ctl/format-reports.js'
 import { formatTable } from '../../../../src/common/columns.js'
-import { canaryReport, kidReport, now, statusResponse } from '../../features/admin/fixed-reports.js'
+import {
+  canaryReport,
+  kidReport,
+  now,
+  statusResponse,
+} from '../../../support/fakes/fixed-reports.js'
 
 const time = formatTimestamp(now, now)
 const traffic = {

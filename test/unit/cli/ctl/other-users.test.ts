@@ -5,10 +5,14 @@ import { join } from 'node:path'
 import type { Command } from 'commander'
 import { type Test, test } from 'tap'
 import { adminSubcommand } from '../../../../src/cli/ctl/flags.js'
+import { serverReport } from '../../../support/fakes/fixed-reports.js'
+import {
+  describeFailure,
+  replaceStdio,
+  startMockControl,
+} from '../../../support/fakes/mock-control.js'
 import { shortTempDirectory } from '../../../support/harness/addresses.js'
 import { replaceProperties } from '../../../support/harness/replace.js'
-import { serverReport } from '../../features/admin/fixed-reports.js'
-import { describeFailure, replaceStdio, startMockControl } from './mock-control.js'
 
 const skip = process.geteuid?.() !== 0 && 'needs root'
 const [alice, bob] = [54_321, 54_322]

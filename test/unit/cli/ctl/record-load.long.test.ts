@@ -7,9 +7,14 @@ import { join } from 'node:path'
 import { test } from 'tap'
 import { saveCpuProfile, withKidInspector } from '../../../../src/cli/ctl/inspect.js'
 import { saveLoadRecording } from '../../../../src/cli/ctl/record-load.js'
+import {
+  describeFailure,
+  refusal,
+  replaceStdio,
+  startMockControl,
+} from '../../../support/fakes/mock-control.js'
 import { shortTempDirectory } from '../../../support/harness/addresses.js'
 import { waitUntil } from '../../../support/harness/processes.js'
-import { describeFailure, refusal, replaceStdio, startMockControl } from './mock-control.js'
 
 test('ctl record: fails with the reason if no kid can be recorded', async (t) => {
   replaceStdio(t)

@@ -11,6 +11,8 @@ import { initialView } from '../../../../src/cli/ctl/top-view.js'
 import { isOtherProject } from '../../../../src/cli/project-match.js'
 import { formatTable } from '../../../../src/common/columns.js'
 import type { SocketKind } from '../../../../src/features/admin/socket-path.js'
+import { kidReport, now, serverReport } from '../../../support/fakes/fixed-reports.js'
+import { describeFailure, refusal, startMockControl } from '../../../support/fakes/mock-control.js'
 import fc from '../../../support/harness/fast-check.js'
 import {
   fuzzRuns,
@@ -19,8 +21,6 @@ import {
   isPlainLine,
 } from '../../../support/harness/hostile-input.js'
 import { FakeServer } from '../../features/admin/fake/reports.js'
-import { kidReport, now, serverReport } from '../../features/admin/fixed-reports.js'
-import { describeFailure, refusal, startMockControl } from './mock-control.js'
 
 const fake = new FakeServer({ scene: 'trouble', kids: 1, requests: true })
 const { requests, options, findings, machine, reloads, listeners } = fake.status(now)

@@ -6,9 +6,14 @@ import { join } from 'node:path'
 import { type Test, test } from 'tap'
 import { resolveArgs } from '../../../../src/cli/resolve-args.js'
 import { findProjectOrDirectory } from '../../../../src/features/admin/project.js'
+import { serverReport } from '../../../support/fakes/fixed-reports.js'
+import {
+  describeFailure,
+  isolateDiscovery,
+  refusal,
+  startMockControl,
+} from '../../../support/fakes/mock-control.js'
 import { shortTempDirectory } from '../../../support/harness/addresses.js'
-import { serverReport } from '../../features/admin/fixed-reports.js'
-import { describeFailure, isolateDiscovery, refusal, startMockControl } from './mock-control.js'
 
 /** The working directory is one project, and `other` is another. */
 function setUp(t: Test) {

@@ -12,7 +12,12 @@ import {
 } from '../../../../src/cli/ctl/top-view.js'
 import type { KidReport, ServerReport } from '../../../../src/features/admin/report/report.js'
 import type { StatusSample } from '../../../../src/features/admin/report/samples.js'
-import { canaryReport, kidReport, now, statusResponse } from '../../features/admin/fixed-reports.js'
+import {
+  canaryReport,
+  kidReport,
+  now,
+  statusResponse,
+} from '../../../support/fakes/fixed-reports.js'
 
 /** The header, with each styled span written as `<style:text>`. */
 function header(changes: object, samples: object[] = [], columns = 200): string {

@@ -4,15 +4,15 @@ import type { ServerResponse } from 'node:http'
 import { join } from 'node:path'
 import { type Test, test } from 'tap'
 import { runTop } from '../../../../src/cli/ctl/top.js'
-import { FakeClock, pollUntil } from '../../../support/harness/fake-clock.js'
-import { serverReport } from '../../features/admin/fixed-reports.js'
+import { serverReport } from '../../../support/fakes/fixed-reports.js'
 import {
   describeFailure,
   isolateDiscovery,
   refusal,
   replaceStdio,
   startMockControl,
-} from './mock-control.js'
+} from '../../../support/fakes/mock-control.js'
+import { FakeClock, pollUntil } from '../../../support/harness/fake-clock.js'
 
 const [enterScreen, leaveScreen] = ['\x1b[?1049h\x1b[?25l', '\x1b[?25h\x1b[?1049l']
 

@@ -4,14 +4,14 @@ import { writeFileSync } from 'node:fs'
 import { connect } from 'node:net'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
-import { withServerUnless } from '../../../integration/process/helpers.js'
-import { skipIfMissing, startPeer } from '../../../integration/process/peers.js'
+import { adminPort } from '../../../support/clients/admin.js'
 import { portOf } from '../../../support/clients/tcp.js'
 import { shortTempDirectory } from '../../../support/harness/addresses.js'
+import { skipIfMissing, startPeer } from '../../../support/harness/peers.js'
 import { signal, waitUntil } from '../../../support/harness/processes.js'
+import { withServerUnless } from '../../../support/harness/server-helpers.js'
 import { handlerOptions, withServer } from '../../../support/harness/test-server.js'
 import { useRealTimeScale } from '../../../support/harness/time-scale.js'
-import { adminPort } from './admin-client.js'
 
 useRealTimeScale()
 

@@ -7,9 +7,9 @@ import { spawnSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { test } from 'tap'
-import { skipIfMissing } from '../../../integration/process/peers.js'
+import { ask } from '../../../support/clients/admin.js'
+import { skipIfMissing } from '../../../support/harness/peers.js'
 import { handlerOptions, socketPath, withServer } from '../../../support/harness/test-server.js'
-import { ask } from './admin-client.js'
 
 const projectRoot = fileURLToPath(new URL('../../../..', import.meta.url))
 const examplesDir = `${projectRoot}examples/`

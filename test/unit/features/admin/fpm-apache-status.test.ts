@@ -8,7 +8,7 @@ import {
   fpmText,
 } from '../../../../src/features/admin/report/fpm-apache-status.js'
 import type { Options } from '../../../../src/options/registry.js'
-import { kidReport, now, serverReport } from './fixed-reports.js'
+import { kidReport, now, serverReport } from '../../../support/fakes/fixed-reports.js'
 
 const kids = [
   kidReport(1),

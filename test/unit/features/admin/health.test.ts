@@ -3,7 +3,7 @@
 import { test } from 'tap'
 import { formatServerList, formatServerStatus } from '../../../../src/cli/ctl/format-reports.js'
 import { assessHealth } from '../../../../src/features/admin/report/health.js'
-import { kidReport, now, statusResponse } from './fixed-reports.js'
+import { kidReport, now, statusResponse } from '../../../support/fakes/fixed-reports.js'
 
 const kidsIn = (...states: string[]) => ({
   kids: states.map((state, i) => kidReport(i + 1, { state } as object)),

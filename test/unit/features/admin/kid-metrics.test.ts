@@ -5,10 +5,10 @@
 
 import { fileURLToPath } from 'node:url'
 import t from 'tap'
+import { ask } from '../../../support/clients/admin.js'
 import { fetchBody } from '../../../support/clients/http.js'
 import { signal, waitUntil } from '../../../support/harness/processes.js'
 import { fixture, socketPath, withServer } from '../../../support/harness/test-server.js'
-import { ask } from './admin-client.js'
 import { hasPromtool, promtoolProblems } from './promtool.js'
 
 let metricsText = ''

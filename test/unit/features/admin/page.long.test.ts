@@ -2,14 +2,14 @@
 
 import { execFileSync } from 'node:child_process'
 import { type Test, test } from 'tap'
-import { skipIfMissing } from '../../../integration/process/peers.js'
+import { ask } from '../../../support/clients/admin.js'
+import { skipIfMissing } from '../../../support/harness/peers.js'
 import { signal } from '../../../support/harness/processes.js'
 import {
   handlerOptions,
   type ServerOptions,
   withServer,
 } from '../../../support/harness/test-server.js'
-import { ask } from './admin-client.js'
 import { servePage } from './fake/server.js'
 
 /** Longer than any step takes, even on a busy machine. */

@@ -17,8 +17,8 @@ import {
   parseVariables,
   type StreamResponse,
 } from '../../../../src/features/admin/route.js'
+import { canaryReport, now, serverReport } from '../../../support/fakes/fixed-reports.js'
 import { FakeServer } from './fake/reports.js'
-import { canaryReport, now, serverReport } from './fixed-reports.js'
 import { adminRequest, createCollector } from './scripted-collector.js'
 
 function setUp(t: Test) {

@@ -16,9 +16,10 @@ import { attachServer } from '../../../../src/features/serving/http/server/attac
 import { serveScgi } from '../../../../src/features/serving/scgi/handler.js'
 import { scgiLimits } from '../../../../src/features/serving/scgi/limits.js'
 import type { Handler } from '../../../../src/kid/runtime/handler/handler.js'
+import { rawPost } from '../../../support/clients/raw-http.js'
 import { blockEventLoop, withTimeout } from '../../../support/harness/processes.js'
 import { fixture } from '../../../support/harness/test-server.js'
-import { HttpTestServer, rawPost } from '../../features/serving/http/test-server.js'
+import { HttpTestServer } from '../../features/serving/http/test-server.js'
 
 const requestTimeout = 400
 const minRate = 500

@@ -7,9 +7,9 @@ import { step } from '../../../../src/core/state-machine.js'
 import { seededRandom } from '../../../../src/tools/herd/statistics/random.js'
 import type { HandlerPhase, SimulatedRequest } from '../../../../src/tools/simulate/client.js'
 import { SimulatedServer } from '../../../../src/tools/simulate/server.js'
+import { settingsWith, staticPool } from '../../../support/harness/core-settings.js'
 import fc from '../../../support/harness/fast-check.js'
 import { stateViolations } from '../../core/invariants.js'
-import { settingsWith, staticPool } from '../../core/scenario.js'
 
 const wait = (durationMs: number): HandlerPhase => ({ kind: 'wait', durationMs })
 const compute = (durationMs: number): HandlerPhase => ({ kind: 'compute', durationMs })

@@ -5,7 +5,7 @@ import type { Effect } from '../../../../src/core/events.js'
 import { step } from '../../../../src/core/state-machine.js'
 import type { HandlerPhase } from '../../../../src/tools/simulate/client.js'
 import { SimulatedServer } from '../../../../src/tools/simulate/server.js'
-import { settingsWith } from '../../core/scenario.js'
+import { settingsWith } from '../../../support/harness/core-settings.js'
 
 /**
  * Serves one request with this handler phase in a kid with `slots` slots, and summarizes the core's

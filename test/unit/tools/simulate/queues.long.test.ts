@@ -14,7 +14,7 @@ import {
   type SimulationResult,
 } from '../../../../src/tools/simulate/sizing/run-scenario.js'
 import { parseServiceModel } from '../../../../src/tools/simulate/sizing/service-time.js'
-import { settingsWith } from '../../core/scenario.js'
+import { settingsWith } from '../../../support/harness/core-settings.js'
 
 const clientCount = 50_000
 /**

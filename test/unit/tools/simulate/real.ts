@@ -16,7 +16,7 @@ import {
   withBlockingRequests,
 } from '../../../../src/tools/simulate/sizing/service-time.js'
 import { startPreforkd } from '../../../bench/servers.js'
-import { settingsWith } from '../../core/scenario.js'
+import { settingsWith } from '../../../support/harness/core-settings.js'
 import { replayLoad } from './real-client.js'
 
 const { values } = parseArgs({

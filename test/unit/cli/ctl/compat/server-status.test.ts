@@ -3,8 +3,8 @@
 import { test } from 'tap'
 import { runCtlCommand } from '../../../../../src/cli/ctl/commands.js'
 import { formatServerList } from '../../../../../src/cli/ctl/format-reports.js'
-import { now, serverReport } from '../../../features/admin/fixed-reports.js'
-import { startMockControl } from '../mock-control.js'
+import { now, serverReport } from '../../../../support/fakes/fixed-reports.js'
+import { startMockControl } from '../../../../support/fakes/mock-control.js'
 
 const addedFields =
   /^(canary|crashes|failing|findings|gaveUp|overloadToldSince|programForks|projects)$/

@@ -14,13 +14,13 @@ import { connectToSupervisor } from '../../../../../src/features/operations/serv
 import { writablePathsWarning } from '../../../../../src/features/operations/service/writable-paths.js'
 import type { Options } from '../../../../../src/options/registry.js'
 import { CanaryAbortedError } from '../../../../../src/parent/server/reloads.js'
+import { fakeServiceManager } from '../../../../support/fakes/service-manager.js'
 import { shortTempDirectory } from '../../../../support/harness/addresses.js'
 import { FakeClock } from '../../../../support/harness/fake-clock.js'
 import { replaceProperties } from '../../../../support/harness/replace.js'
 import { fakeCalls, fakeFiles } from '../../../system/fakes.js'
 import { nextTurn, waitSomeTurns } from '../../../system/observe.js'
 import { divertSignals, fakeSpawn, track } from './fake-process.js'
-import { fakeServiceManager } from './service-manager.js'
 import { ServiceServer } from './service-server.js'
 
 /** Makes `user: 'www'` an account that this process would switch to. */

@@ -8,13 +8,13 @@ import { renameSync, unlinkSync } from 'node:fs'
 import { join } from 'node:path'
 import { type Test, test } from 'tap'
 import { ServiceNotifier } from '../../../../../src/features/operations/service/system/notify.js'
+import { fakeServiceManager } from '../../../../support/fakes/service-manager.js'
 import { shortTempDirectory } from '../../../../support/harness/addresses.js'
 import { FakeClock } from '../../../../support/harness/fake-clock.js'
 import { listOpenFds } from '../../../../support/harness/processes.js'
 import { usageErrorOf } from '../../../options/usage-error.js'
 import { failsWith, fakeCalls } from '../../../system/fakes.js'
 import { createDescriptorLeakCheck, until, withDefaultTimeout } from '../../../system/observe.js'
-import { fakeServiceManager } from './service-manager.js'
 
 const assertNoLeakedFds = createDescriptorLeakCheck()
 

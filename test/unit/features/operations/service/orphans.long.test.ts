@@ -8,7 +8,7 @@ import { once } from 'node:events'
 import { pino } from 'pino'
 import { test } from 'tap'
 import { reapOrphans } from '../../../../../src/features/operations/service/orphans.js'
-import { skipIfMissing } from '../../../../integration/process/peers.js'
+import { skipIfMissing } from '../../../../support/harness/peers.js'
 import { listZombies, waitUntil } from '../../../../support/harness/processes.js'
 import { fixture } from '../../../../support/harness/test-server.js'
 

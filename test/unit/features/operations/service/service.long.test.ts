@@ -7,15 +7,11 @@ import { existsSync } from 'node:fs'
 import { pino } from 'pino'
 import { createService, type Service } from 'preforkd/service'
 import { type Test, test } from 'tap'
-import {
-  DeployDirectory,
-  handlerSource,
-  readPidFile,
-} from '../../../../integration/process/deploy.js'
+import { fakeServiceManager } from '../../../../support/fakes/service-manager.js'
+import { DeployDirectory, handlerSource, readPidFile } from '../../../../support/harness/deploy.js'
 import { isAlive, waitUntil } from '../../../../support/harness/processes.js'
 import { CliRun, fixture } from '../../../../support/harness/run.js'
 import { handlerOptions, socketPath } from '../../../../support/harness/test-server.js'
-import { fakeServiceManager } from './service-manager.js'
 
 /** Creates a service in this process. Setting `state.wrong` makes its configuration invalid. */
 async function createTestService(t: Test) {

@@ -8,7 +8,7 @@ import {
   type SignalContext,
 } from '../../../../../src/features/operations/service/signal-actions.js'
 import { type ServerState, serverStates } from '../../../../../src/parent/server/states.js'
-import { stateAfterAction } from './state-after-signal.js'
+import { stateAfterAction } from '../../../../support/fakes/state-after-signal.js'
 
 const baseContext = {
   isUpgrading: false,

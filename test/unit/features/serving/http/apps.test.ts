@@ -10,9 +10,10 @@ import { resolveHttpLimits } from '../../../../../src/features/serving/http/limi
 import { http, prepareHttp } from '../../../../../src/features/serving/http/server/http-service.js'
 import { appHint } from '../../../../../src/options/serve-target.js'
 import { fetchBody, sendRequest } from '../../../../support/clients/http.js'
+import { rawGet } from '../../../../support/clients/raw-http.js'
 import { waitUntil, withTimeout } from '../../../../support/harness/processes.js'
 import { fixture } from '../../../../support/harness/test-server.js'
-import { HttpTestServer, rawGet, serve } from './test-server.js'
+import { HttpTestServer, serve } from './test-server.js'
 
 const path = fixture('apps/none.js')
 type Module = Parameters<typeof prepareHttp>[0]

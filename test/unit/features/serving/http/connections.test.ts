@@ -10,10 +10,10 @@ import {
 import { setRouter } from '../../../../../src/features/serving/http/request-router.js'
 import { attachServer } from '../../../../../src/features/serving/http/server/attach.js'
 import { slotKey } from '../../../../../src/kid/runtime/handler/shared-symbols.js'
+import { rawGet } from '../../../../support/clients/raw-http.js'
 import { FakeClock, pollUntil, runTurns } from '../../../../support/harness/fake-clock.js'
 import { createFakeSlot, drainsOn, type SlotMembers } from '../../../kid/runtime/fake-slot.js'
 import { connectPair } from '../../socket-pair.js'
-import { rawGet } from './test-server.js'
 
 /** The app responds at once to `/`. The router marks `/poll` as a stream, and relays `/relay`. */
 function setUp(t: Test, options: HttpOptions = {}, slotMembers: SlotMembers = {}) {

@@ -8,7 +8,8 @@ import {
   addUpgradeListener,
   type Upgrade,
 } from '../../../../../src/features/serving/http/upgrades.js'
-import { HttpTestServer, rawGet } from './test-server.js'
+import { rawGet } from '../../../../support/clients/raw-http.js'
+import { HttpTestServer } from './test-server.js'
 
 const echo: RequestListener = async (request, response) => {
   response.end(`<${request.url} ${request.headers.upgrade} ${await text(request)}>`)

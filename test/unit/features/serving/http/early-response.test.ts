@@ -2,8 +2,9 @@
 
 import { Agent, type IncomingMessage, request, type ServerResponse } from 'node:http'
 import { test } from 'tap'
+import { countMatches, rawGet, rawPost } from '../../../../support/clients/raw-http.js'
 import { waitUntil } from '../../../../support/harness/processes.js'
-import { countMatches, rawGet, rawPost, serve } from './test-server.js'
+import { serve } from './test-server.js'
 
 const longKeepAlive = { keepAliveTimeout: 600_000 }
 

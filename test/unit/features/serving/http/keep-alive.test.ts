@@ -13,8 +13,9 @@ import { createAccessLog } from '../../../../../src/features/monitoring/access-l
 import { RequestLogger } from '../../../../../src/features/monitoring/access-log/kid/request-logger.js'
 import { http } from '../../../../../src/features/serving/http/server/http-service.js'
 import { requestObservers } from '../../../../../src/kid/runtime/requests.js'
+import { countMatches, rawGet, rawPost } from '../../../../support/clients/raw-http.js'
 import { letTimePass, waitUntil } from '../../../../support/harness/processes.js'
-import { countMatches, HttpTestServer, rawGet, rawPost, serve } from './test-server.js'
+import { HttpTestServer, serve } from './test-server.js'
 
 /**
  * An app that responds at once, except that /late and /begun wait for the test, and /stubborn

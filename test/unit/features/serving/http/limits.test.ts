@@ -14,8 +14,9 @@ import {
   requestLimits,
 } from '../../../../../src/options/request-limits.js'
 import { fetchBody } from '../../../../support/clients/http.js'
+import { rawGet, rawPost } from '../../../../support/clients/raw-http.js'
 import { letTimePass, waitUntil, withTimeout } from '../../../../support/harness/processes.js'
-import { rawGet, rawPost, serve } from './test-server.js'
+import { serve } from './test-server.js'
 
 /** Responds once the whole request has arrived. */
 function respondWhenComplete(request: IncomingMessage, response: ServerResponse) {

@@ -2,8 +2,9 @@
 
 import type { RequestListener } from 'node:http'
 import { test } from 'tap'
+import { rawGet } from '../../../../support/clients/raw-http.js'
 import { waitUntil } from '../../../../support/harness/processes.js'
-import { rawGet, serve } from './test-server.js'
+import { serve } from './test-server.js'
 
 test('HTTP: a response that is flushed synchronously frees its slot in the same call', async (t) => {
   const bodies = { '/small': 'done', '/large': Buffer.alloc(64 * 1024 * 1024) }

@@ -9,8 +9,9 @@ import { resolveHttpLimits } from '../../../../../src/features/serving/http/limi
 import { prepareHttp } from '../../../../../src/features/serving/http/server/http-service.js'
 import type { Kid } from '../../../../../src/kid/runtime/handler/handler.js'
 import { sendRequest } from '../../../../support/clients/http.js'
+import { rawGet } from '../../../../support/clients/raw-http.js'
 import { letTimePass } from '../../../../support/harness/processes.js'
-import { HttpTestServer, rawGet, serve } from './test-server.js'
+import { HttpTestServer, serve } from './test-server.js'
 
 const upgradeRequest = rawGet(
   '/',

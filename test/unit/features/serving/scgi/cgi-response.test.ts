@@ -19,8 +19,8 @@ import {
 } from 'preforkd/scgi'
 import t, { type Test } from 'tap'
 import { formatCgiHeader } from '../../../../../src/features/serving/scgi/cgi-response.js'
+import { request } from '../../../../support/clients/scgi-requests.js'
 import { withTimeout } from '../../../../support/harness/processes.js'
-import { request } from './requests.js'
 import { ScgiTestServer } from './test-server.js'
 
 const status500Line = 'Status: 500 Internal Server Error\r\n'

@@ -6,13 +6,6 @@ import {
   HeaderParser,
   type HeaderResult,
 } from '../../../../../src/features/serving/scgi/header-parser.js'
-import fc from '../../../../support/harness/fast-check.js'
-import {
-  damaged,
-  fuzzRuns,
-  hostileText,
-  isPlainLine,
-} from '../../../../support/harness/hostile-input.js'
 import {
   badRequests,
   encodePairs,
@@ -20,7 +13,14 @@ import {
   minimalHeader,
   netstring,
   request,
-} from './requests.js'
+} from '../../../../support/clients/scgi-requests.js'
+import fc from '../../../../support/harness/fast-check.js'
+import {
+  damaged,
+  fuzzRuns,
+  hostileText,
+  isPlainLine,
+} from '../../../../support/harness/hostile-input.js'
 
 const limits = { maxHeaderBytes: 65_536, maxHeaders: 256 }
 

@@ -23,13 +23,10 @@ import {
   ticketKeyLifetimeMs,
 } from '../../../../../src/features/serving/tls/ticket-secret.js'
 import { slotKey } from '../../../../../src/kid/runtime/handler/shared-symbols.js'
-import {
-  type CertificatePair,
-  makeCertificate,
-} from '../../../../integration/process/certificates.js'
-import { skipIfMissing } from '../../../../integration/process/peers.js'
 import { shortTempDirectory } from '../../../../support/harness/addresses.js'
+import { type CertificatePair, makeCertificate } from '../../../../support/harness/certificates.js'
 import { FakeClock, pollUntil, runTurns } from '../../../../support/harness/fake-clock.js'
+import { skipIfMissing } from '../../../../support/harness/peers.js'
 import { replaceProperties } from '../../../../support/harness/replace.js'
 import { startAccepting } from '../../../kid/handler/accepting.js'
 import { createFakeSlot } from '../../../kid/runtime/fake-slot.js'

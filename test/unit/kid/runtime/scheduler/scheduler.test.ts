@@ -10,7 +10,7 @@ import type { Kid as Handle } from '../../../../../src/kid/runtime/handler/handl
 import { canTakeSlot } from '../../../../../src/kid/runtime/scheduler/scheduler.js'
 import type { SimulatedKid } from '../../../../../src/tools/simulate/kid.js'
 import { type FakeConnection, World } from '../../../../suites/explore/world.js'
-import { settingsWith } from '../../../core/scenario.js'
+import { settingsWith } from '../../../../support/harness/core-settings.js'
 import { SchedulerHarness } from './scheduler-harness.js'
 
 /** A simulated kid, with the test as its parent. */

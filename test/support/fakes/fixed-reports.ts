@@ -1,10 +1,10 @@
 /** Reports of a small, healthy server at a fixed time, for tests that change one fact at a time. */
 
-import { completeStatus } from '../../../../src/cli/ctl/compat/server-status.js'
-import type { StatusResponse } from '../../../../src/cli/ctl/status-response.js'
-import { newCounters } from '../../../../src/core/counters.js'
-import type { CanaryReport } from '../../../../src/features/admin/report/canary.js'
-import type { KidReport, ServerReport } from '../../../../src/features/admin/report/report.js'
+import { completeStatus } from '../../../src/cli/ctl/compat/server-status.js'
+import type { StatusResponse } from '../../../src/cli/ctl/status-response.js'
+import { newCounters } from '../../../src/core/counters.js'
+import type { CanaryReport } from '../../../src/features/admin/report/canary.js'
+import type { KidReport, ServerReport } from '../../../src/features/admin/report/report.js'
 
 export const now = 1_800_000_000_000
 

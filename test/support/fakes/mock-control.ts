@@ -7,10 +7,10 @@ import { join } from 'node:path'
 import { PassThrough } from 'node:stream'
 import { text } from 'node:stream/consumers'
 import type { Test } from 'tap'
-import { ControlClient } from '../../../../src/cli/ctl/client.js'
-import { PreforkdError } from '../../../../src/common/errors.js'
-import { shortTempDirectory } from '../../../support/harness/addresses.js'
-import { replaceProperties } from '../../../support/harness/replace.js'
+import { ControlClient } from '../../../src/cli/ctl/client.js'
+import { PreforkdError } from '../../../src/common/errors.js'
+import { shortTempDirectory } from '../harness/addresses.js'
+import { replaceProperties } from '../harness/replace.js'
 
 /** A JSON body, or a function that responds. */
 type Reply = object | ((response: ServerResponse) => void)

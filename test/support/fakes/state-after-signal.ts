@@ -3,8 +3,8 @@
  * a server.
  */
 
-import type { SignalAction } from '../../../../../src/features/operations/service/signal-actions.js'
-import type { ServerState } from '../../../../../src/parent/server/states.js'
+import type { SignalAction } from '../../../src/features/operations/service/signal-actions.js'
+import type { ServerState } from '../../../src/parent/server/states.js'
 
 export function stateAfterAction(action: SignalAction, state: ServerState): ServerState {
   switch (action) {

@@ -3,8 +3,8 @@
  */
 
 import { test } from 'tap'
-import type { Client } from '../../support/clients/tcp.js'
-import { fixture, type TestServer, withServer } from '../../support/harness/test-server.js'
+import type { Client } from '../clients/tcp.js'
+import { fixture, type TestServer, withServer } from './test-server.js'
 
 /** Options for a one-kid server with an app from test/support/fixtures/apps. */
 export function httpApp(name: string) {

@@ -7,17 +7,11 @@ import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { SocketAddress } from 'preforkd'
 import type { Test } from 'tap'
-import { Ledger } from '../../support/clients/ledger.js'
-import { Client, resolveEndpoint } from '../../support/clients/tcp.js'
-import { shortTempDirectory } from '../../support/harness/addresses.js'
-import {
-  childPids,
-  isAlive,
-  letTimePass,
-  waitUntil,
-  withTimeout,
-} from '../../support/harness/processes.js'
-import { CliRun, type RunOptions } from '../../support/harness/run.js'
+import { Ledger } from '../clients/ledger.js'
+import { Client, resolveEndpoint } from '../clients/tcp.js'
+import { shortTempDirectory } from './addresses.js'
+import { childPids, isAlive, letTimePass, waitUntil, withTimeout } from './processes.js'
+import { CliRun, type RunOptions } from './run.js'
 
 /** The source of a handler that responds with its version and pid. */
 export function handlerSource(name: string): string {

@@ -1,7 +1,7 @@
 import { accessSync, constants } from 'node:fs'
 import { delimiter, join } from 'node:path'
 import type { Test } from 'tap'
-import { TestProcess } from '../../support/harness/test-process.js'
+import { TestProcess } from './test-process.js'
 
 /** Includes the sbin directories, where Debian puts daemons and which not every PATH has. */
 const searchPath = [...(process.env.PATH ?? '').split(delimiter), '/usr/sbin', '/sbin']

@@ -1,8 +1,8 @@
 /** A fake service manager that receives sd_notify datagrams on a socket path, like systemd. */
 
-import { binding } from '../../../../../src/system/binding.js'
-import { close, read } from '../../../../../src/system/descriptors.js'
-import { negatedErrno } from '../../../../../src/system/errno.js'
+import { binding } from '../../../src/system/binding.js'
+import { close, read } from '../../../src/system/descriptors.js'
+import { negatedErrno } from '../../../src/system/errno.js'
 
 /** Each call of `next` returns one message, or undefined if none is pending. */
 export function fakeServiceManager(path: string) {

@@ -1,14 +1,9 @@
 /** A test client for a server's admin interface. */
 
-import {
-  sendRequest as askOnce,
-  Connection,
-  type HttpResult,
-  type Request,
-} from '../../../support/clients/http.js'
-import type { Target } from '../../../support/clients/tcp.js'
-import { waitUntil } from '../../../support/harness/processes.js'
-import type { TestServer } from '../../../support/harness/test-server.js'
+import { waitUntil } from '../harness/processes.js'
+import type { TestServer } from '../harness/test-server.js'
+import { sendRequest as askOnce, Connection, type HttpResult, type Request } from './http.js'
+import type { Target } from './tcp.js'
 
 /** A complete response, with its parsed JSON. */
 export interface JsonResponse extends HttpResult {
