@@ -344,7 +344,7 @@ t.test('docs/reference/scgi.md: the sample SCGI handlers respond', async (t) => 
     const path = join(t.testdir({ [file]: codeSample('docs/reference/scgi.md', file) }), file)
     const server = await startServer(t, ['--handler', path, '--protocol', 'scgi'])
     const bytes = scgiRequest('', { REQUEST_METHOD: 'GET', REQUEST_URI: '/' })
-    t.match((await new Client(server, { send: bytes }).outcome).text, answer, file)
+    t.match((await new Client(server, { send: bytes.toString() }).outcome).text, answer, file)
     await server.stop(t)
   }
 })
