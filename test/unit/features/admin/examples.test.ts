@@ -7,9 +7,13 @@ import { spawnSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { test } from 'tap'
+import { createControlRoutes } from '../../../../src/features/admin/control-routes.js'
+import { createReadRoutes } from '../../../../src/features/admin/read-routes.js'
+import { ReportCache } from '../../../../src/features/admin/report/report.js'
 import { ask } from '../../../support/clients/admin.js'
 import { skipIfMissing } from '../../../support/harness/peers.js'
 import { handlerOptions, socketPath, withServer } from '../../../support/harness/test-server.js'
+import { createCollector } from './scripted-collector.js'
 
 const projectRoot = fileURLToPath(new URL('../../../..', import.meta.url))
 const examplesDir = `${projectRoot}examples/`
@@ -83,13 +87,13 @@ for (const [program, ...args] of [
 
 void test('docs/reference/admin.md lists every admin route', async (t) => {
   const page = readFileSync(`${projectRoot}docs/reference/admin.md`, 'utf8')
-  const rows = ['read-routes', 'control-routes'].flatMap((name) => {
-    const text = readFileSync(`${projectRoot}src/features/admin/${name}.ts`, 'utf8')
-    // Skip the inspector route, which is internal to `preforkd ctl profile`, `heap` and `record`.
-    return [...text.matchAll(/^ +'(\/(?!kids\/N\/inspector)[^']*)':/gm)].map(
-      ([, path = '']) => path,
-    )
-  })
+  const { server, inputs, collector } = createCollector(t)
+  const routes = {
+    ...createReadRoutes(collector, new ReportCache(collector)),
+    ...createControlRoutes(server.view, inputs, collector.drainCuts, () => {}),
+  }
+  // The inspector route is internal to `preforkd ctl profile`, `heap` and `record`.
+  const rows = Object.keys(routes).filter((path) => !path.startsWith('/kids/N/inspector'))
   t.ok(rows.length > 20, `${rows.length} resources`)
   const undocumentedPaths = rows.filter((path) => !new RegExp(`\`${path}[\`?]`).test(page))
   t.strictSame(undocumentedPaths, [])
