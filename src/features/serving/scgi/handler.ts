@@ -9,6 +9,7 @@ import { setReadTimeout } from '../../../kid/runtime/handler/after-poll.js'
 import { type ErrorOrigin, forwardAppError } from '../../../kid/runtime/handler/app-errors.js'
 import { isDrainAbortError, logDrainAbort } from '../../../kid/runtime/handler/drain-abort.js'
 import type { Handler, Kid } from '../../../kid/runtime/handler/handler.js'
+import { isPromise } from '../../../kid/runtime/handler/promise.js'
 import {
   clientClosedStatus,
   delegatesBody,
@@ -84,7 +85,9 @@ export function serveScgi(produce: Produce, limits: ScgiLimits): Handler {
         const returnValue = produce(env, body, response, kid)
         origin = 'unhandledRejection'
         await returnValue
-        const isPipeCut = response.hasOpenPipe && !(await response.waitForPipes())
+        // Without a promise, nothing says that the handler has no more to write after its pipes.
+        const isPipeCut =
+          response.hasOpenPipe && !((await response.waitForPipes()) && isPromise(returnValue))
         finishRequest(body, response, isPipeCut, kid, warnOfLoss)
       } catch (error) {
         failRequest(error, origin, body, response, kid)

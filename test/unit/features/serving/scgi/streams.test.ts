@@ -274,6 +274,7 @@ test('SCGI: a source that ends after the handler has returned is sent whole, als
   for (const end of [true, false]) {
     const { socket, peer, counts, served } = serve(t, (_env, _body, out) => {
       Readable.from([Buffer.alloc(4_000_000), 'a', 'b']).pipe(out, { end })
+      return end ? undefined : Promise.resolve()
     })
     peer.pause().write(header(0))
     await pollUntil(() => socket.writableLength > 0 || socket.destroyed)
@@ -283,6 +284,20 @@ test('SCGI: a source that ends after the handler has returned is sent whole, als
     await served
     await pollUntil(() => peer.closed)
     t.strictSame([peer.text.length, counts.errors], [4_000_002, 0])
+  }
+})
+
+test('SCGI: without a promise, a response that is still open after its pipe is cut', async (t) => {
+  for (const ends of [true, false]) {
+    const { socket, peer, counts, served } = serve(t, (_env, _body, out) => {
+      const source = Readable.from(['a'])
+      source.pipe(out, { end: false })
+      if (ends) source.on('end', () => out.end('b'))
+    })
+    peer.on('error', () => {}).write(header(0))
+    await served
+    await pollUntil(() => peer.closed)
+    t.strictSame([socket.writableEnded, counts.errors], [ends, ends ? 0 : 1])
   }
 })
 
