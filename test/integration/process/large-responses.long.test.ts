@@ -122,6 +122,15 @@ test('large response: a blocking write with a long timeout keeps its slot', { sk
   t.strictSame(await server.resumeAndStop(), [size, size])
 })
 
+test('large response: connectionTimeout still limits a TCP handler', { skip }, async (t) => {
+  const flags = ['--connection-timeout', '2m']
+  const server = await start(t, '(socket) => socket.end(body())', flags, 2)
+  await server.waitForResponses(1)
+  await waitForStall(server, 300)
+  t.equal(server.responseCount(), 1, 'the connection keeps its slot')
+  t.strictSame(await server.resumeAndStop(), [size, size])
+})
+
 test('large response: a stop waits for a client that has stalled', { skip }, async (t) => {
   const server = await start(t, '(socket) => socket.end(body())', [], 1)
   await server.waitForResponses(1)

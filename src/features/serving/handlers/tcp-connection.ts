@@ -61,7 +61,8 @@ export class TcpConnection extends SocketConnection<TcpHandlerConfig> {
         this.#watchForLateWrites('auto')
       this.#releaseCutWriter('complete')
       // HTTP decides that itself, because it has to go on enforcing `sendTimeout`.
-      if (!socket.catchesErrors) this.offloadResponse()
+      // A stalled client without a slot would escape `connectionTimeout`, and stay forever.
+      if (!socket.catchesErrors && !this.config.hasConnectionTimeout) this.offloadResponse()
     }
     super.onSocketChange(change)
     if (change === 'closed') this.#watcher?.onClosed()
