@@ -48,7 +48,6 @@ export class OutboundSockets {
   readonly startupOperations = new StartupOperations<Socket>()
   /** The Redis keys for which the startup has blocked. A request's result has another key. */
   readonly #queueKeys = new Set<string>()
-  #isKidUp = false
 
   /** Wraps `connect()`. Call it before the app runs: database pools connect at startup. */
   constructor() {
@@ -64,9 +63,10 @@ export class OutboundSockets {
 
   /** The operations that are pending when the kid comes up may never end, so a drain ignores them. */
   markAsBackgroundWork(): void {
-    this.#isKidUp = true
     for (const [socket, outbound] of this.#sockets.list()) {
       this.startupOperations.add(socket, () => readTraffic(socket, outbound))
+      // Only the last command counts: an earlier one may have taken a lock that requests take too.
+      for (const key of parseBlockingKeys(outbound.lastCommand)) this.#queueKeys.add(key)
       const isBusy = socket.bytesRead === 0 || isAwaitingResponse(socket, outbound)
       if (isBusy && !this.#isConsuming(socket))
         outbound.consumerDeadline = performance.now() + consumerStartMs
@@ -166,7 +166,7 @@ export class OutboundSockets {
       typeof chunk === 'string' && chunk.length <= maxCommandLength ? chunk : ''
     if (outbound.bytesReadAtLastWrite < maxHandshakeBytes)
       outbound.hasWorkerName ||= workerNamePattern.test(outbound.lastCommand)
-    if (this.#isKidUp && outbound.lastWriteAt >= outbound.consumerDeadline) return
+    if (outbound.lastWriteAt >= outbound.consumerDeadline) return
     for (const key of parseBlockingKeys(outbound.lastCommand)) {
       this.#queueKeys.add(key)
       outbound.consumerDeadline = 0

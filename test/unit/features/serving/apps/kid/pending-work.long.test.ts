@@ -383,7 +383,7 @@ test('OutboundSockets: the blocking pop of a queue worker is background work', a
   t.strictSame(counts, [1, 0, 1, 0, 1])
 })
 
-test('OutboundSockets: only the Redis keys that the startup has blocked on are queues', async (t) => {
+test('OutboundSockets: only the Redis keys that the startup has last blocked on are queues', async (t) => {
   restoreProperties(t, Socket.prototype)
   const sockets = new OutboundSockets()
   const open = await listen(t, { path: `${shortTempDirectory(t)}/s` })
@@ -399,9 +399,14 @@ test('OutboundSockets: only the Redis keys that the startup has blocked on are q
   }
   const [consumer, connecting, idle] = [await open(), await open(), await open()]
   await Promise.all([sendTo(idle.peer), once(idle.client, 'data')])
-  t.ok(await isQueue(consumer, 'a'))
+  await isQueue(consumer, 'a')
+  const migration = await open()
+  await isQueue(migration, 'l')
+  migration.client.write('*3\r\n$5\r\nrpush\r\n$1\r\nl\r\n$1\r\n1\r\n')
   new FakeClock(t)
   sockets.markAsBackgroundWork()
+  t.ok(sockets.socketsAwaitingJobs.includes(consumer.client))
+  t.notOk(await isQueue(await open(), 'l'), 'a lock that the startup has released')
   t.ok(await isQueue(connecting, 'b'), 'a consumer that was still connecting')
   t.ok(await isQueue(await open(), 'a'), 'a consumer that has reconnected')
   for (const each of [consumer, connecting, idle, await open()])
