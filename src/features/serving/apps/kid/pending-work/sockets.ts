@@ -46,7 +46,7 @@ interface OutboundSocketState {
 export class OutboundSockets {
   readonly #sockets = new LiveMap<Socket, OutboundSocketState>((socket) => socket.destroyed)
   readonly startupOperations = new StartupOperations<Socket>()
-  /** The Redis keys for which the startup has blocked. A request's result has another key. */
+  /** The Redis keys that were awaited when the kid came up. A request's result has another key. */
   readonly #queueKeys = new Set<string>()
 
   /** Wraps `connect()`. Call it before the app runs: database pools connect at startup. */
@@ -65,10 +65,10 @@ export class OutboundSockets {
   markAsBackgroundWork(): void {
     for (const [socket, outbound] of this.#sockets.list()) {
       this.startupOperations.add(socket, () => readTraffic(socket, outbound))
-      // Only the last command counts: an earlier one may have taken a lock that requests take too.
+      // A blocking read that was answered may have taken a lock, for which requests wait too.
+      if (socket.bytesRead > 0 && !isAwaitingResponse(socket, outbound)) continue
       for (const key of parseBlockingKeys(outbound.lastCommand)) this.#queueKeys.add(key)
-      const isBusy = socket.bytesRead === 0 || isAwaitingResponse(socket, outbound)
-      if (isBusy && !this.#isConsuming(socket))
+      if (!this.#isConsuming(socket))
         outbound.consumerDeadline = performance.now() + consumerStartMs
     }
   }

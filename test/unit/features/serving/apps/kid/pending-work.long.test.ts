@@ -383,7 +383,7 @@ test('OutboundSockets: the blocking pop of a queue worker is background work', a
   t.strictSame(counts, [1, 0, 1, 0, 1])
 })
 
-test('OutboundSockets: only the Redis keys that the startup has last blocked on are queues', async (t) => {
+test('OutboundSockets: only the Redis keys that are awaited when the kid comes up are queues', async (t) => {
   restoreProperties(t, Socket.prototype)
   const sockets = new OutboundSockets()
   const open = await listen(t, { path: `${shortTempDirectory(t)}/s` })
@@ -403,8 +403,12 @@ test('OutboundSockets: only the Redis keys that the startup has last blocked on 
   const migration = await open()
   await isQueue(migration, 'l')
   migration.client.write('*3\r\n$5\r\nrpush\r\n$1\r\nl\r\n$1\r\n1\r\n')
+  const locker = await open()
+  await isQueue(locker, 'm')
+  await Promise.all([sendTo(locker.peer), once(locker.client, 'data')])
   new FakeClock(t)
   sockets.markAsBackgroundWork()
+  t.notOk(await isQueue(locker, 'm'), 'a lock that the startup got on a connection of its own')
   t.ok(sockets.socketsAwaitingJobs.includes(consumer.client))
   t.notOk(await isQueue(await open(), 'l'), 'a lock that the startup has released')
   t.ok(await isQueue(connecting, 'b'), 'a consumer that was still connecting')
