@@ -4,8 +4,12 @@
  */
 
 import type { DrainReport } from '../../features/admin/report/drain-cuts.js'
+import { handoverVariable } from '../../features/operations/service/system/handover-variable.js'
 import { isInOtherPidNamespace } from '../../system/processes/pid-namespace.js'
+import { readInitialVariable } from '../../system/processes/process-info.js'
+import { readProcessStat } from '../../system/processes/stat.js'
 import { findListenerPid } from '../../system/sockets/connect-unix.js'
+import { daemonVariable } from '../daemon/reports.js'
 import { waitForProcessExit } from '../system/process-exit.js'
 import { type ControlClient, ignoreExitedServer, RequestRefusedError } from './client.js'
 
@@ -37,11 +41,24 @@ async function findPidToWaitFor(client: ControlClient): Promise<number | undefin
     if (peerPid === undefined || isInOtherPidNamespace(peerPid)) return undefined
     // After an upgrade, `peerPid` of a fixed control socket is still that of the first parent.
     const { pid } = await client.getStatus()
-    // The exit of process 1 would kill this command too.
-    return pid > 1 ? pid : undefined
+    return mayEndContainer(pid) ? undefined : pid
   } catch (error) {
     // An older release has no such route.
     if (error instanceof RequestRefusedError) return undefined
     throw error
   }
+}
+
+/** A container ends with its main command, and that would kill this command too. */
+function mayEndContainer(pid: number): boolean {
+  if (pid <= 1) return true
+  // Process 1 adopts such a parent, but does not wait for it.
+  if ([daemonVariable, handoverVariable].some((name) => readInitialVariable(pid, name)))
+    return false
+  return descendsFromInit(pid) && !descendsFromInit(process.pid)
+}
+
+/** False after `docker exec`: a parent outside the pid namespace has the pid 0. */
+function descendsFromInit(pid: number): boolean {
+  return pid > 1 ? descendsFromInit(readProcessStat(pid)?.parent ?? 0) : pid === 1
 }

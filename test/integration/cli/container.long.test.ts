@@ -2,7 +2,7 @@
 
 import { spawnSync } from 'node:child_process'
 import { once } from 'node:events'
-import { readdirSync } from 'node:fs'
+import { readdirSync, writeFileSync } from 'node:fs'
 import { request } from 'node:http'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
@@ -103,4 +103,30 @@ test('process 1: a sidecar finds a neighbor, but a loading replica does not', {
   process.kill(neighbor.kids[0] as number, 'SIGTERM')
   process.kill(replicaPid, 'SIGKILL')
   for (const run of [neighbor, replica]) await run.end(t)
+})
+
+test('below an init process: stop returns before the container ends', { skip }, async (t) => {
+  const cwd = t.testdir({
+    'app.cjs': app,
+    // Delays the parent's exit until the test allows it.
+    'preforkd.config.cjs': `process.on('exit', () => {
+      const cell = new Int32Array(new SharedArrayBuffer(4))
+      while (!require('node:fs').existsSync('go')) Atomics.wait(cell, 0, 0, 20)
+    })
+    module.exports = { app: 'app.cjs', kids: 1 }`,
+  })
+  const env = { PREFORKD_TMPDIR: shortTempDirectory(t) }
+  const init = ['sh', '-c', '"$@"; exit $?', 'sh', process.execPath]
+  const run = new CliRun(t, [], { cwd, env, node: 'unshare', flags: [...unshareFlags, ...init] })
+  await run.ready()
+  const flags = [`--target=${run.kids[0]}`, '-U', '-p', '-m', '--preserve-credentials']
+  const stop = new CliRun(t, ['stop'], {
+    env,
+    node: 'nsenter',
+    flags: [...flags, process.execPath],
+  })
+  t.equal(await stop.end(t), 0)
+  t.match(stop.stdout, /^stopped/)
+  writeFileSync(join(cwd, 'go'), '')
+  t.equal(await run.end(t), 0)
 })
