@@ -59,11 +59,9 @@ export async function describeRunningInstance(
     const { pid, phase, failing } = server.report
     const isStopping = phase !== 'running' && phase !== 'parked' && phase !== 'new'
     if (isStopping || !(await isLastingCopy(server, start))) continue
-    const [label, selector] = name === '' ? ['this server', `--pid ${pid}`] : [name, name]
-    return `${label} (pid ${pid}${failing ? ', failing' : ''}); nothing was started: preforkd reload ${selector} applies changes, and another --name starts a second copy`
+    return `${name} (pid ${pid}${failing ? ', failing' : ''}); nothing was started: preforkd reload ${name} applies changes, and another --name starts a second copy`
   }
-  // Servers without a name are no namesakes: one directory may have several different ones.
-  if (name !== '') assertNoSilentNamesake(namesakes)
+  assertNoSilentNamesake(namesakes)
   return undefined
 }
 

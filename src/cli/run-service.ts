@@ -52,8 +52,9 @@ export async function runService(
     }
     const { options, start } = lastConfiguration
     const isTypedStart = stateName === '' && !isStartedByPreforkd(env)
-    if (isTypedStart && start !== undefined && (isDaemon || options.name !== undefined)) {
-      const runningCopy = await describeRunningInstance(options.name ?? '', start)
+    // Servers without a name may differ only in a variable that the app reads, such as its queue.
+    if (isTypedStart && start !== undefined && options.name !== undefined) {
+      const runningCopy = await describeRunningInstance(options.name, start)
       if (runningCopy !== undefined)
         throw new AlreadyRunningError(`already running: ${runningCopy}`)
     }

@@ -279,7 +279,7 @@ async function fetchStatus<Report>(
  */
 function mayMatchServerName(pid: number, name: string): boolean {
   const processTitle = readProcessTitle(pid)
-  const title = Buffer.from(`${processTitlePrefix(name || undefined)}: parent`).toString('latin1')
+  const title = Buffer.from(`${processTitlePrefix(name)}: parent`).toString('latin1')
   return !processTitle.startsWith('preforkd') || title.startsWith(processTitle.trimEnd())
 }
 

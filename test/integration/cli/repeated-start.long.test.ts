@@ -40,12 +40,10 @@ test('--daemon --name: a second start on the same port does nothing, and start N
   t.match(await account.run(['start', 'all']), { exit: 2, stderr: /start NAME \(recent: web\)/ })
 })
 
-test('--daemon: a second start of a worker without a name does nothing', async (t) => {
-  const account = new Account(t, { 'job.js': jobSource, 'other.js': jobSource })
-  const flags = ['-d', '--listen', 'off']
-  await account.output([...flags, 'job.js'])
-  t.match(await account.run([...flags, 'job.js']), { exit: 0, stderr: /already running/ })
-  await account.output([...flags, 'other.js'])
+test('--daemon: workers without a name may differ only in a variable of their own', async (t) => {
+  const account = new Account(t, { 'job.js': jobSource })
+  for (const queue of ['mail', 'video'])
+    await account.output(['-d', '--listen', 'off', 'job.js'], { env: { QUEUE: queue } })
   t.equal(namesIn(await account.output(['list', '--json'])).length, 2)
   await account.output(['kill'])
   await account.waitUntilEmpty()
