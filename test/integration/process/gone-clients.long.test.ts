@@ -135,13 +135,14 @@ for (const skipGone of ['on', 'off'] as const) {
   )
 }
 
-for (const [kind, request, response] of [
-  ['request', rawGet(), /^HTTP\/1\.1 200 /],
-  ['WebSocket upgrade', rawUpgrade(), /^HTTP\/1\.1 101 /],
+for (const [skipGone, kind, request, response] of [
+  ['on', 'request', rawGet(), /^$/],
+  ['off', 'request', rawGet(), /^HTTP\/1\.1 200 /],
+  ['off', 'WebSocket upgrade', rawUpgrade(), /^HTTP\/1\.1 101 /],
 ] as const) {
   withServer(
-    `skipGone: a ${kind} that waits for a slot is answered although its client has half-closed`,
-    httpApp('ws'),
+    `skipGone ${skipGone}: a ${kind} that waits for a slot is ${skipGone === 'on' ? 'dropped' : 'answered'} if its client half-closes`,
+    { ...httpApp('ws'), skipGone },
     async (t, served) => {
       const client = served.client()
       await served.until(() => served.counters.accepted === 1)
@@ -151,6 +152,7 @@ for (const [kind, request, response] of [
       // The kid reads the request and the FIN before it echoes this byte, or in the same turn.
       holder.send('@')
       await holder.waitFor(/@/)
+      if (skipGone === 'on') t.not((await client.outcome).result, 'timeout')
       holder.send('.')
       t.match((await client.outcome).text, response)
       await holder.drop()

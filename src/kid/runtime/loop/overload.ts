@@ -264,9 +264,10 @@ export class OverloadControl {
     if (request.isDeferred) return true
     const isWrite = isWriteRequest(this.#scheduler.rules, work)
     const isSkipped = shouldSkipRequest(this.#skipRule, { isWrite, hasGivenUp })
-    // Node.js aborts the request, as it would if the app had it. A client that has not given up may
-    // only have half-closed, and would be served if it waited in the backlog.
-    if (!isNewestFirst && (isSkipped || (hasGivenUp && !isWrite))) return false
+    // A quick cancel looks like a half-close, and so does a late one with TLS's close_notify.
+    const keepsRead = this.#skipRule === 'none' && !hasGivenUp
+    // Node.js aborts the request, as it would if the app had it.
+    if (!isNewestFirst && (isSkipped || !(isWrite || keepsRead))) return false
     const clientTimeoutStats = this.#clientTimeoutStats
     const waitedMs = this.#io.now() - request.queuedAt
     clientTimeoutStats.clientTimeoutMs = averageTimeoutMs(
