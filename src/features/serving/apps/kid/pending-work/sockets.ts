@@ -41,13 +41,13 @@ interface OutboundSocketState {
   connectedAt: number
   /** Until then, its next blocking read belongs to the startup although the kid is up. */
   consumerDeadline: number
+  /** The Redis keys of the startup's blocking read. A request's result has another key. */
+  queueKeys: readonly string[]
 }
 
 export class OutboundSockets {
   readonly #sockets = new LiveMap<Socket, OutboundSocketState>((socket) => socket.destroyed)
   readonly startupOperations = new StartupOperations<Socket>()
-  /** The Redis keys that were awaited when the kid came up. A request's result has another key. */
-  readonly #queueKeys = new Set<string>()
 
   /** Wraps `connect()`. Call it before the app runs: database pools connect at startup. */
   constructor() {
@@ -67,7 +67,7 @@ export class OutboundSockets {
       this.startupOperations.add(socket, () => readTraffic(socket, outbound))
       // A blocking read that was answered may have taken a lock, for which requests wait too.
       if (socket.bytesRead > 0 && !isAwaitingResponse(socket, outbound)) continue
-      for (const key of parseBlockingKeys(outbound.lastCommand)) this.#queueKeys.add(key)
+      outbound.queueKeys = parseBlockingKeys(outbound.lastCommand)
       if (!this.#isConsuming(socket))
         outbound.consumerDeadline = performance.now() + consumerStartMs
     }
@@ -123,8 +123,9 @@ export class OutboundSockets {
 
   /** Whether the last command waits for a job, in a worker of Bull or in the app's own loop. */
   #isConsuming(socket: Socket): boolean {
-    const keys = parseBlockingKeys(this.#sockets.get(socket)?.lastCommand ?? '')
-    return this.#isAwaitingJob(socket) || keys.some((key) => this.#queueKeys.has(key))
+    const { lastCommand = '', queueKeys = [] } = this.#sockets.get(socket) ?? {}
+    const keys = parseBlockingKeys(lastCommand)
+    return this.#isAwaitingJob(socket) || keys.some((key) => queueKeys.includes(key))
   }
 
   #trackSocket(socket: Socket, path: string | undefined): void {
@@ -138,6 +139,7 @@ export class OutboundSockets {
       hasWorkerName: false,
       connectedAt,
       consumerDeadline: 0,
+      queueKeys: [],
     }
     this.#sockets.set(socket, outbound)
     socket.once('connect', () => {
@@ -167,10 +169,8 @@ export class OutboundSockets {
     if (outbound.bytesReadAtLastWrite < maxHandshakeBytes)
       outbound.hasWorkerName ||= workerNamePattern.test(outbound.lastCommand)
     if (outbound.lastWriteAt >= outbound.consumerDeadline) return
-    for (const key of parseBlockingKeys(outbound.lastCommand)) {
-      this.#queueKeys.add(key)
-      outbound.consumerDeadline = 0
-    }
+    outbound.queueKeys = parseBlockingKeys(outbound.lastCommand)
+    if (outbound.queueKeys.length > 0) outbound.consumerDeadline = 0
   }
 }
 

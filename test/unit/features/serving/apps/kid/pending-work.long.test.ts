@@ -412,7 +412,7 @@ test('OutboundSockets: only the Redis keys that are awaited when the kid comes u
   t.ok(sockets.socketsAwaitingJobs.includes(consumer.client))
   t.notOk(await isQueue(await open(), 'l'), 'a lock that the startup has released')
   t.ok(await isQueue(connecting, 'b'), 'a consumer that was still connecting')
-  t.ok(await isQueue(await open(), 'a'), 'a consumer that has reconnected')
+  t.notOk(await isQueue(await open(), 'a'), 'on another connection, the key may be a lock')
   for (const each of [consumer, connecting, idle, await open()])
     t.notOk(await isQueue(each, 'r'), "a request's result")
 })
