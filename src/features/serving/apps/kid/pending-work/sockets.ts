@@ -6,6 +6,7 @@
 
 import { Socket } from 'node:net'
 import { performance } from 'node:perf_hooks'
+import type { TLSSocket } from 'node:tls'
 import type { Handles } from './handles.js'
 import { LiveMap } from './live-map.js'
 import { parseBlockingKeys } from './redis-commands.js'
@@ -66,7 +67,7 @@ export class OutboundSockets {
     for (const [socket, outbound] of this.#sockets.list()) {
       this.startupOperations.add(socket, () => readTraffic(socket, outbound))
       // A blocking read that was answered may have taken a lock, for which requests wait too.
-      if (socket.bytesRead > 0 && !isAwaitingResponse(socket, outbound)) continue
+      if (!isConnecting(socket) && !isAwaitingResponse(socket, outbound)) continue
       outbound.queueKeys = parseBlockingKeys(outbound.lastCommand)
       if (!this.#isConsuming(socket))
         outbound.consumerDeadline = performance.now() + consumerStartMs
@@ -178,6 +179,12 @@ function readTraffic(socket: Socket, outbound: OutboundSocketState): Traffic | u
   if (socket.destroyed) return undefined
   const isWaiting = isAwaitingResponse(socket, outbound)
   return { isWaiting, sent: socket.bytesWritten, received: socket.bytesRead }
+}
+
+/** Includes the TLS handshake. */
+function isConnecting(socket: Socket): boolean {
+  if (socket.connecting) return true
+  return 'getPeerFinished' in socket && !(socket as TLSSocket).getPeerFinished()
 }
 
 /** A socket without a reader, such as one to a log collector, expects no response. */

@@ -397,7 +397,7 @@ test('OutboundSockets: only the Redis keys that are awaited when the kid comes u
     })
     return sockets.socketsAwaitingJobs.includes(client)
   }
-  const [consumer, connecting, idle] = [await open(), await open(), await open()]
+  const [consumer, unused, idle] = [await open(), await open(), await open()]
   await Promise.all([sendTo(idle.peer), once(idle.client, 'data')])
   await isQueue(consumer, 'a')
   const migration = await open()
@@ -406,14 +406,16 @@ test('OutboundSockets: only the Redis keys that are awaited when the kid comes u
   const locker = await open()
   await isQueue(locker, 'm')
   await Promise.all([sendTo(locker.peer), once(locker.client, 'data')])
+  const opening = open()
   new FakeClock(t)
   sockets.markAsBackgroundWork()
+  const connecting = await opening
   t.notOk(await isQueue(locker, 'm'), 'a lock that the startup got on a connection of its own')
   t.ok(sockets.socketsAwaitingJobs.includes(consumer.client))
   t.notOk(await isQueue(await open(), 'l'), 'a lock that the startup has released')
   t.ok(await isQueue(connecting, 'b'), 'a consumer that was still connecting')
   t.notOk(await isQueue(await open(), 'a'), 'on another connection, the key may be a lock')
-  for (const each of [consumer, connecting, idle, await open()])
+  for (const each of [consumer, connecting, unused, idle, await open()])
     t.notOk(await isQueue(each, 'r'), "a request's result")
 })
 
