@@ -1,14 +1,20 @@
 /** Imposes real kernel limits on single processes with cgroups v1. Requires root. */
 
-import { accessSync, constants, mkdirSync, rmdirSync, writeFileSync } from 'node:fs'
+import { accessSync, constants, existsSync, mkdirSync, rmdirSync, writeFileSync } from 'node:fs'
+import { cgroupDirectories } from '../../../src/system/processes/cgroups.js'
 import type { TestBed } from './test-bed.js'
 
-const cgroupRoot = '/sys/fs/cgroup'
+/** New cgroups go below this one, so that the limits of the whole run still apply. */
+function ownCgroup(controller: 'memory' | 'pids'): string | undefined {
+  return cgroupDirectories(controller).find((folder) => existsSync(`${folder}/tasks`))
+}
 
 /** Whether this process can create cgroups for a controller. */
 export function canCreateCgroups(controller: 'memory' | 'pids'): boolean {
+  const folder = ownCgroup(controller)
+  if (folder === undefined) return false
   try {
-    accessSync(`${cgroupRoot}/${controller}/cgroup.procs`, constants.W_OK)
+    accessSync(`${folder}/cgroup.procs`, constants.W_OK)
     return true
   } catch {
     return false
@@ -25,7 +31,7 @@ export function limitWithCgroup(
   controller: 'memory' | 'pids',
   limit: string,
 ): (limit: string) => void {
-  const path = `${cgroupRoot}/${controller}/preforkd-fault-${pid}`
+  const path = `${ownCgroup(controller)}/preforkd-fault-${pid}`
   mkdirSync(path)
   testBed.afterProcessesExit(() => rmdirSync(path))
   const setLimit = (limit: string) => {

@@ -1,7 +1,7 @@
 /** The system requirements that rows can declare, and the checks for them. */
 
 import { spawnSync } from 'node:child_process'
-import { accessSync, constants } from 'node:fs'
+import { accessSync, constants, readlinkSync } from 'node:fs'
 import { release } from 'node:os'
 import { noOtherUser } from '../../integration/process/another-user.js'
 import { findProgram } from '../../support/harness/peers.js'
@@ -17,6 +17,8 @@ const requirementChecks = {
   python3: () => findProgram('python3') !== undefined,
   setpriv: () => findProgram('setpriv') !== undefined,
   'memory groups': () => canCreateCgroups('memory'),
+  /** The kernel's log names a killed process by its pid in the initial namespace. */
+  'host pids': () => readlinkSync('/proc/self/ns/pid') === 'pid:[4026531836]',
   'process groups': () => canCreateCgroups('pids'),
   /** Since Linux 6.16, sockets can refuse file descriptors (SO_PASSRIGHTS). */
   'guarded pipes': () => {

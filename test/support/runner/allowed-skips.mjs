@@ -3,7 +3,7 @@
  * its package to `.ci/run`.
  */
 
-const faultFacilities = '(memory groups|process groups|guarded pipes|next pid)'
+const faultFacilities = '(memory groups|process groups|guarded pipes|next pid|host pids)'
 
 const allowedSkips = [
   // Input that is not part of the project.

@@ -176,7 +176,7 @@ export const deathRows: readonly Row[] = [
     part: 'OOM killer',
     fault: 'a kid runs out of memory',
     inject: 'a 200 MB cgroup per kid, and a handler that allocates more',
-    needs: ['root', 'memory groups'],
+    needs: ['root', 'memory groups', 'host pids'],
     async run(testBed) {
       const server = await testBed.serve({ kids: 2 })
       for (const pid of server.kids) {
