@@ -34,7 +34,7 @@ const servers = Object.entries(JSON.parse(LISTEN)).map(([transport, address]) =>
 )
 if (teardown) {
   process.once('SIGTERM', async () => {
-    await Promise.all(servers.map((server) => once(server.close(), 'close')))
+    await Promise.all(servers.map((server) => new Promise((resolve) => server.close(resolve))))
     await teardown()
     process.exit(0)
   })
