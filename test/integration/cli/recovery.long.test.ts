@@ -23,7 +23,7 @@ ${source}`,
   t.teardown(() => void database.close())
   const args = ['--listen', 'off', ...flags, deploy.handler]
   const cli = new CliRun(t, args, { cwd: deploy.directory })
-  return { cli, countRuns: () => readFileSync(deploy.path('runs')).length }
+  return { cli, deploy, countRuns: () => readFileSync(deploy.path('runs')).length }
 }
 
 const workers = {
@@ -50,9 +50,23 @@ await use('no.sock').catch(() => use('db.sock'))`,
 const endingWorkers = {
   'reaches the end of its loop': "for await (const _ of net.connect('db.sock'));",
   'exits while it loads': 'process.exit(0)',
-  forks: `import cluster from 'node:cluster'
+}
+
+const alwaysFlags = '--auto-restart always --retry-start on --restart-delay 2s'.split(' ')
+
+/** It ends only when it is up, because an earlier exit can count as a failed start. */
+async function checkForkingWorker(t: Test): Promise<void> {
+  const source = `import cluster from 'node:cluster'
 if (cluster.isPrimary) cluster.fork()
-else setTimeout(process.exit, 500)`,
+else setInterval(() => fs.existsSync('end-' + run) && process.exit(), 50)`
+  const { cli, deploy } = startJob(t, source, ...alwaysFlags, '--log-level', 'debug')
+  for (const primary of [1, 3]) {
+    await cli.logged(new RegExp(`^kid ${primary} is up`))
+    deploy.write('', `end-${primary + 1}`)
+    await cli.logged(new RegExp(`^kid ${primary} is replaced in 2 s`))
+  }
+  await cli.stop(t)
+  t.strictSame(cli.lines(/autoRestart|ended/), [], 'with always, a worker that forks')
 }
 
 async function checkSlowFailure(t: Test): Promise<void> {
@@ -86,16 +100,7 @@ test('listen off: workers come back, and scripts succeed once', async (t) => {
     await cli.stop(t)
   })
   const alwaysChecks = Object.entries(endingWorkers).map(async ([title, source]) => {
-    const { cli } = startJob(
-      t,
-      source,
-      '--auto-restart',
-      'always',
-      '--retry-start',
-      'on',
-      '--restart-delay',
-      '2s',
-    )
+    const { cli } = startJob(t, source, ...alwaysFlags)
     await cli.logged(/^kid \d+ is replaced in 2 s/, 2)
     await cli.stop(t)
     t.strictSame(cli.lines(/autoRestart|ended/), [], `with always, a worker that ${title}`)
@@ -105,6 +110,7 @@ test('listen off: workers come back, and scripts succeed once', async (t) => {
     ...scriptChecks,
     ...loopChecks,
     ...alwaysChecks,
+    checkForkingWorker(t),
     checkSlowFailure(t),
   ])
 })
