@@ -68,7 +68,7 @@ async function start(t: Test, handler: string, flags: string[], count: number, r
     waitForResponses: (wanted: number) =>
       waitUntil(() => responseCount() >= wanted, `${wanted} responses`),
     /** The server's side of each connection, as `ss` describes it. */
-    listSockets: () => execFileSync(nsenter, [...link.near, 'ss', '-Htni'], { encoding: 'utf8' }),
+    listSockets: () => execFileSync(nsenter, [...link.near, 'ss', '-Htnim'], { encoding: 'utf8' }),
     /** Returns the bytes of body that each client got. */
     async resumeAndStop(input = '\r\n') {
       clients.stdin.end(`${JSON.stringify(input)}\n`)
@@ -86,6 +86,7 @@ for (const [name, handler, flags] of [
   ['a TLS handler', '(socket) => socket.end(body())', ['tls']],
   ['a blocking handler', '(connection) => connection.write(body())', ['--blocking', 'on']],
   ['an HTTP handler', endsResponse, http],
+  ['an HTTPS handler', endsResponse, [...http, 'tls']],
   [
     'an asynchronous HTTPS handler',
     '(request, response) => void setImmediate(() => response.end(body()))',
@@ -95,6 +96,10 @@ for (const [name, handler, flags] of [
   test(`large response: ${name} frees its slot before the client reads`, { skip }, async (t) => {
     const server = await start(t, handler, [...flags], 3)
     await server.waitForResponses(3)
+    // Autotuning alone often makes just enough room, which would hide a fault.
+    const sendBuffers = [...server.listSockets().matchAll(/,tb(\d+)/g)]
+    const enlarged = sendBuffers.filter(([, bytes]) => Number(bytes) > 2 * size)
+    t.ok(enlarged.length >= 2, 'the clients that have left the slot have a larger send buffer')
     t.strictSame(await server.resumeAndStop(), [size, size, size])
   })
 }

@@ -18,7 +18,9 @@ const offloadedFds = new Set<number>()
 
 /** Call it when output waits for room in the send buffer. Returns whether the buffer has grown. */
 export function offloadOutput(fd: number): boolean {
-  if (lingeringSockets.size >= maxOffloadedSockets || !holdsTcpOutput(fd)) return false
+  // The kernel may hold nothing yet: TLS keeps what is written during the handshake's callback.
+  const isTcp = readTcpOutput(fd) !== undefined
+  if (!isTcp || lingeringSockets.size >= maxOffloadedSockets) return false
   if (offloadedFds.size >= maxOffloadedSockets)
     for (const each of offloadedFds) if (!holdsTcpOutput(each)) offloadedFds.delete(each)
   if (offloadedFds.size >= maxOffloadedSockets || !enlargeSendBuffer(fd)) return false
