@@ -48,7 +48,8 @@ withServer(
     env: { ROW: 'event stream', LISTENER: '1' },
     kids: 1,
     leaveTimeout: '5m',
-    mayLog: [/the shutdown is out of time/],
+    // The stream is cut, and the app may exit before its kid has reported that.
+    mayLog: [/the shutdown is out of time/, /exited during its drain: 1 connection lost/],
   },
   async (t, served) => {
     served.client().send('GET / HTTP/1.1\r\nHost: localhost\r\n\r\n')
