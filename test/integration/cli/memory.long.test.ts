@@ -43,13 +43,16 @@ test('memory: a pool without maxKids stays within its cgroup limit across reload
   await run.ready()
   const results = new Map<string, number>()
   let isDone = false
+  t.teardown(() => {
+    isDone = true
+  })
   const clients = Array.from({ length: 40 }, async () => {
     while (!isDone) {
       const { result } = await run.client().outcome
       results.set(result, (results.get(result) ?? 0) + 1)
     }
   })
-  await run.logged(/^memory allows no more than \d kids: other processes use \d+ MB of 700 MB,/)
+  await run.logged(/^memory allows no more than \d kids: other processes use [\d.]+ MB of 700 MB,/)
   for (const generation of [2, 3, 4]) {
     run.signal('SIGHUP')
     await run.logged(new RegExp(`^reloaded: generation ${generation} `))

@@ -174,7 +174,7 @@ test("CLI: logs to a file with the server's name and named levels, and SIGUSR1 r
   t.equal(await checkRun.end(t), 0)
   t.equal(checkRun.stdout, 'configuration and handler are valid\n')
   const advicePattern =
-    /^memory is enough for \d+ kids?(, fewer than maxKids \(\d+\))?: other processes use \d+ MB of \d+ MB, and each kid may need \d+ MB$/
+    /^memory is enough for \d+ kids?(, fewer than maxKids \(\d+\))?: other processes use [\d.]+ MB of \d+ MB, and each kid may need \d+ MB$/
   const [fitting = '', ...heaps] = checkRun.stderr.trimEnd().split('\n')
   t.match(fitting, process.platform === 'linux' ? advicePattern : /^$/)
   t.ok(heaps.every((line) => line.startsWith('the heaps of')))
