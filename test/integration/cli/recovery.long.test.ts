@@ -32,7 +32,9 @@ const workers = {
     "setTimeout(() => new net.Socket().on('error', () => {}).connect('no.sock'), 20)",
   'ends at once, but has run before': `if (run === 1) {
   const start = performance.nodeTiming.idleTime
-  setInterval(() => performance.nodeTiming.idleTime - start > 2_500 && process.exit(1), 300)
+  // One stall of the machine can use up that time before the kid's own timer has run.
+  let ticks = 0
+  setInterval(() => performance.nodeTiming.idleTime - start > 2_500 && ++ticks > 3 && process.exit(1), 300)
 }`,
 }
 
