@@ -6,6 +6,7 @@ import { join } from 'node:path'
 import { type Test, test } from 'tap'
 import { packageFolder } from '../../../src/common/package.js'
 import { shortTempDirectory } from '../../support/harness/addresses.js'
+import { posixSkipReason } from '../../support/harness/posix-only.js'
 
 const prelude = `import { createPreforker } from 'preforkd'
 const options = { handler: './h.mjs', listen: '127.0.0.1:0', kids: 1, logLevel: 'silent' }
@@ -260,7 +261,9 @@ test('library: the entry stub of a kid with a preload leaves no descriptor or ar
   t.match(stdout, /^(\d+ \d+,.*\n)\1$/, stderr)
 })
 
-test('library: a preload can read the files of a stack trace, as source-map-support does', async (t) => {
+const stackTraceTitle =
+  'library: a preload can read the files of a stack trace, as source-map-support does'
+test(stackTraceTitle, { skip: posixSkipReason(stackTraceTitle) }, async (t) => {
   const { stdout, stderr } = await runProgram(t, {
     'main.mjs': `import { connect } from 'node:net'
       import { text } from 'node:stream/consumers'

@@ -8,6 +8,7 @@ import { connect as connectTls } from 'node:tls'
 import t, { type Test } from 'tap'
 import { freePort, shortTempDirectory } from '../../support/harness/addresses.js'
 import { makeCertificate } from '../../support/harness/certificates.js'
+import { posixSkipReason } from '../../support/harness/posix-only.js'
 import { waitUntil } from '../../support/harness/processes.js'
 import { CliRun, fixture } from '../../support/harness/run.js'
 
@@ -53,7 +54,8 @@ for (const kind of ['http', 'https']) {
   )
 }
 
-t.test('reload: a raw connection is not quiet while the kernel holds its output', async (t) => {
+const heldOutputTitle = 'reload: a raw connection is not quiet while the kernel holds its output'
+t.test(heldOutputTitle, { skip: posixSkipReason(heldOutputTitle) }, async (t) => {
   const { run, address } = await start(t, 'pushes', ['--leave-timeout', '2m'])
   const socket = connect(address).on('error', ignore)
   await once(socket, 'readable')
@@ -89,22 +91,21 @@ for (const kind of ['never reads', 'reads late', 'reads from an interval']) {
   })
 }
 
-t.test(
-  '--single reload: logs once how many responses are left to the kernel, which delivers them',
-  async (t) => {
-    // A TCP client's receive buffer may grow until it holds the whole response.
-    const SOCKET = join(shortTempDirectory(t), 's')
-    const { run } = await start(t, 'ends', ['--single'], { SOCKET })
-    const sockets = [connect(SOCKET), connect(SOCKET)]
-    await Promise.all(sockets.map((socket) => once(socket, 'readable')))
-    run.signal('SIGHUP')
-    await run.logged(/^reloaded/)
-    for (const socket of sockets) t.equal((await text(socket)).length, 190_000)
-    await run.stop(t)
-    const reports = run.log.filter(({ event }) => event === 'preforkd.shutdown.left_to_kernel')
-    t.strictSame(
-      reports.map(({ responses }) => responses),
-      [2],
-    )
-  },
-)
+const leftToKernelTitle =
+  '--single reload: logs once how many responses are left to the kernel, which delivers them'
+t.test(leftToKernelTitle, { skip: posixSkipReason(leftToKernelTitle) }, async (t) => {
+  // A TCP client's receive buffer may grow until it holds the whole response.
+  const SOCKET = join(shortTempDirectory(t), 's')
+  const { run } = await start(t, 'ends', ['--single'], { SOCKET })
+  const sockets = [connect(SOCKET), connect(SOCKET)]
+  await Promise.all(sockets.map((socket) => once(socket, 'readable')))
+  run.signal('SIGHUP')
+  await run.logged(/^reloaded/)
+  for (const socket of sockets) t.equal((await text(socket)).length, 190_000)
+  await run.stop(t)
+  const reports = run.log.filter(({ event }) => event === 'preforkd.shutdown.left_to_kernel')
+  t.strictSame(
+    reports.map(({ responses }) => responses),
+    [2],
+  )
+})

@@ -6,6 +6,7 @@ import { type AddressInfo, createServer, type Socket } from 'node:net'
 import { createServer as createTlsServer } from 'node:tls'
 import { type Test, test } from 'tap'
 import { shortTempDirectory } from '../../support/harness/addresses.js'
+import { posixSkipReason } from '../../support/harness/posix-only.js'
 import { type CliRun, fixture, startServer } from '../../support/harness/run.js'
 
 /** Longer than a kid takes to exit if it does not wait. */
@@ -42,7 +43,8 @@ async function serveAndStop(t: Test, MODE: string, TRANSPORT: string): Promise<C
 test('startup operations', async (t) => {
   t.jobs = 3
   for (const transport of ['tcp', 'unix', 'tls']) {
-    void t.test(`stop: awaits a query that follows a startup query (${transport})`, async (t) => {
+    const title = `stop: awaits a query that follows a startup query (${transport})`
+    void t.test(title, { skip: posixSkipReason(title) }, async (t) => {
       const run = await serveAndStop(t, 'query', transport)
       t.equal(run.lines(/^has committed/).length, 1)
     })

@@ -14,6 +14,8 @@ const testsByRequirement: Readonly<Record<string, readonly RegExp[]>> = {
   'the time when data has come (TCP_INFO)': [
     /^a request that (waits|has waited) behind one that blocks/,
     /^skipGone on: a TCP client that has reset is skipped/,
+    /^skipGone on: a request that waits for a slot/,
+    /^stop: awaits a query that follows a startup query \(tls\)/,
     /^keep-alive: a request that waited behind a (slow|blocking) one/,
     /^keep-alive: a local client whose requests often wait briefly/,
     /^drain: the log names the work that was cut off/,
@@ -31,6 +33,11 @@ const testsByRequirement: Readonly<Record<string, readonly RegExp[]>> = {
     /^proxy keep-alive: Fastify's default stays, with a warning behind a proxy/,
     /^proxy keep-alive: an idle socket has no timeout/,
   ],
+  'the length of a send queue': [
+    /^reload: a raw connection is not quiet while the kernel holds its output/,
+    /^--single reload: logs once how many responses are left to the kernel/,
+  ],
+  'memory files (memfd_create)': [/^library: a preload can read the files of a stack trace/],
   'socket filters': [/^stop: a client that connects meanwhile is served or refused/],
   'news of a client that has ended its side (POLLRDHUP)': [
     /^skipGone: HTTP clients that reset or gave up in the backlog are skipped/,
