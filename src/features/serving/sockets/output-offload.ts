@@ -4,7 +4,7 @@
  */
 
 import { enlargeSendBuffer } from '../../../system/sockets/send-buffer.js'
-import { readTcpOutput } from '../../../system/tcp-info.js'
+import { hasTcpInfo, readTcpOutput } from '../../../system/tcp-info.js'
 import { lingeringSockets, MAX_LINGERING_SOCKETS } from './lingering-close.js'
 
 /** Further slow clients keep their slots, so that the limit on lingering sockets closes none. */
@@ -19,8 +19,7 @@ const offloadedFds = new Set<number>()
 /** Call it when output waits for room in the send buffer. Returns whether the buffer has grown. */
 export function offloadOutput(fd: number): boolean {
   // The kernel may hold nothing yet: TLS keeps what is written during the handshake's callback.
-  const isTcp = readTcpOutput(fd) !== undefined
-  if (!isTcp || lingeringSockets.size >= maxOffloadedSockets) return false
+  if (lingeringSockets.size >= maxOffloadedSockets || !hasTcpInfo(fd)) return false
   if (offloadedFds.size >= maxOffloadedSockets)
     for (const each of offloadedFds) if (!holdsTcpOutput(each)) offloadedFds.delete(each)
   if (offloadedFds.size >= maxOffloadedSockets || !enlargeSendBuffer(fd)) return false
