@@ -61,7 +61,13 @@ test('ctl leaks: samples a kid whose heap is far from its limit', async (t) => {
 test('ctl leaks: does not take over a sampling heap profiler that the app already uses', async (t) => {
   const flags = ['--node-args=--heap-prof', `--node-args=--heap-prof-dir=${t.testdir()}`]
   const { traffic, ctl } = await startLeaking(t, flags)
-  t.match(await ctl('leaks'), /MB in the heap, whose profiler was not available/)
+  // Without the profiler, a garbage collection in the short interval can hide the growth.
+  let report = ''
+  await waitUntil(async () => {
+    report = await ctl('leaks')
+    return report.includes('MB from') || report.includes('MB in the heap')
+  }, 'a report of heap growth')
+  t.match(report, /MB in the heap, whose profiler was not available/)
   await traffic.stop()
 })
 
