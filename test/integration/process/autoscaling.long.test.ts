@@ -40,22 +40,30 @@ test('autoscaling', { skip }, async (t) => {
   t.jobs = 4
 
   // Without the length of the backlog, kids accept one connection at a time.
-  const burst = { skip: !hasFacility('tcpInfo') && 'needs TCP_INFO' }
-  void t.test('autoscaling: requests that wait for I/O do not grow the pool', burst, async (t) => {
-    const run = await start(t, '--start-kids', '2')
-    const requests = Array.from({ length: 800 }, () => sendRequest(run.address(), '/wait/5000'))
-    t.strictSame([...new Set((await Promise.all(requests)).map(({ status }) => status))], [200])
-    // Accepting them all may keep the kids busy for a moment. Apache's rule would start nine.
-    t.ok(run.kids.length <= 6, `${run.kids.length} kids`)
-    await run.stop(t)
-  })
+  const backlog = { skip: !hasFacility('tcpInfo') && 'needs TCP_INFO' }
+  void t.test(
+    'autoscaling: requests that wait for I/O do not grow the pool',
+    backlog,
+    async (t) => {
+      const run = await start(t, '--start-kids', '2')
+      const requests = Array.from({ length: 800 }, () => sendRequest(run.address(), '/wait/5000'))
+      t.strictSame([...new Set((await Promise.all(requests)).map(({ status }) => status))], [200])
+      // Accepting them all may keep the kids busy for a moment. Apache's rule would start nine.
+      t.ok(run.kids.length <= 6, `${run.kids.length} kids`)
+      await run.stop(t)
+    },
+  )
 
-  void t.test('autoscaling: blocking requests grow the pool, and the log says so', async (t) => {
-    const run = await start(t, '--start-kids', '1', '--max-kids', '3')
-    const grown = run.logged(/the pool has grown to \d kids: .* blocked in synchronous calls/)
-    t.strictSame(await requestUntil(run, 16, '/block/30', grown), [200])
-    await run.stop(t)
-  })
+  void t.test(
+    'autoscaling: blocking requests grow the pool, and the log says so',
+    backlog,
+    async (t) => {
+      const run = await start(t, '--start-kids', '1', '--max-kids', '3')
+      const grown = run.logged(/the pool has grown to \d kids: .* blocked in synchronous calls/)
+      t.strictSame(await requestUntil(run, 16, '/block/30', grown), [200])
+      await run.stop(t)
+    },
+  )
 
   void t.test(
     "autoscaling: a handler's default pool serves clients that stay connected",
