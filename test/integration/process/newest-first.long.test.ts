@@ -54,8 +54,16 @@ function serverOptions(options: ServerOptions | ((directory: string) => ServerOp
 const writeReleaseFile = (t: Test) => writeFileSync(releaseFiles.get(t) as string, '')
 
 function waitForQueued(served: TestServer, count: number): Promise<void> {
-  const hasCount = () => served.server.status().kids[0]?.waiting === count
-  return served.until(hasCount, `${count} requests to wait in the kid`)
+  const seen: string[] = []
+  const hasCount = () => {
+    const { kids, newestFirst } = served.server.status()
+    const state = `${kids[0]?.waiting} (${newestFirst ? 'newest' : 'oldest'} first)`
+    if (state !== seen.at(-1)) seen.push(state)
+    return kids[0]?.waiting === count
+  }
+  return served.until(hasCount, `${count} requests to wait in the kid`).catch((cause) => {
+    throw new Error(`${cause.message}, and saw ${seen.join(', ')}`, { cause })
+  })
 }
 
 /**
